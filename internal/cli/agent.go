@@ -105,6 +105,8 @@ func agentCommand(env *command.Env) *cobra.Command {
 // in every pod.
 const agentGCPercent = 25
 
+// runAgent checks the flags and runs the agent until it ends. Once the agent has run, the result is always an
+// exitError, also for status 0.
 func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	env.WarnIgnored("use --format", "output")
 	if err := command.RefuseEmpty(env.GivenFlags("template", "to", "to-dir", "profile", "separator",
@@ -139,11 +141,13 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 		return err
 	}
 	defer c.Close()
+	// Errors from here on are not usage errors.
 	env.Connected = true
 	signals := make(chan os.Signal, len(agent.Signals()))
 	signal.Notify(signals, agent.Signals()...)
 	defer signal.Stop(signals)
-	signal.Stop(env.Interrupts) // main would exit before the program has had its grace period.
+	// The agent handles signals itself. Main's handler would exit before the program has had its grace period.
+	signal.Stop(env.Interrupts)
 	defer warnOfSiblings(ctx, env, c, opts)()
 	code, err := a.Run(ctx, c, signals)
 	if err != nil {

@@ -20,13 +20,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// This file is the check command. Its input has sets and consumers. A set is the keys of one ConfigSet or
+// directory. A consumer is a ConfigChannel or ConfigExport, which reads keys and names the folders to merge.
+
 // manifestBytesMax limits the manifests that check reads.
 const manifestBytesMax = 64 << 20
 
 type checkOptions struct {
 	namespace, path, prefix string
 	syntaxOnly, strict      bool
-	skip                    command.SkipSyntax
+	// skip is the value of --skip-syntax.
+	skip command.SkipSyntax
 }
 
 func checkCommand(env *command.Env) *cobra.Command {
@@ -109,7 +113,7 @@ type checkRun struct {
 	client *client.Client
 	// checkers holds the schemas of each namespace.
 	checkers map[string]*schemacheck.Checker
-	// results starts with one result for each set of the input.
+	// results[i] is the result of input.Sets[i]. The results of invalid consumers follow.
 	results []checkResult
 }
 
@@ -140,6 +144,7 @@ func runCheck(ctx context.Context, env *command.Env, opts *checkOptions) error {
 	return status
 }
 
+// checkAll fills r.results. Problems of the input go there; an error means that the check couldn't be completed.
 func (r *checkRun) checkAll(ctx context.Context) error {
 	for _, set := range r.input.Sets {
 		set.Namespace = cmp.Or(set.Namespace, r.opts.namespace)
@@ -198,8 +203,10 @@ func readCheckInput(env *command.Env, opts *checkOptions) (*checkInput, error) {
 	return &checkInput{Resources: found}, nil
 }
 
+// configSetKind matches the top-level line "kind: ConfigSet" of a manifest, with or without quotes.
 var configSetKind = regexp.MustCompile(`(?m)^kind: *["']?ConfigSet\b`)
 
+// readCheckDirectory returns the files of a directory as a single set of keys.
 func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.DeclaredSet, error) {
 	source, err := exchange.ReadPath(opts.path, exchange.Directory, opts.prefix)
 	if err != nil {
@@ -260,8 +267,8 @@ func (r *checkRun) checkSet(ctx context.Context, set exchange.DeclaredSet) (resu
 		if r.client == nil {
 			continue
 		}
-		// Warn if an empty file would replace a file with fields. An empty file is valid, so the error is
-		// ignored.
+		// This call only serves to warn if an empty file would replace a stored file that has fields. An empty
+		// file is valid, so the error is ignored.
 		readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 		_ = env.ReadAndRefuseEmptying(readCtx, r.client, set.Namespace, part)
 		cancel()
@@ -279,7 +286,7 @@ func (r *checkRun) checkSet(ctx context.Context, set exchange.DeclaredSet) (resu
 	return result, nil
 }
 
-// syntaxProblem says why a file doesn't parse, or returns "".
+// syntaxProblem says why a file doesn't parse, or returns "". For a sensitive key, the text omits field names.
 func syntaxProblem(part document.Part, sensitive bool) string {
 	err := new(document.Workspace).CheckFile(part)
 	syntax, isSyntax := errors.AsType[*document.RenderError](err)

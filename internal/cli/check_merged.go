@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// This file is the part of check that validates merged documents. Readers merge a stack of layers (folders),
+// such as prod/ over base/. Each file may be valid alone, while the result breaks a schema. A set is the keys of
+// one ConfigSet or directory, and a consumer is a ConfigChannel or ConfigExport that names a stack.
+
 // checkMerged validates the merged documents of one namespace. With --strict, a violation is a
 // problem of the set that causes it. Otherwise it is a warning.
 func (r *checkRun) checkMerged(ctx context.Context, namespace string) error {

@@ -55,16 +55,18 @@ the proxy replaces with your current ID token. The proxy adds no other credentia
 	return cmd
 }
 
+// runConsole checks that the cluster accepts the token, if there is one. It then runs the proxy, or only prints
+// the node's URL.
 func runConsole(ctx context.Context, env *command.Env, opts *consoleOptions) error {
 	if env.TLS.Certificate != "" {
 		env.Warnf("the console doesn't use the client certificate; log in with a token")
 	}
 	env.TLS.Certificate, env.TLS.Key, env.Kube.TokenLifetime = "", "", consoleTokenLifetime
-	probe, cancel, c, err := env.Connect(ctx)
+	probeCtx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err
 	}
-	_, err = c.WhoAmI(probe, "")
+	_, err = c.WhoAmI(probeCtx, "")
 	cancel()
 	if pageWillPrompt := env.Login.Token == "" &&
 		errors.Is(err, client.CodeUnauthenticated); err != nil && !pageWillPrompt {
@@ -102,6 +104,8 @@ func serveConsole(ctx context.Context, env *command.Env, port uint16, printOnly 
 		return fmt.Errorf("%w; choose another --port", err)
 	}
 	defer func() { _ = listener.Close() }()
+	// After "conclave login", the page gets a random secret. sessionTransport replaces it with the current ID
+	// token.
 	token, upstream := env.Login.Token, http.RoundTripper(transport)
 	if env.Login.SignedIn {
 		token = rand.Text()

@@ -72,10 +72,12 @@ func runConsul(ctx context.Context, env *command.Env, opts *consulapi.Options) e
 		return err
 	}
 	defer c.Close()
+	// Errors from here on are not usage errors.
 	env.Connected = true
 	ctx, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	signal.Ignore(syscall.SIGHUP) // Scripts for Consul send it to reload certificates.
-	signal.Stop(env.Interrupts)   // main would exit before running writes have finished.
+	// Unsubscribe Main's handler, which would exit before running writes have finished.
+	signal.Stop(env.Interrupts)
 	return adapter.Run(ctx, c)
 }

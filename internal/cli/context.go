@@ -48,6 +48,7 @@ the whole context, and names the settings that it drops.`,
 		sub("delete NAME", "Delete a context", "delete prod", deleteContext))
 }
 
+// setContext saves the connection flags under name, and replaces any context of that name.
 func setContext(env *command.Env, saved *command.Contexts, name string) error {
 	if name == "" || strings.ContainsAny(name, " \t\r\n") || !env.Changed("endpoint") {
 		return errors.New("a context needs a NAME without spaces, and --endpoint")
@@ -56,6 +57,7 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 		"context", "kubeconfig", "service-account"); len(given) > 0 {
 		return fmt.Errorf("a context can't hold --%s; name a token with --client-token-file", given[0].Name)
 	}
+	// The client is only created to validate the URLs.
 	c, err := client.New(client.Options{Endpoints: env.Endpoints})
 	if err != nil {
 		return fmt.Errorf("--endpoint: %w", err)
@@ -73,7 +75,8 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 		}
 		*path, err = filepath.Abs(command.TrimPath(env.Cmd.Flag(flag).Value.String()))
 		if info, statErr := os.Stat(*path); err != nil || statErr != nil || !info.Mode().IsRegular() {
-			return fmt.Errorf("--%s: expected the name of an existing file", flag) // The value may be a token.
+			// The error doesn't quote the value, which may be a token that was passed by mistake.
+			return fmt.Errorf("--%s: expected the name of an existing file", flag)
 		}
 	}
 	dropped := droppedSettings(next, saved)

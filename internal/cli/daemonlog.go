@@ -18,7 +18,8 @@ func openDaemonLog(env *command.Env) (log *slog.Logger, flush func()) {
 	env.Stderr = queue
 	log = slog.New(slog.NewTextHandler(queue, nil))
 	queue.ReportDropsTo(log)
-	// With signal.Ignore, the agent's child processes would ignore SIGPIPE too.
+	// Catch SIGPIPE, so that a write to a closed pipe doesn't kill the process. Nothing reads the channel.
+	// signal.Ignore won't do, because the agent's child processes would then ignore SIGPIPE too.
 	brokenPipes := make(chan os.Signal, 1)
 	signal.Notify(brokenPipes, syscall.SIGPIPE)
 	return log, func() {

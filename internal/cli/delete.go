@@ -97,6 +97,7 @@ func deletePrefix(ctx context.Context, env *command.Env, opts *deleteOptions) er
 		DryRun:    dryRun,
 		Summary:   command.DeleteSummary{DryRun: dryRun},
 	}
+	// The callback keeps no key, so all keys under the prefix are listed for deletion.
 	if err := p.List(ctx, prefix, func(string) bool { return false }); err != nil {
 		return err
 	}

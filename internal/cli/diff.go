@@ -13,7 +13,9 @@ import (
 type diffOptions struct {
 	client.DiffOptions
 	namespace, profile string
-	fromSide, toSide   diffSide
+	// fromSide and toSide hold the layer and channel flags. If either is set, diff compares two environments
+	// instead of two revisions.
+	fromSide, toSide diffSide
 }
 
 func diffCommand(env *command.Env) *cobra.Command {
@@ -79,7 +81,7 @@ func runDiff(ctx context.Context, env *command.Env, opts *diffOptions) error {
 			return err
 		}
 	}
-	if same { // otherwise the prefix matched keys, even if they are deleted now
+	if same { // An empty diff may come from a mistyped prefix.
 		env.WarnIfEmpty(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)
 	}
 	env.WarnIfMatchesSiblings(ctx, c, opts.namespace, opts.Prefix, opts.ReadOptions)

@@ -26,6 +26,7 @@ type diffSide struct {
 	flag    string
 	layers  []string
 	channel string
+	// release is the channel's stable release, or "" for the live keys.
 	release string
 	// sources maps a key's name, relative to its layer, to its values in all layers. The base layer comes first.
 	sources map[string][]document.Part
@@ -95,9 +96,10 @@ type sideReader struct {
 	client    *client.Client
 	namespace string
 	options   client.ReadOptions
-	// revision is set by the first listing of live keys, and applies to all later ones.
+	// revision is set by the first listing of live keys. Later listings read at it, so all layers are
+	// consistent.
 	revision uint64
-	// bytes counts the keys and values of the current side.
+	// bytes is the total size of the keys and values of the current side.
 	bytes int
 }
 
@@ -119,6 +121,7 @@ func (r *sideReader) read(ctx context.Context, side *diffSide) error {
 	if len(named) == 1 && path.Base(named[0]) != "base" {
 		parent, _ := path.Split(strings.TrimSuffix(named[0], "/"))
 		found, err := r.readLayer(ctx, side, parent+"base/")
+		// A release may not cover base/. The node then rejects the read, and the side has no base layer.
 		isOutsideRelease := side.release != "" && errors.Is(err, client.CodeInvalid)
 		if err != nil && !isOutsideRelease {
 			return err

@@ -13,9 +13,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// This file compares one file between two environments. On each side, the file's sources are its values in that
+// environment's layers, base first: for app.yaml, they may be base/app.yaml and prod/app.yaml.
+
+// pointerEscaper escapes a field's name for a JSON pointer (RFC 6901).
 var pointerEscaper = strings.NewReplacer("~", "~0", "/", "~1")
 
-// compareMerged compares the merged sources of one name. It returns nil if they are equal.
+// compareMerged merges the sources of each side, and compares the results: field by field if both are objects,
+// and otherwise as whole values. It returns nil if they are equal.
 func compareMerged(
 	env *command.Env, name string, from, to []document.Part, profile string,
 ) (*command.MergedDifference, error) {

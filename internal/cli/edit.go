@@ -60,7 +60,8 @@ func runEdit(ctx context.Context, env *command.Env, opts *editOptions) error {
 	return edit(ctx, env, c, opts.namespace, opts.key, opts.mediaType, opts.strict)
 }
 
-// edit reads a key, runs the editor, and writes the result.
+// edit reads a key, runs the editor, and writes the result unless the key has changed meanwhile. After a
+// failure, it keeps the temporary file, so that the edits aren't lost.
 func edit(
 	ctx context.Context, env *command.Env, c *client.Client, namespace, key, mediaType string, strict bool,
 ) error {
@@ -114,7 +115,8 @@ func edit(
 	return err
 }
 
-// checkEditorChanges warns if the editor changed the encoding or the line ends of a value.
+// checkEditorChanges warns if the editor changed the encoding or the line ends of a value. With strict, it then
+// returns ErrStrict.
 func checkEditorChanges(env *command.Env, file string, before, after []byte, strict bool) error {
 	added := func(mark string) bool {
 		return bytes.Contains(after, []byte(mark)) && !bytes.Contains(before, []byte(mark))

@@ -34,6 +34,7 @@ func exitStatus(err error) int {
 	var member *members.MemberError
 	var diverged *members.DivergedError
 	var unknown *members.UnknownOutcomeError
+	// The first match wins. problem is set by the errors.As in the third case, and later cases test it.
 	switch {
 	case errors.Is(err, command.ErrStrict):
 		return exitUsage
@@ -60,7 +61,8 @@ func exitStatus(err error) int {
 	return exitFailure
 }
 
-// exitUnavailable is EX_TEMPFAIL of sysexits.h.
+// exitUnavailable is the status of an agent that can't start because the store is unavailable. It is EX_TEMPFAIL
+// of sysexits.h.
 const exitUnavailable = 75
 
 // exitError ends a command with a status and no further message.

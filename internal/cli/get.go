@@ -40,7 +40,7 @@ func runGet(ctx context.Context, env *command.Env, opts *getOptions) error {
 		return err
 	}
 	defer cancel()
-	env.Reveal = true // The user asked for this value.
+	env.Reveal = true // The user named this key, so show its value even if it is sensitive.
 	entry, err := c.Get(ctx, opts.namespace, opts.key, opts.ReadOptions)
 	if err != nil {
 		return err

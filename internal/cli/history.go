@@ -51,7 +51,7 @@ func runHistory(ctx context.Context, env *command.Env, opts *historyOptions) err
 		// Flush reports write errors.
 		fmt.Fprintln(table, "REVISION\tCHANGE\tTIME\tTYPE\tBYTES\t"+opts.authors.cell("AUTHOR", "\t")+"REASON")
 	}
-	shown := 0
+	printed := 0
 	for version, err := range c.History(ctx, opts.namespace, opts.key, opts.ReadOptions) {
 		if err != nil {
 			return err
@@ -73,8 +73,8 @@ func runHistory(ctx context.Context, env *command.Env, opts *historyOptions) err
 		if err != nil {
 			return err
 		}
-		shown++
-		if shown == opts.count {
+		printed++
+		if printed == opts.count {
 			break
 		}
 	}
@@ -91,8 +91,8 @@ func authorsFlag(env *command.Env, cmd *cobra.Command, column *authorColumn) {
 }
 
 // cell returns the author followed by separator, or "" if the column is off.
-func (shown authorColumn) cell(author, separator string) string {
-	if !shown {
+func (enabled authorColumn) cell(author, separator string) string {
+	if !enabled {
 		return ""
 	}
 	return cmp.Or(author, "-") + separator

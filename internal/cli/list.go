@@ -16,7 +16,7 @@ const tableRows = 1000
 type listOptions struct {
 	client.ListOptions
 	namespace string
-	names     bool
+	namesOnly bool
 }
 
 func listCommand(env *command.Env) *cobra.Command {
@@ -32,7 +32,7 @@ Without NAMESPACE, list the namespaces and their sizes.`,
 		RunE:    command.RunE(env, runList, &opts, &opts.namespace),
 	}
 	cmd.Flags().StringVar(&opts.Prefix, "prefix", "", "only keys with this prefix")
-	cmd.Flags().BoolVar(&opts.names, "names", false, "print only the names")
+	cmd.Flags().BoolVar(&opts.namesOnly, "names", false, "print only the names")
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
 	command.RevisionFlag(env, cmd, &opts.ReadOptions)
 	command.RevealFlag(env, cmd)
@@ -45,7 +45,7 @@ func runList(ctx context.Context, env *command.Env, opts *listOptions) error {
 		env.WarnIgnored("it applies only to --output text", "names")
 	}
 	if env.NArg() == 0 {
-		return listNamespaces(ctx, env, opts.ListOptions, opts.names)
+		return listNamespaces(ctx, env, opts.ListOptions, opts.namesOnly)
 	}
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
@@ -53,7 +53,7 @@ func runList(ctx context.Context, env *command.Env, opts *listOptions) error {
 	}
 	defer cancel()
 	opts.Values = env.Output != command.OutputText
-	show, finish := entryPrinter(env, opts.names)
+	show, finish := entryPrinter(env, opts.namesOnly)
 	empty := true
 	for entry, err := range c.Entries(ctx, opts.namespace, opts.ListOptions) {
 		if err != nil {
@@ -72,7 +72,7 @@ func runList(ctx context.Context, env *command.Env, opts *listOptions) error {
 }
 
 // listNamespaces prints the namespaces.
-func listNamespaces(ctx context.Context, env *command.Env, o client.ListOptions, names bool) error {
+func listNamespaces(ctx context.Context, env *command.Env, o client.ListOptions, namesOnly bool) error {
 	if o.Release != "" {
 		return fmt.Errorf("NAMESPACE %w: a release belongs to one namespace", command.ErrArgumentMissing)
 	}
@@ -90,14 +90,14 @@ func listNamespaces(ctx context.Context, env *command.Env, o client.ListOptions,
 		return err
 	}
 	table := command.NewTable(env.Stdout) // Flush reports write errors.
-	if env.Output == command.OutputText && !names {
+	if env.Output == command.OutputText && !namesOnly {
 		fmt.Fprintln(table, "NAMESPACE\tKEYS\tSCHEMAS\tBYTES")
 	}
 	for _, n := range namespaces {
 		switch {
 		case env.Output != command.OutputText:
 			err = env.Encode(n)
-		case names:
+		case namesOnly:
 			_, err = fmt.Fprintln(env.Stdout, n.Namespace)
 		case n.UsageHidden:
 			_, err = fmt.Fprintf(table, "%s\t-\t-\t-\n", n.Namespace)
@@ -112,12 +112,12 @@ func listNamespaces(ctx context.Context, env *command.Env, o client.ListOptions,
 }
 
 // entryPrinter returns show, which prints one entry, and finish, which flushes the output.
-func entryPrinter(env *command.Env, names bool) (show func(*client.Entry) error, finish func() error) {
+func entryPrinter(env *command.Env, namesOnly bool) (show func(*client.Entry) error, finish func() error) {
 	nothing := func() error { return nil }
 	if env.Output != command.OutputText {
 		return func(e *client.Entry) error { return env.Encode(e) }, nothing
 	}
-	if names {
+	if namesOnly {
 		return func(e *client.Entry) error {
 			_, err := fmt.Fprintln(env.Stdout, e.Key)
 			return err

@@ -25,7 +25,7 @@ type logOptions struct {
 	count    int
 	follow   bool
 	// These flags require --follow.
-	exec, webhookFile, state, label string
+	exec, webhookFile, stateFile, label string
 }
 
 func logCommand(env *command.Env) *cobra.Command {
@@ -59,7 +59,7 @@ so each arrives at least once. If history lost some meanwhile, an event of kind 
 	flags.StringVar(&opts.webhookFile, "webhook-file", "",
 		"post each revision, without values, to the Slack or Mattermost URL in this `file`")
 	flags.StringVar(&opts.label, "label", "", "the cluster's `name` for the webhook and --exec (default: its context and address)")
-	flags.StringVar(&opts.state, "state", "", "keep the last delivered revision in this `file`, and resume after it")
+	flags.StringVar(&opts.stateFile, "state", "", "keep the last delivered revision in this `file`, and resume after it")
 	command.ReadFlags(cmd, &opts.ReadOptions)
 	for _, name := range []string{"to", "count", "consistency", "min-revision", "max-staleness"} {
 		cmd.MarkFlagsMutuallyExclusive("follow", name)
@@ -74,10 +74,11 @@ func (o *logOptions) check(env *command.Env) error {
 		return fmt.Errorf("--count %d: expected a number of revisions, or 0 for all", o.count)
 	case env.NArg() == 1 && o.Namespace == "":
 		return errors.New("NAMESPACE is empty; omit it for all namespaces")
+	// The range is empty: the first test compares revisions, and the second compares times.
 	case env.Changed("to") && o.to.Time.IsZero() && o.to.Revision <= o.from.Revision,
 		!o.to.Time.IsZero() && o.to.Time.Before(o.from.Time):
 		return errors.New("--to must be later than --from, and than revision 0")
-	case !o.follow && o.exec+o.webhookFile+o.state+o.label != "":
+	case !o.follow && o.exec+o.webhookFile+o.stateFile+o.label != "":
 		return errors.New("--exec, --webhook-file, --label and --state need --follow")
 	case len(o.label) > labelBytesMax:
 		return fmt.Errorf("--label has %d bytes; shorten it to %d", len(o.label), labelBytesMax)
@@ -89,8 +90,9 @@ func (o *logOptions) check(env *command.Env) error {
 	return command.RefuseEmpty(env.GivenFlags("author", "kind", "exec", "webhook-file", "state", "label"))
 }
 
+// runLog prints history page by page, newest first, or hands over to followLog for --follow.
 func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
-	opts.webhookFile, opts.state = command.TrimPath(opts.webhookFile), command.TrimPath(opts.state)
+	opts.webhookFile, opts.stateFile = command.TrimPath(opts.webhookFile), command.TrimPath(opts.stateFile)
 	if err := opts.check(env); err != nil {
 		return err
 	}
@@ -103,45 +105,47 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 		return err
 	}
 	defer c.Close()
-	o := &opts.ActivityOptions
-	o.Values = opts.webhookFile == "" // Leave values out for a webhook: more people can read a chat than the keys.
-	o.Events, o.Limit, o.After, o.Since, o.Until = true, logPageSize, opts.from.Revision, opts.from.Time, opts.to.Time
+	query := &opts.ActivityOptions
+	query.Values = opts.webhookFile == "" // Leave values out for a webhook: more people can read a chat than the keys.
+	query.Events, query.Limit, query.After, query.Since, query.Until =
+		true, logPageSize, opts.from.Revision, opts.from.Time, opts.to.Time
 	if opts.follow {
 		return followLog(ctx, env, c, opts)
 	}
 	if opts.to.Revision != 0 {
-		o.Before = opts.to.Revision + 1
+		query.Before = opts.to.Revision + 1
 	}
-	for shown := 0; ; {
-		request, cancel := context.WithTimeout(ctx, env.Timeout)
-		page, err := c.Activity(request, *o)
+	for printed := 0; ; {
+		requestCtx, cancel := context.WithTimeout(ctx, env.Timeout)
+		page, err := c.Activity(requestCtx, *query)
 		cancel()
-		if errors.Is(err, client.CodeUnsupported) && o.Events && o.Kind == "" {
+		if errors.Is(err, client.CodeUnsupported) && query.Events && query.Kind == "" {
 			env.Notef("the node is too old to show rollouts")
-			o.Events = false
+			query.Events = false
 			continue
 		} else if err != nil {
 			return err
 		}
 		for _, r := range page.Revisions {
-			if shown == opts.count && opts.count > 0 {
+			if printed == opts.count && opts.count > 0 {
 				env.Notef("older revisions follow; show them with --to %d, or raise --count", r.Revision)
 				return nil
 			}
 			if err := env.Show(r, func() error { return env.PrintLines(describeActivity(r)) }); err != nil {
 				return err
 			}
-			shown++
+			printed++
 		}
-		o.Before = page.Next
-		if o.Before == 0 {
-			if shown == 0 {
+		query.Before = page.Next
+		if query.Before == 0 {
+			if printed == 0 {
 				env.Notef("history has no matching change that you may read%s%s",
-					formatBound(" from ", o.Since), formatBound(" to ", o.Until))
+					formatBound(" from ", query.Since), formatBound(" to ", query.Until))
 			}
+			// Floor is the revision up to which history was pruned.
 			if page.Floor != 0 {
 				env.Notef("history no longer has the changes of %s up to revision %d",
-					cmp.Or(o.Namespace, "some namespaces"), page.Floor)
+					cmp.Or(query.Namespace, "some namespaces"), page.Floor)
 			}
 			return nil
 		}

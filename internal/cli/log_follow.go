@@ -17,6 +17,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file is log --follow. It long-polls the store's history, and delivers each revision at least once. The
+// position (log_position.go) is the revision up to which all were delivered; its checkpoint is the last
+// delivered revision with its time. A gap event tells the receivers that revisions may be missing, because
+// history was pruned or the store was replaced.
+
 const (
 	// followWait is the duration of one long poll.
 	followWait = 30 * time.Second
@@ -39,10 +44,11 @@ type logTailer struct {
 
 // followLog delivers new revisions until ctx ends or a permanent error occurs.
 func followLog(ctx context.Context, env *command.Env, c *client.Client, opts *logOptions) error {
-	f := &logTailer{Env: env, logOptions: opts, client: c}
-	err := f.start(ctx)
+	t := &logTailer{Env: env, logOptions: opts, client: c}
+	err := t.start(ctx)
+	// The first round doesn't wait for new revisions.
 	for wait := time.Duration(0); err == nil; wait = followWait {
-		err = f.catchUp(ctx, wait)
+		err = t.catchUp(ctx, wait)
 	}
 	if ctx.Err() != nil {
 		return nil
@@ -51,83 +57,85 @@ func followLog(ctx context.Context, env *command.Env, c *client.Client, opts *lo
 }
 
 // start sets the initial position. It prefers the --state file, then --from, then the store's current revision.
-func (f *logTailer) start(ctx context.Context) error {
-	present, err := f.read(ctx, math.MaxInt64, 0, 0)
+func (t *logTailer) start(ctx context.Context) error {
+	// No revision is that high, so this read only returns the store's current revision.
+	present, err := t.read(ctx, math.MaxInt64, 0, 0)
 	if err != nil {
 		return err
 	}
-	cluster, err := f.cluster(ctx)
+	cluster, err := t.readCluster(ctx)
 	if err != nil {
 		return err
 	}
 	if cluster.FeatureLevel < eventLevel {
-		f.Warnf("the store records only writes of keys; for events, run: %s settings set --feature-level %d",
-			f.ProgramName(), eventLevel)
+		t.Warnf("the store records only writes of keys; for events, run: %s settings set --feature-level %d",
+			t.ProgramName(), eventLevel)
 	}
-	f.warnOfEmptySelection(ctx)
-	f.recordCluster(cluster)
-	text, err := bounded.ReadFile(f.state, positionBytesMax)
+	t.warnOfEmptySelection(ctx)
+	t.recordCluster(cluster)
+	// Without --state, the name is empty, and the read fails with ErrNotExist.
+	text, err := bounded.ReadFile(t.stateFile, positionBytesMax)
 	switch {
 	case err == nil:
-		return f.resume(string(text))
+		return t.resume(string(text))
 	case !errors.Is(err, fs.ErrNotExist):
 		return fmt.Errorf("--state: %w", err)
-	case f.Changed("from"):
-		return f.advance(f.from.Revision)
+	case t.Changed("from"):
+		return t.advance(t.from.Revision)
 	}
-	return f.advance(present.Revision)
+	return t.advance(present.Revision)
 }
 
 // warnOfEmptySelection warns if the namespace, prefix or author matches nothing. After a typo, the command would
 // wait forever.
-func (f *logTailer) warnOfEmptySelection(ctx context.Context) {
-	if f.Namespace != "" {
-		f.WarnIfEmpty(ctx, f.client, f.Namespace, f.Prefix, client.ReadOptions{})
+func (t *logTailer) warnOfEmptySelection(ctx context.Context) {
+	if t.Namespace != "" {
+		t.WarnIfEmpty(ctx, t.client, t.Namespace, t.Prefix, client.ReadOptions{})
 	}
-	if f.Namespace == "" && f.Prefix != "" && f.historyLacks(ctx, client.ActivityOptions{Prefix: f.Prefix, Kind: "keys"}) {
-		f.Warnf("history has no change of a key with the prefix %q; a prefix doesn't include the namespace", f.Prefix)
+	if t.Namespace == "" && t.Prefix != "" && t.historyLacks(ctx, client.ActivityOptions{Prefix: t.Prefix, Kind: "keys"}) {
+		t.Warnf("history has no change of a key with the prefix %q; a prefix doesn't include the namespace", t.Prefix)
 	}
-	if f.Author != "" &&
-		f.historyLacks(ctx, client.ActivityOptions{Namespace: f.Namespace, Author: f.Author, Events: true}) {
-		f.Warnf("history has no change by %q; name the author as the log prints it, such as token:ci", f.Author)
+	if t.Author != "" &&
+		t.historyLacks(ctx, client.ActivityOptions{Namespace: t.Namespace, Author: t.Author, Events: true}) {
+		t.Warnf("history has no change by %q; name the author as the log prints it, such as token:ci", t.Author)
 	}
 }
 
 // historyLacks reports whether the options certainly select nothing.
-func (f *logTailer) historyLacks(ctx context.Context, o client.ActivityOptions) bool {
-	ctx, cancel := context.WithTimeout(ctx, f.Timeout)
+func (t *logTailer) historyLacks(ctx context.Context, o client.ActivityOptions) bool {
+	ctx, cancel := context.WithTimeout(ctx, t.Timeout)
 	defer cancel()
 	o.Limit = 1
-	page, err := f.client.Activity(ctx, o)
+	page, err := t.client.Activity(ctx, o)
 	return err == nil && len(page.Revisions) == 0 && page.Next == 0
 }
 
 // resume continues at the position in the text of --state.
-func (f *logTailer) resume(text string) error {
+func (t *logTailer) resume(text string) error {
 	saved, ok := parsePosition(text)
 	if !ok {
-		return fmt.Errorf("--state %s holds no revision; name another file, or remove it to start from now", f.state)
+		return fmt.Errorf("--state %s holds no revision; name another file, or remove it to start from now", t.stateFile)
 	}
-	if saved.after != 0 { // Otherwise the last run was still looking for the time of --from.
-		f.Since = time.Time{}
+	if saved.after != 0 { // The position replaces the time in --from, unless the last run never advanced.
+		t.Since = time.Time{}
 	}
-	saved.clusterID = cmp.Or(saved.clusterID, f.clusterID)
-	f.position = saved
-	return f.advance(saved.after)
+	saved.clusterID = cmp.Or(saved.clusterID, t.clusterID)
+	t.position = saved
+	return t.advance(saved.after)
 }
 
 // advance moves the position to revision, and saves it in the --state file if there is one.
-func (f *logTailer) advance(revision uint64) error {
-	f.after = revision
-	if f.state == "" {
+func (t *logTailer) advance(revision uint64) error {
+	t.after = revision
+	if t.stateFile == "" {
 		return nil
 	}
-	return atomicfile.Write(f.state, f.encode())
+	return atomicfile.Write(t.stateFile, t.encode())
 }
 
-func (f *logTailer) cluster(ctx context.Context) (cluster *client.Cluster, err error) {
-	err = f.retry(ctx, "reading the cluster's ID", f.Timeout, func(ctx context.Context) (err error) {
-		cluster, err = f.client.Cluster(ctx)
+func (t *logTailer) readCluster(ctx context.Context) (cluster *client.Cluster, err error) {
+	err = t.retry(ctx, "reading the cluster's ID", t.Timeout, func(ctx context.Context) (err error) {
+		cluster, err = t.client.Cluster(ctx)
 		return err
 	})
 	return cluster, err
@@ -136,30 +144,30 @@ func (f *logTailer) cluster(ctx context.Context) (cluster *client.Cluster, err e
 // catchUp waits for new revisions, and delivers them oldest first. The node returns pages newest first. So
 // catchUp pages back to the oldest, keeping only a stack of cursors, and then reads the newer pages again as it
 // pops them.
-func (f *logTailer) catchUp(ctx context.Context, wait time.Duration) error {
-	page, err := f.read(ctx, f.after, 0, wait)
+func (t *logTailer) catchUp(ctx context.Context, wait time.Duration) error {
+	page, err := t.read(ctx, t.after, 0, wait)
 	if err != nil {
 		return err
 	}
-	cluster, err := f.cluster(ctx)
+	cluster, err := t.readCluster(ctx)
 	if err != nil {
 		return err
 	}
-	replaced, err := f.storeWasReplaced(ctx, cluster, page.Revision)
+	replaced, err := t.storeWasReplaced(ctx, cluster, page.Revision)
 	if err != nil {
 		return err
 	}
-	f.recordCluster(cluster)
+	t.recordCluster(cluster)
 	if replaced {
-		return f.startOver(ctx, page.Revision)
+		return t.startOver(ctx, page.Revision)
 	}
-	for cursors := []uint64{page.Revision + 1}; err == nil; page, err = f.read(ctx, f.after, cursors[len(cursors)-1], 0) {
+	for cursors := []uint64{page.Revision + 1}; err == nil; page, err = t.read(ctx, t.after, cursors[len(cursors)-1], 0) {
 		if page.Next != 0 {
 			cursors = append(cursors, page.Next)
 			continue
 		}
 		end := cursors[len(cursors)-1] - 1
-		if err := f.deliverPage(ctx, page, end); err != nil || len(cursors) == 1 {
+		if err := t.deliverPage(ctx, page, end); err != nil || len(cursors) == 1 {
 			return err
 		}
 		cursors = cursors[:len(cursors)-1]
@@ -170,104 +178,107 @@ func (f *logTailer) catchUp(ctx context.Context, wait time.Duration) error {
 // storeWasReplaced reports whether the store, now at revision, has a different history than the position refers
 // to. The cluster ID and the revision aren't enough to decide: a recreated store may have the old ID and more
 // revisions. So it also compares the checkpoint's time or, failing that, the members' IDs.
-func (f *logTailer) storeWasReplaced(ctx context.Context, cluster *client.Cluster, revision uint64) (bool, error) {
-	otherID := cluster.ClusterID != "" && cluster.ClusterID != f.clusterID
-	if otherID || revision < f.after {
+func (t *logTailer) storeWasReplaced(ctx context.Context, cluster *client.Cluster, revision uint64) (bool, error) {
+	otherID := cluster.ClusterID != "" && cluster.ClusterID != t.clusterID
+	if otherID || revision < t.after {
 		return true, nil
 	}
-	if f.checkpoint.revision == 0 {
-		return f.allMembersReplaced(cluster), nil
+	if t.checkpoint.revision == 0 {
+		return t.allMembersReplaced(cluster), nil
 	}
 	var page *client.ActivityPage
 	checkpointQuery := client.ActivityOptions{
-		Namespace: f.Namespace,
-		After:     f.checkpoint.revision - 1,
-		Before:    f.checkpoint.revision + 1,
+		Namespace: t.Namespace,
+		After:     t.checkpoint.revision - 1,
+		Before:    t.checkpoint.revision + 1,
 		Events:    true,
 	}
-	err := f.retry(ctx, "reading the log", f.Timeout, func(ctx context.Context) (err error) {
-		page, err = f.client.Activity(ctx, checkpointQuery)
+	err := t.retry(ctx, "reading the log", t.Timeout, func(ctx context.Context) (err error) {
+		page, err = t.client.Activity(ctx, checkpointQuery)
 		return err
 	})
 	if err != nil {
 		return false, err
 	}
 	if len(page.Revisions) == 0 { // The checkpoint may have been pruned from history.
-		return f.allMembersReplaced(cluster), nil
+		return t.allMembersReplaced(cluster), nil
 	}
-	return page.Revisions[0].Time.UnixMilli() != f.checkpoint.millis, nil
+	return page.Revisions[0].Time.UnixMilli() != t.checkpoint.millis, nil
 }
 
 // startOver delivers a gap event for a replaced store, which is now at revision. It moves the position to just
 // before that store's first undelivered event.
-func (f *logTailer) startOver(ctx context.Context, revision uint64) error {
-	next := f.after // A restored store shares the history that was already delivered.
-	if revision < max(f.after, restoredRevisionMin) {
+func (t *logTailer) startOver(ctx context.Context, revision uint64) error {
+	next := t.after // A restored store shares the history that was already delivered.
+	// A recreated store, or one that is behind the position, is delivered from its start.
+	if revision < max(t.after, restoredRevisionMin) {
 		next = 0
-		f.reportedFloor = 0
+		t.reportedFloor = 0
 	}
-	f.checkpoint = checkpoint{}
-	return f.deliverGap(ctx, next, fmt.Sprintf("the store was replaced after revision %d; its last events may be missing, and those of the new store follow", f.after))
+	t.checkpoint = checkpoint{}
+	return t.deliverGap(ctx, next, fmt.Sprintf("the store was replaced after revision %d; its last events may be missing, and those of the new store follow", t.after))
 }
 
 // deliverPage delivers a page's revisions oldest first, and advances the position to end. If history was pruned
 // further than last reported, it first delivers a gap event.
-func (f *logTailer) deliverPage(ctx context.Context, page *client.ActivityPage, end uint64) error {
-	if page.Floor > f.reportedFloor {
-		f.reportedFloor = page.Floor
+func (t *logTailer) deliverPage(ctx context.Context, page *client.ActivityPage, end uint64) error {
+	if page.Floor > t.reportedFloor {
+		t.reportedFloor = page.Floor
 		text := fmt.Sprintf("history no longer has changes of %s up to revision %d; some after revision %d may be missing",
-			cmp.Or(f.Namespace, "some namespaces"), page.Floor, f.after)
-		if err := f.deliverGap(ctx, f.after, text); err != nil {
+			cmp.Or(t.Namespace, "some namespaces"), page.Floor, t.after)
+		if err := t.deliverGap(ctx, t.after, text); err != nil {
 			return err
 		}
 	}
 	for _, r := range slices.Backward(page.Revisions) {
-		f.checkpoint = checkpoint{r.Revision, r.Time.UnixMilli()}
-		if err := f.deliver(ctx, r, r.Revision); err != nil {
+		t.checkpoint = checkpoint{r.Revision, r.Time.UnixMilli()}
+		if err := t.deliver(ctx, r, r.Revision); err != nil {
 			return err
 		}
 	}
-	if end == f.after {
+	if end == t.after {
 		return nil
 	}
-	return f.advance(end)
+	return t.advance(end)
 }
 
 // deliverGap notifies every output that events may be missing, and moves to position.
-func (f *logTailer) deliverGap(ctx context.Context, position uint64, text string) error {
+func (t *logTailer) deliverGap(ctx context.Context, position uint64, text string) error {
 	event := &client.ActivityEvent{Kinds: []string{"gap"}, Text: text}
-	return f.deliver(ctx, client.Activity{Revision: position, Namespace: f.Namespace,
+	return t.deliver(ctx, client.Activity{Revision: position, Namespace: t.Namespace,
 		Time: time.Now().UTC(), Changes: []client.KeyChange{}, Event: event}, position)
 }
 
 // deliver sends a revision to standard output, --exec and the webhook. It saves the position only after all of
 // them have succeeded, so each revision arrives at least once.
-func (f *logTailer) deliver(ctx context.Context, r client.Activity, position uint64) error {
-	cluster := cmp.Or(f.label, f.ClusterName())
-	err := f.Show(r, func() error { return f.PrintLines(describeActivity(r)) })
-	if err == nil && f.exec != "" {
-		err = f.retry(ctx, "--exec", f.Timeout, func(ctx context.Context) error {
-			return execEvent(ctx, f.Env, f.exec, cluster, r)
+func (t *logTailer) deliver(ctx context.Context, r client.Activity, position uint64) error {
+	cluster := cmp.Or(t.label, t.ClusterName())
+	err := t.Show(r, func() error { return t.PrintLines(describeActivity(r)) })
+	if err == nil && t.exec != "" {
+		err = t.retry(ctx, "--exec", t.Timeout, func(ctx context.Context) error {
+			return execEvent(ctx, t.Env, t.exec, cluster, r)
 		})
 	}
-	if err == nil && f.webhookFile != "" {
-		err = f.retry(ctx, "the webhook", f.Timeout, func(ctx context.Context) error {
-			return postEvent(ctx, f.webhookFile, cluster, r)
+	if err == nil && t.webhookFile != "" {
+		err = t.retry(ctx, "the webhook", t.Timeout, func(ctx context.Context) error {
+			return postEvent(ctx, t.webhookFile, cluster, r)
 		})
 	}
 	if err != nil {
 		return err
 	}
-	return f.advance(position)
+	return t.advance(position)
 }
 
-func (f *logTailer) read(
+// read returns the newest page of revisions between after and before, both exclusive. A before of 0 sets no
+// upper bound. The node waits up to wait for a revision.
+func (t *logTailer) read(
 	ctx context.Context, after, before uint64, wait time.Duration,
 ) (page *client.ActivityPage, err error) {
-	o := f.ActivityOptions
+	o := t.ActivityOptions
 	o.After, o.Before, o.Wait = after, before, wait
-	err = f.retry(ctx, "reading the log", wait+f.Timeout, func(ctx context.Context) (err error) {
-		page, err = f.client.Activity(ctx, o)
+	err = t.retry(ctx, "reading the log", wait+t.Timeout, func(ctx context.Context) (err error) {
+		page, err = t.client.Activity(ctx, o)
 		return err
 	})
 	return page, err
@@ -275,7 +286,7 @@ func (f *logTailer) read(
 
 // retry repeats a step with backoff until it succeeds, ctx ends, or a node returns a permanent error. timeout
 // limits each attempt.
-func (f *logTailer) retry(
+func (t *logTailer) retry(
 	ctx context.Context, stepName string, timeout time.Duration, step func(context.Context) error,
 ) error {
 	for backoff := (bounded.Backoff{Min: time.Second, Max: time.Minute}); ; {
@@ -283,6 +294,7 @@ func (f *logTailer) retry(
 		err := step(attempt)
 		cancel()
 		failure, ok := errors.AsType[*client.Error](err)
+		// An error is permanent if a node sent it with a status below 500 and didn't mark it as retryable.
 		if err == nil || ctx.Err() != nil ||
 			(ok && failure.Code != "" && !failure.Retryable && failure.Status < http.StatusInternalServerError) {
 			return err
@@ -292,7 +304,7 @@ func (f *logTailer) retry(
 		if fromWebhook {
 			delay = max(delay, webhookErr.retryAfter)
 		}
-		f.Warnf("%s failed: %v; retrying in %v", stepName, command.Message(err), delay)
+		t.Warnf("%s failed: %v; retrying in %v", stepName, command.Message(err), delay)
 		if !bounded.Sleep(ctx, delay) {
 			return err
 		}

@@ -21,6 +21,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file holds the two outputs to which log --follow can pass each revision: the shell command in --exec, and
+// a Slack or Mattermost webhook. The caller retries after an error.
+
 const (
 	webhookURLBytesMax = 8 << 10
 	// chatRunesMax keeps a message within the limits of Slack and Mattermost, also when every character is escaped.
@@ -50,6 +53,7 @@ func execEvent(ctx context.Context, env *command.Env, line, cluster string, r cl
 	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay =
 		bytes.NewReader(append(event, '\n')), env.RawErr, env.RawErr, time.Second
 	err := cmd.Run()
+	// Only the exit status counts. Run also fails if a background child keeps the output open beyond WaitDelay.
 	if cmd.ProcessState == nil || !cmd.ProcessState.Success() {
 		return errors.Join(ctx.Err(), err)
 	}
@@ -99,6 +103,7 @@ func postEvent(ctx context.Context, file, cluster string, r client.Activity) err
 	defer reply.Body.Close()
 	// The body is only used in the error message.
 	replyBody, _ := io.ReadAll(io.LimitReader(reply.Body, errorBodyBytesMax))
+	// Any 2xx status is a success.
 	if reply.StatusCode/100 == 2 {
 		return nil
 	}
@@ -120,7 +125,7 @@ type webhookError struct {
 func (e *webhookError) Error() string {
 	text := fmt.Sprintf("the receiver answered HTTP %d", e.status)
 	switch {
-	case e.status/100 == 3: // Its body repeats the new URL, which is a secret too.
+	case e.status/100 == 3: // Don't quote the body of a redirect: it repeats the new URL, which is a secret too.
 		return text + ", a redirect; put the final URL into --webhook-file"
 	case e.reason != "":
 		return text + ": " + e.reason
@@ -177,6 +182,7 @@ func escapeForChat(text string) string {
 	}
 	for i, r := range runes {
 		out.WriteRune(r)
+		// Break up "@here" and "example.com". Leave "1.5", "10:30" and punctuation before a space alone.
 		if i+1 < len(runes) && (strings.ContainsRune("@#~]<&", r) ||
 			(strings.ContainsRune(".:。", r) && !unicode.IsDigit(runes[i+1]))) && !unicode.IsSpace(runes[i+1]) {
 			out.WriteRune('\u200b')

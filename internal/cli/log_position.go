@@ -65,12 +65,12 @@ func (p *position) encode() []byte {
 // parsePosition parses the output of encode. ok is false if the text is malformed.
 func parsePosition(text string) (p position, ok bool) {
 	lines := strings.Split(command.Trim(text), "\n")
-	revision, store, _ := strings.Cut(command.Trim(lines[0]), " ")
+	revision, clusterID, _ := strings.Cut(command.Trim(lines[0]), " ")
 	after, err := strconv.ParseUint(revision, 10, 64)
 	if err != nil {
 		return position{}, false
 	}
-	p = position{after: after, clusterID: store}
+	p = position{after: after, clusterID: clusterID}
 	for _, line := range lines[1:] {
 		name, rest, _ := strings.Cut(line, " ")
 		switch name {

@@ -44,6 +44,8 @@ flag or variable gives another credential. --timeout doesn't limit the wait for 
 	return cmd
 }
 
+// runLogin signs the user in with the cluster's provider. It saves the tokens only after a request with the ID
+// token has succeeded.
 func runLogin(ctx context.Context, env *command.Env, opts *loginOptions) error {
 	env.WarnIgnored("login gets a credential of its own", credentialFlags...)
 	store := login.OpenStore(env.Getenv)
@@ -127,11 +129,13 @@ func trustedProvider(
 		return config, fmt.Errorf("the cluster's provider: %w", err)
 	}
 	for _, endpoint := range env.Endpoints {
+		// CheckProviderURL accepts plain HTTP only on loopback.
 		if env.Kube.Tunnel == nil && strings.HasPrefix(endpoint, "http:") && admin.CheckProviderURL(endpoint) != nil {
 			env.Warnf("your token would travel to %s without TLS; use the HTTPS port", endpoint)
 		}
 	}
 	session, err := store.Find(ctx, env.SessionTargets())
+	// Don't ask again if the saved session has the same issuer and client.
 	if old := session.Provider; err != nil || (old.Issuer == config.Issuer && old.ClientID == config.ClientID) {
 		config.CA = cmp.Or(config.CA, old.CA)
 		return config, err
@@ -145,6 +149,7 @@ func trustedProvider(
 	return config, err
 }
 
+// signIn gets tokens by the device flow with --device, and otherwise through a browser on this machine.
 func signIn(ctx context.Context, env *command.Env, provider *login.Provider, opts *loginOptions) (login.Tokens, error) {
 	if opts.device {
 		return provider.Device(ctx, func(address, code string) {

@@ -38,6 +38,7 @@ func Main(version string, exit func(status int)) {
 	signal.Notify(signals, syscall.SIGINT, syscall.SIGTERM)
 	p.Interrupts = signals
 	go func() {
+		// Wait for the first signal. Skip Ctrl-C while an editor runs, because it is meant for the editor.
 		for s := range signals {
 			if s != syscall.SIGINT || !p.Editing.Load() {
 				break

@@ -66,6 +66,7 @@ func runPatch(ctx context.Context, env *command.Env, opts *patchOptions) error {
 			return 0, err
 		}
 		revision, err := w.Patch(w.Ctx, opts.namespace, opts.key, patch, opts.PatchOptions)
+		// A node patches only JSON. Other formats are patched here and written back.
 		if errors.Is(err, client.CodeNotPatchable) {
 			revision, err = patchFile(env, w, opts, patch, err)
 		}
@@ -76,7 +77,8 @@ func runPatch(ctx context.Context, env *command.Env, opts *patchOptions) error {
 	})
 }
 
-// warnOfBrokenMerge warns if a stored overlay breaks the schema of its base. The write has
+// warnOfBrokenMerge warns if the patched key is an overlay, such as prod/app.yaml over base/app.yaml, and the
+// merged document breaks the base's schema. It asks the node with a dry run of the stored value. The write has
 // succeeded, so it ignores errors.
 func warnOfBrokenMerge(env *command.Env, w command.Conn, namespace, key string) {
 	if !strings.Contains(key, "/") { // An overlay is in a folder.

@@ -17,12 +17,14 @@ const patchAttemptsMax = 8
 // For any other value it returns notPatchable, the node's error.
 func patchFile(env *command.Env, w command.Conn, opts *patchOptions, patch []byte, notPatchable error) (uint64, error) {
 	var read client.ReadOptions
-	if opts.IdempotencyKey != "" { // A repeated command must send the same value as the first one.
+	// A repeated command must send the same value as the first one, so it reads the revision in --if-match.
+	if opts.IdempotencyKey != "" {
 		read.Revision = opts.IfRevision
 	}
 	for attempt := 1; ; attempt++ {
 		entry, err := w.Get(w.Ctx, opts.namespace, opts.key, read)
-		if read.Revision != 0 && errors.Is(err, client.CodePruned) { // The key's current value outlives history.
+		// History no longer has that revision, but the key's current value may still be the same one.
+		if read.Revision != 0 && errors.Is(err, client.CodePruned) {
 			entry, err = w.Get(w.Ctx, opts.namespace, opts.key, client.ReadOptions{})
 		}
 		if err != nil {
@@ -44,6 +46,8 @@ func patchFile(env *command.Env, w command.Conn, opts *patchOptions, patch []byt
 			DryRun:         opts.DryRun,
 			IdempotencyKey: opts.IdempotencyKey,
 		}
+		// IfExists stands for --if-match '*'. Still require the revision that was read, or a concurrent write
+		// would be lost.
 		if opts.IfExists {
 			put.IfRevision = entry.Revision
 		}

@@ -56,6 +56,8 @@ disk. --timeout applies to each request.`,
 	return cmd
 }
 
+// runPurge purges the namespace, unless --status is set. It then waits for the members to rewrite their disks,
+// and fails unless all have done so.
 func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 	if opts.key == "" && env.Changed("key") {
 		return errors.New("--key is empty; name the leaked key, or omit the flag")
@@ -137,7 +139,7 @@ func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeO
 func awaitDisks(
 	ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions,
 ) (*client.PurgeStatus, error) {
-	for end, missed := time.Now().Add(opts.wait), 0; ; {
+	for deadline, unreachablePolls := time.Now().Add(opts.wait), 0; ; {
 		requestCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 		status, err := c.PurgeStatus(requestCtx, opts.namespace)
 		cancel()
@@ -147,11 +149,13 @@ func awaitDisks(
 		anyDiskIs := func(state client.DiskState) bool {
 			return slices.ContainsFunc(status.Members, func(d client.PurgedDisk) bool { return d.State == state })
 		}
-		missed++
+		unreachablePolls++
 		if !anyDiskIs(client.DiskUnreachable) {
-			missed = 0
+			unreachablePolls = 0
 		}
-		if (!anyDiskIs(client.DiskRewriting) && (missed == 0 || missed >= unreachablePollsMax)) || !time.Now().Before(end) {
+		// Stop if no disk is being rewritten and no unreachable member has polls left, or if --wait has passed.
+		if (!anyDiskIs(client.DiskRewriting) && (unreachablePolls == 0 || unreachablePolls >= unreachablePollsMax)) ||
+			!time.Now().Before(deadline) {
 			return status, nil
 		}
 		select {

@@ -12,6 +12,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A purge removes a namespace's history, but keeps its releases, which are named, unchanging copies of keys. So
+// a leaked value can survive in a release. This file finds such releases and says how to remove them. If a
+// channel serves the release to readers, a newer release must be rolled out first.
+
 // checkReleases reports the values that would survive a purge. With --key, it fails if a release holds an older
 // version of the key or, without --force, if the key is unknown.
 func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
@@ -23,6 +27,7 @@ func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 	}
 	readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
+	// Only the newest version is read. It shows that the key is known.
 	for version, err := range c.History(readCtx, opts.namespace, opts.key, client.ReadOptions{}) {
 		if errors.Is(err, client.ErrNotFound) {
 			break
@@ -138,7 +143,8 @@ func rolloutSteps(
 		fmt.Fprintf(&step, "Channel %s serves %s. Roll out the new value first: ", ch.Name, strings.Join(served, " and "))
 		fmt.Fprintf(&step, "{conclave} rollout start %s %s%s", namespace, ch.Name, command.ConnectionFlags(env))
 		for _, check := range ch.Policy.Checks {
-			// The policy has no commands. rollout start rejects an empty one, but it would run a placeholder.
+			// The policy names its checks, but has no commands for them. Leave the command empty: rollout start
+			// rejects that, whereas it would run a placeholder that the user forgot to replace.
 			step.WriteString(" --check " + command.ShellWord(check) + "=")
 			hasChecks = true
 		}
@@ -154,7 +160,7 @@ func rolloutSteps(
 	return steps
 }
 
-// servedReleases returns those of the releases that are a channel's stable release or its candidate.
+// servedReleases returns those of the releases that are a channel's stable release, or that it is rolling out.
 func servedReleases(ch *client.Channel, releases []string) (served []string) {
 	running := ch.Rollout != nil && ch.Rollout.State == client.RolloutRunning
 	for _, name := range releases {
@@ -177,7 +183,8 @@ func olderReleases(
 		return nil, err
 	}
 	if slices.ContainsFunc(releases, func(r client.Release) bool { return r.Layers != "" }) {
-		// A caller who may read only some layers gets a partial list. This read refuses that caller.
+		// A caller who may read only some layers gets a partial list, which could miss a release. Reading the
+		// usage needs the whole namespace, so it fails for such a caller.
 		if _, err := c.NamespaceUsage(listCtx, opts.namespace, client.ReadOptions{}); err != nil {
 			return nil, err
 		}
@@ -211,7 +218,8 @@ func holdsOlder(
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	for d, err := range c.Diff(ctx, opts.namespace, o) {
-		// The key sorts before longer keys that start with it.
+		// With --key, only the first difference can be that key, because it sorts before longer keys that start
+		// with it.
 		if err != nil || (opts.key != "" && d.Key != opts.key) {
 			return false, err
 		}

@@ -79,6 +79,7 @@ manages it. With --strict, a broken render gives exit status 2.`,
 	return cmd
 }
 
+// runPut chooses the media type, as the command's help describes, and writes the value.
 func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error) {
 	p := &putter{Env: env, putOptions: opts}
 	if p.source, err = command.ReadValue(env, opts.file, opts.value); err != nil {
@@ -92,6 +93,7 @@ func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error)
 	case p.Type != "":
 	case env.Changed("value"):
 		p.Type = textType
+		// KeepType makes the node keep a JSON or YAML type if the value parses as that.
 		p.KeepType = true
 		if p.strict {
 			return env.Write(ctx, p.sendStrictValue)
@@ -101,7 +103,7 @@ func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error)
 	case p.IfAbsent:
 		p.Type = binaryType
 	default:
-		return env.Write(ctx, p.keepType)
+		return env.Write(ctx, p.sendWithCurrentType)
 	}
 	return env.Write(ctx, func(w command.Conn) (uint64, error) { return p.send(w, p.PutOptions) })
 }
@@ -147,6 +149,7 @@ func (p *putter) sendStrictValue(w command.Conn) (uint64, error) {
 			document.Part{Key: p.key, MediaType: entry.Type, Value: p.source.Data}); err != nil {
 			return 0, err
 		}
+		// The value was checked above, so send needn't check it again as text.
 		p.checkedType = o.Type
 	case err != nil && !errors.Is(err, client.ErrNotFound) && !command.Denied(err):
 		return 0, err
@@ -159,7 +162,7 @@ func (p *putter) checkRenders(w command.Conn, mediaType string) error {
 	put := client.Operation{Op: client.OpPut, Key: p.key, Value: p.source.Data, Type: mediaType}
 	result, err := w.Check(w.Ctx, client.Txn{Namespace: p.namespace, Then: []client.Operation{put}})
 	switch {
-	// an older node, or too many escapes for JSON
+	// The node is too old for the check, or JSON escapes made the request too large.
 	case errors.Is(err, client.CodeNoEndpoint), errors.Is(err, client.CodeTooLarge):
 		p.Warnf("the node didn't check the renders of the key's folder")
 		return nil
@@ -169,9 +172,9 @@ func (p *putter) checkRenders(w command.Conn, mediaType string) error {
 	return err
 }
 
-// keepType writes the value with the key's current media type. The write requires the
+// sendWithCurrentType writes the value with the key's current media type. The write requires the
 // revision that was read, so it can't undo a concurrent change of the type.
-func (p *putter) keepType(w command.Conn) (uint64, error) {
+func (p *putter) sendWithCurrentType(w command.Conn) (uint64, error) {
 	for races := 0; ; races++ {
 		entry, err := w.Get(w.Ctx, p.namespace, p.key, client.ReadOptions{})
 		if err != nil && !errors.Is(err, client.ErrNotFound) {
@@ -179,13 +182,17 @@ func (p *putter) keepType(w command.Conn) (uint64, error) {
 		}
 		o := p.PutOptions
 		o.Type = binaryType
+		// Keep the key's type, unless that would label invalid UTF-8 as UTF-8 text.
 		if entry != nil && (entry.Type != textType || utf8.Valid(p.source.Data)) {
 			o.Type = entry.Type
 		}
+		// After an unknown outcome, the advice prints RepeatFlags, with which the user can resend this exact
+		// request.
 		p.RepeatFlags = " --type '" + strings.ReplaceAll(o.Type, "'", `'\''`) + "'"
 		switch {
 		case o.IdempotencyKey != "":
 			return p.sendRepeatable(w, o)
+		// Add no condition if the user gave a revision, if --if-match '*' found no key, or on the last attempt.
 		case o.IfRevision != 0, o.IfExists && entry == nil, races == typeRacesMax:
 			return p.send(w, o)
 		case entry == nil:

@@ -18,8 +18,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// shownDocument is the JSON form of a document.
-type shownDocument struct {
+// documentJSON is the JSON form of a document.
+type documentJSON struct {
 	Type   string  `json:"type"`
 	ETag   string  `json:"etag"`
 	Text   *string `json:"text,omitempty"`
@@ -50,7 +50,8 @@ type renderOptions struct {
 	namespace string
 	schema    string
 	explain   bool
-	collect   func()
+	// collect copies --overlay and --key into RenderOptions. Call it after the flags are parsed.
+	collect func()
 }
 
 func renderCommand(env *command.Env) *cobra.Command {
@@ -89,6 +90,7 @@ func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error
 	opts.collect()
 	keys := opts.Keys.Names()
 	if len(keys) > 0 && !env.Changed("format") {
+		// An empty format selects the format of the first file.
 		opts.Format = ""
 	}
 	for name, value := range map[string]string{
@@ -142,24 +144,26 @@ func printDocument(
 	}
 	warnIfStale(env, o.ReadOptions)
 	warnUnusedSources(env, o, document)
-	// Nodes of version 0.2.0 don't warn about such a variable, and no node inspects a stored file.
+	// Warn about a variable such as LD_PRELOAD, unless the node has done so. Nodes of version 0.2.0 never do,
+	// and no node inspects a file that it returns as stored.
 	if name := agent.LoaderVariable(o.Format, document.Bytes); name != "" &&
 		!strings.Contains(strings.Join(document.Warnings, ""), name) {
 		env.Warnf("the variable %s controls the C library and can make it load code; conclave agent refuses it, so rename its key", name)
 	}
-	shown := shownDocument{Type: document.Type, ETag: document.ETag}
+	output := documentJSON{Type: document.Type, ETag: document.ETag}
 	if utf8.Valid(document.Bytes) {
 		text := string(document.Bytes)
-		shown.Text = &text
+		output.Text = &text
 	} else {
-		shown.Base64 = document.Bytes
+		output.Base64 = document.Bytes
 	}
-	return env.Show(shown, func() error {
+	return env.Show(output, func() error {
 		_, err := env.Stdout.Write(document.Bytes)
 		return err
 	})
 }
 
+// explainDocument prints the key, revision and author that each field of the document comes from.
 func explainDocument(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
 ) error {
@@ -185,11 +189,12 @@ func explainDocument(
 	})
 }
 
-// warnLayers warns about mistyped prefixes, unless the render failed for another cause.
+// warnLayers warns if --prefix or an --overlay looks mistyped. err is the render's error; after an error other
+// than a conflict, it does nothing.
 func warnLayers(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions, err error,
 ) {
-	// A caller may be allowed only these keys.
+	// With --key, don't list the layers: the caller may be allowed to read only the named keys.
 	if (err != nil && !errors.Is(err, client.CodeRenderConflict)) || len(o.Keys.Names()) > 0 {
 		return
 	}

@@ -29,7 +29,8 @@ func checkRender(ctx context.Context, env *command.Env, c *client.Client, opts *
 		return err
 	}
 	warnIfStale(env, opts.ReadOptions)
-	opts.Standing = nil // The second read is as old as this one, and needs no warning of its own.
+	// Don't record the staleness of the caller's own read. It gets the same document, so one warning is enough.
+	opts.Standing = nil
 	if opts.Release == "" {
 		opts.Revision = rendered.Revision
 	}

@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file is the revert command, which undoes one revision. A conflict is a key of that revision that has
+// changed again since. The node's preview tries to merge each conflict: Merged is then the value with only the
+// revision's fields undone, and otherwise Refusal says why that failed. Before is the key's current entry.
+
 // namedConflictsMax limits the keys in the error of a revert.
 const namedConflictsMax = 10
 
@@ -32,6 +36,7 @@ func (e *revertConflictError) Error() string {
 	p := e.preview
 	var keys []string
 	unnamed := p.Conflicts
+	// Changes lists the conflicts first, and may be truncated.
 	for _, c := range p.Changes[:min(p.Conflicts, len(p.Changes))] {
 		switch {
 		case c.Merged != nil:
@@ -91,6 +96,8 @@ command prints a diff on standard error and asks for confirmation, unless you pa
 	})
 }
 
+// runRevert has the node revert the revision. If there are conflicts and all of them merge, it writes the merged
+// values in a transaction instead.
 func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error {
 	revision, err := strconv.ParseUint(command.Trim(opts.revision), 10, 64)
 	if err != nil || revision == 0 {
@@ -120,6 +127,7 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 				return c.Revert(ctx, opts.namespace, revision, opts.RevertOptions)
 			})
 	}
+	// --yes skipped the preview. Get it now, to see whether the conflicts merge.
 	if opts.yes && errors.Is(err, client.ErrChanged) && !errors.Is(err, client.ErrOutcomeUnknown) {
 		preview, _ = c.PreviewRevert(ctx, opts.namespace, revision) // If this fails, the conflict is returned.
 	}

@@ -75,6 +75,8 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 	}
 	command.WarnIfRollbackMatchesSiblings(ctx, env, c, opts.namespace, opts.Rollback)
 	if !opts.yes || opts.dryRun {
+		// From makes the rollback fail if a key changes after the previewed revision. 0 means that nothing is to
+		// be written.
 		if opts.From, err = confirmRollback(ctx, env, c, opts.namespace, opts.Rollback, opts.dryRun); err != nil ||
 			opts.From == 0 {
 			return err

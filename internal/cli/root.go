@@ -41,7 +41,10 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	root.SetIn(p.Stdin)
 	root.SetOut(p.RawOut)
 	root.SetErr(p.Stderr)
+	// The client records the sensitive prefixes of all responses in env.Sensitive, so that the output can hide
+	// their values.
 	called, err := root.ExecuteContextC(client.WithSensitive(ctx, &env.Sensitive))
+	// Tell the user about channels whose readers get this command's writes only after a rollout.
 	rollouts.NotePending(env)
 	if err == nil {
 		return exitOK
@@ -59,6 +62,7 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	if hint := command.NamespaceHint(env, called, err); hint != "" {
 		fmt.Fprintln(p.Stderr, hint)
 	}
+	// An error before the command has connected is a mistake in its arguments.
 	if !env.Connected {
 		fmt.Fprintf(p.Stderr, "For usage, run: %s --help\n", called.CommandPath())
 		return exitUsage

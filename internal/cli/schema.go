@@ -71,8 +71,10 @@ func runSchemaPut(ctx context.Context, env *command.Env, opts *schemaPutOptions)
 		if err != nil {
 			return 0, err
 		}
+		// DecodeJSON normalizes the text. If the file is valid as it is, store its own bytes, to keep its line
+		// ends.
 		if json.Valid(in.Data) {
-			document = in.Data // the schema is stored, so keep its line ends
+			document = in.Data
 		}
 		env.WarnIfMatchesSiblings(w.Ctx, w.Client, opts.namespace, opts.prefix, client.ReadOptions{})
 		return w.AttachSchema(w.Ctx, opts.namespace, opts.prefix, document, opts.SchemaOptions)
@@ -108,14 +110,14 @@ func runSchemaGet(ctx context.Context, env *command.Env, opts *schemaGetOptions)
 	if err != nil {
 		return err
 	}
-	return env.Show(shownSchema{schema.Prefix, schema.Revision, string(schema.Document)}, func() error {
+	return env.Show(schemaJSON{schema.Prefix, schema.Revision, string(schema.Document)}, func() error {
 		_, err := env.Stdout.Write(schema.Document)
 		return err
 	})
 }
 
-// shownSchema is the JSON form of a schema. Text keeps the stored bytes.
-type shownSchema struct {
+// schemaJSON is the JSON form of a schema. Text keeps the stored bytes.
+type schemaJSON struct {
 	Prefix   string `json:"prefix"`
 	Revision uint64 `json:"revision"`
 	Text     string `json:"text"`

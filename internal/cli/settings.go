@@ -64,7 +64,7 @@ func runSettingsGet(ctx context.Context, env *command.Env, opts *settingsGetOpti
 		return err
 	}
 	warnOfSettings(env, settings)
-	return env.Show(shownSettings{settings, settings.Revision, settings.Warning}, func() error {
+	return env.Show(settingsJSON{settings, settings.Revision, settings.Warning}, func() error {
 		return showPairs(env, "quota", command.Size(settings.QuotaBytes),
 			"history-age", formatMillis(settings.HistoryAgeMillis),
 			"history-revisions", settings.HistoryRevisions, "history-size", command.Size(settings.HistoryBytes),
@@ -73,8 +73,8 @@ func runSettingsGet(ctx context.Context, env *command.Env, opts *settingsGetOpti
 	})
 }
 
-// shownSettings is the JSON form of settings. It includes a revision of 0.
-type shownSettings struct {
+// settingsJSON is the JSON form of settings. It includes a revision of 0.
+type settingsJSON struct {
 	*client.Settings
 	Revision uint64 `json:"revision"`
 	Warning  string `json:"warning,omitempty"`
@@ -111,9 +111,9 @@ func showPairs(env *command.Env, pairs ...any) error {
 	return table.Flush()
 }
 
-// formatMillis formats a duration as the flags accept it.
+// formatMillis formats a duration as the flags accept it, without trailing zero units: "168h", not "168h0m0s".
 func formatMillis(n uint64) string {
-	text := (time.Duration(n) * time.Millisecond).String() // at most ten years
+	text := (time.Duration(n) * time.Millisecond).String() // A setting is at most ten years, so it can't overflow.
 	if short, ok := strings.CutSuffix(text, "m0s"); ok {
 		text = short + "m"
 	}
@@ -188,9 +188,9 @@ func runSettingsSet(ctx context.Context, env *command.Env, opts *settingsSetOpti
 
 // checkSettings validates the flags of settings set. At least one setting must be given, no value may be zero,
 // and a namespace takes only --quota.
-func checkSettings(cmd *cobra.Command, namespace bool) error {
+func checkSettings(cmd *cobra.Command, forNamespace bool) error {
 	changed := cmd.Flags().Changed
-	if namespace {
+	if forNamespace {
 		for _, name := range storeOnlyFlags {
 			if changed(name) {
 				return fmt.Errorf("--%s: a namespace has only --quota; omit NAMESPACE to change the store's setting", name)
@@ -201,12 +201,12 @@ func checkSettings(cmd *cobra.Command, namespace bool) error {
 		}
 		return nil
 	}
-	named := changed("quota")
+	hasSetting := changed("quota")
 	for _, name := range storeOnlyFlags {
 		if !changed(name) {
 			continue
 		}
-		named = true
+		hasSetting = true
 		// Nodes would read zero as "use the default".
 		switch value := cmd.Flag(name).Value.String(); {
 		case value == "0":
@@ -217,7 +217,7 @@ func checkSettings(cmd *cobra.Command, namespace bool) error {
 			}
 		}
 	}
-	if !named {
+	if !hasSetting {
 		return errors.New("nothing to change: pass a setting, such as --quota 512MiB")
 	}
 	return nil

@@ -45,6 +45,7 @@ func checkStaleIfError(o client.ReadOptions, timeoutFlag string, timeout time.Du
 // staleness for warnIfStale.
 func prepareStaleRead(env *command.Env, o *client.ReadOptions) error {
 	if o.StaleIfError != 0 || o.Consistency == client.Local {
+		// The client fills in Standing with the revision, consistency and staleness of the response.
 		o.Standing = new(client.Standing)
 	}
 	return checkStaleIfError(*o, "--timeout", env.Timeout)

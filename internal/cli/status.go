@@ -60,6 +60,7 @@ func warnOfLostVoters(env *command.Env, members []client.Member) {
 			}
 		}
 	}
+	// spare is the number of reachable voters beyond a majority.
 	switch spare := voters - lost - (voters/2 + 1); {
 	case lost > 0 && spare < 0:
 		env.Warnf("%d of %d voters are unreachable, so this node sees no quorum; start or reconnect them. "+

@@ -86,7 +86,7 @@ func runTxn(ctx context.Context, env *command.Env, opts *txnOptions) error {
 	return env.Show(result, func() error { return showTxn(env, result) })
 }
 
-// checkTxn prints the findings of a dry run.
+// checkTxn prints the findings of a dry run. If they include an error, it returns the exit status.
 func checkTxn(ctx context.Context, env *command.Env, c *client.Client, txn client.Txn) error {
 	result, err := c.Check(ctx, txn)
 	if err != nil {

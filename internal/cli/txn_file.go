@@ -28,7 +28,7 @@ func parseTxn(in command.Input) (*client.Txn, error) {
 	p := &txnParser{Decoder: json.NewDecoder(bytes.NewReader(text))}
 	p.DisallowUnknownFields()
 	txn := new(client.Txn)
-	if err := p.object(txn); err != nil {
+	if err := p.readObject(txn); err != nil {
 		rest := bytes.TrimLeft(text[p.offset:], ", \t\r\n")
 		return nil, &textfile.Error{Name: in.Name, Line: textfile.Line(text, len(text)-len(rest)), Cause: err.Error()}
 	}
@@ -40,8 +40,8 @@ func parseTxn(in command.Input) (*client.Txn, error) {
 	return txn, nil
 }
 
-// object reads the top level. The text is valid JSON, so token errors need no check.
-func (p *txnParser) object(txn *client.Txn) (err error) {
+// readObject reads the top level. The text is valid JSON, so token errors need no check.
+func (p *txnParser) readObject(txn *client.Txn) (err error) {
 	if open, _ := p.Token(); open != json.Delim('{') {
 		return errors.New(`a transaction is a JSON object with the fields "if", "then" and "else"`)
 	}
@@ -53,11 +53,11 @@ func (p *txnParser) object(txn *client.Txn) (err error) {
 		case seen[name]:
 			err = fmt.Errorf("field %q appears twice; merge the two lists", name)
 		case name == "if":
-			txn.If, err = txnList(p, name, func(client.Condition) error { return nil })
+			txn.If, err = readTxnList(p, name, func(client.Condition) error { return nil })
 		case name == "then":
-			txn.Then, err = txnList(p, name, requireValue)
+			txn.Then, err = readTxnList(p, name, requireValue)
 		case name == "else":
-			txn.Else, err = txnList(p, name, requireValue)
+			txn.Else, err = readTxnList(p, name, requireValue)
 		default:
 			err = fmt.Errorf(`unknown field %q: expected "if", "then" or "else"; the namespace is an argument`, token)
 		}
@@ -66,7 +66,8 @@ func (p *txnParser) object(txn *client.Txn) (err error) {
 	return err
 }
 
-// requireValue keeps a "PUT" without a value from writing an empty one.
+// requireValue rejects a put without a value, which would write an empty one. Operation's own decoder checks
+// this only if "put" is in lower case.
 func requireValue(o client.Operation) error {
 	if command.NormalizeWord(o.Op) == client.OpPut && o.Value == nil {
 		return fmt.Errorf(`the put of key %q has no value; add "text" or "base64"`, o.Key)
@@ -74,8 +75,8 @@ func requireValue(o client.Operation) error {
 	return nil
 }
 
-// txnList reads the array in the named field.
-func txnList[T any](p *txnParser, name string, check func(T) error) (list []T, err error) {
+// readTxnList reads the array in the named field.
+func readTxnList[T any](p *txnParser, name string, check func(T) error) (list []T, err error) {
 	if open, err := p.Token(); open == nil && err == nil {
 		return nil, nil // null
 	} else if open != json.Delim('[') {

@@ -23,6 +23,7 @@ func keepTypes(ctx context.Context, env *command.Env, c *client.Client, txn *cli
 		}
 	}
 	for part := range slices.Chunk(puts, command.ReadKeysMax) {
+		// Skip a read that the access rules would deny, so that it leaves no denial in the audit log.
 		var err error = client.CodeForbidden
 		if env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: txn.Namespace, Name: part[0].Key}) {
 			err = copyTypes(ctx, c, txn.Namespace, part)
@@ -57,6 +58,7 @@ func copyTypes(ctx context.Context, c *client.Client, namespace string, puts []*
 		return err
 	}
 	for n, result := range batch.Results {
+		// Keep the key's type, unless that would label invalid UTF-8 as UTF-8 text.
 		if current := result.Entry; current != nil && (current.Type != textType || utf8.Valid(puts[n].Value)) {
 			puts[n].Type = current.Type
 		}

@@ -51,13 +51,15 @@ func runUsage(ctx context.Context, env *command.Env, opts *usageOptions) error {
 	if err != nil {
 		return err
 	}
+	// The settings only serve a warning, so they are read only if the access rules allow it.
 	if env.MayProbe(ctx, c, access.Need{Right: access.Settings}) {
 		if settings, err := c.Settings(ctx, opts.ReadOptions); err == nil {
 			warnOfSettings(env, settings)
 		}
 	}
 	shares, err := c.HistoryShares(ctx, opts.ReadOptions)
-	if err != nil && !errors.Is(err, client.CodeUnsupported) { // 0.2.0 has no shares.
+	// Nodes of version 0.2.0 don't report history by namespace.
+	if err != nil && !errors.Is(err, client.CodeUnsupported) {
 		return err
 	}
 	return env.Show(struct {

@@ -69,10 +69,11 @@ func runWatch(ctx context.Context, env *command.Env, opts *watchOptions) error {
 		if err != nil {
 			return err
 		}
+		// A bookmark only reports the current revision, and has no changes.
 		if event.Kind == client.EventBookmark {
 			continue
 		}
-		if err := env.Show(shownEvent{event.Kind, event.Revision, event.Changes},
+		if err := env.Show(eventJSON{event.Kind, event.Revision, event.Changes},
 			func() error { return showEvent(env, event, opts.authors) }); err != nil {
 			return err
 		}
@@ -90,14 +91,15 @@ func warnAboutWatch(ctx context.Context, env *command.Env, c *client.Client, nam
 	if o.From == 0 {
 		env.WarnIgnored("revisions start at 1; for the current keys, use --initial", "from")
 	}
-	if o.Prefix != "" && o.From == 0 { // a replay may show keys that are deleted now
+	// With --from, an empty prefix is no sign of a typo: its keys may have been deleted since.
+	if o.Prefix != "" && o.From == 0 {
 		env.WarnIfEmpty(ctx, c, namespace, o.Prefix, o.ReadOptions)
 	}
 	env.WarnIfMatchesSiblings(ctx, c, namespace, o.Prefix, o.ReadOptions)
 }
 
-// shownEvent is the JSON form of an event.
-type shownEvent struct {
+// eventJSON is the JSON form of an event.
+type eventJSON struct {
 	Event client.EventKind `json:"event"`
 	// Revision is 0 if the event lists current keys instead of a revision's changes.
 	Revision uint64          `json:"revision,omitempty"`

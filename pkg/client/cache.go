@@ -24,12 +24,12 @@ type Cache struct {
 
 	mu sync.RWMutex
 	// entries holds the keys that Get and Entries return. loading collects a new initial state, which replaces
-	// entries at its EventSync.
+	// entries at its EventSync. loading is nil at other times.
 	entries, loading map[string]*Entry
 	revision         uint64
-	// confirmedAt is when a node last confirmed that entries are complete up to revision.
+	// confirmedAt is when a node last confirmed that entries are complete up to revision. Age counts from it.
 	confirmedAt time.Time
-	// currentAt is a time up to which entries have every acknowledged write, or zero.
+	// currentAt is a time up to which entries have every acknowledged write, or zero. Staleness counts from it.
 	currentAt time.Time
 	// changed is closed at the next change of entries, and ready when they are first loaded.
 	changed, ready chan struct{}
@@ -49,46 +49,47 @@ func (c *Client) NewCache(namespace, prefix string) *Cache {
 // Run keeps the cache current until ctx ends or the watch fails permanently, and returns the
 // cause. The cache keeps its entries afterwards, but no longer updates them, so report the error.
 // Call Run only once.
-func (k *Cache) Run(ctx context.Context) error {
-	watch := k.client.newWatch(k.namespace, k.options)
+func (c *Cache) Run(ctx context.Context) error {
+	watch := c.client.newWatch(c.namespace, c.options)
 	for event, err := range watch.events(ctx) {
 		if err != nil {
 			if errors.Is(err, CodeForbidden) || errors.Is(err, CodeUnauthenticated) {
-				k.becomeReady.Do(func() { k.accessErr = err; close(k.ready) })
+				c.becomeReady.Do(func() { c.accessErr = err; close(c.ready) })
 			}
 			return err
 		}
-		k.apply(event, watch.currentAt)
+		c.apply(event, watch.currentAt)
 	}
 	return nil
 }
 
 // apply updates the cache with an event of its watch, whose member was current at currentAt.
-func (k *Cache) apply(event *Event, currentAt time.Time) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
+func (c *Cache) apply(event *Event, currentAt time.Time) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
 	switch event.Kind {
 	case EventResync:
-		k.loading = map[string]*Entry{}
+		c.loading = map[string]*Entry{}
 		return
 	case EventBookmark:
-		if k.restored {
+		// The entries come from a Copy, so a bookmark says nothing about them.
+		if c.restored {
 			return
 		}
-		if k.loading == nil && currentAt.After(k.currentAt) {
-			k.currentAt = currentAt
+		if c.loading == nil && currentAt.After(c.currentAt) {
+			c.currentAt = currentAt
 		}
 	case EventSync:
-		k.currentAt = currentAt
-		k.revision, k.restored = 0, false // A re-created store has lower revisions.
-		if k.loading != nil {
-			k.entries, k.loading = k.loading, nil
+		c.currentAt = currentAt
+		c.revision, c.restored = 0, false // Reset the revision, because a re-created store may have a lower one.
+		if c.loading != nil {
+			c.entries, c.loading = c.loading, nil
 		}
-		k.becomeReady.Do(func() { close(k.ready) })
+		c.becomeReady.Do(func() { close(c.ready) })
 	case EventChange:
-		into := k.entries
-		if k.loading != nil {
-			into = k.loading
+		into := c.entries
+		if c.loading != nil {
+			into = c.loading
 		}
 		for i := range event.Changes {
 			// Copy the change, so that one entry doesn't keep all values of its revision in memory.
@@ -99,26 +100,26 @@ func (k *Cache) apply(event *Event, currentAt time.Time) {
 				into[change.Entry.Key] = &change.Entry
 			}
 		}
-		if k.loading != nil {
+		if c.loading != nil {
 			return
 		}
 	}
 	// The events of a state that is still loading don't get here: they don't confirm the old
 	// entries.
-	k.confirmedAt = time.Now()
-	k.revision = max(k.revision, event.Revision)
+	c.confirmedAt = time.Now()
+	c.revision = max(c.revision, event.Revision)
 	if event.Kind != EventBookmark {
-		close(k.changed)
-		k.changed = make(chan struct{})
+		close(c.changed)
+		c.changed = make(chan struct{})
 	}
 }
 
 // Ready waits until the cache has loaded its keys, or until ctx ends. If access is denied
 // before that, it returns Run's error.
-func (k *Cache) Ready(ctx context.Context) error {
+func (c *Cache) Ready(ctx context.Context) error {
 	select {
-	case <-k.ready:
-		return k.accessErr
+	case <-c.ready:
+		return c.accessErr
 	case <-ctx.Done():
 		return ctx.Err()
 	}
@@ -126,40 +127,40 @@ func (k *Cache) Ready(ctx context.Context) error {
 
 // Get returns a key's entry, or false if the key is absent. The caller must not modify the
 // entry.
-func (k *Cache) Get(key string) (*Entry, bool) {
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	entry, ok := k.entries[key]
+func (c *Cache) Get(key string) (*Entry, bool) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	entry, ok := c.entries[key]
 	return entry, ok
 }
 
 // Entries returns all entries at one revision, in byte order of their keys. The caller must
 // not modify them.
-func (k *Cache) Entries() (entries []*Entry, revision uint64) {
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	entries = slices.SortedFunc(maps.Values(k.entries), func(a, b *Entry) int { return cmp.Compare(a.Key, b.Key) })
-	return entries, k.revision
+func (c *Cache) Entries() (entries []*Entry, revision uint64) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	entries = slices.SortedFunc(maps.Values(c.entries), func(a, b *Entry) int { return cmp.Compare(a.Key, b.Key) })
+	return entries, c.revision
 }
 
 // Revision returns the store's revision that the cache has reached, or 0 before it is ready.
-func (k *Cache) Revision() uint64 {
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	return k.revision
+func (c *Cache) Revision() uint64 {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.revision
 }
 
 // Age returns the time since a node last confirmed that the cache is complete up to
 // Revision, or Unproven if none has. It stays below about ten seconds while a node is
 // reachable, and grows during a resync. Age is a lower bound, because that node may itself
 // lag behind the cluster; Staleness includes that lag.
-func (k *Cache) Age() time.Duration {
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	if k.confirmedAt.IsZero() {
+func (c *Cache) Age() time.Duration {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if c.confirmedAt.IsZero() {
 		return Unproven
 	}
-	return time.Since(k.confirmedAt)
+	return time.Since(c.confirmedAt)
 }
 
 // Staleness returns how old the entries may be. They include every write that the cluster acknowledged more than
@@ -168,19 +169,19 @@ func (k *Cache) Age() time.Duration {
 //
 // It is Unproven until the store has sent the keys, also after Restore. Nodes up to 0.5.0 report their staleness
 // only when a watch connects, so with them it grows from then on.
-func (k *Cache) Staleness() time.Duration {
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	if k.currentAt.IsZero() {
+func (c *Cache) Staleness() time.Duration {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	if c.currentAt.IsZero() {
 		return Unproven
 	}
-	return time.Since(k.currentAt)
+	return time.Since(c.currentAt)
 }
 
 // Changed returns a channel that is closed at the next change. To miss no change, call it
 // before you read the entries.
-func (k *Cache) Changed() <-chan struct{} {
-	k.mu.RLock()
-	defer k.mu.RUnlock()
-	return k.changed
+func (c *Cache) Changed() <-chan struct{} {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return c.changed
 }

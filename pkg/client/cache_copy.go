@@ -11,16 +11,16 @@ import (
 // formatEntries marks the copy of a Cache: a JSON array of entries.
 const formatEntries Format = "entries"
 
-func (k *Cache) source() CopySource {
-	return CopySource{Namespace: k.namespace, Prefix: k.options.Prefix, Format: formatEntries}
+func (c *Cache) source() CopySource {
+	return CopySource{Namespace: c.namespace, Prefix: c.options.Prefix, Format: formatEntries}
 }
 
 // Copy returns the entries for a later Restore. It fails until the cache is ready.
-func (k *Cache) Copy() (*Copy, error) {
-	k.mu.RLock()
-	saved := &Copy{Source: k.source(), Revision: k.revision, Time: k.confirmedAt.UTC()}
-	entries, ready := slices.Collect(maps.Values(k.entries)), k.entries != nil
-	k.mu.RUnlock()
+func (c *Cache) Copy() (*Copy, error) {
+	c.mu.RLock()
+	saved := &Copy{Source: c.source(), Revision: c.revision, Time: c.confirmedAt.UTC()}
+	entries, ready := slices.Collect(maps.Values(c.entries)), c.entries != nil
+	c.mu.RUnlock()
 	if !ready {
 		return nil, errors.New("client: the cache has nothing to copy; wait for Ready")
 	}
@@ -35,25 +35,26 @@ func (k *Cache) Copy() (*Copy, error) {
 //
 // Restore leaves a ready cache unchanged. If access was denied before the cache
 // was ready, it returns that error.
-func (k *Cache) Restore(saved *Copy) error {
-	if err := saved.CheckSource(k.source()); err != nil {
+func (c *Cache) Restore(saved *Copy) error {
+	if err := saved.CheckSource(c.source()); err != nil {
 		return fmt.Errorf("client: %w", err)
 	}
 	var entries []Entry
 	if err := json.Unmarshal(saved.Document, &entries); err != nil {
 		return fmt.Errorf("client: decode the copy: %w", err)
 	}
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	k.becomeReady.Do(func() {
-		k.entries = make(map[string]*Entry, len(entries))
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	// becomeReady runs once, so the copy can't replace keys that Run has loaded.
+	c.becomeReady.Do(func() {
+		c.entries = make(map[string]*Entry, len(entries))
 		for _, entry := range entries {
-			k.entries[entry.Key] = &entry
+			c.entries[entry.Key] = &entry
 		}
-		k.revision, k.confirmedAt, k.restored = saved.Revision, saved.Time, true
-		close(k.ready)
-		close(k.changed)
-		k.changed = make(chan struct{})
+		c.revision, c.confirmedAt, c.restored = saved.Revision, saved.Time, true
+		close(c.ready)
+		close(c.changed)
+		c.changed = make(chan struct{})
 	})
-	return k.accessErr
+	return c.accessErr
 }

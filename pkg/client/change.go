@@ -60,9 +60,9 @@ func toWireChange(op string, e Entry) wireChange {
 }
 
 // entry returns the key as it was after the change.
-func (s *wireChange) entry() (Entry, error) {
-	value, err := decodeValue(s.Text, s.Base64)
-	return Entry{"", s.Key, s.Revision, s.CreateRevision, s.Version, s.Type, value, s.Author}, err
+func (w *wireChange) entry() (Entry, error) {
+	value, err := decodeValue(w.Text, w.Base64)
+	return Entry{"", w.Key, w.Revision, w.CreateRevision, w.Version, w.Type, value, w.Author}, err
 }
 
 // MarshalJSON encodes the change as the API does.

@@ -57,7 +57,8 @@ type ChannelPolicy struct {
 	Layers []string `json:"layers,omitzero"`
 }
 
-// CheckInterval returns how often to run the checks of a policy that a node returned.
+// CheckInterval returns how often to run the checks of a policy that a node returned: five times per
+// SilenceMillis.
 func (p *ChannelPolicy) CheckInterval() time.Duration {
 	if p.SilenceMillis == nil {
 		return 15 * time.Second
@@ -134,6 +135,7 @@ func (c *Client) readChannels(ctx context.Context, o ChannelOptions, into any, s
 	return reply.decodeRead(get, o.ReadOptions, into)
 }
 
+// changeChannel sends body as JSON to path/NAMESPACE/NAME, and returns the changed channel.
 func (c *Client) changeChannel(
 	ctx context.Context, method, path, namespace, name string, body any, o ChannelWriteOptions,
 ) (*Channel, error) {

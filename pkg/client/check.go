@@ -35,7 +35,7 @@ type Finding struct {
 	// Severity is error or warning.
 	Severity string `json:"severity"`
 	Key      string `json:"key,omitempty"`
-	// OtherKey is the key that Key collides with in a render.
+	// OtherKey is the key that Key collides with, or is merged over, in a render.
 	OtherKey string `json:"otherKey,omitempty"`
 	// Line and Column count from 1, and are 0 if unknown.
 	Line   int `json:"line,omitempty"`

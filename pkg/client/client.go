@@ -106,6 +106,7 @@ func checkEndpoint(endpoint string) error {
 			return fmt.Errorf("client: endpoint %q: remove %s, because the client adds the API's paths itself",
 				endpoint, "/"+path.Base(base))
 		}
+		// Accept only a scheme, a host and a clean path: no user, query, fragment, ".." or double slash.
 		bare := url.URL{Scheme: u.Scheme, Host: u.Host, Path: base}
 		if strings.TrimSuffix(endpoint, "/") == bare.String() && (base == "" || (base != "/" && base == path.Clean(base))) {
 			return nil
@@ -120,10 +121,13 @@ type Client struct {
 	http    http.Client
 	// preferred is the index of the endpoint that answered last.
 	preferred atomic.Int64
-	pings     pingLimiter
-	tokens    tokenSource
-	etags     etagState
-	identity  clusterIdentity
+	// pings decides which attempts first check that the endpoint responds.
+	pings  pingLimiter
+	tokens tokenSource
+	// etags records whether a proxy removes ETags.
+	etags etagState
+	// identity records the cluster that has responded so far, to detect an endpoint of another one.
+	identity clusterIdentity
 }
 
 // New returns a Client without connecting. It fails if Options.Validate does, or if it can't
@@ -228,8 +232,10 @@ func (c *Client) do(ctx context.Context, call call) (*reply, error) {
 		return c.roundTrip(ctx, endpoint, call, &f.receiving)
 	}
 	result, err := f.run(ctx)
+	// A member that had to ask a peer shouldn't get the next call. send has already moved on from it, but the
+	// success has made it the preferred endpoint again.
 	if err == nil && wasForwarded(result.header) {
-		c.avoid(result.endpoint) // The success has made it the preferred endpoint again.
+		c.avoid(result.endpoint)
 	}
 	return result, err
 }
@@ -346,8 +352,8 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	if err == nil {
 		failure.parseResponse(response.Header, body)
 	}
-	// Only for CodeNotFound does the consistency show that stale-if-error applied. Other errors always have the
-	// consistency local.
+	// Mark a missing key that the node found in its local state, after stale-if-error applied. Other errors
+	// always have the consistency local, so the header says nothing about them.
 	if call.staleIfError > 0 && failure.Code == CodeNotFound && readConsistency(response.Header) == Local {
 		failure.Err = errLocalState
 	}
@@ -373,6 +379,7 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 // reportWarnings passes the headers of a reply to OnPending and OnWarning.
 func (c *Client) reportWarnings(call call, header http.Header) {
 	c.warnOfTokenExpiry(header)
+	// Each value is NAMESPACE/CHANNEL/PREFIX.
 	for _, value := range header["Conclave-Pending"] {
 		if parts := strings.Split(value, "/"); len(parts) == 3 && c.options.OnPending != nil {
 			prefix, _ := url.PathUnescape(parts[2]) // A node escaped it.

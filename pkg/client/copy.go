@@ -20,7 +20,7 @@ const CopyBytesMax = 64 << 20
 
 const copyMagic = "conclave-copy 1 "
 
-// CopySource identifies what a Copy holds.
+// CopySource identifies what a Copy holds: the namespace and the RenderOptions of its document.
 type CopySource struct {
 	Namespace string   `json:"namespace"`
 	Prefix    string   `json:"prefix"`

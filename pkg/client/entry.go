@@ -92,7 +92,7 @@ func entryPath(namespace, key string) (string, error) { return keyPath("/v1/kv/"
 
 // keyPath returns a path that ends in a key, percent-encoded segment by segment. It refuses
 // an empty segment, "." and "..", because a proxy that cleans the path would name another key.
-func keyPath(endpoint, namespace, key string) (string, error) {
+func keyPath(route, namespace, key string) (string, error) {
 	if namespace == "" || key == "" {
 		return "", errors.New("client: a namespace and a key are needed")
 	}
@@ -106,16 +106,16 @@ func keyPath(endpoint, namespace, key string) (string, error) {
 		}
 		segments[i] = escapeSegment(segment)
 	}
-	return endpoint + escapeSegment(namespace) + "/" + strings.Join(segments, "/"), nil
+	return route + escapeSegment(namespace) + "/" + strings.Join(segments, "/"), nil
 }
 
 // prefixPath returns a path that ends in a prefix of keys. Unlike a key, a prefix may be
 // empty, or end with a slash or a part of a segment.
-func prefixPath(endpoint, namespace, prefix string) (string, error) {
+func prefixPath(route, namespace, prefix string) (string, error) {
 	if namespace == "" {
 		return "", errors.New("client: a namespace is needed")
 	}
-	path := endpoint + escapeSegment(namespace)
+	path := route + escapeSegment(namespace)
 	segments := strings.Split(prefix, "/")
 	for i, segment := range segments {
 		last := i == len(segments)-1

@@ -140,6 +140,7 @@ func (e *Error) parseResponse(header http.Header, body []byte) {
 	e.RetryAfter = retryAfter(header)
 	mediaType, _, _ := mime.ParseMediaType(header.Get("Content-Type"))
 	if mediaType != "application/problem+json" {
+		// The outcome is Rejected here only for a read, which is safe to repeat after a gateway's error.
 		e.Retryable = e.Outcome == Rejected && (e.Status == http.StatusBadGateway ||
 			e.Status == http.StatusServiceUnavailable || e.Status == http.StatusGatewayTimeout)
 		if wantsTLS(e.Status, body) {

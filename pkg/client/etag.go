@@ -31,20 +31,22 @@ type etagState struct {
 // openWithETag is like open, but works around a lost ETag if the call needs one. Envoy removes the header when
 // it compresses a response. The client then repeats the read, and stops asking for compression.
 func (c *Client) openWithETag(ctx context.Context, endpoint string, call call) (*http.Response, error) {
-	uncompressed := call.needsETag && c.etags.lostToCompression.Load()
-	if uncompressed {
+	avoidCompression := call.needsETag && c.etags.lostToCompression.Load()
+	if avoidCompression {
 		header := http.Header{"Accept-Encoding": {"identity"}}
 		maps.Copy(header, call.header)
 		call.header = header
 	}
 	response, _, err := c.open(ctx, endpoint, call)
+	// Go on only if a node's successful response lacks a needed ETag.
 	if err != nil || !call.needsETag || response.Header.Get("ETag") != "" || checkOrigin(response.Header) != nil {
 		return response, err
 	}
-	if response.Uncompressed && !uncompressed { // Uncompressed means that the transport decompressed the body.
+	if response.Uncompressed && !avoidCompression { // Uncompressed means that the transport decompressed the body.
 		_ = response.Body.Close()
 		c.warnOnce(&c.etags.lostToCompression, "a proxy removes the ETag of replies that it compresses, so this client "+
 			"asks for uncompressed ones; make the proxy obey Cache-Control: no-transform, or turn off its compression")
+		// warnOnce has set lostToCompression, so this call doesn't recurse again.
 		return c.openWithETag(ctx, endpoint, call)
 	}
 	c.warnOnce(&c.etags.reported, "a proxy removes the ETag of replies, so changes arrive late by polling; configure it to pass that header on")

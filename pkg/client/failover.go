@@ -38,6 +38,7 @@ type failover[T any] struct {
 	// write without an idempotency key has one permit, which is released only if the write was certainly not
 	// applied. That is why the client applies a write at most once.
 	permits chan struct{}
+	// results receives the result of each attempt.
 	results chan attempt[T]
 	// running has the endpoint index of each attempt in flight, oldest first.
 	running []int
@@ -47,8 +48,8 @@ type failover[T any] struct {
 	delay time.Duration
 	// failure is the error that the call returns unless an attempt succeeds.
 	failure *Error
-	// lastResponse is the last error that a node sent, or nil.
-	lastResponse *Error
+	// lastNodeError is the last error that a node sent, or nil.
+	lastNodeError *Error
 	// mayBeApplied is set if any attempt's outcome is Unknown. noMoreAttempts is set once a failure has ruled
 	// out retries.
 	mayBeApplied, noMoreAttempts bool
@@ -124,7 +125,7 @@ func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time
 	// Prefer a node's earlier error to a timeout or connection failure. The exception is a non-repeatable write
 	// with an unknown outcome, about which an earlier rejection says nothing.
 	if f.failure.mayRetry(f.call) || (ctxErr != nil && !f.mayBeApplied) {
-		f.failure = preferResponse(f.lastResponse, f.failure, ctxErr)
+		f.failure = preferResponse(f.lastNodeError, f.failure, ctxErr)
 	}
 	if f.mayBeApplied {
 		f.failure.markUnknown()
@@ -143,6 +144,7 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 			if f.failure != nil && backingOff {
 				return value, false // The last failure is more informative than the context's error.
 			}
+			// The running attempts end with ctx. Wait for one, to have a result to return.
 			result := <-f.results
 			return result.value, f.record(result)
 		case <-timer.C:
@@ -219,8 +221,8 @@ func (f *failover[T]) chooseEndpoint() (index int, ping bool) {
 func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] {
 	result, endpoint := attempt[T]{endpoint: index}, f.client.options.Endpoints[index]
 	err := ctx.Err()
-	live := err == nil
-	if live && ping {
+	ctxWasLive := err == nil
+	if ctxWasLive && ping {
 		err = f.client.ping(ctx, index)
 	}
 	if err == nil {
@@ -234,7 +236,7 @@ func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] 
 	}
 	switch {
 	case !result.sent:
-		result.failure = &Error{Op: f.call.describe(), Endpoint: endpoint, Outcome: Rejected, Retryable: live, Err: err}
+		result.failure = &Error{Op: f.call.describe(), Endpoint: endpoint, Outcome: Rejected, Retryable: ctxWasLive, Err: err}
 	case err != nil && !errors.As(err, &result.failure):
 		result.failure = &Error{Op: f.call.describe(), Endpoint: endpoint, Outcome: outcomeWithoutResponse(f.call), Err: err}
 	}
@@ -257,8 +259,9 @@ func (f *failover[T]) record(result attempt[T]) bool {
 	}
 	f.mayBeApplied = f.mayBeApplied || failure.Outcome == Unknown
 	if failure.Code != "" && failure.Code != CodeStopping { // A stopped member's last response is outdated.
-		f.lastResponse = failure
+		f.lastNodeError = failure
 	}
+	// Keep the failure that ruled out retries, unless this one is a node's permanent error.
 	if !f.noMoreAttempts || (failure.Code != "" && !failure.Retryable) {
 		f.failure = failure
 	}
@@ -269,6 +272,7 @@ func (f *failover[T]) record(result attempt[T]) bool {
 // each full round of the endpoints. It releases the attempt's permit if another copy of the request is safe.
 func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff time.Duration, retry bool) {
 	o, failure := &f.client.options, result.failure
+	// A proxy's refusal won't go away, so it ends the call once there was an attempt for every endpoint.
 	f.noMoreAttempts = f.noMoreAttempts || !failure.mayRetry(f.call) ||
 		(failure.refusedByProxy() && f.started >= len(o.Endpoints))
 	if result.sent && (f.call.repeatable() || !f.noMoreAttempts) {
@@ -299,10 +303,13 @@ func (f *failover[T]) hasFailed() bool {
 		return true
 	case !f.noMoreAttempts:
 		return false
+	// No request is in flight, and none may be sent: the remaining attempts wait for a ping or a permit.
 	case !f.call.repeatable(), len(f.permits) == 0:
 		return true
+	// Another copy of the write may still succeed, unless this rejection applies to all copies.
 	case f.call.writes():
 		return f.failure.coversEarlierAttempts()
 	}
+	// For a read, only a node's own error is final. Another endpoint may get past a proxy's error.
 	return f.failure.Code != ""
 }

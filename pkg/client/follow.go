@@ -43,16 +43,16 @@ func (c *Client) Follow(
 		return err
 	}
 	verdict := Verdict{State: ReaderApplying, Facts: ReaderFacts{Kind: KindProgram}}
-	// This is reported if apply panics. A normal exit replaces it.
-	last := Verdict{State: ReaderRejected, Reason: ReasonCrash}
+	// finalVerdict is reported when Follow ends. This value applies if apply panics; a normal exit replaces it.
+	finalVerdict := Verdict{State: ReaderRejected, Reason: ReasonCrash}
 	defer func() {
-		last.ETag = verdict.ETag
-		last.Facts = verdict.Facts
-		if last.ETag != "" {
+		finalVerdict.ETag = verdict.ETag
+		finalVerdict.Facts = verdict.Facts
+		if finalVerdict.ETag != "" {
 			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportTimeout)
 			defer cancel()
 			// If this fails, the reader is later listed as silent.
-			_, _ = c.Report(ctx, namespace, o.RenderOptions, last)
+			_, _ = c.Report(ctx, namespace, o.RenderOptions, finalVerdict)
 		}
 	}()
 	for failures := 0; ctx.Err() == nil; {
@@ -80,6 +80,8 @@ func (c *Client) Follow(
 				verdict.State, verdict.Reason = ReaderRejected, ReasonCheck
 			}
 		}
+		// Remember how the reader did on the channel's stable release. A rollout needs that to decide whether a
+		// later failure is the fault of its new release, the candidate.
 		if document.Release != "" && !document.Candidate {
 			verdict.Facts.Stable = StableWorked
 			if verdict.State == ReaderRejected {
@@ -87,7 +89,7 @@ func (c *Client) Follow(
 			}
 		}
 	}
-	last = Verdict{State: ReaderLeaving}
+	finalVerdict = Verdict{State: ReaderLeaving}
 	return ctx.Err()
 }
 
@@ -101,7 +103,7 @@ func (c *Client) whileReporting(
 	defer cancel()
 	reporting.Go(func() {
 		for sleep(ctx, applyingInterval) {
-			_, _ = c.Poll(ctx, namespace, o, v) // Follow reads again after the work.
+			_, _ = c.Poll(ctx, namespace, o, v) // The result isn't needed: Follow reads again after the work.
 		}
 	})
 	return work()

@@ -9,6 +9,10 @@ import (
 	"sync"
 )
 
+// A recovery or a restore forms a new cluster, with a new ID and a far higher revision. Nodes of the old,
+// abandoned cluster may still run at some endpoints, where reads would be outdated and writes would be lost.
+// This file keeps a client that has seen the new cluster from failing over to them.
+
 // recoveryGap is the difference of revisions that marks one cluster as the successor of another.
 // A recovery or a restore advances the revision by at least twice as much.
 const recoveryGap = 500_000_000
@@ -44,6 +48,8 @@ func (i *clusterIdentity) observe(endpoint, id string, revision uint64) (warning
 			i.endpoints = append(i.endpoints, endpoint)
 		}
 		return "", nil
+	// The response is from another cluster, which is so far behind that the client's cluster must have replaced
+	// it.
 	case !isOwnEndpoint && revision+recoveryGap < i.revision:
 		err = fmt.Errorf("%w: %s has cluster %.32s, but %s has the recovered or restored cluster %.32s; "+
 			"stop the old cluster's nodes, or correct the endpoints and restart this program",
@@ -107,7 +113,8 @@ func (c *Client) checkBeforeWrite(ctx context.Context, endpoint string, write ca
 		_, _ = readBody(response.Body) // Only a drained connection is reused.
 		_ = response.Body.Close()
 	}
-	// An error with a status has passed checkCluster.
+	// An error with an HTTP status has passed checkCluster, so the write may go ahead. Without a status, the
+	// endpoint is abandoned or unreachable.
 	if failure, failed := errors.AsType[*Error](err); failed && failure.Status == 0 {
 		failure.Op = write.describe()
 		return failure

@@ -31,8 +31,10 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 		cancel()
 		failure, failed := errors.AsType[*Error](err)
 		switch {
+		// The node sent a value, so the revision differs. err is nil.
 		case !failed:
 			return err
+		// The key was deleted.
 		case failure.Code == CodeNotFound && revision != 0:
 			return nil
 		case failure.Code != CodeNotFound && failure.Status != http.StatusNotModified:
@@ -40,6 +42,7 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 				c.leaveAfterFailure(failure)
 			}
 			return err
+		// The key is unchanged, or still absent. Poll again.
 		case !sleep(ctx, time.Until(next)):
 			return &Error{Op: poll.describe(), Outcome: Rejected, Err: ctx.Err()}
 		}

@@ -8,8 +8,8 @@ import (
 // LayersLevel is the feature level that ChannelPolicy.Layers needs.
 const LayersLevel = 8
 
-// LayerList is a list of layers, joined by newlines. It is encoded as a JSON array. Unlike a slice, it keeps
-// Release comparable.
+// LayerList is a list of layers (folders that are merged in order, such as "base/" and "prod/"), joined by
+// newlines. It is encoded as a JSON array. Unlike a slice, it keeps Release comparable.
 type LayerList string
 
 // List returns the layers.

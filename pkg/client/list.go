@@ -128,6 +128,7 @@ func (c *Client) Entries(ctx context.Context, namespace string, o ListOptions) i
 		}
 		for count := 0; ; count++ {
 			entry, err := lines.readEntry(count)
+			// Stop at the end of the listing, when the caller stops, or after yielding an error.
 			if (entry == nil && err == nil) || !yield(entry, err) || err != nil {
 				return
 			}
@@ -135,8 +136,8 @@ func (c *Client) Entries(ctx context.Context, namespace string, o ListOptions) i
 	}
 }
 
-// readEntry reads the next entry of a listing. At the last line, it checks the number of entries
-// and returns nil.
+// readEntry reads the next entry of a listing, of which count entries have been read. The last line has no
+// entry, but their total: readEntry checks it, and returns nil.
 func (s *stream) readEntry(count int) (*Entry, error) {
 	text, err := s.readLine()
 	if errors.Is(err, io.EOF) {
@@ -145,19 +146,19 @@ func (s *stream) readEntry(count int) (*Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	var last struct {
+	var trailer struct {
 		End     bool
 		Entries int
 	}
 	entry := new(Entry)
-	if err := errors.Join(json.Unmarshal(text, &last), json.Unmarshal(text, entry)); err != nil {
+	if err := errors.Join(json.Unmarshal(text, &trailer), json.Unmarshal(text, entry)); err != nil {
 		return nil, s.readError(fmt.Errorf("decode entry %d: %w", count+1, err))
 	}
-	if !last.End {
+	if !trailer.End {
 		return entry, nil
 	}
-	if last.Entries != count {
-		return nil, s.readError(fmt.Errorf("expected %d entries, got %d", last.Entries, count))
+	if trailer.Entries != count {
+		return nil, s.readError(fmt.Errorf("expected %d entries, got %d", trailer.Entries, count))
 	}
 	return nil, nil
 }

@@ -22,6 +22,8 @@ func (c *Client) Namespaces(ctx context.Context, o ReadOptions) ([]NamespaceUsag
 		var page struct {
 			Namespaces []struct {
 				NamespaceUsage
+				// Keys shadows NamespaceUsage.Keys to distinguish 0 from absent. A node omits it if the caller
+				// may not read all keys.
 				Keys *int `json:"keys"`
 			} `json:"namespaces"`
 			Next string `json:"next"`

@@ -25,7 +25,7 @@ type pingLimiter struct {
 	mu sync.Mutex
 	// refilledAt is when the whole burst is available again.
 	refilledAt time.Time
-	// proxied marks endpoints where something other than a node answers pings.
+	// proxied marks endpoints where something other than a node answers pings. They get no further pings.
 	proxied [endpointsMax]bool
 }
 
@@ -38,6 +38,7 @@ func (p *pingLimiter) shouldPing(index int, hedge, writes bool) bool {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
+	// This is a token bucket, measured in time: each ping spends one pingInterval.
 	spent := max(p.refilledAt.Sub(now), 0)
 	if p.proxied[index] || (!hedge && spent > (pingBurst-1)*pingInterval) {
 		return false

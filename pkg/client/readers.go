@@ -13,6 +13,10 @@ import (
 	"time"
 )
 
+// A reader is a program that gets a rendered document and reports whether it accepted it (see Follow). A reader
+// of a channel gets the channel's stable release or, during a rollout, the new release, called the candidate.
+// This file lists the reports, and waits for them.
+
 // Reader is one program's last report on one document.
 type Reader struct {
 	Name string `json:"name"`
@@ -199,22 +203,24 @@ func (c *Client) WaitReaders(ctx context.Context, namespace string, o WaitReader
 	if o.Revision == 0 {
 		return 0, errors.New("client: WaitReaders needs a revision")
 	}
-	for last := error(nil); ; {
+	for lastErr := error(nil); ; {
 		status, err := c.readersStatus(ctx, namespace, o)
 		switch failure, ok := errors.AsType[*Error](err); {
 		case err == nil && status.Rejected:
 			return status.Accepted, status
+		// No reader is behind or may be missing, and enough have accepted.
 		case err == nil && status.Count == 0 && status.Incomplete == "" && status.Accepted >= status.AtLeast:
 			return status.Accepted, nil
 		case err == nil:
-			accepted, last = status.Accepted, status
+			accepted, lastErr = status.Accepted, status
 		case ctx.Err() == nil && (!ok || !failure.Retryable):
 			return accepted, err
-		case ctx.Err() == nil, last == nil, ok && failure.Code != "":
-			last = err
+		// Keep the newest error, unless it only says that ctx has ended and an earlier one says more.
+		case ctx.Err() == nil, lastErr == nil, ok && failure.Code != "":
+			lastErr = err
 		}
 		if !sleep(ctx, readersInterval) {
-			return accepted, fmt.Errorf("%w: %w", ctx.Err(), last)
+			return accepted, fmt.Errorf("%w: %w", ctx.Err(), lastErr)
 		}
 	}
 }

@@ -247,6 +247,7 @@ func (o RenderOptions) parseDocument(render call, reply *reply) (*Document, erro
 	if render.query.Has("key") && d.Sources == nil && !unchanged {
 		return nil, reply.decodeError(render, errNoSources)
 	}
+	// The header is "NAME", or "NAME; candidate".
 	release, mark, _ := strings.Cut(reply.header.Get("Conclave-Release"), ";")
 	d.Release = release
 	d.Candidate = strings.TrimSpace(mark) == "candidate"

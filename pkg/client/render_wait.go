@@ -34,6 +34,7 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 	if o.Reader != "" {
 		poll.header.Set(readerHeader, o.Reader)
 	}
+	// A fixed revision or a release gets no long poll, and is read once per interval.
 	interval := renderWait
 	if !poll.query.Has("revision") && !poll.query.Has("release") {
 		poll.query.Set("wait", renderWait.String())
@@ -49,6 +50,8 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 		if errors.Is(err, errNotModified) || err == nil {
 			failures = 0
 		} else {
+			// The long poll tried only one endpoint. Render fails over to the others. A missing key is no error
+			// for a caller that waits for it to exist.
 			pollErr := err
 			document, err = c.Render(ctx, namespace, o)
 			if err != nil && (etag != ETagAbsent || !errors.Is(err, CodeNotFound)) {

@@ -9,6 +9,10 @@ import (
 	"time"
 )
 
+// A reader is a program that uses a rendered document, and tells the cluster whether it works. That verdict
+// travels in the headers of the reader's next request for the document. Rollouts use the verdicts to decide
+// whether to go on.
+
 // ReaderState is a reader's verdict on its document.
 type ReaderState string
 
@@ -73,6 +77,7 @@ func (c *Client) Poll(ctx context.Context, namespace string, o RenderOptions, v 
 	if err != nil || v.ETag == "" {
 		return c.Report(ctx, namespace, o, v)
 	}
+	// A fixed revision or a release gets no long poll, and is read once per interval.
 	interval := renderWait
 	if !poll.query.Has("revision") && !poll.query.Has("release") {
 		poll.query.Set("wait", renderWait.String())
@@ -84,6 +89,7 @@ func (c *Client) Poll(ctx context.Context, namespace string, o RenderOptions, v 
 	}
 	next := time.Now().Add(interval)
 	document, pollErr := c.pollRender(ctx, poll, o)
+	// The long poll tried only one endpoint. Report fails over to the others.
 	if pollErr != nil {
 		if document, err = c.Report(ctx, namespace, o, v); err != nil {
 			return nil, explainReread(ctx, pollErr, err)
@@ -95,6 +101,7 @@ func (c *Client) Poll(ctx context.Context, namespace string, o RenderOptions, v 
 	return document, nil
 }
 
+// call builds a render request whose headers carry the verdict.
 func (v Verdict) call(namespace string, o RenderOptions) (call, error) {
 	if v.Reason != "" && v.State != ReaderRejected {
 		return call{}, errors.New("client: only a rejection has a reason")

@@ -7,6 +7,11 @@ import (
 	"time"
 )
 
+// This file defines the two headers in which a reader and a node exchange details about a rollout. A rollout
+// moves readers in steps from the stable release to a new one, the candidate. Each step ends with a bake, a wait
+// for failures to show. A ConfigExport reads on behalf of Kubernetes workloads, and may first run the candidate
+// in a trial, on extra pods.
+
 const (
 	// RescueHold is how long a program must stay healthy to count as recovered. Only then does its reader forget
 	// a failure on the stable release, and do other failing readers get the same candidate. (A rescue is the
@@ -72,7 +77,8 @@ const (
 // request of a reader. Members of 0.3.0 ignore them.
 type ReaderFacts struct {
 	// Kind is required with any other fact.
-	Kind   ReaderKind
+	Kind ReaderKind
+	// Stable says how the reader did on the stable release. It is empty if that is unknown.
 	Stable StableVerdict
 	// Exited means that the program ended with status 0 by itself. It needs ReaderLeaving.
 	Exited bool
@@ -101,7 +107,8 @@ type ReaderFacts struct {
 	NoReplicas bool
 	// Deleted means that the export no longer exists. It needs ReaderLeaving.
 	Deleted bool
-	Update  ReaderUpdate
+	// Update is set once the export has given the candidate to its workloads.
+	Update ReaderUpdate
 }
 
 // AtLevel returns the facts that all members of a store at a feature level accept.

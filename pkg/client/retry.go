@@ -18,6 +18,7 @@ func (e *Error) mayRetry(call call) bool {
 	if e.Outcome != Rejected {
 		return call.repeatable()
 	}
+	// Don't wait for a revision that must already exist: a retry could find a later write under that number.
 	return e.Retryable && !(call.revisionMustExist && errors.Is(e, CodeNotReached))
 }
 
@@ -66,6 +67,7 @@ func (e *Error) refusedByProxy() bool {
 // failed together don't retry together.
 func (c *Client) backoff(round int, requested time.Duration) time.Duration {
 	delay := c.options.PauseMax
+	// The bound keeps the shift from overflowing.
 	if round < 16 {
 		delay = min(delay, backoffMin<<round)
 	}

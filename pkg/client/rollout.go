@@ -9,6 +9,11 @@ import (
 	"time"
 )
 
+// A channel's readers are the programs that get their configuration through it. Outside a rollout, all have the
+// stable release. Each step of a rollout gives the candidate to more of them, and then bakes: it waits for
+// failures to show. A failure withdraws the rollout, which returns the readers to the stable release. An export
+// is a ConfigExport, a reader that stands for Kubernetes workloads.
+
 // StepList is a list of steps, joined by commas, such as "1,10%,100%". It is encoded as a JSON array. Unlike a
 // slice, it keeps Rollout comparable.
 type StepList string
@@ -246,6 +251,7 @@ func (c *Client) HoldChannel(
 	})
 }
 
+// rolloutAction is the body of a request that changes a channel's rollout.
 type rolloutAction struct {
 	Action string `json:"action"`
 	RolloutOptions

@@ -2,8 +2,8 @@ package client
 
 import "context"
 
-// RetryLevel is the feature level that adds the causes of withdrawals, retries, quick reverts
-// and groups of exports.
+// RetryLevel is the feature level that adds the causes of withdrawals, retries, shorter rollouts for reverts
+// (see RevertBake), and groups of ConfigExports (see ReaderFacts.Group).
 const RetryLevel = 7
 
 // WithdrawalCause classifies why a rollout was withdrawn, which decides whether its release is tried again.

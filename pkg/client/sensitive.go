@@ -15,7 +15,8 @@ import (
 // under these prefixes like any other; a program that displays or logs values should hide
 // them. The zero value is empty. It is safe for concurrent use.
 type Sensitive struct {
-	mu    sync.Mutex
+	mu sync.Mutex
+	// names is the set of prefixes, each as NAMESPACE/PREFIX or as access.AllSensitive.
 	names map[string]bool
 }
 
@@ -51,8 +52,9 @@ func (s *Sensitive) Covers(namespace, key string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for name := range s.names {
-		own, prefix, _ := strings.Cut(name, "/")
-		if name == access.AllSensitive || ((namespace == "" || namespace == own) && strings.HasPrefix(key, prefix)) {
+		prefixNamespace, prefix, _ := strings.Cut(name, "/")
+		if name == access.AllSensitive ||
+			((namespace == "" || namespace == prefixNamespace) && strings.HasPrefix(key, prefix)) {
 			return true
 		}
 	}

@@ -47,13 +47,13 @@ type SettingsOptions struct {
 	IfUnset    bool
 }
 
-// storeSettings is the path of the store's settings. A namespace's settings are below it.
-const storeSettings = "/v1/settings"
+// settingsPath is the path of the store's settings. A namespace's settings are below it.
+const settingsPath = "/v1/settings"
 
 // Settings reads the settings of the store.
 func (c *Client) Settings(ctx context.Context, o ReadOptions) (*Settings, error) {
 	settings := new(Settings)
-	revision, warning, err := c.readSettings(ctx, storeSettings, o, settings)
+	revision, warning, err := c.readSettings(ctx, settingsPath, o, settings)
 	if err != nil {
 		return nil, err
 	}
@@ -65,18 +65,18 @@ func (c *Client) Settings(ctx context.Context, o ReadOptions) (*Settings, error)
 // see Error.Outcome.
 func (c *Client) PutSettings(ctx context.Context, settings Settings, o SettingsOptions) (revision uint64, err error) {
 	settings.Revision = 0
-	return c.putSettings(ctx, storeSettings, settings, o)
+	return c.putSettings(ctx, settingsPath, settings, o)
 }
 
 // ResetSettings restores the store's default settings and returns the new revision.
 func (c *Client) ResetSettings(ctx context.Context, o SettingsOptions) (revision uint64, err error) {
-	return c.writeSettings(ctx, call{method: http.MethodDelete, path: storeSettings, header: http.Header{}}, o)
+	return c.writeSettings(ctx, call{method: http.MethodDelete, path: settingsPath, header: http.Header{}}, o)
 }
 
 // NamespaceSettings reads the settings of a namespace. It returns ErrNotFound if the
 // namespace has none.
 func (c *Client) NamespaceSettings(ctx context.Context, namespace string, o ReadOptions) (*NamespaceSettings, error) {
-	path, err := namespacePath(storeSettings, namespace)
+	path, err := namespacePath(settingsPath, namespace)
 	if err != nil {
 		return nil, err
 	}
@@ -94,7 +94,7 @@ func (c *Client) NamespaceSettings(ctx context.Context, namespace string, o Read
 func (c *Client) PutNamespaceSettings(
 	ctx context.Context, namespace string, settings NamespaceSettings, o SettingsOptions,
 ) (revision uint64, err error) {
-	path, err := namespacePath(storeSettings, namespace)
+	path, err := namespacePath(settingsPath, namespace)
 	if err != nil {
 		return 0, err
 	}
@@ -107,7 +107,7 @@ func (c *Client) PutNamespaceSettings(
 func (c *Client) DeleteNamespaceSettings(
 	ctx context.Context, namespace string, o SettingsOptions,
 ) (revision uint64, err error) {
-	path, err := namespacePath(storeSettings, namespace)
+	path, err := namespacePath(settingsPath, namespace)
 	if err != nil {
 		return 0, err
 	}

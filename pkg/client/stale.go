@@ -9,11 +9,16 @@ import (
 	"time"
 )
 
+// A member's staleness is the time since it last confirmed that its data is current. This file reads it from
+// responses, and steers requests away from stale members. With stale-if-error (ReadOptions.StaleIfError), a
+// member that reaches no quorum answers from its own, possibly old state.
+
 const (
 	// fallbackWait is how long a node tries a linearizable read before stale-if-error applies.
 	fallbackWait = time.Second
-	// fallbackHedgeDelay is the longest hedge delay of a read with stale-if-error. It lets one
-	// other member give a current value before the first falls back to an old one.
+	// fallbackHedgeDelay is how long a read with stale-if-error waits at most before it also asks another
+	// member. It is below fallbackWait, so that member can give a current value before the first falls back to
+	// an old one.
 	fallbackHedgeDelay = 600 * time.Millisecond
 	// staleAfter is the staleness from which a member considers itself stale.
 	staleAfter = 2 * time.Second

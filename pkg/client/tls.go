@@ -47,6 +47,7 @@ func (f TLSFiles) SecureWith(transport *http.Transport, readFile func(name strin
 		if err != nil {
 			return nil, err
 		}
+		// As crypto/tls does by default, send no certificate if the server wouldn't accept this one.
 		if request.SupportsCertificate(&current.Certificates[0]) != nil {
 			return new(tls.Certificate), nil
 		}

@@ -69,6 +69,7 @@ func (s *tokenSource) reload(ctx context.Context, stale *loadedToken) (*loadedTo
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	// A token with a zero reloadAt comes from expire, and is not a new one.
 	if token := s.current.Load(); token != stale && !token.reloadAt.IsZero() {
 		return token, nil
 	}
@@ -160,6 +161,7 @@ func (c *Client) open(ctx context.Context, endpoint string, call call) (*http.Re
 	}
 	renewed := c.tokens.replacement(ctx, token.text)
 	mayHaveNewCertificate := token.text == "" && failure.mayConcernCertificate()
+	// Try again only if the request certainly had no effect, and the credential may be a different one now.
 	if failure.Outcome != Rejected || (renewed == "" && !mayHaveNewCertificate) {
 		return nil, "", failure
 	}
@@ -183,6 +185,8 @@ func (c *Client) handleUnauthenticated(call call, response *http.Response, failu
 		c.http.CloseIdleConnections() // The idle connections use the rejected certificate too.
 	}
 	awaitsRenewal := failure.Cause == "expired" && (certificateRejected || c.tokens.load != nil)
+	// The last two causes may pass by themselves: the credential isn't valid yet, or the node has no keys to
+	// verify it.
 	if call.reconnects && (awaitsRenewal || failure.Cause == "not_yet_valid" || failure.Cause == "no_keys") {
 		failure.Retryable = true
 	}

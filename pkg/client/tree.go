@@ -52,6 +52,8 @@ func DecodeTree(document []byte) ([]TreeFile, error) {
 			}
 		}
 		isFile[header.Name] = true
+		// The tar reader has consumed just the header, so the file's bytes come next. Slice them instead of
+		// copying.
 		start := len(document) - unread.Len()
 		end := start + int(header.Size)
 		files = append(files, TreeFile{header.Name, document[start:end:end]})

@@ -160,15 +160,16 @@ func (w *watch) run(ctx context.Context) error {
 			return err
 		}
 	}
-	watch := w.nextCall()
+	request := w.nextCall()
 	began := time.Now()
-	lines, err := w.client.openStream(ctx, watch, w.options.Patience)
+	lines, err := w.client.openStream(ctx, request, w.options.Patience)
 	if err == nil {
 		w.reconnectDelay, w.connected = defaultReconnectDelay, true
 		w.noteStaleness(began, provenStaleness(lines.response.Header))
 		err = w.read(lines)
 		lines.close()
 		w.forbiddenErr = nil
+		// The node ended the watch for lack of permission. Reconnect if there may be a newer credential.
 		if errors.Is(err, CodeForbidden) && w.renewCredential(ctx, lines.token) {
 			w.forbiddenErr = err
 			w.reconnectDelay = w.client.backoff(0, 0)
@@ -181,13 +182,16 @@ func (w *watch) run(ctx context.Context) error {
 		return err
 	case ctx.Err() != nil:
 		return fmt.Errorf("client: watch %s: %w", w.namespace, ctx.Err())
-	case err != nil && (!errors.As(err, &failure) || !failure.mayRetry(watch)):
+	case err != nil && (!errors.As(err, &failure) || !failure.mayRetry(request)):
+		// The reconnection had no valid credential either, so report why the watch ended.
 		if w.forbiddenErr != nil && errors.Is(err, CodeUnauthenticated) {
 			return w.forbiddenErr
 		}
 		return err
 	case lines == nil: // No endpoint accepted the watch.
 		w.reconnectDelay = w.client.options.PauseMax
+	// The stream broke, or its member is stale. Unlike avoid, leaveMember also gets away from a member behind a
+	// Service.
 	case err != nil, w.staleDisconnects > 0:
 		w.client.leaveMember(lines.endpoint)
 	default:
@@ -223,21 +227,21 @@ func (w *watch) noteStaleness(at time.Time, staleness time.Duration) {
 
 // nextCall builds the request for the next connection.
 func (w *watch) nextCall() call {
-	watch := call{method: http.MethodGet, path: "/v1/watch/" + escapeSegment(w.namespace), query: url.Values{},
+	request := call{method: http.MethodGet, path: "/v1/watch/" + escapeSegment(w.namespace), query: url.Values{},
 		header:     http.Header{"Accept": {"text/event-stream"}, "Conclave-Cursor-Time": {cmp.Or(w.cursorTime, "0")}},
 		reconnects: w.connected}
 	if w.options.Prefix != "" {
-		watch.query.Set("prefix", w.options.Prefix)
+		request.query.Set("prefix", w.options.Prefix)
 	}
 	switch {
 	case w.hasCursor:
-		watch.header.Set("Last-Event-ID", strconv.FormatUint(w.cursor, 10))
-		return watch // The read options don't apply: the node sends each missing revision as soon as it has it.
+		request.header.Set("Last-Event-ID", strconv.FormatUint(w.cursor, 10))
+		return request // The read options don't apply: the node sends each missing revision as soon as it has it.
 	case w.options.Initial:
-		watch.query.Set("initial", "1")
+		request.query.Set("initial", "1")
 	}
-	w.options.addToQuery(watch.query)
-	return watch
+	w.options.addToQuery(request.query)
+	return request
 }
 
 // read delivers a connection's events until it ends.
@@ -291,6 +295,8 @@ func (w *watch) handleEvent(event *serverEvent, lines *stream) (done bool, err e
 		if body.StalenessMillis != nil {
 			w.noteStaleness(time.Now(), stalenessOf(*body.StalenessMillis))
 		}
+		// cursorTime must describe the cursor's revision. Replace it if the cursor advances, or if the event has
+		// a time for the same revision.
 		if body.Revision > w.cursor || (body.Revision == w.cursor && event.time != "") {
 			w.cursorTime = event.time
 		}
@@ -305,6 +311,7 @@ func (w *watch) handleEvent(event *serverEvent, lines *stream) (done bool, err e
 			return true, &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Code: CodePruned, Outcome: Rejected,
 				Title: title, OldestRevision: body.OldestRevision}
 		}
+		// Start again without a cursor. incomplete makes the next run deliver EventResync.
 		w.hasCursor, w.cursor, w.cursorTime, w.incomplete = false, 0, "", true
 		return true, nil
 	case "bye":
@@ -346,6 +353,7 @@ func (w *watch) handleChange(event *serverEvent, changes []Change, lines *stream
 		}
 		w.hasCursor, w.cursor, w.cursorTime = true, revision, event.time
 	} else {
+		// An event without an ID is a part of the initial keys.
 		w.incomplete = true
 	}
 	for i := range changes {

@@ -39,6 +39,7 @@ token from CONCLAVE_ADMIN_TOKEN or CONCLAVE_ADMIN_TOKEN_FILE.`,
 		Example: "  conclave access edit pay\n  conclave access mode pay enforced",
 	}, getCommand(env), setCommand(env), editCommand(env), deleteCommand(env), modeCommand(env),
 		sensitiveCommand(env), suggestCommand(env), tokenCommand(env), revokeCommand(env))
+	// cobra runs only the nearest PersistentPreRunE, so this one calls the root's.
 	cmd.PersistentPreRunE = func(called *cobra.Command, args []string) error {
 		env.AdminByDefault = true
 		return called.Root().PersistentPreRunE(called, args)
@@ -166,7 +167,8 @@ func runSet(ctx context.Context, env *command.Env, opts *setOptions) error {
 	})
 }
 
-// warnOfRemovals reports the rules, group members and auditing that d lacks. before is nil if it couldn't be read.
+// warnOfRemovals reports the rules, group members, sensitive prefixes and auditing that the new document d
+// drops. before is the old document, or nil if it couldn't be read.
 func warnOfRemovals(env *command.Env, before *client.AccessState, d *access.Document, dryRun bool) {
 	if before == nil {
 		return
@@ -287,6 +289,7 @@ func runMode(ctx context.Context, env *command.Env, opts *modeOptions) error {
 		})
 		if err == nil {
 			warnIfStricter(env, w, namespace, mode)
+			// With an empty document, this only checks the namespace's name.
 			warnOfUnknownNames(env, w, namespace, &access.Document{})
 		}
 		return revision, err

@@ -17,7 +17,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// editYAMLBytesMax leaves room for edits below the YAML decoder's limit.
+// editYAMLBytesMax is the size up to which a document is edited as YAML. It leaves room for edits below the YAML
+// decoder's limit.
 const editYAMLBytesMax = 64 << 10
 
 type editOptions struct{ namespace string }
@@ -76,10 +77,12 @@ func editableAccess(d *access.Document) (name string, text []byte, err error) {
 		return "access.json", text, err
 	}
 	text, err = exchange.JSONToYAML(text)
+	// Put the example on top as a comment. Drop the "{}" of an empty document, so that the user can add fields.
 	example := strings.ReplaceAll("# Example:\n"+accessExample, "\n ", "\n#") + "\n"
 	return "access.yaml", append([]byte(example), bytes.TrimPrefix(text, []byte("{}\n"))...), err
 }
 
+// saveAccess parses the edited file and stores it, unless the document has changed since before was read.
 func saveAccess(
 	ctx context.Context,
 	env *command.Env,
@@ -92,13 +95,16 @@ func saveAccess(
 	if err != nil {
 		return 0, err
 	}
+	// The store keeps the old value of some omitted fields, so deleting them in the editor has no effect.
 	if kept := d.Inherit(&before.Document); kept.Mode != d.Mode || kept.MinimumMode != d.MinimumMode {
 		env.Warnf("a removed mode keeps its value; change it with: %s access mode", env.ProgramName())
 	}
 	if d.Sensitive == nil && len(before.Document.Sensitive) > 0 {
 		env.Warnf("the sensitive prefixes stay; remove them with: %s access sensitive remove", env.ProgramName())
 	}
-	if namespace == "" { // the user saw both lists, so a missing one was deleted
+	// The user saw both lists, so a missing one was deleted on purpose. Send it as empty, because nil would keep
+	// the stored list.
+	if namespace == "" {
 		d.Tokens, d.Revocations = append([]access.Token{}, d.Tokens...), append([]access.Revocation{}, d.Revocations...)
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)

@@ -25,8 +25,10 @@ const (
 
 // denial is a request that the rules didn't allow.
 type denial struct {
+	// who is the caller. cause says why its credential wasn't accepted, such as "missing", or is "".
 	who, cause string
-	need       access.Need
+	// need is the permission that the request required.
+	need access.Need
 	// enforced is set if the node refused the request, and didn't only report it.
 	enforced bool
 }
@@ -66,6 +68,7 @@ func (l *auditLog) read(name string, from io.Reader) error {
 		}
 		lines.Reset(bytes.NewReader(data))
 	}
+	// ReadLine returns an overlong line in parts. Only the first part is parsed.
 	for continued := false; ; {
 		line, more, err := lines.ReadLine()
 		if errors.Is(err, io.EOF) {
@@ -109,6 +112,7 @@ func (l *auditLog) add(line []byte) {
 	if e.Key == "" && e.Prefix != nil {
 		need.Name, need.Prefix = *e.Prefix, true
 	}
+	// A node logs "would-refuse" in mode report, where it still serves the request.
 	switch {
 	case e.Decision != "would-refuse" && e.Decision != "refused":
 	case e.Namespace != "" && e.Namespace != l.namespace:

@@ -10,8 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// warnOfUnknownNames points out likely typos after d was written. It checks a namespace's document only for the
-// admin, because another caller's lookups could appear as denials in the audit log.
+// warnOfUnknownNames points out likely typos after the access document d was written: a namespace without keys,
+// and groups or tokens that don't exist. The namespace "" means the store's document, which defines groups and
+// tokens. It checks a namespace's document only for the admin, because another caller's lookups could appear as
+// denials in the audit log.
 func warnOfUnknownNames(env *command.Env, w command.Conn, namespace string, d *access.Document) {
 	if namespace != "" {
 		if me, err := w.WhoAmI(w.Ctx, namespace); err != nil || me.Who != access.Admin {
@@ -29,7 +31,7 @@ func warnOfUnknownNames(env *command.Env, w command.Conn, namespace string, d *a
 		return
 	}
 	store := state.Document
-	if namespace == "" { // a dry run hasn't stored d
+	if namespace == "" { // A dry run hasn't stored d, so take the definitions from d itself.
 		store.Groups, store.Tokens = d.Groups, d.Inherit(&state.Document).Tokens
 	}
 	for _, who := range undefinedSubjects(d, &store) {

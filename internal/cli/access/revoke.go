@@ -58,7 +58,9 @@ func runRevoke(ctx context.Context, env *command.Env, opts *revokeOptions) error
 			return nil
 		})
 		if err == nil && opts.PodUID == "" {
-			time.Sleep(time.Second) // so that a credential issued after this command is valid
+			// The revocation reaches one second ahead. Wait for it, so that a credential issued after this
+			// command is valid.
+			time.Sleep(time.Second)
 		}
 		return revision, err
 	})
@@ -78,7 +80,8 @@ func checkRevocation(r access.Revocation) error {
 	return access.CheckSubject(r.Who)
 }
 
-// addRevocation adds r, and drops the revocations that it covers.
+// addRevocation adds r, and drops the revocations that it covers. Unless r names a pod, it covers the
+// credentials issued up to now, which is the node's time.
 func addRevocation(d *access.Document, r access.Revocation, now time.Time) {
 	if r.PodUID == "" {
 		for _, t := range d.Tokens {

@@ -65,6 +65,7 @@ func runSensitiveAdd(ctx context.Context, env *command.Env, opts *sensitiveOptio
 		})
 		if err == nil {
 			explainSensitive(env, w, opts)
+			// With an empty document, this only checks the namespace's name.
 			warnOfUnknownNames(env, w, opts.namespace, &access.Document{})
 		}
 		return revision, err
@@ -95,7 +96,8 @@ func runSensitiveRemove(ctx context.Context, env *command.Env, opts *sensitiveOp
 				return fmt.Errorf("%q is %w among the sensitive prefixes of %s; they are %q",
 					opts.prefix, client.ErrNotFound, opts.namespace, d.Sensitive)
 			}
-			d.Sensitive = slices.Delete(d.Sensitive, at, at+1) // An empty list isn't nil, so it is sent.
+			// Removing the last prefix leaves an empty list. nil would keep the stored prefixes.
+			d.Sensitive = slices.Delete(d.Sensitive, at, at+1)
 			return nil
 		})
 	})

@@ -15,6 +15,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file is the command access suggest. In mode report, a node serves the requests that no rule allows, and
+// logs them. The command reads these denials, and proposes the rules that would allow them in mode enforced.
+
 // skippedShownMax bounds the warnings about requests that get no rule.
 const skippedShownMax = 50
 
@@ -121,18 +124,19 @@ type grant struct {
 // suggest returns the namespace's access document, with added rules that allow the logged denials.
 func suggest(env *command.Env, log *auditLog, policy *access.Policy, widen bool) (*access.Document, error) {
 	grants, skipped, widened := map[grant]bool{}, map[string]bool{}, map[string]bool{}
-	for r := range log.denials {
-		if r.cause == "" && policy.Decide(r.who, r.need).Allowed {
+	for denied := range log.denials {
+		// Skip a request with a valid credential if the current rules already allow it.
+		if denied.cause == "" && policy.Decide(denied.who, denied.need).Allowed {
 			continue
 		}
-		key := ruleKey(r.need, widen)
-		if reason := whyNoRule(r, key, widen); reason != "" {
+		key := ruleKey(denied.need, widen)
+		if reason := whyNoRule(denied, key, widen); reason != "" {
 			skipped[reason] = true
 			continue
 		}
-		grants[grant{r.who, r.need.Right, key}] = true
-		if key != r.need.Name {
-			widened[r.who+" gets "+describeGrant([]access.Right{r.need.Right}, []string{key})] = true
+		grants[grant{denied.who, denied.need.Right, key}] = true
+		if key != denied.need.Name {
+			widened[denied.who+" gets "+describeGrant([]access.Right{denied.need.Right}, []string{key})] = true
 		}
 	}
 	for i, reason := range slices.Sorted(maps.Keys(skipped)) {
@@ -167,23 +171,23 @@ func ruleKey(need access.Need, widen bool) string {
 }
 
 // whyNoRule says why a denial gets no suggested rule for key, or returns "" if it gets a rule.
-func whyNoRule(r denial, key string, widen bool) string {
-	request := fmt.Sprintf("%.300q, %s", r.who, r.need)
-	rule := access.Rule{Who: []string{r.who}, May: []access.Right{r.need.Right}, Keys: []string{key}}
+func whyNoRule(denied denial, key string, widen bool) string {
+	request := fmt.Sprintf("%.300q, %s", denied.who, denied.need)
+	rule := access.Rule{Who: []string{denied.who}, May: []access.Right{denied.need.Right}, Keys: []string{key}}
 	switch {
-	case r.cause != "" && r.cause != "missing":
-		return fmt.Sprintf("callers with invalid credentials (cause %.40q); fix them before you enforce", r.cause)
-	case r.who == access.Anonymous:
+	case denied.cause != "" && denied.cause != "missing":
+		return fmt.Sprintf("callers with invalid credentials (cause %.40q); fix them before you enforce", denied.cause)
+	case denied.who == access.Anonymous:
 		return "anonymous callers; give them tokens before you enforce"
 	case (&access.Document{Rules: []access.Rule{rule}}).Check("") != nil:
 		return "lines with an invalid identity, right or key"
-	case r.enforced, r.need.Right == access.Access:
+	case denied.enforced, denied.need.Right == access.Access:
 		return "the refused request of " + request
-	case r.need.Namespace == "":
+	case denied.need.Namespace == "":
 		return "the request of " + request + ": it needs a rule in the store's document"
-	case r.need.Name == "" && !r.need.Prefix && r.need.Right != access.Settings:
+	case denied.need.Name == "" && !denied.need.Prefix && denied.need.Right != access.Settings:
 		return "the request of " + request + ": the line names no key or prefix"
-	case key != r.need.Name && !widen:
+	case key != denied.need.Name && !widen:
 		return "the request of " + request + ": no rule matches exactly; --widen grants " + describeGrant(rule.May, rule.Keys)
 	}
 	return ""
@@ -192,19 +196,20 @@ func whyNoRule(r denial, key string, widen bool) string {
 // rulesFor returns rules that give exactly these grants. Keys share a rule if one caller has the same
 // permissions on them.
 func rulesFor(grants map[grant]bool) (rules []access.Rule) {
+	// First collect the permissions of each caller and key. Then join the keys whose permissions are equal.
 	rights := map[[2]string][]access.Right{}
 	for _, right := range access.Rights() {
 		for g := range grants {
 			if g.right == right && !hasWiderGrant(grants, g) {
-				at := [2]string{g.who, g.key}
-				rights[at] = append(rights[at], right)
+				callerAndKey := [2]string{g.who, g.key}
+				rights[callerAndKey] = append(rights[callerAndKey], right)
 			}
 		}
 	}
 	merged := map[string]access.Rule{}
-	for at, may := range rights {
-		id := fmt.Sprint(at[0], may)
-		merged[id] = access.Rule{Who: []string{at[0]}, May: may, Keys: append(merged[id].Keys, at[1])}
+	for callerAndKey, may := range rights {
+		id := fmt.Sprint(callerAndKey[0], may)
+		merged[id] = access.Rule{Who: []string{callerAndKey[0]}, May: may, Keys: append(merged[id].Keys, callerAndKey[1])}
 	}
 	for _, id := range slices.Sorted(maps.Keys(merged)) {
 		rule := merged[id]

@@ -26,8 +26,8 @@ func tokenCommand(env *command.Env) *cobra.Command {
 	}, tokenCreateCommand(env), tokenListCommand(env), tokenRemoveCommand(env))
 }
 
-// shownToken is the printed form of a store token. Only token create sets Secret.
-type shownToken struct {
+// tokenInfo is the printed form of a store token. Only token create sets Secret.
+type tokenInfo struct {
 	Name    string    `json:"name"`
 	ID      string    `json:"id"`
 	State   string    `json:"state"`
@@ -36,16 +36,17 @@ type shownToken struct {
 	Secret  string    `json:"token,omitempty"`
 }
 
-func describeToken(t access.Token, policy *access.Policy, now time.Time) shownToken {
-	shown := shownToken{Name: t.Name, ID: t.ID(), State: "valid", Issued: t.Issued, Expires: t.Expires}
+func describeToken(t access.Token, policy *access.Policy, now time.Time) tokenInfo {
+	info := tokenInfo{Name: t.Name, ID: t.ID(), State: "valid", Issued: t.Issued, Expires: t.Expires}
 	if policy.Revoked(t.Caller()) {
-		shown.State = "revoked"
+		info.State = "revoked"
 	} else if !now.Before(t.Expires) {
-		shown.State = "expired"
+		info.State = "expired"
 	}
-	return shown
+	return info
 }
 
+// tokenName returns the name in an argument, which may be "ci" or "token:ci".
 func tokenName(arg string) string { return strings.TrimPrefix(command.Trim(arg), "token:") }
 
 type tokenCreateOptions struct {
@@ -85,7 +86,7 @@ func runTokenCreate(ctx context.Context, env *command.Env, opts *tokenCreateOpti
 		return err
 	}
 	defer cancel()
-	var token shownToken
+	var token tokenInfo
 	var earlier []string
 	if _, err := updateAccess(ctx, c, "", func(d *access.Document, now time.Time) (err error) {
 		earlier = validTokenIDs(d, name, now)
@@ -117,7 +118,7 @@ func validTokenIDs(d *access.Document, name string, now time.Time) (ids []string
 
 // addToken adds a new token to d, and returns it with its secret. It drops the tokens that expired more than
 // expiredTokenRetention ago, or all expired tokens if d is full.
-func addToken(d *access.Document, name string, now time.Time, lifetime time.Duration) (shownToken, error) {
+func addToken(d *access.Document, name string, now time.Time, lifetime time.Duration) (tokenInfo, error) {
 	secret, record := access.NewToken(name, now, now.Add(lifetime))
 	token := describeToken(record, new(access.Policy).With("", d), now)
 	if token.State == "revoked" {
@@ -152,11 +153,11 @@ func runTokenList(ctx context.Context, env *command.Env) error {
 		return err
 	}
 	policy := new(access.Policy).With("", &state.Document)
-	var tokens []shownToken
+	var tokens []tokenInfo
 	for _, record := range state.Document.Tokens {
 		tokens = append(tokens, describeToken(record, policy, state.Time))
 	}
-	return command.ShowTable(env, "NAME\tID\tSTATE\tISSUED\tEXPIRES", tokens, func(t shownToken) string {
+	return command.ShowTable(env, "NAME\tID\tSTATE\tISSUED\tEXPIRES", tokens, func(t tokenInfo) string {
 		return fmt.Sprintf("%s\t%s\t%s\t%s\t%s",
 			t.Name, t.ID, t.State, command.FormatTime(t.Issued), command.FormatTime(t.Expires))
 	})

@@ -75,18 +75,18 @@ func showIdentity(env *command.Env, me *client.Identity, namespace string) error
 
 // describeGrant returns text like `read, write on "db/", "app.json"`.
 func describeGrant(rights []access.Right, keys []string) string {
-	var may, on []string
+	var rightNames, keyNames []string
 	for _, right := range rights {
-		may = append(may, string(right))
+		rightNames = append(rightNames, string(right))
 	}
 	for _, key := range keys {
 		if key == "" {
-			on = []string{"all keys"}
+			keyNames = []string{"all keys"}
 			break
 		}
-		on = append(on, fmt.Sprintf("%q", key))
+		keyNames = append(keyNames, fmt.Sprintf("%q", key))
 	}
-	return strings.Join(may, ", ") + " on " + strings.Join(on, ", ")
+	return strings.Join(rightNames, ", ") + " on " + strings.Join(keyNames, ", ")
 }
 
 type canIOptions struct {

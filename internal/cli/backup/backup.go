@@ -19,14 +19,18 @@ const backupTimeout = time.Hour
 // backupEnv holds the flags and state that the backup commands share.
 type backupEnv struct {
 	*command.Env
-	s3                       repository.S3Options
+	s3 repository.S3Options
+	// These are the values of --s3-ca, --name and --identity-file.
 	s3CA, name, identityFile string
 
+	// repository is the file, folder, bucket or stream at location. openLocation sets it, identities and meter.
 	repository *repository.Repository
+	// identities are the age private keys that decrypt a backup.
 	identities backup.Identities
 	// location is the first argument of every backup command.
 	location string
-	meter    *meter
+	// meter draws the progress line. Clear it before printing anything else.
+	meter *meter
 }
 
 // Command returns the backup command.

@@ -24,6 +24,8 @@ After a failure the node stays empty and keeps waiting.`,
 	return newJob(b, cmd, "restore", nil, runBootstrap)
 }
 
+// runBootstrap sends the selected backup to the one node in --ops, and retries while that node is unreachable or
+// not ready.
 func runBootstrap(ctx context.Context, j *job, _ *struct{}) (result admin.BackupResult, err error) {
 	ctx, end, err := j.openLocation(ctx)
 	if err != nil {
@@ -34,6 +36,7 @@ func runBootstrap(ctx context.Context, j *job, _ *struct{}) (result admin.Backup
 		return result, err
 	}
 	if len(j.nodes.Ops) > 1 {
+		// This makes the error a usage error.
 		j.Connected = false
 		return result, errors.New("--ops: name only the node that waits for the backup")
 	}
@@ -62,6 +65,8 @@ func sendBackup(ctx context.Context, node *admin.Client, from *backup.Reader) (*
 		copied <- err
 	}()
 	restored, err := node.Restore(ctx, body)
+	// Unblock the copy if the node stopped reading early. An error in the file takes precedence, because it also
+	// fails the request.
 	body.CloseWithError(nil)
 	if copyErr := <-copied; copyErr != nil && !errors.Is(copyErr, io.ErrClosedPipe) {
 		return nil, copyErr

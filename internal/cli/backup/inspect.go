@@ -22,6 +22,7 @@ func offlineAction[O any](b *backupEnv, run func(context.Context, *backupEnv, *O
 		}
 		defer end()
 		b.WarnIgnored("this command contacts no node; for S3, use --s3-endpoint", "endpoint")
+		// Errors from here on are not usage errors.
 		b.Connected = true
 		return run(ctx, b, opts)
 	}
@@ -101,9 +102,11 @@ type loadedBackup struct {
 	// Namespaces maps each namespace to its number of keys.
 	Namespaces map[string]int `json:"namespaces"`
 
+	// view reads the backup's keys and history.
 	view *config.View
 }
 
+// load reads the selected backup into memory.
 func (b *backupEnv) load(ctx context.Context) (*loadedBackup, error) {
 	loaded := &loadedBackup{Namespaces: map[string]int{}}
 	entry, err := b.read(ctx, func(from *backup.Reader) error {

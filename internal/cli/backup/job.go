@@ -27,6 +27,7 @@ const (
 // job is a backup command that uses the operations port and may run unattended.
 type job struct {
 	*backupEnv
+	// nodes reaches the operations ports in --ops.
 	nodes      members.AdminClient
 	resultFile string
 	retryFor   time.Duration
@@ -67,7 +68,8 @@ func newJob[O any](
 	return cmd
 }
 
-// prepareNodes checks the flags for the operations ports.
+// prepareNodes checks the flags for the operations ports, and sets up j.nodes. It discards the context of
+// Prepare, because a transfer has its own timeout.
 func (j *job) prepareNodes(ctx context.Context) error {
 	_, cancel, err := j.nodes.Prepare(ctx)
 	if err == nil {
@@ -116,6 +118,7 @@ func (e *nodeError) Error() string {
 		return e.cause.Error() + "; upgrade the node, or point --ops at its operations port"
 	case problem != nil:
 		return e.cause.Error()
+	// Without a Problem, only a certificate error is permanent.
 	case e.isPermanent():
 		return e.cause.Error() + "; pass the node's CA with --ca"
 	}

@@ -20,8 +20,10 @@ type meter struct {
 	out io.Writer
 	now func() time.Time
 
-	mu    sync.Mutex
-	last  time.Time
+	mu sync.Mutex
+	// last is the time of the last update.
+	last time.Time
+	// width is the length of the longest line since the last clear. Shorter lines are padded to overwrite it.
 	width int
 }
 

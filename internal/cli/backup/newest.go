@@ -13,7 +13,8 @@ import (
 // statusTimeout limits the wait for the nodes' applied indexes.
 const statusTimeout = 3 * time.Second
 
-// preferNewestNode reorders the nodes, so that a local backup lacks as few writes as possible.
+// preferNewestNode moves the node with the highest applied index to the front of --ops. A backup with
+// --consistency local copies one node's state, and should lack as few writes as possible.
 func (j *job) preferNewestNode(ctx context.Context) {
 	if len(j.nodes.Ops) == 1 {
 		return

@@ -69,6 +69,7 @@ Schemas, settings and access rules stay as they are. To restore everything, use
 	return cmd
 }
 
+// runRestore loads the backup, compares it with the store, shows the differences, asks, and writes them.
 func runRestore(ctx context.Context, b *backupEnv, opts *restoreOptions) error {
 	r := &restorer{backupEnv: b, restoreOptions: opts, summary: restoreSummary{DryRun: opts.dryRun}}
 	if err := command.CheckDeletePrefix(r.prefix); err != nil && !r.keepExtra {
@@ -120,7 +121,7 @@ func runRestore(ctx context.Context, b *backupEnv, opts *restoreOptions) error {
 }
 
 // warnOfOtherCluster warns if the backup is not from the cluster that it is restored into.
-func (r *restorer) warnOfOtherCluster(ctx context.Context, l *loadedBackup) {
+func (r *restorer) warnOfOtherCluster(ctx context.Context, loaded *loadedBackup) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
 	cluster, err := r.client.Cluster(ctx)
@@ -128,7 +129,7 @@ func (r *restorer) warnOfOtherCluster(ctx context.Context, l *loadedBackup) {
 		r.Warnf("can't check that the backup is from this cluster: %v", err)
 		return
 	}
-	source := command.ClusterIdentity{Source: "the backup", ID: l.ClusterID, Members: l.Members}
+	source := command.ClusterIdentity{Source: "the backup", ID: loaded.ClusterID, Members: loaded.Members}
 	if err := command.CheckOneCluster(source, command.IdentityOf("the store", cluster)); err != nil {
 		r.Warnf("%v; check that you chose the right backup", err)
 	}
@@ -136,12 +137,12 @@ func (r *restorer) warnOfOtherCluster(ctx context.Context, l *loadedBackup) {
 
 // backupEntries returns the backup's entries in the namespace and prefix. An empty result is an error, because a
 // mistyped name would otherwise delete every key.
-func (r *restorer) backupEntries(l *loadedBackup) (map[string]*client.Entry, error) {
-	revision, err := r.at.resolve(l, r.namespace)
+func (r *restorer) backupEntries(loaded *loadedBackup) (map[string]*client.Entry, error) {
+	revision, err := r.at.resolve(loaded, r.namespace)
 	if err != nil {
 		return nil, err
 	}
-	entries, err := l.view.Scan(r.namespace, r.prefix, revision)
+	entries, err := loaded.view.Scan(r.namespace, r.prefix, revision)
 	if err != nil {
 		return nil, err
 	}
@@ -159,13 +160,13 @@ func (r *restorer) backupEntries(l *loadedBackup) (map[string]*client.Entry, err
 		return nil, fmt.Errorf("at revision %d, the backup has no keys in namespace %q with prefix %q; "+
 			"list its namespaces with backup verify, or choose another point with --at", revision, r.namespace, r.prefix)
 	}
-	r.Notef("comparing with revision %d of %s", revision, r.repository.Locate(l.Name))
+	r.Notef("comparing with revision %d of %s", revision, r.repository.Locate(loaded.Name))
 	return wanted, nil
 }
 
 // compare finds the changes, from one consistent listing of the store.
-func (r *restorer) compare(ctx context.Context, l *loadedBackup) error {
-	wanted, err := r.backupEntries(l)
+func (r *restorer) compare(ctx context.Context, loaded *loadedBackup) error {
+	wanted, err := r.backupEntries(loaded)
 	if err != nil {
 		return err
 	}
@@ -173,6 +174,8 @@ func (r *restorer) compare(ctx context.Context, l *loadedBackup) error {
 		func(current *client.Entry) error {
 			want := wanted[current.Key]
 			delete(wanted, current.Key)
+			// A key stays if the backup lacks it and --keep-extra is set, or if the backup has the same type and
+			// value.
 			if (want == nil && r.keepExtra) ||
 				(want != nil && want.Type == current.Type && bytes.Equal(want.Value, current.Value)) {
 				r.summary.Unchanged++
@@ -209,6 +212,7 @@ func (r *restorer) hideSensitiveValues(saved *config.View) {
 	}
 }
 
+// showChanges prints the diff on standard error, or on standard output if it is the result of a dry run.
 func (r *restorer) showChanges() error {
 	out := command.NewDiffPrinter(r.Env, r.Stderr)
 	if r.summary.DryRun && r.Output == command.OutputText {

@@ -29,8 +29,10 @@ func (r *restorer) validate(ctx context.Context, e *client.Entry) error {
 // writeChanges applies the changes in batches. Changes that free space go first, so a restore whose result fits
 // the quota never exceeds it midway.
 func (r *restorer) writeChanges(ctx context.Context) error {
-	grows := func(d client.Difference) int { return cmp.Compare(entryBytes(d.After), entryBytes(d.Before)) }
-	slices.SortStableFunc(r.changes, func(a, b client.Difference) int { return cmp.Compare(grows(a), grows(b)) })
+	sizeChangeSign := func(d client.Difference) int { return cmp.Compare(entryBytes(d.After), entryBytes(d.Before)) }
+	slices.SortStableFunc(r.changes, func(a, b client.Difference) int {
+		return cmp.Compare(sizeChangeSign(a), sizeChangeSign(b))
+	})
 	// The Pruner only prints the undo command. Every change counts as Deleted, because ShowUndo prints nothing
 	// otherwise.
 	undo := &command.Pruner{Env: r.Env, Client: r.client, Namespace: r.namespace}
@@ -60,7 +62,7 @@ func entryBytes(e *client.Entry) int {
 	return len(e.Key) + len(e.Type) + len(e.Value)
 }
 
-// nextBatch returns the first changes that fit one transaction, at least one.
+// nextBatch returns the first changes that fit one transaction: at least one, and at most limit.
 func nextBatch(changes []client.Difference, limit int) []client.Difference {
 	bytes := 0
 	for i, c := range changes {
@@ -100,12 +102,12 @@ func (r *restorer) writeBatch(ctx context.Context, batch []client.Difference) (r
 // send sends a transaction. A lone large value goes as a put, because JSON
 // escapes could take it over the limit of a transaction's body.
 func (r *restorer) send(ctx context.Context, txn client.Txn) (uint64, error) {
-	if put, on := txn.Then[0], txn.If[0]; len(put.Value) > restoreBatchBytes {
+	if put, condition := txn.Then[0], txn.If[0]; len(put.Value) > restoreBatchBytes {
 		return r.client.Put(ctx, txn.Namespace, put.Key, put.Value,
 			client.PutOptions{
 				Type:           put.Type,
-				IfRevision:     on.Revision,
-				IfAbsent:       on.Revision == 0,
+				IfRevision:     condition.Revision,
+				IfAbsent:       condition.Revision == 0,
 				IdempotencyKey: txn.IdempotencyKey,
 			})
 	}

@@ -24,8 +24,9 @@ const (
 type saveOptions struct {
 	consistency string
 	keepDays    int
-	keys        []string
-	recipients  backup.Recipients
+	// publicKeys holds the values of --recipient. check parses them into recipients.
+	publicKeys []string
+	recipients backup.Recipients
 }
 
 func saveCommand(b *backupEnv) *cobra.Command {
@@ -49,7 +50,7 @@ The location - writes to standard output. A backup in a pipe can't be read back.
 	flags.StringVar(&opts.consistency, "consistency", "linear",
 		"linear, or local for a node without a quorum, which may lack recent writes")
 	flags.IntVar(&opts.keepDays, "keep-days", 0, "delete backups older than this many days (default: keep all)")
-	flags.StringArrayVar(&opts.keys, "recipient", nil, "encrypt for this age public key; may be repeated")
+	flags.StringArrayVar(&opts.publicKeys, "recipient", nil, "encrypt for this age public key; may be repeated")
 	return newJob(b, cmd, "backup", &opts, runSave)
 }
 
@@ -80,10 +81,12 @@ func (o *saveOptions) check(to *repository.Repository) (err error) {
 	case o.keepDays > 0 && to.IsFile():
 		return errors.New("--keep-days needs a folder or an S3 prefix; end a new folder with a slash")
 	}
-	o.recipients, err = backup.ParseRecipients(o.keys)
+	o.recipients, err = backup.ParseRecipients(o.publicKeys)
 	return err
 }
 
+// save stores a backup from the first node that can send one, and then deletes expired backups. Once the backup
+// is stored, further problems are only warnings.
 func (j *job) save(ctx context.Context, o *saveOptions) (admin.BackupResult, error) {
 	var saved repository.Entry
 	err := j.onAnyNode(ctx, func(node *admin.Client) (err error) {
@@ -140,6 +143,7 @@ func (j *job) saveFrom(ctx context.Context, node *admin.Client, o *saveOptions) 
 			return saved, fmt.Errorf("%w; discard the incomplete output and save again", err)
 		}
 	}
+	// Another node helps only if the stream broke or was corrupt, not if the destination failed.
 	if err != nil && (source.Err != nil || errors.Is(err, backup.ErrDamaged)) {
 		err = &nodeError{fmt.Errorf("take a backup from %s: %w", node.BaseURL, err)}
 	}

@@ -15,8 +15,9 @@ const (
 	adapterIdleConnections = 64
 )
 
-// OpenForAdapter returns a client for a command that serves other programs. With
-// forwardsTokens, the client has no credentials, whatever the environment holds.
+// OpenForAdapter returns a client for a command that serves other programs, such as "conclave consul". With
+// forwardsTokens, each request carries its caller's token, so the client has no credentials, whatever the
+// environment holds. wrap decorates the client's transport, and onWarning gets the nodes' warnings.
 func OpenForAdapter(
 	env *Env, forwardsTokens bool, wrap func(*http.Transport) http.RoundTripper, onWarning func(string),
 ) (*client.Client, error) {
@@ -27,6 +28,7 @@ func OpenForAdapter(
 	if forwardsTokens && env.TLS.Certificate != "" {
 		return nil, errors.New("--forward-tokens uses only the callers' tokens; remove --cert or CONCLAVE_CERT")
 	}
+	// A saved context could add a client certificate, so it isn't applied when tokens are forwarded.
 	env.noContext = env.noContext || forwardsTokens
 	if err := env.ReachCluster("endpoint", "CONCLAVE_ENDPOINT", env.Endpoints); err != nil {
 		return nil, err

@@ -14,6 +14,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file chooses the advice that is printed below an error. In its texts, {conclave} stands for the program's
+// name and {command} for the failed command. A failure's outcome is Rejected if the request certainly had no
+// effect, and Unknown if a write may have been applied.
+
 // Hints are a command's own advice for its errors. A key is a constant below, or a client.Code
 // whose general remedy the text replaces.
 type Hints map[client.Code]string
@@ -61,8 +65,9 @@ func Advice(env *Env, called *cobra.Command, err error) string {
 		"{command}", called.CommandPath())...).Replace(text)
 }
 
-// placeholders pairs NAMESPACE and KEY with the arguments of the failed command, so that
-// the user can paste its advice.
+// placeholders returns pairs for strings.NewReplacer that replace NAMESPACE and KEY with the arguments of the
+// failed command, so that the user can paste its advice. After "get pay db/url", "history NAMESPACE KEY" becomes
+// "history pay db/url".
 func placeholders(called *cobra.Command) (pairs []string) {
 	words, args := strings.Fields(called.Use), called.Flags().Args()
 	for i, word := range words[min(1, len(words)):] {
@@ -74,6 +79,7 @@ func placeholders(called *cobra.Command) (pairs []string) {
 		case word == "NAMESPACE" && given:
 			pairs = append(pairs, " NAMESPACE KEY", " "+ShellWord(args[i])+" KEY", " NAMESPACE", " "+ShellWord(args[i]))
 		case word == "KEY" && given && i == 1 && len(pairs) > 0:
+			// pairs[1] is the replacement for " NAMESPACE KEY" from the case above.
 			pairs[1] = " " + ShellWord(args[0]) + " " + ShellWord(args[1])
 		}
 	}
@@ -82,7 +88,7 @@ func placeholders(called *cobra.Command) (pairs []string) {
 
 // failureAdvice is advice for a failed request to the client port.
 func failureAdvice(env *Env, called *cobra.Command, failure *client.Error) string {
-	changed, key := errors.Is(failure, client.ErrChanged), called.Flag("idempotency-key")
+	changed, keyFlag := errors.Is(failure, client.ErrChanged), called.Flag("idempotency-key")
 	switch {
 	case Denied(failure) && failure.Outcome == client.Rejected:
 		return deniedAdvice(env, failure)
@@ -94,12 +100,16 @@ func failureAdvice(env *Env, called *cobra.Command, failure *client.Error) strin
 		return fmt.Sprintf("The current revision is %d. Read it, then retry with --if-match %[1]d", failure.CurrentRevision)
 	case failure.Outcome == client.Unknown && env.Resumable:
 		return "" // The error already says to run the command again.
-	case failure.Outcome == client.Unknown && key == nil:
+	case failure.Outcome == client.Unknown && keyFlag == nil:
 		return readBeforeRetryAdvice(called)
 	case failure.Outcome == client.Unknown:
-		return unknownOutcomeAdvice(env, key.Changed && key.Value.String() != env.generatedKey)
-	case failure.Code == client.CodePruned: // also from a watch's event, which has no status
+		// A generated key is stored in the flag's variable too, so compare the two to see if the user gave the
+		// key.
+		return unknownOutcomeAdvice(env, keyFlag.Changed && keyFlag.Value.String() != env.generatedKey)
+	// This precedes the cases below, because the error may come from a watch's event, which has no status.
+	case failure.Code == client.CodePruned:
 		return rejectionAdvice(called, failure)
+	// Status 0 means that no HTTP response arrived.
 	case failure.Status == 0 && errors.As(failure, new(*tls.CertificateVerificationError)):
 		return CheckCA
 	case failure.Status == 0 && env.Kube.Tunnel != nil:
@@ -127,13 +137,14 @@ func rejectionAdvice(called *cobra.Command, failure *client.Error) string {
 		return hint(called, failure.Code)
 	case failure.Code == client.CodePruned && failure.OldestRevision != 0:
 		return fmt.Sprintf("The oldest readable revision is %d. %s", failure.OldestRevision, remedy)
-		// The member that answered may be too old.
+		// The member that responded may be too old to know the requested feature level.
 	case failure.Code == "invalid_settings" && called.Flags().Changed("feature-level"):
 		return remedies[client.CodeInvalid] + "\n" + remedies[client.CodeFeatureLevel]
 	case errors.Is(failure, client.CodeInvalid):
 		return remedies[client.CodeInvalid]
 	case failure.Retryable, errors.Is(failure, context.DeadlineExceeded):
 		return cmp.Or(remedy, useOtherNodes)
+	// A response without a code isn't from a node's client port. A 413 or a redirect comes from a proxy.
 	case failure.Code == "" && (failure.Status == http.StatusRequestEntityTooLarge || failure.Status/100 == 3):
 		return "" // the error names the proxy's setting or target
 	case failure.Code == "":

@@ -83,6 +83,7 @@ func ExplainFlag(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("--%s %q: expected %s", invalid.GetFlag().Name, invalid.GetValue(), expected)
 }
 
+// exclusionError matches cobra's error for two mutually exclusive flags, and captures their names.
 var exclusionError = regexp.MustCompile(`^if any flags in the group .* \[(\S+) (\S+)\] were all set$`)
 
 // explainExclusion rewords cobra's error for mutually exclusive flags, which has no type.
@@ -115,6 +116,7 @@ func Group(cmd *cobra.Command, children ...*cobra.Command) *cobra.Command {
 type Action = func(*cobra.Command, []string) error
 
 // RunE adapts a run function to cobra. It stores the positional arguments in fields, in order, and calls run.
+// For "get NAMESPACE KEY", the fields are &opts.namespace and &opts.key.
 func RunE[E, O any](env E, run func(context.Context, E, *O) error, opts *O, fields ...*string) Action {
 	return func(cmd *cobra.Command, args []string) error {
 		for i := range min(len(args), len(fields)) {

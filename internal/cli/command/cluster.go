@@ -39,8 +39,9 @@ func withoutUser(address string) string {
 	return strings.TrimSuffix(parsed.String(), "/")
 }
 
-// warnOfUnusedContext warns if the user selected a context, and the command goes elsewhere.
-// The command's urls come from the named flag, the named variable or the default.
+// warnOfUnusedContext warns if the user selected a saved context (see "conclave context"), and the command goes
+// to another cluster. The command's urls come from the named flag, such as "endpoint", the named environment
+// variable, or the default. usesKube is set if it connects through kubectl instead.
 func (env *Env) warnOfUnusedContext(flag, variable string, urls []string, usesKube bool) {
 	if env.contextName != "" {
 		return
@@ -49,12 +50,12 @@ func (env *Env) warnOfUnusedContext(flag, variable string, urls []string, usesKu
 	if err != nil {
 		saved = &Contexts{} // The command doesn't need the file.
 	}
-	named := env.Getenv("CONCLAVE_CONTEXT")
-	name := cmp.Or(named, saved.Current)
+	nameFromEnv := env.Getenv("CONCLAVE_CONTEXT")
+	name := cmp.Or(nameFromEnv, saved.Current)
 	// The current context is only a default. A flag, or running as the kubectl plugin, overrides it without a
 	// warning.
 	chosenNow := usesKube || env.Changed(flag)
-	if name == "" || (named == "" && chosenNow) {
+	if name == "" || (nameFromEnv == "" && chosenNow) {
 		return
 	}
 	at, err := saved.Find(name)
@@ -62,8 +63,8 @@ func (env *Env) warnOfUnusedContext(flag, variable string, urls []string, usesKu
 		return
 	}
 	unused := fmt.Sprintf("the current context %q", name)
-	if named != "" {
-		unused = "CONCLAVE_CONTEXT=" + named
+	if nameFromEnv != "" {
+		unused = "CONCLAVE_CONTEXT=" + nameFromEnv
 	}
 	env.WarnOnce(unused + " is not used: " + env.whyNoContext(flag, variable, urls, usesKube))
 }

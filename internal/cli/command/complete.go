@@ -27,7 +27,7 @@ func CompleteNames(env *Env, cmd *cobra.Command) {
 			CompleteFlag(cmd, f.Name, CompleteRelease(env))
 		}
 	})
-	words, others := strings.Fields(cmd.Use)[1:], cmd.ValidArgsFunction
+	words, completeOthers := strings.Fields(cmd.Use)[1:], cmd.ValidArgsFunction
 	at := slices.IndexFunc(words, func(word string) bool { return strings.Trim(word, "[]") == "NAMESPACE" })
 	if at < 0 {
 		return
@@ -38,8 +38,8 @@ func CompleteNames(env *Env, cmd *cobra.Command) {
 		if len(args) == at && words[at] == "NAMESPACE" {
 			return completeNamespaces(env, cmd, toComplete), cobra.ShellCompDirectiveNoFileComp
 		}
-		if others != nil {
-			offered, directive = others(cmd, args, toComplete)
+		if completeOthers != nil {
+			offered, directive = completeOthers(cmd, args, toComplete)
 		}
 		if len(args) == at { // the namespace is optional, so the next argument may be meant
 			offered = append(completeNamespaces(env, cmd, toComplete), offered...)

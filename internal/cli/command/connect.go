@@ -39,6 +39,8 @@ func (env *Env) Open() (*client.Client, error) {
 	return c, nil
 }
 
+// open selects the cluster and the credentials, and returns a client that retries until --timeout. The client
+// prints the nodes' warnings and its first retry.
 func (env *Env) open() (*client.Client, error) {
 	if env.Timeout <= 0 {
 		return nil, fmt.Errorf("--timeout %v: expected a positive duration, such as 10s", env.Timeout)
@@ -58,8 +60,11 @@ func (env *Env) open() (*client.Client, error) {
 	c, err := env.Login.newClient(client.Options{
 		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport}, Attempts: attemptsMax, PauseMax: backoffMax,
 		OnWarning: env.printNodeWarning,
+		// Remember the channels that need a rollout to deliver a write. They are printed when the command ends.
 		OnPending: func(namespace, channel, prefix string) { env.pending.Store(Pending{namespace, channel, prefix}, true) },
 		OnRetry: func(failure *client.Error, _ time.Duration) {
+			// The cluster has no room for the generated idempotency key. Stop retrying, so that
+			// WithIdempotencyKey resends the write without it.
 			if env.dropKey != nil && isKeyCapacityError(failure) {
 				env.dropKey()
 				return
@@ -138,6 +143,8 @@ func OpenForAgent(env *Env, hasCopies bool, a *agent.Agent) (*client.Client, err
 		return nil, err
 	}
 	if _, err := env.Transport(); err != nil {
+		// Tolerate the error only if there is a copy and the CA file doesn't exist yet. The agent's transport
+		// tries again later.
 		if _, caErr := os.Stat(env.TLS.CA); !hasCopies || env.TLS.CA == "" ||
 			env.TLS.CA == clusterCA || !errors.Is(caErr, os.ErrNotExist) {
 			return nil, err
@@ -163,6 +170,7 @@ func (env *Env) EachEntry(
 	defer timer.Stop()
 	for entry, err := range c.Entries(ctx, namespace, o) {
 		timedOut := !timer.Stop()
+		// A node's own error says more than the timeout.
 		if failure, ok := errors.AsType[*client.Error](err); ok && failure.Code != "" {
 			return err
 		}

@@ -93,6 +93,7 @@ func (env *Env) ApplyContext() error {
 	c := saved.Contexts[at]
 	env.contextName = c.Name
 	env.noContext, env.Endpoints, env.TLS.CA = true, c.Endpoints, cmp.Or(env.TLS.CA, c.CA)
+	// Use the context's credentials only if the user gave none.
 	if env.TLS.Certificate == "" && !hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN") &&
 		len(env.GivenFlags("client-token-file", "admin-token-file", "token-file", "admin")) == 0 {
 		env.TLS.Certificate, env.TLS.Key, env.Login.contextFile = c.Cert, c.CertKey, c.TokenFile

@@ -61,16 +61,17 @@ func (p *DiffPrinter) Print(d *client.Difference) error {
 		p.line(plain, "  %s; --reveal shows it", hiddenChange(d))
 		return nil
 	}
-	old, oldEncoding, oldIsText := asText(before.Value)
-	now, encoding, isText := asText(after.Value)
+	oldText, oldEncoding, oldIsText := asText(before.Value)
+	newText, encoding, isText := asText(after.Value)
 	if d.Before != nil && d.After != nil && encoding != oldEncoding {
 		p.line(plain, "  encoding: %s, was %s", encoding, oldEncoding)
 	}
-	if !oldIsText || !isText || (old == now && !bytes.Equal(before.Value, after.Value)) {
+	// Lines can't show a change of binary data, or a change of only the encoding.
+	if !oldIsText || !isText || (oldText == newText && !bytes.Equal(before.Value, after.Value)) {
 		p.printBytes(before.Value, after.Value)
 		return nil
 	}
-	return p.printText(old, now)
+	return p.printText(oldText, newText)
 }
 
 func hiddenChange(d *client.Difference) string {
@@ -83,11 +84,12 @@ func hiddenChange(d *client.Difference) string {
 // printText prints the changed lines with three lines of context. A hunk that doesn't
 // start at line 1 gets its old line number.
 func (p *DiffPrinter) printText(before, after string) error {
-	old, now := withFinalNewline(before), withFinalNewline(after)
-	if before != "" && after != "" && (old == before) != (now == after) {
-		p.line(plain, "  final newline: %s", map[bool]string{true: "added", false: "removed"}[after == now])
+	oldText, newText := withFinalNewline(before), withFinalNewline(after)
+	// Exactly one side lacked its final newline.
+	if before != "" && after != "" && (oldText == before) != (newText == after) {
+		p.line(plain, "  final newline: %s", map[bool]string{true: "added", false: "removed"}[after == newText])
 	}
-	diff, err := udiff.ToUnifiedDiff("", "", old, udiff.Lines(old, now), udiff.DefaultContextLines)
+	diff, err := udiff.ToUnifiedDiff("", "", oldText, udiff.Lines(oldText, newText), udiff.DefaultContextLines)
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
+// This file helps a diff to show changes that are hard to see: binary data, invisible characters, and small
+// changes in long lines. A detail is an extra line such as "~ 'port: 80,' is now 'port: 81,'".
+
 const (
 	// longLine is the line length above which a change is hard to spot.
 	longLine = 160
@@ -24,6 +27,7 @@ const (
 	subtleBytes = 4
 )
 
+// diffWords matches a word with the comma or white space that ends it.
 var diffWords = regexp.MustCompile(`[^, \t\n]*[, \t\n]`)
 
 // asText decodes a value for a diff. ok is false for binary data. Bytes of 8-bit encodings are left as they are,
@@ -75,25 +79,27 @@ func (p *DiffPrinter) printDetails(removed, added string) {
 		return
 	}
 	long := slices.ContainsFunc(strings.Split(removed+added, "\n"), func(line string) bool { return len(line) > longLine })
-	old, now, shown := diffWords.FindAllString(removed, -1), diffWords.FindAllString(added, -1), 0
+	oldWords, newWords, printed := diffWords.FindAllString(removed, -1), diffWords.FindAllString(added, -1), 0
 	quote := func(text string) string {
 		quoted := strconv.QuoteToASCII(text)
 		return "'" + strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`) + "'"
 	}
-	for _, d := range lcs.DiffLines(old, now) {
-		was, is, name := strings.Join(old[d.Start:d.End], ""), strings.Join(now[d.ReplStart:d.ReplEnd], ""), ""
-		if !long && !isSubtleChange([]byte(was), []byte(is)) {
+	for _, d := range lcs.DiffLines(oldWords, newWords) {
+		oldText, newText, name := strings.Join(oldWords[d.Start:d.End], ""),
+			strings.Join(newWords[d.ReplStart:d.ReplEnd], ""), ""
+		if !long && !isSubtleChange([]byte(oldText), []byte(newText)) {
 			continue
 		}
-		shown++
-		if shown > detailsMax {
+		printed++
+		if printed > detailsMax {
 			p.line(cyan, "  ~ and more")
 			return
 		}
-		if d.Start > 0 && strings.HasSuffix(old[d.Start-1], " ") {
-			name = old[d.Start-1]
+		// Show the preceding word too, which is often the field's name, as in "port: 80".
+		if d.Start > 0 && strings.HasSuffix(oldWords[d.Start-1], " ") {
+			name = oldWords[d.Start-1]
 		}
-		p.line(cyan, "  ~ %s is now %s", quote(name+was), quote(name+is))
+		p.line(cyan, "  ~ %s is now %s", quote(name+oldText), quote(name+newText))
 	}
 }
 

@@ -48,8 +48,10 @@ func trimAddedNewline(before, after []byte) []byte {
 		return after
 	}
 	switch last := before[len(before)-1]; {
-	case last == '\n', last != 0 && bytes.HasSuffix(trimmed, []byte{0}): // 00 0A is one UTF-16 character
+	// Keep the newline if the value had one, or if it is half of the UTF-16 character 00 0A.
+	case last == '\n', last != 0 && bytes.HasSuffix(trimmed, []byte{0}):
 		return after
+	// The CR is the value's own, so only the LF was added.
 	case last == '\r':
 		return trimmed
 	}

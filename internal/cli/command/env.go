@@ -23,7 +23,8 @@ type Env struct {
 	// Endpoints are the client URLs.
 	Endpoints []string
 	// TLS applies to every https URL, including operations ports.
-	TLS     client.TLSFiles
+	TLS client.TLSFiles
+	// Timeout is the value of --timeout.
 	Timeout time.Duration
 	// Output is the value of --output.
 	Output OutputFormat
@@ -32,7 +33,8 @@ type Env struct {
 	// Sensitive collects the sensitive prefixes that responses have named. The output hides their values unless
 	// Reveal is set.
 	Sensitive client.Sensitive
-	Reveal    bool
+	// Reveal is set by --reveal, and by commands that print a value that the user named.
+	Reveal bool
 	// RetryNote replaces "retrying for TIMEOUT" in the first retry message.
 	RetryNote string
 	// Connected is set once the arguments are valid. Earlier errors are usage errors.
@@ -54,18 +56,21 @@ type Env struct {
 	// points lists the flags that take a revision or a time.
 	points []*RevisionPoint
 	// Cmd is the running command.
-	Cmd   *cobra.Command
+	Cmd *cobra.Command
+	// Login holds the token, and the flags that select it.
 	Login Credentials
 	// warned is the set of warnings that WarnOnce has printed.
 	warned sync.Map
-	Kube   KubeTarget
-	// pending is the set of Pending channels that responses have named.
+	// Kube is the RaftCluster to reach through kubectl, if any.
+	Kube KubeTarget
+	// pending is a set of Pending values: the channels whose readers get this command's writes only after a
+	// rollout.
 	pending sync.Map
-	// checksSyntax is set once CheckValue has run.
+	// checksSyntax is set once CheckValue has run. A node's warnings about syntax would then be duplicates.
 	checksSyntax atomic.Bool
 	// skipped is the set of keys passed to SkipCheck, formatted as in a node's warnings.
 	skipped sync.Map
-	// noContext is set once ApplyContext has nothing more to do.
+	// noContext turns ApplyContext off: the saved context was already applied, or must not be used.
 	noContext bool
 	// contextName is the saved context that gave the endpoints, or "".
 	contextName string
@@ -106,7 +111,7 @@ type Program struct {
 	Stdout, Stderr io.Writer
 	// RawOut and RawErr are Stdout and Stderr without escaping, for editors, kubectl and progress bars.
 	RawOut, RawErr io.Writer
-	// Now is the clock for progress lines.
+	// Now is the clock for progress lines, and for flags with a time such as 1h.
 	Now func() time.Time
 	// Editing is set while an editor runs, so that Main ignores its Ctrl-C. It may be nil.
 	Editing *atomic.Bool

@@ -44,6 +44,7 @@ func (w *escapingWriter) Write(p []byte) (int, error) {
 	defer w.mu.Unlock()
 	text := w.partial + string(p)
 	end := len(text)
+	// Hold back an incomplete character at the end. It would be escaped as invalid UTF-8.
 	for at := max(0, end-utf8.UTFMax+1); at < end; at++ {
 		if !utf8.FullRuneInString(text[at:]) {
 			end = at
@@ -73,10 +74,10 @@ func (w *escapingWriter) IsTerminal() bool { return IsTerminal(w.to) }
 // output keeps its bytes. The caller must call flush at the end.
 func (p *Program) EscapeStreams() (flush func()) {
 	p.RawOut, p.RawErr = p.Stdout, p.Stderr
-	out, err := &escapingWriter{to: p.Stdout}, &escapingWriter{to: p.Stderr}
-	p.Stderr = err
+	stdout, stderr := &escapingWriter{to: p.Stdout}, &escapingWriter{to: p.Stderr}
+	p.Stderr = stderr
 	if IsTerminal(p.Stdout) {
-		p.Stdout = out
+		p.Stdout = stdout
 	}
-	return func() { out.flush(); err.flush() }
+	return func() { stdout.flush(); stderr.flush() }
 }

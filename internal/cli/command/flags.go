@@ -68,8 +68,8 @@ func (c *IfMatch) String() string {
 func (c *IfMatch) Type() string { return "REVISION" }
 
 // IfMatchFlag adds --if-match.
-func IfMatchFlag(cmd *cobra.Command, on *IfMatch) {
-	cmd.Flags().Var(on, "if-match", "require this current revision; '*' accepts any existing revision")
+func IfMatchFlag(cmd *cobra.Command, condition *IfMatch) {
+	cmd.Flags().Var(condition, "if-match", "require this current revision; '*' accepts any existing revision")
 	CompleteFlag(cmd, "if-match", cobra.NoFileCompletions)
 }
 
@@ -104,8 +104,8 @@ func (n *ReleaseName) String() string { return string(*n) }
 // Type implements pflag.Value.
 func (n *ReleaseName) Type() string { return "string" }
 
-// ReleaseFlag adds a flag that names a release. revision is the name of the flag that it excludes.
-func ReleaseFlag(cmd *cobra.Command, name *string, flag, revision, usage string) {
+// ReleaseFlag adds a flag that names a release. revisionFlag is the name of the flag that it excludes.
+func ReleaseFlag(cmd *cobra.Command, name *string, flag, revisionFlag, usage string) {
 	cmd.Flags().Var((*ReleaseName)(name), flag, usage)
-	cmd.MarkFlagsMutuallyExclusive(flag, revision)
+	cmd.MarkFlagsMutuallyExclusive(flag, revisionFlag)
 }

@@ -20,6 +20,7 @@ func WithIdempotencyKey[T any](
 	*key = client.NewIdempotencyKey()
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
+	// The client calls dropKey instead of retrying a capacity error; see Env.open.
 	env.generatedKey, env.dropKey = *key, cancel
 	result, err := write(attempt)
 	env.dropKey = nil

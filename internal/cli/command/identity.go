@@ -20,7 +20,8 @@ type ClusterIdentity struct {
 	Source string
 	// ID is empty if the cluster is unknown.
 	ID string
-	// Members lists the members' IDs, if they are known. Clusters with equal node names differ only in these.
+	// Members lists the Raft members' IDs, if they are known. Two clusters that were formed with the same node
+	// names may have the same ID, and then differ only in these.
 	Members []string
 }
 

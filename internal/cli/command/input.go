@@ -30,6 +30,7 @@ type Input struct {
 func ReadValue(env *Env, file, text string) (Input, error) {
 	given := env.Changed("value")
 	switch {
+	// FILE is the third argument. Exactly one of it and --value must be given.
 	case given == (env.NArg() == 3):
 		return Input{}, errors.New("give the value once: as FILE, as - for standard input, or with --value")
 	case given:
@@ -79,7 +80,7 @@ func ReadToken(name string) (string, error) {
 		return "", err
 	}
 	if first, _, _ := bytes.Cut(text, []byte("\n")); isToken(Trim(string(first))) {
-		text = first // the rest of the file doesn't matter
+		text = first // Ignore the rest of the file, which may not decode.
 	}
 	if text, err = textfile.Decode(name, text); err != nil {
 		return "", err
@@ -96,6 +97,7 @@ func ReadToken(name string) (string, error) {
 	return "", fmt.Errorf("%s holds no token; put the token on its first line", name)
 }
 
+// isToken reports whether text is not empty, and has only printable ASCII characters other than space.
 func isToken(text string) bool {
 	return text != "" && !strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' })
 }

@@ -21,14 +21,17 @@ var kubeFlags = []string{"cluster", "namespace", "context", "kubeconfig", "servi
 
 // KubeTarget is the RaftCluster that a command reaches through kubectl.
 type KubeTarget struct {
+	// name and Account are the values of --cluster and --service-account.
 	name, Account string
 	config        kubectl.Config
 	// TokenLifetime is the lifetime of the tokens requested for the ServiceAccount in Account.
 	TokenLifetime time.Duration
 
+	// Cluster and Tunnel are set by ReachCluster. They are nil if the command connects directly.
 	Cluster *kubectl.Cluster
 	Tunnel  *kubectl.Tunnel
-	ca      []byte
+	// ca is the PEM content that the name clusterCA stands for.
+	ca []byte
 	// secretErr says why the command runs without the admin token.
 	secretErr error
 }
@@ -81,7 +84,8 @@ func UsesKube(env *Env, flag, variable string, urls []string) (bool, error) {
 	case direct, !strings.HasPrefix(env.Name, "kubectl-"), env.Getenv(variable) != "", len(urls) == 0:
 		return false, nil
 	}
-	// A script that relies on the default address must not write to another cluster.
+	// This is the kubectl plugin, and nothing names a target. Prefer a server at the default address, if there
+	// is one: a script that relies on that address must not write to another cluster.
 	if conn, err := net.DialTimeout("tcp", strings.TrimPrefix(urls[0], "http://"), dialTimeout); err == nil {
 		env.Warnf("using the local server at %s; for a RaftCluster, pass --cluster or -n", urls[0])
 		return false, conn.Close()
@@ -139,6 +143,7 @@ func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
 		return err
 	}
 	ctx := env.Cmd.Context()
+	// Errors from here on are not usage errors.
 	env.Connected = true
 	if k.Cluster, err = kubectl.Find(ctx, env.Kubectl(), k.name); err != nil {
 		return err
@@ -156,6 +161,7 @@ func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
 	return nil
 }
 
+// logInAsAccount gets a token for --service-account through kubectl.
 func logInAsAccount(env *Env) (err error) {
 	k := &env.Kube
 	env.Login.renew = func(ctx context.Context) (string, error) {

@@ -16,6 +16,7 @@ const tokenBytesMax = 8 << 10
 
 // Credentials holds the token for the client ports.
 type Credentials struct {
+	// These are the values of --client-token-file, --admin-token-file and --admin.
 	clientFile, adminFile string
 	admin                 bool
 	// contextFile is the token file of the saved context.
@@ -30,12 +31,12 @@ type Credentials struct {
 }
 
 // AddFlags adds the flags that select a token.
-func (l *Credentials) AddFlags(flags *pflag.FlagSet) {
-	flags.StringVar(&l.clientFile, "client-token-file", "",
+func (creds *Credentials) AddFlags(flags *pflag.FlagSet) {
+	flags.StringVar(&creds.clientFile, "client-token-file", "",
 		"file with your token; env CONCLAVE_CLIENT_TOKEN_FILE or CONCLAVE_CLIENT_TOKEN")
-	flags.StringVar(&l.adminFile, "admin-token-file", "", "file with the admin token")
-	flags.StringVar(&l.adminFile, "token-file", "", "same as --admin-token-file")
-	flags.BoolVar(&l.admin, "admin", false, "use the admin token from CONCLAVE_ADMIN_TOKEN or CONCLAVE_ADMIN_TOKEN_FILE")
+	flags.StringVar(&creds.adminFile, "admin-token-file", "", "file with the admin token")
+	flags.StringVar(&creds.adminFile, "token-file", "", "same as --admin-token-file")
+	flags.BoolVar(&creds.admin, "admin", false, "use the admin token from CONCLAVE_ADMIN_TOKEN or CONCLAVE_ADMIN_TOKEN_FILE")
 }
 
 // MergeAdminTokenFlags copies --admin-token-file to the command's --token-file, so that
@@ -54,28 +55,29 @@ func MergeAdminTokenFlags(env *Env) error {
 // logIn chooses the token: flags, variables, the context, the sign-in, and last the admin Secret. The admin variables
 // are meant for the operations ports, so only --admin and the access commands send them elsewhere.
 func (env *Env) logIn() error {
-	l := &env.Login
+	creds := &env.Login
 	if err := checkLoginFlags(env); err != nil {
 		return err
 	}
 	switch {
-	case l.Token != "":
+	case creds.Token != "":
 		return nil
-	case l.clientFile != "":
-		return l.useFile("--client-token-file", l.clientFile)
-	case l.adminFile != "":
-		return l.useFile("--"+env.GivenFlags("admin-token-file", "token-file")[0].Name, l.adminFile)
+	case creds.clientFile != "":
+		return creds.useFile("--client-token-file", creds.clientFile)
+	case creds.adminFile != "":
+		return creds.useFile("--"+env.GivenFlags("admin-token-file", "token-file")[0].Name, creds.adminFile)
 	case env.Kube.Account != "":
 		return logInAsAccount(env)
-	case !l.admin && hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN"):
+	case !creds.admin && hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN"):
 		return useTokenVariable(env, "CONCLAVE_CLIENT_TOKEN")
-	case !l.admin && env.TLS.Certificate != "":
+	case !creds.admin && env.TLS.Certificate != "":
+		// The client certificate identifies the caller, so no token is needed.
 		return nil
-	case env.Kube.Cluster == nil && (l.admin || env.AdminByDefault) && hasTokenVariable(env, "CONCLAVE_ADMIN_TOKEN"):
+	case env.Kube.Cluster == nil && (creds.admin || env.AdminByDefault) && hasTokenVariable(env, "CONCLAVE_ADMIN_TOKEN"):
 		return useTokenVariable(env, "CONCLAVE_ADMIN_TOKEN")
-	case l.contextFile != "":
-		return l.useFile("the context's token file", l.contextFile)
-	case !l.admin:
+	case creds.contextFile != "":
+		return creds.useFile("the context's token file", creds.contextFile)
+	case !creds.admin:
 		if found, err := env.useSession(); found {
 			return err
 		}
@@ -83,7 +85,7 @@ func (env *Env) logIn() error {
 	switch {
 	case env.Kube.Cluster != nil:
 		return logInWithSecret(env)
-	case l.admin:
+	case creds.admin:
 		return errors.New("--admin: set CONCLAVE_ADMIN_TOKEN or CONCLAVE_ADMIN_TOKEN_FILE, or pass --admin-token-file instead")
 	}
 	return nil
@@ -108,6 +110,7 @@ func RefuseEmpty(flags []*pflag.Flag) error {
 	return nil
 }
 
+// hasTokenVariable reports whether the environment sets name or name_FILE.
 func hasTokenVariable(env *Env, name string) bool {
 	return env.Getenv(name)+env.Getenv(name+"_FILE") != ""
 }
@@ -119,16 +122,18 @@ func useTokenVariable(env *Env, name string) error {
 	return env.Login.useFile(name+"_FILE", env.Getenv(name+"_FILE"))
 }
 
-func (l *Credentials) use(source, token string) error {
+// use validates and selects a token. source names its flag or variable in the error.
+func (creds *Credentials) use(source, token string) error {
 	if !isToken(token) || len(token) > tokenBytesMax {
 		return fmt.Errorf(`%s: expected a token of at most %d ASCII characters, without spaces or "Bearer"`,
 			source, tokenBytesMax)
 	}
-	l.Token = token
+	creds.Token = token
 	return nil
 }
 
-func (l *Credentials) useFile(source, name string) error {
+// useFile selects the token in a file. A regular file is read again on renewal, so the token can be rotated.
+func (creds *Credentials) useFile(source, name string) error {
 	name = TrimPath(name)
 	token, err := ReadToken(name)
 	if errors.As(err, new(*os.PathError)) && LooksLikeToken.MatchString(name) {
@@ -138,27 +143,28 @@ func (l *Credentials) useFile(source, name string) error {
 		return fmt.Errorf("%s: %w", source, err)
 	}
 	if info, err := os.Stat(name); err == nil && info.Mode().IsRegular() { // a pipe can be read only once
-		l.renew = func(context.Context) (string, error) { return ReadToken(name) }
+		creds.renew = func(context.Context) (string, error) { return ReadToken(name) }
 	}
-	return l.use(source, token)
+	return creds.use(source, token)
 }
 
-// LooksLikeToken matches store tokens and JWTs, which no error may quote.
+// LooksLikeToken matches store tokens ("conclave_" and 43 characters) and JWTs, whose first two parts start with
+// "eyJ". No error may quote them.
 var LooksLikeToken = regexp.MustCompile(`^(conclave_[-\w]{43}$|eyJ[-\w]+\.eyJ)`)
 
-// newClient returns a client that starts with the chosen token.
-func (l *Credentials) newClient(o client.Options) (*client.Client, error) {
-	if l.renew == nil {
-		o.Token = l.Token
+// newClient returns a client that starts with the chosen token, and gets later ones from renew, if that is set.
+func (creds *Credentials) newClient(o client.Options) (*client.Client, error) {
+	if creds.renew == nil {
+		o.Token = creds.Token
 		return client.New(o)
 	}
 	started := false
 	o.TokenFunc = func(ctx context.Context) (string, error) {
 		if started {
-			return l.renew(ctx)
+			return creds.renew(ctx)
 		}
 		started = true
-		return l.Token, nil
+		return creds.Token, nil
 	}
 	return client.New(o)
 }

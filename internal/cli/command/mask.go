@@ -21,8 +21,9 @@ func (env *Env) Hides(key string) bool { return !env.Reveal && env.Sensitive.Cov
 // HidesAny is Hides for a document that was rendered from many keys.
 func (env *Env) HidesAny() bool { return !env.Reveal && env.Sensitive.Any() }
 
-// maskJSON replaces "text" or "base64" by "hidden": true in each object that has a hidden
-// "key", and in the objects inside it. The key must precede the value.
+// maskJSON removes the values of sensitive keys: {"key":"secrets/db","text":"x"} becomes
+// {"key":"secrets/db","hidden":true}. It replaces "text" and "base64" in such an object, and in the objects
+// inside it. The key must precede the value.
 func (env *Env) maskJSON(document []byte) ([]byte, error) {
 	if !env.HidesAny() {
 		return document, nil
@@ -34,7 +35,7 @@ func (env *Env) maskJSON(document []byte) ([]byte, error) {
 	return bytes.TrimSuffix(masked.Bytes(), []byte("\n")), err
 }
 
-// maskValue copies one JSON value.
+// maskValue copies one JSON value. hidden is set inside an object with a sensitive key.
 func (env *Env) maskValue(in *jsontext.Decoder, out *jsontext.Encoder, hidden bool) error {
 	kind := in.PeekKind()
 	if _, err := copyToken(in, out); err != nil || (kind != '{' && kind != '[') {

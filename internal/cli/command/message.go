@@ -35,7 +35,8 @@ func Message(err error) string {
 // errorDetail returns a node's detail without the parts that Advice prints: the remedy, which is
 // in terms of HTTP, and the first schema violation.
 func errorDetail(failure *client.Error) string {
-	detail, _, _ := strings.Cut(failure.Detail, "; delete keys") // of disk_full
+	// This cuts the remedy from the detail of the code disk_full.
+	detail, _, _ := strings.Cut(failure.Detail, "; delete keys")
 	if text := remedy.ByCode[string(failure.Code)]; text != "" {
 		detail = strings.TrimSuffix(strings.Replace(detail, ". "+text, "", 1), text)
 	}
@@ -46,7 +47,8 @@ func errorDetail(failure *client.Error) string {
 		}
 		detail = strings.Replace(detail, first, "", 1)
 	}
-	if path := strings.SplitN(failure.Op, "/", 4); detail == "no such key" && len(path) == 4 { // GET /v1/kv/NAMESPACE/KEY
+	// Add the missing key's name from the operation, which has the form "GET /v1/kv/NAMESPACE/KEY".
+	if path := strings.SplitN(failure.Op, "/", 4); detail == "no such key" && len(path) == 4 {
 		key, _ := url.PathUnescape(path[3]) // the client escaped it
 		return detail + ": " + key
 	}

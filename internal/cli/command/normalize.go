@@ -32,6 +32,7 @@ func NormalizeFlags(cmd *cobra.Command) {
 			clean = normalizeDuration
 		case "stringSlice":
 			clean = func(text string) string { return strings.Join(SplitList(text), ",") }
+			// A flag whose help calls its value `subjects` lists identities, which may contain spaces.
 			if placeholder, _ := pflag.UnquoteUsage(f); placeholder == "subjects" {
 				clean = normalizeSubjects
 			}
@@ -83,6 +84,7 @@ func normalizeSubjects(text string) string {
 	return strings.Join(slices.DeleteFunc(items, func(item string) bool { return item == "" }), ",")
 }
 
+// leadingDays splits a duration such as "1d12h" into its days, "1", and the rest, "12h".
 var leadingDays = regexp.MustCompile(`^([\d.]+)d(\d.*)?$`)
 
 // normalizeDuration converts days, as in 90d or 1d12h, to hours, the largest unit of time.ParseDuration.

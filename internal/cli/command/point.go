@@ -33,7 +33,8 @@ type Point struct {
 	// Time is zero if the flag is absent or has a revision.
 	Time     time.Time
 	Revision uint64
-	text     string
+	// text is the flag's argument.
+	text string
 }
 
 // Set implements pflag.Value.
@@ -51,6 +52,7 @@ func (p *Point) String() string {
 	if !strings.Contains(p.text, ":") {
 		return p.text
 	}
+	// NormalizeFlags has made the text lower case. Restore the T and Z of a time.
 	return strings.ToUpper(p.text)
 }
 
@@ -85,14 +87,14 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 			_, offset := clock.Zone()
 			today = now.In(time.FixedZone("", offset))
 		}
-		on := func(day int) time.Time {
+		timeOnDay := func(day int) time.Time {
 			return time.Date(today.Year(), today.Month(), day, clock.Hour(), clock.Minute(),
 				clock.Second(), clock.Nanosecond(), today.Location())
 		}
-		if t := on(today.Day()); !t.After(now.Add(clockSkew)) {
+		if t := timeOnDay(today.Day()); !t.After(now.Add(clockSkew)) {
 			return t, nil
 		}
-		return on(today.Day() - 1), nil
+		return timeOnDay(today.Day() - 1), nil
 	}
 	return time.Time{}, errors.New("expected a revision, a local time such as 10:30, an age such as 1h, or a time such as 2026-12-24T03:17:00Z")
 }
@@ -104,7 +106,8 @@ type RevisionPoint struct {
 	// AllowZero accepts a time before the store's first write. To most commands, revision 0
 	// means the latest.
 	AllowZero bool
-	target    *uint64
+	// target receives the revision.
+	target *uint64
 }
 
 // PointFlag adds a flag that takes a revision or a time. For a time, *revision is valid

@@ -85,6 +85,8 @@ func (p *Pruner) deleteBatch(ctx context.Context, batch []client.Condition) (rev
 	AddDeletes(&txn, batch)
 	send := func(ctx context.Context) (*client.TxnResult, error) { return p.Client.Txn(ctx, txn) }
 	var result *client.TxnResult
+	// The first IdempotencyKeysMax transactions get a key. Members keep each key in memory, so later ones go
+	// without.
 	if p.Summary.Deleted < IdempotencyKeysMax*TxnKeysMax {
 		result, err = WithIdempotencyKey(ctx, p.Env, &txn.IdempotencyKey, send)
 	} else {
@@ -155,8 +157,8 @@ func DeleteLines(listed []client.Condition) string {
 	return lines.String()
 }
 
-// ShowUndo prints the command that restores the prefix, if any key was deleted. It first
-// asks whether the cluster would accept the rollback.
+// ShowUndo prints the command that restores the prefix, if any key was deleted. That is a rollback if the
+// cluster would accept one, and otherwise an export of the old revision followed by an import.
 func (p *Pruner) ShowUndo(ctx context.Context, prefix string) {
 	if p.DryRun || p.Summary.Deleted == 0 {
 		return

@@ -33,29 +33,31 @@ func (env *Env) useSession() (found bool, err error) {
 		}
 		return text, err
 	}
-	l := &env.Login
-	if l.Token, err = token(env.Cmd.Context()); err != nil {
+	creds := &env.Login
+	if creds.Token, err = token(env.Cmd.Context()); err != nil {
+		// This is not a usage error.
 		env.Connected = true
 		return true, err
 	}
-	l.SignedIn = l.Token != ""
-	if l.SignedIn {
-		l.renew = func(ctx context.Context) (string, error) {
+	creds.SignedIn = creds.Token != ""
+	if creds.SignedIn {
+		creds.renew = func(ctx context.Context) (string, error) {
 			text, err := token(ctx)
 			if text == "" && err == nil {
 				err = errors.New("you signed out")
 			}
-			if err != nil && ctx.Err() == nil { // The client keeps its old token and drops the error.
+			// Print the error here, because the client drops it and keeps its old token.
+			if err != nil && ctx.Err() == nil {
 				env.WarnOnce(err.Error())
 			}
 			return text, err
 		}
 	}
-	return l.SignedIn, nil
+	return creds.SignedIn, nil
 }
 
 // CurrentToken returns the user's ID token, and renews it if it is about to expire. SignedIn must be set.
-func (l *Credentials) CurrentToken(ctx context.Context) (string, error) { return l.renew(ctx) }
+func (creds *Credentials) CurrentToken(ctx context.Context) (string, error) { return creds.renew(ctx) }
 
 // OpenAs returns a client that sends this token, or none for "", whatever the flags and variables say.
 func (env *Env) OpenAs(token string) (*client.Client, error) {

@@ -11,6 +11,7 @@ import (
 // ShellCommand runs a line in a shell. When ctx ends, it also kills the shell's children.
 func ShellCommand(ctx context.Context, line string) *exec.Cmd {
 	cmd := exec.CommandContext(ctx, "/bin/sh", "-c", line)
+	// The shell gets its own process group, and the negative PID kills that whole group.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
 	return cmd

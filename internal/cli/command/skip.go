@@ -22,6 +22,7 @@ func SkipSyntaxFlag(cmd *cobra.Command, skip *SkipSyntax) {
 
 // Set adds a pattern.
 func (s *SkipSyntax) Set(pattern string) error {
+	// A pattern matches at any depth anyway, so a leading "**/" is dropped.
 	pattern = strings.TrimPrefix(strings.Trim(path.Clean(pattern), "/"), "**/")
 	if _, err := path.Match(pattern, ""); err != nil || pattern == "." || pattern == "" {
 		return errors.New("use the name of a file or folder, with *, ? and [a-z] as in a shell")
@@ -35,8 +36,9 @@ func (s *SkipSyntax) String() string { return strings.Join(*s, " ") }
 // Type names the flag's value in the help.
 func (*SkipSyntax) Type() string { return "pattern" }
 
-// Matches reports whether a pattern matches an item: consecutive segments of its key at any
-// depth, or the start of its file's path as the user wrote it.
+// Matches reports whether a pattern matches an item: consecutive segments of its key at any depth, as
+// "templates" matches app/templates/a.yaml. A pattern with a slash also matches the start of the file's path as
+// the user wrote it.
 func (s *SkipSyntax) Matches(prefix string, item exchange.Item) bool {
 	key := strings.Split(prefix+item.Key, "/")
 	file := strings.Split(strings.TrimPrefix(filepath.ToSlash(item.Origin), "/"), "/")
@@ -50,6 +52,7 @@ func (s *SkipSyntax) Matches(prefix string, item exchange.Item) bool {
 	})
 }
 
+// startsWith reports whether pattern matches the first segments of a path.
 func startsWith(segments []string, pattern string) bool {
 	length := min(len(segments), 1+strings.Count(pattern, "/"))
 	matches, _ := path.Match(pattern, strings.Join(segments[:length], "/")) // Set has checked the pattern.

@@ -37,6 +37,7 @@ func (env *Env) WarnOnce(warning string) {
 // printNodeWarning prints a node's warning once. It drops the syntax warnings that CheckValue has already
 // covered or that SkipCheck has suppressed.
 func (env *Env) printNodeWarning(warning string) {
+	// A syntax warning starts like `key "app.yaml", line 3`.
 	keyLabel, _, _ := strings.Cut(warning, ", line ")
 	if _, isSkipped := env.skipped.Load(keyLabel); isSkipped {
 		return
@@ -209,7 +210,8 @@ func firstKeys(
 }
 
 // MayProbe reports whether to make an optional read, such as for a warning. Without the needed permission, the
-// read would appear in the audit log, and access suggest would propose a rule for it.
+// read would appear in the audit log, and "access suggest" would propose a rule for it. Anonymous callers get no
+// such rules, so they may always probe.
 func (env *Env) MayProbe(ctx context.Context, c *client.Client, need access.Need) bool {
 	if env.Login.Token == "" && env.TLS.Certificate == "" {
 		return true

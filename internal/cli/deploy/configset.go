@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/exchange"
 )
 
+// A ConfigSet is a Kubernetes resource that declares keys, inline or from ConfigMaps and Secrets. Its status may
+// still describe older keys. Its generation doesn't change with those sources, so the operator also records a
+// digest of them. This file computes that digest too, to tell whether the status is current.
+
 // configSet is the part of a ConfigSet that wait needs.
 type configSet struct {
 	Metadata struct {
@@ -58,24 +62,24 @@ func (s *configSet) condition(name string) rolloutStatus {
 type declaredKeys struct {
 	generation int64
 	keys       map[string]string
-	// digest is the status.observedDigest that goes with these keys.
+	// digest is the status.observedDigest that goes with these keys. It is empty without ConfigMaps and Secrets.
 	digest string
 }
 
-// statusDescribes reports whether the ConfigSet's conditions refer to the keys in c.
-func (s *configSet) statusDescribes(c declaredKeys) bool {
-	return s.hasObserved(c.generation) && s.Status.ObservedDigest == c.digest
+// statusDescribes reports whether the ConfigSet's conditions refer to the declared keys.
+func (s *configSet) statusDescribes(declared declaredKeys) bool {
+	return s.hasObserved(declared.generation) && s.Status.ObservedDigest == declared.digest
 }
 
 func (s *configSet) hasObserved(generation int64) bool {
 	return s.Metadata.Generation == generation && s.Status.ObservedGeneration == generation
 }
 
-// isStalledOn reports whether the condition Stalled is true and refers to the keys in c. A missing digest counts
-// as a match, because the operator records no digest if it stalls before it has read all sources.
-func (s *configSet) isStalledOn(c declaredKeys) bool {
-	hasOtherDigest := s.Status.ObservedDigest != "" && s.Status.ObservedDigest != c.digest
-	return s.condition("Stalled").isStalled && s.hasObserved(c.generation) && !hasOtherDigest
+// isStalledOn reports whether the condition Stalled is true and refers to the declared keys. A missing digest
+// counts as a match, because the operator records no digest if it stalls before it has read all sources.
+func (s *configSet) isStalledOn(declared declaredKeys) bool {
+	hasOtherDigest := s.Status.ObservedDigest != "" && s.Status.ObservedDigest != declared.digest
+	return s.condition("Stalled").isStalled && s.hasObserved(declared.generation) && !hasOtherDigest
 }
 
 type secret struct {
@@ -85,10 +89,10 @@ type secret struct {
 
 // readDeclaredKeys reads the ConfigSet's sources as the operator does.
 func (s *configSet) readDeclaredKeys(ctx context.Context, kube kubectl.Config) (declaredKeys, error) {
-	c := declaredKeys{generation: s.Metadata.Generation, keys: map[string]string{}}
-	c.add(exchange.ConfigData{Data: s.Spec.Data, BinaryData: s.Spec.BinaryData})
+	declared := declaredKeys{generation: s.Metadata.Generation, keys: map[string]string{}}
+	declared.add(exchange.ConfigData{Data: s.Spec.Data, BinaryData: s.Spec.BinaryData})
 	if len(s.Spec.DataFrom)+len(s.Spec.SecretData) == 0 {
-		return c, nil
+		return declared, nil
 	}
 	digest := exchange.NewSourceDigest()
 	for _, source := range s.Spec.DataFrom {
@@ -98,7 +102,7 @@ func (s *configSet) readDeclaredKeys(ctx context.Context, kube kubectl.Config) (
 		if err != nil && !countsAsEmpty {
 			return declaredKeys{}, err
 		}
-		c.add(data)
+		declared.add(data)
 		digest.AddConfigMap(data)
 	}
 	secrets := map[string]secret{}
@@ -112,14 +116,14 @@ func (s *configSet) readDeclaredKeys(ctx context.Context, kube kubectl.Config) (
 			secrets[entry.Name] = source
 			digest.AddSecret(source.Metadata.UID, source.Metadata.ResourceVersion)
 		}
-		c.keys[key] = string(source.Data[entry.Key])
+		declared.keys[key] = string(source.Data[entry.Key])
 	}
-	c.digest = digest.String()
-	return c, nil
+	declared.digest = digest.String()
+	return declared, nil
 }
 
-func (c *declaredKeys) add(data exchange.ConfigData) {
+func (d *declaredKeys) add(data exchange.ConfigData) {
 	for _, item := range data.Items() {
-		c.keys[item.Key] = string(item.Value)
+		d.keys[item.Key] = string(item.Value)
 	}
 }

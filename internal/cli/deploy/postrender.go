@@ -10,13 +10,15 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/protect"
 )
 
-// runPostRender prints the protected manifests. After an error it prints no manifests, so that a pipeline
-// applies nothing.
+// runPostRender implements "protect --post-render". It prints the manifests with the pods pointed at exported
+// copies of their ConfigMaps, and with the resources that roll those out. After an error it prints no manifests,
+// so that a pipeline applies nothing.
 func runPostRender(env *command.Env, o *protectOptions) error {
 	env.WarnIgnored("--post-render prints YAML", "output")
 	plan, err := o.plan(env)
 	var stream []byte
 	if err == nil {
+		// Errors from here on are not usage errors.
 		env.Connected = true
 		stream, err = plan.PostRender()
 	}

@@ -81,6 +81,7 @@ was generated with, it prints the difference and exits with status 1.`,
 	return cmd
 }
 
+// runProtect runs the mode that the flags select: --post-render, --check or --out.
 func runProtect(env *command.Env, o *protectOptions) error {
 	env.WarnIgnored("protect contacts no cluster",
 		"endpoint", "cluster", "context", "kubeconfig", "service-account", "timeout")
@@ -103,6 +104,7 @@ func runProtect(env *command.Env, o *protectOptions) error {
 	if err != nil {
 		return err
 	}
+	// Errors from here on are not usage errors.
 	env.Connected = true
 	if o.check != "" {
 		return checkFolder(env, plan, o.check)
@@ -134,6 +136,7 @@ func (o *protectOptions) plan(env *command.Env) (*protect.Plan, error) {
 	return protect.NewPlan(manifests, settings)
 }
 
+// chooseSettings returns the settings from the flags or, for --check, those that the folder records.
 func (o *protectOptions) chooseSettings(env *command.Env) (protect.Settings, error) {
 	if o.check != "" {
 		env.WarnIgnored("--check uses the flags that the folder was generated with", "namespace")

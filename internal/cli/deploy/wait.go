@@ -17,6 +17,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/rollouts"
 )
 
+// This file is the wait command. It polls a ConfigSet, the Kubernetes resource that declares keys, until the
+// operator reports the result of their rollout. A copy is the ConfigMap through which a ConfigExport gives the
+// rolled-out keys to pods.
+
 // The interval between two reads of the ConfigSet doubles from pollIntervalMin up to pollIntervalMax.
 const (
 	pollIntervalMin = 50 * time.Millisecond
@@ -82,6 +86,7 @@ func runWait(ctx context.Context, env *command.Env, o *waitOptions) error {
 		ctx, cancel = context.WithTimeout(ctx, env.Timeout)
 		defer cancel()
 	}
+	// Errors from here on are not usage errors.
 	env.Connected = true
 
 	w := &waiter{kube: env.Kubectl(), object: configSetType + "/" + name}
@@ -98,7 +103,8 @@ func runWait(ctx context.Context, env *command.Env, o *waitOptions) error {
 
 // waiter follows the keys that a ConfigSet declared when the command began.
 type waiter struct {
-	kube    kubectl.Config
+	kube kubectl.Config
+	// object is the ConfigSet, as TYPE/NAME.
 	object  string
 	awaited declaredKeys
 	// unusedSince is when the status began to list unused copies. It is zero while it lists none.
@@ -107,7 +113,7 @@ type waiter struct {
 
 // wait polls the ConfigSet and prints the progress, until the rollout has a result or ctx ends.
 func (w *waiter) wait(ctx context.Context, env *command.Env) error {
-	var shown, lastMessage string
+	var lastPrinted, lastMessage string
 	for interval := pollIntervalMin; bounded.Sleep(ctx, interval); interval = min(2*interval, pollIntervalMax) {
 		status, err := w.poll(ctx)
 		if errors.Is(err, kubectl.ErrForbidden) || errors.Is(err, kubectl.ErrNotFound) || errors.Is(err, errNoChannel) {
@@ -131,12 +137,13 @@ func (w *waiter) wait(ctx context.Context, env *command.Env) error {
 			break
 		}
 		lastMessage = status.Message
-		if line := progressLine(status.Message); line != shown {
-			shown = line
+		if line := progressLine(status.Message); line != lastPrinted {
+			lastPrinted = line
 			fmt.Fprintln(env.Stderr, line)
 		}
 	}
-	if lastMessage != shown {
+	// Print the details that progressLine left out, because no final result will show them.
+	if lastMessage != lastPrinted {
 		fmt.Fprintln(env.Stderr, lastMessage)
 	}
 	return errors.New("stopped waiting before a verdict, but the rollout continues; to follow it, run this command again")
@@ -169,14 +176,14 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 	}
 
 	// The status refers to other keys: either the operator is behind, or the ConfigSet has changed again.
-	now, err := set.readDeclaredKeys(ctx, w.kube)
+	current, err := set.readDeclaredKeys(ctx, w.kube)
 	if err != nil {
 		return rolloutStatus{}, err
 	}
-	if !maps.Equal(now.keys, w.awaited.keys) {
+	if !maps.Equal(current.keys, w.awaited.keys) {
 		return rolloutStatus{Reason: reasonReplaced, Message: "Newer keys replaced these before a verdict."}, nil
 	}
-	w.awaited = now // Only the generation or digest can differ, such as after a Secret got a new label.
+	w.awaited = current // Only the generation or digest can differ, such as after a Secret got a new label.
 	progress := "The operator hasn't read these keys yet."
 	if ready.Reason != "" && ready.Reason != "Synced" {
 		progress += " Its last report: " + ready.Message

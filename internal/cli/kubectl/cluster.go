@@ -14,7 +14,8 @@ import (
 
 const (
 	resourceType = "raftclusters.conclave.dev"
-	membersMax   = 16
+	// membersMax limits the pods that a tunnel tries.
+	membersMax = 16
 )
 
 // resource is the part of a RaftCluster that a client needs.
@@ -55,6 +56,7 @@ func Find(ctx context.Context, config Config, name string) (*Cluster, error) {
 	if err != nil {
 		return nil, err
 	}
+	// kubectl prints one object for a name, and otherwise a list.
 	var reply struct {
 		resource
 		Items []resource
@@ -104,6 +106,7 @@ func (c *Cluster) pods() []string {
 			}
 		}
 	}
+	// Add the pods that the spec implies, in case the status doesn't list them yet.
 	for ordinal := range min(max(c.resource.Spec.Replicas, 1), membersMax) {
 		add(fmt.Sprintf("%s-%d", c.Name, ordinal))
 	}
@@ -136,6 +139,7 @@ func (c *Cluster) AccountToken(ctx context.Context, account string, lifetime tim
 	if namespace, name, ok := strings.Cut(account, "/"); ok {
 		config.Namespace, account = namespace, name
 	}
+	// kubectl would take a name that starts with a dash for a flag.
 	if config.Namespace == "" || account == "" || account[0] == '-' {
 		return "", fmt.Errorf("%q is not a ServiceAccount; use NAME or NAMESPACE/NAME", config.Namespace+"/"+account)
 	}

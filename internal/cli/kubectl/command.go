@@ -76,9 +76,10 @@ func (c Config) run(ctx context.Context, stdout io.Writer, args ...string) error
 	var messages tailWriter
 	cmd := exec.CommandContext(ctx, "kubectl", append(flags, args...)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, stdout, io.MultiWriter(&messages, cmp.Or(c.Stderr, io.Discard))
-	cmd.WaitDelay = time.Second // a credential plugin's browser may inherit the pipes
+	// Don't wait for the pipes to close: a browser that a credential plugin opened may have inherited them.
+	cmd.WaitDelay = time.Second
 
-	// Linux ties the child's life to the thread that starts it.
+	// Linux kills a tied child when the thread that started it exits, so keep this thread until kubectl ends.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	tieToParent(cmd)
@@ -94,6 +95,7 @@ func (c Config) run(ctx context.Context, stdout io.Writer, args ...string) error
 	}
 }
 
+// output runs kubectl for up to commandTimeout, and returns its standard output.
 func (c Config) output(ctx context.Context, args ...string) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(ctx, commandTimeout)
 	defer cancel()
@@ -102,9 +104,13 @@ func (c Config) output(ctx context.Context, args ...string) ([]byte, error) {
 	return out.Bytes(), err
 }
 
+// forbidden captures the object's name, if any, the user, the verb, the resource and the namespace in:
+//
+//	secrets "cfg-admin" is forbidden: User "ann" cannot get resource "secrets" ... in the namespace "shop"
 var forbidden = regexp.MustCompile(`(?:( "[^"]+") is )?forbidden: User ("[^"]*") cannot (\w+) resource "([^"]+)".* in the namespace "([^"]+)"`)
 
-// parseError turns kubectl's messages into an error.
+// parseError turns kubectl's messages into an error. Unless they name a missing permission, it keeps only the
+// last line before kubectl's pointer to its help.
 func parseError(verb, messages string) error {
 	if m := forbidden.FindStringSubmatch(messages); m != nil {
 		return fmt.Errorf("%w: user %s needs a Role with %s on %s%s in namespace %s",

@@ -33,6 +33,7 @@ type Tunnel struct {
 	stop               context.CancelFunc
 	running            sync.WaitGroup
 
+	// mu guards forwards, which holds each pod's latest port-forward.
 	mu       sync.Mutex
 	forwards map[string]*forward
 }
@@ -62,6 +63,7 @@ func (c *Cluster) Connect(ctx context.Context) (*Tunnel, error) {
 	}
 	results := make(chan result, len(t.pods))
 	var failure error
+	// Start one more pod after each failure, and after each nextPodDelay without a result.
 	for started, failed := 0, 0; failed < len(t.pods); {
 		if at := started; at < len(t.pods) {
 			f := t.forward(t.pods[at])
@@ -72,6 +74,7 @@ func (c *Cluster) Connect(ctx context.Context) (*Tunnel, error) {
 		case <-time.After(nextPodDelay):
 		case r := <-results:
 			if r.err == nil {
+				// Rotate the list, so that the reachable pod comes first.
 				t.pods = slices.Concat(t.pods[r.at:], t.pods[:r.at])
 				return t, nil
 			}
@@ -87,6 +90,7 @@ func (c *Cluster) Connect(ctx context.Context) (*Tunnel, error) {
 
 // Close ends all port-forwards and waits for them.
 func (t *Tunnel) Close() {
+	// The lock keeps forward from starting another process after the wait below has begun.
 	t.mu.Lock()
 	t.stop()
 	t.mu.Unlock()
@@ -125,6 +129,7 @@ func (t *Tunnel) DialContext(ctx context.Context, network, address string) (net.
 func (t *Tunnel) forward(pod string) *forward {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	// Return a port-forward that has just ended too. Its error limits the rate of restarts.
 	if f := t.forwards[pod]; f != nil && (!isClosed(f.ended) || time.Since(f.endTime) < restartDelay) {
 		return f
 	}
@@ -144,8 +149,10 @@ func (t *Tunnel) forward(pod string) *forward {
 }
 
 var (
+	// forwarding captures the local address and the pod's port in "Forwarding from 127.0.0.1:41234 -> 8400".
 	forwarding = regexp.MustCompile(`Forwarding from (127\.0\.0\.1:\d+) -> (\d+)\r?\n`)
-	// Some versions of kubectl keep listening after the pod or its node is gone.
+	// podGone matches kubectl's errors for a pod or node that is gone. Some versions keep listening after them,
+	// and must be stopped.
 	podGone = regexp.MustCompile(`error creating \w+ stream|failed to find sandbox|network namespace for sandbox`)
 )
 

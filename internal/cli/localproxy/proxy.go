@@ -29,9 +29,10 @@ const (
 // URLs of scheme, host and port. The transport must have no client certificate.
 func New(port int, endpoints []string, transport http.RoundTripper) http.Handler {
 	proxy := &httputil.ReverseProxy{
-		// Cookies belong to other servers on loopback.
-		Rewrite:       func(r *httputil.ProxyRequest) { r.Out.Header.Del("Cookie") },
-		Transport:     &failover{endpoints: endpoints, transport: transport},
+		// Drop cookies. Browsers share them across ports, so they belong to other servers on loopback.
+		Rewrite:   func(r *httputil.ProxyRequest) { r.Out.Header.Del("Cookie") },
+		Transport: &failover{endpoints: endpoints, transport: transport},
+		// Flush after every write, so that a watch's events arrive at once.
 		FlushInterval: -1,
 		ErrorLog:      log.New(io.Discard, "", 0), // the page reports a broken stream
 		ErrorHandler: func(w http.ResponseWriter, _ *http.Request, err error) {
@@ -44,6 +45,7 @@ func New(port int, endpoints []string, transport http.RoundTripper) http.Handler
 	}
 	suffix := ":" + strconv.Itoa(port)
 	return http.MaxBytesHandler(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// Refuse other host names, with which a foreign page could reach the proxy by DNS rebinding.
 		if host := strings.TrimSuffix(r.Host, suffix); host != "127.0.0.1" && host != "localhost" {
 			http.Error(w, "Unknown host. Open http://127.0.0.1"+suffix+"/console/", http.StatusMisdirectedRequest)
 			return
@@ -56,6 +58,7 @@ func New(port int, endpoints []string, transport http.RoundTripper) http.Handler
 type failover struct {
 	endpoints []string
 	transport http.RoundTripper
+	// preferred is the index of the endpoint to try first.
 	preferred atomic.Int64
 }
 
@@ -73,6 +76,7 @@ func (f *failover) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		began := time.Now()
 		response, repeatable, err := f.send(r, f.endpoints[at], body)
 		abandoned := r.Context().Err() != nil
+		// The member hasn't failed if it sent anything but a 503, or if the browser gave up early.
 		if (err == nil && response.StatusCode != http.StatusServiceUnavailable) ||
 			(abandoned && time.Since(began) < slowReply) {
 			return response, err
@@ -91,8 +95,9 @@ func (f *failover) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 // request is a read, or no connection was made.
 func (f *failover) send(r *http.Request, endpoint string, body []byte) (_ *http.Response, repeatable bool, _ error) {
 	ctx, cancel := context.WithCancel(r.Context())
-	context.AfterFunc(r.Context(), cancel) // the reply's body outlives this call
+	context.AfterFunc(r.Context(), cancel) // The response's body outlives this call, so cancel can't be deferred.
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	// A long poll has the parameter wait, and may take longer.
 	if isRead && !r.URL.Query().Has("wait") {
 		defer time.AfterFunc(readHeaderTimeout, cancel).Stop()
 	}

@@ -54,9 +54,11 @@ func (p *Provider) Browser(ctx context.Context, port uint16, open func(address s
 type codeFlow struct {
 	provider *Provider
 	config   oauth2.Config
-	state    string
-	done     chan signInResult
+	// state is the OAuth state parameter, which ties a redirect to this sign-in.
+	state string
+	done  chan signInResult
 
+	// mu serializes the redirects, and guards the fields below.
 	mu              sync.Mutex
 	nonce, verifier string
 	// first holds the tokens of the first round while the second round runs.
@@ -87,7 +89,8 @@ func (f *codeFlow) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	w.Header().Set("Cache-Control", "no-store")
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	tokens, err := f.exchangeCode(context.WithoutCancel(r.Context()), query) // The person may close the tab.
+	// Finish even if the user closes the tab.
+	tokens, err := f.exchangeCode(context.WithoutCancel(r.Context()), query)
 	switch {
 	case f.first != nil && err != nil: // A person who doesn't consent is signed in until the ID token expires.
 		tokens, err = *f.first, nil

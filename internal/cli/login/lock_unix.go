@@ -8,6 +8,7 @@ import (
 	"syscall"
 )
 
+// tryLock takes an exclusive lock on file without waiting, and reports whether it got the lock.
 func tryLock(file *os.File) (bool, error) {
 	err := syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 	if errors.Is(err, syscall.EWOULDBLOCK) || errors.Is(err, syscall.EINTR) {

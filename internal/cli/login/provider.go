@@ -67,6 +67,7 @@ func Discover(ctx context.Context, c admin.OIDC) (*Provider, error) {
 	}}, nil
 }
 
+// context returns a context that makes package oauth2 use the provider's HTTP client.
 func (p *Provider) context(ctx context.Context) context.Context {
 	return context.WithValue(ctx, oauth2.HTTPClient, p.client)
 }
@@ -95,6 +96,7 @@ func (p *Provider) Device(ctx context.Context, show func(address, code string)) 
 	return p.tokensOf(reply, err, "")
 }
 
+// refresh exchanges a refresh token for new tokens. The error wraps ErrEnded if only a new sign-in helps.
 func (p *Provider) refresh(ctx context.Context, refreshToken string) (Tokens, error) {
 	reply, err := p.config.TokenSource(p.context(ctx), &oauth2.Token{RefreshToken: refreshToken}).Token()
 	if failure, ok := errors.AsType[*oauth2.RetrieveError](err); ok && endsSignIn(failure) {
@@ -155,6 +157,8 @@ func (p *Provider) tokensOf(reply *oauth2.Token, err error, nonce string) (Token
 		Iss, Nonce string
 		Iat, Exp   float64
 	}
+	// The claims are the JWT's second part; the added dot makes sure that there is one. The nodes verify the
+	// signature.
 	payload, err := base64.RawURLEncoding.DecodeString(strings.Split(id+".", ".")[1])
 	switch {
 	case err != nil || json.Unmarshal(payload, &claims) != nil || claims.Exp <= claims.Iat:

@@ -29,12 +29,14 @@ var ErrNoHome = errors.New("there is no directory for your tokens; set HOME or X
 // Session is a sign-in to one cluster. After a logout it has no tokens, but still records that the user trusts
 // the provider.
 type Session struct {
-	// Targets are the names by which the user reached the cluster. They never come from a node.
+	// Targets are the names by which the user reached the cluster: its endpoint URLs, or its RaftCluster. They
+	// never come from a node, which could otherwise claim another cluster's session.
 	Targets  []string   `json:"targets"`
 	Provider admin.OIDC `json:"provider"`
 	Tokens
 }
 
+// covers reports whether targets is not empty, and the session has all of them.
 func (s *Session) covers(targets []string) bool {
 	return len(targets) > 0 && !slices.ContainsFunc(targets, func(t string) bool { return !slices.Contains(s.Targets, t) })
 }
@@ -80,7 +82,8 @@ func (s Store) read() (sessions []Session, _ error) {
 		return nil, err
 	}
 	defer file.Close()
-	if json.NewDecoder(io.LimitReader(file, maxFileBytes)).Decode(&sessions) != nil { // The error can quote a token.
+	// Drop the decoder's error, which can quote a token.
+	if json.NewDecoder(io.LimitReader(file, maxFileBytes)).Decode(&sessions) != nil {
 		return nil, fmt.Errorf("%s is damaged; remove it and sign in again", s.Path)
 	}
 	return sessions, nil
@@ -119,7 +122,7 @@ func (s Store) Find(ctx context.Context, targets []string) (Session, error) {
 	if !s.exists() {
 		return Session{}, nil
 	}
-	if runtime.GOOS == "windows" { // There, an open file can't be replaced.
+	if runtime.GOOS == "windows" { // Windows can't replace an open file, so readers take the lock too.
 		unlock, err := lock(ctx, s.Path+".lock")
 		if err != nil {
 			return Session{}, err
@@ -210,7 +213,8 @@ func (s *Session) renew(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// An abandoned request would lose the next refresh token. The client's timeout still applies.
+	// The provider may replace the refresh token, and a cancelled request would lose the new one. So ctx doesn't
+	// cancel the request; the HTTP client's timeout still applies.
 	tokens, err := provider.refresh(context.WithoutCancel(ctx), s.Refresh)
 	if err == nil {
 		s.Tokens = tokens

@@ -13,8 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 )
 
-// showChange prints done and the new membership, or returns err.
-func (c *AdminClient) showChange(membership *admin.Membership, done string, err error) error {
+// showChange prints summary and the size of the new membership, or returns err.
+func (c *AdminClient) showChange(membership *admin.Membership, summary string, err error) error {
 	if err != nil {
 		return err
 	}
@@ -29,7 +29,7 @@ func (c *AdminClient) showChange(membership *admin.Membership, done string, err 
 			learners++
 		}
 	}
-	_, err = fmt.Fprintf(c.Stdout, "%s; the cluster has %d voters and %d learners\n", done, voters, learners)
+	_, err = fmt.Fprintf(c.Stdout, "%s; the cluster has %d voters and %d learners\n", summary, voters, learners)
 	return err
 }
 
@@ -110,7 +110,9 @@ func (c *AdminClient) newMember(ctx context.Context, opts *addOptions) (admin.Ne
 	return admin.NewMember{MemberID: status.MemberID, Name: status.Name, Address: status.Address}, nil
 }
 
-// apply sends the change that decide returns. It starts again if the leader or the membership changes.
+// apply passes the leader's status to decide, and sends the change that decide returns, on the condition that
+// the membership is still the same. It starts again after a retryable error, or if the leader or the membership
+// has changed. It never resends a change whose outcome is unknown.
 func (c *AdminClient) apply(
 	ctx context.Context, decide func(*admin.Status) (admin.Change, error),
 ) (*admin.Membership, error) {

@@ -31,14 +31,17 @@ const (
 // AdminClient reaches the operations ports of the nodes in --ops.
 type AdminClient struct {
 	*command.Env
-	Ops       []string
+	// Ops holds the URLs of the operations ports, which serve the admin API.
+	Ops []string
+	// token is the admin token. Unless --token sets it, Prepare finds it.
 	token     string
 	TokenFile string
-	// http sends the requests.
+	// http sends the requests. Prepare sets it.
 	http *http.Client
 }
 
-// Prepare checks the flags, and returns the context that limits the command.
+// Prepare checks the flags, and finds the nodes and the admin token. It returns the context that limits the
+// command. Call it before Node.
 func (c *AdminClient) Prepare(ctx context.Context) (context.Context, context.CancelFunc, error) {
 	if !c.Changed("timeout") {
 		c.Timeout = membersTimeout
@@ -80,14 +83,15 @@ func (c *AdminClient) Prepare(ctx context.Context) (context.Context, context.Can
 		return nil, nil, err
 	}
 	c.http = &http.Client{Transport: transport}
+	// Errors from here on are not usage errors.
 	c.Connected = true
 	ctx, cancel := context.WithTimeout(ctx, c.Timeout)
 	return ctx, cancel, nil
 }
 
-// checkDefaultOps keeps a command from acting on the local node while the user
-// has named another cluster's client port. A local endpoint or the variable only
-// gets a warning, because the default may be what the user means.
+// checkDefaultOps runs if the user gave no operations URL. It keeps a command from acting on the local node
+// while --endpoint names another cluster's client port. A local endpoint on an unusual port, or a remote one in
+// CONCLAVE_ENDPOINT, only gets a warning, because the default may be what the user means.
 func (c *AdminClient) checkDefaultOps() error {
 	for _, endpoint := range c.Endpoints {
 		parsed, err := url.Parse(endpoint)
@@ -97,6 +101,7 @@ func (c *AdminClient) checkDefaultOps() error {
 		host := parsed.Hostname()
 		local := host == "localhost" || net.ParseIP(host).IsLoopback()
 		switch {
+		// These are the default client ports of the local node.
 		case local && (parsed.Port() == "8400" || parsed.Port() == "8443"):
 		case !local && c.Changed("endpoint"):
 			return fmt.Errorf("--endpoint names a client port, but this command needs the operations port; pass --ops, such as --ops %s://%s",
@@ -176,7 +181,9 @@ func (c *AdminClient) statuses(ctx context.Context) (all []nodeStatus, leader *n
 			if answered.Add(1) == int64(len(all)) {
 				cancel()
 			} else if err == nil && all[i].awaitLeading(ctx) {
-				time.AfterFunc(command.IdentityTimeout, cancel) // Wait briefly for nodes of a different cluster.
+				// Give the other nodes a moment to respond, so that checkOneCluster can detect a different
+				// cluster.
+				time.AfterFunc(command.IdentityTimeout, cancel)
 			}
 		})
 	}
@@ -209,15 +216,15 @@ func checkOneCluster(all []nodeStatus) error {
 }
 
 // awaitLeading refreshes the status until its node leads or ctx ends.
-func (r *nodeStatus) awaitLeading(ctx context.Context) bool {
-	for r.status.Role != "Leader" {
+func (node *nodeStatus) awaitLeading(ctx context.Context) bool {
+	for node.status.Role != "Leader" {
 		select {
 		case <-ctx.Done():
 			return false
 		case <-time.After(pollInterval):
 		}
-		if status, err := r.client.Status(ctx); err == nil {
-			r.status = status
+		if status, err := node.client.Status(ctx); err == nil {
+			node.status = status
 		}
 	}
 	return true
@@ -237,24 +244,27 @@ func (c *AdminClient) leader(ctx context.Context) (*admin.Client, *admin.Status,
 		if previousErr != nil && ctx.Err() != nil {
 			return nil, nil, previousErr // ctx cut this round short, so the previous error is more useful.
 		}
-		name, err := "", error(nil)
-		for _, r := range all {
+		leaderName, err := "", error(nil)
+		for _, node := range all {
 			switch {
-			case r.err != nil:
-				if problem := (*admin.Problem)(nil); errors.As(r.err, &problem) && !problem.Retryable {
-					return nil, nil, r.err
+			case node.err != nil:
+				if problem := (*admin.Problem)(nil); errors.As(node.err, &problem) && !problem.Retryable {
+					return nil, nil, node.err
 				}
-				err = r.err
-			case r.status.Leader != "":
-				name = r.status.Leader
+				err = node.err
+			case node.status.Leader != "":
+				leaderName = node.status.Leader
 			}
 		}
-		leaderResponded := slices.ContainsFunc(all, func(r nodeStatus) bool { return r.err == nil && r.status.Name == name })
-		if name != "" && err == nil && !leaderResponded {
-			return nil, nil, &noLeaderError{leader: name}
+		leaderResponded := slices.ContainsFunc(all, func(node nodeStatus) bool {
+			return node.err == nil && node.status.Name == leaderName
+		})
+		// All nodes responded, and none of them is the leader that they name, so waiting won't help.
+		if leaderName != "" && err == nil && !leaderResponded {
+			return nil, nil, &noLeaderError{leader: leaderName}
 		}
 		if err == nil {
-			err = &noLeaderError{leader: name}
+			err = &noLeaderError{leader: leaderName}
 		}
 		select {
 		case <-ctx.Done():

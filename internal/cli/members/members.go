@@ -63,20 +63,21 @@ func (c *AdminClient) anyStatus(ctx context.Context) (*admin.Status, error) {
 		return leader.status, nil
 	}
 	var best *admin.Status
-	var last error
+	var lastErr error
 	problem := (*admin.Problem)(nil)
-	for _, r := range all {
+	for _, node := range all {
 		switch {
-		case r.err != nil:
-			if !errors.As(last, &problem) { // A node's error response is more useful than a connection error.
-				last = r.err
+		case node.err != nil:
+			if !errors.As(lastErr, &problem) { // A node's error response is more useful than a connection error.
+				lastErr = node.err
 			}
+		// Prefer the first node that is running.
 		case best == nil || best.State != admin.StateRunning:
-			best = r.status
+			best = node.status
 		}
 	}
 	if best == nil {
-		return nil, last
+		return nil, lastErr
 	}
 	return best, nil
 }
@@ -105,6 +106,7 @@ func (c *AdminClient) showMembers(status *admin.Status) error {
 			role += ", leader"
 		case m.Progress != "":
 			progress = m.Progress
+			// A parked member is quarantined, and serves no data.
 			if m.Parked {
 				progress += ", parked"
 			}

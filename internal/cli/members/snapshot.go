@@ -24,11 +24,11 @@ func snapshotCommand(c *AdminClient) *cobra.Command {
 func runSnapshot(ctx context.Context, c *AdminClient, _ *struct{}) error {
 	// Ask in parallel, so that an unresponsive node doesn't use up the other nodes' time.
 	snapshots, failures := make([]*admin.Snapshot, len(c.Ops)), make([]error, len(c.Ops))
-	var all sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, url := range c.Ops {
-		all.Go(func() { snapshots[i], failures[i] = c.Node(url).Snapshot(ctx) })
+		requests.Go(func() { snapshots[i], failures[i] = c.Node(url).Snapshot(ctx) })
 	}
-	all.Wait()
+	requests.Wait()
 	for i, url := range c.Ops {
 		snapshot, err := snapshots[i], failures[i]
 		if err != nil {

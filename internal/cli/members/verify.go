@@ -21,7 +21,8 @@ type nodeResult struct {
 	Verification *admin.Verification `json:"verification,omitempty"`
 	Error        string              `json:"error,omitempty"`
 
-	err    error
+	err error
+	// hashes are the hashes of the node's state at some log indexes. compare adds more as it polls.
 	hashes []admin.StateHash
 }
 
@@ -51,8 +52,8 @@ func runVerify(ctx context.Context, c *AdminClient, _ *struct{}) error {
 		return err
 	}
 	var errs []error
-	for _, v := range results {
-		errs = append(errs, v.err)
+	for _, node := range results {
+		errs = append(errs, node.err)
 	}
 	switch {
 	case len(compared.Differ) > 0:
@@ -76,20 +77,20 @@ func (e *DivergedError) Error() string {
 // verifyAll verifies the nodes in parallel.
 func (c *AdminClient) verifyAll(ctx context.Context) []nodeResult {
 	results := make([]nodeResult, len(c.Ops))
-	var all sync.WaitGroup
+	var requests sync.WaitGroup
 	for i, url := range c.Ops {
-		all.Go(func() {
-			v := nodeResult{URL: url}
-			v.Verification, v.err = verifyNode(ctx, c.Node(url))
-			if v.err != nil {
-				v.Error = v.err.Error()
+		requests.Go(func() {
+			node := nodeResult{URL: url}
+			node.Verification, node.err = verifyNode(ctx, c.Node(url))
+			if node.err != nil {
+				node.Error = node.err.Error()
 			} else {
-				v.hashes = v.Verification.StateHashes
+				node.hashes = node.Verification.StateHashes
 			}
-			results[i] = v
+			results[i] = node
 		})
 	}
-	all.Wait()
+	requests.Wait()
 	return results
 }
 
@@ -107,7 +108,8 @@ func verifyNode(ctx context.Context, node *admin.Client) (*admin.Verification, e
 // compareTries limits the polls for a shared index. Under write load, nodes are rarely at the same one.
 const compareTries = 10
 
-// compare compares the states at every index that nodes have in common.
+// compare compares the states at every log index that nodes have in common. It polls for more hashes until all
+// nodes share an index, it finds a difference, or compareTries is reached.
 func (c *AdminClient) compare(ctx context.Context, results []nodeResult) comparison {
 	var result comparison
 	for try := range compareTries {
@@ -145,18 +147,20 @@ func compareHashes(results []nodeResult) comparison {
 	}
 	reports := map[hashKey]*hashReports{}
 	var result comparison
-	for i, v := range results {
-		for _, h := range v.hashes {
-			s := reports[hashKey{h.Index, h.Version}]
-			if s == nil {
-				s = &hashReports{hash: h.Hash, nodes: map[int]bool{}}
-				reports[hashKey{h.Index, h.Version}] = s
+	for i, node := range results {
+		for _, h := range node.hashes {
+			report := reports[hashKey{h.Index, h.Version}]
+			if report == nil {
+				report = &hashReports{hash: h.Hash, nodes: map[int]bool{}}
+				reports[hashKey{h.Index, h.Version}] = report
 			}
-			s.nodes[i] = true
-			if s.hash != h.Hash && !slices.Contains(result.Differ, h.Index) {
+			report.nodes[i] = true
+			if report.hash != h.Hash && !slices.Contains(result.Differ, h.Index) {
 				result.Differ = append(result.Differ, h.Index)
 			}
-			if n := len(s.nodes); n > 1 && (n > result.Nodes || (n == result.Nodes && h.Index > result.Index)) {
+			// Keep the index that the most nodes share, at least two. Of equally shared indexes, keep the
+			// highest.
+			if n := len(report.nodes); n > 1 && (n > result.Nodes || (n == result.Nodes && h.Index > result.Index)) {
 				result.Index, result.Nodes = h.Index, n
 			}
 		}
@@ -172,14 +176,15 @@ func (c *AdminClient) showResults(results []nodeResult, compared comparison) err
 	}
 	table := command.NewTable(c.Stdout) // Flush reports write errors.
 	fmt.Fprintln(table, "NODE\tENTRIES\tLOG BYTES\tSNAPSHOT\tSNAPSHOT BYTES\tRESULT")
-	for _, v := range results {
-		if v.err != nil {
-			fmt.Fprintf(table, "%s\t-\t-\t-\t-\tFAILED\n", v.URL)
+	for _, node := range results {
+		if node.err != nil {
+			fmt.Fprintf(table, "%s\t-\t-\t-\t-\tFAILED\n", node.URL)
 			continue
 		}
-		w := v.Verification
+		verified := node.Verification
 		fmt.Fprintf(table, "%s\t%d to %d\t%d\t%d\t%d\twhole, read in %d ms\n",
-			v.URL, w.FirstIndex, w.LastIndex, w.LogBytes, w.SnapshotIndex, w.SnapshotBytes, w.TookMillis)
+			node.URL, verified.FirstIndex, verified.LastIndex, verified.LogBytes,
+			verified.SnapshotIndex, verified.SnapshotBytes, verified.TookMillis)
 	}
 	if err := table.Flush(); err != nil {
 		return err

@@ -8,6 +8,10 @@ import (
 	"github.com/aymanbagabas/go-udiff"
 )
 
+// This file is "conclave protect --check". A folder holds the resources and the kustomize patch that "protect
+// --out" generated. Each export (ConfigExport) in it maintains a copy of a ConfigMap, such as web-live for web,
+// and the patch points the workloads at the copies.
+
 // Drift is the result of Check.
 type Drift struct {
 	// Diff is a unified diff of the files that were made for other manifests. It is empty if there are none.

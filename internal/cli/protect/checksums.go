@@ -7,15 +7,24 @@ import (
 	"strings"
 )
 
+// Charts put a ConfigMap's hash into a pod annotation, such as checksum/config, so that a change restarts the
+// pods. For a protected ConfigMap, one whose changes go through a rollout, the operator does the restart, so the
+// patch removes the annotation. This file guesses from an annotation's name what its hash covers.
+
 var (
 	// checksumWord matches a word that marks a checksum. rollme is the random annotation in Helm's manual.
 	checksumWord = regexp.MustCompile(`^(checksums?|hash|digest|sum|(sha\d*|md5)(sum)?|rollme)$`)
-	configWord   = regexp.MustCompile(`^(config(map|uration)?s?|conf|cm|map)$`)
-	secretName   = regexp.MustCompile(`(?i)(secret|passw|cred|token|tls|cert)`)
-	hashValue    = regexp.MustCompile(`^[0-9a-f]{32,}$`)
+	// configWord matches a generic word for configuration, such as "config" or "cm".
+	configWord = regexp.MustCompile(`^(config(map|uration)?s?|conf|cm|map)$`)
+	// secretName matches a word that suggests a Secret, such as "password".
+	secretName = regexp.MustCompile(`(?i)(secret|passw|cred|token|tls|cert)`)
+	// hashValue matches a hexadecimal hash that is at least as long as MD5.
+	hashValue = regexp.MustCompile(`^[0-9a-f]{32,}$`)
 
+	// domainPrefix matches the start of a name such as "example.com/config-hash".
 	domainPrefix = regexp.MustCompile(`^[^/]*\.[a-z]{2,4}/`)
 	yamlSuffix   = regexp.MustCompile(`\.ya?ml$`)
+	// wordBoundary finds the joint in "configHash", "confighash" and "configchecksum".
 	wordBoundary = regexp.MustCompile(`([a-z])([A-Z]|checksum|hash$)`)
 	wordPattern  = regexp.MustCompile(`[a-z0-9]+`)
 )

@@ -91,8 +91,11 @@ func convertJSONEscapes(text []byte) []byte {
 // normalizer copies YAML nodes into a plain tree, resolving aliases and merge keys as Kubernetes' parser does.
 // The tree shares no nodes, so editing one field never changes another.
 type normalizer struct {
-	lineOffset   int
-	aliasNodes   int
+	// lineOffset is the number of lines before the current document.
+	lineOffset int
+	// aliasNodes counts the nodes that were copied through aliases, over all documents.
+	aliasNodes int
+	// repeatedKeys collects the repeated keys of the current document.
 	repeatedKeys []*yaml.Node
 }
 
@@ -115,6 +118,8 @@ func (n *normalizer) parse(text []byte) (*document, error) {
 	return &document{text: text, root: root, repeatedKeys: n.repeatedKeys}, nil
 }
 
+// copyNode returns a deep copy of node. inAlias is set below an alias. Beyond maxAliasNodes, the copy is
+// incomplete, and parse fails.
 func (n *normalizer) copyNode(node *yaml.Node, inAlias bool) *yaml.Node {
 	if node.Kind == yaml.AliasNode {
 		return n.copyNode(node.Alias, true)

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Protection says how far an object is protected.
+// Protection says how far an object is protected. A protected workload gets changes of its ConfigMaps through a
+// rollout, which withdraws a change that breaks its pods.
 type Protection string
 
 // The values of Protection. In a trial, an extra canary pod runs a change before the workload's own pods get it.

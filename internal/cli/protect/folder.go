@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
+// This file reads and writes the folder of "conclave protect --out", which holds the generated resources and a
+// kustomize patch. Users may edit it. The ConfigChannel's policy (its rollout settings, such as steps and bake)
+// survives regeneration, and other edits are overwritten only with --force.
+
 // The files of a folder. Each has a template of its name.
 const (
 	ResourcesFile = "resources.yaml"

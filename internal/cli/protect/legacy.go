@@ -6,13 +6,18 @@ import (
 	"slices"
 )
 
-// Users run --check in CI on folders that version 0.5.0 wrote. To reproduce such a folder, the planner
-// and the templates follow that version's rules if Settings.Legacy is set. Nothing is written with them.
+// Users run "conclave protect --check" in CI on folders that version 0.5.0 generated. To reproduce such a
+// folder, the planner and the templates follow that version's rules if Settings.Legacy is set. These rules only
+// serve the check; no folder is written with them.
 
 var (
-	legacyConfigFlag   = regexp.MustCompile(`(?i)(?:^|\s)-[-\w.]*(?:config|\bcm\b)` + flagValuePattern)
+	// legacyConfigFlag matches a flag with "config" or "cm" in its name, such as --config=web, and captures the
+	// value.
+	legacyConfigFlag = regexp.MustCompile(`(?i)(?:^|\s)-[-\w.]*(?:config|\bcm\b)` + flagValuePattern)
+	// legacyChecksumName matches annotations such as checksum/config, config-hash and rollme.
 	legacyChecksumName = regexp.MustCompile(`(?i)checksum|(config|configmap|cm)[-_./]?(hash|sha\d*)$|^rollme$`)
-	legacySecretName   = regexp.MustCompile(`(?i)secret[^/]*$`)
+	// legacySecretName matches a name with "secret" after its last slash, such as checksum/secret.
+	legacySecretName = regexp.MustCompile(`(?i)secret[^/]*$`)
 )
 
 // legacyChecksums returns the pod annotations that version 0.5.0 removed.

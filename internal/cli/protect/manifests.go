@@ -40,7 +40,7 @@ type configMap struct {
 	BinaryData map[string]string `yaml:"binaryData"`
 }
 
-func (c *configMap) keys() int { return len(c.Data) + len(c.BinaryData) }
+func (c *configMap) keyCount() int { return len(c.Data) + len(c.BinaryData) }
 
 func (c *configMap) hasSameData(other *configMap) bool {
 	return maps.Equal(c.Data, other.Data) && maps.Equal(c.BinaryData, other.BinaryData)
@@ -49,7 +49,7 @@ func (c *configMap) hasSameData(other *configMap) bool {
 // size returns the bytes that the ConfigMap takes in a ConfigSet, where each key is prefixed with the
 // ConfigMap's name.
 func (c *configMap) size() int {
-	size := c.keys() * len(c.Metadata.Name+"/")
+	size := c.keyCount() * len(c.Metadata.Name+"/")
 	for key, value := range c.Data {
 		size += len(key) + len(value)
 	}
@@ -127,6 +127,7 @@ func checkForKustomize(input string, d *document, object *yaml.Node) error {
 	return nil
 }
 
+// addObject records an object if it is a ConfigMap, a PVC or a workload. It ignores other kinds.
 func (m *Manifests) addObject(d *document, object *yaml.Node) error {
 	var head struct {
 		APIVersion string `yaml:"apiVersion"`

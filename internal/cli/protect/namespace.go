@@ -8,8 +8,9 @@ import (
 	"strings"
 )
 
-// namespace returns the Kubernetes namespace in which workloads use ConfigMaps of the manifests. It returns ""
-// if those objects name no namespace, and so go to the Helm release's namespace.
+// namespace chooses the Kubernetes namespace of the generated resources if the user named none. It returns the
+// namespace in which workloads use ConfigMaps of the manifests, or "" if those objects name no namespace, and so
+// go to the Helm release's namespace.
 func (m *Manifests) namespace(s Settings) (string, error) {
 	configMapNamespaces := map[string][]string{}
 	for _, c := range m.configMaps {
@@ -18,18 +19,19 @@ func (m *Manifests) namespace(s Settings) (string, error) {
 	candidates := map[string]bool{}
 	isReleaseNamespaceKnown := false
 	for _, w := range m.workloads {
+		// Skip the workloads that are never protected, such as Jobs and hooks.
 		if w.whyCannotTest(s) != "" {
 			continue
 		}
-		own := w.Metadata.Namespace
+		workloadNamespace := w.Metadata.Namespace
 		for _, name := range w.configMapNames() {
-			switch others := configMapNamespaces[name]; {
-			case slices.Contains(others, own):
-				candidates[own] = true
-			case len(others) == 1 && (own == "" || others[0] == ""):
+			switch ofConfigMap := configMapNamespaces[name]; {
+			case slices.Contains(ofConfigMap, workloadNamespace):
+				candidates[workloadNamespace] = true
+			case len(ofConfigMap) == 1 && (workloadNamespace == "" || ofConfigMap[0] == ""):
 				// Only one of the two objects names a namespace. A pod and its ConfigMap share a namespace, so
 				// the named namespace must be the Helm release's namespace.
-				candidates[cmp.Or(own, others[0])] = true
+				candidates[cmp.Or(workloadNamespace, ofConfigMap[0])] = true
 				isReleaseNamespaceKnown = true
 			}
 		}
@@ -43,8 +45,8 @@ func (m *Manifests) namespace(s Settings) (string, error) {
 	return onlyNamespace(candidates)
 }
 
-// onlyNamespace returns the only candidate, or "" if there is none. It never guesses,
-// because pods can't start if their copies are in another namespace.
+// onlyNamespace returns the only candidate, or "" if there is none. It never guesses, because pods can't start
+// if the exported copies of their ConfigMaps are in another namespace.
 func onlyNamespace(candidates map[string]bool) (string, error) {
 	names := slices.Sorted(maps.Keys(candidates))
 	switch {

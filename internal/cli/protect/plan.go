@@ -11,6 +11,11 @@ import (
 	"strings"
 )
 
+// This file decides what to protect. A protected ConfigMap, such as web, gets an export: a ConfigExport that
+// maintains the copy web-live, which changes only through a rollout. A protected workload gets a patch that
+// points its pods at the copies. Settings.Legacy selects the rules of version 0.5.0, to check the folders that
+// it generated.
+
 // These are the limits of the resources in api/v1, which the command line doesn't link.
 const (
 	maxConfigMaps = 32
@@ -63,10 +68,11 @@ type Export struct {
 // Patch is a workload's JSON patch.
 type Patch struct {
 	Target Object
-	// Selector is Target without its namespace, unless another workload has the same name.
-	// kustomize applies a component before an overlay sets the namespace.
+	// Selector is Target without its namespace, unless another workload has the same name. kustomize applies the
+	// patch before an overlay sets the namespace, so a selector with the namespace might match nothing.
 	Selector Object
-	Renames  []Rename
+	// Renames point the references to ConfigMaps at their copies.
+	Renames []Rename
 	// Removals are names of pod annotations.
 	Removals []string
 
@@ -155,7 +161,8 @@ func (p *planner) indexConfigMaps(all []*configMap) error {
 			continue
 		}
 		existing := p.configMaps[c.Metadata.Name]
-		if existing == nil || existing.Metadata.isHook() { // A hook may be an early copy of a lasting ConfigMap.
+		// A Helm or Argo CD hook may be an early copy of a lasting ConfigMap. The lasting one wins.
+		if existing == nil || existing.Metadata.isHook() {
 			p.configMaps[c.Metadata.Name] = c
 		} else if !c.Metadata.isHook() && !c.hasSameData(existing) {
 			return fmt.Errorf("the manifests have ConfigMap/%s twice; remove one", c.Metadata.Name)
@@ -169,6 +176,7 @@ func (p *planner) indexConfigMaps(all []*configMap) error {
 	return nil
 }
 
+// indexWorkloads fills p.users and p.namedBy.
 func (p *planner) indexWorkloads(all []*workload) error {
 	flag := configMapFlag
 	if p.Settings.Legacy {
@@ -205,7 +213,7 @@ func (p *planner) whySkipped(name string) string {
 		return "--skip names it"
 	case c.Metadata.isHook():
 		return "it is a hook"
-	case p.Settings.Legacy && c.keys() == 0:
+	case p.Settings.Legacy && c.keyCount() == 0:
 		return "it is empty"
 	case p.whyManaged(c.Metadata) != "":
 		return p.whyManaged(c.Metadata)
@@ -268,6 +276,7 @@ func exportName(configMap string) string {
 	return strings.TrimRight(configMap[:maxNameLength-len(suffix)], ".-") + suffix
 }
 
+// planConfigMap adds a ConfigMap's export, or records why it gets none.
 func (p *planner) planConfigMap(name string) error {
 	export := exportName(name)
 	if len(p.users[export]) > 0 && p.configMaps[export] == nil {
@@ -321,6 +330,7 @@ func (p *planner) partitionConfigMaps(w *workload) (protected, skipped []string)
 	return protected, skipped
 }
 
+// planWorkload adds a workload's finding and, if the workload can be protected, its patch.
 func (p *planner) planWorkload(w *workload) {
 	if reason := p.whyUnprotected(w); reason != "" {
 		p.recordUnprotected(w.String(), reason)
@@ -359,7 +369,7 @@ func (p *planner) checkLimits() error {
 	largest := p.Exports[0].source
 	for _, export := range p.Exports {
 		c := export.source
-		keys += c.keys()
+		keys += c.keyCount()
 		size += c.size()
 		if c.size() > largest.size() {
 			largest = c

@@ -9,6 +9,10 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
+// The policy is the part of the generated ConfigChannel's spec that says how rollouts proceed, such as their
+// steps and the duration of each step (bake). It starts as defaultPolicy, or as the policy in an existing
+// folder. The flags --policy and --bake then replace single fields.
+
 // MaxPolicyBytes limits a policy file.
 const MaxPolicyBytes = 1 << 20
 

@@ -8,11 +8,14 @@ import (
 )
 
 var (
-	dnsLabel    = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	// dnsLabel matches an RFC 1123 label: up to 63 lower-case letters, digits and inner dashes.
+	dnsLabel = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]{0,61}[a-z0-9])?$`)
+	// clusterName matches a RaftCluster's name: such a label of up to 45 characters that starts with a letter.
 	clusterName = regexp.MustCompile(`^[a-z]([-a-z0-9]{0,43}[a-z0-9])?$`)
 )
 
-// Settings are the user's choices. The folder records them for Check.
+// Settings are the user's choices for "conclave protect". A generated folder records them, so that Plan.Check
+// can reproduce it.
 type Settings struct {
 	// Name names the ConfigSet, the ConfigChannel and their prefix.
 	Name string

@@ -214,7 +214,8 @@ func (w *workload) whyNoTrial() string {
 	return ""
 }
 
-// flagValuePattern matches the rest of a flag's name, and captures a value that is no absolute path.
+// flagValuePattern matches the rest of a flag's name, and captures its value after "=" or a space. It skips a
+// value that starts with a dash, a slash or a dot, which is another flag or a path.
 const flagValuePattern = `[-\w.]*[=\s]+["']?([^-/.\s"'][^\s"']*)`
 
 // configMapFlag matches a flag such as --configmap=NAMESPACE/NAME.

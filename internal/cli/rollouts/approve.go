@@ -18,7 +18,7 @@ type rolloutApproveOptions struct {
 
 func rolloutApproveCommand(env *command.Env) *cobra.Command {
 	var opts rolloutApproveOptions
-	cmd := opts.addFlag(env, &cobra.Command{
+	cmd := opts.addPrefixFlag(env, &cobra.Command{
 		Use:   "approve NAMESPACE CHANNEL",
 		Short: "Review a rollout's diff, and approve it",
 		Long: `Print the diff from the stable release to the candidate on standard error, and ask whether
@@ -62,8 +62,9 @@ func runRolloutApprove(ctx context.Context, env *command.Env, opts *rolloutAppro
 	return env.ShowLine(channel, describeRollout(channel))
 }
 
-// review prints the rollout that awaits approval, and its diff. It returns the channel as it was before the diff
-// was read, so that the approval can be conditional on that revision.
+// review prints the rollout that awaits approval, and the diff from the release that readers have (stable) to
+// the new one (the candidate). It returns the channel as it was before the diff was read, so that the approval
+// can be conditional on that revision.
 func (o *rolloutApproveOptions) review(
 	ctx context.Context, env *command.Env, c *client.Client,
 ) (*client.Channel, error) {

@@ -28,10 +28,11 @@ a rollout moves them to another. Read it with --channel. Channels need feature l
 	}, channelSetCommand(env), channelListCommand(env), channelGetCommand(env), channelDeleteCommand(env))
 }
 
-// channelTarget names the channel of a command.
+// channelTarget names the channel of a command. prefix is the value of --prefix, which a caller needs if its
+// permissions cover only a part of the namespace.
 type channelTarget struct{ namespace, name, prefix string }
 
-func (t *channelTarget) addFlag(env *command.Env, cmd *cobra.Command) *cobra.Command {
+func (t *channelTarget) addPrefixFlag(env *command.Env, cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&t.prefix, "prefix", "", "only channels within this prefix; needed if your rights cover only a prefix")
 	command.CompleteFlag(cmd, "prefix", env.CompletePrefix)
 	return cmd
@@ -114,6 +115,7 @@ channel, you need the access permission.`,
 	return cmd
 }
 
+// runChannelSet reads the channel's policy, replaces the fields whose flags were given, and writes it back.
 func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOptions) error {
 	tolerance, err := strconv.ParseUint(strings.TrimSuffix(opts.tolerance, "%"), 10, 8)
 	if err != nil || (tolerance != 0 && !strings.HasSuffix(opts.tolerance, "%")) {
@@ -132,8 +134,9 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 		}
 		p := old.Policy
 		for flag, set := range map[string]func(){
-			"prefix":         func() { p.Prefix = opts.prefix },
-			"layer":          func() { p.Layers = append([]string{}, opts.layers...) }, // nil would keep them
+			"prefix": func() { p.Prefix = opts.prefix },
+			// Never nil, which would keep the old layers.
+			"layer":          func() { p.Layers = append([]string{}, opts.layers...) },
 			"steps":          func() { p.Steps = opts.steps },
 			"bake":           func() { p.BakeMillis = new(opts.bake.Milliseconds()) },
 			"accept-timeout": func() { p.TimeoutMillis = new(opts.accept.Milliseconds()) },
@@ -175,7 +178,7 @@ func (o *channelSetOptions) readOrDefault(
 
 func channelListCommand(env *command.Env) *cobra.Command {
 	var opts channelTarget
-	return opts.addFlag(env, &cobra.Command{
+	return opts.addPrefixFlag(env, &cobra.Command{
 		Use:     "list [NAMESPACE]",
 		Short:   "List the channels of a namespace, or of all",
 		Long:    `List channels by name, each with its stable release, its running or last rollout, and its failing readers.`,
@@ -216,7 +219,7 @@ func runChannelList(ctx context.Context, env *command.Env, opts *channelTarget) 
 
 func channelGetCommand(env *command.Env) *cobra.Command {
 	var opts channelTarget
-	return opts.addFlag(env, &cobra.Command{
+	return opts.addPrefixFlag(env, &cobra.Command{
 		Use:     "get NAMESPACE CHANNEL",
 		Short:   "Print a channel's policy and releases",
 		Long:    `Print a channel's policy, its releases, its running or last rollout, and its failing readers.`,
@@ -258,7 +261,7 @@ func duration(millis *int64) time.Duration {
 
 func channelDeleteCommand(env *command.Env) *cobra.Command {
 	var opts channelTarget
-	return opts.addFlag(env, &cobra.Command{
+	return opts.addPrefixFlag(env, &cobra.Command{
 		Use:   "delete NAMESPACE CHANNEL",
 		Short: "Delete a channel",
 		Long: `Delete a channel and print the new revision. Its readers can no longer read, and keep
@@ -273,6 +276,7 @@ func runChannelDelete(ctx context.Context, env *command.Env, opts *channelTarget
 	return env.Write(ctx, func(w command.Conn) (uint64, error) {
 		old, _ := opts.read(w.Ctx, w.Client) // It serves only the warning.
 		revision, err := w.DeleteChannel(w.Ctx, opts.namespace, opts.name, opts.writeOptions())
+		// A deleted channel can't withdraw its running rollout, so say how to restore the stable release.
 		if err == nil && old != nil && old.Rollout != nil && old.Rollout.State == client.RolloutRunning && old.Stable != "" {
 			target := (&channelTarget{opts.namespace, opts.name, old.Policy.Prefix}).arguments(env)
 			env.Warnf("the rollout of %s was running, and readers that got it keep it; to return them to %s, run: %s channel set %s%s && %[3]s rollout start %[4]s --release %[2]s",

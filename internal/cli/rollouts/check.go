@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file runs the shell commands in --check while a command waits for a rollout. A channel's policy names the
+// checks that must pass in every step, but has no commands for them. The leader withdraws the rollout if a check
+// is reported as failed, or stops reporting.
+
 const (
 	// maxCheckFailures is the number of failures in a row that withdraw a rollout.
 	maxCheckFailures = 2
@@ -67,12 +71,14 @@ func (o *rolloutWaitOptions) matchChecks(env *command.Env, checks map[string]str
 	return nil
 }
 
-// runCheck runs a check until ctx ends, and reports its results to the leader.
+// runCheck runs a check's shell command at the policy's interval until ctx ends. It reports each pass to the
+// leader, and a failure only after maxCheckFailures in a row.
 func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
-	t, o := w.target, client.RolloutOptions{ChannelWriteOptions: w.target.writeOptions(), ID: w.rollout.ID}
+	target, options := w.target, client.RolloutOptions{ChannelWriteOptions: w.target.writeOptions(), ID: w.rollout.ID}
 	var due time.Time
 	for failures, wasAwaited := 0, false; bounded.Sleep(ctx, progressInterval/5); {
 		channel := w.latest.Load()
+		// There is nothing to check until a reader has accepted the new release.
 		if !w.isRunning(channel) || channel.Rollout.Progress == nil || len(channel.Rollout.Progress.Readers) == 0 {
 			continue
 		}
@@ -95,15 +101,16 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 			w.printf("%s", strings.TrimSpace(fmt.Sprintf("check %s failed: %v\n%s", name, failure, output)))
 		}
 		var err error
-		report, cancel := context.WithTimeout(ctx, min(w.env.Timeout, 2*interval))
+		reportCtx, cancel := context.WithTimeout(ctx, min(w.env.Timeout, 2*interval))
 		if failure == nil {
-			failures, err = 0, w.client.PassCheck(report, t.namespace, t.name, name, channel.Rollout.Step, o)
+			failures, err = 0, w.client.PassCheck(reportCtx, target.namespace, target.name, name, channel.Rollout.Step, options)
 		} else if failures >= maxCheckFailures {
 			// The reason holds no output, because that may quote values.
-			_, err = w.client.FailCheck(report, t.namespace, t.name,
-				fmt.Sprintf("check %s failed %d times in a row", name, failures), o)
+			_, err = w.client.FailCheck(reportCtx, target.namespace, target.name,
+				fmt.Sprintf("check %s failed %d times in a row", name, failures), options)
 		}
 		cancel()
+		// CodeChannelState means that the rollout has ended meanwhile.
 		if err != nil && ctx.Err() == nil && !errors.Is(err, client.CodeChannelState) {
 			w.printf("can't report check %s: %s", name, command.Message(err))
 		}

@@ -9,6 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file formats the state of a rollout. A rollout moves a channel's readers in steps from the stable release
+// to a new one, the candidate. After a step's readers have accepted it, the step bakes: it waits for failures to
+// show. A halted rollout gives the candidate only to readers that fail on the stable release.
+
 // describeRollout returns one line about a channel's running or last rollout.
 func describeRollout(channel *client.Channel) string {
 	line := "none yet"
@@ -40,6 +44,7 @@ func describeStep(r *client.Rollout, steps []string) string {
 	}
 	if r.Step > 0 {
 		share := steps[min(r.Step, len(steps))-1]
+		// The step "1" has a single reader, so show its name.
 		if share == "1" {
 			share = cmp.Or(r.First, share)
 		}

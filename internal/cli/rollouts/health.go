@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file adds the health of a channel's readers to the output of commands. A reader is a program that gets
+// its configuration through the channel, and reports whether it works. It runs the channel's stable release or,
+// during a rollout, the new release, called the candidate.
+
 const (
 	// namedRejectionsMax limits the readers that a summary names.
 	namedRejectionsMax = 3
@@ -28,9 +32,11 @@ type channelSummary struct {
 
 // readerHealth counts the readers of a channel that haven't left.
 type readerHealth struct {
-	Total    int `json:"total"`
+	Total int `json:"total"`
+	// Rejected counts the readers that can't run with their configuration.
 	Rejected int `json:"rejected"`
-	Silent   int `json:"silent"`
+	// Silent counts the readers that have stopped reporting.
+	Silent int `json:"silent"`
 	// FailOnStable counts the readers that failed on the stable release, even if they are now silent in a crash
 	// back-off or run a candidate.
 	FailOnStable int `json:"failOnStable"`

@@ -9,6 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A channel's layers are the folders that it rolls out, such as base/ and prod/. Environments may share the
+// earlier layers. The last layer is the environment's own: starting a rollout needs the write permission on it,
+// and only the read permission on the others.
+
 // commonFolder returns the deepest folder that contains all layers, or "" for the whole namespace.
 func commonFolder(layers []string) string {
 	if len(layers) == 0 {

@@ -48,7 +48,8 @@ func readNamespaces(ctx context.Context, env *command.Env, selected string, read
 	return nil
 }
 
-// withNamespaceColumn prepends cell to row, unless a single namespace is selected.
+// withNamespaceColumn prepends cell to row, unless a single namespace is selected. Further lines of the row get
+// an empty cell.
 func withNamespaceColumn(selected, cell, row string) string {
 	if selected != "" {
 		return row

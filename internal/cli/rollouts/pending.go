@@ -8,6 +8,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A write changes the live keys, but the readers of a channel get a release, which is a fixed copy of the keys.
+// So the write is pending for that channel until a rollout. Nodes name such channels in their responses, and
+// this file tells the user how to roll the write out.
+
 // NotePending prints a note for each channel whose readers don't have the command's write yet, with the command
 // that rolls it out.
 func NotePending(env *command.Env) {
@@ -63,6 +67,7 @@ func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p com
 		}
 		return true
 	}
+	// The empty cases lead to the ordinary rollout below.
 	switch {
 	case err != nil || channel.Rollout == nil:
 	case channel.Held != "":

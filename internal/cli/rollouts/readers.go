@@ -122,6 +122,7 @@ func groupReaders(env *command.Env, readers []listedReader, byNamespace bool) {
 		return describeGroup(&r.Reader)
 	}
 	slices.SortStableFunc(readers, func(a, b listedReader) int { return strings.Compare(groupOf(a), groupOf(b)) })
+	// first is the index of the current group's first reader.
 	for first, i := 0, 1; i <= len(readers); i++ {
 		if i == len(readers) || groupOf(readers[i]) != groupOf(readers[first]) {
 			fmt.Fprintf(env.Stderr, "%s: %d of %d\n", groupOf(readers[first]), i-first, len(readers))
@@ -181,6 +182,7 @@ sidecar last, so its --probe would fail while the program drains, and withdraw a
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			ctx, cancel := context.WithTimeout(cmd.Context(), env.Timeout)
 			defer cancel()
+			// Errors from here on are not usage errors.
 			env.Connected = true
 			if err := agent.Leave(ctx, command.Trim(address)); err != nil {
 				return fmt.Errorf("can't tell the agent at %s to leave; run this next to an agent of 0.4.0 or later, with the same --status: %w", address, err)

@@ -11,7 +11,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// showRollback says how to return the live keys to a channel's stable release.
+// Withdrawing or undoing a rollout returns a channel's readers to a good release, but changes no key. The live
+// keys may still hold the bad values, which the next rollout would deliver again. This file prints how to
+// restore them. A layer is one of the folders that the channel rolls out, such as base/ or prod/.
+
+// showRollback prints the commands that return the live keys to a channel's stable release.
 func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel *client.Channel) {
 	if channel.Stable == "" {
 		return
@@ -44,8 +48,8 @@ func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel
 	}
 }
 
-// changedPrefixes returns the prefixes of a channel whose live keys may differ from its stable release.
-// It stops at a change that a ConfigSet made.
+// changedPrefixes returns the prefixes of a channel whose live keys may differ from its stable release. A failed
+// diff counts as a difference. If a ConfigSet made one of the changes, it only sets byConfigSet.
 func (t *channelTarget) changedPrefixes(
 	ctx context.Context, c *client.Client, channel *client.Channel,
 ) (changed []string, byConfigSet bool) {
@@ -77,7 +81,9 @@ func warnIfShared(env *command.Env, channel *client.Channel, others []client.Cha
 	case len(names) > 0:
 		env.Warnf("layer %s is shared with %s, so its rollback also changes the next rollout there",
 			layer, strings.Join(names, " and "))
-	case layer != lastLayer(channel): // The list lacks the channels that the caller may not read.
+	// A layer before the last may be shared even if others doesn't show it: that list lacks the channels that
+	// the caller may not read.
+	case layer != lastLayer(channel):
 		env.Warnf("layer %s may be shared with other environments, which its rollback would change too", layer)
 	}
 }

@@ -103,7 +103,7 @@ func runRolloutWait(ctx context.Context, env *command.Env, opts *rolloutWaitOpti
 
 func rolloutStatusCommand(env *command.Env) *cobra.Command {
 	var opts channelTarget
-	return opts.addFlag(env, &cobra.Command{
+	return opts.addPrefixFlag(env, &cobra.Command{
 		Use:     "status NAMESPACE CHANNEL",
 		Short:   "Print the progress or result of a rollout",
 		Long:    `Print what the running rollout waits for, or how the last one ended. To fail after a withdrawal, use "rollout wait".`,
@@ -120,7 +120,7 @@ func runRolloutStatus(ctx context.Context, env *command.Env, opts *channelTarget
 
 func rolloutPromoteCommand(env *command.Env) *cobra.Command {
 	var opts channelTarget
-	return opts.addFlag(env, &cobra.Command{
+	return opts.addPrefixFlag(env, &cobra.Command{
 		Use:     "promote NAMESPACE CHANNEL",
 		Short:   "Give the candidate to every reader at once",
 		Long:    `Make the candidate the stable release, without the remaining steps and checks.`,
@@ -147,7 +147,7 @@ type rolloutWithdrawOptions struct {
 
 func rolloutWithdrawCommand(env *command.Env) *cobra.Command {
 	var opts rolloutWithdrawOptions
-	cmd := opts.addFlag(env, &cobra.Command{
+	cmd := opts.addPrefixFlag(env, &cobra.Command{
 		Use:   "withdraw NAMESPACE CHANNEL",
 		Short: "Return every reader to the stable release",
 		Long: `End the running rollout, and return every reader to the stable release. No key changes.
@@ -168,7 +168,7 @@ func runRolloutWithdraw(ctx context.Context, env *command.Env, opts *rolloutWith
 
 func rolloutUndoCommand(env *command.Env) *cobra.Command {
 	var opts channelTarget
-	return opts.addFlag(env, &cobra.Command{
+	return opts.addPrefixFlag(env, &cobra.Command{
 		Use:   "undo NAMESPACE CHANNEL",
 		Short: "Return every reader to the previous release at once",
 		Long: `Make the previous release stable again, at once. No key changes. This works once after each

@@ -39,11 +39,12 @@ type rolloutWaitOptions struct {
 }
 
 func (o *rolloutWaitOptions) addFlags(env *command.Env, cmd *cobra.Command) {
-	o.addFlag(env, cmd)
+	o.addPrefixFlag(env, cmd)
 	cmd.Flags().StringArrayVar(&o.checks, "check", nil, "run a check of the channel in a shell, as `NAME=COMMAND`; repeat for each")
 }
 
-// follow reads the channel, calls begin, and then waits for the rollout that begin returns.
+// follow reads the channel and passes it to begin, which starts or finds a rollout. If wait is set, it then
+// waits for that rollout and runs its checks. Finally it prints the rollout's state.
 func (o *rolloutWaitOptions) follow(
 	ctx context.Context, env *command.Env, wait bool, begin func(
 		context.Context, *client.Client, *client.Channel,
@@ -58,6 +59,7 @@ func (o *rolloutWaitOptions) follow(
 		return err
 	}
 	defer cancel()
+	// The default timeout limits only the first requests. An explicit one limits the wait too.
 	if env.Changed("timeout") {
 		ctx = connectCtx
 	}
@@ -117,10 +119,11 @@ func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) erro
 	for name, line := range checks {
 		running.Go(func() { w.runCheck(ctx, name, line) })
 	}
-	shown, outage, notes := "", false, []string(nil)
+	lastPrinted, lastReadFailed, notes := "", false, []string(nil)
 	for channel := w.latest.Load(); w.isRunning(channel); channel = w.latest.Load() {
-		if line := describeRollout(channel); line != shown && (shown == "" || channel.Rollout.Progress != nil) {
-			shown = line
+		// Progress is nil if the leader didn't respond. Print such a status only as the first line.
+		if line := describeRollout(channel); line != lastPrinted && (lastPrinted == "" || channel.Rollout.Progress != nil) {
+			lastPrinted = line
 			w.printf("%s%s", line, describeBake(channel))
 		}
 		if progress := channel.Rollout.Progress; progress != nil {
@@ -143,10 +146,10 @@ func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) erro
 			w.latest.Store(next)
 		case errors.Is(err, client.CodeNoChannel), command.Denied(err):
 			return err
-		case !outage && ctx.Err() == nil:
+		case !lastReadFailed && ctx.Err() == nil:
 			w.printf("can't read the rollout, and will keep trying: %s", command.Message(err))
 		}
-		outage = err != nil
+		lastReadFailed = err != nil
 	}
 	return nil
 }
@@ -159,6 +162,8 @@ func (w *rolloutWaiter) showResult() error {
 	switch {
 	case !replaced:
 		failed = channel.Rollout.State != client.RolloutCompleted && channel.Rollout.State != client.RolloutRunning
+	// A rollout's ID is the revision that started it. So the awaited release became stable after that start, and
+	// before the next rollout replaced it.
 	case channel.StableSince > w.rollout.ID && (channel.Stable == release || channel.Previous == release):
 		line = release + " completed, and another rollout followed"
 	default:

@@ -9,6 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A rollout is withdrawn while it runs, or undone after it has completed. Both return the readers to the earlier
+// release, but leave the bad change in the live keys. The next rollout would deliver it again, so this file
+// warns of that.
+
 // warnOfWithdrawn warns if a rollout would bring back a withdrawn or undone change, and reports whether it
 // warned. Every command that suggests a rollout calls it.
 func (t *channelTarget) warnOfWithdrawn(env *command.Env, c *client.Client, source client.StartOptions) bool {

@@ -8,12 +8,17 @@ import (
 	"strings"
 )
 
+// This file finds input that escapes validation, probably by a typo. A stack lists the layers (folders) that
+// readers merge, such as base/ and prod/. prod/app.yaml is validated by the schema of base/app.yaml, so a
+// misspelled prod/ap.yaml would not be validated at all.
+
 // Gaps returns a warning for each likely misspelling that would let the input pass unchecked.
 func (c *Checker) Gaps(ctx context.Context, in Input) ([]string, error) {
 	keys, stacks, err := c.layoutAfter(ctx, in)
 	if err != nil {
 		return nil, err
 	}
+	// Find the keys that no schema covers, neither directly nor through the base that they are merged over.
 	unchecked := maps.Clone(in.Parts)
 	for key := range in.Parts {
 		if c.hasSchema(key) {

@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// Readers merge the files of one name across a stack of layers (folders): the overlay prod/app.yaml goes over
+// the base base/app.yaml. These keys are the merged document's sources. The result must satisfy the schemas of
+// the first source. This file checks that for keys that aren't written yet.
+
 // OverlayFinding starts the message with which a node reports an overlay that breaks a schema.
 const OverlayFinding = "with this overlay, "
 
@@ -50,6 +54,7 @@ func (c *Checker) CheckMerged(ctx context.Context, in Input) ([]Violation, error
 	}
 	var violations []Violation
 	for _, merge := range findMerges(keys, stacks) {
+		// A pruned key is no source any more, but still affects the document. So look at all candidate keys.
 		changed := ""
 		for _, key := range merge.candidates {
 			if in.changes(key) {

@@ -5,6 +5,10 @@ import (
 	"strings"
 )
 
+// This file works out which keys readers will merge. A stack is a list of layers (folders), such as base/ and
+// prod/. The first layer is the base, and the others are overlays. Keys with the same name in their layers, such
+// as base/app.yaml and prod/app.yaml, are merged into one document.
+
 // merge is one document that several layers contribute to.
 type merge struct {
 	// candidates has the document's key in each layer, the base first.

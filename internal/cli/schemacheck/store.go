@@ -22,7 +22,7 @@ type Checker struct {
 	env       *command.Env
 	client    *client.Client
 	namespace string
-	// schemas are read and compiled on first use.
+	// schemas has an element for each prefix with a schema. SchemasOf reads and compiles it on first use.
 	schemas []*Schema
 }
 

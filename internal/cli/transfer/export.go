@@ -55,14 +55,14 @@ cannot contain slashes; --output json prints a manifest as JSON.
 }
 
 func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error {
-	form, err := exportFormats.parse(opts.format)
+	format, err := exportFormats.parse(opts.format)
 	if err != nil {
 		return err
 	}
 	buffer := bufio.NewWriter(env.Stdout)
 	opts.manifest.Namespace, opts.manifest.Prefix, opts.manifest.JSON =
 		opts.namespace, opts.Prefix, env.Output == command.OutputJSON
-	to, err := newExporter(env, form, buffer, opts.directory, opts.manifest)
+	to, err := newExporter(env, format, buffer, opts.directory, opts.manifest)
 	if err != nil {
 		return err
 	}
@@ -75,6 +75,7 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 	progress := command.NewProgress(env, 0)
 	count, sensitive := 0, 0
 	err = env.EachEntry(ctx, c, opts.namespace, opts.ListOptions, func(e *client.Entry) error {
+		// Remove the prefix up to its last slash: with --prefix db/u, the key db/url becomes url.
 		key := e.Key[strings.LastIndexByte(opts.Prefix, '/')+1:]
 		if err := to.Add(exchange.Item{Key: key, Value: e.Value, Type: e.Type, Revision: e.Revision}); err != nil {
 			return err
@@ -89,7 +90,7 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 	if err != nil {
 		return err
 	}
-	if sensitive > 0 && (form == exchange.ConfigMap || form == exchange.ConfigSet) {
+	if sensitive > 0 && (format == exchange.ConfigMap || format == exchange.ConfigSet) {
 		env.Warnf("the manifest holds the values of sensitive keys (%d); before you commit or apply it, move them to a Secret, "+
 			"which a ConfigSet reads through spec.secretData", sensitive)
 	}
@@ -108,26 +109,26 @@ func closeExport(env *command.Env, to exchange.Writer) error {
 
 // newExporter returns the format's writer, and refuses the flags of other formats.
 func newExporter(
-	env *command.Env, form exchange.Format, out io.Writer, directory string, manifest exchange.ConfigSetOptions,
+	env *command.Env, format exchange.Format, out io.Writer, directory string, manifest exchange.ConfigSetOptions,
 ) (exchange.Writer, error) {
-	if (form == exchange.Directory) != (directory != "") {
+	if (format == exchange.Directory) != (directory != "") {
 		return nil, errors.New("--format directory and --to must be used together")
 	}
-	if form == exchange.ConfigSet {
+	if format == exchange.ConfigSet {
 		return exchange.NewConfigSetWriter(out, manifest)
 	}
 	if manifest.Cluster != "" {
 		return nil, errors.New("--raftcluster needs --format configset")
 	}
-	if (form == exchange.ConfigMap) != (manifest.Name != "") {
+	if (format == exchange.ConfigMap) != (manifest.Name != "") {
 		return nil, errors.New("--format configmap and --name must be used together")
 	}
-	if (form == exchange.Directory && env.Output != command.OutputText) ||
-		(form == exchange.Lines && env.Output == command.OutputYAML) {
+	if (format == exchange.Directory && env.Output != command.OutputText) ||
+		(format == exchange.Lines && env.Output == command.OutputYAML) {
 		env.Warnf("--output %s has no effect with --format %s; for one document, use: %s render",
-			env.Output, form, env.ProgramName())
+			env.Output, format, env.ProgramName())
 	}
-	switch form {
+	switch format {
 	case exchange.Directory:
 		return exchange.NewDirectoryWriter(directory)
 	case exchange.ConfigMap:

@@ -217,7 +217,9 @@ func (i *importer) checkItem(item exchange.Item, mediaType string) error {
 		return nil
 	}
 	name := item.Origin
-	if !strings.HasSuffix("/"+filepath.ToSlash(name), "/"+item.Key) { // lines count from the start of the value
+	// The value is only a part of its file, and line numbers count from the start of the value. So name the key
+	// too.
+	if !strings.HasSuffix("/"+filepath.ToSlash(name), "/"+item.Key) {
 		name += fmt.Sprintf(", value of %q", item.Key)
 		return i.CheckValue(name, item.Key, item.Value, mediaType, i.strict)
 	}

@@ -28,7 +28,7 @@ func (i *importer) checkAtomicForStore(ctx context.Context, keys int) error {
 		err = fmt.Errorf("%w; feature level 4 allows %d keys", err, command.LargeTxnKeysMax)
 	}
 	if len(i.source.Items) > limit {
-		i.Connected = false // a source that is too large is a usage error at every level
+		i.Connected = false // This makes it a usage error, as it is when readSource finds the source too large.
 	}
 	return err
 }
@@ -44,6 +44,7 @@ func (i *importer) writeAtomically(ctx context.Context, items []exchange.Item) e
 		return err
 	}
 	i.warnOfCollisions(ctx, neededWrites(changes))
+	// commit sends nothing in a dry run, so have the node check each put by itself.
 	for _, c := range changes {
 		if i.dryRun && !c.same {
 			if _, err := i.put(ctx, []change{c}); err != nil {

@@ -27,8 +27,9 @@ const (
 	singleKeysMax = 8
 )
 
-// writeBatches makes all changes as one revision if they fit one transaction, so that no reader
-// sees half of them. Otherwise it writes the keys in order, and prunes only if all succeed.
+// writeBatches makes all changes as one revision if they fit one transaction, so that no reader sees half of
+// them. Otherwise it writes the keys in order, and prunes only if all succeed. If a key can't be read, it still
+// writes the keys before it.
 func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) error {
 	i.progress = command.NewProgress(i.Env, len(items))
 	changes, readErr := i.compare(ctx, items)
@@ -39,6 +40,7 @@ func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) erro
 		// Try the writes and deletes as one transaction. If it is rejected, the batches below find the key that
 		// fails.
 		err := i.commit(ctx, i.transaction(writes), changes)
+		// Go on only after a rejection that certainly wrote nothing.
 		if (!command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged)) ||
 			errors.Is(err, client.ErrOutcomeUnknown) {
 			return err
@@ -98,6 +100,7 @@ func fitsTransaction(writes []change, deletes []client.Condition, limit int) boo
 		if values > command.TxnValueBytesMax {
 			return false
 		}
+		// Each key counts twice, because its condition repeats it.
 		body += operationBytes + 2*encodedBytes([]byte(c.key)) + encodedBytes([]byte(c.options.Type)) + encodedBytes(c.value)
 	}
 	for _, c := range deletes {
@@ -149,7 +152,9 @@ func (i *importer) write(ctx context.Context, changes []change) error {
 	if len(writes) == 0 {
 		return i.recordFinished(changes, 0)
 	}
-	if single := len(changes) == 1; single || (len(writes) > 1 && !i.dryRun) { // only a put has a dry run
+	// Send one change as a put, and several writes as a transaction. Halve anything else down to single puts, as
+	// in a dry run, which only a put supports.
+	if single := len(changes) == 1; single || (len(writes) > 1 && !i.dryRun) {
 		revision, err := i.put(ctx, writes)
 		switch {
 		case err == nil:

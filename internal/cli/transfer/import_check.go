@@ -16,6 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// This file holds the checks that "import --strict" makes before its first write, and a warning about media
+// types. A merged document is an overlay, such as prod/app.yaml, merged over its base, base/app.yaml. It must
+// satisfy the base's schema.
+
 // checkAll checks every value before the first write, under the media type that it will get.
 // It then checks the merged documents.
 func (i *importer) checkAll(ctx context.Context) error {
@@ -99,7 +103,8 @@ func (i *importer) warnOfMediaType(item exchange.Item, stored *client.Entry) {
 	}
 	implied := exchange.GuessType(key, item.Value)
 	byName := document.FileFormat(document.Part{Key: key})
-	acceptable := []textfile.Syntax{textfile.SyntaxOf(implied), textfile.SyntaxOf(byName.MediaType())} // .jsonc has two
+	// The two differ for .jsonc.
+	acceptable := []textfile.Syntax{textfile.SyntaxOf(implied), textfile.SyntaxOf(byName.MediaType())}
 	if slices.Contains(acceptable, textfile.SyntaxOf(stored.Type)) {
 		return
 	}

@@ -16,6 +16,7 @@ import (
 
 // change is the write that an item needs, conditional on the key staying as it was read.
 type change struct {
+	// origin says where the source has the key, for messages.
 	key, origin string
 	value       []byte
 	options     client.PutOptions
@@ -59,10 +60,10 @@ func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes 
 			options: client.PutOptions{DryRun: i.dryRun},
 		}
 	}
-	read := 0
+	readCount := 0
 	err := i.read(ctx, changes, func(c *change, current *client.Entry) {
-		item := items[read]
-		read++
+		item := items[readCount]
+		readCount++
 		if current == nil {
 			c.options.IfAbsent, c.options.Type = true, cmp.Or(item.Type, exchange.GuessType(c.key, item.Value))
 		} else {
@@ -77,7 +78,7 @@ func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes 
 		}
 	})
 	if err != nil {
-		return changes[:read], fmt.Errorf("%s: %w", items[read].Origin, err)
+		return changes[:readCount], fmt.Errorf("%s: %w", items[readCount].Origin, err)
 	}
 	return changes, strictErr
 }

@@ -24,6 +24,7 @@ const resendDelay = 100 * time.Millisecond
 func (i *importer) put(ctx context.Context, changes []change) (revision uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
+	// Use create only for a real write in which all keys are new.
 	send := i.create
 	if i.dryRun || slices.ContainsFunc(changes, func(c change) bool { return !c.options.IfAbsent }) {
 		send = i.update
@@ -32,19 +33,20 @@ func (i *importer) put(ctx context.Context, changes []change) (revision uint64, 
 	if !lost {
 		return revision, err
 	}
-	differs, oldest := "", uint64(math.MaxUint64)
+	// Find the first key that lacks the imported value, and the oldest revision among those that have it.
+	differingKey, oldest := "", uint64(math.MaxUint64)
 	readErr := i.read(ctx, changes, func(c *change, current *client.Entry) {
 		if c.isStoredIn(current) {
 			oldest = min(oldest, current.Revision)
 		} else {
-			differs = cmp.Or(differs, c.key)
+			differingKey = cmp.Or(differingKey, c.key)
 		}
 	})
 	switch {
-	case readErr == nil && differs == "":
+	case readErr == nil && differingKey == "":
 		return oldest, nil
-	case err == nil && differs != "":
-		return 0, fmt.Errorf("%q was written at revision %d and has %w", differs, revision, client.ErrChanged)
+	case err == nil && differingKey != "":
+		return 0, fmt.Errorf("%q was written at revision %d and has %w", differingKey, revision, client.ErrChanged)
 	}
 	return revision, err
 }
@@ -65,10 +67,12 @@ func (i *importer) send(ctx context.Context, changes []change, idempotencyKey st
 	return result.Revision, nil
 }
 
-// create writes keys that don't exist yet. If another client deletes them, their conditions are true again, so
-// the request is resent only with an idempotency key. lost reports whether a response may have been lost.
+// create writes keys that don't exist yet. If another client deletes them, their conditions are true again, and
+// a resent request would create them twice. So the request is resent only with an idempotency key. lost reports
+// whether a response may have been lost.
 func (i *importer) create(ctx context.Context, changes []change) (revision uint64, lost bool, err error) {
-	// net/http silently resends a request that has an idempotency key, so count the copies on the wire.
+	// net/http silently resends a request that has an idempotency key, so count the copies on the wire. More
+	// than one means that a response may have been lost.
 	var copies atomic.Int32
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{WroteHeaderField: func(name string, _ []string) {
 		if strings.EqualFold(name, "Idempotency-Key") { // HTTP/2 reports names in lower case.
@@ -90,16 +94,16 @@ func (i *importer) create(ctx context.Context, changes []change) (revision uint6
 // request is safely resent without an idempotency key. lost reports whether the write may have been applied
 // despite the error.
 func (i *importer) update(ctx context.Context, changes []change) (revision uint64, lost bool, err error) {
-	var unknown error
+	var unknownErr error
 	for {
 		revision, err = i.send(ctx, changes, "")
 		switch {
 		case errors.Is(err, client.ErrOutcomeUnknown):
-			unknown = err
-		case err == nil, unknown == nil:
+			unknownErr = err
+		case err == nil, unknownErr == nil:
 			return revision, false, err
 		default: // This attempt failed, but an earlier attempt may have been applied.
-			return 0, true, fmt.Errorf("%w; then %w", unknown, err)
+			return 0, true, fmt.Errorf("%w; then %w", unknownErr, err)
 		}
 		select {
 		case <-time.After(resendDelay):

@@ -91,8 +91,8 @@ spec:
                 description: checks must pass in every step. They need the chart value
                   prometheus.url.
                 items:
-                  description: ChannelCheck is a Prometheus query that judges the
-                    readers of a candidate.
+                  description: ChannelCheck is a Prometheus query that checks the
+                    health of the readers that run a candidate.
                   properties:
                     name:
                       description: name identifies the check in messages.
@@ -215,7 +215,7 @@ spec:
                 default: 75s
                 description: |-
                   silence is how long a reader may send nothing before it has failed, from 10s to 5m.
-                  A silent export or check only holds the rollout. Checks run five times as often.
+                  A silent export or check only delays the rollout. Checks run five times as often.
                 maxLength: 32
                 type: string
                 x-kubernetes-validations:
@@ -227,8 +227,8 @@ spec:
                 - 10%
                 - 50%
                 - 100%
-                description: steps are "1" for one reader, and growing shares of the
-                  readers.
+                description: 'steps lists how many readers get a change in each step:
+                  "1" for one reader, or a growing percentage.'
                 items:
                   maxLength: 4
                   pattern: ^(1|([1-9][0-9]?|100)%)$
@@ -283,11 +283,12 @@ spec:
               awaited:
                 description: |-
                   awaited is set if the ConfigSets under the prefix name this ConfigChannel in waitFor.
-                  Argo CD's health script then leaves the verdict on a change to them.
+                  Argo CD's health script then leaves it to those ConfigSets to report a change's outcome.
                 type: boolean
               caughtUpClusterID:
-                description: caughtUpClusterID is the last cluster whose channel had
-                  nothing left to repair after a restore.
+                description: |-
+                  caughtUpClusterID is the last cluster in which the channel was up to date. A restored cluster's readers
+                  wait for it.
                 maxLength: 32
                 type: string
               clusterID:
@@ -373,8 +374,9 @@ spec:
                 format: int32
                 type: integer
               outages:
-                description: outages names the documents that have failed on the stable
-                  release since before that rollout.
+                description: |-
+                  outages names the groups of readers (documents) that have been failing on the stable release since before
+                  the last rollout.
                 items:
                   type: string
                 maxItems: 64
@@ -396,8 +398,8 @@ spec:
                 properties:
                   cause:
                     description: |-
-                      cause is that of a withdrawal: never-worked, inconclusive, evidence or person. Without one,
-                      as below feature level 7, there is no retry.
+                      cause classifies a withdrawal: never-worked, inconclusive, evidence or person. A withdrawal without a
+                      cause, as below feature level 7, is not retried.
                     type: string
                   digest:
                     description: digest is a hash of the keys for which the operator
@@ -405,8 +407,7 @@ spec:
                     maxLength: 64
                     type: string
                   earlierReason:
-                    description: earlierReason says why the try before this retry
-                      was withdrawn.
+                    description: earlierReason says why the previous attempt was withdrawn.
                     type: string
                   endedBy:
                     description: endedBy is who withdrew, promoted or undid the rollout.
@@ -426,8 +427,8 @@ spec:
                     format: date-time
                     type: string
                   overrides:
-                    description: overrides is set if somebody chose a release that
-                      differs from those keys.
+                    description: overrides is set if a user chose a release that differs
+                      from the keys of digest.
                     type: boolean
                   reason:
                     description: reason says why the rollout ended.
@@ -446,8 +447,8 @@ spec:
                     format: int32
                     type: integer
                   scheduledRetries:
-                    description: scheduledRetries is how many of those retries count
-                      towards spec.retries.
+                    description: scheduledRetries counts the release's retries that
+                      spec.retries limits.
                     format: int32
                     type: integer
                   stable:
@@ -463,8 +464,8 @@ spec:
                     description: state is running, completed, withdrawn or undone.
                     type: string
                   withdrawnTime:
-                    description: withdrawnTime is the time of that withdrawal, by
-                      the store's clock.
+                    description: withdrawnTime is the time of the withdrawal, by the
+                      store's clock.
                     format: date-time
                     type: string
                 required:
@@ -474,8 +475,9 @@ spec:
                 - state
                 type: object
               stable:
-                description: stable is the release that the channel serves outside
-                  a rollout. It is empty while the channel is held.
+                description: |-
+                  stable is the release that the channel serves outside a rollout. It is empty while the channel is held,
+                  and so serves nothing.
                 type: string
               step:
                 description: step is the progress of a running rollout, such as 2/4.

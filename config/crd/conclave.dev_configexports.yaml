@@ -175,7 +175,8 @@ spec:
                   ownedByWorkloads:
                     description: |-
                       ownedByWorkloads makes the workloads in spec.restart the copy's owners. The copy then outlives the
-                      ConfigExport, and Kubernetes deletes it with the last of them. Until one exists, whenDeleted applies.
+                      ConfigExport, and Kubernetes deletes it once the ConfigExport and all of those workloads are gone.
+                      Until a workload exists, whenDeleted applies.
                     type: boolean
                   whenDeleted:
                     description: |-
@@ -199,7 +200,7 @@ spec:
                   trialPods:
                     default: 1
                     description: |-
-                      trialPods is the number of extra pods of each Deployment that try a change first.
+                      trialPods is the number of extra (canary) pods of each Deployment that try a change first.
                       With 0, the operator only watches the update.
                     format: int32
                     maximum: 10
@@ -219,7 +220,7 @@ spec:
                   keys:
                     description: |-
                       keys are files, relative to each layer, whose content is exported. Later ones
-                      win. A missing one is skipped, unless the export has had it.
+                      win. A missing one is skipped, unless it was exported before.
                     items:
                       maxLength: 512
                       minLength: 1
@@ -265,8 +266,8 @@ spec:
                     maxLength: 253
                     type: string
                   separator:
-                    description: separator stands between the levels of a variable's
-                      name. The default is "_".
+                    description: separator joins the levels of a variable's name.
+                      The default is "_".
                     pattern: ^[A-Za-z0-9_]{1,8}$
                     type: string
                 required:
@@ -399,8 +400,8 @@ spec:
                 - type
                 x-kubernetes-list-type: map
               digest:
-                description: digest is a hash of the content. That of a Secret is
-                  keyed, so it can't confirm a guess.
+                description: digest is a hash of the content. For a Secret the hash
+                  is keyed, so it can't be used to guess values.
                 maxLength: 64
                 type: string
               filledOverlays:
@@ -461,26 +462,29 @@ spec:
                   set while spec.rollout is in effect.
                 properties:
                   cause:
-                    description: cause says what that failure proves, and so whether
-                      the change is tried again.
+                    description: |-
+                      cause classifies the failure, such as never-worked or inconclusive. It decides whether the change is
+                      retried.
                     type: string
                   digest:
                     description: digest is a hash of the candidate's content, like
                       status.digest.
                     type: string
                   excused:
-                    description: excused lists the trials that failed while no pod
-                      of their template worked on the stable content.
+                    description: |-
+                      excused lists failed trials that don't count, because no pod of their template worked on the stable
+                      content either.
                     items:
                       type: string
                     type: array
                     x-kubernetes-list-type: atomic
                   failedContainer:
-                    description: failedContainer is the container of that pod which
-                      exited, if one did.
+                    description: failedContainer names the container of failedPod
+                      that exited, if any.
                     type: string
                   failedInTrial:
-                    description: failedInTrial is set if the failure was a trial pod's.
+                    description: failedInTrial is set if the failure occurred in a
+                      trial (canary) pod.
                     type: boolean
                   failedPod:
                     description: failedPod names the last trial pod that failed. The
@@ -492,16 +496,16 @@ spec:
                     format: date-time
                     type: string
                   failsOnStable:
-                    description: failsOnStable is set once that has lasted for 10
-                      s, and until the workloads work again.
+                    description: failsOnStable is set from 10 s after failingTime
+                      until the workloads are healthy again.
                     type: boolean
                   failure:
-                    description: failure says why the export rejected the candidate.
-                      It stays until the next rollout, or until the stable content
-                      changes.
+                    description: |-
+                      failure says why the export rejected the candidate. It stays until the next rollout, or until the stable
+                      content changes.
                     type: string
                   failureTime:
-                    description: failureTime is when that count last rose.
+                    description: failureTime is when failures last increased.
                     format: date-time
                     type: string
                   failures:
@@ -510,32 +514,34 @@ spec:
                     format: int32
                     type: integer
                   habits:
-                    description: habits lists up to 32 exits from which pods recover
-                      on the stable content. They are no failures.
+                    description: |-
+                      habits lists up to 32 baseline exits: container exits that also occur on the stable content, and from
+                      which pods recover. They don't count as failures.
                     items:
-                      description: ExportHabit is an exit of a container on the stable
-                        content, from which its pod recovered.
+                      description: 'ExportHabit is a baseline exit: a container exited
+                        on the stable content, and its pod recovered.'
                       properties:
                         container:
                           description: container is the container's name.
                           type: string
                         exitCode:
-                          description: exitCode is the code with which it exited,
-                            or -1 if the kubelet has forgotten it.
+                          description: exitCode is the container's exit code, or -1
+                            if the kubelet no longer reports it.
                           format: int32
                           type: integer
                         exits:
-                          description: exits is how often it has exited. Another pod
-                            may exit as often, up to three times.
+                          description: exits counts the container's exits. As many
+                            are tolerated in another pod, up to three.
                           format: int32
                           type: integer
                         recurs:
-                          description: recurs is set if the container keeps ending
-                            after that time. Another pod may then exit any number
-                            of times.
+                          description: |-
+                            recurs is set if the container regularly exits after runSeconds. Any number of such exits is then
+                            tolerated.
                           type: boolean
                         runSeconds:
-                          description: runSeconds is how long it had run.
+                          description: runSeconds is how long the container ran before
+                            it exited.
                           format: int64
                           type: integer
                         workload:
@@ -560,19 +566,22 @@ spec:
                       to run, and asks for the rollout's last step.
                     type: boolean
                   ownTrial:
-                    description: ownTrial is set while an export of the group has
+                    description: |-
+                      ownTrial describes a trial outside the channel's rollouts. It is set while an export of the group has
                       status.untried.
                     properties:
                       acceptedTime:
-                        description: acceptedTime is when the last bake began.
+                        description: acceptedTime is when the updated workloads accepted
+                          the content. The final bake starts then.
                         format: date-time
                         type: string
                       cause:
-                        description: cause says what that failure proves.
+                        description: cause classifies the failure, and decides whether
+                          the attempt is retried.
                         type: string
                       failedInTrial:
-                        description: failedInTrial is set if the failure was a trial
-                          pod's.
+                        description: failedInTrial is set if the failure occurred
+                          in a trial pod.
                         type: boolean
                       failure:
                         description: failure says why the last attempt failed. It
@@ -584,23 +593,24 @@ spec:
                         format: int64
                         type: integer
                       outageRetries:
-                        description: outageRetries counts the retries that this outage
-                          has caused.
+                        description: outageRetries counts the retries made because
+                          the workloads are failing on the old content.
                         format: int32
                         type: integer
                       passed:
-                        description: passed is set once that bake has ended.
+                        description: passed is set once the final bake has ended.
                         type: boolean
                       rejectedTime:
                         description: rejectedTime is when the attempt failed.
                         format: date-time
                         type: string
                       release:
-                        description: release has the content.
+                        description: release names the release that has the untried
+                          content.
                         type: string
                       retries:
-                        description: retries counts the retries, except those for
-                          an outage. The schedule ends at 3.
+                        description: retries counts the retries, excluding outageRetries.
+                          Scheduled retries stop at 3.
                         format: int32
                         type: integer
                       setup:
@@ -630,28 +640,29 @@ spec:
                             pod.
                           type: boolean
                         countedTime:
-                          description: countedTime is when it was counted. It is set
-                            while the pod keeps failing.
+                          description: countedTime is when the last failure was counted.
+                            It is set while the pod keeps failing.
                           format: date-time
                           type: string
                         exits:
                           additionalProperties:
                             format: int32
                             type: integer
-                          description: exits counts the exits of each container, habits
-                            included.
+                          description: exits counts the exits of each container, including
+                            baseline exits (habits).
                           type: object
                         failure:
-                          description: failure describes the last of them.
+                          description: failure describes the last failure.
                           type: string
                         failures:
-                          description: failures counts each exit that is no habit,
-                            and each 30 s for which the pod kept failing.
+                          description: failures counts each exit that matches no entry
+                            of habits, and each 30 s for which the pod kept failing.
                           format: int32
                           type: integer
                         lapses:
-                          description: lapses counts how often the pod has turned
-                            unready since it last worked for a bake.
+                          description: |-
+                            lapses counts how often the pod has turned unready. It resets once the pod stays healthy for the bake
+                            time.
                           format: int32
                           type: integer
                         name:
@@ -662,11 +673,13 @@ spec:
                             and name of its workload.
                           type: string
                         reason:
-                          description: 'reason is its kind: crash or probe.'
+                          description: 'reason is the kind of the last failure: crash
+                            or probe.'
                           type: string
                         startTime:
                           description: startTime is when the pod's timeout began.
-                            It is set until the pod has worked for a bake.
+                            It is cleared once the pod stays healthy for the bake
+                            time.
                           format: date-time
                           type: string
                         uid:
@@ -677,8 +690,8 @@ spec:
                             10 s.
                           type: boolean
                         workingTime:
-                          description: workingTime is since when the pod has worked
-                            without a break.
+                          description: workingTime is when the pod's current healthy
+                            period began.
                           format: date-time
                           type: string
                       required:
@@ -688,18 +701,19 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   progress:
-                    description: progress is the last progress of the workloads' update.
+                    description: progress records when the workloads' update last
+                      advanced.
                     properties:
                       ready:
-                        description: ready is the most pods of those templates that
-                          were ready together.
+                        description: ready is the highest number of pods with these
+                          templates that were ready at once.
                         format: int32
                         type: integer
                       templates:
                         description: templates is a hash of the workloads' pod templates.
                         type: string
                       time:
-                        description: time is when that number was reached.
+                        description: time is when ready reached its value.
                         format: date-time
                         type: string
                     required:
@@ -708,7 +722,7 @@ spec:
                     - time
                     type: object
                   reason:
-                    description: 'reason is the kind of that failure: check, crash
+                    description: 'reason is the kind of the failure: check, crash
                       or probe.'
                     type: string
                   rejectedSetup:
@@ -716,11 +730,12 @@ spec:
                       spec.rollout at the rejection.
                     type: string
                   release:
-                    description: release is the candidate.
+                    description: 'release names the candidate: the release being rolled
+                      out.'
                     type: string
                   rescueFailed:
-                    description: rescueFailed is set once the workloads have returned
-                      from a candidate during that outage.
+                    description: rescueFailed is set if the workloads got a candidate
+                      while failsOnStable was set, and were rolled back.
                     type: boolean
                   retries:
                     description: retries counts how often the operator has replaced
@@ -728,13 +743,14 @@ spec:
                     format: int32
                     type: integer
                   returnTime:
-                    description: returnTime is when workloads without a trial returned
-                      to the stable content, after they failed on both.
+                    description: |-
+                      returnTime is when workloads without a trial were rolled back, after failing on both the candidate and the
+                      stable content.
                     format: date-time
                     type: string
                   setAside:
-                    description: setAside is set if the rollout has gone on without
-                      the export since its rejection, as in a halt.
+                    description: setAside is set if the rollout has skipped this export
+                      since it rejected the candidate, as in a halt.
                     type: boolean
                   setupChanged:
                     description: |-
@@ -743,15 +759,16 @@ spec:
                     type: boolean
                   sharedTime:
                     description: |-
-                      sharedTime is when the workloads were given a candidate. It stays until that is
-                      stable, or no pod runs it any more.
+                      sharedTime is when the workloads themselves got a candidate. It is cleared once the candidate is stable,
+                      or no pod runs it.
                     format: date-time
                     type: string
                   shortages:
                     description: shortages lists the Deployments whose trials find
                       no node, quota or volume.
                     items:
-                      description: ExportShortage records that a trial finds no room.
+                      description: ExportShortage records that a trial lacks a node,
+                        quota or a volume.
                       properties:
                         deployment:
                           description: deployment is the Deployment's name.
@@ -767,8 +784,9 @@ spec:
                     type: array
                     x-kubernetes-list-type: atomic
                   stableHash:
-                    description: stableHash identifies the stable content of the export's
-                      group. It is set with failure or ownTrial.
+                    description: |-
+                      stableHash identifies the stable content of the export's group: the exports that share a channel and a
+                      workload. It is set with failure or ownTrial.
                     type: string
                   startSeconds:
                     description: |-
@@ -794,11 +812,12 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               untried:
-                description: untried is set while the export holds back stable content
-                  that no pod has run, as after an edit of its source.
+                description: |-
+                  untried is set while the export withholds content of the stable release that no pod has tested, for
+                  example after an edit of spec.source.
                 properties:
                   digest:
-                    description: digest is a hash of that content, like status.digest.
+                    description: digest is a hash of the untried content, like status.digest.
                       It is empty while the content can't be exported.
                     type: string
                   previousKind:

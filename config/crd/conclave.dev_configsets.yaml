@@ -368,8 +368,9 @@ spec:
                 maxLength: 32
                 type: string
               observedDigest:
-                description: observedDigest is the same hash of the sources that the
-                  conditions describe. It is set with spec.waitFor.
+                description: |-
+                  observedDigest is like appliedDigest, for the sources that the conditions describe. It is set with
+                  spec.waitFor.
                 maxLength: 64
                 type: string
               observedGeneration:

@@ -143,7 +143,7 @@ spec:
                         type: string
                       scopes:
                         description: |-
-                          scopes are requested beside openid. The default is email, profile, groups and
+                          scopes are requested in addition to openid. The default is email, profile, groups and
                           offline_access, as far as the provider lists them.
                         items:
                           maxLength: 253
@@ -2501,7 +2501,7 @@ spec:
                     == 0 || !has(self.mode) || self.mode != ''Disabled'''
               update:
                 default: {}
-                description: update sets the timeouts of a rollout.
+                description: update sets the timeouts of a rolling update.
                 properties:
                   leaderTransferTimeoutSeconds:
                     default: 10
@@ -2517,7 +2517,7 @@ spec:
                     default: 300
                     description: |-
                       memberReadyTimeoutSeconds is how long a replaced pod may take to rejoin.
-                      After it, MembersUpdated reports MemberNotReady and the rollout keeps
+                      After it, MembersUpdated reports MemberNotReady and the rolling update keeps
                       waiting.
                     format: int32
                     maximum: 86400

@@ -216,7 +216,7 @@ type Fleet = channel.Fleet
 // RolloutDocument is the progress of one document that the candidate changes.
 //
 // It has an ID and a Name. Two readers get the candidate early: Trier is the canary, and Rescuer fails on the
-// stable release. Exits counts the readers that exited right after getting the candidate. The flags Several,
+// stable release. Exits counts how often a reader exited right after getting the candidate. The flags Several,
 // Passed, Ended, Dropped, Rescued and Awaited record the progress.
 type RolloutDocument = channel.RolloutDocument
 

@@ -123,7 +123,7 @@ func (t *trackedPod) trackDeadline(criteria podCriteria, bake time.Duration) {
 		h.StartTime = statusTime(t.Since)
 	case t.state == podStarting && h.WorkingTime == nil && criteria.now.Sub(h.StartTime.Time)-bake >= criteria.timeout:
 		t.state = podFailing
-		t.failure = t.Pod.newFailure(store.ReasonProbe,
+		t.failure = t.newFailure(store.ReasonProbe,
 			fmt.Sprintf("didn't stay ready for %v within %v", bake, criteria.timeout+bake))
 	}
 }

@@ -72,6 +72,7 @@ func RolloutEvent(old, next *Channel, revision uint64) Event {
 	return e
 }
 
+// The kinds of channel events.
 const (
 	PolicyEventKind = "policy"
 	// policyTextBytes limits each prefix and each list of names in Event.Policy.

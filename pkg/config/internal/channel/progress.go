@@ -47,7 +47,7 @@ type RolloutDocument struct {
 	// Trier is the document's canary reader. Rescuer is a reader that fails on the stable release. Both get the
 	// candidate regardless of the step's percentage.
 	Trier, Rescuer uint64
-	// Exits counts the readers that exited right after they got the candidate.
+	// Exits counts how often a reader exited right after it got the candidate. One reader may count twice.
 	Exits uint64
 	// Several is set once the document had two readers.
 	Several bool

@@ -15,6 +15,7 @@ import (
 // an unknown kind or version, instead of misreading a new command as an old one.
 type Kind uint8
 
+// The kinds of commands. The log stores these numbers, so they never change.
 const (
 	KindPut                  Kind = 1
 	KindDelete               Kind = 2

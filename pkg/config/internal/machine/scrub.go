@@ -203,7 +203,7 @@ func (s *scrubber) hashChange(r mvcc.Revision, changeIndex int) int {
 }
 
 func (s *scrubber) hashIdempotencyRecords() {
-	s.contents.idempotency.byIndex.Ascend(s.scrub.at+1, func(index uint64, k *idempotencyRecord) bool {
+	s.idempotency.byIndex.Ascend(s.scrub.at+1, func(index uint64, k *idempotencyRecord) bool {
 		r := &k.result
 		s.addNumbers(k.index, k.ageMillis, packOutcome(*r), r.Revision, r.Current, r.CreateRevision, r.Version)
 		s.addTexts(k.name.namespace, k.name.key)

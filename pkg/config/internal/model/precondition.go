@@ -11,6 +11,7 @@ type Precondition struct {
 // PreconditionKind is stored in the log: numbers are never given a new meaning.
 type PreconditionKind uint8
 
+// The kinds of preconditions. The log stores these numbers, so they never change.
 const (
 	ConditionNone       PreconditionKind = 0
 	ConditionAtRevision PreconditionKind = 1

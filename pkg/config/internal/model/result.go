@@ -58,6 +58,7 @@ const (
 	// OutcomeReleaseInUse: a channel serves the release.
 	OutcomeReleaseInUse Outcome = 21
 
+	// LastOutcome is the highest valid outcome.
 	LastOutcome = OutcomeReleaseInUse
 )
 

@@ -24,6 +24,7 @@ type Settings struct {
 	FeatureLevel uint64
 }
 
+// The defaults of the settings.
 const (
 	DefaultQuotaBytes              = 256 << 20
 	DefaultHistoryAgeMillis        = 7 * 24 * 60 * 60 * 1000

@@ -71,7 +71,7 @@ export async function affectedChannels(namespace, keys, signal) {
 
 /**
  * Shows the message `done` after a write, and names the channels that don't serve the write yet. Pass `reason` only
- * for a revert or restore: a dialog then offers to withdraw, undo or start a rollout.
+ * for a revert or restore: a dialog may then offer to withdraw, undo or start a rollout.
  * @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason]
  */
 export function announceWrite(namespace, changes, done, reason) {

@@ -77,6 +77,9 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
 		return configsync.Reasonf(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawalMessage())
 	}
+	if cause := d.manualUpdateMessage(); cause != "" {
+		return configsync.Reasonf(v1.ReasonDelivering, "%s ConfigChannel %s: %s", cause, name, readyMessage(d.channel))
+	}
 	return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
 }
 

@@ -3,6 +3,7 @@ package configset
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -132,6 +133,40 @@ func (d delivery) failedPodMessage() string {
 		if hasRejected && r.Release == d.channel.Status.Rollout.Release {
 			causeStart := max(strings.Index(ready.Message, r.Failure), 0)
 			return fmt.Sprintf("ConfigExport %s: %s", d.exports[i].Name, ready.Message[causeStart:])
+		}
+	}
+	return ""
+}
+
+// noVerdictNote matches the sentence of an export's Ready message that says why a workload's pods don't count in
+// a rollout. Package trial writes it, and no status field has that cause.
+var noVerdictNote = regexp.MustCompile(`(\w+ \S+) gives no verdict, because ([^.]+)\.`)
+
+// manualUpdateRemedies has the remedy for each cause in noVerdictNote that stops rolling updates.
+var manualUpdateRemedies = map[string]string{
+	"it is paused":               "resume it",
+	"its strategy is OnDelete":   "set its strategy to RollingUpdate",
+	"its update has a partition": "remove the partition",
+}
+
+// manualUpdateMessage names the first workload that can't test the running rollout because it gets no rolling
+// updates, or returns "". The channel's own message says only that a reader is missing, and suggests promoting.
+func (d delivery) manualUpdateMessage() string {
+	r := d.channel.Status.Rollout
+	if r == nil || r.State != string(store.RolloutRunning) {
+		return ""
+	}
+	for i := range d.exports {
+		ready := meta.FindStatusCondition(d.exports[i].Status.Conditions, v1.ConditionReady)
+		if ready == nil {
+			continue
+		}
+		for _, match := range noVerdictNote.FindAllStringSubmatch(ready.Message, -1) {
+			workload, cause := match[1], match[2]
+			if remedy, ok := manualUpdateRemedies[cause]; ok {
+				return fmt.Sprintf("%s tests no change, because %s. If the rollout waits for that workload, %s; "+
+					"promoting would deliver the change untested.", workload, cause, remedy)
+			}
 		}
 	}
 	return ""

@@ -1,12 +1,14 @@
 package configset
 
 import (
+	"strings"
 	"testing"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
 func TestDeliveryConditionWaitsForExports(t *testing.T) {
@@ -80,5 +82,38 @@ func TestFailedPodBeginsWithCause(t *testing.T) {
 	got := delivery{channel: channel, exports: []v1.ConfigExport{export}}.failedPodMessage()
 	if want := "ConfigExport web: pod web-1 failed. See its log."; got != want {
 		t.Errorf("failedPod() = %q, want %q", got, want)
+	}
+}
+
+func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
+	const channelMessage = "ConfigChannel live: It has no status yet."
+	for _, c := range []struct {
+		state         store.RolloutState
+		cause, remedy string
+	}{
+		{store.RolloutRunning, "it is paused", "resume it"},
+		{store.RolloutRunning, "its strategy is OnDelete", "RollingUpdate"},
+		{store.RolloutRunning, "its update has a partition", "remove the partition"},
+		{store.RolloutRunning, "it has no replicas", ""},
+		{store.RolloutCompleted, "it is paused", ""},
+	} {
+		message := "ConfigMap web is current. Deployment idle gives no verdict, because it has no replicas. " +
+			"Deployment web.v2 gives no verdict, because " + c.cause + "."
+		var export v1.ConfigExport
+		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: message}}
+		channel := new(v1.ConfigChannel)
+		channel.Status.Rollout = &v1.ChannelRollout{State: string(c.state)}
+		d := delivery{channel: channel, seen: true, exports: []v1.ConfigExport{{}, export}}
+		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+
+		got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
+		start := channelMessage
+		if c.remedy != "" {
+			start = "Deployment web.v2 tests no change, because " + c.cause
+		}
+		isInOrder := strings.HasPrefix(got.Message, start) && strings.HasSuffix(got.Message, channelMessage)
+		if got.Reason != v1.ReasonDelivering || !isInOrder || !strings.Contains(got.Message, c.remedy) {
+			t.Errorf("%s, %s: got %+v", c.state, c.cause, got)
+		}
 	}
 }

@@ -51,6 +51,14 @@ func TestSkipSyntaxExemptsOnlyTheFilesThatMatch(t *testing.T) {
 	g.want("get pay web/templates/a.yaml", "", 0, "range")
 }
 
+func TestSkipSyntaxKeepsLetterCase(t *testing.T) {
+	g := newAPIFixture(t)
+	g.check(os.MkdirAll("dir/Templates", 0o700))
+	g.save("dir/Templates/a.yaml", "a:\n{{- range .b }}\n")
+	g.wantSilence("check pay dir --skip-syntax Templates", "")
+	g.want("check pay dir --skip-syntax templates", "", exitUsage, "looks like a template")
+}
+
 func TestAnEmptiedFileIsNamedToWritersAndReaders(t *testing.T) {
 	g := newAPIFixture(t)
 	g.check(os.MkdirAll("dir/prod", 0o700))

@@ -142,20 +142,15 @@ func rolloutSteps(
 		var step strings.Builder
 		fmt.Fprintf(&step, "Channel %s serves %s. Roll out the new value first: ", ch.Name, strings.Join(served, " and "))
 		fmt.Fprintf(&step, "{conclave} rollout start %s %s%s", namespace, ch.Name, command.ConnectionFlags(env))
-		for _, check := range ch.Policy.Checks {
-			// The policy names its checks, but has no commands for them. Leave the command empty: rollout start
-			// rejects that, whereas it would run a placeholder that the user forgot to replace.
-			step.WriteString(" --check " + command.ShellWord(check) + "=")
-			hasChecks = true
-		}
+		step.WriteString(rollouts.BlankCheckFlags(ch))
+		hasChecks = hasChecks || len(ch.Policy.Checks) > 0
 		steps = append(steps, step.String())
 	}
 	if len(steps) > 0 {
 		steps = append(steps, "Add --now if the channel has no reader that reports; a rollout would wait for one.")
 	}
 	if hasChecks {
-		steps = append(steps, "Put each check's command after its =. "+
-			"Omit --check with --now, or if something else runs the check.")
+		steps = append(steps, rollouts.CheckAdvice)
 	}
 	return steps
 }

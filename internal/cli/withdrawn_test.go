@@ -151,3 +151,19 @@ func TestARefusedUndoNamesAWithdrawnChangeInTheReleaseThatItAdvises(t *testing.T
 	g.withdraw()
 	g.want("rollout undo pay live", "", 1, bringsBack)
 }
+
+func TestWithdrawalWarnsOfLiveKeys(t *testing.T) {
+	g := newServing(t)
+	g.want("put pay app/v --value bad", "", 0, "")
+	g.want("rollout start pay live --no-wait", "", 0, "")
+	g.want("rollout withdraw pay live", "", 0, "The live keys may still hold the bad change")
+}
+
+func TestRolloutAdviceNamesChecks(t *testing.T) {
+	g := newServing(t)
+	g.want("put pay app/v --value a", "", 0, "rollout start pay live --prefix app/\n")
+	g.want("channel set pay live --check errors,latency", "", 0, "")
+	const advice = "rollout start pay live --prefix app/ --check errors= --check latency=\nPut each check's command"
+	revision := strings.TrimSpace(g.want("put pay app/v --value b", "", 0, advice).out)
+	g.want("revert pay --yes "+revision, "", 0, advice)
+}

@@ -28,6 +28,8 @@ func NormalizeFlags(cmd *cobra.Command) {
 		switch f.Value.Type() {
 		case "string":
 			clean = stringFlagCleaners[f.Name]
+		case "pattern": // File names are case-sensitive.
+			clean = Trim
 		case "duration":
 			clean = normalizeDuration
 		case "stringSlice":

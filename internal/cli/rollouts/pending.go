@@ -3,6 +3,7 @@ package rollouts
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/pkg/client"
@@ -24,10 +25,12 @@ func NotePending(env *command.Env) {
 		defer c.Close()
 	}
 	for _, p := range pending {
-		if err == nil { // Without a connection, the warning is left to rollout start.
+		line := rolloutLine(env, p, "start")
+		if err == nil { // Without a connection, the warning and the checks are left to rollout start.
 			WarnOfWithdrawn(env, c, p)
+			line += checksHint(env, c, p)
 		}
-		notePending(env, p, "To roll it out, run: "+rolloutLine(env, p, "start"))
+		notePending(env, p, "To roll it out, run: "+line)
 	}
 }
 
@@ -48,6 +51,33 @@ func notePending(env *command.Env, p command.Pending, remedy string) {
 
 func rolloutLine(env *command.Env, p command.Pending, action string) string {
 	return fmt.Sprintf("%s rollout %s %s", env.ProgramName(), action, targetOf(p).arguments(env))
+}
+
+// CheckAdvice tells the user how to complete the flags of BlankCheckFlags.
+const CheckAdvice = "Put each check's command after its =. " +
+	"Omit --check with --now, or if something else runs the check."
+
+// BlankCheckFlags returns a --check flag for each check of a channel, for a suggested rollout start. The policy
+// has no commands for its checks, so they stay empty: rollout start rejects that, whereas it would run a
+// placeholder that the user forgot to replace.
+func BlankCheckFlags(channel *client.Channel) string {
+	var flags strings.Builder
+	for _, check := range channel.Policy.Checks {
+		flags.WriteString(" --check " + command.ShellWord(check) + "=")
+	}
+	return flags.String()
+}
+
+// checksHint returns the channel's --check flags, and a line that explains them. It returns "" if the channel
+// has no checks or can't be read.
+func checksHint(env *command.Env, c *client.Client, p command.Pending) string {
+	ctx, cancel := context.WithTimeout(env.Cmd.Context(), optionalReadTimeout)
+	defer cancel()
+	channel, err := targetOf(p).read(ctx, c)
+	if err != nil || len(channel.Policy.Checks) == 0 {
+		return ""
+	}
+	return BlankCheckFlags(channel) + "\n" + CheckAdvice
 }
 
 // rollbackHint suggests the command that gets the live keys to a channel's readers. It suggests returning at
@@ -82,8 +112,9 @@ func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p com
 		return "The previous release has these values. To return to it, run: " + rolloutLine(env,
 			p, "start") + " --now --release " + channel.Previous
 	}
+	line := rolloutLine(env, p, "start") + checksHint(env, c, p)
 	if WarnOfWithdrawn(env, c, p) {
-		return "To roll it out, run: " + rolloutLine(env, p, "start")
+		return "To roll it out, run: " + line
 	}
-	return "To roll it out, run this, with --now to skip the steps: " + rolloutLine(env, p, "start")
+	return "To roll it out, run this, with --now to skip the steps: " + line
 }

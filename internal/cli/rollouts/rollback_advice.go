@@ -26,7 +26,8 @@ func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel
 		return fmt.Sprintf("%s rollback %s --prefix %s --to-release %s%s", env.ProgramName(),
 			command.ShellWord(t.namespace), command.ShellWord(prefix), channel.Stable, command.ConnectionFlags(env))
 	}
-	intro := fmt.Sprintf("The channel serves %s. The live keys are unchanged; to restore them too,", channel.Stable)
+	intro := fmt.Sprintf("The channel serves %s. The live keys may still hold the bad change; to remove it,",
+		channel.Stable)
 	changed, byConfigSet := t.changedPrefixes(ctx, c, channel)
 	switch {
 	case byConfigSet:

@@ -24,8 +24,9 @@ type SetAccess struct {
 	If Precondition
 }
 
-// Encode checks the change and returns it as a command that no access rules apply to, like the result of
-// View.Exempt. So a concurrent change of the rules can't make it fail.
+// Encode checks the change and returns it as a command, for a proposal that bypasses Store. A write normally
+// fails if the access rules change before it is applied. This command is marked as exempt from the rules, as by
+// View.Exempt, so it doesn't.
 func (a *SetAccess) Encode() ([]byte, error) {
 	command, _, err := a.command()
 	if err != nil {
@@ -46,7 +47,8 @@ func (a *SetAccess) command() ([]byte, *logcmd.SetAccess, error) {
 		if err != nil {
 			return nil, nil, err
 		}
-		// In UTC, a time may fall outside the years that JSON can show.
+		// The stored form has its times in UTC. That conversion can move a time out of the years that JSON can
+		// show, so check the document again as it will be stored.
 		if err := stored.Document.Check(a.Namespace); err != nil {
 			return nil, nil, model.Invalidf("access document", "with its times in UTC: %v", err)
 		}
@@ -55,8 +57,9 @@ func (a *SetAccess) command() ([]byte, *logcmd.SetAccess, error) {
 		return nil, nil, err
 	}
 	command, err := logcmd.Encode(logcmd.KindSetAccess, fields, len(fields.Document))
+	// Byte 1 is the version of the command's layout. Only sensitive prefixes need version 2.
 	if err == nil && (a.Document == nil || len(a.Document.Sensitive) == 0) {
-		command[1] = 1 // Use layout version 1, which members of 0.2.0 can read.
+		command[1] = 1 // Members of 0.2.0 can read only this version.
 	}
 	return command, fields, err
 }
@@ -72,6 +75,7 @@ func (s *Store) SetAccess(ctx context.Context, a SetAccess) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
+	// freesSpace exempts the write from the disk and memory limits. nil means that it has no values to validate.
 	result, err := s.submit(ctx, logcmd.WriteMeta{Namespace: a.Namespace}, command, freesSpace, nil)
 	if err != nil {
 		return result, fmt.Errorf("set access of %s: %w", a.subject(), err)

@@ -11,13 +11,14 @@ import (
 )
 
 // This file holds the commands that maintain history instead of changing keys. A namespace's floor is its oldest
-// readable revision, and its share is its part of history, from revision First to Last.
+// readable revision. Its share describes the revisions that history still holds for it: First is the oldest, and
+// Last the newest. A namespace without such revisions has no share.
 
 // Purge removes a namespace's history: its replaced and deleted values, and the reasons of
 // its revisions. It takes a revision, and changes no key and no release. It needs FloorLevel.
 //
-// Reads lose that history at once. The state drops it over the next indexes. The log and
-// older snapshots hold it until their owner replaces them; see View.Purged.
+// Reads lose that history at once, but each following log entry frees only a part of its memory. On disk, the
+// log and older snapshots hold it until the member replaces them; see View.Purged.
 type Purge struct {
 	Namespace string
 }
@@ -37,24 +38,29 @@ func (p *Purge) Encode() ([]byte, error) {
 // whether it still runs.
 type Purged = mvcc.Purged
 
-// PurgeOf returns an upper bound for the revision of a namespace's last purge. The bound is at most
-// Purged.Revision, and later writes and other namespaces' purges don't keep raising it. It is 0 if the namespace
-// has lost no history, or the store was never purged.
+// PurgeOf returns an upper bound for the revision of a namespace's last purge. It is 0 if the namespace has lost
+// no history, or the store was never purged.
+//
+// The store records only its last purge of any namespace, in Purged.Revision. That is a valid bound, but every
+// purge of another namespace raises it. So PurgeOf lowers it with what is left of the namespace's history.
 func (v *View) PurgeOf(namespace string) uint64 {
 	floor := v.Floor(namespace)
 	switch share, ok := v.shares.Get(namespace); {
+	// A purge is itself a revision of its namespace. If history has no such revision left, any purge was pruned,
+	// and so lies at or below the floor. A floor of 0 means that no history was ever removed.
 	case !ok || floor == 0:
 		return min(v.Purged.Revision, floor)
 	// A purge removes all earlier revisions of its namespace, so the oldest remaining one can't precede it.
 	case share.First > floor:
 		return min(v.Purged.Revision, share.First)
 	}
+	// The namespace still has revisions up to its floor, so their removal is in progress.
 	return v.Purged.Revision
 }
 
-// LastRemoval returns the last revision at which a namespace may have lost text that history
-// doesn't show: a release, a schema, access rules, a channel's record, or pruned history. The
-// files hold that text until a purge at or after that revision.
+// LastRemoval returns the last revision at which a namespace may have lost text that history doesn't show: a
+// release, a schema, access rules, a channel's record, or pruned history. The log and snapshots on disk may hold
+// that text until a purge at or after that revision.
 func (v *View) LastRemoval(namespace string) uint64 {
 	last := v.Floor(namespace)
 	share, ok := v.shares.Get(namespace)
@@ -66,8 +72,9 @@ func (v *View) LastRemoval(namespace string) uint64 {
 		if r.Number > share.Last {
 			break
 		}
-		// A revision without key changes may have replaced such text, unless it created a release that still
-		// exists.
+		// Changes of releases, schemas, access rules and channels are revisions that change no key. So assume
+		// that each such revision removed text. The exception is the creation of a release that still exists,
+		// which only added text.
 		createdHere := func(release *Release) bool { return release.CreateRevision == r.Number }
 		if r.Changes == 0 && r.Namespace() == namespace && !slices.ContainsFunc(releases, createdHere) {
 			last = max(last, r.Number)
@@ -88,7 +95,8 @@ func (s *Store) Purge(ctx context.Context, p Purge) (Result, error) {
 	if err != nil {
 		return result, fmt.Errorf("purge %s: %w", p.Namespace, err)
 	}
-	// Each log entry prunes only a bounded amount, so propose no-ops until the purge is complete.
+	// The purge has begun, but each log entry prunes only a bounded amount of history. An idle store would never
+	// finish, so propose no-ops until the purge is complete.
 	cleanup, err := Cleanup{}.Encode()
 	for err == nil && s.state.View().Purged.Pending() {
 		// true marks the command as freeing space, so that it is accepted when disks are low.
@@ -109,7 +117,8 @@ func (s *Store) Purge(ctx context.Context, p Purge) (Result, error) {
 // outcome is always OutcomeConflict.
 type Cleanup struct{}
 
-// Encode returns a delete whose precondition never holds. All releases apply it in the same way.
+// Encode returns a delete whose precondition never holds. Every version of the program knows deletes, so a
+// Cleanup needs no feature level.
 func (Cleanup) Encode() ([]byte, error) {
 	return logcmd.Encode(logcmd.KindDelete, &logcmd.Cleanup, 0)
 }

@@ -56,7 +56,8 @@ type RevertPlan struct {
 	Author, Reason string
 	// Keys are all keys of that revision.
 	Keys []string
-	// Undos starts with the conflicts. Conflicts counts them.
+	// Undos has one element for each key whose content the revision changed. The first Conflicts elements are
+	// conflicts: keys whose content has changed again since.
 	Undos     []Undo
 	Conflicts int
 }
@@ -67,6 +68,8 @@ func (v *View) PlanRevert(revert Revert) (RevertPlan, error) {
 	if err := (&logcmd.Revert{Namespace: revert.Namespace, Revision: revert.Revision}).Check(); err != nil {
 		return RevertPlan{}, err
 	}
+	// A revert restores entries of the revision before. That one must be readable too, so it can't be below the
+	// floor, the namespace's oldest readable revision.
 	if floor := v.Floor(revert.Namespace); revert.Revision <= floor {
 		return RevertPlan{}, &PrunedError{Revision: revert.Revision - 1, Oldest: floor}
 	}
@@ -115,15 +118,15 @@ func (s *Store) Revert(ctx context.Context, r Revert) (Result, error) {
 	}
 	// submit calls the function before each proposal, to validate the values that the revert restores.
 	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
-		if v.Revision < r.Revision { // This member may lag.
+		if v.Revision < r.Revision { // This member may not have applied the revision yet.
 			if err := s.catchUp(ctx); err != nil {
 				return 0, err
 			}
 			v = s.Current()
 		}
 		plan, err := v.PlanRevert(r)
-		// Propose even a pruned revision, because a retry with an idempotency key may still get its stored
-		// result.
+		// This may be the retry of a revert that succeeded before its revision was pruned. Only Apply can return
+		// the stored result for its idempotency key, so propose the revert despite ErrPruned.
 		if err != nil && !errors.Is(err, ErrPruned) {
 			return 0, err
 		}
@@ -131,9 +134,11 @@ func (s *Store) Revert(ctx context.Context, r Revert) (Result, error) {
 	})
 	switch result.Outcome {
 	case OutcomeConflict:
+		// The result names no keys, so plan the revert again to find the conflicting ones.
 		plan, _ := s.Current().PlanRevert(r) // Without a plan, the error names no key.
 		err = &revertConflict{plan.describeConflicts(), err}
 	case OutcomePruned:
+		// With this outcome, result.Current is the oldest readable revision.
 		err = &PrunedError{Revision: r.Revision - 1, Oldest: result.Current}
 	case OutcomeTooLarge:
 		err = errRevertTooLarge
@@ -167,16 +172,18 @@ func (s *Store) CheckRevert(ctx context.Context, v *View, namespace string, plan
 
 // revertConflict is a ConflictError that names keys.
 type revertConflict struct {
-	keys  string
-	cause error
+	// description is the text from describeConflicts.
+	description string
+	cause       error
 }
 
 func (e *revertConflict) Error() string {
-	return e.keys + "; nothing was written"
+	return e.description + "; nothing was written"
 }
 
 func (e *revertConflict) Unwrap() error { return e.cause }
 
+// describeConflicts says what has happened to the first maxConflictKeys conflicting keys, and counts the others.
 func (p *RevertPlan) describeConflicts() string {
 	var parts []string
 	for _, u := range p.Undos[:min(p.Conflicts, maxConflictKeys)] {
@@ -200,9 +207,12 @@ var (
 	errUndoneAlready  = errors.New("a later change undid the revision")
 )
 
-// MergeConflicts sets Undo.Merged for each conflict of a view's plan that merges and passes
-// the schemas, and Undo.Refusal for the others. It merges nothing in a plan with more than
-// 16 conflicts, or if the revert would then change nothing.
+// MergeConflicts tries to undo the revision's change in each conflicting key while keeping the later changes.
+// For example, if the revision changed one field of a JSON value and a later one changed another, only the first
+// field goes back. plan must come from v, and is updated in place.
+//
+// It sets Undo.Merged for each conflict that merges and passes the schemas, and Undo.Refusal for the others. It
+// merges nothing in a plan with more than 16 conflicts, or if the revert would then change nothing.
 func (s *Store) MergeConflicts(ctx context.Context, v *View, revert Revert, plan RevertPlan) {
 	conflicts := plan.Undos[:plan.Conflicts]
 	if len(conflicts) > maxMergedKeys {
@@ -216,6 +226,7 @@ func (s *Store) MergeConflicts(ctx context.Context, v *View, revert Revert, plan
 		}
 		conflicts[i].Merged = merged
 	}
+	// If every key merged to the content that it already has, later changes have undone the whole revision.
 	hasWork := func(u Undo) bool { return u.Merged == nil || !model.SameContent(u.Merged, u.Now) }
 	if !slices.ContainsFunc(plan.Undos, hasWork) {
 		refuseAll(conflicts, errUndoneAlready)
@@ -229,7 +240,9 @@ func refuseAll(conflicts []Undo, cause error) {
 	}
 }
 
-// mergeConflict returns the key's entry without the revision's change.
+// mergeConflict returns the key's live entry with the revision's change taken out. It merges three entries:
+// u.Then from before the revision, written from the revision itself, and the live u.Now. Nil means that the key
+// was absent.
 func (s *Store) mergeConflict(ctx context.Context, v *View, revert Revert, u Undo) (*Entry, error) {
 	written, _ := v.GetAt(revert.Namespace, u.Key, revert.Revision) // The plan shows that history has it.
 	switch {

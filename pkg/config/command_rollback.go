@@ -13,16 +13,16 @@ import (
 // Rollback restores the keys under a prefix to an earlier revision, as a new revision. It
 // puts back changed and deleted keys, deletes newer ones, and keeps history.
 //
-// It fails with ErrTooLarge if the change exceeds MaxRevisionChanges or MaxRevisionBytes.
-// It also does if the store has had more than 65,536 changes since then, and the prefix
-// has more than 65,536 keys, live or in history.
+// It fails with ErrTooLarge if the change exceeds MaxRevisionChanges or MaxRevisionBytes. The search for changed
+// keys is limited too. It scans either the store's changes since To, or the prefix's keys, live or in history.
+// If both number more than 65,536, the error is also ErrTooLarge.
 type Rollback struct {
 	Namespace string
 	// Prefix may be empty, for the whole namespace.
 	Prefix string
 	// To is the revision to restore. It must be within history.
 	To uint64
-	// ToRelease replaces To with a release, which must cover Prefix.
+	// ToRelease names a release, a stored copy of keys, to restore instead of To. It must cover Prefix.
 	ToRelease string
 	// From is the revision at which the caller reviewed the diff. It is at least To. If a key
 	// under the prefix has changed since, the rollback fails with ErrConflict. 0 skips this
@@ -81,6 +81,7 @@ func valuesToRestore(r *Release, v *View, prefix string) iter.Seq[*Entry] {
 		if r == nil {
 			return
 		}
+		// A release's content is a namespace, with the same name as the live one.
 		live := v.namespace(mvcc.ReleaseContent(r).Name)
 		for key := range mvcc.UnionOfKeys(prefix, "", &mvcc.ReleaseContent(r).Entries) {
 			if e := mvcc.ReleaseContent(r).Get(key); !model.SameContent(e, live.Get(key)) && !yield(e) {
@@ -99,9 +100,11 @@ func (s *Store) rollbackToRelease(ctx context.Context, r Rollback) (Result, erro
 	if err != nil {
 		return Result{}, err
 	}
-	// Propose the command even if the release is gone, so that a retry gets its stored result.
+	// This may be the retry of a rollback that succeeded before its release was deleted. Only Apply can return
+	// the stored result for its idempotency key, so propose the command even if release is nil.
 	fields, release := r.releaseFields(), mvcc.FindRelease(view.Releases(r.Namespace), r.ToRelease)
 	if release != nil {
+		// A name can be reused. This ties the command to the release whose values are validated below.
 		fields.CreateRevision = release.CreateRevision
 	}
 	if err := mvcc.CheckReleasePrefix(release, r.Namespace, r.Prefix); err != nil {

@@ -85,6 +85,7 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 		_, err = s.validate(ctx, view, r.Namespace, r.values(view))
 	}
 	if err == nil {
+		// Like the real write, assume that the rollback adds as much as one revision can.
 		err = s.memory.check(view, MaxRevisionBytes)
 	}
 	var result Result
@@ -104,11 +105,14 @@ func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, R
 func (v *View) tryRollback(f *logcmd.Rollback, release *Release) Result {
 	result := Result{Revision: v.Revision}
 	ns := v.namespace(f.Namespace)
+	// If f.From is set, the keys must not have changed since that revision.
 	result.Outcome, result.Current = machine.CheckRollbackBase(ns, f, &v.journal, v.Revision)
 	if result.Outcome != OutcomeApplied {
 		return result
 	}
-	// The function builds each new entry. Only its size matters here. An entry without a version is a tombstone.
+	// The callback builds the entry that would replace now, the live entry, to restore then. Only sizes matter
+	// here, so then itself will do. If then is nil, the key was absent, and gets a tombstone: an entry with
+	// version 0.
 	writes, ok := machine.RollbackWrites(ns, f, release, &v.journal, v.Revision, func(now, then *Entry) *Entry {
 		if then == nil {
 			return &Entry{Key: now.Key}

@@ -42,7 +42,8 @@ func (s *Store) inspectFolders(v *View, namespace string, writes []mvcc.Write, i
 	for _, w := range writes {
 		f.next[w.Next.Key] = w.Next
 	}
-	// A folder is checked once, for its first new key, or else for its first changed one.
+	// Each folder is checked only once, and its variable names only if the check is for a new key. So visit the
+	// new keys in a first pass, and the changed keys in a second.
 	checked := map[string]bool{}
 	for _, created := range []bool{true, false} {
 		for _, w := range writes {
@@ -76,13 +77,14 @@ func (f *folderInspection) checkNesting(key string, in *Inspection) {
 			"%q would be both a value and the parent of %q; rename one of them (JSON and YAML renders of %s would fail)",
 			leaf, below, describeFolder(folderOf(leaf)))})
 	}
+	// Look for a parent: for a/b/c, the keys a and a/b.
 	for end := range len(key) {
 		if key[end] == '/' && f.exists(key[:end]) {
 			add(key[:end], key[:end], key)
 			break
 		}
 	}
-	// Find the first stored key under key that the writes don't delete.
+	// Look for a child: the first stored key under key that the writes don't delete.
 	f.view.ascend(f.namespace, key+"/", f.view.Revision, func(below string, _ mvcc.PackedEntry) bool {
 		if !strings.HasPrefix(below, key+"/") {
 			return false
@@ -95,8 +97,8 @@ func (f *folderInspection) checkNesting(key string, in *Inspection) {
 	})
 }
 
-// checkFolder checks the size and the variable names of a key's folder. It reports only
-// what the writes break.
+// checkFolder checks the size of a key's folder and, if the writes create the key, the folder's variable names.
+// It doesn't report a render that already fails without the writes.
 func (f *folderInspection) checkFolder(key string, created bool, in *Inspection) {
 	folder := folderOf(key)
 	before, size, complete := f.storedNames(folder)

@@ -90,7 +90,8 @@ func (s *Store) Inspect(ctx context.Context, v *View, t Txn, sensitive func(key 
 		return Inspection{}, err
 	}
 	in, ns := Inspection{Accepted: true}, v.namespace(t.Namespace)
-	// Choose the branch that would run. A failed condition without Else is a conflict; Then is still inspected.
+	// Choose the branch that would run. If a condition fails and there is no Else, the store would refuse the
+	// transaction. Then is inspected anyway, so that the caller also learns of its problems.
 	operations, other := t.Then, t.Else
 	if at := slices.IndexFunc(t.If, func(c Condition) bool { return !model.Holds(c.Is, ns.Get(c.Key)) }); at >= 0 &&
 		len(t.Else) > 0 {
@@ -103,6 +104,7 @@ func (s *Store) Inspect(ctx context.Context, v *View, t Txn, sensitive func(key 
 	if limitErr == nil && !t.freesSpace() {
 		limitErr = s.memory.check(v, logcmd.MaxGrowth(command))
 	}
+	// checkLevel fails if the write has a reason that the store's feature level can't record.
 	for _, err := range []error{limitErr, authorityOf(ctx).checkLevel(v)} {
 		if err != nil {
 			in.refuse(Finding{Kind: FindingStore, Message: err.Error()})
@@ -134,7 +136,8 @@ func conflictFinding(key string, now *Entry) Finding {
 	return Finding{Kind: FindingConflict, Key: key, Message: message}
 }
 
-// writesOf returns the writes of a branch, without their revisions.
+// writesOf returns the writes of a branch, without their revisions. Version 0 marks a tombstone, so each put
+// gets version 1.
 func writesOf(s *mvcc.Namespace, operations []Operation) (writes []mvcc.Write) {
 	for _, o := range operations {
 		switch old := s.Get(o.Key); {
@@ -149,7 +152,8 @@ func writesOf(s *mvcc.Namespace, operations []Operation) (writes []mvcc.Write) {
 	return writes
 }
 
-// inspectedValue is the value of a put. It isn't written if the other branch would run.
+// inspectedValue is the value of a put. written is true if the put is in the branch that would run. If sensitive
+// is true, findings must not quote the value's field names.
 type inspectedValue struct {
 	*Entry
 	written, sensitive bool
@@ -179,6 +183,8 @@ func (s *Store) inspectValue(
 		return err
 	}
 	in.Accepted = false
+	// Only a SchemaError locates violations. Any other ErrSchema is about the schema, which doesn't compile
+	// here.
 	schemaErr, located := errors.AsType[*SchemaError](err)
 	switch {
 	case !located:

@@ -199,7 +199,9 @@ func (v *View) History(namespace, key string, upTo uint64) iter.Seq[*Entry] {
 		floor := v.Floor(namespace)
 		for p := ns.LastVersion(&v.journal, key, max(upTo, floor)); p != nil; p = v.journal.Before(p) {
 			e := p.Entry(key, v.journal.Authors)
-			// The first entry at or below the floor is the last to yield. If it is a tombstone, it is omitted.
+			// An entry at or below the floor is the key's state at the start of history, so the walk ends with
+			// it. If it is a tombstone, the key was simply absent then, and it isn't yielded. An entry is newer
+			// than upTo only if upTo is below the floor, and nothing is yielded then.
 			if e.ModRevision > upTo || (e.Deleted() && e.ModRevision <= floor) || !yield(e) || e.ModRevision <= floor {
 				return
 			}

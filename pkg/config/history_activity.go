@@ -17,7 +17,8 @@ import (
 const (
 	// MaxActivityKeys limits the changes that an ActiveRevision lists.
 	MaxActivityKeys = 20
-	// accessSteps is the cost of one permission check, counted towards a page's timelineSteps.
+	// accessSteps is the cost of one permission check. A page's work is counted in steps: a revision or a
+	// changed key costs one, and the page ends at timelineSteps.
 	accessSteps = 4
 )
 
@@ -33,7 +34,8 @@ type ActivityOptions struct {
 	// Readable reports whether the caller may read a key. The empty key stands for the whole
 	// namespace, and the empty namespace for the store. Nil allows everything.
 	Readable func(namespace, key string) bool
-	// Caller is the caller's name as an author.
+	// Caller is the name under which the caller's own writes are recorded. It lets the caller see the reasons of
+	// those writes; see View.Activity.
 	Caller string
 	// Visible reports whether the caller may see an event. Nil leaves all events out.
 	Visible func(namespace string, e Event) bool
@@ -64,10 +66,12 @@ type ActiveRevision struct {
 	Event   Event
 }
 
-// Activity returns revisions of all namespaces, with the keys that the caller may read.
-// A revision without keys or a visible event appears only if it has a reason, and only to
-// its author and to readers of its whole namespace. A page takes a bounded number of
-// steps. The only error is ErrInvalid.
+// Activity returns a page of the revisions that o selects, with only the keys that the caller may read. The work
+// for a page is bounded. The only error is ErrInvalid.
+//
+// Some revisions change no key. Such a revision appears if it has an Event that the caller may see. Otherwise it
+// appears only if it has a reason (the writer's comment), and only to its author and to readers of its whole
+// namespace.
 func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
 	if o.Namespace != "" {
 		err = CheckNamespace(o.Namespace)
@@ -78,6 +82,8 @@ func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
 	if o.Limit < 0 || o.Limit > MaxTimelineLimit {
 		return page, model.Invalidf("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
 	}
+	// Turn the bounds on time into bounds on revisions. after is excluded, so it is the last revision strictly
+	// before Since.
 	after, before := o.After, cmp.Or(o.Before, v.Revision+1)
 	if !o.Since.IsZero() {
 		after = max(after, v.lastRevisionBy(o.Since.Add(-time.Nanosecond)))
@@ -96,6 +102,7 @@ func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
 	size := 0
 	for r := range v.journal.Between(after, before) {
 		if scan.steps >= timelineSteps {
+			// Before is excluded, so the next page starts with r.
 			page.Next = r.Number + 1
 			break
 		}
@@ -145,7 +152,8 @@ func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, selected b
 		s.canReadAll[namespace] = canReadAll
 	}
 	if r.Changes == 0 {
-		if e := machine.DecodeEvent(r.Reason()); s.selects(namespace, e) {
+		// The stored reason holds both the writer's comment and the event.
+		if e := machine.DecodeEvent(r.Reason()); s.selectsEvent(namespace, e) {
 			active.Event = e
 			return active, true
 		}
@@ -154,7 +162,7 @@ func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, selected b
 		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 &&
 			(canReadAll || (s.Caller != "" && active.Author == s.Caller))
 	}
-	if !s.wants("keys") {
+	if !s.wantsKind("keys") {
 		return active, false
 	}
 	s.steps += r.Changes
@@ -175,6 +183,7 @@ func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, selected b
 func (v *View) change(r mvcc.Revision, changeIndex int, values bool) Difference {
 	key := r.Key(changeIndex)
 	side := func(stored mvcc.Version) *Entry {
+		// Head is the stored entry, which may lack its value. Materialize rebuilds the value.
 		if stored.Head == nil || stored.Head.Deleted() {
 			return nil
 		}
@@ -189,15 +198,16 @@ func (v *View) change(r mvcc.Revision, changeIndex int, values bool) Difference 
 	return Difference{Key: key, Before: side(r.Replaced(changeIndex)), After: side(written)}
 }
 
-func (s *activityScan) wants(kind string) bool {
+func (s *activityScan) wantsKind(kind string) bool {
 	return len(s.Kinds) == 0 || slices.Contains(s.Kinds, kind)
 }
 
-// selects reports whether an event belongs on the page. One of its prefixes must overlap the options'.
-func (s *activityScan) selects(namespace string, e Event) bool {
+// selectsEvent reports whether an event belongs on the page: it has a wanted kind, one of its prefixes overlaps
+// Prefix, and the caller may see it.
+func (s *activityScan) selectsEvent(namespace string, e Event) bool {
 	s.steps += accessSteps
 	overlaps := func(prefix string) bool { return model.PrefixesOverlap(prefix, s.Prefix) }
-	return s.Visible != nil && slices.ContainsFunc(e.Kinds, s.wants) &&
+	return s.Visible != nil && slices.ContainsFunc(e.Kinds, s.wantsKind) &&
 		slices.ContainsFunc(e.Prefixes(), overlaps) && s.Visible(namespace, e)
 }
 
@@ -218,8 +228,9 @@ func (s *Store) Summarizer() func(Difference) Summary {
 	return func(d Difference) Summary { return summarizer.Summarize(part(d.Before), part(d.After)) }
 }
 
-// ActivitySummarizer is Summarizer for the changes on a view's page of activity, which need no
-// values. Each call reads the values of one change, unless they are too large for a summary.
+// ActivitySummarizer is like Summarizer, for the changes on a page from v.Activity. The page may have been read
+// WithoutValues, so each call loads the two values of its change from history. It returns an empty Summary for
+// values that are too large to compare.
 func (s *Store) ActivitySummarizer(v *View) func(revision uint64, d Difference) Summary {
 	summarize := s.Summarizer()
 	return func(revision uint64, d Difference) Summary {
@@ -234,6 +245,7 @@ func (s *Store) ActivitySummarizer(v *View) func(revision uint64, d Difference) 
 		written := v.namespace(r.Namespace()).WrittenVersion(&v.journal, r, changeIndex)
 		large := max(r.Replaced(changeIndex).ValueBytes(), written.ValueBytes()) > document.MaxSummaryValueBytes
 		retyped := d.Before != nil && d.After != nil && d.Before.MediaType != d.After.MediaType
+		// A change of only the media type has a summary at any size, so it is worth loading the values.
 		if large && !retyped {
 			return Summary{}
 		}

@@ -64,6 +64,8 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 	page := DiffPage{From: from, To: to}
 	// Count the page's value bytes and the keys that didn't differ. last is the last key that was compared.
 	size, equalKeys, last := 0, 0, o.After
+	// Between two revisions, the journal can tell which keys changed. A release may be older than the journal,
+	// so a diff with a release compares all keys of both sides.
 	var keys iter.Seq[string]
 	if o.FromRelease == "" && o.ToRelease == "" {
 		keys = left.DiffCandidates(&v.journal, o.Prefix, model.NextKey(o.After), min(from, to), max(from, to),
@@ -85,6 +87,7 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 			page.Differences = append(page.Differences, d)
 		}
 		last = key
+		// Equal keys don't fill the page, so they need their own limit to bound its work.
 		if equalKeys == maxPageSteps {
 			page.Next = last
 			break
@@ -110,18 +113,19 @@ func (o *DiffOptions) check(namespace string) error {
 // generation, a revision always has the same keys.
 func (v *View) Generation() uint64 { return v.restores }
 
-// Limits of the journal scan in Unchanged. A step in the journal costs a fraction of a visit to a key.
+// Unchanged scans up to minJournalSteps revisions and changes, plus journalStepsPerKey for each key that it
+// would otherwise visit. A step in the journal costs a fraction of such a visit.
 const (
 	minJournalSteps    = 4096
 	journalStepsPerKey = 4
 )
 
 // Unchanged reports whether the prefixes have the same entries as at revision since, which must belong to the
-// view's Generation. keys holds each prefix's number of keys at that revision. If keys is nil, the result may be
-// false although nothing changed.
+// view's Generation. keys[i] is the number of keys that prefixes[i] had at that revision.
 //
-// It reads the journal since that revision. It visits the keys only if that part
-// of the journal is pruned, or longer than the visit.
+// It first looks for a change in the journal, the list of past revisions. If that part of the journal is pruned
+// or too long, it visits the live keys instead. That needs the counts, so if keys is nil, the result may be
+// false although nothing changed.
 func (v *View) Unchanged(namespace string, prefixes []string, keys []int, since uint64) bool {
 	steps := minJournalSteps
 	for _, n := range keys {
@@ -130,7 +134,8 @@ func (v *View) Unchanged(namespace string, prefixes []string, keys []int, since 
 	if changed, known := v.journalChanges(namespace, prefixes, since, steps); known {
 		return !changed
 	}
-	// The journal couldn't tell. A put leaves a newer entry, and a delete alone lowers the number of keys.
+	// The journal couldn't tell. A key that was put and still exists has an entry newer than since. Without such
+	// an entry, keys can only have been deleted, which lowers their number.
 	for i, n := range keys {
 		if !v.hasOnlyOlder(namespace, prefixes[i], n, since) {
 			return false
@@ -166,15 +171,15 @@ func (v *View) journalChanges(namespace string, prefixes []string, since uint64,
 
 // hasOnlyOlder reports whether a prefix has exactly the given number of keys, and none was written after
 // revision.
-func (v *View) hasOnlyOlder(namespace, prefix string, keys int, revision uint64) bool {
+func (v *View) hasOnlyOlder(namespace, prefix string, keyCount int, revision uint64) bool {
 	older := true
 	v.ascend(namespace, prefix, v.Revision, func(key string, p mvcc.PackedEntry) bool {
 		if !strings.HasPrefix(key, prefix) {
 			return false
 		}
-		keys--
+		keyCount--
 		older = p.ModRevision() <= revision
 		return older
 	})
-	return older && keys == 0
+	return older && keyCount == 0
 }

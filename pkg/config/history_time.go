@@ -9,9 +9,9 @@ import (
 // wrongClockRevisions is the longest run of revisions with wrong times that a search looks past.
 const wrongClockRevisions = 256
 
-// RevisionAtTime returns the revision that was current at t, by the leaders' clocks. A revision
-// whose time contradicts its neighbors' counts by its position. It returns ErrPruned if history
-// starts after t.
+// RevisionAtTime returns the revision that was current at t, by the leaders' clocks. If a wrong clock gave a
+// revision a time that contradicts its neighbors', their times decide whether it came before t. It returns
+// ErrPruned if history starts after t.
 func (v *View) RevisionAtTime(t time.Time) (uint64, error) {
 	revision := v.lastRevisionBy(t)
 	if floor := v.Oldest(); revision < floor {
@@ -26,15 +26,17 @@ func (v *View) RevisionAtTimeIn(namespace string, t time.Time) (uint64, error) {
 	return v.RevisionIn(namespace, t)
 }
 
-// lastRevisionBy returns the journal's last revision up to a time, or 0. Every lookup by time uses it.
+// lastRevisionBy returns the last revision in history that was made at or before t, or 0. Every lookup by time
+// uses it.
 //
-// A wrong clock leaves times out of order. The result splits the journal so that the fewest
-// revisions are on the wrong side. In a tie, the time that is further from t counts as wrong.
+// A leader with a wrong clock leaves times out of order, so there may be no point with only earlier times before
+// it and only later times after it. The result is the point that leaves the fewest revisions on the wrong side.
+// For the times 1, 2, 90, 4, 5, 7 and t = 6, that is the revision with time 5.
 func (v *View) lastRevisionBy(t time.Time) uint64 {
 	millis := t.UnixMilli()
 	best := v.scanStart(millis)
-	// Among the revisions after best, surplus counts those later than t minus the others.
-	// firstOffset is by how much the first of them is later.
+	// Of the revisions scanned after best, surplus is the number that are later than t, minus the number that
+	// aren't. firstOffset is how many milliseconds after t the first of those revisions lies.
 	var surplus, firstOffset int64
 	for r := range v.journal.From(best + 1) {
 		offset := int64(r.TimeMillis) - millis
@@ -46,11 +48,13 @@ func (v *View) lastRevisionBy(t time.Time) uint64 {
 		} else {
 			surplus--
 		}
-		// Move the split to r if most revisions since best are not later than t.
+		// r is the better result if most revisions since best are not later than t. In a tie, either r or the
+		// first revision after best has a wrong time. The time that is further from t counts as wrong.
 		if surplus < 0 || (surplus == 0 && -offset < firstOffset) {
 			best = r.Number
 			surplus, firstOffset = 0, 0
 		}
+		// So many later times are no accident of a clock: the scan has passed t.
 		if surplus > wrongClockRevisions {
 			break
 		}
@@ -58,8 +62,9 @@ func (v *View) lastRevisionBy(t time.Time) uint64 {
 	return best
 }
 
-// scanStart returns a revision that is safely before a time, or 0. A wrong time can mislead its
-// binary search, so it then walks back until earlier times clearly prevail.
+// scanStart returns a revision that is safely before a time, or 0. It estimates the position by binary search,
+// which a wrong time can mislead. So it then walks back until more than wrongClockRevisions revisions in a row
+// are not later than the time.
 func (v *View) scanStart(millis int64) uint64 {
 	estimate := sort.Search(int(v.Revision), func(n int) bool { // at most model.MaxRevision
 		// The loop only fetches the first revision after n. The journal may lack n+1 itself.

@@ -27,9 +27,12 @@ func (s *Store) Get(ctx context.Context, namespace, key string, o ReadOptions) (
 	if err := CheckKey(key); err != nil {
 		return nil, Standing{}, err
 	}
+	// Despite its name, ReleaseNamespace also says whose history must reach o.At.
 	o.ReleaseNamespace = namespace
 	view, meta, err := s.View(ctx, o)
 	if err == nil {
+		// pinned is the release that o.Release names, or nil. A release can answer only for the keys that it
+		// covers.
 		err = mvcc.CheckReleaseKey(view.pinned, namespace, key)
 	}
 	if err != nil {
@@ -153,11 +156,13 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 		return nil, Standing{}, err
 	}
 	before := s.state.View()
-	// The wait below must not keep the view, and with it a replaced state, in memory.
+	// Keep only the number of rewinds, which are restores of an older snapshot. Holding the whole view during
+	// the wait below could keep a replaced state in memory.
 	rewinds, err := before.rewinds, s.checkServing(before)
 	if err != nil {
 		return nil, Standing{}, err
 	}
+	// A linear read gets its timeout from joinBarrier, and a local read never waits.
 	if o.Level != Linear && o.Level != Local {
 		var cancel context.CancelFunc
 		ctx, cancel = o.withTimeout(ctx)
@@ -200,8 +205,9 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 	return view, meta, nil
 }
 
-// awaitReplay passes a read barrier on a member that isn't ready. Such a member may
-// still replay its log, and so hold access rules that were withdrawn long ago.
+// awaitReplay returns nil at once on a member that is ready. Any other member may still be replaying its log,
+// and so hold access rules that were withdrawn long ago, even if it has reached the session's revision. It may
+// serve the read only after a read barrier. If that fails, the error says why the member isn't ready.
 func (s *Store) awaitReplay(ctx context.Context) error {
 	if s.ready == nil {
 		return nil
@@ -217,8 +223,8 @@ func (s *Store) awaitReplay(ctx context.Context) error {
 // there is a leader. It returns the errors of a linear read.
 func (s *Store) Refresh(ctx context.Context) error { return s.barrier(ctx) }
 
-// joinBarrier waits for a read barrier, which it shares with other reads that have the same timeout. They share
-// the timer too, which would otherwise cost as much as the rest of a read.
+// joinBarrier waits for a read barrier, in a batch with other reads that have the same timeout. A timer costs as
+// much as the rest of a read, so the batch shares one timer too. A read without a timeout runs its own barrier.
 func (s *Store) joinBarrier(ctx context.Context, timeout time.Duration, hedge Hedge) error {
 	if timeout == 0 {
 		return s.barrier(ctx)
@@ -226,6 +232,7 @@ func (s *Store) joinBarrier(ctx context.Context, timeout time.Duration, hedge He
 	if p := s.linearReads.Join(timeout); p != nil {
 		return wrapReadTimeout(p.Await(ctx, hedge))
 	}
+	// The open batch has another timeout, so this read can't join it.
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	return s.barrier(ctx)
@@ -334,8 +341,10 @@ func wrapReadTimeout(err error) error {
 }
 
 // awaitFreshness returns once the local state holds every write that was acknowledged at least bound before the
-// call. Usually it already does. Otherwise the waiting reads share a barrier. They run another if it started too
-// early, or if the read that ran it gave up. The error is an ErrTooStale.
+// call. A successful barrier that started within bound proves this, and usually there is one.
+//
+// Otherwise the read joins the barrier in flight, or starts one. A joined barrier may have started too early, or
+// the read that ran it may have given up, so the check repeats. The error is an ErrTooStale.
 func (s *Store) awaitFreshness(ctx context.Context, bound time.Duration) error {
 	oldest := int64(s.now().Sub(s.createdAt) - bound)
 	for !s.freshSince(oldest) {

@@ -130,9 +130,12 @@ func (v *View) checkSkipped(revision uint64) error {
 // ErrSessionLost accompanies the PrunedError of a session's minimum revision.
 var ErrSessionLost = errors.New("the store was restored or recovered")
 
-// checkSession returns a PrunedError if a restore or recovery may have lost the revision that a session has
-// seen. Both make the revision jump by at least mvcc.RevisionGap. So the session's revision is suspect if it was
-// skipped, or lies at least half such a jump before the start of history.
+// checkSession returns a PrunedError if the restore of a backup or a forced recovery may have lost seen, the
+// newest revision that a session has read. Both make the revision jump by at least mvcc.RevisionGap, so the
+// store has passed seen even if it lacks that write.
+//
+// A restore keeps history, which shows the skipped revisions. A recovery starts history again after the jump. So
+// seen also counts as lost if it lies at least half a jump before v.oldest, the start of history.
 func (v *View) checkSession(seen uint64) error {
 	err := v.checkSkipped(seen)
 	if seen != 0 && seen+mvcc.RevisionGap/2 <= v.oldest {

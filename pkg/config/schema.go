@@ -14,6 +14,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// This file attaches JSON Schemas to prefixes, and validates writes against them. State.Apply, which runs each
+// command on every member, parses no values. So the member that proposes a write validates it first, in
+// Store.submit, and sends along the revision that it relied on. If that validation is outdated by then, Apply
+// refuses the write, and submit validates it again.
+
 const (
 	// MaxSchemaBytes is the size of the largest schema.
 	MaxSchemaBytes = model.MaxSchemaBytes // 256 << 10
@@ -51,8 +56,9 @@ type DetachSchema struct {
 	Idempotency string
 }
 
-// Encode checks the schema and returns the command. It validates no values, so the command
-// succeeds only if the prefix has no keys. Its error is an InvalidError.
+// Encode checks the schema and returns the command, for a proposal that bypasses Store. Unlike
+// Store.AttachSchema, it can't validate the stored values. So Apply accepts the command only if history shows
+// that no value was ever written under the prefix. Its error is an InvalidError.
 func (a *AttachSchema) Encode() ([]byte, error) {
 	if _, err := CompileSchema(a.Document); err != nil {
 		return nil, err
@@ -141,16 +147,18 @@ func (s *Store) AttachSchema(ctx context.Context, a AttachSchema) (Result, error
 	if err != nil {
 		return Result{}, err
 	}
-	// submit calls the function before each proposal. If a value is written in between, it calls the function
-	// again, which then checks only the values that changed since the view validated.
-	var validated *View
+	// submit calls the callback before each proposal. The callback checks the stored values, and returns the
+	// revision up to which it has done so. If a value under the prefix is written after that revision, Apply
+	// refuses the command, and submit tries again. lastChecked lets that attempt skip the values that have
+	// already passed.
+	var lastChecked *View
 	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
 		if err := s.checkDialect(ctx, schema); err != nil {
 			return 0, err
 		}
-		err := s.checkExistingValues(ctx, schema, v.valuesSince(validated, a.Namespace, a.Prefix))
+		err := s.checkExistingValues(ctx, schema, v.valuesSince(lastChecked, a.Namespace, a.Prefix))
 		if err == nil {
-			validated = v
+			lastChecked = v
 		}
 		return v.Revision, err
 	})
@@ -167,6 +175,7 @@ func (s *Store) DetachSchema(ctx context.Context, d DetachSchema) (Result, error
 	if err != nil {
 		return Result{}, err
 	}
+	// freesSpace exempts the write from the disk and memory limits. nil means that it has no values to validate.
 	result, err := s.submit(ctx, meta, command, freesSpace, nil)
 	if err != nil {
 		return result, fmt.Errorf("detach the schema of %s/%s: %w", d.Namespace, d.Prefix, err)
@@ -174,11 +183,12 @@ func (s *Store) DetachSchema(ctx context.Context, d DetachSchema) (Result, error
 	return result, nil
 }
 
-// valuesSince yields the live entries under a prefix that changed after the view validated, whose values have
-// already passed. It yields all entries if validated is nil or pruned, or after very many changes.
-func (v *View) valuesSince(validated *View, namespace, prefix string) iter.Seq[*Entry] {
+// valuesSince yields the live entries under a prefix that were written after the earlier view lastChecked. It
+// yields all entries under the prefix if lastChecked is nil, if history no longer reaches back to it, or if too
+// much has changed since.
+func (v *View) valuesSince(lastChecked *View, namespace, prefix string) iter.Seq[*Entry] {
 	ns := v.namespace(namespace)
-	if validated == nil || validated.Revision < v.Floor(namespace) {
+	if lastChecked == nil || lastChecked.Revision < v.Floor(namespace) {
 		return func(yield func(*Entry) bool) {
 			v.ascend(namespace, prefix, v.Revision, func(key string, p mvcc.PackedEntry) bool {
 				return strings.HasPrefix(key, prefix) && yield(p.Entry(key, v.journal.Authors))
@@ -186,7 +196,9 @@ func (v *View) valuesSince(validated *View, namespace, prefix string) iter.Seq[*
 		}
 	}
 	return func(yield func(*Entry) bool) {
-		for key := range ns.DiffCandidates(&v.journal, prefix, prefix, validated.Revision, v.Revision,
+		// DiffCandidates yields at least the keys that changed between the two revisions. Its second prefix is
+		// the key to start at.
+		for key := range ns.DiffCandidates(&v.journal, prefix, prefix, lastChecked.Revision, v.Revision,
 			model.MaxChangeSteps) {
 			if e := ns.Get(key); e != nil && !yield(e) {
 				return
@@ -222,8 +234,8 @@ func (s *Store) checkExistingValues(ctx context.Context, schema *Schema, entries
 	return &found
 }
 
-// validate checks each entry against all schemas whose prefix matches its key. It returns the revision of the
-// namespace's schemas.
+// validate checks each entry against all schemas whose prefix matches its key. It returns the revision at which
+// the namespace's schemas last changed, or 0 if there are none. The write carries that revision to Apply.
 func (s *Store) validate(ctx context.Context, v *View, namespace string, entries iter.Seq[*Entry]) (uint64, error) {
 	ns := v.namespace(namespace)
 	if mvcc.SchemaRevisionOf(ns) == 0 {
@@ -237,9 +249,12 @@ func (s *Store) validate(ctx context.Context, v *View, namespace string, entries
 			if !strings.HasPrefix(e.Key, a.Prefix) {
 				continue
 			}
+			// s.schemas caches compiled schemas. After a diverged state was replaced, the same revision may hold
+			// another schema, so the ID includes corrections, the number of such replacements.
 			schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.corrections}, a.Document)
 			if err != nil {
-				// A member of another release attached a schema that this release can't compile.
+				// The member that attached the schema could compile it, so it ran another version of the
+				// program.
 				return 0, fmt.Errorf("%w: this member can't compile the schema of prefix %q; upgrade the member or replace the schema: %w",
 					ErrSchema, a.Prefix, err)
 			}
@@ -251,7 +266,8 @@ func (s *Store) validate(ctx context.Context, v *View, namespace string, entries
 	return ns.SchemaRevision, nil
 }
 
-// validatorFor returns submit's validate function for entries that don't depend on the view.
+// validatorFor returns the callback with which submit validates a write before each proposal. It suits puts and
+// transactions, whose entries are the same in every view.
 func (s *Store) validatorFor(
 	ctx context.Context, namespace string, entries iter.Seq[*Entry],
 ) func(*View) (uint64, error) {
@@ -279,13 +295,14 @@ func (t *Txn) values() iter.Seq[*Entry] {
 	}
 }
 
-// values yields the entries that the rollback would restore and that have changed as of v. The other keys still
-// have the value to restore, which is already valid.
+// values yields the old entries that the rollback would write back in v. It skips a key whose live entry is
+// already the one to restore, because live values satisfy the current schemas.
 func (r *Rollback) values(v *View) iter.Seq[*Entry] {
 	if r.ToRelease != "" {
 		return valuesToRestore(mvcc.FindRelease(v.Releases(r.Namespace), r.ToRelease), v, r.Prefix)
 	}
 	return func(yield func(*Entry) bool) {
+		// If r.To isn't readable, there is nothing to validate, and the rollback is proposed anyway.
 		if v.CheckRevisionIn(r.Namespace, r.To) != nil {
 			return // Apply reports the error, or returns a retry's stored result.
 		}
@@ -299,14 +316,17 @@ func (r *Rollback) values(v *View) iter.Seq[*Entry] {
 	}
 }
 
-// SchemaRevision returns the last change of a namespace's schemas, or 0. A view of a
-// release has the schemas of the view that it came from.
+// SchemaRevision returns the revision at which a namespace's schemas last changed, or 0 if there are none. A
+// view from AtRelease reports the schemas of the view that it came from.
 func (v *View) SchemaRevision(namespace string) uint64 {
+	// A view from AtRelease holds only keys, and unpinned is the view that it came from. Otherwise unpinned is
+	// nil.
 	return mvcc.SchemaRevisionOf(cmp.Or(v.unpinned, v).namespace(namespace))
 }
 
-// SchemasOf returns the schemas with which a render validates merged values, or nil if the
-// namespace has none. It skips a schema that this member can't compile.
+// SchemasOf returns a function that lists the compiled schemas of a key, or nil if the namespace has no schemas.
+// A render, which merges several values into one file, validates its result with them. The function skips a
+// schema that this member can't compile.
 func (s *Store) SchemasOf(v *View, namespace string) document.SchemasOf {
 	ns := cmp.Or(v.unpinned, v).namespace(namespace)
 	if ns == nil || len(ns.Schemas) == 0 {
@@ -325,13 +345,17 @@ func (s *Store) SchemasOf(v *View, namespace string) document.SchemasOf {
 	}
 }
 
-// OverlayFinding starts the message of a finding that depends on the value of its OtherKey.
+// OverlayFinding starts the message of a dry run's warning that a value would violate a schema once it is merged
+// into the value of Finding.OtherKey. The warning reveals something about that other value, so it must be hidden
+// from callers who may not read it.
 const OverlayFinding = "with this overlay, "
 
-// inspectOverlay warns if an overlay's value, such as prod/a, would violate the schema of its base, base/a, once
-// a render merges the two; see document.BaseKey.
+// inspectOverlay adds a warning to a dry run if e is an overlay that breaks the schema of its base. An overlay
+// is a key such as prod/a, which a render merges into base/a. A schema of base/ doesn't apply to the write of
+// prod/a, but the merged result should still satisfy it.
 func (s *Store) inspectOverlay(v *View, namespace string, e *Entry, in *Inspection) {
 	for _, a := range v.Schemas(namespace) {
+		// BaseKey returns "", which is no key, unless e overrides a key under this schema's prefix.
 		base := v.Get(namespace, document.BaseKey(e.Key, a.Prefix))
 		if base == nil {
 			continue

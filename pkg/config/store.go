@@ -156,14 +156,17 @@ func (s *Store) Delete(ctx context.Context, d Delete) (Result, error) {
 // validated. Errors: ErrConflict if a condition fails and there is no Else, and the errors of
 // Put.
 func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
-	// Encode with the newest level's limits, because this member may lag behind a raised level. submit checks
-	// it.
+	// The size limit of a transaction depends on the store's feature level, and this member may not have applied
+	// a raise yet. So encode with the limit of the newest level. submit checks the real level, and catches up
+	// before it refuses.
 	command, meta, err := t.command(FeatureLevel)
 	if err != nil {
 		_, err = t.EncodeAt(s.Current().Settings.FeatureLevel) // Report the limit of the store's feature level.
 		return Result{}, nil, err
 	}
 	result, err := s.submit(ctx, meta, command, spaceEffect(t.freesSpace()), s.validatorFor(ctx, t.Namespace, t.values()))
+	// Byte 1 is the command's layout. The large layout means that the transaction exceeds the limit of the early
+	// feature levels.
 	if command[1] == logcmd.LargeTxnLayout && errors.Is(err, ErrFeatureLevel) {
 		_, err = t.Encode() // Report the lower limit as an ordinary ErrInvalid.
 	}
@@ -174,12 +177,14 @@ func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
 	if !result.Txn.Succeeded {
 		operations = t.Else
 	}
+	// The result identifies each operation's entry but lacks its value, so look the entries up.
 	view := s.state.View()
 	entries := make([]*Entry, len(operations))
 	for i, done := range result.Txn.Operations {
 		entry := view.Get(t.Namespace, operations[i].Key)
 		if model.ModRevisionOf(entry) != done.Revision {
-			// The key has changed since the transaction, so read it from history.
+			// The key has changed since the transaction, so read it from history. A get may have found an entry
+			// that is older than the floor, the oldest readable revision. That entry is then read at the floor.
 			entry = view.namespace(t.Namespace).At(&view.journal, operations[i].Key,
 				max(done.Revision, view.Floor(t.Namespace)))
 		}
@@ -203,11 +208,13 @@ func (s *Store) Rollback(ctx context.Context, r Rollback) (Result, error) {
 		return Result{}, err
 	}
 	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
+		// The restore of a backup skips revision numbers. Apply doesn't check for those, so refuse them here.
 		if err := cmp.Or(v.checkSkipped(r.To), v.checkSkipped(r.From)); err != nil {
 			return 0, err
 		}
 		return s.validate(ctx, v, r.Namespace, r.values(v))
 	})
+	// A PrunedError from Apply lacks the requested revision, so fill it in.
 	if pruned := (*PrunedError)(nil); errors.As(err, &pruned) {
 		err = &PrunedError{Revision: cmp.Or(pruned.Revision, r.To), Oldest: pruned.Oldest}
 	}

@@ -28,9 +28,11 @@ type Follower struct {
 	// corrections counts how often a diverged state had been replaced when the follower was created. After
 	// another replacement Next fails, because the follower may have returned wrong data.
 	corrections uint64
-	// topic is the subscription that fires at the next change in scope. It is nil before the first Next.
+	// topic is the follower's subscription at the hub, which announces changes to all watches. It fires once, at
+	// the next change in scope, and must then be renewed. It is nil before the first Next.
 	topic *notify.Topic
-	// atEnd is true if Next reached the end of the journal while subscribed to topic.
+	// atEnd is true if Next reached the newest revision while subscribed to topic. Any later change in scope
+	// then fires topic.
 	atEnd bool
 	// foreign is set if the cursor belongs to another store.
 	foreign bool
@@ -79,12 +81,12 @@ func (f *Follower) Corrections() uint64 { return f.corrections }
 // made. It is false if State.Correct replaced the state in between.
 func (f *Follower) Continues(view *View) bool { return f.corrections == view.corrections }
 
-// Verify checks a cursor that came from a client, who may have got it from a store
-// that was since deleted. If the cursor isn't of this store, Next returns a PrunedError.
+// Verify checks a cursor that came from a client, who may have got it from a store that was since deleted. If
+// the cursor isn't of this store, Next returns a PrunedError. Call Verify before Next.
 //
-// Call it before Next. If the local state is behind the cursor, pass the view of a
-// linear read. timeMillis is View.TimeMillisAt of the cursor, or 0 if unknown. Without
-// it, Verify can't notice another store that has already passed the cursor.
+// A cursor beyond view counts as another store's. So if the local state is behind the cursor, pass the view of a
+// linear read. A cursor also counts as another store's if its revision has another time here. timeMillis is the
+// View.TimeMillisAt that the client got with the cursor; 0 skips this comparison.
 func (f *Follower) Verify(view *View, timeMillis uint64) {
 	here := view.TimeMillisAt(f.cursor)
 	f.foreign = f.cursor > view.Revision || (timeMillis != 0 && here != 0 && here != timeMillis)
@@ -101,7 +103,9 @@ func (f *Follower) Next() (r *Revision, whole bool, err error) {
 	// Load Delivered before checking the topic. The hub fires topics before it advances Delivered, so a topic
 	// that hasn't fired has no change up to this revision.
 	delivered := hub.Delivered.Load()
-	// A follower that was at the end skips the revisions that the hub knows to be outside its scope.
+	// Subscribe, or renew a subscription that has fired. If the follower was at the end, the topic also tells
+	// how far nothing changed in scope: to UnchangedUpTo if it has fired, and otherwise to delivered. The cursor
+	// skips those revisions without reading them.
 	switch {
 	case f.topic == nil:
 		f.topic = hub.Subscribe(f.scope)
@@ -116,8 +120,11 @@ func (f *Follower) Next() (r *Revision, whole bool, err error) {
 	f.atEnd = false
 	view := f.store.state.View()
 	switch err := f.store.checkServing(view); {
+	// The state has stopped applying the log.
 	case view.fault != nil:
 		return nil, false, err // The earlier revisions were correct, so the cursor stays valid.
+	// The member is quarantined, its diverged state was replaced, or the cursor is another store's. What the
+	// client has seen may be wrong, and a PrunedError makes it read the state again.
 	case err != nil, !f.Continues(view), f.foreign:
 		return nil, false, &PrunedError{Oldest: view.Floor(notify.NamespaceOf(f.scope))}
 	}
@@ -127,6 +134,7 @@ func (f *Follower) Next() (r *Revision, whole bool, err error) {
 // read scans the journal for the next revision in scope. view must have been loaded after subscribing, so that
 // no change is missed.
 func (f *Follower) read(view *View) (found *Revision, whole bool, err error) {
+	// The cursor may come from a member that is ahead of this one.
 	from := min(f.cursor, view.Revision)
 	if err := view.CheckRevisionIn(notify.NamespaceOf(f.scope), from); err != nil {
 		return nil, false, err
@@ -137,7 +145,8 @@ func (f *Follower) read(view *View) (found *Revision, whole bool, err error) {
 			// atEnd stays false, so Changed is closed and the caller calls Next again at once.
 			return nil, false, nil
 		}
-		if r.Number-f.cursor >= mvcc.RevisionGap && r.EndsGap() { // The store was restored here; see Reopen.
+		if r.Number-f.cursor >= mvcc.RevisionGap && r.EndsGap() {
+			// A backup was restored here (State.Reopen). The client may have seen writes that the backup lacks.
 			return nil, false, &PrunedError{Oldest: r.Number}
 		}
 		f.cursor = r.Number

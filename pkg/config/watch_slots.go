@@ -38,9 +38,9 @@ type slotTable struct {
 // TakePlace reserves watch slots for a wait on a number of scopes: one slot for every 9 scopes, rounded up. The
 // caller must release the Place.
 //
-// At the limit, it evicts the oldest reservations of the namespace with the most slots. That namespace must have
-// more slots than the caller's namespace would with the new reservation. Otherwise TakePlace evicts nothing and
-// returns ErrTooManyWatches.
+// At the limit, it evicts the oldest reservations of the namespace with the most slots, so that one namespace
+// can't lock the others out. That namespace must have more slots than the caller's namespace would with the new
+// reservation. Otherwise TakePlace evicts nothing and returns ErrTooManyWatches.
 func (s *Store) TakePlace(namespace string, scopes int) (*Place, error) {
 	table, slots := &s.slots, watchesFor(scopes)
 	table.mu.Lock()
@@ -65,7 +65,8 @@ func (table *slotTable) makeRoom(limit, slots, threshold int64) bool {
 	var displaced []*Place
 	for table.used+slots > limit {
 		largest := table.largest()
-		// Evicted slots are limited too, because a stalled client keeps its connection until it releases them.
+		// An evicted client that is stalled keeps its connection, although its slots are given away. To bound
+		// such connections, evictions stop while more than a tenth of the limit is evicted but not yet released.
 		if largest == nil || largest.slots <= threshold || table.evicted > limit/10 {
 			// Undo the evictions. Their clients haven't been notified yet.
 			for _, p := range slices.Backward(displaced) {

@@ -22,11 +22,13 @@ const (
 	freesSpace spaceEffect = true
 )
 
-// submit calls submitOnce, and retries if the access rules changed between authorization and Apply. It makes at
-// most accessAttempts attempts.
+// submit runs an encoded write and returns its result; submitOnce describes the steps and validate. After an
+// access race it starts again, for at most accessAttempts attempts.
 func (s *Store) submit(
 	ctx context.Context, meta logcmd.WriteMeta, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
 ) (Result, error) {
+	// Byte 0 is the command's kind. Bulk commands, such as rollbacks, may touch thousands of keys, so only a few
+	// run at once.
 	if logcmd.Table[command[0]].Bulk {
 		if !s.bulkWrites.acquire(ctx) {
 			return Result{}, errBulkWritesBusy
@@ -36,8 +38,9 @@ func (s *Store) submit(
 	for attempt := 1; ; attempt++ {
 		level := s.state.View().Settings.FeatureLevel
 		result, err := s.submitOnce(ctx, meta, command, effect, validate)
-		// If this member hadn't reached AccessLevel yet, it sent no author. The idempotency record that didn't
-		// match may then be the caller's own, so retry with the author.
+		// From AccessLevel on, the stored result of an idempotency key is bound to the write's author. A member
+		// that hasn't applied that level yet sends no author, so a true retry looks like another write with the
+		// same key. If the member has reached the level meanwhile, try again with the author.
 		lagged := result.Outcome == OutcomeIdempotencyReused && level < AccessLevel &&
 			s.state.View().Settings.FeatureLevel >= AccessLevel
 		if (result.Outcome != OutcomeAccessRace && !lagged) || attempt == accessAttempts || ctx.Err() != nil {
@@ -66,6 +69,7 @@ func (s *Store) submitOnce(
 		s.memory.releaseRecord(meta.Namespace, recordBytes)
 	}()
 	for attempt := 1; ; attempt++ {
+		// A further attempt follows a read barrier or an applied proposal. Either brings this member up to date.
 		caughtUp := attempt > 1
 
 		// 1. Authorize.
@@ -74,7 +78,8 @@ func (s *Store) submitOnce(
 			return Result{}, err
 		}
 
-		// 2. Reserve memory.
+		// 2. Reserve memory: for the stored result (record) of an idempotency key, and for the data.
+		// reserveRecord returns 0 if there is no room.
 		if attempt == 1 && meta.Idempotency != "" {
 			recordBytes = s.memory.reserveRecord(view, meta, command)
 			if recordBytes == 0 {
@@ -96,7 +101,8 @@ func (s *Store) submitOnce(
 		}
 		switch {
 		case validationErr == nil:
-		// The error is final unless it is a schema violation that catching up or a stored result could overturn.
+		// Only a schema violation can be overturned: by newer schemas, or by the stored result of an idempotency
+		// key. Any other error is final, and so is a violation when neither is possible.
 		case !errors.Is(validationErr, ErrSchema), caughtUp && meta.Idempotency == "":
 			return Result{}, validationErr
 		case meta.Idempotency == "":
@@ -105,14 +111,16 @@ func (s *Store) submitOnce(
 			}
 			continue
 		default:
-			// This may be the retry of a write that passed earlier schemas. With NeverValidated, Apply returns a
-			// retry's stored result, and rejects any other write.
+			// The write violates a schema, but has an idempotency key. It may be the retry of a write that
+			// passed earlier schemas, and must then get that result. With NeverValidated, Apply writes nothing:
+			// it returns the stored result, or reports a schema race if there is none.
 			meta.Validated = logcmd.NeverValidated
 		}
 
 		// 4. Propose. After a schema race, the local state has the new schemas for the next attempt.
 		result, err := s.propose(ctx, permit, meta, command, effect)
-		// The invalid write was no retry, or it would have got its stored result. So report the violation.
+		// Apply found no stored result for the invalid write, and the schemas were up to date. The violation is
+		// final.
 		if errors.Is(err, ErrSchemaRace) && validationErr != nil && caughtUp {
 			return Result{}, validationErr
 		}

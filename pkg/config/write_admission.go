@@ -59,6 +59,7 @@ func (a *admission) admit(v *View, growth int64) error {
 	}
 	a.release(growth)
 	a.refusals.Add(1)
+	// If the write doesn't fit even alone, memory is full. Otherwise a retry may succeed.
 	if err := a.check(v, growth); err != nil {
 		return err
 	}
@@ -67,7 +68,8 @@ func (a *admission) admit(v *View, growth int64) error {
 
 // check returns ErrMemoryFull if growth would take the state above MaxStateBytes.
 func (a *admission) check(v *View, growth int64) error {
-	// Quota and pruning stop the growth of keys and history by themselves.
+	// The quota caps live keys, and pruning caps history. So however large the estimate in growth is, the two
+	// can grow only by the room that is left under those limits.
 	headroom := max(v.Settings.QuotaBytes-v.LiveBytes, 0) + max(v.Settings.HistoryBytes-v.HistoryBytes, 0)
 	if a.MaxStateBytes == 0 || v.StateBytes()+min(growth, headroom) <= a.MaxStateBytes {
 		return nil
@@ -79,8 +81,8 @@ func (a *admission) check(v *View, growth int64) error {
 
 func (a *admission) release(growth int64) { a.pending.Add(-growth) }
 
-// recordBytesPerFreeByte is how many bytes of idempotency records a namespace may hold for each free byte. So it
-// fills at most three quarters of the memory that other namespaces leave.
+// recordBytesPerFreeByte is how many bytes of idempotency records a namespace may hold for each byte that is
+// still free. If the other namespaces leave 100 MiB, it may fill 75 MiB, and 25 MiB stay free for them.
 const recordBytesPerFreeByte = 3
 
 // pendingRecords counts the bytes that are reserved for the idempotency records of writes in flight. Without it,
@@ -100,13 +102,16 @@ func (a *admission) idempotencyLimit() int64 {
 // releaseRecord. It returns 0 if the namespace has used its share.
 func (a *admission) reserveRecord(v *View, meta logcmd.WriteMeta, command []byte) int64 {
 	bytes := machine.IdempotencyOverheadBytes + int64(len(meta.Namespace)+len(meta.Idempotency))
+	// A transaction's record grows with its operations. Each takes at least a byte of the command, so the
+	// command's length bounds their number without decoding it.
 	if logcmd.Kind(command[0]) == logcmd.KindTxn {
-		bytes += machine.IdempotencyOperationBytes * int64(min(len(command), MaxLargeTxnOperations)) // An upper bound.
+		bytes += machine.IdempotencyOperationBytes * int64(min(len(command), MaxLargeTxnOperations))
 	}
 	used, _ := v.idempotencyShares.Get(meta.Namespace)
 	pending := &a.records
 	pending.mu.Lock()
 	defer pending.mu.Unlock()
+	// Below IdempotencyShareLevel, namespaces have no shares, and only the total counts.
 	full := a.MaxKeptBytes != 0 && v.KeptBytes >= a.MaxKeptBytes
 	if v.Settings.FeatureLevel >= model.IdempotencyShareLevel {
 		// The namespace is full once its records, stored and pending, take three times the memory that is still

@@ -24,10 +24,11 @@ type Authority struct {
 	// Reason is recorded with the revision, unless it is empty. It must pass CheckReason, and
 	// needs ReasonLevel.
 	Reason string
-	// Allow is called before each proposal and dry run, and its error refuses the write. It may rely on the
-	// access documents of the store and of the write's namespace. For the store's settings it may also rely on
-	// the strictest access mode of any document. If these change before the write is applied, Allow is called
-	// again. Nil allows everything.
+	// Allow is called before each proposal and dry run, and its error refuses the write. Nil allows everything.
+	//
+	// If the rules change before the write is applied, Allow is called again. The store detects only some
+	// changes, so Allow may rely only on these: the store's access document, the document of the write's
+	// namespace and, for a write of the store's settings, the strictest access mode of any document.
 	Allow func(*View) error
 }
 
@@ -52,8 +53,9 @@ func (a Authority) allow(v *View) error {
 	return a.checkLevel(v)
 }
 
-// authorize returns a view whose rules allow a command, and the permit from that view. This member may lag
-// behind a grant or a raised feature level, so it rechecks a denial after a read barrier.
+// authorize checks a command against the caller's Authority and the store's feature level. It returns the view
+// that allowed the command, and the permit to propose it with. This member may not have applied a recent grant
+// or a raised level yet. So after a denial it catches up with the leader (a read barrier), and checks once more.
 func (s *Store) authorize(ctx context.Context, namespace string, command []byte) (*View, logcmd.Permit, error) {
 	if err := s.awaitSetup(ctx); err != nil {
 		return nil, logcmd.Permit{}, err
@@ -82,8 +84,10 @@ func (s *Store) authorize(ctx context.Context, namespace string, command []byte)
 // from the rules.
 func (a Authority) permit(v *View, kind logcmd.Kind, namespace string) logcmd.Permit {
 	switch {
+	// The log can't hold permits yet. The zero permit adds nothing to the command.
 	case v.Settings.FeatureLevel < AccessLevel:
 		return logcmd.Permit{}
+	// AccessRevision is 0 if the store has never had access rules, and the write then needs no exemption.
 	case a.Allow == nil:
 		return logcmd.Permit{Author: a.Author, Exempt: v.AccessRevision != 0}
 	default:
@@ -98,7 +102,8 @@ func (s *Store) catchUpBriefly(ctx context.Context) bool {
 	return s.LeaderKnown() && s.barrier(ctx) == nil
 }
 
-// allowedView returns the view of a linear read if it allows a dry run.
+// allowedView returns the view of a linear read, and an error unless the caller's Authority allows the write in
+// that view.
 func (s *Store) allowedView(ctx context.Context) (*View, Standing, error) {
 	view, meta, err := s.View(ctx, ReadOptions{})
 	if err == nil {
@@ -108,8 +113,10 @@ func (s *Store) allowedView(ctx context.Context) (*View, Standing, error) {
 }
 
 // Exempt marks an encoded command as exempt from access rules, for a proposal that bypasses Store. Without the
-// mark, a write that an access document covers gets OutcomeAccessRace. It may still get that outcome if it races
-// with the store's first access change.
+// mark, a write that an access document covers gets OutcomeAccessRace.
+//
+// Exempt adds no mark if the command already has a permit, or if the store has had no access rules up to v. So
+// the command may still get that outcome if the store's first access change is applied before it.
 func (v *View) Exempt(command []byte) ([]byte, error) {
 	if len(command) > 0 && logcmd.Kind(command[0]) == logcmd.KindWithPermit {
 		return command, nil

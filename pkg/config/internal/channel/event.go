@@ -33,8 +33,11 @@ type Event struct {
 	Layers []string
 }
 
-// RolloutEvent returns the event for a change of a channel from old to next. Either may be nil. Call it before
-// Apply sets next.Rollout.Start, because 0 there marks a new rollout.
+// RolloutEvent returns the event for a change of a channel from old to next, at revision. old is nil for a new
+// channel, and next for a deleted one. The event has no Kinds if there is nothing to report.
+//
+// A rollout moves the channel's readers from its stable release to another. A new rollout has Start 0 until
+// Apply fills it in, so call RolloutEvent before that.
 func RolloutEvent(old, next *Channel, revision uint64) Event {
 	if next == nil {
 		return Event{}
@@ -42,6 +45,8 @@ func RolloutEvent(old, next *Channel, revision uint64) Event {
 	old = cmp.Or(old, &Channel{})
 	oldRollout, r := &old.Rollout, &next.Rollout
 	started := r.State != RolloutNone && r.Start == 0
+	// A rollout of the stable release is no event, unless it replaces a running rollout, or the channel was
+	// held, and so served no reader.
 	if started && r.Release == old.Stable && oldRollout.State != RolloutRunning && old.Held == "" {
 		return Event{} // Every reader has the release already.
 	}
@@ -72,15 +77,17 @@ func RolloutEvent(old, next *Channel, revision uint64) Event {
 	return e
 }
 
-// The kinds of channel events.
 const (
+	// PolicyEventKind is the kind of an event that creates or deletes a channel, or changes its policy.
 	PolicyEventKind = "policy"
 	// policyTextBytes limits each prefix and each list of names in Event.Policy.
 	policyTextBytes = 200
 )
 
-// WithPolicyChange adds to an event how a channel's policy changed. Either record may be nil.
-// History stores the text and the state hash covers it, so another wording needs a feature level.
+// WithPolicyChange adds to an event how a channel's policy changed. For a new channel (old is nil), it lists the
+// differences from the default policy. For a deleted one, next is nil.
+//
+// History stores the text, and all members must store the same bytes. So another wording needs a feature level.
 func WithPolicyChange(e Event, old, next *Channel) Event {
 	channel := next
 	switch {
@@ -98,7 +105,7 @@ func WithPolicyChange(e Event, old, next *Channel) Event {
 	if e.Policy == "" {
 		return e
 	}
-	if len(e.Kinds) == 0 { // The event is about no rollout.
+	if len(e.Kinds) == 0 { // Only the policy changed, so drop the fields about the rollout.
 		e = Event{Prefix: channel.Policy.Prefix, Channel: channel.Name, Policy: e.Policy}
 	}
 	e.Kinds = append(e.Kinds, PolicyEventKind)

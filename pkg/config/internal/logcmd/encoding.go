@@ -43,7 +43,8 @@ func Decode(data, valueBuffer []byte, level, maxLevel uint64) (Command, error) {
 	}
 	kind, version := Kind(data[0]), int(data[1])
 	row := &Table[kind]
-	// KindFirstLevel is valid in a store at level 1, but a program that knows only that level lacks it.
+	// KindFirstLevel raises the level of a new store, so Table must allow it at level 1. But programs that knew
+	// only level 1 didn't have it, so it is unknown to a member with that maxLevel.
 	if version == 0 || version > len(row.Layouts) || (kind == KindFirstLevel && maxLevel == model.FirstFeatureLevel) ||
 		row.Layouts[version-1].Level > level {
 		return nil, fmt.Errorf("%w: kind %d, version %d", model.ErrUnknownCommand, kind, version)

@@ -42,7 +42,8 @@ type WithMeta struct {
 	Command   []byte
 }
 
-// EncodeWithMeta wraps command with its metadata. If err isn't nil, it returns err instead.
+// EncodeWithMeta wraps command with its metadata. If err isn't nil, it returns err instead, so that callers can
+// write EncodeWithMeta(p.command()).
 func EncodeWithMeta(command []byte, meta WriteMeta, err error) ([]byte, error) {
 	if err != nil {
 		return nil, err
@@ -101,8 +102,8 @@ func (f *WithMeta) Check() error {
 // AccessScope implements Command.
 func (f *WithMeta) AccessScope() (string, bool) { return f.Namespace, true }
 
-// NeverValidated is a WriteMeta.Validated that matches no revision. A write with it and an idempotency key only
-// looks up the stored result of an earlier attempt.
+// NeverValidated is a WriteMeta.Validated that matches no revision. A write with it and an idempotency key is
+// never executed. It gets the stored result of an earlier attempt, or OutcomeSchemaRace if there is none.
 const NeverValidated = math.MaxUint64
 
 // AccessBasis identifies the version of the access rules that authorized a write. It ignores other namespaces'
@@ -115,9 +116,11 @@ type AccessBasis struct {
 	Scope uint64
 }
 
-// Permit records who made a write and which access rules allowed it. An unwrapped command has the zero permit.
-// So Apply rejects a write that was authorized below AccessLevel if the first access document for it was applied
-// in the meantime.
+// Permit records who made a write and which access rules allowed it. Apply refuses the write if Basis is no
+// longer the current version of those rules.
+//
+// A command without a WithPermit, such as one proposed below AccessLevel, has the zero permit. That matches only
+// while no access document covers the write, so the write can't slip past the first such document.
 type Permit struct {
 	Author string
 	Basis  AccessBasis

@@ -9,7 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// hasReleases reports whether the stable release and the candidate exist and can serve the policy.
+// hasReleases reports whether the releases that a channel serves exist, and hold all keys of its policy. Those
+// are its stable release, if it has one, and the release of a running rollout.
 func hasReleases(c *channel.Channel, releases []*mvcc.Release) bool {
 	covers := func(ref channel.ReleaseRef) bool {
 		r := mvcc.FindRelease(releases, ref.Name)
@@ -44,7 +45,8 @@ func (m *Machine) applySetChannel(f *logcmd.SetChannel) model.Result {
 	if result.Outcome != model.OutcomeApplied {
 		return result
 	}
-	// Unlike commitEmptyRevision, this doesn't wake the watchers of keys.
+	// Create a revision without keys. commitEmptyRevision would wake all watchers at each step of a rollout, so
+	// do its work here, and wake only the channel's watchers.
 	m.revision++
 	m.attachChannelEvent(old, next)
 	m.recordRevision(&mvcc.PackedRevision{})
@@ -76,7 +78,8 @@ func (m *Machine) stampChannel(c, old *channel.Channel) {
 	if r.State != channel.RolloutNone && r.Start == 0 {
 		r.Start, r.StartMillis, r.Starter = m.revision, m.current.stamp.TimeMillis, m.current.Author
 	}
-	// The same rollout has stopped waiting for approval, and not because it was withdrawn.
+	// Record when the wait for approval ended: the same rollout waited in old, and no longer does in c. A
+	// withdrawal also ends the wait, but is no approval.
 	if old.AwaitsApproval() && old.Rollout.Start == r.Start && !c.AwaitsApproval() &&
 		r.State != channel.RolloutWithdrawn {
 		r.ApprovedMillis = m.current.stamp.TimeMillis

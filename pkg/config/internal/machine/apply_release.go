@@ -50,17 +50,20 @@ func (m *Machine) applyMakeRelease(f *logcmd.MakeRelease) model.Result {
 	if result.Outcome != model.OutcomeApplied {
 		return result
 	}
-	// Authors' names are reference-counted, and the release may outlive the entries in history.
+	// Entries refer to their authors by ID, and a name is dropped with its last reference. The release may keep
+	// its entries after history has pruned them, so it takes its own references.
 	for _, p := range mvcc.ReleaseContent(r).Entries.Scan {
 		m.authors.Retain(p.Author())
 	}
 	return m.setReleases(ns, slices.Concat(ns.Releases, []*mvcc.Release{r}), r.Bytes())
 }
 
-// fillRelease adds the entries at r.Revision to a new release. It returns false if they exceed a limit. Each key
-// and each later change of it counts towards MaxChangeSteps, so the time doesn't depend on the size of history.
+// fillRelease adds the entries at r.Revision to a new release. It returns false if the release gets too large,
+// or the search takes more than MaxChangeSteps. Each key is a step, and so is each of its versions after
+// r.Revision. So a long history can't block Apply for long.
 func (m *Machine) fillRelease(r *mvcc.Release, ns *mvcc.Namespace) bool {
 	trees := []*mvcc.EntryTree{&ns.Entries}
+	// A key that is deleted now may have existed at an earlier revision.
 	if r.Revision < m.revision {
 		trees = append(trees, &ns.Tombstones)
 	}
@@ -76,8 +79,9 @@ func (m *Machine) fillRelease(r *mvcc.Release, ns *mvcc.Namespace) bool {
 			return false
 		}
 		if later != nil {
-			// The walk may omit values, so fetch the whole entry. Copy it, or the release would pin a whole
-			// journal block.
+			// p comes from history, and BeforeHead may have left out its value, so fetch the whole entry. That
+			// entry may be a slice of a buffer with many others. Copy it, or the release would keep the whole
+			// buffer in memory.
 			p = bytes.Clone(m.history.Journal.Before(later))
 		}
 		if p != nil && !p.Deleted() && !mvcc.AddToRelease(r, key, p) {

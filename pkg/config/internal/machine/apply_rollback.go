@@ -52,9 +52,12 @@ func (m *Machine) writeBack(f *logcmd.Rollback, release *mvcc.Release) model.Res
 	return result
 }
 
-// CheckRollbackBase returns OutcomeApplied if f.From is 0, or if the keys under the prefix still have the
-// content that they had at f.From. Otherwise it returns OutcomeConflict with the first changed key's revision,
-// or OutcomeTooLarge if there are too many keys to compare.
+// CheckRollbackBase checks that a rollback overwrites no change that its caller hasn't seen. f.From is the
+// revision that the caller reviewed, and revision is the store's.
+//
+// It returns OutcomeApplied if f.From is 0, or if the keys under the prefix still have the content that they had
+// at f.From. Otherwise it returns OutcomeConflict with the first changed key's revision, or OutcomeTooLarge if
+// there are too many keys to compare.
 func CheckRollbackBase(
 	ns *mvcc.Namespace, f *logcmd.Rollback, j *mvcc.Journal, revision uint64,
 ) (outcome model.Outcome, current uint64) {
@@ -81,6 +84,8 @@ func RollbackWrites(
 	f *logcmd.Rollback, release *mvcc.Release, j *mvcc.Journal, revision uint64,
 	next func(now, then *model.Entry) *model.Entry,
 ) (writes []mvcc.Write, ok bool) {
+	// For a revision, the journal can tell which keys have changed since. A release may be older than the
+	// journal, so all of its keys and all live keys under the prefix are compared.
 	var keys iter.Seq[string]
 	source, to := ns, f.To
 	if release == nil {
@@ -109,8 +114,9 @@ func RollbackWrites(
 	return writes, true
 }
 
-// applyRollbackToRelease restores a prefix from a release. A newer release of the same name counts as absent,
-// because the proposer validated other values. On success, Result.Current is the release's revision.
+// applyRollbackToRelease restores a prefix from a release. The proposer validated the values of the release that
+// f.CreateRevision identifies. If that release was deleted and its name reused, the new values are unchecked, so
+// the release counts as absent. On success, Result.Current is the release's revision.
 func (m *Machine) applyRollbackToRelease(f *logcmd.ReleaseRollback) model.Result {
 	r := mvcc.FindRelease(m.namespace(f.Namespace).AllReleases(), f.Release)
 	if r == nil || r.CreateRevision != f.CreateRevision || mvcc.CheckReleasePrefix(r, f.Namespace, f.Prefix) != nil {
@@ -129,6 +135,7 @@ func (m *Machine) applyRollbackToRelease(f *logcmd.ReleaseRollback) model.Result
 // applyRevert applies a revert. With OutcomeConflict, Result.Current is the first changed key's revision.
 func (m *Machine) applyRevert(f *logcmd.Revert) model.Result {
 	result := model.Result{Revision: m.revision}
+	// A revert restores entries of the revision before, so that one must be readable too.
 	if floor := m.history.Floor(f.Namespace); f.Revision <= floor {
 		result.Outcome, result.Current = model.OutcomePruned, floor
 		return result

@@ -23,8 +23,9 @@ func schemaQuotaBytes(a *mvcc.AttachedSchema) int64 {
 	return schemaOverheadBytes + int64(len(a.Prefix)+len(a.Document))
 }
 
-// applyAttachSchema attaches a schema, unless a value under its prefix was written after the proposer validated
-// the values.
+// applyAttachSchema attaches a schema. Apply parses no values, so the proposer has checked the stored ones
+// against the schema, up to revision m.current.validated. A value that was written under the prefix since then
+// is unchecked, and the command then fails with OutcomeSchemaRace.
 func (m *Machine) applyAttachSchema(f *logcmd.AttachSchema) model.Result {
 	ns := m.namespace(f.Namespace)
 	at, old := ns.Schema(f.Prefix)
@@ -116,8 +117,9 @@ func (m *Machine) noPutsSince(namespace, prefix string, since uint64) bool {
 	return true
 }
 
-// isValidationCurrent reports whether the current command was validated against the namespace's current schemas.
-// Deletes need no validation.
+// isValidationCurrent reports whether the proposer validated the writes against the namespace's current schemas,
+// or the writes are all deletes, which need no validation. For a write of keys, m.current.validated is the
+// SchemaRevision that the proposer saw.
 func (m *Machine) isValidationCurrent(ns *mvcc.Namespace, writes []mvcc.Write) bool {
 	return m.current.validated == mvcc.SchemaRevisionOf(ns) ||
 		!slices.ContainsFunc(writes, func(w mvcc.Write) bool { return !w.Next.Deleted() })

@@ -69,6 +69,7 @@ func (m *Machine) commit(namespace, reason string, growth int64, writes ...mvcc.
 			revision.Deletes = true
 		} else {
 			c.Before, _ = ns.Entries.Set(c.Key, c.After)
+			// If the key had been deleted, the put replaces its tombstone.
 			if c.Before == nil {
 				c.Before = m.removeTombstone(ns, c.Key)
 			}
@@ -76,7 +77,8 @@ func (m *Machine) commit(namespace, reason string, growth int64, writes ...mvcc.
 		m.authors.RetainChange(c)
 		m.changes.Add(ns.Name, c.Key)
 		revision.Bytes += c.QuotaBytes()
-		// History may keep a large replaced value as a delta. It was charged at its full size above.
+		// To save memory, history may keep a large replaced value as a delta: edits of an earlier version.
+		// Limits must not depend on that form, so the change was charged at its full size above.
 		version := m.history.Compact(ns.Name, c.Before)
 		c.Before, c.Delta = version.Head, version.Delta
 	}
@@ -118,8 +120,8 @@ func (m *Machine) recordRevision(r *mvcc.PackedRevision) {
 	m.current.added += r.Bytes
 }
 
-// addTombstone stores the tombstone of a deleted key. History is charged a namespace's overhead while the
-// namespace has tombstones.
+// addTombstone stores the tombstone of a deleted key. Tombstones keep a namespace in memory even without live
+// keys, when the quota no longer counts it. So history is charged a namespace's overhead while it has any.
 func (c *contents) addTombstone(ns *mvcc.Namespace, key string, tombstone mvcc.PackedEntry) {
 	if ns.Tombstones.Len() == 0 {
 		c.history.Bytes += model.NamespaceOverheadBytes

@@ -30,7 +30,8 @@ const (
 type idempotencyRecord struct {
 	// index is the log index of the write.
 	index uint64
-	// ageMillis is History.AgeMillis at that index.
+	// ageMillis is the time of the write by History.AgeMillis, a monotonic clock that is the same on all
+	// members.
 	ageMillis uint64
 	name      idempotencyKey
 	// fingerprint distinguishes a retry from another write with the same key.
@@ -124,15 +125,17 @@ func (m *Machine) applyWithMeta(index uint64, f *logcmd.WithMeta) model.Result {
 	name, fingerprint := idempotencyKey{f.Namespace, f.Idempotency}, [sha256.Size]byte(f.Fingerprint)
 	withAuthor := logcmd.FingerprintWithAuthor(fingerprint, m.current.Author)
 	if first := m.idempotency.byName[name]; first != nil {
-		// Also accept a fingerprint without an author: the record may predate AccessLevel.
+		// A record's fingerprint includes the author, so that no other caller gets its result. But records from
+		// before AccessLevel have no author, so the plain fingerprint matches too.
 		if first.fingerprint != withAuthor && first.fingerprint != fingerprint {
 			return model.Result{Outcome: model.OutcomeIdempotencyReused, Revision: m.revision}
 		}
 		return first.result
 	}
 	if f.Validated == logcmd.NeverValidated {
-		// The command only looks up a record, and there is none. It must not run, even if it would write no
-		// value. The proposer takes this outcome to mean that the write is not a retry.
+		// The proposer sends NeverValidated to ask only for a stored result, for example if the write violates a
+		// schema. There is none, so the command must not run, even if it would write no value. The proposer
+		// takes this outcome to mean that the write is not a retry.
 		return model.Result{Outcome: model.OutcomeSchemaRace, Revision: m.revision}
 	}
 	if m.idempotency.isFull(f.Namespace) {

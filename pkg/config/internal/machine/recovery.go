@@ -11,7 +11,8 @@ import (
 
 // applyRecover skips all revisions that lost members may have issued, and makes earlier history unreadable.
 func (m *Machine) applyRecover(f *logcmd.Recover) model.Result {
-	// The revision is at least the time in microseconds, which grows faster than any cluster writes.
+	// An earlier recovery, which this state may not know of, has jumped ahead too. The time in microseconds
+	// grows faster than any cluster writes, so it serves as a second lower bound.
 	next := max(m.revision+mvcc.RevisionGap, f.TimeMicros)
 	if next > model.MaxRevision {
 		// Only millions of recoveries can exhaust the revision numbers.
@@ -29,7 +30,8 @@ func (m *Machine) Reopen(timeMicros uint64) error {
 	if err := (&logcmd.Recover{TimeMicros: timeMicros}).Check(); err != nil {
 		return err
 	}
-	// Adding the idle time makes two restores of one backup start at different revisions.
+	// One backup may be restored twice, and the two clusters must not issue the same revisions. The time since
+	// the backup's last revision differs between the restores, so add it to the jump.
 	next := max(m.revision+mvcc.RevisionGap+m.idleMicros(timeMicros), timeMicros)
 	if next > model.MaxRevision {
 		return model.Invalidf("revision", "%d leaves no room for a new cluster's revisions", m.revision)

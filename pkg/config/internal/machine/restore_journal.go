@@ -102,8 +102,8 @@ func (r *frameReader) compactEntry(c *contents, namespace string, p mvcc.PackedE
 	return mvcc.Version{Head: bytes.Clone(p)}
 }
 
-// previous returns the version that p replaced, among the revisions read so far. link checks later that the
-// version has p's key.
+// previous returns the version that p replaced, or the zero Version if the revision that wrote p wasn't read. It
+// trusts p's revision and change index; linkEntry checks later that this change has p's key.
 func (r *frameReader) previous(p mvcc.PackedEntry) mvcc.Version {
 	at, found := findRevision(r.revisions, p.ModRevision())
 	if !found || p.ChangeIndex() >= uint64(len(r.revisions[at].Changes)) {
@@ -122,14 +122,17 @@ type linker struct {
 	replaced map[*mvcc.PackedChange]struct{}
 }
 
-// link sets After in each change, and moves the revisions into the journal. It starts with the live entries and
-// goes from the newest revision to the oldest, so it has seen a change's entry before it reaches the change.
+// link sets After in each change, and moves the revisions into the journal.
+//
+// The entry that a put wrote is either live, or the Before of a later change. So link starts with the live
+// entries, and then goes from the newest revision to the oldest. When it reaches a change, After must already be
+// set.
 func (r *frameReader) link(c *contents) error {
 	l := linker{contents: c, revisions: r.revisions, replaced: map[*mvcc.PackedChange]struct{}{}}
 	var err error
 	c.namespaces.Scan(func(_ string, ns *mvcc.Namespace) bool {
 		ns.Entries.Scan(func(key string, p mvcc.PackedEntry) bool {
-			err = l.link(ns, key, p)
+			err = l.linkEntry(ns, key, p)
 			return err == nil
 		})
 		return err == nil
@@ -142,7 +145,7 @@ func (r *frameReader) link(c *contents) error {
 		for at := range revision.Changes {
 			change := &revision.Changes[at]
 			if err = l.finishChange(ns, change); err == nil {
-				err = l.link(ns, change.Key, change.Before)
+				err = l.linkEntry(ns, change.Key, change.Before)
 			}
 			if err != nil {
 				return fmt.Errorf("%w, before revision %d", err, revision.Number)
@@ -153,12 +156,15 @@ func (r *frameReader) link(c *contents) error {
 		r.revisions[i] = nil // The journal copies small entries, and the originals become garbage.
 		c.history.Push(revision)
 	}
-	c.history.Journal.Seal() // Sealing drops the tail's written entries, which may lack their values here.
+	// The journal's last block normally serves reads from After. Here, After may come from a Before that is
+	// stored as a delta, and so lack its value.
+	c.history.Journal.Seal() // Sealing the block drops After.
 	return c.history.ResumePurges()
 }
 
-// link sets p as the After of the change that wrote it, if the snapshot has that change.
-func (l *linker) link(ns *mvcc.Namespace, key string, p mvcc.PackedEntry) error {
+// linkEntry sets p as the After of the change that wrote it. It does nothing if p is nil, or if that change was
+// pruned.
+func (l *linker) linkEntry(ns *mvcc.Namespace, key string, p mvcc.PackedEntry) error {
 	if p == nil || len(l.revisions) == 0 || p.ModRevision() < l.revisions[0].Number {
 		return nil
 	}

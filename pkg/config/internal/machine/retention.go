@@ -13,9 +13,12 @@ import (
 // PurgeSteps replaces mvcc.PruneSteps during a purge. It is larger, because a user is waiting.
 const PurgeSteps = 4096
 
-// prune removes revisions that are purged or exceed the retention limits. The work for one log index is bounded:
-// a fixed number of steps, and more only until it has freed as many bytes as the index added. So history never
-// exceeds its limit by more than one index can add, and no index has to clear a whole backlog.
+// prune removes revisions that are purged or exceed the retention limits.
+//
+// Pruning blocks Apply, so one log entry does only a fixed number of steps, one for each changed key, and leaves
+// any backlog to later entries. But large writes could then outpace it. So it continues past that number until
+// it has freed as many bytes as the entry added. History thus never grows beyond its limit by more than one
+// entry can add.
 func (m *Machine) prune() {
 	h := &m.history
 	stepLimit := mvcc.PruneSteps
@@ -27,8 +30,9 @@ func (m *Machine) prune() {
 		if !ok {
 			break
 		}
-		// Raise the floor of all namespaces, or of only r's. The revision of a restored backup (EndsGap) counts
-		// for all, because only that revision marks the numbers before it as skipped.
+		// Raise the floor of all namespaces, or of only r's. The restore of a backup skips revision numbers, and
+		// only the revision after that gap (EndsGap) shows this. Without it, the skipped numbers would look
+		// readable, so pruning it raises the floor of all namespaces.
 		if !namespaceOnly || r.EndsGap() {
 			h.Oldest = max(h.Oldest, r.Number)
 		} else if r.Number > h.Floors.Get(r.Namespace()) {
@@ -55,14 +59,16 @@ func (m *Machine) nextToPrune() (r mvcc.Revision, namespaceOnly, ok bool) {
 	aged := uint64(h.Journal.Length) > settings.HistoryRevisions &&
 		h.AgeMillis-first.AgeMillis > settings.HistoryAgeMillis
 	var share mvcc.HistoryShare
-	// A pending purge goes first. Next is the journal's first revision, if it is unreadable or too old. Above
-	// the size limit, the namespace with the most history loses a revision; below FloorLevel, the store's oldest
-	// goes.
 	switch namespace, purging := h.Purge.Namespaces.Min(); {
+	// A purge goes first.
 	case purging:
 		share, _ = h.Shares.ByName.Get(namespace)
+	// The store's oldest revision goes if it is already unreadable, or too old. Below FloorLevel, namespaces
+	// have no floors of their own, so it also goes if history is too large.
 	case first.Number <= h.Oldest, aged, full && settings.FeatureLevel < model.FloorLevel:
 		return first, false, true
+	// The namespace with the most history pays, so that a busy namespace can't push out the history of quiet
+	// ones.
 	case full:
 		share, _ = h.Shares.BySize.Max()
 	default:
@@ -95,9 +101,9 @@ func (m *Machine) dropTombstones(first mvcc.Revision) {
 	m.deleteIfEmpty(ns)
 }
 
-// applyPurge makes a namespace's history unreadable at once, and leaves its removal to prune. It raises the
-// floor to the namespace's last revision rather than the store's, so a reader who has seen that revision is not
-// disturbed.
+// applyPurge makes a namespace's history unreadable at once, and leaves its removal to prune. A watcher whose
+// position is below the floor must start again. So the floor rises only to the namespace's last revision, rather
+// than the store's, and a watcher that has seen all of the namespace's changes can continue.
 func (m *Machine) applyPurge(f *logcmd.Purge) model.Result {
 	h := &m.history
 	if share, ok := h.Shares.ByName.Get(f.Namespace); ok {
@@ -109,9 +115,11 @@ func (m *Machine) applyPurge(f *logcmd.Purge) model.Result {
 	return model.Result{Outcome: model.OutcomeApplied, Revision: m.revision, Current: h.Floor(f.Namespace)}
 }
 
-// endPurge records that the state lacks all purged history. It also clears the key in the cursor of the scrub
-// (the periodic hashing of the state), because snapshots hold that cursor, and it may name a purged key. The
-// scrub then repeats its current namespace, revision or release.
+// endPurge records the log index from which the state holds no purged history.
+//
+// The scrub, which hashes the state slice by slice, remembers the last key that it hashed. That may be a purged
+// key, and snapshots would keep its name. So endPurge clears it, and the scrub repeats its current namespace,
+// revision or release.
 func (m *Machine) endPurge() {
 	m.history.Purge.Index = m.index
 	if m.settings.FeatureLevel >= model.ScrubResetLevel {

@@ -109,14 +109,17 @@ func (s *scrubber) advance(to scrubCursor, bytes int) bool {
 	return s.hasBudget()
 }
 
+// hashLive hashes the live entries after the cursor.
 func (s *scrubber) hashLive() {
 	from := s.scrub
 	s.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
 		if ns.Entries.Len() == 0 {
+			// An empty namespace counts as an item too, so that a slice can't visit any number of them.
 			return s.advance(scrubCursor{namespace: name}, 0)
 		}
 		start := ""
 		if name == from.namespace && from.key != "" {
+			// This is the smallest string after the last hashed key.
 			start = from.key + "\x00"
 		}
 		ns.Entries.Ascend(start, func(key string, p mvcc.PackedEntry) bool {
@@ -128,6 +131,7 @@ func (s *scrubber) hashLive() {
 	})
 }
 
+// hashRules hashes settings and schemas. The store's settings come first, while the cursor names no namespace.
 func (s *scrubber) hashRules() {
 	from := s.scrub
 	if from.namespace == "" {
@@ -160,9 +164,11 @@ func (s *scrubber) hashRules() {
 	})
 }
 
+// hashJournal hashes the revisions in history. A slice may end within a revision.
 func (s *scrubber) hashJournal() {
 	from := s.scrub
 	for r := range s.history.Journal.From(from.at) {
+		// done counts r's hashed changes. If the last slice ended within r, it has hashed r's own fields too.
 		done := 0
 		if r.Number == from.at && from.key != "" {
 			done = 1 + r.IndexOf(from.key)

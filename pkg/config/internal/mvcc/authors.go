@@ -65,8 +65,10 @@ func (t *AuthorTable) Retain(id uint64) bool {
 	return ok
 }
 
-// RetainChange adds the references of a change. A live entry keeps its reference when it is replaced. A
-// tombstone gets its own only when it is replaced; until then, its revision holds one.
+// RetainChange counts the uses that a change adds. The entry of a put is counted when it is written, and keeps
+// that use when it moves into history. A tombstone isn't counted when it is written, because its revision has
+// the same author. But a replaced tombstone stays with the later change, and may outlive its own revision, so it
+// is counted then.
 func (t *AuthorTable) RetainChange(c *PackedChange) {
 	if len(t.Ids) == 0 {
 		return

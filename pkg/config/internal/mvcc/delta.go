@@ -66,11 +66,13 @@ func (p PackedEntry) AsDelta(previous Version) (Version, bool) {
 	}
 	u, _ := p.Unpack()
 	maxDeltaBytes := len(u.Value) / deltaDivisor
+	// A delta keeps its base in memory, so the base must not be much larger than the value that the limits
+	// count.
 	if len(r.base) > len(u.Value)+maxDeltaBytes {
 		return Version{}, false
 	}
-	// Each version differs more from the base. Once its edits exceed the run's average size, a new base is
-	// cheaper.
+	// Later versions tend to differ more from the base, so their edits grow. Once the edits would exceed the
+	// run's average bytes per version, it is cheaper to keep this version whole, as the base of a new run.
 	edits, ok := findEdits(r.base, u.Value, min(maxDeltaBytes, r.bytes/r.versions))
 	if !ok {
 		return Version{}, false
@@ -82,7 +84,8 @@ func (p PackedEntry) AsDelta(previous Version) (Version, bool) {
 }
 
 // MayHaveDelta reports whether an entry is large, and was written after the namespace's floor (its oldest
-// readable revision). Otherwise a delta could keep a purged value in memory.
+// readable revision). A delta keeps an earlier version in memory as its base. For an entry at or below the
+// floor, that version may have been purged, and must be freed.
 func (h *History) MayHaveDelta(namespace string, p PackedEntry) bool {
 	return len(p) >= deltaFromBytes && p.ModRevision() > h.Floor(namespace)
 }

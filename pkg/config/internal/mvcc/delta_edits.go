@@ -55,6 +55,8 @@ func findEdits(base, value []byte, limit int) ([]byte, bool) {
 	defer editFinders.Put(f)
 	f.index(base)
 	f.edits = f.edits[:0]
+	// Each round emits one edit, and cuts the bytes that it covers off value. copied is where the last copied
+	// part ends in base.
 	for copied := 0; len(value) > 0; {
 		remaining := limit - len(f.edits)
 		at, offset := f.nextMatch(base, value, copied, remaining)
@@ -78,6 +80,7 @@ func sharesSample(base, value []byte) bool {
 	if min(len(base), len(value)) < 4*sampleBytes {
 		return false
 	}
+	// Insertions and deletions shift a sample, so widen its search window by the difference in length.
 	surplus := len(base) - len(value)
 	for quarter := 1; quarter <= 3; quarter++ {
 		at := quarter * len(value) / 4
@@ -90,7 +93,8 @@ func sharesSample(base, value []byte) bool {
 	return false
 }
 
-// index fills offsets. Of equal parts the first wins, because it allows the longest copy.
+// index fills offsets. Of equal parts, the first allows the longest copy. So it goes backwards, and earlier
+// parts overwrite later ones.
 func (f *editFinder) index(base []byte) {
 	parts := len(base) / matchBytes
 	f.offsets = slices.Grow(f.offsets[:0], 2*parts)[:2*parts]
@@ -118,6 +122,8 @@ func (f *editFinder) nextMatch(base, value []byte, copied, reach int) (at, offse
 	last := min(len(value)-matchBytes, reach+matchBytes)
 	for ; at <= last; at++ {
 		wanted := value[at : at+matchBytes]
+		// Try the offset at which the base would continue if the new bytes replaced as many old ones, and then
+		// the table.
 		offset = min(copied+at, len(base)) // Many edits keep the length.
 		if !bytes.HasPrefix(base[offset:], wanted) {
 			offset = int(f.offsets[f.slot(wanted)])

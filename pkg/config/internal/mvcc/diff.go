@@ -61,9 +61,11 @@ func (s *Namespace) Keys(from string) iter.Seq[string] {
 }
 
 // DiffCandidates yields keys under a prefix in byte order, starting at from. They include all keys that differ
-// between the revisions after and upTo. It takes them from the journal if changedKeys stays within its limits,
-// and otherwise yields every key. This bounds the cost of starting an iteration, which a paged caller pays for
-// each page.
+// between the revisions after and upTo, but may include others, so the caller must compare the entries.
+//
+// The journal names the changed keys, but they must all be collected and sorted before the first is yielded, and
+// a paged caller pays that for each page. So if more than limit keys changed, or the revisions are too many to
+// scan, it yields every key under the prefix instead.
 func (s *Namespace) DiffCandidates(j *Journal, prefix, from string, after, upTo uint64, limit int) iter.Seq[string] {
 	if s == nil {
 		return func(func(string) bool) {}

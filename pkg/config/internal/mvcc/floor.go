@@ -2,8 +2,8 @@ package mvcc
 
 import "github.com/tidwall/btree"
 
-// PruneSteps bounds the pruning for a log entry that added no history, in changed keys. A revision is always
-// pruned completely.
+// PruneSteps is the number of key changes after which the pruning for one log entry stops, provided that it has
+// freed as many bytes as the entry added. It never stops within a revision.
 const PruneSteps = 256
 
 // MaxFloors limits the namespaces with their own floor (oldest readable revision). Above the limit, the lowest
@@ -40,12 +40,13 @@ func (h *History) HighestFloor() uint64 {
 	return max(h.Oldest, floor)
 }
 
-// ForgetFloors removes up to PruneSteps floors at or below Oldest. If more than MaxFloors higher floors remain,
-// it raises Oldest to the lowest of them.
+// ForgetFloors keeps the table of floors small. Oldest is the floor of all namespaces, so a namespace's own
+// floor at or below it has no effect. ForgetFloors removes up to PruneSteps of those. If more than MaxFloors
+// higher floors remain, it raises Oldest to the lowest of them, which a later call can then remove.
 func (h *History) ForgetFloors() {
 	if first, ok := h.Journal.First(); ok && first.Number <= h.Oldest {
-		// Revisions up to Oldest still await pruning. A purge among them needs its namespace's floor to know
-		// when it is done.
+		// Revisions up to Oldest still await pruning, and some may belong to a purge. History.Remove compares
+		// them with their namespace's own floor to see when that purge is done, so the floors must stay.
 		return
 	}
 	for range PruneSteps {

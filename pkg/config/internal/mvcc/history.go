@@ -39,7 +39,8 @@ func (h *History) Push(r *PackedRevision) {
 func (h *History) Remove(r Revision) {
 	h.Bytes -= r.bytes
 	h.Shares.remove(r)
-	// A purge of the namespace is done once no revision up to its floor is left.
+	// A purge raises the namespace's floor, and is done once all revisions up to that floor are removed. That is
+	// the case if r has no successor in the namespace (0), or the successor is above the floor.
 	if r.nextInNamespace == 0 || r.nextInNamespace > h.Floors.Get(r.Namespace()) {
 		h.Purge.Namespaces.Delete(r.Namespace())
 	}
@@ -114,7 +115,8 @@ type PurgeProgress struct {
 	Namespaces btree.Set[string]
 }
 
-// ResumePurges finds the pending namespaces of a restored state.
+// ResumePurges rebuilds Purge.Namespaces, which snapshots omit. Only a purge leaves revisions at or below a
+// namespace's own floor. So it returns ErrBadSnapshot if it finds some while no purge is pending.
 func (h *History) ResumePurges() error {
 	for namespace, floor := range h.Floors.ByName.Scan {
 		if share, ok := h.Shares.ByName.Get(namespace); ok && share.First <= floor {

@@ -7,18 +7,26 @@ import (
 	"github.com/tidwall/btree"
 )
 
-// Journal holds revisions in ascending order. New revisions are appended, and any revision may be removed. It
-// consists of a tree of full blocks, and a tail block for appends. Copies of the journal share blocks, so a
-// removal replaces its block.
+// Journal holds the revisions of history in ascending order. A revision has a change for each key that it wrote,
+// and the change keeps the entry that it replaced. Every entry names the revision and the index of the change
+// that wrote it, so a key's versions form a chain back through the journal.
+//
+// Revisions are stored in blocks of up to 64. New ones are appended to the tail block, which is sealed and moved
+// into a tree when it is full. Namespaces are pruned separately, so a revision may be removed from any block.
+// Readers use copies from Freeze, which share the blocks, so a removal replaces its block instead of changing
+// it.
 type Journal struct {
-	// full holds the full blocks by their first revision. Change it only through mutableBlocks.
-	full btree.Map[uint64, *block]
-	// shared is true while a frozen copy of the journal shares full.
+	// sealed holds all blocks but the tail, by the number of their first revision. Change it only through
+	// mutableBlocks.
+	sealed btree.Map[uint64, *block]
+	// shared is true while a copy from Freeze uses the same tree as sealed.
 	shared bool
 	// tail is the last block. It may be empty.
-	tail   block
+	tail block
+	// Length is the number of revisions.
 	Length int
-	// Authors resolves author IDs. Only the journal of a View has it.
+	// Authors maps the author IDs in revisions and entries to names. It is set only in the copies that readers
+	// get.
 	Authors *AuthorNames
 }
 
@@ -28,12 +36,13 @@ func (j *Journal) Freeze() Journal {
 	return *j
 }
 
-// mutableBlocks returns the tree of full blocks for writing. It first copies a shared tree.
+// mutableBlocks returns the tree of sealed blocks for writing. If readers share the tree, it first makes a
+// copy-on-write clone, so that they don't see the change.
 func (j *Journal) mutableBlocks() *btree.Map[uint64, *block] {
 	if j.shared {
-		j.full, j.shared = *j.full.Copy(), false
+		j.sealed, j.shared = *j.sealed.Copy(), false
 	}
-	return &j.full
+	return &j.sealed
 }
 
 // push adds a revision that is later than all others.
@@ -41,6 +50,7 @@ func (j *Journal) push(r *PackedRevision) {
 	if len(j.tail.revisions) >= blockRevisions || j.tail.bytes >= blockBytes {
 		j.Seal()
 	} else if len(j.tail.revisions) == 0 {
+		// The arguments are capacities for revisions and for changes. Expect one change in each revision.
 		j.tail = newBlock(blockRevisions, blockRevisions)
 	}
 	j.tail.add(r)
@@ -52,7 +62,7 @@ func (j *Journal) push(r *PackedRevision) {
 	}
 }
 
-// Seal turns the tail into a full block.
+// Seal moves the tail into the tree, in a compact form that takes no more revisions, and starts a new tail.
 func (j *Journal) Seal() {
 	if len(j.tail.revisions) == 0 {
 		return
@@ -62,31 +72,37 @@ func (j *Journal) Seal() {
 	j.tail = newBlock(len(j.tail.revisions), len(j.tail.keys))
 }
 
-// linkNextChange records, at the change that wrote p, which change replaced p.
+// linkNextChange records that the change at changeIndex of revision has replaced the entry p. A sealed block
+// doesn't keep the entries that its changes wrote. So the change that wrote p, unless it is pruned, gets a link
+// to the later change, which now holds p.
 func (j *Journal) linkNextChange(p PackedEntry, revision uint64, changeIndex int) {
 	if r, ok := j.Get(p.ModRevision()); ok {
-		r.block.next[r.first+int(p.ChangeIndex())].set(revision, uint32(changeIndex))
+		// next has an element for each change in the block, and r's changes start at r.firstChange.
+		r.block.next[r.firstChange+int(p.ChangeIndex())].set(revision, uint32(changeIndex))
 	}
 }
 
 // remove takes a revision out of the journal. r is invalid afterwards.
 func (j *Journal) remove(r Revision) {
 	j.Length--
+	// rest is a copy of the block. It usually still contains r, and only marks it in the bit mask removed.
+	// compact drops the marked revisions.
 	rest := r.block.without(r.Number)
 	if r.block == &j.tail {
 		j.tail = *rest
-		if rest.removed != 0 { // Only a store with little history prunes here.
+		if rest.removed != 0 { // Removals from the tail are rare, so compact it at once.
 			j.tail = rest.compact()
 		}
 		return
 	}
-	// The tree's key is the block's first revision, which may have changed.
-	full, first := j.mutableBlocks(), r.block.revisions[0].Number
+	// The tree's key is the block's first revision. If without has compacted the block, it may be empty or start
+	// at a later revision, and the old key must go.
+	sealed, first := j.mutableBlocks(), r.block.revisions[0].Number
 	if len(rest.revisions) == 0 || rest.revisions[0].Number != first {
-		full.Delete(first)
+		sealed.Delete(first)
 	}
 	if len(rest.revisions) > 0 {
-		full.Set(rest.revisions[0].Number, rest)
+		sealed.Set(rest.revisions[0].Number, rest)
 	}
 }
 
@@ -95,30 +111,32 @@ func (j *Journal) First() (r Revision, ok bool) {
 	if j.Length == 0 {
 		return Revision{}, false
 	}
-	_, b, ok := j.full.Min()
+	_, b, ok := j.sealed.Min()
 	if !ok {
 		b = &j.tail
 	}
-	// The lowest clear bit of removed is the first revision that the block still holds.
-	return b.at(bits.TrailingZeros64(^b.removed)), true
+	// Bit i of removed is set if the block's revision i was removed. So the lowest clear bit is the first that
+	// is left.
+	return b.revisionAt(bits.TrailingZeros64(^b.removed)), true
 }
 
 // Get returns a revision by its number, if it is in the journal.
 func (j *Journal) Get(number uint64) (r Revision, ok bool) {
-	b := j.block(number)
+	b := j.blockFor(number)
 	at, found := b.find(number)
 	if !found || !b.holds(at) {
 		return Revision{}, false
 	}
-	return b.at(at), true
+	return b.revisionAt(at), true
 }
 
-// block returns the only block that can hold a revision.
-func (j *Journal) block(number uint64) *block {
+// blockFor returns the only block that can hold a revision: the last that starts at or before number. If there
+// is none, it returns the tail, in which the caller won't find the revision.
+func (j *Journal) blockFor(number uint64) *block {
 	b := &j.tail
 	if len(b.revisions) == 0 || number < b.revisions[0].Number {
-		j.full.Descend(number, func(_ uint64, full *block) bool {
-			b = full
+		j.sealed.Descend(number, func(_ uint64, sealed *block) bool {
+			b = sealed
 			return false
 		})
 	}
@@ -126,10 +144,12 @@ func (j *Journal) block(number uint64) *block {
 }
 
 // Before returns the entry that p replaced. That is a tombstone if the key had been deleted, or nil if history
-// has no earlier version.
+// has no earlier version. A large value may be stored as a delta (edits of an earlier version), and is then
+// rebuilt.
 func (j *Journal) Before(p PackedEntry) PackedEntry { return j.previous(p).Materialize() }
 
-// BeforeHead is like Before, but the entry may lack its value. Use it to skip versions cheaply.
+// BeforeHead is like Before, but doesn't rebuild a value that is stored as a delta, so the entry may lack its
+// value. Use it to skip versions cheaply.
 func (j *Journal) BeforeHead(p PackedEntry) PackedEntry { return j.previous(p).Head }
 
 // previous is like Before, but returns the stored form, which may be a delta.
@@ -146,13 +166,13 @@ func (j *Journal) From(number uint64) iter.Seq[Revision] {
 		if j.Length == 0 {
 			return
 		}
-		// The block that the number is in may begin before it.
+		// number may lie in the middle of a block, so first find the key at which that block begins.
 		begin, more := number, true
-		j.full.Descend(number, func(first uint64, _ *block) bool {
+		j.sealed.Descend(number, func(first uint64, _ *block) bool {
 			begin = first
 			return false
 		})
-		j.full.Ascend(begin, func(_ uint64, b *block) bool {
+		j.sealed.Ascend(begin, func(_ uint64, b *block) bool {
 			more = b.visit(number, yield)
 			return more
 		})
@@ -166,7 +186,7 @@ func (j *Journal) From(number uint64) iter.Seq[Revision] {
 func (b *block) visit(number uint64, yield func(Revision) bool) bool {
 	at, _ := b.find(number)
 	for ; at < len(b.revisions); at++ {
-		if b.holds(at) && !yield(b.at(at)) {
+		if b.holds(at) && !yield(b.revisionAt(at)) {
 			return false
 		}
 	}
@@ -176,17 +196,18 @@ func (b *block) visit(number uint64, yield func(Revision) bool) bool {
 // Between walks over the revisions between two numbers, both excluded, newest first.
 func (j *Journal) Between(after, before uint64) iter.Seq[Revision] {
 	return func(yield func(Revision) bool) {
+		// visit is also the tree's callback. It ignores the tree's key, so the call for the tail passes 0.
 		visit := func(_ uint64, b *block) bool {
 			end, _ := b.find(before)
 			for at := end - 1; at >= 0; at-- {
-				if r := b.at(at); r.Number <= after || (b.holds(at) && !yield(r)) {
+				if r := b.revisionAt(at); r.Number <= after || (b.holds(at) && !yield(r)) {
 					return false
 				}
 			}
 			return true
 		}
 		if j.Length > 0 && visit(0, &j.tail) {
-			j.full.Descend(before, visit)
+			j.sealed.Descend(before, visit)
 		}
 	}
 }

@@ -8,18 +8,18 @@ import (
 )
 
 const (
-	// A block is full once it reaches either of these limits. blockRevisions can't exceed the 64 bits of
+	// A block is sealed once it reaches either of these limits. blockRevisions can't exceed the 64 bits of
 	// block.removed.
 	blockRevisions = 64
 	blockBytes     = 64 << 10
-	// maxJoinedBytes limits the replaced entries that a full block copies into one buffer.
+	// maxJoinedBytes limits the replaced entries that a sealed block copies into one buffer.
 	maxJoinedBytes = 1 << 20
 )
 
-// block stores a range of revisions in columns. The columns are append-only, so a copy of the block doesn't see
-// later revisions.
+// block stores a range of the journal's revisions in columns: one slice for each field of their changes. The
+// columns are append-only, so a reader's copy of the block doesn't see later revisions.
 //
-// A store has thousands of full blocks, which the garbage collector scans every few seconds. So sealedCopy
+// A store has thousands of sealed blocks, which the garbage collector scans every few seconds. So sealedCopy
 // reduces a typical block to a few allocations, with pointers only to keys and names.
 type block struct {
 	revisions []blockRevision
@@ -33,15 +33,16 @@ type block struct {
 	next    []nextChange
 	// names holds the namespaces and the reasons, each once.
 	names []string
-	// after and before hold each change's PackedChange.After and Before. A full block drops after, because each
-	// written entry is either live or the before of the key's next change.
+	// after holds the entry that each change wrote, and before the entry that it replaced. Each written entry is
+	// also either the key's current entry, or the before of its next change. So a sealed block drops after, and
+	// finds those entries through next.
 	after, before []PackedEntry
 	// replaced holds the concatenated entries of before, once joinBefore has set before to nil.
 	replaced []byte
 	// ends holds the end offset of each entry in replaced.
 	ends []uint32
-	// deltas holds each change's delta or nil, up to the last change with a delta. The replaced entry of a
-	// change with a delta lacks its value.
+	// deltas holds the large replaced values that are stored as edits of an earlier version. The replaced entry
+	// of such a change lacks its value. Other changes have nil, and the slice ends with the last delta.
 	deltas []*Delta
 }
 
@@ -55,8 +56,9 @@ type blockRevision struct {
 	Author uint64
 	// bytes is the size that counts towards the history limit.
 	bytes int64
-	// first is the index of the revision's first change in the block's columns. Changes is their number.
-	first, Changes int
+	// firstChange is the index of the revision's first change in the block's columns. Changes is the number of
+	// its changes.
+	firstChange, Changes int
 	// namespaceAt and reasonAt are indexes into block.names.
 	namespaceAt, reasonAt uint8
 	// Deletes is true if any change deleted its key.
@@ -90,8 +92,9 @@ func newBlock(revisions, changes int) block {
 func (b *block) add(r *PackedRevision) {
 	b.revisions = append(b.revisions, blockRevision{
 		Number: r.Number, TimeMillis: r.TimeMillis, AgeMillis: r.AgeMillis, Author: r.Author, bytes: r.Bytes,
-		first: len(b.keys), Changes: len(r.Changes), namespaceAt: b.internName(r.Namespace), reasonAt: b.internName(r.Reason),
-		Deletes: r.Deletes,
+		firstChange: len(b.keys), Changes: len(r.Changes), namespaceAt: b.internName(r.Namespace),
+		reasonAt: b.internName(r.Reason),
+		Deletes:  r.Deletes,
 	})
 	b.bytes += r.Bytes
 	for i := range r.Changes {
@@ -127,9 +130,9 @@ func (b *block) internName(name string) uint8 {
 // holds reports whether the revision at an index is still in the journal.
 func (b *block) holds(at int) bool { return b.removed&(1<<at) == 0 }
 
-// without returns a copy that lacks a revision. The copy only marks it as removed, until
-// removed revisions are more than a quarter of the bytes. So a removal has a constant
-// average cost.
+// without returns a copy of the block that lacks a revision. Rebuilding the columns for each removal would be
+// slow, so the copy shares them, and only marks the revision as removed. They are rebuilt once removed revisions
+// exceed a quarter of the bytes, which gives a removal a constant average cost.
 func (b *block) without(number uint64) *block {
 	at, _ := b.find(number)
 	rest := *b
@@ -152,10 +155,10 @@ func (b *block) compact() block {
 	rest := newBlock(revisions, changes)
 	for at := range b.revisions {
 		if b.holds(at) {
-			rest.copyRevision(b.at(at))
+			rest.copyRevision(b.revisionAt(at))
 		}
 	}
-	// Keep the form of b: a full block has no after, and may have joined its before.
+	// Keep the form of b: a sealed block has no after, and may have joined its before.
 	if b.after == nil {
 		rest.after = nil
 	}
@@ -168,7 +171,8 @@ func (b *block) compact() block {
 // copyRevision adds a revision of another block.
 func (b *block) copyRevision(r Revision) {
 	copied := *r.blockRevision
-	copied.first, copied.namespaceAt, copied.reasonAt = len(b.keys), b.internName(r.Namespace()), b.internName(r.Reason())
+	copied.firstChange, copied.namespaceAt, copied.reasonAt =
+		len(b.keys), b.internName(r.Namespace()), b.internName(r.Reason())
 	b.revisions = append(b.revisions, copied)
 	b.bytes += r.bytes
 	for changeIndex := range r.Changes {
@@ -176,19 +180,21 @@ func (b *block) copyRevision(r Revision) {
 			append(b.before, r.beforeHead(changeIndex))
 		b.addDelta(r.Replaced(changeIndex).Delta)
 		if r.block.after != nil {
-			b.after = append(b.after, r.block.after[r.first+changeIndex])
+			b.after = append(b.after, r.block.after[r.firstChange+changeIndex])
 		}
-		next := &r.block.next[r.first+changeIndex]
+		next := &r.block.next[r.firstChange+changeIndex]
 		b.next = append(b.next, nextChange{})
 		b.next[len(b.next)-1].set(next.revision.Load(), next.changeIndex.Load())
 	}
 }
 
-// sealedCopy returns the compact form of a full block.
+// sealedCopy returns the compact form of a full block. It drops after and, if the replaced entries are small,
+// joins them into one buffer.
 func (b *block) sealedCopy() *block {
 	full := *b
 	full.after = nil
-	// A large entry may be the base of deltas. Joining would duplicate it, or let a delta pin the whole buffer.
+	// Deltas point to the memory of a large entry, their base. If that entry were joined, existing deltas would
+	// keep the original alive as a duplicate, and new deltas would keep the whole buffer alive.
 	hasLarge := slices.ContainsFunc(b.before, func(p PackedEntry) bool { return len(p) >= deltaFromBytes })
 	if !hasLarge && full.beforeBytes() <= maxJoinedBytes {
 		full.joinBefore()
@@ -226,8 +232,8 @@ func (b *block) find(number uint64) (at int, found bool) {
 	return sort.Find(len(b.revisions), func(i int) int { return cmp.Compare(number, b.revisions[i].Number) })
 }
 
-// at returns the revision at an index of the block.
-func (b *block) at(at int) Revision { return Revision{&b.revisions[at], b} }
+// revisionAt returns the revision at an index of the block.
+func (b *block) revisionAt(at int) Revision { return Revision{&b.revisions[at], b} }
 
 // Revision refers to a revision in a journal. It is valid until the journal changes.
 type Revision struct {
@@ -242,15 +248,15 @@ func (r Revision) Namespace() string { return r.block.names[r.namespaceAt] }
 func (r Revision) Reason() string { return r.block.names[r.reasonAt] }
 
 // Key returns the key of a change.
-func (r Revision) Key(changeIndex int) string { return r.block.keys[r.first+changeIndex] }
+func (r Revision) Key(changeIndex int) string { return r.block.keys[r.firstChange+changeIndex] }
 
 // IndexOf returns the index of a key's change within the revision, or -1.
 func (r Revision) IndexOf(key string) int {
-	return slices.Index(r.block.keys[r.first:r.first+r.Changes], key)
+	return slices.Index(r.block.keys[r.firstChange:r.firstChange+r.Changes], key)
 }
 
 // Deleted reports whether a change deleted its key.
-func (r Revision) Deleted(changeIndex int) bool { return r.block.deleted[r.first+changeIndex] }
+func (r Revision) Deleted(changeIndex int) bool { return r.block.deleted[r.firstChange+changeIndex] }
 
 // Before returns the entry that a change replaced. That is a tombstone if the key had been deleted, or nil if
 // history has no earlier version.
@@ -259,7 +265,7 @@ func (r Revision) Before(changeIndex int) PackedEntry { return r.Replaced(change
 // Replaced is like Before, but returns the stored form, which may be a delta.
 func (r Revision) Replaced(changeIndex int) Version {
 	v := Version{Head: r.beforeHead(changeIndex)}
-	if at := r.first + changeIndex; at < len(r.block.deltas) {
+	if at := r.firstChange + changeIndex; at < len(r.block.deltas) {
 		v.Delta = r.block.deltas[at]
 	}
 	return v
@@ -267,7 +273,7 @@ func (r Revision) Replaced(changeIndex int) Version {
 
 // beforeHead is like Before, but the entry may lack its value. It never allocates.
 func (r Revision) beforeHead(changeIndex int) PackedEntry {
-	at := r.first + changeIndex
+	at := r.firstChange + changeIndex
 	if r.block.before != nil {
 		return r.block.before[at]
 	}

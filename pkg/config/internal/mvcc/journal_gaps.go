@@ -21,6 +21,7 @@ func (r Revision) EndsGap() bool {
 // CheckSkipped returns a PrunedError for a revision between oldest and newest that the restore
 // of a backup skipped.
 func (j *Journal) CheckSkipped(oldest, newest, revision uint64) error {
+	// A gap has at least RevisionGap numbers, so a shorter history contains none.
 	if newest-oldest < RevisionGap || revision <= oldest || revision >= newest {
 		return nil
 	}

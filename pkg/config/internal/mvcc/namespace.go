@@ -88,8 +88,10 @@ func (s *Namespace) LastVersion(j *Journal, key string, revision uint64) PackedE
 	if p == nil || p.ModRevision() <= revision {
 		return p
 	}
-	// Search in both directions at once. Following the key's versions backwards is fast if the key rarely
-	// changes. Scanning the journal forwards for the key's next change is fast if it changes often.
+	// The key has changed since revision, and there are two ways to find its entry. One scans the journal
+	// forwards to the key's first later change, which replaced that entry; this is fast if the key changes
+	// often. The other follows the key's versions backwards from p; this is fast if it rarely changes. The loop
+	// takes one step of each in turn.
 	for r := range j.From(revision + 1) {
 		for changeIndex := range r.Changes {
 			if r.Key(changeIndex) == key && r.Namespace() == s.Name {
@@ -118,10 +120,12 @@ func (s *Namespace) WrittenVersion(j *Journal, r Revision, changeIndex int) Vers
 	// Only the journal's last block keeps written entries. Otherwise the entry is the one that the key's next
 	// change replaced or, without such a change, the key's current entry.
 	if r.block.after != nil {
-		return Version{Head: r.block.after[r.first+changeIndex]}
+		return Version{Head: r.block.after[r.firstChange+changeIndex]}
 	}
-	next := &r.block.next[r.first+changeIndex]
-	// If the next change came after j was frozen, Get doesn't find it, and s still holds the entry.
+	next := &r.block.next[r.firstChange+changeIndex]
+	// next links to the key's next change, and its revision is 0 if there is none. A reader's j and s are
+	// frozen, but share the link with the writer. If the link is newer than they are, Get finds nothing, and s
+	// still holds the entry.
 	if later, ok := j.Get(next.revision.Load()); ok {
 		return later.Replaced(int(next.changeIndex.Load()))
 	}

@@ -93,7 +93,9 @@ func (r *Release) CanServe(policy *channel.Policy) bool {
 			return false
 		}
 	}
-	// A release of a narrower prefix could be deleted by callers without permissions on the channel.
+	// The right to delete a release depends on its prefix. If that prefix were narrower than the channel's,
+	// callers without permissions on the channel could delete the release. So it must contain the channel's
+	// prefix.
 	return strings.HasPrefix(policy.Prefix, r.Prefix)
 }
 

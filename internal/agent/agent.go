@@ -14,6 +14,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file has the agent's main loop. The agent reads a document (the configuration that the store has rendered),
+// and delivers it to a program as files or environment variables. It can save a copy on disk, to start from while
+// the store is down. With --channel, the document may be a candidate: a new release that a rollout tries out on
+// some readers, and withdraws if they reject it.
+
 // ErrUnavailable means that neither the store nor a copy gave a document at the start.
 var ErrUnavailable = errors.New("the store is unavailable and there is no usable copy")
 
@@ -59,7 +64,8 @@ type Agent struct {
 	// accepted is the document of current.
 	accepted version
 	// lastLayers describes the last accepted document that wasn't a rollout's candidate. Before the first
-	// document, it describes the newest copy. prepare rejects a document that has lost one of these layers.
+	// document, it describes the newest copy. prepare rejects a document that has lost one of these layers (the
+	// keys under --prefix, or under an --overlay).
 	lastLayers layerSummary
 	// pending is the newest document, until it is applied and saved.
 	pending version
@@ -150,6 +156,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 		return 0, fmt.Errorf("--status: %w", err)
 	}
 	defer closeStatus()
+	// As PID 1, the agent must reap orphaned processes. Reaping starts now, and stops on return.
 	defer a.processes.reapOrphans()()
 
 	var tasks sync.WaitGroup
@@ -170,6 +177,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 		return 0, nil
 	}
 	if len(a.options.Program) > 0 {
+		// Let the program take the terminal's foreground until Run returns.
 		defer a.terminal.lend(a.program.Load)()
 	}
 	if err := a.startProgram(); err != nil {
@@ -177,7 +185,9 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 		return 0, err
 	}
 	a.resetHealth()
-	// The last run may have found no process to signal.
+	// With --pid-file, a document counts as accepted only once that file names a process. A scheduled
+	// --on-change will check that. Otherwise check it now, because the last run may have found no process to
+	// signal.
 	a.awaitsProcess = a.options.PIDFile != "" && a.nextNotify.due == nil
 	a.detectProgramStart()
 	if a.destination != nil {
@@ -222,6 +232,7 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 			a.reportAction(err)
 			a.nextNotify.retryIf(err != nil)
 			a.resetHealth()
+			// A failed restart leaves no program running, so the agent exits. Other actions are retried.
 			if err != nil && a.action.restart {
 				a.failToStart()
 				return 1
@@ -236,11 +247,13 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 // receive handles one result of reading the store. It applies a new document at once, or schedules that for
 // after --settle. It returns the error of the read, or why the document was rejected.
 func (a *Agent) receive(ctx context.Context, r readResult) error {
+	// After a 401 or 403, drop the pending document, and forbid a start from a copy.
 	if isDenial(r.err) {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
 		a.status.report("copy", a.copies.deny(r.err))
 	}
 	origin := fromStore
+	// A local read comes from one member without a quorum, and may be older than the agent's copy.
 	if r.local {
 		origin = fromLocal
 		r.err = a.checkLocal(r.document)
@@ -259,6 +272,7 @@ func (a *Agent) receive(ctx context.Context, r readResult) error {
 		return errCrashed
 	}
 	a.pending, a.nextApply = document, schedule{}
+	// --settle waits for a pause in a burst of changes. The first document is never delayed.
 	if a.options.Settle == 0 || a.current == nil {
 		return a.applyPending(ctx)
 	}
@@ -279,6 +293,7 @@ func (a *Agent) applyPending(ctx context.Context) error {
 		a.status.report("copy", saveErr)
 	})
 	a.status.report("document", err)
+	// Report the document as rejected, unless the agent's shutdown caused the failure. A copy gets no verdict.
 	fromMember := a.pending.origin == fromStore || a.pending.origin == fromLocal
 	if err != nil && ctx.Err() == nil && fromMember {
 		a.tracker.Refuse(a.pending.etag)

@@ -10,18 +10,24 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A version is a document and where it came from: the store, a local read, the copy or the fallback.
+// A version is a document (the rendered configuration), and where it came from.
 type version struct {
+	// Copy holds the document's bytes and metadata, whatever its origin.
 	*client.Copy
+	// origin is fromStore or fromLocal for a read of the store, and "copy" or "fallback" for a file on disk.
 	origin string
 	// etag is empty unless the document came from the store.
 	etag string
-	// candidate is set while a rollout may still withdraw the document.
+	// candidate is set if the document belongs to a release that is still being rolled out, and may be
+	// withdrawn.
 	candidate bool
 }
 
-// apply makes a document current, unless it is rejected. It calls save between the
-// check and the rename, so that a crash never leaves a copy older than the file.
+// apply validates a document, delivers it, schedules --on-change and updates the status.
+//
+// save writes the copy from which the next run can start without the store. It is called after --check has
+// passed, and before the program can see the document. If it were called later, a crash could leave the copy
+// older than the delivered file, and the next run would undo the change.
 func (a *Agent) apply(ctx context.Context, document version, save func()) error {
 	next, err := a.prepare(document)
 	changed := false
@@ -46,9 +52,12 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 	if changed {
 		a.resetHealth()
 	}
+	// From now on, the agent's reports to the store describe the program's health with this document.
 	a.tracker.Use(document.verdictDocument())
 	a.current = next
 	a.accepted = document
+	// prepare rejects a document that has lost one of lastLayers. A candidate may be withdrawn, so later
+	// documents need not keep the layers that it added.
 	if !document.candidate {
 		a.lastLayers = layersOf(document.Copy)
 	}
@@ -104,8 +113,9 @@ func (a *Agent) deliver(ctx context.Context, next *content, save func()) (change
 			return a.markChange()
 		})
 	}
+	// There is nothing to write: the content becomes environment variables (the destination is nil), or the
+	// destination already has it. Another process may have written it there, so new content is still checked.
 	path := ""
-	// The destination already has the content. Another process may have written it, so it is still checked.
 	if a.destination != nil {
 		path = a.destination.path()
 	}
@@ -118,6 +128,7 @@ func (a *Agent) deliver(ctx context.Context, next *content, save func()) (change
 	if a.destination == nil {
 		return isNew, nil
 	}
+	// If the agent's first document is already in the destination, nothing has changed for the program.
 	return isNew && a.current != nil, a.destination.ensureMode(next)
 }
 

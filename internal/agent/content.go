@@ -12,31 +12,49 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// A document is merged from layers: the keys under --prefix (the base), and then those under each --overlay.
-// With --key, only the files of that name are merged, and the stored keys that supply them are the sources.
+// This file validates a document (the configuration that the store has rendered), and converts it for the
+// program.
+//
+// The store merges a document from layers: the keys under --prefix, such as base/, and then those under each
+// --overlay, such as prod/. With --key app.yaml, it merges only base/app.yaml and prod/app.yaml. Those of them
+// that exist are the document's sources. If a layer or source is deleted by accident, the rest still renders,
+// but with wrong values. So the agent compares each document with the last accepted one, and rejects such a
+// loss.
+//
+// A document arrives as a client.Copy, which has several fields with similar names:
+//
+//   - Source holds the request's options, and Source.Keys the values of --key.
+//   - Keys holds the number of keys in each layer, starting with --prefix. Older nodes leave it empty.
+//   - Sources lists the document's sources.
 
-// These limits keep a restart from failing in execve, after the old program has stopped.
+// The kernel refuses to start a program whose environment is too large. In a restart, that would show only after
+// the old program has stopped. So the agent rejects a document above these limits beforehand.
 const (
+	// variableBytesMax is Linux's limit for one NAME=value, without the terminating zero byte.
 	variableBytesMax    = 128<<10 - 1
 	environmentBytesMax = 512 << 10
-	// variableOverhead is a variable's pointer and terminator.
+	// variableOverhead is what each variable takes besides its text: an 8-byte pointer and a zero byte.
 	variableOverhead = 9
 )
 
 // content is a document in the form in which the program gets it.
 type content struct {
+	// data is the document, or the output of --template.
 	data []byte
-	// variables are NAME=value pairs. They are nil if data goes to a file.
+	// variables holds data as NAME=value pairs, if the program gets it as its environment. Otherwise it is nil.
 	variables []string
-	// files are the content of data for --to-dir.
+	// files holds data split into files, for --to-dir.
 	files []client.TreeFile
 }
 
 // prepare validates a document and converts it to content.
 func (a *Agent) prepare(v version) (*content, error) {
 	d, previous := v.Copy, a.lastLayers
+	// A channel serves a stable release, and tries out a new one as a candidate. If a release adds a source and
+	// is then rolled back, the stable release lacks that source again. The agent must follow the rollback, so on
+	// a channel it compares only candidates.
 	if a.options.Render.Channel != "" && !v.candidate {
-		previous = layerSummary{} // Skip the comparison: a withdrawal or undo must be able to remove a source that was added.
+		previous = layerSummary{} // An empty summary has nothing that could be lost.
 	}
 	err := previous.check(d)
 	if err != nil {
@@ -49,13 +67,17 @@ func (a *Agent) prepare(v version) (*content, error) {
 		c.data, err = executeTemplate(a.template, d.Document)
 	case format == client.FormatTree:
 		c.files, err = client.DecodeTree(d.Document)
+	// Without --to or --to-dir, the document becomes the program's environment.
 	case a.destination == nil:
 		c.variables, err = parseVariables(d.Document)
+	// In the remaining cases, the variables go to a file unchanged, and are only validated. Both checks reject
+	// reserved names, such as PATH and LD_PRELOAD.
 	case format == client.FormatEnv:
 		_, err = document.ParseEnv(d.Document)
 	case format == client.FormatDotenv, format == client.FormatEnvFile:
 		err = checkNames(format, d.Document)
 	}
+	// With --key, the sources may all still exist but have been emptied, which checkNothingLost doesn't detect.
 	if err == nil && previous.hasVariables && len(d.Source.Keys) > 0 && !hasVariables(d) {
 		err = errors.New("the files of --key no longer have any field; restore them, or restart the agent without its copies to go on without variables")
 	}
@@ -70,7 +92,7 @@ func (a *Agent) prepare(v version) (*content, error) {
 type layerSummary struct {
 	// keyCounts counts the keys in each layer.
 	keyCounts []int
-	// sources has the keys that --key found.
+	// sources lists the document's sources. It is empty without --key.
 	sources []string
 	// hasVariables is set if the document had any variables.
 	hasVariables bool
@@ -78,12 +100,14 @@ type layerSummary struct {
 
 func layersOf(d *client.Copy) layerSummary { return layerSummary{d.Keys, d.Sources, hasVariables(d)} }
 
+// hasVariables reports whether a document has a format of NAME=value lines, and isn't empty.
 func hasVariables(d *client.Copy) bool {
 	return document.Format(d.Source.Format).HasVariables() && len(bytes.TrimSpace(d.Document)) > 0
 }
 
-// warnOfUnusedNames warns of a --prefix, --overlay or --key that adds nothing, and may be misspelled. Newer
-// nodes send the same warning. It isn't an error, because an environment may have no differences yet.
+// warnOfUnusedNames warns of a --prefix, --overlay or --key that matches no stored key, and so may be
+// misspelled. That isn't an error, because an overlay such as prod/ may have nothing to override yet. Newer
+// nodes send the same warning, which Warn logs only once.
 func (a *Agent) warnOfUnusedNames(d *client.Copy) {
 	coverage := document.Coverage{
 		Prefix:   d.Source.Prefix,
@@ -97,7 +121,9 @@ func (a *Agent) warnOfUnusedNames(d *client.Copy) {
 	}
 }
 
-// check rejects a document that has lost a source, its base or an overlay.
+// checkNothingLost compares a document with the previous one. With --key, it returns an error if a previous
+// source is gone. Without --key, it returns an error if --prefix has no keys, or if an overlay has lost all its
+// keys.
 func (previous layerSummary) check(d *client.Copy) error {
 	if len(d.Source.Keys) > 0 {
 		for _, source := range previous.sources {
@@ -107,11 +133,12 @@ func (previous layerSummary) check(d *client.Copy) error {
 		}
 		return nil
 	}
-	text := bytes.TrimSpace(d.Document) // Older nodes don't count keys.
+	text := bytes.TrimSpace(d.Document) // Older nodes send no key counts, so test the text too.
 	if len(text) == 0 || string(text) == "{}" || (len(d.Keys) > 0 && d.Keys[0] == 0) {
 		return fmt.Errorf("prefix %q is empty; write a key, or correct --prefix", d.Source.Prefix)
 	}
 	for i, overlay := range d.Source.Overlays {
+		// Layer 0 is --prefix, so overlay i is layer i+1. Either document may lack the counts.
 		if layer := i + 1; layer < min(len(previous.keyCounts), len(d.Keys)) &&
 			previous.keyCounts[layer] > 0 && d.Keys[layer] == 0 {
 			return fmt.Errorf("overlay %q was emptied; restore a key, or remove its --overlay", overlay)
@@ -141,7 +168,8 @@ func parseVariables(env []byte) ([]string, error) {
 	return pairs, nil
 }
 
-// checkNames rejects reserved variables in dotenv and env-file, where nodes allow them.
+// checkReservedNames returns an error if a document sets a reserved variable, such as PATH. Nodes refuse those
+// names only in the format env, so the agent has to check dotenv and env-file itself.
 func checkNames(format client.Format, text []byte) error {
 	for name := range variableNames(format, text) {
 		if document.IsReserved(name) {
@@ -151,8 +179,9 @@ func checkNames(format client.Format, text []byte) error {
 	return nil
 }
 
-// LoaderVariable returns GLIBC_TUNABLES or GCONV_PATH if a rendered document sets it,
-// and otherwise "". Nodes render both names in every format, but the agent refuses them.
+// LoaderVariable returns GLIBC_TUNABLES or GCONV_PATH if a rendered document sets that variable, and otherwise
+// "". Both can make the C library load code. Nodes don't treat them as reserved, so they need this separate
+// check.
 func LoaderVariable(format client.Format, text []byte) string {
 	for name := range variableNames(format, text) {
 		if name == "GLIBC_TUNABLES" || name == "GCONV_PATH" {
@@ -162,8 +191,8 @@ func LoaderVariable(format client.Format, text []byte) string {
 	return ""
 }
 
-// variableNames yields the names in a rendered document, if its format has variables.
-// A quoted value may span lines. Only env escapes its own quote.
+// variableNames yields the NAME of each NAME=value in a document. It yields nothing for other formats, such as
+// JSON.
 func variableNames(format client.Format, rendered []byte) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if !document.Format(format).HasVariables() {
@@ -174,7 +203,8 @@ func variableNames(format client.Format, rendered []byte) iter.Seq[string] {
 			if !yield(name) {
 				return
 			}
-			// Skip a quoted value, which may have several parts: env writes it's as 'it'\''s'.
+			// A quoted value may span lines, which must not be mistaken for variables. So skip to its closing
+			// quote. It may have several quoted parts: env writes it's as 'it'\''s'. env-file has no quoting.
 			for format != client.FormatEnvFile && rest != "" && (rest[0] == '\'' || rest[0] == '"') {
 				_, rest, _ = strings.Cut(rest[1:], rest[:1])
 				rest = strings.TrimPrefix(rest, `\'`)

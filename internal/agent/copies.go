@@ -20,18 +20,21 @@ import (
 // maxClockSkew is how much the clocks of two machines that made copies may differ.
 const maxClockSkew = time.Minute
 
-// deniedSuffix names the marker file that records across restarts that the store denied access.
+// deniedSuffix, appended to the path of the agent's own copy, names a marker file. The file tells the next run
+// that the store has denied access.
 const deniedSuffix = ".denied"
 
-// These suffixes name the marker files that hold verdict.SavedState: the ETag of a rollout's candidate that the
-// program is running, and the ETag of a stable document on which the program failed.
+// These suffixes name the two marker files that tell the next run how the program fared (verdict.SavedState).
+// The first holds the ETag of the candidate, a release that is still being rolled out, while the program runs
+// it. The second holds the ETag of a stable (fully rolled out) document on which the program failed.
 const candidateSuffix, failedSuffix = ".trial", ".failed"
 
 // copies manages the saved documents from which the agent can start without the store: its own copy (--copy) and
 // the fallback (--fallback). Either path may be empty.
 type copies struct {
 	log *slog.Logger
-	// source identifies the render. A copy of another render is not used.
+	// source holds the namespace and render options of the agent's document. A copy that was saved with other
+	// options is not used.
 	source        client.CopySource
 	own, fallback string
 	// denial is the store's last 401 or 403. It forbids a start from either file until a read succeeds again.
@@ -47,7 +50,8 @@ type loadedCopy struct {
 
 func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
 	c := copies{log: log, source: source, fallback: o.Fallback}
-	if o.Copy != "" { // Several agents can share the directory.
+	if o.Copy != "" { // Several agents may share the directory.
+		// So the file's name is a hash of what the agent reads, and of the path or program that receives it.
 		consumer := o.destination()
 		if consumer == "" {
 			consumer = filepath.Base(o.Program[0])
@@ -93,8 +97,8 @@ func (c *copies) load() (usable []loadedCopy, problems []error) {
 		usable = append(usable, one)
 	}
 	slices.SortStableFunc(usable, func(a, b loadedCopy) int {
-		// A re-created cluster may keep its ID and count its revisions from 1 again. So
-		// revisions decide only if the clocks can't.
+		// Within one cluster, a higher revision is normally newer. But a re-created cluster may keep its ID and
+		// count from 1 again. So the times decide, unless they are so close that clock skew could reverse them.
 		if a.ClusterID != "" && a.ClusterID == b.ClusterID && a.Time.Sub(b.Time).Abs() < maxClockSkew {
 			return cmp.Compare(b.Revision, a.Revision)
 		}
@@ -103,6 +107,7 @@ func (c *copies) load() (usable []loadedCopy, problems []error) {
 	return usable, problems
 }
 
+// save replaces the agent's own copy. It does nothing without --copy.
 func (c *copies) save(document *client.Copy) error {
 	if c.own == "" {
 		return nil
@@ -136,8 +141,9 @@ func (c *copies) writeMarker(suffix string, cached *string, text string) (err er
 	return err
 }
 
-// deny records a 401 or 403. Only a missing permission, or a revoked or unknown credential, is recorded on disk:
-// a token that expired during an outage must not block the next start.
+// recordDenial records a 401 or 403, so that this run starts from no copy. If a permission is missing, or the
+// credential is revoked or unknown, a marker file extends the ban to later runs. Other causes leave no marker:
+// for example, a token that expired during an outage must not block the next start.
 func (c *copies) deny(denial error) error {
 	c.denial = denial
 	failure, ok := errors.AsType[*client.Error](denial)
@@ -149,7 +155,7 @@ func (c *copies) deny(denial error) error {
 	return createMarker(c.own + deniedSuffix)
 }
 
-// allow clears a denial after a successful read.
+// clearDenial allows the copies again. Call it after a successful read.
 func (c *copies) allow() {
 	if c.denial != nil && c.own != "" {
 		if err := os.Remove(c.own + deniedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -36,8 +36,9 @@ type destination interface {
 	// removeStaged removes the staged files that a killed agent left. It ignores errors; replace reports an
 	// unusable directory.
 	removeStaged()
-	// marker names a file that exists from before a change until --on-change has succeeded.
-	// Without it, an agent that was killed in between would find equal content and never notify.
+	// pendingMarker returns the path of a file that exists from before a change until --on-change has succeeded.
+	// An agent that is killed in between finds the content up to date at its next start. Only the marker then
+	// tells it that the program still has to be notified.
 	marker() string
 }
 
@@ -79,8 +80,8 @@ func fileHasContent(name string, data []byte) bool {
 	return err == nil && bytes.Equal(old, data)
 }
 
-// stage writes and syncs a file, with the owner and mode of the file at inheritFrom. A mode other than 0
-// overrides the inherited mode.
+// stage writes and syncs a file that the program can't see yet. The file gets the owner and mode of the file at
+// inheritFrom, or defaultMode if there is none. A mode other than 0 overrides both modes.
 func stage(name string, data []byte, inheritFrom string, mode fs.FileMode) error {
 	return atomicfile.Stage(name, bytes.NewReader(data), func(file *os.File) error {
 		inherited := defaultMode
@@ -100,7 +101,8 @@ func applyMode(name string, mode fs.FileMode) error {
 	return os.Chmod(name, mode)
 }
 
-// makeDirectories is os.MkdirAll without the umask, which would defeat --mode.
+// makeDirectories is like os.MkdirAll, but ignores the umask. A strict umask would lock users out of the
+// directories, although --mode lets them read the files.
 func makeDirectories(dir string) error {
 	_, err := os.Stat(dir)
 	if !errors.Is(err, fs.ErrNotExist) || filepath.Dir(dir) == dir {
@@ -116,10 +118,12 @@ func makeDirectories(dir string) error {
 	if err != nil || info.Mode().Perm() == directoryMode {
 		return err
 	}
+	// Keep the setgid bit, by which new files inherit the directory's group.
 	return os.Chmod(dir, directoryMode|info.Mode()&fs.ModeSetgid) // Kubernetes's fsGroup relies on that bit.
 }
 
-// withRemedy explains why a file can't be written or replaced.
+// withRemedy adds advice to the error of writing name, if the cause is a mount or a permission. It returns other
+// errors, and nil, unchanged.
 func withRemedy(name string, err error) error {
 	switch {
 	case errors.Is(err, syscall.EBUSY):

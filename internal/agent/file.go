@@ -17,13 +17,13 @@ type file struct {
 	// given is the absolute path of --to. It is resolved at each use, because its links and directories may
 	// change.
 	given string
-	// isLink is set if given was a link at the start. A link that appears later is replaced,
-	// so that it can't make the agent overwrite another file.
+	// isLink is set if given was a symlink at the start. Only then does the agent write to the link's target. A
+	// link that appears later could point at any file, so the agent replaces that link instead of following it.
 	isLink bool
 	// mode is 0 without --mode.
 	mode fs.FileMode
-	// id makes the staged file's name unique, so that a concurrent agent can't publish this agent's unchecked
-	// file.
+	// id is a random part of the temporary file's name. If two agents used the same name, one could rename the
+	// other's file into place before it has passed --check.
 	id uint32
 }
 
@@ -43,6 +43,8 @@ func newFile(name string, mode fs.FileMode) (*file, error) {
 	return f, nil
 }
 
+// path returns the file's current location. It resolves links in the directories, and the file's own link only
+// if isLink is set.
 func (f *file) path() string {
 	if f.isLink {
 		return resolve(f.given, new(linksMax))
@@ -51,7 +53,8 @@ func (f *file) path() string {
 	return filepath.Join(resolve(dir, new(linksMax)), name)
 }
 
-// resolve follows the links in an absolute path, whose end need not exist.
+// resolve follows the symlinks in an absolute path. Unlike filepath.EvalSymlinks, it also works if the path or a
+// link's target doesn't exist yet. Each dangling link that it follows decrements *linksLeft, and it stops at 0.
 func resolve(name string, linksLeft *int) string {
 	if resolved, err := filepath.EvalSymlinks(name); err == nil {
 		return resolved
@@ -109,6 +112,7 @@ func (f *file) ensureMode(*content) error { return applyMode(f.path(), f.mode) }
 // stagedPrefix matches the start of the temporary names that replace uses.
 var stagedPrefix = regexp.MustCompile(`^\.conclave-[0-9a-f]{8}-`)
 
+// removeStaged removes this destination's temporary files, with any id, such as those that a killed agent left.
 func (f *file) removeStaged() {
 	dir, name := filepath.Split(f.path())
 	entries, _ := os.ReadDir(dir)

@@ -21,13 +21,15 @@ const (
 	readBackoffMin   = 200 * time.Millisecond
 	readBackoffMax   = 5 * time.Second
 	clusterIDTimeout = 250 * time.Millisecond
-	// These limit how long the last report delays the agent's exit. On a channel, the timeout must outlast an
-	// election: a node drain may stop the leader too, and a silent reader can cause a withdrawal.
+	// These limit how long the last report delays the agent's exit. On a channel, a reader that vanishes without
+	// that report can make the leader withdraw a rollout. A node drain may stop the agent and the leader
+	// together, so there the timeout must outlast an election.
 	lastReportTimeout, lastChannelReportTimeout = 2 * time.Second, 5 * time.Second
 )
 
-// formatWithFiles is the format of a document for a template that calls .Files.Get: the
-// JSON document, filesSeparator, and the tree of the same revision. JSON has no such byte.
+// formatWithFiles is the format of a document for a template that calls .Files.Get. It consists of the JSON
+// document, filesSeparator (a byte that JSON never contains), and an archive of the same revision's stored
+// files.
 const formatWithFiles client.Format = "json+tree"
 
 const filesSeparator = "\x00"
@@ -42,6 +44,7 @@ type request struct {
 	firstRead client.ReadOptions
 }
 
+// source returns the options that identify the document in a saved copy.
 func (q request) source() client.CopySource {
 	source := q.render.Source(q.namespace)
 	if q.withFiles {
@@ -52,6 +55,9 @@ func (q request) source() client.CopySource {
 
 // poll reports a verdict, and returns the document. With wait, it long-polls for a change. An unchanged document
 // may lack its bytes.
+//
+// With q.withFiles, it takes two reads: it polls the stored files, and fetches the JSON document when they
+// change. Otherwise the first response is already the document.
 func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, wait bool) (*client.Document, error) {
 	read := c.Report
 	if wait {
@@ -88,7 +94,8 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 	}
 }
 
-// withDocument returns the document of the files' release or revision, followed by the files.
+// withDocument reads the JSON document of the same release or revision as files, and returns both in
+// formatWithFiles. The result has the ETag of files, because the next poll compares that.
 func (q request) withDocument(ctx context.Context, c *client.Client, files *client.Document) (*client.Document, error) {
 	if files.Release != "" {
 		q.render.Release = files.Release
@@ -96,7 +103,7 @@ func (q request) withDocument(ctx context.Context, c *client.Client, files *clie
 		q.render.Revision = files.Revision
 	}
 	q.render.Reader, q.render.Channel = "", ""
-	q.render.Standing = nil // The read of the files decides how old the result is.
+	q.render.Standing = nil // Don't overwrite the staleness that the read of the files has recorded there.
 	document, err := c.Render(ctx, q.namespace, q.render)
 	if err != nil {
 		return nil, err
@@ -107,9 +114,11 @@ func (q request) withDocument(ctx context.Context, c *client.Client, files *clie
 	return document, nil
 }
 
-// polled returns the render that the agent waits for and reports on.
+// polledOptions returns the options of the render that the agent waits for and reports on. With q.withFiles,
+// that is the archive of files. An edit of a comment changes a file but not the JSON document, so a poll of the
+// JSON would miss it.
 func (q request) polled() client.RenderOptions {
-	if q.withFiles { // The tree's ETag also changes with a comment, which the JSON document lacks.
+	if q.withFiles {
 		q.render.Format = client.FormatTree
 	}
 	return q.render
@@ -125,9 +134,12 @@ type readResult struct {
 	err   error
 }
 
-// follow sends each new document and each failure until ctx ends. It repeats a document
-// after a failure, which clears the problem, when a quorum confirms a local read, and when the
-// document stops being a candidate.
+// follow polls the store, and sends each new document and each failure to results, until ctx ends. It sends an
+// unchanged document again in three cases:
+//
+//   - a read succeeds after a failure, so that the agent clears the problem;
+//   - a quorum confirms a document that came from one member's local state;
+//   - the document becomes a candidate, or stops being one.
 func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVerdict, results chan<- readResult) {
 	var last client.Document
 	var backoff time.Duration
@@ -136,8 +148,9 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 	defer func() { q.leave(ctx, c, verdicts.get(nil), last.ETag, backoff > 0) }()
 	for ctx.Err() == nil {
 		pollCtx, interrupt := context.WithCancel(ctx)
-		// A node may record the verdict of an interrupted poll after the verdict of the next poll. So that next
-		// poll doesn't wait, and the poll after it repeats the new verdict.
+		// A change of the verdict interrupts the running poll. A node may still record that poll's old verdict
+		// after the next poll's new one. So the next poll returns without waiting, and the poll after it repeats
+		// the new verdict.
 		tracker := verdicts.get(interrupt)
 		var got *client.Document
 		var meta client.Standing
@@ -178,6 +191,7 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 		case results <- r:
 		case <-ctx.Done():
 		}
+		// After a failure, sleep for 50 to 100 % of the backoff. After a success, the backoff is 0.
 		select {
 		case <-time.After(backoff/2 + rand.N(backoff/2+1)):
 		case <-ctx.Done():
@@ -185,8 +199,9 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 	}
 }
 
-// awaitRescue waits briefly for a running rollout's candidate, if the program has failed on the first document
-// before. It returns the new document, or first if none arrives.
+// awaitRescue delays the start if the last run's program failed on the stable document first, and a rollout is
+// running. The leader can give such a reader the candidate early (a rescue), which may fix the failure. It
+// returns the new document, or first if none arrives in time.
 func (q request) awaitRescue(
 	ctx context.Context, c *client.Client, tracker *verdict.Tracker, first *client.Document,
 ) *client.Document {
@@ -210,6 +225,7 @@ func (q request) awaitRescue(
 // leave sends the agent's last report: the rejection that made the agent exit, or else the state leaving. outage
 // says that the last read failed. An agent without a channel then skips a report of leaving.
 func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.Tracker, etag string, outage bool) {
+	// Keep a rejection, unless it was a signal (stopError) that ended the agent.
 	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped ||
 		tracker.VerdictOn(etag).State != client.ReaderRejected {
 		tracker.Leave()
@@ -218,6 +234,7 @@ func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.T
 	if q.render.Channel != "" {
 		timeout, outage = lastChannelReportTimeout, false
 	}
+	// An agent without a reader name, or without any document from the store, has nothing to report.
 	if q.render.Reader == "" || etag == "" || (outage && v.State == client.ReaderLeaving) {
 		return
 	}

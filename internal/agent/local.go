@@ -17,7 +17,8 @@ const fromLocal = "local"
 // errBehindCopy means that the agent ignores a local read, because its copy is newer.
 var errBehindCopy = errors.New("the member's local state is older than the agent's copy")
 
-// readFirst reads the first document, which alone may come from a member's local state.
+// readFirst reads the first document, which alone may come from a member's local state. It also returns the
+// read's metadata (client.Standing), which says whether the read was local, and how stale it may be.
 func (q request) readFirst(
 	ctx context.Context, c *client.Client, v client.Verdict,
 ) (*client.Document, client.Standing, error) {
@@ -44,7 +45,8 @@ func (q request) newReadResult(clusterID string, document *client.Document, meta
 	return r
 }
 
-// checkLocal returns an error if the document of a local read must not be used.
+// checkLocal returns an error if the document of a local read must not be used: the store has denied access, or
+// the agent already has a later revision. Revisions of different clusters aren't compared.
 func (a *Agent) checkLocal(document *client.Copy) error {
 	if a.copies.denial != nil { // The member's access rules may predate the denial.
 		return a.copies.denial

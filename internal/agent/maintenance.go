@@ -5,8 +5,9 @@ import (
 	"time"
 )
 
-// The interval between two rounds of maintenance grows with their cost, so that a large tree takes about 1 % of
-// a CPU.
+// Each round of maintenance compares the destination (--to or --to-dir) with the content that the agent wrote.
+// The next round follows after 100 times the duration of that comparison, within these bounds. So a large
+// directory takes about 1 % of a CPU.
 const (
 	maintenanceIntervalMin   = 2 * time.Second
 	maintenanceIntervalMax   = 30 * time.Second
@@ -29,7 +30,8 @@ func (a *Agent) maintain(ctx context.Context) {
 	a.nextMaintenance = time.After(interval)
 }
 
-// repair writes the current content again. That content has already passed the check.
+// repair writes the current content again, and schedules --on-change. The content has already passed --check, so
+// it passes nil for the check.
 func (a *Agent) repair() error {
 	if err := a.destination.replace(a.current, nil, a.markChange); err != nil {
 		return err
@@ -51,9 +53,11 @@ func (a *Agent) rereadTemplate(ctx context.Context) {
 		return
 	}
 	a.log.Info("the template has changed", "file", a.options.Template)
+	// If no newer document is waiting, render the accepted one again.
 	if a.pending.Copy == nil {
 		a.pending = a.accepted
 	}
+	// While --settle delays the pending document, the new template takes effect with it later.
 	if a.settleBy.IsZero() {
 		_ = a.applyPending(ctx) // The status has the error.
 	}

@@ -15,10 +15,12 @@ import (
 	"time"
 )
 
-// startupTime lets a new program install its handlers. An earlier SIGHUP would kill it.
+// startupTime is how long the agent waits before it notifies a program that it has just started. The program
+// needs that time to install its signal handlers, without which a SIGHUP would kill it.
 const startupTime = time.Second
 
-// action is --on-change. At most one field is set.
+// action is the parsed --on-change, which says how to tell the program that its configuration has changed. At
+// most one field is set, and the zero value does nothing.
 type action struct {
 	restart bool
 	signal  os.Signal
@@ -43,6 +45,8 @@ func parseAction(o Options) (a action, err error) {
 		}
 	case kind != "signal" && kind != "run":
 		err = errors.New("expected nothing, restart, signal:NAME or run:COMMAND")
+	// A signal or command makes the program reread a file. Without a destination there is no file, because the
+	// configuration is passed in environment variables.
 	case o.destination() == "":
 		err = errors.New("a running program's variables can't change; use restart, or --to FILE")
 	case kind == "run":
@@ -59,13 +63,16 @@ func parseAction(o Options) (a action, err error) {
 	return a, err
 }
 
-// notifiesExternalProgram reports whether the action is for a program that outlives the agent.
+// notifiesExternalProgram reports whether --on-change sends a signal or runs a command for a program that the
+// agent didn't start. Such a program keeps running when the agent restarts. So a marker file records that it
+// still has to be notified.
 func (a *Agent) notifiesExternalProgram() bool {
 	return len(a.options.Program) == 0 && (a.action.signal != nil || a.action.command != nil)
 }
 
-// scheduleNotify schedules --on-change after a random delay within --spread. It never postpones a scheduled
-// first attempt, so frequent changes can't starve it.
+// scheduleNotify schedules --on-change after a random delay within --spread. If each change restarted that
+// delay, frequent changes could postpone the action forever. So a scheduled first attempt keeps its time, and
+// only a scheduled retry is replaced.
 func (a *Agent) scheduleNotify() {
 	program := a.program.Load()
 	// Do nothing if there is no program to notify, or if a first attempt (one without backoff) is scheduled.
@@ -92,7 +99,7 @@ func (a *Agent) notify(ctx context.Context) (err error) {
 		err = a.program.Load().Signal(a.action.signal)
 	}
 	if err == nil && a.notifiesExternalProgram() {
-		_ = os.Remove(a.destination.marker()) // If it stays, the program is notified once more.
+		_ = os.Remove(a.destination.marker()) // If the marker stays, the action merely runs again.
 	}
 	return err
 }

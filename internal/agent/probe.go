@@ -27,8 +27,9 @@ type health struct {
 	result chan error
 }
 
-// resetHealth discards earlier probe results, and schedules the first probe. Without --probe, a supervised
-// program is healthy once it has run for startupTime.
+// resetHealth discards earlier probe results, and schedules the first probe. Without --probe, a program that the
+// agent runs counts as healthy after startupTime. If the agent runs no program either, there is nothing to
+// observe, and the health check passes at once.
 func (a *Agent) resetHealth() {
 	a.health = health{since: time.Now(), due: time.After(startupTime)}
 	if a.options.Probe == "" && len(a.options.Program) == 0 {

@@ -27,8 +27,9 @@ type stopError struct{ signal os.Signal }
 
 func (e stopError) Error() string { return e.signal.String() }
 
-// forwardSignals passes stop signals on to the program's process group, and others to the program
-// alone, because HUP would kill its workers. The first stop signal goes through stopProgram.
+// forwardSignals handles the agent's signals until done is closed. The first stop signal calls stop, after which
+// the main loop stops the program. Later stop signals go straight to the program's process group. Other signals
+// go to the program alone, because a SIGHUP that reloads a server would kill its workers.
 func (a *Agent) forwardSignals(signals <-chan os.Signal, stop context.CancelCauseFunc, done <-chan struct{}) {
 	for stopping := false; ; {
 		select {
@@ -56,7 +57,8 @@ func (a *Agent) startProgram() error {
 	}
 	cmd := newCommand(a.options.Program, a.current.variables)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
-	// In the background, reading a terminal would suspend the program.
+	// A background process that reads the terminal is suspended. So the program inherits standard input only if
+	// it gets the terminal's foreground, or if the input is a file or pipe.
 	inForeground := a.terminal.setForeground(cmd, a.program.Load())
 	info, err := os.Stdin.Stat()
 	isFileOrPipe := err == nil && info.Mode()&os.ModeCharDevice == 0
@@ -69,11 +71,13 @@ func (a *Agent) startProgram() error {
 	}
 	a.startedWith = a.current
 	a.program.Store(program)
-	a.terminal.resume(program) // Its SIGCHLD may have come before the agent knew the program.
+	// The agent resumes a suspended program on SIGCHLD, but that signal may have come before the Store above.
+	a.terminal.resume(program)
 	a.log.Info("started the program", "pid", program.Pid)
 	return nil
 }
 
+// restartProgram stops the program, and starts it with the current content, unless it already has that content.
 func (a *Agent) restartProgram(ctx context.Context) error {
 	if bytes.Equal(a.startedWith.data, a.current.data) { // The change was undone during --spread.
 		return nil
@@ -104,8 +108,9 @@ func (a *Agent) stopProgram(ctx context.Context) int {
 	return program.code
 }
 
-// awaitGroup waits until the program's process group is empty or its time is up. After a stop
-// signal from outside, the sender decides when to kill, unless --grace was given.
+// awaitGroup waits until the program's process group is empty, or the grace period ends. If a signal stopped the
+// agent, its sender (such as the kubelet) decides when to kill. So the wait then has no limit, unless the user
+// gave --grace explicitly.
 func (a *Agent) awaitGroup(ctx context.Context, program *process) {
 	grace, exited := time.After(a.options.Grace), program.exited
 	var poll <-chan time.Time
@@ -121,7 +126,8 @@ func (a *Agent) awaitGroup(ctx context.Context, program *process) {
 				return
 			}
 			a.log.Warn("still waiting for the program to exit; --grace sets a limit")
-			if exited == nil && stop.signal != syscall.SIGTERM { // A script's background jobs ignore INT and QUIT.
+			// Only children remain. A script's background jobs ignore SIGINT and SIGQUIT, so send them SIGTERM.
+			if exited == nil && stop.signal != syscall.SIGTERM {
 				program.signalGroup(syscall.SIGTERM)
 			}
 		}

@@ -32,6 +32,8 @@ func (v *sharedVerdict) set(tracker verdict.Tracker) {
 		tracker.Leave()
 	}
 	next := tracker.Verdict()
+	// The poller reports applying for a new document by itself. Comparing both trackers' verdicts on the same
+	// ETag keeps the mere arrival of that document from interrupting the poll.
 	changed := next != v.tracker.VerdictOn(next.ETag)
 	v.tracker = tracker
 	if changed && v.interrupt != nil {
@@ -47,7 +49,7 @@ func (v *sharedVerdict) get(interrupt context.CancelFunc) *verdict.Tracker {
 	return new(v.tracker)
 }
 
-// leave makes this and every later report say that the reader leaves.
+// leave makes all further verdicts say that the agent is leaving, so that rollouts ignore the program's health.
 func (v *sharedVerdict) leave() {
 	v.mu.Lock()
 	defer v.mu.Unlock()
@@ -77,7 +79,8 @@ func (a *Agent) observe() {
 // reported even if the agent exits next.
 func (a *Agent) publishVerdict() {
 	if state := a.tracker.SavedState(); state != a.copies.savedState {
-		// Don't clear the error of a pending document that failed to save.
+		// Saving the state and saving a document share the status entry "copy". A document stays pending while
+		// its save fails, so a success here clears the entry only if no document is pending.
 		if err := a.copies.saveState(state); err != nil || a.pending.Copy == nil {
 			a.status.report("copy", err)
 		}
@@ -88,18 +91,21 @@ func (a *Agent) publishVerdict() {
 // condition returns the program's health with the current document.
 func (a *Agent) condition() verdict.Condition {
 	switch {
+	// A backoff means that the last --on-change failed, and awaits its retry.
 	case a.nextNotify.backoff > 0:
 		return verdict.ActionFails
 	case a.nextNotify.due != nil, a.programIsBehind(): // The program doesn't have the document yet.
 	case a.health.failures >= probeFailuresMax:
 		return verdict.ProbeFails
+	// awaitsProcess means that --pid-file names no process yet, so no program has read the document.
 	case a.health.passed && a.health.failures == 0 && !a.awaitsProcess:
 		return verdict.Works
 	}
 	return verdict.Starting
 }
 
-// programIsBehind reports whether the program needs a restart to get the current content.
+// programIsBehind reports whether the program was started with other content, and can get the current content
+// only by a restart. That applies to environment variables (a nil destination), and to --on-change restart.
 func (a *Agent) programIsBehind() bool {
 	return (a.destination == nil || a.action.restart) && a.startedWith != nil &&
 		!bytes.Equal(a.startedWith.data, a.current.data)
@@ -108,21 +114,24 @@ func (a *Agent) programIsBehind() bool {
 // programEnded records the exit of a program that the agent didn't stop.
 func (a *Agent) programEnded(ctx context.Context, code int) {
 	a.log.Info("the program exited", "code", code)
-	if ctx.Err() != nil || a.programIsBehind() || a.verdicts.isDraining() { // The current document is not the cause.
+	// An exit during a shutdown or a drain, or with older content, must not reject the current document. After
+	// Leave, the tracker ignores the exit.
+	if ctx.Err() != nil || a.programIsBehind() || a.verdicts.isDraining() {
 		a.tracker.Leave()
 	}
 	a.tracker.Exit(code)
 	a.publishVerdict()
 }
 
-// failToStart rejects the document with which the program can't be started.
+// reportStartFailure reports the current document as rejected, because the program couldn't be started with it.
 func (a *Agent) failToStart() {
 	a.tracker.Observe(verdict.ActionFails, time.Now())
 	a.publishVerdict()
 }
 
-// saveDocument saves a document as the agent's copy before it takes effect. A rollout's candidate may still be
-// withdrawn, so only its ETag is saved, in a marker file.
+// saveDocument saves a document before it takes effect, as the copy from which the next run can start. A
+// rollout's candidate may still be withdrawn, so it must not replace that copy. Only its ETag is saved, with the
+// tracker's state, so that the next run can tell if this one crashed with it.
 func (a *Agent) saveDocument(document version) error {
 	if !document.candidate {
 		if err := a.copies.save(document.Copy); err != nil {

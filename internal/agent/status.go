@@ -14,7 +14,8 @@ import (
 
 const (
 	statusConnectionsMax = 32
-	// fromStore is the origin of a document from a linearizable read.
+	// fromStore is the origin of a document from a linearizable read, which is up to date. Documents of the
+	// other origins may be old: a member's local state, the agent's saved copy, and the file of --fallback.
 	fromStore = "store"
 )
 
@@ -34,7 +35,8 @@ type status struct {
 	ReadAt   time.Time `json:"readAt,omitzero"`
 	// Candidate is set while the document in use belongs to a running rollout.
 	Candidate bool `json:"candidate,omitempty"`
-	// StaleSince is when the agent started or stopped being current. It is zero while it is current.
+	// StaleSince is zero while the agent is current (see trackStaleness). Otherwise it is the time since which
+	// the document may be outdated, at first the time of the agent's start.
 	StaleSince time.Time `json:"staleSince,omitzero"`
 	// Sources and Warnings describe the document in use.
 	Sources  []string `json:"sources,omitempty"`
@@ -43,6 +45,7 @@ type status struct {
 	Problems map[string]string `json:"problems,omitempty"`
 }
 
+// update calls change, which may set the fields, under the lock.
 func (s *status) update(change func()) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -65,8 +68,8 @@ func (s *status) report(part string, err error) {
 	s.trackStaleness()
 }
 
-// trackStaleness updates StaleSince. The agent is current if its document came from a linearizable read and none
-// of parts fails, except for saving the copy. The caller holds the lock.
+// trackStaleness updates StaleSince. The agent is current if its document came from a linearizable read, and no
+// problem keeps it from delivering the next one. The caller holds the lock.
 func (s *status) trackStaleness() {
 	failing := slices.ContainsFunc(parts, func(part string) bool {
 		delivers := part != "copy" && part != "probe" // The document stays current while these two fail.
@@ -75,6 +78,7 @@ func (s *status) trackStaleness() {
 	switch {
 	case s.From == fromStore && !failing:
 		s.StaleSince = time.Time{}
+	// A local read's ReadAt is backdated by the member's staleness, so it may predate the agent's start.
 	case s.From == fromLocal && s.ReadAt.Before(s.StaleSince):
 		s.StaleSince = s.ReadAt
 	case s.StaleSince.IsZero():

@@ -29,7 +29,8 @@ var errOutputLimit = fmt.Errorf("the template's output exceeds the limit of %d b
 type templateFile struct {
 	name   string
 	parsed *template.Template
-	// readsFiles is set if the template called .Files.Get at the start.
+	// readsFiles is set if the template contained .Files.Get when the agent started. Only then does the agent
+	// fetch the stored files along with the document.
 	readsFiles bool
 	// text is the source of parsed, and lastRead is the file's content at the last read.
 	text, lastRead []byte
@@ -50,8 +51,9 @@ func readTemplate(name string) (*templateFile, error) {
 	return t, err
 }
 
-// reread reloads the template if the file has changed. To skip a half-written file, it waits until two
-// consecutive calls have read the same text.
+// reread reloads the template if the file has changed. The file may be half-written, so a new text counts only
+// once two consecutive calls have read it. While the file is unusable, each call returns the error, and the
+// previous template stays in use.
 func (t *templateFile) reread() (changed bool, err error) {
 	if t.isStream {
 		return false, nil
@@ -73,6 +75,7 @@ func (t *templateFile) reread() (changed bool, err error) {
 	return changed, t.problem
 }
 
+// use parses text, and replaces the template with it. After an error, the template is unchanged.
 func (t *templateFile) use(text []byte) error {
 	parsed, readsFiles, err := parseTemplate(t.name, text)
 	if err != nil {
@@ -102,6 +105,8 @@ func readTemplateText(name string) ([]byte, error) {
 	return text, nil
 }
 
+// parseTemplate parses a template, and adapts its syntax tree with a rewriter. readsFiles reports whether the
+// template calls .Files.Get.
 func parseTemplate(name string, text []byte) (parsed *template.Template, readsFiles bool, err error) {
 	parsed, err = template.New(filepath.Base(name)).Option("missingkey=error").Funcs(helmFunctions()).Funcs(functions).
 		Parse(string(text))
@@ -127,7 +132,8 @@ func withSyntaxHint(err error) error {
 	return err
 }
 
-// executeTemplate renders the template with a document, which is JSON or in formatWithFiles.
+// executeTemplate renders the template with a JSON document. If the template reads files, the JSON is followed
+// by filesSeparator and an archive of the stored files.
 func executeTemplate(t *templateFile, document []byte) ([]byte, error) {
 	document, archive, _ := bytes.Cut(document, []byte(filesSeparator))
 	decoder := json.NewDecoder(bytes.NewReader(document))
@@ -150,6 +156,7 @@ func executeTemplate(t *templateFile, document []byte) ([]byte, error) {
 	return out, nil
 }
 
+// fileText implements .Files.Get. files must be sorted by path.
 func fileText(files []client.TreeFile, name string) (string, error) {
 	i, found := slices.BinarySearchFunc(files, name, func(f client.TreeFile, name string) int {
 		return strings.Compare(f.Path, name)
@@ -163,8 +170,9 @@ func fileText(files []client.TreeFile, name string) (string, error) {
 // errorPosition matches the start of an execution error, such as `template: a:1:2: executing "a" at <.db>: `.
 var errorPosition = regexp.MustCompile(`(?s)^template: .*? at <.*?>: `)
 
-// withoutValues redacts a template error. It keeps the position, and replaces the reason, in which text/template
-// may print configuration values.
+// withoutValues redacts a template error, because text/template may quote configuration values, which may be
+// secret. It keeps the position and replaces the reason, unless that is a safeError from the agent's own
+// functions.
 func withoutValues(err error) error {
 	position := errorPosition.FindString(err.Error())
 	switch reason, isSafe := errors.AsType[safeError](err); {

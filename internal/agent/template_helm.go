@@ -12,26 +12,35 @@ import (
 	sprig "github.com/go-task/slim-sprig/v3"
 )
 
-// These are the functions taken from Sprig, Helm's function library, grouped by how their untyped arguments are
-// converted. The same document must give the same output, so none reads the clock, the environment, the network
-// or random numbers, or depends on the order of a map.
+// A template may call these functions of Sprig, Helm's function library. The same document must always give the
+// same output, so none of them reads the clock, the environment, the network or random numbers, or depends on
+// the order of a map.
+//
+// A document's values include the agent's own types null and decimal, which Sprig doesn't know. So the functions
+// are grouped by how callHelm converts an argument for a parameter of type any.
 const (
+	// helmValueFunctions get such an argument unchanged.
 	helmOfValues = `upper lower title trim trimAll trimPrefix trimSuffix trunc substr repeat replace contains hasPrefix hasSuffix plural
 		sha1sum sha256sum adler32sum b32enc base dir ext clean atoi until empty coalesce all any ternary toPrettyJson
 		list first rest last initial append prepend concat reverse uniq without compact chunk dict get hasKey pick omit pluck dig
 		regexMatch regexFind regexFindAll regexReplaceAll regexReplaceAllLiteral regexSplit regexQuoteMeta`
+	// helmNumberFunctions get it as a number.
 	helmOfNumbers = "int int64 float64 add add1 sub mul div mod max min maxf minf ceil floor round"
-	helmOfTexts   = "toString squote cat"
+	// helmTextFunctions get it as the text that a template would print.
+	helmOfTexts = "toString squote cat"
 	// itemsMax limits the length of the list that the function until returns.
 	itemsMax = 100_000
 )
 
-// helmFunctions returns Sprig's functions, adapted to a document's values.
+// helmFunctions returns the functions listed above, each wrapped in callHelm, and the agent's own versions of
+// four more.
 func helmFunctions() template.FuncMap {
 	library := sprig.TxtFuncMap()
 	adapted := template.FuncMap{
 		"fromJson": fromJSON, "sortAlpha": sortAlpha,
+		// The agent redacts a template's errors, which may quote secrets. Only a safeError keeps its text.
 		"fail": func(message string) (string, error) { return "", safeError(message) },
+		// Sprig's keys would return the names in random order.
 		"keys": func(object map[string]any) []any { return toList(slices.Sorted(maps.Keys(object))) },
 	}
 	for names, convert := range map[string]func(any) (any, error){
@@ -48,11 +57,15 @@ func helmFunctions() template.FuncMap {
 	return adapted
 }
 
-// callHelm calls a Sprig function, and converts its arguments and result. text/template turns a panic, as for a
-// wrong type, into an error.
+// callHelm converts each argument to its parameter's type, calls a Sprig function, and converts the result to a
+// document's types: nil becomes null, and typed lists become []any. It uses convert for parameters of type any.
+//
+// It doesn't check the number or types of the arguments. A mismatch panics, and text/template turns that panic
+// into an error.
 func callHelm(name string, function reflect.Value, convert func(any) (any, error), arguments []any) (_ any, err error) {
 	in, signature := make([]reflect.Value, len(arguments)), function.Type()
 	for i, argument := range arguments {
+		// Find the parameter's type. All variadic arguments belong to the last parameter, which is a slice.
 		want := signature.In(min(i, signature.NumIn()-1))
 		if signature.IsVariadic() && i >= signature.NumIn()-1 {
 			want = want.Elem()
@@ -60,6 +73,7 @@ func callHelm(name string, function reflect.Value, convert func(any) (any, error
 		switch number, isInteger := argument.(int64); {
 		case want.Kind() == reflect.String:
 			argument, err = text(argument)
+		// A document's integers are int64, but Sprig takes counts and positions as int.
 		case want.Kind() == reflect.Int && isInteger:
 			argument = int(number)
 		case want.Kind() == reflect.Interface:
@@ -74,6 +88,7 @@ func callHelm(name string, function reflect.Value, convert func(any) (any, error
 		return nil, errOutputLimit
 	}
 	out := function.Call(in)
+	// A second result is an error. Its text may quote a configuration value, so it is replaced.
 	if len(out) == 2 && !out[1].IsNil() {
 		return nil, safeError(name + " can't use its arguments")
 	}
@@ -91,7 +106,9 @@ func callHelm(name string, function reflect.Value, convert func(any) (any, error
 	}
 }
 
-// tooLarge reports whether a function that multiplies its arguments could exceed the output's limit.
+// resultTooLarge reports whether a call must be refused because of its result's size. A few functions build a
+// huge result from small arguments, such as repeat 1000000000 "x". They would exhaust the memory before the
+// limit on the template's output applies.
 func tooLarge(name string, in []reflect.Value) bool {
 	switch name {
 	case "until":
@@ -101,6 +118,8 @@ func tooLarge(name string, in []reflect.Value) bool {
 	case "replace": // replace OLD NEW TEXT
 		return strings.Count(in[2].String(), in[0].String())*in[1].Len() > outputBytesMax
 	case "regexReplaceAll", "regexReplaceAllLiteral": // regexReplaceAll PATTERN TEXT NEW
+		// The product assumes a match at every byte of TEXT. That is usually far too high, so its limit is
+		// looser.
 		return in[1].Len()*in[2].Len() > 16*outputBytesMax
 	}
 	return false
@@ -128,6 +147,7 @@ func toList[T any](items []T) []any {
 	return list
 }
 
+// sortAlpha converts the items to text, and sorts them.
 func sortAlpha(list []any) (_ []any, err error) {
 	texts := make([]string, len(list))
 	for i := 0; i < len(list) && err == nil; i++ {
@@ -137,10 +157,11 @@ func sortAlpha(list []any) (_ []any, err error) {
 	return toList(texts), err
 }
 
-// fromJSON parses JSON text. It keeps the digits of numbers, and returns an error for invalid text.
+// fromJSON parses JSON text into the same types as a document's values. Numbers keep their exact digits.
 func fromJSON(text string) (value any, err error) {
 	decoder := json.NewDecoder(strings.NewReader(text))
 	decoder.UseNumber()
+	// Decode alone would accept extra text after the first value.
 	if !json.Valid([]byte(text)) || decoder.Decode(&value) != nil {
 		return nil, safeError("the value is not valid JSON")
 	}

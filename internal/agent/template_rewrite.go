@@ -61,6 +61,7 @@ func (r *rewriter) pipe(pipe *parse.PipeNode) {
 	}
 	for i, command := range pipe.Cmds {
 		for _, argument := range command.Args {
+			// A chain, such as (.a | default .b).c, has its pipeline in Node.
 			if chain, ok := argument.(*parse.ChainNode); ok {
 				argument = chain.Node
 			}
@@ -70,8 +71,11 @@ func (r *rewriter) pipe(pipe *parse.PipeNode) {
 		}
 		_, path := fieldPath(command.Args[0])
 		switch last := len(command.Args) - 1; {
-		case slices.Equal(path, []string{"Files", "Get"}) && (i > 0 || last > 0): // Only a call has an argument.
+		// .Files.Get is a call only if it has an argument, piped in (i > 0) or written after it (last > 0).
+		// Otherwise it reads the key Files/Get.
+		case slices.Equal(path, []string{"Files", "Get"}) && (i > 0 || last > 0):
 			command.Args[0], r.readsFiles = parse.NewIdentifier(fileFunction).SetPos(command.Pos), true
+		// Any argument of these two functions may be missing, including one that is piped in.
 		case calls(command, "coalesce"), calls(command, "empty"):
 			allowMissingIn(command.Args[1:])
 			if i > 0 {
@@ -86,7 +90,8 @@ func (r *rewriter) pipe(pipe *parse.PipeNode) {
 	}
 }
 
-// allowMissingIn applies allowMissing to each argument.
+// allowMissingIn applies allowMissing to each argument. Only a command can call a function, so it first wraps
+// the argument in a pipeline: .a becomes (optional . "a").
 func allowMissingIn(arguments []parse.Node) {
 	for i, argument := range arguments {
 		value := &parse.CommandNode{NodeType: parse.NodeCommand, Pos: argument.Position(), Args: []parse.Node{argument}}
@@ -95,7 +100,8 @@ func allowMissingIn(arguments []parse.Node) {
 	}
 }
 
-// allowMissing makes a command that reads a key return null if the key is missing.
+// allowMissing makes a command that reads a key return null if the key is missing. Both .a.b and index .a "b"
+// become optional . "a" "b". In a parenthesized pipeline, it rewrites the last command.
 func allowMissing(command *parse.CommandNode) {
 	if inner, ok := command.Args[0].(*parse.PipeNode); ok {
 		allowMissing(inner.Cmds[len(inner.Cmds)-1])
@@ -136,6 +142,7 @@ func fieldPath(node parse.Node) (start parse.Node, path []string) {
 	return node, nil
 }
 
+// newCall returns a command that calls the function without arguments.
 func call(function string, at parse.Pos) *parse.CommandNode {
 	return &parse.CommandNode{
 		NodeType: parse.NodeCommand,

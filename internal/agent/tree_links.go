@@ -85,7 +85,8 @@ func (r root) changesKind(path string) bool {
 	return isDirectory(r.join(path))
 }
 
-// link creates a file's symlink without changing the content that a program reads at that path.
+// link creates a file's symlink into ..data. If a regular file is already at that path, link first copies it
+// into the current version, so that a program reads the same content until ..data is switched.
 func (r root) link(path string) error {
 	if r.hasLink(path) {
 		return nil
@@ -129,7 +130,9 @@ func (r root) adopt(path string) error {
 // setLink creates or replaces a symlink atomically.
 func (r root) setLink(path, text string) error {
 	r.testHook()
-	if !exists(r.join(path)) { // A rename would fail if the path is on another volume.
+	// Create a new link in place. The rename below starts in the top directory, and would fail if path is in a
+	// subdirectory on another volume.
+	if !exists(r.join(path)) {
 		return os.Symlink(text, r.join(path))
 	}
 	staged := r.join(newTemporaryName())
@@ -140,8 +143,9 @@ func (r root) setLink(path, text string) error {
 	return os.Rename(staged, r.join(path))
 }
 
-// prune removes all versions but the current one. It removes a version's links before its directory, so that the
-// next run can still find the links after a crash. A failure leaves only hidden files and dangling links.
+// prune removes all versions but the current one, and the links of files that only they had. A version's
+// directory is the only record of those links. So the links go first, and after a crash the next run can still
+// find the rest. prune ignores errors, which leave only hidden files and dangling links.
 func (r root) prune() {
 	current, _ := os.Readlink(r.join(currentLink))
 	entries, _ := os.ReadDir(r.dir)
@@ -161,6 +165,7 @@ func (r root) prune() {
 
 // unlinkIfDead removes the link of a file that the current version lacks, and the directories that this empties.
 func (r root) unlinkIfDead(path string) {
+	// Keep a path that isn't the agent's link, and a link that still leads to a file.
 	if info, err := os.Stat(r.join(path)); !r.hasLink(path) || (err == nil && !info.IsDir()) {
 		return
 	}

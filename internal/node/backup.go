@@ -153,8 +153,9 @@ func (n *node) awaitBackupPoint(ctx context.Context, local bool) error {
 // watchBackup polls until the backup of view must be aborted, and returns the reason: checkValid has failed, or
 // memory is short. It returns nil when ctx ends.
 func (n *node) watchBackup(ctx context.Context, view *config.View, checkValid func() error) error {
-	// The guard detects pressure only after a garbage collection, so the backup's view and the current state
-	// also share a fixed budget. It is enough for two full stores of the automatically chosen size.
+	// The backup's view keeps overwritten values in memory. The guard notices that only after a garbage
+	// collection, which may be too late. So the view and the current state also share a fixed budget, three
+	// quarters of the runtime's memory. That is enough for two full stores of the automatically chosen size.
 	guard, budget, appliedAtStart :=
 		n.options.MemoryGuard, n.options.budgets().RuntimeBytes/4*3, n.backups.appliedBytes.Load()
 	for lastWithoutPressure := time.Now(); bounded.Sleep(ctx, backupCheckInterval); {

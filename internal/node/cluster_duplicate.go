@@ -13,12 +13,16 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
 )
 
-// newClusterPeriod is how long a new cluster of several members stops on finding another cluster with its ID.
-// After that, a forgotten node of an earlier cluster must not be able to stop it.
+// newClusterPeriod is how long after its bootstrap a cluster of several members assumes that it is the
+// duplicate. After that, the other side may be a forgotten node of an earlier cluster, which must not be able to
+// stop this one. A cluster of one member has no such time limit.
 const newClusterPeriod = time.Hour
 
-// stopIfDuplicate stops the node if a refused handshake shows that it has formed its cluster a second
-// time. That happens when a cluster has grown, and all its initial members lose their disks.
+// stopIfDuplicate stops the node if a refused handshake shows that it has formed its cluster a second time.
+//
+// For example, node a forms a cluster alone, and b and c are added later. If a loses its disk, its flags make it
+// form an empty cluster with the same cluster ID. It finds out when b or c dials it, and asks for its old member
+// ID.
 func (n *node) stopIfDuplicate(hello wire.Hello) {
 	running := n.replicator.replica.Load()
 	isNew := time.Since(n.poller.bootstrap.startedAt) < newClusterPeriod
@@ -36,7 +40,8 @@ func (n *node) stopIfDuplicate(hello wire.Hello) {
 // bootstrap.
 func revealsDuplicate(hello wire.Hello, current raft.MembershipAt, isNew bool) bool {
 	members := current.Membership.Members
-	// After a change of the membership, the sender may be a member that missed its removal.
+	// Once the membership has changed, an unknown sender may be a former member that missed its removal. So only
+	// the first membership, which is log entry 1, gives proof.
 	isFirstMembership := current.Index == 1
 	bothUnknown := hello.To != raft.NoMember && !containsMember(members, hello.To) && !containsMember(members, hello.From)
 	return isFirstMembership && bothUnknown && (isNew || len(members) == 1)

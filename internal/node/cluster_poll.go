@@ -46,7 +46,8 @@ type memberReport struct {
 	version                          string
 	appliedIndex                     uint64
 	memoryUsedBytes, volumeUsedBytes int64
-	// purgedRevision and purgeDetail are the results of diskPurger.report.
+	// purgedRevision is the last purge whose values the member has erased from its disk. purgeDetail has the
+	// error of that work, or names files that the user must delete.
 	purgedRevision uint64
 	purgeDetail    string
 	// staleCause says why the member can't keep up with the cluster. It is empty unless the member is stale.
@@ -84,7 +85,7 @@ type statusPoller struct {
 	network    *peers.Network
 	purger     *diskPurger
 	staleness  func() staleness.Status
-	// forkBackups returns the paths of this node's fork backups.
+	// forkBackups returns the value of memberReport.forkBackups for this node.
 	forkBackups func() []string
 	// bootstrap is set before the transport starts.
 	bootstrap *bootstrap
@@ -130,7 +131,8 @@ func (r *reportCache) get(id raft.MemberID) (latest memberReport, reachable *boo
 	return r.latest[id], reachable
 }
 
-// merge adds updates to the cache, drops the reports of former members and returns a copy of the result.
+// merge adds updates to the cache, drops the reports of former members and returns a copy of the result. With
+// nil updates, it just returns the current members' reports.
 func (r *reportCache) merge(
 	members []raft.Member, updates map[raft.MemberID]memberReport,
 ) map[raft.MemberID]memberReport {
@@ -163,6 +165,7 @@ func (s *statusPoller) poll(parent context.Context, members []raft.Member) map[r
 	requests.Wait()
 	responded := map[raft.MemberID]memberReport{}
 	for i, m := range members {
+		// A node that lost its disk replies at the same address with another ID, and doesn't count.
 		if replies[i].MemberID == m.ID {
 			responded[m.ID] = reportOf(&replies[i])
 		}

@@ -47,10 +47,10 @@ type diskPurger struct {
 	purgeForkBackups func(purgeRevision uint64)
 	// pollSemaphore lets one call of disks at a time poll the members.
 	pollSemaphore chan struct{}
-	// checked is the last purge whose values were verified to be gone from the files.
+	// erased is the last purge whose values were verified to be gone from the files.
 	checked atomic.Pointer[purgeID]
-	// inherited is the purge that the state already contained when this generation was first seen. Any later
-	// purge of the same generation was applied from this member's log.
+	// inherited is the purge that the state already contained when its generation (see purgeID) was first seen.
+	// Any later purge of the same generation was applied from this member's log.
 	inherited atomic.Pointer[purgeID]
 	// failure is the last error of the running rewrite, or nil.
 	failure atomic.Pointer[error]
@@ -97,14 +97,16 @@ func (p *diskPurger) recordGeneration(purge purgeID) {
 	}
 }
 
-// appliedLocally reports whether this member applied the purge itself, instead of receiving it in a snapshot. A
-// purge from a snapshot may predate a fork backup, so the user had no chance to export that backup first.
+// appliedLocally reports whether this member applied the purge from its log, instead of receiving it in a
+// snapshot. Only such a purge deletes fork backups. A purge in a snapshot may have happened before the backup
+// was saved, so the user would have had no chance to export the backup first.
 func (p *diskPurger) appliedLocally(purge purgeID) bool {
 	inherited := p.inherited.Load()
 	return inherited != nil && inherited.generation == purge.generation && inherited.Revision < purge.Revision
 }
 
-// runRewrites rewrites the disk whenever it may hold purged values, until ctx ends. rewrite is node.rewrite.
+// runRewrites rewrites the disk whenever it may hold purged values, until ctx ends. rewrite replaces the files,
+// retries while needed reports true, and returns false if ctx ends.
 func (p *diskPurger) runRewrites(ctx context.Context, rewrite func(needed func() bool, onError func(error)) bool) {
 	onError := func(err error) {
 		p.logger.Warn("the disk can't be rewritten after a purge yet; retrying", "error", err)
@@ -123,8 +125,10 @@ func (p *diskPurger) runRewrites(ctx context.Context, rewrite func(needed func()
 			return
 		}
 		p.failure.Store(nil)
-		minDelay := 2 * delay // A file that outlasts a rewrite must not cause constant snapshots.
-		// The purge is done even if a newer one came meanwhile.
+		// If the values survive the rewrite, the next round rewrites again. Double the delay in that case, so
+		// that the member doesn't take snapshots constantly.
+		minDelay := 2 * delay
+		// Check the purge that started this rewrite. A newer one is left to the next round.
 		if p.checkErased(purge) {
 			p.logger.Info("the disk is rewritten", "revision", purge.Revision)
 			minDelay = purgeInterval

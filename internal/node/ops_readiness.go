@@ -29,8 +29,8 @@ type readiness struct {
 	// servesLocalReads is set once the node may serve local reads, even without a leader. passedBarrier is set
 	// once it has passed a read barrier.
 	servesLocalReads, passedBarrier atomic.Bool
-	// isolationReason holds the latest result of the function isolationReason. It is nil before the first
-	// probes. An empty string means that the quorum appears lost, which makes the node ready.
+	// isolationReason says why a quorum may be working without this member, which keeps it unready. It is nil
+	// before the first probes. An empty string means that the quorum appears lost, which makes the node ready.
 	isolationReason atomic.Pointer[string]
 	stopped         atomic.Bool
 }
@@ -53,6 +53,7 @@ func (n *node) notReadyReason() string {
 	if n.ready.passedBarrier.Load() {
 		return n.stalenessReason()
 	}
+	// A node that seems to run on a copy of another node's data directory stays out of the cluster.
 	if err := n.network.CheckNoCopy(); err != nil {
 		return err.Error()
 	}
@@ -95,9 +96,11 @@ func (n *node) becomeReady(ctx context.Context, running *replica.Replica) {
 	}
 }
 
-// serveWithoutLeader lets a node that starts without a quorum serve local reads, after leaderWaitTimeout. The
-// node reports ready only while the quorum appears lost. If a quorum works without this node, a
-// PodDisruptionBudget would count the node as healthy and allow the eviction of a working member.
+// serveWithoutLeader lets a node that starts without a quorum serve local reads, after leaderWaitTimeout.
+//
+// The node may merely be cut off from a working quorum. If it reported ready then, a PodDisruptionBudget would
+// count it as healthy, and allow the eviction of a member that the quorum needs. So it probes its peers, and
+// reports ready only while the quorum appears lost.
 func (n *node) serveWithoutLeader(ctx context.Context, running *replica.Replica) {
 	began := time.Now()
 	for delay := leaderWaitTimeout; bounded.Sleep(ctx, delay); delay = quorumProbeInterval {
@@ -129,8 +132,8 @@ func isolationReason(
 		switch {
 		case reply.HasLeader:
 			return fmt.Sprintf("out of touch: %s has a leader, but that leader doesn't reach this member; check DNS and the peer port", peer.Name)
-		// Skip this member, learners, and voters that have reported that they have no leader. Process is 0
-		// unless the reply has such a report.
+		// Skip this member, learners, and voters that have reported that they have no leader. A reply with such
+		// a report always has the peer's random process ID, so Process tells it from a missing or empty reply.
 		case peer.ID == self, !slices.Contains(m.Voters, peer.ID), reply.Process != 0:
 		// The voter may have a leader: it runs an older release that doesn't report that, or a stale DNS record
 		// hides it.

@@ -62,6 +62,7 @@ func (m monitoredMember) Diagnose(ctx context.Context, peerCurrent bool) string 
 // staleCause returns the likely reason why a member with this status is stale.
 func staleCause(s *raft.Status, peerCurrent bool) string {
 	switch {
+	// A parked member has quarantined itself, because its state may be wrong.
 	case s.Parked != raft.ParkNone:
 		return "it is parked"
 	case s.Space == raft.SpaceFull:

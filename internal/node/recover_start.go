@@ -8,9 +8,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
-// recoverAtStart applies RecoverFrom and RecoverMember, if they are set. On the survivor, it recovers the data
-// directory once, or finishes an interrupted recovery. On other nodes, it fails if the directory belongs to the
-// lost cluster.
+// recoverAtStart replaces a cluster that has lost its quorum for good. RecoverFrom is the lost cluster's ID, and
+// RecoverMember names the survivor: the node whose data the new cluster starts from. Without them it does
+// nothing.
+//
+// On the survivor, it converts the data directory to the new cluster once, or finishes an interrupted
+// conversion. On other nodes, it fails if the directory still belongs to the lost cluster.
 //
 // It refuses a survivor that has lost acknowledged entries, or that is parked (quarantined because its state may
 // be wrong). Such a directory needs a manual recovery.

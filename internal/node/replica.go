@@ -22,7 +22,8 @@ func (n *node) runReplica(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	// A faulty member has lost acknowledged entries. Its log may be empty, but the member isn't new.
+	// An empty log (Last is 0) normally means a new member. But a faulty member, which has lost acknowledged
+	// entries, may have one too, and must not form a cluster.
 	if state.Last == 0 && !state.Faulty {
 		first, err := n.findCluster(ctx)
 		if err != nil {
@@ -74,7 +75,8 @@ func (n *node) runReplica(ctx context.Context) error {
 func (n *node) startMemberTasks(ctx context.Context, g *errgroup.Group, running *replica.Replica) {
 	g.Go(func() error {
 		if n.poller.bootstrap.announcement().FirstFeatureLevel != 0 {
-			// In a new cluster, delay readiness so that the first clients read the store's final settings.
+			// FirstFeatureLevel is set only if this process saw the cluster form. Delay readiness then, so that
+			// the first clients read the store's final settings.
 			_ = n.settings.awaitSetup(ctx)
 		}
 		n.becomeReady(ctx, running)
@@ -163,6 +165,7 @@ func (n *node) saveFirstMembership(first raft.Membership, hard raft.HardState) (
 // maintainSettings sets up a new store. Then, until ctx ends, it periodically polls the members, grows an
 // auto-sized store, and warns of settings that exceed the smallest member.
 func (n *node) maintainSettings(ctx context.Context) {
+	// Start with the limits that the peers reported while the cluster formed.
 	n.poller.reports.merge(n.replicator.members(), n.poller.bootstrap.initialReports())
 	for backoff := (bounded.Backoff{Min: setupBackoffMin, Max: setupBackoffMax}); n.settings.setUpStore(ctx) != nil; {
 		if !backoff.Wait(ctx) {

@@ -27,7 +27,8 @@ func (n *node) checkReaderHold() error {
 	return errReadersHeld
 }
 
-// expireHold ends the hold once the node has served for Options.HoldReaders.
+// expireHold ends the hold if no request has released the readers within Options.HoldReaders. That time counts
+// from when the node is first able to serve reads.
 func (n *node) expireHold(ctx context.Context) {
 	for n.checkReaderHold() != nil && !n.ready.servesLocalReads.Load() {
 		if !bounded.Sleep(ctx, tick) {

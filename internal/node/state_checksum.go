@@ -90,7 +90,9 @@ func (n *node) computeChecksum(ctx context.Context, snapshot *config.Snapshot) (
 		if n.hashes.pendingChecksum() != snapshot {
 			return errChecksumObsolete
 		}
-		// The snapshot retains the values that later writes replace.
+		// The snapshot shares its memory with the live state, but keeps alive the values that later writes
+		// replace. Estimate those by the bytes applied since the checksum began, up to the snapshot's whole
+		// size.
 		retained := min(n.backups.appliedBytes.Load()-appliedBefore, snapshot.View().StateBytes())
 		overBudget := budget > 0 && retained > budget
 		if overBudget || (retained > 0 && n.options.MemoryGuard.Pressure()) {

@@ -42,9 +42,11 @@ func (n *node) forkBackupPaths() []string {
 	return paths
 }
 
-// purgeForkBackups deletes the fork backups that predate the purge at purgeRevision, because they may hold the
-// history that the purge must erase. Revisions of two diverged histories aren't always comparable, so the
-// purge's status asks the user to delete every fork backup that remains.
+// purgeForkBackups deletes the fork backups that predate the purge at purgeRevision. A purge erases history,
+// such as a leaked secret, and those backups may still hold it.
+//
+// A backup's revisions come from a diverged history, so the comparison may miss a backup. The purge's status
+// therefore asks the user to delete every fork backup that remains.
 func (n *node) purgeForkBackups(purgeRevision uint64) {
 	for _, file := range n.log.ForkBackups() {
 		var revision, savedPurgeRevision uint64

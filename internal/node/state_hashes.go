@@ -23,8 +23,8 @@ import (
 // extra, and has a short period. The checksum reads the whole state (state_checksum.go), and has a long one.
 
 const (
-	// hashInterval is the most entries between two compared hashes. At its multiples, the hash
-	// also covers a slice of the contents. Members of 0.5.0 and older compare only there.
+	// hashInterval adds a third kind of index: members also compare at each of its multiples. There, the chained
+	// hash also takes in a part of the stored data. Members of 0.5.0 and older compare only there.
 	hashInterval = config.ScrubInterval
 	// hashPeriod is the period of the chained hash. A change is compared within three periods.
 	hashPeriod = 10 * time.Second
@@ -60,7 +60,8 @@ func (h *stateHashes) init(o *Options) {
 	h.checksumDue = make(chan struct{}, 1)
 }
 
-// isComparable reports whether other members must have the same state at the view's index.
+// isComparable reports whether the view has a hash to compare: it has applied an entry, and its hash has a
+// version.
 func isComparable(v *config.View) bool { return v.Index > 0 && v.HashVersion != 0 }
 
 // afterEntry records a hash or requests a checksum, if one is due at the entry that was just applied.
@@ -137,6 +138,8 @@ func (n *node) runIdleHashes(ctx context.Context) error {
 	for bounded.Sleep(ctx, n.hashes.hashPeriod) {
 		n.backups.applying.Lock()
 		view := n.state.View()
+		// A changed index means that entries arrive, and afterEntry does the work. Otherwise the log has been
+		// idle for a period. A state with a Fault has stopped applying entries, and isn't compared.
 		if view.Index != previousIndex {
 			previousIndex = view.Index
 			nextChecksum = time.Now().Add(n.hashes.checksumPeriod)

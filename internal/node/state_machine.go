@@ -52,7 +52,9 @@ func (m machine) Apply(entries []raft.Entry) []any {
 			size += config.PlainBytes(entries[count].Data)
 		}
 		m.guard.Throttle(int64(size))
-		m.guard.Pause(m.saving) // A running snapshot retains the values that these entries would prune.
+		// A snapshot that is being written keeps replaced values in memory. So if memory is nearly full, wait
+		// for it.
+		m.guard.Pause(m.saving)
 		results, entries = m.applyChunk(results, entries[:count]), entries[count:]
 	}
 	return results
@@ -101,6 +103,7 @@ func (m machine) Snapshot() func(io.Writer) error {
 // Restore implements replica.StateMachine. It replaces the state with a snapshot.
 func (m machine) Restore(r io.Reader) error {
 	m.hashes.reset()
+	// An index above 0 means that there is an old state, which competes with the new one for memory.
 	if m.state.View().Index > 0 {
 		if !m.fitsTwoStates() {
 			// Free the old state first. Wait for a snapshot that is being written, which would keep that state
@@ -109,11 +112,13 @@ func (m machine) Restore(r io.Reader) error {
 			m.state.Discard()
 			m.saving.Unlock()
 		}
-		// Slow clients may still hold the old state. The guard needs time to shed them.
+		// Responses to slow clients may still refer to the old state. Load slowly under memory pressure, so that
+		// the guard has time to disconnect those clients.
 		r = m.guard.ThrottleReader(r)
 	}
 	if m.parked() {
-		// Correct also makes open watches start over, because they may have seen wrong data.
+		// Correct is like Restore, but also makes open watches start over, because they may have seen wrong
+		// data.
 		return m.state.Correct(r)
 	}
 	if m.state.View().Index > 0 {

@@ -92,6 +92,7 @@ func (m *minimumAccessMode) write(ctx context.Context, view *config.View, mode a
 		*set.Document, set.If = *current, config.IfRevision(revision)
 	}
 	set.Document.MinimumMode = mode
+	// Audit the write as an admin's change of the access rules, if it succeeded or may have succeeded.
 	entry := audit.For(access.Caller{Name: access.Admin}, access.Need{Right: access.Access})
 	entry.Decision, entry.Outcome = audit.Allowed, "ok"
 	_, err := m.store.SetAccess(ctx, set)

@@ -56,6 +56,7 @@ func checkLevel(level uint64, members []raft.Member, responded map[raft.MemberID
 // been downgraded since its last report. A member that is added during the poll counts as unreachable.
 func (s *storeSettings) checkRaise(ctx context.Context, level uint64) error {
 	responded := s.poller.poll(ctx, s.replicator.members())
+	// Pass a read barrier, so that the membership below includes every member that was added meanwhile.
 	if err := s.store.Refresh(ctx); err != nil {
 		return err
 	}
@@ -84,15 +85,18 @@ func (s *storeSettings) checkNewMember(ctx context.Context, change raft.Change) 
 	if responded := s.poller.poll(ctx, newMembers); len(responded) > 0 {
 		return storeProblem(checkLevel(view.Settings.FeatureLevel, newMembers, responded))
 	}
+	// The member didn't respond. That is fine for a new learner, but not for a promotion.
 	if change.Kind == raft.AddLearner {
 		return nil
 	}
 	return rejectionProblem(raft.ReasonNoContact)
 }
 
-// firstLevel returns the level at which a new store starts: the newest that all
-// members knew when the cluster formed and still know. It is at most 1 if no
-// running member saw the cluster form, or if a member has never reported.
+// firstLevel returns the level at which a new store starts: the newest that all members supported when the
+// cluster formed, and still support.
+//
+// A member forgets the level of the formation when it restarts, and reports 0. So the first loop takes it from
+// any member that remembers it. The result is 0 if none does, or if a member has never reported.
 func firstLevel(members []raft.Member, latest map[raft.MemberID]memberReport) uint64 {
 	var level uint64
 	for _, r := range latest {

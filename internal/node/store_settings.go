@@ -36,8 +36,8 @@ func (s *storeSettings) PutSettings(ctx context.Context, put config.PutSettings)
 	if err != nil {
 		return config.Result{}, err
 	}
-	// defaults computes the omitted sizes from the current settings and usage. A put without any field is a
-	// reset, which has its own rule.
+	// defaults computes the sizes that the request omits, from the current settings and usage. Omitted and Reset
+	// are two such functions. Reset is for a request without any field, which resets the settings.
 	defaults := s.poller.smallestLimits().Omitted
 	if put.Settings == (config.Settings{}) {
 		defaults = s.poller.smallestLimits().Reset
@@ -48,7 +48,8 @@ func (s *storeSettings) PutSettings(ctx context.Context, put config.PutSettings)
 	return s.writeSettings(ctx, view, put)
 }
 
-// Warning implements httpapi.Settings. It returns "" unless a full store would exceed the smallest member.
+// Warning implements httpapi.Settings. It returns a warning if the store, filled to its quota and history limit,
+// would not fit the smallest member's memory or volume. Otherwise it returns "".
 func (s *storeSettings) Warning() string {
 	limits, view := s.poller.smallestLimits(), s.state.View()
 	err := limits.Check(sizesOf(view))
@@ -115,6 +116,7 @@ func storeProblem(err error) error {
 	switch {
 	case errors.As(err, &level) && len(level.tooOld) > 0:
 		p.Code, p.Title = admin.CodeMemberTooOld, "A member is too old for the feature level"
+	// The case above has set level, so its members are only unreachable.
 	case level != nil:
 		p.Code, p.Title, p.Retryable = admin.CodeMemberUnheard, "A member didn't report its feature level", true
 	case errors.Is(err, config.ErrFeatureLevel):
@@ -146,7 +148,8 @@ func (s *storeSettings) change(ctx context.Context, change admin.StoreChange) (a
 		next.HistoryRevisions = cmp.Or(change.HistoryRevisions, next.HistoryRevisions)
 		next.FeatureLevel = cmp.Or(change.FeatureLevel, next.FeatureLevel)
 		if next.FeatureLevel < view.Settings.FeatureLevel {
-			// Refused here, so that an operator that keeps asking doesn't fill the log.
+			// The store would refuse this too, but only after it is in the log. An operator that keeps asking
+			// would fill the log, so refuse it here.
 			err = fmt.Errorf("%w: the store is at level %d, which can't be lowered; omit featureLevel",
 				config.ErrFeatureLevel, view.Settings.FeatureLevel)
 		} else if next != view.Settings {

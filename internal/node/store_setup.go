@@ -10,6 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// This file chooses the settings of a new store: its feature level, which selects the commands that the log may
+// contain, and its sizes (the quota and the history limit). Every member holds the whole store, so all must support
+// the level, and the sizes must fit the smallest limits (memory and volume) that any member reports.
+
 const (
 	// internalWriteTimeout limits a write that the node makes on its own behalf, and a client's wait for the
 	// setup of a new store.
@@ -19,8 +23,11 @@ const (
 	setupBackoffMax = 500 * time.Millisecond
 )
 
-// setUpStore gives a store at revision 0 its first feature level, and sizes that fit the smallest member. Every
-// member calls it before it proposes a client's write. Both commands are conditional, so each takes effect once.
+// setUpStore gives a new store its first feature level and its sizes. It does nothing if the store has been
+// written to, which a revision above 0 shows.
+//
+// Every member runs it at its start, so several may propose the same two commands. That is safe: FirstLevel
+// applies only at revision 0, and the write of the sizes only if the settings are still unchanged.
 func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
 	defer func() { s.setupErr.Store(&err) }()
 	if _, err := s.replicator.requireCluster(); err != nil || s.store.Revision() > 0 {
@@ -28,20 +35,24 @@ func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
-	// Poll for the members' feature levels and limits. That is unnecessary only if this node supports just level
-	// 1, and the bootstrap has a report from every peer.
+	// Ask the members for their feature levels and limits. The poll can be skipped if there is no level to
+	// choose, and all peers have sent their limits while the cluster formed. The +1 counts this node.
 	if s.options.maxLevel() > 1 || len(s.poller.bootstrap.initialReports())+1 < len(s.replicator.members()) {
 		s.poller.poll(ctx, s.replicator.members())
 	}
+	// level computes the first feature level from the members' cached reports, which merge returns when it gets
+	// no updates. It is called again after the read below, because members and reports may change during that
+	// wait.
 	level := func() uint64 {
 		return firstLevel(s.replicator.members(), s.poller.reports.merge(s.replicator.members(), nil))
 	}
 	sizes := s.poller.smallestLimits().AutoSize()
-	// If the store's defaults already fit, there is nothing to write.
+	// A store starts at level 1 with the default sizes. If those are right, there is nothing to write.
 	if level() <= 1 && sizes == sizing.Default {
 		return nil
 	}
-	// An existing store is at revision 0 too, until its log or snapshot is loaded.
+	// A member of an existing store is at revision 0 too, until it has loaded its log or a snapshot. Only a
+	// linearizable read shows that the store is really new.
 	view, _, err := s.store.View(ctx, config.ReadOptions{Level: config.Linear})
 	if err != nil || view.Revision > 0 {
 		return err
@@ -54,7 +65,8 @@ func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
 	return s.resize(ctx, view, sizes)
 }
 
-// awaitSetup waits until the store is set up or has a revision, for at most internalWriteTimeout.
+// awaitSetup delays a request until setUpStore has succeeded or the store has been written to, for at most
+// internalWriteTimeout. Otherwise a client's write could end revision 0 before the setup.
 func (s *storeSettings) awaitSetup(ctx context.Context) error {
 	if _, err := s.replicator.requireCluster(); err != nil {
 		return err
@@ -62,6 +74,7 @@ func (s *storeSettings) awaitSetup(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
 	for s.store.Revision() == 0 {
+		// Report a full disk at once. The timeout below would blame a missing quorum.
 		if err := s.setupErr.Load(); err != nil && errors.Is(*err, config.ErrDiskFull) {
 			return *err
 		}
@@ -76,13 +89,15 @@ func (s *storeSettings) awaitSetup(ctx context.Context) error {
 	return nil
 }
 
-// growStore polls the members. If all report their limits, the leader raises automatically chosen sizes to fit
-// the smallest member.
+// growStore lets the store's sizes follow when its members get more memory or disk. Every member polls, which
+// refreshes its cached reports, but only the leader writes. Sizes that a user chose never change.
 func (s *storeSettings) growStore(ctx context.Context) {
 	responded := s.poller.poll(ctx, s.replicator.members())
 	if !s.replicator.isLeader() {
 		return
 	}
+	// A member with unknown limits may be the smallest. So don't grow if one is unreachable, or runs a release
+	// that reports no limits.
 	for _, m := range s.replicator.members() {
 		if r, ok := responded[m.ID]; !ok || r.legacy {
 			return
@@ -113,10 +128,12 @@ func (s *storeSettings) resize(ctx context.Context, view *config.View, sizes siz
 // internalCommand is a conditional command that the node proposes for itself.
 type internalCommand interface{ Encode() ([]byte, error) }
 
-// exemptCommand wraps a command so that no access rule applies to it.
+// exemptCommand wraps a command so that no access rule applies to it. The node's own commands have no caller
+// whom a rule could allow.
 type exemptCommand struct {
 	command internalCommand
-	view    *config.View
+	// view shows whether the store has ever had access rules. Only then does the command need the exemption.
+	view *config.View
 }
 
 func (e exemptCommand) Encode() ([]byte, error) {

@@ -15,7 +15,7 @@ import (
 // stable release; see Tracker.AwaitsRescue.
 const RescueWait = 3 * time.Second
 
-// unknownETag is a placeholder for the ETag of a saved copy.
+// unknownETag is saved as FailedETag if the program fails on the agent's saved copy, whose ETag isn't known.
 const unknownETag = "copy"
 
 // Setup has the agent's settings that affect its verdicts.
@@ -30,7 +30,8 @@ type Setup struct {
 // SavedState is the state that an agent with --copy keeps across restarts. It is valid at any moment, so the
 // agent may be killed without warning.
 type SavedState struct {
-	// CandidateETag is the ETag of a candidate that the program ran without then shutting down cleanly.
+	// CandidateETag is the ETag of the candidate that the program is running. A clean shutdown clears it. So if
+	// a run finds it at its start, the previous run crashed or failed with that candidate.
 	CandidateETag string
 	// FailedETag is the ETag of the stable document on which the program failed.
 	FailedETag string
@@ -77,14 +78,17 @@ type Tracker struct {
 	used      Document
 	inUse     bool
 	condition Condition
-	// proven is set once the program has worked with used for client.RescueHold, counted from worksSince.
+	// proven is set once the program has stayed healthy with used for client.RescueHold. Only that clears an
+	// earlier failure on it, as a program may crash soon after its start. worksSince is when the healthy period
+	// began.
 	proven     bool
 	worksSince time.Time
 	// stable is the ETag of the last document from the store that wasn't a candidate.
 	stable string
 	// worked is set if the program has worked on that document, and hasn't failed on it since.
 	worked bool
-	// past holds the failures that are already known. SavedState adds those that a kill would imply now.
+	// failures holds the failures that have happened, in the last run or this one. The method SavedState adds
+	// those that the next run must assume if this one is killed now.
 	past SavedState
 	// leaving is set once the agent shuts down or its pod drains. exited is set, along with leaving, if the
 	// program ended by itself with status 0.
@@ -95,14 +99,17 @@ type Tracker struct {
 
 // Start returns the Tracker for a new run, given the state that the previous run saved.
 func Start(saved SavedState, s Setup) Tracker {
+	// A run normally avoids a candidate with which the last run crashed, and falls back on the stable release.
+	// That is no help if the stable release has failed too, so then it runs whichever the channel serves.
 	if saved.FailedETag != "" {
-		saved.CandidateETag = "" // Neither release worked, so the agent runs what the channel gives it.
+		saved.CandidateETag = ""
 	}
 	return Tracker{setup: s, past: saved}
 }
 
-// AwaitsRescue reports whether a start should wait for the candidate of a running rollout,
-// because the program has failed with d. Another failure would cost a whole crash back-off.
+// AwaitsRescue reports whether a starting agent should wait for a rollout's candidate, because d is the stable
+// document on which the program has failed. Starting with d would probably fail again, and the candidate would
+// then have to wait out the restart backoff.
 func (t *Tracker) AwaitsRescue(d Document) bool {
 	return !t.inUse && !d.Candidate && d.ETag == t.past.FailedETag
 }
@@ -118,6 +125,7 @@ func (t *Tracker) Offer(d Document) (usable bool) {
 		return false
 	}
 	t.past.CandidateETag = ""
+	// What is known about the previous stable document doesn't apply to a new one.
 	if !d.Candidate && d.ETag != t.stable {
 		t.stable = d.ETag
 		t.worked = false
@@ -163,6 +171,7 @@ func (t *Tracker) Observe(c Condition, now time.Time) {
 		t.worksSince = now
 	}
 	t.proven = t.proven || (c == Works && now.Sub(t.worksSince) >= client.RescueHold)
+	// Remember how the program fares on the stable document. Verdicts keep reporting that during a candidate.
 	switch {
 	case !t.onStable():
 	case reasons[c] != "":
@@ -200,7 +209,8 @@ func (t *Tracker) Leave() { t.leaving = true }
 // onStable reports whether the program has the newest stable document.
 func (t *Tracker) onStable() bool { return t.inUse && !t.used.Candidate && t.used.ETag == t.stable }
 
-// failOnStable records that the stable document was refused, or that the program failed with it.
+// failOnStable records that the stable document was refused, or that the program failed with it. Only a channel
+// has rescues, so only there is the failure remembered.
 func (t *Tracker) failOnStable() {
 	if t.setup.Channel {
 		t.past.FailedETag = cmp.Or(t.stable, t.past.FailedETag, unknownETag)
@@ -211,11 +221,12 @@ func (t *Tracker) failOnStable() {
 // SavedState returns the state that the next run needs if this run ends now.
 func (t *Tracker) SavedState() SavedState {
 	saved := t.past
+	// A candidate in use counts as crashed, unless the agent is shutting down and the program isn't failing.
 	if t.used.Candidate && (!t.leaving || reasons[t.condition] != "") {
 		saved.CandidateETag = t.used.ETag
 	}
-	// A killed agent can't record anything, so assume a failure until the program is proven. A graceful stop
-	// also counts as a failure if the program never worked.
+	// An agent that is killed along with its program can't record the failure. So the stable document counts as
+	// failed in advance, until the program is proven, exits with status 0, or is stopped after it has worked.
 	unproven := t.onStable() && !t.proven && !t.exited && (!t.leaving || !t.worked)
 	if unproven && t.setup.Channel && t.setup.Supervises {
 		saved.FailedETag = cmp.Or(saved.FailedETag, t.stable, unknownETag)
@@ -239,8 +250,10 @@ func (t *Tracker) VerdictOn(etag string) client.Verdict {
 	switch {
 	case t.leaving:
 		v.State = client.ReaderLeaving
+	// The last run crashed with a candidate. The state applying would tell the leader only that the reader has
+	// restarted. So send no state now, and the rejection with its reason once the candidate is offered.
 	case etag == "" && t.past.CandidateETag != "":
-		v.State = "" // "applying" would announce a restart. The more exact rejection follows.
+		v.State = ""
 	case etag == "" || etag != t.newest.ETag: // The document hasn't been offered yet.
 	case t.rejection != "":
 		v.State, v.Reason = client.ReaderRejected, t.rejection

@@ -25,14 +25,16 @@ const (
 	reservePercent  = 90
 	// minCollectInterval is the least time between two forced collections.
 	minCollectInterval = 100 * time.Millisecond
-	// kernelStep rounds kernel memory, because each change of the runtime's limit
-	// stops the world.
+	// kernelStep is the unit to which the size of the socket buffers is rounded down. That size determines the
+	// runtime's limit, and each change of the limit stops the world, so small changes are ignored.
 	kernelStep = 8 * mib
 	// delayPerMiB limits throttled work to 5 MiB/s.
 	delayPerMiB = 200 * time.Millisecond
 )
 
-// Guard watches the memory of a process. All methods are safe for concurrent use.
+// Guard keeps a process within its memory budget. When live memory nears the limit (pressure), it slows work
+// down and asks its Load to free memory. The exported methods are safe for concurrent use, and a nil Guard sets
+// no limit.
 type Guard struct {
 	// budget is the memory that the Go runtime and the kernel's socket buffers share.
 	budget int64
@@ -103,7 +105,8 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 			lastShedCollection = sample.collections
 			load.Shed(time.Since(lastWithoutPressure), sample.live > g.percentOfLimit(reservePercent))
 		}
-		// An idle process would not collect, and the pressure would never end.
+		// Live memory is measured only by a collection. An idle process starts none, so the pressure would never
+		// end.
 		g.collect()
 	}
 }
@@ -115,7 +118,9 @@ func (g *Guard) awaitSample(ctx context.Context, collected <-chan struct{}) bool
 	if isFarFromLimit {
 		interval = idleInterval
 	} else {
-		collected = nil // Wait for the timer only. Otherwise each forced collection would shed load at once.
+		// Under pressure, Run forces collections. If each woke it up, it would shed load again at once. So wait
+		// for the timer only: a nil channel never fires.
+		collected = nil
 	}
 	select {
 	case <-collected:
@@ -145,7 +150,8 @@ func notifyCollections(ctx context.Context, collected chan<- struct{}) {
 
 func (g *Guard) percentOfLimit(percent int64) int64 { return g.limit.Load() / 100 * percent }
 
-// collect forces a collection. Forced collections take at most a quarter of the time.
+// collect forces a garbage collection, unless the last forced one was too recent. The pause after each is at
+// least three times its duration, so they take at most a quarter of the time.
 func (g *Guard) collect() {
 	g.mu.Lock()
 	defer g.mu.Unlock()

@@ -36,7 +36,8 @@ type copyGuard struct {
 	recordedAddress string
 	// actualAddress is this node's address or host name if it differs from recordedAddress, and otherwise empty.
 	actualAddress string
-	// reached is set once a connection meant for this member has arrived here.
+	// reached is set once a connection meant for this member has arrived here. Peers dial recordedAddress, so
+	// that shows that the address leads to this node, even if actualAddress differs.
 	reached bool
 	// isDuplicate is set when another process responds at recordedAddress, and cleared when this process does.
 	isDuplicate bool
@@ -96,6 +97,8 @@ func (n *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 	unblockDials := sync.OnceFunc(func() { close(g.checked) })
 	defer unblockDials()
 	self, isMember := n.Resolve(n.Self.ID)
+	// Look the recorded host up in the hosts file. ip is set if the file lists it. Otherwise actualAddress is
+	// set if the file has the same name in another domain, as for a pod in another namespace.
 	ip, actualAddress := findHost(n.gossip.hosts, hostOf(self.Address))
 	if self.Address != n.Self.Address {
 		actualAddress = n.Self.Address
@@ -111,6 +114,7 @@ func (n *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 	logged := ""
 	for backoff := (bounded.Backoff{Min: selfProbeBackoffMin, Max: selfProbeBackoffMax}); ; {
 		reply, err := n.Transport.Probe(ctx, self)
+		// Each process has a random ID, which it sends in its replies.
 		isSelf := reply.Process == n.gossip.process
 		g.mu.Lock()
 		// A reply from another process proves a duplicate. A failed probe proves nothing, and keeps the last
@@ -127,8 +131,9 @@ func (n *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 			n.Logger.Warn("not connecting to peers", "error", err)
 		}
 		if !isDuplicate && actualAddress != "" {
-			// Behind NAT a node may be unable to reach itself. If that holds for all
-			// members, these probes are the only connections that can confirm them.
+			// Behind NAT, a node may be unable to reach itself, and then waits for a peer's connection to set
+			// reached. If all members wait like that, none dials. So probe the peers, which sets reached on
+			// their side.
 			n.Probe(ctx, running.Membership().Membership.Members)
 		}
 		if !backoff.Wait(ctx) {

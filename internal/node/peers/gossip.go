@@ -16,8 +16,9 @@ import (
 )
 
 const (
-	// locationsFile, in the data directory, caches the peers' IP addresses. When all
-	// members move within one DNS TTL, the last one has no other way to find the rest.
+	// locationsFile, in the data directory, caches the peers' IP addresses across restarts. If all members get
+	// new addresses within one DNS TTL, DNS has only old ones. The last member to restart then needs this file
+	// to find the others.
 	locationsFile = "peers.json"
 	// locationsInterval is how often changed locations are saved.
 	locationsInterval = time.Second
@@ -34,9 +35,10 @@ type gossip struct {
 	hosts string
 }
 
-// shareGossip makes the transport exchange and use gossip. A node announces an IP
-// address only if its hosts file has one for its name. The source address of a
-// connection would be wrong behind NAT or a mesh, and would let a copy of the data
+// shareGossip makes the transport exchange gossip in each handshake, and dial the IP addresses that it learns.
+//
+// A node announces an IP address only if its hosts file has one for its name. Peers can't use a connection's
+// source address instead: that is wrong behind NAT or a mesh, and would let a node on a copy of the data
 // directory attract the original's traffic.
 func (n *Network) shareGossip(o *transport.Options) {
 	hosts, _ := os.ReadFile(hostsFile) // without it, peers rely on DNS

@@ -60,8 +60,11 @@ func (l *locationTable) merge(received []wire.Location) {
 		switch at := l.index(location.Host); {
 		case location == l.own, len(location.Host) > maxHostBytes, !isRoutable(location.IP):
 		case location.Host == l.own.Host:
-			// Supersede this member's old location. The clock of its previous machine may have been ahead.
+			// Peers still pass around a location from this member's earlier start. Its version may be higher, if
+			// the previous machine's clock was ahead. Raise the own version above it, so that the current
+			// location wins.
 			l.own.Version, l.unsaved = max(l.own.Version, location.Version+1), true
+		// The host isn't in the table yet.
 		case at < 0:
 			l.others, l.unsaved = append(l.others, location), true
 		case location.Version > l.others[at].Version:

@@ -30,8 +30,8 @@ type Key struct {
 	Files, Profile, Separator string
 	Format                    config.RenderFormat
 	KeepCase, Explain         bool
-	// At is a past revision, and Release the revision that created a release. Both are 0
-	// for the newest keys.
+	// At is the past revision to render. Release selects a release (a named, frozen set of keys) by the revision
+	// that created it. Both are 0 for the newest keys.
 	At, Release uint64
 
 	// Get sets these from the view.
@@ -42,8 +42,8 @@ type Key struct {
 // LayerSeparator can't be part of a prefix.
 const LayerSeparator = "\x00"
 
-// Document is a render's result. It refers to no view and no entry, so it keeps no
-// replaced state in memory. Callers must not change it.
+// Document is a render's result: stored keys merged into one response body. It refers to no view (a snapshot of
+// the store) and no entry, so caching it keeps no old state in memory. Callers must not change it.
 type Document struct {
 	// Revision is the revision at which the document's keys were read.
 	Revision uint64
@@ -92,7 +92,8 @@ type Document struct {
 	element *list.Element
 }
 
-// Encoded is a body with the values of its ETag, Content-Length and Content-Encoding.
+// Encoded is a body with the values of its headers ETag, Content-Length and Content-Encoding. Each is a slice of
+// one string, as http.Header holds it. Encoding is nil for an uncompressed body.
 type Encoded struct {
 	Body                  []byte
 	Tag, Length, Encoding []string
@@ -113,6 +114,7 @@ func (doc *Document) isCurrentAt(view *config.View, revision uint64) bool {
 	}
 	doc.checking.Lock()
 	defer doc.checking.Unlock()
+	// Another request may have done the check while this one waited for the lock.
 	checked := doc.checked.Load()
 	if revision <= checked {
 		return true
@@ -132,7 +134,8 @@ type renderJob struct {
 	canceled <-chan struct{}
 }
 
-// build lists the keys of a new document and renders it. Temporary errors aren't cached.
+// build lists the keys of a new document, renders it and closes doc.done. An error stays cached like a result,
+// unless it is temporary: then the document is dropped, so that the next request tries again.
 func (c *Cache) build(ctx context.Context, doc *Document, job renderJob) {
 	// If the render panics, the waiting requests get this error and retry.
 	doc.err = ErrAbandoned
@@ -199,8 +202,8 @@ func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.Vie
 	return layers, listBytes, nil
 }
 
-// render renders the layers, and sets the document's body and headers. It waits for a parser before it calls
-// layers, whose result may be large.
+// render renders the layers, and sets the document's body and headers. The layers may take much memory, so they
+// are passed as a function, which is called only once the semaphore c.parsers has admitted the render.
 func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers func() []document.Layer) error {
 	if c.parsers.Acquire(ctx, 1) != nil {
 		return ErrAbandoned
@@ -218,8 +221,8 @@ func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers
 	} else if err != nil {
 		return err
 	}
-	// Only the first warnings may fit into the headers. Put the layers' warnings first, after any schema
-	// violation.
+	// Warnings that don't fit into the headers are cut from the end, so the order matters. A schema violation
+	// stays first, and the warnings of missing or emptied layers come next.
 	index := 0
 	if result.BreaksSchema {
 		index = 1
@@ -238,15 +241,16 @@ func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers
 	}
 	sum.Write(result.Bytes)
 	doc.Plain = newEncoded(result.Bytes, fmt.Sprintf(`"%.16x"`, sum.Sum(nil)), nil)
-	// Variables may hold bytes of any encoding. The charset follows from the bytes, so it is no part of the tag.
+	// The format env may hold bytes of any encoding, so declare UTF-8 only if the body is valid UTF-8. The body
+	// alone decides that, so the ETag need not cover it.
 	if result.MediaType == document.Env.MediaType() && doc.key.Format == document.Env && utf8.Valid(result.Bytes) {
 		doc.Type[0] += "; charset=utf-8"
 	}
 	return nil
 }
 
-// reserveUntil returns a Reserve function that fails once canceled is closed, which stops the render at its next
-// step.
+// reserveUntil returns the function with which a render reserves memory for each step. It fails once canceled is
+// closed, which stops the render at its next step.
 func (c *Cache) reserveUntil(canceled <-chan struct{}) document.Reserve {
 	return func(bytes int64) (func(), error) {
 		select {
@@ -295,6 +299,7 @@ func (doc *Document) Gzipped() *Encoded {
 		return &doc.Plain
 	}
 	var body []byte
+	// Run reserves temporary memory while the compression runs, apart from the cache's memory for the result.
 	err := c.workspace.Run(3*maxBytes, func() error {
 		body = bytes.Clone(c.Compressors.compress(doc.Plain.Body))
 		return nil

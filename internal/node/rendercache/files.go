@@ -72,8 +72,9 @@ func truncateWarnings(warnings []string, maxBytes int) []string {
 	return warnings
 }
 
-// CheckSources refuses sources whose list would be too long if all of them existed. So a
-// request that works today keeps working when a further source is written.
+// CheckSources returns an error if the sources wouldn't fit into the header Conclave-Sources. The header lists
+// only those that exist, but the check counts all. Otherwise a working request could start to fail when a
+// missing source is written.
 func CheckSources(sources []string) error {
 	// Start with the commas between the sources.
 	size := len(sources) - 1

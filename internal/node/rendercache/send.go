@@ -106,9 +106,9 @@ func (c *Cache) shedUntil(ctx context.Context, bytes int64, try func() bool) boo
 	return false
 }
 
-// shed aborts enough stalled readers to make room for bytes, longest stalled first. It skips
-// a document with another user, which would stay in memory anyway. It reports whether any
-// reply is in progress.
+// shed aborts enough stalled readers to make room for bytes, longest stalled first. A document's memory is freed
+// only when its last user releases it, so shed aborts a document's readers only if all its users are stalled. It
+// reports whether any reply is in progress.
 func (c *Cache) shed(bytes int64) (sending bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

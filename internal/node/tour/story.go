@@ -101,6 +101,7 @@ func recordProblem() (recording, error) {
 		for j, member := range m.Members {
 			m.Members[j] = asReplica(member)
 		}
+		// The clients appear after the first step, and wait until the replicas have a write in their logs.
 		if i > 0 {
 			state := "done"
 			if len(m.Members[0].Log) == 0 {

@@ -181,7 +181,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 		defer a.terminal.lend(a.program.Load)()
 	}
 	if err := a.startProgram(); err != nil {
-		a.failToStart()
+		a.reportStartFailure()
 		return 0, err
 	}
 	a.resetHealth()
@@ -234,7 +234,7 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 			a.resetHealth()
 			// A failed restart leaves no program running, so the agent exits. Other actions are retried.
 			if err != nil && a.action.restart {
-				a.failToStart()
+				a.reportStartFailure()
 				return 1
 			}
 		}
@@ -250,7 +250,7 @@ func (a *Agent) receive(ctx context.Context, r readResult) error {
 	// After a 401 or 403, drop the pending document, and forbid a start from a copy.
 	if isDenial(r.err) {
 		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
-		a.status.report("copy", a.copies.deny(r.err))
+		a.status.report("copy", a.copies.recordDenial(r.err))
 	}
 	origin := fromStore
 	// A local read comes from one member without a quorum, and may be older than the agent's copy.
@@ -262,7 +262,7 @@ func (a *Agent) receive(ctx context.Context, r readResult) error {
 	if r.err != nil {
 		return r.err
 	}
-	a.copies.allow()
+	a.copies.clearDenial()
 	a.warnOfOtherCluster(r.document)
 	document := version{r.document, origin, r.etag, r.candidate}
 	if !a.tracker.Offer(document.verdictDocument()) {

@@ -123,7 +123,7 @@ func TestModesAndLinks(t *testing.T) {
 		a, err := build(Options{To: dir + step.to, Mode: step.mode, Copy: dir})
 		must(t, err)
 		must(t, offer(t, a, step.text))
-		for name, want := range map[string]fs.FileMode{dir + "/out": step.want, a.copies.own: 0o600} {
+		for name, want := range map[string]fs.FileMode{dir + "/out": step.want, a.copies.ownPath: 0o600} {
 			info, err := os.Stat(name)
 			must(t, err)
 			if text, _ := os.ReadFile(name); info.Mode() != want || !strings.HasSuffix(string(text), step.text) {
@@ -154,7 +154,7 @@ func TestTheNewestCopyThatPassesTheCheckWins(t *testing.T) {
 		must(t, err)
 		must(t, a.copies.save(client.NewCopy(a.copies.source, "c", &client.Document{Revision: 5, Bytes: []byte("good")})))
 		must(t, client.NewCopy(a.copies.source, "c", &client.Document{Revision: c.revision, Bytes: []byte(c.fallback)}).
-			WriteFile(a.copies.fallback))
+			WriteFile(a.copies.fallbackPath))
 		if !a.applyCopy(t.Context()) || a.status.From != c.want {
 			t.Errorf("%v: started from %q", c, a.status.From)
 		}

@@ -46,7 +46,7 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 	}
 	a.logWarnings(document.Copy)
 	// The marker file means that an earlier change, perhaps of the last run, still awaits its --on-change.
-	if changed || (a.notifiesExternalProgram() && exists(a.destination.marker())) {
+	if changed || (a.notifiesExternalProgram() && exists(a.destination.pendingMarker())) {
 		a.scheduleNotify()
 	}
 	if changed {
@@ -137,7 +137,7 @@ func (a *Agent) markChange() error {
 	if !a.notifiesExternalProgram() {
 		return nil
 	}
-	return createMarker(a.destination.marker())
+	return createMarker(a.destination.pendingMarker())
 }
 
 // withPath returns the command with each {} replaced by path.

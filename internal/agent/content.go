@@ -49,39 +49,39 @@ type content struct {
 
 // prepare validates a document and converts it to content.
 func (a *Agent) prepare(v version) (*content, error) {
-	d, previous := v.Copy, a.lastLayers
+	doc, previous := v.Copy, a.lastLayers
 	// A channel serves a stable release, and tries out a new one as a candidate. If a release adds a source and
 	// is then rolled back, the stable release lacks that source again. The agent must follow the rollback, so on
 	// a channel it compares only candidates.
 	if a.options.Render.Channel != "" && !v.candidate {
 		previous = layerSummary{} // An empty summary has nothing that could be lost.
 	}
-	err := previous.check(d)
+	err := previous.checkNothingLost(doc)
 	if err != nil {
 		return nil, err
 	}
-	a.warnOfUnusedNames(d)
-	c := &content{data: d.Document}
-	switch format := d.Source.Format; {
+	a.warnOfUnusedNames(doc)
+	c := &content{data: doc.Document}
+	switch format := doc.Source.Format; {
 	case a.template != nil:
-		c.data, err = executeTemplate(a.template, d.Document)
+		c.data, err = executeTemplate(a.template, doc.Document)
 	case format == client.FormatTree:
-		c.files, err = client.DecodeTree(d.Document)
+		c.files, err = client.DecodeTree(doc.Document)
 	// Without --to or --to-dir, the document becomes the program's environment.
 	case a.destination == nil:
-		c.variables, err = parseVariables(d.Document)
+		c.variables, err = parseVariables(doc.Document)
 	// In the remaining cases, the variables go to a file unchanged, and are only validated. Both checks reject
 	// reserved names, such as PATH and LD_PRELOAD.
 	case format == client.FormatEnv:
-		_, err = document.ParseEnv(d.Document)
+		_, err = document.ParseEnv(doc.Document)
 	case format == client.FormatDotenv, format == client.FormatEnvFile:
-		err = checkNames(format, d.Document)
+		err = checkReservedNames(format, doc.Document)
 	}
 	// With --key, the sources may all still exist but have been emptied, which checkNothingLost doesn't detect.
-	if err == nil && previous.hasVariables && len(d.Source.Keys) > 0 && !hasVariables(d) {
+	if err == nil && previous.hasVariables && len(doc.Source.Keys) > 0 && !hasVariables(doc) {
 		err = errors.New("the files of --key no longer have any field; restore them, or restart the agent without its copies to go on without variables")
 	}
-	if name := LoaderVariable(d.Source.Format, d.Document); err == nil && name != "" {
+	if name := LoaderVariable(doc.Source.Format, doc.Document); err == nil && name != "" {
 		err = fmt.Errorf("the variable %s controls the C library and can make it load code; rename its key", name)
 	}
 	return c, err
@@ -98,23 +98,25 @@ type layerSummary struct {
 	hasVariables bool
 }
 
-func layersOf(d *client.Copy) layerSummary { return layerSummary{d.Keys, d.Sources, hasVariables(d)} }
+func layersOf(doc *client.Copy) layerSummary {
+	return layerSummary{doc.Keys, doc.Sources, hasVariables(doc)}
+}
 
 // hasVariables reports whether a document has a format of NAME=value lines, and isn't empty.
-func hasVariables(d *client.Copy) bool {
-	return document.Format(d.Source.Format).HasVariables() && len(bytes.TrimSpace(d.Document)) > 0
+func hasVariables(doc *client.Copy) bool {
+	return document.Format(doc.Source.Format).HasVariables() && len(bytes.TrimSpace(doc.Document)) > 0
 }
 
 // warnOfUnusedNames warns of a --prefix, --overlay or --key that matches no stored key, and so may be
 // misspelled. That isn't an error, because an overlay such as prod/ may have nothing to override yet. Newer
 // nodes send the same warning, which Warn logs only once.
-func (a *Agent) warnOfUnusedNames(d *client.Copy) {
+func (a *Agent) warnOfUnusedNames(doc *client.Copy) {
 	coverage := document.Coverage{
-		Prefix:   d.Source.Prefix,
-		Overlays: d.Source.Overlays,
-		Files:    d.Source.Keys,
-		Counts:   d.Keys,
-		Sources:  d.Sources,
+		Prefix:   doc.Source.Prefix,
+		Overlays: doc.Source.Overlays,
+		Files:    doc.Source.Keys,
+		Counts:   doc.Keys,
+		Sources:  doc.Sources,
 	}
 	for _, warning := range coverage.Warnings() {
 		a.Warn(warning)
@@ -124,23 +126,23 @@ func (a *Agent) warnOfUnusedNames(d *client.Copy) {
 // checkNothingLost compares a document with the previous one. With --key, it returns an error if a previous
 // source is gone. Without --key, it returns an error if --prefix has no keys, or if an overlay has lost all its
 // keys.
-func (previous layerSummary) check(d *client.Copy) error {
-	if len(d.Source.Keys) > 0 {
+func (previous layerSummary) checkNothingLost(doc *client.Copy) error {
+	if len(doc.Source.Keys) > 0 {
 		for _, source := range previous.sources {
-			if !slices.Contains(d.Sources, source) {
+			if !slices.Contains(doc.Sources, source) {
 				return fmt.Errorf("the source %q was deleted; restore it, or restart the agent without its copies to go on without it", source)
 			}
 		}
 		return nil
 	}
-	text := bytes.TrimSpace(d.Document) // Older nodes send no key counts, so test the text too.
-	if len(text) == 0 || string(text) == "{}" || (len(d.Keys) > 0 && d.Keys[0] == 0) {
-		return fmt.Errorf("prefix %q is empty; write a key, or correct --prefix", d.Source.Prefix)
+	text := bytes.TrimSpace(doc.Document) // Older nodes send no key counts, so test the text too.
+	if len(text) == 0 || string(text) == "{}" || (len(doc.Keys) > 0 && doc.Keys[0] == 0) {
+		return fmt.Errorf("prefix %q is empty; write a key, or correct --prefix", doc.Source.Prefix)
 	}
-	for i, overlay := range d.Source.Overlays {
+	for i, overlay := range doc.Source.Overlays {
 		// Layer 0 is --prefix, so overlay i is layer i+1. Either document may lack the counts.
-		if layer := i + 1; layer < min(len(previous.keyCounts), len(d.Keys)) &&
-			previous.keyCounts[layer] > 0 && d.Keys[layer] == 0 {
+		if layer := i + 1; layer < min(len(previous.keyCounts), len(doc.Keys)) &&
+			previous.keyCounts[layer] > 0 && doc.Keys[layer] == 0 {
 			return fmt.Errorf("overlay %q was emptied; restore a key, or remove its --overlay", overlay)
 		}
 	}
@@ -170,7 +172,7 @@ func parseVariables(env []byte) ([]string, error) {
 
 // checkReservedNames returns an error if a document sets a reserved variable, such as PATH. Nodes refuse those
 // names only in the format env, so the agent has to check dotenv and env-file itself.
-func checkNames(format client.Format, text []byte) error {
+func checkReservedNames(format client.Format, text []byte) error {
 	for name := range variableNames(format, text) {
 		if document.IsReserved(name) {
 			return fmt.Errorf("the variable %s is reserved; rename its key", name)

@@ -35,8 +35,8 @@ type copies struct {
 	log *slog.Logger
 	// source holds the namespace and render options of the agent's document. A copy that was saved with other
 	// options is not used.
-	source        client.CopySource
-	own, fallback string
+	source                client.CopySource
+	ownPath, fallbackPath string
 	// denial is the store's last 401 or 403. It forbids a start from either file until a read succeeds again.
 	denial error
 	// savedState is the content of the marker files.
@@ -49,7 +49,7 @@ type loadedCopy struct {
 }
 
 func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
-	c := copies{log: log, source: source, fallback: o.Fallback}
+	c := copies{log: log, source: source, fallbackPath: o.Fallback}
 	if o.Copy != "" { // Several agents may share the directory.
 		// So the file's name is a hash of what the agent reads, and of the path or program that receives it.
 		consumer := o.destination()
@@ -57,44 +57,47 @@ func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
 			consumer = filepath.Base(o.Program[0])
 		}
 		sum := sha256.Sum256([]byte(c.source.String() + consumer))
-		c.own = filepath.Join(o.Copy, fmt.Sprintf("%x.copy", sum[:8]))
+		c.ownPath = filepath.Join(o.Copy, fmt.Sprintf("%x.copy", sum[:8]))
 	}
 	return c
 }
 
 // open reads the marker files, and creates the copy's directory.
 func (c *copies) open() error {
-	if c.own == "" {
+	if c.ownPath == "" {
 		return nil
 	}
-	if _, err := os.Stat(c.own + deniedSuffix); err == nil {
+	if _, err := os.Stat(c.ownPath + deniedSuffix); err == nil {
 		c.denial = fmt.Errorf("%w: the store denied the last read (%s); the agent uses no copy until a read succeeds",
-			client.CodeForbidden, c.own+deniedSuffix)
+			client.CodeForbidden, c.ownPath+deniedSuffix)
 	}
-	candidate, _ := os.ReadFile(c.own + candidateSuffix) // A missing marker is empty.
-	failed, _ := os.ReadFile(c.own + failedSuffix)
+	candidate, _ := os.ReadFile(c.ownPath + candidateSuffix) // A missing marker is empty.
+	failed, _ := os.ReadFile(c.ownPath + failedSuffix)
 	c.savedState = verdict.SavedState{CandidateETag: string(candidate), FailedETag: string(failed)}
-	return os.MkdirAll(filepath.Dir(c.own), 0o700)
+	return os.MkdirAll(filepath.Dir(c.ownPath), 0o700)
 }
 
 // load returns the usable copies, newest first, and an error for each of the others.
 func (c *copies) load() (usable []loadedCopy, problems []error) {
-	for _, one := range []loadedCopy{{version{origin: "copy"}, c.own}, {version{origin: "fallback"}, c.fallback}} {
-		if one.path == "" {
+	for _, loaded := range []loadedCopy{
+		{version{origin: "copy"}, c.ownPath},
+		{version{origin: "fallback"}, c.fallbackPath},
+	} {
+		if loaded.path == "" {
 			continue
 		}
 		var err error
-		if one.Copy, err = client.ReadCopy(one.path); err == nil {
-			err = one.CheckSource(c.source)
+		if loaded.Copy, err = client.ReadCopy(loaded.path); err == nil {
+			err = loaded.CheckSource(c.source)
 		}
-		if one.path == c.own && errors.Is(err, fs.ErrNotExist) {
+		if loaded.path == c.ownPath && errors.Is(err, fs.ErrNotExist) {
 			err = errors.New("no copy was saved for this source with this --to or program; use the arguments of the last run")
 		}
 		if err != nil {
-			problems = append(problems, fmt.Errorf("%s: %w", one.path, err))
+			problems = append(problems, fmt.Errorf("%s: %w", loaded.path, err))
 			continue
 		}
-		usable = append(usable, one)
+		usable = append(usable, loaded)
 	}
 	slices.SortStableFunc(usable, func(a, b loadedCopy) int {
 		// Within one cluster, a higher revision is normally newer. But a re-created cluster may keep its ID and
@@ -109,10 +112,10 @@ func (c *copies) load() (usable []loadedCopy, problems []error) {
 
 // save replaces the agent's own copy. It does nothing without --copy.
 func (c *copies) save(document *client.Copy) error {
-	if c.own == "" {
+	if c.ownPath == "" {
 		return nil
 	}
-	return document.WriteFile(c.own)
+	return document.WriteFile(c.ownPath)
 }
 
 // saveState writes the marker files, FailedETag first. The next run ignores CandidateETag while FailedETag is
@@ -127,11 +130,11 @@ func (c *copies) saveState(state verdict.SavedState) error {
 // current content, and is updated on success.
 func (c *copies) writeMarker(suffix string, cached *string, text string) (err error) {
 	switch {
-	case c.own == "" || *cached == text:
+	case c.ownPath == "" || *cached == text:
 	case text != "":
-		err = atomicfile.Write(c.own+suffix, []byte(text))
+		err = atomicfile.Write(c.ownPath+suffix, []byte(text))
 	default:
-		if err = os.Remove(c.own + suffix); errors.Is(err, fs.ErrNotExist) {
+		if err = os.Remove(c.ownPath + suffix); errors.Is(err, fs.ErrNotExist) {
 			err = nil
 		}
 	}
@@ -144,21 +147,21 @@ func (c *copies) writeMarker(suffix string, cached *string, text string) (err er
 // recordDenial records a 401 or 403, so that this run starts from no copy. If a permission is missing, or the
 // credential is revoked or unknown, a marker file extends the ban to later runs. Other causes leave no marker:
 // for example, a token that expired during an outage must not block the next start.
-func (c *copies) deny(denial error) error {
+func (c *copies) recordDenial(denial error) error {
 	c.denial = denial
 	failure, ok := errors.AsType[*client.Error](denial)
-	if c.own == "" || !ok ||
+	if c.ownPath == "" || !ok ||
 		(failure.Code != client.CodeForbidden && failure.Cause != "revoked" && failure.Cause != "unknown_token") {
 		return nil
 	}
-	defer syncDirectoryOf(c.own)
-	return createMarker(c.own + deniedSuffix)
+	defer syncDirectoryOf(c.ownPath)
+	return createMarker(c.ownPath + deniedSuffix)
 }
 
 // clearDenial allows the copies again. Call it after a successful read.
-func (c *copies) allow() {
-	if c.denial != nil && c.own != "" {
-		if err := os.Remove(c.own + deniedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
+func (c *copies) clearDenial() {
+	if c.denial != nil && c.ownPath != "" {
+		if err := os.Remove(c.ownPath + deniedSuffix); err != nil && !errors.Is(err, fs.ErrNotExist) {
 			c.log.Warn("removing the copy's denial marker failed", "error", err)
 		}
 	}

@@ -39,7 +39,7 @@ type destination interface {
 	// pendingMarker returns the path of a file that exists from before a change until --on-change has succeeded.
 	// An agent that is killed in between finds the content up to date at its next start. Only the marker then
 	// tells it that the program still has to be notified.
-	marker() string
+	pendingMarker() string
 }
 
 // newDestination returns the destination of --to or --to-dir, or nil if the document becomes the program's

@@ -123,8 +123,8 @@ func (f *file) removeStaged() {
 	}
 }
 
-// marker returns the path of a hidden file that exists while a change awaits its --on-change.
-func (f *file) marker() string {
+// pendingMarker returns the path of a hidden file that exists while a change awaits its --on-change.
+func (f *file) pendingMarker() string {
 	dir, name := filepath.Split(f.path())
 	return dir + "." + name + ".conclave-pending"
 }

@@ -63,7 +63,7 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 	if wait {
 		read = c.Poll
 	}
-	files, err := read(ctx, q.namespace, q.polled(), v)
+	files, err := read(ctx, q.namespace, q.polledOptions(), v)
 	if err != nil || !q.withFiles || files.ETag == v.ETag {
 		return files, err
 	}
@@ -80,7 +80,7 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 		// withDocument read the release by name. If the channel has moved on, that name may now hold unapproved
 		// content. So confirm that the channel still serves the release, and otherwise read again.
 		v.ETag = files.ETag
-		again, err := c.Report(ctx, q.namespace, q.polled(), v)
+		again, err := c.Report(ctx, q.namespace, q.polledOptions(), v)
 		switch {
 		case err != nil:
 			return nil, err
@@ -117,7 +117,7 @@ func (q request) withDocument(ctx context.Context, c *client.Client, files *clie
 // polledOptions returns the options of the render that the agent waits for and reports on. With q.withFiles,
 // that is the archive of files. An edit of a comment changes a file but not the JSON document, so a poll of the
 // JSON would miss it.
-func (q request) polled() client.RenderOptions {
+func (q request) polledOptions() client.RenderOptions {
 	if q.withFiles {
 		q.render.Format = client.FormatTree
 	}
@@ -240,7 +240,7 @@ func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.T
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
-	_, _ = c.Report(ctx, q.namespace, q.polled(), v) // If this fails, the leader sees the reader fall silent.
+	_, _ = c.Report(ctx, q.namespace, q.polledOptions(), v) // If this fails, the leader sees the reader fall silent.
 }
 
 // clusterID returns the store's cluster ID, or "" if the store doesn't respond quickly. The ID only helps to

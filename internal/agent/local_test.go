@@ -36,7 +36,7 @@ func TestLocalReadKeepsNewerCopy(t *testing.T) {
 		results := make(chan readResult, 1)
 		results <- localReadResult(a, c.clusterID, c.revision)
 		must(t, a.awaitFirst(t.Context(), results))
-		saved, err := client.ReadCopy(a.copies.own)
+		saved, err := client.ReadCopy(a.copies.ownPath)
 		must(t, err)
 		if a.status.From != c.want || string(saved.Document) != c.want {
 			t.Errorf("%+v: started from %q and saved %q, want %q", c, a.status.From, saved.Document, c.want)
@@ -61,9 +61,9 @@ func TestLocalReadKeepsDenial(t *testing.T) {
 	dir := t.TempDir()
 	a, err := build(Options{To: dir + "/out", Copy: dir})
 	must(t, err)
-	must(t, a.copies.deny(&client.Error{Code: client.CodeForbidden}))
+	must(t, a.copies.recordDenial(&client.Error{Code: client.CodeForbidden}))
 	err = a.receive(t.Context(), localReadResult(a, "", 1))
-	if !errors.Is(err, client.CodeForbidden) || !exists(a.copies.own+deniedSuffix) {
+	if !errors.Is(err, client.CodeForbidden) || !exists(a.copies.ownPath+deniedSuffix) {
 		t.Errorf("receive = %v, want the denial, and its marker still on disk", err)
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// parts are the keys of status.Problems.
-var parts = []string{"store", "document", "copy", "on-change", "destination", "template", "probe"}
+// problemParts are the keys of status.Problems.
+var problemParts = []string{"store", "document", "copy", "on-change", "destination", "template", "probe"}
 
 // metrics serves GET /metrics. It writes Prometheus's text format itself, because
 // the client library would cost every sidecar memory for a few gauges.
@@ -19,8 +19,8 @@ func (s *status) metrics(w http.ResponseWriter, _ *http.Request) {
 	if !s.StaleSince.IsZero() {
 		stale = max(time.Since(s.StaleSince), time.Millisecond)
 	}
-	failing := make([]int, len(parts))
-	for i, part := range parts {
+	failing := make([]int, len(problemParts))
+	for i, part := range problemParts {
 		if s.Problems[part] != "" {
 			failing[i] = 1
 		}
@@ -35,7 +35,7 @@ func (s *status) metrics(w http.ResponseWriter, _ *http.Request) {
 	describe(w, "conclave_agent_revision", "Store revision of the applied document.")
 	fmt.Fprintf(w, "conclave_agent_revision %d\n", revision)
 	describe(w, "conclave_agent_failing", "1 if this part of the agent has a problem, which /status describes.")
-	for i, part := range parts {
+	for i, part := range problemParts {
 		fmt.Fprintf(w, "conclave_agent_failing{part=%q} %d\n", part, failing[i])
 	}
 }

@@ -42,7 +42,7 @@ func TestFailedProbeIsFailingButNotStale(t *testing.T) {
 	a, err := build(Options{To: t.TempDir() + "/out"})
 	must(t, err)
 	must(t, offer(t, a, "1"))
-	for range probeFailures {
+	for range probeFailuresMax {
 		a.finishProbe(errors.New("--probe got status 500"))
 	}
 	reply := httptest.NewRecorder()

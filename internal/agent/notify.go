@@ -99,7 +99,7 @@ func (a *Agent) notify(ctx context.Context) (err error) {
 		err = a.program.Load().Signal(a.action.signal)
 	}
 	if err == nil && a.notifiesExternalProgram() {
-		_ = os.Remove(a.destination.marker()) // If the marker stays, the action merely runs again.
+		_ = os.Remove(a.destination.pendingMarker()) // If the marker stays, the action merely runs again.
 	}
 	return err
 }

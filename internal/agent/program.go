@@ -120,8 +120,8 @@ func (a *Agent) awaitGroup(ctx context.Context, program *process) {
 			exited = nil // From now on, nil means that the program has exited. Its children may still run.
 		case <-poll:
 		case <-grace:
-			stop, outside := errors.AsType[stopError](context.Cause(ctx))
-			if !outside || a.options.GraceGiven {
+			stop, bySignal := errors.AsType[stopError](context.Cause(ctx))
+			if !bySignal || a.options.GraceGiven {
 				a.log.Warn("killing the program: it did not exit within --grace", "grace", a.options.Grace)
 				return
 			}

@@ -124,7 +124,7 @@ func (a *Agent) programEnded(ctx context.Context, code int) {
 }
 
 // reportStartFailure reports the current document as rejected, because the program couldn't be started with it.
-func (a *Agent) failToStart() {
+func (a *Agent) reportStartFailure() {
 	a.tracker.Observe(verdict.ActionFails, time.Now())
 	a.publishVerdict()
 }

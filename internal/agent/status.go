@@ -71,7 +71,7 @@ func (s *status) report(part string, err error) {
 // trackStaleness updates StaleSince. The agent is current if its document came from a linearizable read, and no
 // problem keeps it from delivering the next one. The caller holds the lock.
 func (s *status) trackStaleness() {
-	failing := slices.ContainsFunc(parts, func(part string) bool {
+	failing := slices.ContainsFunc(problemParts, func(part string) bool {
 		delivers := part != "copy" && part != "probe" // The document stays current while these two fail.
 		return delivers && s.Problems[part] != ""
 	})

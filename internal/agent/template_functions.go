@@ -42,11 +42,11 @@ var functions = template.FuncMap{
 	"html": withScalarArguments(template.HTMLEscaper), "js": withScalarArguments(template.JSEscaper),
 	"urlquery": withScalarArguments(template.URLQueryEscaper),
 
-	printFunction: text, optionalFunction: optional,
+	printFunction: scalarText, optionalFunction: optional,
 }
 
-// text returns a scalar as a template prints it.
-func text(value any) (string, error) {
+// scalarText returns a scalar as a template prints it.
+func scalarText(value any) (string, error) {
 	switch value.(type) {
 	case nil:
 		return "", errMissing
@@ -61,7 +61,7 @@ func text(value any) (string, error) {
 // withTextArgument adapts a string function to take any scalar.
 func withTextArgument(convert func(string) string) func(any) (string, error) {
 	return func(value any) (string, error) {
-		s, err := text(value)
+		s, err := scalarText(value)
 		return convert(s), err
 	}
 }
@@ -70,7 +70,7 @@ func withTextArgument(convert func(string) string) func(any) (string, error) {
 func withScalarArguments(format func(...any) string) func(...any) (string, error) {
 	return func(values ...any) (string, error) {
 		for _, value := range values {
-			if _, err := text(value); err != nil {
+			if _, err := scalarText(value); err != nil {
 				return "", err
 			}
 		}
@@ -83,7 +83,7 @@ func withScalarArguments(format func(...any) string) func(...any) (string, error
 func printf(format string, values ...any) (string, error) {
 	blanks := make([]any, len(values))
 	for i, value := range values {
-		s, err := text(value)
+		s, err := scalarText(value)
 		if err != nil {
 			return "", err
 		}
@@ -156,7 +156,7 @@ func required(message string, value any) (any, error) {
 func join(separator string, value any) (string, error) {
 	list, ok := value.([]any)
 	if !ok {
-		return text(value)
+		return scalarText(value)
 	}
 	if len(list)*len(separator) > outputBytesMax {
 		return "", errOutputLimit
@@ -164,7 +164,7 @@ func join(separator string, value any) (string, error) {
 	texts := make([]string, len(list))
 	for i, element := range list {
 		var err error
-		if texts[i], err = text(element); err != nil {
+		if texts[i], err = scalarText(element); err != nil {
 			return "", err
 		}
 	}
@@ -172,7 +172,7 @@ func join(separator string, value any) (string, error) {
 }
 
 func splitList(separator string, value any) (list []any, err error) {
-	s, err := text(value)
+	s, err := scalarText(value)
 	for part := range strings.SplitSeq(s, separator) {
 		list = append(list, part)
 	}
@@ -190,7 +190,7 @@ func split(separator string, value any) (map[string]any, error) {
 }
 
 func indent(width int, value any) (string, error) {
-	s, err := text(value)
+	s, err := scalarText(value)
 	if width < 0 || width > indentMax {
 		return "", safeError(fmt.Sprintf("the width must be between 0 and %d", indentMax))
 	}
@@ -207,7 +207,7 @@ func nindent(width int, value any) (string, error) {
 }
 
 func decodeBase64(value any) (string, error) {
-	s, err := text(value)
+	s, err := scalarText(value)
 	if err != nil {
 		return "", err
 	}

@@ -20,14 +20,14 @@ import (
 // are grouped by how callHelm converts an argument for a parameter of type any.
 const (
 	// helmValueFunctions get such an argument unchanged.
-	helmOfValues = `upper lower title trim trimAll trimPrefix trimSuffix trunc substr repeat replace contains hasPrefix hasSuffix plural
+	helmValueFunctions = `upper lower title trim trimAll trimPrefix trimSuffix trunc substr repeat replace contains hasPrefix hasSuffix plural
 		sha1sum sha256sum adler32sum b32enc base dir ext clean atoi until empty coalesce all any ternary toPrettyJson
 		list first rest last initial append prepend concat reverse uniq without compact chunk dict get hasKey pick omit pluck dig
 		regexMatch regexFind regexFindAll regexReplaceAll regexReplaceAllLiteral regexSplit regexQuoteMeta`
 	// helmNumberFunctions get it as a number.
-	helmOfNumbers = "int int64 float64 add add1 sub mul div mod max min maxf minf ceil floor round"
+	helmNumberFunctions = "int int64 float64 add add1 sub mul div mod max min maxf minf ceil floor round"
 	// helmTextFunctions get it as the text that a template would print.
-	helmOfTexts = "toString squote cat"
+	helmTextFunctions = "toString squote cat"
 	// itemsMax limits the length of the list that the function until returns.
 	itemsMax = 100_000
 )
@@ -44,9 +44,9 @@ func helmFunctions() template.FuncMap {
 		"keys": func(object map[string]any) []any { return toList(slices.Sorted(maps.Keys(object))) },
 	}
 	for names, convert := range map[string]func(any) (any, error){
-		helmOfValues:  func(value any) (any, error) { return value, nil },
-		helmOfNumbers: toNumber,
-		helmOfTexts:   func(value any) (any, error) { return text(value) },
+		helmValueFunctions:  func(value any) (any, error) { return value, nil },
+		helmNumberFunctions: toNumber,
+		helmTextFunctions:   func(value any) (any, error) { return scalarText(value) },
 	} {
 		for name := range strings.FieldsSeq(names) {
 			adapted[name] = func(arguments ...any) (any, error) {
@@ -66,17 +66,17 @@ func callHelm(name string, function reflect.Value, convert func(any) (any, error
 	in, signature := make([]reflect.Value, len(arguments)), function.Type()
 	for i, argument := range arguments {
 		// Find the parameter's type. All variadic arguments belong to the last parameter, which is a slice.
-		want := signature.In(min(i, signature.NumIn()-1))
+		parameterType := signature.In(min(i, signature.NumIn()-1))
 		if signature.IsVariadic() && i >= signature.NumIn()-1 {
-			want = want.Elem()
+			parameterType = parameterType.Elem()
 		}
 		switch number, isInteger := argument.(int64); {
-		case want.Kind() == reflect.String:
-			argument, err = text(argument)
+		case parameterType.Kind() == reflect.String:
+			argument, err = scalarText(argument)
 		// A document's integers are int64, but Sprig takes counts and positions as int.
-		case want.Kind() == reflect.Int && isInteger:
+		case parameterType.Kind() == reflect.Int && isInteger:
 			argument = int(number)
-		case want.Kind() == reflect.Interface:
+		case parameterType.Kind() == reflect.Interface:
 			argument, err = convert(argument)
 		}
 		if err != nil {
@@ -84,7 +84,7 @@ func callHelm(name string, function reflect.Value, convert func(any) (any, error
 		}
 		in[i] = reflect.ValueOf(argument)
 	}
-	if tooLarge(name, in) {
+	if resultTooLarge(name, in) {
 		return nil, errOutputLimit
 	}
 	out := function.Call(in)
@@ -109,7 +109,7 @@ func callHelm(name string, function reflect.Value, convert func(any) (any, error
 // resultTooLarge reports whether a call must be refused because of its result's size. A few functions build a
 // huge result from small arguments, such as repeat 1000000000 "x". They would exhaust the memory before the
 // limit on the template's output applies.
-func tooLarge(name string, in []reflect.Value) bool {
+func resultTooLarge(name string, in []reflect.Value) bool {
 	switch name {
 	case "until":
 		return in[0].Int() > itemsMax || in[0].Int() < -itemsMax
@@ -128,7 +128,7 @@ func tooLarge(name string, in []reflect.Value) bool {
 // toNumber converts a scalar to a number, and passes booleans through. It returns an error for other text, which
 // Sprig would silently treat as 0.
 func toNumber(value any) (any, error) {
-	s, err := text(value)
+	s, err := scalarText(value)
 	if _, isBool := value.(bool); isBool || err != nil {
 		return value, err
 	} else if integer, err := strconv.ParseInt(s, 10, 64); err == nil {
@@ -151,7 +151,7 @@ func toList[T any](items []T) []any {
 func sortAlpha(list []any) (_ []any, err error) {
 	texts := make([]string, len(list))
 	for i := 0; i < len(list) && err == nil; i++ {
-		texts[i], err = text(list[i])
+		texts[i], err = scalarText(list[i])
 	}
 	slices.Sort(texts)
 	return toList(texts), err

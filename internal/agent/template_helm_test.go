@@ -45,7 +45,7 @@ func TestHelmFunctions(t *testing.T) {
 			t.Errorf("%s: got %q, %v; want %s", source, got, err, want)
 		}
 	}
-	for name := range strings.FieldsSeq(helmOfValues + " " + helmOfNumbers + " " + helmOfTexts) {
+	for name := range strings.FieldsSeq(helmValueFunctions + " " + helmNumberFunctions + " " + helmTextFunctions) {
 		if sprig.TxtFuncMap()[name] == nil || functions[name] != nil {
 			t.Errorf("%s is missing in the library, or replaces a released function", name)
 		}

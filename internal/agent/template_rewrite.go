@@ -33,7 +33,7 @@ func (r *rewriter) list(list *parse.ListNode) {
 		case *parse.ActionNode:
 			r.pipe(n.Pipe)
 			if len(n.Pipe.Decl) == 0 { // An assignment, such as {{$x := .a}}, prints nothing.
-				n.Pipe.Cmds = append(n.Pipe.Cmds, call(printFunction, n.Pos))
+				n.Pipe.Cmds = append(n.Pipe.Cmds, newCall(printFunction, n.Pos))
 			}
 		case *parse.IfNode:
 			r.branch(&n.BranchNode)
@@ -76,12 +76,12 @@ func (r *rewriter) pipe(pipe *parse.PipeNode) {
 		case slices.Equal(path, []string{"Files", "Get"}) && (i > 0 || last > 0):
 			command.Args[0], r.readsFiles = parse.NewIdentifier(fileFunction).SetPos(command.Pos), true
 		// Any argument of these two functions may be missing, including one that is piped in.
-		case calls(command, "coalesce"), calls(command, "empty"):
+		case isCallOf(command, "coalesce"), isCallOf(command, "empty"):
 			allowMissingIn(command.Args[1:])
 			if i > 0 {
 				allowMissing(pipe.Cmds[i-1])
 			}
-		case !calls(command, "default") && !calls(command, "required"): // Other commands stay as they are.
+		case !isCallOf(command, "default") && !isCallOf(command, "required"): // Other commands stay as they are.
 		case i > 0: // .a | default 1
 			allowMissing(pipe.Cmds[i-1])
 		case last == 2: // default 1 .a
@@ -106,13 +106,13 @@ func allowMissing(command *parse.CommandNode) {
 	if inner, ok := command.Args[0].(*parse.PipeNode); ok {
 		allowMissing(inner.Cmds[len(inner.Cmds)-1])
 	}
-	if calls(command, "index") {
+	if isCallOf(command, "index") {
 		command.Args[0] = parse.NewIdentifier(optionalFunction).SetPos(command.Pos)
 		if len(command.Args) > 1 { // index .db "max-conn" may also lack db.
 			command.Args = slices.Concat(command.Args[:1], pathArguments(command.Args[1]), command.Args[2:])
 		}
 	} else if _, path := fieldPath(command.Args[0]); len(path) > 0 && len(command.Args) == 1 {
-		command.Args = append(call(optionalFunction, command.Pos).Args, pathArguments(command.Args[0])...)
+		command.Args = append(newCall(optionalFunction, command.Pos).Args, pathArguments(command.Args[0])...)
 	}
 }
 
@@ -143,7 +143,7 @@ func fieldPath(node parse.Node) (start parse.Node, path []string) {
 }
 
 // newCall returns a command that calls the function without arguments.
-func call(function string, at parse.Pos) *parse.CommandNode {
+func newCall(function string, at parse.Pos) *parse.CommandNode {
 	return &parse.CommandNode{
 		NodeType: parse.NodeCommand,
 		Pos:      at,
@@ -151,7 +151,7 @@ func call(function string, at parse.Pos) *parse.CommandNode {
 	}
 }
 
-func calls(command *parse.CommandNode, function string) bool {
+func isCallOf(command *parse.CommandNode, function string) bool {
 	name, ok := command.Args[0].(*parse.IdentifierNode)
 	return ok && name.Ident == function
 }

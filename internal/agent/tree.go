@@ -56,8 +56,8 @@ func newTree(name string, mode fs.FileMode) (*tree, error) {
 
 func (t *tree) path() string { return resolve(t.dir, new(linksMax)) }
 
-// marker returns the path of a file that exists while a change awaits its --on-change.
-func (t *tree) marker() string { return filepath.Join(t.path(), "..conclave-pending") }
+// pendingMarker returns the path of a file that exists while a change awaits its --on-change.
+func (t *tree) pendingMarker() string { return filepath.Join(t.path(), "..conclave-pending") }
 
 // open resolves the directory's path for one operation, and locks the directory against concurrent agents.
 func (t *tree) open() (r root, unlock func()) {

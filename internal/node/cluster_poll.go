@@ -40,8 +40,8 @@ type memberReport struct {
 	// started since then.
 	firstLevel uint64
 	limits     sizing.Limits
-	// legacy is set if the member runs a release that doesn't report limits.
-	legacy bool
+	// omitsLimits is set if the member runs a release that doesn't report limits.
+	omitsLimits bool
 
 	version                          string
 	appliedIndex                     uint64
@@ -62,7 +62,7 @@ type memberReport struct {
 // reportOf extracts the report from a frame. An old release sends no feature level, and supports only level 1.
 func reportOf(b *wire.Bootstrap) memberReport {
 	return memberReport{
-		maxLevel: max(b.MaxFeatureLevel, 1), firstLevel: b.FirstFeatureLevel, legacy: b.MaxFeatureLevel == 0,
+		maxLevel: max(b.MaxFeatureLevel, 1), firstLevel: b.FirstFeatureLevel, omitsLimits: b.MaxFeatureLevel == 0,
 		version: b.Version, appliedIndex: b.AppliedIndex, purgedRevision: b.PurgedRevision, purgeDetail: b.PurgeDetail,
 		staleCause: b.StaleCause, stalenessMillis: b.StalenessMillis,
 		forked: b.Forked, forkBackups: b.ForkBackups,

@@ -48,7 +48,7 @@ type diskPurger struct {
 	// pollSemaphore lets one call of disks at a time poll the members.
 	pollSemaphore chan struct{}
 	// erased is the last purge whose values were verified to be gone from the files.
-	checked atomic.Pointer[purgeID]
+	erased atomic.Pointer[purgeID]
 	// inherited is the purge that the state already contained when its generation (see purgeID) was first seen.
 	// Any later purge of the same generation was applied from this member's log.
 	inherited atomic.Pointer[purgeID]
@@ -64,17 +64,17 @@ type purgeID struct {
 }
 
 // lastPurge returns the last purge, and whether its values are known to be gone from the files.
-func (p *diskPurger) lastPurge() (purge purgeID, clean bool) {
-	view, checked := p.state.View(), p.checked.Load()
+func (p *diskPurger) lastPurge() (purge purgeID, isErased bool) {
+	view, erased := p.state.View(), p.erased.Load()
 	purge = purgeID{view.Purged, view.Generation()}
-	return purge, checked != nil && *checked == purge
+	return purge, erased != nil && *erased == purge
 }
 
 // needsRewrite reports whether a rewrite would remove purged values. A purge's Index is 0 until the state in
 // memory has dropped those values, and a rewrite before that would only save them again.
 func (p *diskPurger) needsRewrite() bool {
-	purge, clean := p.lastPurge()
-	return !clean && purge.Index != 0 && !p.checkErased(purge)
+	purge, isErased := p.lastPurge()
+	return !isErased && purge.Index != 0 && !p.checkErased(purge)
 }
 
 // checkErased reports whether the values of a finished purge are gone from the log and the snapshots. If so, it
@@ -86,7 +86,7 @@ func (p *diskPurger) checkErased(purge purgeID) bool {
 	if p.purgeForkBackups != nil && p.appliedLocally(purge) {
 		p.purgeForkBackups(purge.Revision)
 	}
-	p.checked.Store(&purge)
+	p.erased.Store(&purge)
 	return true
 }
 
@@ -143,21 +143,21 @@ func (p *diskPurger) runRewrites(ctx context.Context, rewrite func(needed func()
 // report returns wire.Bootstrap's PurgedRevision and PurgeDetail: the revision of the last purge that is erased
 // from the files, or 0, and an error or the leftovers that the user must delete.
 func (p *diskPurger) report() (revision uint64, detail string) {
-	checked := p.checked.Load()
-	purge, clean := p.lastPurge()
-	if err := p.failure.Load(); err != nil && !clean {
+	erased := p.erased.Load()
+	purge, isErased := p.lastPurge()
+	if err := p.failure.Load(); err != nil && !isErased {
 		return 0, fmt.Sprintf("%.300v", *err)
 	}
-	if checked == nil || checked.generation != purge.generation {
+	if erased == nil || erased.generation != purge.generation {
 		return 0, ""
 	}
 	switch names, err := p.log.Leftovers(); {
 	case err != nil:
 		return 0, fmt.Sprintf("%.300v", err)
 	case len(names) == 0:
-		return checked.Revision, ""
-	case *checked == purge:
-		return checked.Revision, fmt.Sprintf("delete %.300s from its data directory", strings.Join(names, " and "))
+		return erased.Revision, ""
+	case *erased == purge:
+		return erased.Revision, fmt.Sprintf("delete %.300s from its data directory", strings.Join(names, " and "))
 	}
 	// A newer purge is still being erased. Omit the leftovers, because they would be mistaken for an error of
 	// that rewrite.

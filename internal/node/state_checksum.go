@@ -36,7 +36,7 @@ func (h *stateHashes) requestChecksum(state *config.State) {
 	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.checksumOf = snapshot
+	h.checksumSnapshot = snapshot
 	select {
 	case h.checksumDue <- struct{}{}:
 	default:
@@ -47,7 +47,7 @@ func (h *stateHashes) requestChecksum(state *config.State) {
 func (h *stateHashes) pendingChecksum() *config.Snapshot {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	return h.checksumOf
+	return h.checksumSnapshot
 }
 
 // finishChecksum releases a snapshot and records its checksum, which is nil after a failure. It ignores a
@@ -55,8 +55,8 @@ func (h *stateHashes) pendingChecksum() *config.Snapshot {
 func (h *stateHashes) finishChecksum(snapshot *config.Snapshot, checksum *raft.StateHash) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.checksumOf == snapshot {
-		h.checksumOf = nil
+	if h.checksumSnapshot == snapshot {
+		h.checksumSnapshot = nil
 		h.checksum = checksum
 	}
 }

@@ -37,7 +37,7 @@ const (
 type stateHashes struct {
 	hashPeriod     time.Duration
 	checksumPeriod time.Duration
-	// checksumDue receives a token when checksumOf is set.
+	// checksumDue receives a token when checksumSnapshot is set.
 	checksumDue chan struct{}
 	// lastEntryMillis is the time of the last applied entry, or 0 after a restore. Only the
 	// goroutine that applies entries uses it.
@@ -48,8 +48,8 @@ type stateHashes struct {
 	last []admin.StateHash
 	// unreported holds the chained hashes that the replica hasn't taken yet.
 	unreported []raft.StateHash
-	// checksumOf is the snapshot whose checksum is due or being computed, or nil.
-	checksumOf *config.Snapshot
+	// checksumSnapshot is the snapshot whose checksum is due or being computed, or nil.
+	checksumSnapshot *config.Snapshot
 	// checksum is a result that the replica hasn't taken yet, or nil.
 	checksum *raft.StateHash
 }
@@ -60,8 +60,8 @@ func (h *stateHashes) init(o *Options) {
 	h.checksumDue = make(chan struct{}, 1)
 }
 
-// isComparable reports whether the view has a hash to compare: it has applied an entry, and its hash has a
-// version.
+// isComparable reports whether the view's hash can be compared with other members' hashes. It can't before the
+// first entry, or if releases that hash differently have both contributed to it, which leaves HashVersion at 0.
 func isComparable(v *config.View) bool { return v.Index > 0 && v.HashVersion != 0 }
 
 // afterEntry records a hash or requests a checksum, if one is due at the entry that was just applied.
@@ -127,7 +127,7 @@ func (h *stateHashes) reset() {
 	defer h.mu.Unlock()
 	h.last = nil
 	h.unreported = nil
-	h.checksumOf = nil
+	h.checksumSnapshot = nil
 	h.checksum = nil
 }
 

@@ -99,7 +99,7 @@ func (s *storeSettings) growStore(ctx context.Context) {
 	// A member with unknown limits may be the smallest. So don't grow if one is unreachable, or runs a release
 	// that reports no limits.
 	for _, m := range s.replicator.members() {
-		if r, ok := responded[m.ID]; !ok || r.legacy {
+		if r, ok := responded[m.ID]; !ok || r.omitsLimits {
 			return
 		}
 	}

@@ -83,16 +83,16 @@ type Tracker struct {
 	// began.
 	proven     bool
 	worksSince time.Time
-	// stable is the ETag of the last document from the store that wasn't a candidate.
-	stable string
-	// worked is set if the program has worked on that document, and hasn't failed on it since.
-	worked bool
+	// stableETag is the ETag of the last document from the store that wasn't a candidate.
+	stableETag string
+	// workedOnStable is set if the program has worked on that document, and hasn't failed on it since.
+	workedOnStable bool
 	// failures holds the failures that have happened, in the last run or this one. The method SavedState adds
 	// those that the next run must assume if this one is killed now.
-	past SavedState
-	// leaving is set once the agent shuts down or its pod drains. exited is set, along with leaving, if the
-	// program ended by itself with status 0.
-	leaving, exited bool
+	failures SavedState
+	// leaving is set once the agent shuts down or its pod drains. exitedCleanly is set, along with leaving, if
+	// the program ended by itself with status 0.
+	leaving, exitedCleanly bool
 	// exitStatus is the program's exit status, if condition is crashed.
 	exitStatus int
 }
@@ -104,14 +104,14 @@ func Start(saved SavedState, s Setup) Tracker {
 	if saved.FailedETag != "" {
 		saved.CandidateETag = ""
 	}
-	return Tracker{setup: s, past: saved}
+	return Tracker{setup: s, failures: saved}
 }
 
 // AwaitsRescue reports whether a starting agent should wait for a rollout's candidate, because d is the stable
 // document on which the program has failed. Starting with d would probably fail again, and the candidate would
 // then have to wait out the restart backoff.
 func (t *Tracker) AwaitsRescue(d Document) bool {
-	return !t.inUse && !d.Candidate && d.ETag == t.past.FailedETag
+	return !t.inUse && !d.Candidate && d.ETag == t.failures.FailedETag
 }
 
 // Offer records the store's newest document. It returns false for a candidate with which the last run crashed.
@@ -120,17 +120,17 @@ func (t *Tracker) Offer(d Document) (usable bool) {
 	if d != t.newest {
 		t.newest, t.rejection = d, ""
 	}
-	if d.Candidate && d.ETag == t.past.CandidateETag {
+	if d.Candidate && d.ETag == t.failures.CandidateETag {
 		t.rejection = client.ReasonCrash
 		return false
 	}
-	t.past.CandidateETag = ""
+	t.failures.CandidateETag = ""
 	// What is known about the previous stable document doesn't apply to a new one.
-	if !d.Candidate && d.ETag != t.stable {
-		t.stable = d.ETag
-		t.worked = false
-		if d.ETag != t.past.FailedETag {
-			t.past.FailedETag = ""
+	if !d.Candidate && d.ETag != t.stableETag {
+		t.stableETag = d.ETag
+		t.workedOnStable = false
+		if d.ETag != t.failures.FailedETag {
+			t.failures.FailedETag = ""
 		}
 	}
 	return true
@@ -177,9 +177,9 @@ func (t *Tracker) Observe(c Condition, now time.Time) {
 	case reasons[c] != "":
 		t.failOnStable()
 	case c == Works && t.proven:
-		t.worked, t.past.FailedETag = true, ""
+		t.workedOnStable, t.failures.FailedETag = true, ""
 	case c == Works:
-		t.worked = true
+		t.workedOnStable = true
 	}
 }
 
@@ -196,7 +196,7 @@ func (t *Tracker) Exit(code int) {
 	switch {
 	case t.leaving:
 	case code == 0:
-		t.leaving, t.exited = true, true
+		t.leaving, t.exitedCleanly = true, true
 	default:
 		t.exitStatus = code
 		t.Observe(crashed, time.Time{})
@@ -207,29 +207,29 @@ func (t *Tracker) Exit(code int) {
 func (t *Tracker) Leave() { t.leaving = true }
 
 // onStable reports whether the program has the newest stable document.
-func (t *Tracker) onStable() bool { return t.inUse && !t.used.Candidate && t.used.ETag == t.stable }
+func (t *Tracker) onStable() bool { return t.inUse && !t.used.Candidate && t.used.ETag == t.stableETag }
 
 // failOnStable records that the stable document was refused, or that the program failed with it. Only a channel
 // has rescues, so only there is the failure remembered.
 func (t *Tracker) failOnStable() {
 	if t.setup.Channel {
-		t.past.FailedETag = cmp.Or(t.stable, t.past.FailedETag, unknownETag)
+		t.failures.FailedETag = cmp.Or(t.stableETag, t.failures.FailedETag, unknownETag)
 	}
-	t.worked, t.proven, t.worksSince = false, false, time.Time{}
+	t.workedOnStable, t.proven, t.worksSince = false, false, time.Time{}
 }
 
 // SavedState returns the state that the next run needs if this run ends now.
 func (t *Tracker) SavedState() SavedState {
-	saved := t.past
+	saved := t.failures
 	// A candidate in use counts as crashed, unless the agent is shutting down and the program isn't failing.
 	if t.used.Candidate && (!t.leaving || reasons[t.condition] != "") {
 		saved.CandidateETag = t.used.ETag
 	}
 	// An agent that is killed along with its program can't record the failure. So the stable document counts as
 	// failed in advance, until the program is proven, exits with status 0, or is stopped after it has worked.
-	unproven := t.onStable() && !t.proven && !t.exited && (!t.leaving || !t.worked)
+	unproven := t.onStable() && !t.proven && !t.exitedCleanly && (!t.leaving || !t.workedOnStable)
 	if unproven && t.setup.Channel && t.setup.Supervises {
-		saved.FailedETag = cmp.Or(saved.FailedETag, t.stable, unknownETag)
+		saved.FailedETag = cmp.Or(saved.FailedETag, t.stableETag, unknownETag)
 	}
 	return saved
 }
@@ -241,10 +241,10 @@ func (t *Tracker) Verdict() client.Verdict { return t.VerdictOn(t.newest.ETag) }
 // request.
 func (t *Tracker) VerdictOn(etag string) client.Verdict {
 	v := client.Verdict{ETag: etag, State: client.ReaderApplying}
-	v.Facts = client.ReaderFacts{Kind: client.KindAgent, Unverified: t.setup.Unverified, Exited: t.exited}
-	if t.past.FailedETag != "" {
+	v.Facts = client.ReaderFacts{Kind: client.KindAgent, Unverified: t.setup.Unverified, Exited: t.exitedCleanly}
+	if t.failures.FailedETag != "" {
 		v.Facts.Stable = client.StableFailed
-	} else if t.worked && t.setup.Channel {
+	} else if t.workedOnStable && t.setup.Channel {
 		v.Facts.Stable = client.StableWorked
 	}
 	switch {
@@ -252,7 +252,7 @@ func (t *Tracker) VerdictOn(etag string) client.Verdict {
 		v.State = client.ReaderLeaving
 	// The last run crashed with a candidate. The state applying would tell the leader only that the reader has
 	// restarted. So send no state now, and the rejection with its reason once the candidate is offered.
-	case etag == "" && t.past.CandidateETag != "":
+	case etag == "" && t.failures.CandidateETag != "":
 		v.State = ""
 	case etag == "" || etag != t.newest.ETag: // The document hasn't been offered yet.
 	case t.rejection != "":

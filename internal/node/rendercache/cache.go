@@ -145,7 +145,7 @@ func (c *Cache) acquire(key Key, generation, revision uint64) (doc *Document, is
 		cache: c, key: key, prefixes: strings.Split(key.Layers, LayerSeparator), sources: key.Sources(),
 		generation: generation, Revision: revision, done: make(chan struct{}), users: 1,
 	}
-	doc.checked.Store(revision)
+	doc.checkedRevision.Store(revision)
 	if !c.reserveLocked(doc, key.emptyBytes(doc.sources)) {
 		return nil, false, errFull
 	}

@@ -66,14 +66,14 @@ type Document struct {
 	// generation is the view's Generation. It changes when a snapshot replaces the state, which outdates the
 	// document.
 	generation uint64
-	// checked is the newest revision at which the document is known to be current.
-	checked atomic.Uint64
+	// checkedRevision is the newest revision at which the document is known to be current.
+	checkedRevision atomic.Uint64
 
 	// checking lets one request check for changes on behalf of all. It guards the next three fields.
 	checking sync.Mutex
 	outdated bool
-	// layerKeys holds the number of keys in each layer.
-	layerKeys []int
+	// layerKeyCounts holds the number of keys in each layer.
+	layerKeyCounts []int
 	// sourceRevisions holds the revision of each source, or 0 for a missing source.
 	sourceRevisions []uint64
 
@@ -109,19 +109,19 @@ func (doc *Document) isCurrentAt(view *config.View, revision uint64) bool {
 	if doc.generation != view.Generation() {
 		return false
 	}
-	if revision <= doc.checked.Load() {
+	if revision <= doc.checkedRevision.Load() {
 		return true
 	}
 	doc.checking.Lock()
 	defer doc.checking.Unlock()
 	// Another request may have done the check while this one waited for the lock.
-	checked := doc.checked.Load()
+	checked := doc.checkedRevision.Load()
 	if revision <= checked {
 		return true
 	}
 	doc.outdated = doc.outdated || !doc.unchanged(view, checked, revision)
 	if !doc.outdated {
-		doc.checked.Store(revision)
+		doc.checkedRevision.Store(revision)
 	}
 	return !doc.outdated
 }
@@ -172,8 +172,8 @@ func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.Vie
 		return nil, 0, ErrAbandoned
 	}
 	defer c.listings.Release(1)
-	var keys []int
-	var counts []string
+	var keyCounts []int
+	var countTexts []string
 	count, size := 0, 0
 	for _, prefix := range doc.prefixes {
 		under, err := view.References(doc.key.Namespace, prefix, doc.Revision)
@@ -190,7 +190,8 @@ func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.Vie
 					config.MaxRenderBytes, maxEntries)
 			}
 		}
-		layers, keys, counts = append(layers, entries), append(keys, len(entries)), append(counts, strconv.Itoa(len(entries)))
+		layers, keyCounts, countTexts =
+			append(layers, entries), append(keyCounts, len(entries)), append(countTexts, strconv.Itoa(len(entries)))
 	}
 	listBytes = entryBytes * int64(count)
 	if err := c.reserveOrShed(ctx, doc, listBytes); err != nil {
@@ -198,7 +199,7 @@ func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.Vie
 	}
 	doc.checking.Lock()
 	defer doc.checking.Unlock()
-	doc.layerKeys, doc.KeyCounts = keys, []string{strings.Join(counts, ",")}
+	doc.layerKeyCounts, doc.KeyCounts = keyCounts, []string{strings.Join(countTexts, ",")}
 	return layers, listBytes, nil
 }
 

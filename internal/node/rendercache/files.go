@@ -118,7 +118,7 @@ func (k Key) FileOptions() document.FileOptions {
 func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 	switch {
 	case doc.sources == nil:
-		return view.Unchanged(doc.key.Namespace, doc.prefixes, doc.layerKeys, since)
+		return view.Unchanged(doc.key.Namespace, doc.prefixes, doc.layerKeyCounts, since)
 	case doc.sourceRevisions == nil: // The sources are still being read, so check them as prefixes.
 		return view.Unchanged(doc.key.Namespace, doc.sources, nil, since)
 	}

@@ -95,8 +95,8 @@ func (s *Store) Purge(ctx context.Context, p Purge) (Result, error) {
 	if err != nil {
 		return result, fmt.Errorf("purge %s: %w", p.Namespace, err)
 	}
-	// The purge has begun, but each log entry prunes only a bounded amount of history. An idle store would never
-	// finish, so propose no-ops until the purge is complete.
+	// The purge has begun, but each log entry prunes only a bounded amount of history. Instead of waiting for
+	// other entries, propose no-ops until the purge is complete.
 	cleanup, err := Cleanup{}.Encode()
 	for err == nil && s.state.View().Purged.Pending() {
 		// true marks the command as freeing space, so that it is accepted when disks are low.

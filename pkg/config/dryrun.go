@@ -110,9 +110,8 @@ func (v *View) tryRollback(f *logcmd.Rollback, release *Release) Result {
 	if result.Outcome != OutcomeApplied {
 		return result
 	}
-	// The callback builds the entry that would replace now, the live entry, to restore then. Only sizes matter
-	// here, so then itself will do. If then is nil, the key was absent, and gets a tombstone: an entry with
-	// version 0.
+	// The callback gets a key's live entry (now) and the entry to restore (then), and builds the new entry. Only
+	// its size matters here. A key that was absent gets a tombstone, which is an entry with version 0.
 	writes, ok := machine.RollbackWrites(ns, f, release, &v.journal, v.Revision, func(now, then *Entry) *Entry {
 		if then == nil {
 			return &Entry{Key: now.Key}

@@ -134,8 +134,8 @@ func (m *Machine) applyWithMeta(index uint64, f *logcmd.WithMeta) model.Result {
 	}
 	if f.Validated == logcmd.NeverValidated {
 		// The proposer sends NeverValidated to ask only for a stored result, for example if the write violates a
-		// schema. There is none, so the command must not run, even if it would write no value. The proposer
-		// takes this outcome to mean that the write is not a retry.
+		// schema. Such a command must not run, even if it would write no value. This outcome tells the proposer
+		// that no result is stored, and so the write is not a retry.
 		return model.Result{Outcome: model.OutcomeSchemaRace, Revision: m.revision}
 	}
 	if m.idempotency.isFull(f.Namespace) {

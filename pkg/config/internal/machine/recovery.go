@@ -11,8 +11,7 @@ import (
 
 // applyRecover skips all revisions that lost members may have issued, and makes earlier history unreadable.
 func (m *Machine) applyRecover(f *logcmd.Recover) model.Result {
-	// An earlier recovery, which this state may not know of, has jumped ahead too. The time in microseconds
-	// grows faster than any cluster writes, so it serves as a second lower bound.
+	// The time in microseconds grows faster than any cluster writes, so it serves as a second lower bound.
 	next := max(m.revision+mvcc.RevisionGap, f.TimeMicros)
 	if next > model.MaxRevision {
 		// Only millions of recoveries can exhaust the revision numbers.

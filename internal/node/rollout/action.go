@@ -21,6 +21,7 @@ var ErrState = errors.New("not possible in the channel's state")
 func Start(c *config.Channel, release config.ReleaseRef, now bool) *config.Channel {
 	next := *c
 	next.Rollout = config.Rollout{State: config.RolloutRunning, Release: release, Now: now}
+	// Fleet holds a rollout's progress for each document, and Attempt its retries. Both start empty.
 	next.Fleet = config.Fleet{}
 	next.Attempt = config.Attempt{}
 	if c.Stable == release {
@@ -50,6 +51,8 @@ func Complete(c *config.Channel, reason string) *config.Channel {
 	if c.Stable != c.Rollout.Release {
 		next.Previous = c.Stable
 		next.Stable = c.Rollout.Release
+		// StableThrough says up to which revision the keys matched the old stable release, so it no longer
+		// applies.
 		next.StableThrough = 0
 	}
 	return next
@@ -74,9 +77,11 @@ func Withdraw(c *config.Channel, reason string, cause config.WithdrawalCause) *c
 	return next
 }
 
-// Fail withdraws the rollout because a check failed. During a rescue, in which readers that fail on the stable
-// release get the candidate, it halts the rollout instead. The leader then withdraws it if no reader needs the
-// candidate.
+// Fail withdraws the rollout because an external check, such as a Prometheus query, failed.
+//
+// A reader that fails on the stable release may have got the candidate early; RolloutDocument.Rescuer then names
+// it. A withdrawal would break that reader, so Fail only halts the rollout. The leader withdraws it later, if no
+// reader needs the candidate.
 func Fail(c *config.Channel, reason string, cause config.WithdrawalCause) *config.Channel {
 	switch {
 	case c.Fleet.Halted != "":
@@ -120,7 +125,7 @@ func Undo(c *config.Channel, releases []*config.Release) (*config.Channel, error
 	next.Stable = c.Previous
 	next.Previous = config.ReleaseRef{}
 	next.StableThrough = 0
-	// The state machine then records the time of the undo as the end.
+	// The state machine fills in an EndMillis of 0 with the time of the write, which is the time of the undo.
 	next.Rollout.EndMillis = 0
 	return next, nil
 }
@@ -131,8 +136,10 @@ func Overdue(c *config.Channel, now time.Time) bool {
 	if c.Rollout.State != config.RolloutRunning || c.AwaitsApproval() {
 		return false
 	}
+	// Each step has one bake, the time for which its readers must work on the candidate.
 	bakes := len(c.Steps())
-	// Step "1" had a second half, with its own bake.
+	// Wide is set once the rollout tries a reader of each document. That may have taken a bake of its own, as
+	// the second half of step "1".
 	if c.Fleet.Wide {
 		bakes++
 	}

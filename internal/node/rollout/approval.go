@@ -32,9 +32,12 @@ func SetPolicy(c *config.Channel, policy config.ChannelPolicy, level uint64) (*c
 			return nil, fmt.Errorf("%w: release %s is rolling out in the steps %v; change steps after it ends, or raise the feature level to %d",
 				ErrState, c.Rollout.Release.Name, c.Policy.Steps, config.FleetLevel)
 		}
+		// Fleet.Steps overrides the policy's steps for this rollout.
 		next.Fleet.Steps = c.Steps()
 	}
 	switch {
+	// Without approvers, any change is allowed. The next two cases add the first approvers, and the last one
+	// moves the prefix beyond the keys that the approvers have reviewed.
 	case !next.Guarded():
 	case !c.Guarded() && running:
 		return nil, fmt.Errorf("%w: release %s is rolling out without approval; add approvers after it ends, or withdraw it",
@@ -131,7 +134,8 @@ func visitCandidateKeys(
 
 // wroteBetween reports whether history shows that author wrote or deleted key at a revision in (after, upTo].
 func wroteBetween(view *config.View, namespace, key, author string, after, upTo uint64) bool {
-	// History yields the newest write first.
+	// History yields the newest write first. So if the loop reaches after, none of the writes in the range was
+	// by author.
 	for e := range view.History(namespace, key, upTo) {
 		if e.ModRevision <= after || e.Author == author {
 			return e.ModRevision > after

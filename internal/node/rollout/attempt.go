@@ -7,8 +7,9 @@ import (
 )
 
 // config.Attempt is the part of a channel's replicated record that describes this try of the candidate, the
-// release being rolled out. A bake is the time for which readers must run the candidate before a step ends. An
-// export is a ConfigExport: one reader that reports for all pods of its workloads.
+// release being rolled out. A retry is another try after a withdrawal, and a revert rolls out the values of the
+// previous release. A bake is the time for which readers must run the candidate before a step ends. An export is
+// a ConfigExport: one reader that reports for all pods of its workloads.
 
 const (
 	// revertBake limits each bake of a revert, except in the last step. A revert's values have run before.
@@ -41,9 +42,9 @@ func (d *decider) bakeTime() time.Duration {
 	return d.policy.Bake
 }
 
-// workloadsHaveCandidate returns the next value of Attempt.Shared: whether an export has given the candidate to
-// its workloads, and no export's update is blocked. Newer keys then wait, because a new rollout would take the
-// candidate from working pods.
+// workloadsHaveCandidate reports whether an export has given the candidate to its workloads, and no export's
+// update is blocked. A new rollout would then take the candidate from working pods. So the ConfigChannel
+// controller holds back newer changes while the result, Attempt.Shared, is set.
 func (d *decider) workloadsHaveCandidate() bool {
 	switch {
 	case d.all.updates[readertable.UpdateBlocked] > 0:

@@ -37,6 +37,7 @@ func (d *decider) planBake() *config.Channel {
 	}
 	end := d.bakeStart(needed) + d.bakeTime()
 	if remaining := end - d.now; remaining > 0 {
+		// Show at least 1 ms, because 0 means that no bake is running.
 		d.progress.BakeLeftMillis = max(1, remaining.Milliseconds())
 		d.nextDecisionIn = min(d.nextDecisionIn, remaining)
 		return d.wait("the bake to end")
@@ -66,7 +67,7 @@ type stepEvidence struct {
 	baked bool
 }
 
-// stepEvidence collects the required acceptances from the tallies.
+// stepEvidence collects the required acceptances. d.all summarizes all readers, and each group its own readers.
 func (d *decider) stepEvidence() stepEvidence {
 	overall := d.all.evidence()
 	if !overall.begun {
@@ -87,7 +88,8 @@ func (d *decider) stepEvidence() stepEvidence {
 	return needed
 }
 
-// bakeStartOf returns when a reader that accepts the candidate began the step's bake.
+// bakeStartOf returns when a reader that accepts the candidate began the step's bake. That is the time of its
+// acceptance, unless the step began later, or was blocked by silence later.
 func (d *decider) bakeStartOf(r *reader) time.Duration {
 	return max(r.acceptedAt(), d.timers.stepSince, d.timers.blockedAt)
 }
@@ -110,27 +112,32 @@ func (d *decider) joinCutoff() time.Duration {
 	return max(d.timers.stepSince, d.heardFromAllAt())
 }
 
-// blocksStep reports whether the step waits for the reader when the reader is selected. The step always waits
-// for a reporting export. It doesn't wait for other readers that fail on the stable release, or that joined
-// after joinCutoff: a fleet that keeps changing would otherwise never finish a bake.
+// blocksStep reports whether the step must wait for this reader, provided that the reader is selected.
+//
+// The step always waits for a reporting export. It waits for another reader only if that reader doesn't fail on
+// the stable release, and had joined by joinCutoff. If each new pod extended the wait, a fleet that keeps
+// changing would never finish a bake.
 func (r *reader) blocksStep(joinCutoff time.Duration) bool {
-	if r.isExport() && r.reports() {
+	if r.isExport() && r.isReporting() {
 		return true
 	}
-	return r.stable != fails && r.joinedAt() <= joinCutoff
+	return r.stableHealth != fails && r.joinedAt() <= joinCutoff
 }
 
 // awaitedAcceptance describes the acceptance that the bake needs before it can start, or returns "".
 func (d *decider) awaitedAcceptance(needed stepEvidence) string {
 	const action = "accept the candidate"
 	if needed.missing == "" {
-		// With the time 0, a reader is late only if this leader has no acceptance from it.
+		// The required acceptances exist, so wait only for more late readers than the policy tolerates. The time
+		// 0 lets any acceptance count that was reported since the reader table was created.
 		return d.beyondTolerance(d.lateReadersAt(0)).describe(action)
 	}
-	// A required acceptance is missing, so the tolerance doesn't apply. Include new readers, which may supply
-	// it.
+	// A required acceptance is missing, so the step waits in any case, and only the status text is left to
+	// choose. Name a reader that may supply the acceptance, even if it has just joined.
 	joinCutoff := d.joinCutoff()
-	late := d.lateReaders(func(r *reader) bool { return r.isBehind(0) && (r.reports() || r.blocksStep(joinCutoff)) })
+	late := d.lateReaders(func(r *reader) bool {
+		return r.lacksAcceptanceSince(0) && (r.isReporting() || r.blocksStep(joinCutoff))
+	})
 	return cmp.Or(late.describe(action), needed.missing)
 }
 
@@ -138,16 +145,17 @@ func (d *decider) awaitedAcceptance(needed stepEvidence) string {
 func (d *decider) awaitedReport(needed stepEvidence, end time.Duration) string {
 	const action = "report after the bake"
 	late := d.beyondTolerance(d.lateReadersAt(end))
+	// The policy may tolerate all late readers, but the required acceptances must still be confirmed.
 	if late.count == 0 && !needed.baked {
 		return "a reader to " + action
 	}
 	return late.describe(action)
 }
 
-// askForReports makes the candidate's readers report at once, by ending their long polls. It does so once for
-// each bake. Round is part of their Choice, and a poll ends when the Choice changes.
+// askForReports makes the candidate's readers report at once, at most once for each bake. A reader reports when
+// it begins a long poll, and Raft members end these readers' polls when Fleet.Round changes.
 func (d *decider) askForReports(end time.Duration) {
-	if d.can.askForReports && d.timers.askedAt < end {
+	if d.features.askForReports && d.timers.askedAt < end {
 		d.fleet.Round++
 		d.timers.askedAt = d.now
 		d.nextDecisionIn = fastDecideInterval
@@ -185,18 +193,19 @@ type lateReaders struct {
 	example *reader
 }
 
-// isBehind reports whether a selected reader hasn't reported an acceptance at or after a time.
-func (r *reader) isBehind(at time.Duration) bool {
+// lacksAcceptanceSince reports whether a selected reader hasn't reported an acceptance at or after a time.
+func (r *reader) lacksAcceptanceSince(at time.Duration) bool {
 	return r.isPending() || (r.acceptsCandidate() && r.lastSeen < at)
 }
 
 // lateReadersAt returns the readers that block the step, and haven't reported an acceptance at or after a time.
 func (d *decider) lateReadersAt(at time.Duration) lateReaders {
 	joinCutoff := d.joinCutoff()
-	return d.lateReaders(func(r *reader) bool { return r.isBehind(at) && r.blocksStep(joinCutoff) })
+	return d.lateReaders(func(r *reader) bool { return r.lacksAcceptanceSince(at) && r.blocksStep(joinCutoff) })
 }
 
-// lateReaders returns the readers that match isLate, and all suspects, whose failures are still unexplained.
+// lateReaders returns the readers that match isLate, and all suspects. A suspect has failed on the candidate,
+// and has yet to show whether it works on the stable release.
 func (d *decider) lateReaders(isLate func(*reader) bool) (l lateReaders) {
 	for i := range d.readers {
 		r := &d.readers[i]

@@ -42,20 +42,23 @@ func (d *decider) canaryIsGone(hash uint64) bool {
 func (d *decider) staysCanary(r *reader) bool {
 	switch {
 	case r.isMissing():
-		return r.isExport() // An export's trial pod keeps running while the operator is down.
+		// The operator reports for an export, and the trial pod keeps running while the operator is down.
+		return r.isExport()
 	case r.class == left:
 		return d.mayReturn(r)
-	case r.stable == fails:
-		// At a feature level without rescues, a failing reader stays the canary while no other reader is
-		// available.
-		return !d.can.rescue && d.all.available == 0
+	case r.stableHealth == fails:
+		// A reader that fails on the stable release is normally left to a rescue. If the feature level allows no
+		// rescues, it stays the canary until another reader is available.
+		return !d.features.rescue && d.all.available == 0
 	case r.class == regressed, r.class == failedOnBoth:
+		// The canary has already failed on the candidate.
 		return false
 	}
 	return r.allowsTrial()
 }
 
-// countExit counts a removed canary as an exit of its group, if the candidate may have caused it to leave. A
+// countExit adds a removed canary to its group's Exits, if the candidate may have caused it to leave. Too many
+// exits stop the rollout; otherwise a candidate that ends its readers would get one canary after another. A
 // reader with several requests counts once, for the group in which it reported last.
 func (d *decider) countExit(hash uint64) {
 	var group *readerGroup
@@ -83,7 +86,8 @@ func (d *decider) pickCanaries() int {
 		if !d.needsCanary(group) {
 			continue
 		}
-		// A reader with two requests that was just picked is the canary of both its groups.
+		// A program that requests two documents is in two groups. If it was just picked, it gets the candidate
+		// for both, so this group needn't name it again.
 		if r := d.bestCanary(group, picked); !picked[r.selectionName()] {
 			group.Trier = r.hash
 			picked[r.selectionName()] = true
@@ -95,13 +99,14 @@ func (d *decider) pickCanaries() int {
 // needsCanary reports whether a group needs a canary, and has a reader that can be one.
 func (d *decider) needsCanary(group *readerGroup) bool {
 	switch {
-	case !d.can.tryEachGroup, group.phase(d.scope()) != due:
+	case !d.features.tryEachGroup, group.phase(d.scope()) != due:
+		// The feature level has no canaries for groups, or this step doesn't wait for the group.
 		return false
 	case group.Trier != 0, group.trying > 0, group.available == 0:
 		return false
 	}
-	// The step's canary may belong to this group. The tally misses it if it was just picked, or has left and may
-	// return.
+	// The group needs no canary of its own if the step's canary belongs to it. group.trying doesn't count that
+	// reader if it was just picked, or has left and may return, so search for it.
 	return !d.anyReader(func(r *reader) bool { return r.group == group && r.selectionName() == d.rollout.First })
 }
 
@@ -116,18 +121,19 @@ func (d *decider) bestCanary(group *readerGroup, picked map[string]bool) *reader
 			return false // The group's canary has left, and may return with the candidate.
 		}
 		// At a feature level without rescues, a failing reader can get the candidate early only as a canary.
-		replacesRescue := !d.can.rescue && r.isFailing() && !r.selected
-		return r.isAvailable() || replacesRescue
+		replacesRescue := !d.features.rescue && r.failsOnStable() && !r.selected
+		return r.canBecomeCanary() || replacesRescue
 	}
-	worksNow := func(r *reader) bool { return r.stable == works && r.acceptsItsDocument() }
+	worksNow := func(r *reader) bool { return r.stableHealth == works && r.acceptsItsDocument() }
 	// The first criterion on which two readers differ decides.
 	return d.bestReader(eligible, func(a, b *reader) int {
 		return cmp.Or(
 			prefer(picked[a.selectionName()], picked[b.selectionName()]), // It gets the candidate anyway.
-			prefer(a.stable != fails, b.stable != fails),
+			prefer(a.stableHealth != fails, b.stableHealth != fails),
 			// A retry begins with the group that failed.
 			prefer(a.group.ID == d.attempt.Failed.ID, b.group.ID == d.attempt.Failed.ID),
 			prefer(worksNow(a), worksNow(b)),
+			// Avoid the overflow group, which mixes the documents that the record has no room for.
 			prefer(a.group.ID != overflowGroupID, b.group.ID != overflowGroupID),
 			prefer(!a.isExport(), !b.isExport()),
 			cmp.Compare(a.lastSeen, b.lastSeen),

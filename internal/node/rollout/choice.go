@@ -39,9 +39,9 @@ type Choice struct {
 // without a report after which a reader counts as missing.
 func longestPoll(p *config.ChannelPolicy) time.Duration { return p.Silence * 2 / 5 }
 
-// refillTime returns how long a new reader table takes to hear from every reader of a channel: a poll and a
-// half.
-func refillTime(p *config.ChannelPolicy) time.Duration { return p.Silence * 3 / 5 }
+// timeToHearFromAll returns how long a new leader takes to hear from every reader of a channel. A reader reports with
+// each poll, so this is one and a half times longestPoll.
+func timeToHearFromAll(p *config.ChannelPolicy) time.Duration { return p.Silence * 3 / 5 }
 
 // Choose selects the release for the reader that sent report. A nil report gets the stable release.
 func Choose(c *config.Channel, report *readertable.Report) Choice {
@@ -63,6 +63,8 @@ func Choose(c *config.Channel, report *readertable.Report) Choice {
 	choice.Last = inLastStep(c)
 	choice.Rescue = input.facts.NeedsRescue
 	choice.Revert = c.Attempt.Reverts
+	// Attempt.Failed is the reader group (all readers of one document) that stopped this release before.
+	// overflowGroupID stands for many groups at once, so any reader may belong to it.
 	if failed := &c.Attempt.Failed; failed.InTrial && !choice.Rescue {
 		choice.NeedsTrial = failed.ID == overflowGroupID || failed.ID == groupID(&report.Request)
 	}
@@ -71,7 +73,8 @@ func Choose(c *config.Channel, report *readertable.Report) Choice {
 	return choice
 }
 
-// StableThrough returns Channel.StableThrough if Release is the stable release, and otherwise 0.
+// StableThrough returns a later revision at which the keys still had the values of Release. It returns 0 if none
+// is known, or if Release is the candidate.
 func (c Choice) StableThrough() uint64 {
 	if c.Rollout != 0 {
 		return 0
@@ -105,7 +108,8 @@ type selectionInput struct {
 	groupRescued bool
 }
 
-// roles says whether the record names a reader as a group's canary (canaries.go) or rescue reader (rescue.go). A
+// roles says whether the record picks a reader to try the candidate first in its group: as the canary
+// (RolloutDocument.Trier), or among the readers that fail on the stable release (RolloutDocument.Rescuer). A
 // role applies to all requests of a reader with that name.
 type roles struct{ canary, rescueReader bool }
 
@@ -161,7 +165,8 @@ func (in *selectionInput) isSelected(c *config.Channel) bool {
 		// The reader failed on the candidate, and is pinned to the stable release.
 		return false
 	case in.roles.rescueReader, in.groupRescued && in.facts.NeedsRescue:
-		// A rescue continues during a halt, so this case precedes the next.
+		// A halt pauses a failed rollout, but leaves the candidate to the readers that need it. So this case
+		// precedes the next.
 		return true
 	case fleet.Halted != "":
 		return false
@@ -171,11 +176,13 @@ func (in *selectionInput) isSelected(c *config.Channel) bool {
 	case in.facts.NoTrial:
 		// Without a trial pod, the export would give an untested candidate to all its pods.
 		return false
-	case isExport && fleet.Wide: // Before the last step, only the export's trial pod gets the candidate.
+	case isExport && fleet.Wide:
+		// Wide means that the rollout has gone beyond its single first reader. It can select all exports,
+		// because before the last step only their trial pods get the candidate.
 		return true
 	}
-	// Otherwise a reader is selected by name, as a canary, or by the step's percentage, for which Cut is the
-	// limit of the hashes.
+	// Any other reader is selected as its group's canary, as the rollout's first canary, or by the step's
+	// percentage. The leader sets Cut so that enough hashes for that percentage lie below it.
 	return in.roles.canary || in.name == c.Rollout.First || in.hash < c.Rollout.Cut
 }
 
@@ -198,7 +205,8 @@ func inLastStep(c *config.Channel) bool {
 	if c.Rollout.Step < uint64(len(steps)) {
 		return false
 	}
-	// Step "1" may have a second half (Fleet.Wide), which tries each reader group.
+	// If "1" is the only step, its first half tries a single reader. Only its second half (Fleet.Wide), which
+	// tries each reader group, counts as the last step.
 	inFirstHalf := steps[len(steps)-1] == config.StepOne && !c.Fleet.Wide
 	return !inFirstHalf
 }

@@ -52,21 +52,27 @@ func (d *decider) classify() {
 
 // classOf returns a reader's class: its entry in classByHealth, adjusted if the reader is no longer present.
 func (d *decider) classOf(r *reader) readerClass {
-	byHealth := classByHealth[r.referenceHealth][r.candidate]
+	// referenceHealth is the health on the stable release. After a failure on the candidate, it is the health
+	// before that failure, if that was known.
+	byHealth := classByHealth[r.referenceHealth][r.candidateHealth]
 	switch {
 	case byHealth == regressed:
 		return regressed // The failure still counts after the reader is gone.
-	case byHealth == suspect && !d.can.pinToStable:
-		return regressed // This feature level can't test the reader on the stable release.
+	case byHealth == suspect && !d.features.pinToStable:
+		// This feature level can't give a suspect the stable release to compare, so blame the candidate.
+		return regressed
 	case r.presence == departed:
 		return left
 	case r.presence != vanished:
+		// The reader still reports, or is expected back from a crash back-off. The cases below are for readers
+		// that stopped reporting without notice, and are no longer expected.
 		return byHealth
-	case byHealth == suspect && r.failed():
+	case byHealth == suspect && r.failedOnCandidate():
 		return lost
-	case byHealth == failedOnBoth && r.stable != fails:
-		// The reader failed on both releases earlier, but isn't failing on the stable release now. Its silence
-		// therefore isn't an expired crash back-off on that release, and it keeps its class.
+	case byHealth == failedOnBoth && r.stableHealth != fails:
+		// The reader failed on both releases, so its failure doesn't count against the candidate. But it isn't
+		// known to fail on the stable release now, so that release doesn't explain its silence, and it keeps its
+		// class.
 		return failedOnBoth
 	}
 	return silent
@@ -87,17 +93,17 @@ func (r *reader) acceptsCandidate() bool {
 	return r.class == accepted || r.class == rescued
 }
 
-// isPending reports whether the reader is selected, and has given no verdict on the candidate.
+// isPending reports whether the rollout gives the reader the candidate, and has no verdict on it yet.
 func (r *reader) isPending() bool {
 	return r.selected && (r.class == untried || r.class == needsRescue)
 }
 
-// isAvailable reports whether the leader can pick the reader as a canary.
-func (r *reader) isAvailable() bool {
+// canBecomeCanary reports whether the leader can pick the reader as a canary.
+func (r *reader) canBecomeCanary() bool {
 	return r.class == untried && !r.selected && r.allowsTrial()
 }
 
-// isFailing reports whether the reader fails on the stable release, and is present or may return.
-func (r *reader) isFailing() bool {
-	return r.stable == fails && !r.isAway()
+// failsOnStable reports whether the reader fails on the stable release, and is present or may return.
+func (r *reader) failsOnStable() bool {
+	return r.stableHealth == fails && !r.isAway()
 }

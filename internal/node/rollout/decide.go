@@ -77,6 +77,7 @@ func Decide(in Input, timers Timers) Decision {
 	d.classify()
 	// The progress describes the readers before the plan changes their selection.
 	d.progress = d.describeProgress()
+	// AtLevel removes the fields that the feature level can't store.
 	next := AtLevel(d.plan(), in.Level)
 	d.timers.step = d.rollout.Step
 	return Decision{Next: next, Timers: d.timers, Progress: d.progress, Again: d.nextDecisionIn}
@@ -85,9 +86,9 @@ func Decide(in Input, timers Timers) Decision {
 // decider holds the state of one decision. All its times are durations since the reader table was created.
 type decider struct {
 	in Input
-	// can holds the behaviors that the feature level allows.
-	can features
-	now time.Duration
+	// features holds the behaviors that the feature level allows.
+	features features
+	now      time.Duration
 
 	// observation is set by observe, and completed by classify.
 	observation
@@ -110,7 +111,7 @@ type decider struct {
 func newDecider(in Input, timers Timers) *decider {
 	channel := *in.Channel
 	d := &decider{
-		in: in, can: featuresAt(in.Level), nextDecisionIn: decideInterval,
+		in: in, features: featuresAt(in.Level), nextDecisionIn: decideInterval,
 		channel: &channel, policy: &channel.Policy, rollout: &channel.Rollout,
 		fleet: &channel.Fleet, attempt: &channel.Attempt,
 	}
@@ -129,7 +130,7 @@ func (d *decider) tableTime(t time.Time) time.Duration { return t.Sub(d.in.Reade
 // heardFromAllAt returns when every live reader must have reported, after the reader table was created or last
 // lost reports.
 func (d *decider) heardFromAllAt() time.Duration {
-	return d.tableTime(d.in.Readers.Since) + refillTime(d.policy)
+	return d.tableTime(d.in.Readers.Since) + timeToHearFromAll(d.policy)
 }
 
 // heardFromAll reports whether a reader that the table lacks is really gone.

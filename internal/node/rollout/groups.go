@@ -24,8 +24,8 @@ const (
 	dropAfter = 10 * time.Minute
 )
 
-// readerGroup is all readers that request one document, which the candidate changes. It combines the group's
-// entry in the channel's record with the counts of its readers.
+// readerGroup is all readers that request one document, which the candidate changes. Its capitalized fields are
+// the group's entry in the channel's record. The fields of tally count its readers anew in each decision.
 type readerGroup struct {
 	config.RolloutDocument
 	tally
@@ -36,7 +36,7 @@ type readerGroup struct {
 }
 
 // phase says whether the current step needs evidence from a group: a reader that accepts the candidate for a
-// whole bake. A rescue (rescue.go) is independent of the phase.
+// whole bake, the step's observation time.
 type phase uint8
 
 const (
@@ -69,7 +69,8 @@ const (
 
 // phase returns the group's phase in a step with the given scope.
 func (group *readerGroup) phase(s evidenceScope) phase {
-	// Readers that exited may be in a crash back-off, and uncounted.
+	// Several is set once two readers were present together. A reader that exited may be in a crash back-off,
+	// where it isn't counted, so an exit also suggests a second reader.
 	mayHaveSeveral := group.Several || group.Exits > 0
 	switch {
 	case group.Passed:
@@ -80,6 +81,8 @@ func (group *readerGroup) phase(s evidenceScope) phase {
 		return overflow
 	case group.isScaledToZero():
 		return scaledToZero
+	// An export can try the candidate before the last step only in an extra trial pod. So an earlier step
+	// doesn't wait for a group in which no reader allows one.
 	case s == everyGroup, s == multiReaderGroups && mayHaveSeveral && !group.noReaderAllowsTrial():
 		return due
 	}
@@ -99,11 +102,13 @@ func (group *readerGroup) awaitedReader() string {
 
 // scope returns the scope of the current step.
 func (d *decider) scope() evidenceScope {
-	// Without a canary for each group, only a step that selects all readers is sure to reach every group.
-	reachesEach := d.can.tryEachGroup || d.rollout.Cut == config.CutAll
+	// A step may wait for every group only if it gives the candidate to a reader of each. Either the feature
+	// level lets the leader pick such readers, or the step selects all readers (CutAll).
+	reachesEach := d.features.tryEachGroup || d.rollout.Cut == config.CutAll
 	switch {
 	case inLastStep(d.channel) && reachesEach:
 		return everyGroup
+	// Wide is set once the rollout has gone beyond its single first reader.
 	case d.fleet.Wide:
 		return multiReaderGroups
 	}
@@ -184,7 +189,8 @@ func (d *decider) removeUnusedGroups() {
 // results too.
 func (d *decider) updateGroups() {
 	if d.channel.AwaitsApproval() || d.in.Comparing {
-		// Add no entry yet. It could give a reader an unapproved candidate, or belong to an unchanged document.
+		// Record no new group yet. Before the approval, its entry could give a reader an unapproved candidate.
+		// While the leader is still comparing the releases, its document may turn out to be unchanged.
 		d.groups = slices.DeleteFunc(d.groups, func(group *readerGroup) bool { return !group.recorded })
 	}
 	somePassed := slices.ContainsFunc(d.groups, func(group *readerGroup) bool {
@@ -192,13 +198,15 @@ func (d *decider) updateGroups() {
 	})
 	for _, group := range d.groups {
 		if !group.Passed {
-			group.Exits = max(group.Exits, uint64(group.exited))
+			group.Exits = max(group.Exits, uint64(group.exitedEarly))
 		}
 		if group.canTry > 1 {
 			group.Several = true
 		}
 		if group.Exits > 0 || group.regressed+group.lost+group.restarting > 0 {
-			// The candidate may have stopped these readers, so the group must not be dropped for lack of them.
+			// Readers have exited, failed or kept restarting on the candidate. If the group has no working
+			// reader later, the candidate may be the cause. Ended records that, and keeps the group from being
+			// dropped.
 			group.Ended = true
 		}
 		d.updateAwaited(group)
@@ -206,11 +214,12 @@ func (d *decider) updateGroups() {
 	}
 }
 
-// updateAwaited records whether a reader of the group owes a verdict. The flag stays unchanged while the reader
-// table has no reader of the group, so that a new leader keeps waiting.
+// updateAwaited sets Awaited while the rollout must still hear from a reader of the group, such as a reader that
+// has the candidate. A new leader's table starts empty, which doesn't show that this reader has left. So the
+// flag is cleared only if the table has readers of the group.
 func (d *decider) updateAwaited(group *readerGroup) {
 	switch {
-	case !d.can.recordAttempt, group.ID == overflowGroupID:
+	case !d.features.recordAttempt, group.ID == overflowGroupID:
 	case group.owingVerdict > 0:
 		group.Awaited = true
 	case group.readers > 0:
@@ -229,6 +238,7 @@ func (d *decider) updateDropped(group *readerGroup, somePassed bool) {
 	case somePassed && group.isDeleted() && group.mayBeDropped():
 		group.Dropped = true
 	case idleSince == 0:
+		// The group has just been found without a working reader, so start its timer.
 		d.timers.idleSince = d.timers.idleSince.with(group.ID, d.now)
 	case somePassed && d.now-idleSince >= dropAfter && group.mayBeDropped():
 		group.Dropped = true

@@ -42,7 +42,7 @@ func (d *decider) stop(f *stopReason) *config.Channel {
 
 // candidateIsNeeded reports whether a withdrawal could take the candidate from a reader that fails without it.
 func (d *decider) candidateIsNeeded() bool {
-	if !d.can.rescue || d.channel.AwaitsApproval() {
+	if !d.features.rescue || d.channel.AwaitsApproval() {
 		return false
 	}
 	return slices.ContainsFunc(d.groups, (*readerGroup).mayNeedCandidate)
@@ -51,17 +51,21 @@ func (d *decider) candidateIsNeeded() bool {
 // mayNeedCandidate reports whether the candidate fixes, or may still fix, a reader of the group that fails on
 // the stable release.
 func (group *readerGroup) mayNeedCandidate() bool {
-	// The record names a reader to rescue, but the table has no failing reader. That reader may be in a crash
-	// back-off, unknown to a new leader; see nextRescueReader.
-	readerMissing := group.Rescuer != 0 && group.failing == 0
-	attemptsLeft := group.failBoth < min(group.failing, maxRescueAttempts)
+	// Rescuer is a reader that got the candidate because it failed on the stable release. If the leader knows no
+	// failing reader, that reader may be in a crash back-off since before an election, and still need the
+	// candidate.
+	readerMissing := group.Rescuer != 0 && group.failingOnStable == 0
+	// The candidate may still fix a failing reader until all of them, or maxRescueAttempts, have failed on it
+	// too.
+	attemptsLeft := group.failingOnBoth < min(group.failingOnStable, maxRescueAttempts)
 	return group.rescued > 0 || attemptsLeft || readerMissing
 }
 
 // planHalted withdraws a halted rollout once no reader needs the candidate. It resumes the rollout once no
 // reader needs the stable release, or a transient cause may have passed.
 func (d *decider) planHalted() *config.Channel {
-	if d.all.failing > d.all.rescued {
+	if d.all.failingOnStable > d.all.rescued {
+		// Some reader works on neither release, so haltRetryDelay starts again.
 		d.timers.unhealthyAt = d.now
 	}
 	switch {
@@ -87,19 +91,22 @@ func (d *decider) stableIsNeeded() bool {
 	return d.all.needStable > 0
 }
 
-// causeMayHavePassed reports whether a halt with an unclear cause should end for another try. After an outage,
-// the readers that recovered on the candidate only seem to need it. No reader will leave, so the halt would
-// otherwise last forever.
+// causeMayHavePassed reports whether a halt with an unclear cause should end for another try.
+//
+// For example, a database outage makes readers fail on both releases. Those that recover while they have the
+// candidate look rescued, and the others seem to need the stable release. In fact all work on both, so no reader
+// will be replaced, and the halt would last forever.
 func (d *decider) causeMayHavePassed() bool {
 	allWork := d.now-d.timers.unhealthyAt >= haltRetryDelay
 	mayBeTransient := d.attempt.Cause == config.CauseInconclusive || d.attempt.Cause == config.CauseNeverWorked
 	return mayBeTransient && allWork && d.timers.haltRetries < maxHaltRetries
 }
 
-// checkWithoutRecentPass returns a check that hasn't passed within half the policy's silence, or "". Such a
-// check keeps a halt from ending.
+// checkWithoutRecentPass returns an external check that hasn't passed within half of policy.Silence, or "". Such
+// a check keeps a halt from ending.
 func (d *decider) checkWithoutRecentPass() string {
 	if d.rollout.Step == 0 {
+		// No step has begun, so the checks have nothing to evaluate.
 		return ""
 	}
 	for _, check := range d.policy.Checks {
@@ -112,6 +119,7 @@ func (d *decider) checkWithoutRecentPass() string {
 
 // resume ends a halt. The failures so far no longer count, and the step's bake starts again.
 func (d *decider) resume() *config.Channel {
+	// If readers still seem to need the stable release, the halt ends only because its cause may have passed.
 	triesAgain := d.stableIsNeeded()
 	if triesAgain {
 		d.timers.haltRetries++
@@ -122,7 +130,8 @@ func (d *decider) resume() *config.Channel {
 	d.attempt.Cause = ""
 	for _, group := range d.groups {
 		group.Exits = 0
-		// If the readers that needed the stable release have left, their group may be dropped again.
+		// Ended keeps the rollout waiting for a group whose readers the candidate may have stopped. If the
+		// readers that needed the stable release have left, that wait is no longer needed.
 		group.Ended = group.Ended && triesAgain
 	}
 	d.timers.resumedAt = d.now

@@ -12,6 +12,7 @@ import (
 // release to compare. An export is a ConfigExport, for whose pods the operator reports.
 
 // maxSuspectWait limits how long the leader expects a suspect back after it fell silent.
+// The table forgets a silent reader after ForgetAfter, so the wait must be shorter than that.
 const maxSuspectWait = readertable.ForgetAfter - readertable.MaxBackOff
 
 // observation is the content of the leader's reader table, interpreted for one rollout.
@@ -43,6 +44,7 @@ func (d *decider) observe() {
 		}
 		switch {
 		case group == nil:
+			// The candidate doesn't change this row's document.
 			if d.isReporting(row) {
 				d.unaffected++
 			}
@@ -92,10 +94,11 @@ func (d *decider) observeReader(row *readertable.Row, group *readerGroup, reader
 	}
 	input.groupRescued = group.Rescued || exportGroupIsRescued(d.fleet, row.Group)
 	r.selected = input.isSelected(d.channel)
+	// A rollout's ID is Start, the revision at which it started.
 	r.hasCandidate = row.Rollout == d.rollout.Start
-	r.stable = row.History.HealthOn(d.channel.StableSince)
+	r.stableHealth = row.History.HealthOn(d.channel.StableSince)
 	r.failure = d.failureOf(&r)
-	r.candidate = d.healthOnCandidate(&r)
+	r.candidateHealth = d.healthOnCandidate(&r)
 	r.presence = d.presenceOf(&r)
 	r.referenceHealth = d.referenceHealthOf(&r)
 	return r
@@ -105,6 +108,7 @@ func (d *decider) isSilent(r *reader) bool { return d.now-r.lastSeen > d.policy.
 
 // failureOf returns how a reader failed on the candidate.
 func (d *decider) failureOf(r *reader) failure {
+	// row.Failed is the ID of the last rollout in which the reader failed, and row.Failure is the reason.
 	reported := r.row.Failed == d.rollout.Start && !d.failureIsOutdated(r)
 	switch {
 	case reported && r.row.Failure == readertable.ReasonRestarted:
@@ -118,7 +122,8 @@ func (d *decider) failureOf(r *reader) failure {
 		// candidate.
 		return noFailure
 	case r.lastSeen < d.timers.resumedAt:
-		return noFailure // Its last report predates the end of a halt, which discarded all earlier failures.
+		// The end of a halt (a pause after failures) discards all earlier failures, and this report is older.
+		return noFailure
 	case d.isSilent(r) && d.mayHaveGotCandidate(r):
 		return fellSilent // The candidate may have killed it before it could report.
 	case r.hasCandidate && d.isOverdue(r) && !r.explainsDelay():
@@ -133,19 +138,20 @@ func (d *decider) failureIsOutdated(r *reader) bool {
 	h := &r.row.History
 	beforeHaltEnded := h.FailedAt < d.timers.resumedAt
 	// It failed on both releases, as in an outage, and now works on one of them.
-	worksAgain := r.stable == works || (r.hasCandidate && h.Accepts)
+	worksAgain := r.stableHealth == works || (r.hasCandidate && h.Accepts)
 	recoveredFromOutage := h.StableAtFailure == fails && worksAgain
 	// It left after its failure, and its replacement with the same name fails on the stable release.
-	replacedByAnotherImage := r.stable == fails && h.JoinedAt > h.FailedAt
+	replacedByAnotherImage := r.stableHealth == fails && h.JoinedAt > h.FailedAt
 	// An outage hit it first on the candidate and then on the stable release. Since then, it has accepted the
 	// candidate for a whole bake.
-	failedOnStableLater := r.stable == fails && h.FailedOnStableAt > h.FailedAt
+	failedOnStableLater := r.stableHealth == fails && h.FailedOnStableAt > h.FailedAt
 	bakedOnCandidate := r.hasCandidate && h.Accepts && r.lastSeen-h.AcceptedAt >= d.policy.Bake
 	return beforeHaltEnded || recoveredFromOutage || replacedByAnotherImage || (failedOnStableLater && bakedOnCandidate)
 }
 
 // mayHaveGotCandidate reports whether a silent reader may have the candidate.
 func (d *decider) mayHaveGotCandidate(r *reader) bool {
+	// A Raft member tells the leader when it sends a reader the candidate, so hasCandidate is normally exact.
 	if r.hasCandidate || r.row.History.MemberReportsSending {
 		return r.hasCandidate
 	}
@@ -162,14 +168,15 @@ func (d *decider) isOverdue(r *reader) bool {
 // healthOnCandidate returns the reader's health on the candidate. Only a recent acceptance counts as working.
 func (d *decider) healthOnCandidate(r *reader) health {
 	switch {
-	case r.failed():
+	case r.failedOnCandidate():
 		return fails
-	case d.isListedSuspect(r) && r.stable != fails:
-		return fails // The record remembers a failure that a new leader's table lacks.
+	case d.isListedSuspect(r) && r.stableHealth != fails:
+		return fails // The replicated record lists the suspects, so their failures are known even to a new leader.
 	case !r.selected, !r.hasCandidate, !r.acceptsItsDocument(), d.isSilent(r):
 		return unknown
 	case r.row.History.Trial && inLastStep(d.channel):
-		return unknown // The last step needs an export's real pods, not its trial.
+		// The acceptance covers only an export's extra trial pod, but the last step needs its real pods.
+		return unknown
 	}
 	return works
 }
@@ -178,46 +185,50 @@ func (d *decider) healthOnCandidate(r *reader) health {
 func (d *decider) presenceOf(r *reader) presence {
 	leaving := r.row.State == readertable.Leaving
 	switch {
-	case leaving && (d.can.pinToStable || !r.failed()):
-		// At a feature level without pinToStable, the leader learns nothing more about a failed reader. It keeps
-		// counting that reader, so only the others count as departed.
+	case leaving && (d.features.pinToStable || !r.failedOnCandidate()):
+		// A reader that announces its shutdown has departed, with one exception. At a feature level without
+		// pinToStable, the leader can't test a failed reader on the stable release. It keeps counting that
+		// reader, which the cases below treat as silent.
 		return departed
 	case !leaving && !d.isSilent(r):
 		return reporting
-	case d.now-r.lastSeen <= d.backOffOf(r):
+	case d.now-r.lastSeen <= d.expectedBackWithin(r):
 		return backingOff
 	}
 	return vanished
 }
 
-// backOffOf returns for how long after its last report a reader is expected back.
-func (d *decider) backOffOf(r *reader) time.Duration {
+// expectedBackWithin returns for how long after its last report a silent reader is expected back. The
+// kubelet restarts a crashed container after a delay, so only a reader that has failed gets any time.
+func (d *decider) expectedBackWithin(r *reader) time.Duration {
 	switch {
-	case r.stable == fails:
+	case r.stableHealth == fails:
 		return readertable.MaxBackOff
-	case r.candidate == fails:
+	case r.candidateHealth == fails:
 		return d.policy.Silence + min(d.policy.Timeout, maxSuspectWait)
 	}
 	return 0
 }
 
-// referenceHealthOf returns the health on the stable release with which classOf compares the health on the
-// candidate. After a failure on the candidate, that is the health before the failure, if it was known. A reader
-// that worked then counts against the candidate, even if it fails on the stable release later.
+// referenceHealthOf returns the reader's health on the stable release, for the decision whether to blame the
+// candidate. After a failure on the candidate, that is the health before the failure, if it was known. Otherwise
+// a reader that the candidate broke permanently would fail on both releases, and its failure wouldn't count.
 func (d *decider) referenceHealthOf(r *reader) health {
-	if r.candidate != fails {
-		return r.stable
+	if r.candidateHealth != fails {
+		return r.stableHealth
 	}
-	before := r.stable
+	before := r.stableHealth
+	// The table saves the earlier health only for these two failures. Silence and timeouts are inferred here.
 	if r.failure == rejected || r.failure == restarted {
 		before = r.row.History.StableAtFailure
 	}
 	switch {
-	case before == works && r.failed() && !d.isListedSuspect(r):
+	// A listed suspect must pass the stricter test of healthOfSuspect.
+	case before == works && r.failedOnCandidate() && !d.isListedSuspect(r):
 		return works
-	case before == fails, r.stable == fails:
+	case before == fails, r.stableHealth == fails:
 		return fails
-	case !d.can.pinToStable:
+	case !d.features.pinToStable:
 		return unknown
 	}
 	return d.healthOfSuspect(r)
@@ -232,7 +243,7 @@ func (d *decider) healthOfSuspect(r *reader) health {
 		return unknown
 	case h.Accepts && r.lastSeen-h.AcceptedAt >= d.minHealthyTime():
 		return works
-	case r.reports() && d.isOverdue(r):
+	case r.isReporting() && d.isOverdue(r):
 		return fails
 	}
 	return unknown

@@ -27,7 +27,7 @@ func (d *decider) pinFailedReaders() {
 	var listed, added pinnedReaders
 	for i := range d.readers {
 		r := &d.readers[i]
-		if r.candidate != fails || r.class == left {
+		if r.candidateHealth != fails || r.class == left {
 			continue
 		}
 		into := &added
@@ -41,8 +41,9 @@ func (d *decider) pinFailedReaders() {
 			into.retries = append(into.retries, r.hash)
 		}
 	}
-	if d.all.suspects+d.all.failBoth == 0 {
-		added = pinnedReaders{} // No reader is a suspect or fails on both releases now, so add none.
+	if d.all.suspects+d.all.failingOnBoth == 0 {
+		// Readers are added only while some reader is a suspect, or currently fails on both releases.
+		added = pinnedReaders{}
 	}
 	suspects := slices.Concat(listed.suspects, added.suspects)
 	if !d.heardFromAll() { // A listed suspect may not have reported to this leader yet.
@@ -62,13 +63,15 @@ func (d *decider) missingSuspects() []uint64 {
 // belongsToSuspects reports whether the reader belongs in Fleet.Suspects. It stays there from its failure on the
 // candidate until it leaves, or fails on the stable release too.
 func (d *decider) belongsToSuspects(r *reader) bool {
-	return r.class == suspect || (d.isListedSuspect(r) && r.stable != fails)
+	return r.class == suspect || (d.isListedSuspect(r) && r.stableHealth != fails)
 }
 
-// belongsToRetries reports whether a reader that fails on both releases should have the stable one again. Such a
-// reader alternates between them, because either may be the first to work again.
+// belongsToRetries reports whether a reader that fails on both releases should get the stable release now. After
+// an outage, either release may be the first to work again, so the reader alternates between them. It is pinned
+// if it failed last on the candidate, and hasn't failed on the stable release for alternateAfter. Its next
+// failure there ends the pin.
 func (d *decider) belongsToRetries(r *reader) bool {
-	if r.class != failedOnBoth || !r.failed() {
+	if r.class != failedOnBoth || !r.failedOnCandidate() {
 		return false
 	}
 	failedLastOnCandidate := d.failedAt(r) > r.failedOnStableAt()

@@ -12,23 +12,26 @@ import "github.com/conclave-dev/conclave/pkg/config"
 // It first updates which readers get which release. That happens in every decision, also during a halt. Then it
 // takes the first of these actions that applies:
 //
-//  1. Complete a revert, if no reader works on the stable release.
+//  1. Complete a revert (a return to the previous values), if no reader works on the stable release.
 //  2. During a halt: withdraw, wait or continue.
 //  3. After a failure that the policy doesn't tolerate: withdraw or halt.
 //  4. Wait for the approval, and until the leader knows all readers and their groups.
 //  5. Go on with the steps.
 func (d *decider) plan() *config.Channel {
 	if d.progress.Accepted == 0 || d.rollout.Step == 0 {
-		d.timers.checksSince = d.now // The checks have no reader to evaluate yet, so their timeout doesn't run.
+		// External checks evaluate the readers that accept the candidate. Until a step has some, restart their
+		// timeout.
+		d.timers.checksSince = d.now
 	}
 	d.updateGroups()
-	if d.can.recordAttempt {
+	if d.features.recordAttempt {
 		d.updateAttempt()
 	}
-	if d.can.rescue {
+	if d.features.rescue {
+		// Give the candidate early to readers that fail on the stable release.
 		d.planRescues()
 	}
-	if d.can.pinToStable {
+	if d.features.pinToStable {
 		d.pinFailedReaders()
 	}
 
@@ -86,7 +89,8 @@ func (d *decider) planStep() *config.Channel {
 		return d.planBake()
 	}
 	d.nextDecisionIn = fastDecideInterval
-	if f := d.findStopReason(); f != nil { // A canary's exit may have exceeded maxExits.
+	// updateCanaries counts the exits of removed canaries, and too many stop the rollout. So look again.
+	if f := d.findStopReason(); f != nil {
 		return d.stop(f)
 	}
 	return d.wait("another reader to try the candidate")
@@ -103,7 +107,7 @@ func (d *decider) wait(waitingFor string) *config.Channel {
 func (d *decider) finishRecord() *config.Channel {
 	d.saveGroups()
 	d.timers.groups = nil
-	if !d.can.tryEachGroup {
+	if !d.features.tryEachGroup {
 		// This feature level can't store the reader groups, so keep them in the leader's memory.
 		d.timers.groups = d.fleet.Documents
 		d.fleet.Documents = nil

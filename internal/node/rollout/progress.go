@@ -63,8 +63,8 @@ func (d *decider) describeProgress() Progress {
 			p.addReader(r.name())
 		}
 	}
-	higherLevelWouldHelp := len(d.groups) > 1 || d.all.failing > 0
-	if !d.can.tryEachGroup && higherLevelWouldHelp {
+	higherLevelWouldHelp := len(d.groups) > 1 || d.all.failingOnStable > 0
+	if !d.features.tryEachGroup && higherLevelWouldHelp {
 		p.Notes = append(p.Notes, "feature level 6 would try each document first, and rescue readers that fail on the stable release")
 	}
 	return p

@@ -77,10 +77,10 @@ type reader struct {
 	hasCandidate bool
 	presence     presence
 	failure      failure
-	// stable and candidate are its health on each release.
-	stable, candidate health
-	// referenceHealth is the health on the stable release that determines the class. It differs from stable only
-	// after a failure on the candidate; see decider.referenceHealthOf.
+	// stableHealth and candidateHealth are its health on each release.
+	stableHealth, candidateHealth health
+	// referenceHealth is the health on the stable release that determines the class. It differs from stableHealth
+	// only after a failure on the candidate; see decider.referenceHealthOf.
 	referenceHealth health
 
 	// class is set by decider.classify.
@@ -93,9 +93,9 @@ func (r *reader) name() string { return r.row.Name }
 // this name, so that they get the same release.
 func (r *reader) selectionName() string { return cmp.Or(r.row.Group, r.row.Name) }
 
-func (r *reader) reports() bool { return r.presence == reporting }
+func (r *reader) isReporting() bool { return r.presence == reporting }
 
-func (r *reader) failed() bool { return r.failure != noFailure }
+func (r *reader) failedOnCandidate() bool { return r.failure != noFailure }
 
 func (r *reader) isExport() bool { return r.row.History.Kind == readertable.Export }
 
@@ -113,9 +113,9 @@ func (r *reader) allowsTrial() bool {
 // hasNoReplicas reports whether the reader is an export whose workloads are scaled to zero.
 func (r *reader) hasNoReplicas() bool { return r.row.History.NoReplicas && r.class == left }
 
-// staysWithoutReplicas reports whether an export has reported zero replicas recently, and at least scaleUpLag
-// after the rollout began. Trusting an earlier report would give an untested candidate to a workload that the
-// same git commit scales up.
+// staysWithoutReplicas reports whether an export can be trusted to have no replicas, so that the rollout needn't
+// wait for it. One git commit may both change the keys and scale the workload up, and the export sees the
+// scale-up a little later. So its report must be recent, and from at least scaleUpLag after the rollout began.
 func (d *decider) staysWithoutReplicas(r *reader) bool {
 	return r.hasNoReplicas() && !d.isSilent(r) && r.lastSeen >= d.timers.rolloutSince+scaleUpLag
 }
@@ -130,13 +130,13 @@ func (r *reader) workloadUpdate() readertable.Update {
 }
 
 // owesVerdict reports whether the rollout must wait for the reader even if its row disappears, as in an
-// election. That applies to exports, and to readers of the candidate that don't fail on the stable release,
-// until they leave.
+// election. Every export owes a verdict. Another reader does if it has the candidate or is about to get it,
+// unless it fails on the stable release. A reader that announces its shutdown owes none.
 func (r *reader) owesVerdict() bool {
-	if r.presence == departed || (r.stable == fails && !r.isExport()) {
+	if r.presence == departed || (r.stableHealth == fails && !r.isExport()) {
 		return false
 	}
-	return r.isExport() || r.hasCandidate || (r.selected && r.reports())
+	return r.isExport() || r.hasCandidate || (r.selected && r.isReporting())
 }
 
 // verifies reports whether the reader's acceptance means that its program read the document.
@@ -164,7 +164,8 @@ func (r *reader) failedOnStableAt() time.Duration { return r.row.History.FailedO
 // it reported its failure on the candidate.
 func (r *reader) wasNewAtFailure() bool { return r.row.History.StableAtFailure == unknown }
 
-// keepsRestarting reports whether the reader's next return with the candidate would be a failure.
+// keepsRestarting reports whether the reader has shut down and come back with the candidate so often in this
+// step that the next time would count as a failure.
 func (r *reader) keepsRestarting() bool {
 	return r.hasCandidate && r.row.History.Returns >= readertable.MaxReturns
 }
@@ -174,13 +175,15 @@ func (r *reader) exitedEarly() bool {
 	h := &r.row.History
 	exited := r.row.State == readertable.Leaving && h.Exited
 	switch {
-	case !exited, !r.hasCandidate, r.stable == fails:
+	case !exited, !r.hasCandidate, r.stableHealth == fails:
 		return false
 	case !h.Accepts:
+		// The program exited without accepting the candidate.
 		return true
 	}
-	// A short run says something only about a program that ran on the stable release.
-	return r.stable == works && h.Since-h.AcceptedAt < earlyExit
+	// The program accepted the candidate, and then exited at h.Since. Some programs always run briefly, so a
+	// short run is suspicious only if the program is known to work on the stable release.
+	return r.stableHealth == works && h.Since-h.AcceptedAt < earlyExit
 }
 
 // mayHaveEndedOnCandidate reports whether the candidate may have caused the reader to leave.
@@ -189,11 +192,12 @@ func (r *reader) mayHaveEndedOnCandidate() bool {
 		return true
 	}
 	// A reader without the facts header can't say why it leaves, so any departure with the candidate counts.
-	return !r.sendsFacts() && r.hasCandidate && r.stable != fails
+	return !r.sendsFacts() && r.hasCandidate && r.stableHealth != fails
 }
 
-// mayReturn reports whether a reader that has left with the candidate may come back under its
-// name, as after a failed liveness probe.
+// mayReturn reports whether a reader that has left with the candidate may come back under its name, as after a
+// failed liveness probe. It isn't expected back if its program ended by itself, if its pod is draining, or after
+// policy.Silence.
 func (d *decider) mayReturn(r *reader) bool {
 	h := &r.row.History
 	leftAt := h.Since
@@ -207,6 +211,7 @@ func (d *decider) failedAt(r *reader) time.Duration {
 	case fellSilent:
 		return r.lastSeen + d.policy.Silence
 	case timedOut:
+		// For a reader that is still applying, Since is when its timeout began.
 		return r.row.History.Since + d.policy.Timeout
 	default:
 		return r.row.History.FailedAt

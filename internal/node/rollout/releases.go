@@ -26,6 +26,8 @@ func Surplus(
 	kept := min(KeptReleases, limit/max(1, len(channels)))
 	full := len(releases) >= limit
 	for _, owner := range channels {
+		// Prune c's own releases always, and another channel's only if the namespace is full and the prefix is
+		// allowed.
 		if owner.Name != c.Name && (!full || !strings.HasPrefix(owner.Policy.Prefix, allowedPrefix)) {
 			continue
 		}
@@ -37,8 +39,9 @@ func Surplus(
 			total++ // It is about to generate one.
 		}
 		excess := max(0, total-kept)
-		// With enough space, only the oldest releases are eligible. Otherwise, a newer release is deleted
-		// instead of an old release that is still in use.
+		// One of the oldest releases may still be in use. With enough space, the channel then simply keeps more
+		// than KeptReleases, so consider only the oldest. If space is short, a newer release is deleted in its
+		// place.
 		if kept == KeptReleases && !full {
 			generated = generated[:excess]
 		}
@@ -66,6 +69,7 @@ func NoDifference(view *config.View, namespace string, policy *config.ChannelPol
 // Reverts reports whether the candidate of a view's channel has the values of its previous release.
 func Reverts(view *config.View, namespace string, c *config.Channel) bool {
 	previous, err := view.Release(namespace, c.Previous.Name)
+	// A release's name can be reused after a deletion, so compare the whole reference.
 	if err != nil || previous.Ref() != c.Previous {
 		return false
 	}

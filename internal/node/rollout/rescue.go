@@ -18,7 +18,7 @@ const alternateAfter = 2 * time.Minute
 // planRescues updates the rescue of each group that has or needs one.
 func (d *decider) planRescues() {
 	for _, group := range d.groups {
-		if group.failing == 0 && group.Rescuer == 0 {
+		if group.failingOnStable == 0 && group.Rescuer == 0 {
 			continue
 		}
 		group.Rescued = d.candidateFixesGroup(group)
@@ -33,7 +33,7 @@ func (d *decider) planRescues() {
 // candidateFixesGroup reports whether all of a group's failing readers should get the candidate. That begins
 // when one of them has worked on it for readertable.MinHealthyTime. It ends if some fail on it, and none works.
 func (d *decider) candidateFixesGroup(group *readerGroup) bool {
-	if group.failBoth > 0 && group.rescued == 0 {
+	if group.failingOnBoth > 0 && group.rescued == 0 {
 		return false
 	}
 	return group.Rescued || d.anyReader(func(r *reader) bool {
@@ -44,11 +44,13 @@ func (d *decider) candidateFixesGroup(group *readerGroup) bool {
 // nextRescueReader returns the hash of a group's rescue reader, or 0 if the group needs none.
 func (d *decider) nextRescueReader(group *readerGroup) uint64 {
 	current := d.rescueReaderOf(group)
-	best := d.bestReader(func(r *reader) bool { return r.group == group && r.isFailing() }, compareForRescue)
+	best := d.bestReader(func(r *reader) bool { return r.group == group && r.failsOnStable() }, compareForRescue)
+	// The leader's table of reports starts empty after an election, and a crashed reader may not report for up
+	// to MaxBackOff.
 	tableIsNew := d.now-d.tableTime(d.in.Readers.Since) < readertable.MaxBackOff
 	switch {
 	case best == nil && current == nil && tableIsNew:
-		return group.Rescuer // The reader may be in a crash back-off, so that a new leader hasn't heard from it.
+		return group.Rescuer // The rescue reader may just not have reported yet, so keep it.
 	case best == nil:
 		return 0
 	case current != nil && d.keepsRescueReader(current, best):
@@ -72,24 +74,25 @@ func (d *decider) rescueReaderOf(group *readerGroup) (found *reader) {
 // failing readers, replaces it.
 func (d *decider) keepsRescueReader(current, best *reader) bool {
 	switch {
-	case !current.isFailing():
+	case !current.failsOnStable():
 		return false
 	case current.class != failedOnBoth && current.hasCandidate:
 		// current is trying the candidate, or works on it.
 		return true
 	case current.class != failedOnBoth:
-		// current hasn't fetched the candidate, and may be in a crash back-off. Switch if best can try it
-		// sooner: an agent that starts now waits briefly to be picked. An agent of 0.3.0, which sends no facts,
-		// doesn't wait.
+		// current hasn't fetched the candidate, and may be in a crash back-off. Keep it only if best can't try
+		// the candidate sooner. best can if it already has the candidate, or if it waits briefly at its start to
+		// be picked. Agents do that, except those of 0.3.0, which send no header Conclave-Reader-Facts.
 		return !best.sendsFacts() && !best.hasCandidate
+	// From here on, current has failed on the candidate too.
 	case best.class == failedOnBoth:
-		return true // All failing readers have failed on the candidate too.
+		return true // Even the best reader has failed on it, so a switch gains nothing.
 	case best.class == rescued:
 		return false
 	case current.failure == fellSilent:
 		return false // It may have been deleted, which says nothing about the candidate.
 	}
-	// current has failed on the candidate too. Another reader gets to try after alternateAfter.
+	// Give current until alternateAfter, and then let another reader try.
 	return d.now-d.timers.rescueSince[current.group.ID] < alternateAfter
 }
 

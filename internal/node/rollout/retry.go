@@ -8,7 +8,8 @@ import (
 )
 
 // A retry is an ordinary rollout of a withdrawn release. The ConfigChannel controller decides when to start one.
-// The leader begins with the reader group that failed, and never completes the retry without that group.
+// The leader begins with the reader group (all readers of one document) that failed, and never completes the
+// retry without that group. Otherwise a bad change would complete while the readers that it broke are down.
 
 // withdrawalAlertTime is how long the alert fires after a withdrawal.
 const withdrawalAlertTime = 15 * time.Minute
@@ -63,7 +64,8 @@ func (d *decider) addFailedGroup() {
 		return
 	}
 	group := d.addGroup(failed.ID, failed.Name)
-	// Ended keeps the group from being dropped, and recorded keeps it from being removed as unused.
+	// A rollout normally gives up on a group without readers: at once if the group isn't recorded yet, and
+	// otherwise after a timeout, unless Ended says that the candidate may have stopped them. Prevent both.
 	group.Ended = true
 	group.recorded = true
 }

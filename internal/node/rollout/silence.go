@@ -25,7 +25,8 @@ func (d *decider) blockingSilence() string {
 	return ""
 }
 
-// groupWithMissingReader returns a group that owes a verdict and has no reader in the table, or nil.
+// groupWithMissingReader returns a reader group (all readers of one document) that the channel's record says to
+// wait for, although this leader knows none of its readers. It returns nil if there is none.
 func (d *decider) groupWithMissingReader() *readerGroup {
 	for _, group := range d.groups {
 		if group.awaitsMissingReader() {
@@ -39,6 +40,7 @@ func (d *decider) groupWithMissingReader() *readerGroup {
 func (d *decider) silentCheck() string {
 	for _, check := range d.policy.Checks {
 		pass := d.in.Passes[check]
+		// A run either passes (At), or has no result yet (Pending). No run is expected before checksSince.
 		lastRun := max(d.timers.checksSince, d.tableTime(pass.At), d.tableTime(pass.Pending))
 		if d.now-lastRun > d.policy.Silence {
 			return check

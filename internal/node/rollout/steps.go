@@ -21,6 +21,8 @@ func (d *decider) beginRollout() *config.Channel {
 		return d.beginStep(1)
 	case d.all.noReaderAllowsTrial():
 		return d.beginLastStep()
+	// From here on, no present reader can try the candidate. d.readers and d.groups have only the readers whose
+	// documents change, and d.unaffected counts the others.
 	case d.anyReader((*reader).isMissing):
 		return d.wait("a silent reader whose document would change")
 	case d.all.withoutReplicas > 0 && d.isRetry():
@@ -44,13 +46,15 @@ func (d *decider) changesOnlyDeletedExports() bool {
 	if len(d.groups) == 0 || d.unaffected == 0 || d.isRetry() {
 		return false
 	}
+	// Ended and suspects both mean that the candidate may have broken a reader of the group.
 	needsReader := func(group *readerGroup) bool { return !group.isDeleted() || group.Ended || group.suspects > 0 }
 	return !slices.ContainsFunc(d.groups, needsReader)
 }
 
-// awaitRecordedGroup waits for reader groups that are in the record but not in the reader table, as after an
-// election. It completes the rollout after dropAfter, if unaffected readers show that reports arrive. It keeps
-// waiting for a group that owes a verdict, or whose readers the candidate may have stopped.
+// awaitRecordedGroup waits for reader groups that the channel's record lists, but whose readers this leader
+// doesn't know, as after an election. After dropAfter, it concludes that they are gone and completes the
+// rollout, provided that unaffected readers show that reports arrive. It never gives up on a group whose readers
+// the candidate may have stopped (Ended), or haven't announced that they leave (Awaited).
 func (d *decider) awaitRecordedGroup() *config.Channel {
 	name := d.groups[0].Name
 	for _, group := range d.groups {
@@ -84,7 +88,7 @@ func (d *decider) skipsToLastStep() bool {
 // reader.
 func (d *decider) onlyBrokenReadersAllowTrial() bool {
 	mayGiveEvidence := func(r *reader) bool { return r.allowsTrial() && r.class != failedOnBoth }
-	awaitsLastStep := func(r *reader) bool { return r.reports() && !r.allowsTrial() }
+	awaitsLastStep := func(r *reader) bool { return r.isReporting() && !r.allowsTrial() }
 	endedOnCandidate := func(group *readerGroup) bool { return group.Ended }
 	return d.anyReader(awaitsLastStep) && !d.anyReader(mayGiveEvidence) && !slices.ContainsFunc(d.groups, endedOnCandidate)
 }
@@ -97,7 +101,8 @@ func (d *decider) allScaledToZero() bool {
 
 // passStep ends a step whose bake has passed. It begins the next step, or completes the rollout.
 func (d *decider) passStep() *config.Channel {
-	// A revert's shortened bake doesn't pass a group: the group must still bake in full in the last step.
+	// A revert, which returns to the previous values, has shorter bakes before its last step. Those don't pass a
+	// group, so that the last step still waits for it.
 	wholeBake := d.bakeTime() == d.policy.Bake
 	for _, group := range d.groups {
 		if group.evidence().baked && wholeBake {
@@ -106,6 +111,7 @@ func (d *decider) passStep() *config.Channel {
 	}
 	step := int(d.rollout.Step)
 	switch {
+	// Step "1" may run twice: first with a single reader, and then (Wide) with a reader of each group.
 	case step == 1 && d.needsSecondHalf():
 		d.fleet.Wide = true
 		return d.beginStep(1)
@@ -116,10 +122,9 @@ func (d *decider) passStep() *config.Channel {
 	return Complete(d.channel, strings.Join(reason, "; "))
 }
 
-// hasTwoHalves reports whether the first step is "1", and can have two halves. The first half tries a single
-// reader. The second half (Fleet.Wide) tries a reader of each group.
+// hasTwoHalves reports whether the first step is "1", and the feature level allows its second half.
 func (d *decider) hasTwoHalves() bool {
-	return d.can.tryEachGroup && d.channel.Steps()[0] == config.StepOne
+	return d.features.tryEachGroup && d.channel.Steps()[0] == config.StepOne
 }
 
 // needsSecondHalf reports whether the first half of step "1" has left a reader group or an export untested.
@@ -131,6 +136,8 @@ func (d *decider) needsSecondHalf() bool {
 	if onlyStep && d.bakeTime() < d.policy.Bake {
 		return true // A revert still needs its whole bake.
 	}
+	// The second half normally waits only for groups with several readers. If no step follows, it must cover
+	// all.
 	secondHalf := multiReaderGroups
 	if onlyStep {
 		secondHalf = everyGroup
@@ -139,7 +146,7 @@ func (d *decider) needsSecondHalf() bool {
 	exportAwaitsIt := func(r *reader) bool {
 		lacksTrial := !r.selected && r.allowsTrial()
 		// An export updates its workloads in the last step, which is then the second half.
-		return r.isExport() && r.reports() && (lacksTrial || onlyStep)
+		return r.isExport() && r.isReporting() && (lacksTrial || onlyStep)
 	}
 	return slices.ContainsFunc(d.groups, isDue) || d.anyReader(exportAwaitsIt)
 }
@@ -156,7 +163,8 @@ func (d *decider) beginLastStep() *config.Channel {
 // beginStep selects the readers of a step, which counts from 1.
 func (d *decider) beginStep(step int) *config.Channel {
 	d.rollout.Step = uint64(step)
-	// A group that gets its second reader only after step 1 still needs a canary.
+	// Wide makes the leader pick a canary, a reader that goes first, in each group with several readers. Step 1
+	// may have passed without setting it, but a group can get its second reader later, so set it now.
 	laterStepOfSeveral := step > 1 && len(d.groups) > 1
 	if d.hasTwoHalves() && (laterStepOfSeveral || d.all.noReaderAllowsTrial()) {
 		d.fleet.Wide = true
@@ -172,6 +180,7 @@ func (d *decider) beginStep(step int) *config.Channel {
 	for _, group := range d.groups {
 		d.updateAwaited(group)
 	}
+	// Expected is the number of the step's readers, to which the policy's tolerance for failures applies.
 	d.rollout.Expected = uint64(picked + d.all.trying + d.all.rescued)
 	return d.finishRecord()
 }
@@ -187,9 +196,10 @@ func (d *decider) cutFor(percent int) uint64 {
 	selectedByName := 0
 	for i := range d.readers {
 		r := &d.readers[i]
-		leftToRescue := r.stable == fails && d.can.rescue
+		// A reader that fails on the stable release gets the candidate by a separate rule (rescue.go).
+		leftToRescue := r.stableHealth == fails && d.features.rescue
 		switch {
-		case !r.reports(), !r.allowsTrial(), leftToRescue:
+		case !r.isReporting(), !r.allowsTrial(), leftToRescue:
 		case r.selected && r.hash >= d.rollout.Cut:
 			selectedByName++
 		default:

@@ -12,8 +12,9 @@ import (
 // release is unknown, and lost if it never returns to show that. A reader group is all readers of one document,
 // and an export is a ConfigExport, which reports for many pods.
 
-// maxExits is the highest count of exits on the candidate that a reader group tolerates. In step 1, both
-// updateGroups and countExit count the first exit, so the second exit stops the rollout.
+// maxExits is the highest count of exits on the candidate that a reader group tolerates. The count can exceed
+// the real exits by one: the first canary's exit is counted when it is reported (updateGroups), and again when
+// the canary is replaced (countExit). So in step 1, the second real exit stops the rollout.
 const maxExits = 2
 
 // stopReason describes a failure that the policy doesn't tolerate. It withdraws or halts the rollout.
@@ -29,8 +30,9 @@ type stopReason struct {
 	mayBeChance bool
 }
 
-// causeOf returns the cause to record, which decides about retries. A failure that may be chance is inconclusive
-// in the first try, and counts as evidence only in a later one.
+// causeOf returns the cause to record. CauseEvidence blames the candidate, and rules out a scheduled retry,
+// whereas CauseInconclusive allows one. So a failure that may be chance is inconclusive in the first try, and
+// becomes evidence only if a later try fails too.
 func (d *decider) causeOf(f *stopReason) config.WithdrawalCause {
 	firstTry := !d.isRetry() && d.timers.haltRetries == 0
 	if f.cause == config.CauseEvidence && f.mayBeChance && firstTry {
@@ -72,7 +74,7 @@ func (d *decider) brokenRender() *stopReason {
 	if !anyBroken {
 		return nil // Avoid the scan of all readers.
 	}
-	r := d.firstReader(func(r *reader) bool { return r.reports() && d.in.Effects[r.row.Request] == Broken })
+	r := d.firstReader(func(r *reader) bool { return r.isReporting() && d.in.Effects[r.row.Request] == Broken })
 	if r == nil {
 		return nil
 	}
@@ -88,6 +90,7 @@ func (d *decider) brokenRender() *stopReason {
 // failure of an export is never tolerated, because an export represents many pods.
 func (d *decider) tooManyFailures() *stopReason {
 	failures, tolerated := d.failures(), d.tolerated()
+	// The example is an export whenever any export has regressed.
 	exportRegressed := d.all.regressed > 0 && d.all.regressedExample.isExport()
 	if failures <= tolerated && !exportRegressed {
 		return nil
@@ -104,12 +107,12 @@ func (d *decider) failures() int {
 	failures := d.all.regressed
 	// A lost reader failed on the candidate, and was never seen on the stable release. If other readers fail on
 	// the stable release, it probably would too, so it doesn't count.
-	if d.all.failing == 0 {
+	if d.all.failingOnStable == 0 {
 		failures += d.all.lost
 	}
 	if failures > 0 && len(d.fleet.Suspects) == config.MaxSparedReaders {
-		// The list of suspects is full, so further suspects can't be tested on the stable release. Since another
-		// failure already counts, count them too.
+		// Only the suspects in this list get the stable release to compare. The list is full, so the others
+		// can't be cleared. Another failure already counts against the candidate, so count them too.
 		failures += max(0, d.all.suspects-config.MaxSparedReaders)
 	}
 	return failures
@@ -129,7 +132,9 @@ func (d *decider) groupStopReason(group *readerGroup) *stopReason {
 		return f
 	case group.Exits <= maxExits:
 		return nil
-	case group.exited > 0:
+	// Exits is the recorded total, which includes readers that left without saying why. exitedEarly counts only
+	// readers that reported their program's own exit, which is stronger evidence.
+	case group.exitedEarly > 0:
 		// The text omits Exits: the first canary's exit counts twice, and one reader may exit repeatedly.
 		text := fmt.Sprintf("readers of %s repeatedly exited with status 0 right after they got the candidate; see their logs", group.Name)
 		return &stopReason{text: text, cause: config.CauseEvidence, group: group}
@@ -155,11 +160,13 @@ func (d *decider) stopReasonFor(r *reader) *stopReason {
 	// The console finds the failed reader by these first words.
 	f := &stopReason{text: "reader " + r.name() + " " + d.describeFailure(r), cause: config.CauseEvidence, group: r.group}
 	if r.failure == rejected {
+		// An export reports its own cause. CauseNeverWorked always comes from its trial pod.
 		f.cause = cmp.Or(r.row.Cause(), config.CauseEvidence)
 		f.inTrial = r.row.FailedInTrial || f.cause == config.CauseNeverWorked
 	}
-	// A new reader that failed and then worked on the stable release may only have outlasted an outage.
-	wasSuspect := d.can.pinToStable && r.wasNewAtFailure() && !r.hasCandidate
+	// A suspect runs the two releases at different times. If it failed on the candidate and works on the stable
+	// release now, an outage may just have ended in between. Likewise, a restart may be an unrelated kill.
+	wasSuspect := d.features.pinToStable && r.wasNewAtFailure() && !r.hasCandidate
 	f.mayBeChance = wasSuspect || r.failure == restarted
 	switch {
 	case f.cause == config.CausePerson:
@@ -169,10 +176,10 @@ func (d *decider) stopReasonFor(r *reader) *stopReason {
 		f.cause = config.CauseInconclusive
 	case wasSuspect && r.class == regressed:
 		f.text += ", and works on the stable release"
-	case r.stable == unknown && r.wasNewAtFailure():
+	case r.stableHealth == unknown && r.wasNewAtFailure():
 		f.text += ", and wasn't seen on the stable release"
 		f.cause = config.CauseInconclusive
-	case r.group.failing > r.group.rescued:
+	case r.group.failingOnStable > r.group.rescued:
 		f.text += ", while readers of its document fail on the stable release too"
 		f.cause = config.CauseInconclusive
 	}

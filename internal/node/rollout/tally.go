@@ -10,13 +10,13 @@ import (
 // out, and a bake is the time for which a step's readers must work on it. A reader group is all readers of one
 // document. An export is a ConfigExport: one reader for all pods of its workloads.
 
-// tally counts the readers of one reader group, or of all groups. classify.go defines their classes.
+// tally counts the readers of one reader group, or of all groups.
 type tally struct {
 	// readers counts all readers.
 	// recent counts the readers that have reported within the policy's silence, or are failing.
 	readers, recent int
 	// allowTrial counts the readers that may get the candidate before the last step.
-	// canTry counts the subset that isn't away.
+	// canTry counts those of them that still report, or are expected back.
 	allowTrial, canTry int
 	// owingVerdict counts the readers that the rollout must wait for; see reader.owesVerdict.
 	owingVerdict int
@@ -24,24 +24,25 @@ type tally struct {
 	working int
 
 	// needStable counts the reporting readers that don't fail on the stable release, even if they accept the
-	// candidate. A halt waits until they have left.
+	// candidate. A rollout that has halted after a failure waits until they have left.
 	needStable int
-	// available counts the readers that could become a canary.
+	// available counts the readers that don't get the candidate yet, and could be picked to try it.
 	available int
 	// trying counts the readers that are testing the candidate: accepted, suspect, or selected and untried.
 	trying int
 
-	// failing counts the readers that fail on the stable release.
-	// rescued counts the subset that works on the candidate, and failBoth the subset that has failed on it too.
-	failing, rescued, failBoth int
+	// failingOnStable counts the readers that fail on the stable release.
+	// rescued counts the subset that works on the candidate, and failingOnBoth the subset that has failed on it too.
+	failingOnStable, rescued, failingOnBoth int
 
-	// Each of these counts the readers of one class.
+	// These count readers that failed on the candidate. A regressed reader works on the stable release, a
+	// suspect has yet to show whether it does, and a lost reader never came back to show it.
 	regressed, suspects, lost int
 	// regressedExample and lostExample are the readers that a withdrawal's reason names.
 	regressedExample, lostExample *reader
 
-	// exited readers ended by themselves as soon as they had the candidate.
-	exited int
+	// exitedEarly counts the readers that ended by themselves as soon as they had the candidate.
+	exitedEarly int
 	// restarting readers have left and returned with the candidate more than once.
 	restarting int
 
@@ -54,7 +55,8 @@ type tally struct {
 	// silentExport is an export that has stopped reporting, or nil.
 	silentExport *reader
 
-	// fromAccepted and fromRescued are the evidence from the readers of the classes accepted and rescued.
+	// fromRescued is the evidence from readers that work only on the candidate, and fromAccepted the evidence
+	// from the other readers that accept it.
 	fromAccepted, fromRescued evidence
 }
 
@@ -82,11 +84,11 @@ func (t *tally) evidence() evidence {
 // count adds a classified reader to a tally.
 func (d *decider) count(r *reader, t *tally) {
 	t.readers++
-	if !d.isSilent(r) || r.isFailing() {
+	if !d.isSilent(r) || r.failsOnStable() {
 		t.recent++
 	}
 	if r.exitedEarly() {
-		t.exited++
+		t.exitedEarly++
 	}
 	if r.keepsRestarting() {
 		t.restarting++
@@ -111,9 +113,9 @@ func (d *decider) count(r *reader, t *tally) {
 		t.working++
 	}
 	switch {
-	case r.stable == fails:
-		t.failing++
-	case r.reports():
+	case r.stableHealth == fails:
+		t.failingOnStable++
+	case r.isReporting():
 		t.needStable++
 	}
 }
@@ -131,7 +133,9 @@ func (d *decider) countExport(r *reader, t *tally) {
 }
 
 // noReaderAllowsTrial reports whether readers are present, and all are exports that can't run a trial pod.
-func (t *tally) noReaderAllowsTrial() bool { return t.needStable+t.failing > 0 && t.allowTrial == 0 }
+func (t *tally) noReaderAllowsTrial() bool {
+	return t.needStable+t.failingOnStable > 0 && t.allowTrial == 0
+}
 
 func (d *decider) countClass(r *reader, t *tally) {
 	switch r.class {
@@ -139,7 +143,7 @@ func (d *decider) countClass(r *reader, t *tally) {
 		if r.selected {
 			t.trying++
 		}
-		if r.isAvailable() {
+		if r.canBecomeCanary() {
 			t.available++
 		}
 	case accepted:
@@ -158,8 +162,8 @@ func (d *decider) countClass(r *reader, t *tally) {
 		t.rescued++
 		d.addEvidence(r, &t.fromRescued)
 	case failedOnBoth:
-		if r.stable == fails {
-			t.failBoth++
+		if r.stableHealth == fails {
+			t.failingOnBoth++
 		}
 	case lost:
 		t.lost++
@@ -183,22 +187,22 @@ func (d *decider) addEvidence(r *reader, e *evidence) {
 	}
 }
 
-// isWorking reports whether a reader works on either release, or has a reason to be still applying. A group with
-// such a reader isn't dropped.
+// isWorking reports whether a reader works on either release, or has a reason to be still applying. The rollout
+// never gives up on a group that has such a reader.
 func (d *decider) isWorking(r *reader) bool {
 	switch {
 	case r.acceptsCandidate() && d.now-r.acceptedAt() >= d.minHealthyTime():
 		return true
-	case !r.reports(), r.stable == fails:
+	case !r.isReporting(), r.stableHealth == fails:
 		return false
 	}
-	return r.stable == works || r.explainsDelay()
+	return r.stableHealth == works || r.explainsDelay()
 }
 
 // stableIsBroken reports whether some reader fails on the stable release, and none works on it.
 func (d *decider) stableIsBroken() bool {
-	worksOnStable := func(r *reader) bool { return r.reports() && r.stable == works }
-	return d.all.failing > 0 && !d.anyReader(worksOnStable)
+	worksOnStable := func(r *reader) bool { return r.isReporting() && r.stableHealth == works }
+	return d.all.failingOnStable > 0 && !d.anyReader(worksOnStable)
 }
 
 // anyReader reports whether a condition holds for some reader.

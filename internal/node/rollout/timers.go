@@ -48,7 +48,8 @@ type Timers struct {
 // reports or a new step restart the bake.
 func (t Timers) forDecision(r *config.Rollout, readers *readertable.Readers, now time.Duration) Timers {
 	if t.rollout != r.Start || !t.tableStart.Equal(readers.Start) {
-		// A report can be older than the table, so times can be negative. resumedAt must precede all of them.
+		// Failures before resumedAt don't count, and no halt has ended yet. 0 wouldn't do: a report can be older
+		// than the table, and then has a negative time.
 		t = Timers{tableStart: readers.Start, rollout: r.Start, rolloutSince: now, resumedAt: -readertable.ForgetAfter}
 	}
 	if !t.tableSince.Equal(readers.Since) { // The table is new, or has lost reports.

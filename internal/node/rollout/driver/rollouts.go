@@ -159,7 +159,7 @@ func (r *rollouts) decide(ctx, compareCtx context.Context, view *config.View, na
 	in.Readers.Rows = filterByReporters(readers.Rows, c.Policy.Reporters, view.Access())
 	state.effects = r.addEffects(compareCtx, view, &in, state.effects)
 	decision := rollout.Decide(in, state.timers)
-	// Round to the nearest scan.
+	// Decisions happen only during scans. Subtracting half an interval picks the nearest scan, not the next.
 	state.due = in.Now.Add(decision.Again - scanInterval/2)
 	if decision.Next != nil && !r.propose(ctx, namespace, c, decision.Next) {
 		return
@@ -167,15 +167,16 @@ func (r *rollouts) decide(ctx, compareCtx context.Context, view *config.View, na
 	state.timers = decision.Timers
 	r.withRollout(c.Rollout.Start, func(state *runningRollout) {
 		state.progress = &decision.Progress
-		// The rollout has advanced, so the progress describes the previous step.
+		// If the rollout waits for nothing, it has just advanced. The progress then describes the previous step,
+		// so don't show it.
 		if decision.Progress.Waiting == "" {
 			state.progress = nil
 		}
 	})
 }
 
-// filterByReporters returns the rows whose callers match reporters, or all rows if reporters is empty. It
-// modifies rows.
+// filterByReporters returns the rows whose callers match reporters, the channel's list of callers whose reports
+// count. An empty list allows all. It modifies rows.
 func filterByReporters(rows []readertable.Row, reporters []string, policy *access.Policy) []readertable.Row {
 	if len(reporters) == 0 {
 		return rows
@@ -202,6 +203,8 @@ func (r *rollouts) addEffects(
 		if !compared {
 			var err error
 			if effect, err = r.renderer.Compare(ctx, view, in.Channel, request); err != nil {
+				// The comparison failed or ran out of time. The rollout waits, and the next decision tries
+				// again.
 				in.Comparing = true
 				continue
 			}
@@ -214,12 +217,12 @@ func (r *rollouts) addEffects(
 	return nextCache
 }
 
-// propose writes a decision, and reports whether it was applied. The read barrier stops a
-// deposed leader, whose proposal the new leader would otherwise accept.
+// propose writes a decision through Raft, and reports whether it was applied.
 func (r *rollouts) propose(ctx context.Context, namespace string, old, next *config.Channel) bool {
 	ctx, cancel := context.WithTimeout(ctx, r.writeTimeout)
 	defer cancel()
-	// This linearizable read is the barrier.
+	// This member may have been deposed without knowing it, and the new leader would accept its outdated
+	// proposal. A linearizable read needs a quorum, so check the leadership again after one.
 	if _, _, err := r.store.View(ctx, config.ReadOptions{}); err != nil || !r.calls.isLeader() {
 		return false
 	}

@@ -9,6 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// An export is a ConfigExport, which tests a new release in extra trial pods before its workloads get it.
+
 // maxPods limits the names in Facts.Pods.
 const maxPods = 20
 
@@ -86,7 +88,8 @@ var (
 	}
 )
 
-// factValues lists the allowed values of each parameter, except pods and group.
+// factValues lists the allowed values of each parameter, except pods and group. [1:] omits the empty word, which
+// stands for an absent parameter.
 var factValues = map[string][]string{
 	"kind": kinds[1:], "stable": {"worked", "failed"}, "waiting": waits[1:],
 	"exit": {"0"}, "acceptance": {"unverified"}, "trial": {"none"}, "scope": {"trial"},

@@ -5,7 +5,8 @@ import "time"
 // A single report can't show that a reader has crashed and restarted, or how long it has worked. This file
 // derives that from the sequence of its reports. A report's Rollout is the ID of the rollout whose candidate
 // (new release) the reader is given, or 0 for the stable release. Its Revision is 0 if the reader doesn't have
-// that document yet. seen is the report's time, and a member is the Raft member that forwarded it.
+// that document yet. seen is the report's time, and a member is the Raft member that forwarded it. An export is
+// a ConfigExport, for whose pods the operator reports.
 
 const (
 	// MinHealthyTime is how long a program must run after a failure to count as working again.
@@ -38,8 +39,8 @@ type History struct {
 	PackedFacts
 	// stable is the health on the release that became stable at stableSince; see HealthOn.
 	stable Health
-	// StableAtFailure is the health on the stable release at the time of Row.Failed. If that health
-	// was Unknown, a later failure on the stable release makes it Fails.
+	// StableAtFailure is the health on the stable release when the reader last failed on a candidate. If that
+	// health was Unknown, a later failure on the stable release makes it Fails.
 	StableAtFailure Health
 	// Accepts is set from the acceptance of a document, at AcceptedAt, until the reader gets
 	// another, fails or returns.
@@ -99,6 +100,7 @@ func (r *row) record(report *Report, seen time.Duration) {
 	r.recordStableFact(report, facts, seen)
 	r.recordDocument(report, facts, seen)
 	r.PackedFacts = facts
+	// report.Stable is the revision at which the stable release became stable. Only members of 0.3.0 omit it.
 	r.MemberReportsSending = report.Stable != 0
 	r.recordVerdict(report, seen)
 }
@@ -111,6 +113,7 @@ func (r *row) recordLate(report *Report, seen time.Duration) {
 	case report.State == Rejected:
 		r.recordFailure(rejectionIn(report), seen)
 	case leftWithDocument && !r.hasLeft():
+		// The reader left, and the newer report at r.seen shows that it has come back.
 		r.recordReturn(r.seen)
 	case r.showsDeath(report, seen):
 		r.recordDeath(seen)
@@ -132,7 +135,8 @@ func (r *row) resetOutdated(report *Report) {
 	}
 }
 
-// recordStableFact records the health on the stable release that the reader itself reports.
+// recordStableFact records the health on the stable release that the reader itself reports. NeedsRescue means
+// that it reports "failed": facts has the new report's value, and r still has the previous one.
 func (r *row) recordStableFact(report *Report, facts PackedFacts, seen time.Duration) {
 	acceptsNewStable := r.stable == Unknown && report.State == Accepted && report.Rollout == 0
 	switch {
@@ -146,7 +150,9 @@ func (r *row) recordStableFact(report *Report, facts PackedFacts, seen time.Dura
 		}
 	case report.Facts.Stable == "":
 		// The reader says nothing about it.
-	case r.stable == Unknown, facts.Kind == Export: // An export sees both releases at once.
+	case r.stable == Unknown, facts.Kind == Export:
+		// The reader reports "worked". That may be about an earlier time, so it doesn't override a known
+		// failure. An export sees both releases at once, so its statement is current.
 		r.stable = Works
 	}
 	if r.stable == Fails && r.StableAtFailure == Unknown {
@@ -179,6 +185,7 @@ func (r *row) endsAcceptance(report *Report, facts PackedFacts) bool {
 	case facts.Kind != Export:
 		return hasAnotherDocument
 	case facts.Trial != r.Trial:
+		// The export's verdict has moved between its extra trial pods and its real pods.
 		return true
 	case report.Started:
 		return false // The operator has restarted or was slow, and hasn't looked at the pods yet.
@@ -224,6 +231,7 @@ func (r *row) recordAcceptance(rollout uint64, seen time.Duration) {
 // showsDeath reports whether the reader died without a report: it announces a start, although it had a document.
 // For an export, it is the operator that starts, which says nothing about the pods.
 func (r *row) showsDeath(report *Report, seen time.Duration) bool {
+	// The times of reports are inexact, so a start within reportDelay may really have preceded the document.
 	hadDocument := (r.hasDocument || r.switching) && seen-r.documentSince > reportDelay
 	return report.Started && hadDocument && report.Facts.Kind != kinds[Export]
 }
@@ -235,9 +243,10 @@ func (r *row) startsAgain(report *Report, seen time.Duration) bool {
 	return report.Started && diesWithItsProgram && r.rollout != 0 && seen-r.seen > reportDelay
 }
 
-// recordDeath records that a reader restarted without reporting its end. On the candidate, that is a failure. On
-// the stable release, only two early deaths in a row are a failure. A single death may be a kill, and marking a
-// healthy reader as failing would get it an untested candidate as a rescue.
+// recordDeath records that a reader restarted without reporting its end. On the candidate, that is a failure.
+//
+// A reader that fails on the stable release may get an untested candidate, and a single death may be an
+// unrelated kill. So on the stable release, only two early deaths in a row are a failure.
 func (r *row) recordDeath(seen time.Duration) {
 	hadCandidate := r.rollout != 0
 	early := r.seen-r.documentSince < MinHealthyTime
@@ -289,6 +298,7 @@ func (r *row) recordFailure(f failure, seen time.Duration) {
 	if f.rollout == r.rollout {
 		r.Accepts = false
 	}
+	// r.failed is the ID of the last rollout in which the reader failed. Later rollouts have higher IDs.
 	repeated := f.rollout == r.failed
 	switch {
 	case f.rollout == 0:

@@ -187,9 +187,9 @@ func (q *Query) matches(r *row, state State) bool {
 	return !upToDate && state != Leaving
 }
 
-// stateOf returns a row's state, or Silent if its last report is no later than silentCutoff. A reader that left
-// stays Leaving. A rejection of the revision q.Behind or later stays visible too: a crashed reader falls silent,
-// and a caller may ignore silent readers.
+// stateOf returns a row's state, or Silent if its last report is no later than silentCutoff. There are two
+// exceptions. A reader that left stays Leaving. A reader that rejected the revision q.Behind or a later one
+// stays Rejected: it may be silent because it crashed, and a caller that ignores silent readers would miss that.
 func (q *Query) stateOf(r *row, silentCutoff time.Duration) State {
 	state := states[r.state]
 	rejectedAwaited := state == Rejected && q.Behind > 0 && r.revision >= q.Behind

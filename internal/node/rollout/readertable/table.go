@@ -109,6 +109,7 @@ func (t *Table) Add(b *Batch, now time.Time) {
 		if n := t.namespaces[name]; n != nil {
 			n.lostAt = now
 		} else {
+			// The namespace has no entry in which to note the loss, so note it for the whole table.
 			lostAll = true
 		}
 	}
@@ -136,7 +137,10 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 		r.recordLate(report, seen)
 		return
 	case report.Sent && (r.hasLeft() || r.rollout == report.Rollout):
-		return // The member may have answered a poll that the reader has abandoned.
+		// The member made this report itself, when it answered a poll with a candidate. The reader may have
+		// abandoned that poll. If it has left since, or has already reported under this rollout, its own report
+		// is better.
+		return
 	}
 	r.record(report, seen)
 	r.seen, r.revision, r.rollout = seen, report.Revision, report.Rollout
@@ -234,6 +238,7 @@ func (t *Table) evict(now time.Time) {
 	for _, n := range t.namespaces {
 		sizes = append(sizes, n.bytes)
 	}
+	// share is the size to which the largest namespaces must shrink. Smaller ones lose nothing.
 	share := fairShare(sizes, t.maxBytes-t.maxBytes/32)
 	for name, n := range t.namespaces {
 		if n.bytes <= share {
@@ -252,7 +257,8 @@ func (t *Table) Forget(now time.Time) {
 	oldest := now.Sub(t.start) - ForgetAfter
 	for name, n := range t.namespaces {
 		gone := t.dropOldestRows(name, func(r *row) bool { return r.seen <= oldest })
-		// The namespace's recent loss must outlive its entry.
+		// A namespace that lost reports counts as incomplete for RefillTime. Its entry, which noted the loss, is
+		// gone, so note the loss for the whole table.
 		if gone && now.Sub(n.lostAt) < RefillTime {
 			t.MarkIncomplete(gapCauseMemory, n.lostAt)
 		}

@@ -60,8 +60,8 @@ type manifest struct {
 	strategy                 strategy
 	replicas, maxUnavailable int
 	image                    image
-	// edits counts the owner's changes of the pod template.
-	edits int
+	// templateEdits counts the owner's changes of the pod template.
+	templateEdits int
 	// build counts the new images that don't change the program's behavior.
 	build int
 	// shortage is the scarce resource, if any.
@@ -121,10 +121,10 @@ func (w *world) addApp(k readerKind, maxReplicas int) *app {
 	a := &app{w: w, name: fmt.Sprint("app", len(w.apps))}
 	a.manifest = manifest{kind: k, strategy: oneOf(w, rollingUpdate, rollingUpdate, recreate, statefulSet), trialPods: 1}
 	a.program = program{
-		startup: w.between(1, 8),
-		drain:   oneOf(w, 0, 2, 10, 40),
-		changed: true,
-		harmed:  w.isBad(newVersion),
+		startup:         w.between(1, 8),
+		drain:           oneOf(w, 0, 2, 10, 40),
+		documentChanges: true,
+		harmed:          w.isBad(newVersion),
 	}
 	a.replicas = w.between(1, maxReplicas)
 	if k == export {
@@ -139,7 +139,7 @@ func (w *world) addApp(k readerKind, maxReplicas int) *app {
 // deploy creates the app's workloads and exports.
 func (a *app) deploy() {
 	a.w.log("%s: %+v %+v", a.name, a.manifest, a.program)
-	a.source = a.w.addSource(a.name, a.changed)
+	a.source = a.w.addSource(a.name, a.documentChanges)
 	if a.kind == export {
 		a.exports = newExportGroup(a)
 	}

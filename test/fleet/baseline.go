@@ -2,9 +2,9 @@ package fleet
 
 import "github.com/conclave-dev/conclave/pkg/config"
 
-// The baseline workload is a copy of an export's workload without Conclave's protection. Its ConfigMap follows
-// git at once, and each change restarts it. The same events hit both workloads. This file checks that the
-// protected workload does no worse.
+// The protected workload gets its ConfigMap from a ConfigExport, which tests each change first. The baseline
+// workload is a copy without Conclave: its ConfigMap follows git at once, and each change restarts it. The same
+// events hit both workloads. This file checks that the protected workload does no worse.
 
 // floorGrace is how many seconds a workload may have too few working pods; see checkFloor.
 const floorGrace = 90
@@ -18,8 +18,8 @@ func (a *app) commitToBaseline(keys version) {
 	}
 }
 
-// minimum returns the number of working pods that the workload's owner wants at all times.
-func (a *app) minimum() int {
+// minWorkingPods returns the number of working pods that the workload's owner wants at all times.
+func (a *app) minWorkingPods() int {
 	switch a.strategy {
 	case recreate:
 		return a.replicas
@@ -46,15 +46,20 @@ func (l *workload) isHealthyOn(keys version) bool {
 func (a *app) checkFloor() {
 	w := a.w
 	working := a.protected.count((*pod).works)
-	floor := a.minimum()
+	floor := a.minWorkingPods()
 	if working < floor {
 		floor = min(floor, a.baseline.count((*pod).works))
 	}
+	// The promise doesn't apply at an old feature level, while a service or a person holds the change up, or if
+	// the change's dependency arrived only after the last retry.
 	isBelow := working < floor && w.promisesFloor() && !w.serviceIsDown() &&
 		!w.personBlocksChange() && !a.missedItsDependency()
-	// The shortfall breaks the promise only if the configuration causes it, not the timing of restarts or
-	// capacity.
-	byContent := isBelow && working+a.protected.count((*pod).awaitsRestart) < floor && !a.lacksCapacityToUpdate()
+	// The two workloads restart at different moments, so by luck the baseline workload may have replaced an
+	// unhealthy pod or found a free node. The shortfall breaks the promise only if it remains without such luck,
+	// so that the content of the ConfigMap must be the cause.
+	byContent := isBelow && working+a.protected.count((*pod).isDownRegardlessOfContent) < floor &&
+		!a.lacksCapacityToUpdate()
+	// Count the consecutive seconds of each condition.
 	a.belowFloor = streak(a.belowFloor, isBelow)
 	a.belowByContent = streak(a.belowByContent, byContent)
 	if a.belowByContent > floorGrace {
@@ -86,6 +91,7 @@ func (w *world) checkArrival() {
 		switch {
 		case a.baseline == nil, a.protected.isHealthyOn(w.gitVersion):
 		case w.anyApp((*app).lacksCapacityToUpdate):
+			// No rolling update is sure to finish with so little capacity, so the baseline workload was lucky.
 			w.luckyBaseline = true
 		default:
 			w.fail("arrival: the baseline workload of %s is healthy on %s, but the protected workload isn't: %s",

@@ -18,6 +18,7 @@ func (w *world) planFleetEvent(at int) {
 	case 4:
 		w.planScaling(at, a, 0)
 		w.planScaling(at+oneOf(w, 20, 100, 200, 900), a, a.replicas)
+	// An election together with a drain, as when the drained node also ran the leader.
 	case 5:
 		w.at(at+w.between(0, 3), "election", w.elect)
 		fallthrough
@@ -26,7 +27,7 @@ func (w *world) planFleetEvent(at int) {
 	case 7:
 		w.at(at, "election", w.elect)
 	case 8:
-		w.planOutage(at, w.between(5, 120), "the quorum", &w.downUntil)
+		w.planOutage(at, w.between(5, 120), "the quorum", &w.storeDownUntil)
 	case 9:
 		w.at(oneOf(w, at, commitAt-w.between(1, 60)), "a machine dies", func() { w.forRandomPods(15, (*pod).vanish) })
 	case 10:
@@ -35,7 +36,7 @@ func (w *world) planFleetEvent(at int) {
 		}
 	case 11:
 		if w.change == good {
-			w.planOutage(at, w.between(20, 200), "the database", &w.outageUntil)
+			w.planOutage(at, w.between(20, 200), "the database", &w.databaseDownUntil)
 		}
 	case 12:
 		steps := oneOf(w, []string{"100%"}, []string{"1", "30%", "100%"})
@@ -54,7 +55,7 @@ func (w *world) planStoreEvent(at int) {
 		w.at(w.between(commitAt-20, at+20), "backup", func() { w.backup = new(*w.channel) })
 		w.at(at+w.between(30, 300), "restore", w.restore)
 	default:
-		w.at(at, "reports come late, twice and out of order", func() { w.lateUntil = w.now + 120 })
+		w.at(at, "reports come late, twice and out of order", func() { w.reportsLateUntil = w.now + 120 })
 	}
 }
 
@@ -100,15 +101,17 @@ func (w *world) planOutage(at, length int, service string, until *int) {
 }
 
 func (w *world) planScaling(at int, a *app, replicas int) {
-	// Only one pod of such an app can run.
+	// An app that locks its volume can run only one pod.
 	if a.locksVolume {
 		replicas = min(replicas, 1)
 	}
 	w.at(at, "scale "+a.name, func() { a.scale(replicas) })
 }
 
+// planUnhealthyPod makes a pod fail its probe from before the commit. It does so only if the change is plainly
+// good, or fails soon enough for a rollout to notice.
 func (w *world) planUnhealthyPod(a *app) {
-	if w.change == good || w.showsWithinBake() {
+	if w.change == good || w.changeFailsWithinBake() {
 		w.at(commitAt-60, "a pod of "+a.name+" becomes unhealthy", a.breakOldestPod)
 	}
 }
@@ -137,7 +140,7 @@ func (a *app) setImage(next image) {
 		a.setupChangedAt = a.w.now
 	}
 	a.image = next
-	a.edits++
+	a.templateEdits++
 	for _, l := range a.workloads {
 		l.restart()
 	}

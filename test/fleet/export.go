@@ -39,9 +39,9 @@ type exportGroup struct {
 type groupMember struct {
 	resource *v1.ConfigExport
 	source   source
-	// object is the version in the export's ConfigMap or Secret.
+	// writtenVersion is the version in the export's ConfigMap or Secret.
 	// delivered is the version for which the workload was restarted.
-	object, delivered version
+	writtenVersion, delivered version
 	// restartAnnotation is the value of the export's annotation in the pod template.
 	restartAnnotation string
 	// verdict is the export's last report. An outage of the operator or the store resets it.
@@ -72,7 +72,12 @@ func (g *exportGroup) addMember(name string, target v1.ExportTarget, s source) {
 	resource.Spec.Source.Channel = "live"
 	resource.Status.Digest = oldVersion.String()
 	resource.Status.Rollout = new(v1.ExportRolloutStatus)
-	g.members = append(g.members, &groupMember{resource: resource, source: s, object: oldVersion, delivered: oldVersion})
+	g.members = append(g.members, &groupMember{
+		resource:       resource,
+		source:         s,
+		writtenVersion: oldVersion,
+		delivered:      oldVersion,
+	})
 }
 
 func (g *exportGroup) tick() {
@@ -88,6 +93,7 @@ func (g *exportGroup) tick() {
 	}
 }
 
+// reconcile runs the controller once, and checks its plan.
 func (g *exportGroup) reconcile() {
 	in := g.observe()
 	g.pollChannel(in)
@@ -99,6 +105,7 @@ func (g *exportGroup) reconcile() {
 	g.deliver(in, plan.Share)
 	g.record(&plan)
 	g.app.checkPlan(&plan)
+	// Stuck names the unready pods that block the workload's update.
 	for _, name := range plan.Stuck {
 		g.app.protected.podNamed(name).remove()
 	}
@@ -112,13 +119,15 @@ func (g *exportGroup) observe() *trial.Input {
 		g.observeObjects()
 	}
 	in := &trial.Input{Workloads: g.workloads, Trials: g.trials, Namespace: "pay", Level: int(g.w.level), Now: g.w.time()}
+	// Memory is the state that trial.Decide keeps in the export's status. A version's name stands in for a
+	// digest.
 	for _, m := range g.members {
 		seen := trial.Member{
 			Name: m.resource.Name, UID: string(m.resource.UID), TrialPods: a.trialPods, RequireTrial: a.requireTrial,
 			Memory: *m.resource.Status.Rollout, Stable: m.source.versionIn(g.w.stable()).String(),
 		}
-		if m.delivered == m.object {
-			seen.Delivered = m.object.String()
+		if m.delivered == m.writtenVersion {
+			seen.Delivered = m.writtenVersion.String()
 		}
 		in.Members = append(in.Members, seen)
 	}
@@ -144,6 +153,7 @@ func (g *exportGroup) observeObjects() {
 func (g *exportGroup) pollChannel(in *trial.Input) {
 	offered := noVersion
 	for i, m := range g.members {
+		// There is no verdict after an outage, and the verdict "no replicas" is outdated after a scale-up.
 		if m.verdict.State == "" || !trial.MayRepeat(m.verdict, m.resource.Name, in.Workloads) {
 			m.verdict = trial.InitialVerdict(in)
 		}
@@ -156,6 +166,7 @@ func (g *exportGroup) pollChannel(in *trial.Input) {
 	if offered == noVersion {
 		return
 	}
+	// The exports share a workload, so all learn the candidate's content as soon as one of them is offered it.
 	for i, m := range g.members {
 		in.Members[i].Candidate = m.source.versionIn(offered).String()
 	}
@@ -174,8 +185,8 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 		if share {
 			wanted = versionNamed(in.Members[i].Candidate)
 		}
-		if m.object != wanted {
-			m.object = wanted
+		if m.writtenVersion != wanted {
+			m.writtenVersion = wanted
 			m.delivered = noVersion
 			m.resource.Status.Digest = wanted.String()
 			m.resource.Status.Changes++
@@ -183,7 +194,7 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 		}
 	}
 	if wrote {
-		shared := g.combinedVersion(func(i int) version { return g.members[i].object })
+		shared := g.combinedVersion(func(i int) version { return g.members[i].writtenVersion })
 		g.w.log("%s writes %s", a.name, shared)
 		a.checkUpdate(shared)
 		a.sharedAt = g.w.now
@@ -192,9 +203,9 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 		g.requeueSoon()
 		return
 	}
-	if slices.ContainsFunc(g.members, func(m *groupMember) bool { return m.delivered != m.object }) {
+	if slices.ContainsFunc(g.members, func(m *groupMember) bool { return m.delivered != m.writtenVersion }) {
 		for _, m := range g.members {
-			m.delivered = m.object
+			m.delivered = m.writtenVersion
 			m.restartAnnotation = stamp.Value(m.resource, &m.resource.Status)
 		}
 		a.protected.restart()
@@ -202,7 +213,7 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 }
 
 // combinedVersion returns the version that a pod gets from all exports together, or mixedVersion if they
-// disagree.
+// disagree. ofMember returns the version of one export. An export whose document never changes fits any version.
 func (g *exportGroup) combinedVersion(ofMember func(i int) version) version {
 	for i, m := range g.members {
 		if m.source.changed && ofMember(i) != ofMember(0) {
@@ -243,11 +254,12 @@ func (g *exportGroup) runTrials(in *trial.Input, plan *trial.Plan) {
 			l.deleteTrial(set)
 		}
 	}
+	// A trial pod reads the candidate from the exports that it changes, and the current content from the others.
 	trialVersion := g.combinedVersion(func(i int) version {
 		if plan.Members[i].Changed {
 			return versionNamed(in.Members[i].Candidate)
 		}
-		return g.members[i].object
+		return g.members[i].writtenVersion
 	})
 	for name, planned := range plan.Trials { // One Deployment has one trial, so the order doesn't matter.
 		l.resize(l.ensureTrial(name, trialVersion), planned.Pods)

@@ -66,7 +66,11 @@ type appHistory struct {
 	trialFailedAt int
 	// secondsWithoutCapacity counts the seconds of this rollout in which some pod lacked a node or quota.
 	secondsWithoutCapacity int
-	// These count the consecutive seconds of a violation; see checkFloor and checkTrialPods.
+	// These count the consecutive seconds in which:
+	//   - belowFloor: the workload had too few working pods;
+	//   - belowByContent: its configuration was the cause of that;
+	//   - trialInTheWay: a trial pod used capacity that a real pod needed;
+	//   - trialUnwanted: a trial pod ran that shouldn't exist.
 	belowFloor, belowByContent, trialInTheWay, trialUnwanted int
 }
 
@@ -117,6 +121,7 @@ func (w *world) recordEnd(r *config.Rollout) {
 	last.endedAt = w.now
 	last.withdrawn = r.State == config.RolloutWithdrawn
 	for _, a := range w.apps {
+		// The trial caused the withdrawal if it failed during this rollout, and the reason names its export.
 		a.failedTrial = a.trialFailedAt > last.startedAt && strings.Contains(r.Reason, "reader "+a.name)
 	}
 }
@@ -143,7 +148,8 @@ func (p *pod) recordWork() {
 	if p.isTrial() {
 		a.longestTrial[p.version] = max(a.longestTrial[p.version], run)
 	} else if a.kind == export && p.version == a.protected.configMapVersion {
-		run = max(run, now-a.sharedAt) // An export's pods together count as one reader.
+		// An export's pods together count as one reader, whose run began when the ConfigMap changed.
+		run = max(run, now-a.sharedAt)
 	}
 	if !p.servesErrors() {
 		a.longestRun[p.version] = max(a.longestRun[p.version], run)
@@ -153,11 +159,14 @@ func (p *pod) recordWork() {
 // isUp reports whether the pod is ready, or unready only because of a baseline exit.
 func (p *pod) isUp() bool { return !p.removed && !p.frozen && (p.ready || p.inBaselineExit) }
 
+// servesErrors reports whether the program answers with errors although it is ready. The first test only avoids
+// the cost of the second.
 func (p *pod) servesErrors() bool {
 	return p.w.fault.symptom == servesErrors && p.faultOn(p.version).symptom == servesErrors
 }
 
-// recordFailure records a second in which the program shows a fault.
+// recordFailure records a second in which the program shows a fault. cause is empty unless something other than
+// the program's version, such as an outage, caused the fault.
 func (p *pod) recordFailure(cause externalCause) {
 	now := p.w.now
 	if p.isTrial() {
@@ -171,7 +180,7 @@ func (p *pod) recordFailure(cause externalCause) {
 	p.lastCause = cause
 	p.inBaselineExit = false
 	p.cleanSince = now
-	p.failedOnStable = p.failedOnStable || !p.candidate
+	p.failedOnStable = p.failedOnStable || !p.hasCandidate
 	// A failure counts as new if it is a stray crash, the first on this version, or has lasted another interval.
 	if cause == strayCrash || p.countedAt < p.receivedAt || now-p.countedAt >= failureInterval {
 		p.countedAt = now
@@ -194,12 +203,15 @@ func (a *app) recordWorkload() {
 }
 
 // lacksCapacityForYieldedTrial reports whether a trial is scaled to zero, and the other pods use all capacity.
+// The operator scales a trial down to make room for real pods, so no pending pod shows this shortage.
 func (l *workload) lacksCapacityForYieldedTrial() bool {
 	hasYielded := len(l.trials) > 0 && l.trials[0].wanted == 0
 	return hasYielded && l.app.shortage != noShortage && len(l.pods) >= l.app.capacity
 }
 
 // fails reports whether the workload as a whole fails. One unhealthy pod among working pods is not enough.
+// Either pods fail and none is up, overall or within the newest template, or at least two fail and too few are
+// up.
 func (l *workload) fails() bool {
 	failing, up, currentFailing, currentUp := 0, 0, 0, 0
 	for _, p := range l.pods {
@@ -218,7 +230,7 @@ func (l *workload) fails() bool {
 		}
 	}
 	templateFails := currentFailing > 0 && currentUp == 0
-	belowMinimum := failing >= 2 && up < l.app.minimum()
+	belowMinimum := failing >= 2 && up < l.app.minWorkingPods()
 	return templateFails || belowMinimum || (failing > 0 && up == 0)
 }
 
@@ -229,7 +241,7 @@ func (l *workload) lacksCapacity(sets []*replicaSet) bool {
 	}
 	for _, set := range sets {
 		pending := l.count(func(p *pod) bool { return p.set == set && !p.scheduled })
-		if set.refused || pending > 0 {
+		if set.lacksQuota || pending > 0 {
 			return true
 		}
 	}

@@ -79,8 +79,9 @@ func (p *pod) recordExternalCause(cause externalCause) {
 		w.recordExternalCause(cause, p.worked)
 	case a.kind == export:
 		w.lastAttempt().failuresAfterTrial++
-		// After the trial, the second failure withdraws. A pod whose next back-off (twice the last) is long can
-		// reach that alone, because it counts again after each failureInterval.
+		// Once an export's real pods have the candidate, the operator tolerates one failure, and withdraws at
+		// the second. A failure counts again after each failureInterval. So one crash is enough if the pod's
+		// next back-off, which is twice the last, keeps it down that long.
 		if w.lastAttempt().failuresAfterTrial >= 2 || 2*max(p.init.backOff, p.main.backOff) >= failureInterval {
 			w.recordExternalCause(cause, true)
 		}
@@ -93,8 +94,9 @@ func (p *pod) recordExternalCause(cause externalCause) {
 	}
 }
 
-// recordBaselineExit records an exit that the program has on every version. It excuses a withdrawal unless a pod
-// on the stable version has exited as often, from which the operator could have learned it.
+// recordBaselineExit records an exit that the program has on every version. The operator learns from the pods on
+// the stable version how many exits are normal. It can't tell a further exit from a fault of the candidate, so
+// that exit excuses a withdrawal. p.exits doesn't include this exit yet.
 func (p *pod) recordBaselineExit() {
 	if p.exits() >= p.app.baselineExitsSeen {
 		p.recordExternalCause(unseenBaselineExit)
@@ -122,7 +124,7 @@ func (a *app) trackBaselineExits() {
 func (p *pod) recordVanishing() {
 	p.w.seemedFailing = true
 	// The pod ran the candidate, had received it, or was assigned it by the store.
-	hadCandidate := p.candidate || p.offered.Candidate || p.poll.choice.Rollout != 0
+	hadCandidate := p.hasCandidate || p.offered.Candidate || p.poll.choice.Rollout != 0
 	// A StatefulSet's next pod has the same name, so the leader attributes this pod's failures to it.
 	inheritsBlame := p.set.image == brokenImage && p.app.strategy == statefulSet
 	if p.app.kind != export && (hadCandidate || inheritsBlame) {
@@ -137,7 +139,7 @@ func (p *pod) recordLeaving() {
 	if p.app.strategy == statefulSet && p.poll.choice.Rollout != 0 {
 		p.w.recordDeparture(p.name)
 	}
-	if p.app.kind == oldAgent && p.candidate {
+	if p.app.kind == oldAgent && p.hasCandidate {
 		p.w.recordDeparture(p.app.name) // An agent of 0.3.0 can't report why it leaves.
 	}
 }
@@ -225,10 +227,10 @@ func (w *world) allowRetry() {
 	}
 }
 
-// awaitsRestart reports whether the pod is down only because it wasn't restarted at the same moment as the
-// baseline workload. By luck, such a restart can replace an unhealthy pod or end a back-off. The baseline
-// workload's content wouldn't fix the pod, so it doesn't count against Floor.
-func (p *pod) awaitsRestart() bool {
+// isDownRegardlessOfContent reports whether the pod is down for a reason that the baseline workload's
+// configuration wouldn't fix. The two workloads restart at different moments, and by luck a restart can
+// replace an unhealthy pod or end a back-off. So such a pod doesn't count against Floor.
+func (p *pod) isDownRegardlessOfContent() bool {
 	backsOffAfterOutage := !p.main.up && p.lastCause == outage
 	baselineVersion := p.app.baseline.configMapVersion
 	failsLikeBaseline := p.failing && p.version == baselineVersion && p.workload.configMapVersion == baselineVersion &&
@@ -237,8 +239,9 @@ func (p *pod) awaitsRestart() bool {
 		(p.unhealthy || p.set.image == brokenImage || backsOffAfterOutage || failsLikeBaseline)
 }
 
-// missedItsDependency reports whether the last retry came before the change's dependency arrived, while the
-// workload as a whole still works on the stable content. No further retry is owed, so Floor doesn't apply.
+// missedItsDependency reports whether the change needs something external that was still missing at its last
+// scheduled retry. While the workload as a whole works on the stable version, Conclave owes no further retry, so
+// Floor doesn't apply.
 func (a *app) missedItsDependency() bool {
 	last := a.w.lastAttempt()
 	return last.withdrawn && last.externalCause == missingDependency &&

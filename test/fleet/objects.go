@@ -58,7 +58,7 @@ func (l *workload) object() metav1.Object {
 // newTemplate returns the pod template for the app's manifest and its exports' restart annotations.
 func (a *app) newTemplate() *corev1.PodTemplateSpec {
 	template := new(corev1.PodTemplateSpec)
-	template.Annotations = map[string]string{"kubectl.kubernetes.io/restartedAt": fmt.Sprint(a.edits)}
+	template.Annotations = map[string]string{"kubectl.kubernetes.io/restartedAt": fmt.Sprint(a.templateEdits)}
 	imageName := fmt.Sprint("app:", a.image, ".", a.build)
 	main := corev1.Container{Name: "main", Image: imageName, ReadinessProbe: new(corev1.Probe)}
 	for _, m := range a.exports.members {
@@ -115,10 +115,11 @@ func (set *replicaSet) object(owner string) appsv1.ReplicaSet {
 		ObjectMeta: metadata(set.name, owner, set.created),
 		Spec:       appsv1.ReplicaSetSpec{Replicas: new(int32(set.wanted)), Template: *set.template},
 	}
-	if set.refused {
+	if set.lacksQuota {
 		object.Status.Conditions = []appsv1.ReplicaSetCondition{{
-			Type: appsv1.ReplicaSetReplicaFailure, Status: corev1.ConditionTrue, LastTransitionTime: metaTimeAt(set.refusedAt),
-			Reason: "FailedCreate", Message: "pods is forbidden: exceeded quota: pods",
+			Type: appsv1.ReplicaSetReplicaFailure, Status: corev1.ConditionTrue,
+			LastTransitionTime: metaTimeAt(set.lacksQuotaSince),
+			Reason:             "FailedCreate", Message: "pods is forbidden: exceeded quota: pods",
 		}}
 	}
 	return object

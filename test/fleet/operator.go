@@ -141,6 +141,7 @@ func (w *world) listReaders() {
 	}
 	w.readersRevision = w.channel.Revision
 	w.readersAt = w.now
+	// Only the counts for each document are needed, so ask for as few rows as possible.
 	page := w.table.List(&readertable.Query{Namespace: "pay", Channel: "live",
 		Stable: w.channel.StableSince, State: readertable.Accepted, Limit: 1}, w.time())
 	w.readers = client.ReaderPage{Complete: page.Incomplete == ""}
@@ -156,16 +157,18 @@ func (w *world) listReaders() {
 func (w *world) runOperator() {
 	if w.now < w.operatorDownUntil {
 		w.round = nil // A restarted operator keeps only the resource's status.
+		// After its restart, the operator sees the keys as newly changed.
 		w.changedAt = w.time()
 		return
 	}
 	// Like the real controller, react at once to each step of a running rollout.
 	sawStep := w.watchesRollout && w.channel.Revision != w.wokeExportsFor
-	if (w.now < w.nextReconcile && !sawStep) || w.now < w.downUntil {
+	if (w.now < w.nextReconcile && !sawStep) || w.now < w.storeDownUntil {
 		return
 	}
 	defer w.wakeExports()
 	w.listReaders()
+	// Each decision returns one action. Apply it and decide again, until nothing is left to do.
 	for range decision.MaxActions {
 		n := decision.Decide(w.observe())
 		w.status = n.Status
@@ -201,7 +204,8 @@ func (w *world) wakeExports() {
 	}
 }
 
-// execute applies the action that the ConfigChannel's decision returned.
+// execute applies the action that the ConfigChannel's decision returned. The last argument of writeRequested
+// names who starts a rollout, so it is empty for other actions.
 func (w *world) execute(n *decision.Next) {
 	c := w.channel
 	cause := config.WithdrawalCause(n.Cause)
@@ -237,6 +241,7 @@ func (w *world) execute(n *decision.Next) {
 		w.writeRequested(rollout.Fail(c, n.Reason, cause), "")
 		w.checkEnd()
 	case decision.Hold:
+		// A held channel serves no reader, as after a restore that lacks the stable release.
 		w.writeRequested(rollout.Hold(c, n.Reason), "")
 		w.at(w.now+60, "a person ends the hold", w.startByHand)
 	default:
@@ -244,7 +249,8 @@ func (w *world) execute(n *decision.Next) {
 	}
 }
 
-// runChecks posts the results of the last round of checks, and runs the next.
+// runChecks gives the leader the results of the last round of checks: passed, or pending without a result yet.
+// It then runs the next round, if the decision asks for one.
 func (w *world) runChecks(n *decision.Next) {
 	for _, check := range n.Passed {
 		w.passes[check] = rollout.Pass{Step: uint64(w.round.Step), At: w.time()}

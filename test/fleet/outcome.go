@@ -65,7 +65,7 @@ type Outcome struct {
 // outcome classifies the run's current state, for the statistics over all seeds.
 func (w *world) outcome() Outcome {
 	o := Outcome{Family: w.family, OldLevel: !w.promisesFloor(), Keys: GoodKeys}
-	if w.showsWithinBake() {
+	if w.changeFailsWithinBake() {
 		o.Keys = BadKeys
 	} else if w.change == badLater {
 		o.Keys = SlowlyBadKeys
@@ -93,9 +93,11 @@ func (w *world) causeOfCompletion() string {
 		return "a document was dropped"
 	case result.untried:
 		return "no replicas"
-	case w.showsWithinBake() && !w.coversEachGroup():
+	// The next two cases explain a bad change that completed. At an old feature level, or with too many
+	// documents, a rollout doesn't try each document.
+	case w.changeFailsWithinBake() && !w.coversEachGroup():
 		return "documents weren't told apart"
-	case w.showsWithinBake():
+	case w.changeFailsWithinBake():
 		return "the readers that it harms were away"
 	case w.lastAttempt().retry:
 		return "a retry"

@@ -46,8 +46,8 @@ type pod struct {
 	// version is the configuration that the program last received, at receivedAt.
 	version    version
 	receivedAt int
-	// candidate is set if the pod's reader received that version as a rollout's candidate.
-	candidate bool
+	// hasCandidate is set if the pod's reader received that version as a rollout's candidate.
+	hasCandidate bool
 	// unhealthy makes the pod fail its probe permanently.
 	// crashPending makes it crash once.
 	// frozen stops both its program and its reader.
@@ -138,6 +138,7 @@ func (p *pod) startContainers() {
 
 // readContent gives a container that has just started its version.
 func (p *pod) readContent() {
+	// Clear the version, so that use restarts receivedAt even if the version stays the same.
 	p.version = noVersion
 	switch {
 	case p.isTrial():
@@ -195,8 +196,9 @@ func (p *pod) runProgram() {
 	case symptom == freezes:
 		p.frozen = true
 	case symptom == failsProbe:
-		// The program fails on the stable release, so check that a rollout with the fix reaches it in time.
-		if !p.candidate && age > 10 {
+		// The program fails on the stable release, and has had time to report that. If a running rollout has the
+		// fix, check that the fix reaches the pod in time.
+		if !p.hasCandidate && age > 10 {
 			p.checkRescueDelay()
 		}
 		p.setCondition(verdict.ProbeFails)
@@ -258,6 +260,7 @@ func (p *pod) remove() {
 		p.stopIn(p.app.drain)
 	case p.app.kind == export:
 		p.stopIn(0)
+	// No last report arrives if the reader is down or frozen, is a plain script, or can't reach the store.
 	case !p.main.up, p.frozen, p.app.kind == script, !p.w.storeServes():
 		p.vanish()
 	default:

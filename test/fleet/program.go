@@ -78,9 +78,9 @@ const (
 type program struct {
 	// startup and drain are how long it takes to get ready, and to stop.
 	startup, drain int
-	// changed is set if the commits change the program's document.
+	// documentChanges is set if the commits change the program's document.
 	// harmed is set if the new version is bad for the program.
-	changed, harmed bool
+	documentChanges, harmed bool
 	// ignoresChanges is set if the program never reads a changed file.
 	ignoresChanges bool
 	exitPattern    exitPattern
@@ -106,17 +106,20 @@ func (p *pod) programFaultOn(v version) fault {
 	switch {
 	case p.unhealthy:
 		return fault{symptom: failsProbe, cause: unhealthyPod}
-	case w.now < w.outageUntil:
+	case w.now < w.databaseDownUntil:
 		return fault{symptom: crashes, cause: outage}
 	case image == brokenImage:
 		return fault{symptom: crashes, cause: badImage}
 	// The program's exports disagree, its image needs the new version, or an older pod has locked its volume.
 	case v == mixedVersion, v == oldVersion && image == needsNewVersion, a.locksVolume && p != p.workload.pods[0]:
 		return fault{symptom: crashes}
+	// Only the first app has an external dependency, such as a database password. The old one is valid until
+	// revokedAt, and the new one from dependencyAt.
 	case isFirstApp && v == oldVersion && w.now >= w.revokedAt:
 		return fault{symptom: w.withoutDependency}
 	case isFirstApp && v != oldVersion && w.now < w.dependencyAt:
 		return fault{symptom: w.withoutDependency, cause: missingDependency}
+	// The change is bad for this program, or renames a key that its old image still needs.
 	case v == newVersion && a.harmed, v == newVersion && isFirstApp && w.change == renamed && image == plainImage:
 		return w.fault
 	}
@@ -129,6 +132,7 @@ func (k readerKind) visibleSymptom(s symptom) symptom {
 	case k == sidecar && (s.endsContainer() || s == freezes), k == export && s == freezes:
 		return failsProbe // The reader runs on, and sees only the probe.
 	case (k == follow || k == script) && s.endsContainer(), k == export && s == refuses:
+		// A reader that dies with its program can't report how it ended, and an export has no --check.
 		return crashes
 	}
 	return s
@@ -166,6 +170,7 @@ func (s symptom) exitCode() int {
 func (p *pod) runExitPattern() {
 	a, now := p.app, p.w.now
 	switch {
+	// With initChecks, the init container has this crash instead; see runInit.
 	case a.exitPattern == crashesOnceAtStart && !a.initChecks && p.main.exits == 0 && p.main.up && now > p.main.started:
 		p.baselineExit(&p.main, 1)
 	case a.exitPattern == exitsWhenDone && p.ready && now-p.main.started >= a.exitAfter:

@@ -15,8 +15,9 @@ import (
 // maxRescueDelay is how many seconds pods may keep failing while the leader knows that they need the candidate.
 const maxRescueDelay = 100
 
-// coversEachGroup reports whether the promises hold for each reader group, which here is an app. With several
-// apps, that needs config.FleetLevel and at most rollout.MaxCompared groups.
+// coversEachGroup reports whether the rollout tests the change on a reader of each app, so that the promises
+// hold for each. With several apps, that needs the feature level config.FleetLevel, and at most
+// rollout.MaxCompared apps.
 func (w *world) coversEachGroup() bool {
 	return len(w.apps) == 1 || (w.lastAttempt().level >= config.FleetLevel && len(w.apps) <= rollout.MaxCompared)
 }
@@ -38,8 +39,9 @@ func (w *world) checkBlast() {
 	}
 }
 
-// couldBeTried reports whether the app could supply a canary in step 1: it had a working reader, was never
-// scaled or unhealthy and, as an export, could run a trial pod.
+// couldBeTried reports whether the rollout's first step could test the change on a single reader of the app. The
+// app must have had a working reader, and never have been scaled or unhealthy. An app with a ConfigExport must
+// also be able to run an extra trial pod.
 func (a *app) couldBeTried() bool {
 	lacksTrial := a.kind == export && (!a.allowsTrial() || a.secondsWithoutCapacity > 0)
 	return a.hadWorkingReader && a.scaledAt == 0 && !a.hadUnhealthyPod && !lacksTrial
@@ -53,12 +55,15 @@ func (p *pod) isExposed() bool {
 	case p.app.kind == export:
 		return p.isTrial() || p.workload.configMapVersion == newVersion
 	}
+	// Choose returns a rollout's ID only if the store now gives this reader the candidate.
 	return !p.failedOnStable && rollout.Choose(p.w.channel, &p.poll.report).Rollout != 0
 }
 
 // checkEnd checks the result of a rollout, if the last decision completed or withdrew it.
 func (w *world) checkEnd() {
 	state := w.channel.Rollout.State
+	// In the scenario reverted, the revert may complete without a bake, because no reader works on the stable
+	// release.
 	if state == config.RolloutCompleted && w.change != reverted {
 		w.checkEvidence()
 	}
@@ -71,7 +76,8 @@ func (w *world) checkEnd() {
 // promise Blame), and must not take a fix from readers that need it (No harm).
 func (w *world) checkBlame() {
 	last, result, reason := w.lastAttempt(), w.result(), w.channel.Rollout.Reason
-	// Below level 6, the leader can't give a failed reader the stable release to compare.
+	// Below FleetLevel, the leader can't give a failed reader the stable release to compare. So it may withdraw,
+	// as inconclusive, because of a reader that would fail on both releases.
 	cannotCompare := last.level < config.FleetLevel &&
 		(w.change != good || w.anyApp(func(a *app) bool { return a.hadUnhealthyPod }))
 	switch {
@@ -81,13 +87,16 @@ func (w *world) checkBlame() {
 		// The withdrawal is excused.
 	case !w.comesWithImage():
 		w.fail("blame: a good change was withdrawn without an external cause: %s", reason)
-	case !w.mayBeUnaware():
+	// The change came with a new image that fails without it.
+	case !w.leaderMayMissRename():
 		w.fail("no harm: a change that failing readers need was withdrawn: %s", reason)
 	}
 }
 
-// mayBeUnaware reports whether the leader may not know that a reader needs a renamed key.
-func (w *world) mayBeUnaware() bool {
+// leaderMayMissRename reports whether the withdrawal of a renamed key is excused. Old pods fail with the new name, and
+// new pods fail without it. The leader must keep the candidate for the new pods, but only once it can know that
+// they fail.
+func (w *world) leaderMayMissRename() bool {
 	a := w.apps[0]
 	reported := a.protected.count(func(p *pod) bool { return p.failedOnStable && w.now-p.created > 8 })
 	return w.change == renamed && (a.kind == export || w.leaderIsNew() || reported == 0)
@@ -112,17 +121,20 @@ func (w *world) checkEvidence() {
 		a.checkLastBake()
 		ran := a.longestRun[w.lastAttempt().version]
 		exempt := (result.droppedGroup && a.mayBeDropped()) || (a.kind == export && a.lacksReplicas())
-		if a.changed && a.hadWorkingReader && !exempt && ran < seconds(w.channel.Policy.Bake) {
+		if a.documentChanges && a.hadWorkingReader && !exempt && ran < seconds(w.channel.Policy.Bake) {
 			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, ran, reason)
 		}
 	}
 }
 
-// mayBeDropped reports whether the app may have lost its readers without the leader seeing them die on the candidate.
+// mayBeDropped reports whether the rollout may complete without evidence from the app. That is allowed if the
+// app may have lost its readers for another reason: scaling, an unhealthy pod, an edited pod template or an
+// outage. It is also allowed if the candidate killed them, but an election may have erased the leader's
+// knowledge of that.
 func (a *app) mayBeDropped() bool {
 	w := a.w
 	diedUnseen := a.harmed && w.electedAt > commitAt
-	return a.scaledAt > 0 || a.hadUnhealthyPod || a.edits > 0 || w.outageUntil > 0 || diedUnseen
+	return a.scaledAt > 0 || a.hadUnhealthyPod || a.templateEdits > 0 || w.databaseDownUntil > 0 || diedUnseen
 }
 
 // lacksReplicas reports whether the app has no replicas, or has got some too late for the leader to know.
@@ -141,7 +153,9 @@ func (p *pod) checkRescueDelay() {
 	if !needsCandidate || !w.rolloutIsRunning() || a.kind == export {
 		return
 	}
-	lastDisruption := max(w.electedAt, w.downUntil, w.lateUntil, a.podDeletedAt-maxRescueDelay)
+	// An election, a lost quorum, late reports or a deleted pod can delay the candidate, so each restarts the
+	// clock. The clock never runs for an app that was scaled.
+	lastDisruption := max(w.electedAt, w.storeDownUntil, w.reportsLateUntil, a.podDeletedAt-maxRescueDelay)
 	if a.needsCandidateSince <= lastDisruption || a.scaledAt > 0 {
 		a.needsCandidateSince = w.now
 	}
@@ -153,11 +167,13 @@ func (p *pod) checkRescueDelay() {
 // checkStatus checks the promise Truth: the ConfigChannel must not stay Synced while none of its readers works.
 func (w *world) checkStatus() {
 	a := w.apps[0]
+	// In the scenario reverted, a person has made the bad version stable. It stays so until git is reverted.
 	stableIsBad := w.change == reverted && w.gitVersion == newVersion
 	if w.ready.Reason != v1.ReasonSynced || !stableIsBad || a.scaledAt > 0 || w.leaderIsNew() {
 		return
 	}
-	if w.now-max(a.workedAt, a.podDeletedAt, w.downUntil) > seconds(readertable.SilentAfter)+10 {
+	// The leader notices a dead reader after SilentAfter, and the operator reads that within 10 s.
+	if w.now-max(a.workedAt, a.podDeletedAt, w.storeDownUntil) > seconds(readertable.SilentAfter)+10 {
 		w.fail("truth: the ConfigChannel is Synced, but no reader of %s has worked for %d s", a.name, w.now-a.workedAt)
 	}
 }
@@ -166,7 +182,8 @@ func (w *world) checkStatus() {
 // cause, and a status must name the remedy.
 func (w *world) checkEndlessWait() {
 	switch {
-	case w.keysAreSettled():
+	// The rollout of git's version has ended, so nothing waits.
+	case w.gitRolloutHasEnded():
 	case w.causeOfWait() == "":
 		w.fail("blame: the rollout never ends: %s", w.ready.Message)
 	default:
@@ -184,15 +201,17 @@ func (w *world) checkRemedy() {
 // causeOfWait returns the allowed cause for which the rollout waits for a person, or "" if there is none.
 func (w *world) causeOfWait() string {
 	ambiguous := w.lastAttempt().externalCause != noExternalCause
-	isDown := func(a *app) bool { return a.changed && w.now-a.workedAt > 60 }
+	isDown := func(a *app) bool { return a.documentChanges && w.now-a.workedAt > 60 }
 	switch {
 	case !w.rolloutIsRunning() && w.restored && ambiguous:
 		return "a restore lost the withdrawal"
 	case !w.rolloutIsRunning():
 		return ""
-	case w.level < config.FleetLevel && w.outageUntil > 0:
+	case w.level < config.FleetLevel && w.databaseDownUntil > 0:
 		return "an outage at level 5"
-	case w.channel.Fleet.Halted != "" && (ambiguous || (w.seemedFailing && w.showsWithinBake())):
+	// A failed rollout halts instead of being withdrawn if some reader seems to need the candidate. An external
+	// cause can give that impression, and so can an unhealthy or vanished pod (seemedFailing).
+	case w.channel.Fleet.Halted != "" && (ambiguous || (w.seemedFailing && w.changeFailsWithinBake())):
 		return "a halt"
 	case w.personBlocksChange(), w.anyApp((*app).lacksCapacityToUpdate):
 		return "no room"

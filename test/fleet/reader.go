@@ -50,6 +50,7 @@ func (p *pod) runReader() {
 		// The program hasn't started, as while the agent waits for a candidate. Offer the document again.
 		p.receive(p.offered)
 	}
+	// A response can change the verdict, which causes the next request within the same second.
 	for range requestsPerSecond {
 		if p.version != noVersion {
 			p.runProgram()
@@ -94,22 +95,25 @@ func (p *pod) receive(d client.Document) {
 	p.offered = d
 	offer := verdict.Document{ETag: d.ETag, Candidate: d.Candidate}
 	justStarted := p.w.now-p.main.started < seconds(verdict.RescueWait)
-	// An agent whose program failed on the stable document waits briefly for a running rollout's candidate.
+	// An agent whose program failed on the stable document would only fail on it again. So while a rollout runs,
+	// the agent waits briefly after its start, in case it is given the candidate.
 	if p.removed || (d.Channel.Rollout != 0 && justStarted && p.tracker.AwaitsRescue(offer)) {
 		return
 	}
 	usable := p.tracker.Offer(offer)
 	switch {
 	case usable && p.faultOn(versionNamed(d.ETag)).symptom == refuses:
+		// The agent's --check command rejects the document.
 		p.tracker.Refuse(d.ETag)
 	case usable:
 		p.tracker.Use(offer)
 		p.hasCopy = p.hasCopy || !d.Candidate
-		p.candidate = d.Candidate
+		p.hasCandidate = d.Candidate
 		p.use(versionNamed(d.ETag))
 	case p.version == noVersion && p.hasCopy:
+		// The empty document stands for the saved copy, which the simulator takes to be the stable version.
 		p.tracker.Use(verdict.Document{})
-		p.candidate = false
+		p.hasCandidate = false
 		p.use(p.app.source.versionIn(p.w.stable()))
 	}
 }
@@ -117,11 +121,13 @@ func (p *pod) receive(d client.Document) {
 // endReader ends the reader together with its program. Only an agent reports the exit, and saves state for its
 // next run.
 func (p *pod) endReader(how symptom) {
-	// The program keeps failing on the stable release, so check that a rollout with the fix reaches it in time.
-	if p.savedState.FailedETag != "" && !p.candidate {
+	// FailedETag is set if an earlier run failed on the stable document too. If a running rollout has the fix,
+	// check that the fix reaches the pod in time.
+	if p.savedState.FailedETag != "" && !p.hasCandidate {
 		p.checkRescueDelay()
 	}
 	if how == failsLiveness {
+		// The kubelet stops the container with SIGTERM, which looks like a graceful shutdown to the reader.
 		p.tracker.Leave()
 	} else {
 		p.tracker.Exit(how.exitCode())
@@ -134,6 +140,7 @@ func (p *pod) endReader(how symptom) {
 	}
 	p.savedState = p.tracker.SavedState()
 	if p.app.kind == oldAgent {
+		// An agent of 0.3.0 doesn't remember a failure on the stable document.
 		p.savedState.FailedETag = ""
 	}
 }

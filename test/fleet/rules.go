@@ -17,7 +17,7 @@ import (
 const (
 	// reactionTime is how many seconds the operator may take to react: two idle reconcile intervals.
 	reactionTime = 20
-	// revertBake is how many seconds the trial pod of a revert must work.
+	// revertBake is how many seconds the trial pod of a revert, a return to the previous version, must work.
 	revertBake = 10
 	// maxAttempts is more rollouts than any correct run needs.
 	maxAttempts = 16
@@ -33,11 +33,13 @@ func (a *app) checkUpdate(v version) {
 	policy, trialSeconds := &w.channel.Policy, a.longestTrial[v]
 	failedJustNow := a.failedAt > 0 && w.now-a.failedAt <= reactionTime
 	mayGoUntried := a.maxUnavailable > 0 && !a.requireTrial && !a.failedTrial
+	// Each empty case is an allowed way to share the version.
 	switch {
 	case trialSeconds >= seconds(policy.Bake):
 	// A revert needs only a short trial.
 	case trialSeconds >= revertBake && v.String() == w.channel.Previous.Name:
-	// A failing workload gets the candidate early (a rescue).
+	// The workload is failing, so it needn't wait for a whole bake. It is enough that a trial pod has worked at
+	// all, or that an optional trial found no capacity.
 	case failedJustNow && (trialSeconds > 0 || (a.secondsWithoutCapacity > 0 && !a.requireTrial)):
 	// The trial may be skipped if its pod found no capacity within the timeout.
 	case mayGoUntried && a.secondsWithoutCapacity >= seconds(policy.Timeout)-reactionTime:
@@ -76,13 +78,16 @@ func streak(before int, isTrue bool) int {
 	return before + 1
 }
 
-// checkStart checks a rollout that is about to follow or replace the last one.
+// checkStart checks a rollout that is about to follow or replace the last one. A retry, which rolls a withdrawn
+// version out again, needs a reason: the schedule, a failing stable release, or an edited workload. A second
+// commit (nextVersion) must wait while real pods are updating to the candidate.
 func (w *world) checkStart(next *attempt) {
-	retryIsJustified := w.retryIsDue() || w.anyApp((*app).hasFailedOnStable) || w.anyApp((*app).hasNewSetup)
+	retryIsJustified := w.retryIsDue() || w.anyApp((*app).mayHaveFailedOnStable) || w.anyApp((*app).hasNewSetup)
 	switch {
 	case next.retry && w.lastAttempt().externalCause == person:
 		w.fail("retry: the operator retried what a person withdrew")
 	case next.retry && !w.restored && !retryIsJustified:
+		// The try's number counts the first try, the earlier retries, and this one.
 		w.fail("retry: try %d came %d s after the withdrawal, although the stable release works",
 			w.retries()+2, w.now-w.lastAttempt().endedAt)
 	case len(w.attempts) >= maxAttempts:
@@ -93,7 +98,8 @@ func (w *world) checkStart(next *attempt) {
 	}
 }
 
-// retryIsDue reports whether the schedule allows a retry now.
+// retryIsDue reports whether the schedule allows a retry now. It allows none after a withdrawal that blamed the
+// candidate (CauseEvidence).
 func (w *world) retryIsDue() bool {
 	delays := [scheduledRetries]int{60, 180, 540}
 	done := w.retries()
@@ -106,18 +112,21 @@ func (a *app) hasNewSetup() bool {
 	return min(a.rejectedAt, a.setupChangedAt) > a.w.lastAttempt().startedAt
 }
 
-// hasFailedOnStable reports whether the app may have given cause for a retry outside the schedule.
-func (a *app) hasFailedOnStable() bool {
+// mayHaveFailedOnStable reports whether the app failed on the stable release, or may have seemed to because of an
+// unhealthy or vanished pod, or a baseline exit. That justifies a retry outside the schedule.
+func (a *app) mayHaveFailedOnStable() bool {
 	return a.failedOnStable || a.w.seemedFailing || a.exitPattern != noExitPattern
 }
 
-// checkRetryStatus checks that Ready doesn't flap during a retry that no reader has accepted.
+// checkRetryStatus checks that the ConfigChannel's condition Ready keeps the reason Withdrawn during a retry,
+// until a reader works on the candidate. Otherwise the condition would flap with each failed retry.
 func (w *world) checkRetryStatus() {
 	last := w.lastAttempt()
 	if !w.rolloutIsRunning() || !last.retry || w.restored || w.gitVersion != last.version ||
 		w.ready.Reason != v1.ReasonProgressing {
 		return
 	}
+	// A pod that serves errors is ready and accepts the candidate, although longestRun doesn't count it.
 	if !w.anyApp(func(a *app) bool { return a.longestRun[last.version] > 0 || w.fault.symptom == servesErrors }) {
 		w.fail("truth: the ConfigChannel left the reason Withdrawn before a reader worked in the retry")
 	}
@@ -126,12 +135,13 @@ func (w *world) checkRetryStatus() {
 // checkRevertTrial checks that the trial of a revert is short, if nothing else could have delayed it.
 func (a *app) checkRevertTrial(v version) {
 	w := a.w
-	undisturbed := len(w.apps) == 1 && w.lastEventAt < w.lastAttempt().startedAt && !w.leaderIsNew() && w.now > w.lateUntil
+	undisturbed := len(w.apps) == 1 && w.lastEventAt < w.lastAttempt().startedAt &&
+		!w.leaderIsNew() && w.now > w.reportsLateUntil
 	isRevert := w.change == goodButReverted && v == oldVersion && !w.lastAttempt().retry
 	if !isRevert || !undisturbed || len(w.channel.Policy.Checks) > 0 || a.exitPattern != noExitPattern {
 		return
 	}
-	// A step can have two bakes.
+	// Allow two bakes for each step, because step "1" can run twice.
 	if a.longestTrial[v] > len(w.channel.Steps())*2*revertBake+reactionTime {
 		w.fail("revert: the trial of %s took %d s", a.name, a.longestTrial[v])
 	}
@@ -150,7 +160,8 @@ func (a *app) updateMayBeBlocked() bool {
 	return a.sharesCandidate() && (a.secondsWithoutCapacity > 0 || a.failedAt >= a.w.lastAttempt().startedAt)
 }
 
-// checkPlan checks an export's planned pod deletions, trials, status and verdict.
+// checkPlan checks the plan of an export's controller. plan.Stuck names the pods to delete, plan.Share gives the
+// candidate to the real pods, and plan.Members[0] is the app's first export.
 func (a *app) checkPlan(plan *trial.Plan) {
 	w := a.w
 	for _, name := range plan.Stuck {
@@ -161,33 +172,36 @@ func (a *app) checkPlan(plan *trial.Plan) {
 	if plan.Share && len(plan.Trials) == 0 && plan.Members[0].Verdict.State != client.ReaderRejected {
 		a.checkTrialEnd()
 	}
-	failingFor := w.now - max(a.healthyAt, a.workedAt, a.podDeletedAt, a.sharedAt, w.operatorDownUntil, w.downUntil)
+	// Count from the last time at which the workload worked or changed, or the operator or the store was down.
+	failingFor := w.now - max(a.healthyAt, a.workedAt, a.podDeletedAt, a.sharedAt, w.operatorDownUntil, w.storeDownUntil)
 	synced := plan.Reason == ""
-	// If pods on the stable content exit after they have been ready, that is a baseline exit by definition, and
-	// no failure.
+	// The operator takes it for normal that pods on the stable version exit after they have worked. So if a bad
+	// stable version makes them exit that late, the export may stay Synced.
 	isBaselineExit := w.isBad(w.stable()) && w.fault.after >= provenAfter && w.fault.symptom.endsContainer()
 	if synced && a.replicas > 0 && !isBaselineExit && failingFor > seconds(w.channel.Policy.Timeout)+2*reactionTime {
 		w.fail("truth: %s is Synced, but its workload has failed for %d s", a.name, failingFor)
 	}
 	accepts := plan.Share && plan.Members[0].Verdict.State == client.ReaderAccepted
 	mayWork := func(p *pod) bool { return p.ready || p.exits() > 0 } // The exit may be a baseline exit.
-	if accepts && a.protected.count(mayWork) < a.minimum() {
+	if accepts && a.protected.count(mayWork) < a.minWorkingPods() {
 		w.fail("truth: %s accepts the candidate below its minimum", a.name)
 	}
 }
 
-// checkTrialEnd checks that a trial pod runs for a whole bake even if the update began earlier, as in a rescue
-// or revert.
+// checkTrialEnd checks a plan that ends the trial. The real pods may get the candidate early, as when they fail
+// without it. The trial pod must still run for a whole bake, unless capacity is scarce or the workload was
+// edited.
 func (a *app) checkTrialEnd() {
 	w := a.w
-	couldGoOn := a.allowsTrial() && a.shortage == noShortage && a.edits == 0
+	couldGoOn := a.allowsTrial() && a.shortage == noShortage && a.templateEdits == 0
 	isYoung := func(p *pod) bool { return p.isTrial() && p.ready && w.now-p.created < seconds(w.channel.Policy.Bake) }
 	if couldGoOn && a.protected.count(isYoung) > 0 {
 		w.fail("trial: %s ended its trial before a whole bake", a.name)
 	}
 }
 
-// checkLastBake checks that a crash in the update has restarted the bake of a rollout that completes now.
+// checkLastBake checks a rollout that completes now. A crash restarts the bake, so no current pod may have been
+// killed within the last bake, unless the leader can't know of it yet.
 func (a *app) checkLastBake() {
 	w, policy := a.w, &a.w.channel.Policy
 	// The crash may not count if the app failed anyway, or the tolerance covers at least one pod.

@@ -52,11 +52,13 @@ type scenario struct {
 
 // isBad reports whether a version harms some program, whatever else happens.
 func (s *scenario) isBad(v version) bool {
-	return v == newVersion && (s.showsWithinBake() || s.change == badLater || s.change == reverted)
+	return v == newVersion && (s.changeFailsWithinBake() || s.change == badLater || s.change == reverted)
 }
 
-// showsWithinBake reports whether the change fails within a bake, so that a rollout must stop it.
-func (s *scenario) showsWithinBake() bool { return s.change == badForAll || s.change == badForOne }
+// changeFailsWithinBake reports whether the change fails within a bake, so that a rollout must stop it.
+func (s *scenario) changeFailsWithinBake() bool {
+	return s.change == badForAll || s.change == badForOne
+}
 
 func (s *scenario) comesWithImage() bool { return s.change == neededByNewImage || s.change == renamed }
 
@@ -84,6 +86,7 @@ func (w *world) setUp(stages *rand.Rand, pods Pods) {
 
 	w.at(commitAt, "commit", func() { w.commit(newVersion) })
 	w.planChange()
+	// Schedule up to five random events around the time of the rollout.
 	lastBakeEnds := commitAt + len(policy.Steps)*seconds(policy.Bake) + 20
 	for range oneOf(w, 0, 1, 1, 2, 3, 5) {
 		if w.family == DemandingWorkload && w.chance(60) {
@@ -122,6 +125,7 @@ func (w *world) chooseChange() {
 	if w.chance(15) {
 		w.level = oneOf[uint64](w, config.FleetLevel-1, config.FleetLevel)
 	}
+	// A new image that needs the change must get it early, which older levels can't do.
 	if w.comesWithImage() {
 		w.level = max(w.level, config.FleetLevel)
 	}
@@ -172,7 +176,7 @@ func (w *world) chooseMixedFleet() {
 		if w.change == badForOne {
 			a.harmed = i == documents-1
 		}
-		a.changed = i == 0 || a.harmed || w.chance(85)
+		a.documentChanges = i == 0 || a.harmed || w.chance(85)
 		if ignoresChanges {
 			a.kind = sidecar
 			a.ignoresChanges = true

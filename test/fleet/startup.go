@@ -18,7 +18,8 @@ var (
 	// PlainPods have no init containers, readiness gates or minReadySeconds.
 	PlainPods = Pods{}
 	// QuickPods start fast enough for the promise Floor, by which a workload may lack working pods for at most
-	// 90 s. Delivering a fix to a failing workload takes about 35 s, plus three pod starts in a row.
+	// 90 s. Delivering a fix to a failing workload takes about 35 s, plus three pod starts in a row, which
+	// leaves 18 s for each start.
 	QuickPods = Pods{init: 8, gate: 8, minReady: 8, start: 18}
 	// SlowPods take up to 43 s to get ready, and 30 s more to be available.
 	SlowPods = Pods{init: 20, gate: 15, minReady: 30, start: 43}
@@ -61,7 +62,7 @@ func (w *world) chooseStartStages(random *rand.Rand, longest Pods) {
 		if a.gateSeconds > 0 && a.exitPattern == noExitPattern && w.change == good && oneIn(2) {
 			w.at(commitAt+random.IntN(200), "the newest pod of "+a.name+" loses its node", a.loseNewestPodsNode)
 		}
-		if w.showsWithinBake() && oneIn(10) {
+		if w.changeFailsWithinBake() && oneIn(10) {
 			w.at(commitAt+200+random.IntN(400), "a new build of "+a.name, a.deployBuild)
 		}
 	}

@@ -21,8 +21,8 @@ type store struct {
 	// level is the feature level, and revision counts the store's writes.
 	level, revision uint64
 	clusterID       string
-	// downUntil is when a lost quorum returns, and lateUntil when reports stop being late.
-	downUntil, lateUntil int
+	// storeDownUntil is when a lost quorum returns, and reportsLateUntil when reports stop being late.
+	storeDownUntil, reportsLateUntil int
 	// electedAt is the time of the last election, which discarded the leader's in-memory state.
 	electedAt int
 	restored  bool
@@ -65,7 +65,8 @@ func (w *world) stable() version { return versionNamed(w.channel.Stable.Name) }
 // of the encoding, in the command's second byte.
 var levelOfLayout = map[byte]uint64{2: config.FleetLevel, 3: config.RetryLevel}
 
-// writeRequested writes a change that a person or the operator requested, as package gate does.
+// writeRequested writes a change that a person or the operator requested, as the API does. It skips an unchanged
+// record, and omits the fields that the feature level can't store. by names the starter of a new rollout.
 func (w *world) writeRequested(next *config.Channel, by string) {
 	if next != w.channel {
 		w.write(rollout.AtLevel(next, w.level), by)
@@ -84,6 +85,7 @@ func (w *world) write(next *config.Channel, by string) {
 		next.StableSince = w.revision
 	}
 	r := &next.Rollout
+	// A new rollout has no ID yet. Its ID is the revision of this write.
 	if r.Start == 0 {
 		r.Start = w.revision
 		r.StartMillis = uint64(w.time().UnixMilli())
@@ -129,7 +131,9 @@ func (w *world) restore() {
 	if w.backup == nil {
 		return
 	}
-	w.lostStable = versionNamed(w.status.Rollout.Stable) // The operator can protect only a release that it has seen.
+	// After a restore, readers must not go back to values older than the last stable release. The operator can
+	// ensure that only for a release that it has seen, so take the release from its status.
+	w.lostStable = versionNamed(w.status.Rollout.Stable)
 	w.channel = w.backup
 	w.backup = nil
 	w.clusterID += "1"
@@ -142,7 +146,7 @@ func (w *world) restore() {
 // storeServes reports whether the store responds to readers. After a restore, they wait until the ConfigChannel has
 // caught up.
 func (w *world) storeServes() bool {
-	return w.now >= w.downUntil && w.channel.Held == "" && w.status.CaughtUpClusterID == w.clusterID
+	return w.now >= w.storeDownUntil && w.channel.Held == "" && w.status.CaughtUpClusterID == w.clusterID
 }
 
 // document returns the response to a reader of s for a choice of release.
@@ -150,6 +154,8 @@ func (w *world) document(s *source, choice rollout.Choice) client.Document {
 	p, r := &w.channel.Policy, &w.channel.Rollout
 	chosen := s.versionIn(versionNamed(choice.Release))
 	d := client.Document{ETag: chosen.String(), Release: choice.Release}
+	// choice.Rollout is 0 for the stable release. A document that the rollout doesn't change isn't a candidate
+	// either.
 	d.Candidate = choice.Rollout != 0 && chosen != s.versionIn(w.stable())
 	d.Channel = client.ChannelAdvice{
 		Level: int(w.level), Last: d.Candidate && choice.Last, Rescue: d.Candidate && choice.Rescue,
@@ -204,7 +210,8 @@ func (w *world) changedDuringPoll(p *poll) bool {
 	return p.revision != w.channel.Revision && w.now < p.ends
 }
 
-// wake ends a poll whose choice has changed.
+// wake chooses the release for an open poll again. If the choice has changed, it ends the poll and returns the
+// response.
 func (w *world) wake(s *source, p *poll) (d client.Document, ended bool) {
 	choice := rollout.Choose(w.channel, &p.report)
 	p.revision = w.channel.Revision
@@ -215,6 +222,7 @@ func (w *world) wake(s *source, p *poll) (d client.Document, ended bool) {
 	p.ends = 0
 	// Tell the leader that the reader was sent the candidate, in case it dies before its next report.
 	if choice.Rollout != 0 && d.ETag != p.verdict.ETag && p.report.State != readertable.Leaving {
+		// false and 0 say that the reader doesn't have this document yet.
 		sent := choice.Annotate(p.report, false, 0)
 		sent.Sent = true
 		w.send(sent)
@@ -227,7 +235,7 @@ func (w *world) send(r readertable.Report) {
 	w.sent++
 	d := delivery{report: r, createdAt: w.now, due: w.now}
 	d.report.Number = w.sent
-	if w.now < w.lateUntil {
+	if w.now < w.reportsLateUntil {
 		d.due, d.member = w.now+w.random.IntN(4), 1+w.random.Uint32N(3)
 	}
 	w.queue = append(w.queue, d)
@@ -236,6 +244,7 @@ func (w *world) send(r readertable.Report) {
 // deliver gives the leader the reports that are due. Each member's reports stay in order, but may overtake
 // another member's. A member repeats a report whose acknowledgement was lost, perhaps to the next leader.
 func (w *world) deliver() {
+	// blocked is indexed by delivery.member. A report that isn't due blocks the same member's later reports.
 	var blocked [4]bool
 	var repeats []delivery
 	waiting := w.queue[:0]
@@ -258,7 +267,7 @@ func (w *world) deliver() {
 		}
 		d.report.Age = time.Duration(w.now-d.createdAt) * time.Second
 		w.table.Add(&readertable.Batch{From: d.member, Reports: []readertable.Report{d.report}}, now)
-		if d.member != 0 && w.now < w.lateUntil && w.chance(30) {
+		if d.member != 0 && w.now < w.reportsLateUntil && w.chance(30) {
 			d.due = w.now + w.between(1, 3)
 			repeats = append(repeats, d)
 		}
@@ -268,9 +277,9 @@ func (w *world) deliver() {
 
 // runLeader simulates one second of the leader. The return of a lost quorum causes an election.
 func (w *world) runLeader() {
-	if w.now < w.downUntil {
+	if w.now < w.storeDownUntil {
 		return
-	} else if w.now == w.downUntil && w.now > 0 {
+	} else if w.now == w.storeDownUntil && w.now > 0 {
 		w.elect()
 	}
 	w.deliver()

@@ -35,9 +35,9 @@ type replicaSet struct {
 	// wanted is spec.replicas.
 	// live counts the pods that aren't deleted, and ready counts the live pods that are ready.
 	wanted, live, ready int
-	// refused is set while the quota keeps the set from creating a pod, since refusedAt.
-	refused   bool
-	refusedAt int
+	// lacksQuota is set while the quota keeps the set from creating a pod, since lacksQuotaSince.
+	lacksQuota      bool
+	lacksQuotaSince int
 
 	// trialVersion is the version in a trial's own copy of the ConfigMap. It is noVersion for other sets.
 	trialVersion version
@@ -124,7 +124,8 @@ func (l *workload) stepRollingUpdate() {
 		wanted += added
 	}
 
-	// Scale the old sets down as far as the minimum allows, beginning with their unavailable pods.
+	// Scale the old sets down as far as the minimum allows. The first loop removes unavailable pods, and the
+	// second available ones. New pods that aren't available yet don't count towards the minimum.
 	minimum := max(0, a.replicas-a.maxUnavailable)
 	spare := wanted - minimum - max(0, current.wanted-l.available(current))
 	for _, set := range l.outdated() {
@@ -167,9 +168,9 @@ func (l *workload) reconcileReplicaSets() {
 			l.addPod(set, fmt.Sprint(set.name, "-", l.podsCreated))
 		}
 		refused := set.live < set.wanted
-		if refused != set.refused {
-			set.refused = refused
-			set.refusedAt = l.app.w.now
+		if refused != set.lacksQuota {
+			set.lacksQuota = refused
+			set.lacksQuotaSince = l.app.w.now
 			l.revision++
 		}
 	}
@@ -198,7 +199,8 @@ func (l *workload) reconcileStatefulSet() {
 	}
 	allAvailable := len(l.pods) == a.replicas && l.count((*pod).isAvailable) == a.replicas
 	for i, p := range live {
-		// A person deletes the failing pods for which the controller would wait.
+		// The controller replaces one outdated pod at a time, and only while all pods are available. A failing
+		// pod would block it forever, so the simulator assumes that a person deletes that pod after a minute.
 		stuck := !p.ready && a.w.now-p.readyChanged > 60
 		if !p.isCurrent() && (stuck || (i == 0 && allAvailable)) {
 			p.remove()

@@ -35,8 +35,8 @@ type world struct {
 	events map[int][]func()
 	// lastEventAt is the time of the last scheduled event.
 	lastEventAt int
-	// outageUntil is the end of a failure of the database that all programs need.
-	outageUntil int
+	// databaseDownUntil is the end of a failure of the database that all programs need.
+	databaseDownUntil int
 
 	// attempts has an entry for each rollout, in the order of their starts.
 	attempts []*attempt
@@ -52,6 +52,7 @@ type world struct {
 // Run simulates the rollout of one configuration change, with all choices drawn from seed, and checks Conclave's
 // promises (see the package comment). It writes the events to trace, which may be nil.
 func Run(seed uint64, pods Pods, trace io.Writer) Report {
+	// 7 and 8 select two independent random streams of the seed.
 	w := &world{random: rand.New(rand.NewPCG(seed, 7)), trace: trace, events: map[int][]func(){}}
 	w.setUp(rand.New(rand.NewPCG(seed, 8)), pods)
 	w.simulate()
@@ -94,6 +95,7 @@ func (w *world) isOver() bool {
 	}
 	policy := &w.channel.Policy
 	longestRollout := (len(w.channel.Steps()) + 2) * seconds(policy.Bake+policy.Timeout)
+	// Rollouts beyond maxAttempts don't extend the deadline, so that endless retries can't keep the run going.
 	lastStart := w.attempts[min(len(w.attempts), maxAttempts)-1].startedAt
 	deadline := max(w.lastEventAt, lastStart) + longestRollout
 	// A rollout that lacks the capacity to ever finish needs no extra time.
@@ -106,7 +108,7 @@ func (w *world) isOver() bool {
 // hasConverged reports whether the rollout has ended, no retry can follow, and the exports' workloads are
 // healthy or have had settlingTime.
 func (w *world) hasConverged() bool {
-	if !w.keysAreSettled() || w.status.Rollout.NextRetryTime != nil {
+	if !w.gitRolloutHasEnded() || w.status.Rollout.NextRetryTime != nil {
 		return false
 	}
 	quietFor := w.now - max(w.lastAttempt().endedAt, w.lastEventAt)
@@ -120,8 +122,8 @@ func (w *world) hasConverged() bool {
 	return !w.anyApp(func(a *app) bool { return a.kind == export && !a.protected.isHealthyOn(w.stable()) })
 }
 
-// keysAreSettled reports whether the last rollout had git's keys, and has ended.
-func (w *world) keysAreSettled() bool {
+// gitRolloutHasEnded reports whether the last rollout had git's keys, and has ended.
+func (w *world) gitRolloutHasEnded() bool {
 	name := w.gitVersion.String()
 	return !w.rolloutIsRunning() && w.status.Digest == name &&
 		w.channel.Rollout.Release.Name == name && w.channel.Held == ""

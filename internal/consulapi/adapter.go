@@ -39,7 +39,7 @@ func (a *Adapter) handle(w http.ResponseWriter, r *http.Request) {
 	ctx, cancel := context.WithCancelCause(r.Context())
 	defer cancel(nil)
 	from := &caller{buffered: &a.buffered, cancel: cancel}
-	defer from.release()
+	defer from.releaseBuffered()
 	result, err := a.route(context.WithValue(ctx, callerKey{}, from), from, r)
 	if r.Context().Err() != nil {
 		panic(http.ErrAbortHandler) // Returning would send an empty 200.
@@ -93,8 +93,8 @@ func (a *Adapter) route(ctx context.Context, from *caller, r *http.Request) (*re
 	case http.MethodGet:
 		result, err := a.get(ctx, q)
 		if err == nil && q.firstReadFailed {
-			// Spring Cloud Consul ignores the keys of the reply that follows a failed first read. With the
-			// lowest index, its next poll finds them new, and refreshes.
+			// Spring Cloud Consul sends index=-1 after a failed first read, and takes only the index from this
+			// reply, not the keys. Send the lowest index, so that its next poll sees a change and loads them.
 			result.index = 1
 		}
 		return result, err
@@ -132,7 +132,8 @@ func (a *Adapter) serveInfo(ctx context.Context, r *http.Request, q *request) (*
 		}
 		return jsonReply(cluster.Leader), nil
 	case "GET /v1/catalog/services":
-		// The path names no key, so this read finds nothing, and blocks if asked to.
+		// Conclave has no services, but clients watch this route. A read of no key supplies the index, and
+		// blocks if asked to. Its 404 then becomes an empty list.
 		result, err := a.get(ctx, &request{caller: q.caller, index: q.index, deadline: q.deadline})
 		if err == nil {
 			result.status, result.body = http.StatusOK, []byte("{}")

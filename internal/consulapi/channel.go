@@ -28,6 +28,7 @@ var errNoChannels = refuse(http.StatusServiceUnavailable, "--channel needs featu
 // getStable serves a read from the channel's stable release. Every index in the reply comes from the revision at
 // which that release became stable, so clients also see an undo as a change.
 func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
+	// meta receives the staleness and leader status of the channel's read, which the reply's headers report.
 	var meta client.Standing
 	// With ?stale, find uses the member's local state, unless that is older than the client's index.
 	find := func() (*client.Channel, error) {
@@ -43,6 +44,8 @@ func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 	// Block while the client already has the stable release.
 	for err == nil && channel.StableSince+1 == q.index && time.Now().Before(q.deadline) {
 		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitStable(ctx, q, channel) })
+		// Only an *httpError ends the request. After a change, a timeout or another error, read the channel
+		// again.
 		if _, refused := errors.AsType[*httpError](waitErr); refused {
 			return nil, waitErr
 		}
@@ -55,7 +58,8 @@ func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 	found, err := a.read(ctx, q, client.ReadOptions{MinRevision: channel.StableSince})
 	moved := errors.Is(err, client.CodeNoRelease)
 	if err == nil && len(channel.Policy.Approvers) > 0 {
-		// Once the channel has moved on, unapproved content can take the release's name.
+		// The release was read by its name, and names can be reused. If the channel has moved on meanwhile, the
+		// name may now belong to content that nobody approved. So check that the channel hasn't moved.
 		var latest *client.Channel
 		latest, err = a.findChannel(ctx, q, client.ReadOptions{MinRevision: channel.Revision})
 		moved = err == nil && latest.StableSince != channel.StableSince
@@ -70,12 +74,14 @@ func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 	return found.reply(q, q.stableIndex), nil
 }
 
-// findChannel looks for the channel under each folder of the path, deepest first. The caller's permissions may
-// cover only the channel's prefix, which the adapter doesn't know.
+// findChannel returns the channel that --channel names. Listing channels needs the read permission on a prefix,
+// and the caller may have it only on the channel's own prefix, which the adapter doesn't know. So findChannel
+// tries each folder of the path, deepest first: for app/db/url, it tries app/db/, app/ and the whole namespace.
 func (a *Adapter) findChannel(ctx context.Context, q *request, readOpts client.ReadOptions) (*client.Channel, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()
 	folder := q.key
+	// Clients list app/db without a slash, so try that as a folder too.
 	if q.isList && !q.isFolder() && !strings.HasSuffix(folder, ".") {
 		folder += "/"
 	}
@@ -133,7 +139,7 @@ func (a *Adapter) pollStable(ctx context.Context, q *request, lastSeen *client.C
 			return err
 		}
 		// Release the memory that this poll's response was charged for.
-		if err := q.reserve(0); err != nil {
+		if err := q.setBufferedBytes(0); err != nil {
 			return err
 		}
 	}

@@ -67,7 +67,7 @@ func (a *Adapter) read(ctx context.Context, q *request, o client.ReadOptions) (*
 	if len(found.body) > replyBytesMax {
 		return nil, errReplyTooLarge
 	}
-	return found, q.reserve(len(found.body))
+	return found, q.setBufferedBytes(len(found.body))
 }
 
 // readKeys reads the key or prefix, and encodes it as the request asks: as names (?keys), as one bare value
@@ -98,6 +98,7 @@ func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions
 		found.newestRevision = max(found.newestRevision, entry.Revision)
 		// A Consul index is a revision plus one, because clients don't block on index 0.
 		pairs[i] = pair{Key: q.nameOf(entry.Key), CreateIndex: entry.CreateRevision + 1, ModifyIndex: entry.Revision + 1}
+		// In a read of a channel, all keys get the index at which their release became stable.
 		if q.stableIndex != 0 {
 			pairs[i].CreateIndex, pairs[i].ModifyIndex = q.stableIndex, q.stableIndex
 		}
@@ -130,7 +131,8 @@ func (a *Adapter) readEntries(ctx context.Context, q *request, o client.ReadOpti
 	return batch.Results[0].Entries, nil
 }
 
-// readNames lists the keys, each cut after the first separator that follows the path.
+// readNames lists the keys, each cut after the first separator that follows the path. With the path pay/ and the
+// separator /, the keys pay/db/url and pay/db/user give the single name pay/db/.
 func (a *Adapter) readNames(ctx context.Context, q *request, o client.ReadOptions, found *snapshot) (err error) {
 	var names []string
 	size, separator := 0, q.query.Get("separator")
@@ -149,7 +151,7 @@ func (a *Adapter) readNames(ctx context.Context, q *request, o client.ReadOption
 		if size > replyBytesMax {
 			return errReplyTooLarge
 		}
-		if err := q.reserve(size); err != nil {
+		if err := q.setBufferedBytes(size); err != nil {
 			return err
 		}
 	}

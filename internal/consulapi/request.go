@@ -130,7 +130,8 @@ func (q *request) setPath(path string) error {
 	q.segment, q.key, _ = strings.Cut(q.root+path, "/")
 	var dotted bool
 	q.namespace, q.release, dotted = strings.Cut(q.segment, ".")
-	// Clients test their connection with one segment, and expect 404.
+	// Some clients test their connection by reading an arbitrary name without a slash, and expect 404. So such a
+	// path needn't be a valid namespace.
 	isProbe := q.namespace != "" && q.root == "" && path == q.segment && !q.isList
 	if (!isProbe && !namespaceName.MatchString(q.namespace)) || (dotted && q.release == "") {
 		return invalid("path %.100q doesn't start with a namespace, which is a DNS label in lower case; "+
@@ -154,12 +155,14 @@ func (q *request) isFolder() bool { return q.key == "" || strings.HasSuffix(q.ke
 // nameOf returns a key as the caller names it.
 func (q *request) nameOf(key string) string { return strings.TrimPrefix(q.segment+"/"+key, q.root) }
 
-// narrowToFolder appends a slash to a list's prefix if the store refused the prefix with err, and reports
-// whether it did, so that the caller can retry. Clients list pay/db without a slash. But an access rule or
-// release for db/ doesn't cover the prefix db, which also matches keys under a sensitive db-secrets/.
+// narrowToFolder appends a slash to a list's prefix if the store refused the prefix with err. It reports whether
+// it did, so that the caller can retry.
+//
+// Clients list pay/db when they mean the folder db/. But the prefix db also matches db-secrets/, so an access
+// rule or a release that covers only db/ makes the store refuse it.
 func (q *request) narrowToFolder(err error) bool {
 	denied := errors.Is(err, client.CodeForbidden) || errors.Is(err, client.CodeUnauthenticated)
-	// Only two errors qualify: a denial, and CodeInvalid in a read of a release.
+	// An access rule refuses the prefix with a denial, and a release with CodeInvalid. No other error qualifies.
 	if !q.isList || q.isFolder() || (!denied && (q.release == "" || !errors.Is(err, client.CodeInvalid))) {
 		return false
 	}

@@ -28,13 +28,13 @@ type caller struct {
 
 type callerKey struct{}
 
-// reserve sets the number of bytes that the request buffers. It cancels the request if that exceeds the limit
+// setBufferedBytes sets the number of bytes that the request buffers. It cancels the request if that exceeds the limit
 // for all requests.
-func (c *caller) reserve(bytes int) error {
+func (c *caller) setBufferedBytes(bytes int) error {
 	return c.charge(int64(bytes) - c.reserved.Swap(int64(bytes)))
 }
 
-func (c *caller) release() { c.buffered.Add(-c.reserved.Swap(0)) }
+func (c *caller) releaseBuffered() { c.buffered.Add(-c.reserved.Swap(0)) }
 
 // charge adds bytes, which may be negative, to the total. It cancels the request if an increase exceeds
 // bufferedBytesMax.
@@ -42,7 +42,7 @@ func (c *caller) charge(bytes int64) error {
 	if c.buffered.Add(bytes) <= bufferedBytesMax || bytes <= 0 {
 		return nil
 	}
-	c.release() // Release at once, so that the other requests can finish.
+	c.releaseBuffered() // Release at once, so that the other requests can finish.
 	c.cancel(errBusy)
 	return errBusy
 }

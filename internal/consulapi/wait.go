@@ -17,14 +17,14 @@ const (
 	waitingMax = 4096
 	// replayMax is the number of revisions that a blocking query searches for a deletion.
 	replayMax = 10_000
-	// unverifiedWait limits a wait on an index that history can't verify. Waiting at all keeps clients that
-	// resend an old index from polling in a tight loop.
+	// unverifiedWait limits the wait if the client's index is too old for history to show whether a key was
+	// deleted since. Answering at once would make a client that resends such an index poll in a tight loop.
 	unverifiedWait = 5 * time.Second
 	// retryDelay is the delay after a failed wait.
 	retryDelay = 250 * time.Millisecond
 	// watchMax is how long a watch lasts before the prefix is read again.
 	watchMax = 30 * time.Second
-	// failedPollsMax is the number of failed polls after which a stale request assumes a lost quorum.
+	// failedPollsMax is the number of failed polls after which a request with ?stale assumes a lost quorum.
 	failedPollsMax = 2
 )
 
@@ -39,9 +39,11 @@ var (
 
 // get serves a read, which blocks if it has an index.
 func (a *Adapter) get(ctx context.Context, q *request) (*reply, error) {
+	// With --channel, read its stable release, unless the path names a release itself, or can match no key.
 	if a.options.Channel != "" && q.release == "" && (q.isList || !q.isFolder()) {
 		return a.getStable(ctx, q)
 	}
+	// The read must be at least as new as the client's last reply. An index of 0 means that there was none.
 	found, err := a.readAtLeast(ctx, q, max(q.index, 1)-1)
 	if err != nil {
 		return nil, err
@@ -65,7 +67,8 @@ func (a *Adapter) readAtLeast(ctx context.Context, q *request, revision uint64) 
 }
 
 // index returns the reply's X-Consul-Index. That is a single key's own index if it is newer than the client's
-// index, and otherwise the store's index.
+// index. Otherwise it is the store's index (standing.Revision is the store's revision), because a deletion
+// changes the result without leaving a newer key.
 func (s *snapshot) index(q *request) uint64 {
 	if !q.isList && s.newestRevision != 0 && s.newestRevision >= q.index {
 		return s.newestRevision + 1
@@ -74,7 +77,8 @@ func (s *snapshot) index(q *request) uint64 {
 }
 
 // block serves a blocking query. It responds when the keys differ from their state at revision seen, which is
-// the client's index minus one. The first rule that applies decides:
+// the client's index minus one. found shows a later write as a newer key, but only history shows a later
+// deletion. The first rule that applies decides:
 //
 //  1. The store is behind seen, or a key is newer: answer now.
 //  2. The result can't change, or the single key was written at seen: wait from now.
@@ -98,7 +102,9 @@ func (a *Adapter) block(ctx context.Context, q *request, found *snapshot) (*repl
 		if _, refused := errors.AsType[*httpError](waitErr); refused {
 			return nil, waitErr
 		}
-		// After a failure, this read moves to another member, loads a rotated token, or fails too.
+		// After a change, read linearizably, so that the reply includes it. After a timeout or failure, the
+		// request's own consistency is enough. That read also moves to another member or loads a rotated token,
+		// if needed.
 		var err error
 		if waitErr == nil {
 			found, err = a.read(ctx, q, client.ReadOptions{})
@@ -116,7 +122,7 @@ func (a *Adapter) block(ctx context.Context, q *request, found *snapshot) (*repl
 		if timedOut || waitErr == nil {
 			break
 		}
-		// After any other failure, the next wait covers the same revisions.
+		// The wait failed, so wait again for the same revisions. If history no longer has them, rule 4 applies.
 		verified = verified && !errors.Is(waitErr, client.CodePruned)
 	}
 	return found.reply(q, found.index(q)), nil
@@ -130,7 +136,7 @@ func (a *Adapter) wait(ctx context.Context, q *request, await func(context.Conte
 	if a.waiting.Add(1) > waitingMax {
 		return errTooManyWaiting
 	}
-	if err := q.reserve(0); err != nil { // A waiting request holds no part of the memory budget.
+	if err := q.setBufferedBytes(0); err != nil { // A waiting request holds no part of the memory budget.
 		return err
 	}
 	waitCtx, cancel := context.WithDeadline(ctx, q.deadline)
@@ -138,6 +144,8 @@ func (a *Adapter) wait(ctx context.Context, q *request, await func(context.Conte
 	defer context.AfterFunc(a.stopping, cancel)()
 	err := await(waitCtx)
 	if failure, ok := errors.AsType[*client.Error](err); ok && waitCtx.Err() == nil {
+		// The caller reads again before its next wait. It can continue without pruned history, and a lasting
+		// denial fails that read. So neither error ends the request here.
 		recovers := failure.Retryable || failure.Code == client.CodePruned || failure.Code == client.CodeForbidden
 		if !recovers || failure.Code == client.CodeTooManyWatchers {
 			return toHTTPError(ctx, err)
@@ -154,6 +162,7 @@ func (a *Adapter) wait(ctx context.Context, q *request, await func(context.Conte
 		return nil
 	case a.stopping.Err() != nil:
 		return errStopping
+	// A timeout tells the caller that nothing has changed, which pruned history can't show.
 	case waitCtx.Err() != nil && !errors.Is(err, client.CodePruned):
 		return errTimeout
 	}
@@ -182,8 +191,9 @@ func (a *Adapter) awaitChange(ctx context.Context, q *request, found *snapshot, 
 	})
 }
 
-// awaitPrefix watches for at most watchMax, because a member up to 0.5.0 that is cut off from the
-// leader keeps sending bookmarks. The caller's next read then moves to another member.
+// awaitPrefix returns nil when a key under the prefix has changed after since. A member of 0.5.0 or older that
+// is cut off from the leader keeps its watches open, although it sees no changes. So awaitPrefix returns
+// errWatchEnded after watchMax, and the caller's next read moves to another member.
 func (a *Adapter) awaitPrefix(ctx context.Context, q *request, since uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, watchMax)
 	defer cancel()
@@ -199,17 +209,19 @@ func (a *Adapter) awaitPrefix(ctx context.Context, q *request, since uint64) err
 		if err != nil || event.Kind == client.EventChange {
 			return err
 		}
-		if err := q.reserve(0); err != nil { // Release the memory that this event was charged for.
+		if err := q.setBufferedBytes(0); err != nil { // Release the memory that this event was charged for.
 			return err
 		}
 	}
 	return errWatchEnded
 }
 
-// poll runs await with linearizable reads, because a partitioned member would never end a wait with weaker
-// consistency. A request with ?stale needs no quorum, and falls back to a local read after a failed poll. After
-// repeated failures, it waits for watchMax at any member that has the revision, which puts less load on a
-// cluster without a quorum.
+// poll runs await once, and chooses its consistency. It is normally linearizable, because a member that is cut
+// off from the leader would otherwise wait without ever seeing a change.
+//
+// A request with ?stale must also work without a quorum, where every linearizable poll fails. After
+// failedPollsMax failures, it therefore waits for watchMax at any member that has the revision, instead of
+// loading the cluster with retries.
 func (q *request) poll(
 	ctx context.Context, revision uint64, await func(context.Context, client.ReadOptions) error,
 ) error {

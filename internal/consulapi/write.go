@@ -76,7 +76,7 @@ func (a *Adapter) write(ctx context.Context, r *http.Request, q *request) (*repl
 func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64) error {
 	o := client.PutOptions{Type: exchange.GuessType(q.key, value), IdempotencyKey: client.NewIdempotencyKey()}
 	switch {
-	case cas == 1: // Revision 0 wrote no key.
+	case cas == 1: // This asks for a key that was written at revision 0, and there is none.
 		return client.ErrChanged
 	case cas > 1:
 		o.IfRevision = cas - 1
@@ -87,7 +87,8 @@ func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64)
 	if err == nil {
 		o.Type = old.Type
 		if bytes.Equal(old.Value, value) && (o.IfRevision == 0 || o.IfRevision == old.Revision) {
-			o.DryRun, o.IdempotencyKey = true, "" // The nodes still check the caller's permissions and cas.
+			// A dry run writes nothing, but still checks the caller's permissions and cas.
+			o.DryRun, o.IdempotencyKey = true, ""
 		}
 	} else if !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.CodeForbidden) {
 		return err
@@ -98,7 +99,8 @@ func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64)
 
 // deleteKey deletes one key. It succeeds for a missing key, even with cas.
 func (a *Adapter) deleteKey(ctx context.Context, q *request, cas uint64) error {
-	// The cas values 0 and 1 match no existing key. Without cas, IfRevision is 0, which sets no condition.
+	// Try the deletion unless cas is 0 or 1, which match no existing key. Without cas, IfRevision is 0, which
+	// sets no condition.
 	if !q.query.Has("cas") || cas > 1 {
 		o := client.DeleteOptions{IfRevision: max(cas, 1) - 1, IdempotencyKey: client.NewIdempotencyKey()}
 		_, err := a.store.Delete(ctx, q.namespace, q.key, o)
@@ -109,8 +111,8 @@ func (a *Adapter) deleteKey(ctx context.Context, q *request, cas uint64) error {
 			return err
 		}
 	}
-	// cas doesn't match, which is a failure only if the key exists. This transaction tests that, and changes
-	// nothing.
+	// cas doesn't match, which is a failure only if the key exists. This transaction deletes the key only if it
+	// is absent. So it changes nothing, and returns ErrChanged if the key exists.
 	_, err := a.store.Txn(ctx, client.Txn{
 		Namespace: q.namespace, IdempotencyKey: client.NewIdempotencyKey(),
 		If: []client.Condition{{Key: q.key, Exists: new(false)}}, Then: []client.Operation{{Op: client.OpDelete, Key: q.key}},
@@ -127,6 +129,7 @@ func (a *Adapter) deletePrefix(ctx context.Context, q *request) error {
 	for range 1 + deleteRetries {
 		txn := client.Txn{Namespace: q.namespace, IdempotencyKey: client.NewIdempotencyKey()}
 		for entry, err := range a.store.Entries(ctx, q.namespace, client.ListOptions{Prefix: q.key}) {
+			// The caller may have rights on db/, but not on the prefix db. Start again with the slash.
 			if q.narrowToFolder(err) {
 				return a.deletePrefix(ctx, q)
 			}

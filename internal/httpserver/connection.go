@@ -19,10 +19,11 @@ type limitedConnection struct {
 	// handshaking is set on a TLS connection until the server's first write, which follows the costly part of
 	// the handshake.
 	handshaking atomic.Bool
-	// permit releases the semaphore permit that the connection holds, if any.
+	// permit releases the semaphore permit that the connection holds, if any. Permits limit how many connections
+	// compute a handshake, or return to the server, at a time.
 	permit atomic.Pointer[func()]
-	// readNow starts the pending read of a detached connection, so that the read notices a Close or its
-	// deadline.
+	// readNow is for a detached connection, which waits outside net/http (see Detach), and may not read until
+	// input arrives. readNow starts that read early, so that it notices a Close or its deadline.
 	readNow atomic.Pointer[func()]
 	// reads and writes apply the deadlines lazily, and track the operations in flight.
 	reads, writes deadline
@@ -35,12 +36,12 @@ type limitedConnection struct {
 	//
 	// counted is set while the connection is in Connections.open.
 	counted bool
-	// admitted is when the connection's firstRequestGrace began.
-	admitted time.Time
+	// admittedAt is when the connection's firstRequestGrace began.
+	admittedAt time.Time
 	// detached is set while the connection is outside its server (see Detach). returned is set once it has come
 	// back.
 	detached, returned bool
-	// arriving is set while Connections.arriving counts it.
+	// arriving is set on a TLS connection from its first byte until its first request ends or is detached.
 	arriving bool
 	// list and element locate the connection in one of the idle lists. element is nil if it is in none.
 	list    *list.List

@@ -29,8 +29,9 @@ const DetachedPerServed = 3
 // request. If none can be evicted, one connection waits here and further connections wait in the kernel's
 // backlog.
 //
-// No connection is evicted if only TLS handshakes have used up the budget. Those clients are probably
-// reconnecting readers whose requests will soon be detached, and evicting them would repeat the handshakes.
+// A connection is arriving from its TLS handshake to the end of its first request. Many arriving connections are
+// probably clients that reconnect for long polls, which will soon be detached and need less memory. Evictions
+// would only cause more handshakes, so a new connection waits if that saving would make room for it.
 type Connections struct {
 	// limit is the maximum number of connections, and budget is their maximum total weight. A detached
 	// connection weighs 1, and any other weighs DetachedPerServed.
@@ -65,8 +66,8 @@ type Connections struct {
 // NewConnections returns a limiter that allows limit connections.
 func NewConnections(limit int) *Connections { return NewConnectionsWithin(limit, limit) }
 
-// NewConnectionsWithin is like NewConnections, but also limits memory: all connections together may weigh as
-// much as served connections that aren't detached.
+// NewConnectionsWithin is like NewConnections, but also limits memory. served is how many connections fit in
+// net/http. DetachedPerServed times as many fit while they are detached.
 func NewConnectionsWithin(limit, served int) *Connections {
 	return &Connections{
 		limit: limit, budget: served * DetachedPerServed, open: map[*limitedConnection]struct{}{},
@@ -165,7 +166,7 @@ func (c *Connections) markIdle(lc *limitedConnection) {
 	case lc.detached:
 		c.moveToBack(lc, &c.idleDetached)
 	case lc.counted && lc.returned: // A long-polling client will ask again soon, so renew its grace period.
-		lc.admitted = time.Now()
+		lc.admittedAt = time.Now()
 		c.moveToBack(lc, &c.fresh)
 	case lc.counted:
 		c.moveToBack(lc, &c.idle)
@@ -178,7 +179,7 @@ func (c *Connections) markIdle(lc *limitedConnection) {
 func (c *Connections) oldestEvictable() (lc *limitedConnection, retryAfter time.Duration) {
 	idle, fresh := oldestIdle(&c.idle), oldestIdle(&c.fresh)
 	if fresh != nil {
-		retryAfter = firstRequestGrace - time.Since(fresh.admitted)
+		retryAfter = firstRequestGrace - time.Since(fresh.admittedAt)
 		if retryAfter <= 0 && (idle == nil || fresh.idleOrder < idle.idleOrder) {
 			return fresh, 0
 		}
@@ -258,8 +259,9 @@ func (c *Connections) admit(lc *limitedConnection) (
 ) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if !lc.counted && !lc.admitted.IsZero() {
-		return nil, nil, 0 // It was closed while detached. The server's next read fails.
+	// A connection that was admitted before, but is no longer counted, was closed while it was detached.
+	if !lc.counted && !lc.admittedAt.IsZero() {
+		return nil, nil, 0 // It needs no slot, because the server's next read fails.
 	}
 	for !c.hasRoomFor(lc, c.weight()) {
 		victim, graceLeft := c.chooseVictim(lc)
@@ -276,7 +278,7 @@ func (c *Connections) admit(lc *limitedConnection) (
 	lc.returned = lc.detached
 	// A returning connection is still counted as detached, so remove it before counting it again.
 	c.removeLocked(lc)
-	lc.counted, lc.admitted = true, time.Now()
+	lc.counted, lc.admittedAt = true, time.Now()
 	lc.busy.Store(false)
 	c.open[lc] = struct{}{}
 	c.moveToBack(lc, &c.fresh)
@@ -290,7 +292,9 @@ func (c *Connections) chooseVictim(lc *limitedConnection) (victim *limitedConnec
 		return nil, 0
 	}
 	victim, retryAfter = c.oldestEvictable()
-	if victim == nil && !lc.detached { // A returning connection waits instead: the others will return soon too.
+	// Only a new connection may evict an idle detached one. A returning connection waits instead, because the
+	// other detached connections will return soon too.
+	if victim == nil && !lc.detached {
 		victim = oldestIdle(&c.idleDetached)
 	}
 	return victim, retryAfter
@@ -299,7 +303,9 @@ func (c *Connections) chooseVictim(lc *limitedConnection) (victim *limitedConnec
 // hasRoomFor reports whether lc can be admitted, given the total weight of the open connections.
 func (c *Connections) hasRoomFor(lc *limitedConnection, weight int) bool {
 	if lc.detached {
-		// A few may always return. Otherwise, detached connections that all have a request would deadlock.
+		// lc already weighs 1, and will weigh DetachedPerServed. If detached connections filled the budget and
+		// all had a request, none could ever return. So allow burstPermits served connections regardless of the
+		// budget.
 		return weight-1+DetachedPerServed <= c.budget || len(c.open)-c.detached < burstPermits
 	}
 	return len(c.open) < c.limit && weight+DetachedPerServed <= c.budget

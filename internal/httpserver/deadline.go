@@ -35,7 +35,7 @@ func (d *deadline) change(t time.Time) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.wanted = t
-	d.release()
+	d.endDelay()
 	if d.inFlight == 0 {
 		return nil
 	}
@@ -56,7 +56,7 @@ func (d *deadline) delay() {
 		d.timer = time.AfterFunc(maxDelay, func() {
 			d.mu.Lock()
 			defer d.mu.Unlock()
-			d.release()
+			d.endDelay()
 		})
 	} else {
 		d.timer.Reset(maxDelay)
@@ -65,8 +65,8 @@ func (d *deadline) delay() {
 	<-d.released
 }
 
-// release ends the current delay, if any. The caller holds mu.
-func (d *deadline) release() {
+// endDelay ends the current delay, if any. The caller holds mu.
+func (d *deadline) endDelay() {
 	if d.delaying {
 		d.delaying = false
 		d.timer.Stop()
@@ -86,8 +86,8 @@ func (d *deadline) begin() error {
 			return os.ErrDeadlineExceeded
 		}
 	}
-	// "No deadline" is the zero time. Sub saturates if only one side is zero, so such a change is always
-	// applied.
+	// early is how much too soon the applied deadline would fire, and is negative if it would fire too late. "No
+	// deadline" is the zero time. Sub saturates if only one side is zero, so such a change is always applied.
 	if early := d.wanted.Sub(d.applied); early < 0 || early > left/8 {
 		if err := d.apply(); err != nil {
 			return err

@@ -53,6 +53,7 @@ func Detach(w http.ResponseWriter, r *http.Request) *Detached {
 		d.unread = append(d.unread, early...)
 	}
 	d.conn = conn
+	// A connection that has just returned to the server holds a permit that paces such returns.
 	lc.releasePermit()
 	lc.connections.markDetached(lc)
 	if _, secure := conn.(*tls.Conn); secure && len(d.unread) == 0 {
@@ -65,6 +66,7 @@ func Detach(w http.ResponseWriter, r *http.Request) *Detached {
 	if len(d.unread) > 0 {
 		d.pending.Add(-1) // The input has already arrived.
 	} else {
+		// Run awaitInput when the socket has input. readNow lets Close and the idle timer run it earlier.
 		lc.readNow.Store(new(whenReadable(lc.Conn, d.awaitInput)))
 	}
 	return d
@@ -86,8 +88,9 @@ func observerOf(w http.ResponseWriter) func(int) {
 // Context ends when the client has closed the connection, and after Finish or Abort.
 func (d *Detached) Context() context.Context { return d.ctx }
 
-// Wake waits for a permit to work on the request, so that one change doesn't give every detached request a deep
-// stack at once. The caller calls release when it waits again or has replied.
+// Wake waits for a permit to work on the request. One change can wake all detached requests, and each needs a
+// deep stack while it works, so only a few may work at a time. The caller calls release when it waits again or
+// has replied.
 func (d *Detached) Wake() (release func()) { return d.limited.connections.waking.acquire() }
 
 // Write implements http.ResponseWriter.
@@ -117,8 +120,8 @@ func (d *Detached) Finish() {
 		d.Abort()
 		return
 	}
-	// A deadline affects only a running read. The timer starts the read, which then fails and closes the
-	// connection.
+	// The read deadline above affects only a running read, and an idle connection may have none. So the timer
+	// starts the read, which then fails and closes the connection.
 	d.idleTimer = time.AfterFunc(idleTimeout, d.limited.startRead)
 	if d.pending.Add(-1) == 0 {
 		go d.resume()

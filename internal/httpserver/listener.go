@@ -58,8 +58,8 @@ type limitedListener struct {
 // Accept accepts a connection and waits until it has a slot.
 func (l *limitedListener) Accept() (net.Conn, error) {
 	if l.secure {
-		// Acquire and release a permit: while handshakes queue, further clients stay in the kernel's backlog,
-		// where they cost less.
+		// Wait until a TLS handshake could run, by acquiring a permit and releasing it at once. Meanwhile
+		// further clients stay in the kernel's backlog, where they cost less than accepted connections.
 		l.connections.handshakes.acquire()()
 	}
 	conn, err := l.Listener.Accept()

@@ -55,9 +55,9 @@ func (c *Connections) ShedSlow() int {
 	return reset(slow[:(len(slow)+1)/2])
 }
 
-// beginDetachedWrite delays a detached connection's write, for up to 2 s, while too many others are blocked.
-// Meanwhile it resets slow connections. If all detached connections filled their send buffers, they would exceed
-// the memory limit. The caller decrements sendingDetached after the write.
+// beginDetachedWrite counts a detached connection's write in sendingDetached, which the caller decrements
+// afterwards. Each blocked write fills a send buffer, and all of them together would exceed the memory limit. So
+// while too many writes are in progress, it first waits for up to 2 s, and resets slow connections.
 func (c *Connections) beginDetachedWrite() {
 	const interval = slowAfter / 5
 	// budget/DetachedPerServed is the number of connections that net/http may hold. Half as many writes may
@@ -74,8 +74,8 @@ func (c *Connections) beginDetachedWrite() {
 	c.sendingDetached.Add(1)
 }
 
-// ShedAny resets the oldest quarter of the connections, and returns their number.
-// It always keeps a quarter of the number that the servers may hold.
+// ShedAny resets the oldest quarter of the connections, and returns their number. It never leaves fewer than a
+// quarter of the connections that net/http may hold.
 func (c *Connections) ShedAny() int {
 	all := c.oldestFirst(func(*limitedConnection) bool { return true })
 	return reset(all[:max(0, min(len(all)/4, len(all)-c.budget/DetachedPerServed/4))])

@@ -63,7 +63,8 @@ type State struct {
 	CAs []Pair
 	// Leaves are the certificates, by the names of their holders.
 	Leaves map[string]Pair
-	// Trust is used by Follow and Resume. Next ignores it and returns none.
+	// Trust is set only while the user supplies the CA (see Follow), or during the return from such a CA. Next
+	// ignores it and returns none.
 	Trust Trust
 }
 
@@ -92,10 +93,12 @@ func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (Sta
 	if err != nil {
 		return State{}, err
 	}
+	// Stop trusting a CA that has expired, or that isn't valid yet although a renewal was just requested.
 	trusted := slices.DeleteFunc(cas, func(a *CA) bool {
 		return now.After(a.NotAfter()) || p.isForcedBeforeValid(now, a.certificate, p.RenewCAsBefore)
 	})
-	// A postdated CA stays in the bundle, but can't sign yet.
+	// Any other CA that isn't valid yet stays in the bundle. If it is postdated (see isPostdated), it doesn't
+	// sign.
 	usable := slices.DeleteFunc(slices.Clone(trusted), func(a *CA) bool {
 		return isPostdated(now, a.certificate, p.CALifetime)
 	})
@@ -118,6 +121,7 @@ func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (Sta
 		if leaf != nil && !isPostdated(now, leaf, p.LeafLifetime) && !p.needsRenewal(now, leaf, p.RenewLeavesBefore) &&
 			leaf.CheckSignatureFrom(signer.certificate) == nil && matchesRequest(leaf, wanted[name]) {
 			leaves[name] = state.Leaves[name]
+			// The first leaf replaces the initial value, now, which would otherwise always be the latest.
 			lastIssued = latest(lastIssued, p.issuedAt(leaf), len(leaves) == 1)
 			continue
 		}
@@ -165,8 +169,9 @@ func (p Policy) isRenewalForced(now time.Time, c *x509.Certificate, requestedAt 
 	return !requestedAt.After(now) && p.issuedAt(c).Before(requestedAt.Truncate(time.Second))
 }
 
-// isForcedBeforeValid reports whether c isn't valid yet, and a renewal was requested within the last Overlap.
-// Such a recent request confirms the local clock, so the issuer's clock must have been ahead.
+// isForcedBeforeValid reports whether c isn't valid yet, and a renewal was requested within the last Overlap. If
+// c isn't valid yet, either its issuer's clock was ahead, or the local clock is behind. A request whose time is
+// just before now shows that the local clock is right, so c can safely be replaced.
 func (p Policy) isForcedBeforeValid(now time.Time, c *x509.Certificate, requestedAt time.Time) bool {
 	return now.Before(c.NotBefore) && !requestedAt.After(now) && now.Sub(requestedAt) < p.Overlap
 }

@@ -33,6 +33,7 @@ func (s *Store) RequestingConfig(other *Store) *tls.Config {
 	baseConfigFor := outer.GetConfigForClient
 	outer.GetConfigForClient = func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		next := cachedConfig{own: s.Current()}
+		// Without another store, use s twice. The pool ignores duplicates.
 		next.other = next.own
 		if other != nil {
 			next.other = other.Current()

@@ -15,8 +15,9 @@ import (
 type Options struct {
 	// Dir is the directory with the files.
 	Dir string
-	// RequireCAs makes the CA bundle mandatory. Even without it, Reload refuses the removal of a bundle, unless
-	// CAsUnused says that no handshake verifies peers against the bundle.
+	// RequireCAs makes the CA bundle mandatory. Without it, the bundle is optional at first, but Reload refuses
+	// its later removal.
+	// CAsUnused allows that removal. Set it if no handshake verifies peers against the bundle.
 	RequireCAs, CAsUnused bool
 	// Usages lists the extended key usages that the certificate must allow: server or client authentication.
 	Usages []x509.ExtKeyUsage

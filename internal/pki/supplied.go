@@ -25,14 +25,15 @@ type Trust struct {
 	Since time.Time
 }
 
-// Follow is like Next, for a supplied CA. It never needs an earlier CA's key.
+// Follow returns the state after all renewals that are due at now, for a CA that the user supplies. wanted lists
+// the required leaf certificates by holder. Follow never needs an earlier CA's key.
 //
 // A new CA joins the bundle at once. Certificates of an earlier CA stay in use for Overlap, or for half of their
 // remaining lifetime if that is shorter. One more Overlap after their replacement, the earlier CA leaves the
 // bundle.
 //
-// The bundle holds the CA itself, even if it is an intermediate: its root may sign
-// for others. Certificates then carry the chain, for clients that trust only the root.
+// The bundle holds the supplied CA itself, even if it is an intermediate. Its root may sign for other parties,
+// which the cluster must not trust. Each leaf then carries the chain, for clients that trust only the root.
 func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[string]Request) (State, error) {
 	ca, chain, err := parseSuppliedCA(supplied, now)
 	if err != nil {
@@ -43,6 +44,7 @@ func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[str
 	})
 	next := State{Leaves: map[string]Pair{}, Trust: Trust{Since: state.Trust.Since}}
 	if known := slices.ContainsFunc(trusted, ca.certificate.Equal); !known {
+		// Add the new CA, and drop the oldest CAs beyond maxTrustedCAs.
 		trusted, next.Trust.Since = append(trusted[max(0, len(trusted)-maxTrustedCAs+1):], ca.certificate), time.Time{}
 	}
 	// Start the overlap now if the CA is new, or if the recorded start lies in the future.
@@ -80,6 +82,8 @@ func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[str
 // Resume switches from a supplied CA back to a CA that the policy creates, in the same steps as Follow. Once the
 // result's Trust is zero, the caller goes back to calling Next.
 func (p Policy) Resume(now time.Time, state State, wanted map[string]Request) (State, error) {
+	// Create or renew only the policy's own CA, without leaves. Then rotate to it as if the user had supplied
+	// it.
 	own, err := p.Next(now, State{CAs: state.CAs}, nil)
 	if err != nil {
 		return State{}, err
@@ -90,6 +94,7 @@ func (p Policy) Resume(now time.Time, state State, wanted map[string]Request) (S
 		return State{}, err
 	}
 	next.CAs = own.CAs
+	// The rotation is over once the bundle holds only that CA.
 	if bytes.Equal(next.Trust.Bundle, newest.Certificate) {
 		next.Trust = Trust{}
 	}
@@ -105,10 +110,14 @@ func (p Policy) staysInUse(
 	}
 	switch {
 	case isPostdated(now, leaf, p.LeafLifetime), p.isForcedBeforeValid(now, leaf, p.RenewLeavesBefore):
+		// The leaf isn't valid yet, because its issuer's clock was ahead.
 		return false
-	case !signedBy(ca.certificate): // It is from an earlier CA; see Follow.
+	case !signedBy(ca.certificate):
+		// The leaf is from an earlier CA. Keep it while that CA is trusted, so that all holders can load the new
+		// bundle first, but replace it well before it expires.
 		return slices.ContainsFunc(trusted, signedBy) && now.Sub(since) < min(p.Overlap, leaf.NotAfter.Sub(since)/2)
-	case leaf.NotAfter.Equal(ca.NotAfter()): // A new certificate would last no longer.
+	case leaf.NotAfter.Equal(ca.NotAfter()):
+		// No leaf outlasts its CA, so a renewal wouldn't extend this leaf. Renew it only on request.
 		return !p.isRenewalForced(now, leaf, p.RenewLeavesBefore)
 	}
 	return !p.needsRenewal(now, leaf, p.RenewLeavesBefore)

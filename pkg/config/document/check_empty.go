@@ -42,7 +42,7 @@ func Empties(before, after Part) bool { return IsEmptyFile(after) && HasFields(b
 func hasJSONContent(text []byte) bool {
 	for {
 		text = bytes.TrimLeft(text, blanks+"{}")
-		comment := commentBytes(text)
+		comment := commentLength(text)
 		if comment == 0 {
 			return len(text) > 0
 		}

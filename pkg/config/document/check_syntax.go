@@ -15,24 +15,30 @@ import (
 	"unicode/utf8"
 )
 
+// This file checks the syntax of a value. The checks differ because there are two parsers. Render embeds many keys
+// in one document, and accepts only strict JSON and the YAML that JSON can represent. RenderFile merges whole files.
+// It also accepts comments in JSON, YAML tags, TOML, properties and dotenv.
+
 // columnSearchBytes limits the YAML text that is parsed again to find an error's column.
 const columnSearchBytes = 32 << 10
 
-// CheckSyntax returns a *DecodeError if a value doesn't parse. It reads a JSON or YAML media
-// type as Render does, and any other value by its name, as RenderFile does.
+// CheckSyntax returns a *DecodeError if a value doesn't parse. It reads a JSON or YAML media type as Render
+// does, and any other value by its name, as RenderFile does. A value whose name implies no format either, such
+// as db/pool, always passes.
 func (w *Workspace) CheckSyntax(p Part) error {
 	valueSyntax := syntaxOf(p.MediaType)
 	if valueSyntax == syntaxOther {
 		if formatOf(p) == "" {
 			return nil
 		}
-		return w.newFile().parse(&p)
+		return w.newFileParser().parse(&p)
 	}
 	text, err := w.toUTF8(p.Value, p.MediaType)
 	if err != nil {
 		return err
 	}
-	return w.Run(decodeBytes(text, valueSyntax), func() error {
+	// Run reserves the estimated memory while it calls the function.
+	return w.Run(memoryToDecode(text, valueSyntax), func() error {
 		_, err := decodeText(text, p.MediaType)
 		decodeErr, ok := errors.AsType[*DecodeError](err)
 		switch {
@@ -54,12 +60,16 @@ func (w *Workspace) CheckFile(source Part) error {
 	return asRenderError(&source, w.checkAsFile(source))
 }
 
-// newFile returns a fileMerge that serves only to parse.
-func (w *Workspace) newFile() *fileMerge { return &fileMerge{workspace: w, warnings: new(warnings)} }
+// newFileParser returns a fileMerge that only parses. Its parse method appends each document of a value to its
+// sections. Its warnings are discarded.
+func (w *Workspace) newFileParser() *fileMerge {
+	return &fileMerge{workspace: w, warnings: new(warnings)}
+}
 
 // locateJSONError returns a JSON syntax error with the line and column of the first invalid character. It
 // returns any other error unchanged.
 func locateJSONError(decodeErr *DecodeError, text []byte) error {
+	// The first parse read tokens, and gave no exact offset. Unmarshal gives one.
 	syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
 	if !ok || !strings.HasPrefix(decodeErr.Reason, "invalid JSON") {
 		return decodeErr
@@ -82,8 +92,10 @@ func yamlColumn(text []byte, start, end int) int {
 	if end > columnSearchBytes {
 		return 0
 	}
-	whole := firstYAMLError(text[:end])
-	if errors.Is(whole, io.EOF) {
+	// An error io.EOF means that the text is valid up to the end of the line, so the line has no column to
+	// blame.
+	lineErr := firstYAMLError(text[:end])
+	if errors.Is(lineErr, io.EOF) {
 		return 0
 	}
 	// ends holds the end offset of each character in the line.
@@ -94,14 +106,14 @@ func yamlColumn(text []byte, start, end int) int {
 		}
 	}
 	return min(len(ends),
-		1+sort.Search(len(ends), func(i int) bool { return firstYAMLError(text[:ends[i]]).Error() == whole.Error() }))
+		1+sort.Search(len(ends), func(i int) bool { return firstYAMLError(text[:ends[i]]).Error() == lineErr.Error() }))
 }
 
 var pointerUnescapes = strings.NewReplacer("~1", "/", "~0", "~")
 
 // Lines returns the line of each violation in a value, or zeros if the value doesn't parse.
 func (w *Workspace) Lines(p Part, violations []Violation) []int {
-	lines, file := make([]int, len(violations)), w.newFile()
+	lines, file := make([]int, len(violations)), w.newFileParser()
 	if syntaxOf(p.MediaType) == syntaxOther || file.parse(&p) != nil || len(file.sections) != 1 {
 		return lines
 	}
@@ -109,7 +121,7 @@ func (w *Workspace) Lines(p Part, violations []Violation) []int {
 		at := file.sections[0].root
 		for _, token := range strings.Split(v.InstancePointer, "/")[1:] {
 			child := at.child(pointerUnescapes.Replace(token))
-			if child == nil { // A long pointer is clipped.
+			if child == nil { // A long pointer is truncated, so use the line of the deepest field found.
 				break
 			}
 			at = child
@@ -155,11 +167,12 @@ func (w *Workspace) Mistake(p Part) *DecodeError {
 // checkAsFile parses a value as RenderFile does. In YAML and properties it also refuses one of pastedSpaces
 // before or after a name, which is a syntax error in the other formats.
 func (w *Workspace) checkAsFile(p Part) error {
-	// SOPS wraps a format that it doesn't know in JSON.
+	// An encrypted file needn't have the syntax that its name implies. Tools such as age wrap the whole file in
+	// an envelope, and SOPS wraps a format that it doesn't know in JSON.
 	if hasEnvelope(p.Value) || (IsEncrypted(p.Value) && json.Valid(p.Value)) {
 		return nil
 	}
-	file := w.newFile()
+	file := w.newFileParser()
 	if err := file.parse(&p); err != nil {
 		return err
 	}
@@ -180,9 +193,11 @@ func AllowsComments(p Part) bool {
 	return formatOf(p) == JSON && !IsEmptyFile(p) && commentedJSON.MatchString(p.Key)
 }
 
-// CheckWrite returns a *DecodeError if the reader of a value couldn't parse it. A key that is named like a file
-// may use syntax that only its program understands, such as a YAML tag. Other keys are read in a render of their
-// folder, so they must pass CheckSyntax.
+// CheckWrite returns a *DecodeError if the likely reader of a value couldn't parse it.
+//
+// A key such as app.yaml reaches its program as a file, so it may use syntax that only the program understands,
+// such as a YAML tag. A key such as db/pool is read in a render of its folder, so it must pass the stricter
+// CheckSyntax. So must a file with a JSON media type, unless its program is known to accept comments.
 func (w *Workspace) CheckWrite(p Part) error {
 	isStrictJSON := IsJSON(p.MediaType) && !AllowsComments(p)
 	if formatByName(p.Key) == "" || isStrictJSON {
@@ -222,6 +237,7 @@ const warnPastedName = "a no-break space or an invisible character is part of th
 func (n *node) findPastedName() *node {
 	for _, child := range n.children {
 		visible := strings.Trim(child.name, pastedSpaces)
+		// Quotes around a YAML name show that the space is intended.
 		isQuoted := child.extra != nil && child.extra.key != nil && child.extra.key.Style != 0
 		if visible != "" && visible != child.name && !isQuoted {
 			return child
@@ -249,7 +265,7 @@ func (w *Workspace) checkPastedNames(p Part, warns *warnings) {
 	if syntaxOf(p.MediaType) == syntaxOther || !bytes.ContainsAny(p.Value, pastedSpaces) {
 		return
 	}
-	file := w.newFile()
+	file := w.newFileParser()
 	if file.parse(&p) != nil {
 		return // The render reports it.
 	}

@@ -41,9 +41,10 @@ func encodingOf(value []byte, mediaType string) (encoding.Encoding, []byte) {
 			return m.encoding, rest
 		}
 	}
-	// Distrust some labels if the value is valid UTF-8: some HTTP libraries label everything Latin-1, and JSON
-	// is UTF-8 by definition.
-	// NUL and ESC bytes suggest UTF-16 or ISO 2022, whose texts can pass as valid UTF-8.
+	// The declared charset is sometimes wrong. Some HTTP libraries label all text as Latin-1, which htmlindex
+	// maps to Windows1252, and JSON and YAML are normally UTF-8 whatever their label. In both cases, a value
+	// that is valid UTF-8 is read as UTF-8. JSON or YAML with a NUL or ESC byte is the exception: those bytes
+	// suggest UTF-16 or ISO 2022, whose texts can pass as valid UTF-8.
 	mayBeMislabelled := declared == charmap.Windows1252 || (structured && !bytes.ContainsAny(value, "\x00\x1b"))
 	if declared == unicode.UTF8 || (mayBeMislabelled && utf8.Valid(value)) {
 		return nil, value
@@ -58,7 +59,8 @@ func (w *Workspace) toUTF8(value []byte, mediaType string) ([]byte, error) {
 	if from == nil {
 		return value, nil
 	}
-	// One byte becomes at most three, and the growing buffer needs a multiple of that.
+	// Reserve memory for the result. One byte becomes at most three, and the growing buffer gets four times
+	// that.
 	err := w.Run(12*int64(len(value)), func() error {
 		if text, ok := transcode(from, encoded); ok {
 			value = text

@@ -43,8 +43,8 @@ func (d *yamlDecoder) stream(value []byte) (any, error) {
 	}
 }
 
-// documents returns the non-empty documents and the number of all documents.
-// They share one budget.
+// documents returns the non-empty documents, and a count that includes the empty ones. MaxNodes limits all
+// documents together.
 func (d *yamlDecoder) documents(value []byte) (documents []any, count int, err error) {
 	err = eachYAMLDocument(value, func(root *yaml.Node) error {
 		document, err := d.value(root.Content[0], 0)
@@ -83,11 +83,14 @@ func eachYAMLDocument(value []byte, visit func(root *yaml.Node) error) error {
 	}
 }
 
-// locateYAMLError returns a DecodeError with the line of a syntax error in the text that the parser has read. It
-// drops the library's message, which may quote the value. The library names the start of the enclosing block, so
-// a binary search finds the first line that gives the same error. The search parses at most 2 * MaxYAMLBytes,
-// and then names the closest line found.
+// locateYAMLError returns a DecodeError with the line of a syntax error. read is the text that the parser has
+// consumed.
+//
+// The library's message is dropped: it may quote the value, and it names the start of the enclosing block
+// instead of the faulty line. A binary search finds the shortest run of whole lines that gives the same error.
+// If the search would parse more than 2 * MaxYAMLBytes, it stops and names the closest line found.
 func locateYAMLError(read []byte, err error) error {
+	// read[:high] gives the error, and read[:low] doesn't.
 	low, high := 0, len(read)
 	for budget := 2 * MaxYAMLBytes; ; {
 		// start becomes the start of a line near the middle: the last before it, or else the first after it.
@@ -159,6 +162,7 @@ func (d *yamlDecoder) value(n *yaml.Node, depth int) (_ any, err error) {
 		if number, ok := v.(json.Number); ok && string(number) != n.Value {
 			d.respelled = true
 		}
+		// Style 0 means that the scalar has no quotes and no tag.
 		if d.ambiguousLine == 0 && n.Style == 0 && onlyYAML11.MatchString(n.Value) {
 			d.ambiguousLine = n.Line
 		}
@@ -279,7 +283,8 @@ func memberName(key *yaml.Node) (string, error) {
 func decodeScalar(n *yaml.Node) (any, error) {
 	switch n.ShortTag() {
 	case "!!str", "!!timestamp":
-		// The library takes a number beyond the range of a float64 for a string.
+		// The library tags a number beyond the range of a float64, such as 1e400, as a string. Without quotes,
+		// it is still a number.
 		if n.Style == 0 && yamlDecimal.MatchString(n.Value) {
 			return decodeDecimal(n)
 		}

@@ -88,7 +88,8 @@ func (e *SchemaError) WithoutNames() *SchemaError {
 	return hidden
 }
 
-// One reason quotes "=". WithoutNames rewords it first, so that it isn't masked like a quoted name.
+// Masking replaces quoted text, because a reason normally quotes only names. The reason noEquals quotes "="
+// instead, so WithoutNames first rewords it as noEqualsUnquoted.
 const noEquals, noEqualsUnquoted = `the line has no "="`, "the line has no equals sign"
 
 // namesInReasons are the ways in which the reason of a RenderError quotes a field's name.

@@ -14,10 +14,13 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
-// This file merges several files into one. A source is one input file, and a section is one document in it. A
-// later section has a higher rank, and wins. A tree is an archive of such merged files. A value such as
-// fixEncrypted is a correction that changes the output, so it applies only from its feature level on; below that
-// level, correctsOrWarns warns and returns false.
+// This file merges several files into one. A source is one input file, and a section is one document in it.
+// Later sections override earlier ones. A flat format, such as properties or dotenv, has one assignment per
+// field. Workspace.Run reserves the estimated memory of a step while the step runs.
+//
+// A value such as fixEncrypted is a correction that changes the output. All servers must render the same bytes
+// during an upgrade, so a correction applies only from its feature level on. Below that level, correctsOrWarns
+// warns and returns false.
 
 // MaxFileKeys is the number of keys that one render may name.
 const MaxFileKeys = 8
@@ -96,25 +99,29 @@ type fileMerge struct {
 	yamlBytes int
 	// keepsAliases parses a YAML alias as a string, and a merge key as an ordinary field. Only a revert sets it.
 	keepsAliases bool
-	// inTree is set for a file of RenderTree.
-	inTree bool
-	// validator checks the merged file against its schemas. The files of a tree share one.
+	// inArchive is set if the file is one of many that RenderTree puts into a tar archive.
+	inArchive bool
+	// validator checks the merged file against its schemas. The files of an archive share one.
 	validator *mergeValidator
-	// framework is the guessed reader of the result.
+	// framework is the program that will probably read the result, such as Spring Boot.
 	framework framework
-	// sourceValues has the positions of the sources' values, by relaxed name; see recordValues.
-	// sourceNameBytes counts the names that recordValues has seen, to bound the memory of sourceValues.
+	// sourceValues has the position of each value in the sources, by normalized name. It serves to warn of a
+	// value that the merge loses. sourceNameBytes is the total length of the names, and bounds the map's memory.
 	sourceValues    map[string]sourcePosition
 	sourceNameBytes int
-	// noShell is set if no shell can be the reader, because a source has CRLF or a space before "=".
-	noShell bool
-	// ambiguousSpace has the last assignment of each name, if dotenv parsers disagree on its white space.
+	// notForShell is set if a source has CRLF or a space before "=". A shell couldn't read such a file, so the
+	// render omits its warnings about shells.
+	notForShell bool
+	// ambiguousSpace has, by name, each variable whose last assignment has white space that dotenv parsers read
+	// differently, such as export A=b c.
 	ambiguousSpace map[string]*node
 }
 
 // render implements RenderFile. It returns the last source unchanged where it can't or needn't merge.
 func (f *fileMerge) render(sources []Part) (Result, error) {
 	o, last := &f.options, &sources[len(sources)-1]
+	// A source without a format, such as a certificate, has no fields to merge. The last source then replaces
+	// all others.
 	if at := slices.IndexFunc(sources, func(p Part) bool { return formatOf(p) == "" }); at >= 0 {
 		if o.Format != "" {
 			return Result{}, &RenderError{[]string{sources[at].Key},
@@ -126,6 +133,8 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 		}
 		return f.storedResult(last)
 	}
+	// A merge of encrypted files couldn't be decrypted. If all sources are encrypted, the last one replaces the
+	// others too. The node only gives the warning a position.
 	if lastReplacesEncrypted(sources, o.Format) &&
 		f.correctsOrWarns(&node{from: &section{part: last}, line: 1}, fixEncrypted) {
 		f.warnings.add(last.Key, warnEncryptedWhole)
@@ -137,7 +146,8 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 	asStored := len(sources) == 1 && !o.Explain &&
 		(o.Format == "" ||
 			(o.Format == sourceFormat && (sourceFormat != JSON || (json.Valid(last.Value) && utf8.Valid(last.Value)))))
-	// A profile can select documents only in YAML and properties, so other formats needn't be parsed.
+	// A profile may drop documents from YAML or properties, which requires parsing. In all other cases, the
+	// stored bytes are already the result.
 	if asStored && (o.Profile == "" || (sourceFormat != YAML && sourceFormat != Properties)) {
 		return f.storedResult(last)
 	}
@@ -149,18 +159,18 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 			return Result{}, err
 		}
 	}
-	f.checkConditions()
-	// No document depends on a profile, and there is nothing to merge: the file has one document, or is part of
-	// a tree, where it keeps all of them.
+	f.chooseConditionRules()
+	// If no document has a profile condition, the profile drops nothing. The stored bytes are then still the
+	// result, unless several documents must become one. In an archive, a file keeps its separate documents.
 	if asStored && !slices.ContainsFunc(f.sections, isConditional) &&
-		(len(f.sections) <= 1 || (f.inTree && f.correctsOrWarns(f.sections[1].root, fixDocuments))) {
+		(len(f.sections) <= 1 || (f.inArchive && f.correctsOrWarns(f.sections[1].root, fixDocuments))) {
 		return f.storedResult(last)
 	}
 	body, err := f.combine(sources)
 	return newResult(body, o.Format, o.Explain, f.warnings), err
 }
 
-// combine merges and writes the sections.
+// combine merges the sections, warns of likely mistakes in the result, and encodes it.
 func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	o := f.options
 	for _, source := range sources {
@@ -174,7 +184,9 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	}) {
 		f.warn(n, warnSpace)
 	}
-	// From .env files to a .env file, the order of lines matters, because variables may refer to each other.
+	// In a .env file, a variable may refer to earlier ones, so the order of lines matters. If all sources and
+	// the result are .env files, orderVariables checks whether an override must move to the end. It returns nil
+	// if none must, and then the ordinary merge applies.
 	if o.Format == Dotenv && o.Separator == "" && !o.Explain &&
 		!slices.ContainsFunc(f.sections, func(s *section) bool { return s.format != Dotenv }) {
 		if lines := f.orderVariables(); lines != nil {
@@ -186,6 +198,8 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
+	// Two sections may spell one setting differently, as maxPool and max-pool. Spring Boot's values need
+	// checking even in a single section, because a change of format can alter them.
 	if len(f.sections) > 1 || f.framework == spring {
 		err = f.withLeaves(root, func(fields []flatField) error {
 			err := f.reconcileSpellings(fields)
@@ -201,7 +215,7 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	if o.Format != Dotenv { // A dotenv result keeps the spelling, and leaves the choice to its reader.
+	if o.Format != Dotenv { // A dotenv result copies each value with its quotes, so its meaning can't change.
 		f.checkVariables(root)
 	}
 	if o.Format == JSON || o.Format == TOML {
@@ -228,6 +242,7 @@ func (f *fileMerge) read(source *Part) error {
 func asRenderError(source *Part, err error) error {
 	if decodeErr, ok := errors.AsType[*DecodeError](err); ok {
 		reason := decodeErr.Error()
+		// By convention, a remedy follows "; ". Add a general one if the reason has none.
 		if !strings.Contains(reason, "; ") {
 			reason += "; correct the file"
 		}
@@ -243,7 +258,9 @@ func (f *fileMerge) parse(source *Part) error {
 	if err != nil {
 		return err
 	}
-	err = f.workspace.Run(parseBytes(text, format), func() error {
+	err = f.workspace.Run(memoryToParse(text, format), func() error {
+		// Spring Boot reads properties as Latin-1. Note any multi-byte characters for a later warning, before
+		// the conversion from Latin-1 adds more.
 		rawUTF8 := format == Properties && utf8.Valid(text) && utf8.RuneCount(text) < len(text)
 		if format == Properties {
 			text, _ = flatfile.FromLatin1(text)
@@ -272,13 +289,15 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 		return nil, err
 	}
 	for i, s := range active {
-		// Spring Boot ranks an imported file by the place of the import, which a merge or conversion can change.
+		// In Spring Boot, an imported file overrides the document that imports it, but not later documents or
+		// environment variables. That precedence changes if later documents are merged in, or if the fields
+		// become variables.
 		if imports := s.root.property("spring.config.import"); len(imports) > 0 &&
 			(i < len(active)-1 || f.options.Format.HasVariables()) {
 			f.warn(imports[0], warnImport)
 		}
 		// Properties and dotenv have flat names, such as a.b, which must become a tree first.
-		if lineFormats[s.format] != nil {
+		if flatFormats[s.format] != nil {
 			err = f.nest(s, root)
 		}
 		if err == nil {
@@ -294,7 +313,7 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 				"can't be merged, because only one is an object; give both fields at the top",
 			}
 		default:
-			f.checkNulls(root, s.root)
+			f.resolveNulls(root, s.root)
 			err = f.workspace.Run(s.root.count()*nodeBytes, func() error { return mergeNodes(root, s.root) })
 		}
 		if err != nil {
@@ -314,14 +333,14 @@ func (f *fileMerge) write(root *node) (body []byte, err error) {
 	if err := root.measure(format, &size, 0); err != nil {
 		return nil, err
 	}
-	if lineFormats[format] != nil {
+	if flatFormats[format] != nil {
 		return f.writeFlat(root, size)
 	}
 	if f.options.Explain {
 		return f.workspace.explain(func(yield func(explainedField) bool) { root.fields(nil, yield) })
 	}
 	out := &limitedBuffer{}
-	err = f.workspace.Run(size.encodeBytes(format), func() error {
+	err = f.workspace.Run(size.memoryToEncode(format), func() error {
 		switch format {
 		case JSON:
 			writeJSON(out, root, 0)

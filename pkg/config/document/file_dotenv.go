@@ -33,6 +33,7 @@ var (
 // checkVariables warns of values from .env files that different parsers read differently, and of list items
 // whose index becomes a name.
 func (f *fileMerge) checkVariables(n *node) {
+	// Only a value with one of these characters can be read in different ways.
 	if n.from.format == Dotenv && len(n.children) == 0 && strings.ContainsAny(n.spelling, "\"#$'\\`~") {
 		// Parse the value again under a dummy name, to get the parser's own warnings. They are more specific.
 		warned := false
@@ -41,12 +42,14 @@ func (f *fileMerge) checkVariables(n *node) {
 			warned = true
 		}}
 		if reader.Dotenv([]byte("A="+n.spelling)) == nil && !warned &&
-			(ambiguousValue.MatchString(n.spelling) || (!f.noShell && shellValue.MatchString(n.spelling))) {
+			(ambiguousValue.MatchString(n.spelling) || (!f.notForShell && shellValue.MatchString(n.spelling))) {
 			f.warn(n, warnDialects)
 		}
 	}
 	for child := range n.liveChildren() {
-		if child.indexed && n.kind == kindObject && child.from.format == Dotenv && lineFormats[f.options.Format] == nil {
+		// A name such as HOSTS__1 is an indexed child. Its parent is still an object if the indexes don't form a
+		// whole list. Only a nested format shows the difference.
+		if child.indexed && n.kind == kindObject && child.from.format == Dotenv && flatFormats[f.options.Format] == nil {
 			f.warn(child, "this item belongs to no whole list, so its index becomes a name; write every item from 0")
 		}
 		f.checkVariables(child)
@@ -72,14 +75,18 @@ func (n *node) references(matches func(name string) bool) bool {
 	return false
 }
 
-// orderVariables merges .env files whose variables refer to each other. An override normally takes the position
-// of the assignment that it replaces. If it refers to that assignment or to a later one, as in A=$A:x, it is
-// appended instead. orderVariables returns nil if no override was appended, because the ordinary merge then
-// applies.
+// orderVariables merges .env files whose variables refer to each other, and returns the lines of the result.
+//
+// An override normally takes the position of the assignment that it replaces. But A=$A:x needs the old A to stay
+// above it, and A=$B needs B above it. So an override that refers to a variable at or below that position is
+// appended instead. If no override was appended, orderVariables returns nil, and the caller uses the ordinary
+// merge.
 func (f *fileMerge) orderVariables() (lines []*node) {
+	// positions has the latest line of each name, counted from 1. An unassigned name therefore has 0.
 	positions, moved := map[string]int{}, false
 	for _, s := range f.sections {
-		if s.exported && !f.noShell && len(f.sections) > 1 {
+		// Every line of this source starts with export, which the merge drops.
+		if s.exported && !f.notForShell && len(f.sections) > 1 {
 			f.warn(s.root, warnExport)
 		}
 		for _, a := range s.root.children {
@@ -93,7 +100,7 @@ func (f *fileMerge) orderVariables() (lines []*node) {
 			}
 			if !known {
 				lines = append(lines, nil)
-				at = len(lines) // Positions count from 1, so 0 means unassigned.
+				at = len(lines)
 			}
 			lines[at-1], positions[a.name] = a, at
 		}
@@ -105,8 +112,9 @@ func (f *fileMerge) orderVariables() (lines []*node) {
 	return lines
 }
 
-// checkEarlyUses warns of a line that refers to a variable whose override came after it in the sources, but
-// comes before it in the result.
+// checkEarlyUses warns of a line whose value changes because an override moved above it. For example, the base
+// has A=1 and B=$A, and a later source has A=2. Read one after the other, the files give B the value 1. In the
+// result, A=2 takes the place of A=1, so B is 2. A node's order is its position in the sources.
 func (f *fileMerge) checkEarlyUses(lines []*node) {
 	above := map[string]*node{}
 	for _, line := range lines {
@@ -141,6 +149,7 @@ func ParseEnv(document []byte) ([]Variable, error) {
 	for text, line := string(document), 1; text != ""; line++ {
 		name, quoted, _ := strings.Cut(text, "=")
 		value, rest, ok := cutQuoted(quoted)
+		// A name is valid if variableName, which replaces invalid characters, leaves it unchanged.
 		if !ok || name == "" || variableName(name, true) != name || strings.Contains(value, "\x00") {
 			return nil, badLine(line, "expected NAME='value', as the format env writes it")
 		}
@@ -156,7 +165,8 @@ func ParseEnv(document []byte) ([]Variable, error) {
 // IsReserved reports whether the format Env refuses a variable's name.
 func IsReserved(name string) bool { return isShellReserved(name) }
 
-// cutQuoted reverses the quoting of envLine, up to the end of the assignment.
+// cutQuoted reads a single-quoted value and the newline after it, and returns the value and the following lines.
+// As in a shell, a quote within the value is written by closing the quotes, adding \' and reopening them.
 func cutQuoted(text string) (value, rest string, ok bool) {
 	var pieces []string
 	for rest, ok = strings.CutPrefix(text, "'"); ok; rest, ok = strings.CutPrefix(rest, `\''`) {

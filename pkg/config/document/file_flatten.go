@@ -27,6 +27,7 @@ func (o FileOptions) flatNames(format Format) flatNames {
 func (s flatNames) member(parent string, n *node) string {
 	name := n.name
 	switch {
+	// An indexed name, such as [0], follows its parent without a dot.
 	case !s.variables && (parent == "" || n.indexed):
 		return parent + name
 	case !s.variables:
@@ -37,7 +38,8 @@ func (s flatNames) member(parent string, n *node) string {
 		if len(name) > 2 && name[0] == '[' && name[len(name)-1] == ']' {
 			name = name[1 : len(name)-1]
 		}
-		// The temporary "_" keeps variableName from prefixing a leading digit.
+		// variableName replaces invalid characters, and puts "_" before a leading digit. A digit is valid in the
+		// middle of a name, so a temporary "_" suppresses that prefix.
 		name = variableName("_"+name, s.keepCase)[1:]
 	}
 	if parent == "" {
@@ -90,18 +92,20 @@ func (f *flattener) add(name string, n *node, expand bool) {
 	}
 }
 
-// flatBytes estimates the memory of flat names and their maps. Each name repeats its path.
-func (n *node) flatBytes(path int64) int64 {
+// memoryToFlatten estimates the memory of the flat names under n, and of the maps that index them. Each name
+// repeats its whole path, and path is the length of the parent's name.
+func (n *node) memoryToFlatten(path int64) int64 {
 	path += int64(len(n.name)) + 8
 	size := 4*min(path, MaxRenderBytes) + 2*itemBytes
 	for _, child := range n.children {
-		size += child.flatBytes(path)
+		size += child.memoryToFlatten(path)
 	}
 	return min(size, 4*MaxRenderBytes+MaxNodes*2*itemBytes)
 }
 
-// overrideFields removes duplicate names. The field from the latest source wins, and takes the position of the
-// first. Two values for one name in the same document are an error, in which noun is "variable" or "property".
+// overrideFields removes duplicate names. Different paths can have one flat name: db.pool and db_pool are both
+// DB_POOL. The field from the latest document wins, and takes the position of the first. Within one document, a
+// value wins over a deletion, and two values are an error. noun is "variable" or "property", for that error.
 func overrideFields(fields []flatField, noun string) ([]flatField, error) {
 	kept, indexes := fields[:0], make(map[string]int, len(fields))
 	for _, f := range fields {
@@ -119,7 +123,9 @@ func overrideFields(fields []flatField, noun string) ([]flatField, error) {
 	return kept, nil
 }
 
-// flatten returns the assignments and deletions. It overrides whole lists before it expands them.
+// flatten returns the assignments and deletions of a merged tree, in two passes. The first pass treats each list
+// as one field, so that a later list replaces an earlier one whole. The second pass expands the remaining lists
+// into their items.
 func (f *fileMerge) flatten(root *node) ([]flatField, error) {
 	format := f.options.Format
 	noun, _ := RenderOptions{Format: format}.naming()
@@ -143,8 +149,9 @@ func (f *fileMerge) flatten(root *node) ([]flatField, error) {
 				list.fields[i].name = variableName(field.name, true)
 			}
 		}
-		// Nesting grouped the lines, so restore their order.
-		if !expand && len(f.sections) > 0 && lineFormats[f.sections[0].format] != nil {
+		// If the first source is flat, building the tree grouped its lines by prefix: a.x, b, a.y became a.x,
+		// a.y, b. Restore the order in which they were parsed.
+		if !expand && len(f.sections) > 0 && flatFormats[f.sections[0].format] != nil {
 			slices.SortStableFunc(list.fields, func(a, b flatField) int { return cmp.Compare(a.order, b.order) })
 		}
 		var err error
@@ -155,8 +162,9 @@ func (f *fileMerge) flatten(root *node) ([]flatField, error) {
 	return fields, nil
 }
 
-// flatValue returns a node's value as a property or variable. A scalar keeps its spelling, except for
-// underscores in a number. Null and [] are empty.
+// flatValue returns a node's value as a property or variable. Null and [] are empty. A number or boolean keeps
+// its spelling in the source, but loses underscores: 1_000 becomes 1000. For a value from a .env file, the
+// spelling includes quotes and comments, so the parsed text is used instead.
 func (n *node) flatValue() string {
 	switch n.kind {
 	case kindNumber, kindBool:
@@ -177,8 +185,8 @@ func (f *fileMerge) writeFlat(root *node, size documentSize) ([]byte, error) {
 	}
 	var fields []flatField
 	out := &limitedBuffer{}
-	// An escape in a property takes up to six bytes for one.
-	err := f.workspace.Run(root.flatBytes(0)+4*min(6*size.textBytes, 2*MaxRenderBytes), func() (err error) {
+	// Reserve memory for the names and the output. An escape such as \u0001 takes six bytes for one.
+	err := f.workspace.Run(root.memoryToFlatten(0)+4*min(6*size.textBytes, 2*MaxRenderBytes), func() (err error) {
 		if fields, err = f.flatten(root); err != nil {
 			return err
 		}
@@ -235,6 +243,8 @@ func (f flatField) assignment(format Format) (string, error) {
 // Separator, as .NET does, looks names up exactly. For .NET, it also warns of nulls.
 func (f *fileMerge) checkExactNames(parent *node) {
 	for n := range parent.liveChildren() {
+		// The name has a character that a variable can't have, or it has "__", which .NET reads as another
+		// level.
 		if !n.indexed && !n.variable &&
 			(variableName("_"+n.name, true)[1:] != n.name || (f.framework == dotnet && strings.Contains(n.name, "__"))) {
 			f.warn(n, warnRenamed)

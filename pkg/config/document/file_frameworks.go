@@ -51,7 +51,9 @@ func (f *fileMerge) guessFramework(first *Part) framework {
 	switch format, name := formatOf(*first), strings.ToLower(path.Base(first.Key)); {
 	case format == JSON && strings.HasPrefix(name, "appsettings"):
 		return dotnet
-	case format == YAML && strings.HasPrefix(name, "values") && (f.options.Profile == "" || f.inTree):
+	// A profile normally implies Spring Boot. But all files of an archive get the same profile, so there it says
+	// nothing about this file.
+	case format == YAML && strings.HasPrefix(name, "values") && (f.options.Profile == "" || f.inArchive):
 		return helm
 	case format != YAML && format != Properties:
 		return unknownFramework
@@ -75,10 +77,11 @@ var relaxations = strings.NewReplacer("__", ".", ".[", ".", "[", ".", ":", ".", 
 // db.max-pool. Spring Boot calls this relaxed binding.
 func relaxedName(name string) string { return relaxations.Replace(strings.ToLower(name)) }
 
-// withLeaves flattens root into fields with property names, and passes them to use. It expands lists only for
-// frameworks that merge lists by index.
+// withLeaves flattens root into fields with property names, such as db.hosts[0], and passes them to use while
+// their memory is reserved. Quarkus and .NET merge lists by index, so for them each item is a field. Otherwise a
+// list is one field.
 func (f *fileMerge) withLeaves(root *node, use func([]flatField) error) error {
-	return f.workspace.Run(root.flatBytes(0), func() error {
+	return f.workspace.Run(root.memoryToFlatten(0), func() error {
 		var list flattener
 		list.add("", root, f.framework == quarkus || f.framework == dotnet)
 		if list.nameBytes > MaxRenderBytes {
@@ -89,8 +92,9 @@ func (f *fileMerge) withLeaves(root *node, use func([]flatField) error) error {
 	})
 }
 
-// recordValues records the values of a document that the framework would keep, before a merge overwrites them.
-// checkLostValues later warns if the result lacks one.
+// recordValues adds a document's values to sourceValues, before the merge can overwrite them. Spring Boot,
+// Quarkus and .NET look each name up in all files, so they keep values that a merge drops, such as the fields of
+// an object that a later null deletes. checkLostValues warns of those values afterwards.
 func (f *fileMerge) recordValues(s *section) error {
 	if f.framework == unknownFramework || f.framework == helm {
 		return nil
@@ -101,6 +105,7 @@ func (f *fileMerge) recordValues(s *section) error {
 			name := relaxedName(field.name)
 			switch {
 			case f.sourceNameBytes > MaxRenderBytes, field.kind == kindDeleted:
+			// In .NET, a null hides the earlier value too, so the merge loses nothing.
 			case field.kind == kindNull && f.framework == dotnet:
 				delete(f.sourceValues, name)
 			case field.kind != kindNull && (field.kind != kindList || len(field.children) > 0):
@@ -120,14 +125,17 @@ type sourcePosition struct {
 // listItem matches the rest of a name from its first index. Larger numbers are usually names, as in codes[404].
 var listItem = regexp.MustCompile(`\[[0-9]{0,2}\].*`)
 
-// reconcileSpellings finds settings that the sources spell in different ways. Under Spring's rules, the latest
-// spelling gives its value to the others. Other frameworks get a warning. It also warns of values that the merge
-// lost.
+// reconcileSpellings handles a setting that the sources spell in different ways, such as maxPool in the base and
+// max-pool in an override. The merge sees two fields and keeps both, so the override might have no effect. For
+// Spring Boot, the earlier spelling gets the latest value. Other frameworks get a warning.
+//
+// fields are the leaves of the merged file. reconcileSpellings also warns of values that are missing from them.
 func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 	// settings holds each field's relaxed name. latest holds, for each such name, the field from the latest
 	// source.
 	settings, latest := make([]string, len(fields)), make(map[string]flatField, len(fields))
 	for i, field := range fields {
+		// Spring Boot takes a whole list from one source, so all its items count as one setting.
 		if f.framework == spring {
 			field.name = listItem.ReplaceAllString(field.name, "")
 		}
@@ -138,12 +146,15 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 	}
 	for i, field := range fields {
 		switch last := latest[settings[i]]; {
+		// No later source overrides this field, the field is deleted, or the latest name is too long to handle.
 		case last.from == field.from, field.kind == kindDeleted, len(last.name) > maxFlatNameBytes:
+		// One of the two names has an index. Copying a single value can't reconcile lists.
 		case f.framework == spring && listItem.MatchString(field.name+last.name):
 			f.warn(last.node, warnItems)
 		case f.spellingIsHarmless(field, last):
 		case f.framework != spring:
 			f.warn(last.node, warnSpellings)
+		// The values differ, or they are lists, which aren't compared.
 		case (field.kind != last.kind || field.kind == kindList || field.text != last.text) &&
 			f.correctsOrWarns(last.node, fixSpelling):
 			f.budget.nodes += int(last.count())
@@ -151,7 +162,8 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 				return errRenderTooLarge
 			}
 			// Copy the latest value to the earlier spelling. Both spellings stay, because a placeholder or a map
-			// key needs the exact spelling.
+			// key needs the exact spelling. The field is attributed to the later source, but keeps its own rank
+			// and its comments (extra).
 			from, extra := *last.from, field.extra
 			from.rank = field.from.rank
 			field.replace(last.node)
@@ -177,6 +189,7 @@ func (f *fileMerge) spellingIsHarmless(a, b flatField) bool {
 	case a.variable && b.variable && o.Separator == "":
 		return true
 	case o.Format.HasVariables() && o.Separator == "":
+		// The "_" only ensures that neither name is empty or starts with a digit.
 		return variableName("_"+a.name, o.KeepCase) == variableName("_"+b.name, o.KeepCase)
 	case o.Format.HasVariables() && !o.KeepCase:
 		return strings.EqualFold(a.name, b.name)
@@ -200,8 +213,9 @@ func (f *fileMerge) checkLostValues() {
 	}
 }
 
-// checkProfileLines warns of %prod.a in one source and a, or %prod,eu.a, in a later one.
-// Quarkus prefers the later source, but within one file the more specific name.
+// checkProfileLines warns of a Quarkus override that stops working after the merge. Quarkus applies %prod.a
+// instead of a in the profile prod. Among files it prefers the later one, but within a file it prefers the more
+// specific name. So a later a, or %prod,eu.a, overrides an earlier %prod.a only while the files are separate.
 func (f *fileMerge) checkProfileLines(fields []flatField) {
 	// This splits %prod,eu.a into the profiles prod and eu, and the name a.
 	splitProfiles := func(name string) (profiles []string, rest string) {
@@ -211,11 +225,12 @@ func (f *fileMerge) checkProfileLines(fields []flatField) {
 		}
 		return nil, name
 	}
-	// named holds the latest of the less specific fields: those without a profile, and those with several.
-	named, active := map[string]*node{}, listedNames(&node{text: f.options.Profile})
+	// general holds the latest of the less specific fields: those without a profile, and those with several.
+	// active lists the requested profiles. If it is nil, any profile may be active.
+	general, active := map[string]*node{}, listedNames(&node{text: f.options.Profile})
 	keepLatest := func(name string, n *node) {
-		if named[name] == nil || named[name].from.rank < n.from.rank {
-			named[name] = n
+		if general[name] == nil || general[name].from.rank < n.from.rank {
+			general[name] = n
 		}
 	}
 	for _, field := range fields {
@@ -230,7 +245,7 @@ func (f *fileMerge) checkProfileLines(fields []flatField) {
 	for _, field := range fields {
 		profiles, rest := splitProfiles(field.name)
 		for _, profile := range profiles {
-			for _, later := range []*node{named[rest], named["%"+profile+"."+rest]} {
+			for _, later := range []*node{general[rest], general["%"+profile+"."+rest]} {
 				if later != nil && later.from.rank > field.from.rank &&
 					(later.text != field.text || listItem.MatchString(field.name)) &&
 					(active == nil || slices.Contains(active, profile)) {
@@ -242,15 +257,18 @@ func (f *fileMerge) checkProfileLines(fields []flatField) {
 }
 
 var (
-	// respelledByJava matches YAML 1.1's numbers and booleans.
+	// respelledByJava matches YAML 1.1's numbers and booleans. Spring Boot parses such a value in YAML and
+	// prints it again, so 1.10 becomes 1.1. In a property or variable, it keeps the text.
 	respelledByJava = regexp.MustCompile(`^([-+]?(0[xb][0-9a-fA-F_]+|[0-9][0-9_]*(:[0-5]?[0-9])*(\.[0-9_]*)?([eE][-+]?[0-9]+)?|\.[0-9]+)|` +
 		`[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|True|TRUE|False|FALSE)$`)
 	// keptByJava matches the exceptions, which Java prints as written, such as 0, 42, 1.5 and 089.
 	keptByJava = regexp.MustCompile(`^(0|0[0-9]*[89][0-9]*|-?[1-9][0-9_]*|-?[1-9][0-9]{0,6}\.(0|[0-9]*[1-9])|-?0\.(0|0{0,2}[1-9]([0-9]*[1-9])?))$`)
 )
 
-// isUnbindable reports whether Spring Boot can't restore a name from its variable. That applies to many map
-// keys, and to a mix of camelCase and dashes.
+// isUnbindable reports whether Spring Boot can't restore a name from its variable. A variable loses the name's
+// letter case and punctuation. That matters for the key of a map, which must be exact: a key in brackets, or the
+// rest of the name after ".properties." or "logging.level.". It also matters for a name that mixes upper case
+// with - or _.
 func isUnbindable(name string) bool {
 	_, key, _ := strings.Cut(name, ".properties.")
 	if rest, ok := strings.CutPrefix(name, "logging.level."); ok {
@@ -271,10 +289,11 @@ func (f *fileMerge) checkSpringValues(name string, n *node) {
 		(isUnbindable(name) || (n.kind == kindObject && strings.ContainsAny(name, "-_"))),
 		format != Properties && strings.HasSuffix(name, "[]"):
 		f.warn(n, warnUnbound)
+	// The value comes from a properties file in UTF-8, which Spring Boot would have read as Latin-1.
 	case n.from.rawUTF8 && strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }):
 		f.warn(n, warnLatin1)
 	// An unquoted YAML scalar becomes a property or variable, or another format's number becomes YAML.
-	case n.from.format == YAML && lineFormats[format] != nil && n.style == 0,
+	case n.from.format == YAML && flatFormats[format] != nil && n.style == 0,
 		n.from.format != YAML && format == YAML && n.kind == kindNumber:
 		if respelledByJava.MatchString(text) && !keptByJava.MatchString(text) {
 			f.warn(n, warnScalar)

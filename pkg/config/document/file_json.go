@@ -20,7 +20,7 @@ func StrictJSON(text []byte) []byte {
 	text = bytes.Clone(text)
 	comma, previous := -1, byte(0) // comma is the offset of a comma that follows a value
 	for i := 0; i < len(text); i++ {
-		if end := i + commentBytes(text[i:]); end > i {
+		if end := i + commentLength(text[i:]); end > i {
 			for ; i < end; i++ {
 				if text[i] != '\n' {
 					text[i] = ' '
@@ -55,8 +55,8 @@ func StrictJSON(text []byte) []byte {
 	return text
 }
 
-// commentBytes returns the length of the comment at the start of text, or 0.
-func commentBytes(text []byte) int {
+// commentLength returns the length of the comment at the start of text, or 0.
+func commentLength(text []byte) int {
 	if bytes.HasPrefix(text, []byte("//")) {
 		line, _, _ := bytes.Cut(text, []byte("\n"))
 		return len(line)

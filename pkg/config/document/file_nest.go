@@ -44,8 +44,10 @@ func (p *parser) parseFlat() error {
 			if root == nil {
 				root, p.section.exported = &node{kind: kindObject, line: n.line, from: p.section}, true
 			}
+			// Record what later warnings about shells need: whether every line has export, whether a shell could
+			// read the file at all, and whether the last assignment of a name has ambiguous white space.
 			p.section.exported = p.section.exported && a.Exported
-			p.file.noShell = p.file.noShell || a.SpaceBeforeEquals
+			p.file.notForShell = p.file.notForShell || a.SpaceBeforeEquals
 			delete(p.file.ambiguousSpace, a.Name)
 			if a.AmbiguousSpace {
 				p.file.ambiguousSpace[a.Name] = n
@@ -58,7 +60,7 @@ func (p *parser) parseFlat() error {
 	if p.file.ambiguousSpace == nil {
 		p.file.ambiguousSpace = map[string]*node{}
 	}
-	p.file.noShell = p.file.noShell || (p.format == Dotenv && bytes.Contains(p.section.part.Value, []byte("\r\n")))
+	p.file.notForShell = p.file.notForShell || (p.format == Dotenv && bytes.Contains(p.section.part.Value, []byte("\r\n")))
 	read := reader.Dotenv
 	if p.format == Properties {
 		read = reader.Properties
@@ -68,21 +70,25 @@ func (p *parser) parseFlat() error {
 	return err
 }
 
-// splitsAt reports whether a "#---" line starts a document. Older feature levels split where Spring Boot
-// doesn't, and missed a separator with trailing white space. From the level of each fix, Spring Boot's rule
-// applies; the second fix also needs a profile.
+// splitsAt reports whether a "#---" line starts a document. Older releases differed from Spring Boot in two
+// ways. Correcting them changes the output, so each fix applies only from its feature level on. Below that
+// level, correctsOrWarns warns and returns false.
 func (p *parser) splitsAt(s flatfile.Separator) bool {
 	at := &node{from: p.section, line: int32(s.Line)} // The line fits, because a value has at most 2 MiB.
 	switch {
+	// Spring Boot ignores this separator, because it is indented or next to a comment. Older releases split
+	// here.
 	case !s.Spring:
 		return !p.file.correctsOrWarns(at, fixBanner)
+	// The separator has trailing white space. Spring Boot splits here, but older releases didn't. A render
+	// without a profile refuses a file with several documents, so the fix needs a profile.
 	case !s.Exact:
 		return p.file.options.Profile != "" && p.file.correctsOrWarns(at, fixSeparator)
 	}
 	return true
 }
 
-// pathStep is one level of a field's path. Its flags have the same meaning as in node.
+// pathStep is one level of a field's path.
 type pathStep struct {
 	name              string
 	indexed, variable bool
@@ -122,7 +128,7 @@ func (f *fileMerge) nest(s *section, base *node) error {
 		names:      FileOptions{Separator: f.options.Separator}.flatNames(s.format),
 		byFlatName: map[string]*locatedNode{},
 	}
-	// Estimate the memory: one node for each level of each name.
+	// Estimate the memory that Run must reserve: one node for each level of each name, and the index of base.
 	size, assignments := int64(0), s.root.children
 	for _, a := range assignments {
 		size += nodeBytes * int64(1+strings.Count(a.name, ".")+strings.Count(a.name,
@@ -130,7 +136,7 @@ func (f *fileMerge) nest(s *section, base *node) error {
 	}
 	size = min(size, MaxNodes*nodeBytes)
 	if base != nil {
-		size += base.flatBytes(0)
+		size += base.memoryToFlatten(0)
 	}
 	return f.workspace.Run(size, func() error {
 		if base != nil {
@@ -145,7 +151,8 @@ func (f *fileMerge) nest(s *section, base *node) error {
 			path, old := t.resolve(a.name)
 			if old != nil {
 				f.keepType(a, old)
-			} else if base != nil && path[0].variable && len(path) == 1 && base.hasFields() && !f.options.Format.HasVariables() {
+			} else if base != nil && path[0].variable && len(path) == 1 &&
+				base.isStructured() && !f.options.Format.HasVariables() {
 				// The variable overrides nothing, and lands at the top of a structured file.
 				f.warn(a, warnNoField)
 			}
@@ -161,8 +168,9 @@ func (f *fileMerge) nest(s *section, base *node) error {
 	})
 }
 
-// hasFields reports whether an object starts with something other than variables.
-func (n *node) hasFields() bool { return len(n.children) > 0 && !n.children[0].variable }
+// isStructured reports whether an object has fields like a JSON or YAML file, rather than the variables of a
+// .env file. It judges by the first member.
+func (n *node) isStructured() bool { return len(n.children) > 0 && !n.children[0].variable }
 
 // index adds a node and its descendants to byFlatName. If two have the same flat name, the later source wins.
 func (t *nester) index(name string, at *locatedNode) {
@@ -205,14 +213,16 @@ func (t *nester) find(name string) *locatedNode {
 	return at
 }
 
-// resolve returns the path of a name, and the earlier value whose type it should keep.
+// resolve returns the path of a flat name. It also returns the earlier value whose type the assignment should
+// keep, or nil if there is none.
 func (t *nester) resolve(name string) ([]pathStep, *node) {
 	// A variable doesn't match an object that only has members: DB=1 must not land on the parent of db.pool.
 	if at := t.find(name); at != nil &&
 		(!t.names.variables || at.node.kind != kindObject || at.node.isEmpty() || at.node.ownValue != nil) {
 		return at.path(), at.node
 	}
-	// No field has the whole name, so look for the longest prefix that names one.
+	// No field has the whole name, so look for the longest prefix that names one. The rest of the name becomes a
+	// path below that field.
 	ends := t.boundaries(name)
 	for _, end := range slices.Backward(ends) {
 		at := t.find(name[:end])
@@ -223,6 +233,8 @@ func (t *nester) resolve(name string) ([]pathStep, *node) {
 		if !t.names.variables {
 			return append(at.path(), splitProperty(strings.TrimPrefix(rest, "."), rest[0] == '[')...), nil
 		}
+		// A variable continues below a list if an index follows, as in HOSTS_2. It continues below an object
+		// only with an explicit separator, because the default "_" may just join two words.
 		rest = rest[len(t.names.separator):]
 		if digits, _, _ := strings.Cut(rest, t.names.separator); at.node.kind == kindList && isIndex(digits) {
 			return t.resolveItem(at, name[:end], digits, rest[len(digits):])
@@ -236,11 +248,13 @@ func (t *nester) resolve(name string) ([]pathStep, *node) {
 	return splitProperty(name, false), nil
 }
 
-// resolveItem is like resolve, for a variable that sets a new item of a list. The list's first item is the
-// template for field names and types.
-func (t *nester) resolveItem(list *locatedNode, name, digits, rest string) ([]pathStep, *node) {
+// resolveItem is like resolve, for a variable that addresses an item of a list. For SERVERS_2_PORT, listName is
+// SERVERS, digits is 2 and rest is _PORT. The variable doesn't show how the field is spelled or which type it
+// has, so resolveItem copies both from the first item, SERVERS_0_PORT, if that exists.
+func (t *nester) resolveItem(list *locatedNode, listName, digits, rest string) ([]pathStep, *node) {
 	path := append(list.path(), indexStep(digits))
-	if template := t.find(t.names.item(name, 0) + rest); template != nil {
+	if template := t.find(t.names.item(listName, 0) + rest); template != nil {
+		// An unrelated field may have the same flat name, so check that the template is within this list.
 		if steps := template.path(); len(steps) >= len(path) && slices.Equal(steps[:len(path)-1], path[:len(path)-1]) {
 			return append(path, steps[len(path):]...), template.node
 		}
@@ -251,7 +265,8 @@ func (t *nester) resolveItem(list *locatedNode, name, digits, rest string) ([]pa
 	return append(path, t.splitVariable(rest[len(t.names.separator):])...), nil
 }
 
-// boundaries returns the offsets at which a level of a name may end.
+// boundaries returns the offsets at which a level of a name may end: at each separator of a variable, or at each
+// dot or opening bracket of a property. It returns none if there are no earlier fields to match.
 func (t *nester) boundaries(name string) (ends []int) {
 	for i := 1; i < len(name)-1 && len(ends) < MaxDepth && len(t.byFlatName) > 0; i++ {
 		if (t.names.variables && strings.HasPrefix(name[i:], t.names.separator)) ||
@@ -294,7 +309,8 @@ func splitProperty(name string, attached bool) (path []pathStep) {
 			end = len(rest)
 		}
 		if end == 0 || (end < len(rest) && rest[end] != '.' && rest[end] != '[') {
-			// The name is malformed, as in a..b or a[0]b.
+			// The name is malformed, as in a..b or a[0]b. Its single step is indexed if the caller set attached.
+			// The loop overwrites attached, but path[0] has the original value.
 			return []pathStep{{name: name, indexed: (len(path) == 0 && attached) || (len(path) > 0 && path[0].indexed)}}
 		}
 		path = append(path, pathStep{name: rest[:end], indexed: attached})
@@ -316,14 +332,17 @@ var (
 
 func isIndex(digits string) bool { return validIndex.MatchString(digits) }
 
-// keepType gives the string n the type of the number or boolean that it overrides, if n looks like that type.
-// Otherwise it may warn that the type changes.
+// keepType gives the string n the type of the number or boolean that it overrides, if n looks like that type. A
+// flat file has only strings, but DB_POOL=16 over pool: 8 should give the number 16.
+//
+// Otherwise keepType warns that the type changes. It doesn't warn if the result is flat, or is for a framework
+// that converts strings itself, such as Spring Boot.
 func (f *fileMerge) keepType(n, old *node) {
 	if (old.kind == kindNumber && jsonNumber.MatchString(n.text)) ||
 		(old.kind == kindBool && (n.text == "true" || n.text == "false")) {
 		n.kind = old.kind
 	} else if (old.kind == kindNumber || old.kind == kindBool) &&
-		(f.framework == unknownFramework || f.framework == helm) && lineFormats[f.options.Format] == nil {
+		(f.framework == unknownFramework || f.framework == helm) && flatFormats[f.options.Format] == nil {
 		f.warn(n, warnNewText)
 	}
 }

@@ -66,8 +66,8 @@ func (p *parser) lineAt(offset int) int {
 	return p.line
 }
 
-// parseBytes estimates the peak memory of parsing from punctuation alone.
-func parseBytes(text []byte, format Format) int64 {
+// memoryToParse estimates the peak memory of parsing from punctuation alone.
+func memoryToParse(text []byte, format Format) int64 {
 	count := func(marks string) (n int64) {
 		for i := range len(marks) {
 			n += int64(bytes.Count(text, []byte{marks[i]}))

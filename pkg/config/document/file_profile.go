@@ -53,8 +53,9 @@ func (s *section) conditions() []*node {
 	return slices.Concat(s.activation(onProfile), s.root.property(oldOnProfile))
 }
 
-// activation returns the values of the property onProfile or onPlatform. With springRules, it accepts every
-// spelling that Spring Boot does, such as onProfile for on-profile.
+// activation returns the values of the property onProfile or onPlatform. It normally needs the exact name. If
+// the section has springRules (see chooseConditionRules), it accepts every spelling that Spring Boot does, such
+// as onProfile for on-profile.
 func (s *section) activation(name string) (values []*node) {
 	if !s.springRules {
 		return s.root.property(name)
@@ -80,9 +81,11 @@ func (s *section) effectiveConditions() []*node {
 	})
 }
 
-// checkConditions finds the profile conditions that 0.3.0 read differently from Spring Boot. It sets springRules
-// for their sections if fixCondition applies, and otherwise warns.
-func (f *fileMerge) checkConditions() {
+// chooseConditionRules decides how each section's conditions are read. Release 0.3.0 recognized only the exact
+// name on-profile, and used every repetition of it. Spring Boot accepts other spellings, and uses only the last
+// repetition. Where that makes a difference, the section gets springRules if fixCondition applies, and otherwise
+// a warning.
+func (f *fileMerge) chooseConditionRules() {
 	for _, s := range f.sections {
 		if s.format != YAML && s.format != Properties {
 			continue
@@ -92,13 +95,18 @@ func (f *fileMerge) checkConditions() {
 		s.springRules = true
 		found := slices.Concat(s.conditions(), s.activation(onPlatform))
 		switch {
+		// Both sets of rules agree.
 		case len(found) == 0, slices.Equal(before, s.effectiveConditions()) && platforms == len(s.activation(onPlatform)):
 			s.springRules = false
+		// Without a profile, a recognized condition is an error. Keep the old rules, so that a render that
+		// worked still works.
 		case f.options.Profile == "":
 			s.springRules = false
 			f.warn(found[0], "the document depends on a profile, but the result has its fields; set profile, such as prod or default")
 		default:
 			s.springRules = f.correctsOrWarns(found[0], fixCondition)
+			// The document spells its condition in two ways. The items of a list, such as on-profile[1], don't
+			// count.
 			if own := s.activation(onProfile); slices.ContainsFunc(own,
 				func(c *node) bool { return c.name != own[0].name && !strings.Contains(c.name, "[") }) {
 				f.warn(own[0], "the document has two conditions, and Spring Boot would use only one; check the #--- between them")
@@ -123,7 +131,9 @@ func listedNames(values ...*node) (list []string) {
 	return list
 }
 
-// activeSections returns the documents that the profile selects, without their conditions.
+// activeSections returns the documents that the profile selects, and removes their conditions. Without a
+// profile, nothing can select among documents. Each source must then have at most one document, without a
+// condition.
 func (f *fileMerge) activeSections() (active []*section, err error) {
 	second := f.secondPlainDocument()
 	if f.options.Profile == "" {
@@ -152,6 +162,7 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 	for _, s := range f.sections {
 		conditions := s.conditions()
 		expressions := listedNames(s.effectiveConditions()...)
+		// A document is active if it has no condition, or if any of its expressions matches.
 		matches := len(expressions) == 0
 		for _, expression := range expressions {
 			match, ok := matchProfiles(expression, profiles)
@@ -194,6 +205,8 @@ const maxConditionBytes = 64 << 10
 func (f *fileMerge) checkProfileBytes() (err error) {
 	var size documentSize
 	for _, s := range f.sections {
+		// visitProperty doesn't descend below its prefix, so each level of nesting needs its own prefix. measure
+		// adds the length of the value to size.
 		for _, prefix := range []string{activate, oldOnProfile, oldOnProfile + ".", oldOnProfile + ".group."} {
 			s.root.visitProperty(prefix, func(_ string, value *node) {
 				if err == nil && (value.measure(YAML, &size, 0) != nil || size.textBytes > maxConditionBytes) {
@@ -222,14 +235,15 @@ func (f *fileMerge) activeProfiles() (active map[string]bool, added []*node) {
 			groups[name] = own[name]
 		})
 	}
-	named := listedNames(&node{text: f.options.Profile})
+	requested := listedNames(&node{text: f.options.Profile})
+	// With the profile "default", the profiles that the files declare replace the requested one.
 	if own := f.declaredProfiles(added); len(own) > 0 && f.correctsOrWarns(own[0], fixOwnProfiles) {
-		named = nil
+		requested = nil
 		added = own
 	}
 	active = map[string]bool{}
 	// Activate each profile, and queue the members of the group with its name.
-	for pending := append(named, listedNames(added...)...); len(pending) > 0; pending = pending[1:] {
+	for pending := append(requested, listedNames(added...)...); len(pending) > 0; pending = pending[1:] {
 		if name := pending[0]; !active[name] {
 			active[name], pending, added = true, append(pending, listedNames(groups[name]...)...), append(added, groups[name]...)
 		}
@@ -237,25 +251,28 @@ func (f *fileMerge) activeProfiles() (active map[string]bool, added []*node) {
 	return active, added
 }
 
-// declaredProfiles returns the fields that choose the profiles of a program that starts without any. included
-// holds the values of spring.profiles.include. The result is empty unless the option Profile is "default".
+// declaredProfiles returns the fields with which the files choose their own profiles. The option Profile
+// "default" stands for a program that starts without profiles. Spring Boot then uses spring.profiles.active and
+// included, the values of spring.profiles.include. If they name no profile, it uses spring.profiles.default.
+//
+// The result is empty for any other Profile, and if a name is a placeholder that only the program can resolve.
 func (f *fileMerge) declaredProfiles(included []*node) []*node {
 	if f.options.Profile != "default" {
 		return nil
 	}
-	own := slices.Concat(f.lastUnconditional("spring.profiles.active"), included)
-	if len(listedNames(own...)) == 0 {
-		own = f.lastUnconditional("spring.profiles.default")
+	declared := slices.Concat(f.lastUnconditional("spring.profiles.active"), included)
+	if len(listedNames(declared...)) == 0 {
+		declared = f.lastUnconditional("spring.profiles.default")
 	}
-	names := listedNames(own...)
+	names := listedNames(declared...)
 	if slices.ContainsFunc(names, isPlaceholder) {
-		f.warn(own[0], warnUnknownProfile)
+		f.warn(declared[0], warnUnknownProfile)
 		return nil
 	}
 	if len(names) == 0 {
 		return nil
 	}
-	return own
+	return declared
 }
 
 // warnOfConditionalDefault warns of spring.profiles.default in a conditional document. Spring Boot obeys it
@@ -284,8 +301,10 @@ func (f *fileMerge) lastUnconditional(name string) []*node {
 		if len(values) == 0 || isConditional(s) {
 			continue
 		}
+		// Several values are either the items of a list, as in name[0], or a repeated property, of which the
+		// last wins.
 		if last := values[len(values)-1]; !strings.HasSuffix(last.name, "]") {
-			return []*node{last} // Properties may repeat a name.
+			return []*node{last}
 		}
 		return values
 	}
@@ -349,6 +368,7 @@ func (e *profileExpression) combination() bool {
 		operator := e.next()
 		e.invalid = e.invalid || (operator != "&" && operator != "|") || (first != "" && operator != first)
 		first = operator
+		// operand comes first, because it must consume its tokens even if the result is already known.
 		if operator == "&" {
 			match = e.operand() && match
 		} else {

@@ -74,8 +74,8 @@ func (p *parser) invalidTOML() *DecodeError {
 	return &DecodeError{Line: p.line, Reason: "invalid TOML at or near this line; check its values, quotes and brackets"}
 }
 
-// tomlParent follows a dotted key, and creates missing tables. It returns the innermost table, the key's last
-// name and the depth.
+// tomlParent follows all but the last name of a dotted key, and creates missing tables with the origin by. For
+// a.b.c, it returns the table a.b, the name c, and the depth inside that table.
 func (p *parser) tomlParent(
 	table *node, e *unstable.Node, by tableOrigin, depth int,
 ) (_ *node, name string, _ int, err error) {
@@ -187,7 +187,8 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 	if n.kind == kindString || n.kind == kindBool {
 		return n, nil
 	}
-	// Only the decoder checks the ranges of numbers and dates.
+	// The syntax parser doesn't check the ranges of numbers and dates. The library's decoder does, so give it a
+	// document with only this value.
 	if toml.Unmarshal([]byte("v="+n.text), new(struct{ V any })) != nil {
 		return nil, p.invalidTOML()
 	} else if n.kind == kindTime {
@@ -203,6 +204,7 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 		return nil, badLine(p.line, "a number is invalid or too long; quote it")
 	}
 	n.text = fmt.Sprint(number)
+	// A float must still look like one when it is written in another format.
 	if e.Kind == unstable.Float && !strings.ContainsAny(n.text, ".eE") {
 		n.text += ".0"
 	}

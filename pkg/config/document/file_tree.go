@@ -8,7 +8,7 @@ import (
 )
 
 // This file defines the tree into which files of all formats are parsed, and merges two such trees. A source is
-// one input file. It is flat if it is properties or dotenv; lineFormats lists such formats.
+// one input file. It is flat if it is properties or dotenv; flatFormats lists such formats.
 
 // nodeKind is the type of a node.
 type nodeKind uint8
@@ -155,7 +155,7 @@ func (n *node) errorf(reason string, args ...any) error {
 // checkFormat refuses a node that a format can't carry.
 func (n *node) checkFormat(format Format) error {
 	switch {
-	case n.ownValue != nil && lineFormats[format] == nil:
+	case n.ownValue != nil && flatFormats[format] == nil:
 		return n.ownValue.errorf("%q is both a value and the parent of other fields, which %s can't carry; use the format properties",
 			clip(n.name), format)
 	case format == YAML:
@@ -177,7 +177,7 @@ var standardTags = map[string]bool{
 
 // measure checks all nodes against a format, and adds up their size.
 func (n *node) measure(format Format, size *documentSize, depth int) error {
-	// Allow for a name and two brackets.
+	// events counts the tokens that an encoder writes. A node has at most three: a name and two brackets.
 	size.events += 3
 	size.addText(n.name)
 	size.addText(n.text)
@@ -197,21 +197,24 @@ func (n *node) measure(format Format, size *documentSize, depth int) error {
 }
 
 // mergeNodes merges the later value over into base, in place. Objects merge, null deletes, and other values
-// replace. A scalar from a flat source doesn't replace a non-empty object, but becomes its ownValue.
+// replace.
 func mergeNodes(base, over *node) error {
-	flat := lineFormats[over.from.format] != nil
+	flat := flatFormats[over.from.format] != nil
 	switch {
-	// The null stays as a value. Over another null, this ensures that an overlay that repeats the base changes
-	// nothing.
+	// A null over a null stays, so that a later source that repeats the base changes nothing. So does a null
+	// that is marked keepsNull.
 	case over.kind == kindNull && (base.kind == kindNull || over.keepsNull):
 		base.replace(over)
 	case over.kind == kindNull:
 		base.replace(over)
 		base.kind = kindDeleted
+	// In a flat source, a=1 doesn't remove an earlier a.b=2. The object keeps its members, and gains a value.
 	case over.kind != kindObject && flat && base.kind == kindObject && !base.isEmpty() && over.kind != kindList:
 		base.ownValue = over
 	case over.kind != kindObject:
 		base.replace(over)
+	// A flat source's items become a list only if their indexes run from 0 without a gap. over is still an
+	// object, so it has only some items, such as a[1] without a[0].
 	case base.kind == kindList && len(over.children) > 0 && over.children[0].indexed:
 		return over.errorf("the items of %q have a gap; a list replaces the whole list, so write every item from 0", clip(over.name))
 	default:
@@ -239,7 +242,8 @@ func mergeObject(base, over *node, flat bool) error {
 	for member := range over.liveChildren() {
 		old := base.member(member.name)
 		if old == nil {
-			// Merge a new member into a placeholder, so that the nulls within it are handled too.
+			// A new member may contain nulls, which must become deletions. So merge it into a placeholder
+			// instead of adding it directly.
 			old = &node{kind: kindDeleted, indexed: member.indexed, variable: member.variable, order: member.order}
 			base.add(member.name, old)
 		}

@@ -49,6 +49,7 @@ var onlyYAML11 = regexp.MustCompile(`^([yYnN]|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]f
 // TOML has to pick one interpretation.
 func (f *fileMerge) checkAmbiguousScalars(n *node) {
 	isPlainYAML := n.from.format == YAML && n.style == 0
+	// A number's text is its normalized form: the spelling 0755 has the text 493.
 	isRespelled := n.kind == kindNumber && n.spelling != n.text && textfile.IsAmbiguous(n.spelling)
 	if isPlainYAML && (isRespelled || onlyYAML11.MatchString(n.spelling)) {
 		f.warn(n, warnAmbiguousScalar)
@@ -58,12 +59,12 @@ func (f *fileMerge) checkAmbiguousScalars(n *node) {
 	}
 }
 
-// checkNulls decides whether each null in the later YAML document over deletes a field, stays as a value or is
+// resolveNulls decides whether each null in the later YAML document over deletes a field, stays as a value or is
 // skipped, and warns of likely mistakes. base is the earlier value, or nil if the name is new.
 //
 // A bare null, a name without a value, is often an accident: "db:" remains when the fields below it are
 // commented out.
-func (f *fileMerge) checkNulls(base, over *node) {
+func (f *fileMerge) resolveNulls(base, over *node) {
 	if over.kind != kindObject || over.from.format != YAML {
 		return
 	}
@@ -73,19 +74,25 @@ func (f *fileMerge) checkNulls(base, over *node) {
 		if base != nil && base.kind == kindObject {
 			old = base.member(member.name)
 		}
+		// Spring Boot's rules keep nulls in the result, which TOML can't represent.
 		bare, followsSpring := member.spelling == "" && member.tag == "", f.framework == spring && format != TOML
 		switch {
 		case old != nil && old.kind == kindObject && member.style == 0 && missingSpace.MatchString(member.text):
 			f.warn(member, warnMissingSpace)
 		case member.kind != kindNull:
-			f.checkNulls(old, member)
-		// The earlier field is already null or deleted.
+			f.resolveNulls(old, member)
+		// The earlier field is already null or deleted, so this null changes nothing. Under Spring Boot's rules,
+		// a deleted field goes on to the cases below.
 		case old != nil && (old.kind == kindNull || (old.kind == kindDeleted && !followsSpring)):
-		// A new name has nothing to delete. It stays as a null here, and is dropped in the next case.
+		// The name is new, so there is nothing to delete. The null stays for Spring Boot. A bare null also stays
+		// in a format that has nulls.
 		case old == nil && (followsSpring || (bare && (format == YAML || format == JSON))):
 			member.keepsNull = f.correctsOrWarns(member, fixNewName)
+		// Any other new null is dropped. That deserves a warning if it may be an accident, or if the format
+		// could have kept it.
 		case old == nil && (bare || format == YAML || format == JSON):
 			f.warn(member, warnDropped)
+		// Helm needs to see the null to delete a chart's default, but the merge removes the null.
 		case f.framework == helm:
 			f.warn(member, warnChartDefault)
 		// An explicit null deletes the field, as intended.
@@ -103,9 +110,13 @@ func (f *fileMerge) checkNulls(base, over *node) {
 	}
 }
 
-// checkProfiles warns of a probably misspelled profile: no condition or file name mentions any active profile,
-// but a condition has one with the same first two letters, such as production for prod. It also warns if a
-// source adds a profile that is mentioned nowhere else.
+// checkProfiles warns of two likely mistakes with Spring profiles. A profile is mentioned if a document's
+// condition or a file's name has it.
+//
+//   - No active profile is mentioned, but a condition has a name with the same first two letters. The user
+//     probably asked for prod where the files say production.
+//   - One of the fields in added, such as spring.profiles.include, activates a profile that is neither mentioned
+//     nor requested. That profile's file is probably missing from the render.
 func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
 	mentioned, similar, starts := map[string]bool{}, false, map[string]bool{}
 	start := func(name string) string { return strings.ToLower(name[:min(2, len(name))]) }
@@ -114,9 +125,10 @@ func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
 	}
 	for i, s := range f.sections {
 		name := path.Base(s.part.Key)
-		// A file's name mentions each suffix after a dash. Do this once for each file.
+		// A file's name mentions each suffix after a dash: application-prod-eu.yml mentions prod-eu and eu. The
+		// loop runs only for the first section (document) of each file.
 		for rest, more := strings.TrimSuffix(name, path.Ext(name)), i == 0 || s.part != f.sections[i-1].part; more; {
-			_, rest, more = strings.Cut(rest, "-") // application-prod.yml
+			_, rest, more = strings.Cut(rest, "-")
 			mentioned[rest] = true
 		}
 		for _, expression := range listedNames(s.conditions()...) {
@@ -130,10 +142,11 @@ func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
 		first := slices.IndexFunc(f.sections, isConditional)
 		f.warnings.add(f.sections[first].part.Key, warnNoProfile)
 	}
-	named := listedNames(&node{text: f.options.Profile})
+	requested := listedNames(&node{text: f.options.Profile})
 	for _, value := range added {
-		if !f.inTree && slices.ContainsFunc(listedNames(value),
-			func(name string) bool { return !mentioned[name] && !slices.Contains(named, name) }) {
+		// In an archive, a profile's file is delivered separately, so it needn't be among these sources.
+		if !f.inArchive && slices.ContainsFunc(listedNames(value),
+			func(name string) bool { return !mentioned[name] && !slices.Contains(requested, name) }) {
 			f.warn(value, warnAddedName)
 		}
 	}

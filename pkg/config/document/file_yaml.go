@@ -29,10 +29,12 @@ func (p *parser) parseYAML() error {
 // yamlValue converts a node of the YAML library, and expands aliases and merge keys. It keeps comments if
 // comments is set, but doesn't copy an anchor's comments to its aliases.
 func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error) {
-	// A revert compares aliases by name, so the alias becomes a tagged string.
+	// The revert of a revision may ask to compare aliases by name, instead of by their targets. The alias then
+	// becomes a string with a special tag.
 	if y.Kind == yaml.AliasNode && p.file.keepsAliases {
 		y = &yaml.Node{Kind: yaml.ScalarNode, Style: yaml.TaggedStyle, Tag: aliasTag, Value: y.Value, Line: y.Line}
 	}
+	// For an alias, written stays the alias, with its own line and comments, and y becomes its target.
 	written := y
 	y = resolveAlias(y)
 	p.file.yamlBytes += len(y.Value)
@@ -87,6 +89,8 @@ func (n *node) setYAMLScalar(y *yaml.Node) {
 		}
 	case bool:
 		n.kind, n.text = kindBool, strconv.FormatBool(value)
+	// The value is nil both for a null and after an error. .inf and .nan give an error, and are stored without
+	// their dot, as TOML spells them.
 	case nil:
 		if err == nil {
 			n.kind, n.text = kindNull, ""
@@ -105,6 +109,8 @@ func isSpecialNumber(text string) bool {
 // yamlMembers adds the members of a mapping to object, and expands each merge key (<<) where it appears. The
 // mapping's own members override merged members, and the first merged mapping overrides later ones.
 func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, comments bool) error {
+	// merged has the names that came from a merge key. An own member may override such a name once, and isn't a
+	// duplicate.
 	var merged map[string]bool
 	for i := 0; i+1 < len(y.Content); i += 2 {
 		key := resolveAlias(y.Content[i])
@@ -260,6 +266,7 @@ func (n *node) toYAML(styled bool) *yaml.Node {
 	return y
 }
 
+// toYAMLKey converts a member's name. A name from YAML keeps its type, so that the key 80 stays a number.
 func (n *node) toYAMLKey(styled bool) *yaml.Node {
 	if n.extra == nil || n.extra.key == nil {
 		return yamlString(n.name)
@@ -283,7 +290,7 @@ func (n *node) toYAMLScalar(styled bool) *yaml.Node {
 		// space, and instead of any style if styled is false.
 		case block && (quoted || !styled || strings.TrimLeft(y.Value, " \t\n") != y.Value), quoted && !styled:
 			y.Style = y.Style&yaml.TaggedStyle | yaml.DoubleQuotedStyle
-		case block: // The library changes the line breaks of some folded scalars.
+		case block: // Write > as |, because the library changes the line breaks of some folded scalars.
 			y.Style = y.Style&yaml.TaggedStyle | yaml.LiteralStyle
 		}
 	case n.kind == kindString, n.kind == kindTime:

@@ -26,7 +26,7 @@ func (w *Workspace) Merge(layers []Layer) ([]Part, error) {
 // MergeWithWarnings is like Merge. It also warns of encrypted files that it rewrites, and of overlay keys that
 // are probably meant to override a key, but don't.
 func (w *Workspace) MergeWithWarnings(layers []Layer) ([]Part, []string, error) {
-	named, err := w.nameLayers(layers)
+	named, err := w.cutLayerPrefixes(layers)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -49,7 +49,7 @@ func (w *Workspace) MergeWithWarnings(layers []Layer) ([]Part, []string, error) 
 type keyMerge struct {
 	workspace *Workspace
 	values    map[string]*mergedValue
-	// deleted holds the null that removed each name.
+	// deleted maps each deleted name to the overlay's key whose null deleted it.
 	deleted map[string]*Part
 	// encrypted holds the keys of the encrypted files that a patch has rewritten.
 	encrypted []string
@@ -57,12 +57,13 @@ type keyMerge struct {
 	nodes, encodedBytes int
 }
 
+// mergedValue is the value of one name after the layers so far.
 type mergedValue struct {
 	namedPart
 	// sources are the keys that made the value, earliest first.
 	sources []*Part
-	// layers has a bit for each layer that has the name.
-	layers uint
+	// layerBits has bit i set if layer i has the name. The base is bit 0.
+	layerBits uint
 }
 
 // mergeKeys merges the layers by name, the base first; see Merge.
@@ -77,7 +78,7 @@ func (w *Workspace) mergeKeys(layers [][]namedPart) (*keyMerge, error) {
 }
 
 func (m *keyMerge) addLayer(layer int, parts []namedPart) error {
-	sortByName(parts) // A null comes before the names under it.
+	sortByName(parts) // The null db must apply before this layer sets db/pool.
 	earlier := slices.Sorted(maps.Keys(m.values))
 	for i := range parts {
 		part := &parts[i]
@@ -116,7 +117,8 @@ func (m *keyMerge) decode(part Part) (value any, err error) {
 	if part.Value, err = m.workspace.toUTF8(part.Value, part.MediaType); err != nil {
 		return nil, err
 	}
-	err = m.workspace.Run(decodeBytes(part.Value, valueSyntax), func() error {
+	// Run reserves the estimated memory while it calls the function.
+	err = m.workspace.Run(memoryToDecode(part.Value, valueSyntax), func() error {
 		value, err = decodePart(part, valueSyntax, new(warnings))
 		return err
 	})
@@ -143,10 +145,10 @@ func (m *keyMerge) remove(null *namedPart, names []string) {
 
 // set stores a layer's value. If change, its decoded form, is an object, set applies it as a merge patch.
 func (m *keyMerge) set(layer int, part *namedPart, change any) error {
-	next := &mergedValue{namedPart: *part, sources: []*Part{&part.Part}, layers: 1 << layer}
+	next := &mergedValue{namedPart: *part, sources: []*Part{&part.Part}, layerBits: 1 << layer}
 	old := m.values[part.name]
 	if old != nil {
-		next.layers |= old.layers
+		next.layerBits |= old.layerBits
 	}
 	if isObject(change) {
 		if err := m.applyPatch(old, next, change); err != nil {
@@ -160,7 +162,8 @@ func (m *keyMerge) set(layer int, part *namedPart, change any) error {
 	})
 }
 
-// applyPatch applies the merge patch change to old, which may be nil, and stores the result in next.
+// applyPatch applies the merge patch change to old, which may be nil, and stores the result in next. On entry,
+// next holds the patch as it is stored.
 func (m *keyMerge) applyPatch(old, next *mergedValue, change any) (err error) {
 	var target any
 	if old != nil {
@@ -203,15 +206,15 @@ func (m *keyMerge) checkEncrypted(warns *warnings) {
 	}
 }
 
-// checkShapes refuses an object, such as db, whose fields another layer stores as separate keys, such as
-// db/pool. Both would be rendered, and the later one would override nothing. If the object is empty, checkShapes
-// drops it instead.
+// checkShapes refuses an object, such as base/db, whose field another layer stores as a separate key, such as
+// prod/db/pool. The two names differ, so both would be rendered, and the later one would override nothing. If
+// the object is empty, checkShapes drops it instead. It accepts the two names if any one layer has both.
 func (m *keyMerge) checkShapes() error {
 	checked := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(m.values)) {
 		for folder := range folders(name) {
 			parent, child := m.values[folder], m.values[name]
-			if parent == nil || parent.layers&child.layers != 0 || checked[folder] {
+			if parent == nil || parent.layerBits&child.layerBits != 0 || checked[folder] {
 				continue
 			}
 			checked[folder] = true
@@ -230,17 +233,18 @@ func (m *keyMerge) checkShapes() error {
 	return nil
 }
 
-// overrideNames drops each value whose variable or property a later layer sets too.
+// overrideNames drops each value whose variable or property a later layer sets too. For example, base/db/pool
+// and prod/db_pool have different names, but both become DB_POOL.
 func (m *keyMerge) overrideNames(o RenderOptions) {
 	_, rename := o.naming()
-	// The highest bit of value.layers is the last layer that has the name.
+	// The highest bit of value.layerBits is the last layer that has the name.
 	last := make(map[string]int, len(m.values))
 	for name, value := range m.values {
 		name = rename(name)
-		last[name] = max(last[name], bits.Len(value.layers))
+		last[name] = max(last[name], bits.Len(value.layerBits))
 	}
 	maps.DeleteFunc(m.values, func(name string, value *mergedValue) bool {
-		return bits.Len(value.layers) < last[rename(name)]
+		return bits.Len(value.layerBits) < last[rename(name)]
 	})
 }
 

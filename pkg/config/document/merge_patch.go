@@ -56,7 +56,7 @@ func mergePatch(target, patch any) any {
 
 // MergePatch is like the function MergePatch, but first reserves its memory in the workspace.
 func (w *Workspace) MergePatch(value []byte, mediaType string, patch []byte) (merged []byte, err error) {
-	size := decodeBytes(value, syntaxJSON) + decodeBytes(patch, syntaxJSON)
+	size := memoryToDecode(value, syntaxJSON) + memoryToDecode(patch, syntaxJSON)
 	err = w.Run(size+size/2, func() error {
 		merged, err = MergePatch(value, mediaType, patch)
 		return err

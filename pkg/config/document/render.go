@@ -143,14 +143,14 @@ func (w *Workspace) RenderKeys(entries []Part, o RenderOptions) (Result, error) 
 }
 
 // render implements Render. JSON and YAML merge the layers as trees. The formats with one line for each key
-// (lineFormats) merge them key by key.
+// (flatFormats) merge them key by key.
 func (w *Workspace) render(entries []Part, o RenderOptions, warns *warnings) (document []byte, err error) {
 	format := o.Format
-	if format != JSON && format != YAML && lineFormats[format] == nil {
+	if format != JSON && format != YAML && flatFormats[format] == nil {
 		return nil, invalid("format", "%q is unknown; use json, yaml, env, dotenv, env-file or properties",
 			clip(string(format)))
 	}
-	layers, err := w.nameLayers(append([]Layer{{o.Prefix, entries}}, o.Overlays...))
+	layers, err := w.cutLayerPrefixes(append([]Layer{{o.Prefix, entries}}, o.Overlays...))
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func (w *Workspace) render(entries []Part, o RenderOptions, warns *warnings) (do
 		return nil, err
 	}
 	validator := &mergeValidator{workspace: w, warnings: warns}
-	if lineFormats[format] == nil {
+	if flatFormats[format] == nil {
 		return w.renderNested(layers, o, validator)
 	}
 	if len(layers) == 1 && !o.Explain {
@@ -197,7 +197,7 @@ func (w *Workspace) encode(root any, format Format) (document []byte, err error)
 	if size.textBytes > MaxRenderBytes {
 		return nil, errRenderTooLarge
 	}
-	err = w.Run(size.encodeBytes(format), func() error {
+	err = w.Run(size.memoryToEncode(format), func() error {
 		document, err = encodeRendered(root, format)
 		return err
 	})
@@ -273,13 +273,14 @@ func cutPrefix(entries []Part, prefix string, total *int) ([]namedPart, error) {
 // decoded nodes to *nodes.
 func (w *Workspace) nest(entries []namedPart, nodes *int, warns *warnings) (map[string]any, error) {
 	root := map[string]any{}
-	// owners holds the key of each object and value, by name.
+	// owners maps each name so far to a key that uses it, for error messages. parents marks the names that are
+	// folders rather than values.
 	owners := map[string]string{}
 	parents := map[string]bool{}
 	for _, e := range entries {
 		var value any
 		valueSyntax := syntaxOf(e.MediaType)
-		size := decodeBytes(e.Value, valueSyntax) + int64(1+strings.Count(e.name, "/"))*(objectBytes+itemBytes)
+		size := memoryToDecode(e.Value, valueSyntax) + int64(1+strings.Count(e.name, "/"))*(objectBytes+itemBytes)
 		if err := w.Run(size, func() (err error) {
 			value, err = decodePart(e.Part, valueSyntax, warns)
 			return err
@@ -333,6 +334,7 @@ func bothLeafAndParent(leaf, below string) error {
 func decodePart(e Part, valueSyntax syntax, warns *warnings) (any, error) {
 	switch valueSyntax {
 	case syntaxJSON, syntaxYAML:
+		// d records what decoding YAML loses, such as the order of fields. It stays zero for JSON.
 		var d yamlDecoder
 		decode := decodeJSON
 		if valueSyntax == syntaxYAML {
@@ -340,6 +342,7 @@ func decodePart(e Part, valueSyntax syntax, warns *warnings) (any, error) {
 		}
 		document, err := decode(e.Value)
 		warns.checkYAML(e.Key, &d)
+		// The decoder has failed, because aliases expand too far. That is a matter of size, not of syntax.
 		if d.textBytes > maxAliasedBytes {
 			return nil, fmt.Errorf("%w: %q: %s", ErrTooLarge, e.Key, err.Error())
 		}

@@ -43,7 +43,7 @@ func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 			options:   FileOptions{Profile: o.Profile, Separator: o.Separator, FeatureLevel: o.level()},
 			warnings:  warns,
 			validator: validator,
-			inTree:    true,
+			inArchive: true,
 		}
 		file, err := merge.render(sources[name])
 		if err != nil {

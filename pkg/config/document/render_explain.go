@@ -39,7 +39,7 @@ func (w *Workspace) explain(fields iter.Seq[explainedField]) (text []byte, err e
 			return nil, fmt.Errorf("%w: the explanation exceeds %d bytes", ErrTooLarge, MaxRenderBytes)
 		}
 	}
-	err = w.Run(size.encodeBytes(JSON)+size.textBytes+size.events*itemBytes, func() error {
+	err = w.Run(size.memoryToEncode(JSON)+size.textBytes+size.events*itemBytes, func() error {
 		list := slices.AppendSeq(make([]explainedField, 0, size.events), fields)
 		text, err = encodeRendered(map[string]any{"fields": list}, JSON)
 		return err
@@ -47,7 +47,9 @@ func (w *Workspace) explain(fields iter.Seq[explainedField]) (text []byte, err e
 	return text, err
 }
 
-// layerCursor points at one layer's value at some path of the document, and tracks which key it came from.
+// layerCursor points at one layer's value at some path of the document, and tracks which key it came from. A
+// path leads first through folders, and then into a key's value: /app/db/pool may be the folder app, the key
+// app/db, and the field pool in that key's JSON.
 type layerCursor struct {
 	value any
 	// parts are the layer's keys, sorted by name. It is nil once the cursor is inside a key's value.
@@ -76,8 +78,10 @@ func (o layerCursor) member(name string) (layerCursor, bool) {
 	}
 	folder := o.folder + name + "/"
 	at, _ := slices.BinarySearchFunc(o.parts, folder, byName)
+	// No key of this layer has the member. That happens in the base, whose tree the merge changes in place: an
+	// overlay added the member.
 	if at == len(o.parts) || !strings.HasPrefix(o.parts[at].name, folder) {
-		return layerCursor{}, false // The merge changes the base's tree in place, and an overlay added this member.
+		return layerCursor{}, false
 	}
 	return layerCursor{value, o.parts, folder, &o.parts[at].Part}, true
 }
@@ -104,8 +108,10 @@ func walkFields(path []byte, value any, layers []layerCursor, yield func(explain
 		}
 		member, present := object[name]
 		last := below[len(below)-1]
+		// A member that the result lacks is reported as deleted only if its last value is a null. Otherwise it
+		// vanished because a later layer replaced an enclosing object.
 		if !present && last.value != nil {
-			continue // A later layer replaced an enclosing object.
+			continue
 		}
 		pointer := append(append(path, '/'), pointerEscapes.Replace(name)...)
 		inner, _ := member.(map[string]any)
@@ -136,6 +142,8 @@ func (m *keyMerge) fields(o RenderOptions) iter.Seq[explainedField] {
 	for name, null := range m.deleted {
 		fields = append(fields, fieldOf(rename(name), null, true))
 	}
+	// Sort the deletions, which came in map order. The stable sort below then keeps each field's sources in the
+	// order of their layers.
 	slices.SortFunc(fields, func(a, b explainedField) int { return cmp.Compare(a.Key, b.Key) })
 	for name, value := range m.values {
 		for _, source := range value.sources {

@@ -18,8 +18,8 @@ type Layer struct {
 	Parts  []Part
 }
 
-// nameLayers removes the prefixes, and checks the limits for all layers together.
-func (w *Workspace) nameLayers(layers []Layer) ([][]namedPart, error) {
+// cutLayerPrefixes removes the prefixes, and checks the limits for all layers together.
+func (w *Workspace) cutLayerPrefixes(layers []Layer) ([][]namedPart, error) {
 	if len(layers) > 1+MaxOverlays {
 		return nil, invalid("overlay", "there are %d overlays; the limit is %d", len(layers)-1, MaxOverlays)
 	}
@@ -101,21 +101,21 @@ func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, validato
 
 // patch reserves memory in the workspace and calls mergePatch, which may copy each object of change.
 func (w *Workspace) patch(target, change any) (merged any, err error) {
-	err = w.Run(copyBytes(change), func() error {
+	err = w.Run(memoryToCopy(change), func() error {
 		merged = mergePatch(target, change)
 		return nil
 	})
 	return merged, err
 }
 
-// copyBytes estimates the memory for a copy of the objects in a merge patch.
-func copyBytes(change any) (size int64) {
+// memoryToCopy estimates the memory for a copy of the objects in a merge patch.
+func memoryToCopy(change any) (size int64) {
 	object, ok := change.(map[string]any)
 	if !ok {
 		return 0
 	}
 	for _, member := range object {
-		size += itemBytes + copyBytes(member)
+		size += itemBytes + memoryToCopy(member)
 	}
 	return size + objectBytes
 }

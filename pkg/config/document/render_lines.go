@@ -12,9 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/flatfile"
 )
 
-// lineFormats are the formats with one assignment per key. An error completes a
+// flatFormats are the formats with one assignment per key. An error completes a
 // sentence that starts with the key.
-var lineFormats = map[Format]func(name, value string) (string, error){
+var flatFormats = map[Format]func(name, value string) (string, error){
 	Env: envLine, Dotenv: dotenvLine, EnvFile: envFileLine, Properties: propertyLine,
 }
 
@@ -25,7 +25,7 @@ func (w *Workspace) renderLines(parts []namedPart, o RenderOptions, warns *warni
 			return nil, err
 		}
 	}
-	err = w.Run(linesBytes(parts, o.Format), func() error {
+	err = w.Run(memoryToRenderLines(parts, o.Format), func() error {
 		if err := renameParts(parts, o); err != nil {
 			return err
 		}
@@ -84,11 +84,11 @@ func formatAssignment(part namedPart, format Format) (string, error) {
 	if format.HasVariables() && bytes.IndexByte(part.Value, 0) >= 0 {
 		return "", errors.New("has a NUL byte, which no variable can hold")
 	}
-	return lineFormats[format](part.name, string(part.Value))
+	return flatFormats[format](part.name, string(part.Value))
 }
 
-// linesBytes estimates the peak memory of renderLines.
-func linesBytes(parts []namedPart, format Format) int64 {
+// memoryToRenderLines estimates the peak memory of renderLines.
+func memoryToRenderLines(parts []namedPart, format Format) int64 {
 	var output int64
 	for _, part := range parts {
 		output += escapedLength(part.name, format) + escapedLength(part.Value, format)

@@ -102,7 +102,8 @@ func (w *warnings) checkVariable(key, name string, format Format) {
 // slashInBrackets matches a name such as routes[/api].
 var slashInBrackets = regexp.MustCompile(`\[[^\]]*/`)
 
-// checkLayers adds the warnings that need no parsing of the values.
+// checkLayers adds the warnings that need no parsing of the values. A layer is the keys under one prefix. The
+// first layer is the base, and the others are overlays, which override keys with the same name.
 func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 	// files holds the names in earlier layers that look like files.
 	files := map[string]bool{}
@@ -113,13 +114,14 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 			if !bytes.ContainsAny(part.Value, "=:") {
 				byName = ""
 			}
+			// Only values with a JSON or YAML media type merge, so this file replaces the earlier one.
 			if byName != "" && files[part.name] && syntaxOf(part.MediaType) == syntaxOther {
 				w.add(part.Key, warnUnmerged)
 			}
 			if byName != "" && layer < len(layers)-1 {
 				files[part.name] = true
 			}
-			if lineFormats[format] != nil {
+			if flatFormats[format] != nil {
 				w.checkAssignment(part, format, byName, layer)
 			} else if syntaxOf(part.MediaType) != syntaxOther {
 				w.checkEncrypted(part.Part)
@@ -128,13 +130,15 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 	}
 }
 
-// checkOverlayNames warns of keys that an overlay probably means to replace, but doesn't.
+// checkOverlayNames warns of keys that an overlay probably means to replace, but doesn't. The overlay may spell
+// a name differently, as app.yml for app.yaml, which is harmless only if both become the same variable or
+// property. Or it may set hosts[0] and leave the base's hosts[1].
 func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, warns *warnings) error {
 	if len(layers) <= 1 {
 		return nil
 	}
 	rename, size := func(name string) string { return name }, int64(0)
-	if lineFormats[o.Format] != nil {
+	if flatFormats[o.Format] != nil {
 		_, rename = o.naming()
 	}
 	for _, parts := range layers[1:] {
@@ -143,6 +147,7 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, war
 			size += 2 * (itemBytes + int64(len(part.name)))
 		}
 	}
+	// Run reserves size bytes of memory for the two maps.
 	return w.Run(size, func() error {
 		// Go from the last layer to the base. later holds the later layers' keys by normalized name, and lists
 		// holds the lists whose item [0] a later layer sets.
@@ -178,6 +183,7 @@ func (w *warnings) checkAssignment(part namedPart, format, byName Format, layer 
 		w.add(part.Key, warnWholeFile)
 	case format == Properties && bytes.HasPrefix(value, []byte("[")) && syntaxOf(part.MediaType) != syntaxOther:
 		w.add(part.Key, warnList)
+	// A null in an overlay deletes the key, so only the base's null reaches the output.
 	case layer == 0 && string(value) == "null" && syntaxOf(part.MediaType) != syntaxOther:
 		w.add(part.Key, warnNull)
 	}

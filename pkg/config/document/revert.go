@@ -73,8 +73,9 @@ func (w *Workspace) MergeRevert(before, after, current Part) (Part, error) {
 	return result, nil
 }
 
-// checkMergeable refuses a version that is too large, or whose bytes would decode differently under the result's
-// media type.
+// checkMergeable refuses versions that are too large or have different charsets. The merge combines the raw
+// bytes of all versions, and the result has only one media type. So each version must give the same text under
+// that type as under its own.
 func (w *Workspace) checkMergeable(parts threeway.Versions[Part], mediaType string) error {
 	for _, p := range parts.All() {
 		if len(p.Value) > MaxRevertBytes {
@@ -104,11 +105,12 @@ type fileRevert struct {
 	readAs Part
 	// texts end in a newline, so that the last line is like any other.
 	texts threeway.Versions[string]
-	// keepsAliases is set within mergeAsWritten.
+	// keepsAliases parses a YAML alias as its name instead of expanding it. Only mergeAsWritten sets it.
 	keepsAliases bool
 }
 
-// merge merges by fields if all versions parse, and otherwise by lines.
+// merge merges by fields if all versions parse, and otherwise by lines. If fields conflict in YAML that may have
+// aliases, it tries again without expanding them.
 func (r *fileRevert) merge() ([]byte, error) {
 	trees, err := r.parseVersions()
 	if err != nil {
@@ -136,15 +138,16 @@ func (r *fileRevert) parseVersions() (threeway.Versions[*node], error) {
 		errors.Join(beforeErr, afterErr, currentErr)
 }
 
-// parse returns a text's documents as a list, or nil if it has no format or a syntax error. Any other error must
-// end the revert: a server that lacks memory must not merge by lines instead.
+// parse returns a text's documents as a list. It returns nil and no error if the text has no format or a syntax
+// error. Other errors, such as a lack of memory, are returned and end the revert. Otherwise a busy server would
+// fall back to a merge by lines, and might give a different result.
 func (r *fileRevert) parse(text []byte) (*node, error) {
 	part := r.readAs
 	part.Value = text
 	if formatOf(part) == "" {
 		return nil, nil
 	}
-	file := r.workspace.newFile()
+	file := r.workspace.newFileParser()
 	file.keepsAliases = r.keepsAliases
 	err := file.parse(&part)
 	if _, broken := errors.AsType[*DecodeError](err); broken {
@@ -166,7 +169,8 @@ func (r *fileRevert) mergeByLines(mustParse bool) ([]byte, error) {
 		return nil, errRevertBinary
 	}
 	var text string
-	err := r.workspace.Run(r.textBytes(), func() (err error) {
+	// Run reserves the estimated memory while it calls the function.
+	err := r.workspace.Run(r.memoryToDiff(), func() (err error) {
 		text, err = threeway.MergeLines(r.texts)
 		return err
 	})
@@ -189,7 +193,7 @@ func (r *fileRevert) mergeByLines(mustParse bool) ([]byte, error) {
 func (r *fileRevert) mergeByFields(trees threeway.Versions[*node]) ([]byte, error) {
 	var wanted []*node
 	var lineMap threeway.LineMap
-	size := r.textBytes() + bytesToMatch(trees)
+	size := r.memoryToDiff() + memoryToMatch(trees)
 	err := r.workspace.Run(size, func() error {
 		// A restored list item may go before or after an item that was added later. Both orders are acceptable.
 		for _, fields := range []fieldRevert{{laterFirst: false}, {laterFirst: true}} {
@@ -208,7 +212,7 @@ func (r *fileRevert) mergeByFields(trees threeway.Versions[*node]) ([]byte, erro
 	for _, attempt := range threeway.Strategies(formatOf(r.readAs) == JSON, lineMap) {
 		var text string
 		var ok bool
-		err := r.workspace.Run(r.textBytes(), func() error {
+		err := r.workspace.Run(r.memoryToDiff(), func() error {
 			text, ok = attempt(r.texts)
 			return nil
 		})
@@ -227,6 +231,8 @@ func (r *fileRevert) mergeByFields(trees threeway.Versions[*node]) ([]byte, erro
 			return merged, nil
 		}
 	}
+	// No merge of the texts fits. If later changes have already undone the revision's fields, the current text
+	// is the result.
 	undoneAlready := !sameValue(trees.Before, trees.After) && sameValue(wanted[0], trees.Current)
 	if undoneAlready {
 		return r.parts.Current.Value, nil
@@ -234,11 +240,11 @@ func (r *fileRevert) mergeByFields(trees threeway.Versions[*node]) ([]byte, erro
 	return nil, errRevertLayout
 }
 
-func bytesToMatch(trees threeway.Versions[*node]) int64 {
+func memoryToMatch(trees threeway.Versions[*node]) int64 {
 	return matchBytes * (trees.Before.count() + trees.After.count() + trees.Current.count())
 }
 
-func (r *fileRevert) textBytes() int64 {
+func (r *fileRevert) memoryToDiff() int64 {
 	return tokenBytes * int64(len(r.texts.Before)+len(r.texts.After)+len(r.texts.Current))
 }
 
@@ -284,6 +290,7 @@ func (r *fileRevert) mergeAsWritten(expanded threeway.Versions[*node]) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
+	// All versions parsed before. But << is now an ordinary name, so a second one in an object is a duplicate.
 	if slices.Contains(trees.All(), nil) {
 		return nil, errors.New("an object has several merge keys")
 	}
@@ -295,10 +302,11 @@ func (r *fileRevert) mergeAsWritten(expanded threeway.Versions[*node]) ([]byte, 
 	if err != nil {
 		return nil, err
 	}
+	// The result doesn't parse with its aliases expanded.
 	if got == nil {
 		return nil, errRevertLayout
 	}
-	return merged, r.workspace.Run(bytesToMatch(expanded), func() error {
+	return merged, r.workspace.Run(memoryToMatch(expanded), func() error {
 		if !isValidExpandedRevert(threeway.Versions[*node]{Before: soleRoot(expanded.Before), After: soleRoot(expanded.After),
 			Current: soleRoot(expanded.Current)}, soleRoot(got)) {
 			return errRevertLayout
@@ -315,9 +323,11 @@ func soleRoot(documents *node) *node {
 	return documents
 }
 
-// isValidExpandedRevert reports whether got is a correct revert of a field, with aliases expanded. An object
-// that the revision or a later change added or removed is accepted as it is, because its content follows its
-// anchors. Any other field must revert as it does without aliases.
+// isValidExpandedRevert reports whether got is a correct revert of a field, with aliases expanded. A nil node
+// means that the field is absent.
+//
+// An object that was added or removed may inherit fields from an anchor. Reverting the anchor rightly changes
+// those fields, so the object's content isn't checked. Any other field must revert as it does without aliases.
 func isValidExpandedRevert(v threeway.Versions[*node], got *node) bool {
 	addedLater := v.Before == nil && v.After == nil
 	addedByRevision := v.Before == nil && got == nil

@@ -15,7 +15,8 @@ import (
 type fieldRevert struct {
 	// laterFirst puts a restored list item after the items that a later change added at the same position.
 	laterFirst bool
-	// numberedDepth counts the enclosing lists that are spelled by numbered names; see checkNumberedItems.
+	// numberedDepth counts the enclosing lists that are written as numbered names, such as HOSTS_0 and HOSTS_1.
+	// It bounds the recursion of checkNumberedItems.
 	numberedDepth int
 }
 
@@ -37,12 +38,15 @@ func (f fieldRevert) revertDocuments(v threeway.Versions[*node]) (*node, error) 
 // revertValue returns the reverted value of the field at path, or an error if a later change conflicts.
 func (f fieldRevert) revertValue(path string, v threeway.Versions[*node]) (*node, error) {
 	switch {
+	// The revision didn't change the field.
 	case sameValue(v.Before, v.After):
 		return v.Current, nil
+	// Nothing has changed the field since, or a later change has already undone the revision.
 	case sameValue(v.Current, v.After), sameValue(v.Current, v.Before):
 		return v.Before, nil
 	case v.Current == nil:
 		return nil, fmt.Errorf("%s was removed since", describeField(path))
+	// Both the revision and a later change edited the field. They may have edited different parts of it.
 	case allOfKind(v, kindObject):
 		return f.revertObject(path, v)
 	case allOfKind(v, kindList):
@@ -90,6 +94,7 @@ func (f fieldRevert) revertObject(path string, v threeway.Versions[*node]) (*nod
 		}
 	}
 	result := v.Current.withChildren(members)
+	// Members such as HOSTS_0 and HOSTS_1 form a list, which reverting them one by one may have broken.
 	return result, f.checkNumberedItems(path, v, result)
 }
 

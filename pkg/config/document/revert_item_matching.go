@@ -60,6 +60,7 @@ func (p *pairing) pairByContent() {
 			p.pair(i, j)
 		}
 	}
+	// free lists, by digest, the updated items that still have no partner.
 	free := map[string][]int{}
 	for _, j := range unpaired(p.toOld) {
 		free[updated[j]] = append(free[updated[j]], j)
@@ -70,7 +71,9 @@ func (p *pairing) pairByContent() {
 			free[old[i]] = moved[1:]
 		}
 	}
-	// Only their neighbours tell equal items apart, as the two 2s in [--min, 2, --max, 2].
+	// Only their neighbours tell equal items apart, such as the two 2s in [--min, 2, --max, 2]. The partner of
+	// such an item is therefore certain only if the number of equal items is unchanged, and the item still
+	// follows the same neighbour.
 	before, after := threeway.PositionsOf(old), threeway.PositionsOf(updated)
 	for i, digest := range old {
 		copies, copiesNow := len(before[digest]), len(after[digest])
@@ -99,11 +102,13 @@ func (p *pairing) pairByName(names, updatedNames []string) {
 }
 
 // pairByUniqueValues pairs each remaining old item with the updated item that has its unique values, unless
-// their names differ.
+// their names differ. For example, {host: a, port: 1} pairs with {host: a, port: 2} if no other item has the
+// host a.
 func (p *pairing) pairByUniqueValues(names, updatedNames []string) {
 	before, after := indexValues(p.old), indexValues(p.updated)
 	for _, i := range unpaired(p.toUpdated) {
 		unique := before.uniqueValues(p.old[i])
+		// The candidate is found through the first of these values that exactly one updated item has.
 		at := slices.IndexFunc(unique, func(value fieldValue) bool { return len(after[value]) == 1 })
 		if at < 0 {
 			continue
@@ -156,8 +161,9 @@ var (
 	scopingField = regexp.MustCompile(`^(?i:kind|namespace)$`)
 )
 
-// nameOf returns the fields that name an item as one text, or "" if it has none.
-// The name of a file's document includes its Spring profile, so even a plain document has one.
+// nameOf returns the fields that name an item as one text, or "" if it has none. The documents of a file are
+// matched like the items of a list. A document's name includes its Spring profiles, even if it has none, so it
+// is never "".
 func nameOf(item *node) string {
 	if item.kind != kindObject {
 		return ""
@@ -253,9 +259,9 @@ func (x valueIndex) uniqueValues(item *node) []fieldValue {
 	return numbers
 }
 
-// matches reports whether the item at position has more than half of the unique values, and lacks the fields of
-// the rest. Any of the values may be the item's identity, so a different value in one of those fields rules the
-// item out.
+// matches reports whether the item at position can be the item that had the unique values. It must have more
+// than half of them. It may lack the other fields, but must not have a different value in one: any of those
+// fields might be the one that identifies the item.
 func (x valueIndex) matches(position int, unique []fieldValue) bool {
 	shared := 0
 	for _, value := range unique {

@@ -12,13 +12,17 @@ import (
 )
 
 // listRevert undoes a revision's change to a list that has changed again since. It works on three versions:
-// Before and After the revision, and Current.
+// Before and After the revision, and Current. For example, if the revision turned [a, b] into [a, c], and
+// Current is [x, a, c], the result is [x, a, b].
 type listRevert struct {
+	// fields reverts the content of a single item.
 	fields fieldRevert
 	path   string
 	items  threeway.Versions[[]*node]
-	// back pairs the items of After with the items of Before, and forward pairs them with the items of Current.
-	back, forward *pairing
+	// withBefore and withCurrent pair the items of After with the same items in Before and in Current. Both
+	// start from After: toUpdated maps an index of After to the other version, and toOld maps it back. An item
+	// without a partner has threeway.NoMatch.
+	withBefore, withCurrent *pairing
 	// unmoved marks the items of After that the revision neither added nor moved.
 	unmoved []bool
 	// kept has the reverted form of each item of Current, or nil if the revert removes or moves the item.
@@ -31,18 +35,19 @@ type listRevert struct {
 func (f fieldRevert) revertList(path string, v threeway.Versions[*node]) (*node, error) {
 	before, after, current := v.Before.children, v.After.children, v.Current.children
 	l := &listRevert{
-		fields:   f,
-		path:     path,
-		items:    threeway.Versions[[]*node]{Before: before, After: after, Current: current},
-		back:     pairItems(after, before),
-		forward:  pairItems(after, current),
-		kept:     slices.Clone(current),
-		restored: make([]*node, len(before)),
+		fields:      f,
+		path:        path,
+		items:       threeway.Versions[[]*node]{Before: before, After: after, Current: current},
+		withBefore:  pairItems(after, before),
+		withCurrent: pairItems(after, current),
+		kept:        slices.Clone(current),
+		restored:    make([]*node, len(before)),
 	}
-	if l.back.reorders() && l.forward.reorders() {
+	if l.withBefore.reorders() && l.withCurrent.reorders() {
 		return nil, fmt.Errorf("the order of %s changed again", describeField(path))
 	}
-	l.unmoved = threeway.InOrder(l.back.toUpdated)
+	// The longest sequence of items that kept their order counts as unmoved.
+	l.unmoved = threeway.InOrder(l.withBefore.toUpdated)
 	hasNewItems, err := l.restoreRemoved()
 	if err != nil {
 		return nil, err
@@ -58,31 +63,34 @@ func (f fieldRevert) revertList(path string, v threeway.Versions[*node]) (*node,
 // restoreRemoved restores the items that the revision removed, unless a later change has added them again. It
 // reports whether Current has new items, which neither Before nor After has.
 func (l *listRevert) restoreRemoved() (hasNewItems bool, err error) {
-	removed, added := unpaired(l.back.toOld), unpaired(l.forward.toOld)
-	returned := pairItems(pick(l.items.Before, removed), pick(l.items.Current, added))
+	// removed has indexes of Before, and added has indexes of Current. An item in both was added again.
+	removed, added := unpaired(l.withBefore.toOld), unpaired(l.withCurrent.toOld)
+	readded := pairItems(pick(l.items.Before, removed), pick(l.items.Current, added))
 	for i, at := range removed {
-		item, again := l.items.Before[at], returned.toUpdated[i]
+		item, again := l.items.Before[at], readded.toUpdated[i]
 		if again == threeway.NoMatch {
 			l.restored[at] = item
 		} else if !sameValue(item, l.items.Current[added[again]]) {
 			return false, changedSince(l.itemPath(added[again]))
 		}
 	}
-	return slices.Contains(returned.toOld, threeway.NoMatch), nil
+	return slices.Contains(readded.toOld, threeway.NoMatch), nil
 }
 
-// revertItem undoes the revision's change to item i of After. If that item is gone and Current has new items,
-// one of them might be its edited form, so the revert is ambiguous.
+// revertItem undoes the revision's change to item i of After, and records the result in kept or restored.
 func (l *listRevert) revertItem(i int, hasNewItems bool) error {
-	beforeIndex, currentIndex := l.back.toUpdated[i], l.forward.toUpdated[i]
+	beforeIndex, currentIndex := l.withBefore.toUpdated[i], l.withCurrent.toUpdated[i]
 	item := threeway.Versions[*node]{After: l.items.After[i]}
 	if beforeIndex != threeway.NoMatch {
 		item.Before = l.items.Before[beforeIndex]
 	}
 	switch {
+	// The revision didn't touch the item.
 	case l.unmoved[i] && sameValue(item.Before, item.After):
 		return nil
-	case l.forward.ambiguous[i], currentIndex == threeway.NoMatch && hasNewItems:
+	// The item can't be told from its duplicates. Or it seems to be gone, but one of Current's new items might
+	// be its edited form.
+	case l.withCurrent.ambiguous[i], currentIndex == threeway.NoMatch && hasNewItems:
 		return ambiguousItem(l.path)
 	case currentIndex == threeway.NoMatch && beforeIndex == threeway.NoMatch && !l.removedAny():
 		return nil // A later change removed what the revision added.
@@ -94,6 +102,8 @@ func (l *listRevert) revertItem(i int, hasNewItems bool) error {
 	if err != nil {
 		return err
 	}
+	// An unmoved item is reverted in place, a moved item returns to its old position, and an item that the
+	// revision added is dropped.
 	l.kept[currentIndex] = nil
 	if l.unmoved[i] {
 		l.kept[currentIndex] = reverted
@@ -105,7 +115,7 @@ func (l *listRevert) revertItem(i int, hasNewItems bool) error {
 
 // removedAny reports whether the revision removed an item. An item that it seems to have added may then be an
 // edited form of the removed item.
-func (l *listRevert) removedAny() bool { return slices.Contains(l.back.toOld, threeway.NoMatch) }
+func (l *listRevert) removedAny() bool { return slices.Contains(l.withBefore.toOld, threeway.NoMatch) }
 
 // arrange returns the kept items in their current order, with each restored item next to its former neighbour.
 func (l *listRevert) arrange() (items []*node) {
@@ -114,14 +124,16 @@ func (l *listRevert) arrange() (items []*node) {
 	inGap := make([][]*node, len(l.kept)+1)
 	passed := 0 // This counts the items of After that precede the position being restored.
 	for beforeIndex, item := range l.restored {
-		if afterIndex := l.back.toOld[beforeIndex]; afterIndex != threeway.NoMatch && l.unmoved[afterIndex] {
+		if afterIndex := l.withBefore.toOld[beforeIndex]; afterIndex != threeway.NoMatch && l.unmoved[afterIndex] {
 			passed = afterIndex + 1
 		}
 		if item == nil {
 			continue
 		}
 		gap := behind[passed]
-		if passed < len(l.unmoved) && !l.unmoved[passed] { // It takes the place of the item that replaced it.
+		// If the revision put another item at this position, the restored item takes that item's place.
+		// Otherwise, laterFirst decides whether it goes after or before any items that were added here since.
+		if passed < len(l.unmoved) && !l.unmoved[passed] {
 			passed++
 			gap = behind[passed]
 		} else if l.fields.laterFirst {
@@ -138,20 +150,21 @@ func (l *listRevert) arrange() (items []*node) {
 	return append(items, inGap[len(l.kept)]...)
 }
 
-// gaps maps each gap between the items of After to two gaps of Current. Gap i is the position before item i.
-// behind[i] directly follows the nearest surviving item before gap i, and ahead[i] directly precedes the nearest
-// surviving item after it.
+// gaps maps each gap between the items of After to a range of gaps in Current. Gap i is the position before item
+// i. If After is [a, b] and Current is [a, x, b], the gap between a and b has become two gaps: behind[1] is
+// directly behind a, and ahead[1] is directly ahead of b. If a neighbour is gone, the nearest surviving item
+// takes its role.
 func (l *listRevert) gaps() (behind, ahead []int) {
 	count := len(l.items.After)
 	behind, ahead = make([]int, count+1), make([]int, count+1)
-	for i, currentIndex := range l.forward.toUpdated {
+	for i, currentIndex := range l.withCurrent.toUpdated {
 		behind[i+1] = behind[i]
 		if currentIndex != threeway.NoMatch {
 			behind[i+1] = currentIndex + 1
 		}
 	}
 	ahead[count] = len(l.items.Current)
-	for i, currentIndex := range slices.Backward(l.forward.toUpdated) {
+	for i, currentIndex := range slices.Backward(l.withCurrent.toUpdated) {
 		ahead[i] = ahead[i+1]
 		if currentIndex != threeway.NoMatch {
 			ahead[i] = currentIndex
@@ -204,6 +217,7 @@ func numberedListsOf(object *node) map[string]numberedItems {
 	lists := map[string]numberedItems{}
 	for _, member := range object.children {
 		at := itemNumber.FindStringIndex(member.name)
+		// Only scalars count, and their kinds are below kindList.
 		if at == nil || member.kind >= kindList {
 			continue
 		}
@@ -226,7 +240,9 @@ func numberedListsOf(object *node) map[string]numberedItems {
 	return lists
 }
 
-// checkNumberedItems refuses an object's result that mixes two items, or leaves a gap between their numbers.
+// checkNumberedItems refuses an object's result that mixes two items, or leaves a gap between their numbers. For
+// example, the revision changed FLAGS_0_ENABLED, and a later change inserted a new first flag. A revert by name
+// would then change the wrong flag.
 func (f fieldRevert) checkNumberedItems(path string, v threeway.Versions[*node], result *node) error {
 	if f.numberedDepth == maxNumbersInName {
 		return nil

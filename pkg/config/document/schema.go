@@ -62,6 +62,7 @@ type Schema struct {
 
 	// instructions is the size of its compiled patterns.
 	instructions int
+	// otherDialect is set if any $schema in it differs from the URL of draft 2020-12.
 	otherDialect bool
 
 	// mu serializes validations, because they share steps.
@@ -118,7 +119,7 @@ func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 	_ = validationSemaphore.Acquire(context.Background(), weight) // Acquire can't fail, because the context never ends.
 	defer validationSemaphore.Release(weight)
 	var document any
-	if err := w.Run(decodeBytes(value, syntaxOf(mediaType)), func() (err error) {
+	if err := w.Run(memoryToDecode(value, syntaxOf(mediaType)), func() (err error) {
 		if document, err = decodeOne(value, mediaType); err != nil {
 			return &SchemaError{Violations: []Violation{{Message: err.Error()}}}
 		}
@@ -129,11 +130,14 @@ func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 	return w.validateDecoded(s, document, new(int))
 }
 
-// validateDecoded validates a decoded document, and adds the steps that it takes to *spent.
+// validateDecoded validates a decoded document, and adds the steps that it takes to *spent. A cheap first pass
+// decides whether the document is valid. Only an invalid document gets a second pass, which collects the
+// violations.
 func (w *Workspace) validateDecoded(s *Schema, document any, spent *int) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	var satisfies bool
+	// The document satisfies the schema exactly if it fails the negation.
 	finished := s.steps.runWithin(maxSchemaSteps, func() { satisfies = s.negated.Validate(document) != nil })
 	*spent += maxSchemaSteps - s.steps.left
 	if !finished {
@@ -145,7 +149,9 @@ func (w *Workspace) validateDecoded(s *Schema, document any, spent *int) error {
 		return nil
 	}
 	found := []Violation{{Message: "doesn't satisfy the schema; locating the violation takes too many steps"}}
-	// Most values take few steps, so the memory for many is reserved only when needed.
+	// Each step of this pass needs memory, which Run reserves in advance. Most values take few steps, so start
+	// with a low limit, and retry with higher ones. If steps or memory run out, the general message above
+	// remains.
 	for _, limit := range []int{maxViolationSteps / 256, maxViolationSteps / 16, maxViolationSteps} {
 		finished := false
 		if err := w.Run(int64(limit)*violationStepBytes, func() error {
@@ -231,10 +237,12 @@ type noLoader struct{}
 
 func (noLoader) Load(string) (any, error) { return nil, errors.New("nothing is loaded") }
 
-// instrument checks the subschema that was just compiled, and makes it count its steps before its parts are
-// evaluated. It uses the library's hook for the keyword format, which is free because formats are only
-// annotations here. The library evaluates enum and const before that hook, so instrument moves them into an
-// extension, which runs later.
+// instrument checks the subschema that was just compiled, and makes it count its steps.
+//
+// The steps must be charged before the work is done, but the library has no hook for that. It does call a
+// subschema's format validator early, and formats aren't validated here, so instrument installs the counter as
+// that validator. The library evaluates enum and const even earlier. So instrument moves those two keywords into
+// the returned extension, which runs after the counter.
 func (c *schemaCompiler) instrument(
 	ctx *jsonschema.CompilerContext, keywords map[string]any,
 ) (jsonschema.SchemaExt, error) {
@@ -260,13 +268,13 @@ func (c *schemaCompiler) instrument(
 		c.steps.take(cost.stepsFor(v))
 		return nil
 	}}
-	only := allowedValues{enum: s.Enum, constant: s.Const}
+	allowed := allowedValues{enum: s.Enum, constant: s.Const}
 	s.Enum = nil
 	s.Const = nil
-	if only == (allowedValues{}) {
+	if allowed == (allowedValues{}) {
 		return nil, nil
 	}
-	return only, nil
+	return allowed, nil
 }
 
 // allowedValues holds a schema's keywords enum and const. Either may be nil.
@@ -332,7 +340,8 @@ func (c stepCost) stepsFor(v any) int {
 	case []any:
 		n := c.fixed + c.perChild*len(v)
 		if c.unique {
-			// The library compares up to 20 items pairwise, and hashes longer arrays.
+			// The library compares up to 20 items pairwise, which is fewer than 10 comparisons per item. It
+			// hashes longer arrays.
 			n += equalSteps * countNodes(v) * min(len(v), 10)
 		}
 		return n
@@ -456,9 +465,9 @@ var metaschema2019 = sync.OnceValue(func() *jsonschema.Schema {
 	return jsonschema.NewCompiler().MustCompile(jsonschema.Draft2019.String())
 })
 
-// checkKeywords makes the checks that the library skips once a vocabulary is
-// registered: it validates neither the subschemas of draft 2019-09 nor "definitions"
-// in draft 2020-12, and would then divide by zero.
+// checkKeywords makes up for checks that the library skips once a vocabulary is registered, as compile does. The
+// library then validates neither the subschemas of draft 2019-09 nor "definitions" in draft 2020-12. It would
+// accept "multipleOf": 0 there, and later divide by zero.
 func checkKeywords(s *jsonschema.Schema, keywords map[string]any, pointer string) error {
 	if s.MultipleOf != nil && s.MultipleOf.Sign() == 0 {
 		return invalid("schema", "at %q: must be more than 0", pointer+"/multipleOf")

@@ -16,8 +16,9 @@ type SchemasOf func(key string) []*Schema
 // maxRenderValidationSteps limits the validation steps of one render.
 const maxRenderValidationSteps = 2 * maxSchemaSteps
 
-// mergeValidator validates the values that a render merges from several layers. The schemas of the key in the
-// earliest layer apply. A violation is a warning, not an error.
+// mergeValidator validates the values that a render merges from several layers. A layer is the keys under one
+// prefix: the overlay prod/db is merged into base/db, because both have the name db. The schemas of the key in
+// the earliest layer apply. A violation is a warning, not an error.
 type mergeValidator struct {
 	workspace *Workspace
 	warnings  *warnings
@@ -45,7 +46,7 @@ func (v *mergeValidator) check(key string, merged any) error {
 			cause := fmt.Sprintf("%s at %.100s (%.30s); correct the overlay, or set the field that it replaces to null", warnSchema,
 				strconv.QuoteToASCII(first.InstancePointer),
 				cmp.Or(first.SchemaPointer[strings.LastIndexByte(first.SchemaPointer, '/')+1:], "schema"))
-			// It goes first, because headers may omit later warnings.
+			// Warnings are sent in HTTP headers, which may omit the later ones. So this warning goes first.
 			*v.warnings = slices.Insert(*v.warnings, 0, warning{cause: cause, firstKey: key, lastKey: key})
 		} else if ok {
 			// Count this key under the first violation's warning.
@@ -59,6 +60,7 @@ func (v *mergeValidator) check(key string, merged any) error {
 
 const warnSchema = "breaks its schema after the merge"
 
+// breaksSchema reports whether check has already warned of a violation.
 func (w *warnings) breaksSchema() bool {
 	return len(*w) > 0 && strings.HasPrefix((*w)[0].cause, warnSchema)
 }
@@ -67,7 +69,7 @@ func (w *warnings) breaksSchema() bool {
 func (v *mergeValidator) checkPart(key string, merged Part) error {
 	valueSyntax := syntaxOf(TypeOf(merged.Key, merged.MediaType))
 	var value any
-	if err := v.workspace.Run(decodeBytes(merged.Value, valueSyntax), func() error {
+	if err := v.workspace.Run(memoryToDecode(merged.Value, valueSyntax), func() error {
 		value, _ = decodePart(merged, valueSyntax, new(warnings)) // A value that doesn't parse is validated as null.
 		return nil
 	}); err != nil {
@@ -82,8 +84,9 @@ func (v *mergeValidator) checkKeys(layers [][]namedPart, merged *keyMerge) error
 		for _, part := range parts {
 			value := merged.values[part.name]
 			// Check a name only at the first layer that has it, and only if a later layer has it too.
-			// value.layers has a bit for each layer with the name.
-			if value == nil || bits.TrailingZeros(value.layers) != layer || value.layers == 1<<layer || !v.hasSchema(part.Key) {
+			// value.layerBits has a bit for each layer with the name.
+			if value == nil || bits.TrailingZeros(value.layerBits) != layer ||
+				value.layerBits == 1<<layer || !v.hasSchema(part.Key) {
 				continue
 			}
 			if err := v.checkPart(part.Key, value.Part); err != nil {
@@ -126,7 +129,7 @@ func (v *mergeValidator) checkFile(key string, root *node) error {
 		return nil // There is no schema, or JSON can't represent the file.
 	}
 	out := &limitedBuffer{}
-	if err := v.workspace.Run(size.encodeBytes(JSON), func() error {
+	if err := v.workspace.Run(size.memoryToEncode(JSON), func() error {
 		writeJSON(out, root, 0)
 		return nil
 	}); err != nil || out.overflowed {
@@ -136,8 +139,8 @@ func (v *mergeValidator) checkFile(key string, root *node) error {
 }
 
 // BaseKey returns the key that an overlay's key overrides, or "" if there is none under prefix. By convention, a
-// folder named base is a sibling of its overlays: prod/a overrides base/a. prefix is a schema's prefix inside
-// such a base folder.
+// folder named base is a sibling of its overlays, and prefix is a schema's prefix inside such a folder. With the
+// prefix app/base/, the key app/prod/db gives app/base/db.
 func BaseKey(key, prefix string) string {
 	at := strings.Index("/"+prefix, "/base/")
 	if at < 0 || !strings.HasPrefix(key, prefix[:at]) {

@@ -43,9 +43,10 @@ type FieldChange struct {
 	Before, After *string
 }
 
-// Summarizer summarizes changes within one budget, after which it parses no more files.
+// Summarizer summarizes changes. All its calls share one budget. Once that is spent, it parses no more files.
 type Summarizer struct {
-	Workspace    *Workspace
+	Workspace *Workspace
+	// bytes and nodes count what has been parsed, against summaryBytes and summaryNodes.
 	bytes, nodes int
 	// lineBytes counts the texts that were compared by lines.
 	lineBytes int
@@ -96,6 +97,7 @@ func summarizeValues(before, after *Part) Summary {
 	return Summary{Before: old, After: next}
 }
 
+// shortText returns a value without its final newline, and whether it is one short line. An absent value fits.
 func shortText(p *Part) (text *string, fits bool) {
 	if p == nil {
 		return nil, true
@@ -134,6 +136,7 @@ func (s *Summarizer) summarizeLines(before, after []byte) (summary Summary) {
 			summary.addTexts(lineName(j), old[i], next[j])
 		}
 	})
+	// The texts differ, but their lines are equal. Only the final newline can be the cause.
 	if summary.ChangedFields == 0 {
 		ending := func(text []byte) *string { return new(strconv.FormatBool(bytes.HasSuffix(text, []byte("\n")))) }
 		summary.add("final newline", ending(oldText), ending(nextText))
@@ -155,14 +158,14 @@ func describeEncoding(data []byte) string {
 
 func lineName(index int) string { return fmt.Sprintf("line %d", index+1) }
 
-// documents parses a file, if the budget allows it.
+// documents returns a file's parsed documents, or nil if it has no format, doesn't parse or exceeds the budget.
 func (s *Summarizer) documents(p *Part) []*section {
 	if formatOf(*p) == "" || len(p.Value) > MaxSummaryValueBytes ||
 		s.bytes+len(p.Value) > summaryBytes || s.nodes >= summaryNodes {
 		return nil
 	}
 	// The parser stops at MaxNodes. Start its count so high that only the rest of summaryNodes is left.
-	file, start := s.Workspace.newFile(), MaxNodes-summaryNodes+s.nodes
+	file, start := s.Workspace.newFileParser(), MaxNodes-summaryNodes+s.nodes
 	file.budget.nodes = start
 	err := file.parse(p)
 	s.bytes, s.nodes = s.bytes+len(p.Value), s.nodes+file.budget.nodes-start
@@ -308,6 +311,7 @@ func (s *Summary) compareItems(path string, old, next []*node) {
 	}
 	origins := originsOfItems(oldHashes, nextHashes)
 	kept := slices.DeleteFunc(slices.Clone(origins), func(i int) bool { return i == absent })
+	// Walk both lists in order if no item moved, or if duplicates make it impossible to tell which one did.
 	if slices.IsSorted(kept) || repeatsAnItem(oldHashes) || repeatsAnItem(nextHashes) {
 		align(oldHashes, nextHashes, comparePair)
 		return
@@ -381,6 +385,7 @@ func distinguish(old, next string) (string, string) {
 		common++
 	}
 	start := 0
+	// If a long text differs only far from its start, begin both excerpts shortly before the difference.
 	if max(len(old), len(next)) > shortTextBytes && common > shortTextBytes/2 {
 		start = common - excerptLead
 		for start > 0 && !utf8.RuneStart(old[start]) {
@@ -429,6 +434,7 @@ func lookAlike(old, next string) bool {
 		a, b = a[:len(a)-1], b[:len(b)-1]
 	}
 	isAccent := func(r rune) bool { return unicode.Is(unicode.Mn, r) }
+	// Only the differing middles remain. An accented letter against a letter plus its accent makes three runes.
 	if len(a)+len(b) <= 3 && strings.ContainsFunc(string(a)+string(b), isAccent) {
 		return true
 	}

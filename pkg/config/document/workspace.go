@@ -51,8 +51,8 @@ const (
 	yamlEventBytes = 850
 )
 
-// decodeBytes estimates the peak memory of Decode from punctuation alone.
-func decodeBytes(value []byte, valueSyntax syntax) int64 {
+// memoryToDecode estimates the peak memory of Decode from punctuation alone.
+func memoryToDecode(value []byte, valueSyntax syntax) int64 {
 	count := func(marks string) (n int64) {
 		for i := range len(marks) {
 			n += int64(bytes.Count(value, []byte{marks[i]}))
@@ -122,8 +122,8 @@ func (size *documentSize) addText(s string) {
 	}
 }
 
-// encodeBytes estimates the peak memory of encoding the document.
-func (size *documentSize) encodeBytes(format Format) int64 {
+// memoryToEncode estimates the peak memory of encoding the document.
+func (size *documentSize) memoryToEncode(format Format) int64 {
 	buffers := 4 * (size.textBytes + size.escapedBytes)
 	if format == YAML {
 		return buffers + size.events*yamlEventBytes

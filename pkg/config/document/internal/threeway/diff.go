@@ -109,9 +109,9 @@ func editsBetween(a, b []string) (edits []edit) {
 	return edits
 }
 
-// slideDown moves each insertion or deletion to the last position where it has the same effect. An edit that
-// both sides of a merge made then has the same position in both. No edit slides far enough to touch the next
-// edit.
+// slideDown moves each insertion or deletion to the last position where it has the same effect. For example,
+// deleting either x from [x, x, y] gives the same text, and slideDown picks the second. If both sides of a merge
+// made the same change, their edits are then equal. No edit slides far enough to touch the next edit.
 func slideDown(a []string, edits []edit) []edit {
 	slid := slices.Clone(edits)
 	limit := len(a)
@@ -150,6 +150,7 @@ func (e edit) canJoin(a []string, next edit) bool {
 func (e edit) slidTo(a []string, limit int) edit {
 	e.tokens = slices.Clone(e.tokens)
 	for e.end < limit && e.firstToken(a) == a[e.end] {
+		// An insertion rotates as it slides: inserting [x, y] before an x equals inserting [y, x] after it.
 		if len(e.tokens) > 0 {
 			e.tokens = append(e.tokens[1:], a[e.end])
 		}
@@ -159,7 +160,8 @@ func (e edit) slidTo(a []string, limit int) edit {
 	return e
 }
 
-// firstToken returns the first token that an edit inserts or deletes, or "" for a replacement.
+// firstToken returns the first token that an edit inserts or deletes. For a replacement it returns "", which
+// equals no token, so a replacement never slides.
 func (e edit) firstToken(a []string) string {
 	switch {
 	case e.start == e.end:

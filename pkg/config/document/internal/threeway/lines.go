@@ -17,7 +17,8 @@ type lineRevert struct {
 	inCurrent []int
 	// positions maps the text of a line to the indexes at which it occurs, for each version.
 	positions Versions[map[string][]int]
-	// anchors has, for each index of After, the nearest unique non-blank line above it, or NoMatch.
+	// anchors has, for each index of After, the nearest unique non-blank line above it, or NoMatch. The anchor,
+	// such as a section's heading, tells which block a repeated line like "enabled = true" belongs to.
 	anchors []int
 }
 
@@ -25,11 +26,13 @@ type lineRevert struct {
 // change conflicts, or makes the merge ambiguous.
 func MergeLines(texts Versions[string]) (string, error) {
 	before, after, current := linesOf(texts.Before), linesOf(texts.After), linesOf(texts.Current)
+	// Both lists of edits apply to After: undo leads to Before, and later leads to Current. joinSplit and
+	// slideDown normalize them, so that the same change gives the same edit in both.
 	undo := slideDown(after, joinSplit(after, editsBetween(after, before)))
 	later := slideDown(after, joinSplit(after, editsBetween(after, current)))
 	l := &lineRevert{
 		after:     after,
-		inCurrent: indexesAfter(len(after), later),
+		inCurrent: indexesAfterEdits(len(after), later),
 		positions: Versions[map[string][]int]{PositionsOf(before), PositionsOf(after), PositionsOf(current)},
 	}
 	l.findAnchors()
@@ -76,9 +79,9 @@ func (l *lineRevert) ambiguityError(position int) error {
 
 func linesOf(text string) []string { return slices.Collect(strings.Lines(text)) }
 
-// indexesAfter returns the index of each of count tokens after the edits, or NoMatch for a token that they
+// indexesAfterEdits returns the index of each of count tokens after the edits, or NoMatch for a token that they
 // remove or replace.
-func indexesAfter(count int, edits []edit) []int {
+func indexesAfterEdits(count int, edits []edit) []int {
 	indexes := slices.Repeat([]int{NoMatch}, count)
 	at, shift := 0, 0
 	for _, e := range append(slices.Clone(edits), edit{start: count, end: count}) {
@@ -111,6 +114,7 @@ func (l *lineRevert) isAmbiguous(e edit) bool {
 		return false
 	case l.inCurrent[anchor] == NoMatch && len(l.positions.Current[l.after[anchor]]) > 0:
 		return true // The anchor has moved, and left the edit's lines behind.
+	// One of the edited lines is unique, and so identifies the place by itself.
 	case slices.ContainsFunc(l.after[e.start:e.end], l.isUnique):
 		return false
 	}
@@ -127,6 +131,7 @@ func (l *lineRevert) isUnique(line string) bool {
 func (l *lineRevert) currentLineNumber(position int) int {
 	for _, index := range slices.Backward(l.inCurrent[:position]) {
 		if index != NoMatch {
+			// Add one for the next line, and one to count from 1.
 			return index + 2
 		}
 	}
@@ -134,8 +139,10 @@ func (l *lineRevert) currentLineNumber(position int) int {
 }
 
 // misplacedLine returns the index in After of a line that the merge has wrongly lost, kept or duplicated, or
-// NoMatch. It checks only non-blank lines that no version repeats. Such a line belongs in the result exactly if
-// both Before and Current have it.
+// NoMatch. That can happen because a diff sees a moved line as a deletion and an unrelated insertion.
+//
+// It checks only non-blank lines that no version repeats. If Before lacks such a line, the revision added it. If
+// Current lacks it, a later change removed it. So it belongs in the result exactly if both have it.
 func (l *lineRevert) misplacedLine(result string) int {
 	got := PositionsOf(linesOf(result))
 	for i, line := range l.after {
@@ -151,12 +158,13 @@ func (l *lineRevert) misplacedLine(result string) int {
 // namedItem matches the first line of a YAML list item that starts with its name.
 var namedItem = regexp.MustCompile(`^ *- +(?i:name|id|key):`)
 
-// conflictingItem returns the first line of a YAML list item that both undo and later edit, or NoMatch. An item
-// that keeps its name on both sides is no conflict.
+// conflictingItem returns the first line of a YAML list item that both undo and later edit, or NoMatch. Even
+// edits of different lines conflict there, because one of them may have turned the item into a different item.
+// They are safe only if the item starts with its name, and neither edit changes that line.
 func (l *lineRevert) conflictingItem(undo, later []edit) int {
 	starts := itemStarts(l.after)
 	byUndo, byLater := editedItems(starts, undo), editedItems(starts, later)
-	inBefore := indexesAfter(len(l.after), undo)
+	inBefore := indexesAfterEdits(len(l.after), undo)
 	for i, line := range l.after {
 		keepsName := namedItem.MatchString(line) && inBefore[i] != NoMatch && l.inCurrent[i] != NoMatch
 		if byUndo[i] && byLater[i] && !keepsName {
@@ -185,7 +193,8 @@ func editedItems(starts []int, edits []edit) []bool {
 	return edited
 }
 
-// itemStarts returns, for each line, the nearest line above it that is indented less and starts with a dash.
+// itemStarts returns, for each line, the first line of the YAML list item that encloses it, or NoMatch. For an
+// item's own first line, that is the next outer item.
 func itemStarts(lines []string) []int {
 	type item struct{ line, indent int }
 	var open []item
@@ -193,6 +202,7 @@ func itemStarts(lines []string) []int {
 	for i, line := range lines {
 		content := strings.TrimLeft(line, " ")
 		indent := len(line) - len(content)
+		// Blank lines, comments and template actions end no item, whatever their indentation.
 		isNeutral := strings.TrimSpace(content) == "" || strings.HasPrefix(content, "#") || strings.HasPrefix(content, "{{")
 		for !isNeutral && len(open) > 0 && open[len(open)-1].indent >= indent {
 			open = open[:len(open)-1]

@@ -24,7 +24,8 @@ var (
 // Strategy is one way to merge the texts of a file with fields. It may be wrong, so the caller parses the result.
 type Strategy func(Versions[string]) (text string, merges bool)
 
-// Strategies returns the strategies in the order to try them. The first ones keep whole lines.
+// Strategies returns the strategies in the order to try them. The first ones keep whole lines. The place of a
+// restored insertion can be ambiguous, so each strategy appears twice, once for each choice.
 func Strategies(isJSON bool, lineMap LineMap) []Strategy {
 	strategies := []Strategy{
 		byTokens(lineTokens, false), byTokens(lineTokens, true),
@@ -63,6 +64,7 @@ func applyBoth(tokens []string, first, second []edit) (string, bool) {
 	var out []string
 	at := 0
 	for _, e := range slices.CompactFunc(edits, edit.equal) {
+		// The edit starts within tokens that an earlier edit replaced. Only a pure insertion may do that.
 		if e.start < at && e.end > e.start {
 			return "", false
 		}
@@ -88,7 +90,8 @@ func (m LineMap) followMoves(below bool) Strategy {
 		for _, e := range slideDown(after, edits) {
 			at, startsField := slices.BinarySearch(fieldLines, e.start)
 			inserts := e.start == e.end
-			// at is the first field at or below the edit. Step back if the edit is anchored to the field above.
+			// at is the first field at or below the edit. Use the field above instead for an insertion unless
+			// below is set, for a change that starts in the middle of a field, and if no field follows.
 			if (inserts && !below) || (!inserts && !startsField) || at == len(fieldLines) {
 				at--
 			}
@@ -132,6 +135,7 @@ func setTrailingCommas(text string, wanted bool) string {
 		case word != "}" && word != "]":
 		case !wanted && words[last] == ",":
 			words[last] = ""
+		// Add no comma to an empty object or list, or after another comma.
 		case wanted && !strings.Contains("{[,", words[last]):
 			words[last] += ","
 		}

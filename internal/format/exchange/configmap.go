@@ -123,13 +123,13 @@ func (c *configMapWriter) Close() error {
 
 // readConfigMaps reads YAML or JSON documents, each a ConfigMap or a list of them.
 func (s *Source) readConfigMaps(data []byte, name string) error {
-	// The YAML parser reads JSON too, once its escapes are adapted. check only locates and explains a syntax
-	// error.
-	check := textfile.DecodeYAML
+	// The YAML parser reads JSON too, once the escapes on which they differ are rewritten. Its syntax errors are
+	// imprecise, so after a failure, checkSyntax parses the text again for the exact line and cause.
+	checkSyntax := textfile.DecodeYAML
 	if json.Valid(data) {
 		data, _ = flatfile.SimplifyEscapes(escapeForYAML(data)) // The parser reports an unpaired surrogate, with its line.
 	} else if bytes.HasPrefix(bytes.TrimSpace(data), []byte("{")) {
-		check = textfile.DecodeJSON
+		checkSyntax = textfile.DecodeJSON
 	}
 	documents := yaml.NewDecoder(bytes.NewReader(data))
 	for number := 1; number <= manifestsMax; number++ {
@@ -138,7 +138,7 @@ func (s *Source) readConfigMaps(data []byte, name string) error {
 		if err := documents.Decode(&found); errors.Is(err, io.EOF) {
 			return nil
 		} else if err != nil {
-			if _, syntaxErr := check(name, data); syntaxErr != nil {
+			if _, syntaxErr := checkSyntax(name, data); syntaxErr != nil {
 				return syntaxErr
 			}
 			return fmt.Errorf("%s: not YAML: %w", origin, redactYAMLError(err))
@@ -163,6 +163,7 @@ func (s *Source) readConfigMaps(data []byte, name string) error {
 // addTo adds the keys of a ConfigMap, or of all ConfigMaps in a list, to s.
 func (m *manifest) addTo(s *Source, origin string) error {
 	for _, field := range slices.Sorted(maps.Keys(m.Other)) {
+		// immutable is a valid field of a ConfigMap, but means nothing to an import.
 		if field != "immutable" {
 			s.warn(origin, fmt.Sprintf("ignored the unknown field %q near line %d; check its spelling and indentation",
 				shorten(field), m.Other[field].Line))

@@ -149,7 +149,8 @@ func readObjects(data []byte, name string) (objects []*kubeObject, err error) {
 }
 
 // items returns the keys that the spec declares, without the keys of spec.secretData. It validates them by the
-// rules of the API server, the operator and the store.
+// rules of the API server, the operator and the store. namespace is the ConfigSet's Kubernetes namespace, and
+// configMaps has the input's ConfigMaps by name.
 func (spec *declaredSpec) items(namespace string, configMaps map[string][]*kubeObject) ([]Item, error) {
 	if !strings.HasSuffix(spec.Prefix, "/") {
 		return nil, errors.New("spec.prefix must end in /, such as app/")
@@ -162,7 +163,8 @@ func (spec *declaredSpec) items(namespace string, configMaps map[string][]*kubeO
 	if err != nil {
 		return nil, err
 	}
-	// Reuse the checks of an import, and adapt their message to the manifest.
+	// A Source collects the keys of an import, and validates each key as a node would. Use one only for those
+	// checks. Its errors name the flag --prefix, which here is spec.prefix.
 	checked := newSource(spec.Prefix)
 	for _, item := range items {
 		if err := checked.add(item); err != nil {
@@ -207,11 +209,13 @@ func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*kub
 		if err != nil {
 			return nil, err
 		}
+		// MergeConfigData refuses an empty ConfigMap. Leave an optional one out, so that it causes no error.
 		isEmpty := len(data.Data)+len(data.BinaryData) == 0
 		if !isEmpty || !source.Optional {
 			origins = append(origins, data)
 		}
 	}
+	// The values of Secrets aren't read here. Their keys get empty values, so that the names are still checked.
 	secret := ConfigData{Origin: SecretOrigin, Data: map[string]string{}}
 	for _, key := range slices.Sorted(maps.Keys(spec.SecretData)) {
 		if entry := spec.SecretData[key]; len(entry.Other) > 0 || entry.Name == "" || entry.Key == "" {

@@ -26,10 +26,12 @@ var (
 	envAssignment = regexp.MustCompile(`^(export[ \t]+\w+|[A-Z_][A-Z0-9_]*)[ \t]*=`)
 )
 
-// formatByName returns the format that a file name implies, or Auto. It also returns Auto if head, the start of
-// the content, looks like JSON, because JSON lines may have any name.
+// formatByName returns Properties or Dotenv if a file's name implies that format. Otherwise it returns Auto,
+// which means that the content must decide. It also returns Auto if head, the start of the content, looks like
+// JSON, because an export in JSON lines may have any name.
 func formatByName(name string, head []byte) Format {
 	base := strings.TrimSuffix(strings.ToLower(filepath.Base(name)), ".txt") // Notepad appends it
+	// A JSON or YAML extension wins over ".env." within the name, as in app.env.yaml.
 	_, isDocument := TypeByExtension(base)
 	switch format := document.FileFormat(document.Part{Key: base}); {
 	case isDocument, jsonStart.Match(bytes.TrimLeftFunc(head, flatfile.IsBlank)):
@@ -54,6 +56,8 @@ func detect(text []byte, name string) (Format, error) {
 		format = Dotenv
 	case jsonStart.Match(start):
 		format = detectJSON(start)
+	// A line such as db.pool=8 fits both dotenv and properties, which treat quotes and backslashes differently.
+	// A guess is safe only if both give the same result.
 	case assignment.Match(start):
 		if !sameAsDotenvAndProperties(text) {
 			return "", fmt.Errorf("%s has NAME=value lines whose meaning depends on the format; add --format dotenv, env-file or properties", name)
@@ -106,9 +110,12 @@ func detectJSON(text []byte) Format {
 	var has struct{ Key, Text, Base64, Flags, Header, KVs, APIVersion fieldPresent }
 	err := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("[")))).Decode(&has)
 	switch {
-	case err != nil && manifestField.Match(text[:min(len(text), 64)]): // YAML in flow style
+	// This isn't JSON, but YAML such as {apiVersion: v1}.
+	case err != nil && manifestField.Match(text[:min(len(text), 64)]):
 		return ConfigMap
-	case err != nil, bool(has.Text || has.Base64): // readLines explains the error
+	// Lines is Conclave's own export, whose entries have text or base64. Invalid JSON goes there too, because
+	// that format's parser explains the syntax error.
+	case err != nil, bool(has.Text || has.Base64):
 		return Lines
 	case bool(has.Key && has.Flags):
 		return Consul

@@ -102,13 +102,14 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 	if err := checkStart(text, name); err != nil {
 		return nil, err
 	}
-	s.detected = format == Auto
-	if s.detected {
+	s.formatDetected = format == Auto
+	if s.formatDetected {
 		if format, err = detect(text, name); err != nil {
 			return nil, err
 		}
 		s.Guessed = format == Dotenv && formatByName(name, text) == Auto
 	}
+	// A detected format may have a lower limit than readInput could apply.
 	if int64(len(data)) > format.maxFileBytes() {
 		return nil, tooLarge(name, format.maxFileBytes())
 	}
@@ -122,8 +123,9 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 func readInput(r io.Reader, name string, format Format) ([]byte, error) {
 	buffered := bufio.NewReader(r)
 	head, err := buffered.Peek(buffered.Size())
+	// head is the whole input. Don't read again, because a terminal would wait for more.
 	if errors.Is(err, io.EOF) {
-		return head, nil // a terminal would block on another read
+		return head, nil
 	}
 	if err != nil {
 		return nil, fmt.Errorf("read %s: %w", name, err)

@@ -52,9 +52,11 @@ func eachRecord(text []byte, name string, visit func(record []byte, origin strin
 func syntaxError(text []byte, name string, start int, err error) error {
 	value := text[start:]
 	if value[0] != '[' {
-		// Report the error on a truncated line, not on the next record.
+		// In JSON lines, a truncated record makes the parser fail only at the next record. Cut the text before
+		// that one, so that the error names the truncated line.
 		value, _, _ = bytes.Cut(value, []byte("\n{"))
 	}
+	// DecodeJSON explains errors better than the decoder. Its line counts from the start of value.
 	var mistake *textfile.Error
 	if _, err := textfile.DecodeJSON(name, value); errors.As(err, &mistake) {
 		return fmt.Errorf("%s:%d: %s", name, textfile.Line(text, start)+mistake.Line-1, mistake.Cause)

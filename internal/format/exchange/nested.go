@@ -22,6 +22,7 @@ func (s *Source) readNested(text []byte, name string) error {
 		return nestedError(text, name, mediaType, err)
 	}
 	object, isObject := root.(map[string]any)
+	// The decoder returns several YAML documents as a list. A "---" tells that case from a real list.
 	if _, isList := root.([]any); isList && mediaType == yamlType && documentMarker.Match(text) {
 		return fmt.Errorf("%s: --format nested needs one document with an object at the top; "+
 			"select among several with --profile, or store the file whole with conclave put", name)
@@ -87,12 +88,12 @@ func withoutJSONComments(text []byte, name string) []byte {
 // nestedError returns the error for a file that failed to decode. It prefers package textfile's syntax error,
 // which has the exact line and cause.
 func nestedError(text []byte, name, mediaType string, err error) error {
-	check := textfile.DecodeJSON
+	checkSyntax := textfile.DecodeJSON
 	if mediaType == yamlType {
-		check = textfile.DecodeYAML
+		checkSyntax = textfile.DecodeYAML
 	}
 	if len(text) <= document.MaxYAMLBytes {
-		if _, err := check(name, text); err != nil {
+		if _, err := checkSyntax(name, text); err != nil {
 			return err
 		}
 	}
@@ -109,7 +110,8 @@ func (s *Source) split(object map[string]any, prefix, name string) error {
 	return nil
 }
 
-// addField stores a string as text, splits an object, and stores anything else as JSON.
+// addField stores a string as text, and splits an object into further keys. Any value for which the switch
+// doesn't return, including null and {}, is stored as JSON.
 func (s *Source) addField(key string, value any, name string) error {
 	switch value := value.(type) {
 	case nil:

@@ -56,8 +56,8 @@ type Source struct {
 
 	prefix   string
 	profiles []string
-	// detected is set if the caller named no format.
-	detected bool
+	// formatDetected is set if the caller named no format.
+	formatDetected bool
 	// index maps a key to its position in Items.
 	index map[string]int
 }

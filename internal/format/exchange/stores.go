@@ -64,14 +64,18 @@ func (s *Source) readEtcd(text []byte, name string) error {
 				return err
 			}
 		}
-		if keysOnly && s.detected { // A listing of empty values looks the same, because etcd omits them.
+		// etcd omits empty values, so a listing made with --keys-only looks like one whose values are all empty.
+		// Importing it by mistake would empty the keys. Accept it only if the user named the format, rather than
+		// having it detected.
+		if keysOnly && s.formatDetected {
 			return fmt.Errorf("%s: no key has a value; run etcdctl get without --keys-only, or add --format etcd to import empty values", origin)
 		}
 		return nil
 	})
 }
 
-// isEtcdHeader reports whether a header can be etcd's, which omits fields that are zero.
+// isEtcdHeader reports whether a header can be etcd's. etcd omits fields that are zero, so an empty header
+// counts too, but a missing one doesn't.
 func isEtcdHeader(has map[string]fieldPresent) bool {
 	return (has != nil && len(has) == 0) ||
 		bool(has["revision"] || has["cluster_id"] || has["member_id"] || has["raft_term"])

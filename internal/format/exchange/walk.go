@@ -53,7 +53,9 @@ func (s *Source) readDirectory(name string) (err error) {
 	return w.readDir(".", "")
 }
 
-// realPath returns an absolute path without links. filepath.Abs would drop "link/.." unresolved.
+// realPath returns an absolute path without links. filepath.Abs removes ".." by text alone, which is wrong after
+// a link. So realPath resolves links before it calls Abs, and again afterwards for any links in the working
+// directory.
 func realPath(name string) (string, error) {
 	if !filepath.IsAbs(name) && strings.Contains(name, "..") {
 		dir, err := os.Getwd()
@@ -80,7 +82,9 @@ func (w *walker) readDir(dir, key string) error {
 	}
 	w.parents = append(w.parents, dir)
 	defer func() { w.parents = w.parents[:len(w.parents)-1] }()
-	version, _ := w.root.Readlink(path.Join(dir, volumeLink)) // empty outside a volume
+	// The kubelet updates a volume by switching this link. Read it before and after the files, so that the
+	// import can't mix two versions. Outside a volume, version is empty.
+	version, _ := w.root.Readlink(path.Join(dir, volumeLink))
 	entries, err := fs.ReadDir(w.root.FS(), dir)
 	if err != nil {
 		return unreadable(origin, err)

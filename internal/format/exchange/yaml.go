@@ -79,9 +79,9 @@ func redactYAMLError(err error) error {
 // mappingChunk is the largest number of pairs that the YAML decoder gets in one mapping.
 const mappingChunk = 32
 
-// prepareMappings refuses duplicate keys, and rewrites each large mapping as a merge of
-// small ones: {<<: [{a: 1, ...}, {z: 2, ...}]}. The result is the same, but the library's
-// own duplicate check takes quadratic time in the size of a mapping.
+// prepareMappings refuses duplicate keys, and makes large mappings fast to decode. The library's own check for
+// duplicates takes quadratic time in the size of a mapping. So prepareMappings rewrites a large mapping as a
+// merge of small ones, which decodes to the same value: {<<: [{a: 1, ...}, {z: 2, ...}]}.
 func prepareMappings(node *yaml.Node) error {
 	for _, child := range node.Content {
 		if err := prepareMappings(child); err != nil {
@@ -105,7 +105,7 @@ func prepareMappings(node *yaml.Node) error {
 			inherited = value.Content
 		case tag == "!!merge":
 			inherited = pair[1:]
-		case tag == "!!null": // the library would drop the pair
+		case tag == "!!null": // The library would drop a key named null, so make it a string.
 			key.Tag = "!!str"
 			fallthrough
 		default:

@@ -20,7 +20,8 @@ var (
 	propertyLine = regexp.MustCompile(`(?s)^[ \t\f]*(?:[^\\=: \t\f\r\n]|\\[^\r\n])+` +
 		`([ \t\f]*[=:]?[ \t\f]*)` +
 		`((?:[^\\\r\n]|\\\r*\n|\\.)*)`)
-	// variableLine captures the white space after a variable's "=", and a quoted value.
+	// variableLine captures the white space after a variable's "=", and the value if it is in double quotes,
+	// single quotes or backticks (\x60). For an unquoted value, the second group is empty.
 	variableLine = regexp.MustCompile(`(?s)^[^=\n]*=([ \t]*)` +
 		`("(?:[^"\\]|\\.)*"|'(?:'\\''|[^'])*'|\x60[^\x60]*\x60|)`)
 	// plainVariable matches a value that needs no quotes.
@@ -114,9 +115,11 @@ func editProperty(text []byte, offset int, _ *flatfile.Assignment, value string)
 	separator, oldValue := match[1], match[2]
 	escaped := flatfile.EscapeProperty(value, `\`)
 	switch {
+	// The line has only a name.
 	case len(separator) == 0:
 		escaped = "=" + escaped
-	case !bytes.ContainsAny(separator, "=:"): // A leading = or : would become part of the separator.
+	// Only white space separates the value, so a leading = or : would be read as the separator.
+	case !bytes.ContainsAny(separator, "=:"):
 		escaped = flatfile.EscapeProperty(value, `\=:`)
 	}
 	end := offset + len(match[0])
@@ -137,7 +140,7 @@ func editVariable(text []byte, offset int, old *flatfile.Assignment, value strin
 	case len(quoted) > 0:
 		length = len(quoted)
 		quote = quoted[0]
-	case old.Value == "": // The white space must stay before a comment.
+	case old.Value == "": // In "A= # note", insert directly after "=", so that a space still precedes the comment.
 		start -= len(space)
 	case !bytes.HasPrefix(text[start:], []byte(old.Value)):
 		return edit{}, errUnsupportedSyntax
@@ -151,6 +154,8 @@ func editVariable(text []byte, offset int, old *flatfile.Assignment, value strin
 // formatVariable quotes a value so that shells, Node.js, Compose and python-dotenv all read it
 // literally. It prefers the old quote character, which is 0 if the old value was unquoted.
 func formatVariable(value string, old *flatfile.Assignment, quote byte) (string, error) {
+	// A $ in the new value may be meant as a reference if it starts ${, or if the old value had a $ that readers
+	// expand. Quoting it would silently make it literal, so it is refused.
 	wasExpanded := quote != '\'' && strings.Contains(old.Value, "$")
 	mayBeReference := strings.Contains(value, "${") || (wasExpanded && strings.Contains(value, "$"))
 	// python-dotenv takes the comment after an empty value for the value.

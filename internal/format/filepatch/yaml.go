@@ -54,7 +54,8 @@ func patchYAML(text []byte, changes []change) ([]byte, error) {
 		}
 		edits = append(edits, replacement)
 
-		// The tree becomes the expected result. Without a tag, the library infers one from the value.
+		// Update the parsed tree too, so that it can be compared with the patched text below. A number or
+		// boolean gets no tag, because the library infers one from the value.
 		*scalar = yaml.Node{Kind: yaml.ScalarNode, Value: c.value}
 		if c.isString {
 			scalar.Tag = "!!str"
@@ -120,6 +121,7 @@ func (f *yamlFile) findScalar(path []string) (*yaml.Node, error) {
 		return nil, errMissing
 	case len(found) > 1:
 		return nil, fmt.Errorf("is in several documents, at lines %d and %d", found[0].Line, found[1].Line)
+	// Changing the text would also change the other field, which the patch doesn't name.
 	case isShared:
 		return nil, fmt.Errorf("shares its value at line %d with another field, through an alias", found[0].Line)
 	case found[0].Kind != yaml.ScalarNode:
@@ -172,12 +174,15 @@ func (f *yamlFile) editScalar(scalar *yaml.Node, c change) (edit, error) {
 	rest := f.text[start:]
 	text := formatYAMLScalar(c, scalar.Style)
 	switch {
+	// Of JSON's numbers, only those like 1e3 mean something else in YAML 1.1.
 	case !c.isString && textfile.IsAmbiguous(c.value):
 		return edit{}, errors.New("would be a string in YAML 1.1; write the number without an exponent")
 	case scalar.Anchor != "" || scalar.Style&yaml.TaggedStyle != 0:
 		return edit{}, fmt.Errorf("has an anchor or a tag at line %d", scalar.Line)
 	case scalar.Style == yaml.SingleQuotedStyle || scalar.Style == yaml.DoubleQuotedStyle:
 		return edit{start, start + len(yamlQuotedScalar.Find(rest)), text}, nil
+	// Style 0 is an unquoted scalar, and the other remaining styles are the blocks | and >. An unquoted scalar
+	// differs from its text in the file if it continues on another line.
 	case scalar.Style != 0 || !bytes.HasPrefix(rest, []byte(scalar.Value)):
 		return edit{}, fmt.Errorf("spans several lines from line %d", scalar.Line)
 	case scalar.Value == "": // An absent value starts directly after its colon.

@@ -40,10 +40,12 @@ var (
 // YAML library refuses the pairs, and the properties library turns them into U+FFFD.
 func SimplifyEscapes(text []byte) (simple []byte, err error) {
 	simple = escapeSequence.ReplaceAllFunc(text, func(escape []byte) []byte {
-		// Keep all other escapes. An ordinary \uXXXX matches only as the two bytes \u.
+		// Keep every escape other than \/ and surrogates. For an ordinary \uXXXX, the pattern matches only the
+		// two bytes \u.
 		if escape[1] != '/' && (escape[1] != 'u' || len(escape) == 2) {
 			return escape
 		}
+		// The match of a lone surrogate is cut short, as in \ud8, so it fails to decode.
 		var character string
 		if json.Unmarshal(fmt.Appendf(nil, `"%s"`, escape), &character) != nil {
 			err = ErrSurrogate

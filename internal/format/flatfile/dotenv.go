@@ -77,8 +77,13 @@ func (r Reader) readVariables(
 		}
 		raw := strings.TrimRight(text[len(left)+1:len(text)-len(rest)], " \t\n")
 		spaced := strings.HasSuffix(left, " ")
-		// Readers disagree on an unquoted value in two cases. A shell ends it at a space, as in "export A=b c"
-		// and "export A= b". Node.js keeps a trailing tab.
+		// Readers disagree on the white space of an unquoted value in two cases:
+		//
+		//   - The line is meant for a shell: it has export, and no space before "=". A shell ends the value at a
+		//     space, as in "export A=b c" and "export A= b".
+		//   - The line ends in a tab, which Node.js keeps.
+		//
+		// raw still has any quotes, so comparing it with value shows that the value is unquoted.
 		ambiguousSpace := (exported && !spaced &&
 			((strings.HasPrefix(raw, value) && shellWords.MatchString(value)) || raw == " "+value)) ||
 			(strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t"))
@@ -94,6 +99,7 @@ func (r Reader) readVariables(
 // the value differently.
 func (r Reader) cutDotenvValue(text string, lineNumber int) (value, rest string, err error) {
 	quoted := strings.TrimLeft(text, " \t\u00a0")
+	// An unquoted value runs to the end of the line, or to a # that follows white space.
 	if quoted == "" || !strings.Contains("\"'`", quoted[:1]) {
 		value, rest, _ = strings.Cut(text, "\n")
 		value = strings.TrimSpace(inlineComment.Split(value, 2)[0])

@@ -8,8 +8,9 @@ import (
 	"github.com/magiconair/properties"
 )
 
-// Properties reads a file as java.util.Properties does. The library gets one logical
-// line at a time, because it hides duplicates and line numbers, and can't continue a key.
+// Properties reads a file as java.util.Properties does. The parsing library hides duplicates and line numbers,
+// and can't continue a key on the next line. So Properties joins continued lines itself, and passes the library
+// one such logical line at a time.
 func (r Reader) Properties(text []byte) error {
 	// logical collects the lines that trailing backslashes join. It began at startLine.
 	var logical []byte
@@ -54,9 +55,12 @@ func (r Reader) Properties(text []byte) error {
 	return r.addProperty(logical, startLine)
 }
 
-// observeComment updates the separator for a comment line. rawLine is the line with its indentation, and
-// previous is the comment character (# or !) of the line before, or 0. It returns the value of previous for the
-// next line. Spring Boot ignores a separator directly after a comment with the same character.
+// observeComment updates the separator for a comment line. line is rawLine without its indentation. previous is
+// the comment character (# or !) of the line before, or 0, and the result is that argument for the next line.
+//
+// It tracks two rules. Spring is set if Spring Boot starts a document: "#---" isn't indented, doesn't directly
+// follow a comment with the same character, and is the last comment before the assignment. Exact is set if any
+// "#---" has no trailing white space, which is where renders at older feature levels start a document.
 func (s *Separator) observeComment(rawLine, line []byte, number int, previous byte) byte {
 	dashes := string(bytes.TrimRight(line[1:], " \t\f")) == "---"
 	s.Spring = dashes && len(rawLine) == len(line) && previous != line[0]
@@ -64,6 +68,7 @@ func (s *Separator) observeComment(rawLine, line []byte, number int, previous by
 	if s.Spring || (dashes && len(line) == 4) {
 		s.Line, s.Exact = number, s.Exact || len(line) == 4
 	}
+	// A separator doesn't count as a comment for the next line.
 	if s.Spring {
 		return previous
 	}

@@ -121,6 +121,8 @@ var noBreakSpace = regexp.MustCompile(`(?m)^[ -]*([\w./-]+:)?\x{a0}`)
 // block, or no line, so a binary search finds the first line that gives the same error.
 func locateYAMLError(text []byte, err error) Warning {
 	text = unixLines(text)
+	// starts has the offset of each line, and then the text's length. The search omits the last line, which is
+	// the result if no earlier line gives the error.
 	starts := []int{0}
 	for line := range bytes.Lines(text) {
 		starts = append(starts, starts[len(starts)-1]+len(line))

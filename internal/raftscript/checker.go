@@ -105,7 +105,8 @@ func (sc *safetyChecker) checkSend(n *node, m *raft.Message) {
 	switch {
 	case m.Reject:
 	case m.Kind == raft.KindAppendEntriesReply:
-		// The leader of a later term may have shortened the log within the same Write.
+		// An acknowledged entry must be on the disk, unless the disk already has a later term. That term's
+		// leader may have truncated the entry within the same Write.
 		if m.LogIndex > n.disk.last() && n.disk.hardState.Term <= m.Term {
 			sc.failf("%s acknowledges %d, its disk ends at %d", n.name, m.LogIndex, n.disk.last())
 		}
@@ -118,7 +119,8 @@ func (sc *safetyChecker) checkSend(n *node, m *raft.Message) {
 
 // checkVote checks that a node's vote is durable, and that it is the node's only vote in the term.
 func (sc *safetyChecker) checkVote(n *node, term raft.Term, candidate raft.MemberID) {
-	// One Write can span two terms. A later term on disk rules out a second vote too.
+	// The disk must hold this vote, or a later term. One Write can span two terms, and then saves only the later
+	// one. That is safe, because a node never votes in an earlier term than its disk has.
 	if hard := n.disk.hardState; hard.Term < term || (hard.Term == term && hard.Vote != candidate) {
 		sc.failf("%s votes in term %d, its disk holds the vote of term %d", n.name, term, hard.Term)
 	}

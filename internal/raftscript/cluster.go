@@ -89,24 +89,24 @@ type waiter struct {
 
 // scriptedRandom is a random source whose results a script can set.
 type scriptedRandom struct {
-	// fixed holds the next results.
-	fixed []int
-	// constant, unless nil, is the result once fixed is empty.
-	constant *int
+	// nextDraws holds the next results.
+	nextDraws []int
+	// laterDraw, unless nil, is the result once nextDraws is empty.
+	laterDraw *int
 	// fallback supplies all other results.
 	fallback *rand.Rand
 }
 
-// IntN returns the next fixed result, or a random one.
+// IntN returns the next scripted result, or else a random one.
 func (r *scriptedRandom) IntN(n int) int {
-	if len(r.fixed) == 0 {
-		if r.constant != nil {
-			return min(*r.constant, n-1)
+	if len(r.nextDraws) == 0 {
+		if r.laterDraw != nil {
+			return min(*r.laterDraw, n-1)
 		}
 		return r.fallback.IntN(n)
 	}
-	v := r.fixed[0]
-	r.fixed = r.fixed[1:]
+	v := r.nextDraws[0]
+	r.nextDraws = r.nextDraws[1:]
 	return min(v, n-1)
 }
 
@@ -220,6 +220,8 @@ func (c *Cluster) logf(format string, args ...any) {
 
 // Tick advances the named nodes by one tick, or all running nodes if none is named.
 func (c *Cluster) Tick(names ...string) {
+	// An observer groups events into rounds. A tick is a round of its own, so end one round before it and one
+	// after.
 	c.emit(Event{Kind: RoundEnded})
 	defer c.emit(Event{Kind: RoundEnded})
 	c.millis += TickMillis
@@ -257,12 +259,12 @@ func (c *Cluster) recordRole(n *node) {
 	}
 }
 
-// Process handles one Ready of a node, and reports whether there was one.
+// Process handles one Ready, a core's batch of pending work, and reports whether the node had one.
 func (c *Cluster) Process(n *node) (bool, error) {
 	if n.core == nil || n.paused || !n.core.HasReady(true) {
 		return false, nil
 	}
-	// true asks for a Write too. A slow disk queues it in pendingWrites.
+	// With true, the core hands out a Write even while earlier ones are pending. A slow disk queues them.
 	ready, err := n.core.Ready(true)
 	if err != nil {
 		return false, err
@@ -304,6 +306,7 @@ func (c *Cluster) finishWrites(n *node, count int) {
 			n.value, n.applied, n.tampered = n.disk.value, w.Snapshot.Index, false
 			n.core.Applied(n.applied)
 		}
+		// These messages, such as votes, had to wait until the Write was durable.
 		c.sendAll(w.Messages)
 		n.core.Saved(w.ID)
 		c.recordRole(n)

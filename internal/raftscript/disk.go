@@ -22,7 +22,8 @@ type disk struct {
 	tampered bool
 	// receivedValue is the register's value in the last snapshot that a leader sent.
 	receivedValue string
-	// faulty is set if the disk has lost entries. Its log once reached watermark.
+	// faulty is set if the disk has lost entries that it had saved. watermark is where its log ended before the
+	// loss.
 	faulty    bool
 	watermark raft.LogPosition
 	// backup is the copy of the disk that the keep command made.
@@ -72,7 +73,8 @@ func (d *disk) end() raft.LogPosition {
 }
 
 // replaceLog simulates data loss by replacing the log and the snapshot with those of rest. The hard state
-// survives. The disk becomes faulty if the new log is less up to date than the old log or watermark.
+// survives. The disk becomes faulty if the new log is less up to date than the old one. If the disk is faulty
+// already, the comparison is with its log before the first loss, which ended at watermark.
 func (d *disk) replaceLog(rest disk) {
 	oldEnd := d.end()
 	if d.faulty {

@@ -11,16 +11,18 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// command implements one command of the script language. run receives the arguments that have no "=value" in
-// args.
+// command implements one command of the script language. A Step is one use of a command, such as "flood A 20
+// bytes=1000". Each of its CmdArgs has a Key, and has Vals if "=" follows.
 type command struct {
-	// minArgs is the minimum number of arguments.
+	// minArgs is the minimum number of arguments, with or without "=".
 	minArgs int
-	run     func(c *Cluster, step *Step, args []string) error
+	// run executes a step. args holds only the arguments without "=": A and 20 in the example.
+	run func(c *Cluster, step *Step, args []string) error
 }
 
 // scriptCommands holds the commands by name. rafttest.RunScript documents their arguments.
 var scriptCommands = map[string]command{
+	// These commands control time, the delivery of messages, and the transcript (the script's output).
 	"timeouts": {1, func(c *Cluster, step *Step, _ []string) error { return c.setTimeouts(step) }},
 	"start":    {0, onEachNode(func(c *Cluster, n *node) error { return c.Start(n.name) })},
 	"process":  {0, onEachNode(func(c *Cluster, n *node) error { _, err := c.Process(n); return err })},
@@ -38,6 +40,8 @@ var scriptCommands = map[string]command{
 		return nil
 	})},
 
+	// These commands send a request to the node args[0]. In "propose A client-1 SET 5", the client's name and
+	// its command follow.
 	"propose": {2, func(c *Cluster, _ *Step, args []string) error {
 		return c.Propose(args[0], args[1], strings.Join(args[2:], " "))
 	}},
@@ -51,29 +55,34 @@ var scriptCommands = map[string]command{
 	"transfer": {1, onNode((*Cluster).transfer)},
 	"snapshot": {1, onNode((*Cluster).snapshot)},
 
-	"crash":     {1, func(c *Cluster, _ *Step, args []string) error { return c.Crash(args[0]) }},
-	"disk":      {2, func(c *Cluster, _ *Step, args []string) error { return c.setDisk(args[0], args[1]) }},
-	"finish":    {1, onNode((*Cluster).finish)},
-	"wipe":      {1, onNode((*Cluster).wipe)},
-	"log":       {2, (*Cluster).writeLog},
-	"damage":    {2, onNode((*Cluster).damage)},
-	"keep":      {1, onNode((*Cluster).backUpDisk)},
-	"rollback":  {1, onNode((*Cluster).rollBack)},
-	"space":     {2, onNode((*Cluster).setSpace)},
-	"tamper":    {2, onNode((*Cluster).tamper)},
-	"stick":     {1, onNode((*Cluster).markStuck)},
-	"pause":     {1, onNode(func(c *Cluster, n *node, _ []string) error { return c.setPaused(n, true) })},
-	"resume":    {1, onNode(func(c *Cluster, n *node, _ []string) error { return c.setPaused(n, false) })},
+	// These commands inject faults into the node args[0] or its disk.
+	"crash":    {1, func(c *Cluster, _ *Step, args []string) error { return c.Crash(args[0]) }},
+	"disk":     {2, func(c *Cluster, _ *Step, args []string) error { return c.setDiskSpeed(args[0], args[1]) }},
+	"finish":   {1, onNode((*Cluster).finishOldestWrites)},
+	"wipe":     {1, onNode((*Cluster).wipe)},
+	"log":      {2, (*Cluster).seedLog},
+	"damage":   {2, onNode((*Cluster).damageLog)},
+	"keep":     {1, onNode((*Cluster).backUpDisk)},
+	"rollback": {1, onNode((*Cluster).rollBack)},
+	"space":    {2, onNode((*Cluster).setSpace)},
+	"tamper":   {2, onNode((*Cluster).tamper)},
+	"stick":    {1, onNode((*Cluster).markStuck)},
+	"pause":    {1, onNode(func(c *Cluster, n *node, _ []string) error { return c.setPaused(n, true) })},
+	"resume":   {1, onNode(func(c *Cluster, n *node, _ []string) error { return c.setPaused(n, false) })},
+
+	// These commands inject network faults. "cut A B" drops the messages from A to B, and "hold A B" delays
+	// them.
 	"partition": {1, func(c *Cluster, step *Step, _ []string) error { return c.partition(step) }},
-	"cut":       {2, func(c *Cluster, _ *Step, args []string) error { return c.cutLink(args, true) }},
-	"mend":      {2, func(c *Cluster, _ *Step, args []string) error { return c.cutLink(args, false) }},
+	"cut":       {2, func(c *Cluster, _ *Step, args []string) error { return c.setLinkCut(args, true) }},
+	"mend":      {2, func(c *Cluster, _ *Step, args []string) error { return c.setLinkCut(args, false) }},
 	"heal":      {0, func(c *Cluster, _ *Step, _ []string) error { return c.healAll() }},
 	"hold":      {2, func(c *Cluster, _ *Step, args []string) error { return c.holdLink(args) }},
+	// These commands handle the delayed messages: release sends them, repeat sends copies, and lose drops them.
 	"release": {2, func(c *Cluster, _ *Step, args []string) error {
-		return c.release(args, argOr(args, 2, ""))
+		return c.releaseHeld(args, argOr(args, 2, ""))
 	}},
-	"repeat": {2, func(c *Cluster, _ *Step, args []string) error { return c.release(args, "again") }},
-	"lose":   {2, func(c *Cluster, _ *Step, args []string) error { return c.release(args, "never") }},
+	"repeat": {2, func(c *Cluster, _ *Step, args []string) error { return c.releaseHeld(args, "again") }},
+	"lose":   {2, func(c *Cluster, _ *Step, args []string) error { return c.releaseHeld(args, "never") }},
 }
 
 // runCommand looks up a step's command and runs it.
@@ -102,7 +111,8 @@ func argOr(args []string, i int, fallback string) string {
 	return fallback
 }
 
-// onNode returns a command that calls do for the node that its first argument names.
+// onNode returns a command that calls do with the node that the first argument names, and the remaining
+// arguments.
 func onNode(do func(*Cluster, *node, []string) error) func(*Cluster, *Step, []string) error {
 	return func(c *Cluster, _ *Step, args []string) error {
 		n, err := c.node(args[0])
@@ -114,7 +124,7 @@ func onNode(do func(*Cluster, *node, []string) error) func(*Cluster, *Step, []st
 }
 
 // onEachNode returns a command that calls do for each named node. Without arguments, it selects all nodes except
-// the spares.
+// the spares, which aren't part of the first configuration.
 func onEachNode(do func(*Cluster, *node) error) func(*Cluster, *Step, []string) error {
 	return func(c *Cluster, _ *Step, args []string) error {
 		for _, name := range args {
@@ -137,7 +147,9 @@ func onEachNode(do func(*Cluster, *node) error) func(*Cluster, *Step, []string) 
 	}
 }
 
-// newScriptCluster creates the cluster that a script's cluster command describes.
+// newScriptCluster creates the cluster that a step such as "cluster A B C spare=(D) seed=7 hashes=5" describes.
+// A, B and C are voters, and D can be added later. With hashes=5, the nodes compare their states at every fifth
+// index. Any other option must be in limitFields.
 func newScriptCluster(step *Step) (*Cluster, error) {
 	seed := uint64(1)
 	var names, spares []string
@@ -164,12 +176,13 @@ func newScriptCluster(step *Step) (*Cluster, error) {
 			hashEvery = raft.Index(v)
 			continue
 		}
-		limit, ok := limitNames[a.Key]
+		limit, ok := limitFields[a.Key]
 		if !ok {
 			return nil, fmt.Errorf("there is no limit %q", a.Key)
 		}
 		*limit(&limits) = v
 	}
+	// The output is nil here, because Runner.Run sets a new one for each step.
 	c := NewCluster(nil, seed, names...)
 	c.limits, c.hashEvery = limits, hashEvery
 	for _, name := range spares {
@@ -178,8 +191,8 @@ func newScriptCluster(step *Step) (*Cluster, error) {
 	return c, nil
 }
 
-// limitNames are the limits that a cluster line may set.
-var limitNames = map[string]func(*raft.Config) *int{
+// limitFields maps each limit that the cluster command may set to its field in raft.Config.
+var limitFields = map[string]func(*raft.Config) *int{
 	"inflight":    func(c *raft.Config) *int { return &c.MaxInflightAppends },
 	"append":      func(c *raft.Config) *int { return &c.MaxAppendBytes },
 	"command":     func(c *raft.Config) *int { return &c.MaxCommandBytes },
@@ -188,27 +201,28 @@ var limitNames = map[string]func(*raft.Config) *int{
 	"apply":       func(c *raft.Config) *int { return &c.MaxApplyBytes },
 }
 
-// setTimeouts sets the next election timeouts of the named nodes.
+// setTimeouts sets the next election timeouts of the named nodes, as in "timeouts A=(150,220) B=150". A Raft
+// core picks each timeout by drawing a random number, so setTimeouts queues the numbers that it will draw.
 func (c *Cluster) setTimeouts(step *Step) error {
 	for _, a := range step.CmdArgs {
 		n, err := c.node(a.Key)
 		if err != nil {
 			return err
 		}
-		n.random.fixed = nil
+		n.random.nextDraws = nil
 		for _, v := range a.Vals {
 			draw, err := timeoutDraw(v)
 			if err != nil {
 				return fmt.Errorf("%s: %w", a.Key, err)
 			}
-			n.random.fixed = append(n.random.fixed, draw)
+			n.random.nextDraws = append(n.random.nextDraws, draw)
 		}
 	}
 	return nil
 }
 
 // timeoutDraw parses an election timeout in milliseconds, and returns the random number that makes a core choose
-// it.
+// it. A core's timeout is 150 ms plus that number of ticks.
 func timeoutDraw(text string) (int, error) {
 	millis, err := strconv.Atoi(text)
 	if err != nil || millis < 150 || millis > 300 || millis%TickMillis != 0 {
@@ -236,13 +250,14 @@ func (c *Cluster) advanceTime(args []string, settle bool) error {
 	return nil
 }
 
-// elect advances time until the named node leads and has committed its log. That node gets the shortest election
-// timeouts, and the others the longest. The transcript shows only the result.
+// elect starts all stopped nodes except the spares, and advances time until the named node leads and has
+// committed its log. To make that node campaign first, its next three election timeouts are the shortest
+// possible, and the other nodes' are the longest. The transcript and the observer get only the result.
 func (c *Cluster) elect(step *Step, name string) error {
 	out, observe := c.Out, c.observe
 	c.Out, c.observe = io.Discard, nil
 	defer func() { c.Out, c.observe = out, observe }()
-	// An argument such as A=150 sets A's later timeouts during this election.
+	// An argument such as A=150 sets A's timeouts after those three, until the election ends.
 	for _, a := range step.CmdArgs[1:] {
 		n, err := c.node(a.Key)
 		if err != nil {
@@ -252,13 +267,13 @@ func (c *Cluster) elect(step *Step, name string) error {
 		if err != nil {
 			return err
 		}
-		n.random.constant = &draw
+		n.random.laterDraw = &draw
 	}
 	for _, n := range c.nodes {
 		// The draws 15 and 0 give timeouts of 300 ms and 150 ms (see timeoutDraw).
-		n.random.fixed = []int{15, 15, 15}
+		n.random.nextDraws = []int{15, 15, 15}
 		if n.name == name {
-			n.random.fixed = []int{0, 0, 0}
+			n.random.nextDraws = []int{0, 0, 0}
 		}
 		if n.core == nil && !n.spare {
 			if err := c.Start(n.name); err != nil {
@@ -277,8 +292,9 @@ func (c *Cluster) elect(step *Step, name string) error {
 		}
 		if s := leader.core.Status(); s.Role == raft.Leader && s.Committed == s.Last {
 			for _, n := range c.nodes {
-				n.random.fixed, n.random.constant = nil, nil
+				n.random.nextDraws, n.random.laterDraw = nil, nil
 			}
+			// Restore the observer ahead of the deferred call, so that it gets this event.
 			c.observe = observe
 			c.emit(Event{Kind: Elected, Node: name, Term: s.Term})
 			fmt.Fprintf(out, "%5d ms  %s leads term %d\n", c.millis, name, s.Term)

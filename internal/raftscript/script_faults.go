@@ -9,8 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// setDisk sets a disk's speed. A slow disk keeps Writes pending, and any other speed finishes them.
-func (c *Cluster) setDisk(name, speed string) error {
+// setDiskSpeed sets a disk's speed. A slow disk keeps Writes pending, and any other speed finishes them.
+func (c *Cluster) setDiskSpeed(name, speed string) error {
 	n, err := c.node(name)
 	if err != nil {
 		return err
@@ -24,8 +24,8 @@ func (c *Cluster) setDisk(name, speed string) error {
 	return nil
 }
 
-// finish makes the oldest args[0] pending Writes durable, or all of them without an argument.
-func (c *Cluster) finish(n *node, args []string) error {
+// finishOldestWrites makes the oldest args[0] pending Writes durable, or all of them without an argument.
+func (c *Cluster) finishOldestWrites(n *node, args []string) error {
 	count := len(n.pendingWrites)
 	if len(args) > 0 {
 		v, err := strconv.Atoi(args[0])
@@ -48,9 +48,9 @@ func (c *Cluster) wipe(n *node, _ []string) error {
 	return nil
 }
 
-// writeLog replaces a stopped node's log after entry 1. Each argument after the node's name is an entry's term,
+// seedLog replaces a stopped node's log after entry 1. Each argument after the node's name is an entry's term,
 // or TERM*COUNT for several entries. Entries of the same index and term are the same on every node.
-func (c *Cluster) writeLog(step *Step, args []string) error {
+func (c *Cluster) seedLog(step *Step, args []string) error {
 	n, err := c.node(args[0])
 	if err != nil {
 		return err
@@ -143,8 +143,8 @@ func (c *Cluster) link(args []string) ([2]raft.MemberID, error) {
 	return [2]raft.MemberID{from.id, to.id}, nil
 }
 
-// cutLink cuts or restores a link in one direction.
-func (c *Cluster) cutLink(args []string, cut bool) error {
+// setLinkCut cuts or restores a link in one direction.
+func (c *Cluster) setLinkCut(args []string, cut bool) error {
 	link, err := c.link(args)
 	if err != nil {
 		return err
@@ -195,7 +195,7 @@ func (c *Cluster) holdLink(args []string) error {
 	return nil
 }
 
-// release handles the delayed messages of a link according to mode:
+// releaseHeld handles the delayed messages of a link according to mode:
 //
 //   - "" sends them in order.
 //   - "backwards" sends them in reverse order.
@@ -203,7 +203,7 @@ func (c *Cluster) holdLink(args []string) error {
 //   - "never" drops them.
 //
 // Every mode except "again" also stops delaying messages on the link.
-func (c *Cluster) release(args []string, mode string) error {
+func (c *Cluster) releaseHeld(args []string, mode string) error {
 	link, err := c.link(args)
 	if err != nil {
 		return err

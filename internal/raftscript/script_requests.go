@@ -53,7 +53,7 @@ func (c *Cluster) addLearner(n *node, args []string) error {
 		return err
 	}
 	member := raft.Member{ID: other.id, Name: other.name, Address: other.name}
-	return c.change(n, raft.Change{Kind: raft.AddLearner, Member: member}, "to let "+other.name+" learn")
+	return c.changeMembership(n, raft.Change{Kind: raft.AddLearner, Member: member}, "to let "+other.name+" learn")
 }
 
 func (c *Cluster) promote(n *node, args []string) error {
@@ -61,7 +61,7 @@ func (c *Cluster) promote(n *node, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.change(n, raft.Change{Kind: raft.Promote, Member: raft.Member{ID: other.id}},
+	return c.changeMembership(n, raft.Change{Kind: raft.Promote, Member: raft.Member{ID: other.id}},
 		"to make "+other.name+" a voter")
 }
 
@@ -70,11 +70,12 @@ func (c *Cluster) remove(n *node, args []string) error {
 	if err != nil {
 		return err
 	}
-	return c.change(n, raft.Change{Kind: raft.Remove, Member: raft.Member{ID: other.id}}, "to remove "+other.name)
+	return c.changeMembership(n, raft.Change{Kind: raft.Remove, Member: raft.Member{ID: other.id}},
+		"to remove "+other.name)
 }
 
-// change submits a membership change to n. what describes it in the transcript.
-func (c *Cluster) change(n *node, change raft.Change, what string) error {
+// changeMembership submits a membership change to n. what describes it in the transcript.
+func (c *Cluster) changeMembership(n *node, change raft.Change, what string) error {
 	if n.core == nil {
 		return fmt.Errorf("%s does not run", n.name)
 	}

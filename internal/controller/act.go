@@ -46,7 +46,9 @@ func (r *Reconciler) act(ctx context.Context, o *plan.Observed, next plan.Plan) 
 	}
 	before := live.Cluster
 	err = r.executeStep(ctx, live, confirmed)
-	if live.Cluster != before { // The step wrote status.operation, so patch the status from that version.
+	// A step that writes status.operation replaces live.Cluster with the new version. The caller's status patch
+	// must be based on that version, or it would conflict.
+	if live.Cluster != before {
 		o.Cluster = live.Cluster
 	}
 	return err

@@ -72,13 +72,13 @@ func (r *Reconciler) writeOperation(ctx context.Context, o *plan.Observed, opera
 // changeMembership asks the leader for one membership change. The leader refuses it if the membership has
 // changed since the plan was made.
 func (r *Reconciler) changeMembership(ctx context.Context, o *plan.Observed, step plan.ChangeMembership) error {
-	return r.askLeader(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
+	return r.callMember(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
 		return r.Members.ChangeMembership(ctx, baseURL, access, step.Change)
 	})
 }
 
 func (r *Reconciler) transferLeadership(ctx context.Context, o *plan.Observed, step plan.TransferLeadership) error {
-	return r.askLeader(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
+	return r.callMember(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
 		return r.Members.TransferLeadership(ctx, baseURL, access, step.Successor)
 	})
 }
@@ -86,10 +86,11 @@ func (r *Reconciler) transferLeadership(ctx context.Context, o *plan.Observed, s
 // changeStore asks the leader to change the store's settings. It remembers a failure, to report it in the status
 // and to delay the retry.
 func (r *Reconciler) changeStore(ctx context.Context, o *plan.Observed, step plan.ChangeStore) error {
-	return r.askLeader(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
+	return r.callMember(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
 		err := r.Members.ChangeStore(ctx, baseURL, access, step.StoreChange)
-		// failure is for this reconcile's status, and failures for later reconciles. The access mode has its own
-		// pair, because another condition reports it.
+		// A failure is stored twice: in the observation for this reconcile's status, and in r.state for later
+		// reconciles. A success clears both. Failures of the access mode are kept apart, because another
+		// condition reports them.
 		failure, failures := &o.StoreFailure, &r.state.storeFailures
 		if step.AccessMode != "" {
 			failure, failures = &o.AccessFailure, &r.state.accessFailures
@@ -116,26 +117,28 @@ func (e *memberError) Error() string {
 	return fmt.Sprintf("%s refused the request: %s (%s)", e.name, e.problem.Title, e.problem.Code)
 }
 
-// askLeader calls ask with the leader's URL and current credentials. It first checks that the spec and
-// status.operation, which justify the request, are unchanged.
-func (r *Reconciler) askLeader(
+// callMember calls ask with a member's URL and current credentials. It first checks that the spec and
+// status.operation, which justify the request, are unchanged. It returns the member's error response as a
+// memberError.
+func (r *Reconciler) callMember(
 	ctx context.Context,
 	o *plan.Observed,
-	leader string,
+	member string,
 	ask func(ctx context.Context, baseURL string, access Access) error,
 ) error {
 	if _, err := r.readUnchanged(ctx, o.Cluster); err != nil {
 		return err
 	}
+	// observeSecrets also writes to the observation. Only the credentials are needed, so give it a scratch one.
 	access, err := r.observeSecrets(ctx, r.Live, &plan.Observed{Cluster: o.Cluster, Owned: maps.Clone(o.Owned)})
 	if err != nil {
 		return err
 	}
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
-	err = ask(ctx, o.OpsURL(leader), access.forPod(o.Pods[leader]))
+	err = ask(ctx, o.OpsURL(member), access.forPod(o.Pods[member]))
 	if problem := (*admin.Problem)(nil); errors.As(err, &problem) {
-		return &memberError{leader, problem}
+		return &memberError{member, problem}
 	}
 	return err
 }

@@ -25,8 +25,8 @@ const (
 	// bundleChecksMax limits the namespaces that one reconcile checks live, within bundlesTimeout.
 	bundleChecksMax = 20
 	bundlesTimeout  = 5 * time.Second
-	// bundleRecheckMin is how long a live result is reused. One second per listed namespace applies if that is
-	// longer.
+	// bundleRecheckMin is the shortest time for which a live result is reused. With more than ten namespaces,
+	// the time is one second per namespace, so the rechecks average at most one per second.
 	bundleRecheckMin = 10 * time.Second
 )
 
@@ -52,6 +52,8 @@ func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 	ctx, cancel := context.WithTimeout(ctx, bundlesTimeout)
 	defer cancel()
 	key, uid := client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID
+	// last holds the results that earlier reconciles stored for this RaftCluster. checks replaces them at the
+	// end.
 	last, checks := r.state.bundleChecks.retain(key, slices.Values([]types.UID{uid}))[uid], map[string]bundleCheck{}
 	recheck, checksLeft := max(bundleRecheckMin, time.Duration(len(namespaces))*time.Second), bundleChecksMax
 	o.Bundles.Problems = map[string]string{}
@@ -63,6 +65,7 @@ func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 		// Check live if the last result is for another bundle or too old, as long as checks and time remain.
 		if (check.bundle != bundle || o.Now.Sub(check.at) >= recheck) && checksLeft > 0 && ctx.Err() == nil {
 			checksLeft--
+			// After a temporary error the check stays zero, so the namespace counts as pending below.
 			check = bundleCheck{}
 			if problem, err := r.copyBundle(ctx, o, namespace); err == nil {
 				check = bundleCheck{o.Now, bundle, problem}

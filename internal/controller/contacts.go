@@ -126,7 +126,8 @@ func (c *contactWatchers) find(key types.NamespacedName) *clusterWatcher {
 	return c.byCluster[key]
 }
 
-// setFallback passes on the contacts that a reconcile has observed, for leaders without the long poll.
+// setFallback gives the watcher the contacts that a reconcile has derived from the leader's status. The watcher
+// uses them while no long poll works, as with a leader of 0.5.0 or older.
 func (c *contactWatchers) setFallback(key types.NamespacedName, contacts admin.Contacts) {
 	if watcher := c.find(key); watcher != nil {
 		watcher.SetFallback(contacts)

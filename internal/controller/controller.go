@@ -127,7 +127,8 @@ func (o Options) controllerOptions() controller.Options {
 
 // clusterOf maps a pod or PVC to its RaftCluster.
 func clusterOf(_ context.Context, object client.Object) []reconcile.Request {
-	name, _, _ := strings.Cut(object.GetLabels()[v1.LabelCluster], ".") // A Job's pod has a suffix.
+	// A Job's pod has a value such as NAME.backup.
+	name, _, _ := strings.Cut(object.GetLabels()[v1.LabelCluster], ".")
 	if name == "" {
 		return nil
 	}
@@ -246,6 +247,7 @@ func (r *Reconciler) handleRejection(o *plan.Observed, next plan.Plan, err error
 			Message: rejection.reason(),
 			At:      o.Now,
 		})
+		// Reload the refusals, so that this reconcile's status already reports the new one.
 		o.RefusedExpansions = r.state.refusedExpansions.retain(key, uids(o.Claims))
 		return next, nil
 	}
@@ -259,7 +261,8 @@ func (r *Reconciler) handleRejection(o *plan.Observed, next plan.Plan, err error
 			Message: next.Why.Message,
 			At:      o.Now,
 		})
-		next.RequeueAfter = plan.RequeueAfterStep // the Service blocks no other step
+		// The next plan skips the refused Service, and can take another step.
+		next.RequeueAfter = plan.RequeueAfterStep
 	}
 	return next, nil
 }
@@ -273,8 +276,10 @@ func isRejected(err error) bool {
 // requeueResult converts a reconcile's plan and error into a result for the work queue. A stale observation is
 // not an error, and only causes an early requeue.
 //
-// In a full queue, an event or the next step of a change goes before periodic polls. All polls have the same low
-// priority as the first reconcile after a start, so none starves another.
+// The priority matters when the queue is full. The next step of a change has the default priority, 0, like a
+// Kubernetes event. A longer delay means a periodic poll, which has low priority. That is also the priority of
+// each cluster's first reconcile after the operator starts, so polls and first reconciles can't starve each
+// other.
 func requeueResult(next plan.Plan, err error) (ctrl.Result, error) {
 	switch {
 	case err == nil && next.RequeueAfter > plan.RequeueAfterStep:

@@ -101,8 +101,11 @@ func (s *keySource) ownToken() ownToken {
 	return ownToken{header.Kid, claims.Iss, claims.Aud}
 }
 
-// read returns a key set that holds the key of the operator's own token. It asks the
-// issuer only if the API server lacks that key, because pods often can't reach the issuer.
+// read fetches the key set. The operator's own token serves as a test: a set that lacks its key wouldn't verify
+// the pods' tokens either.
+//
+// If jwksURL is set, the keys come from there. Otherwise read asks the API server. It asks the issuer only if
+// the API server's set fails the test, because pods often can't reach the issuer.
 func (s *keySource) read(ctx context.Context, own ownToken, now time.Time) (plan.KeySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, keySetTimeout)
 	defer cancel()

@@ -99,8 +99,8 @@ func (r *Reconciler) listConfigSets(
 func (r *Reconciler) releaseReaders(ctx context.Context, o *plan.Observed, next plan.Plan) {
 	r.recordEvents(o.Cluster, next.HoldEvents(o)...)
 	for _, member := range plan.ReadersToRelease(o, next) {
-		// Each member releases its own readers. askLeader works for any member.
-		err := r.askLeader(ctx, o, member, func(ctx context.Context, baseURL string, access Access) error {
+		// Each member releases only its own readers, so asking the leader isn't enough.
+		err := r.callMember(ctx, o, member, func(ctx context.Context, baseURL string, access Access) error {
 			return r.Members.ChangeStore(ctx, baseURL, access, admin.StoreChange{ReleaseReaders: true})
 		})
 		ctrl.LoggerFrom(ctx).Info("Asked a member to release its readers", "member", member, "error", err)

@@ -18,7 +18,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/silence"
 )
 
-// exclusionRecheck is how often a cluster with an excluded pod is checked for silence.LeaderTimeout.
+// exclusionRecheck is the delay between reconciles while a pod is excluded. Excluded pods return once no leader
+// has responded for silence.LeaderTimeout, and no event announces that moment.
 const exclusionRecheck = time.Second
 
 // serviceReconciler takes the pods of silent members, which the leader doesn't hear from, out of the client
@@ -54,7 +55,7 @@ func (r serviceReconciler) Reconcile(ctx context.Context, request ctrl.Request) 
 	if err != nil {
 		return ctrl.Result{}, err
 	}
-	if restore, exclude := serviceChanges(watcher.Report(), pods); len(restore)+len(exclude) > 0 {
+	if readmit, exclude := serviceChanges(watcher.Report(), pods); len(readmit)+len(exclude) > 0 {
 		err := r.changeService(ctx, cluster, watcher)
 		return requeueResult(plan.Plan{RequeueAfter: plan.RequeueAfterStep}, err)
 	}
@@ -73,8 +74,8 @@ func (r serviceReconciler) changeService(ctx context.Context, cluster *v1.RaftCl
 	if err != nil {
 		return err
 	}
-	restore, exclude := serviceChanges(watcher.Report(), pods)
-	for _, pod := range restore {
+	readmit, exclude := serviceChanges(watcher.Report(), pods)
+	for _, pod := range readmit {
 		if err := r.setServiceAnnotation(ctx, pod, v1.AnnotationSilentSince, time.Time{}); err != nil {
 			return err
 		}
@@ -92,7 +93,7 @@ func (r serviceReconciler) changeService(ctx context.Context, cluster *v1.RaftCl
 }
 
 // serviceChanges returns the pods to put back into the Service, and those to exclude from it.
-func serviceChanges(report silence.Report, pods map[string]*corev1.Pod) (restore, exclude []*corev1.Pod) {
+func serviceChanges(report silence.Report, pods map[string]*corev1.Pod) (readmit, exclude []*corev1.Pod) {
 	var states []silence.Pod
 	for _, pod := range pods {
 		states = append(states, silence.Pod{
@@ -110,14 +111,15 @@ func serviceChanges(report silence.Report, pods map[string]*corev1.Pod) (restore
 		case wanted && !state.Excluded:
 			exclude = append(exclude, pods[state.Name])
 		case !wanted && state.Excluded && !state.Terminating:
-			restore = append(restore, pods[state.Name])
+			readmit = append(readmit, pods[state.Name])
 		}
 	}
-	return restore, exclude
+	return readmit, exclude
 }
 
-// setServiceAnnotation sets one of the two annotations that keep a pod out of the client Service, or
-// removes it if since is zero. The pod has the Service's label only while it has neither.
+// setServiceAnnotation sets the named annotation to since, or removes it if since is zero. The name is
+// AnnotationLeftService for a scale-in, or AnnotationSilentSince for a silent member. It also updates the label
+// by which the client Service selects the pod, so that the pod is selected only while it has neither annotation.
 func (r *Reconciler) setServiceAnnotation(ctx context.Context, pod *corev1.Pod, name string, since time.Time) error {
 	changed := pod.DeepCopy()
 	if since.IsZero() {

@@ -44,7 +44,7 @@ type Decision struct {
 	// Mode determines whether the request is still served if Allowed is false.
 	Mode Mode
 
-	// namespace identifies the document that has the allowing rule.
+	// namespace identifies the document that has the allowing rule. It is empty for the store's document.
 	namespace string
 	// rule is that rule's index plus 1, or 0 if there is no such rule.
 	rule int
@@ -53,8 +53,9 @@ type Decision struct {
 // Passes reports whether the request is served.
 func (d Decision) Passes() bool { return d.Allowed || d.Mode != Enforced }
 
-// Rule names the allowing rule, as in "/v1/access/pay rules[0]". It is empty for
-// Admin, for a resource in its own namespace, and for a need that no rule allows.
+// Rule names the allowing rule, as in "/v1/access/pay rules[0]". It is empty if no rule allows the need, or if
+// the caller needs no rule: Admin, or a Kubernetes resource such as a ConfigSet in the store namespace that is
+// named like its own.
 func (d Decision) Rule() string {
 	if d.rule == 0 {
 		return ""
@@ -65,8 +66,10 @@ func (d Decision) Rule() string {
 // Decide is DecideFor with a caller that has no teams.
 func (p *Policy) Decide(who string, need Need) Decision { return p.DecideFor(Caller{Name: who}, need) }
 
-// DecideFor decides whether the caller has a required permission. The Access permission, and any Need that
-// overlaps a sensitive prefix, are enforced in every mode.
+// DecideFor decides whether the caller has a required permission. The decision normally has the namespace's
+// mode, and the modes Open and Report serve even a request that no rule allows. Two kinds of Need are always
+// Enforced: the Access permission, which manages the rules, and a Need that overlaps a prefix that is marked as
+// sensitive.
 func (p *Policy) DecideFor(caller Caller, need Need) Decision {
 	who := caller.Name
 	decision := Decision{
@@ -141,6 +144,7 @@ func (p *Policy) Matches(subjects []string, caller Caller) bool { return p.match
 
 func (p *Policy) matches(subjects []string, caller *Caller) bool {
 	for _, subject := range subjects {
+		// A rule for Anonymous applies to every caller, with or without credentials.
 		if subject == Anonymous || subjectMatches(subject, caller) {
 			return true
 		}

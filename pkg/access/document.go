@@ -111,9 +111,12 @@ func Parse(namespace string, data []byte) (*Document, error) {
 	return d, nil
 }
 
-// checkDuplicateFields reads one value and refuses a repeated field. The decoder ignores letter
-// case and keeps the last one, which would hide a rule from a reviewer. The names of
-// groups are not fields, so their case counts. The value must have decoded as a Document.
+// checkDuplicateFields reads one JSON value, recursively, and refuses an object that repeats a field.
+// encoding/json ignores letter case and keeps the last occurrence, so a later "Rules" could override the "rules"
+// that a reviewer has read.
+//
+// inGroups is set for the value of "groups". Its keys are names of groups, not fields, so their case counts. The
+// input must already have decoded as a Document.
 func checkDuplicateFields(decoder *json.Decoder, inGroups bool) error {
 	open, err := decoder.Token()
 	if _, nested := open.(json.Delim); !nested {
@@ -142,11 +145,13 @@ func checkDuplicateFields(decoder *json.Decoder, inGroups bool) error {
 			return err
 		}
 	}
+	// Consume the closing bracket or brace.
 	_, err = decoder.Token()
 	return err
 }
 
-// checkNullKeys refuses null among keys and prefixes. It decodes as "", which covers all keys.
+// checkNullKeys refuses null among keys and prefixes. A null decodes as "", the prefix of all keys, so an entry
+// that was left blank would cover the whole namespace.
 func checkNullKeys(data []byte) error {
 	var d struct {
 		Rules     []struct{ Keys []*string }

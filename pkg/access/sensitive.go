@@ -92,7 +92,9 @@ func percentDecode(text string) (decoded string, ok bool) {
 func ParseSensitive(header string) (names []string) {
 	for entry := range strings.SplitSeq(header, ",") {
 		switch name, ok := percentDecode(strings.TrimSpace(entry)); {
+		// Skip an empty entry.
 		case ok && name == "":
+		// The entry is AllSensitive itself, or is malformed. Hiding every value is the safe reading.
 		case !strings.Contains(name, "/"):
 			names = append(names, AllSensitive)
 		default:

@@ -48,7 +48,8 @@ func (r *Repository) readMembers(ctx context.Context, name string) ([]string, er
 
 // splitByLineage separates the backups of the named backup's cluster (own) from backups of other clusters with
 // the same ID (foreign). A backup is own if it lists no members, or shares a member with the named backup or a
-// later own backup. All lists are oldest first.
+// later own backup. If the named backup lists no members, nothing can be compared, and all are own. All lists
+// are oldest first.
 func (r *Repository) splitByLineage(ctx context.Context, name string, all []Entry) (own, foreign []Entry, err error) {
 	known, err := r.readMembers(ctx, name)
 	if err != nil || len(known) == 0 {

@@ -149,7 +149,8 @@ func chooseNewest(backups []Entry) (string, error) {
 		return "", fmt.Errorf("%d clusters have backups here; name a cluster ID or a backup (--name). The newest are: %s",
 			len(names), strings.Join(names, ", "))
 	}
-	// A cluster that was formed again with the same flags has the same ID.
+	// A cluster that was formed again with the same flags has the same ID, but its revisions start over. Its
+	// nearly empty backup could then be the newest, so the user must choose.
 	highest := slices.MaxFunc(backups, func(a, b Entry) int { return cmp.Compare(a.Revision, b.Revision) })
 	if highest.Revision > backups[len(backups)-1].Revision {
 		return "", fmt.Errorf("the newest backup, %s, has a lower revision than %s; name the one to use (--name)",

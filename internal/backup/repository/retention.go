@@ -29,6 +29,8 @@ func (r *Repository) Prune(ctx context.Context, saved Entry, maxAge time.Duratio
 	}
 	var checkErr error
 	intact := 0
+	// Go from newest to oldest, and delete nothing until enough backups have passed their checksum. Save has
+	// just verified saved.
 	for _, b := range slices.Backward(backups) {
 		switch {
 		case b.Name == saved.Name:
@@ -46,9 +48,10 @@ func (r *Repository) Prune(ctx context.Context, saved Entry, maxAge time.Duratio
 			deleted++
 		}
 	}
+	// Leftovers are temporary files, and backups or .sha256 markers that lack their counterpart. Most come from
+	// interrupted saves, but one may be an intact backup that was copied here. So they go only if enough backups
+	// remain.
 	for _, file := range leftovers {
-		// Delete leftovers, the files of interrupted saves, only if enough backups remain: a file without a
-		// .sha256 marker may be an intact backup that was copied here.
 		if intact >= minIntactBackups && expired(file) {
 			if err := r.storage.remove(ctx, file.Name); err != nil {
 				return deleted, errors.Join(checkErr, err)

@@ -58,8 +58,9 @@ func (g *grant) retain(ctx context.Context) error {
 
 // release removes the finalizer from both objects.
 //
-// Once either object is gone, the operator may no longer patch the other. So a terminating Role is first
-// switched to foreground deletion: the garbage collector then keeps it until its binding is gone.
+// Once either object is gone, the operator may no longer patch the other. A terminating Role would vanish with
+// its finalizer, and leave the binding's finalizer in place forever. So release first deletes the Role again, in
+// the foreground. The garbage collector then keeps the Role until the binding, which it owns, is gone.
 func (g *grant) release(ctx context.Context) error {
 	if g.role.DeletionTimestamp != nil && controllerutil.ContainsFinalizer(g.role, grantFinalizer) {
 		foreground := client.PropagationPolicy(metav1.DeletePropagationForeground)
@@ -70,7 +71,7 @@ func (g *grant) release(ctx context.Context) error {
 			return err
 		}
 		if !controllerutil.ContainsFinalizer(g.role, metav1.FinalizerDeleteDependents) {
-			return nil // The namespace controller has repeated its background deletion. The next sync retries.
+			return nil // The namespace controller's own delete request has won. The next sync retries.
 		}
 	}
 	role := g.role.DeepCopy()

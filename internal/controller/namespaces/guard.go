@@ -71,8 +71,9 @@ func (g *FinalizerGuard) watch(ctx context.Context, namespace, kind string, chan
 	}
 }
 
-// run syncs one namespace until ctx ends. It then syncs once more, because a rollback or a shorter list
-// of namespaces deletes the Role, and the next operator wouldn't release it.
+// run syncs one namespace until ctx ends, and then once more. The operator may be stopping for a chart rollback,
+// or because this namespace left its list. Both delete the Role, and the next operator wouldn't remove the
+// Role's finalizer.
 func (g *FinalizerGuard) run(ctx context.Context, namespace string, changed <-chan struct{}) {
 	for {
 		stopping := ctx.Err() != nil
@@ -95,12 +96,13 @@ func (g *FinalizerGuard) run(ctx context.Context, namespace string, changed <-ch
 	}
 }
 
-// Sync retains or releases the Role of one namespace. If the namespace is terminating and the controllers
-// have lost their permissions, it removes their finalizers first.
+// Sync keeps a finalizer on the guard's Role and RoleBinding in one namespace for as long as a resource there
+// has a finalizer of the operator. If the namespace is terminating and the controllers have lost their
+// permissions, it removes the resources' finalizers, and then lets the Role go.
 func (g *FinalizerGuard) Sync(ctx context.Context, namespace string) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	permission, err := readGrant(ctx, g.Client, client.ObjectKey{Namespace: namespace, Name: g.RoleName})
+	guardRole, err := readGrant(ctx, g.Client, client.ObjectKey{Namespace: namespace, Name: g.RoleName})
 	if apierrors.IsForbidden(err) || apierrors.IsNotFound(err) {
 		return nil // The Role is gone.
 	}
@@ -112,25 +114,27 @@ func (g *FinalizerGuard) Sync(ctx context.Context, namespace string) error {
 		return err
 	}
 	if len(resources) == 0 {
-		return permission.release(ctx)
+		return guardRole.release(ctx)
 	}
-	if !permission.isTerminating() {
-		return permission.retain(ctx)
+	if !guardRole.isTerminating() {
+		return guardRole.retain(ctx)
 	}
 	var live corev1.Namespace
 	if err := g.Client.Get(ctx, client.ObjectKey{Name: namespace}, &live); err != nil {
 		return err
 	}
 	if live.DeletionTimestamp == nil {
-		return permission.release(ctx) // Somebody has deleted only the Role or its binding.
+		return guardRole.release(ctx) // Somebody has deleted only the Role or its binding.
 	}
+	// The guard's Role doesn't permit listing RaftClusters, so this tests whether the controllers still have
+	// their own Role.
 	if err := tryList(ctx, g.Client, namespace, &v1.RaftCluster{}); !apierrors.IsForbidden(err) {
-		return err // The controllers can still finish by themselves.
+		return err // With a nil error, the controllers can still finish by themselves.
 	}
 	if err := g.removeFinalizers(ctx, resources); err != nil {
 		return err
 	}
-	return permission.release(ctx)
+	return guardRole.release(ctx)
 }
 
 // listWithFinalizer returns the resources of a namespace that have a finalizer of the operator.

@@ -68,8 +68,9 @@ func (p *Prober) AwaitChange(ctx context.Context, current Scope, interval time.D
 	}
 }
 
-// probe returns the current scope. To save requests, it tries only one kind of each group where the
-// known scope permits that group.
+// probe returns the current scope, by trying to list the cluster kinds and then the config kinds in each
+// namespace. Where known says that the operator already had those permissions, it tries only the first kind, to
+// save requests.
 func (p *Prober) probe(ctx context.Context, known Scope) (Scope, error) {
 	scope := Scope{Denials: map[string]error{}}
 	for _, namespace := range p.Namespaces {
@@ -77,7 +78,8 @@ func (p *Prober) probe(ctx context.Context, known Scope) (Scope, error) {
 		if slices.Contains(known.Clusters, namespace) {
 			clusterKinds = clusterKinds[:1]
 		}
-		// ConfigExport comes first, because the FinalizerGuard's Role also permits listing the other two.
+		// The first kind may be the only one tried, so it must be ConfigExport. The FinalizerGuard's Role
+		// permits listing the other two, and would hide the loss of the controllers' Role.
 		configKinds := []client.Object{&v1.ConfigExport{}, &v1.ConfigSet{}, &v1.ConfigChannel{}}
 		if slices.Contains(known.Config, namespace) {
 			configKinds = configKinds[:1]

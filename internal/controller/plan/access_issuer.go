@@ -23,9 +23,11 @@ import (
 const (
 	// The operator reads the key set every keySetInterval. It reads sooner on demand, but never
 	// within keySetIntervalMin.
-	keySetInterval    = time.Minute
+	keySetInterval = time.Minute
+	// keySetIntervalMin is also the age up to which a key set counts as fresh.
 	keySetIntervalMin = 10 * time.Second
 
+	// defaultTokenLifetimeSeconds, 25 hours, applies without spec.access.tokenLifetimeMaxSeconds.
 	defaultTokenLifetimeSeconds = 90000
 )
 
@@ -49,8 +51,9 @@ type KeySetRead struct {
 	APIAudiences []string
 }
 
-// UsesIdentity reports whether members verify ServiceAccount tokens. They continue
-// after spec.access is removed, because the store still enforces its rules.
+// UsesIdentity reports whether members verify ServiceAccount tokens. They start when spec.access is set, and an
+// annotation records that. They continue after spec.access is removed, because the store still enforces its
+// rules, and clients must still prove who they are.
 func (o *Observed) UsesIdentity() bool {
 	return o.Cluster.Spec.Access != nil || recordedAnnotation(o, v1.AnnotationIdentity) != ""
 }
@@ -70,8 +73,9 @@ func KeySetDue(o *Observed, last KeySetRead) bool {
 	return age >= keySetInterval || last.ReadError != "" || !pendingKeyDropTime(o, readKeyring(o.Issuer.Secret)).IsZero()
 }
 
-// pendingKeyDropTime returns spec.access.withdrawnKeysDroppedTime if that time has passed and the keys aren't
-// dropped yet. Otherwise it returns the zero time.
+// pendingKeyDropTime returns the time of an admin's open request to drop the withdrawn keys at once, or the zero
+// time. The request is spec.access.withdrawnKeysDroppedTime. It is open once that time has passed, until the
+// keyring records the same time in Dropped.
 func pendingKeyDropTime(o *Observed, ring keyring) time.Time {
 	if at := accessSpec(o).WithdrawnKeysDroppedTime; at != nil && !at.After(o.Now) && !ring.Dropped.Equal(at.Time) {
 		return at.UTC()
@@ -83,6 +87,7 @@ func tokenLifetimeSeconds(o *Observed) int64 {
 	return ptr.Deref(accessSpec(o).TokenLifetimeMaxSeconds, defaultTokenLifetimeSeconds)
 }
 
+// audience returns the audience that the spec demands of clients' tokens.
 func audience(o *Observed) string {
 	return cmp.Or(accessSpec(o).Audience, defaultAudience(o))
 }
@@ -101,6 +106,7 @@ func wantedKeyring(o *Observed) keyring {
 	if at := pendingKeyDropTime(o, ring); !at.IsZero() && !set.At.Before(at) && o.Now.Sub(set.At) < keySetIntervalMin {
 		grace, ring.Dropped = 0, at
 	}
+	// The last argument keeps a former issuer trusted until all its tokens have expired.
 	return ring.withKeySet(set, grace, time.Duration(tokenLifetimeSeconds(o))*time.Second)
 }
 
@@ -112,13 +118,18 @@ func isAudienceUnsafe(o *Observed, ring keyring) bool {
 		slices.ContainsFunc(ring.issuers, func(issuer admin.Issuer) bool { return issuer.Name == audience(o) })
 }
 
-// IdentityUpdate returns the identity Secret if it needs a write. Otherwise it
-// returns the pods whose member lacks the Secret's keys, and a new value for their
-// AnnotationIdentity: a kubelet refreshes a changed pod's volumes at once.
+// IdentityUpdate returns the next change that brings the wanted keys to the members. There are two stages:
+//
+//   - If the identity Secret needs a write, it returns only that Secret.
+//   - Otherwise it returns the pods whose member hasn't loaded the Secret's content, and the Secret's hash as
+//     version. The caller puts version in their AnnotationIdentity, because a kubelet refreshes a changed pod's
+//     volumes at once.
 func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []string, version string) {
 	ring, live := wantedKeyring(o), o.Issuer.Secret
 	// foreign means that a Secret with this name exists, but isn't this RaftCluster's.
 	foreign := live == nil && o.Owned[OwnedKey(&corev1.Secret{}, resources.IdentitySecretName(o.Cluster.Name))] != nil
+	// provider is the OIDC provider at which people sign in, and ring.provider the one in the Secret now. With
+	// neither of them and no keys, there is nothing to write or remove.
 	provider, _ := wantedProvider(o, ring)
 	if !o.UsesIdentity() || foreign || (len(ring.keys) == 0 && provider == nil && ring.provider == nil) ||
 		o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused || len(o.Cluster.Validate()) > 0 {
@@ -134,8 +145,11 @@ func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []
 	for _, id := range sortedNames(ring.keys) {
 		file.Keys = append(file.Keys, ring.keys[id])
 	}
+	// Members read file. The marshaled ring is the operator's own record of when keys were withdrawn.
 	secret = resources.IdentitySecret(resources.Input{Cluster: o.Cluster}, mustMarshal(file), mustMarshal(ring))
 	setAppliedHash(secret)
+	// An admission webhook may alter the Secret. If live is what the last apply produced, another apply is
+	// futile.
 	if live == nil || (!IsUpToDate(secret, live) && !o.isLastApplyResult(secret, live)) {
 		return secret, nil, ""
 	}
@@ -188,6 +202,7 @@ func explainIdentity(o *Observed, plan Plan) explanation {
 	}
 	for _, member := range members {
 		switch {
+		// A release without access control reports no Access.
 		case member.Access == nil:
 			return explainf(v1.ReasonIdentityUnsupported, "%s runs version %q, which verifies no tokens. Upgrade spec.image",
 				member.Name, member.Version)

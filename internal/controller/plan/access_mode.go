@@ -32,12 +32,16 @@ func wantedMode(o *Observed) string {
 	return strings.ToLower(string(ptr.Deref(accessSpec(o).Mode, "")))
 }
 
-// initialAccessMode returns the minimum access mode that nodes apply until the store has its own.
-// Only a RaftCluster that was created with a mode gets one. In a running cluster, it would lock
-// clients out before the store can hold rules.
+// initialAccessMode returns the minimum access mode that nodes apply until the store has its own, or "" for
+// open. It protects a new cluster from its first request on.
+//
+// A running cluster has an initial mode only if an annotation shows that it already had one. Adding one later
+// would lock clients out before the store can hold rules that admit them.
 func initialAccessMode(o *Observed, id identity) string {
 	mode := wantedMode(o)
-	if running := id.bootstrapped && len(identityHolders(o))+len(o.Cluster.Status.Members) > 0; running {
+	// A new RaftCluster on an earlier cluster's PVCs is bootstrapped too. It doesn't count as running, because
+	// it has no ConfigMap, StatefulSet or recorded member yet.
+	if running := id.bootstrapped && len(clusterIDHolders(o))+len(o.Cluster.Status.Members) > 0; running {
 		before := recordedAnnotation(o, v1.AnnotationInitialAccessMode)
 		if before == "" {
 			return ""
@@ -64,6 +68,8 @@ func planAccess(o *Observed, plan Plan) (Step, explanation) {
 	case leader.Access == nil || leader.Store == nil:
 		return nil, describeModes(o, &admin.Access{DefaultMode: modeOpen})
 	}
+	// Nothing needs to change if the spec sets no mode, or the mode that is in force. That is the store's own
+	// minimum or, until it has one, the leader's initial mode.
 	if mode == "" || mode == cmp.Or(leader.Access.MinimumMode, leader.Access.InitialMode, modeOpen) {
 		why := describeModes(o, leader.Access)
 		if restricts && leader.Store.FeatureLevel < accessLevel {
@@ -71,6 +77,8 @@ func planAccess(o *Observed, plan Plan) (Step, explanation) {
 		}
 		return nil, why
 	}
+	// A member without the signing keys can't verify ServiceAccount tokens. So a mode other than open waits for
+	// the rolling update that delivers the keys.
 	lacksKeys := func(status *admin.Status) bool { return status.Access == nil || len(status.Access.KeyIDs) == 0 }
 	switch {
 	case leader.Store.FeatureLevel < accessLevel:

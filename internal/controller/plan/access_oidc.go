@@ -13,8 +13,11 @@ import (
 // identity file, together with the signing keys of ServiceAccount tokens. A keyring holds that file's issuers,
 // keys and last stored provider.
 
-// wantedProvider returns spec.access.oidc for the identity file, and why it is unusable, if it is.
-// It never returns what a node would refuse, because that node would also miss new signing keys.
+// wantedProvider converts spec.access.oidc for the identity file, and describes any problem with it.
+//
+// A node refuses the whole file if the provider is invalid, and would then miss new signing keys too. So an
+// invalid provider is returned as nil. If only its CA bundle is unusable, and the same issuer was stored before,
+// the provider keeps the stored bundle, and both results are set.
 func wantedProvider(o *Observed, ring keyring) (provider *admin.OIDC, problem string) {
 	spec := accessSpec(o).OIDC
 	if spec == nil {
@@ -47,6 +50,7 @@ func lacksProvider(member *admin.Status, provider *admin.OIDC) bool {
 	if loaded := member.Access.SignIn; loaded != nil {
 		return provider == nil || loaded.Digest != provider.Digest()
 	}
+	// The member has loaded no provider. Releases up to 0.2.0 never load one, so they don't count.
 	return provider != nil && isNewerThan020(member)
 }
 

@@ -98,6 +98,8 @@ func (r keyring) withKeySet(set KeySet, keyGrace, issuerGrace time.Duration) key
 		Withdrawn: map[string]time.Time{}, Dropped: r.Dropped, provider: r.provider,
 	}
 	for _, issuer := range r.issuers {
+		// Until is zero only for the issuer that was current so far. If it has been replaced, its grace period
+		// starts now.
 		if issuer.Until.IsZero() {
 			issuer.Until = at.Add(issuerGrace)
 		}
@@ -106,6 +108,7 @@ func (r keyring) withKeySet(set KeySet, keyGrace, issuerGrace time.Duration) key
 		}
 	}
 	maps.Copy(next.keys, set.Keys)
+	// Carry over each old key that the set no longer lists, until keyGrace after it was first missing.
 	for _, id := range sortedNames(r.keys) {
 		since, known := r.Withdrawn[id]
 		if !known || since.After(at) {
@@ -124,7 +127,8 @@ func (r keyring) withKeySet(set KeySet, keyGrace, issuerGrace time.Duration) key
 func (r keyring) assignKeysToIssuers(before []admin.Issuer, set KeySet) {
 	for i, issuer := range r.issuers {
 		oldIndex := slices.IndexFunc(before, func(old admin.Issuer) bool { return old.Name == issuer.Name })
-		// Keep a key if the new set lists it for this issuer, or if the issuer had it before.
+		// Drop a key if the new set doesn't list it for this issuer, and the issuer didn't have it before
+		// either. oldIndex is negative for a new issuer.
 		r.issuers[i].KeyIDs = slices.DeleteFunc(sortedNames(r.keys), func(id string) bool {
 			return (issuer.Name != set.Issuer || set.Keys[id] == nil) &&
 				(oldIndex < 0 || !slices.Contains(before[oldIndex].KeyIDs, id))

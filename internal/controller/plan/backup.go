@@ -43,8 +43,10 @@ func BackupChange(o *Observed, plan Plan) JobChange {
 		return JobChange{Delete: live}
 	case o.Cluster.Spec.Backup == nil:
 		return JobChange{}
-	// Create the CronJob only once the members know its token, and status.backup is set. After
-	// spec.backup is removed, only that status field makes the operator look for the CronJob.
+	// The CronJob's creation waits for two things. First, the members must accept the Job's token: the leader's
+	// release has backups, which came with access control, and the rolling update that mounts the token is done.
+	// Second, status.backup must be set. If spec.backup is removed later, only that field makes the operator
+	// look for the CronJob and delete it.
 	case live == nil && (leader == nil || leader.Access == nil || !plan.update.done || o.Cluster.Status.Backup == nil):
 		return JobChange{}
 	}
@@ -54,12 +56,14 @@ func BackupChange(o *Observed, plan Plan) JobChange {
 	return JobChange{}
 }
 
-// backupStatus returns status.backup. It keeps the last good backup after that backup's pod is gone.
+// backupStatus returns status.backup. It keeps the last good backup after that backup's pod is gone. It returns
+// nil only once spec.backup is unset and the CronJob is known to be gone, because the operator then stops
+// reading CronJobs.
 func backupStatus(o *Observed) *v1.BackupStatus {
 	if live, _ := o.cronJob(); o.Cluster.Spec.Backup == nil && live == nil && o.Backups.Error == "" {
 		return nil
 	}
-	return o.Backups.newest(o, o.Cluster.Status.Backup)
+	return o.Backups.newestBackup(o, o.Cluster.Status.Backup)
 }
 
 // backupsCurrent derives [v1.ConditionBackupsCurrent].
@@ -99,6 +103,8 @@ func backupBlocker(o *Observed, plan Plan) explanation {
 func explainBackups(o *Observed) explanation {
 	live, _ := o.cronJob()
 	last, schedule := backupStatus(o), o.Cluster.Spec.Backup.Schedule
+	// since is the time of the last good backup or, without one, of the CronJob's creation. Earlier failures
+	// don't count.
 	since := last.Time
 	if since.IsZero() {
 		since = live.CreationTimestamp
@@ -109,6 +115,7 @@ func explainBackups(o *Observed) explanation {
 		}
 	}
 	timestamp := since.UTC().Format(time.RFC3339)
+	// One missed run is tolerated. Backups are overdue once the second run has had its time too.
 	switch secondRun := nextRun(schedule, nextRun(schedule, since.Time)); {
 	case o.Now.After(secondRun.Add(backupGrace)):
 		return explainf(v1.ReasonBackupOverdue, "no backup has succeeded since %s, although two were due. See `kubectl describe cronjob %s`",

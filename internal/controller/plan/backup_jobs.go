@@ -51,9 +51,9 @@ func jobContainer(pod *corev1.Pod) corev1.ContainerState {
 	return corev1.ContainerState{}
 }
 
-// newest returns the newest backup that a successful pod reports in its termination message, or known if that is
+// newestBackup returns the newest backup that a successful pod reports in its termination message, or known if that is
 // newer. It ignores pods that are older than the RaftCluster. The result is never nil.
-func (j Jobs) newest(o *Observed, known *v1.BackupStatus) *v1.BackupStatus {
+func (j Jobs) newestBackup(o *Observed, known *v1.BackupStatus) *v1.BackupStatus {
 	newest := cmp.Or(known.DeepCopy(), &v1.BackupStatus{})
 	for i := range j.Pods {
 		pod := &j.Pods[i]

@@ -65,14 +65,15 @@ func checkOwners(o *Observed) *blocker {
 			continue // The user may have their own policy of this name.
 		}
 		if _, cron := object.(*batchv1.CronJob); cron {
-			continue // BackupsCurrent reports a conflict
+			continue // A conflict over the CronJob stops only backups, and BackupsCurrent reports it.
 		}
 		switch controller := metav1.GetControllerOf(object); {
-		// The cases are: owned as it should be; adoptable; ours or a predecessor's, but about to disappear;
-		// foreign.
+		// This RaftCluster controls the object, as it should.
 		case controller != nil && controller.UID == o.Cluster.UID && object.GetDeletionTimestamp() == nil:
 		case isOrphan(o.Cluster, object) && object.GetDeletionTimestamp() == nil:
 			orphans = append(orphans, object)
+		// The object is about to disappear: it is being deleted, or its owner is a deleted RaftCluster of the
+		// same name.
 		case controller != nil && controller.UID == o.Cluster.UID,
 			isEarlierCluster(controller, o.Cluster), isOrphan(o.Cluster, object):
 			leaving = append(leaving, Describe(object))
@@ -112,13 +113,16 @@ func Describe(object Object) string {
 //
 // A new ID is the resource's UID, so two reconciles that race to create the cluster choose the same one.
 func identify(o *Observed) (identity, *blocker) {
-	if len(identityHolders(o)) == 0 {
+	// Without the ConfigMap and the StatefulSet, any PVCs may be left from an earlier cluster.
+	if len(clusterIDHolders(o)) == 0 {
 		if blocked := checkExistingClaims(o); blocked != nil {
 			return identity{}, blocked
 		}
 	}
 	idSources := collectIDs(o)
-	if op := ActiveRecovery(o.Cluster); op != nil { // Its new ID wins. Objects with the old ID will follow.
+	// A quorum recovery gives the cluster a new ID. Objects keep the old ID until the recovery has updated or
+	// deleted them, so the old ID is no conflict.
+	if op := ActiveRecovery(o.Cluster); op != nil {
 		delete(idSources, op.FromClusterID)
 		idSources[op.ClusterID] = append(idSources[op.ClusterID], "status.operation")
 	}
@@ -158,13 +162,13 @@ func collectIDs(o *Observed) map[string][]string {
 			idSources[id] = append(idSources[id], Describe(object))
 		}
 	}
-	for _, object := range identityHolders(o) {
+	for _, object := range clusterIDHolders(o) {
 		note(object)
 	}
 	for _, name := range sortedNames(o.Claims) {
 		// A PVC that is being deleted can't come back, so its ID doesn't count if the ConfigMap or
 		// the StatefulSet exists.
-		deleting := o.Claims[name].DeletionTimestamp != nil && len(identityHolders(o)) > 0
+		deleting := o.Claims[name].DeletionTimestamp != nil && len(clusterIDHolders(o)) > 0
 		if !isRetained(o.Claims[name]) && !deleting {
 			note(o.Claims[name])
 		}
@@ -180,9 +184,9 @@ func describeIDs(idSources map[string][]string) string {
 	return strings.Join(parts, "; ")
 }
 
-// identityHolders returns the objects whose annotations record the cluster's identity: the ConfigMap
+// clusterIDHolders returns the objects whose annotations record the cluster's identity: the ConfigMap
 // and the StatefulSet, each if it exists and this RaftCluster controls it.
-func identityHolders(o *Observed) []Object {
+func clusterIDHolders(o *Observed) []Object {
 	var objects []Object
 	if config := o.ConfigMap(); config != nil && metav1.IsControlledBy(config, o.Cluster) {
 		objects = append(objects, config)
@@ -195,7 +199,7 @@ func identityHolders(o *Observed) []Object {
 
 // recordedAnnotation returns an annotation of the ConfigMap or, failing that, of the StatefulSet.
 func recordedAnnotation(o *Observed, annotation string) (value string) {
-	for _, object := range identityHolders(o) {
+	for _, object := range clusterIDHolders(o) {
 		value = cmp.Or(value, object.GetAnnotations()[annotation])
 	}
 	return value
@@ -205,8 +209,9 @@ func recordedAnnotation(o *Observed, annotation string) (value string) {
 // annotation, a cluster ID on a PVC and members in the status prove it, because the operator
 // writes both only after the first leader.
 func wasBootstrapped(o *Observed) bool {
-	for _, object := range identityHolders(o) {
-		// A pending restore has the annotation too, so that an older operator forms no empty cluster.
+	for _, object := range clusterIDHolders(o) {
+		// A pending restore sets AnnotationBootstrapped before there is a leader, so that an older operator
+		// forms no empty cluster. The annotation proves nothing in that case.
 		annotations := object.GetAnnotations()
 		if annotations[v1.AnnotationBootstrapped] == "true" &&
 			annotations[v1.AnnotationRestore] != string(resources.RestorePending) {
@@ -224,7 +229,7 @@ func wasBootstrapped(o *Observed) bool {
 // recordedMembers returns the number of pods from the members annotation. The StatefulSet's value
 // wins, because a resize changes it first.
 func recordedMembers(o *Observed) (int32, bool) {
-	objects := identityHolders(o)
+	objects := clusterIDHolders(o)
 	slices.Reverse(objects)
 	for _, object := range objects {
 		members, err := strconv.ParseInt(object.GetAnnotations()[v1.AnnotationMembers], 10, 32)
@@ -253,9 +258,11 @@ func impliedMembers(o *Observed) int32 {
 	return cmp.Or(members, o.Cluster.Spec.Replicas)
 }
 
-// podsOfVoters returns how many pods it takes to run every voter. The voters come from the leader
-// or, without one, from the status. The operator removes a member before its pod, so a lower members
-// annotation must be an external edit.
+// podsOfVoters returns how many pods it takes to run every voter. The voters come from the leader or, without
+// one, from the status.
+//
+// The operator removes a member before its pod, so it never records fewer pods than this. A lower members
+// annotation must be an external edit, and Decide overrides it with this result.
 func podsOfVoters(o *Observed, v raftView) int32 {
 	var voters []string
 	if v.leader != nil {
@@ -299,7 +306,8 @@ func isOrphan(cluster *v1.RaftCluster, object Object) bool {
 		labels[v1.LabelCluster] == cluster.Name && labels[resources.LabelManagedBy] == resources.ManagedBy
 }
 
-// planAdoption adopts all orphans or none.
+// planAdoption returns a blocker whose remedy adopts all orphans. If they may not belong with the existing PVCs,
+// it returns a stalled blocker instead, and none is adopted.
 func planAdoption(o *Observed, orphans []Object) *blocker {
 	if problem := adoptionProblem(o); problem != "" {
 		return stalled(v1.ReasonNameConflict,
@@ -322,7 +330,7 @@ func adoptionProblem(o *Observed) string {
 		}
 	}
 	for _, name := range memberClaims(o) {
-		if claim := o.Claims[name]; !isRetained(claim) && !belongsToEarlier(o.Cluster, claim) {
+		if claim := o.Claims[name]; !isRetained(claim) && !belongsToEarlierCluster(o.Cluster, claim) {
 			note(claim)
 		}
 	}
@@ -362,12 +370,13 @@ func (p Plan) blockCopiedCluster(o *Observed) Plan {
 			"the volumes in namespace %s are a copy, and their membership has the addresses of namespace %s. %s",
 			o.Cluster.Namespace, origin, remedy),
 	}
+	// Also cancel the leadership transfer that a rolling update may have planned.
 	p.update.leaderTransfer = memberAction{}
 	return p
 }
 
-// copiedFrom returns the other namespace in which a member's log places the whole
-// membership, or "".
+// copiedFrom returns the namespace from which the volumes were copied, or "". They are a copy if some member
+// reports a membership whose addresses are all in one namespace, and that isn't the RaftCluster's.
 func copiedFrom(o *Observed, clusterID string) string {
 	for _, name := range sortedNames(o.Reports) {
 		status := o.Reports[name].Status
@@ -375,16 +384,16 @@ func copiedFrom(o *Observed, clusterID string) string {
 			continue
 		}
 		origin := namespaceOf(o.Cluster.Name, status.Members[0])
-		elsewhere := func(member admin.Member) bool { return namespaceOf(o.Cluster.Name, member) != origin }
-		if origin != "" && origin != o.Cluster.Namespace && !slices.ContainsFunc(status.Members, elsewhere) {
+		outsideOrigin := func(member admin.Member) bool { return namespaceOf(o.Cluster.Name, member) != origin }
+		if origin != "" && origin != o.Cluster.Namespace && !slices.ContainsFunc(status.Members, outsideOrigin) {
 			return origin
 		}
 	}
 	return ""
 }
 
-// namespaceOf returns the namespace in a member's address, or "" if the address
-// is not that of a member's pod.
+// namespaceOf returns NAMESPACE from a member's address POD.CLUSTER-peers.NAMESPACE.svc, or "" if the address
+// has another form.
 func namespaceOf(cluster string, member admin.Member) string {
 	rest, isPod := strings.CutPrefix(member.Address, member.Name+"."+resources.PeersServiceName(cluster)+".")
 	namespace, _, isService := strings.Cut(rest, ".svc")

@@ -47,14 +47,16 @@ func (m memberAction) nextStep(recordedOp *v1.Operation) Step {
 // membershipPlanner chooses the next action. It may abandon an operation between any two steps,
 // because begin can continue from every state that a step leaves behind.
 type membershipPlanner struct {
-	o    *Observed
-	id   identity
+	o *Observed
+	// id.members is the StatefulSet's current number of pods.
+	id identity
+	// view holds the leader's membership, and which members are healthy.
 	view raftView
 	// replicas is spec.replicas.
 	replicas int32
-	// skipped names the removed members whose cleanup is overdue. begin ignores their PVCs, so
-	// that it finds other work. See awaitCleanup.
-	skipped []string
+	// overdueCleanups names the removed members whose pod or PVC takes too long to disappear. begin ignores
+	// their PVCs, so that it finds other work. See awaitCleanup.
+	overdueCleanups []string
 }
 
 // planMembership returns the next action towards the membership that the spec asks for. It relies only
@@ -78,6 +80,8 @@ func planMembership(o *Observed, id identity, v raftView) memberAction {
 
 // next continues the operation in status.operation, or begins a new one.
 func (p membershipPlanner) next(operation *v1.Operation) memberAction {
+	// A RollOut operation is a rolling update's leadership transfer. It changes no membership, so there is
+	// nothing to continue.
 	if operation == nil || operation.Type == v1.OperationRollOut {
 		return p.begin()
 	}
@@ -128,9 +132,11 @@ func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 	case v1.StepDeleteClaim, v1.StepDeletePod:
 		return true
 	case v1.StepAddPod, v1.StepAddLearner, v1.StepPromote:
-		_, waits := p.awaitsAdd(op.Target)
+		// A scale-out always yields. A replacement yields only while it has no step to take: its new node isn't
+		// waiting to be added, can't be promoted, and isn't a voter yet.
+		_, readyToAdd := p.awaitsAdd(op.Target)
 		member, _ := p.member(op.Target)
-		return op.Type == v1.OperationScaleOut || (!waits && !member.Promotable && member.Role != roleVoter)
+		return op.Type == v1.OperationScaleOut || (!readyToAdd && !member.Promotable && member.Role != roleVoter)
 	default:
 		return false
 	}
@@ -146,12 +152,14 @@ func (p membershipPlanner) begin() memberAction {
 	if lost, ordinal, ok := p.firstLost(); ok {
 		op := p.newOperation(v1.OperationReplace, lost.Name)
 		op.TargetMemberID = lost.MemberID
-		// Recreating a learner counts as one attempt to join. isAtStep avoids counting the same removal twice.
+		// A lost learner has failed to join, so giving it a new volume uses up one of its attempts. Don't count
+		// one if the pod already has a new volume, or if an earlier reconcile has recorded this same removal.
 		if lost.Role == roleLearner && !p.podRunsOtherMember(lost) && !p.isAtStep(v1.StepRemoveMember, lost.MemberID) {
 			op.Attempts++
 		}
 		if p.podRunsOtherMember(lost) {
-			op.PodUID, op.PVCUID = "", "" // They already belong to the new member, and must stay.
+			// The pod and the PVC are already the new member's. Empty UIDs keep later steps from deleting them.
+			op.PodUID, op.PVCUID = "", ""
 		}
 		return p.removeMember(op, ordinal)
 	}
@@ -194,14 +202,15 @@ func (p membershipPlanner) highestOrdinal() int32 {
 	}
 	for name, claim := range p.o.Claims {
 		ordinal, ok := resources.ClaimOrdinal(p.o.Cluster.Name, name)
-		if ok && heldMemberData(claim) && !slices.Contains(p.skipped, resources.PodName(p.o.Cluster.Name, ordinal)) {
+		if ok && heldMemberData(claim) && !slices.Contains(p.overdueCleanups, resources.PodName(p.o.Cluster.Name, ordinal)) {
 			top = max(top, ordinal)
 		}
 	}
 	return top
 }
 
-// heldMemberData reports whether a PVC may hold a member's data and isn't marked as retained.
+// heldMemberData reports whether a PVC may hold a member's data, and a scale-in hasn't marked it as retained.
+// The operator annotates the members' PVCs with the cluster ID once the cluster has had a leader.
 func heldMemberData(claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Annotations[v1.AnnotationClusterID] != "" && !isRetained(claim)
 }
@@ -227,8 +236,8 @@ func (p membershipPlanner) withUIDs(op v1.Operation) v1.Operation {
 	return op
 }
 
-// member returns the leader's member with this name. If there are two, it prefers the one that the
-// pod runs, and then the voter.
+// member looks up a name in the leader's membership. During a replacement, two members may have that name. It
+// then prefers the one that the pod runs, and then the voter.
 func (p membershipPlanner) member(name string) (admin.Member, bool) {
 	var found admin.Member
 	podStatus := p.reportOf(name)
@@ -260,9 +269,10 @@ func (p membershipPlanner) reportOf(name string) *admin.Status {
 // volume and waits to be added.
 func (p membershipPlanner) awaitsAdd(name string) (*admin.Status, bool) {
 	status, pod := p.reportOf(name), p.o.Pods[name]
-	waits := status != nil && pod != nil && pod.DeletionTimestamp == nil &&
+	// A faulty node, which has lost entries that it acknowledged, may also wait with an empty log. It isn't new.
+	readyToAdd := status != nil && pod != nil && pod.DeletionTimestamp == nil &&
 		status.State == admin.StateAwaitingAdd && !status.Faulty && !p.view.isMember(status.MemberID)
-	return status, waits
+	return status, readyToAdd
 }
 
 // lostMember returns the member with this name if it must be replaced.
@@ -294,13 +304,13 @@ func (p membershipPlanner) lostMember(name string) (admin.Member, bool) {
 // podRunsOtherMember reports whether a member's pod now runs a node with another member ID, which either
 // waits to be added or is already a member.
 func (p membershipPlanner) podRunsOtherMember(member admin.Member) bool {
-	status, waits := p.awaitsAdd(member.Name)
-	return status != nil && status.MemberID != member.MemberID && (waits || p.view.isMember(status.MemberID))
+	status, readyToAdd := p.awaitsAdd(member.Name)
+	return status != nil && status.MemberID != member.MemberID && (readyToAdd || p.view.isMember(status.MemberID))
 }
 
-// isSilentTooLong reports whether automatic replacement is on, and the leader hasn't heard from a member for
-// memberReplacement.afterSeconds. Only the leader can know that. It is false if the member still
-// responds to the operator, or if a new volume would not help.
+// isSilentTooLong reports whether to replace a member for its silence. All of this must hold: automatic
+// replacement is on, the member doesn't respond to the operator, the leader hasn't heard from it for
+// memberReplacement.afterSeconds, and a new volume may help.
 func (p membershipPlanner) isSilentTooLong(member admin.Member) bool {
 	automatic := p.o.Cluster.Spec.Recovery.MemberReplacement.Mode == v1.ReplacementAutomatic
 	status := p.reportOf(member.Name)
@@ -359,9 +369,9 @@ var operationReasons = map[v1.OperationType]string{
 	v1.OperationRecoverQuorum: v1.ReasonRecoveringQuorum,
 }
 
-// change returns a membership change that the leader applies only if its membership is still the
+// membershipChange returns a membership change that the leader applies only if its membership is still the
 // observed one.
-func (p membershipPlanner) change(kind admin.ChangeKind, member admin.NewMember) ChangeMembership {
+func (p membershipPlanner) membershipChange(kind admin.ChangeKind, member admin.NewMember) ChangeMembership {
 	return ChangeMembership{
 		p.view.leader.Name, admin.Change{Kind: kind, Member: member, IfIndex: p.view.leader.MembershipIndex},
 	}
@@ -389,8 +399,8 @@ func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
 	return best, found
 }
 
-// safeWithout reports whether the healthy voters would still be a quorum after one voter is removed.
-func (p membershipPlanner) safeWithout(leaving string) bool {
+// hasQuorumWithout reports whether the healthy voters would still be a quorum after one voter is removed.
+func (p membershipPlanner) hasQuorumWithout(leaving string) bool {
 	voters := p.view.voters()
 	var healthy int32
 	for _, voter := range voters {

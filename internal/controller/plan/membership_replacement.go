@@ -10,11 +10,12 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// This file decides whether an empty volume could bring back a member that is down. A replacement
-// deletes a copy of the data, so an unknown cause forbids it.
+// This file decides whether an empty volume could bring back a member that is down. A replacement deletes one
+// copy of the data. So the operator replaces no member whose failure has another likely cause, or whose pod
+// doesn't start for an unknown reason.
 
-// newVolumeMayHelp reports whether replacing a silent member could repair it, and a corrected manifest
-// could not.
+// newVolumeMayHelp reports whether a new volume could repair a member that the leader no longer hears from. It
+// is false if the remedy lies elsewhere, such as in a corrected image or memory limit.
 func (p membershipPlanner) newVolumeMayHelp(name string) bool {
 	pod, claim := p.o.Pods[name], p.o.claimOf(name)
 	switch {
@@ -23,7 +24,7 @@ func (p membershipPlanner) newVolumeMayHelp(name string) bool {
 	case isMissingOrDeleting(claim) || claim.Status.Phase == corev1.ClaimLost:
 		return true // No volume is left to protect.
 	case pod == nil:
-		return false // A quota or a policy would reject the new member's pod too.
+		return false // The pod can't be created, such as for a quota. The same would stop the new member's pod.
 	case isUnschedulable(pod):
 		return p.isPinnedByVolume(pod)
 	case p.lacksResources(pod) || p.hasUnprovenTemplate(pod) || holdsForeignData(pod):
@@ -31,10 +32,12 @@ func (p membershipPlanner) newVolumeMayHelp(name string) bool {
 	case checkEncryptionKeys(p.o, sortedNames(p.o.Reports)...).Reason != "":
 		return false // The Secret of the encryption keys is unusable or lacks a key.
 	case p.isRecent(latest(pod.CreationTimestamp.Time, startedAt(pod))):
-		// The leader's silence includes the time before the cause was corrected.
+		// The pod or its container is new, so the cause may have just been corrected. The leader counts the
+		// silence from before that, so give this start a full timeout of its own.
 		return false
 	case !hasStarted(pod):
-		// Events about a failed attachment or mount name the volume. A missing Secret's don't.
+		// The container never ran, and only the pod's last warning event says why. The volume is the cause if
+		// that event names it, as for a failed attachment or mount. An event about a missing Secret doesn't.
 		return claim.Spec.VolumeName != "" && strings.Contains(p.o.Warnings[name], `"`+claim.Spec.VolumeName+`"`)
 	}
 	return true
@@ -84,26 +87,31 @@ func (p membershipPlanner) hasUnprovenImage(pod *corev1.Pod) bool {
 	return leader != nil && podImage(leader) != podImage(pod) && p.hasUnprovenTemplate(pod)
 }
 
-// These are parts of the scheduler's reasons for rejecting a node.
+// These are parts of the scheduler's reasons for rejecting a Kubernetes node.
 var (
+	// volumeRejections mean that the pod's volume can't be used on the node.
 	volumeRejections = []string{
 		"volume node affinity conflict",
 		"didn't match PersistentVolume's node affinity",
 		"no available volume zone",
 		"[VolumeBinding]",
 	}
-	// Newer schedulers don't name the taint.
-	lostNodeRejections  = []string{corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady, corev1.TaintNodeOutOfService}
+	// lostNodeRejections are the taints of a node that is down.
+	lostNodeRejections = []string{corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady, corev1.TaintNodeOutOfService}
+	// placementRejections mean that a taint or a selector keeps the pod off the node. Newer schedulers don't
+	// name the taint, so a node that is down may match only these.
 	placementRejections = []string{"untolerated taint", "didn't match Pod's node affinity/selector"}
 )
 
 // isPinnedByVolume reports whether an unschedulable pod would fit a node if its volume could move,
 // and can't return to the volume's node.
 //
-// The scheduler gives one reason for each node, and doesn't say which node has the volume. So a taint
-// or a selector may be what keeps the pod from its volume, unless all the volume's nodes are lost.
+// The scheduler gives one reason for each node, and doesn't say which node has the volume. So a node that it
+// rejects for a taint or a selector may be the volume's, and a corrected spec would bring the member back with
+// its data. Such a rejection is ignored only if the volume is stranded: all nodes that could mount it are gone
+// or unreachable.
 func (p membershipPlanner) isPinnedByVolume(pod *corev1.Pod) bool {
-	ignoresPlacement := p.o.StrandedVolumes[pod.Name]
+	stranded := p.o.StrandedVolumes[pod.Name]
 	pinned := false
 	for _, rejection := range schedulerRejections(pod) {
 		switch {
@@ -111,8 +119,9 @@ func (p membershipPlanner) isPinnedByVolume(pod *corev1.Pod) bool {
 			pinned = true
 		// These two cases neither prove nor disprove that the volume is the cause.
 		case containsAny(rejection, lostNodeRejections):
-		case ignoresPlacement && containsAny(rejection, placementRejections):
+		case stranded && containsAny(rejection, placementRejections):
 		default:
+			// A reason such as insufficient memory may be all that keeps the pod from its volume.
 			return false
 		}
 	}

@@ -48,15 +48,19 @@ func (p membershipPlanner) isJoinOverdue(name string) bool {
 	if op == nil || op.Target != name || pod == nil || pod.DeletionTimestamp != nil || isMissingOrDeleting(claim) {
 		return false
 	}
+	// Keep a volume whose data may exist nowhere else. A forked member's history differs from the leader's, and
+	// foreign data is another member's or cluster's.
 	if status := p.reportOf(name); status != nil && status.Forked {
 		return false
 	}
 	if holdsForeignData(pod) {
 		return false
 	}
+	// Corrupt data won't heal, so there is no need to wait for the timeout.
 	if hasCorruptData(pod) {
 		return true
 	}
+	// Each attempt has a new PVC, so its time counts from that PVC's creation at the earliest.
 	began := op.StartedTime.Time
 	if claim.CreationTimestamp.After(began) {
 		began = claim.CreationTimestamp.Time
@@ -83,6 +87,7 @@ func (p membershipPlanner) hasBadData(member admin.Member) bool {
 	if status == nil {
 		return hasCorruptData(pod) && !p.hasUnprovenImage(pod)
 	}
+	// Faulty means that the member has lost entries that it acknowledged.
 	if status.MemberID != member.MemberID || !status.Faulty {
 		return false
 	}
@@ -112,15 +117,17 @@ func (p membershipPlanner) otherLearner(name string) (admin.Member, bool) {
 	return admin.Member{}, false
 }
 
-// clearOtherLearner returns the action when a new node waits while another learner exists. Members join one
-// at a time, so the other learner normally finishes first. It is removed instead if the spec doesn't
-// want it, or if it lags while a replacement waits: restoring the lost vote is more urgent.
+// clearOtherLearner returns the action when op's new node waits to be added while another learner exists.
+// Members join one at a time, so the other learner normally finishes first.
+//
+// The other learner is removed instead if it is beyond spec.replicas or the StatefulSet's size. It is also
+// removed if it can't be promoted yet and op is a replacement, because restoring the lost vote is more urgent.
 func (p membershipPlanner) clearOtherLearner(op v1.Operation, other admin.Member) memberAction {
 	ordinal, _ := resources.PodOrdinal(p.o.Cluster.Name, other.Name)
 	if ordinal < min(p.replicas, p.id.members) && (other.Promotable || op.Type != v1.OperationReplace) {
 		return p.join(p.newOperation(v1.OperationReplace, other.Name))
 	}
-	return p.do(op, p.change(admin.Remove, admin.NewMember{MemberID: other.MemberID}),
+	return p.do(op, p.membershipChange(admin.Remove, admin.NewMember{MemberID: other.MemberID}),
 		"removing learner %s because %s must be added first", other.Name, op.Target)
 }
 

@@ -258,7 +258,7 @@ func TestThereIsNeverASecondLearner(t *testing.T) {
 						lost, steps, len(learners), w.memberSteps())
 				}
 			}
-			if voters := deriveView(w.Observed, fixture.ClusterID).countHealthyVoters(""); voters != 3 {
+			if voters := deriveView(w.Observed, fixture.ClusterID).countHealthyVotersExcept(""); voters != 3 {
 				t.Errorf("%s is lost after %d steps, and %d voters are left: %s", lost, steps, voters, fmt.Sprint(w.steps))
 			}
 		}

@@ -39,6 +39,7 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 	claim := p.o.claimOf(op.Target)
 	_, isMember := p.member(op.Target)
 	switch {
+	// Nothing is in the way: there is no PVC, or it belongs to a current member.
 	case claim == nil || isMember:
 	case claim.DeletionTimestamp != nil:
 		return p.wait(op, "%s is waiting for the deletion of its old volume claim %s", op.Target, claim.Name)
@@ -47,6 +48,7 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 	case isRetained(claim):
 		blocked := p.blocked(op, v1.ReasonVolumeRetained, "the retained volume claim %s of a removed member blocks adding %s. Save its data if you need it, then delete the claim",
 			claim.Name, op.Target)
+		// The scale-out can't start, so record no operation, here and in the next case.
 		blocked.operation = nil
 		return blocked
 	case !hasClusterLabel(p.o.Cluster, claim):
@@ -60,39 +62,42 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 
 // join adds a pod's node to the cluster: first as a learner, and as a voter once it has caught up.
 func (p membershipPlanner) join(op v1.Operation) memberAction {
+	// If the new member has itself failed, begin replaces it.
 	if _, ok := p.lostMember(op.Target); ok {
 		return p.begin()
 	}
-	status, waits := p.awaitsAdd(op.Target)
+	// readyToAdd means that the pod's node runs with an empty volume, and isn't a member yet.
+	status, readyToAdd := p.awaitsAdd(op.Target)
 	member, isMember := p.member(op.Target)
 	switch {
 	case isMember && member.Role == roleVoter:
-		return p.begin() // done
+		return p.begin() // The operation is complete.
 	case isMember:
 		return p.promote(op, member)
-	case waits && isMissingOrDeleting(p.o.claimOf(op.Target)):
+	case readyToAdd && isMissingOrDeleting(p.o.claimOf(op.Target)):
 		return p.deleteClaim(p.newOperation(v1.OperationReplace, op.Target)) // It is about to lose its volume.
-	case waits:
+	case readyToAdd:
 		op = p.withUIDs(op)
 		op.Step, op.TargetMemberID = v1.StepAddLearner, status.MemberID
 		if other, ok := p.otherLearner(op.Target); ok {
 			return p.clearOtherLearner(op, other)
 		}
 		newMember := admin.NewMember{MemberID: status.MemberID, Name: status.Name, Address: status.Address}
-		return p.do(op, p.change(admin.AddLearner, newMember), "adding %s as a learner", op.Target)
+		return p.do(op, p.membershipChange(admin.AddLearner, newMember), "adding %s as a learner", op.Target)
 	case status != nil && status.State == admin.StateRemoved && p.o.Pods[op.Target] != nil:
 		op = p.newOperation(v1.OperationReplace, op.Target)
 		return p.deleteClaim(op) // A removed member ID can't join again.
 	case p.o.Pods[op.Target] != nil && isMissingOrDeleting(p.o.claimOf(op.Target)):
 		// Its PVC is gone or being deleted, and no member uses it.
 		return p.deleteClaim(p.newOperation(v1.OperationReplace, op.Target))
+	// The new node hasn't come up in time. Try again with a new volume.
 	case p.mayRetry(op.Target) && p.isJoinOverdue(op.Target):
 		op = p.newOperation(v1.OperationReplace, op.Target)
 		op.Attempts++
 		return p.deleteClaim(op)
 	}
-	// If status.operation is already at this step for this pod, keep the IDs that it has from an earlier
-	// report of the node.
+	// The node isn't ready to be added, so wait. The IDs in op may describe an earlier pod, so clear them,
+	// unless this step has recorded them for the current pod.
 	if pod := p.o.Pods[op.Target]; op.Step != v1.StepAddLearner || pod == nil || string(pod.UID) != op.PodUID {
 		op.Step, op.TargetMemberID, op.PodUID, op.PVCUID = v1.StepAddLearner, "", "", ""
 	}
@@ -106,15 +111,15 @@ func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) member
 	pod := p.o.Pods[op.Target]
 	switch {
 	case p.o.losesVolume(op.Target):
-		return p.do(op, p.change(admin.Remove, admin.NewMember{MemberID: learner.MemberID}),
+		return p.do(op, p.membershipChange(admin.Remove, admin.NewMember{MemberID: learner.MemberID}),
 			"removing learner %s, whose volume claim is being deleted", op.Target)
 	case !learner.Promotable:
 		return p.withAttempts(p.wait(op, "learner %s can't vote yet: %s", op.Target, learner.NotPromotableReason))
 	case pod == nil || pod.DeletionTimestamp != nil:
 		return p.wait(op, "learner %s can't vote yet: its pod is terminating", op.Target)
 	}
-	return p.do(op, p.change(admin.Promote, admin.NewMember{MemberID: learner.MemberID}), "promoting %s to voter",
-		op.Target)
+	return p.do(op, p.membershipChange(admin.Promote, admin.NewMember{MemberID: learner.MemberID}),
+		"promoting %s to voter", op.Target)
 }
 
 // removeMember removes a member from the Raft membership. A replacement removes the one member ID in
@@ -127,6 +132,7 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAc
 			break
 		}
 	}
+	// The member is already removed, so go on to the next step.
 	if leaving.MemberID == "" {
 		if op.Type == v1.OperationScaleIn {
 			return p.removePod(op, ordinal)
@@ -136,33 +142,35 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAc
 	if op.Type == v1.OperationScaleIn && ordinal < p.replicas {
 		return p.begin() // The spec wants this member again.
 	}
-	// A replacement stops if its member is no longer lost. A learner that has timed out is still
-	// removed, unless it has caught up since or is forked.
+	// The member may have recovered since its replacement began. If it no longer counts as lost, keep it,
+	// provided that it is a voter, has caught up, or is forked (it holds writes that the leader lacks). Any
+	// other learner is removed regardless.
 	worthKeeping := leaving.Role == roleVoter || leaving.Promotable || p.o.isForked(leaving.Name, leaving.MemberID)
 	if lost, ok := p.lostMember(op.Target); op.Type == v1.OperationReplace &&
 		worthKeeping && (!ok || lost.MemberID != leaving.MemberID) {
-		return p.begin() // The member has recovered.
+		return p.begin()
 	}
 	op.TargetMemberID = leaving.MemberID
 	if leaving.MemberID == p.view.leader.MemberID {
-		return p.transfer(op)
+		return p.transferLeadership(op)
 	}
 	op.Step = v1.StepRemoveMember
-	// A voter whose volume is gone never votes again, so removing it is always safe: the healthy
-	// voters stay the same, and the quorum can only shrink.
-	if leaving.Role == roleVoter && !p.podRunsOtherMember(leaving) && !p.safeWithout(leaving.MemberID) {
+	// Remove a voter only if the remaining healthy voters are a quorum. The exception is a voter whose pod runs
+	// another member. Its volume is gone, so it never votes again: the removal costs no healthy voter, and the
+	// quorum can only shrink.
+	if leaving.Role == roleVoter && !p.podRunsOtherMember(leaving) && !p.hasQuorumWithout(leaving.MemberID) {
 		return p.waitUntilSafe(op, "the operator can't remove %s until the other voters have a quorum without it", op.Target)
 	}
 	if next, ok := p.leaveService(op); ok {
 		return next
 	}
-	return p.do(op, p.change(admin.Remove, admin.NewMember{MemberID: leaving.MemberID}), "removing %s from the cluster",
-		op.Target)
+	return p.do(op, p.membershipChange(admin.Remove, admin.NewMember{MemberID: leaving.MemberID}),
+		"removing %s from the cluster", op.Target)
 }
 
-// transfer moves leadership away from the member that is to be removed. Raft can remove a leader,
+// transferLeadership moves leadership away from the member that is to be removed. Raft can remove a leader,
 // but the others would then need an election.
-func (p membershipPlanner) transfer(op v1.Operation) memberAction {
+func (p membershipPlanner) transferLeadership(op v1.Operation) memberAction {
 	op.Step = v1.StepTransferLeadership
 	successor, ok := p.successor(op.TargetMemberID)
 	if !ok {
@@ -172,7 +180,8 @@ func (p membershipPlanner) transfer(op v1.Operation) memberAction {
 		op.Target, successor.Name)
 }
 
-// removePod shrinks the StatefulSet, which deletes the removed member's pod.
+// removePod shrinks the StatefulSet, which deletes the removed member's pod. A StatefulSet can drop only its
+// last pod, which is the target's if p.id.members is ordinal+1.
 func (p membershipPlanner) removePod(op v1.Operation, ordinal int32) memberAction {
 	op.Step = v1.StepRemovePod
 	switch set := p.o.StatefulSet(); {
@@ -204,7 +213,8 @@ func (p membershipPlanner) awaitCleanup(wait memberAction, remains Object) membe
 		return wait // It isn't overdue, or a new member needs this ordinal.
 	}
 	wait.waitsForCleanup = true
-	p.skipped = append(slices.Clone(p.skipped), wait.operation.Target)
+	// Ask begin what it would do without this member. p is a copy, so the caller's list stays unchanged.
+	p.overdueCleanups = append(slices.Clone(p.overdueCleanups), wait.operation.Target)
 	if next := p.begin(); next.operation != nil && !next.waitsForCleanup {
 		return next
 	}
@@ -222,7 +232,7 @@ func (p membershipPlanner) afterRemoval(op v1.Operation, ordinal int32) memberAc
 	if ordinal >= p.id.members {
 		return p.begin()
 	}
-	if _, waits := p.awaitsAdd(op.Target); waits {
+	if _, readyToAdd := p.awaitsAdd(op.Target); readyToAdd {
 		return p.join(op)
 	}
 	return p.deleteClaim(op)
@@ -239,15 +249,17 @@ func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 		return p.begin() // A member has this name again, and the PVC may be its own.
 	}
 	claim := p.o.claimOf(op.Target)
+	// A PVC with another UID is a new one, so the PVC to delete is gone.
 	gone := claim == nil || string(claim.UID) != op.PVCUID
 	ours := gone || hasClusterLabel(p.o.Cluster, claim)
 	retain := op.Type == v1.OperationScaleIn &&
 		(!ours || p.o.Cluster.Spec.Storage.Retention.WhenScaled == v1.RetentionRetain)
 	switch {
+	// Kubernetes keeps a deleted PVC while a pod uses it, so a replacement goes on to delete the pod.
 	case op.Type == v1.OperationReplace && (gone || isMissingOrDeleting(claim)):
 		return p.deletePod(op)
 	case gone, retain && claim.Annotations[v1.AnnotationRemovedMember] != "":
-		return p.begin() // done
+		return p.begin() // The scale-in is complete.
 	case claim.DeletionTimestamp != nil:
 		return p.awaitCleanup(p.wait(op, "waiting for volume claim %s to be deleted", claim.Name), claim)
 	case retain:
@@ -266,6 +278,7 @@ func (p membershipPlanner) deletePod(op v1.Operation) memberAction {
 	_, isMember := p.member(op.Target)
 	pod := p.o.Pods[op.Target]
 	switch {
+	// The old pod is gone, or a new member has this name and may be running in the pod.
 	case isMember, pod == nil || string(pod.UID) != op.PodUID:
 		return p.join(op)
 	case pod.DeletionTimestamp != nil:

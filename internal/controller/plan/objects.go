@@ -45,9 +45,9 @@ func staticObjects(in resources.Input) []Object {
 // from the leader or, without one, from the status. Before the first leader, every member counts as
 // a voter.
 //
-// A voter that is about to be removed doesn't count, unless only two are left: a single voter has no
-// PDB, and both need protection until the removal. For the same reason, a second voter counts
-// just before its promotion.
+// Around a membership change, the count looks ahead: a voter that is about to be removed no longer counts. But a
+// single voter gets no PDB, while two voters both need protection. So a second voter counts from just before its
+// promotion until it is actually removed.
 func votersToProtect(o *Observed, plan Plan) int32 {
 	if plan.view.leader != nil {
 		voters := int32(len(plan.view.voters()))
@@ -111,20 +111,24 @@ func changedObjects(o *Observed, wanted []Object) []Object {
 }
 
 // getsResizePolicy reports whether the pod template should have the policy that restarts a container when its
-// memory is resized in place. An older StatefulSet gets it with the next change that restarts the pods anyway.
-// withoutPolicy is the input with that policy off.
+// memory is resized in place. withoutPolicy is the input with that policy off.
+//
+// A StatefulSet from an older operator lacks the policy, and adding it would restart every pod. So such a
+// StatefulSet gets it only when its pod template changes for another reason.
 func getsResizePolicy(o *Observed, withoutPolicy resources.Input) bool {
 	live := o.StatefulSet()
 	if live == nil || resources.RestartsOnResize(live) {
 		return true
 	}
 	wanted := resources.StatefulSet(withoutPolicy)
+	// The hash covers the annotations that record the image, so include them if the live StatefulSet has them.
 	if live.GetAnnotations()[annotationImage] != "" {
 		wanted = recordedImage(o).statefulSet(withoutPolicy)
 	}
 	setAppliedHash(wanted)
 	if AppliedHash(wanted) == AppliedHash(live) {
-		return false // Any difference is an external edit, such as an admission webhook's.
+		// The operator wants what it last applied. Any difference is an external edit, such as a webhook's.
+		return false
 	}
 	template := func(set Object) any {
 		fields, _, _ := unstructured.NestedFieldNoCopy(Content(set), "spec", "template")
@@ -136,8 +140,8 @@ func getsResizePolicy(o *Observed, withoutPolicy resources.Input) bool {
 // ApplyResult records an apply: the hash of the wanted object, and the resulting resource version.
 type ApplyResult struct{ Hash, Version string }
 
-// isLastApplyResult reports whether the live object is the unchanged result of applying the wanted one.
-// Another apply would give the same result, even if the two objects differ.
+// isLastApplyResult reports whether the live object is the unchanged result of applying the wanted one. The two
+// may still differ, such as after a mutating webhook, but another apply would only give the same result.
 func (o *Observed) isLastApplyResult(wanted, live Object) bool {
 	if live == nil {
 		return false
@@ -225,6 +229,7 @@ func covers(have, want any) bool {
 	}
 }
 
+// missingSecrets returns the names of the token Secrets that the operator has yet to create.
 func missingSecrets(o *Observed) []string {
 	var names []string
 	for _, name := range append(TokenSecrets(o.Cluster.Name), o.JobSecrets()...) {

@@ -41,9 +41,11 @@ func MetadataPatches(o *Observed, plan Plan) []MetadataPatch {
 	return patches
 }
 
-// StatefulSetToRecreate returns the StatefulSet if it fails to create a PVC, and its PVC template lacks the
-// current spec.inheritedMetadata. A policy may demand that metadata, and the template is immutable.
-// Otherwise it returns nil.
+// StatefulSetToRecreate returns the StatefulSet if it needs a new PVC template, and otherwise nil.
+//
+// An admission policy may refuse PVCs that lack the labels or annotations of spec.inheritedMetadata. The
+// template is immutable, so only a new StatefulSet can add them. The operator goes that far only if a member has
+// no PVC, and a warning event shows that its pod is stuck.
 func StatefulSetToRecreate(o *Observed, plan Plan) *appsv1.StatefulSet {
 	template := o.claimTemplate()
 	if template == nil || !plan.hasAppliedObjects() {

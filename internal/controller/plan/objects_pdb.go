@@ -10,8 +10,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// A PodDisruptionBudget counts Ready pods, but a member without a leader is Ready too, because it
-// serves local reads. The eviction guard corrects the PDB with the leader's view of its voters.
+// A PodDisruptionBudget counts Ready pods, but a member without a leader is Ready too, because it serves local
+// reads. So the PDB alone could allow an eviction that breaks the quorum. The eviction guard prevents that,
+// using the leader's view of its voters. It either excludes unhealthy voters from the PDB's selector, so that
+// they don't count as available, or is closed and blocks all evictions.
 //
 // A reconcile updates the guard in addition to its one step. If the update were a step, a flapping member
 // could starve the steps that would repair it.
@@ -35,6 +37,8 @@ func GuardedPDB(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
 	if live == nil || !metav1.IsControlledBy(live, o.Cluster) || o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
 		return nil
 	}
+	// in has the live PDB's guard. So if current differs from the live PDB, something other than the guard is
+	// wrong.
 	in := inputOf(o, plan)
 	current := resources.PodDisruptionBudget(in)
 	if current == nil || len(changedObjects(o, []Object{current})) > 0 {
@@ -48,21 +52,26 @@ func GuardedPDB(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
 	return wanted
 }
 
-// evictionGuard returns the guard that allows only the evictions which the quorum survives. A Closed guard
-// blocks all evictions, and the zero guard leaves the PDB to count Ready pods.
+// evictionGuard returns the guard that allows only the evictions which the quorum survives. The zero guard
+// leaves the PDB to count Ready pods.
 func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 	v := plan.view
 	switch {
 	case plan.identity.bootstrapped && checkEncryptionKeys(o, sortedNames(o.Reports)...).Reason != "":
-		return resources.EvictionGuard{Closed: true} // an evicted member couldn't start again
+		// An encryption key is missing, so an evicted member couldn't restart.
+		return resources.EvictionGuard{Closed: true}
 	case v.leader != nil:
 		return guardOfLeader(v)
+	// The cluster hasn't formed yet, or its volumes are a copy whose members dial another namespace.
 	case !plan.identity.bootstrapped || plan.membership.Reason == v1.ReasonCopiedFromNamespace:
 		return resources.EvictionGuard{} // there is no quorum to protect
+	// The quorum is known to be lost, and any member may be needed to regain it. In the later cases, a leader
+	// may exist.
 	case available(o, plan).Status == metav1.ConditionFalse:
 		return resources.EvictionGuard{Closed: true}
 	case slices.ContainsFunc(sortedNames(o.Reports), o.isStale):
-		// The operator may be on the minority's side of a partition, and can't tell which pods the quorum needs.
+		// A stale member can't confirm its state with a leader. So the operator may be on the minority's side of
+		// a partition, and can't tell which pods the quorum needs.
 		return resources.EvictionGuard{Closed: true}
 	case o.LeaderSeenLately:
 		// The leader may only be slow, so keep the current guard.
@@ -73,17 +82,19 @@ func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 	}
 }
 
-// guardOfLeader excludes a voter's pod from the PDB as soon as the voter is unhealthy, before its
-// new pod can turn Ready. An excluded pod can always be evicted, so the healthy voters must be a
-// quorum. Otherwise the guard blocks all evictions.
+// guardOfLeader returns the guard for a cluster with a leader. It excludes each unhealthy voter at once, even if
+// its pod is down, because a new pod can turn Ready before its member has caught up.
+//
+// An excluded pod can always be evicted, which is safe only if the healthy voters are a quorum. If they aren't,
+// or if a voter is unhealthy while the quorum's size is unknown, the guard is closed instead.
 func guardOfLeader(v raftView) resources.EvictionGuard {
-	unhealthy, healthy := v.unhealthyVoters(), v.countHealthyVoters("")
+	unhealthy, healthy := v.unhealthyVoters(), v.countHealthyVotersExcept("")
 	if (len(unhealthy) > 0 && v.quorumUnknownReason() != "") || healthy < resources.Quorum(int32(len(v.voters()))) {
 		return resources.EvictionGuard{Closed: true}
 	}
-	// Don't exclude a name that a healthy voter also has: during a replacement, the pod of a lost voter may
-	// already run its successor.
-	unhealthy = slices.DeleteFunc(unhealthy, func(name string) bool { return v.countHealthyVoters(name) < healthy })
+	// During a replacement, a lost voter and its healthy successor may share a name, and so a pod. Don't exclude
+	// that pod. It shows in the count: leaving out its name lowers the number of healthy voters.
+	unhealthy = slices.DeleteFunc(unhealthy, func(name string) bool { return v.countHealthyVotersExcept(name) < healthy })
 	slices.Sort(unhealthy)
 	return resources.EvictionGuard{Excluded: slices.Compact(unhealthy)}
 }

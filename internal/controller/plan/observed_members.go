@@ -33,8 +33,9 @@ type raftView struct {
 	isolatedLeader string
 	// followedLeader is the leader that members name, in the highest term that has one.
 	followedLeader string
-	// responding counts the nodes that responded with this cluster's ID. silent counts the other running pods.
-	responding, silent int
+	// responding counts the nodes that responded with this cluster's ID. unresponsive counts the other running
+	// pods.
+	responding, unresponsive int
 	// healthy holds the IDs of the members that count towards a quorum. See healthyMembers.
 	healthy map[string]bool
 }
@@ -64,10 +65,10 @@ func deriveView(o *Observed, clusterID string) raftView {
 	}
 	for _, pod := range o.Pods {
 		if ContainerRuns(pod) {
-			v.silent++
+			v.unresponsive++
 		}
 	}
-	v.silent = max(0, v.silent-v.responding)
+	v.unresponsive = max(0, v.unresponsive-v.responding)
 	if v.leader != nil {
 		v.healthy = healthyMembers(o, v.leader)
 	}
@@ -77,8 +78,9 @@ func deriveView(o *Observed, clusterID string) raftView {
 // contactLimit returns how many milliseconds a member may be silent towards the leader and still
 // count: the election timeout that the leader runs with.
 //
-// The spec's timeout is only the fallback for a leader that reports none. It may differ until the
-// leader's pod is replaced, and using it could block that very rolling update.
+// The spec's timeout is only the fallback for a leader that reports none. After an edit of the spec, the members
+// keep their old timing until their pods restart. Judged by a new, shorter timeout, they could look unhealthy,
+// which would block the very rolling update that applies it.
 func contactLimit(o *Observed, leader *admin.Status) int64 {
 	if leader.ElectionTimeoutMaxMillis > 0 {
 		return leader.ElectionTimeoutMaxMillis
@@ -86,10 +88,10 @@ func contactLimit(o *Observed, leader *admin.Status) int64 {
 	return int64(o.Cluster.Spec.Raft.ElectionTimeoutMaxMilliseconds)
 }
 
-// couldHaveLeader reports whether enough running pods are silent to form a quorum by themselves. The
+// couldHaveLeader reports whether the pods that run but don't respond could form a quorum by themselves. The
 // cluster may then be fine, and only the operator cut off.
 func (v raftView) couldHaveLeader(members int32) bool {
-	return int32(v.silent) >= resources.Quorum(members)
+	return int32(v.unresponsive) >= resources.Quorum(members)
 }
 
 // hasQuorum reports whether a leader heard from a quorum of voters in time, itself
@@ -145,8 +147,9 @@ func canAcknowledge(o *Observed, leader *admin.Status, member admin.Member) bool
 	return isRecentlyActive(leader, member, contactLimit(o, leader)) && !member.DiskFull && !isImpaired(o, member)
 }
 
-// hasCaughtUp reports whether a member's lag is small. It measures time where it can, because a few
-// entries of a quiet store can span weeks.
+// hasCaughtUp reports whether a member's lag is small. A member that measures its staleness, the time since it
+// last confirmed its state with a leader, decides that itself. Counting entries is only the fallback, because a
+// few entries of a quiet store can span weeks.
 func hasCaughtUp(o *Observed, leader *admin.Status, member admin.Member) bool {
 	status := o.Reports[member.Name].Status
 	switch {
@@ -190,6 +193,7 @@ func (v raftView) quorumUnknownReason() string {
 	if v.leader == nil {
 		return ""
 	}
+	// A joint configuration has two sets of voters, each with its own quorum.
 	if v.leader.Joint {
 		return "the membership is being changed"
 	}
@@ -250,8 +254,8 @@ func (v raftView) isReadyAndHealthy(o *Observed, name string) bool {
 	})
 }
 
-// countHealthyVoters counts the healthy voters, except those with the given name. With "", it counts all.
-func (v raftView) countHealthyVoters(without string) int32 {
+// countHealthyVotersExcept counts the healthy voters, except those with the given name. With "", it counts all.
+func (v raftView) countHealthyVotersExcept(without string) int32 {
 	var count int32
 	for _, member := range v.voters() {
 		if member.Name != without && v.healthy[member.MemberID] {
@@ -272,9 +276,8 @@ func (v raftView) unhealthyVoters() []string {
 	return names
 }
 
-// members returns status.members: the leader's membership or, without a leader, the previous list. A
-// member that doesn't respond keeps its last known version. It is ready if its pod is Ready and
-// mayServe holds.
+// members returns status.members: the leader's membership or, without a leader, the previous list. A member that
+// doesn't respond keeps its last known version, and counts as ready only if its pod is Ready and mayServe holds.
 func (v raftView) members(o *Observed) []v1.MemberStatus {
 	previous := o.Cluster.Status.Members
 	members := slices.Clone(previous)

@@ -44,9 +44,9 @@ func (v raftView) slowVoters(o *Observed) []string {
 	return names
 }
 
-// recordStaleBeforeUpdate sets each member's StaleBeforeUpdate. The value is frozen from the deletion of the
-// member's pod to the end of the rolling update. The update can thus distinguish a member that was already stale
-// from one that the new template made stale.
+// recordStaleBeforeUpdate sets each member's StaleBeforeUpdate. A rolling update must distinguish a member that
+// was already stale from one that the new pod template made stale. So the field follows the member's staleness,
+// but is frozen from the deletion of its pod to the end of the update.
 func recordStaleBeforeUpdate(o *Observed, id identity, members []v1.MemberStatus) {
 	set := o.StatefulSet()
 	if set == nil {
@@ -56,11 +56,13 @@ func recordStaleBeforeUpdate(o *Observed, id identity, members []v1.MemberStatus
 	for i, member := range members {
 		pod := o.Pods[member.Name]
 		restarting := pod == nil || pod.DeletionTimestamp != nil
+		// A rolling update is in progress, and has already replaced this pod.
 		updated := len(outdated) > 0 && !slices.Contains(outdated, pod)
 		if restarting || updated {
 			continue
 		}
-		// A slow member is current now and then, but stays unready.
+		// A slow member catches up for moments without turning Ready. So clear the field only once its pod is
+		// Ready.
 		stillUnready := member.StaleBeforeUpdate && !PodReady(pod)
 		members[i].StaleBeforeUpdate = o.isStale(member.Name) || stillUnready
 	}
@@ -81,17 +83,17 @@ func withForkAdvice(o *Observed, name string, problem explanation) explanation {
 	if !wasForked || o.Reports[name].Status != nil {
 		return problem
 	}
-	hold := explainf(v1.ReasonMemberForked, "%s last had another history than the leader, and doesn't respond. "+
+	advice := explainf(v1.ReasonMemberForked, "%s last had another history than the leader, and doesn't respond. "+
 		"The operator won't replace it, because its volume holds the only copy of some writes. "+
 		"Bring it back, or delete its claim and pod to give up those writes", name)
 	if problem.Message != "" {
-		hold.Message += "; " + problem.Message
+		advice.Message += "; " + problem.Message
 	}
-	return hold
+	return advice
 }
 
-// staleProblem explains why a running member is forked or stale. It returns the zero value if it is
-// neither. It leaves out the staleness, because each change of the text would cause a status write.
+// staleProblem explains why a running member is forked or stale. It returns the zero value if it is neither. It
+// doesn't say for how long, because each change of the text would cause a status write.
 func staleProblem(pod *corev1.Pod, status *admin.Status) explanation {
 	running := status != nil && status.State == admin.StateRunning
 	var problem explanation

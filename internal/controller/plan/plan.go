@@ -46,7 +46,9 @@ type Plan struct {
 	// RequeueAfter is the longest time until the next reconcile.
 	RequeueAfter time.Duration
 
-	// Status reads these intermediate results.
+	// The remaining fields are intermediate results, which Status reads too. identity says which Raft cluster
+	// this is, and view what its members report. membership, update and image are the proposals for the next
+	// membership change, pod restart and image.
 	identity   identity
 	view       raftView
 	membership memberAction
@@ -63,6 +65,8 @@ type Plan struct {
 // Decide returns the single next step. It is pure: the same observation gives the
 // same plan.
 func Decide(o *Observed, defaultImage string) Plan {
+	// First work out all proposals, because the status needs them even if no step may be taken. blocked is set
+	// if the existing objects can't be used now, such as when they have another owner or cluster ID.
 	plan := Plan{identity: identity{members: o.Cluster.Spec.Replicas}}
 	blocked := checkOwners(o)
 	if id, identityBlocker := identify(o); identityBlocker == nil {
@@ -84,8 +88,10 @@ func Decide(o *Observed, defaultImage string) Plan {
 	plan.image = planImage(o, plan, defaultImage)
 	plan.keysWithheldReason = encryptionBlocker(o, plan, defaultImage)
 	paused := o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused
-	releaseStep, why := freeClaim(o)
-	if blocked == nil && (paused || releaseStep != nil) { // Decide returns early, but MembersUpdated needs this.
+	freeClaimStep, why := freeClaim(o)
+	// In these two cases Decide returns before decideOnObjects compares the pod template. Compare it here, or
+	// MembersUpdated would stay True after a change of the spec.
+	if blocked == nil && (paused || freeClaimStep != nil) {
 		plan, _ = plan.compareTemplate(o, inputOf(o, plan))
 	}
 	if paused {
@@ -98,8 +104,8 @@ func Decide(o *Observed, defaultImage string) Plan {
 	}
 	// Removing a wrong owner from a PVC comes first, even with an invalid spec, because deleting that owner
 	// would delete the data.
-	if releaseStep != nil {
-		return plan.do(releaseStep, why)
+	if freeClaimStep != nil {
+		return plan.do(freeClaimStep, why)
 	}
 	if problems := o.Cluster.Validate(); len(problems) > 0 {
 		return plan.stall(explainf(v1.ReasonInvalidSpec, "%v", problems.ToAggregate()))
@@ -160,8 +166,9 @@ func inputOf(o *Observed, plan Plan) resources.Input {
 	return in
 }
 
-// compareTemplate returns the wanted StatefulSet if the live one differs from it. In that case the
-// rolling update can't count as done: the pods match a template that is about to change.
+// compareTemplate returns a list with the wanted StatefulSet if the live one differs from it, and otherwise an
+// empty list. In the first case, the returned plan's rolling update is no longer done: the pods match a template
+// that is about to change.
 func (p Plan) compareTemplate(o *Observed, in resources.Input) (Plan, []Object) {
 	set := changedObjects(o, []Object{p.image.statefulSet(in)})
 	if len(set) > 0 && p.update.done {
@@ -179,7 +186,7 @@ func (p Plan) compareTemplate(o *Observed, in resources.Input) (Plan, []Object) 
 func decideOnObjects(o *Observed, plan Plan) Plan {
 	in := inputOf(o, plan)
 	plan.input = in
-	plan, set := plan.compareTemplate(o, in)
+	plan, changedSet := plan.compareTemplate(o, in)
 	if missing := missingSecrets(o); len(missing) > 0 {
 		return plan.do(CreateSecrets{Names: missing, Input: in},
 			explainf(v1.ReasonCreatingSecrets, "creating the admin token Secrets"))
@@ -192,6 +199,7 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 		// Stall, but poll sooner than usual, because the operator doesn't watch Secrets.
 		return plan.stall(why).wait(why, RequeueDegraded)
 	}
+	// These objects, such as the ConfigMap and the Services, must exist before the StatefulSet.
 	static := staticObjects(in)
 	plan, changed := plan.skipRefusedService(o, changedObjects(o, static))
 	if len(changed) > 0 {
@@ -200,14 +208,14 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 	if unwanted := unwantedObjects(o, static); len(unwanted) > 0 {
 		return plan.do(DeleteObjects{unwanted}, explainf(v1.ReasonApplyingObjects, "deleting %s", describeAll(unwanted)))
 	}
-	switch step, why := correctClass(o, plan.identity); {
+	switch step, why := correctStorageClass(o, plan.identity); {
 	case step != nil:
 		return plan.do(step, why)
 	case why.Reason != "":
 		return plan.wait(why, RequeueStarting)
 	}
-	if len(set) > 0 {
-		return plan.do(ApplyObjects{set}, explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(set)))
+	if len(changedSet) > 0 {
+		return plan.do(ApplyObjects{changedSet}, explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(changedSet)))
 	}
 	if names := claimsWithoutID(o, in); len(names) > 0 {
 		return plan.do(AnnotateClusterID{names, in.ClusterID},
@@ -219,14 +227,16 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 				rejoin.Name))
 	}
 	// Each call adds its step only if the plan has none yet, so this is the order of priority.
-	return decideOnMembers(o, plan, in).expand(o).ownNextClaim(o).configureStore(o).configureAccess(o).takeUpgradeSlot(o)
+	return decideOnMembers(o, plan, in).expandNextClaim(o).ownNextClaim(o).configureStore(o).configureAccess(o).
+		takeUpgradeSlot(o)
 }
 
 // decideOnMembers chooses between a membership change and a pod restart. The owned objects are up to
 // date at this point.
 //
-// An outdated pod that is idle (see isIdle) restarts at any time, because an operation may be
-// waiting for it. Any other pod restarts only while the membership has no step to take:
+// An outdated pod is idle if neither clients nor the quorum depend on it. It restarts at any time, because an
+// operation may be waiting for it. Any other pod restarts only while the membership has no step to take, and one
+// of these holds:
 //
 //   - no operation is in progress,
 //   - a new pod can't start (see isBlockedNewPod),
@@ -238,8 +248,10 @@ func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 		return plan.do(restart, plan.update.explanation)
 	}
 	next := plan.membership
-	needsUpdate := next.Reason == v1.ReasonRemovalUnsafe || plan.waitsForBlockedPod(o, next.operation)
-	allowsRestart := next.step == nil && (next.operation == nil || next.waitsForCleanup || needsUpdate)
+	waitsForUpdate := next.Reason == v1.ReasonRemovalUnsafe || plan.waitsForBlockedPod(o, next.operation)
+	allowsRestart := next.step == nil && (next.operation == nil || next.waitsForCleanup || waitsForUpdate)
+	// The leader's pod restarts only after a leadership transfer. That transfer is recorded in status.operation
+	// too, so it takes the place of the membership's action.
 	if allowsRestart && plan.update.leaderTransfer.operation != nil {
 		next = plan.update.leaderTransfer
 	}
@@ -262,7 +274,7 @@ func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 // decideToWait finishes a plan that has no step. It names what the operator waits for, or marks the
 // plan as settled.
 func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
-	switch ready := membersReady(o, plan.identity); {
+	switch ready := explainMembersReady(o, plan.identity); {
 	case plan.update.Reason == v1.ReasonNotObserved:
 		return plan.wait(explanation{v1.ReasonWaitingForStatefulSet, plan.update.Message}, RequeueInProgress)
 	case in.Restore == resources.RestorePending:

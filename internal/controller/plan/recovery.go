@@ -49,26 +49,29 @@ func newClusterID(from, claimUID string) string {
 	return hex.EncodeToString(sum[:16])
 }
 
-// planRecovery continues a recovery, or begins the one that the spec asks for. It returns false if
-// none is in progress or requested. A request is ignored while the cluster has a leader.
+// planRecovery continues a recovery, or begins the one that the spec asks for. It returns false if none is in
+// progress or requested. A request is ignored while the cluster has a leader. It must also name the current
+// cluster ID, so a request that stays in the spec can't start a second recovery.
 func planRecovery(o *Observed, id identity, v raftView) (memberAction, bool) {
 	if op := ActiveRecovery(o.Cluster); op != nil {
 		p := membershipPlanner{o: o, id: id, view: v, replicas: o.Cluster.Spec.Replicas}
 		return p.resumeRecovery(*op), true
 	}
-	asked := o.Cluster.Spec.Recovery.QuorumLoss
-	if asked.Survivor == "" || asked.ConfirmClusterID != id.clusterID || v.leader != nil {
+	request := o.Cluster.Spec.Recovery.QuorumLoss
+	if request.Survivor == "" || request.ConfirmClusterID != id.clusterID || v.leader != nil {
 		return memberAction{}, false
 	}
 	if why := recoveryBlocker(o, id, v); why != "" {
 		return memberAction{operation: o.Cluster.Status.Operation, stalled: true,
-			explanation: explainf(v1.ReasonRecoveryBlocked, "the operator can't recover from %s: %s", asked.Survivor, why)}, true
+			explanation: explainf(v1.ReasonRecoveryBlocked, "the operator can't recover from %s: %s",
+				request.Survivor, why)}, true
 	}
 	p := membershipPlanner{o: o, id: id, view: v, replicas: o.Cluster.Spec.Replicas}
-	op := p.newOperation(v1.OperationRecoverQuorum, asked.Survivor)
+	op := p.newOperation(v1.OperationRecoverQuorum, request.Survivor)
 	op.Step, op.FromClusterID = v1.StepRecoverSurvivor, id.clusterID
 	op.ClusterID = newClusterID(id.clusterID, op.PVCUID)
-	op.TargetMemberID, op.PodUID = o.Reports[asked.Survivor].Status.MemberID, ""
+	op.TargetMemberID, op.PodUID = o.Reports[request.Survivor].Status.MemberID, ""
+	// The action needs no step of its own: the caller records op in status.operation, which is step 1.
 	return p.wait(op, "recovering from the data on %s: cluster %s becomes cluster %s",
 		op.Target, op.FromClusterID, op.ClusterID), true
 }
@@ -105,19 +108,24 @@ func (p membershipPlanner) recoverSurvivor(op v1.Operation) memberAction {
 	switch {
 	case pod == nil || pod.DeletionTimestamp != nil:
 		return p.wait(op, "waiting for a new pod of %s", op.Target)
+	// The pod already has the template with the new cluster ID, so it needs no restart.
 	case !slices.Contains(outdatedPods(p.o, p.id, p.o.StatefulSet()), pod):
 		return p.wait(op, "waiting for %s to lead cluster %s: %s",
 			op.Target, op.ClusterID, cmp.Or(memberProblem(p.o, op.Target).Message, "it is ready"))
-	case keyProblem.Reason != "" && ContainerRuns(pod): // It may hold the last copy of a key.
+	// The Secret lacks an encryption key of the volume. The running process may hold the last copy of that key.
+	case keyProblem.Reason != "" && ContainerRuns(pod):
 		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery must restart %s, but %s",
 			op.Target, keyProblem.Message)
 	}
 	return p.do(op, DeletePod{pod.Name, string(pod.UID)}, "restarting pod %s to recover its volume", op.Target)
 }
 
-// deleteOthers deletes the rest of the old cluster. First it deletes each PVC that has the old ID,
-// or that has no ID and an outdated pod, which may have initialized it for the old cluster. Then it
-// deletes the pods that are outdated or have lost their PVC.
+// deleteOthers deletes the rest of the old cluster, one object per call. A pod is outdated if it was created
+// before the recovery, or its PVC is being deleted.
+//
+// It first deletes each PVC with the old ID. A PVC without an ID goes too if its pod is outdated, because that
+// pod may have initialized it for the old cluster. Then it deletes the pods that are outdated or have lost their
+// PVC.
 func (p membershipPlanner) deleteOthers(op v1.Operation) memberAction {
 	outdated := map[string]bool{}
 	for _, pod := range outdatedPods(p.o, p.id, p.o.StatefulSet()) {
@@ -145,15 +153,16 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) memberAction {
 			return p.do(op, DeletePod{name, string(pod.UID)}, "deleting pod %s of the old cluster", name)
 		}
 	}
+	// An action without an operation ends the recovery.
 	return memberAction{
 		explanation: explainf(v1.ReasonRecoveringQuorum, "%s is now the only member of cluster %s, with its data from cluster %s; the operator adds new members next",
 			op.Target, op.ClusterID, op.FromClusterID),
 	}
 }
 
-// recoveryBlocker explains why the requested recovery must not begin, or returns "". One reason is
-// that a quorum of the old voters still has its volumes: they could return with writes that they
-// acknowledged.
+// recoveryBlocker explains why the requested recovery must not begin, or returns "". A recovery discards every
+// log but the survivor's. So the survivor must be an intact member with the newest usable log, and the old
+// cluster must be unable to regain a quorum.
 func recoveryBlocker(o *Observed, id identity, v raftView) string {
 	name := o.Cluster.Spec.Recovery.QuorumLoss.Survivor
 	ordinal, ok := resources.PodOrdinal(o.Cluster.Name, name)
@@ -162,13 +171,14 @@ func recoveryBlocker(o *Observed, id identity, v raftView) string {
 	case !ok || ordinal >= id.members:
 		return fmt.Sprintf("no pod of the cluster has that name; the %d pods start at %s",
 			id.members, resources.PodName(o.Cluster.Name, 0))
+	// Members name a leader, and it isn't the one that is known to have lost its quorum.
 	case v.followedLeader != "" && v.followedLeader != v.isolatedLeader:
 		return "members follow " + v.followedLeader + ", which may have a quorum"
 	case isMissingOrDeleting(claim) || !isBound(claim):
 		return "its volume claim is missing, unbound or being deleted"
 	case status == nil || status.ClusterID != id.clusterID || status.Name != name:
 		return "it doesn't answer as a member of the cluster, so its data is unknown"
-	case status.State != admin.StateRunning || !isListed(status):
+	case status.State != admin.StateRunning || !isInOwnMembership(status):
 		return "it isn't a member of the cluster: its volume is empty, or it was removed"
 	case status.Faulty:
 		return "its disk has lost entries that it had acknowledged"
@@ -220,7 +230,8 @@ func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 				silent = append(silent, voter.Name)
 			}
 		}
-		// The members of a copy dial the original's addresses and never form a quorum.
+		// Volumes that were copied from another namespace are exempt. Their members dial the original's
+		// addresses, so they never form a quorum, however many return.
 		if len(voters) > 0 && int32(len(mayComeBack)) >= resources.Quorum(int32(len(voters))) &&
 			copiedFrom(o, id.clusterID) == "" {
 			return fmt.Sprintf("%s may come back with their data and form a quorum. Repair them, or delete the pods and volume claims of permanently lost members",
@@ -253,8 +264,8 @@ func isBound(claim *corev1.PersistentVolumeClaim) bool {
 	return claim.Status.Phase == corev1.ClaimBound
 }
 
-// isListed reports whether a node is in the membership of its own log.
-func isListed(status *admin.Status) bool {
+// isInOwnMembership reports whether a node is in the membership of its own log.
+func isInOwnMembership(status *admin.Status) bool {
 	return slices.ContainsFunc(status.Members, func(member admin.Member) bool {
 		return member.MemberID == status.MemberID
 	})
@@ -277,7 +288,7 @@ func survivorCandidates(o *Observed, clusterID string) []*admin.Status {
 	for _, name := range sortedNames(o.Reports) {
 		status := o.Reports[name].Status
 		if status != nil && status.ClusterID == clusterID && status.Name == name &&
-			status.State == admin.StateRunning && isListed(status) {
+			status.State == admin.StateRunning && isInOwnMembership(status) {
 			found = append(found, status)
 		}
 	}
@@ -302,9 +313,9 @@ func describeCandidates(o *Observed, clusterID string) string {
 	if len(descriptions) > 0 {
 		text = "; logs: on " + strings.Join(descriptions, ", on ")
 	}
-	if asked := o.Cluster.Spec.Recovery.QuorumLoss; asked.Survivor != "" && asked.ConfirmClusterID != clusterID {
+	if request := o.Cluster.Spec.Recovery.QuorumLoss; request.Survivor != "" && request.ConfirmClusterID != clusterID {
 		text += fmt.Sprintf("; spec.recovery.quorumLoss is about cluster %q, not %s, and isn't acted on",
-			asked.ConfirmClusterID, clusterID)
+			request.ConfirmClusterID, clusterID)
 	}
 	return text
 }

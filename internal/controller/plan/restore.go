@@ -14,13 +14,15 @@ import (
 // backup. Once that member leads, the cluster exists and scales out as usual. The
 // Job's outcome decides nothing, because its last reply may be lost.
 
-// FromBackup reports whether the cluster starts, or started, from a backup. The spec
-// counts only before the first object exists, so a later edit can't make it start empty.
+// FromBackup reports whether the cluster starts, or started, from a backup. spec.bootstrap.restore decides that
+// only for a new cluster, which has no ConfigMap or StatefulSet and never had a leader. From then on, an
+// annotation and the status record the answer. Removing the field during a restore thus can't make the cluster
+// start empty.
 func (o *Observed) FromBackup() bool {
 	if recordedAnnotation(o, v1.AnnotationRestore) != "" || o.Cluster.Status.Restore != nil {
 		return true
 	}
-	return o.Cluster.Spec.Bootstrap.Restore != nil && len(identityHolders(o)) == 0 && !wasBootstrapped(o)
+	return o.Cluster.Spec.Bootstrap.Restore != nil && len(clusterIDHolders(o)) == 0 && !wasBootstrapped(o)
 }
 
 // AwaitsRestore reports whether the cluster starts from a backup and hasn't recorded a leader yet.
@@ -111,12 +113,12 @@ func restoreStatus(o *Observed, plan Plan) *v1.BackupStatus {
 	if plan.input.Restore == "" {
 		return o.Cluster.Status.Restore.DeepCopy()
 	}
-	return o.Restore.newest(o, o.Cluster.Status.Restore)
+	return o.Restore.newestBackup(o, o.Cluster.Status.Restore)
 }
 
-// ignoredRestore returns a suffix for the message of Available if the spec names a backup that was
+// describeIgnoredRestore returns a suffix for the message of Available if the spec names a backup that was
 // not restored.
-func ignoredRestore(o *Observed) string {
+func describeIgnoredRestore(o *Observed) string {
 	if o.Cluster.Spec.Bootstrap.Restore == nil || o.FromBackup() {
 		return ""
 	}

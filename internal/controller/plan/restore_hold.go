@@ -33,8 +33,8 @@ type ConfigSets struct {
 	Channels []v1.ConfigChannel
 }
 
-// AwaitsConfigSets reports whether a restored member runs while the restore is not
-// recorded as done.
+// AwaitsConfigSets reports whether the plan needs the list of ConfigSets. It does once a restored member runs,
+// until the restore is recorded as done.
 func (o *Observed) AwaitsConfigSets() bool {
 	return restoreUnfinished(o) && slices.ContainsFunc(sortedNames(o.Reports), func(name string) bool {
 		status := o.Reports[name].Status
@@ -66,8 +66,9 @@ func configSetsBehind(o *Observed, clusterID string) (names []string) {
 	return names
 }
 
-// isBehind reports whether a ConfigSet may still correct the restored store. Its Ready condition
-// counts only if it is about this cluster ID and the current generation.
+// isBehind reports whether a ConfigSet may still correct the restored store. It may until its Ready condition
+// reports a result for this cluster ID and the current generation. A lasting failure is such a result, because
+// waiting wouldn't help.
 func isBehind(set *v1.ConfigSet, clusterID string) bool {
 	// A paused ConfigSet writes nothing. Neither does a deleted one: it removes keys only from a
 	// store in which it owns its prefix.
@@ -94,8 +95,9 @@ func holdingMembers(o *Observed, plan Plan) []*admin.Status {
 	return slices.DeleteFunc(runningMembers(o, plan), func(member *admin.Status) bool { return !member.HoldsReaders })
 }
 
-// ReadersToRelease names the members that hold readers although the restore is done.
-// A member can start with an older ConfigMap, so this may recur.
+// ReadersToRelease names the ready members that still refuse readers although the restore is done. The caller
+// tells them to stop. A member that starts with an outdated ConfigMap begins the hold again, so it may be named
+// again.
 func ReadersToRelease(o *Observed, plan Plan) (members []string) {
 	if plan.input.Restore != resources.RestoreDone || !plan.HasLeader() {
 		return nil
@@ -126,13 +128,13 @@ func explainReaderHold(o *Observed, plan Plan) explanation {
 	return explainf(v1.ReasonCatchingUp, "readers of the restored store wait, for a minute at most, for %s", awaited)
 }
 
-// readersServed is the part of Ready that is False while readers wait.
+// readersServed is the part of Ready that is False while readers wait. The empty reason makes it True.
 func readersServed(o *Observed, plan Plan) metav1.Condition {
 	return condition(v1.ConditionReady, explainReaderHold(o, plan), "")
 }
 
-// waitingReaders returns a suffix for the message of Available while readers wait.
-func waitingReaders(o *Observed, plan Plan) string {
+// describeWaitingReaders returns a suffix for the message of Available while readers wait.
+func describeWaitingReaders(o *Observed, plan Plan) string {
 	if why := explainReaderHold(o, plan); why.Reason != "" {
 		return "; " + why.Message
 	}

@@ -16,7 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// rollingUpdate is the state of the rolling update of the cluster's pods.
+// rollingUpdate is the state of the rolling update of the cluster's pods. The operator restarts an outdated pod
+// by deleting it, and the StatefulSet recreates it from the current template.
 type rollingUpdate struct {
 	// The embedded reason and message are for MembersUpdated, which is True if done is set.
 	explanation
@@ -40,16 +41,15 @@ func (r rollingUpdate) restart() Step {
 
 // planRollingUpdate picks the next outdated pod to restart.
 //
-// Idle pods restart first, without waiting. Nothing depends on them, and a bad image could otherwise
-// block its own fix.
+// Idle pods, on which neither clients nor the quorum depend, restart first and without waiting. Otherwise a pod
+// that crashes on a bad image would block the update that corrects the image.
 //
 // The others restart one at a time: unhealthy members, then followers, and last the leader, after a leadership
 // transfer. A pod restarts only if every updated pod is Ready and healthy, and the other voters have a quorum
 // without it.
 //
-// Slow voters, which are stale but hold every committed entry, count towards that quorum. The update also
-// continues past one updated slow voter that was stale before, because its fix may need the other members'
-// update.
+// A slow voter is stale (it can't confirm that its state is current), but holds every committed entry. It still
+// helps to commit, so it counts towards that quorum. updateBlockers makes one more exception for it.
 func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
 	set := o.StatefulSet()
 	if set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "" {
@@ -73,11 +73,15 @@ func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
 			explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; the recovery replaces them", len(outdated)),
 		}
 	}
-	keyProblem := checkEncryptionKeys(o, sortedNames(o.Reports)...) // A running member may hold the last copy of a key.
+	// If the Secret lacks an encryption key, a running member may hold the last copy of it. No running pod
+	// restarts then.
+	keyProblem := checkEncryptionKeys(o, sortedNames(o.Reports)...)
 	for _, pod := range outdated {
 		if keyProblem.Reason != "" && ContainerRuns(pod) {
 			continue
 		}
+		// A pod whose PVC is being deleted loses its data when it restarts. So even if it is idle, it must pass
+		// the quorum check below.
 		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isIdle(o, id, v, pod) &&
 			!awaitsKubeletRestart(o, id, pod, outdated) {
 			next := restartNext(pod, outdated)
@@ -126,6 +130,8 @@ func describeMissingQuorum(o *Observed, v raftView, outdated []*corev1.Pod) stri
 			text += "; the volume claim of " + pod.Name + " is being deleted, and its data is lost with the pod"
 		}
 	}
+	// A scale-out from one member can get stuck at two voters, and neither can restart without losing the
+	// quorum.
 	op := o.Cluster.Status.Operation
 	if op != nil && op.Type == v1.OperationScaleOut && len(v.voters()) < 3 && isBlockedNewPod(o, v, op.Target) {
 		text += "; make room for " + op.Target + ", or set spec.replicas back to 1 until the update is done"
@@ -135,7 +141,7 @@ func describeMissingQuorum(o *Observed, v raftView, outdated []*corev1.Pod) stri
 
 // keepsQuorumWithout reports whether the healthy and the slow voters are a quorum without a member.
 func keepsQuorumWithout(o *Observed, v raftView, name string) bool {
-	remaining := v.countHealthyVoters(name)
+	remaining := v.countHealthyVotersExcept(name)
 	for _, slow := range v.slowVoters(o) {
 		if slow != name {
 			remaining++
@@ -164,6 +170,8 @@ func isIdle(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
 	case PodReady(pod):
 		return false
 	case v.leader == nil:
+		// Three things suggest a leader: members follow one that isn't known to lack a quorum, the pods that
+		// don't respond could form a quorum, or a recent reconcile saw one.
 		return (v.followedLeader == "" || v.followedLeader == v.isolatedLeader) &&
 			!v.couldHaveLeader(id.members) && !o.LeaderSeenLately
 	}
@@ -178,6 +186,7 @@ func isIdle(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
 // bad, and giving it to this pod too would take two members down.
 func awaitsKubeletRestart(o *Observed, id identity, pod *corev1.Pod, outdated []*corev1.Pod) bool {
 	status := nodeContainerStatus(pod)
+	// MemberNotReady means that the pod has no lasting problem, such as a crash loop.
 	if status == nil || status.State.Running != nil || lastTermination(status) == nil ||
 		podProblem(pod).Reason != v1.ReasonMemberNotReady {
 		return false
@@ -191,8 +200,11 @@ func awaitsKubeletRestart(o *Observed, id identity, pod *corev1.Pod, outdated []
 	return false
 }
 
-// describeBlockers extends an explanation with the members that the rolling update waits for. Its reason is
-// alarming only if one of them can't start, or has exceeded memberReadyTimeoutSeconds.
+// describeBlockers extends progress with the members that the rolling update waits for, and chooses its reason:
+//
+//   - UpdatedMemberNotReady if one of them has exceeded memberReadyTimeoutSeconds;
+//   - the caller's RolloutBlocked if one can't start, or has a problem that won't go away by itself;
+//   - otherwise RollingOut, because such a wait is normal.
 func describeBlockers(o *Observed, blockers []string, progress explanation) explanation {
 	var late []string
 	limit := time.Duration(o.Cluster.Spec.Update.MemberReadyTimeoutSeconds) * time.Second
@@ -258,8 +270,9 @@ func missingPods(o *Observed, id identity) []string {
 	return names
 }
 
-// updateBlockers returns the members that the next restart must wait for: those whose pod is
-// missing or terminating, and updated ones that aren't Ready and healthy yet. It skips blocked new pods.
+// updateBlockers returns the members that the next restart must wait for: those whose pod is missing or
+// terminating, and updated ones that aren't Ready and healthy yet. It skips a pod that hasn't joined and can't
+// start, because the outdated pods may hold the quota or capacity that it needs.
 func updateBlockers(o *Observed, id identity, v raftView, outdated []*corev1.Pod) []string {
 	var names []string
 	for ordinal := range id.members {
@@ -274,8 +287,9 @@ func updateBlockers(o *Observed, id identity, v raftView, outdated []*corev1.Pod
 			names = append(names, name)
 		}
 	}
-	// One slow voter's fix may need the other members' update too. Two suggest a bad template, and so
-	// does one that was current before its update.
+	// A slow voter may recover only once the other members are updated too, so waiting for it might never end.
+	// The update goes on if that voter is the only blocker, and was already stale before its own update. Two
+	// blockers, or a member that became stale with its update, suggest a bad template instead.
 	if len(names) == 1 && o.wasStaleBeforeUpdate(names[0]) && slices.Contains(v.slowVoters(o), names[0]) {
 		return nil
 	}

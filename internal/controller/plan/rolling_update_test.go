@@ -247,7 +247,7 @@ func TestRolloutFromEveryStateOfOnePodKeepsTheQuorumAndEnds(t *testing.T) {
 						break
 					}
 					v := deriveView(w.Observed, fixture.ClusterID)
-					if left := v.countHealthyVoters(restart.Name); left < resources.Quorum(replicas) {
+					if left := v.countHealthyVotersExcept(restart.Name); left < resources.Quorum(replicas) {
 						t.Fatalf("%d replicas, %d %s: %s goes and leaves %d", replicas, ordinal, state, restart.Name, left)
 					}
 					w.take(plan)

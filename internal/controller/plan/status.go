@@ -110,7 +110,8 @@ func targetVersion(o *Observed, id identity) string {
 }
 
 // isNewerThan020 reports whether a member runs a release after 0.2.0, and so supports encryption and sign-in. A
-// build may have any version text, so it goes by feature levels: 0.2.0 knows them up to 4.
+// custom build may have any version text, so it checks the highest supported feature level instead, which is 4
+// in 0.2.0.
 func isNewerThan020(member *admin.Status) bool {
 	return member.Store != nil && member.Store.MaxFeatureLevel > 4
 }

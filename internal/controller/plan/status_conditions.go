@@ -25,12 +25,12 @@ const messageBytesMax = 1024
 // conditionsOf derives all conditions from an observation and its plan.
 func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	// While the leader is briefly unreachable, keep preserves a condition's previous value instead of Unknown.
-	keep := func(now metav1.Condition) metav1.Condition { return now }
+	keep := func(current metav1.Condition) metav1.Condition { return current }
 	if isBrieflyUnreachable(o, plan) {
-		keep = func(now metav1.Condition) metav1.Condition { return keepPrevious(o, now) }
+		keep = func(current metav1.Condition) metav1.Condition { return keepPrevious(o, current) }
 	}
 	available := keep(available(o, plan))
-	ready := condition(v1.ConditionMembersReady, membersReady(o, plan.identity), v1.ReasonAllMembersReady)
+	ready := condition(v1.ConditionMembersReady, explainMembersReady(o, plan.identity), v1.ReasonAllMembersReady)
 	ready.Message += describeForkBackups(o)
 	updated := membersUpdated(plan)
 	stalled, stable := stalledCondition(plan), keep(membershipStable(plan))
@@ -48,7 +48,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	}
 	configured := keep(storeConfigured(o, plan))
 	parts = append(parts, configured)
-	volumes := volumesReady(o, plan.identity)
+	volumes := explainVolumesReady(o, plan.identity)
 	volumes.Message += describeOwnedClaims(o)
 	conditions := []metav1.Condition{
 		readyCondition(stalled, parts...),
@@ -78,6 +78,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	if len(o.BundleNamespaces()) > 0 {
 		conditions = append(conditions, bundlesCurrent(o))
 	}
+	// Ready comes first in the list. Its message refers to the others, so it is completed last.
 	conditions[0] = explainReady(o, plan, conditions[0], conditions[1:])
 	for i := range conditions {
 		conditions[i].ObservedGeneration = o.Cluster.Generation
@@ -92,6 +93,8 @@ func membersUpdated(plan Plan) metav1.Condition {
 	switch {
 	case why.Reason == "": // Decide returned before it checked the pods.
 		why = notChecked(v1.ReasonNotObserved, "pods")
+	// All pods match the template, but the template's image is held back, such as until it is this cluster's
+	// turn to upgrade.
 	case plan.update.done && plan.image.delay.Reason != "":
 		why = plan.image.delay
 	}
@@ -112,7 +115,7 @@ func explainReady(o *Observed, plan Plan, ready metav1.Condition, others []metav
 	case !plan.Stalled:
 		ready.Message = withBlockingCause(o, plan.identity, ready.Message)
 		if delay := plan.image.delay; delay.Reason != "" && !strings.Contains(ready.Message, delay.Message) {
-			ready.Message += "; " + delay.Message // The wanted image may be the user's fix.
+			ready.Message += "; " + delay.Message // The user may have set the delayed image to fix this problem.
 		}
 	}
 	return ready
@@ -169,7 +172,8 @@ func readyCondition(stalled metav1.Condition, parts ...metav1.Condition) metav1.
 	return withStatus(v1.ConditionReady, explainf(v1.ReasonAllGood, "the members match the spec"), metav1.ConditionTrue)
 }
 
-// available derives [v1.ConditionAvailable] from the members' own reports.
+// available derives [v1.ConditionAvailable] from the members' own reports. Without a leader that has a quorum,
+// it is Unknown if one may exist out of the operator's reach, and otherwise False.
 func available(o *Observed, plan Plan) metav1.Condition {
 	conditionf := func(status metav1.ConditionStatus, reason, format string, args ...any) metav1.Condition {
 		return withStatus(v1.ConditionAvailable, explainf(reason, format, args...), status)
@@ -178,7 +182,7 @@ func available(o *Observed, plan Plan) metav1.Condition {
 	switch v := plan.view; {
 	case v.leader != nil:
 		return conditionf(metav1.ConditionTrue, v1.ReasonLeaderHasQuorum, "%s is the leader and has a quorum%s",
-			v.leader.Name, ignoredRestore(o)+waitingReaders(o, plan))
+			v.leader.Name, describeIgnoredRestore(o)+describeWaitingReaders(o, plan))
 	case restorePhase(o, plan) == resources.RestorePending:
 		return withStatus(v1.ConditionAvailable, explainRestore(o, plan), metav1.ConditionFalse)
 	case !plan.identity.bootstrapped && checkEncryptionKeys(o).Reason != "":
@@ -195,6 +199,7 @@ func available(o *Observed, plan Plan) metav1.Condition {
 	case ActiveRecovery(o.Cluster) != nil:
 		return conditionf(metav1.ConditionFalse, v1.ReasonNoLeader, "%s is not yet the leader of the recovered cluster",
 			o.Cluster.Status.Operation.Target)
+	// Members name a leader, and it isn't the one that is known to have lost its quorum.
 	case v.followedLeader != "" && v.followedLeader != v.isolatedLeader:
 		return conditionf(metav1.ConditionUnknown, v1.ReasonLeaderUnreachable,
 			"members follow %s, but the operator gets no leader status from it on port %d%s",
@@ -202,7 +207,7 @@ func available(o *Observed, plan Plan) metav1.Condition {
 	case v.couldHaveLeader(plan.identity.members):
 		return conditionf(metav1.ConditionUnknown, v1.ReasonMembersUnreachable,
 			"%d pods are running but don't answer the operator on port %d; they may have a leader%s",
-			v.silent, resources.PortOps, describePollError(o))
+			v.unresponsive, resources.PortOps, describePollError(o))
 	case v.isolatedLeader != "":
 		return conditionf(metav1.ConditionFalse, v1.ReasonQuorumLost, "leader %s lost contact with %s, so it has no quorum%s",
 			v.isolatedLeader, strings.Join(unreachableVoters(o, v.isolatedLeader), ", "),
@@ -252,8 +257,8 @@ var problemOrder = []string{
 	v1.ReasonAwaitingAdd, v1.ReasonMemberRemoved, v1.ReasonPodMissing, v1.ReasonMemberNotReady, v1.ReasonMemberStale,
 }
 
-// membersReady returns the most important reason among the unready members, with all their messages.
-func membersReady(o *Observed, id identity) explanation {
+// explainMembersReady returns the most important reason among the unready members, with all their messages.
+func explainMembersReady(o *Observed, id identity) explanation {
 	var worst string
 	var messages []string
 	for ordinal := range id.members {
@@ -281,7 +286,7 @@ func memberProblem(o *Observed, name string) explanation {
 	pod := o.Pods[name]
 	status := o.Reports[name].Status
 	if pod == nil {
-		return explainf(v1.ReasonPodMissing, "%s has no pod%s", name, warnings(o, []string{name}))
+		return explainf(v1.ReasonPodMissing, "%s has no pod%s", name, describeWarnings(o, []string{name}))
 	}
 	if stale := staleProblem(pod, status); stale.Reason != "" {
 		return stale
@@ -291,16 +296,19 @@ func memberProblem(o *Observed, name string) explanation {
 	}
 	problem := podProblem(pod)
 	switch {
+	// MemberNotReady is podProblem's fallback. Any other reason already names the cause.
 	case problem.Reason != v1.ReasonMemberNotReady:
 		return problem
 	case status == nil:
-		problem.Message += warnings(o, []string{name})
+		problem.Message += describeWarnings(o, []string{name})
 		return problem
 	}
 	switch {
+	// These two states are normal for the member that status.operation is working on.
 	case o.isTarget(name) && (status.State == admin.StateAwaitingAdd || status.State == admin.StateRemoved):
 		return explainf(v1.ReasonMemberNotReady, "%s is being added or removed", name)
-	// A faulty member may also wait with an empty log, but it isn't new.
+	// A faulty member, which has lost entries that it acknowledged, may also wait with an empty log. It isn't
+	// new.
 	case status.State == admin.StateAwaitingAdd && !status.Faulty:
 		return explainf(v1.ReasonAwaitingAdd, "%s has an empty volume and is waiting to be added to the cluster", name)
 	case status.State == admin.StateRemoved:
@@ -320,8 +328,8 @@ var knownStates = []admin.State{
 	admin.StateRunning, admin.StateRemoved, admin.StateStopping,
 }
 
-// volumesReady returns the reason and message of VolumesReady.
-func volumesReady(o *Observed, id identity) explanation {
+// explainVolumesReady returns the reason and message of VolumesReady.
+func explainVolumesReady(o *Observed, id identity) explanation {
 	var pending, missing, lost, deleting []string
 	for ordinal := range id.members {
 		name := resources.ClaimName(o.Cluster.Name, ordinal)
@@ -350,16 +358,16 @@ func volumesReady(o *Observed, id identity) explanation {
 		return classProblem
 	case len(pending) > 0:
 		return explainf(v1.ReasonVolumePending, "claim %s is waiting for a volume%s%s",
-			strings.Join(pending, ", "), ofClass(o.Cluster.Spec.Storage.StorageClassName), warnings(o, pending))
+			strings.Join(pending, ", "), ofClass(o.Cluster.Spec.Storage.StorageClassName), describeWarnings(o, pending))
 	}
-	if growing := volumesGrowing(o, id.members); growing.Reason != "" {
+	if growing := explainExpansion(o, id.members); growing.Reason != "" {
 		return growing
 	}
 	return explainf(v1.ReasonAllVolumesBound, "all %d volume claims are bound", id.members)
 }
 
-// warnings returns the warning events of the named PVCs or pods, as a message suffix.
-func warnings(o *Observed, names []string) string { return detailsOf(o.Warnings, names) }
+// describeWarnings returns the warning events of the named PVCs or pods, as a message suffix.
+func describeWarnings(o *Observed, names []string) string { return detailsOf(o.Warnings, names) }
 
 // detailsOf joins the distinct texts for the given names into a message suffix.
 func detailsOf(byName map[string]string, names []string) string {
@@ -420,14 +428,15 @@ func isBrieflyUnreachable(o *Observed, plan Plan) bool {
 	return o.LeaderSeenLately && available(o, plan).Status == metav1.ConditionUnknown
 }
 
-// keepPrevious returns the previous condition if the new one only says that the leader didn't
-// respond. Otherwise one slow response would make several conditions flap to Unknown and back.
-func keepPrevious(o *Observed, now metav1.Condition) metav1.Condition {
-	before := meta.FindStatusCondition(o.Cluster.Status.Conditions, now.Type)
-	waits := now.Type == v1.ConditionReconciling && now.Reason == v1.ReasonWaitingForLeader
+// keepPrevious returns the previous condition if the new one only says that the leader didn't respond: it is
+// Unknown, or is Reconciling and waits for a leader. Otherwise one slow response would make several conditions
+// flap. A previous condition about an older spec is never kept.
+func keepPrevious(o *Observed, current metav1.Condition) metav1.Condition {
+	before := meta.FindStatusCondition(o.Cluster.Status.Conditions, current.Type)
+	waits := current.Type == v1.ConditionReconciling && current.Reason == v1.ReasonWaitingForLeader
 	if before == nil || before.ObservedGeneration != o.Cluster.Generation ||
-		(now.Status != metav1.ConditionUnknown && !waits) {
-		return now
+		(current.Status != metav1.ConditionUnknown && !waits) {
+		return current
 	}
 	return *before
 }

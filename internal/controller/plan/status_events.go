@@ -165,17 +165,17 @@ func ExclusionEndedEvent(pod *corev1.Pod) Event {
 // them after it has written the status, so that each change is reported once.
 func StatusEvents(before, after v1.RaftClusterStatus) []Event {
 	var events []Event
-	for _, now := range after.Conditions {
-		good, announced := goodStatus[now.Type]
-		if !announced || !deservesEvent(meta.FindStatusCondition(before.Conditions, now.Type), now) {
+	for _, current := range after.Conditions {
+		good, announced := goodStatus[current.Type]
+		if !announced || !deservesEvent(meta.FindStatusCondition(before.Conditions, current.Type), current) {
 			continue
 		}
 		severity := corev1.EventTypeNormal
-		if now.Status != good {
+		if current.Status != good {
 			severity = corev1.EventTypeWarning
 		}
-		message := fmt.Sprintf("%s is %s: %s", now.Type, now.Status, now.Message)
-		events = append(events, Event{Type: severity, Reason: now.Reason, Action: actionObserve, Message: message})
+		message := fmt.Sprintf("%s is %s: %s", current.Type, current.Status, current.Message)
+		events = append(events, Event{Type: severity, Reason: current.Reason, Action: actionObserve, Message: message})
 	}
 	if after.Leader != before.Leader && after.Leader != "" {
 		events = append(events, Event{
@@ -191,27 +191,28 @@ func StatusEvents(before, after v1.RaftClusterStatus) []Event {
 // deservesEvent reports whether a condition's change causes an event. It does when the condition
 // becomes alarming or recovers from that, when Available changes, and when a rolling update
 // finishes.
-func deservesEvent(before *metav1.Condition, now metav1.Condition) bool {
-	if isAlarming(now) {
-		return before == nil || before.Reason != now.Reason
+func deservesEvent(before *metav1.Condition, current metav1.Condition) bool {
+	if isAlarming(current) {
+		return before == nil || before.Reason != current.Reason
 	}
-	if before == nil || before.Status == now.Status {
+	if before == nil || before.Status == current.Status {
 		return false
 	}
-	switch now.Type {
+	switch current.Type {
 	case v1.ConditionAvailable:
 		return true
 	case v1.ConditionMembersUpdated:
-		return now.Status == metav1.ConditionTrue && before.Status == metav1.ConditionFalse
+		return current.Status == metav1.ConditionTrue && before.Status == metav1.ConditionFalse
 	default:
-		return isAlarming(*before) && now.Status == goodStatus[now.Type]
+		return isAlarming(*before) && current.Status == goodStatus[current.Type]
 	}
 }
 
 // isAlarming reports whether a condition shows a problem that needs attention.
 func isAlarming(condition metav1.Condition) bool {
 	if condition.Type == v1.ConditionMembersUpdated && condition.Reason == v1.ReasonUpdatedMemberNotReady {
-		return true // In MembersReady, the same reason is normal at every start.
+		// This reason has the text of ReasonMemberNotReady, which is normal, so alarmingReasons can't list it.
+		return true
 	}
 	return alarmingReasons[condition.Reason] ||
 		(condition.Type == v1.ConditionStalled && condition.Status == metav1.ConditionTrue)

@@ -77,8 +77,9 @@ func (v raftView) voterNames(healthyOnly bool) []string {
 	return slices.Compact(names)
 }
 
-// singlePointOfFailure returns a node or zone whose loss leaves no quorum, even if
-// all other voters are healthy. A zone counts only if members could spread over three.
+// singlePointOfFailure returns a node or zone whose loss leaves no quorum, even if all other voters are healthy.
+// With fewer than three zones, some zone always holds too many voters. So it checks zones only if
+// there are three, or if the spec demands spreading across them.
 func singlePointOfFailure(o *Observed, v raftView) (failureDomain, bool) {
 	kinds := []v1.SpreadDomain{v1.SpreadNodes}
 	if o.Zones.Count >= resources.ZonesMin || ptr.Deref(o.Cluster.Spec.Pod.SpreadAcross, "") == v1.SpreadZones {
@@ -123,7 +124,7 @@ func quorumAtRisk(o *Observed, plan Plan) metav1.Condition {
 
 // explainQuorum returns the reason and message of QuorumAtRisk for a cluster with a leader.
 func explainQuorum(o *Observed, v raftView) explanation {
-	voters, healthy := int32(len(v.voters())), v.countHealthyVoters("")
+	voters, healthy := int32(len(v.voters())), v.countHealthyVotersExcept("")
 	health := fmt.Sprintf("%d of %d voters are healthy", healthy, voters)
 	if unhealthy := v.unhealthyVoters(); len(unhealthy) > 0 {
 		health += " (unhealthy: " + strings.Join(unhealthy, ", ") + ")"
@@ -148,6 +149,8 @@ func explainQuorum(o *Observed, v raftView) explanation {
 		return explainf(reason, "%s, but %s holds %s, so losing it stops writes. %s",
 			health, domain, strings.Join(domain.voters, ", "), spreadingRemedy(o, v, domain))
 	}
+	// No single node holds too many of all voters. But some voters may be unhealthy, so count again with the
+	// healthy ones.
 	nodes := domains(o, v1.SpreadNodes, v.voterNames(true))
 	switch losses := tolerableLosses(nodes, spare); {
 	case losses == 0:
@@ -188,6 +191,7 @@ func zoneCaveat(o *Observed, v raftView, spare int) string {
 func spreadingRemedy(o *Observed, v raftView, domain failureDomain) string {
 	const pinned = " If a pod then stays Pending because its volume can't move, delete its claim and the pod to replace that member"
 	switch required := ptr.Deref(o.Cluster.Spec.Pod.SpreadAcross, ""); {
+	// The spec already demands enough spreading, but the scheduler applies that only to new pods.
 	case required == domain.kind || required == v1.SpreadZones:
 		followers := slices.DeleteFunc(slices.Clone(domain.voters), func(name string) bool { return name == v.leader.Name })
 		return fmt.Sprintf("Once MembersUpdated is True, delete pod %s to move it.", followers[len(followers)-1]) + pinned

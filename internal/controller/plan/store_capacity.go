@@ -41,8 +41,9 @@ func capacityAtRisk(o *Observed, plan Plan) metav1.Condition {
 	return withStatus(v1.ConditionCapacityAtRisk, all, metav1.ConditionTrue)
 }
 
-// awaitsAutoSizing reports whether a new store still has the default sizes and has had no write.
-// Members send no size warning until then.
+// awaitsAutoSizing reports whether a new store has yet to fit its quota and history to the members' limits. Such
+// a store still has the default sizes, no data and no size warning. The defaults may be too large for the
+// members, but that is no risk yet.
 func awaitsAutoSizing(store *admin.Store) bool {
 	return store.SettingsRevision == 0 && store.LiveBytes == 0 && store.Warning == "" &&
 		sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes} == sizing.Default

@@ -24,9 +24,12 @@ type KeySecret struct {
 	Problem      string
 }
 
-// encryptionStarted reports whether any pod may have had an encryption key. A cluster without
-// members gets its keys at once: it must never write plaintext, and its volumes may already be
-// encrypted.
+// encryptionStarted reports whether any pod may have had an encryption key. Its volume may then be encrypted, so
+// the keys must never be withheld again. The last EncryptionCurrent condition, a member's report or the pod
+// template can show that.
+//
+// A cluster without recorded members counts as started, and so gets its keys at once: it must never write
+// plaintext, and it may start on volumes that are already encrypted.
 func encryptionStarted(o *Observed) bool {
 	last := meta.FindStatusCondition(o.Cluster.Status.Conditions, v1.ConditionEncryptionCurrent)
 	if len(o.Cluster.Status.Members) == 0 || (last != nil && last.Reason != v1.ReasonEncryptionNotStarted) {
@@ -70,7 +73,7 @@ func encryptionBlocker(o *Observed, plan Plan, defaultImage string) string {
 }
 
 // checkEncryptionKeys explains why one of the named members couldn't restart with the keys in the Secret. It
-// returns the zero value if no such member is known.
+// returns the zero value if no such member is known. Without names, it checks only that the Secret is usable.
 func checkEncryptionKeys(o *Observed, members ...string) explanation {
 	if o.Cluster.Spec.Encryption == nil || !encryptionStarted(o) {
 		return explanation{}
@@ -85,6 +88,7 @@ func checkEncryptionKeys(o *Observed, members ...string) explanation {
 			continue
 		}
 		for _, key := range status.Encryption.InUse {
+			// KeyNone stands for unencrypted files, and KeyUnknown for a file whose key label is corrupt.
 			if key != admin.KeyNone && key != admin.KeyUnknown && !slices.Contains(o.KeySecret.Fingerprints, key) {
 				return explainf(v1.ReasonEncryptionKeyMissing, "Secret %s lacks the key %s, which %s needs to start again; put that key back",
 					secret, key, name)
@@ -94,7 +98,8 @@ func checkEncryptionKeys(o *Observed, members ...string) explanation {
 	return explanation{}
 }
 
-// keysPresent is the part of Ready that is False while a member couldn't start again.
+// keysPresent is the part of Ready that is False while a member couldn't start again for lack of a key. The
+// empty reason makes it True.
 func keysPresent(o *Observed) metav1.Condition {
 	return condition(v1.ConditionReady, checkEncryptionKeys(o, sortedNames(o.Reports)...), "")
 }
@@ -129,6 +134,7 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 			pending = append(pending, name+" reports: "+status.Encryption.Error)
 		case status.Encryption.Key != first || !slices.Equal(status.Encryption.InUse, []string{first}):
 			pending = append(pending, name+" uses "+strings.Join(status.Encryption.InUse, ", "))
+		// The member's live files all use the first key, but directories of old logs, the leftovers, don't.
 		case !status.Encryption.Current:
 			leftovers = append(leftovers, fmt.Sprintf("%s has %s", name, strings.Join(status.Encryption.Leftovers, ", ")))
 		}

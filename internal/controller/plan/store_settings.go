@@ -116,7 +116,8 @@ func planStore(o *Observed, plan Plan) (Step, explanation) {
 		return nil, explainf(v1.ReasonSettingsUnsupported, "the leader %s runs version %q, which doesn't support spec.store: upgrade spec.image, or remove spec.store",
 			leader.Name, leader.Version)
 	case change.FeatureLevel != 0 && (!runsWantedImage || !plan.membership.stable):
-		// The pods that are still to come may run an older image.
+		// A feature level can't be lowered again, and the pods that are still to come may run an image that
+		// lacks it.
 		return nil, explainf(v1.ReasonSettingsPending, "setting %s waits until MembersUpdated and MembershipStable are True",
 			what)
 	}

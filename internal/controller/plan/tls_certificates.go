@@ -65,14 +65,18 @@ func policyOf(cluster *v1.RaftCluster) pki.Policy {
 	return policy
 }
 
-// nextCertificates returns the CAs and certificates that the cluster should have now.
+// nextCertificates returns the CAs and certificates that the cluster should have now. Follow issues from a CA
+// that the user supplies, and Next from the operator's own CA. Resume rotates from the former back to the
+// latter. current.Trust is the state of a user's CA, and its Since is zero while only the operator's CA is in
+// use.
 func nextCertificates(o *Observed, in resources.Input) (pki.State, error) {
 	policy, current, requests := policyOf(o.Cluster), o.Certificates.state(), resources.CertificateRequests(in)
 	switch usesSuppliedCA, secret := o.Cluster.Spec.TLS.CASecretName != "", o.Certificates.Supplied; {
 	case usesSuppliedCA && secret == nil:
 		return pki.State{}, fmt.Errorf("%w: the Secret doesn't exist", pki.ErrCAUnusable)
 	case usesSuppliedCA:
-		current.Trust.Bundle = o.Certificates.Bundle() // At first, this is the operator's CA.
+		// Start from the CAs that members trust now, which may be the operator's.
+		current.Trust.Bundle = o.Certificates.Bundle()
 		return policy.Follow(o.Now, pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]},
 			current, requests)
 	case !current.Trust.Since.IsZero(): // The cluster is returning from the user's CA to the operator's.
@@ -91,8 +95,10 @@ func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, dif
 		return wanted, differs, err
 	}
 	wanted = [2]*corev1.Secret{resources.CASecret(in, next), resources.CertificatesSecret(in, next)}
+	// The return to the operator's CA is complete, so the entry for Trust.Since must go. Server-side apply can't
+	// remove an entry that a create request wrote, so empty it instead.
 	if !current.Trust.Since.IsZero() && next.Trust.Since.IsZero() {
-		wanted[1].Data[resources.TrustedSinceKey] = []byte{} // An apply can't remove a key that a create wrote.
+		wanted[1].Data[resources.TrustedSinceKey] = []byte{}
 	}
 	for i, live := range []*corev1.Secret{o.Certificates.Authorities, o.Certificates.Leaves} {
 		differs[i] = live == nil
@@ -100,7 +106,8 @@ func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, dif
 			differs[i] = differs[i] || !bytes.Equal(live.Data[key], value)
 		}
 	}
-	// The loop compares only wanted entries, so it misses a CA that was dropped. The count shows that.
+	// The loop compares only wanted entries, so it misses a CA that was dropped. Comparing the number of CAs
+	// catches that.
 	differs[0] = o.Cluster.Spec.TLS.CASecretName == "" && (differs[0] || len(next.CAs) != len(current.CAs))
 	return wanted, differs, nil
 }

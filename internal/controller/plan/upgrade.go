@@ -50,6 +50,7 @@ type imageState struct {
 	// and healthy.
 	previous string
 	// rejected is the wanted image, if a member has run it and lacked the store's feature level.
+	// It keeps the operator from trying that image again.
 	rejected string
 	// hasSlot is set from the start of a paced upgrade until all members are updated and healthy.
 	hasSlot bool
@@ -100,13 +101,15 @@ func (o *Observed) HasNewDefaultImage(defaultImage string) bool {
 	return o.Cluster.Spec.Image.Reference == "" && current != "" && current != defaultImage
 }
 
-// planImage returns the wanted image, unless it lacks the store's feature level or must wait for a slot.
+// planImage chooses the pod template's image. That is the wanted image, unless it lacks the store's feature
+// level or must wait for a slot. A cluster that has never had a leader always gets the wanted image.
 func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
 	wanted := cmp.Or(o.Cluster.Spec.Image.Reference, defaultImage)
 	state := recordedImage(o)
 	if !plan.identity.bootstrapped {
 		return imagePlan{imageState: imageState{current: wanted}}
 	}
+	// The StatefulSet was deleted, and the recorded state with it.
 	if state.current == "" {
 		return imagePlan{imageState: imageState{current: imageForNewStatefulSet(o, wanted)}}
 	}
@@ -118,20 +121,23 @@ func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
 	healthy := plan.isUpdatedAndHealthy(o)
 	switch {
 	case currentLacksLevel && state.current == wanted && state.previous != "" && state.previous != wanted:
-		// Revert the template, or every recreated pod would get the image and stop serving too.
+		// The update in progress has turned out to be a downgrade: a member on the new image lacks the
+		// level, and serves nothing. Revert the template, or every recreated pod would stop serving too.
 		state.current, state.rejected = state.previous, wanted
 		return imagePlan{imageState: state, delay: downgradeHeld(wanted, state.current, level)}
 	case state.current == wanted:
 		return imagePlan{imageState: state.finishedIf(healthy)}
+	// An earlier attempt, or the image's tag, shows that the wanted image lacks the level.
 	case state.rejected == wanted || tagLacksLevel(wanted, state.current, level):
 		return imagePlan{imageState: state.finishedIf(healthy), delay: downgradeHeld(wanted, state.current, level)}
 	}
 
-	// The correction of an unfinished update doesn't wait, because it may be what heals the cluster.
-	// An older operator records no previous image, so the members are checked too.
-	corrects := state.previous != "" || currentLacksLevel || anyPodHasImage(o, wanted) || allPodsFail(o)
-	paced := o.UpgradeSlots.Limit > 0 && o.HasNewDefaultImage(defaultImage)
-	if paced && !state.hasSlot && !corrects {
+	// The image is to change. Only a healthy cluster gets a slot, so a change that may repair a bad update must
+	// not wait for one. state.previous shows an unfinished update. An older operator doesn't record it, so the
+	// members and pods are checked for signs of one too.
+	mayRepair := state.previous != "" || currentLacksLevel || anyPodHasImage(o, wanted) || allPodsFail(o)
+	needsSlot := o.UpgradeSlots.Limit > 0 && o.HasNewDefaultImage(defaultImage)
+	if needsSlot && !state.hasSlot && !mayRepair {
 		return awaitSlot(o, state, wanted, healthy)
 	}
 	state.previous = cmp.Or(state.previous, state.current)
@@ -139,8 +145,9 @@ func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
 	return imagePlan{imageState: state}
 }
 
-// imageForNewStatefulSet returns the image of the pods that a deleted StatefulSet left, so that
-// recreating it neither skips the queue nor ends a held downgrade.
+// imageForNewStatefulSet returns the image with which to recreate a deleted StatefulSet. It keeps the image of
+// the remaining pods, because the wanted image may still need a slot, or be a held downgrade. It returns the
+// wanted image if a pod already has it, or no pod is left.
 func imageForNewStatefulSet(o *Observed, wanted string) string {
 	image := wanted
 	for _, name := range sortedNames(o.Pods) {
@@ -228,8 +235,9 @@ func (p Plan) takeUpgradeSlot(o *Observed) Plan {
 	return p.do(TakeUpgradeSlot{set}, p.image.delay)
 }
 
-// withImage returns the cluster with spec.image.reference replaced by image, if the field is set. It doesn't
-// modify its argument.
+// withImage returns a cluster from which package resources builds pods with the given image.
+// spec.image.reference would override that image, so if the field names another, withImage replaces it in a
+// copy.
 func withImage(cluster *v1.RaftCluster, image string) *v1.RaftCluster {
 	if reference := cluster.Spec.Image.Reference; reference == "" || reference == image {
 		return cluster
@@ -257,8 +265,9 @@ func storeLevel(o *Observed, plan Plan) uint64 {
 	return level
 }
 
-// tagLacksLevel reports whether the wanted image's tag names a release without a feature level. If the
-// current image's tag does so too, the tags follow a custom numbering, and prove nothing.
+// tagLacksLevel reports whether the wanted image's tag names a release that lacks the store's feature level. For
+// example, the tag 0.2.0 lacks level 5. The current image runs the store, so if its tag seems to lack the level
+// too, the tags follow a custom numbering and prove nothing.
 func tagLacksLevel(wanted, current string, level uint64) bool {
 	return isReleaseBelow(wanted, level) && !isReleaseBelow(current, level)
 }
@@ -303,5 +312,6 @@ func (p Plan) reportHeldDowngrade() Plan {
 		return p
 	}
 	p.Settled = false
+	// wait only shortens the delay until the next reconcile. The plan stays stalled.
 	return p.stall(p.image.delay).wait(p.image.delay, RequeueSettled)
 }

@@ -66,6 +66,8 @@ func classifyClaims(o *Observed) existingClaims {
 		claim := o.Claims[name]
 		id := claim.Annotations[v1.AnnotationClusterID]
 		_, hasOrdinal := resources.ClaimOrdinal(o.Cluster.Name, name)
+		// A cluster ID in the status means that this RaftCluster has run before, so its pods may have outlived
+		// the StatefulSet.
 		inUse := o.Cluster.Status.ClusterID != "" && o.isInUse(claim)
 		switch {
 		case awaitsGarbageCollection(o.Cluster, claim):
@@ -78,7 +80,7 @@ func classifyClaims(o *Observed) existingClaims {
 			claims.identified = append(claims.identified, name)
 			claims.byID[id] = append(claims.byID[id], Describe(claim))
 		case hasOrdinal && wasNeverBound(o.Cluster, claim):
-			// A failed install left it. correctClass replaces it if its class or size is wrong.
+			// A failed install left it. correctStorageClass replaces it if its class or size is wrong.
 		default:
 			claims.unknown = append(claims.unknown, name)
 		}
@@ -93,9 +95,16 @@ func wasNeverBound(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim)
 	return fromTemplate && claim.Status.Phase == corev1.ClaimPending && claim.Spec.VolumeName == ""
 }
 
-// checkExistingClaims returns a blocker unless the PVCs are empty, or enough of them have the same
-// cluster ID and none has another. Starting on a part of the PVCs is safe: a member with an empty
-// volume has no vote until a quorum of the old members adds it.
+// checkExistingClaims returns a blocker unless the RaftCluster may start on the existing PVCs. None may be
+// leaving, and their cluster IDs must agree. Then one of these must hold:
+//
+//   - The status has a cluster ID, so this RaftCluster has only lost its objects.
+//   - A majority of the members has an identified PVC.
+//   - Some PVCs are identified and none is unknown, and no lower ordinal's PVC is missing or retained.
+//   - No PVC can hold data.
+//
+// Starting on a part of the PVCs is safe: a member with an empty volume has no vote until a quorum of the old
+// members adds it.
 func checkExistingClaims(o *Observed) *blocker {
 	claims := classifyClaims(o)
 	switch {
@@ -123,13 +132,14 @@ func checkExistingClaims(o *Observed) *blocker {
 	return nil
 }
 
-// haveMajority reports whether most of the members have a PVC with a cluster ID. The old cluster's
-// size is unknown, so it assumes the larger of spec.replicas and what the ordinals imply.
+// haveMajority reports whether most of the members have a PVC with a cluster ID, and none has a retained PVC.
+// The old cluster's size is unknown, so it assumes the larger of spec.replicas and what the ordinals imply.
 func (c existingClaims) haveMajority(o *Observed) bool {
 	members := impliedMembers(o)
 	for _, name := range c.retained {
 		if ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, name); ok && ordinal < members {
-			return false // A pod would start on this PVC, and its replacement would delete it.
+			// A pod would start as the removed member, and replacing it would delete the retained data.
+			return false
 		}
 	}
 	return int32(len(c.identified)) >= resources.Quorum(max(members, o.Cluster.Spec.Replicas))
@@ -143,7 +153,7 @@ func (o *Observed) isInUse(claim *corev1.PersistentVolumeClaim) bool {
 	return ok && pod != nil && pod.DeletionTimestamp == nil
 }
 
-// hasAllClaims reports whether members 0 to N-1 all have a PVC, and none is a removed member's.
+// hasAllClaims reports whether every ordinal up to the highest known member's has a PVC that isn't retained.
 func hasAllClaims(o *Observed) bool {
 	for ordinal := range impliedMembers(o) {
 		if claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]; claim == nil || isRetained(claim) {

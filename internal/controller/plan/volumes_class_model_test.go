@@ -101,7 +101,7 @@ func (m correction) next() Step {
 			o.Pods[pod.Name] = pod
 		}
 	}
-	step, why := correctClass(o, identity{clusterID: fixture.ClusterID})
+	step, why := correctStorageClass(o, identity{clusterID: fixture.ClusterID})
 	if step == nil && why.Reason == "" && m.set == noClass {
 		return ApplyObjects{}
 	}

@@ -40,30 +40,33 @@ type expansion struct {
 // refuses to expand an unbound PVC.
 func planExpansion(o *Observed, members int32) expansion {
 	e := expansion{size: o.Cluster.Spec.Storage.Size}
-	var excessive *corev1.PersistentVolumeClaim
+	var requestToLower *corev1.PersistentVolumeClaim
 	for ordinal := range members {
 		claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]
 		if claim == nil || !hasClusterLabel(o.Cluster, claim) || claim.DeletionTimestamp != nil ||
 			claim.Status.Phase != corev1.ClaimBound {
 			continue
 		}
-		asked := claim.Spec.Resources.Requests[corev1.ResourceStorage]
+		requested := claim.Spec.Resources.Requests[corev1.ResourceStorage]
 		refusal, ok := o.RefusedExpansions[claim.UID]
 		// A request is due unless the API server has recently refused this same size.
 		due := !ok || refusal.Size != e.size.String() || o.Now.Sub(refusal.At) >= RequeueStalled
 		switch {
 		case IsExpanding(claim) && claim.Status.Capacity.Storage().Cmp(e.size) >= 0:
-			// The spec's size was reverted. Kubernetes can lower a request only to a value above the
-			// capacity, so the request stays, and the operator doesn't wait for it.
+			// The PVC requests more than it has, but the user has since lowered the spec to a size that the
+			// volume already meets. Kubernetes can lower a request only to a value above the capacity, so the
+			// request stays, and the operator doesn't wait for it.
 		case IsExpanding(claim):
-			if due && asked.Value() > e.size.Value() && resizeFailed(claim) {
-				excessive = claim
+			// The provisioner refused, say, 1Ti, and the user has lowered the spec to 20Gi. Lower the request to
+			// match.
+			if due && requested.Value() > e.size.Value() && resizeFailed(claim) {
+				requestToLower = claim
 			}
 			e.growing = append(e.growing, claim.Name)
-			if waitsForNode(claim) {
+			if awaitsFileSystemResize(claim) {
 				e.awaitingKubelet = append(e.awaitingKubelet, claim.Name)
 			}
-		case asked.Cmp(e.size) < 0:
+		case requested.Cmp(e.size) < 0:
 			e.small = append(e.small, claim.Name)
 			if e.next == nil && due {
 				e.next = claim
@@ -72,7 +75,7 @@ func planExpansion(o *Observed, members int32) expansion {
 	}
 	// While a volume still grows, start no other. Only lower a request that the provisioner refused.
 	if len(e.growing) > len(e.awaitingKubelet) {
-		e.next = excessive
+		e.next = requestToLower
 	}
 	return e
 }
@@ -90,12 +93,12 @@ func resizeFailed(claim *corev1.PersistentVolumeClaim) bool {
 
 // IsExpanding reports whether a bound PVC requests more than its volume's capacity.
 func IsExpanding(claim *corev1.PersistentVolumeClaim) bool {
-	asked, has := claim.Spec.Resources.Requests[corev1.ResourceStorage], claim.Status.Capacity[corev1.ResourceStorage]
-	return claim.Status.Phase == corev1.ClaimBound && !has.IsZero() && has.Cmp(asked) < 0
+	requested, has := claim.Spec.Resources.Requests[corev1.ResourceStorage], claim.Status.Capacity[corev1.ResourceStorage]
+	return claim.Status.Phase == corev1.ClaimBound && !has.IsZero() && has.Cmp(requested) < 0
 }
 
-// waitsForNode reports whether a volume has grown, but its file system hasn't yet.
-func waitsForNode(claim *corev1.PersistentVolumeClaim) bool {
+// awaitsFileSystemResize reports whether a volume has grown, but its file system hasn't yet.
+func awaitsFileSystemResize(claim *corev1.PersistentVolumeClaim) bool {
 	for _, condition := range claim.Status.Conditions {
 		if condition.Type == corev1.PersistentVolumeClaimFileSystemResizePending && condition.Status == corev1.ConditionTrue {
 			return true
@@ -104,10 +107,10 @@ func waitsForNode(claim *corev1.PersistentVolumeClaim) bool {
 	return false
 }
 
-// expand adds a volume expansion to a plan that has no step yet. It comes after the work on objects
+// expandNextClaim adds a volume expansion to a plan that has no step yet. It comes after the work on objects
 // and members, so a refused expansion can't block that. It doesn't need a healthy cluster, because a
 // full volume may be the cause of the problem.
-func (p Plan) expand(o *Observed) Plan {
+func (p Plan) expandNextClaim(o *Observed) Plan {
 	if p.Step != nil {
 		return p
 	}
@@ -123,9 +126,9 @@ func (p Plan) expand(o *Observed) Plan {
 	return p
 }
 
-// volumesGrowing returns the reason and message of VolumesReady for volumes that are too small, or the zero
+// explainExpansion returns the reason and message of VolumesReady for volumes that are too small, or the zero
 // value if there are none.
-func volumesGrowing(o *Observed, members int32) explanation {
+func explainExpansion(o *Observed, members int32) explanation {
 	e := planExpansion(o, members)
 	var refused []string
 	messages := map[string]string{}
@@ -140,10 +143,10 @@ func volumesGrowing(o *Observed, members int32) explanation {
 			strings.Join(e.small, ", "), e.size.String(), detailsOf(messages, refused))
 	case len(e.growing) > len(e.awaitingKubelet):
 		return explainf(v1.ReasonVolumeExpanding, "the volume of claim %s is expanding%s%s",
-			strings.Join(e.growing, ", "), detailsOf(resizeErrors(o), e.growing), warnings(o, e.growing))
+			strings.Join(e.growing, ", "), detailsOf(resizeErrors(o), e.growing), describeWarnings(o, e.growing))
 	case len(e.growing) > 0:
 		return explainf(v1.ReasonVolumeExpanding, "claim %s is waiting for its node to resize the file system%s",
-			strings.Join(e.growing, ", "), warnings(o, e.growing))
+			strings.Join(e.growing, ", "), describeWarnings(o, e.growing))
 	case len(e.small) > 0:
 		return explainf(v1.ReasonVolumeExpanding, "claim %s is waiting for expansion to %s",
 			strings.Join(e.small, ", "), e.size.String())

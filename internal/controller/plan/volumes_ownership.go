@@ -22,9 +22,11 @@ type Ownership string
 const (
 	// ClaimFree outlives the RaftCluster.
 	ClaimFree Ownership = "free"
-	// ClaimAnnounced has an annotation, but no owner reference yet. Freeing a PVC removes the
-	// annotation. So a delayed request to add the owner, such as from an operator that was frozen,
-	// finds a changed PVC and fails.
+	// ClaimAnnounced has AnnotationGoesWith, with the RaftCluster's UID, but no owner reference yet.
+	//
+	// This state guards against a delayed request to add the owner, such as from an operator that was frozen. If
+	// the user has switched to Retain meanwhile, the operator has removed the annotation. That changed the PVC's
+	// resource version, so the delayed request fails.
 	ClaimAnnounced Ownership = "announced"
 	// ClaimTied has the annotation and the owner reference.
 	ClaimTied Ownership = "tied"
@@ -43,9 +45,9 @@ func isOwnedByCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeCla
 	})
 }
 
-// belongsToEarlier reports whether a PVC belongs to an earlier RaftCluster of the same name.
+// belongsToEarlierCluster reports whether a PVC belongs to an earlier RaftCluster of the same name.
 // The garbage collector deletes it, unless it has another owner.
-func belongsToEarlier(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
+func belongsToEarlierCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
 		return owner.UID != cluster.UID && isEarlierCluster(&owner, cluster)
 	})
@@ -54,12 +56,12 @@ func belongsToEarlier(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeCla
 // awaitsGarbageCollection reports whether the garbage collector is about to delete a PVC because its owners
 // are gone. The caller has checked that the cluster has no StatefulSet.
 func awaitsGarbageCollection(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
-	return !isOwnedByCluster(cluster, claim) && (ownedByStatefulSet(claim) || belongsToEarlier(cluster, claim))
+	return !isOwnedByCluster(cluster, claim) && (ownedByStatefulSet(claim) || belongsToEarlierCluster(cluster, claim))
 }
 
-// hasStaleSetOwner reports whether the StatefulSet still owns a PVC although its policy is now Retain.
-// An older operator set up that ownership. The StatefulSet controller removes it only from PVCs
-// that have a pod.
+// hasStaleSetOwner reports whether the StatefulSet still owns a PVC although its retention policy is now Retain.
+// An older operator set up that ownership. The StatefulSet controller removes it only from PVCs that have a pod,
+// so the operator must free the rest.
 func hasStaleSetOwner(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
 	set := o.StatefulSet()
 	if set == nil || !metav1.IsControlledBy(set, o.Cluster) {
@@ -90,20 +92,21 @@ func memberClaims(o *Observed) []string {
 // should stay, an earlier RaftCluster of the same name, or the StatefulSet. It comes before all other work,
 // because the owner's deletion could destroy the data at any moment.
 //
-// PVCs are freed from the highest ordinal down, and owned from the lowest up. If the RaftCluster is
-// deleted halfway, the remaining PVCs lack ordinal 0, so hasAllClaims can't mistake a minority for a
-// complete set.
+// PVCs are freed from the highest ordinal down, and owned from the lowest up. So if the RaftCluster is deleted
+// halfway, the PVC of ordinal 0 goes with it, and a later RaftCluster sees the gap. If only that PVC remained
+// instead, it would look like a complete cluster of one member.
 func freeClaim(o *Observed) (Step, explanation) {
 	for _, name := range slices.Backward(memberClaims(o)) {
 		claim := o.Claims[name]
 		announcedOwner := claim.Annotations[v1.AnnotationGoesWith]
 		ownedOrAnnounced := isOwnedByCluster(o.Cluster, claim) || announcedOwner != ""
 		switch {
-		// Leave an earlier RaftCluster's PVC to the garbage collector if this one doesn't use it yet.
-		case belongsToEarlier(o.Cluster, claim) && len(identityHolders(o)) == 0:
+		// Leave an earlier RaftCluster's PVC to the garbage collector while this one has no ConfigMap or
+		// StatefulSet, and so doesn't use it.
+		case belongsToEarlierCluster(o.Cluster, claim) && len(clusterIDHolders(o)) == 0:
 		case ownedOrAnnounced && !shouldDeleteWithCluster(o.Cluster, claim),
 			announcedOwner != "" && announcedOwner != string(o.Cluster.UID),
-			belongsToEarlier(o.Cluster, claim), hasStaleSetOwner(o, claim):
+			belongsToEarlierCluster(o.Cluster, claim), hasStaleSetOwner(o, claim):
 			step := OwnClaim{name, string(claim.UID), ClaimFree}
 			return step, step.info(o).why
 		}

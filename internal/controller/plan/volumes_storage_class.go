@@ -11,13 +11,13 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// correctClass returns the next step that corrects the StorageClass or size of a cluster that never
+// correctStorageClass returns the next step that corrects the StorageClass or size of a cluster that never
 // started. It deletes the StatefulSet before the PVCs, because the StatefulSet would recreate them
 // unchanged. An explanation without a step means that the operator waits.
 //
 // It acts only if no data can be lost: no leader was ever seen, no PVC is bound, and no pod is
 // scheduled. Otherwise the class stays, and VolumesReady says so.
-func correctClass(o *Observed, id identity) (Step, explanation) {
+func correctStorageClass(o *Observed, id identity) (Step, explanation) {
 	if id.bootstrapped || !neverStoredData(o) {
 		return nil, explanation{}
 	}
@@ -33,8 +33,9 @@ func correctClass(o *Observed, id identity) (Step, explanation) {
 	var deleting []string
 	for _, name := range sortedNames(o.Claims) {
 		claim := o.Claims[name]
-		// Admission may round a PVC's size. Comparing sizes only while there is no StatefulSet
-		// avoids deleting such a PVC again and again.
+		// Admission may round a PVC's size, so a PVC from a correct template may differ from the spec. Deleting
+		// it would only make the StatefulSet create the same PVC again. So sizes count only while there is no
+		// StatefulSet.
 		wrong := hasAnotherClass(o, claim) || (set == nil && hasAnotherSize(o, claim))
 		switch {
 		case isUserProvided(o.Cluster, claim) || !wrong:
@@ -100,7 +101,7 @@ func ofClass(class *string) string {
 }
 
 // classUnchangeable returns the reason and message of VolumesReady if the spec's StorageClass changed too late
-// for correctClass. Otherwise it returns the zero value.
+// for correctStorageClass. Otherwise it returns the zero value.
 func classUnchangeable(o *Observed, id identity) explanation {
 	template := o.claimTemplate()
 	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) ||
@@ -115,5 +116,6 @@ func classUnchangeable(o *Observed, id identity) explanation {
 		}
 	}
 	return explainf(v1.ReasonStorageClassUnchangeable, "the operator can't replace volumes%s with volumes%s (revert spec.storage.storageClassName), because volumes, scheduled pods or user-provided claims already exist%s",
-		ofClass(template.Spec.StorageClassName), ofClass(o.Cluster.Spec.Storage.StorageClassName), warnings(o, unbound))
+		ofClass(template.Spec.StorageClassName), ofClass(o.Cluster.Spec.Storage.StorageClassName),
+		describeWarnings(o, unbound))
 }

@@ -124,9 +124,9 @@ func nodeConfigFile(in Input) string {
 	return string(file)
 }
 
-// addFeatures adds the settings that older nodes don't know. The initial access mode
-// and the restore are never optional: an older node must fail rather than serve an
-// open or empty store.
+// addFeatures adds the settings that older nodes don't know. A node refuses to start with an unknown setting,
+// unless OptionalSettings names it. The initial access mode and the restore member are left out of that list on
+// purpose: an older node must fail rather than serve an open or empty store.
 func (c *nodeConfig) addFeatures(in Input) {
 	c.InitialAccessMode = in.InitialAccessMode
 	if in.Restore == RestorePending {
@@ -192,9 +192,12 @@ func serviceHosts(name, namespace string) []string {
 	}
 }
 
-// configHash hashes the settings that a node reads only at startup and that justify a restart. It includes the
-// cluster ID, to distinguish pods that started before a quorum recovery from later ones. It excludes the initial
-// state and everything that depends on the number of members.
+// configHash hashes the settings that a node reads only at startup and that justify a restart. The hash is in
+// the pod template, so a change of it starts a rolling update.
+//
+// It includes the cluster ID, to distinguish pods that started before a quorum recovery from later ones. It
+// excludes the initial state and everything that depends on the number of members, so that neither bootstrapping
+// nor scaling restarts a pod.
 func configHash(in Input) string {
 	extraHosts := slices.Sorted(slices.Values(in.Cluster.Spec.Client.Hosts))
 	settings := []any{in.ClusterID, in.Cluster.Spec.Raft, extraHosts}

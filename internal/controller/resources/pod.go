@@ -69,8 +69,9 @@ func podSecurity(ids *v1.PodSecurityContext) *corev1.PodSecurityContext {
 	}
 	if ids != nil {
 		security.RunAsUser, security.RunAsGroup, security.FSGroup = ids.RunAsUser, ids.RunAsGroup, ids.FSGroup
-		// A node's files are private to their owner. If the user changes and the group
-		// doesn't, the root still matches and the kubelet would leave them unreadable.
+		// The user ID may change later, and a node's files are private to their owner. OnRootMismatch looks at
+		// the root directory's group, not its user. So the kubelet would skip the volume, and the new user
+		// couldn't read the files.
 		security.FSGroupChangePolicy = ptr.To(corev1.FSGroupChangeAlways)
 	}
 	return security
@@ -243,8 +244,9 @@ func configVolume(in Input) corev1.Volume {
 		optional(secretFile(Restore.SecretName(name), TokenKey, Restore.tokenPath()))
 	}
 	if encryption := in.Cluster.Spec.Encryption; encryption != nil && !in.WithholdKeys {
-		// The node refuses to start without it. If it were required, its loss would also
-		// stop the kubelet from updating certificates, and the node wouldn't notice.
+		// The node does need the keys, and itself refuses to start without them. But the kubelet stops updating
+		// the whole volume while a required Secret is missing. A running node would then get no new
+		// certificates, and wouldn't notice the loss.
 		optional(secretFile(encryption.SecretName, EncryptionKeysKey, encryptionKeysPath))
 	}
 	return filesVolume(sources)

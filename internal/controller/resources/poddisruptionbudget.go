@@ -9,8 +9,8 @@ import (
 )
 
 // PodDisruptionBudget returns a PDB that allows as many evictions as the cluster can lose voters: minAvailable =
-// pods - (voters - quorum). A pod that isn't a voter therefore adds no eviction. minAvailable is at least a
-// quorum, even if some voters have no pod.
+// pods - (voters - quorum). For example, three voters and a learner allow only one eviction, because each evicted
+// pod may be a voter's. minAvailable is at least a quorum, even if some voters have no pod.
 //
 // It returns nil for a single voter, because a PDB would block the drain of its node forever.
 func PodDisruptionBudget(in Input) *policyv1.PodDisruptionBudget {

@@ -151,6 +151,7 @@ func ReadCertificates(authorities, certificates *corev1.Secret) pki.State {
 		}
 	}
 	if certificates != nil {
+		// The time parses only while a user's CA is trusted. Otherwise Trust stays zero.
 		if state.Trust.Since.UnmarshalText(certificates.Data[TrustedSinceKey]) == nil {
 			state.Trust.Bundle = certificates.Data[pki.FileCABundle]
 		}

@@ -50,6 +50,8 @@ func Decide(report Report, pods []Pod) []string {
 	var stillExcluded, newlySilent, unready []string
 	for _, pod := range pods {
 		contact := report.Members[pod.Name]
+		// A contact may be neither heard nor silent, such as without a leader. The pod then stays in or out, as
+		// it is.
 		staysExcluded := pod.Excluded && contact != admin.ContactHeard
 		switch {
 		case pod.Terminating:

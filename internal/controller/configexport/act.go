@@ -21,6 +21,7 @@ import (
 // until the next reconcile.
 func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason string, wait time.Duration, _ error) {
 	for i, o := range g.members {
+		// An export that no longer takes part in rollouts says so to its channel first.
 		if next[i].rollout.leave {
 			r.readers.leave(ctx, o.key())
 		}
@@ -61,8 +62,9 @@ func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 	return reason, wait, errors.Join(failures, err)
 }
 
-// saveOldContents saves the old content of each member that may need it for a rollback. If a save fails, no
-// member's content changes.
+// saveOldContents saves the content that a member had before an edit or a takeover, because no release can bring
+// it back in a rollback. A conflict is returned, so that the reconcile is repeated. After any other failure, no
+// member's content changes, and each reports the error.
 func (r *reconciler) saveOldContents(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
 		err := r.savePrevious(ctx, o, &next[i].delivery)

@@ -47,11 +47,12 @@ func (r *reconciler) cleanUp(ctx context.Context, g *group, o *observed, d *roll
 	return errors.Join(keepErr, removeErr, r.endKeptPods(ctx, o, d))
 }
 
-// followPlan deletes stuck pods, and creates or scales the trials, if the group has a plan. requeueSoon is set
-// if the next reconcile already has work to do.
+// followPlan deletes the pods that block an update, and creates or scales the trials. It leaves the trials alone
+// if the plan is outdated (see sendVerdicts). requeueSoon is set if the next reconcile already has work to do.
 func (r *reconciler) followPlan(
 	ctx context.Context, g *group, next []decision, outdated bool,
 ) (requeueSoon bool, _ error) {
+	// All members that follow the rollout have the same plan, and the first of them owns the trials.
 	first := slices.IndexFunc(next, func(d decision) bool { return d.rollout.mode == rolloutOn })
 	if first < 0 {
 		return false, nil
@@ -61,6 +62,7 @@ func (r *reconciler) followPlan(
 	if !d.leave && !outdated {
 		r.link(owner).reader.trialErrors = r.runTrials(ctx, g, &d.plan)
 	}
+	// A new phase, or a new try of the trials, is only recorded at first. The next decision acts on it.
 	before, after := owner.recordedRollout(), d.memberPlan.Memory
 	return outdated || after.Phase != before.Phase || after.Retries != before.Retries, err
 }
@@ -80,6 +82,7 @@ func (r *reconciler) recordPhaseEvent(o *observed, before, after *v1.ExportRollo
 // also retries a failed report. outdated is set if the channel's reply is no longer the one that the plan used.
 func (l *storeLink) sendVerdict(ctx context.Context, o *observed, d *rolloutDecision) (outdated bool) {
 	l.reader.remember(d.memberPlan.Verdict, o.now.Add(d.wait))
+	// The reconcile began by sending a verdict, to get the channel's reply. Don't send the same one twice.
 	if d.memberPlan.Verdict == o.rollout.sent {
 		return false
 	}
@@ -132,8 +135,9 @@ func (r *reconciler) runTrials(ctx context.Context, g *group, plan *trial.Plan) 
 	return trialErrors
 }
 
-// runTrial creates the ReplicaSet, then the copies that it owns, and only then its pods.
-// A pod with an optional reference would otherwise start without the candidate.
+// runTrial creates a trial's ReplicaSet with no replicas, then the ConfigMaps and Secrets with its copies of the
+// candidate, and then scales it. The ReplicaSet comes first because it owns the copies. The pods come last,
+// because a pod with an optional reference wouldn't wait for its copy.
 func (r *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, name string) error {
 	active, wanted := g.active(), plan.Trials[name]
 	owner := active[0]

@@ -116,6 +116,7 @@ func render(ctx context.Context, s *configsync.Store, o store.RenderOptions) (*s
 	if err != nil {
 		return nil, err
 	}
+	// Keys holds a count of keys for each layer: the base, and each overlay.
 	if len(rendered.Keys) != 1+len(o.Overlays.Prefixes()) {
 		return nil, errors.New("the reply lacks the header Conclave-Keys")
 	}
@@ -218,7 +219,8 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	if err != nil {
 		return content{}, err
 	}
-	// Check the channel again. Once it has left a release, unapproved content can take that release's name.
+	// The read named the release, not the channel. If the channel has left that release meanwhile, someone may
+	// have re-created it with unapproved content. So check that the channel still serves it.
 	if current, err := releaseOf(ctx, s, source); err != nil || current != release {
 		return content{}, cmp.Or[error](err,
 			configsync.Reasonf(v1.ReasonSyncing, "Channel %s moved during the read. The operator reads it again.",

@@ -134,7 +134,9 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	reason, wait, err := r.sync(ctx, g)
 	// An idle group replaces its polling with a cheaper check; see idle.go.
 	switch {
-	case r.idle && d.WroteStatus(): // The next decision starts from that status, and may differ.
+	case r.idle && d.WroteStatus():
+		// The next decision starts from the status that was just written, and may differ. So reconcile once more
+		// before going idle.
 		d.Enqueue(key, d.Period/10)
 	case r.idle:
 		c.idleGroup(r, g, wait)
@@ -185,6 +187,8 @@ func (r *reconciler) sync(ctx context.Context, g *group) (reason string, wait ti
 		r.warnOfWithdrawal(ctx, g, next)
 		err = errors.Join(err, r.updateOwners(ctx, g, next))
 	}
+	// act returns settleTime or less if it has left work for the next reconcile. The second test rules out a
+	// polling period that is just as short.
 	requeuesSoon := wait <= settleTime && wait < g.members[0].period
 	r.idle = err == nil && reason == v1.ReasonSynced && !requeuesSoon && canIdle(g, next)
 	return reason, wait, err

@@ -44,6 +44,7 @@ func decide(g *group) []decision {
 		d.status.Unused = o.isUnused()
 		all = append(all, decision{delivery: d, rollout: rollout})
 	}
+	// Some member's content changes in this reconcile, so its restarts are due only in the next one.
 	if slices.ContainsFunc(all, func(d decision) bool { return d.rollout.mode == rolloutOn && d.delivery.changed }) {
 		deferRestarts(g, all)
 	}
@@ -67,12 +68,15 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 	case rolloutOff:
 		return contentChoice{readResult: o.stable, restartGap: o.period}
 	case rolloutFrozen:
+		// A choice with a failure leaves the object unchanged. Report this member's failed read, or else the one
+		// that holds up the group.
 		return contentChoice{readResult: readResult{failure: cmp.Or(o.readFailure(), g.unreadMember().readFailure())}}
 	}
 	// There is no restartGap, because a rollback must not wait.
 	c := contentChoice{readResult: o.stable, hold: g.holdOf(o)}
+	// With spec.copyOf, o.stable is the object's own old content until a release has the original's keys.
 	if o.stable.old {
-		c.hold = holdContent // No release has this content, so a withdrawal needs the export's copy of it.
+		c.hold = holdContent // No release can bring that content back, so it must be saved for a rollback.
 	}
 	if rollout.plan.Share && rollout.memberPlan.Changed {
 		c.readResult = o.candidateOf(&rollout.memberPlan.Memory)
@@ -81,11 +85,12 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 	if c.hold == holdContent {
 		c.readResult = o.oldContent()
 	}
-	c.noRestart = !o.stable.old && o.leavesPodsAlone(c.hold)
+	c.noRestart = !o.stable.old && o.podsAreUntouched(c.hold)
 	return c
 }
 
-// deferRestarts keeps a group's restarts pending, so that one restart follows the changes of all its objects.
+// deferRestarts postpones all of a group's restarts to the next reconcile. A workload that uses several of the
+// group's objects then restarts once, after all of them have changed.
 func deferRestarts(g *group, all []decision) {
 	for i, o := range g.members {
 		if d := &all[i].delivery; len(d.restart) > 0 {
@@ -150,7 +155,9 @@ func (o *observed) rolloutBlocker() rolloutBlocker {
 	return notBlocked
 }
 
-// readFailure returns the failure of a read that isn't the content's fault, or the zero value.
+// readFailure returns why the stable content or the candidate couldn't be read, or the zero value. Content that
+// doesn't render, is empty or is too large doesn't count: the store has answered, and the rollout can judge that
+// content.
 func (o *observed) readFailure() configsync.ConditionReason {
 	for _, failure := range []configsync.ConditionReason{o.stable.failure, o.rollout.candidate.failure} {
 		switch failure.Reason {
@@ -215,6 +222,7 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	case readFailed:
 		d = rolloutDecision{mode: rolloutFrozen, leave: !g.shouldReport(o)}
 	case notBlocked:
+		// The group decides together, so this member stays frozen while another member's content is unknown.
 		d = rolloutDecision{mode: rolloutFrozen, leave: !g.shouldReport(o)}
 		if g.unreadMember() == nil {
 			d.mode = rolloutOn
@@ -233,14 +241,14 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 
 // rolloutWait returns how soon spec.rollout needs another reconcile.
 func (o *observed) rolloutWait(d *rolloutDecision) time.Duration {
-	soon, advice := o.period/5, o.rollout.reply.Channel
+	soon, policy := o.period/5, o.rollout.reply.Channel
 	switch {
 	case d.mode == rolloutOff && len(d.remove) == 0 && len(o.rollout.keptPods) == 0:
 		return never
 	case d.mode != rolloutOn || d.plan.Busy:
 		return soon
-	case advice.Silence > 0:
-		return min(o.period, advice.Silence/4) // Report well within the leader's silence timeout.
+	case policy.Silence > 0:
+		return min(o.period, policy.Silence/4) // Report well within the leader's silence timeout.
 	}
 	return o.period
 }

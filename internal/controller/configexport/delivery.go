@@ -55,8 +55,9 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 	}
 	o.recordSources(status, chosen.readResult, digest)
 	if o.podsMayRunCandidate() && o.objectDiffers(content.files) {
-		// The operator may have died after it wrote a candidate that is now withdrawn.
-		// Pods may have started with it, so leaving it counts as a change.
+		// The object is written before the status. If the operator died in between, the object has a candidate
+		// that status.Digest doesn't show, and pods may have started with it. Take the digest from the object,
+		// so that a return to the stable content counts as a change, and restarts those pods.
 		status.Digest = o.digest(filesOf(o.object))
 	}
 	d.changed = status.Digest != digest
@@ -68,7 +69,9 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 	if chosen.noRestart {
 		needs.restart = nil
 	}
-	if chosen.hold != holdRestarts { // A label would claim that the pods run the object's content.
+	// A workload's label records the content that its pods run. Under holdRestarts, the object has new content
+	// that the pods haven't read, so the label would be wrong.
+	if chosen.hold != holdRestarts {
 		d.label = needs.label
 	}
 	if status.RestartedTime != nil {
@@ -86,7 +89,7 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 	default:
 		status.PendingRestarts = nil
 		d.restart = needs.restart
-		d.ready = cmp.Or(o.immutableProblem(), needs.problem, o.oldTargetProblem(), o.sourceState(chosen.readResult))
+		d.ready = cmp.Or(o.immutableProblem(), needs.problem, o.oldTargetProblem(), o.deliveredCondition(chosen.readResult))
 	}
 	return d
 }
@@ -104,9 +107,9 @@ func (o *observed) recordSources(status *v1.ConfigExportStatus, r readResult, di
 	}
 }
 
-// sourceState returns the Ready condition for delivered content. If the object keeps old content, it reports any
-// problem with the stable content that should replace it.
-func (o *observed) sourceState(r readResult) configsync.ConditionReason {
+// deliveredCondition returns the Ready condition for delivered content. If the object keeps old content, it
+// reports any problem with the stable content that should replace it.
+func (o *observed) deliveredCondition(r readResult) configsync.ConditionReason {
 	if !r.old {
 		return o.syncedCondition(r.content)
 	}
@@ -114,16 +117,19 @@ func (o *observed) sourceState(r readResult) configsync.ConditionReason {
 		configsync.Reasonf(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
 }
 
-// keepObject returns a delivery that changes no content. The policy Retain still takes effect, so that users can
-// remove an export without a working store.
+// keepObject returns a delivery that changes no content, and reports condition as the cause. Under the retention
+// policy Retain, it still removes the export's owner reference, so that users can delete an export and keep its
+// object even without a working store.
 func keepObject(o *observed, condition configsync.ConditionReason) delivery {
 	status := *o.export.Status.DeepCopy()
 	switch {
 	case condition.Reason == v1.ReasonSyncPaused && (o.owns(o.object) || (o.mayWrite(o.object) && status.Digest != "")):
-		// Pods may start on manual changes, so undoing those must restart them.
+		// Users may edit the object during a pause, and pods may start with those edits. Record the object's
+		// real digest, so that overwriting the edits later counts as a change, and restarts the pods.
 		status.Digest = o.digest(filesOf(o.object))
 	case condition.Reason == v1.ReasonSensitiveKeys && o.object == nil:
-		// The digests could confirm a guess of the deleted ConfigMap's values.
+		// The keys have become sensitive, and the ConfigMap is deleted. Its unkeyed digests would still let
+		// anyone who reads the status confirm a guess of the values.
 		status.Digest, status.PreviousDigest = "", ""
 		status.Untried = nil
 	case condition.Reason == v1.ReasonSensitiveKeys && status.Untried != nil:
@@ -142,7 +148,8 @@ func keepObject(o *observed, condition configsync.ConditionReason) delivery {
 
 // recordChange updates a status for new content, and marks the workloads' restarts as pending.
 func recordChange(o *observed, status *v1.ConfigExportStatus, c content, digest string) {
-	// No pod has read an object that never existed.
+	// The first delivery needs no restart, unless it overwrites an existing object with other content, which
+	// pods may have read.
 	if status.Digest != "" || o.objectDiffers(c.files) {
 		status.PendingRestarts = slices.Clone(o.export.Spec.Restart)
 	}
@@ -170,6 +177,7 @@ func (o *observed) deliveryBlocker(chosen readResult) configsync.ConditionReason
 	case o.isImmutable() && o.objectDiffers(chosen.content.files):
 		return o.immutableProblem()
 	case chosen.old:
+		// The object has held this content before, so it needs no check.
 		return configsync.ConditionReason{}
 	}
 	return o.contentProblem(chosen)

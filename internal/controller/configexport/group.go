@@ -51,9 +51,10 @@ func (g *group) shouldReport(o *observed) bool {
 	return trial.ShouldReport(g.workloads, int(o.level)) || g.copyAwaitsManualUpdate()
 }
 
-// copyAwaitsManualUpdate reports whether an export with spec.copyOf has a workload that is paused, or has
-// OnDelete or a partition. The group then keeps reporting, so that the leader holds back a change that no pod
-// can try. It also stays Ready, or Helm would fail the upgrade that pauses the workload.
+// copyAwaitsManualUpdate reports whether an export with spec.copyOf has a workload that doesn't replace its pods
+// by itself: it is paused, or has OnDelete or a partition. No pod of that workload can try a change. The group
+// still reports to its channel, so that the store's leader holds the change back. It also stays Ready, or Helm
+// would fail the upgrade that pauses the workload.
 func (g *group) copyAwaitsManualUpdate() bool {
 	isManual := func(w *trial.Workload) bool { return w.Replicas > 0 && w.NoVerdict != "" }
 	return slices.ContainsFunc(g.members, func(o *observed) bool {

@@ -50,10 +50,12 @@ func canIdle(g *group, next []decision) bool {
 // canIdle reports whether one export is synced, and has nothing in progress.
 func (o *observed) canIdle(d *decision) bool {
 	for _, w := range o.workloads {
-		if w.lacksPods() {
+		if w.hasMissingOrOutdatedPods() {
 			return false
 		}
 	}
+	// Trial (canary) pods, a failed pod that is kept for its log, and content that awaits a trial all need
+	// polling.
 	hasTrial := len(o.rollout.trialSets)+len(o.rollout.keptPods) > 0 || o.export.Status.Untried != nil
 	if d.delivery.ready.Reason != v1.ReasonSynced || hasTrial {
 		return false
@@ -61,9 +63,9 @@ func (o *observed) canIdle(d *decision) bool {
 	if o.export.Spec.Rollout == nil {
 		return true
 	}
-	// An idle export repeats its verdict without looking at the pods. That is safe only for accepting the stable
-	// release, which can't advance a rollout. After a scale-up, a repeated "no replicas" would let a rollout
-	// complete although no pod has tried it.
+	// An idle export repeats its verdict without looking at the pods, so that verdict must be unable to advance
+	// a rollout. Accepting the stable release is safe. "No replicas" isn't: repeated after a scale-up, it would
+	// let a rollout complete although no pod has tried it.
 	acceptsStable := d.rollout.memberPlan.Verdict.State == store.ReaderAccepted && !o.rollout.reply.Candidate
 	isIdle := !d.rollout.plan.Busy && d.rollout.plan.Reason == ""
 	return d.rollout.mode == rolloutOn && acceptsStable && isIdle &&
@@ -137,6 +139,7 @@ func (member *idleExport) storeUnchanged(ctx context.Context, d *configsync.Driv
 		o.rollout.reply = *reply
 		member.reader.remember(member.verdict, time.Now().Add(d.Period))
 	}
+	// "" selects the content that the spec names, as in a full reconcile.
 	o.stable = l.readRelease(ctx, o, "")
 	o.sensitive = l.sensitive.Prefixes()
 	return o.storeFingerprint() == member.fingerprint
@@ -161,8 +164,9 @@ func (c *controller) hasGroup(ctx context.Context, d *configsync.Driver, export 
 	return err == nil && slices.Equal(current, names)
 }
 
-// recordCacheLag records whether the cache has missed an edit of an export. live is empty if the export is gone.
-// Once the cache catches up, its event causes another reconcile.
+// recordCacheLag records whether the cache has missed an edit of an export. Groups are computed from the cache,
+// and an edit can change them, so the cache isn't trusted while it lags. Once it catches up, its event causes
+// another reconcile, which clears the record. live is empty if the export is gone.
 func (c *controller) recordCacheLag(
 	ctx context.Context, cache client.Reader, key client.ObjectKey, live *v1.ConfigExport,
 ) {

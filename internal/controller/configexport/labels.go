@@ -46,7 +46,8 @@ func inheritedLabels(from ...client.Object) labels.Set {
 }
 
 // objectLabels returns the labels for a write of the export's ConfigMap or Secret, given its current labels.
-// Inherited values replace current ones only if there is an original, the ConfigMap of spec.copyOf.
+// With spec.copyOf, that object mirrors a user's ConfigMap (the original), so inherited values replace current
+// ones. Otherwise they only fill gaps.
 func (o *observed) objectLabels(current labels.Set) labels.Set {
 	inherited := inheritedLabels(o.export, o.original)
 	if !o.export.Spec.Retention.OwnedByWorkloads {

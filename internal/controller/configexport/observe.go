@@ -28,6 +28,7 @@ func (r *reconciler) openStore(ctx context.Context, o *observed) source {
 	spec := &o.export.Spec
 	var watched []string
 	readsLiveKeys := spec.Source.Release == "" && spec.Source.Channel == ""
+	// With spec.copyOf, the first content (the seed) comes from the live keys, even if the export has a channel.
 	mayNeedSeed := spec.CopyOf != "" && o.export.Status.Digest == ""
 	if !o.paused() && (readsLiveKeys || mayNeedSeed) {
 		watched = layersOf(&spec.Source)
@@ -83,9 +84,10 @@ func (r *reconciler) observe(ctx context.Context, g *group) error {
 	return nil
 }
 
-// readContents reads each member's stable content. For active members, it also reads the candidate. Without a
-// candidate, it reads the live keys while a failed trial pod is kept for its log, because reverting the keys
-// deletes that pod.
+// readContents reads each member's stable content, and each active member's candidate.
+//
+// After a failed trial, one pod is kept for its log until the user reverts the change. A revert shows only in
+// the store's live keys, so it reads those while there is such a pod and no candidate.
 func (r *reconciler) readContents(ctx context.Context, g *group) {
 	active, release := g.active(), g.offeredRelease()
 	for _, o := range g.members {
@@ -257,8 +259,8 @@ func (l *storeLink) readStable(ctx context.Context, o *observed) readResult {
 		return readResult{failure: explainReadError(o.storeErr, source, l.sensitive.Any())}
 	}
 	stable := l.readRelease(ctx, o, "")
-	// After an undo, content may lack a file or an overlay. Checking for one costs a request, so do that only if
-	// something is missing.
+	// Content that has lost a file or an overlay is normally refused, but an undo of a rollout may rightly
+	// remove one. Asking the channel about an undo costs a request, so do that only if something is missing.
 	if source.Channel != "" && stable.failure.Reason == "" && o.missingSource(stable).Reason != "" {
 		stable.undone = l.source.lastRollout(ctx).State == store.RolloutUndone
 	}

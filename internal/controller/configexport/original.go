@@ -52,7 +52,7 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 	}
 	o.original = original
 	// stableIsBehind must know whether an undo has made the release empty again.
-	if o.stable.isEmpty() && o.wasFilledLast() {
+	if o.stable.isEmpty() && o.wasEmptyBeforeLastChange() {
 		o.stable.undone = r.link(o).source.lastRollout(ctx).State == store.RolloutUndone
 	}
 
@@ -66,6 +66,8 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 			o.stable = o.oldContent()
 		}
 	}
+	// An empty candidate must not empty the copy just because the original is gone. digest(nil) is the digest of
+	// empty content.
 	isEmptyAlready := o.export.Status.Digest == o.digest(nil)
 	if hasCandidate && o.rollout.candidate.isEmpty() && !o.wantsEmptyCopy() && !isEmptyAlready {
 		o.rollout.candidate = o.stable // The rollout changes nothing for this export.
@@ -73,8 +75,9 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 	return nil
 }
 
-// needsOriginal reports whether the original must be read, because the copy may change. An idle export must not
-// read the original, because it would then poll it.
+// needsOriginal reports whether the original must be read, which is only the case if the copy may change. An
+// idle export polls each unwatched object that its last reconcile read, so a needless read would be repeated for
+// as long as it is idle.
 func (o *observed) needsOriginal(hasCandidate bool) bool {
 	if o.export.Spec.CopyOf == "" || o.paused() {
 		return false
@@ -86,20 +89,24 @@ func (o *observed) needsOriginal(hasCandidate bool) bool {
 // isEmpty reports whether the read succeeded, and found no keys.
 func (r readResult) isEmpty() bool { return r.failure.Reason == "" && len(r.content.files) == 0 }
 
-// needsSeed reports whether the export has no older content that its pods could stay on.
+// needsSeed reports whether the copy must be seeded, because it has no older content that its pods could stay
+// on. Either it doesn't exist, or it is left over from an earlier installation.
 func (g *group) needsSeed(o *observed) bool {
 	hasNoRelease := o.stable.failure.Reason == v1.ReasonSourceEmpty
 	if o.stable.failure.Reason != "" && !hasNoRelease {
 		return false
 	}
+	// An empty digest means that this export has never delivered anything.
 	isFirstUse := o.export.Status.Digest == "" && !g.podsPredateExport(o)
 	if o.object == nil {
-		// At a first use, any stable keys are those of an earlier installation.
+		// At a first use, any keys in the stable release are from an earlier installation, so they don't count.
+		// Later, a deleted copy is seeded only if neither that release nor saved content can restore it.
 		return isFirstUse || (o.stableIsBehind() && !o.hasSavedPrevious())
 	}
 	// A copy outlives the removal of its export or its original, and may be months old when it is used again.
 	isLeftover := isFirstUse && o.rollout.podsListed && o.hasWritten(o.object)
-	// The channel may have released the original's keys before this reconcile.
+	// A leftover is seeded if the stable release has no keys for it. But the channel may have released the
+	// original's keys just before this reconcile, and that race must not change the result.
 	stable := o.stable.content.files
 	isOutdated := o.objectDiffers(stable) && maps.Equal(stable, filesOf(o.original))
 	return isLeftover && (hasNoRelease || o.stable.isEmpty() || isOutdated)
@@ -118,6 +125,7 @@ func (g *group) podsPredateExport(o *observed) bool {
 // copy then keeps its content.
 func (o *observed) stableIsBehind() bool {
 	status, stable := &o.export.Status, o.stable.content.files
+	// isUnreleased is set if no release is known to have had the copy's content.
 	isUnreleased := status.AwaitsRelease || o.hasNewSource()
 	switch {
 	case o.stable.failure.Reason != "":
@@ -125,19 +133,24 @@ func (o *observed) stableIsBehind() bool {
 	case o.object != nil && !o.objectDiffers(stable):
 		return false
 	case len(stable) > 0:
+		// The release has other keys than the copy. After a seed, they count as older until they equal the
+		// original's.
 		return (status.AwaitsRelease || o.hasUnrecordedSeed()) && !maps.Equal(stable, filesOf(o.original))
 	case o.wantsEmptyCopy():
 		return false
 	}
-	// If a rollout filled an empty copy, its withdrawal or undo must empty the copy again.
-	// Any other empty release may be a candidate that observeOriginal skipped, and that no pod has tried.
-	isReverted := o.wasFilledLast() && (o.podsMayRunCandidate() || o.stable.undone)
+	// The release is empty, but the copy shouldn't be. observeOriginal skips such a candidate, so no pod may
+	// have tried it, and it normally counts as behind. The exception is a copy that was empty before: if a
+	// rollout filled it, the withdrawal or undo of that rollout must empty it again.
+	isReverted := o.wasEmptyBeforeLastChange() && (o.podsMayRunCandidate() || o.stable.undone)
 	staysEmpty := status.Digest == o.digest(nil) || isReverted
 	return isUnreleased || o.original == nil || !staysEmpty
 }
 
-// wasFilledLast reports whether the object was empty before its last change.
-func (o *observed) wasFilledLast() bool { return o.export.Status.PreviousDigest == o.digest(nil) }
+// wasEmptyBeforeLastChange reports whether the object was empty before its last change.
+func (o *observed) wasEmptyBeforeLastChange() bool {
+	return o.export.Status.PreviousDigest == o.digest(nil)
+}
 
 // hasUnrecordedSeed reports whether the export has created its object, and then failed to write its status.
 func (o *observed) hasUnrecordedSeed() bool {
@@ -147,7 +160,8 @@ func (o *observed) hasUnrecordedSeed() bool {
 	return !o.export.CreationTimestamp.After(o.object.GetCreationTimestamp().Time)
 }
 
-// wantsEmptyCopy reports whether pods that used the original would start without any of its keys.
+// wantsEmptyCopy reports whether an empty copy is correct, because pods that used the original would also start
+// without any keys. Either the original is empty, or it is missing and all references to the copy are optional.
 func (o *observed) wantsEmptyCopy() bool {
 	if o.original != nil {
 		return len(filesOf(o.original)) == 0
@@ -190,7 +204,8 @@ func (o *observed) recordCopyState(d *delivery) {
 	case released:
 	case unseeded:
 		if o.object == nil && len(o.stable.content.files) > 0 && len(d.status.PendingRestarts) == 0 {
-			// A pod with an optional reference hasn't waited for the object.
+			// A pod with a required reference waits for the copy to exist. A pod with an optional reference may
+			// have started without it, and so needs a restart.
 			d.status.PendingRestarts = o.workloadsThat(trial.UsesOptionally)
 		}
 		if d.ready.Reason == v1.ReasonSynced { // The next reconcile looks at the channel and the pods.
@@ -199,7 +214,8 @@ func (o *observed) recordCopyState(d *delivery) {
 		}
 	case awaitingRelease:
 		if d.status.Untried != nil {
-			d.status.Untried.Digest = "" // o.stable isn't the stable release.
+			// This field should hold the stable release's digest, but o.stable is the copy's own content now.
+			d.status.Untried.Digest = ""
 		}
 		if d.ready.Reason == v1.ReasonSynced {
 			d.ready.Message = o.awaitingMessage()

@@ -78,7 +78,9 @@ func (o *observed) withOwners(object client.Object) client.Object {
 	switch {
 	case o.owns(object):
 		o.annotateOwner(object)
-	case hasAdoptLabel: // Without the annotation, removing the adopt label revokes the export's access.
+	case hasAdoptLabel:
+		// The user has lent the object to the export with this label, and removing the label must revoke that.
+		// With the annotation, the object would then look restored, and stay writable.
 		delete(object.GetAnnotations(), ownerAnnotation)
 	case o.isRestored(object):
 		o.takeControl(object)

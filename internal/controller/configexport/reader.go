@@ -116,12 +116,15 @@ func (r *reconciler) askChannel(ctx context.Context, g *group, o *observed, init
 	reply, err := l.source.report(store.WithSensitive(ctx, &l.sensitive), o.rollout.sent)
 	switch {
 	case errors.Is(err, store.CodeNotFound) || errors.Is(err, store.CodeRenderConflict):
-		// The leader never offers a candidate that doesn't render, so the error is about the stable release.
-		// Without the channel's policy, no pod times out.
+		// The leader never offers a candidate that doesn't render, so the error is about the stable release,
+		// whose read will report it. But the error carries no policy, and a timeout of zero would fail every
+		// starting pod.
 		o.rollout.reply.Channel.Timeout = never
 	case err != nil:
 		o.storeErr = err
 	case reply.Channel.Uncounted:
+		// The channel ignores this export's verdicts. Keep asking, as a leaving reader, to notice if that
+		// changes.
 		o.rollout.uncounted = true
 		l.reader.remember(l.reader.leavingVerdict(), o.now.Add(o.period))
 	case reply.Channel.Level < rolloutLevel:

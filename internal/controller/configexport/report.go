@@ -80,7 +80,7 @@ func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
 	for _, name := range o.export.Spec.Restart {
 		w := o.workloads[name]
 		_, template := w.selectorAndTemplate()
-		if w.lacksPods() && stamp.Exists(o.export, template) {
+		if w.hasMissingOrOutdatedPods() && stamp.Exists(o.export, template) {
 			return fmt.Sprintf("Warning: %s %s is not fully available after its restart. Run: kubectl -n %s rollout status %s/%[2]s",
 				name.Kind, name.Name, o.export.Namespace, strings.ToLower(name.Kind))
 		}
@@ -88,8 +88,9 @@ func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
 	return ""
 }
 
-// rolloutStatus returns the next status.rollout. With rolloutOff, the old value stays until the trials are gone.
-// It also stays if spec.rollout may resume, as after a pause, because the workloads may have a candidate.
+// rolloutStatus returns the next status.rollout. An export that doesn't follow rollouts now keeps the old value,
+// because it may resume, as after a pause, and must then know whether its workloads have a candidate. The value
+// is dropped once spec.rollout is removed or can't take effect, and its trial pods are gone.
 func (o *observed) rolloutStatus(
 	rollout *rolloutDecision, delivered configsync.ConditionReason,
 ) *v1.ExportRolloutStatus {
@@ -112,6 +113,8 @@ func (g *group) readyWithRollout(
 	hasReplicas := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
 	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.GivesVerdict() })
 	lacksVerdict := hasReplicas && !givesVerdict && !g.copyAwaitsManualUpdate()
+	// An export is unprotected if it has spec.rollout, but changes reach its pods untested: that field has no
+	// effect, or no running workload can give a verdict on a change, as when all are paused.
 	unprotected := rollout.noEffect != "" || (rollout.mode == rolloutOn && lacksVerdict)
 	switch {
 	case rollout.plan.Reason != "" && (synced || delivered.Reason == v1.ReasonSyncing):

@@ -56,7 +56,8 @@ func (o *observed) isBehind(w workload, status *v1.ConfigExportStatus) bool {
 	return labelDiffers || o.lostRestart(w)
 }
 
-// lostRestart reports whether a workload needs its restart annotation again while pods may run a candidate.
+// lostRestart reports whether another client has removed or reverted a workload's restart annotation, so that
+// the restart must be repeated. That matters only while pods may run a candidate.
 func (o *observed) lostRestart(w workload) bool {
 	if !o.podsMayRunCandidate() || w.object == nil || w.missing || w.err != nil {
 		return false
@@ -68,13 +69,14 @@ func (o *observed) lostRestart(w workload) bool {
 	if template == nil {
 		return false
 	}
-	// During the update, an undo must stay, because package trial rejects the candidate for it. During a
-	// rollback, an undo can restore the withdrawn candidate's annotation, so the restart is repeated.
+	// A dropped annotation is always set again. An undo depends on the direction. During the update to a
+	// candidate, it is the user's way to reject that candidate, so it must stay. During a rollback, it can bring
+	// back the withdrawn candidate's pod template, so the restart is repeated.
 	state := stamp.StateOf(o.export, w.object.GetAnnotations(), template)
 	record := o.export.Status.Rollout
-	isRunning := trial.IsOwn(record) || o.rollout.reply.Channel.Rollout == uint64(record.ID)
-	updates := record.Phase == v1.ExportUpdating && isRunning
-	rollingBack := record.Digest != o.export.Status.Digest && !updates
+	rolloutIsRunning := trial.IsOwn(record) || o.rollout.reply.Channel.Rollout == uint64(record.ID)
+	updating := record.Phase == v1.ExportUpdating && rolloutIsRunning
+	rollingBack := record.Digest != o.export.Status.Digest && !updating
 	return state == stamp.Dropped || (state == stamp.Undone && rollingBack)
 }
 

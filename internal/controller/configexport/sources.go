@@ -11,8 +11,9 @@ import (
 // An export's source consists of layers: a base prefix, and overlay prefixes whose keys override it. This file
 // detects content that has lost a layer or a file, which the export then refuses to deliver.
 
-// missingSource returns why the content is incomplete, or the zero value. Losing an
-// overlay must not start production on the base's values.
+// missingSource returns why the content is incomplete, or the zero value. An overlay that never had keys is
+// fine, but one that was emptied isn't: if prod/ is deleted by mistake, production must not restart on the
+// base's values.
 func (o *observed) missingSource(r readResult) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	if o.export.Spec.CopyOf != "" {

@@ -56,6 +56,7 @@ func (o *observed) digest(f files) string {
 		mac.Write([]byte(text))
 		return hex.EncodeToString(mac.Sum(nil))
 	}
+	// A keyed digest starts with an ID of its HMAC key, which shows whether a recorded digest used the same key.
 	keyID, recorded := keyed("key ID")[:keyIDLength], ""
 	if o.object != nil {
 		recorded = o.object.GetAnnotations()[v1.AnnotationDigest]

@@ -80,6 +80,7 @@ func (o *observed) describeContent(m *trial.Member, offered bool) {
 	m.Document = o.rollout.reply
 	m.Delivered = o.deliveredDigest()
 	m.Stable = o.wantedDigest()
+	// A failed trial pod is kept for its log until the change is reverted, which KeysAreStable signals.
 	if live := o.rollout.liveContent; live != nil && live.failure.Reason == "" {
 		m.KeysAreStable = maps.Equal(live.content.files, o.stable.content.files)
 	}

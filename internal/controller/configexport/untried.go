@@ -30,7 +30,8 @@ const (
 	holdRestarts
 )
 
-// unknownDigest stands for the old content under holdRestarts.
+// unknownDigest stands for the old content under holdRestarts, which no object has any more. It differs from
+// every real digest.
 const unknownDigest = "unknown"
 
 // sourceHash identifies the fields of the spec that choose the content. It must be the same in every version.
@@ -44,8 +45,9 @@ func (o *observed) sourceHash() string {
 // hasNewSource reports whether the export is new, or was edited since its last delivery.
 func (o *observed) hasNewSource() bool {
 	status := &o.export.Status
+	// The export has delivered nothing yet, or version 0.4.0, which recorded no hash, made the delivery.
 	if status.SourceHash == "" {
-		return status.Digest == "" // 0.4.0 recorded no hash.
+		return status.Digest == ""
 	}
 	return status.SourceHash != o.sourceHash()
 }
@@ -58,7 +60,8 @@ func (o *observed) wantedDigest() string {
 	return o.digest(o.stable.content.files)
 }
 
-// holdOf returns how an active member holds back its stable content.
+// holdOf returns how a member holds back its stable content. It first decides whether a hold is needed, and then
+// chooses its kind by where the old content still exists.
 func (g *group) holdOf(o *observed) holdKind {
 	untried, hasNewSource := o.export.Status.Untried, o.hasNewSource()
 	switch {
@@ -91,8 +94,8 @@ func (g *group) holdOf(o *observed) holdKind {
 	return noHold
 }
 
-// podsRunNewSource reports whether the workloads already have the content that the channel assigns to the new
-// source.
+// podsRunNewSource reports whether an edit changes nothing for the pods, because they already run the content
+// that the new source yields. If they have a rollout's candidate (its content under test), it compares that.
 func (o *observed) podsRunNewSource() bool {
 	if o.podsMayRunCandidate() {
 		return o.rollout.reply.Candidate && o.digest(o.rollout.candidate.content.files) == o.recordedRollout().Digest
@@ -127,8 +130,9 @@ func (g *group) anyWorkloadOf(o *observed, match func(*trial.Workload) bool) boo
 	})
 }
 
-// holdHasEnded reports whether the content in status.untried has passed its update, was replaced, or has no pods
-// to harm.
+// holdHasEnded reports whether the content in status.untried needs no more holding back. That is so if the
+// channel has replaced it, if no workload has replicas and no trial has rejected it, or if the workloads got it
+// and have passed their update.
 func (g *group) holdHasEnded(o *observed) bool {
 	attempt := o.recordedRollout().OwnTrial
 	wasRejected := attempt != nil && attempt.Failure != ""
@@ -137,8 +141,8 @@ func (g *group) holdHasEnded(o *observed) bool {
 	return o.channelHasMoved() || (!hasReplicas && !wasRejected) || (isWritten && g.updateHasPassed())
 }
 
-// channelHasMoved reports whether the same source has different stable content now, after a rollout, a
-// promotion, an undo or a restore. Each of these takes effect at once.
+// channelHasMoved reports whether the channel's stable content has changed since the hold began, by a rollout, a
+// promotion, an undo or a restore. Exports deliver the result of these at once, so it ends the hold.
 func (o *observed) channelHasMoved() bool {
 	before, current := o.export.Status.Untried.Digest, o.wantedDigest()
 	if !isDigest(before) || !isDigest(current) {
@@ -155,7 +159,9 @@ func (g *group) updateHasPassed() (passed bool) {
 		record := o.recordedRollout()
 		switch {
 		case !trial.IsShared(&record):
+			// This member's workloads aren't being updated.
 		case record.Digest != o.wantedDigest():
+			// The update is to other content than the held one.
 			return false
 		case trial.IsOwn(&record):
 			passed = passed || record.OwnTrial.Passed
@@ -201,14 +207,16 @@ func (g *group) podsPredateObject(o *observed) bool {
 	})
 }
 
-// leavesPodsAlone reports whether a member's pods still run the content from before its hold. They then need no
+// podsAreUntouched reports whether a member's pods still run the content from before its hold. They then need no
 // restart, whatever their workloads' labels say.
-func (o *observed) leavesPodsAlone(hold holdKind) bool {
+func (o *observed) podsAreUntouched(hold holdKind) bool {
 	status := &o.export.Status
 	switch hold {
 	case holdContent:
 		return !o.podsMayRunCandidate() && len(status.PendingRestarts) == 0
 	case holdRestarts:
+		// SharedTime is when the update to the new content began. The pods are untouched until a restart follows
+		// it.
 		return !o.podsMayRunCandidate() || status.RestartedTime == nil ||
 			status.RestartedTime.Before(status.Rollout.SharedTime)
 	}
@@ -226,8 +234,10 @@ func (o *observed) describeHold(m *trial.Member, hold holdKind) {
 		m.Stable = unknownDigest
 	}
 	m.KeysAreStable = false
+	// A trial begins only once the stable content counts as delivered. Untouched pods run the old content, even
+	// if no label or digest says so.
 	gotCandidate := o.podsMayRunCandidate() && m.Delivered != ""
-	if o.leavesPodsAlone(hold) && !gotCandidate {
+	if o.podsAreUntouched(hold) && !gotCandidate {
 		m.Delivered = m.Stable
 	}
 }

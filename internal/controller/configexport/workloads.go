@@ -71,8 +71,9 @@ func (w workload) selectorAndTemplate() (*metav1.LabelSelector, *corev1.PodTempl
 	return nil, nil
 }
 
-// lacksPods reports whether a workload's controller has seen its spec, and says that pods are missing or outdated.
-func (w workload) lacksPods() bool {
+// hasMissingOrOutdatedPods reports whether a workload's status shows unavailable pods or, for a Deployment, pods
+// of an old template. It is false until the workload's controller has seen the current spec.
+func (w workload) hasMissingOrOutdatedPods() bool {
 	switch o := w.object.(type) {
 	case *appsv1.Deployment:
 		missing := o.Status.AvailableReplicas < ptr.Deref(o.Spec.Replicas, 1)
@@ -111,7 +112,9 @@ func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExp
 	return all
 }
 
-// findStalePod returns a pod of an unlabeled workload that has run since before the export's last restart, or "".
+// findStalePod returns a pod of an unlabeled workload that has run since before the export's last restart, or
+// "". A workload without the export's digest label joined spec.restart after that restart, so such a pod may run
+// old content.
 func (w workload) findStalePod(ctx context.Context, live client.Reader, export *v1.ConfigExport) (string, error) {
 	labels, _ := w.selectorAndTemplate()
 	restarted := export.Status.RestartedTime

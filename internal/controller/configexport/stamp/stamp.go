@@ -17,9 +17,9 @@ func Key(export *v1.ConfigExport) string {
 	return v1.AnnotationExportPrefix + export.Name
 }
 
-// Value returns the annotation's value for the change that a status describes. It includes the count of changes,
-// because a pod may have started between a change and its reversal. The UID makes the values of a re-created
-// export differ from earlier ones.
+// Value returns the annotation's value for the change that a status describes. If content changes from A to B
+// and back before any restart, a pod may have started with B, although the digest is A's again. So the value
+// includes the count of changes. The UID makes the values of a re-created export differ from earlier ones.
 func Value(export *v1.ConfigExport, status *v1.ConfigExportStatus) string {
 	return fmt.Sprintf("%d%s%.8s", status.Changes, contentPart(status), export.UID)
 }
@@ -43,8 +43,9 @@ const (
 	Undone
 )
 
-// StateOf returns the State of a workload's restart, from its own annotations and its template's. kubectl
-// rollout undo reverts both, and an apply never restores an older value.
+// StateOf returns the State of a workload's restart. A restart of a Deployment sets the annotation both on the
+// Deployment itself (annotations) and on its template. kubectl rollout undo reverts both. An apply can drop the
+// template's annotation, but never restores an older value.
 func StateOf(export *v1.ConfigExport, annotations map[string]string, template *corev1.PodTemplateSpec) State {
 	content := contentPart(&export.Status)
 	switch {

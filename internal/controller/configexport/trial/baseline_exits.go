@@ -26,9 +26,9 @@ const (
 // exit a habit.
 type baselineExits []v1.ExportHabit
 
-// baselineExitsOf returns the exits of p that qualify as baseline exits: the pod was ready before or after them.
-// A crash after which the container has been down for grace doesn't qualify through the earlier readiness,
-// because it may be the start of an outage.
+// baselineExitsOf returns the exits of p that qualify as baseline exits, because the pod was ready before or
+// after them. But an outage also begins with the crash of a ready pod. So once a crashed container has been down
+// for grace, its earlier readiness no longer counts. With a grace of 0, the container must run again.
 func baselineExitsOf(w *Workload, p *Pod, now time.Time, grace time.Duration) (found baselineExits) {
 	for i := range p.Exits {
 		e := &p.Exits[i]
@@ -107,6 +107,8 @@ func (b baselineExits) cover(p *Pod, e *Exit) bool {
 		return false
 	}
 	return slices.ContainsFunc(b, func(baseline v1.ExportHabit) bool {
+		// An exit that doesn't recur is excused only as often as it was seen. One crash at startup on the stable
+		// content doesn't excuse two on the candidate.
 		countIsCovered := baseline.Recurs || e.Count <= min(baseline.Exits, maxIgnoredExits)
 		runSeconds := int64(e.runTime().Seconds())
 		if baseline.Recurs && e.Code == 0 {
@@ -138,6 +140,7 @@ func (b baselineExits) explainUnready(p *Pod) bool {
 	if last == nil {
 		return false
 	}
+	// If the pod turned unready well after the restart, it was ready in between, so the exit isn't the cause.
 	wasReadyAgain := p.WasReady && !last.Down && p.Since.Sub(p.Started) > reportLag
 	otherIsUnready := slices.ContainsFunc(p.Unready, func(container string) bool { return container != last.Container })
 	return b.cover(p, last) && p.wasReadyUntil(last) && !wasReadyAgain && !otherIsUnready
@@ -151,6 +154,7 @@ func (b baselineExits) hasContainer(container string) bool {
 // because a pod's status has only each container's last exit, which an outage overwrites. If all pods of a
 // workload are steady, it drops the entries that those pods neither show nor may still show.
 func (d *decider) refreshBaselineExits() {
+	// d.stable is nil while the workloads don't have the stable content.
 	if d.stable == nil {
 		return
 	}
@@ -192,10 +196,12 @@ func mayStillRecur(baseline *v1.ExportHabit, pods []*Pod, now time.Time) bool {
 	return baseline.Recurs && !slices.ContainsFunc(pods, func(p *Pod) bool { return now.Sub(p.Started) > longestRun })
 }
 
-// learnExitsInRescue takes baseline exits from pods on the candidate during a rescue, when no pod works on the
-// stable content, and so none can show them. It accepts a crash at startup and an exit with code 0. It accepts a
-// later crash only after a rollback to the stable content has failed too: a pod that works between its crashes
-// is then the better choice.
+// learnExitsInRescue records baseline exits during a rescue, in which the candidate goes to a workload that
+// fails on the stable content. No working pod can show the usual exits then, so it takes them from pods on the
+// candidate.
+//
+// It accepts a crash at startup and an exit with code 0. It accepts a later crash only after a rescue was rolled
+// back, and the stable content still fails: a pod that works between its crashes is then the better choice.
 func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
 	if !d.memory.FailsOnStable || d.memory.FailingTime == nil || d.stable[w].works {
 		return
@@ -203,7 +209,8 @@ func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
 	var found baselineExits
 	for _, p := range pods {
 		if p.Ready {
-			p.Since = p.Started // A rescue may begin before the pod is steady.
+			// A rescue may begin before the pod is steady, so count this copy of it as ready since its start.
+			p.Since = p.Started
 		}
 		if p.Current {
 			found = append(found, baselineExitsOf(w, &p, d.now, recoveryTime)...)

@@ -29,6 +29,7 @@ func (d *decider) planCapacity(r *trialRun) {
 		!slices.ContainsFunc(r.pods, func(t trackedPod) bool { return !t.hasRun() })
 	switch {
 	case r.blocker.Lacks != "" && i < 0:
+		// The shortage is new, so start its timer.
 		memory.Shortages = append(memory.Shortages, v1.ExportShortage{Deployment: w.Name, Time: *statusTime(d.now)})
 	case r.blocker.Lacks != "":
 		r.waived = d.mayWaive(w, &memory.Shortages[i])
@@ -60,8 +61,10 @@ func (d *decider) mayWaive(w *Workload, shortage *v1.ExportShortage) bool {
 	case d.failsOnStable(w): // Its failing pods use the capacity, and the candidate may fix them.
 		return lasted >= confirmTime
 	}
-	// With a maxUnavailable of 0, the update would need the same extra capacity as the trial.
-	return !d.advice.NeedsTrial && w.MaxUnavailable > 0 && lasted >= d.advice.Timeout
+	// Otherwise, waive the trial after the channel's timeout, with two exceptions. NeedsTrial means that this
+	// candidate has failed a trial before. And with a maxUnavailable of 0, the update would need the same extra
+	// capacity as the trial.
+	return !d.channel.NeedsTrial && w.MaxUnavailable > 0 && lasted >= d.channel.Timeout
 }
 
 // blockedTrialRemedy returns advice for the user about a trial that can't run.
@@ -77,9 +80,9 @@ func (d *decider) blockedTrialRemedy(r *trialRun) string {
 		return fmt.Sprintf("An update of %s needs that room too. Make room, or raise its maxUnavailable and %s.", r.workload, skip)
 	case d.requireTrial:
 		return "spec.rollout.requireTrial keeps it waiting. Make room, or " + skip + "."
-	case d.advice.NeedsTrial:
+	case d.channel.NeedsTrial:
 		return "A retry needs a trial. Make room, or " + skip + "."
 	}
 	return fmt.Sprintf("After %v without room, the update begins without the trial. To go on sooner, make room, or %s.",
-		d.advice.Timeout, skip)
+		d.channel.Timeout, skip)
 }

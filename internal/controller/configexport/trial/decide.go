@@ -23,8 +23,8 @@ type decider struct {
 	requireTrial bool
 	// release is the candidate that the channel offers, or "".
 	release string
-	// advice is the channel's policy and rollout state, merged from its replies to all members.
-	advice store.ChannelAdvice
+	// channel is the channel's policy and rollout state, merged from its replies to all members.
+	channel store.ChannelAdvice
 	// The monitored workloads give a verdict. The affected workloads are the monitored ones whose content the
 	// candidate changes.
 	monitored, affected []*Workload
@@ -82,9 +82,11 @@ func Decide(in *Input) Plan {
 	}
 	d.planKeptPods()
 	d.plan.Notes = d.notes()
-	// A failure on the stable content counts only once it has lasted, so look again soon.
-	confirmsFailure := d.memory.FailingTime != nil && !d.memory.FailsOnStable
-	d.plan.Busy = d.plan.Busy || confirmsFailure || d.advice.Rollout != 0 || d.memory.SharedTime != nil
+	// Busy asks for the next decision within seconds. That is needed during a rollout, while pods may run a
+	// candidate (SharedTime), and while a failure on the stable content has begun but hasn't lasted long enough
+	// to count.
+	failureIsUnconfirmed := d.memory.FailingTime != nil && !d.memory.FailsOnStable
+	d.plan.Busy = d.plan.Busy || failureIsUnconfirmed || d.channel.Rollout != 0 || d.memory.SharedTime != nil
 	for i := range in.Members {
 		m := &in.Members[i]
 		d.plan.Members = append(d.plan.Members, MemberPlan{
@@ -96,21 +98,22 @@ func Decide(in *Input) Plan {
 	return d.plan
 }
 
-// readOffer sets release, advice and affected from the channel's replies. A candidate that is offered to one
-// member applies to the whole group.
+// readOffer sets d.release, d.channel and d.affected from the channel's replies. A candidate that is offered to
+// one member applies to the whole group.
 func (d *decider) readOffer() {
 	members := d.in.Members
-	first := slices.IndexFunc(members, func(m Member) bool { return m.Document.Candidate })
-	d.advice = members[max(first, 0)].Document.Channel
-	if first < 0 || !d.anyMember((*Member).isChanged) {
+	firstOffered := slices.IndexFunc(members, func(m Member) bool { return m.Document.Candidate })
+	// If no member is offered a candidate (firstOffered is -1), take the policy from the first member's reply.
+	d.channel = members[max(firstOffered, 0)].Document.Channel
+	if firstOffered < 0 || !d.anyMember((*Member).isChanged) {
 		return
 	}
-	d.release = members[first].Document.Release
+	d.release = members[firstOffered].Document.Release
 	for i := range members {
-		if advice := &members[i].Document.Channel; advice.Rollout == d.advice.Rollout {
-			d.advice.Last = d.advice.Last || advice.Last
-			d.advice.Rescue = d.advice.Rescue || advice.Rescue
-			d.advice.NeedsTrial = d.advice.NeedsTrial || advice.NeedsTrial
+		if reply := &members[i].Document.Channel; reply.Rollout == d.channel.Rollout {
+			d.channel.Last = d.channel.Last || reply.Last
+			d.channel.Rescue = d.channel.Rescue || reply.Rescue
+			d.channel.NeedsTrial = d.channel.NeedsTrial || reply.NeedsTrial
 		}
 	}
 	for _, w := range d.monitored {
@@ -149,7 +152,11 @@ func (d *decider) invalidContent() string {
 
 // criteriaFor returns the parameters for classifying w's pods.
 func (d *decider) criteriaFor(w *Workload) podCriteria {
-	return podCriteria{now: d.now, timeout: d.advice.Timeout, baselineExits: baselineExits(d.memory.Habits).forWorkload(w)}
+	return podCriteria{
+		now:           d.now,
+		timeout:       d.channel.Timeout,
+		baselineExits: baselineExits(d.memory.Habits).forWorkload(w),
+	}
 }
 
 // decideWithoutCandidate reports the workloads' health on the stable content, and completes any rollback.
@@ -161,6 +168,7 @@ func (d *decider) decideWithoutCandidate() {
 	updating := slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.hasOutdatedPod(d.now) })
 	switch {
 	case len(d.monitored) == 0:
+		// There are no pods to judge by. verdictOf reports that.
 	case failure.exists():
 		d.verdict.State = store.ReaderRejected
 		d.verdict.Reason = failure.reason
@@ -188,6 +196,7 @@ func (d *decider) recordSetupChange() {
 	accepted := d.verdict.State == store.ReaderAccepted
 	m.SetupChanged = differs && accepted && !slices.ContainsFunc(d.monitored, justStarted)
 	if differs && accepted && !m.SetupChanged {
+		// Only the wait for confirmTime is left, and no event marks its end.
 		d.plan.Busy = true
 	}
 }
@@ -216,6 +225,7 @@ func (d *decider) warnOfNoReadyPod() {
 // reject records a rejection. If the workloads have the candidate, the next decision takes it away.
 func (d *decider) reject(f failure, cause store.WithdrawalCause) {
 	m := &d.memory
+	// A rescue gives the candidate to workloads that fail on the stable content.
 	if m.FailsOnStable && isShared(m.Phase) {
 		m.RescueFailed = true
 	}

@@ -43,7 +43,7 @@
 // any write.
 //
 // Methods that describe something, such as trackPod, observeRun and newPods, change nothing. The steps that call
-// them, such as updateRun and watchWorkload, write to the memory and the plan.
+// them, such as refreshRun and evaluateWorkload, write to the memory and the plan.
 //
 // Observe and ReplicaSet translate from and to Kubernetes objects. Nothing here does I/O or
 // reads a clock. Package configexport and the fleet simulator call it.

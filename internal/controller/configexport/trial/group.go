@@ -27,13 +27,13 @@ func Group(export *v1.ConfigExport, all []v1.ConfigExport) []string {
 
 // areLinked reports whether two exports follow the rollouts of the same channel, and restart a common workload.
 func areLinked(a, b *v1.ConfigExport) bool {
-	if !triesChanges(a) || !triesChanges(b) || channelOf(a) != channelOf(b) {
+	if !followsRollouts(a) || !followsRollouts(b) || channelOf(a) != channelOf(b) {
 		return false
 	}
 	return slices.ContainsFunc(a.Spec.Restart, func(w v1.Workload) bool { return slices.Contains(b.Spec.Restart, w) })
 }
 
-func triesChanges(export *v1.ConfigExport) bool {
+func followsRollouts(export *v1.ConfigExport) bool {
 	return export.Spec.Rollout != nil && export.Spec.ReconcilePolicy != v1.ReconcilePaused &&
 		export.DeletionTimestamp == nil
 }

@@ -40,7 +40,8 @@ func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
 		*h = *d.memory.Pods[i].DeepCopy()
 	}
 	criteria := d.criteriaFor(w)
-	// No timeout runs while a pod is blocked, so it starts again from now.
+	// StartTime is the start of the pod's timeout. Time spent blocked must not count, so if the last decision
+	// found the pod blocked, the timeout starts now.
 	if h.Blocked {
 		h.StartTime = statusTime(d.now)
 	}
@@ -51,7 +52,7 @@ func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
 	h.Blocked = t.state == podBlocked
 
 	t.trackBake(criteria)
-	t.trackDeadline(criteria, d.advice.Bake)
+	t.trackDeadline(criteria, d.channel.Bake)
 	t.countFailures(criteria)
 	return t
 }
@@ -62,6 +63,8 @@ func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
 func (t *trackedPod) trackBake(criteria podCriteria) {
 	h := &t.history
 	last := t.lastExit()
+	// WorkingTime is when the pod began to work, and t.Since when its readiness last changed. So a pod that is
+	// unready now has still worked if the two are at least confirmTime apart.
 	workedUntilNow := h.WorkingTime != nil && !t.Ready && t.Since.Sub(h.WorkingTime.Time) >= confirmTime
 	if workedUntilNow && last != nil && last.Started.After(h.WorkingTime.Time) {
 		workedUntilNow = false // WorkingTime spans a baseline exit, so the pod wasn't ready all that time.
@@ -87,6 +90,8 @@ func (t *trackedPod) trackBake(criteria podCriteria) {
 		// The pod is restarting after a baseline exit that doesn't recur, so its bake starts again.
 		h.WorkingTime = statusTime(criteria.now)
 	case h.WorkingTime == nil || !afterBaselineExit:
+		// The pod is ready. Count from its last start or readiness, unless it has only come back from a
+		// recurring baseline exit, which keeps the earlier time.
 		h.WorkingTime = statusTime(t.readySince())
 	}
 }
@@ -117,6 +122,7 @@ func (t *trackedPod) trackDeadline(criteria podCriteria, bake time.Duration) {
 	h := &t.history
 	switch {
 	case t.state == podBlocked || t.workingFor(criteria.now) > bake:
+		// No deadline runs for a pod that can't run, or has passed its bake.
 		h.StartTime = nil
 		h.Lapses = 0
 	case h.StartTime == nil:
@@ -157,6 +163,8 @@ func (t *trackedPod) countFailures(criteria podCriteria) {
 	case h.Failures > before:
 		h.CountedTime = statusTime(criteria.now)
 	case h.CountedTime == nil, t.Ended == "" && criteria.now.Sub(h.CountedTime.Time) >= failureInterval:
+		// The pod has begun to fail without a new crash, or has failed for another interval. A pod that has
+		// ended for good counts only once.
 		t.addFailures(1, t.failure)
 		h.CountedTime = statusTime(criteria.now)
 	}
@@ -177,7 +185,8 @@ func (t *trackedPod) clearFailures() {
 	t.history.StartTime = nil
 }
 
-// workingFor returns how long the pod has worked without a break, or 0 if it doesn't work.
+// workingFor returns how long the pod has worked without a break, or 0 if it doesn't work. The result for a
+// working pod is always positive.
 func (t *trackedPod) workingFor(now time.Time) time.Duration {
 	if t.state != podWorking || t.history.WorkingTime == nil {
 		return 0

@@ -18,7 +18,7 @@ const firstRestartDelay = 5 * time.Second
 func (d *decider) planKeptPods() {
 	memory := &d.memory
 	// The change is reverted if no rollout runs, and the live keys give every export its stable content.
-	keysReverted := d.advice.Rollout == 0 && !d.anyMember(func(member *Member) bool { return !member.KeysAreStable })
+	keysReverted := d.channel.Rollout == 0 && !d.anyMember(func(member *Member) bool { return !member.KeysAreStable })
 	if keysReverted || d.somePodLacksQuota() || d.failedPod() == nil {
 		memory.FailedPod = ""
 		memory.FailedContainer = ""
@@ -29,6 +29,7 @@ func (d *decider) planKeptPods() {
 		case p.Name != memory.FailedPod:
 			d.plan.Discard = append(d.plan.Discard, p.Name)
 		case p.Ended != "":
+			// The pod has already stopped.
 		case d.shouldStop(p):
 			d.plan.Stop = p.Name
 		default:
@@ -36,11 +37,12 @@ func (d *decider) planKeptPods() {
 			d.plan.Busy = true
 		}
 	}
+	// The failed pod isn't detached yet. If it may run on, the channel's bake time is its limit.
 	if p := d.failedPodInTrial(); p != nil {
 		d.plan.Keep = p.Name
 		d.plan.Busy = true
 		if !d.shouldStop(p) {
-			d.plan.KeepRunning = d.advice.Bake
+			d.plan.KeepRunning = d.channel.Bake
 		}
 	}
 }
@@ -56,9 +58,10 @@ func (d *decider) somePodLacksQuota() bool {
 	return slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.Blocked.Lacks == Quota })
 }
 
-// shouldStop reports whether a failed pod should stop now. A stopped pod keeps only its last run's log, so a
-// crashed container normally runs on until it is down again. It stops at once if a new trial is planned, or a
-// workload lacks capacity or has no replicas.
+// shouldStop reports whether a failed pod should stop now. A stopped pod keeps only its last run's log, so
+// stopping a restarted container would lose the log of its crash. The pod therefore runs on until the container
+// is down again. It stops at once if it never crashed, a new trial is planned, or a workload lacks capacity or
+// has no replicas.
 func (d *decider) shouldStop(p *Pod) bool {
 	mustNotRun := slices.ContainsFunc(d.in.Workloads, func(w Workload) bool {
 		return w.hasNoReplicas() || w.shortage().exists()
@@ -112,7 +115,8 @@ func (d *decider) logCommand(p *Pod) string {
 	return command + " -c " + container
 }
 
-// recordFailedPod records a trial's failed pod for planKeptPods, unless the pod has no log.
+// recordFailedPod records a trial's failed pod for planKeptPods, unless the pod has no log. That is the case if
+// it is gone, or a missing key kept it from starting.
 func (d *decider) recordFailedPod(r *trialRun, name string) {
 	p := podNamed(d.in.Trials[r.name].Pods, name)
 	if p == nil || d.withMissingKey(r.workload, *p).MissingKeyMessage != "" {

@@ -37,21 +37,25 @@ func groupMemory(members []Member) v1.ExportRolloutStatus {
 
 // refreshMemory drops the state of an earlier candidate, or of an attempt that has ended.
 func (d *decider) refreshMemory() {
-	memory, rolloutID := &d.memory, int64(d.advice.Rollout)
+	memory, rolloutID := &d.memory, int64(d.channel.Rollout)
 	memory.SharedTime = d.sharedTime()
-	// In these phases, sharedTime returns nil once the candidate has become stable.
+	// In the update, sharedTime returns nil only once the candidate has become the stable content. A recorded
+	// failure is then about the former stable content.
 	if completed := isShared(memory.Phase) && memory.SharedTime == nil; completed {
 		d.forgetStableFailure()
 	}
+	// d.release is the candidate that the channel offers, or "". A failed trial pod is kept for its log only
+	// until another release is offered.
 	if d.release != "" && d.release != memory.Release {
 		memory.FailedPod = ""
 	}
 
+	// The same rollout can yield other content, as after an edit of an export. Earlier results then don't apply.
 	contentChanged := d.release != "" && d.anyMember(func(member *Member) bool {
 		return member.Memory.ID == rolloutID && member.Memory.Digest != member.Candidate
 	})
 	// The channel allows the update in the rollout's last step, or earlier for workloads that fail anyway.
-	mayShare := d.advice.Last || d.advice.Rescue
+	mayShare := d.channel.Last || d.channel.Rescue
 	// The shared objects may change only once each changed member's status records the update. Otherwise, that
 	// member wouldn't know to roll back after a crash of the operator.
 	someMemberLags := d.anyMember(func(member *Member) bool {
@@ -70,11 +74,13 @@ func (d *decider) refreshMemory() {
 	case rolloutID == 0:
 		d.forgetRollout()
 	case len(d.affected) == 0, isShared(memory.Phase) && !mayShare:
+		// The rollout goes on, but it changes no workload now, or no longer allows the update.
 		if memory.Phase == v1.ExportTrial && !memory.NoTrial {
 			memory.Shortages = nil // No trial waits for capacity until the next offer, so that time doesn't count.
 		}
 		d.forgetAttempt()
 	case isShared(memory.Phase) && someMemberLags:
+		// Go back one phase, so that the update begins again, and every member records it.
 		memory.Phase = v1.ExportTrial
 	}
 	if len(d.affected) > 0 {
@@ -83,8 +89,10 @@ func (d *decider) refreshMemory() {
 	}
 }
 
-// getsAnotherTry reports whether a rollout offers a rejected candidate again, for a reason that would also retry
-// a withdrawal: a transient cause, a failure on the stable content, or a new template.
+// getsAnotherTry reports whether to forget a rejection within the same rollout. A rollout can stop offering a
+// rejected candidate, as in a halt, and offer it again later. The group then tries it if the failure may have
+// been transient. Unless a person rejected it, the group also does so if the stable content fails, or the pod
+// templates or trial settings have changed.
 func (d *decider) getsAnotherTry() bool {
 	m := &d.memory
 	if !m.SetAside || d.release == "" {
@@ -141,8 +149,10 @@ func (d *decider) memoryOf(member *Member) v1.ExportRolloutStatus {
 		m.SharedTime = nil // This member's object has nothing to roll back.
 	}
 	switch {
-	case m.ID == 0 || d.advice.Rollout == 0:
-		m.Digest = "" // The keys may become sensitive, and a plain digest could confirm a guess of their values.
+	case m.ID == 0 || d.channel.Rollout == 0:
+		// Keep no digest after the rollout. The store's keys may be marked sensitive later, and an unkeyed
+		// digest would let anyone who reads the status confirm a guess of their values.
+		m.Digest = ""
 	case d.release != "":
 		m.Digest = member.Candidate
 	default:

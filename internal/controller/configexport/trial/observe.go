@@ -77,6 +77,7 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 			continue
 		}
 		template := set.Spec.Template.DeepCopy()
+		// A ReplicaSet's template is the Deployment's, plus the label pod-template-hash.
 		delete(template.Labels, appsv1.DefaultDeploymentUniqueLabelKey)
 		current := equality.Semantic.DeepEqual(template, &o.Spec.Template)
 		w.Pods = append(w.Pods, podsOf(set, related.Pods, func(*corev1.Pod) bool { return current })...)
@@ -85,7 +86,8 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 		}
 	}
 
-	// Users often pause an update that is failing, so its pods must still count for the verdict.
+	// A paused Deployment replaces no pods, so it normally gives no verdict. But users often pause an update
+	// because it is failing. So if pods already run the new configuration, they still count.
 	updating := slices.ContainsFunc(exports, hasSharedCandidate) && w.hasPod(func(p *Pod) bool { return p.Current })
 	switch {
 	case o.Spec.Paused && updating:
@@ -105,6 +107,7 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 		w.MaxUnavailable = 0
 	case podCount(ptr.Deref(update.MaxSurge, quarter), 1, true) == 0:
 		w.NoTrial = "its maxSurge is 0"
+		// Without a surge, Kubernetes takes one pod away even if maxUnavailable rounds down to 0.
 		w.MaxUnavailable = max(w.MaxUnavailable, 1)
 	case !slices.ContainsFunc(exports, isUsed):
 		w.NoTrial = fmt.Sprintf("its pods don't refer to %s %s", targetOf(exports[0]), exports[0].Name)
@@ -140,7 +143,8 @@ func exclusivePVC(pod *corev1.PodSpec, w *Workload, pvcs []corev1.PersistentVolu
 			return fmt.Sprintf("its claim %s is ReadWriteOncePod", source.ClaimName)
 		case writesAlone && oneWriter:
 			return fmt.Sprintf("its only pod writes to the ReadWriteOnce claim %s", source.ClaimName)
-		// Accepting this downtime suggests that the program locks its data.
+		// The user lets the only pod stop before its successor starts. That suggests that the program locks its
+		// data, and can't run twice.
 		case writesAlone && w.MaxUnavailable > 0:
 			return fmt.Sprintf("its only pod writes to claim %s, and stops at the start of an update", source.ClaimName)
 		}
@@ -203,7 +207,9 @@ func podCount(value intstr.IntOrString, replicas int, roundUp bool) int {
 // ObserveTrial converts a trial's ReplicaSet into a Trial. It ignores pods that set doesn't control.
 func ObserveTrial(set *appsv1.ReplicaSet, pods []corev1.Pod) Trial {
 	own := podsOf(set, pods, func(*corev1.Pod) bool { return true })
-	isCopy := func(_, name string) bool { return strings.HasPrefix(name, set.Name) } // See CopyName.
+	// Trial pods read the new configuration from copies of the ConfigMaps and Secrets, whose names start with
+	// the ReplicaSet's (see CopyName). A key that is missing elsewhere isn't that configuration's fault.
+	isCopy := func(_, name string) bool { return strings.HasPrefix(name, set.Name) }
 	blockOnForeignKeys(own, isCopy)
 	return Trial{Blocked: replicaSetBlocker(set), Pods: own}
 }

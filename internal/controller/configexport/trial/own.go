@@ -49,6 +49,7 @@ func DecideWithOwnTrial(in *Input, wanted []Wanted) Plan {
 			exportable = exportable && wanted[i].Digest != ""
 		}
 	}
+	// Attempts and rejections are stored with this hash, so that they lapse when the wanted content changes.
 	stableHash := hash(digests)
 	in = withoutOutdatedResults(in, stableHash)
 
@@ -140,7 +141,8 @@ func (d *ownTrialDecider) decide() Plan {
 	return plan
 }
 
-// followChannel decides on the channel's real replies. The attempt's last bake must then start again.
+// followChannel suspends the own trial, and decides on the channel's real replies. It clears AcceptedTime, the
+// start of the last bake, so that bake starts again if the attempt resumes.
 func (d *ownTrialDecider) followChannel() Plan {
 	if d.attempt != nil {
 		d.attempt.AcceptedTime = nil
@@ -148,7 +150,8 @@ func (d *ownTrialDecider) followChannel() Plan {
 	return Decide(d.in)
 }
 
-// policyReply returns the first reply that has the channel's policy, or the zero value.
+// policyReply returns the first reply that has the channel's policy, or the zero value. Each real reply has a
+// feature level, so a Level of 0 means that the policy is unknown.
 func (d *ownTrialDecider) policyReply() store.Document {
 	for i := range d.in.Members {
 		if reply := d.in.Members[i].Document; reply.Channel.Level > 0 {
@@ -190,11 +193,11 @@ func (d *ownTrialDecider) beginDueAttempt() {
 	if attempt.RejectedTime == nil {
 		return
 	}
-	w := d.lastWithdrawal()
-	switch occasion := w.Next(); {
-	case occasion == retry.Outage:
+	withdrawal := d.lastWithdrawal()
+	switch trigger := withdrawal.Next(); {
+	case trigger == retry.Outage:
 		attempt.OutageRetries++
-	case occasion == retry.NewTemplate, occasion == retry.Schedule && d.retryIsDue(w):
+	case trigger == retry.NewTemplate, trigger == retry.Schedule && d.retryIsDue(withdrawal):
 		attempt.Retries++
 	default:
 		return
@@ -219,13 +222,15 @@ func (d *ownTrialDecider) lastWithdrawal() *retry.Withdrawal {
 }
 
 // retryIsDue reports whether the time for a scheduled retry has come, and it needn't wait for the rollback.
-func (d *ownTrialDecider) retryIsDue(w *retry.Withdrawal) bool {
-	// Workloads that failed before the last attempt have nothing to recover from.
+func (d *ownTrialDecider) retryIsDue(withdrawal *retry.Withdrawal) bool {
+	// SharedTime is set while pods may still run the rejected content, and a retry may have to wait for their
+	// rollback. If the workloads already failed before the attempt, the rollback won't heal them, so it doesn't
+	// wait.
 	recovering := d.memory.SharedTime != nil && !d.attempt.TriedInOutage
-	if recovering && w.NeedsRecovery(d.in.Now) {
+	if recovering && withdrawal.NeedsRecovery(d.in.Now) {
 		return false
 	}
-	return !d.in.Now.Before(w.DueTime())
+	return !d.in.Now.Before(withdrawal.DueTime())
 }
 
 // mayUpdate reports whether the workloads may get the content. They wait while a rollout may still bring keys
@@ -236,16 +241,19 @@ func (d *ownTrialDecider) mayUpdate() bool {
 
 // simulateOffer returns the input as if the channel offered the wanted content.
 func (d *ownTrialDecider) simulateOffer() *Input {
-	advice := d.policyReply().Channel
-	advice.Rollout = uint64(d.attempt.ID)
-	advice.Last = d.mayUpdate()
-	advice.Rescue = true
-	advice.Revert = false
-	advice.NeedsTrial = d.attempt.FailedInTrial
+	channel := d.policyReply().Channel
+	channel.Rollout = uint64(d.attempt.ID)
+	// Decide updates the workloads only in a rollout's last step, or as a rescue if they fail on the old
+	// content. A rescue is always allowed here.
+	channel.Last = d.mayUpdate()
+	channel.Rescue = true
+	channel.Revert = false
+	// Content that has failed a trial must not skip the next one for lack of capacity.
+	channel.NeedsTrial = d.attempt.FailedInTrial
 	in := d.in.clone()
 	for i := range in.Members {
 		m := &in.Members[i]
-		m.Document = store.Document{ETag: m.Document.ETag, Release: d.attempt.Release, Candidate: true, Channel: advice}
+		m.Document = store.Document{ETag: m.Document.ETag, Release: d.attempt.Release, Candidate: true, Channel: channel}
 		m.Candidate = d.wanted[i].Digest
 		m.Keys = d.wanted[i].Keys
 		m.Invalid = ""
@@ -281,8 +289,11 @@ func (d *ownTrialDecider) recordAttempt(plan *Plan) {
 		attempt.Passed = now.Sub(attempt.AcceptedTime.Time) >= d.policyReply().Channel.Bake
 		plan.Message = fmt.Sprintf("The workloads run release %s, which is in its last bake.", attempt.Release)
 	case verdict.Facts.Waiting != store.WaitPods:
+		// As in the store's leader, a wait for starting pods only delays the bake's end. Anything else restarts
+		// it.
 		attempt.AcceptedTime = nil
 	}
+	// If only mayUpdate holds back the update, say so. Decide's message would speak of the simulated rollout.
 	onlyWaits := m.NoTrial || (verdict.State == store.ReaderAccepted && d.policyReply().Channel.Rollout != 0)
 	if m.Phase == v1.ExportTrial && onlyWaits && !d.mayUpdate() {
 		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.",
@@ -309,6 +320,7 @@ func (d *ownTrialDecider) setUntriedReason(plan *Plan) {
 	rejected := attempt != nil && attempt.Failure != "" && !isShared(m.Phase) && !d.isInRollout()
 	switch {
 	case rejected && attempt.RejectedTime == nil:
+		// A retry is running: it has cleared RejectedTime, and kept Failure.
 		plan.Reason = v1.ReasonContentRejected
 		plan.Message = fmt.Sprintf("The export tries the new content again, after %s. %s", attempt.Failure, plan.Message)
 	case rejected && plan.Reason != v1.ReasonWorkloadFailing:
@@ -317,8 +329,8 @@ func (d *ownTrialDecider) setUntriedReason(plan *Plan) {
 		if m.Failure == "" { // Otherwise a note names it.
 			plan.Message += fmt.Sprintf(" In the last attempt, %s.", attempt.Failure)
 		}
-		if w := d.lastWithdrawal(); w.Next() == retry.Schedule {
-			plan.Message += fmt.Sprintf(" The next try is due at %s.", w.DueTime().UTC().Format(time.RFC3339))
+		if withdrawal := d.lastWithdrawal(); withdrawal.Next() == retry.Schedule {
+			plan.Message += fmt.Sprintf(" The next try is due at %s.", withdrawal.DueTime().UTC().Format(time.RFC3339))
 		}
 	case plan.Reason == "":
 		plan.Reason = v1.ReasonProgressing

@@ -55,7 +55,7 @@ type Member struct {
 	// is empty if the stable release can't be exported. Candidate is set for all members if the channel offers a
 	// candidate to any of them. Invalid says why the candidate can't be exported.
 	Stable, Candidate, Invalid string
-	// Keys are the names of the candidate's entries.
+	// CandidateKeys are the names of the candidate's entries.
 	Keys []string
 	// Delivered is the digest of the shared object (the ConfigMap or Secret that the workloads read). It is
 	// empty until all workloads were restarted for that content.
@@ -64,7 +64,7 @@ type Member struct {
 	SharedKeys []string
 	// Immutable is set if the shared object can't take other content.
 	Immutable bool
-	// Refused is set if the API server refused the last write of that object, or the last restart.
+	// WriteRefused is set if the API server refused the last write of that object, or the last restart.
 	Refused bool
 	// KeysAreStable is set if the store's current keys are known to give the stable content.
 	KeysAreStable bool
@@ -78,7 +78,7 @@ func (m *Member) isChanged() bool {
 // Plan is the result of a decision. The caller must first write the shared objects, then record each member's
 // Memory, and only then do the rest.
 type Plan struct {
-	// Share is set if the shared objects should hold the candidate instead of the stable content.
+	// ShareCandidate is set if the shared objects should hold the candidate instead of the stable content.
 	Share bool
 	// Members has an entry for each of Input.Members.
 	Members []MemberPlan

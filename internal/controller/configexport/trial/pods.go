@@ -137,13 +137,17 @@ func (p *Pod) classify(criteria podCriteria) (podState, failure) {
 	case crash != nil && crash.Down:
 		return podFailing, p.exitFailure(crash)
 	case p.Ready && crash != nil && criteria.now.Sub(latest(crash.Finished, crash.Restarted)) < confirmTime:
-		return podStarting, p.exitFailure(crash) // Without a probe, a crash loop is ready after each back-off.
+		// Without a readiness probe, a pod in a crash loop is ready after each restart. So readiness after a
+		// crash counts only once it has lasted.
+		return podStarting, p.exitFailure(crash)
 	case p.Ready && !p.restartedRecently(criteria.now):
 		return podWorking, failure{}
 	case p.MissingKeyMessage != "":
 		return podFailing, p.newFailure(store.ReasonCrash, p.MissingKeyMessage)
 	case p.Creating && crash == nil:
-		return podStarting, failure{} // It counts as blocked soon, so even a short timeout must not fail it.
+		// A pod that waits for the kubelet counts as blocked after createTime. A shorter timeout must not fail
+		// it before then.
+		return podStarting, failure{}
 	case criteria.baselineExits.explainUnready(p) && (p.isDown() || startingFor < unreadyLimit):
 		// The pod is restarting after a baseline exit, as it would on the stable content.
 		return podWorking, failure{}
@@ -221,6 +225,8 @@ func (p *Pod) isSteady(now time.Time) bool { return p.Ready && now.Sub(p.readySi
 // wasReadyUntil reports whether an unready pod was ready until about the exit e, which ended a run of at least
 // confirmTime.
 func (p *Pod) wasReadyUntil(e *Exit) bool {
+	// Kubernetes records only the last change of readiness. If that came well into the run, and close to its
+	// end, the pod was ready until then.
 	turnedUnreadyLate := !p.Ready && p.Since.Sub(e.Started) >= confirmTime
 	return turnedUnreadyLate && e.runTime() >= confirmTime && e.Finished.Sub(p.Since).Abs() < unreadyLimit
 }

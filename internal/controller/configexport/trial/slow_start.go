@@ -49,17 +49,19 @@ func (d *decider) downAfterRollback(w *Workload) failure {
 	return failure{}
 }
 
-// startLimit returns how long downAfterRollback lets a pod take to get ready. A pod that is merely slow causes a
-// needless retry. With a trial, that is harmless, so the limit is short. Without a trial, the pod must be far
-// slower than its predecessors.
+// startLimit returns how long downAfterRollback lets a pod take to get ready. A failure on the stable content
+// makes the channel retry the rejected candidate, so mistaking a slow pod for a failing one causes a needless
+// retry. If the retry begins in a trial pod, that is harmless, and the limit is short. Otherwise it restarts the
+// workload, so the pod gets twice the usual time, or the full timeout if that time is no guide.
 func (d *decider) startLimit(w *Workload, p *Pod) time.Duration {
 	usual := d.usualStart()
+	// ReturnTime is set if the workload was rolled back after failing on both contents.
 	candidateFailedToo := d.memory.ReturnTime != nil
 	switch {
 	case d.allowsTrial(w):
 		return unreadyLimit
 	case usual == 0, !p.hasRun(), candidateFailedToo:
-		return d.advice.Timeout
+		return d.channel.Timeout
 	}
 	return max(2*usual, unreadyLimit)
 }

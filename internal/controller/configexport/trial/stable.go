@@ -28,12 +28,15 @@ type stableHealth struct {
 	failure failure
 }
 
-// hasStableContent reports whether pods of the current templates start with the stable content.
+// hasStableContent reports whether pods of the current templates start with the stable content. It is false
+// while a workload is stale, meaning that its controller hasn't seen the current template.
 func (d *decider) hasStableContent() bool {
 	return !d.anyMember((*Member).lacksStableContent) &&
 		!slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.Stale })
 }
 
+// lacksStableContent reports whether an export has yet to write its stable content, or to restart its workloads
+// for it. It is false if the stable release can't be exported at all.
 func (m *Member) lacksStableContent() bool { return m.Stable != "" && m.Delivered != m.Stable }
 
 // mayRunCandidate reports whether a pod of an old template may have read a candidate. That is so if it started
@@ -59,6 +62,7 @@ func (d *decider) stablePods(w *Workload) (pods []*Pod) {
 // provenBaselineExits returns the exits from which w's pods are known to recover on the stable content.
 func (d *decider) provenBaselineExits(w *Workload) (proven baselineExits) {
 	for _, p := range d.stablePods(w) {
+		// With a grace period of 0, a crash doesn't qualify while its container is still down.
 		proven = proven.merge(baselineExitsOf(w, p, d.now, 0))
 	}
 	for _, baseline := range d.likelyBaselineExits(w) {
@@ -102,15 +106,17 @@ func (d *decider) evaluateStable() {
 		memory.FailsOnStable = memory.FailsOnStable || d.now.Sub(memory.FailingTime.Time) >= confirmTime
 	case allWork:
 		if memory.RescueFailed {
-			// Drop the late crashes from the baseline exits, since learnExitsInRescue may have seen them only on
-			// the candidate.
+			// The workloads got a candidate during this outage, and were rolled back. After that,
+			// learnExitsInRescue accepts a crash after a long run as a baseline exit (Habits, in the API), even
+			// on a candidate. The stable content works again, so such crashes must count as failures again.
 			memory.Habits = slices.DeleteFunc(memory.Habits, isLateCrash)
 		}
 		memory.StartSeconds = d.slowestStart()
 		d.forgetStableFailure()
 		d.verdict.Facts.Stable = store.StableWorked
 	default:
-		// FailsOnStable stays set until pods work, so that one outage doesn't count as several.
+		// No workload fails, but some don't work yet, as when their pods are starting. FailsOnStable stays set
+		// until they work, so that one outage doesn't count as several.
 		memory.FailingTime = nil
 	}
 }
@@ -150,11 +156,13 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 		state, f := p.classify(criteria)
 		switch {
 		case state == podBlocked:
+			// Kubernetes can't run the pod, which says nothing about the content.
 		case state == podWorking:
 			health.addWorking(p)
 		case f.exists():
 			health.unhealthy++
 			failing = append(failing, f)
+			// An outdated pod counts too if it keeps a StatefulSet from ever getting to its current template.
 			if p.Current || w.neverReplaces(p) {
 				templateFailure = cmp.Or(templateFailure, f)
 			}
@@ -180,6 +188,7 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 	return health
 }
 
+// addWorking counts a working pod. Only a pod of the current template shows that the workload works.
 func (health *stableHealth) addWorking(p *Pod) {
 	health.working++
 	if !p.Ready {

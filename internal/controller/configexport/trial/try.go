@@ -14,6 +14,9 @@ import (
 // workloads keep the stable (current) content. A trial passes once its pods have worked for the bake time, and
 // the update of the workloads follows. A failed trial rejects the candidate only if the stable content works.
 // Otherwise it is inconclusive, and listed in status.rollout.excused.
+//
+// d.memory is that status.rollout, and d.stable holds each workload's health on the stable content. The members
+// are the ConfigExports that roll out the candidate together.
 
 const (
 	// maxBackOff is how long a trial pod may stay in crash back-off while its workload is down too. The trial is
@@ -65,6 +68,7 @@ func (d *decider) decideTrial() {
 	d.memory.Phase = v1.ExportTrial
 	d.verdict.Facts.Trial = slices.ContainsFunc(d.affected, d.allowsTrial)
 	d.evaluateStable()
+	// Pods may still run an earlier candidate, which was withdrawn or replaced.
 	d.planRollback()
 	if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Immutable }) {
 		d.verdict.Facts.Update = store.UpdateBlocked
@@ -100,7 +104,8 @@ func (d *decider) decideTrial() {
 	}
 }
 
-// outageRemedy returns sentences for a trial that keeps starting again during an outage, or "".
+// outageRemedy returns advice for the user if a trial had to start again while the workloads fail on the stable
+// content. Otherwise it returns "".
 func (d *decider) outageRemedy() string {
 	if !d.memory.FailsOnStable || d.memory.Retries == 0 {
 		return ""
@@ -108,9 +113,10 @@ func (d *decider) outageRemedy() string {
 	return " Its last pod failed, and so do those on the stable content. Correct the template, the keys or what they depend on."
 }
 
-// readyForTrial reports whether the exports' objects have the stable content, and the rollback of an earlier
-// candidate has ended or can't end. If the workloads fail on the stable content and all allow a trial, it
-// doesn't wait for the pods' rollback.
+// readyForTrial reports whether the trials may begin. A trial is compared with pods on the stable content, so
+// the exports must have delivered that content, and no pod should still run an earlier candidate (SharedTime is
+// nil). It doesn't wait for such pods if their rollback can't end, or if the new candidate may fix failing
+// workloads and all of them allow a trial.
 func (d *decider) readyForTrial() bool {
 	cannotReturn := d.stableFailure(d.monitored).exists() || d.rollbackBlockedNote() != ""
 	mayBeTheFix := d.memory.FailsOnStable &&
@@ -123,10 +129,12 @@ func (d *decider) planRuns() (runs []*trialRun) {
 	m := &d.memory
 	d.plan.Trials = map[string]TrialPlan{}
 	for _, w := range d.affected {
+		// Update the baseline exits (Habits, in the API): container exits that also occur on the stable content,
+		// and so don't count against the trial.
 		d.expireRecurrences(w)
 		m.Habits = baselineExits(m.Habits).merge(d.provenBaselineExits(w))
 		if d.allowsTrial(w) {
-			r := d.updateRun(w)
+			r := d.refreshRun(w)
 			d.planCapacity(r)
 			runs = append(runs, r)
 		}
@@ -154,9 +162,9 @@ func (d *decider) observeRun(w *Workload) *trialRun {
 	return r
 }
 
-// updateRun records the baseline exits and histories of a trial's pods, and returns the trial. An inconclusive
+// refreshRun records the baseline exits and histories of a trial's pods, and returns the trial. An inconclusive
 // trial whose pods all work again loses its failures.
-func (d *decider) updateRun(w *Workload) *trialRun {
+func (d *decider) refreshRun(w *Workload) *trialRun {
 	d.learnExitsInRescue(w, d.in.Trials[d.trialName(w)].Pods)
 	r := d.observeRun(w)
 	recovered := len(r.pods) > 0 && len(r.workingPods()) == len(r.pods)
@@ -184,9 +192,13 @@ func (d *decider) compareWithStable(r *trialRun) trialOutcome {
 		return trialHealthy
 	case stableWorks && !wasInconclusive:
 		return trialWorse
-	case stableWorks: // The cause may have been common to all pods, and has passed.
+	case stableWorks:
+		// The trial failed while the workload did too, and the workload has recovered. A common cause may have
+		// passed, so the candidate gets a new pod.
 		return trialNeedsRestart
 	case wasInconclusive && (len(r.pods) == 0 || (health.working < r.workload.minAvailable() && r.isInLongBackOff(d.now))):
+		// The failed pod is gone, or waits in crash back-off while the workload is down. A new pod shows sooner
+		// whether the candidate is the fix.
 		return trialNeedsRestart
 	}
 	return trialInconclusive
@@ -207,7 +219,9 @@ func (d *decider) markInconclusive(runs []*trialRun) {
 // is retried on schedule.
 func (d *decider) rejectTrial(r *trialRun) {
 	failed := d.failedPods(r.name)[0]
-	// Before the update, this workload works on the stable content, even if another one of the group fails.
+	// A trial can also fail during the update. If that update began because the stable content failed, no
+	// working pod is left to compare with. Before the update, FailsOnStable doesn't matter: a trial is rejected
+	// only if its own workload works, so the flag is about another workload.
 	wasRescued := d.memory.FailsOnStable && isShared(d.memory.Phase)
 	cause := store.CauseEvidence
 	switch {
@@ -249,13 +263,14 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 	switch {
 	case !allWork:
 		d.reportWaiting(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.%s",
-			d.release, d.advice.Timeout, d.outageRemedy())
+			d.release, d.channel.Timeout, d.outageRemedy())
 	case d.triesStableAgain():
 		d.reportWaiting(store.WaitRoom, "The workloads failed on release %s too, so they try it and the stable content in turn. "+
 			"Correct their templates, the keys or what they depend on.", d.release)
 	case !rescue && slices.ContainsFunc(d.affected, d.awaitsStableHealth):
 		d.reportWaiting(store.WaitProgress, "Release %s waits until the pods show whether they work on the stable content.", d.release)
-	case allPassed && (d.advice.Last || (rescue && d.advice.Rescue)):
+	case allPassed && (d.channel.Last || (rescue && d.channel.Rescue)):
+		// The channel allows the update: its rollout is in the last step, or it has agreed to the rescue.
 		d.beginUpdate(runs)
 	case len(working) == 0:
 		d.reportWaiting(store.WaitProgress, "The workloads get release %s in the rollout's last step.", d.release)
@@ -283,18 +298,19 @@ func (d *decider) awaitsStableHealth(w *Workload) bool {
 	return !slices.ContainsFunc(pods, hasHadTime)
 }
 
-// requiredBake returns how long w's trial must work before the update. It is shorter if w fails on the stable
-// content, or the candidate is a revert.
+// requiredBake returns how long w's trial must work before the update. If w fails on the stable content, waiting
+// prolongs the outage, so the time is short, or zero without any ready pod. It is also short for a revert to the
+// previous release's values.
 func (d *decider) requiredBake(w *Workload) time.Duration {
 	switch {
 	case d.failsOnStable(w) && !w.hasReadyPod():
 		return 0
 	case d.failsOnStable(w):
-		return min(d.advice.Bake, confirmTime)
-	case d.advice.Revert:
-		return min(d.advice.Bake, store.RevertBake)
+		return min(d.channel.Bake, confirmTime)
+	case d.channel.Revert:
+		return min(d.channel.Bake, store.RevertBake)
 	}
-	return d.advice.Bake
+	return d.channel.Bake
 }
 
 // hasWorkedFor reports whether all pods of a trial have worked for the given time. In a waived trial, it skips
@@ -309,8 +325,8 @@ func (d *decider) hasWorkedFor(r *trialRun, duration time.Duration) bool {
 	})
 }
 
-// beginUpdate records that the workloads get the candidate. Only the next decision writes it, so the status is
-// stored first.
+// beginUpdate moves to the phase Updating. Only the next decision writes the candidate to the workloads'
+// ConfigMaps and Secrets. The status is stored in between, so an operator that crashes still knows to roll back.
 func (d *decider) beginUpdate(runs []*trialRun) {
 	m := &d.memory
 	m.Phase = v1.ExportUpdating
@@ -320,6 +336,7 @@ func (d *decider) beginUpdate(runs []*trialRun) {
 	}
 	m.ReturnTime = nil
 	m.FailedPod = ""
+	// Keep only the shortages of waived trials. They tell the update which Deployments had no trial.
 	m.Shortages = slices.DeleteFunc(m.Shortages, func(s v1.ExportShortage) bool {
 		return !slices.ContainsFunc(runs, func(r *trialRun) bool { return r.waived && r.workload.Name == s.Deployment })
 	})
@@ -342,12 +359,15 @@ func (r *trialRun) workingPods() (names []string) {
 // while the operator was down.
 func (r *trialRun) failedOnlyAtStartup(name string) bool {
 	return slices.ContainsFunc(r.pods, func(t trackedPod) bool {
-		untilReady := t.readySince().Sub(t.Started) // The failed run needed about as long.
+		// Assume that the failed run needed as long to get ready as the current run. If it ended less than
+		// confirmTime after that, it never counted as working.
+		untilReady := t.readySince().Sub(t.Started)
 		endedEarly := func(e Exit) bool { return e.runTime()-untilReady < confirmTime }
 		return t.Name == name && t.state == podWorking && slices.ContainsFunc(t.Exits, endedEarly)
 	})
 }
 
+// isInLongBackOff reports whether a trial pod has waited at least maxBackOff for a container's restart.
 func (r *trialRun) isInLongBackOff(now time.Time) bool {
 	return slices.ContainsFunc(r.pods, func(t trackedPod) bool {
 		return t.isDown() && now.Sub(t.lastExit().Finished) >= maxBackOff

@@ -12,13 +12,18 @@ import (
 )
 
 // This file decides the phases Updating and Updated, in which the workloads' own pods move from the stable
-// (current) content to the candidate. Once all are replaced, they must work for a set time, the last bake. The
-// tolerance is the share of pods that the channel allows to fail. Beyond it, the first failure restarts the
-// bake, and the second rejects the candidate. A trial is the earlier test in extra pods.
+// (current) content to the candidate (new content). Once all are replaced, they must work for a set time, the
+// last bake. The tolerance is the share of pods that the channel allows to fail. Beyond it, the first failure
+// restarts the bake, and the second rejects the candidate.
+//
+// The update normally follows a trial, which tests the candidate in extra pods. A workload has no trial if it
+// allows no extra pod, or if the cluster had no room for one. A rescue is an update of workloads that already
+// fail on the stable content. d.memory is the state that status.rollout carries between decisions, and the
+// members are the ConfigExports that roll out the candidate together.
 
 const (
-	// maxFailures is how many failures beyond the tolerance an update survives.
-	maxFailures = 1
+	// maxSurvivedFailures is how many failures beyond the tolerance an update survives.
+	maxSurvivedFailures = 1
 	// stallTime is how long an update may make no progress before it can count as blocked. Old pods take time to
 	// free their capacity.
 	stallTime = 45 * time.Second
@@ -31,17 +36,19 @@ const (
 type updateSummary struct {
 	// working names the new pods that work.
 	working []string
-	// wanted is the sum of the workloads' replicas.
-	wanted int
+	// replicas is the sum of the workloads' replicas.
+	replicas int
 	// starting counts the new pods that neither work nor fail yet.
 	starting int
-	// young counts the pods whose first start hasn't yet taken confirmTime longer than usual.
-	young int
+	// startingOnTime counts the starting pods that have never exited, and aren't overdue. A pod is overdue
+	// confirmTime after the usual startup time.
+	startingOnTime int
 	// recovering counts the pods that have failed beyond the tolerance, and don't work yet.
 	recovering int
 	// flapping counts the pods that have lost their readiness repeatedly, and haven't worked for a bake since.
 	flapping int
-	// ignoredExit is a recent exit that isn't a failure, but restarts the bake.
+	// ignoredExit is a recent container exit of a kind that also occurs on the stable content. It isn't a
+	// failure, but restarts the bake.
 	ignoredExit failure
 	// failures counts the failures beyond the tolerance.
 	failures int32
@@ -61,14 +68,19 @@ type updateSummary struct {
 // decideUpdate evaluates the workloads' rolling update to the candidate, and then their last bake.
 func (d *decider) decideUpdate() {
 	d.plan.Share = true
+	// The verdict is the report to the channel. The stable content can't be observed any more, so report that it
+	// worked. withGroupFacts corrects that for a rescue.
 	d.verdict.Facts.Stable = store.StableWorked
 	if failed := d.continueTrials(); failed != nil {
 		d.plan.Share = false
 		d.rejectTrial(failed)
 		return
 	}
+	// The pods say nothing about the candidate until each member has written it to its ConfigMap or Secret, and
+	// has restarted its workloads.
 	if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Delivered != m.Candidate }) {
 		d.reportWaiting(store.WaitProgress, "The workloads are getting release %s.", d.release)
+		// UpdateBlocked tells the channel that a newer change needn't wait for this update to end.
 		if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Refused }) {
 			d.verdict.Facts.Update = store.UpdateBlocked
 		}
@@ -81,12 +93,12 @@ func (d *decider) decideUpdate() {
 
 	var u updateSummary
 	for _, w := range d.affected {
-		d.watchWorkload(&u, w)
+		d.evaluateWorkload(&u, w)
 	}
 	d.recordUpdate(&u)
 	d.verdict.Facts.Pods = store.JoinPods(u.working)
 	switch {
-	case u.failures > maxFailures:
+	case u.failures > maxSurvivedFailures:
 		d.reject(u.failure, d.causeInUpdate())
 	case u.failsOnBoth.exists():
 		d.alternateContents(u.failsOnBoth)
@@ -97,23 +109,26 @@ func (d *decider) decideUpdate() {
 	}
 }
 
-// continueTrials keeps a shortened trial (see requiredBake) running for the rest of its bake, unless the update
-// needs its capacity. It returns a trial that has failed, or nil.
+// continueTrials keeps unfinished trials running next to the update. A rescue or a revert begins its update
+// before the trial has worked for a whole bake, so the trial may still reveal a failure. A trial ends early if
+// the update needs its capacity. continueTrials returns a trial that has failed, or nil.
 func (d *decider) continueTrials() *trialRun {
 	d.plan.Trials = map[string]TrialPlan{}
 	for _, w := range d.affected {
 		if _, exists := d.in.Trials[d.trialName(w)]; !exists || !d.allowsTrial(w) {
 			continue
 		}
-		if d.isUntriedRescue(w) {
-			continue // A waived trial that finds capacity now may fail just as the stable content does.
+		if d.isRescueWithoutTrial(w) {
+			// This trial was skipped for lack of room. If its pods run now, they may fail for the same cause as
+			// the pods on the stable content, which is no evidence against the candidate.
+			continue
 		}
-		r := d.updateRun(w)
+		r := d.refreshRun(w)
 		if len(d.failedPods(r.name)) > 0 {
 			return r
 		}
 		hasCapacity := len(r.pods) > 0 && !r.blocker.exists() && !w.shortage().exists()
-		if hasCapacity && !d.hasWorkedFor(r, d.advice.Bake) {
+		if hasCapacity && !d.hasWorkedFor(r, d.channel.Bake) {
 			d.plan.Trials[r.name] = TrialPlan{Deployment: w.Name, Pods: d.trialPods}
 		}
 	}
@@ -130,17 +145,18 @@ func (d *decider) manualUndo() failure {
 	return failure{}
 }
 
-// watchWorkload records the baseline exits and histories of w's new pods, plans the deletion of stuck pods, and
-// adds w to the summary.
-func (d *decider) watchWorkload(u *updateSummary, w *Workload) {
+// evaluateWorkload adds w and its new pods to the summary, records each pod's history (its failures so far) in
+// the memory, and plans the deletion of old pods that hold up the update.
+func (d *decider) evaluateWorkload(u *updateSummary, w *Workload) {
 	d.learnExitsInRescue(w, w.Pods)
 	pods := d.newPods(w)
 	u.addPods(w, pods, d.criteriaFor(w), d.usualStart())
 	d.plan.Stuck = append(d.plan.Stuck, d.stuckPods(w, pods)...)
-	if d.isUntriedRescue(w) {
+	if d.isRescueWithoutTrial(w) {
 		cleared := clearStartupFailures(pods)
 		u.failsOnBoth = cmp.Or(u.failsOnBoth, cleared)
 	}
+	// The status has room for few histories. So skip a pod that has nothing to remember, and no history yet.
 	needsNoHistory := func(t trackedPod) bool { return !t.needsHistory() && d.historyIndex(t.Pod) < 0 }
 	d.recordHistories(w.String(), slices.DeleteFunc(slices.Clone(pods), needsNoHistory))
 	u.addFailures(d.failedBeyondTolerance(w), pods)
@@ -169,8 +185,9 @@ func (u *updateSummary) addPods(w *Workload, pods []trackedPod, criteria podCrit
 			u.starting++
 		}
 		if t.state == podStarting && len(t.Exits) == 0 && criteria.now.Sub(t.Started) < confirmTime+usualStart {
-			u.young++
+			u.startingOnTime++
 		}
+		// A lapse is a loss of readiness. Pods with failures are left to addFailures.
 		if t.history.Lapses > 1 && t.history.Failures == 0 {
 			u.flapping++
 		}
@@ -178,7 +195,7 @@ func (u *updateSummary) addPods(w *Workload, pods []trackedPod, criteria podCrit
 			u.ignoredExit = t.exitFailure(t.lastExit())
 		}
 	}
-	u.wanted += w.Replicas
+	u.replicas += w.Replicas
 	u.templates = append(u.templates, w.Template)
 	u.outdated = u.outdated || w.hasOutdatedPod(criteria.now)
 	u.belowMinimum = u.belowMinimum || working < w.minAvailable()
@@ -193,6 +210,7 @@ func (d *decider) stuckPods(w *Workload, newPods []trackedPod) (names []string) 
 			names = append(names, p.Name)
 		}
 	}
+	// If the workload is down, and the candidate is known to work, speed up the update by freeing capacity.
 	candidateWorks := d.hadTrial(w) ||
 		slices.ContainsFunc(newPods, func(t trackedPod) bool { return t.state == podWorking })
 	if candidateWorks && w.readyPods() < w.minAvailable() {
@@ -201,7 +219,8 @@ func (d *decider) stuckPods(w *Workload, newPods []trackedPod) (names []string) 
 	return names
 }
 
-// blocksUpdate reports whether an outdated pod fails, and its workload would wait for it forever.
+// blocksUpdate reports whether w would wait forever for the outdated pod p, as a StatefulSet does for an unready
+// pod. That pod isn't expected to recover if it fails, or if the group fails on the stable content.
 func (d *decider) blocksUpdate(w *Workload, p *Pod) bool {
 	state, _ := p.classify(d.criteriaFor(w))
 	return w.neverReplaces(p) && (d.memory.FailsOnStable || state == podFailing)
@@ -211,13 +230,14 @@ func (d *decider) blocksUpdate(w *Workload, p *Pod) bool {
 // content, and use capacity that its update needs. Kubernetes would replace them only one by one. If they are
 // deleted, their replacements read the candidate.
 func (d *decider) failedPodsUsingCapacity(w *Workload) (names []string) {
-	shared := d.memory.SharedTime
-	if w.Kind != "Deployment" || shared == nil || !w.shortage().exists() {
+	updateBegan := d.memory.SharedTime
+	// SharedTime is when the workloads got the candidate, so a pod that started earlier read the stable content.
+	if w.Kind != "Deployment" || updateBegan == nil || !w.shortage().exists() {
 		return nil
 	}
 	for i := range w.Pods {
 		p := &w.Pods[i]
-		runsStable := !p.Current && p.Ended == "" && p.Started.Before(shared.Time)
+		runsStable := !p.Current && p.Ended == "" && p.Started.Before(updateBegan.Time)
 		state, _ := p.classify(d.criteriaFor(w))
 		isDown := state == podFailing || (state == podStarting && p.WasReady && d.now.Sub(p.Since) >= confirmTime)
 		if runsStable && isDown && !p.Ready {
@@ -227,17 +247,20 @@ func (d *decider) failedPodsUsingCapacity(w *Workload) (names []string) {
 	return names
 }
 
-// hadTrial reports whether a workload got the candidate after a trial.
+// hadTrial reports whether a workload got the candidate after a trial. During the update, the memory lists a
+// shortage of capacity only for the Deployments whose trials were skipped for it.
 func (d *decider) hadTrial(w *Workload) bool { return d.allowsTrial(w) && d.shortageIndex(w) < 0 }
 
-// failedBeyondTolerance returns the histories of the failed pods that count against the candidate.
-// The tolerance covers the pods with the most failures.
+// failedBeyondTolerance returns the histories of the failed pods that count against the candidate. For example,
+// 20% of 10 replicas excuses the two pods with the most failures.
 func (d *decider) failedBeyondTolerance(w *Workload) []v1.ExportPod {
 	failed := d.failedPods(w.String())
-	// Tolerate no more pods than the workload can lose: below its minimum, it would never get a verdict.
-	tolerated := min(w.Replicas*d.advice.TolerancePercent/100, w.Replicas-w.minAvailable(), len(failed))
-	if progress := d.memory.Progress; progress != nil && d.now.Sub(progress.Time.Time) > d.advice.Timeout {
-		tolerated = 0 // An update that is stalled by tolerated pods would never get a verdict either.
+	// A workload with too few working pods never accepts the candidate. If all its failures were tolerated, it
+	// would never reject it either. So tolerate no more pods than it can lose.
+	tolerated := min(w.Replicas*d.channel.TolerancePercent/100, w.Replicas-w.minAvailable(), len(failed))
+	if progress := d.memory.Progress; progress != nil && d.now.Sub(progress.Time.Time) > d.channel.Timeout {
+		// Likewise, tolerated pods may be what stalls the update. After the timeout, they all count.
+		tolerated = 0
 	}
 	return failed[tolerated:]
 }
@@ -256,15 +279,17 @@ func (u *updateSummary) addFailures(failed []v1.ExportPod, pods []trackedPod) {
 	}
 }
 
-// isUntriedRescue reports whether w is being updated without a trial, after all affected workloads failed on the
-// stable content.
-func (d *decider) isUntriedRescue(w *Workload) bool {
+// isRescueWithoutTrial reports whether w is being updated without a trial, after all workloads that the
+// candidate affects failed on the stable content.
+func (d *decider) isRescueWithoutTrial(w *Workload) bool {
+	// FailsOnStable says that some workload failed. beginUpdate keeps FailingTime, the start of that failure,
+	// only if all of them did.
 	allFailed := d.memory.FailsOnStable && d.memory.FailingTime != nil
 	return !d.hadTrial(w) && allFailed && d.memory.Phase == v1.ExportUpdating
 }
 
-// clearStartupFailures drops the failures of pods that haven't worked yet, and so are no worse than before.
-// It returns why one of them fails, or the zero value.
+// clearStartupFailures drops the failures of pods that haven't worked yet. In a rescue, such pods are no worse
+// than those on the stable content. It returns why one of them fails, or the zero value.
 func clearStartupFailures(pods []trackedPod) (f failure) {
 	for i := range pods {
 		if t := &pods[i]; !t.history.Worked && t.Ended == "" {
@@ -280,6 +305,7 @@ func clearStartupFailures(pods []trackedPod) (f failure) {
 func (d *decider) recordUpdate(u *updateSummary) {
 	m := &d.memory
 	if u.failures > m.Failures {
+		// FailureTime is the time of the last failure on the candidate. lastBake restarts the bake for it.
 		m.FailureTime = statusTime(d.now)
 	}
 	m.Failures = u.failures
@@ -291,16 +317,18 @@ func (d *decider) recordUpdate(u *updateSummary) {
 		m.Phase = v1.ExportUpdated
 		m.Progress = nil
 	case m.Progress == nil || m.Progress.Templates != progress.Templates || m.Progress.Ready < progress.Ready:
+		// Restart the stall timer. Only a new pod template, or more working pods than ever before, is progress.
 		m.Progress = progress
 	}
 }
 
-// causeInUpdate returns the cause for a rejection during the update. It is inconclusive if pods that didn't
-// start with the candidate have failed too.
+// causeInUpdate returns the cause for a rejection during the update. If the workloads already failed on the
+// stable content, or a pod from before the update has lost its readiness too, the candidate may not be at fault.
+// The cause is then inconclusive.
 func (d *decider) causeInUpdate() store.WithdrawalCause {
-	shared := d.memory.SharedTime
+	updateBegan := d.memory.SharedTime
 	failsToo := func(p *Pod) bool {
-		return !p.Current && shared != nil && p.Started.Before(shared.Time) && p.WasReady && !p.Blocked.exists()
+		return !p.Current && updateBegan != nil && p.Started.Before(updateBegan.Time) && p.WasReady && !p.Blocked.exists()
 	}
 	if d.memory.FailsOnStable || slices.ContainsFunc(d.affected, func(w *Workload) bool { return w.hasPod(failsToo) }) {
 		return store.CauseInconclusive
@@ -308,9 +336,10 @@ func (d *decider) causeInUpdate() store.WithdrawalCause {
 	return store.CauseEvidence
 }
 
-// alternateContents handles a candidate that fails like the stable content. It gives no verdict, and rolls back
-// after candidateTurn without progress. Without a trial, only a rollback can show whether the stable content
-// works again.
+// alternateContents handles a workload without a trial that fails on the candidate as it did on the stable
+// content. An outside cause, such as a database that is down, may explain both, so the candidate isn't rejected.
+// But only a rollback can show whether the stable content works again. So after candidateTurn without progress,
+// it returns to the phase Trial, in which the workloads have the stable content.
 func (d *decider) alternateContents(f failure) {
 	d.verdict.Facts.Update = store.UpdateBlocked
 	d.reportWaiting(store.WaitRoom, "The workloads fail on release %s as on the stable content: %s. They return to the stable content after %v. "+
@@ -334,39 +363,40 @@ func (d *decider) triesStableAgain() bool {
 	return d.now.Sub(m.ReturnTime.Time) < stableTurn || !d.stableFailure(d.monitored).exists()
 }
 
-// awaitUpdate reports why an update hasn't finished. Reporting UpdateBlocked lets newer keys replace the
-// rollout.
+// awaitUpdate reports why an update hasn't finished, and whether it is blocked. WaitRoom stands for any wait
+// that needs the user's attention, not only for a lack of capacity.
 func (d *decider) awaitUpdate(u *updateSummary) {
 	stalledFor := d.now.Sub(d.memory.Progress.Time.Time)
-	idle := u.starting == 0 && u.recovering == 0
+	noPodIsStarting := u.starting == 0 && u.recovering == 0
 	switch {
-	case idle && u.blocker.exists() && stalledFor >= stallTime:
+	case noPodIsStarting && u.blocker.exists() && stalledFor >= stallTime:
 		d.verdict.Facts.Update = store.UpdateBlocked
 		d.reportWaiting(store.WaitRoom, "The update to release %s can't go on: %s. Remove that cause, or commit other keys.",
 			d.release, u.blocker.Text)
-	case idle && stalledFor > d.advice.Timeout:
+	case noPodIsStarting && stalledFor > d.channel.Timeout:
 		d.verdict.Facts.Update = store.UpdateBlocked
 		d.reportWaiting(store.WaitRoom, "The update to release %s makes no progress, but no new pod fails. "+
 			"Look for an old pod that is unready or slow to stop, and delete it.", d.release)
 	default:
 		d.reportWaiting(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.",
-			d.release, d.memory.Progress.Ready, u.wanted)
+			d.release, d.memory.Progress.Ready, u.replicas)
 	}
-	// An update without a new pod only waits for an old one to stop. So it looks broken only if new pods are
-	// overdue, or the workloads were failing before.
-	looksBroken := u.young == 0 && (!idle || d.memory.FailsOnStable)
+	// If no new pod is starting or recovering, the update may only be waiting for an old pod to stop, which is
+	// normal. So it looks broken only if its new pods are overdue, or the workloads were failing before.
+	looksBroken := u.startingOnTime == 0 && (!noPodIsStarting || d.memory.FailsOnStable)
 	if u.down && len(u.working) == 0 && looksBroken && stalledFor >= stallTime {
-		// No working pod would lose the candidate, and the next keys may be the fix.
+		// A newer change may be the fix. No pod works on this candidate, so replacing it does no harm.
 		d.verdict.Facts.Update = store.UpdateBlocked
 	}
 }
 
-// lastBake accepts the candidate while enough pods work with it.
+// lastBake accepts the candidate while enough pods work with it. The store's leader times the bake: a report of
+// WaitProgress restarts it, and WaitPods only delays its end.
 func (d *decider) lastBake(u *updateSummary) {
 	m := &d.memory
 	justFailed := m.FailureTime != nil && d.now.Sub(m.FailureTime.Time) < confirmTime
-	// Below this feature level, the leader would restart the bake for each starting pod, instead of delaying its
-	// end.
+	// Below RetryLevel, the leader doesn't know WaitPods, and would restart the bake for each starting pod. So
+	// starting pods are ignored there, as long as enough others work.
 	canDelay := d.in.Level >= store.RetryLevel
 	switch {
 	case u.failures > 0 && (justFailed || u.recovering > 0):
@@ -376,21 +406,23 @@ func (d *decider) lastBake(u *updateSummary) {
 		d.reportWaiting(store.WaitProgress, "The last bake of release %s starts again, because %s.",
 			d.release, u.ignoredExit.text)
 	case u.belowMinimum && u.starting == 0 && u.blocker.exists():
-		if !strings.HasSuffix(u.blocker.Text, onLostNode) { // Kubernetes replaces such a pod by itself.
+		// Kubernetes replaces a pod on a lost node by itself, so that pod only delays the update.
+		if !strings.HasSuffix(u.blocker.Text, onLostNode) {
 			d.verdict.Facts.Update = store.UpdateBlocked
 		}
 		d.reportWaiting(store.WaitPods, "The last bake of release %s can't end, because only %d of %d pods work: %s. Remove that cause, or lower the replicas.",
-			d.release, len(u.working), u.wanted, u.blocker.Text)
+			d.release, len(u.working), u.replicas, u.blocker.Text)
 		d.plan.Reason = v1.ReasonCandidateBlocked
 	case u.belowMinimum || (u.starting > 0 && canDelay):
 		d.reportWaiting(store.WaitPods, "The last bake of release %s waits for pods to be ready: %d of %d work.",
-			d.release, len(u.working), u.wanted)
-	case u.flapping*2 > u.wanted:
+			d.release, len(u.working), u.replicas)
+	case u.flapping*2 > u.replicas:
+		// More than half of the pods keep losing their readiness.
 		d.reportWaiting(store.WaitPods, "The last bake of release %s waits for %d pods to stay ready for %v.",
-			d.release, u.flapping, d.advice.Bake)
+			d.release, u.flapping, d.channel.Bake)
 	default:
 		d.verdict.State = store.ReaderAccepted
 		d.setReady(v1.ReasonProgressing, "The workloads run release %s, which isn't stable yet. %d of %d pods work.",
-			d.release, len(u.working), u.wanted)
+			d.release, len(u.working), u.replicas)
 	}
 }

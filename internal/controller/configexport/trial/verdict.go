@@ -33,7 +33,8 @@ func InitialVerdict(in *Input) store.Verdict {
 	d := newDecider(in)
 	v := d.verdict
 	v.Facts.Trial = d.memory.Phase == v1.ExportTrial && !d.runsNoTrial()
-	// The channel must receive a rejection before it may complete the rollout untried.
+	// Without pods to judge by, the group leaves, and the channel may complete the rollout untested. So a group
+	// with a recorded rejection stays, until it has reported that rejection.
 	if len(d.monitored) == 0 && d.memory.Phase != v1.ExportRejected {
 		v = leavingVerdict(in.Workloads)
 	}
@@ -41,7 +42,8 @@ func InitialVerdict(in *Input) store.Verdict {
 }
 
 // MayRepeat reports whether a member may begin a reconcile by sending its last verdict, instead of
-// InitialVerdict. After a scale-up, repeating "no replicas" would complete a rollout untried.
+// InitialVerdict. The verdict "no replicas" lets the channel complete a rollout without a test, so it must not
+// be repeated after a scale-up.
 func MayRepeat(last store.Verdict, member string, workloads []Workload) bool {
 	m := Member{Name: member}
 	return !last.Facts.NoReplicas || haveNoReplicas(m.ownWorkloads(workloads))
@@ -56,6 +58,7 @@ func leavingVerdict(workloads []Workload) store.Verdict {
 	return store.Verdict{State: store.ReaderLeaving, Facts: store.ReaderFacts{NoReplicas: haveNoReplicas(workloads)}}
 }
 
+// runsNoTrial reports whether the workloads get a candidate without a trial, the test in extra pods.
 func (d *decider) runsNoTrial() bool {
 	return d.memory.NoTrial || !slices.ContainsFunc(d.monitored, d.allowsTrial)
 }
@@ -67,13 +70,16 @@ func (d *decider) rejectsCandidate() bool {
 // verdictOf returns the group's verdict as one member reports it.
 func (d *decider) verdictOf(m *Member) store.Verdict {
 	v := d.verdict
-	hasCandidate := m.Document.Candidate && m.Document.Channel.Rollout == d.advice.Rollout
+	hasCandidate := m.Document.Candidate && m.Document.Channel.Rollout == d.channel.Rollout
 	switch {
 	case hasCandidate && d.rejectsCandidate():
 		// Report the rejection, even if this member's own workloads give no verdict.
 	case !slices.ContainsFunc(d.monitored, m.restarts):
 		v = leavingVerdict(m.ownWorkloads(d.in.Workloads))
-	case d.release != "" && !hasCandidate: // The group's verdict isn't about this member's document.
+	case d.release != "" && !hasCandidate:
+		// The group is testing a candidate that only other members were offered, so its verdict isn't about this
+		// member's release. The member accepts its own release, unless the workloads fail on it, or it is the
+		// candidate of another rollout.
 		v = store.Verdict{
 			State: store.ReaderAccepted,
 			Facts: store.ReaderFacts{Stable: v.Facts.Stable, Update: v.Facts.Update},
@@ -98,12 +104,14 @@ func (d *decider) withGroupFacts(v store.Verdict) store.Verdict {
 		facts.Update = cmp.Or(facts.Update, store.UpdateShared)
 	}
 	switch {
-	// The export has already compared both contents, so the leader must count this rejection.
+	// The store's leader blames the candidate for a rejection if the reader worked on the stable release. The
+	// export has already compared both contents, so it always reports that with a rejection.
 	case d.rejectsCandidate():
 		facts.Stable = store.StableWorked
 	case d.memory.FailsOnStable:
 		facts.Stable = store.StableFailed
 	}
+	// Drop the facts that the store's feature level doesn't support.
 	v.Facts = facts.AtLevel(d.in.Level)
 	return v
 }
@@ -167,6 +175,7 @@ func (d *decider) workloadNotes(w *Workload) (notes []string) {
 		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.",
 			w, cmp.Or(w.NoTrial, "trialPods is 0")))
 	case d.shortageIndex(w) >= 0 && (isShared(d.memory.Phase) || (d.memory.NoTrial && d.memory.Phase == "")):
+		// The trial lacked capacity, and the update has begun without it, or waits for the rollout's last step.
 		notes = append(notes, fmt.Sprintf("%s gets this change without a trial, which found no room.", w))
 	}
 	if w.Replicas == 1 && d.allowsTrial(w) && d.memory.Cause == string(store.CauseNeverWorked) {

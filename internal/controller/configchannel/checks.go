@@ -34,8 +34,9 @@ func (c *checkRunner) markPosted(r *decision.Round) {
 	}
 }
 
-// start begins the round r. It does nothing if a round is running, or if previous, from which r was planned, is
-// no longer the last finished round. Otherwise it calls done when r ends, after r.Timeout at the latest.
+// start runs the round r in the background, and calls done when it ends, after r.Timeout at the latest. r builds
+// on previous, for example to count failures in a row. So start does nothing if a newer round has finished
+// since, or is running.
 func (c *checkRunner) start(ctx context.Context, p *prometheus, r, previous *decision.Round, done func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -111,6 +111,8 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 		}
 		next = decision.Decide(&r.Observed)
 	}
+	// A round runs each of the spec's Prometheus checks once. Start the next round, and send the results of the
+	// last one to the store's leader. If that fails, the round stays unposted for the next reconcile.
 	if next.Query != nil {
 		state.checks.start(ctx, c.prometheus, next.Query, r.Round, func() { d.Enqueue(key, 0) })
 	}
@@ -155,6 +157,7 @@ func (c *controller) observe(
 		err = r.read(ctx, state)
 	}
 	r.Failure = decision.ConditionReason(configsync.Explain(err))
+	// Only the decision to retry a withdrawn rollout needs the exports.
 	if record := resource.Status.Rollout; record != nil && record.State == string(store.RolloutWithdrawn) {
 		r.Exports, err = listExports(ctx, d.ListCached, resource)
 		return r, err
@@ -252,7 +255,8 @@ func (r *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 	if err != nil {
 		return err
 	}
-	// The stable release has changed, so the observations about the old one no longer apply.
+	// The action has changed the stable release. The new one is known to match the keys only if it is the last
+	// rollout's release, and that matched. The readers' reports were about the old one, so drop them.
 	if r.Channel != nil && channel.Stable != r.Channel.Stable {
 		r.MatchesStable, r.Readers = r.Matches && channel.Stable == channel.Rollout.Release, store.ReaderPage{}
 	}
@@ -297,7 +301,8 @@ func (r *reconciler) read(ctx context.Context, state *channelState) (err error) 
 		return nil
 	}
 	r.readReaders(ctx, state)
-	// Compare the keys with the last rollout's release, unless that is deleted, and with the stable release.
+	// Compare the keys with the last rollout's release, unless that is deleted (ReleaseRevision is 0), and with
+	// the stable release. If both are the same release, one comparison is enough.
 	if rollout := r.Channel.Rollout; rollout.ReleaseRevision != 0 {
 		if r.Matches, err = r.releaseMatchesKeys(ctx, rollout.Release); err != nil || rollout.Release == r.Channel.Stable {
 			r.MatchesStable = r.Matches
@@ -315,6 +320,8 @@ func (r *reconciler) read(ctx context.Context, state *channelState) (err error) 
 // restore.
 func (r *reconciler) readReaders(ctx context.Context, state *channelState) {
 	mayNeedRetry := r.Channel.Rollout.State == store.RolloutWithdrawn
+	// Quiet is also the polling period. With 9/10 of it, a poll that comes slightly early still lists the
+	// readers.
 	if mayNeedRetry || state.readersRevision != r.Channel.Revision || r.Now.Sub(state.readersAt) >= r.Quiet*9/10 {
 		options := store.ReadersOptions{
 			Prefix:  r.Resource.Spec.Prefix,
@@ -338,6 +345,7 @@ func (r *reconciler) releaseMatchesKeys(ctx context.Context, release string) (bo
 		options := store.DiffOptions{Prefix: prefix, FromRelease: release, To: r.Keys.Revision}
 		// The first difference or error decides.
 		for _, err := range r.store.Diff(ctx, r.store.Namespace, options) {
+			// A release that doesn't cover this prefix differs from the keys.
 			if configsync.IsOutsideRelease(err) {
 				return false, nil
 			}

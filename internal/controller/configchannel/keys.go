@@ -37,8 +37,9 @@ const configSetAuthor = "configset:"
 // operator's start, when ConfigSets catch up one by one.
 func (k *keySummary) onlyConfigSetsWrote(previous *keySummary, quiet time.Duration) bool {
 	onlySetsWrote := k.Newest > previous.Revision && k.newestByOthers <= previous.Revision
-	wereComplete := previous.FromConfigSets || k.Changed.Sub(previous.Changed) >= quiet
-	return k.clusterID == previous.clusterID && onlySetsWrote && wereComplete
+	// An earlier write by another client still needs its full wait, unless that had passed before this change.
+	earlierWritesSettled := previous.FromConfigSets || k.Changed.Sub(previous.Changed) >= quiet
+	return k.clusterID == previous.clusterID && onlySetsWrote && earlierWritesSettled
 }
 
 // readKeys returns a summary of the current keys. It reads their values only if a key was written or deleted
@@ -68,6 +69,8 @@ func listAtOneRevision(
 	ctx context.Context, s *configsync.Store, prefixes []string, o store.ListOptions,
 ) iter.Seq2[*store.Entry, error] {
 	return func(yield func(*store.Entry, error) bool) {
+		// Standing is a response's metadata. The first listing fills it in, and the later ones read at its
+		// revision.
 		first := o.Standing
 		for _, o.Prefix = range prefixes {
 			for entry, err := range s.Entries(ctx, s.Namespace, o) {
@@ -83,10 +86,12 @@ func listAtOneRevision(
 // scanKeys lists and summarizes the keys. The summary's Digest is valid only with withValues.
 func scanKeys(ctx context.Context, s *configsync.Store, prefixes []string, withValues bool) (k keySummary, _ error) {
 	var readMeta store.Standing
-	var seen store.Sensitive
+	var sensitivePrefixes store.Sensitive
+	// writes becomes revisionsHash, and content becomes Digest. Rewriting an ordinary key with the same value
+	// changes only the first.
 	writes, content := sha256.New(), sha256.New()
 	options := store.ListOptions{Values: withValues, ReadOptions: store.ReadOptions{Standing: &readMeta}}
-	for entry, err := range listAtOneRevision(store.WithSensitive(ctx, &seen), s, prefixes, options) {
+	for entry, err := range listAtOneRevision(store.WithSensitive(ctx, &sensitivePrefixes), s, prefixes, options) {
 		if err != nil {
 			return k, err
 		}
@@ -94,7 +99,7 @@ func scanKeys(ctx context.Context, s *configsync.Store, prefixes []string, withV
 		if !strings.HasPrefix(entry.Author, configSetAuthor) {
 			k.newestByOthers = max(k.newestByOthers, entry.Revision)
 		}
-		sensitive := seen.Covers(s.Namespace, entry.Key)
+		sensitive := sensitivePrefixes.Covers(s.Namespace, entry.Key)
 		_, _ = fmt.Fprintf(writes, "%q %d %t\n", entry.Key, entry.Revision, sensitive)
 		if sensitive {
 			_, _ = fmt.Fprintf(content, "%q at %d\n", entry.Key, entry.Revision)

@@ -192,8 +192,9 @@ func parseResponse(status int, body []byte, readers []string) decision.QueryResu
 	return byReader(samples, readers)
 }
 
-// byReader assigns each sample to the reader that one of its labels names. If no sample
-// names a reader, they are aggregates, and no single reader can be lacking.
+// byReader lists the readers whose sample is 0 (Failing), and those without a sample (Lacking). A sample belongs
+// to the reader that one of its labels names. Any other sample is an aggregate, and the name "" stands for all
+// readers together.
 func byReader(samples []sample, readers []string) (answer decision.QueryResult) {
 	if len(samples) == 0 {
 		return decision.QueryResult{Lacking: []string{""}}
@@ -224,6 +225,7 @@ func byReader(samples []sample, readers []string) (answer decision.QueryResult) 
 			}
 		}
 	}
+	// If no sample names a reader, the query aggregates them, so no single reader counts as lacking.
 	if len(lacking) < len(readers) {
 		answer.Lacking = lacking
 	}

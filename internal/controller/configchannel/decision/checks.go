@@ -48,10 +48,12 @@ func (o *Observed) runChecks(n *Next) {
 // to the leader: the check just doesn't pass.
 func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 	for _, result := range round.results {
+		// A halted rollout has already failed, and stays only for the readers that need its candidate.
 		if result.failuresInARow >= maxFailures && r.Halted == "" {
 			o.failCheck(n, result)
 			return
 		}
+		// Post a result once, while it is fresh, and only for a check that the store's policy knows.
 		post := !round.Posted && !o.hasExpired(round) && slices.Contains(o.Channel.Policy.Checks, result.check)
 		switch result.verdict() {
 		case checkFails:
@@ -115,8 +117,8 @@ func (o *Observed) newRound(readers []string) *Round {
 	}
 }
 
-// nextRound returns the round after last, which may be nil. It carries over the time at which each reader was
-// first seen with the candidate.
+// nextRound returns the round after last, which may be nil. A reader has a limited time for its first passing
+// sample, counted from when it was first seen with the candidate (its join). So each round inherits those times.
 func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 	if last == nil {
 		last = new(Round)
@@ -126,6 +128,7 @@ func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 	round := o.newRound(r.Progress.Readers)
 	round.Rollout = r.ID
 	round.Step = r.Step
+	// No reader had the candidate before the approval or, without one, the start.
 	round.Baseline = cmp.Or(r.Approved, r.Started)
 	round.bakeBegun = bakeHadBegun || r.Progress.BakeLeftMillis > 0
 	if timeout := o.Channel.Policy.TimeoutMillis; timeout != nil {
@@ -133,6 +136,7 @@ func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 	}
 
 	newJoin := joinTime{at: o.Now}
+	// A reader that joins during a bake doesn't hold up that step while it has no samples.
 	if bakeHadBegun {
 		newJoin.inBakeOfStep = r.Step
 	}
@@ -143,7 +147,8 @@ func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 			joined = newJoin
 		}
 		if last.couldNotRun() {
-			joined.at = o.Now // A Prometheus that was down has no recent samples.
+			// Prometheus may have been down, and lack samples, so each reader's time starts again.
+			joined.at = o.Now
 		}
 		round.joined[name] = joined
 		// A query about all readers together has as much time as the newest of them.

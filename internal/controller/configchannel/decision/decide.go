@@ -25,7 +25,7 @@ const (
 
 func (o *Observed) situation() situation {
 	switch {
-	case !o.paused() && !o.hasPolicy():
+	case !o.paused() && !o.hasWantedPolicy():
 		return needsPolicy
 	case o.Channel == nil:
 		return pausedWithoutChannel
@@ -52,6 +52,7 @@ func Decide(o *Observed) Next {
 		return n
 	}
 	if owner := o.otherOwner(); owner != nil {
+		// ClusterID is this resource's claim to the channel, so give it up.
 		n.Status.ClusterID = ""
 		n.Ready = channelTaken(owner)
 		return n
@@ -97,5 +98,7 @@ func Decide(o *Observed) Next {
 func (o *Observed) pause(n *Next) {
 	n.cancel(pausedReason)
 	n.Query = nil
-	o.markCaughtUp(n) // Readers must not wait for a repair that doesn't come.
+	// A restored store holds back its readers until this mark. A paused resource repairs nothing, so they would
+	// wait in vain.
+	o.markCaughtUp(n)
 }

@@ -60,7 +60,7 @@ func (o *Observed) readersFailing(documents []string) ConditionReason {
 func (o *Observed) describeHold() ConditionReason {
 	ready := reasonf(v1.ReasonStableLost, "The channel is held, because %s. Readers keep what they run, and new pods without a fallback wait.",
 		o.Channel.Held)
-	if r := o.runningRollout(); r != nil && r.AwaitsApproval && !o.storeWentBack() {
+	if r := o.runningRollout(); r != nil && r.AwaitsApproval && !o.storeIsBehindRecord() {
 		ready.Message += " " + o.describeRunning(r).Message
 		return ready
 	}

@@ -29,8 +29,8 @@ type Observed struct {
 	// Readers is the first page of the channel's accepted readers, or the zero value.
 	Readers store.ReaderPage
 	Keys    Keys
-	// Matches is set if the release of the channel's last rollout has the keys' content,
-	// and MatchesStable if the stable release has.
+	// MatchesLastRollout is set if the release of the channel's last rollout has the content of the current
+	// keys, and MatchesStable if the stable release has.
 	Matches, MatchesStable bool
 	// Round is the last finished round of checks, or nil.
 	Round *Round

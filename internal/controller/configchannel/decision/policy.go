@@ -13,8 +13,9 @@ import (
 // keptStepsLevel is the feature level from which a rollout keeps the steps that it began with.
 const keptStepsLevel = 6
 
-// claimsChannel reports whether a resource has set its channel's policy in this cluster. That needs the write
-// permission.
+// claimsChannel reports whether a ConfigChannel with this status has claimed the store's channel.
+// status.clusterID is set when the resource writes the channel's policy, so a resource without the write
+// permission can't claim it. A restore changes the cluster's ID, and so voids all claims.
 func (o *Observed) claimsChannel(status *v1.ConfigChannelStatus) bool {
 	return status.ClusterID == o.ClusterID
 }
@@ -37,8 +38,8 @@ func (o *Observed) otherOwner() *v1.ConfigChannel {
 	return nil
 }
 
-// hasPolicy reports whether this resource has claimed the channel, and the channel has its policy.
-func (o *Observed) hasPolicy() bool {
+// hasWantedPolicy reports whether this resource has claimed the channel, and the channel has its policy.
+func (o *Observed) hasWantedPolicy() bool {
 	return o.Channel != nil && o.claimsChannel(&o.Status) && samePolicy(o.Channel.Policy, o.wantedPolicy())
 }
 

@@ -22,6 +22,7 @@ func (o *Observed) startAfterPreflight(n *Next) {
 		return
 	}
 	last := o.lastRound(beforeStart)
+	// A round counts only if it began after the last change of the keys to roll out, and is recent.
 	fresh := last != nil && last.Began.After(o.Keys.Changed) && !o.hasExpired(last)
 	if !fresh {
 		n.Query = o.newRound(o.workingReaders())
@@ -29,7 +30,7 @@ func (o *Observed) startAfterPreflight(n *Next) {
 	blocker := preflightBlocker(last)
 	switch {
 	case blocker.Reason != "":
-		n.Ready = blocker // It stays until the next round has finished.
+		n.Ready = blocker // Even an old round's problem stays in Ready until the next round has finished.
 	case !fresh:
 		n.Ready = progressing("The operator is trying the checks.")
 	default:
@@ -65,6 +66,7 @@ func preflightBlocker(round *Round) ConditionReason {
 			return reasonf(v1.ReasonChecksUnavailable, "No rollout starts, because check %s can't run: %s.",
 				result.check, oneLine(result.query.Problem))
 		}
+		// Lacking holds allReaders if the query returned no sample at all. Without readers, that is expected.
 		if len(round.Readers) > 0 && slices.Contains(result.query.Lacking, allReaders) {
 			return reasonf(v1.ReasonChecksUnavailable, "No rollout starts, because check %s has no data for the readers %s. Check that Prometheus scrapes them, "+
 				"that the query's labels match, and that its window spans three scrapes, as [3m] does at the default interval.",

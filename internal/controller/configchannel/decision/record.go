@@ -21,7 +21,8 @@ func stateOf(record *v1.ChannelRollout) store.RolloutState {
 	return store.RolloutState(record.State)
 }
 
-// isRecorded reports whether status.rollout (the record) describes the rollout r.
+// isRecorded reports whether the record describes the rollout r. An ID is a revision, which another cluster can
+// use again, so the start times must match too.
 func (o *Observed) isRecorded(r *store.Rollout) bool {
 	record := o.Status.Rollout
 	return record != nil && record.ID == int64(r.ID) && record.StartedTime.Time.Equal(r.Started)
@@ -73,8 +74,9 @@ func (o *Observed) triesBefore(r *store.Rollout) (tries int32, reason string) {
 	return record.Retry + 1, record.Reason
 }
 
-// withdrawalCause returns why r was withdrawn. A recorded CausePerson wins, so that retries stay ended even if a
-// restore has lost that cause.
+// withdrawalCause returns why r was withdrawn. A person can end the retries of a withdrawn rollout, which
+// changes its cause to CausePerson. A restore from a backup may bring the earlier cause back, so a recorded
+// CausePerson wins.
 func (o *Observed) withdrawalCause(r *store.Rollout) store.WithdrawalCause {
 	if o.isRecorded(r) && causeOf(o.Status.Rollout) == store.CausePerson {
 		return store.CausePerson
@@ -89,11 +91,14 @@ func (o *Observed) keysCoveredBy(r *store.Rollout) (digest string, overrides boo
 	case o.Matches:
 		return o.Keys.Digest, false
 	case o.isRecorded(r):
+		// The release differs from the current keys, so keep what was recorded about it.
 		return o.Status.Rollout.Digest, o.Status.Rollout.Overrides
 	case o.Keys.Newest >= r.ID:
 		return "", false // A rollout's ID is the revision of its start, so the keys are newer.
 	case r.ReleaseRevision == 0:
-		return o.Keys.Digest, false // The release is deleted. It may have had these keys, and been withdrawn.
+		// The release is deleted, so it can't be compared. It may have had these keys and been withdrawn, so
+		// assume that it covers them.
+		return o.Keys.Digest, false
 	case !strings.HasPrefix(r.By, operatorSubject):
 		return o.Keys.Digest, true // A person chose it over these keys.
 	}

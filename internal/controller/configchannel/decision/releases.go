@@ -30,7 +30,8 @@ func (r *Releases) LeftBy(resource *v1.ConfigChannel) []store.Release {
 // Droppable returns the releases to delete from a full namespace: the oldest unused releases that the operator
 // generated for deleted channels. If there are none, it returns at most one such release of an existing channel.
 func (r *Releases) Droppable() []store.Release {
-	// A person may have chosen a name that looks generated, and pinned an agent to it.
+	// Check the author as well as the name, because a person may have chosen a name that looks generated, and
+	// pinned an agent to that release.
 	generated := slices.DeleteFunc(r.unused(), func(release store.Release) bool {
 		return generatorOf(release) == "" || !strings.HasPrefix(release.Author, "configchannel:")
 	})

@@ -12,6 +12,9 @@ import (
 //	hold      stops serving the channel, so that readers don't go back to an older release
 //	catchUp   decides about the keys by the record, because the store lacks their rollout
 //
+// "The keys" are the store's current keys under the channel's prefix. The record has the digest of the keys that
+// its rollout delivered or tried, or that a person overrode with another release; it covers those keys.
+//
 // A deleted channel looks like a restore without a backup, except that the cluster ID stays.
 
 // holdLevel is the feature level at which a channel can be held.
@@ -37,12 +40,15 @@ func (o *Observed) storeLacksEnd() bool {
 		return false
 	}
 	recorded := stateOf(o.Status.Rollout)
+	// The states also differ if the store is ahead. Running is a rollout's first state and Undone its last, so
+	// the store can't be behind in those cases.
 	storeMovedOn := recorded == store.RolloutRunning || r.State == store.RolloutUndone
 	return r.State != recorded && !storeMovedOn
 }
 
-// storeWentBack reports whether the store is behind the record. If so, the record isn't nil.
-func (o *Observed) storeWentBack() bool {
+// storeIsBehindRecord reports whether the store has lost the recorded rollout, or its end. If so, the record
+// isn't nil.
+func (o *Observed) storeIsBehindRecord() bool {
 	return o.storeLacksRollout() || o.storeLacksEnd()
 }
 
@@ -59,7 +65,7 @@ func (o *Observed) stableDiffers() bool {
 
 // lostStable reports whether the store serves other values than the recorded stable release.
 func (o *Observed) lostStable() bool {
-	if !o.storeWentBack() || !o.stableDiffers() {
+	if !o.storeIsBehindRecord() || !o.stableDiffers() {
 		return false
 	}
 	record := o.Status.Rollout
@@ -94,15 +100,18 @@ type repair struct {
 // value.
 func (o *Observed) dueRepair() repair {
 	record, r := o.Status.Rollout, o.lastRollout()
-	if r == nil || !o.storeWentBack() {
+	if r == nil || !o.storeIsBehindRecord() {
 		return repair{}
 	}
 	if r.State != store.RolloutRunning {
+		// The backup's rollout has ended. If the recorded stable release is the one before it, it was undone
+		// later.
 		if o.stableDiffers() && record.Stable == o.Channel.Previous {
 			return repair{action: Undo}
 		}
 		return repair{}
 	}
+	// The rollout was still running at the backup. End it the way that it ended afterwards.
 	switch {
 	case r.Release == record.Stable && !r.AwaitsApproval:
 		return repair{action: Promote}
@@ -131,8 +140,9 @@ func (o *Observed) mustHold() bool {
 	case o.Level < holdLevel || !o.lostStable():
 		return false
 	case o.wasCaughtUp():
-		return false // The readers have the older release already.
+		return false // The restored store already serves its readers, so a hold would come too late.
 	}
+	// A repair may bring the stable release back, but a paused resource makes none.
 	repairComesFirst := !o.paused() && o.dueRepair().action != None
 	return !repairComesFirst
 }
@@ -148,13 +158,15 @@ func (o *Observed) hold(n *Next) {
 // the lost stable release. Otherwise a person must decide.
 func (o *Observed) decideWhileHeld(n *Next) {
 	o.markCaughtUp(n) // The hold now protects this channel's readers.
-	if r := o.lastRollout(); r != nil && !o.storeWentBack() {
+	if r := o.lastRollout(); r != nil && !o.storeIsBehindRecord() {
 		n.Status.Rollout = o.recordOf(r)
 	}
 	switch {
 	case o.mayEndHold() && o.coversKeys(o.Status.Rollout):
 		makeStableAgain(n)
 	case o.mayEndHold() && o.untilQuiet() > 0:
+		// The keys differ from the lost release, but have changed recently. ConfigSets may still be rewriting
+		// them.
 		n.Ready = progressing("The channel is held while the keys catch up with the restore.")
 		n.Wait = o.untilQuiet()
 	default:
@@ -164,7 +176,7 @@ func (o *Observed) decideWhileHeld(n *Next) {
 
 // mayEndHold reports whether the record has the digest of the lost release, and the operator may start that.
 func (o *Observed) mayEndHold() bool {
-	knowsLostKeys := o.storeWentBack() && madeKeysStable(o.Status.Rollout)
+	knowsLostKeys := o.storeIsBehindRecord() && madeKeysStable(o.Status.Rollout)
 	return knowsLostKeys && !o.paused() && !o.lostApprovers()
 }
 
@@ -173,19 +185,22 @@ func makeStableAgain(n *Next) {
 	n.Ready = progressing("The operator is making the keys stable again, as they were after the backup.")
 }
 
-// catchUp replaces followKeys while the store lacks the recorded rollout. It keeps the record, which is the only
-// trace of how that rollout ended. The next start in the store ends this state.
+// catchUp decides whether the keys need a rollout while the store lacks the recorded one. Unlike the normal
+// step, followKeys, it keeps the record, which is the only trace of how that rollout ended. The next start in
+// the store ends this state.
 func (o *Observed) catchUp(n *Next) {
 	record, r := o.Status.Rollout, o.lastRollout()
 	if r != nil && r.State == store.RolloutUndone && o.wasCaughtUp() {
-		n.Status.Rollout.Stable = o.Channel.Stable // An undo starts no rollout, so the store stays behind.
+		// A person may undo a rollout after the restore. That starts no new rollout, so the store still looks
+		// behind. Record its stable release, or the undo would count as a loss.
+		n.Status.Rollout.Stable = o.Channel.Stable
 	}
 
-	// covered means that the recorded rollout has already delivered, tried or overridden the current keys.
 	covered := o.coversKeys(record)
 	stableInBackup := o.Matches && r.State == store.RolloutCompleted
 	wasRollingOut := stateOf(record) == store.RolloutRunning && !record.Overrides
-	// Readers wait while the store lacks the keys that the recorded rollout gave them.
+	// If the recorded rollout made its keys stable, readers run those values, and must wait until the store has
+	// them again. They needn't wait if it didn't, or if the backup's stable release has the same keys.
 	if !madeKeysStable(record) || (covered && stableInBackup) {
 		o.markCaughtUp(n)
 	}
@@ -200,6 +215,7 @@ func (o *Observed) catchUp(n *Next) {
 		o.describeOrRetry(n) // The keys were withdrawn, undone or overridden.
 	}
 
+	// If the restore has removed the approvers, a start would bypass their approval.
 	starts := n.Action == Start || n.Action == StartNow
 	if starts && o.lostApprovers() {
 		n.cancel(o.approversLost())

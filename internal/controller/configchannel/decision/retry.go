@@ -22,7 +22,9 @@ func causeOf(record *v1.ChannelRollout) store.WithdrawalCause {
 	return store.WithdrawalCause(record.Cause)
 }
 
-// allowsRetry reports whether the keys hold a change that a reader or check withdrew.
+// allowsRetry reports whether the recorded rollout was withdrawn by a reader or a check, and the store's current
+// keys still hold its change. If a restore has lost its release, there is nothing to compare, and the caller's
+// check of the record's digest must do.
 func (o *Observed) allowsRetry(record *v1.ChannelRollout) bool {
 	hasKeys := !record.Overrides && (o.Matches || o.storeLacksRollout())
 	return stateOf(record) == store.RolloutWithdrawn && retry.Allows(causeOf(record)) && hasKeys
@@ -37,7 +39,7 @@ func (o *Observed) describeOrRetry(n *Next) {
 	if !o.allowsRetry(record) || o.paused() {
 		return
 	}
-	if o.outageMayBegin() {
+	if o.outageMayBeStarting() {
 		n.Wait = min(n.Wait, o.Quiet/5) // The workload may be down until the retry, so poll more often.
 	}
 	w := o.lastWithdrawal(&n.Status)
@@ -58,6 +60,7 @@ func (o *Observed) describeOrRetry(n *Next) {
 // lastWithdrawal describes the recorded withdrawal for the retry policy.
 func (o *Observed) lastWithdrawal(status *v1.ConfigChannelStatus) *retry.Withdrawal {
 	record := status.Rollout
+	// status.Outages lists the outages in which the change has already been tried.
 	isNew := func(document string) bool { return !slices.Contains(status.Outages, document) }
 	exportFails := func(document store.DocumentReaders) bool { return document.FailingExports > 0 }
 	return &retry.Withdrawal{
@@ -82,8 +85,9 @@ func (o *Observed) hasNewTemplate(record *v1.ChannelRollout) bool {
 	})
 }
 
-// outageMayBegin reports whether an export's workload has just begun to fail. The export reports that if it lasts.
-func (o *Observed) outageMayBegin() bool {
+// outageMayBeStarting reports whether an export's workload began to fail on the stable release within the last
+// two polling periods. The export reports an outage only once such a failure has lasted.
+func (o *Observed) outageMayBeStarting() bool {
 	return slices.ContainsFunc(o.Exports, func(export v1.ConfigExport) bool {
 		status := export.Status.Rollout
 		if export.Spec.Source.Channel != o.Resource.Name || status == nil || status.FailingTime == nil {
@@ -97,9 +101,11 @@ func (o *Observed) outageMayBegin() bool {
 // store's last rollout r.
 func (o *Observed) outageRetriesWith(r *store.Rollout) int32 {
 	before := o.Status.OutageRetries
+	// The count starts again once the outages have ended, or with a rollout that isn't a retry.
 	if len(o.Status.Outages) == 0 || r.Retry == "" {
 		before = 0
 	}
+	// Count r only once, when the operator first sees it.
 	if r.Retry == store.RetryOutage && !o.isRecorded(r) {
 		return before + 1
 	}
@@ -143,6 +149,7 @@ func (o *Observed) retryBlocker(status *v1.ConfigChannelStatus, w *retry.Withdra
 	case !w.NeedsRecovery(o.Now):
 		return ""
 	}
+	// Let the readers recover from the last try. A group that already had an outage before it isn't expected to.
 	for _, document := range o.Readers.Documents {
 		if document.Working == 0 && !slices.Contains(status.Outages, document.Name) {
 			return fmt.Sprintf("a reader of %q to work again", document.Name)
@@ -184,7 +191,9 @@ func (o *Observed) outagesTriedBy(r *store.Rollout) (names []string) {
 	case r.State == store.RolloutCompleted:
 		return nil
 	case !o.isRecorded(r) && r.State == store.RolloutWithdrawn && r.Retry != store.RetryOutage:
-		return nil // The operator has missed the whole rollout, so an outage may be newer.
+		// r began and ended between two reconciles. A current outage may have begun after it, and so counts as
+		// new.
+		return nil
 	case !o.isRecorded(r):
 		return o.outages()
 	}
@@ -214,8 +223,8 @@ func (o *Observed) outageHasEnded(name string) bool {
 	return ended && o.Readers.Complete
 }
 
-// causeToSend returns a withdrawal's cause, or "" if the feature level allows store nodes that don't know
-// causes.
+// causeToSend returns the cause to send with a withdrawal. Below RetryLevel, some store nodes may not know
+// causes, so it returns "".
 func (o *Observed) causeToSend(cause store.WithdrawalCause) store.WithdrawalCause {
 	if o.Level < store.RetryLevel {
 		return ""

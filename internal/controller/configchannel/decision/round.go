@@ -135,9 +135,12 @@ func (r *Round) Finish(queries []QueryResult, previous *Round) {
 	}
 }
 
-// evaluateCheck turns a query's result into a check's result. Only a 0 that is new since the baseline is
-// conclusive. A reader without a sample has sampleTimeout to get one. So has a reader whose sample was already
-// 0, because a query's window keeps old errors after their fix has arrived.
+// evaluateCheck turns a query's result into a check's result:
+//
+//   - A sample of 0 that wasn't 0 before the rollout fails the check at once. Only this failure is conclusive.
+//   - A sample that was already 0 has sampleTimeout to become 1. The candidate may be the fix, but the query's
+//     window still includes the old errors.
+//   - A reader without a sample has sampleTimeout to get one.
 func (r *Round) evaluateCheck(check string, query QueryResult) checkResult {
 	result := checkResult{check: check, query: query}
 	if query.BadSample {

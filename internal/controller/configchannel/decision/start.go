@@ -67,9 +67,11 @@ func (o *Observed) waitsForRunningRollout() bool {
 	r := o.runningRollout()
 	switch {
 	case r == nil, r.Halted != "", o.MatchesStable:
+		// There is nothing to wait for, the rollout may never end by itself, or the keys revert its change.
 		return false
 	case o.workloadsHaveCandidate(r):
-		// A replacement would return them to the stable content, which may not work any more.
+		// A new rollout would first return those workloads to the stable content, which may not work any more.
+		// So wait, unless some readers have an outage that this candidate doesn't fix.
 		return !slices.ContainsFunc(o.Readers.Documents, needsAnotherFix)
 	case isUnprovenRetry(r):
 		return false // The new keys probably correct what was withdrawn.
@@ -97,13 +99,13 @@ func needsAnotherFix(document store.DocumentReaders) bool {
 // isUnprovenRetry reports whether a running rollout is a retry that no reader has accepted yet.
 func isUnprovenRetry(r *store.Rollout) bool { return r.Retry != "" && !r.Accepted }
 
-// needsPreflight reports whether the checks must be tried before the start.
+// needsPreflight reports whether the spec's Prometheus checks need a test run, the preflight, before the start.
 func (o *Observed) needsPreflight() bool {
 	switch {
 	case len(o.Resource.Spec.Checks) == 0:
 		return false
 	case o.lastRollout() == nil:
-		return false // A first release has no steps.
+		return false // A first release goes to all readers at once, so no check runs.
 	case o.runningRollout() != nil:
 		return false // A replacement may be the fix of the running rollout.
 	}

@@ -80,8 +80,9 @@ func (o *Observed) reportFailingReaders(n *Next) {
 	}
 }
 
-// readersMayStillFail reports whether readers failed on this stable release, and a new leader hasn't heard
-// from all yet.
+// readersMayStillFail reports whether Ready must keep the reason ReadersFailing. A new leader of the store knows
+// only the readers that have reported to it. So until its list is complete, the absence of failures doesn't show
+// a recovery.
 func (o *Observed) readersMayStillFail() bool {
 	failedOnIt := o.lastReady().Reason == v1.ReasonReadersFailing && o.Status.Stable == o.Channel.Stable
 	return failedOnIt && !o.Readers.Complete

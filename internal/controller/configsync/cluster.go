@@ -18,8 +18,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// requiredLevel is the minimum feature level. Each request names the resource for which the operator acts (the
-// assertion). Older store nodes would ignore that, and serve the operator as anonymous.
+// requiredLevel is the minimum feature level of a store. Each request names the resource for which the operator
+// acts (the assertion), and gets that resource's permissions. Older store nodes would ignore the assertion, and
+// serve the operator as anonymous.
 const requiredLevel = 4
 
 // Store is one resource's client of a store namespace.
@@ -128,6 +129,8 @@ var affectsResources = predicate.TypedFuncs[*v1.RaftCluster]{
 		old, updated := e.ObjectOld, e.ObjectNew
 		return old.UID != updated.UID || old.Generation != updated.Generation ||
 			old.Status.ClusterID != updated.Status.ClusterID ||
+			// The cluster's own namespace is always allowed, so this compares only its availability and feature
+			// level.
 			admit(old, old.Namespace, requiredLevel) != admit(updated, updated.Namespace, requiredLevel)
 	},
 }

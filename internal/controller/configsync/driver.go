@@ -71,15 +71,17 @@ type Kind struct {
 	Cached map[client.Object]cache.ByObject
 	// NameLabel is a label by which such an object can name another resource to trigger instead.
 	NameLabel string
-	// Awaited has other kinds to watch, each with a function that returns a name, or "". A change of
-	// such an object triggers the resources of its namespace for which Awaits returns that name.
+	// Awaited and Awaits let a resource react to resources of another kind. Awaited maps each such kind to a
+	// function that returns a name, or "". A change of such an object triggers the resources of its namespace
+	// for which Awaits returns the same name. For example, a ConfigSet triggers the ConfigChannel in its
+	// spec.waitFor.
 	Awaited map[client.Object]func(client.Object) string
 	Awaits  func(client.Object) string
 	// Watched lists the objects that an idle resource needn't poll.
 	Watched []WatchedKind
 	// Delay is the time from a change in the store to the reconcile.
 	Delay time.Duration
-	// Level is the feature level that the kind needs, if that is above 4.
+	// Level is the store's feature level that the kind needs, if that is above requiredLevel.
 	Level int64
 	// Measure, if set, records the result of a reconcile instead of SyncedMetric.
 	Measure func(key client.ObjectKey, reason string, err error)
@@ -222,7 +224,8 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 		sources = append(sources, source.Kind(kindCache, object, handler.EnqueueRequestsFromMapFunc(d.requestsForCached)))
 	}
 	for object, nameOf := range d.kind.Awaited {
-		// As a Func, the source doesn't hold up the controller while its CRD is missing.
+		// The controller waits for the cache of a Kind source to sync, which never happens while its CRD is
+		// missing. It doesn't wait for a Func, so wrap the source in one.
 		awaited := source.Kind(kindCache, object, handler.EnqueueRequestsFromMapFunc(d.requestsForAwaited(nameOf)))
 		sources = append(sources, source.Func(awaited.Start))
 	}
@@ -307,6 +310,7 @@ func (d *Driver) Enqueue(key client.ObjectKey, after time.Duration) {
 func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	key := request.NamespacedName
 	d.idle.end(key)
+	// Give this reconcile its own Driver, whose Live records the objects that it reads.
 	driver := *d
 	driver.tracker = d.inputs.beginTracking(key)
 	driver.Live = driver.tracker
@@ -318,6 +322,7 @@ func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reco
 	period := d.Period
 	switch {
 	case apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err):
+		// Another client wrote first. That is no failure, so read again almost at once.
 		period = 50 * time.Millisecond
 	case err != nil:
 		return reconcile.Result{}, err

@@ -56,8 +56,8 @@ type listing struct {
 // isWatching reports whether changes are being reported, by the controller's cache or by the feed's own watch.
 func (f *feed) isWatching() bool { return f.Cached || f.open.Load() }
 
-// isListable reports whether listing the feed's objects is worthwhile. It isn't if most of them have nothing to
-// do with Conclave.
+// isListable reports whether one listing is a cheap way to confirm the versions of the feed's objects. Without
+// the cache's selection or a label, it would return every object of the kind, such as all PVCs.
 func (f *feed) isListable() bool { return f.Cached || f.Label != "" }
 
 func (f *feed) selects(object client.Object) bool {
@@ -96,7 +96,9 @@ func (f *feed) list(ctx context.Context, maxAge time.Duration) listing {
 	f.last.readAt = time.Now()
 	f.last.versions, f.last.err = f.readVersions(context.WithoutCancel(ctx))
 	if f.last.err != nil {
-		f.last.readAt = time.Now() // Otherwise each waiting resource could run into the same timeout.
+		// A request that timed out may already be older than maxAge. Date the error from now, or each resource
+		// that waits for the lock would repeat the request.
+		f.last.readAt = time.Now()
 	}
 	return f.last
 }

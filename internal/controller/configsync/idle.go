@@ -74,6 +74,8 @@ func (d *Driver) idleUntilChange(ctx context.Context, key client.ObjectKey) {
 	}
 	end := time.Now().Add(wait.Jitter(idlePeriods*d.Period, 1))
 	storeChecked := time.Now()
+	// Each turn checks the Kubernetes objects, at least once a Period. Unchanged, which asks the store, runs
+	// only when its own interval has passed.
 	for unchanged := true; unchanged && time.Now().Before(end); {
 		select {
 		case <-ctx.Done():

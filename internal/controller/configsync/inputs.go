@@ -122,9 +122,12 @@ func (index *inputIndex) wakeReaders(object objectRef) {
 	}
 }
 
-// confirm reports whether an input still has its version. It asks the API server if that is due.
+// confirm reports whether an input still has its version. It trusts the last confirmation for one period, or for
+// several if a watch covers the object, and then asks the API server.
 func (index *inputIndex) confirm(ctx context.Context, object objectRef, in *input) (bool, error) {
 	watched := in.feed != nil && in.feed.isWatching()
+	// A listing can't confirm that an object is still missing, because it may now exist without the feed's
+	// label.
 	listed := watched && in.feed.isListable() && in.version != ""
 	maxAge := index.period
 	switch {
@@ -176,7 +179,8 @@ func (t *trackingReader) Get(
 	object := objectRef{kind, key}
 	in := &input{confirmedAt: time.Now()}
 	in.feed = t.index.subscribe(t.resource, object)
-	if t.inputs[object] == nil { // Of two reads, the older counts.
+	// If the reconcile reads an object twice, keep the first version, so that a change in between is noticed.
+	if t.inputs[object] == nil {
 		t.inputs[object] = in
 	}
 	if err := t.Reader.Get(ctx, key, into, options...); err != nil {

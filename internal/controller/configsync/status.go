@@ -89,7 +89,9 @@ func (d *Driver) Report(
 ) error {
 	old := *cmp.Or(meta.FindStatusCondition(status.Conditions, v1.ConditionReady), &metav1.Condition{})
 	if strings.HasPrefix(old.Message, unreachableAdvice) && strings.HasPrefix(condition.Message, unreachableAdvice) {
-		condition.Message = old.Message // Network errors differ in their ports, which is no reason to write.
+		// The texts of network errors differ in their port numbers. Keep the old text, or each reconcile during
+		// an outage would write the status.
+		condition.Message = old.Message
 	}
 	status.ObservedGeneration = after.GetGeneration()
 	ready := metav1.Condition{
@@ -110,6 +112,7 @@ func (d *Driver) Report(
 	if d.tracker != nil {
 		d.tracker.recordWrite(after)
 	}
+	// Record no event for an unchanged reason, or for normal progress.
 	switch condition.Reason {
 	case old.Reason, v1.ReasonSynced, v1.ReasonSyncing, v1.ReasonProgressing:
 	case v1.ReasonAwaitingApproval:

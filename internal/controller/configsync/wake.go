@@ -12,8 +12,9 @@ import (
 const (
 	// minWakeDelay lets one reconcile see a burst of changes.
 	minWakeDelay = 250 * time.Millisecond
-	// wakeDelayFactor is the delay of a reconcile, as a multiple of the last one's duration. It keeps a large
-	// workload whose status changes all the time from occupying a worker.
+	// wakeDelayFactor is the delay of a reconcile, as a multiple of the last one's duration. A large workload is
+	// slow to reconcile, and its status changes all the time. Without the delay, it would occupy a worker
+	// constantly.
 	wakeDelayFactor = 10
 )
 

@@ -135,7 +135,9 @@ func (w *watches) stream(ctx context.Context, t topic, own *watch) {
 		return
 	}
 	all := func(string) bool { return true }
-	w.notify(own, all) // A subscriber may have read an earlier revision.
+	// A subscriber may have read its keys before that revision, and the watch won't report a change in between.
+	// So all subscribers must read again.
+	w.notify(own, all)
 	for event, err := range c.Watch(ctx, t.namespace, store.WatchOptions{
 		Prefix:  t.prefix,
 		From:    page.Revision,

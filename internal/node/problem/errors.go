@@ -54,7 +54,8 @@ func (e *RefusedError) Error() string { return e.Err.Error() }
 
 func (e *RefusedError) Unwrap() error { return e.Err }
 
-// Refused wraps the error of a write in a RefusedError if the cluster gave a result.
+// WithResult attaches a write's result to its error, as a RefusedError, if the state machine rejected the write.
+// It returns any other error unchanged, including nil.
 func Refused(result config.Result, err error) error {
 	if err == nil || result.Outcome == config.OutcomeNothing || errors.Is(err, config.ErrOutcomeUnknown) {
 		return err

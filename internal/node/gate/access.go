@@ -24,7 +24,7 @@ func InvalidAccess(reason string) error {
 	return &config.InvalidError{What: "access document", Reason: reason}
 }
 
-// SetAccess replaces or removes an access document. Omitted fields keep their values.
+// SetAccess replaces an access document, or removes it if set.Document is nil. Omitted fields keep their values.
 func (c *Call) SetAccess(ctx context.Context, set config.SetAccess, dryRun bool) (result config.Result, err error) {
 	ctx, cancel := c.StartWrite(ctx)
 	defer cancel()
@@ -36,8 +36,8 @@ func (c *Call) SetAccess(ctx context.Context, set config.SetAccess, dryRun bool)
 	return result, problem.Refused(result, err)
 }
 
-// setAccessOnce fills omitted fields from the current document, and applies the change
-// only while that document is still current.
+// setAccessOnce fills omitted fields from the current document, and writes the result. If another request
+// replaces the document in between, the copied fields are outdated, and it fails with config.ErrAccessRace.
 func (c *Call) setAccessOnce(ctx context.Context, set config.SetAccess, dryRun bool) (config.Result, error) {
 	view, _, err := c.View(ctx, config.ReadOptions{})
 	if err != nil {
@@ -53,7 +53,7 @@ func (c *Call) setAccessOnce(ctx context.Context, set config.SetAccess, dryRun b
 		// Below that feature level, no access document exists that could be removed.
 		return config.Result{Revision: view.Revision}, config.ErrNotFound
 	}
-	ctx, cancel := c.authorize(ctx, func(view *config.View) error {
+	ctx, cancel := c.writeContext(ctx, func(view *config.View) error {
 		if _, currentRevision := view.AccessDocument(set.Namespace); currentRevision != revision {
 			return config.ErrAccessRace
 		}
@@ -67,14 +67,15 @@ func (c *Call) setAccessOnce(ctx context.Context, set config.SetAccess, dryRun b
 	return result, problem.NotApplied(err)
 }
 
-// checkModes refuses changes for which the access permission isn't enough: a deletion that would weaken a
-// namespace's protection, and a change of minimumMode by anyone but admin.
+// checkModes refuses two kinds of change, even if the caller may manage access. The first is a deletion that
+// would weaken a namespace's protection: without its document, a namespace has the store's default mode, and no
+// sensitive prefixes. The second is a change of minimumMode, the lower bound on all modes, by anyone but admin.
 func (c *Call) checkModes(view *config.View, set *config.SetAccess) error {
-	mode, fallback := c.policy.Mode(set.Namespace), c.policy.DefaultMode()
+	mode, defaultMode := c.policy.Mode(set.Namespace), c.policy.DefaultMode()
 	switch {
-	case set.Document == nil && access.Stricter(mode, fallback) != fallback:
+	case set.Document == nil && access.Stricter(mode, defaultMode) != defaultMode:
 		return InvalidAccess(fmt.Sprintf("deleting it would lower the mode of %s from %s to %s; set that mode first",
-			set.Namespace, mode, fallback))
+			set.Namespace, mode, defaultMode))
 	case set.Document == nil && len(c.policy.Sensitive(access.Need{Namespace: set.Namespace})) > 0:
 		return InvalidAccess(fmt.Sprintf("deleting it would expose the sensitive prefixes of %s; remove them first", set.Namespace))
 	case set.Namespace == "" && set.Document.MinimumMode != view.Access().MinimumMode() && c.caller.Name != access.Admin:
@@ -87,11 +88,12 @@ func (c *Call) checkModes(view *config.View, set *config.SetAccess) error {
 // which the caller has no permission.
 func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []string {
 	hasPermission := func(name string) bool { return c.authErr == nil && len(c.policy.GrantsFor(c.caller, name)) > 0 }
-	everywhere := hasPermission("")
+	hasStoreWideRule := hasPermission("")
 	var names []string
 	// First, the namespaces without an access document, which have the default mode.
-	if everywhere || c.policy.DefaultMode() != access.Enforced {
+	if hasStoreWideRule || c.policy.DefaultMode() != access.Enforced {
 		for n := range view.NamespacesFrom(from) {
+			// Skip a namespace of which only history remains.
 			onlyHistory := n.Bytes == 0 && n.Schemas == 0 && n.SettingsRevision == 0
 			if onlyHistory || c.policy.Document(n.Name) != nil {
 				continue
@@ -104,7 +106,7 @@ func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []st
 	}
 	// Then, the namespaces with one.
 	for _, name := range c.policy.Namespaces() {
-		if name >= from && (everywhere || c.policy.Mode(name) != access.Enforced || hasPermission(name)) {
+		if name >= from && (hasStoreWideRule || c.policy.Mode(name) != access.Enforced || hasPermission(name)) {
 			names = append(names, name)
 		}
 	}
@@ -112,15 +114,16 @@ func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []st
 	return names[:min(len(names), count)]
 }
 
-// RequireIdentity checks a request that needs no permission again. This time it refuses an anonymous caller,
-// unless the store's default mode allows one.
+// RequireIdentity repeats the access check of a request that was admitted with AllowAnonymous, but without that
+// exemption. So it denies an anonymous caller if the store's default mode is enforced.
 func (c *Call) RequireIdentity(ctx context.Context) error {
 	c.request.AllowAnonymous = false
 	return c.Admit(ctx, nil)
 }
 
-// AdmitQuestion is Admit for whoami and can-i. It first fetches the newest rules that this member can get. It
-// refuses invalid credentials in every mode, so that callers can test them before the rules are enforced.
+// AdmitQuestion is Admit for the routes whoami and can-i, with which callers ask about their own access. It
+// first fetches the newest rules that this member can get. It refuses invalid credentials in every mode, so that
+// callers can test them before the rules are enforced.
 func (c *Call) AdmitQuestion(ctx context.Context, namespace string, needs []access.Need) (config.Standing, error) {
 	c.request.Changes = false
 	c.catchUp(ctx)
@@ -128,10 +131,12 @@ func (c *Call) AdmitQuestion(ctx context.Context, namespace string, needs []acce
 		return config.Standing{}, err
 	}
 	_, meta, err := c.View(ctx, config.ReadOptions{Level: config.Local})
-	// A token that was sent without TLS is invalid only in enforced mode.
+	// Admit tolerates invalid credentials in the modes open and report, so deny them here. The exception is a
+	// valid token that was sent without TLS (Plaintext), which those modes accept.
 	if err == nil && c.authErr != nil &&
 		(c.authFailureCause() != identity.Plaintext || c.policy.Mode(namespace) == access.Enforced) {
 		c.decision = denied
+		// In report mode, Admit has set this header to say that the request is served despite a violation.
 		c.request.ReplyHeader.Del("Conclave-Access")
 		err = c.denialError()
 	}

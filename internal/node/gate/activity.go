@@ -9,14 +9,16 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// The activity feed lists recent revisions, filtered to the keys that the caller may read. So a request's
-// permissions are known only after the read, and Admit checks them then.
+// The activity feed lists recent revisions, filtered to the keys that the caller may read. Other requests pass
+// their keys to Admit, which checks the permissions, and then read. Here the keys are known only after the read.
+// So a request calls Admit twice: without keys to get a view, and then with the keys that it found.
 
-// viewIfAnyReadable returns a view if the client may read at least one key of a namespace. The calling code must
-// then pass the keys that it uses to Admit.
+// viewIfAnyReadable returns a view if the client may read at least one key of a namespace. The namespace ""
+// stands for all. The calling code must then pass the keys that it uses to Admit.
 func (c *Call) viewIfAnyReadable(
 	ctx context.Context, namespace string, readOpts config.ReadOptions,
 ) (*config.View, config.Standing, error) {
+	// Check only that the credentials, if any, are valid. A rule may let anonymous callers read some keys.
 	c.request.AllowAnonymous = true
 	if err := c.Admit(ctx, nil); err != nil {
 		return nil, config.Standing{}, err
@@ -26,7 +28,7 @@ func (c *Call) viewIfAnyReadable(
 	switch {
 	case err != nil:
 	case namespace == "":
-		// A missing token must not look like a store without activity.
+		// A client that forgot its token would get an empty feed, as if nothing had happened. Deny it instead.
 		if c.caller.Name == access.Anonymous && len(c.VisibleNamespaces(view, "", 1)) == 0 {
 			err = c.RequireIdentity(ctx)
 		}
@@ -38,24 +40,26 @@ func (c *Call) viewIfAnyReadable(
 	return view, meta, err
 }
 
-// mayReadPart reports whether the caller may read any key of a namespace: either the rules aren't enforced for
-// it, or a rule grants it the read permission.
+// mayReadPart reports whether the caller may read at least one key of a namespace: either a rule grants it the
+// read permission, or the namespace doesn't enforce its rules. For a Confined caller, the rules are always
+// enforced.
 func (c *Call) mayReadPart(namespace string) bool {
 	reads := func(g access.Grant) bool { return slices.Contains(g.May, access.Read) }
 	return (c.policy.Mode(namespace) != access.Enforced && !c.caller.Confined) ||
 		(c.authErr == nil && slices.ContainsFunc(c.policy.GrantsFor(c.caller, namespace), reads))
 }
 
-// ActivityPage is a page whose changes have no values. Summarize reads them one at a time.
+// ActivityPage is a page of the feed. Its changes carry no values. Summarize looks those up in view, one at a
+// time.
 type ActivityPage struct {
 	config.Activity
 	view *config.View
 }
 
-// Activity returns a page of the changes that the caller may read. It passes the page's keys to Admit, so that
-// the audit log has them. If events is set, the page includes the events that the caller may see.
+// Activity returns a page of the changes that the caller may read. If withEvents is set, the page also has the
+// events that the caller may see: changes of channels, schemas and access rules.
 func (c *Call) Activity(
-	ctx context.Context, o config.ActivityOptions, events bool, readOpts config.ReadOptions,
+	ctx context.Context, o config.ActivityOptions, withEvents bool, readOpts config.ReadOptions,
 ) (ActivityPage, config.Standing, error) {
 	view, meta, err := c.viewIfAnyReadable(ctx, o.Namespace, readOpts)
 	if err != nil {
@@ -63,13 +67,15 @@ func (c *Call) Activity(
 	}
 	meta.Revision = view.Revision
 	o.Caller, o.Readable = c.author(), func(namespace, key string) bool {
+		// The empty key stands for the whole namespace.
 		return c.May(access.Need{Right: access.Read, Namespace: namespace, Name: key, Prefix: key == ""})
 	}
-	if events {
-		o.Visible = c.maySee
+	if withEvents {
+		o.Visible = c.maySeeEvent
 	}
 	o.WithoutValues = true
 	page, err := view.Activity(o)
+	// The page is already filtered. Its keys go to Admit so that the audit log can record them.
 	var needs []access.Need
 	for _, r := range page.Revisions {
 		for _, change := range r.Changes {
@@ -77,14 +83,17 @@ func (c *Call) Activity(
 		}
 	}
 	if len(needs) > 0 {
-		c.recorded = undecided // Audit again, because a long poll has recorded its decision without these keys.
+		// A call's decision is audited only once, and a long poll may already have done that, before it found
+		// these keys. Forget that it did.
+		c.recorded = undecided
 		err = c.Admit(ctx, needs)
 	}
 	return ActivityPage{page, view}, meta, err
 }
 
-// maySee reports whether the caller may read the channel, schema or access rules that an event is about.
-func (c *Call) maySee(namespace string, e config.Event) bool {
+// maySeeEvent reports whether the caller may read the channel, schema or access rules that an event is about. A
+// channel with Layers covers only those prefixes.
+func (c *Call) maySeeEvent(namespace string, e config.Event) bool {
 	if len(e.Layers) > 0 {
 		return c.mayReadAll(namespace, e.Layers...)
 	}
@@ -100,7 +109,8 @@ func (c *Call) maySee(namespace string, e config.Event) bool {
 // ChangeSummary describes one change of a page of activity.
 type ChangeSummary struct {
 	config.Summary
-	// Sensitive changes have no Summary.
+	// Sensitive is set if the access rules mark the key as sensitive. Summary, which shows values, is then
+	// empty.
 	Sensitive bool
 }
 

@@ -16,12 +16,12 @@ import (
 // (Channel.Guarded), the rollout waits until one of them approves it. This file ensures that the approver is a
 // second person, and that a writer can't simply remove the approvers.
 
-// ActionApprove is the rollout action that approves a release. It is audited although it needs only the read
-// permission.
+// ActionApprove is the rollout action that approves a release. Unlike the other actions, it needs only the read
+// permission. It is always audited anyway.
 const ActionApprove = "approve"
 
-// Approve returns a view's channel with the caller's approval, for SetChannel. It writes
-// nothing. Its error says why the caller can't approve.
+// WithApproval returns a copy of a channel with the caller's approval, or an error that says why the caller
+// can't approve. It writes nothing: pass the copy to SetChannel.
 func (c *Call) Approve(view *config.View, namespace string, channel *config.Channel) (*config.Channel, error) {
 	switch r := &channel.Rollout; {
 	case r.ApprovedBy != "":
@@ -43,7 +43,8 @@ func (c *Call) Approve(view *config.View, namespace string, channel *config.Chan
 	return rollout.Approve(channel, c.author()), nil
 }
 
-// checkApprover returns an error unless the caller is one of a channel's approvers.
+// checkApprover returns an error unless the caller is one of a channel's approvers, and RequireNamedAuthors
+// passes.
 func (c *Call) checkApprover(namespace string, channel *config.Channel) error {
 	if err := c.RequireNamedAuthors(namespace, channel); err != nil {
 		return err
@@ -61,6 +62,7 @@ func (c *Call) RequireNamedAuthors(namespace string, channel *config.Channel) er
 	if !channel.Guarded() {
 		return nil
 	}
+	// The access modes open and report serve a write even if no rule allows it.
 	if mode := c.policy.Mode(namespace); mode != access.Enforced {
 		return problem.ChannelState.Because("approval needs the mode enforced, but namespace %s has the mode %s; "+
 			"give its callers rules and run conclave access mode %[1]s enforced, or remove the approvers", namespace, mode)
@@ -91,8 +93,9 @@ func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 	return nil
 }
 
-// admitApprovalPolicyChange requires the access permission if a change sets approvers, or if it deletes a
-// channel with approvers or changes its policy.
+// admitApprovalPolicyChange requires the permission to manage access (access.Access) if a change adds approvers,
+// or if it deletes a channel with approvers or changes its policy. old is nil for a new channel, and
+// change.Channel is nil for a deletion.
 func (c *Call) admitApprovalPolicyChange(ctx context.Context, old *config.Channel, change *config.SetChannel) error {
 	next, need := change.Channel, access.Need{Right: access.Access, Namespace: change.Namespace, Prefix: true}
 	// Nothing more is needed if neither version has approvers, the policy stays the same, or the call already
@@ -104,14 +107,15 @@ func (c *Call) admitApprovalPolicyChange(ctx context.Context, old *config.Channe
 	return c.Admit(ctx, slices.Concat(c.needs, []access.Need{need}))
 }
 
-// recheckApproval repeats the approval checks under the rules with which a change will be applied. A withdrawal,
-// an undo and the removal of approvers are allowed in every mode.
+// recheckApproval repeats the approval checks just before a change is proposed, because the access rules may
+// have changed since the first check. It checks only changes that add approvers, start a rollout or approve one.
+// So a user can withdraw or undo a rollout, or remove the approvers, even while RequireNamedAuthors fails.
 func (c *Call) recheckApproval(old *config.Channel, change *config.SetChannel) error {
 	switch next := change.Channel; {
 	case !next.Guarded():
 		return nil
 	case !old.Guarded() || (next.Rollout.State != config.RolloutNone && next.Rollout.Start == 0):
-		// The change adds approvers, or starts a rollout.
+		// The change adds approvers, or starts a rollout. A new rollout's Start is 0 until the store assigns it.
 		return c.RequireNamedAuthors(change.Namespace, next)
 	case next.Rollout.ApprovedBy != old.Rollout.ApprovedBy:
 		return c.checkApprover(change.Namespace, old)

@@ -16,8 +16,8 @@ import (
 // A call's needs are the permissions that it requires. Its decision is, in rising order: unchecked (open mode
 // ignores the rules), allowed, wouldRefuse (report mode serves it despite the rules) or denied.
 
-// Decisions counts requests by their access decision. Open mode decides nothing.
-// A watch or wait counts again when its decision changes.
+// Decisions counts requests by their access decision, except for unchecked ones. A watch or long poll counts
+// again when its decision changes.
 type Decisions struct {
 	Allowed, Refused, WouldRefuse uint64
 	// Unauthenticated counts invalid credentials by cause, in every mode.
@@ -43,6 +43,7 @@ func (g *Gate) Decisions() Decisions {
 	}
 }
 
+// add counts one decision. cause says why the credentials were invalid, or is empty.
 func (c *decisionCounts) add(decided decision, cause identity.Cause) {
 	if decided != unchecked {
 		c.decisions[decided].Add(1)
@@ -79,9 +80,9 @@ func (g *Gate) RequestID(err error) string {
 	return g.requestIDs.next()
 }
 
-// record counts and audits the access decision, unless it is already recorded. It returns err, wrapped with the
-// request ID if the call has an audit line.
-func (c *Call) record(err error) error {
+// recordDecision counts and audits the access decision, unless it is already recorded. It returns err, wrapped
+// with the request ID if the call has an audit line.
+func (c *Call) recordDecision(err error) error {
 	if c.decision == c.recorded {
 		return err
 	}
@@ -97,8 +98,10 @@ func (c *Call) record(err error) error {
 			continue
 		}
 		d := c.policy.DecideFor(c.caller, need)
-		// In report mode, each missing permission gets a line, because rules are suggested from those lines. A
-		// denied request gets a line for only its first denied permission.
+		// c.decision is the most severe decision on any permission. A single permission gets a line if:
+		//   - it is missing in report mode, because rules are suggested from those lines;
+		//   - it is the request's first denied permission; or
+		//   - the request was served, and shouldAudit selects the permission.
 		if decided := c.decisionOf(d); decided == wouldRefuse || (decided == denied && !denialAudited) ||
 			(c.decision != denied && c.shouldAudit(need)) {
 			denialAudited = denialAudited || decided == denied
@@ -111,9 +114,10 @@ func (c *Call) record(err error) error {
 	return err
 }
 
-// shouldAudit reports whether the use of a granted permission goes to the audit log. Reads do if the namespace's
-// rules ask for it, or if they approve a rollout. All changes do, except writes of keys, because history has
-// their author.
+// shouldAudit reports whether the use of a granted permission goes to the audit log. The read permission is
+// audited if the namespace's rules ask for that, or if the request approves a rollout, which needs no other
+// permission. The others are audited if the request changes the store. Writes of keys are the exception, because
+// history already records their author.
 func (c *Call) shouldAudit(need access.Need) bool {
 	if need.Right == access.Read {
 		return c.policy.AuditsReads(need.Namespace) || c.request.Method == ActionApprove
@@ -128,7 +132,8 @@ var auditDecisions = [...]string{
 	denied:      audit.Refused,
 }
 
-// audit writes one line to the audit log.
+// audit writes one line to the audit log. rule names the access rule that matched, if any, and err is the
+// request's result.
 func (c *Call) audit(need access.Need, decided decision, rule string, err error) {
 	if c.requestID == "" {
 		c.requestID = c.gate.requestIDs.next()

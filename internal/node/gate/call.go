@@ -34,7 +34,8 @@ type Request struct {
 type Call struct {
 	gate    *Gate
 	request Request
-	needs   []access.Need
+	// needs holds the permissions that were last passed to Admit.
+	needs []access.Need
 	// inlineNeeds saves most requests an allocation for needs.
 	inlineNeeds [2]access.Need
 
@@ -49,15 +50,16 @@ type Call struct {
 	caughtUp bool
 	// writing is set once WriteTimeout applies instead of ReadTimeout.
 	writing bool
-	// hedge is nil unless the call's linearizable reads have an alternative to a slow barrier.
+	// hedge, unless nil, gives linearizable reads an alternative to a slow read barrier, such as asking a peer.
 	hedge config.Hedge
 
 	// decision is the latest access decision, and recorded the last decision that was counted and audited.
 	decision, recorded decision
 	// requestID is shared by the call's audit lines and its error response. It is empty until the first line.
 	requestID string
-	// sensitive is the value of Conclave-Sensitive under the latest decision.
-	sensitive string
+	// sensitivePrefixes lists the prefixes that the request overlaps, and that the rules mark as sensitive. It
+	// is the value of the header Conclave-Sensitive.
+	sensitivePrefixes string
 }
 
 // callPool saves reads an allocation.
@@ -70,8 +72,9 @@ func (g *Gate) Begin(ctx context.Context, r Request) *Call {
 	c.identify(g.policy(g.store.Current()))
 	if c.authFailureCause() == identity.UnknownToken && (r.Changes || c.policy.Mode(r.Namespace) != access.Open) &&
 		r.Credentials.HasStoreToken() {
-		// The token may be so new that this member lacks it, so fetch the newest rules. A write does that even
-		// in open mode, because history must record its author.
+		// The tokens that the store issues are replicated with the access rules, and this one may be so new that
+		// this member lacks it. So fetch the newest rules. A read in open mode skips that, because that mode
+		// ignores the rules. A write fetches them in every mode, because history must record its author.
 		c.catchUp(ctx)
 	}
 	c.promptRenewal()
@@ -88,7 +91,8 @@ func (c *Call) promptRenewal() {
 		header.Set("Conclave-Token-Expires", c.caller.Expires.UTC().Format(time.RFC3339))
 	}
 	if c.authFailureCause() == identity.Expired && !c.request.Credentials.HasToken() {
-		// Outside enforced mode, no 401 would end the connection that has the expired certificate.
+		// The client certificate has expired, and only a new connection can present a renewed one. A 401 would
+		// close the connection, but a namespace that doesn't enforce its rules sends none.
 		header.Set("Connection", "close")
 	}
 }
@@ -96,7 +100,7 @@ func (c *Call) promptRenewal() {
 // End counts and audits the call. It returns the request's error without the details
 // that the caller may not read. The call must not be used afterwards.
 func (c *Call) End(err error) error {
-	err = c.record(c.redact(err))
+	err = c.recordDecision(c.redact(err))
 	if !c.writing { // A write's context may outlive the request, and refers to the call.
 		*c = Call{}
 		callPool.Put(c)
@@ -120,8 +124,9 @@ func (c *Call) identify(policy *access.Policy) {
 	}
 	if c.request.Credentials.Asserts() && (c.authErr != nil || authenticator == nil) {
 		// The request claims to come from the operator, on behalf of a Kubernetes resource, but isn't verified.
-		// Enforce the rules for it in every mode. The operator passes the NetworkPolicy, so an open namespace
-		// must not serve it as anonymous.
+		// A namespace in open mode would serve it as anonymous. Such a namespace relies on the NetworkPolicy,
+		// which lets the operator through, whichever resource it acts for. Confined enforces the rules in every
+		// mode.
 		c.caller.Confined = true
 	}
 }
@@ -134,7 +139,8 @@ func (c *Call) authFailureCause() identity.Cause {
 	return ""
 }
 
-// mustReauthenticate reports whether the credential must be verified again.
+// mustReauthenticate reports whether the credential has expired, or the node's trusted keys have changed, since
+// it was verified.
 func (c *Call) mustReauthenticate() bool {
 	select {
 	case <-c.trustChanged:

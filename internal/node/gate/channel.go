@@ -17,13 +17,15 @@ import (
 )
 
 // A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
-// the readers to a candidate release in steps. A held channel serves no release at all. Readers get a document,
-// which is rendered from their release's keys.
+// the readers to a candidate release in steps. A held channel is suspended, and serves no release at all.
+//
+// A reader gets a document, which is rendered from its release's keys. A rendercache.Key describes that
+// document: its format, and its layers, which are the prefixes to merge, such as base/ and prod/.
 
 // Rollouts gives access to the leader's in-memory state of running rollouts. A rollout's ID is its start
 // revision.
 type Rollouts interface {
-	// Progress returns the last decision's progress, or nil if there is none yet.
+	// Progress returns the rollout's progress as of the leader's last evaluation, or nil if there is none yet.
 	Progress(ctx context.Context, start uint64) (*rollout.Progress, error)
 	// Pass records a check's result.
 	Pass(context.Context, CheckResult) error
@@ -38,29 +40,33 @@ type CheckResult struct {
 	Pending     bool `json:"-"`
 }
 
-// progressTimeout limits the request to the leader for a rollout's progress, which a response can omit.
+// progressTimeout limits the request to the leader for a rollout's progress. It is short, because a response can
+// do without the progress.
 const progressTimeout = time.Second
 
-// SetChannel replaces or removes a channel. old is the record at the change's IfRevision.
-// For a channel with approvers, it also runs the checks in approval.go.
+// SetChannel creates, replaces or removes a channel. old is the record that the change replaces, or nil.
+//
+// If a channel lists approvers, its rollouts need a second person's approval. A writer must not bypass that, so
+// changing such a channel's policy needs the permission to manage access. The approval checks run again when the
+// store proposes the write, because the access rules may have changed.
 func (c *Call) SetChannel(ctx context.Context, old *config.Channel, change config.SetChannel) (config.Result, error) {
 	if err := c.admitApprovalPolicyChange(ctx, old, &change); err != nil {
 		return config.Result{}, err
 	}
-	ctx, cancel := c.authorize(ctx, func(*config.View) error { return c.recheckApproval(old, &change) })
+	ctx, cancel := c.writeContext(ctx, func(*config.View) error { return c.recheckApproval(old, &change) })
 	defer cancel()
 	result, err := c.gate.store.SetChannel(ctx, change)
 	return result, problem.Refused(result, err)
 }
 
-// SetAction names the action of a request to a rollout, for the audit log. changes is
-// false if it writes nothing.
-func (c *Call) SetAction(action string, changes bool) {
-	c.request.Method, c.request.Changes = action, changes
+// SetAction tells the audit log which rollout action, such as "promote", the request asks for. changesStore is
+// false if the action writes nothing.
+func (c *Call) SetAction(action string, changesStore bool) {
+	c.request.Method, c.request.Changes = action, changesStore
 }
 
-// Progress returns the leader's view of a running rollout, or nil if it is unavailable.
-// The call must have been admitted for the channel.
+// Progress asks the leader for the progress of a channel's rollout. It returns nil if no rollout is running, or
+// the leader doesn't respond. The caller's permissions on the channel must have been checked.
 func (c *Call) Progress(ctx context.Context, channel *config.Channel) (*rollout.Progress, error) {
 	if c.gate.options.Rollouts == nil || channel.Rollout.State != config.RolloutRunning {
 		return nil, nil
@@ -68,15 +74,17 @@ func (c *Call) Progress(ctx context.Context, channel *config.Channel) (*rollout.
 	ctx, cancel := context.WithTimeout(ctx, progressTimeout)
 	defer cancel()
 	progress, _ := c.gate.options.Rollouts.Progress(ctx, channel.Rollout.Start)
-	if err := c.reauthorize(nil); err != nil {
+	// The caller may have lost its permissions during the wait for the leader. Only that fails the request.
+	if err := c.accessErrorOr(nil); err != nil {
 		return nil, err
 	}
 	return progress, nil
 }
 
-// reportCheck sends a check's result to the leader.
+// reportCheck sends a check's result to the leader, if the newest access rules still allow the call. The leader
+// keeps the result only in memory, so a failure is marked as having written nothing to the store.
 func (c *Call) reportCheck(ctx context.Context, result CheckResult) error {
-	if err := c.reauthorize(nil); err != nil || c.gate.options.Rollouts == nil {
+	if err := c.accessErrorOr(nil); err != nil || c.gate.options.Rollouts == nil {
 		return err
 	}
 	return problem.NotApplied(c.gate.options.Rollouts.Pass(ctx, result))
@@ -84,6 +92,7 @@ func (c *Call) reportCheck(ctx context.Context, result CheckResult) error {
 
 // Served describes the release that a channel chose for a reader.
 type Served struct {
+	// Choice has the release's name. Its field Rollout is nonzero only if that release is the candidate.
 	rollout.Choice
 	// Channel is the record on which the choice is based.
 	Channel *config.Channel
@@ -93,9 +102,10 @@ type Served struct {
 	Candidate bool
 }
 
-// RenderChannel renders the release that a channel chooses for a reader. reader may be nil. The read metadata
-// has the store's revision, and the document has the release's revision. A failed render still returns the
-// choice.
+// RenderChannel renders the release that the named channel chooses for a reader. A nil reader gets the stable
+// release. The returned Standing has the store's revision, and the document has the release's revision.
+//
+// Served is valid even if the chosen release fails to render, so that the failure can be reported to the leader.
 func (c *Call) RenderChannel(
 	ctx context.Context, key rendercache.Key, readOpts config.ReadOptions, name string, reader *readertable.Report,
 ) (*rendercache.Document, config.Standing, Served, error) {
@@ -118,8 +128,11 @@ func (c *Call) RenderChannel(
 			return nil, meta, served, fmt.Errorf("%w: channel %s has none yet; its first rollout must start and complete",
 				config.ErrNoRelease, name)
 		}
+		// The candidate's changes might not affect this reader at all. To detect that, compare its document
+		// with the stable one. If that one can't be rendered, stableETag stays empty, and the two count as
+		// different.
 		stableETag := ""
-		if served.Rollout != 0 { // After an error, the document counts as changed.
+		if served.Rollout != 0 {
 			stableETag, _, _ = c.gate.releaseETag(ctx, deadline, key, view, channel.Stable.Name)
 		}
 		doc, err := c.gate.renderRelease(ctx, deadline, key, view, served.Release)
@@ -128,20 +141,25 @@ func (c *Call) RenderChannel(
 			continue
 		}
 		if err != nil {
-			return nil, meta, served, c.reauthorize(err)
+			// A render error can name keys, so a caller that has lost its permissions gets a denial instead.
+			return nil, meta, served, c.accessErrorOr(err)
 		}
+		// Absent means that the release has none of the requested files. Plain is the uncompressed body, and its
+		// Tag is a header value whose only element is the ETag.
 		served.Candidate = served.Rollout != 0 && (doc.Absent || doc.Plain.Tag[0] != stableETag)
 		return doc, meta, served, nil
 	}
 }
 
-// IsReporter reports whether a channel's list of reporters is empty or includes the caller.
+// MatchesReporters reports whether the caller passes a channel's list of reporters, the identities whose
+// feedback counts in rollouts. An empty list lets everyone pass.
 func (c *Call) IsReporter(channel *config.Channel) bool {
 	return len(channel.Policy.Reporters) == 0 || c.policy.Matches(channel.Policy.Reporters, c.caller)
 }
 
-// releaseETag returns the ETag of a release's document, or "" if the document is absent or can't be rendered. It
-// returns an error only for a temporary failure, such as overload.
+// releaseETag returns the ETag of a release's document, and whether the document violates a schema. The ETag is
+// "" if the document is absent or can't be rendered. It returns an error only for a temporary failure, such as
+// overload.
 func (g *Gate) releaseETag(
 	ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string,
 ) (tag string, breaksSchema bool, err error) {
@@ -150,7 +168,7 @@ func (g *Gate) releaseETag(
 		errors.Is(err, config.ErrMemoryFull) {
 		return "", false, err
 	} else if err != nil {
-		return "", false, nil // A permanent render failure is a result, not an error.
+		return "", false, nil // The release's keys don't render, and a retry wouldn't help.
 	}
 	defer doc.Release()
 	if doc.Absent {
@@ -169,16 +187,18 @@ func coversLayers(channel *config.Channel, layers string) bool {
 	return true
 }
 
-// renderRelease returns the document with a release's values. The caller must call its Release method.
+// renderRelease renders a document from a release's values. The caller must free it with Document.Release.
 func (g *Gate) renderRelease(
 	ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string,
 ) (*rendercache.Document, error) {
-	pinned, err := view.AtRelease(key.Namespace, release)
+	releaseView, err := view.AtRelease(key.Namespace, release)
 	if err != nil {
 		return nil, err
 	}
-	key.At, key.Release = 0, pinned.Pinned().CreateRevision
-	return g.renders.Get(ctx, deadline, key, pinned, pinned.Revision)
+	// The cache identifies old values either by a past revision (At), or by the revision that created their
+	// release (Release). Use the second. Pinned returns the release's record.
+	key.At, key.Release = 0, releaseView.Pinned().CreateRevision
+	return g.renders.Get(ctx, deadline, key, releaseView, releaseView.Revision)
 }
 
 // Compare reports how a channel's candidate release would change the document that a reader requests. It reveals
@@ -187,6 +207,7 @@ func (g *Gate) Compare(
 	ctx context.Context, view *config.View, channel *config.Channel, r *readertable.Request,
 ) (rollout.Effect, error) {
 	if !coversLayers(channel, r.Layers) {
+		// The channel doesn't serve this request, whichever release is stable.
 		return rollout.Unchanged, nil
 	}
 	key := renderKeyOf(r)
@@ -217,8 +238,9 @@ func renderKeyOf(r *readertable.Request) rendercache.Key {
 	}
 }
 
-// RenderFailure names the key and field because of which Compare returned rollout.Broken, or returns "".
-// The text goes into logs and statuses, so it has no value, and no field of a sensitive key.
+// RenderFailure explains why Compare returned rollout.Broken, or returns "". It names the key and field at
+// fault. The text goes into logs and statuses, which need no permission on the keys. So it never contains a
+// value, and omits the field names if a key is marked as sensitive.
 func (g *Gate) RenderFailure(
 	ctx context.Context, view *config.View, channel *config.Channel, r *readertable.Request,
 ) string {
@@ -241,16 +263,19 @@ func (g *Gate) RenderFailure(
 	case doc.Absent:
 		return fmt.Sprintf("it has none of the keys %+q; restore one of them", key.Sources())
 	case doc.BreaksSchema:
-		return doc.Warnings[0] // It names only fields that the schema declares.
+		// The first warning describes the violation. It is safe to show, because it names only fields that the
+		// schema declares.
+		return doc.Warnings[0]
 	}
 	return ""
 }
 
-// ChannelWait returns the maximum duration of a long poll by a channel's named readers (those that send
-// Conclave-Reader), according to the local state. A reader reports only when it polls, so a longer wait would
-// make it look silent.
+// MaxReaderWait returns how long a long poll may last for a channel's named readers (those that send
+// Conclave-Reader). A reader reports to the leader only when it starts a poll, so after a longer wait the leader
+// might take it for dead.
 func (c *Call) ChannelWait(namespace, name string) time.Duration {
 	if channel := c.gate.store.Current().Channel(namespace, name); channel != nil {
+		// MaxWait is the same for all readers, so none is passed.
 		return rollout.Choose(channel, nil).MaxWait
 	}
 	return readertable.MaxPoll

@@ -12,13 +12,13 @@ import (
 )
 
 // A call's needs are the permissions that it requires, each on a key or prefix. The access mode says how the
-// rules apply: open ignores them, report serves a violation but audits it, and enforced denies it. For a
-// confined caller, the rules are enforced in every mode.
+// rules apply: open ignores them, report serves a violation but audits it, and enforced denies it.
 
 // decision is the result of an access check, in rising severity.
 type decision uint8
 
 const (
+	// undecided means that Admit hasn't decided yet, so the call may not use the store.
 	undecided decision = iota
 	// unchecked means that open mode applies to all keys of the request.
 	unchecked
@@ -48,7 +48,8 @@ func (c *Call) Admit(ctx context.Context, needs []access.Need) error {
 		return c.checkReadsBlocked()
 	}
 	if err := c.gate.Ready(ctx); err != nil {
-		// A starting or parked (quarantined) member may have wrong rules, so this is no denial.
+		// A starting or parked (quarantined) member may have wrong rules. Clients take a denial as final, so
+		// return the member's own error instead, which makes them try another member.
 		c.decision = undecided
 		return err
 	}
@@ -61,13 +62,13 @@ func (c *Call) May(need access.Need) bool {
 }
 
 // Recheck checks and audits a long request under the newest rules.
-func (c *Call) Recheck() error { return c.record(c.reauthorize(nil)) }
+func (c *Call) Recheck() error { return c.recordDecision(c.accessErrorOr(nil)) }
 
 // decide sets c.decision to the most severe decision on any of c.needs, and sets the matching response headers.
-// Every route uses it. It reads no key.
 func (c *Call) decide() {
 	c.decision = unchecked
 	if len(c.needs) == 0 {
+		// No rule applies. The caller only needs an identity, unless the route accepts anonymous callers.
 		c.decision = c.decisionOf(access.Decision{
 			Mode: c.policy.DefaultMode(), Allowed: c.request.AllowAnonymous || c.caller.Name != access.Anonymous,
 		})
@@ -83,10 +84,13 @@ func (c *Call) decide() {
 	c.setSensitiveHeader()
 }
 
-// decisionOf combines the rules' decision with the access mode and the credentials' validity. Invalid
-// credentials never get the permissions of anonymous, or the mistake would go unnoticed.
+// decisionOf combines the rules' decision with the access mode and the credentials' validity. A caller with
+// invalid credentials is named anonymous, so a rule for anonymous may match it. That rule doesn't count, or the
+// client would never notice that its credentials are invalid.
 func (c *Call) decisionOf(d access.Decision) decision {
 	if c.caller.Confined {
+		// For example, the operator acts for a resource in another Kubernetes namespace. That always needs a
+		// rule.
 		d.Mode = access.Enforced
 	}
 	switch {
@@ -100,9 +104,9 @@ func (c *Call) decisionOf(d access.Decision) decision {
 	return denied
 }
 
-// checkReadsBlocked returns the error of Options.Hold, which blocks reads after a restore, if the request needs
-// the read permission. Admins are exempt. So are ConfigSets and ConfigChannels, because the block lasts until
-// they have written.
+// checkReadsBlocked returns an error if the request needs the read permission while reads are blocked. After a
+// restore from a backup, Options.Hold blocks reads until the operator has written the contents of its ConfigSets
+// and ConfigChannels again. So the requests for those resources are exempt, and so are admins.
 func (c *Call) checkReadsBlocked() error {
 	hold := c.gate.options.Hold
 	if hold == nil {
@@ -133,16 +137,20 @@ func (c *Call) checkAccess(view *config.View) error {
 	return nil
 }
 
-// reauthorize checks the call again after a read of the store that returned err. It uses the newest rules, which
-// are at least as new as the data. It returns the denial, if any, and otherwise err.
-func (c *Call) reauthorize(err error) error {
+// accessErrorOr checks the call against this member's newest rules. It returns the denial if there is one, and
+// otherwise err, which may be nil.
+//
+// Call it after a read, with the read's error. The rules are then at least as new as the data, so a caller never
+// sees what was written after it lost its permission, not even in an error.
+func (c *Call) accessErrorOr(err error) error {
 	return cmp.Or(c.checkAccess(c.gate.store.Current()), err)
 }
 
 // effectivePolicy is a stored policy with InitialAccessMode applied.
 type effectivePolicy struct{ stored, effective *access.Policy }
 
-// policy returns the rules in force at a view. It returns the same pointer while the rules don't change.
+// policy returns the rules in force at a view. Until the store has a minimum access mode, the node's
+// InitialAccessMode takes its place. checkAccess compares policies by pointer, so the modified policy is cached.
 func (g *Gate) policy(view *config.View) *access.Policy {
 	stored := view.Access()
 	if g.options.InitialAccessMode == "" || stored.MinimumMode() != "" {
@@ -151,6 +159,7 @@ func (g *Gate) policy(view *config.View) *access.Policy {
 	cached := g.cachedPolicy.Load()
 	if cached == nil || cached.stored != stored {
 		var d access.Document
+		// The document of the namespace "" applies to the whole store.
 		if current := stored.Document(""); current != nil {
 			d = *current
 		}

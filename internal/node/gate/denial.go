@@ -26,6 +26,7 @@ func (c *Call) denialError() error {
 	case cause != "" && cause != identity.Overload:
 		return &problem.Error{Kind: problem.Unauthenticated, Cause: string(cause), Detail: c.authErr.Error()}
 	case c.authErr != nil:
+		// Only the cause Overload remains.
 		return fmt.Errorf("%w: %w", config.ErrOverloaded, c.authErr)
 	}
 	detail := "the request has no credentials"
@@ -38,8 +39,9 @@ func (c *Call) denialError() error {
 	return problem.Forbidden.Because("%s", detail)
 }
 
-// DescribeMissing names the permissions that a caller lacks. It also lists the keys on which the caller does
-// have the first of them, and explains why a rule that seems to match the caller doesn't.
+// DescribeMissing names the permissions that a caller lacks. unmet must not be empty. It adds hints for the
+// first one: the other keys on which the caller has that right, and why a rule that seems to match the caller
+// doesn't.
 func DescribeMissing(policy *access.Policy, caller access.Caller, unmet ...access.Need) string {
 	text := caller.Name + " lacks " + joinTruncated(unmet, access.Need.String)
 	var grantedKeys []string
@@ -72,13 +74,14 @@ func joinTruncated[T any](list []T, name func(T) string) string {
 	return strings.Join(names, ", ")
 }
 
-// redact removes revisions, key names and schema contents from the error of a write, unless the caller may read
-// everything that the write names. For every caller, it removes the field names of sensitive values.
+// redact removes the details that the caller may not see from a request's error. A caller may be allowed to
+// write a key, but not to read it. If the write's error could reveal stored data, that caller gets only the
+// error's kind. The field names of sensitive values are removed for every caller.
 func (c *Call) redact(err error) error {
 	if err == nil || c.decision == denied {
 		return err
 	}
-	err = c.hideNames(err)
+	err = c.hideSensitiveFieldNames(err)
 	kind := problem.KindOf(err)
 	for _, need := range c.needs {
 		// A write's error may reveal a schema or a key's revision. A rollback validates stored values, so even
@@ -87,11 +90,13 @@ func (c *Call) redact(err error) error {
 			need.Right == access.Write) ||
 			((kind == problem.SchemaViolation || kind == problem.MemoryFull || kind == problem.Overloaded) &&
 				need.Right == access.Rollback)
+		// Ask whether the caller may also read the keys that it tried to change.
 		need.Right = access.Read
 		if !revealing || c.May(need) {
 			continue
 		}
 		redacted := kind.Because("%s; the details need %s", kind.Title, need)
+		// Keep the write's result, from which the response takes its revision.
 		if refused, ok := errors.AsType[*problem.RefusedError](err); ok {
 			return &problem.RefusedError{Err: redacted, Result: refused.Result}
 		}

@@ -15,8 +15,9 @@ import (
 type FollowOptions struct {
 	Namespace, Prefix string
 	ReadOptions       config.ReadOptions
-	// Resumes starts the watch after the revision From instead of the current one.
-	// FromTime is that revision's time, or 0 if the client doesn't know it.
+	// Resumes starts the watch after the revision From instead of the current one. FromTime is that revision's
+	// time, or 0 if the client doesn't know it. A store that was deleted and recreated reuses revision numbers,
+	// and the time tells the two apart.
 	Resumes        bool
 	From, FromTime uint64
 }
@@ -56,7 +57,9 @@ func (e *AccessLostError) Error() string { return "the watch lost its access: " 
 func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.View, config.Standing, error) {
 	view, meta, err := c.View(ctx, o.ReadOptions)
 	if err == nil && o.Resumes && o.From > view.Revision {
-		// Either this member lags, or the cursor belongs to another store. A linearizable read tells which.
+		// Either this member lags, or the client's revision comes from another store. A linearizable read, which
+		// the zero ReadOptions ask for, tells which. A stale member can't keep up with the cluster, so it
+		// doesn't try.
 		if c.gate.options.Staleness.Phase() == staleness.Stale {
 			return nil, nil, meta, problem.TooStale.Because("this member is stale, and lacks revision %d", o.From)
 		}
@@ -72,6 +75,8 @@ func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.
 	if err != nil {
 		return nil, nil, meta, err
 	}
+	// If this member's state had diverged, and was replaced since the view was taken, the follower's revisions
+	// don't build on the view. ErrParked sends the client to another member.
 	if !follower.Continues(view) {
 		follower.Close()
 		slot.Release()
@@ -82,11 +87,11 @@ func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.
 		// If the cursor belongs to another store, this makes Next fail, so that the client starts over.
 		follower.Verify(view, o.FromTime)
 	}
-	_ = c.record(nil) // Audit the watch now. record(nil) returns nil.
+	_ = c.recordDecision(nil) // Audit the watch now, so that the copy below doesn't do so again.
 	// Copy the call, because End recycles the original while the watch still runs.
 	callCopy := *c
 	callCopy.request.ReplyHeader, callCopy.needs = nil, append(callCopy.inlineNeeds[:0], c.needs...)
-	return &Follower{follower, &callCopy, slot, c.sensitive}, view, meta, nil
+	return &Follower{follower, &callCopy, slot, c.sensitivePrefixes}, view, meta, nil
 }
 
 // Next returns the next revision, or nil if there is none yet. whole is true if the prefix filtered out none of
@@ -99,12 +104,13 @@ func (f *Follower) Next() (revision *config.Revision, whole bool, err error) {
 	return revision, whole, err
 }
 
-// Recheck returns nil if the newest rules admit the caller, and the client knows their
+// Recheck returns an error if the watch must end: the newest rules deny the caller, or they have changed the
 // sensitive prefixes.
 func (f *Follower) Recheck() *AccessLostError {
 	switch err := f.Call.Recheck(); {
-	case err == nil && f.Call.sensitive != f.announced:
-		// The client must reconnect. "draining" is the only reason that released clients take to mean just that.
+	case err == nil && f.Call.sensitivePrefixes != f.announced:
+		// The client must reconnect to get the new header. The node isn't draining, but that is the only reason
+		// that released clients take as a plain request to reconnect.
 		return &AccessLostError{"draining"}
 	case err == nil:
 		return nil

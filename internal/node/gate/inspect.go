@@ -65,6 +65,7 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 	if !c.needsOwnerWarnings() {
 		return inspection, nil
 	}
+	// A key's owner is the ConfigSet that manages it. The search infers it from the authors of the stored keys.
 	search := ownerSearch{view: view, before: view.Revision, unowned: map[string]bool{}}
 	for _, key := range all.Changed {
 		if name, ok := search.ownerOf(txn.Namespace, key); ok {
@@ -81,8 +82,9 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 	return inspection, nil
 }
 
-// redactFinding hides schemas and other keys from a caller that may not read them. isVisible is false if the
-// whole finding must be dropped.
+// redactFinding removes from a finding what the caller may not read: the details of a schema violation, or
+// OtherKey, a second key that conflicts with the written one. isVisible is false if the whole finding must be
+// dropped.
 func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Finding, isVisible bool) {
 	read := access.Need{Right: access.Read, Namespace: namespace, Name: f.Key}
 	if f.Kind == config.FindingSchema && !c.May(read) {
@@ -93,19 +95,20 @@ func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Findi
 	if f.OtherKey == "" || c.May(read) {
 		return f, true
 	}
-	// The finding involves a key that the caller may not read. Show it without that key's name if the caller may
-	// write the key, because a conditional write would reveal its existence anyway. Never show an overlay
-	// finding, which also reveals something about the value.
+	// The caller may not read OtherKey, and even without the name, the finding reveals that the key exists. That
+	// is acceptable if the caller may write the key, because a conditional write would reveal as much. An
+	// overlay finding is about the two keys' merged values, so it reveals more, and is always dropped.
 	isVisible = !strings.HasPrefix(f.Message, config.OverlayFinding) &&
 		c.May(access.Need{Right: access.Write, Namespace: namespace, Name: f.OtherKey})
 	f.OtherKey, f.Message = "", "the key collides with one that you may not read; rename it (renders of their folder would fail)"
 	return f, isVisible
 }
 
-// warnOfFindings adds a Conclave-Warning for each finding of a put whose dry run returned err.
-func (c *Call) warnOfFindings(ctx context.Context, put config.Put, err error) {
+// warnOfFindings inspects a put, and adds a Conclave-Warning header for each finding. dryRunErr is the result of
+// the put's dry run. After any error but a schema violation, it adds nothing.
+func (c *Call) warnOfFindings(ctx context.Context, put config.Put, dryRunErr error) {
 	header, view := c.request.ReplyHeader, c.gate.store.Current()
-	if header == nil || (err != nil && !errors.Is(err, config.ErrSchema)) {
+	if header == nil || (dryRunErr != nil && !errors.Is(dryRunErr, config.ErrSchema)) {
 		return
 	}
 	operation := config.Operation{Kind: config.OperationPut, Key: put.Key, Value: put.Value, MediaType: put.MediaType}

@@ -11,10 +11,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// A release is a named, immutable copy of some keys, and a channel serves one to its readers. A request to
-// either needs permissions on its query's prefix (queryPrefix). A channel or release may have layers: an ordered
-// list of prefixes, such as base/ and prod/. Permissions on the layers suffice too. A denial always names the
-// query's prefix, so it reveals neither the layers nor whether the item exists.
+// This file checks permissions on releases (named, immutable copies of some keys), and on channels, which serve
+// releases to readers. Each has a prefix, such as app/. It may also have layers, the only folders within that
+// prefix that it covers, such as app/base/ and app/prod/. The last layer belongs to one environment, and the
+// others may be shared.
+//
+// A request names a prefix too, in its query (queryPrefix). The caller needs permissions either on queryPrefix,
+// or on the layers. So the prod team can use its channel without being able to read app/staging/. A caller that
+// has neither is denied for queryPrefix, so it learns neither the layers nor whether the channel exists.
+//
+// An access.Need is a required permission. Call.Admit checks a list of them, and denies the request if one is
+// missing.
 
 // Extent is the prefix and the layers of a channel or release.
 type Extent struct {
@@ -28,23 +35,30 @@ func ChannelExtent(c *config.Channel) Extent { return Extent{c.Policy.Prefix, c.
 // ReleaseExtent returns the extent of a release.
 func ReleaseExtent(r *config.Release) Extent { return Extent{r.Prefix, r.Layers.List()} }
 
+// hasLayerIn reports whether at least one layer lies under queryPrefix.
 func (e Extent) hasLayerIn(queryPrefix string) bool {
 	return slices.ContainsFunc(e.Layers, func(layer string) bool { return strings.HasPrefix(layer, queryPrefix) })
 }
 
-// layerNeeds returns the read permission on each layer. For access.Write, the list starts with the write
-// permission on the last layer.
-func layerNeeds(namespace string, right access.Right, layers ...string) (needs []access.Need) {
+// needsOnPrefixes returns the permissions for reading or changing a channel or release. prefixes holds either
+// its layers, or only queryPrefix. Reading needs the read permission on each prefix. Changing also needs the
+// write permission, but only on the last prefix, which is the environment's own.
+func needsOnPrefixes(namespace string, right access.Right, prefixes ...string) (needs []access.Need) {
 	if right == access.Write {
-		needs = append(needs, access.Need{Right: right, Namespace: namespace, Name: layers[len(layers)-1], Prefix: true})
+		needs = append(needs, access.Need{Right: right, Namespace: namespace, Name: prefixes[len(prefixes)-1], Prefix: true})
 	}
-	for _, layer := range layers {
-		needs = append(needs, access.Need{Right: access.Read, Namespace: namespace, Name: layer, Prefix: true})
+	for _, prefix := range prefixes {
+		needs = append(needs, access.Need{Right: access.Read, Namespace: namespace, Name: prefix, Prefix: true})
 	}
 	return needs
 }
 
-// worstDecision returns the most severe decision on any of the permissions. Open mode counts as allowed.
+// worstDecision returns the most severe decision on any of the permissions. In rising severity, that is:
+//   - allowed: a rule grants the permission, or the access mode is open, which ignores the rules;
+//   - wouldRefuse: no rule grants it, but the mode is report, which serves the request and logs a violation;
+//   - denied.
+//
+// So "!= denied" means that the request is served, and "== allowed" that it also causes no violation.
 func (c *Call) worstDecision(needs []access.Need) decision {
 	worst := allowed
 	for _, need := range needs {
@@ -53,11 +67,13 @@ func (c *Call) worstDecision(needs []access.Need) decision {
 	return worst
 }
 
+// mayReadAll reports whether the caller would be served a read of each prefix.
 func (c *Call) mayReadAll(namespace string, prefixes ...string) bool {
-	return c.worstDecision(layerNeeds(namespace, access.Read, prefixes...)) != denied
+	return c.worstDecision(needsOnPrefixes(namespace, access.Read, prefixes...)) != denied
 }
 
-// CanSee reports whether queryPrefix selects a channel or release, and the caller may read it.
+// CanSee reports whether a request for queryPrefix may show a channel or release. The extent's prefix, or one of
+// its layers, must lie under queryPrefix, and the caller must be able to read everything that it covers.
 func (c *Call) CanSee(queryPrefix string, e Extent) bool {
 	if len(e.Layers) == 0 {
 		return strings.HasPrefix(e.Prefix, queryPrefix) && c.mayReadAll(c.request.Namespace, e.Prefix)
@@ -65,32 +81,41 @@ func (c *Call) CanSee(queryPrefix string, e Extent) bool {
 	return e.hasLayerIn(queryPrefix) && c.mayReadAll(c.request.Namespace, e.Layers...)
 }
 
-// AdmitByLayers is Admit for access.Read or access.Write on queryPrefix, or else on the layers of one of the
-// extents that find returns. It uses this member's state, which may be old. So the handler must check each item
-// of its own view, with CanSee or Channel.
+// AdmitByLayers is the first permission check of a request, before its handler reads the store. It requires
+// access.Read or access.Write on queryPrefix, or else on the layers of one of the extents that findExtents
+// returns.
+//
+// Passing it proves little about a particular channel or release, because one extent suffices, and this member's
+// state may be old. So the handler must check each one that it uses, with CanSee or AuthorizeChannel.
 func (c *Call) AdmitByLayers(
-	ctx context.Context, queryPrefix string, right access.Right, find func(*config.View) []Extent,
+	ctx context.Context, queryPrefix string, right access.Right, findExtents func(*config.View) []Extent,
 ) error {
-	needs := c.chooseNeeds(queryPrefix, right, find)
+	needs := c.chooseNeeds(queryPrefix, right, findExtents)
 	if c.worstDecision(needs) == denied {
-		c.catchUp(ctx) // The layers may be new.
-		needs = c.chooseNeeds(queryPrefix, right, find)
+		// The layers or the rule may be so new that this member lacks them. Fetch the newest state, and try
+		// again.
+		c.catchUp(ctx)
+		needs = c.chooseNeeds(queryPrefix, right, findExtents)
 	}
 	return c.Admit(ctx, needs)
 }
 
-// chooseNeeds returns the permissions on queryPrefix, unless an extent's layers get a more favorable decision.
-func (c *Call) chooseNeeds(queryPrefix string, right access.Right, find func(*config.View) []Extent) []access.Need {
-	onPrefix := layerNeeds(c.request.Namespace, right, queryPrefix)
+// chooseNeeds decides which permissions AdmitByLayers requires. It returns those on the layers of the first
+// extent that gets a less severe decision than queryPrefix does. Without such an extent, it returns those on
+// queryPrefix.
+func (c *Call) chooseNeeds(
+	queryPrefix string, right access.Right, findExtents func(*config.View) []Extent,
+) []access.Need {
+	onPrefix := needsOnPrefixes(c.request.Namespace, right, queryPrefix)
 	prefixDecision := c.worstDecision(onPrefix)
 	if prefixDecision == allowed {
 		return onPrefix
 	}
-	for _, extent := range find(c.gate.store.Current()) {
+	for _, extent := range findExtents(c.gate.store.Current()) {
 		if !extent.hasLayerIn(queryPrefix) {
 			continue
 		}
-		onLayers := layerNeeds(c.request.Namespace, right, extent.Layers...)
+		onLayers := needsOnPrefixes(c.request.Namespace, right, extent.Layers...)
 		if c.worstDecision(onLayers) < prefixDecision {
 			return onLayers
 		}
@@ -98,25 +123,26 @@ func (c *Call) chooseNeeds(queryPrefix string, right access.Right, find func(*co
 	return onPrefix
 }
 
-// Channel returns a view's channel, and admits the call for access.Read or access.Write on it. Only a caller
-// with permissions on queryPrefix can get config.ErrNoChannel. Other callers get a denial instead.
+// AuthorizeChannel looks up a channel, and checks that the caller has access.Read or access.Write on it. A
+// channel that queryPrefix doesn't select counts as missing.
 func (c *Call) Channel(
 	ctx context.Context, view *config.View, name, queryPrefix string, right access.Right,
 ) (*config.Channel, error) {
 	namespace := c.request.Namespace
 	channel := view.Channel(namespace, name)
-	needs := layerNeeds(namespace, right, queryPrefix)
+	needs := needsOnPrefixes(namespace, right, queryPrefix)
 	found := channel != nil && strings.HasPrefix(channel.Policy.Prefix, queryPrefix)
 	prefixSuffices := found && c.worstDecision(needs) == allowed
-	// Fall back on the layers if queryPrefix doesn't cover the whole channel, or the caller lacks permissions on
-	// it.
+	// Try the layers if queryPrefix doesn't contain the whole channel, or no rule grants it to the caller. That
+	// applies in report mode too, so that a caller with rules for the layers isn't logged as a violation.
 	if !prefixSuffices && channel != nil && ChannelExtent(channel).hasLayerIn(queryPrefix) {
-		onLayers := layerNeeds(namespace, right, channel.Policy.Layers...)
+		onLayers := needsOnPrefixes(namespace, right, channel.Policy.Layers...)
 		if c.worstDecision(onLayers) != denied {
 			needs = onLayers
 			found = true
 		}
 	}
+	// Check the permissions first, so that a caller without them can't learn whether the channel exists.
 	if err := c.Admit(ctx, needs); err != nil {
 		return nil, err
 	}
@@ -126,19 +152,20 @@ func (c *Call) Channel(
 	return channel, nil
 }
 
-// MayReport reports whether the caller's reports count in a channel's rollouts. rendered holds the prefixes of
-// its render, joined by rendercache.LayerSeparator.
+// MayReport reports whether the caller may send feedback on a channel's releases, such as a rejection that stops
+// a rollout. renderedPrefixes holds the prefixes that the caller has just rendered, joined by
+// rendercache.LayerSeparator.
 //
-// Every environment may read a shared layer such as base/, so that permission alone must not let a caller
-// influence another environment's rollout. The caller must render or be allowed to read the last layer, such as
-// prod/, or be one of the channel's reporters.
-func (c *Call) MayReport(channel *config.Channel, rendered string) bool {
+// Every environment may read a shared layer such as base/. If that sufficed, a developer in staging could read
+// base/ through prod's channel, and reject its release. So the caller must have rendered from the last layer, be
+// allowed to read that layer, or be named in the channel's list of reporters.
+func (c *Call) MayReport(channel *config.Channel, renderedPrefixes string) bool {
 	policy := &channel.Policy
 	if len(policy.Layers) == 0 {
 		return true
 	}
 	last := policy.Layers[len(policy.Layers)-1]
-	for layer := range strings.SplitSeq(rendered, rendercache.LayerSeparator) {
+	for layer := range strings.SplitSeq(renderedPrefixes, rendercache.LayerSeparator) {
 		if strings.HasPrefix(layer, last) {
 			return true
 		}

@@ -11,8 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// listGrace lets a listing's barrier time out before the whole listing does, because the barrier's
-// error names the cause.
+// listGrace is added to a listing's timeout. The listing starts with a read barrier, which has the plain read
+// timeout. The barrier should time out first, because its error names the cause.
 const listGrace = 250 * time.Millisecond
 
 // withLimits adds the read timeout and the call's hedge (see SetHedge) to a read's options.
@@ -31,7 +31,7 @@ func (c *Call) View(ctx context.Context, readOpts config.ReadOptions) (*config.V
 	}
 	view, meta, err := c.gate.store.View(ctx, readOpts)
 	if err != nil {
-		return nil, meta, c.reauthorize(err)
+		return nil, meta, c.accessErrorOr(err)
 	}
 	if err := c.checkAccess(view); err != nil {
 		return nil, meta, err
@@ -44,7 +44,7 @@ func (c *Call) Get(
 	ctx context.Context, namespace, key string, readOpts config.ReadOptions,
 ) (*config.Entry, config.Standing, error) {
 	entry, meta, err := c.gate.store.Get(ctx, namespace, key, c.withLimits(readOpts))
-	if err := c.reauthorize(err); err != nil {
+	if err := c.accessErrorOr(err); err != nil {
 		return nil, meta, err
 	}
 	return entry, meta, nil
@@ -62,14 +62,13 @@ func (c *Call) List(
 	} else {
 		page, meta, err = c.gate.store.Search(ctx, namespace, search, list, readOpts)
 	}
-	if err := c.reauthorize(err); err != nil {
+	if err := c.accessErrorOr(err); err != nil {
 		return config.Page{}, meta, err
 	}
 	return page, meta, nil
 }
 
-// Render returns a rendered document, which the caller must release. It sets key.At and key.Release from
-// readOpts.
+// Render returns a rendered document, which the caller must release.
 func (c *Call) Render(ctx context.Context, key rendercache.Key, readOpts config.ReadOptions) (
 	*rendercache.Document, config.Standing, error,
 ) {
@@ -79,6 +78,8 @@ func (c *Call) Render(ctx context.Context, key rendercache.Key, readOpts config.
 			return nil, meta, fmt.Errorf("render %s/%s: %w",
 				key.Namespace, strings.ReplaceAll(key.Layers, rendercache.LayerSeparator, " + "), err)
 		}
+		// Tell the cache which version of the keys is read: a past revision (At), or the release to which the
+		// view is pinned (Release). Both are 0 for the live keys.
 		key.At = readOpts.At
 		key.Release = 0
 		if view.Pinned() != nil {
@@ -90,12 +91,13 @@ func (c *Call) Render(ctx context.Context, key rendercache.Key, readOpts config.
 			continue
 		}
 		if err != nil {
-			return nil, meta, c.reauthorize(err)
+			return nil, meta, c.accessErrorOr(err)
 		}
-		// The cache may return a document that is newer than the view.
+		// The cache may return a document that is newer than the view. The caller may have lost its permission
+		// in between, so check it against the newest rules.
 		if doc.Revision > meta.Revision {
 			meta.Revision = doc.Revision
-			if err := c.reauthorize(nil); err != nil { // Newer keys need the newer rules.
+			if err := c.accessErrorOr(nil); err != nil {
 				doc.Release()
 				return nil, meta, err
 			}

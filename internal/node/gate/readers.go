@@ -21,11 +21,13 @@ type Readers interface {
 }
 
 // Report sends a reader's report to the leader under the caller's identity. It drops the report unless the
-// newest rules allow the call. If the reader reads a release, the report gets the release's revision instead of
-// the store's. stableThrough, unless 0, replaces that with a later revision at which the keys had the same
-// values.
+// newest rules allow the call.
+//
+// r.Revision is the store's revision at the render, or 0 if the reader's document is outdated. A reader of a
+// release (a named copy of the keys) has older values than that, so the report gets the release's revision
+// instead. If the keys still had the same values at a later revision, stableThrough, the report gets that one.
 func (c *Call) Report(r readertable.Report, release string, stableThrough uint64) {
-	if c.gate.options.Readers == nil || c.reauthorize(nil) != nil {
+	if c.gate.options.Readers == nil || c.accessErrorOr(nil) != nil {
 		return
 	}
 	if release != "" && r.Revision != 0 {
@@ -50,7 +52,7 @@ func (c *Call) Readers(ctx context.Context, q readertable.Query) (readertable.Pa
 	if c.gate.options.Readers != nil {
 		page, err = c.gate.options.Readers.List(ctx, q)
 	}
-	if err := c.reauthorize(err); err != nil {
+	if err := c.accessErrorOr(err); err != nil {
 		return readertable.Page{}, err
 	}
 	return page, nil

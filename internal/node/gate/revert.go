@@ -21,8 +21,8 @@ func (g *Gate) enterRevert(ctx context.Context) error {
 	return nil
 }
 
-// admitRevert plans a revert, and checks the caller's permissions on its keys. Each key needs the read
-// permission, and either write or rollback.
+// admitRevert plans a revert, and checks the caller's permissions on its keys. The request names only a
+// revision, so the keys are unknown until the plan is made.
 func (c *Call) admitRevert(ctx context.Context, r config.Revert) (
 	*config.View, config.Standing, config.RevertPlan, error,
 ) {
@@ -37,8 +37,8 @@ func (c *Call) admitRevert(ctx context.Context, r config.Revert) (
 	return view, meta, plan, c.Admit(ctx, c.revertNeeds(r.Namespace, plan.Keys))
 }
 
-// revertNeeds returns the permissions that a revert of keys needs. For very many keys, it returns permissions on
-// the whole namespace instead, if the caller has those.
+// revertNeeds returns the permissions that a revert of keys needs: read on each key, and either write or
+// rollback. For very many keys, it returns permissions on the whole namespace instead, if the caller has those.
 func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need) {
 	readAll := access.Need{Right: access.Read, Namespace: namespace, Prefix: true}
 	writeAll := access.Need{Right: access.Write, Namespace: namespace, Prefix: true}
@@ -50,8 +50,12 @@ func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need
 			return access.Need{Right: right, Namespace: namespace, Name: key}
 		}
 		if !c.May(need(access.Read)) {
-			return []access.Need{readAll} // The denial must not name the key.
+			// A denial names the missing permission, but the caller must not learn this key's name. So require
+			// the whole namespace, which is denied too.
+			return []access.Need{readAll}
 		}
+		// Require rollback if the caller has only that. Ask the rules directly, because May is also true for a
+		// missing permission if the namespace doesn't enforce its rules.
 		change := need(access.Write)
 		if !c.policy.DecideFor(c.caller, change).Allowed && c.policy.DecideFor(c.caller, need(access.Rollback)).Allowed {
 			change = need(access.Rollback)
@@ -61,7 +65,7 @@ func (c *Call) revertNeeds(namespace string, keys []string) (needs []access.Need
 	return needs
 }
 
-// Revert undoes a revision. It calls Admit itself.
+// Revert undoes a revision's changes with a new revision. It checks the caller's permissions itself.
 func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, error) {
 	ctx, cancel := c.StartWrite(ctx)
 	defer cancel()
@@ -78,7 +82,7 @@ func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, erro
 	return writeValues(ctx, c, r, c.gate.store.Revert)
 }
 
-// TryRevert returns the changes that Revert would make now. It calls Admit itself.
+// TryRevert is the dry run of Revert. It returns the changes that Revert would make now.
 func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPlan, config.Standing, error) {
 	ctx, cancel := c.StartWrite(ctx)
 	defer cancel()
@@ -92,6 +96,8 @@ func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPla
 	}
 	if err == nil {
 		defer c.gate.LeaveParser()
+		// A conflict is a key that has changed again since the revision. Add a merged value to the plan where
+		// possible.
 		c.gate.store.MergeConflicts(ctx, view, r, plan)
 		err = c.gate.store.CheckRevert(ctx, view, r.Namespace, plan)
 	}

@@ -14,9 +14,12 @@ import (
 )
 
 // A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
-// the readers to a candidate release in steps. The action promote skips the remaining steps, and withdraw moves
-// the readers back. undo returns to the previous stable release, and hold makes the channel serve nothing.
-// queryPrefix is the request's parameter prefix, on which the caller's permissions are checked.
+// the readers to a candidate release in steps. The action promote skips the remaining steps, withdraw moves the
+// readers back, and retry starts a withdrawn release again. undo returns to the previous stable release, and
+// hold makes the channel serve nothing. A check is an external test that must pass in every step.
+//
+// The caller has permissions either on queryPrefix, the prefix in the request's query, or on the channel's
+// layers, the folders that it serves.
 
 // RolloutAction is a request to a channel's rollout.
 type RolloutAction struct {
@@ -28,7 +31,7 @@ type RolloutAction struct {
 	Revision uint64 `json:"revision"`
 	// Now makes a start skip the rollout's steps.
 	Now bool `json:"now"`
-	// Rollout, unless 0, is the ID that the channel's rollout must have.
+	// Rollout, unless 0, is the ID that the channel's rollout must have. The ID is its start revision.
 	Rollout uint64 `json:"rollout"`
 	Reason  string `json:"reason"`
 	// Check is the name of the check whose result is reported.
@@ -37,12 +40,13 @@ type RolloutAction struct {
 	Step uint64 `json:"step"`
 	// Cause classifies a withdrawal or a failed check.
 	Cause config.WithdrawalCause `json:"cause"`
-	// Retry is the kind of a retry.
+	// Retry says why a release is retried: on schedule, or because readers fail on the stable release.
 	Retry config.RetryKind `json:"retry"`
 }
 
-// Act applies an action to a channel, and returns the new record for SetChannel. The channel must come from
-// Call.Channel with the same queryPrefix. A start may create and delete releases.
+// Act returns a channel's record after an action, for SetChannel to write. It returns channel itself if there is
+// nothing to write. The channel must come from AuthorizeChannel with the same queryPrefix. A start may create
+// and delete releases, and Act writes those changes itself.
 func (c *Call) Act(
 	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
 ) (*config.Channel, error) {
@@ -51,8 +55,9 @@ func (c *Call) Act(
 		return next, err
 	}
 	level := view.Settings.FeatureLevel
-	// Record the caller if its action ended the rollout, or changed how it ended. The states after
-	// RolloutRunning are completed, withdrawn and undone.
+	// Record the caller if it asked to end the rollout, or changed the cause of its withdrawal. The states after
+	// RolloutRunning are completed, withdrawn and undone. A start or an approval also completes a rollout that
+	// needs no steps, but isn't a request to end it.
 	changesOutcome := next.Rollout.State != channel.Rollout.State || next.Attempt.Cause != channel.Attempt.Cause
 	endsOnRequest := changesOutcome && next.Rollout.State > config.RolloutRunning &&
 		a.Action != "start" && a.Action != ActionApprove
@@ -69,6 +74,7 @@ func (c *Call) applyAction(
 ) (*config.Channel, error) {
 	r, namespace := &channel.Rollout, c.request.Namespace
 	switch {
+	// To resume a held channel, the user must start a release and skip the steps.
 	case channel.Held != "" && ((a.Action == "start" && !a.Now) || a.Action == "undo" || a.Action == "retry"):
 		return nil, fmt.Errorf("%w: it is held (%s); %s", rollout.ErrState, channel.Held, heldChannelRemedy(channel))
 	case a.Action == "start":
@@ -81,7 +87,8 @@ func (c *Call) applyAction(
 		return rollout.Undo(channel, view.Releases(namespace))
 	case a.Action == "retry":
 		return rollout.Retry(channel, a.Retry)
-	// The rollout is already withdrawn, but may be retried. This second withdrawal makes it final.
+	// A reader or check has already withdrawn the rollout, which allows a retry. Now a person withdraws it too,
+	// which rules the retry out.
 	case a.Action == "withdraw" && !a.Cause.AllowsRetry() && rollout.AllowsRetry(channel):
 		return rollout.EndRetries(channel), nil
 	case r.State == config.RolloutCompleted && a.Action == "withdraw" && channel.Previous != config.ReleaseRef{}:
@@ -101,10 +108,11 @@ func (c *Call) applyAction(
 			cmp.Or(a.Cause, config.CausePerson)), nil
 	case a.Action == "fail":
 		return rollout.Fail(channel, a.Reason, cmp.Or(a.Cause, config.CauseEvidence)), nil
+	// Only the actions pass and pending remain. They must name a known check, and a step that has begun.
 	case !slices.Contains(channel.Policy.Checks, a.Check) || a.Step > r.Step:
 		return nil, fmt.Errorf("%w: it is at step %d and has the checks %q", rollout.ErrState, r.Step, channel.Policy.Checks)
 	}
-	// Only the actions pass and pending remain.
+	// The result goes to the leader's memory, and the record stays unchanged.
 	return channel, c.reportCheck(ctx, CheckResult{
 		Start:   r.Start,
 		Step:    a.Step,
@@ -123,7 +131,9 @@ func heldChannelRemedy(channel *config.Channel) string {
 func (c *Call) startRollout(
 	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
 ) (*config.Channel, error) {
-	if err := c.RequireNamedAuthors(c.request.Namespace, channel); err != nil { // A refused start must leave no release.
+	// A channel with approvers must not allow anonymous writes. SetChannel checks that too, but by then a
+	// refused start would have left a new release behind.
+	if err := c.RequireNamedAuthors(c.request.Namespace, channel); err != nil {
 		return nil, err
 	}
 	release, err := c.releaseFor(ctx, view, queryPrefix, channel, a)
@@ -131,19 +141,23 @@ func (c *Call) startRollout(
 		return nil, err
 	}
 	if r := &channel.Rollout; r.State == config.RolloutRunning && r.Release == release && (!a.Now || r.Now) {
-		return channel, nil // A repeated request joins the rollout.
+		// This release is already rolling out, and the request doesn't newly ask to skip the steps. Don't
+		// restart it.
+		return channel, nil
 	}
 	next := rollout.Start(channel, release, a.Now)
 	next.Rollout.Message = a.Reason
-	// The requested keys have the stable release's values. Record up to which revision that is true.
+	// releaseFor reused the stable release, so the keys have its values at the requested revision. Record that
+	// revision, so that the release's readers count as having reached it.
 	if release == channel.Stable && a.Release == "" && view.Settings.FeatureLevel >= config.FleetLevel {
 		next.StableThrough = max(next.StableThrough, cmp.Or(a.Revision, view.Revision))
 	}
 	return next, nil
 }
 
-// releaseFor returns the release that a start rolls out. If the action names none, releaseFor reuses the
-// candidate or the stable release if its values are the same, and otherwise creates a release.
+// releaseFor returns the release that a start rolls out. If the action names none, it needs a release with the
+// keys' values at the requested revision. It reuses one if it can, and otherwise creates one under a generated
+// name.
 func (c *Call) releaseFor(
 	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
 ) (config.ReleaseRef, error) {
@@ -162,9 +176,11 @@ func (c *Call) releaseFor(
 	name := rollout.GeneratedName(channel.Name, revision)
 	policy := &channel.Policy
 	for _, release := range slices.Backward(view.Releases(namespace)) {
+		// Consider the stable release, the candidate, and a release that an earlier attempt made for this
+		// revision.
 		isReusable := release.Prefix == policy.Prefix && (channel.Serves(release.Name) || release.Name == name)
-		sides := config.DiffOptions{FromRelease: release.Name, To: revision}
-		if isReusable && rollout.NoDifference(view, namespace, policy, sides) {
+		diffOptions := config.DiffOptions{FromRelease: release.Name, To: revision}
+		if isReusable && rollout.NoDifference(view, namespace, policy, diffOptions) {
 			return release.Ref(), nil
 		}
 	}
@@ -178,9 +194,9 @@ func (c *Call) releaseFor(
 	return config.ReleaseRef{Name: name, CreateRevision: made.Revision}, err
 }
 
-// NamedRelease returns the release that a start names. If the channel has no layers, the release must lie under
-// queryPrefix. Otherwise it must contain the layers. Either way, the caller may read everything that the channel
-// would serve.
+// NamedRelease returns the release that a start names. The caller must not roll out keys that it may not read.
+// So for a channel without layers, the release must lie under queryPrefix. A channel with layers serves only
+// those, so the release just has to contain them. Any other release counts as missing.
 func NamedRelease(
 	view *config.View, namespace, queryPrefix string, channel *config.Channel, name string,
 ) (*config.Release, error) {
@@ -198,13 +214,14 @@ func NamedRelease(
 	return release, nil
 }
 
-// deleteSurplus deletes old generated releases to make room for a channel's next one. A caller with permissions
-// on only the channel's layers deletes only that channel's releases.
+// deleteSurplus deletes old generated releases to make room for a channel's next one. If the namespace is at its
+// limit, that includes releases of the other channels under queryPrefix. Those are skipped if the caller was
+// admitted only for this channel's layers.
 func (c *Call) deleteSurplus(
 	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel,
 ) error {
 	namespace := c.request.Namespace
-	admittedByPrefix := slices.Equal(c.needs, layerNeeds(namespace, access.Write, queryPrefix))
+	admittedByPrefix := slices.Equal(c.needs, needsOnPrefixes(namespace, access.Write, queryPrefix))
 	limit := config.ReleaseLimit(view.Settings.FeatureLevel)
 	for _, old := range rollout.Surplus(channel, queryPrefix, view.Releases(namespace), view.Channels(namespace), limit) {
 		isOwn := old.Name == rollout.GeneratedName(channel.Name, old.Revision)
@@ -212,6 +229,7 @@ func (c *Call) deleteSurplus(
 			continue
 		}
 		_, err := c.DeleteRelease(ctx, config.DeleteRelease{Namespace: namespace, Name: old.Name, Within: old.Prefix})
+		// Meanwhile, another request may have deleted the release, or begun to serve it.
 		if err != nil && !errors.Is(err, config.ErrNoRelease) && !errors.Is(err, config.ErrReleaseInUse) {
 			return err
 		}

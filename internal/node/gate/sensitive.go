@@ -16,12 +16,12 @@ import (
 // setSensitiveHeader lists in Conclave-Sensitive the sensitive prefixes that the request overlaps. It runs after
 // each access decision, so the header is at least as new as the response's data.
 func (c *Call) setSensitiveHeader() {
-	c.sensitive = ""
+	c.sensitivePrefixes = ""
 	if c.decision != denied {
-		c.sensitive = c.policy.FormatSensitive(c.needs)
+		c.sensitivePrefixes = c.policy.FormatSensitive(c.needs)
 	}
-	if header := c.request.ReplyHeader; c.sensitive != "" && header != nil {
-		header[access.SensitiveHeader] = []string{c.sensitive}
+	if header := c.request.ReplyHeader; c.sensitivePrefixes != "" && header != nil {
+		header[access.SensitiveHeader] = []string{c.sensitivePrefixes}
 	} else {
 		delete(header, access.SensitiveHeader)
 	}
@@ -45,10 +45,10 @@ func (c *Call) IsSensitive(namespace, key string) bool {
 	return len(c.policy.Sensitive(access.Need{Right: access.Read, Namespace: namespace, Name: key})) > 0
 }
 
-// hideNames removes the field names of possibly sensitive values from an error. Errors end up in logs and
-// statuses, which can be read without a permission on the keys.
-func (c *Call) hideNames(err error) error {
-	if c.sensitive == "" {
+// hideSensitiveFieldNames removes the field names of possibly sensitive values from an error. Errors end up in
+// logs and statuses, which can be read without a permission on the keys.
+func (c *Call) hideSensitiveFieldNames(err error) error {
+	if c.sensitivePrefixes == "" {
 		return err
 	}
 	sensitive := func(key string) bool { return c.IsSensitive(c.needs[0].Namespace, key) }

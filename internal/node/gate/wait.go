@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	// MinWait is the least time that a wait lasts if staleness ends it. It keeps clients from polling
-	// in a tight loop.
+	// MinWait is the least time before staleness ends a wait. A stale member can't keep up with the cluster, and
+	// so ends its waits early. Without a minimum, its clients would poll in a tight loop.
 	MinWait = time.Second
 	// staleWakeSpread is the time over which a stale member ends its waits.
 	staleWakeSpread = time.Second
@@ -31,10 +31,12 @@ type WaitOptions struct {
 // Wait is a read that waits for a change. Call Poll, and Sleep after each Poll that isn't done. Call Close last.
 // One goroutine at a time uses it, and it may outlive its request.
 //
-// After a change, Poll reads the local state, even for a linearizable read. That is correct: the first read
-// passed a barrier, so every later local state was current at some moment of the request. A bounded read
-// promises a maximum staleness, so it keeps its options. The read after a timeout uses the requested consistency
-// again, so that a partitioned member doesn't respond "unchanged". On a stale member, the wait times out early.
+// The first read has the requested consistency. After a change, Poll reads the local state, even for a
+// linearizable request. That is correct: the first read passed a read barrier, so every later local state was
+// current at some moment of the request. There are two exceptions:
+//   - A bounded read promises a maximum staleness, which each read must check again.
+//   - The read after a timeout has the requested consistency again. A partitioned member sees no changes, and
+//     would otherwise respond "unchanged".
 type Wait struct {
 	call *Call
 	// slot is the wait's share of the member's limit on watches.
@@ -57,6 +59,7 @@ func (c *Call) Wait(o WaitOptions) (*Wait, error) {
 	if err != nil {
 		return nil, err
 	}
+	// Free the connection's cached token, so that a long wait holds less memory.
 	c.request.Credentials.Trim()
 	timeout := time.NewTimer(o.Timeout - rand.N(o.Timeout/10+1))
 	return &Wait{call: c, slot: slot, options: o, timeout: timeout, draining: c.gate.draining, startedAt: time.Now()}, nil
@@ -127,8 +130,9 @@ func (w *Wait) untilMinimum() time.Duration {
 	return max(min(MinWait, w.options.Timeout)-time.Since(w.startedAt), 0)
 }
 
-// SleepMinimum returns when the wait has lasted a second. Call it before relaying a peer's "unchanged",
-// because the peer doesn't wait.
+// SleepMinimum returns when the wait has lasted MinWait, or its timeout if that is less. A peer responds to a
+// forwarded read at once. So call SleepMinimum before relaying its "unchanged", or the client would poll in a
+// tight loop.
 func (w *Wait) SleepMinimum(ctx context.Context) {
 	w.call.gate.Leave()
 	defer w.call.gate.Rejoin()

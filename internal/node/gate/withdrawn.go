@@ -17,7 +17,8 @@ import (
 // so after it has completed. The bad change stays in the live keys, so this file warns before the next rollout
 // ships it again.
 
-// parserTimeout limits the wait for a parser that only a warning needs. It leaves the request most of its time.
+// parserTimeout limits the search's wait in EnterParser, which lets only a few requests parse values at once.
+// The search yields only a warning, so it must leave the request most of its time.
 const parserTimeout = 500 * time.Millisecond
 
 // Limits of one search for withdrawn changes.
@@ -30,7 +31,6 @@ const (
 )
 
 // Withdrawn lists the withdrawn or undone changes that a rollout would give to readers again.
-// A withdrawal or undo changes no key, so the keys keep such a change until they are restored.
 type Withdrawn struct {
 	Changes []WithdrawnChange `json:"changes"`
 	// More is set if a limit ended the search.
@@ -39,7 +39,8 @@ type Withdrawn struct {
 	Warning string `json:"warning,omitempty"`
 }
 
-// WithdrawnChange is a key that still holds a change of a release. State is withdrawn or undone.
+// WithdrawnChange is a key that still has the change that Release made to it. State says how that release's
+// rollout ended: "withdrawn" or "undone".
 type WithdrawnChange struct {
 	Key     string `json:"key"`
 	Release string `json:"release"`
@@ -51,7 +52,8 @@ type reversal struct {
 	release, state string
 	// bad is the rollout's release, and good is the release to which readers returned.
 	bad, good *config.View
-	// completedSince lists the releases that completed later. A change in one of them was retried, and worked.
+	// completedSince lists the releases whose rollouts completed later, and weren't undone. If one of them has
+	// the same change, the change has since proved to work, and needs no warning.
 	completedSince []*config.View
 }
 
@@ -103,8 +105,9 @@ func (c *Call) Withdrawn(
 	return found, nil
 }
 
-// WithdrawnWarning returns a warning if an action would bring back withdrawn changes, and otherwise "". A failed
-// search only yields a warning too, because the rollout may be the fix for an outage.
+// WithdrawnWarning returns a warning if an action would bring back withdrawn changes, and otherwise "". The
+// rollout may be the fix for an outage, so a failed search must not block it. The failure becomes the warning
+// instead.
 func (c *Call) WithdrawnWarning(
 	ctx context.Context, view *config.View, channel *config.Channel, a *RolloutAction,
 ) string {
@@ -144,26 +147,27 @@ func (w *Withdrawn) describe(channel string) string {
 
 // reversalsOf returns a channel's withdrawals and undos whose releases still exist, newest first.
 func reversalsOf(view *config.View, namespace string, channel *config.Channel) (reversals []reversal) {
-	open := func(release string) *config.View {
+	viewOf := func(release string) *config.View {
 		pinned, _ := view.AtRelease(namespace, release) // It is nil for a deleted release.
 		return pinned
 	}
-	stable := open(channel.Stable.Name)
+	stable := viewOf(channel.Stable.Name)
 	if stable == nil {
 		return nil
 	}
-	// The loop goes back in time. So knownGood holds the releases that completed after the current end, and
-	// weren't undone since.
+	// The loop goes from the newest rollout to the oldest. So at each rollout, knownGood holds the releases that
+	// completed after it. The loop also meets a release's undo before its completion, and so can leave it out.
 	var knownGood []*config.View
 	undone := map[string]bool{}
 	for _, end := range rolloutEnds(view, namespace, channel) {
-		release := open(end.Release)
+		release := viewOf(end.Release)
 		state := end.Kinds[0]
 		switch {
 		case release == nil:
 		case state != "completed":
+			// Readers returned to end.Stable. If that release is deleted, compare with today's stable release.
 			reversals = append(reversals,
-				reversal{end.Release, state, release, cmp.Or(open(end.Stable), stable), slices.Clip(knownGood)})
+				reversal{end.Release, state, release, cmp.Or(viewOf(end.Stable), stable), slices.Clip(knownGood)})
 			undone[end.Release] = undone[end.Release] || state == "undone"
 		case !undone[end.Release]:
 			knownGood = append(knownGood, release)

@@ -34,13 +34,15 @@ func (s *changeSearch) entry(release *config.View, key string) *config.Entry {
 	return entry
 }
 
-// reintroduces reports whether a difference from the stable release brings back a change that r reversed.
+// reintroduces reports whether a new release brings back a change that r reversed in one key. d.Before is the
+// key's entry in the stable release, and d.After its entry in the new release.
 func (s *changeSearch) reintroduces(r reversal, d config.Difference) bool {
 	good, bad := s.entry(r.good, d.Key), s.entry(r.bad, d.Key)
 	if sameEntry(good, bad) {
+		// The reversed release didn't change this key.
 		return false
 	}
-	// The change is harmless if the stable release (d.Before) has it, or a release that completed later.
+	// The change is harmless if the stable release has it, or a release that completed later.
 	knownGood := []*config.Entry{d.Before}
 	for _, release := range r.completedSince {
 		knownGood = append(knownGood, s.entry(release, d.Key))
@@ -58,7 +60,8 @@ func (s *changeSearch) reintroduces(r reversal, d config.Difference) bool {
 	}
 	change := s.changeOf(good, bad)
 	if len(change) == 0 {
-		return s.keepsOrder(bad, d.After, append(knownGood, good))
+		// good and bad have the same tokens, so the change can only have reordered them.
+		return s.repeatsReordering(bad, d.After, append(knownGood, good))
 	}
 	// Find the parts of the change that the new version has, and no known good version does.
 	returning := s.presentIn(change, d.After)
@@ -70,9 +73,9 @@ func (s *changeSearch) reintroduces(r reversal, d config.Difference) bool {
 	return len(returning) > 0
 }
 
-// keepsOrder detects a change that only moved tokens, such as two swapped values. It reports whether next has a
-// pair of adjacent tokens that occurs in bad, but in no harmless version.
-func (s *changeSearch) keepsOrder(bad, next *config.Entry, harmless []*config.Entry) bool {
+// repeatsReordering reports whether next repeats a change that only moved tokens, such as two swapped lines. It
+// looks for a pair of adjacent tokens that occurs in bad and in next, but in no harmless version.
+func (s *changeSearch) repeatsReordering(bad, next *config.Entry, harmless []*config.Entry) bool {
 	suspect := map[[2]string]bool{}
 	for pair := range s.adjacentPairs(bad) {
 		suspect[pair] = true
@@ -107,7 +110,9 @@ func (s *changeSearch) adjacentPairs(entry *config.Entry) iter.Seq[[2]string] {
 type tokenCounts struct{ before, after int }
 
 // changeOf returns the tokens that a change added, and those that it removed without a replacement.
-// The old side of an edited line doesn't count, because a correction lacks it too.
+//
+// If "pool: 8" became "pool: 0", it returns only the added "pool: 0". A corrected version with "pool: 16" lacks
+// "pool: 8" too, so counting that removal would make the correction look like a repeat.
 func (s *changeSearch) changeOf(good, bad *config.Entry) map[string]tokenCounts {
 	change := map[string]tokenCounts{}
 	for token := range s.tokens(good) {
@@ -134,7 +139,6 @@ func (s *changeSearch) presentIn(change map[string]tokenCounts, entry *config.En
 	if len(change) == 0 || entry == nil {
 		return nil
 	}
-	// A removed field is back if its name is, whatever its value.
 	counts, names := map[string]int{}, map[string]bool{}
 	for token := range s.tokens(entry) {
 		counts[token]++
@@ -144,6 +148,7 @@ func (s *changeSearch) presentIn(change map[string]tokenCounts, entry *config.En
 	for token, c := range change {
 		name := fieldName(token)
 		stillAdded := c.after > c.before && counts[token] > c.before
+		// A removed field counts as restored if the entry has a field of that name, whatever its value.
 		stillRemoved := c.after < c.before && counts[token] < c.before && (name == "" || !names[name])
 		if stillAdded || stillRemoved {
 			part[token] = c

@@ -18,9 +18,10 @@ func (c *Call) StartWrite(ctx context.Context) (context.Context, context.CancelF
 	return context.WithTimeout(ctx, c.gate.options.WriteTimeout)
 }
 
-// authorize returns the context for a write. It makes the store check the call against the rules under which
-// each proposal will be applied. extraCheck may be nil.
-func (c *Call) authorize(
+// writeContext returns the context for a write, with its timeout, author and access check. The rules may change
+// between Admit and the moment at which the write is applied. So the store calls Allow before it proposes the
+// write, and again if the rules change before it is applied. extraCheck, unless nil, runs at the same times.
+func (c *Call) writeContext(
 	ctx context.Context, extraCheck func(*config.View) error,
 ) (context.Context, context.CancelFunc) {
 	author := c.author()
@@ -32,7 +33,9 @@ func (c *Call) authorize(
 				return err
 			}
 			if currentAuthor := c.author(); currentAuthor != "" && currentAuthor != author {
-				// The write would be recorded under the wrong author. ErrOverloaded makes the client retry.
+				// checkAccess has identified the caller anew, for example by a token that this member lacked
+				// before. The write would still be recorded under the old author. ErrOverloaded makes the client
+				// retry.
 				return fmt.Errorf("%w: this member learned of the credential during the write", config.ErrOverloaded)
 			}
 			if extraCheck != nil {
@@ -43,7 +46,8 @@ func (c *Call) authorize(
 	}))
 }
 
-// author returns the name that history records for the caller's writes, or "" for anonymous.
+// author returns the name that history records for the caller's writes, or "" for anonymous. If the operator
+// acts for a Kubernetes resource, the author is that resource, such as "configset:pay/db".
 func (c *Call) author() string {
 	if c.caller.Name == access.Anonymous {
 		return ""
@@ -51,12 +55,13 @@ func (c *Call) author() string {
 	return cmp.Or(c.caller.Resource, c.caller.Name)
 }
 
-// write passes a change to a method of the store, with the call's authorization and timeout. After a change of
-// keys, it adds the headers about ConfigSets and pending channels.
+// write passes a change to a method of the store, with the call's access check and timeout. If keys have
+// changed, it adds response headers that tell the writer if the operator will revert them, or if readers get
+// them only after a rollout. writeValues does the same, and also warns of syntax errors.
 func write[T any](
 	ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error),
 ) (config.Result, error) {
-	ctx, cancel := c.authorize(ctx, nil)
+	ctx, cancel := c.writeContext(ctx, nil)
 	defer cancel()
 	result, err := method(ctx, change)
 	if err == nil && result.Changes > 0 {
@@ -128,7 +133,7 @@ func (c *Call) AttachSchema(ctx context.Context, change config.AttachSchema) (co
 
 // TryAttachSchema returns the result that AttachSchema would have now.
 func (c *Call) TryAttachSchema(ctx context.Context, change config.AttachSchema) (config.Result, error) {
-	ctx, cancel := c.authorize(ctx, nil)
+	ctx, cancel := c.writeContext(ctx, nil)
 	defer cancel()
 	if err := c.gate.EnterParser(ctx); err != nil {
 		return config.Result{}, err
@@ -152,9 +157,10 @@ func (c *Call) MergePatch(ctx context.Context, base *config.Entry, patch []byte)
 	return c.gate.store.MergePatch(base.Value, base.MediaType, patch)
 }
 
-// TryPut returns the result that Put would have now, and warns of Inspect's findings.
+// TryPut is the dry run of Put. It returns the result that Put would have now, and adds a warning header for
+// each problem with the value.
 func (c *Call) TryPut(ctx context.Context, change config.Put) (config.Result, error) {
-	ctx, cancel := c.authorize(ctx, nil)
+	ctx, cancel := c.writeContext(ctx, nil)
 	defer cancel()
 	result, err := c.gate.store.TryPut(ctx, change)
 	c.warnOfFindings(ctx, change, err)
@@ -163,7 +169,7 @@ func (c *Call) TryPut(ctx context.Context, change config.Put) (config.Result, er
 
 // TryRollback checks a rollback, and returns the view that it would change.
 func (c *Call) TryRollback(ctx context.Context, change config.Rollback) (*config.View, config.Standing, error) {
-	ctx, cancel := c.authorize(ctx, nil)
+	ctx, cancel := c.writeContext(ctx, nil)
 	defer cancel()
 	view, meta, _, err := c.gate.store.TryRollback(ctx, change)
 	return view, meta, problem.NotApplied(err)

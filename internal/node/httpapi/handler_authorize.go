@@ -54,7 +54,9 @@ func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.R
 	case row.hedged && isLinearizable(to.query):
 		err = h.serveHedged(row, w, r, to)
 	case isWrite && h.isBehindPeer():
-		// Refuse the write: it might commit, but this stale member wouldn't learn that in time.
+		// This member can't keep up with the cluster, but a peer can. The write might commit, but this member
+		// wouldn't learn that in time, and would report an unknown outcome. So refuse it, and let the client try
+		// the peer. If the member isn't ready at all, report that instead.
 		err = cmp.Or(h.gate.Ready(r.Context()), errStaleWrite)
 	default:
 		err = h.admitAndServe(row, w, r, to)
@@ -63,7 +65,7 @@ func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.R
 		// A long poll's goroutine now owns the call, and will end it.
 		return err
 	}
-	// The routes with the parameter consistency are reads.
+	// Only reads support the parameter consistency, so this tests for a failed read.
 	if err != nil && slices.Contains(row.query, "consistency") && h.isBehindPeer() {
 		err = explainStaleness(err)
 	}
@@ -118,6 +120,8 @@ func (p routePermissions) admit(ctx context.Context, to target) error {
 		return nil
 	}
 	if p.scope == prefixOrChannel || p.scope == prefixOrChannels || p.scope == prefixOrReleases {
+		// A channel or release may cover only some folders of its prefix, its layers. Permissions on those
+		// suffice too. These routes declare exactly one right.
 		return p.scope.admitByLayers(ctx, to, p.rights[0])
 	}
 	list, err := p.appendTo(make([]access.Need, 0, 2), to)

@@ -17,6 +17,8 @@ import (
 // A linearizable read waits for a read barrier, which needs the leader and a quorum. If that is slow, the read
 // is hedged: it also goes to a peer. With the header Cache-Control: stale-if-error=SECONDS, the client accepts
 // this member's local value too, if the member was up to date within that time.
+//
+// A member is current if it has recently passed a read barrier, and stale if it can't keep up with the cluster.
 
 const (
 	// forwardAfter is how long a read waits for its barrier before a current member also asks a peer.
@@ -45,7 +47,8 @@ type hedge struct {
 	// request is nil in a long poll, which keeps only the encoded request line and headers in head.
 	request *http.Request
 	head    []byte
-	// reported is set after a long poll's first read, which sends the reader's report to the leader.
+	// reported is set after a long poll's first read, which passes the client's Conclave-Reader header on to the
+	// leader. A peer that serves a later read must not pass it on as a new report.
 	reported bool
 	// maxStaleness is the value of stale-if-error, or 0.
 	maxStaleness time.Duration
@@ -55,7 +58,9 @@ type hedge struct {
 	response *forward.Response
 }
 
-// serveHedged admits and serves a linearizable read of a key, a listing or a render.
+// serveHedged checks the permissions for a linearizable read of a key, a listing or a render, and serves it. The
+// store calls hedge.Await while the read waits for its barrier. If an alternative wins, the route's handler
+// fails with Await's error, and serveHedged sends the response.
 func (h *Handler) serveHedged(row *route, w http.ResponseWriter, r *http.Request, to target) error {
 	maxStaleness, err := readStaleIfError(r.Header)
 	if err != nil {
@@ -76,7 +81,8 @@ func (h *Handler) serveHedged(row *route, w http.ResponseWriter, r *http.Request
 	if errors.Is(err, gate.ErrForwarded) {
 		return to.hedge.relay(w)
 	}
-	// After errDetached, another goroutine owns the hedge.
+	// Tell the client why stale-if-error didn't help. errDetached is no failure: a long poll's goroutine has
+	// taken over, and now owns the hedge, so its fields must not be read here.
 	failed := err != nil && !errors.Is(err, errDetached)
 	if failed && to.hedge.fallbackErr != nil && isMemberFailure(err) {
 		return fmt.Errorf("%w; %w", err, to.hedge.fallbackErr)
@@ -98,8 +104,8 @@ func (hg *hedge) releaseRequest() {
 }
 
 // Await implements config.Hedge. It returns nil if the barrier finishes first, gate.ErrForwarded if a peer
-// responds first, and errUseLocal if stale-if-error applies. Without an alternative, the read waits for its
-// barrier's timeout, so a long election only slows it down.
+// responds first, and errUseLocal if stale-if-error applies. A failed alternative doesn't fail the read, which
+// keeps waiting for its barrier until ctx ends.
 func (hg *hedge) Await(ctx context.Context, barrierDone <-chan struct{}) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -171,7 +177,8 @@ func (hg *hedge) forwardDenied(ctx context.Context, denial error) error {
 		return denial
 	}
 	if response.Status == http.StatusNotModified {
-		// The read may be a long poll, whose client would otherwise poll in a tight loop.
+		// The read may be a long poll, but a peer responds at once. Without a delay, the client would poll in a
+		// tight loop.
 		bounded.Sleep(ctx, gate.MinWait)
 	}
 	hg.response = response
@@ -188,6 +195,7 @@ func (hg *hedge) forwardRequest() *forward.Request {
 
 // relay sends the peer's response to the client, or returns an error and has written nothing.
 func (hg *hedge) relay(w http.ResponseWriter) error {
+	// The peer has audited the read.
 	hg.call.SkipAudit()
 	return hg.handler.writeForwarded(w, hg.response)
 }

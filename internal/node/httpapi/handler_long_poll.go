@@ -22,7 +22,7 @@ var errDetached = errors.New("the request is detached")
 type detachedConn struct {
 	*httpserver.Detached
 	handler *Handler
-	// stopAbort keeps Handler.End from closing the connection.
+	// stopAbort unregisters the callback that closes the connection at shutdown.
 	stopAbort func() bool
 }
 
@@ -38,12 +38,12 @@ func (h *Handler) detach(w http.ResponseWriter, r *http.Request) *detachedConn {
 	return &detachedConn{conn, h, context.AfterFunc(h.shutdownCtx, conn.Abort)}
 }
 
-// release ends a detached request. cause is the result of recover. After a panic, release closes the connection,
-// as net/http does.
-func (c *detachedConn) release(cause any) {
-	if cause != nil {
+// release ends a detached request. panicValue is the result of recover. After a panic, release closes the
+// connection, as net/http does.
+func (c *detachedConn) release(panicValue any) {
+	if panicValue != nil {
 		c.Abort()
-		c.handler.Logger.Error("a waiting request panicked", "cause", cause, "stack", string(debug.Stack()))
+		c.handler.Logger.Error("a waiting request panicked", "cause", panicValue, "stack", string(debug.Stack()))
 	}
 	c.stopAbort()
 	c.handler.detached.Done()
@@ -77,12 +77,12 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate
 	}()
 	for {
 		done, err := p.readOnce(r.Context())
-		// Detach even if the poll is already done. Otherwise many lagging readers would fill the server with
-		// idle connections.
+		// Detach even if the poll is already done. A connection costs more memory while net/http holds it. If
+		// many clients lag, all their polls end at once, and their idle connections would fill the server.
 		p.detachedConn = h.detach(w, r)
 		if p.detachedConn != nil {
-			// The new goroutine now closes the wait. It also needs its own count against MaxRequests, because
-			// Handler.serve releases the request's count on return.
+			// The new goroutine will close the wait, so disarm the deferred Close. Handler.serve stops counting
+			// the request against MaxRequests when it returns, so Rejoin counts it again for that goroutine.
 			wait = nil
 			h.gate.Rejoin()
 			if done {
@@ -115,7 +115,8 @@ type longPoll struct {
 	read poller
 	// method and path stand in for the http.Request in an error response.
 	method, path string
-	// hedge is nil unless the read is linearizable.
+	// hedge forwards a slow linearizable read to a peer, which ends the read with gate.ErrForwarded. It is nil
+	// for reads that can't be forwarded.
 	hedge *hedge
 }
 
@@ -125,24 +126,28 @@ func (p *longPoll) readOnce(ctx context.Context) (done bool, err error) {
 		return p.read.readOnce(ctx, p.call, readOpts)
 	})
 	if p.hedge != nil {
+		// The first read has passed the client's Conclave-Reader header on to the leader. A peer must not repeat
+		// it.
 		p.hedge.reported = true
 	}
 	return done, err
 }
 
-// delayUnchanged delays a peer's 304, so that the client doesn't poll in a tight loop. err is the read's error.
+// delayUnchanged sleeps if the read, which returned err, was forwarded and got a 304. A peer doesn't wait for a
+// change, so without a delay the client would poll in a tight loop.
 func (p *longPoll) delayUnchanged(ctx context.Context, err error) {
 	if errors.Is(err, gate.ErrForwarded) && p.hedge.response.Status == http.StatusNotModified {
 		p.wait.SleepMinimum(ctx)
 	}
 }
 
-// sleep waits until the result may have changed, and then reads again. Run it in a new goroutine, because a
-// goroutine that has done a read keeps its grown stack.
+// sleep waits until the result may have changed, and then reads again. Run it in a new goroutine: a read grows
+// its goroutine's stack, and each sleeping poll would otherwise hold that memory.
 func (p *longPoll) sleep() {
 	p.wait.Sleep(p.Context())
-	// Wake limits how many polls work at once. Don't count against MaxRequests while queued there, or many
-	// waking polls would make new requests fail with 503.
+	// One change can wake thousands of polls, so Wake queues them for a limited number of permits. Queued polls
+	// must not count against MaxRequests, or new requests would fail with 503. Leave and Rejoin suspend the
+	// count.
 	p.handler.gate.Leave()
 	releasePermit := p.Wake()
 	defer releasePermit()

@@ -28,7 +28,8 @@ const (
 	public scope = iota + 1
 	// anyCaller routes accept anonymous, and check only credentials that are sent.
 	anyCaller
-	// anyIdentity routes need valid credentials under the store's default mode.
+	// anyIdentity routes need no permission, but valid credentials if the store's default access mode is
+	// enforced.
 	anyIdentity
 	// pathKey is the key in the request's path.
 	pathKey
@@ -36,13 +37,16 @@ const (
 	pathPrefix
 	// queryPrefix is the query parameter prefix.
 	queryPrefix
-	// The next three scopes accept permissions on queryPrefix, or else on the layers (the list of prefixes) of
-	// an item. That item is the named channel, any channel, and the named or any release, respectively. Their
-	// handlers must check each item that they return.
+	// prefixOrChannel accepts permissions on queryPrefix, or else on the layers of the channel that the request
+	// names. The layers are the folders that it covers, such as base/ and prod/. With this scope and the next
+	// two, the handler must still check each channel or release that it returns.
 	prefixOrChannel
+	// prefixOrChannels is like prefixOrChannel, but the layers of any channel suffice.
 	prefixOrChannels
+	// prefixOrReleases is the same for the named release, or for any release if the request names none.
 	prefixOrReleases
-	// queryLayers is a prefix with its overlays, or only the keys that the query names in them.
+	// queryLayers is the prefixes that a render merges: the parameters prefix and overlay. If the query has the
+	// parameter key, it is only the named keys under each of them.
 	queryLayers
 	// wholeNamespace is the path's namespace, or the store if the path has none.
 	wholeNamespace
@@ -56,8 +60,8 @@ func permissionsOn(s scope, rights ...access.Right) routePermissions {
 	return routePermissions{s, rights}
 }
 
-// isDeclared reports whether the scope is set, with permissions if and only if the scope has keys. The scopes
-// from pathKey on have keys.
+// isDeclared reports whether a route's permissions are filled in consistently. The scopes from pathKey on name
+// keys, and need at least one right. The earlier scopes must have none.
 func (p routePermissions) isDeclared() bool {
 	return p.scope != 0 && (p.scope >= pathKey) == (len(p.rights) > 0)
 }
@@ -98,8 +102,8 @@ func appendOverlays(list []access.Need, to target) ([]access.Need, error) {
 	return list, nil
 }
 
-// appendSources appends the read permission on each named key in each layer of a render, whether or not the key
-// exists.
+// appendSources appends the read permission on each key that a render of named keys may read, whether or not the
+// key exists. For ?prefix=base/&overlay=prod/&key=app.yaml, those are base/app.yaml and prod/app.yaml.
 func appendSources(list []access.Need, to target) ([]access.Need, error) {
 	// Only validate the overlays. The caller needs no permission on their whole prefixes.
 	if _, err := appendOverlays(nil, to); err != nil {
@@ -161,7 +165,8 @@ func txnNeeds(txn *config.Txn) (list []access.Need, err error) {
 	badKey := func(n access.Need) bool { return config.CheckKey(n.Name) != nil }
 	tooLong := max(len(txn.If), len(txn.Then)+len(txn.Else)) > config.MaxLargeTxnOperations
 	if len(list) == 0 || tooLong || config.CheckNamespace(txn.Namespace) != nil || slices.ContainsFunc(list, badKey) {
-		// Invalid names must not reach the audit log. EncodeAt returns the validation error.
+		// The store would refuse an invalid transaction later, but by then its names would be in the audit log.
+		// So validate it now. EncodeAt is called only for its error.
 		_, err = txn.EncodeAt(config.FeatureLevel)
 	}
 	// An empty transaction needs the write permission on its whole namespace.

@@ -25,9 +25,9 @@ type waitRequest struct {
 }
 
 // readWait parses the parameter wait, or else the header Prefer. An unusable parameter is an error, but an
-// unusable preference is ignored or capped. conditional says whether the client named the version that it has.
+// unusable preference is ignored or capped. hasVersion says whether the client named the version that it has.
 // Without that, there is no change to wait for.
-func readWait(r *http.Request, to target, conditional bool) (waitRequest, error) {
+func readWait(r *http.Request, to target, hasVersion bool) (waitRequest, error) {
 	if to.forwarded != nil {
 		// A read that a peer has forwarded never waits, because it must free the peer connection at once.
 		return waitRequest{}, nil
@@ -40,12 +40,12 @@ func readWait(r *http.Request, to target, conditional bool) (waitRequest, error)
 			return waitRequest{}, problem.Malformed.Because("wait %.80q is not a duration such as 60s", query.Get("wait"))
 		case timeout < 0 || timeout > maxWait:
 			return waitRequest{}, problem.Unsupported.Because("wait is %v and must be between 0 and %v", timeout, maxWait)
-		case !conditional:
+		case !hasVersion:
 			return waitRequest{}, problem.Malformed.Because("wait needs If-None-Match with the ETag of your last read")
 		}
 		return waitRequest{timeout: timeout}, nil
 	}
-	if !conditional {
+	if !hasVersion {
 		return waitRequest{}, nil
 	}
 	seconds, found := preferredWait(r.Header["Prefer"])

@@ -85,6 +85,7 @@ func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) 
 		meta = absent.meta
 		header.Set("ETag", absent.etag)
 	}
+	// The state machine has rejected the write, at the revision in its result.
 	if refused := (*problem.RefusedError)(nil); errors.As(err, &refused) {
 		meta = metaOfWrite(refused.Result)
 	}
@@ -190,8 +191,10 @@ var remedies = remedy.ByCode
 // addRemedy appends the code's remedy to the detail. It is not a field of its own,
 // because clients generated from the OpenAPI document may refuse unknown fields.
 func (p *problemBody) addRemedy(k *problem.Kind, err error) {
+	// The detail of an error with a cause, such as an expired token, already says what to do. Missing
+	// credentials are the exception.
 	if p.Cause != "" && p.Cause != problem.CauseMissing {
-		return // Each cause names its own remedy.
+		return
 	}
 	switch k {
 	case problem.Malformed, problem.Unsupported, problem.Invalid, problem.UnsupportedMediaType,

@@ -40,7 +40,7 @@ type activityRead struct {
 	options config.ActivityOptions
 	// values adds summaries of the changed values. events adds changes of rollouts, schemas and access rules.
 	values, events bool
-	// bodies refer to no value, so a slow client keeps none in memory.
+	// bodies is the latest page. It points to no stored value, so a slow client keeps none in memory.
 	bodies []activityBody
 	// next is the next page's cursor. floor, unless 0, is the revision at which history was pruned.
 	next, floor uint64
@@ -64,6 +64,8 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	if err != nil {
 		return err
 	}
+	// Only the parameter wait starts a long poll here. Without it, the last argument makes readWait ignore
+	// Prefer.
 	wait, err := readWait(r, to, to.query.Has("wait"))
 	if err != nil {
 		return err
@@ -101,8 +103,9 @@ func (a *activityRead) readOnce(
 	for i := range a.bodies {
 		a.bodies[i] = newActivityBody(&page.Revisions[i], summaries[i])
 	}
-	// A page without revisions is still sent if more pages follow, or if events were pruned. The next read
-	// starts after that gap, and wouldn't report it.
+	// An empty page is still sent if more pages follow. It is also sent if the client wants events, and part of
+	// the requested history was pruned. The next read would start after that gap, so the client would never
+	// learn of it.
 	return len(a.bodies) > 0 || a.next != 0 || (a.events && a.floor != 0), nil
 }
 
@@ -164,7 +167,8 @@ func readActivity(query url.Values) (o config.ActivityOptions, err error) {
 	if query.Has("wait") && (!query.Has("after") || query.Has("before") || query.Has("until")) {
 		return o, problem.Malformed.Because("wait needs after, the revision of your last reply, and takes neither before nor until")
 	}
-	// The wait would hold one of the few permits for large pages.
+	// A request for a larger page holds one of a few permits while it runs, and must not keep it during a long
+	// wait.
 	if query.Has("wait") && o.Limit > config.DefaultListLimit {
 		return o, problem.Unsupported.Because("with wait, limit must be at most %d", config.DefaultListLimit)
 	}
@@ -262,6 +266,7 @@ func describeKinds(e config.Event) string {
 		}
 	}
 	text := fmt.Sprintf("channel %s: release %s %s", e.Channel, e.Release, strings.Join(parts, " and "))
+	// After a withdrawal or an undo, readers return to the stable release.
 	if last := e.Kinds[len(e.Kinds)-1]; e.Stable != "" && (last == "withdrawn" || last == "undone") {
 		text += "; readers get " + e.Stable
 	}

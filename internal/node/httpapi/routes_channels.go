@@ -41,7 +41,8 @@ type policyBody struct {
 	Checks           []string `json:"checks"`
 	Reporters        []string `json:"reporters"`
 	Approvers        []string `json:"approvers"`
-	// Layers are kept if a request omits them, because clients of 0.5.0 don't know the field.
+	// Layers keeps its stored value if a request omits it. Clients of 0.5.0 don't know the field, and would
+	// otherwise remove the layers with every update.
 	Layers []string `json:"layers,omitempty"`
 }
 
@@ -83,13 +84,13 @@ type rolloutBody struct {
 	AwaitsApproval  bool     `json:"awaitsApproval,omitempty"`
 	ApprovedBy      string   `json:"approvedBy,omitempty"`
 	Approved        string   `json:"approved,omitempty"`
-	// These come from config.Attempt.
+	// These describe withdrawals and retries. They come from config.Attempt.
 	Cause            config.WithdrawalCause `json:"cause,omitempty"`
 	Retry            config.RetryKind       `json:"retry,omitempty"`
 	ScheduledRetries uint64                 `json:"scheduledRetries,omitempty"`
 	Accepted         bool                   `json:"accepted,omitempty"`
 	Shared           bool                   `json:"shared,omitempty"`
-	// Only a read of one channel has these.
+	// Only getChannel sets these.
 	CannotApprove string            `json:"cannotApprove,omitempty"`
 	Progress      *rollout.Progress `json:"progress,omitempty"`
 }
@@ -100,6 +101,7 @@ func (b *policyBody) policy() (config.ChannelPolicy, error) {
 	p.Checks, p.Reporters, p.Approvers = b.Checks, b.Reporters, b.Approvers
 	p.Layers = b.Layers
 	if b.Steps != nil {
+		// The body's steps replace the default steps.
 		p.Steps = nil
 	}
 	for _, text := range b.Steps {
@@ -130,7 +132,7 @@ func (b *policyBody) policy() (config.ChannelPolicy, error) {
 func describeChannel(view *config.View, namespace string, c *config.Channel) channelBody {
 	p, r := &c.Policy, &c.Rollout
 	millis := func(d time.Duration) *uint64 { return new(uint64(d.Milliseconds())) }
-	clock := func(millis uint64) string {
+	formatTime := func(millis uint64) string {
 		return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano)
 	}
 	body := channelBody{
@@ -151,7 +153,7 @@ func describeChannel(view *config.View, namespace string, c *config.Channel) cha
 		return body
 	}
 	body.Rollout = &rolloutBody{
-		ID: r.Start, State: r.State.String(), Release: r.Release.Name, Started: clock(r.StartMillis), By: r.Starter,
+		ID: r.Start, State: r.State.String(), Release: r.Release.Name, Started: formatTime(r.StartMillis), By: r.Starter,
 		Step: r.Step, First: r.First, Expected: r.Expected, Reason: r.Reason, Message: r.Message, Now: r.Now,
 		AwaitsApproval: c.AwaitsApproval(), ApprovedBy: r.ApprovedBy, Steps: stepNames(c.Steps()),
 		EndedBy: c.Fleet.EndedBy, Halted: c.Fleet.Halted,
@@ -159,11 +161,12 @@ func describeChannel(view *config.View, namespace string, c *config.Channel) cha
 		Accepted: c.Attempt.Accepted, Shared: c.Attempt.Shared,
 	}
 	if r.ApprovedBy != "" {
-		body.Rollout.Approved = clock(r.ApprovedMillis)
+		body.Rollout.Approved = formatTime(r.ApprovedMillis)
 	}
 	if r.State != config.RolloutRunning {
-		body.Rollout.Ended = clock(r.EndMillis)
+		body.Rollout.Ended = formatTime(r.EndMillis)
 	}
+	// A deleted release's name can be reused, so compare the whole reference.
 	if release, err := view.Release(namespace, r.Release.Name); err == nil && release.Ref() == r.Release {
 		body.Rollout.ReleaseRevision = release.Revision
 	}
@@ -228,7 +231,7 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 		}
 	}
 	if c.AwaitsApproval() {
-		// Approve writes nothing. It is called only to learn whether this caller could approve.
+		// Only the error matters: it says why this caller couldn't approve.
 		if _, err := to.call.Approve(view, to.namespace, c); err != nil {
 			body.Rollout.CannotApprove = err.Error()
 		}
@@ -244,8 +247,9 @@ type channelChange func(context.Context, *config.View, *config.Channel) (*config
 // error.
 type channelFinder func(*config.View, target) (*config.Channel, error)
 
-// changeChannel applies a change to the newest record, and returns the write's result.
-// If-Match makes it conditional on the channel's revision.
+// changeChannel reads a channel's newest record, applies a change, and writes the result on condition that the
+// record is unchanged. After a concurrent update, it starts over, so find and change may run several times. A
+// failed If-Match of the client is not retried.
 func changeChannel(r *http.Request, to target, find channelFinder, change channelChange) (config.Result, error) {
 	condition, err := readPrecondition(r.Header)
 	if err != nil {
@@ -263,6 +267,7 @@ func changeChannel(r *http.Request, to target, find channelFinder, change channe
 		if err != nil && !errors.Is(err, config.ErrNoChannel) {
 			return config.Result{}, err
 		}
+		// For an absent channel, IfRevision stays 0.
 		if old != nil {
 			set.IfRevision = old.Revision
 		}
@@ -290,7 +295,8 @@ func replyChannel(w http.ResponseWriter, r *http.Request, to target, result conf
 			err = noChannel(to)
 		}
 	}
-	if err != nil { // The change was applied, so the reply must not say "rejected".
+	if err != nil {
+		// The change was applied. Most errors promise the client that nothing was written, so don't wrap err.
 		return fmt.Errorf("%w: the channel can't be read after the change: %s", config.ErrOutcomeUnknown, err.Error())
 	}
 	return writeJSON(w, metaOfWrite(result), describeChannel(view, to.namespace, c))
@@ -337,6 +343,7 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 	switch {
 	case errors.Is(err, rollout.ErrState):
 		return problem.ChannelState.Because("this policy for channel %s is %v", to.name, err)
+	// The store returns ErrNoRelease if the channel's releases don't cover the keys that the new policy serves.
 	case errors.Is(err, config.ErrNoRelease) && removesLayers:
 		return problem.ChannelState.Because("the stable release of channel %s holds only its layers; "+
 			"either keep them (in a ConfigChannel, restore spec.layers), or first create a release of the prefix %q "+
@@ -369,8 +376,9 @@ func (h *Handler) deleteChannel(w http.ResponseWriter, r *http.Request, to targe
 // channelParameters are the query parameters of a read of one channel.
 var channelParameters = append([]string{"withdrawn", "release", "revision"}, releaseParameters...)
 
-// readWithdrawn returns the withdrawn changes that a rollout would bring back. It returns nil unless the request
-// has withdrawn=1.
+// readWithdrawn serves the parameter withdrawn=1, and returns nil without it. A withdrawal leaves the bad change
+// in the live keys, so a later rollout may ship it again. The result lists such changes for a rollout of the
+// query's release or revision, or else of the live keys.
 func readWithdrawn(r *http.Request, to target, view *config.View, channel *config.Channel) (*gate.Withdrawn, error) {
 	asked, err := readFlag(to.query, "withdrawn")
 	if err != nil {
@@ -388,7 +396,7 @@ func readWithdrawn(r *http.Request, to target, view *config.View, channel *confi
 	}
 	name, err := readRelease(to.query, "release", "revision")
 	if err == nil {
-		err = checkSource(to, view, name, revision)
+		err = checkRolloutSource(to, view, name, revision)
 	}
 	if err != nil {
 		return nil, problem.Malformed.Because("nothing to compare with: %v", err)
@@ -397,10 +405,10 @@ func readWithdrawn(r *http.Request, to target, view *config.View, channel *confi
 	return &found, err
 }
 
-// checkSource refuses a release or revision that a rollout can't start from. As for a
-// start, a release outside the query's prefix counts as absent. The running rollout's
-// candidate is exempt, because a caller that may read the channel may read the candidate's keys too.
-func checkSource(to target, view *config.View, name string, revision uint64) error {
+// checkRolloutSource returns an error unless a rollout could start from the named release, or from the revision.
+// A release outside the query's prefix counts as absent, because the caller may lack permissions on it. The
+// running rollout's candidate is exempt, because the channel already serves its keys.
+func checkRolloutSource(to target, view *config.View, name string, revision uint64) error {
 	if revision != 0 {
 		return view.CheckRevisionIn(to.namespace, revision)
 	}

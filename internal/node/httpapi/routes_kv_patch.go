@@ -21,9 +21,9 @@ const maxPatchAttempts = 8
 type keyPatch struct {
 	call           *gate.Call
 	namespace, key string
-	// any is set for If-Match: *.
-	any bool
-	// revision is the revision in If-Match, unless any is set.
+	// matchesAny is set for If-Match: *.
+	matchesAny bool
+	// revision is the revision in If-Match, unless matchesAny is set.
 	revision    uint64
 	idempotency string
 	dryRun      bool
@@ -49,12 +49,13 @@ func (h *Handler) patchKey(w http.ResponseWriter, r *http.Request, to target) er
 	defer cancel()
 	// Read the value, patch it, and write the result on condition that the value hasn't changed meanwhile.
 	for attempt := 1; ; attempt++ {
-		put, err := p.apply(ctx, body.Bytes)
+		put, err := p.buildPut(ctx, body.Bytes)
 		if errors.Is(err, config.ErrOutcomeUnknown) {
 			return err // An earlier request with the same idempotency key may have been applied.
 		}
 		if err == nil {
-			// A small patch can produce a large value.
+			// A small patch can produce a large value, so count the value against the memory limit on bodies
+			// too.
 			err = body.Grow(int64(len(put.Value)))
 		}
 		if err != nil {
@@ -64,7 +65,8 @@ func (h *Handler) patchKey(w http.ResponseWriter, r *http.Request, to target) er
 			return tryPut(ctx, w, to.call, put)
 		}
 		result, err := to.call.Put(ctx, put)
-		if p.any && attempt < maxPatchAttempts && errors.Is(err, config.ErrConflict) {
+		// If-Match: * accepts any version, so after a concurrent write, patch the new value.
+		if p.matchesAny && attempt < maxPatchAttempts && errors.Is(err, config.ErrConflict) {
 			continue
 		}
 		if err != nil {
@@ -101,15 +103,15 @@ func readPatch(r *http.Request, to target) (*keyPatch, error) {
 	case len(match.tags) > 1:
 		return nil, problem.Unsupported.Because("If-Match on a write takes one entity tag, not %d", len(match.tags))
 	}
-	p.any = match.any
-	if !p.any {
+	p.matchesAny = match.any
+	if !p.matchesAny {
 		p.revision = match.tags[0].revision()
 	}
 	return p, nil
 }
 
-// apply returns the write that results from the patch.
-func (p *keyPatch) apply(ctx context.Context, change []byte) (config.Put, error) {
+// buildPut applies the patch in memory. It returns a put of the result, conditional on the patched revision.
+func (p *keyPatch) buildPut(ctx context.Context, change []byte) (config.Put, error) {
 	base, err := p.base(ctx)
 	if err != nil {
 		return config.Put{}, fmt.Errorf("patch %s/%s: %w", p.namespace, p.key, err)
@@ -138,22 +140,25 @@ func (p *keyPatch) base(ctx context.Context) (*config.Entry, error) {
 		revision = current.ModRevision
 	}
 	switch {
-	case current != nil && (p.any || p.revision == revision):
+	case current != nil && (p.matchesAny || p.revision == revision):
 		return current, nil
 	// If-Match: "0" matches the absent key, but there is no value to patch.
-	case !p.any && p.revision == revision:
+	case !p.matchesAny && p.revision == revision:
 		return nil, config.ErrNotFound
 	}
 	if p.idempotency != "" {
-		// This may be a retry of a patch that was applied, and so replaced its own base. Patching the old base
-		// again yields the identical write, for which the store returns the first result. History outlasts
-		// idempotency records, unless it runs out of space.
+		// If-Match names another revision than the current one. But this may be a retry, whose first attempt
+		// succeeded and so replaced that revision. Patch the old version again: that yields an identical write,
+		// which the store recognizes by its idempotency key, and answers with the first result. History starts
+		// at the newest version up to p.revision, so only its first entry can match.
 		for entry := range view.History(p.namespace, p.key, p.revision) {
 			if entry.ModRevision == p.revision && !entry.Deleted() {
 				return entry, nil
 			}
 			break
 		}
+		// Floor is the oldest readable revision. History outlasts idempotency records, unless it runs out of
+		// space.
 		if p.revision < view.Floor(p.namespace) {
 			return nil, fmt.Errorf("%w: revision %d is pruned, so the result of an earlier attempt is unknown; read the value to check",
 				config.ErrOutcomeUnknown, p.revision)

@@ -31,6 +31,7 @@ func (h *Handler) postPurge(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return err
 	}
+	// After a purge, result.Current holds the new floor.
 	return writeJSON(w, metaOfWrite(result), client.PurgeResult{Revision: result.Revision, Floor: result.Current})
 }
 
@@ -42,16 +43,17 @@ func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) er
 	if err == nil {
 		body.Revision, body.Floor = view.PurgeOf(to.namespace), view.Floor(to.namespace)
 	}
+	// The revision is 0 if the namespace was never purged.
 	if body.Revision != 0 && h.Disks != nil {
-		// A purge of any namespace rewrites the files. So a later purge also erases the data that this namespace
-		// has removed since its own purge.
+		// Since its purge, the namespace may have removed more data, such as a release, which stays in the files
+		// until they are rewritten again. A purge of any namespace rewrites them, and view.Purged is the latest.
+		// So ask about the last removal, or about that purge if it came earlier.
 		removal := view.LastRemoval(to.namespace)
 		body.Revision = max(body.Revision, min(removal, view.Purged.Revision))
 		var disks []PurgedDisk
 		disks, err = h.Disks(r.Context(), body.Revision)
 		for _, d := range disks {
-			// The namespace has removed more data since, such as a release, which the files may still hold. That
-			// takes another purge.
+			// No purge has followed the last removal, so even rewritten files may hold the removed data.
 			if d.State == DiskRewritten && removal > body.Revision {
 				d.State = DiskOutdated
 			}

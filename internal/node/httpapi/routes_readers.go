@@ -47,7 +47,7 @@ func (q *renderRead) parseReaderHeaders(header http.Header) error {
 			return problem.Malformed.Because("Conclave-Reader-Facts: %v", err)
 		}
 	}
-	// A reader that sends an ETag already has a document, so it isn't starting.
+	// Started means that the reader has no document yet. A reader that sends an ETag has one.
 	report.Started = report.Started && q.ifNoneMatch == nil
 	report.Request = readertable.Request{
 		Namespace: q.Namespace, Layers: q.Layers, Keys: q.Files,
@@ -57,7 +57,8 @@ func (q *renderRead) parseReaderHeaders(header http.Header) error {
 	if q.channel != nil {
 		report.Request.Channel = q.channel.name
 	}
-	// A reader reports only at the start of a poll. Cap the wait, so that it doesn't look silent.
+	// A reader reports only at the start of a poll, and the leader marks it as silent if its reports stop. So
+	// cap the wait.
 	if q.wait.timeout > readertable.MaxPoll {
 		q.wait.timeout = readertable.MaxPoll
 		if q.wait.preferenceApplied != "" {
@@ -67,12 +68,15 @@ func (q *renderRead) parseReaderHeaders(header http.Header) error {
 	return nil
 }
 
-// report sends the reader's verdict (whether it accepted its document) to the leader after the request's first
-// render. Later renders of a long poll don't confirm the verdict, because the reader may have died meanwhile.
-// They only notify the leader that the reader was sent a candidate.
-func (q *renderRead) report(ctx context.Context, call *gate.Call, result *renderResult, err error) {
+// sendReport tells the leader about the reader after a render, which returned result and err.
+//
+// After the request's first render, it sends the reader's verdict: whether it accepted the document that it has.
+// A long poll renders again later, when the reader may have died, so those renders don't confirm the verdict.
+// They only tell the leader that the reader was sent a candidate (Report.Sent).
+func (q *renderRead) sendReport(ctx context.Context, call *gate.Call, result *renderResult, err error) {
 	alreadyReported, unrenderable := q.reported, errors.Is(err, config.ErrRender) || errors.Is(err, config.ErrTooLarge)
 	q.reported = true
+	// A request with explain gets no real document. An error such as overload says nothing about the document.
 	if q.reader == nil || q.Explain || (err != nil && !unrenderable) {
 		return
 	}
@@ -87,7 +91,8 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, result *render
 	switch {
 	case ctx.Err() != nil && (alreadyReported || r.State != readertable.Rejected):
 		return // The reader has disconnected, so its verdict may be outdated. Only a new rejection is still sent.
-	// A later render matters only if it sends a candidate's document to a reader that isn't leaving.
+	// A later render matters only if the reader gets the candidate (Rollout isn't 0), is sent a new document
+	// (doc isn't nil), and isn't shutting down.
 	case alreadyReported && (choice.Rollout == 0 || result.doc == nil || r.State == readertable.Leaving):
 		return
 	case alreadyReported:
@@ -96,9 +101,12 @@ func (q *renderRead) report(ctx context.Context, call *gate.Call, result *render
 	case unrenderable && r.State != readertable.Leaving:
 		r.State, r.Reason, hasCurrentDocument = readertable.Rejected, "check", true
 	case err == nil && result.doc == nil && !result.missing && q.ifNoneMatch != nil && len(q.ifNoneMatch.tags) == 1:
-		// The reader's only ETag matches, so its verdict is about the current document.
+		// The response is a 304, and the reader sent only one ETag. So its verdict is about the current
+		// document.
 		hasCurrentDocument = true
 	}
+	// A verdict about an outdated document must not count for the current one. So unless hasCurrentDocument is
+	// set, Annotate replaces the verdict with Applying.
 	call.Report(choice.Annotate(r, hasCurrentDocument, result.meta.Revision), release, choice.StableThrough())
 }
 
@@ -153,7 +161,8 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	if err != nil {
 		return err
 	}
-	view, meta, err := viewFor(r, to) // Its barrier shows that the leader has a quorum.
+	// The table is in the leader's memory. A linearizable read first proves that the leader still has a quorum.
+	view, meta, err := viewFor(r, to)
 	var page readertable.Page
 	if err == nil {
 		c := view.Channel(to.namespace, query.Channel)
@@ -161,8 +170,9 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 			query.Stable = c.StableSince
 		}
 		if c == nil || !to.call.CanSee(query.Prefix, gate.ChannelExtent(c)) {
-			// Require the permission on the query's prefix. The request may have been admitted through its
-			// permissions on layers that the channel no longer has.
+			// The route also admits a caller that may read only the channel's layers, the folders that it
+			// serves. That check may have used an older state, and doesn't hold in this view. So require the
+			// permission on the query's whole prefix.
 			if err := permissionsOn(queryPrefix, access.Read).admit(r.Context(), to); err != nil {
 				return err
 			}
@@ -184,7 +194,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 		body.Readers[i].AgeMillis = page.Now.Sub(page.Rows[i].Seen).Milliseconds()
 	}
 	for _, d := range page.Documents {
-		if mayRead(to.call, d.Request) {
+		if mayReadLayers(to.call, d.Request) {
 			body.Documents = append(body.Documents, client.DocumentReaders{
 				Name: d.Request.Name(), Readers: d.Readers, Working: d.Working,
 				Failing: d.Failing, FailingExports: d.FailingExports, Rescued: d.Rescued,
@@ -211,7 +221,7 @@ func describeReader(call *gate.Call, row *readertable.Listed) readerBody {
 	if f.Pods != "" {
 		body.Pods = strings.Split(f.Pods, ",")
 	}
-	if !mayRead(call, request) {
+	if !mayReadLayers(call, request) {
 		return body
 	}
 	body.Layers = strings.Split(request.Layers, rendercache.LayerSeparator)
@@ -221,8 +231,8 @@ func describeReader(call *gate.Call, row *readertable.Listed) readerBody {
 	return body
 }
 
-// mayRead reports whether the caller may read all layers of a request.
-func mayRead(call *gate.Call, request *readertable.Request) bool {
+// mayReadLayers reports whether the caller may read all the prefixes that a reader renders.
+func mayReadLayers(call *gate.Call, request *readertable.Request) bool {
 	return !slices.ContainsFunc(strings.Split(request.Layers, rendercache.LayerSeparator), func(layer string) bool {
 		return !call.May(access.Need{Right: access.Read, Namespace: request.Namespace, Name: layer, Prefix: true})
 	})

@@ -35,9 +35,11 @@ type renderRead struct {
 	ifNoneMatch *tagList
 	wait        waitRequest
 	gzip        bool
-	// channel is nil unless the request names a channel.
+	// channel is nil unless the request names a channel, which chooses the release (a named copy of the keys) to
+	// render.
 	channel *channelRead
-	// reader is the report in the Conclave-Reader header, or nil.
+	// reader holds the header Conclave-Reader, or is nil. In it, the client reports its name, and whether it has
+	// accepted its last document.
 	reader *readertable.Report
 	// reported is set after the first render, which sends the reader's report to the leader.
 	reported bool
@@ -69,7 +71,7 @@ func (q *renderRead) readOnce(
 	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
 ) (changed bool, err error) {
 	q.result, changed, err = q.renderAndCompare(ctx, call, readOpts)
-	q.report(ctx, call, &q.result, err)
+	q.sendReport(ctx, call, &q.result, err)
 	return changed || q.channel.endsWait(), err
 }
 
@@ -88,6 +90,7 @@ func (q *renderRead) reply(w http.ResponseWriter) error {
 func readRender(r *http.Request, to target) (*renderRead, error) {
 	query := to.query
 	read := &renderRead{gzip: acceptsGzip(r)}
+	// A peer that forwards a long poll may have sent the report already.
 	read.reported = to.forwarded != nil && to.forwarded.Reported
 	read.Key = renderKey(to)
 	// A prefix defaults to JSON. For files, the renderer chooses the default.
@@ -186,7 +189,8 @@ func readNames(query url.Values, format document.Format) (keepCase bool, err err
 	}
 }
 
-// absentTag is the ETag of a file that no layer has. It equals an absent key's ETag.
+// absentTag is the ETag of a file that no layer has. It equals an absent key's ETag. Like the other ETags in
+// this file, it is a slice of one element, ready for use in an http.Header.
 var absentTag = []string{`"0"`}
 
 // renderResult is the result of a render.
@@ -195,7 +199,8 @@ type renderResult struct {
 	doc *rendercache.Document
 	// These are the values of the headers ETag, Conclave-Keys and Conclave-Sources.
 	tag, keyCounts, sources []string
-	// missing is set if no source exists, and the client doesn't know that yet.
+	// missing is set if no source exists, and the client didn't send absentTag. The response is then 404. A
+	// client that sent it gets 304, or keeps waiting for the file.
 	missing  bool
 	compress bool
 	meta     config.Standing
@@ -272,8 +277,12 @@ func (q *renderRead) send(w http.ResponseWriter, result renderResult) {
 	})
 }
 
-// matchingTag returns the ETag for a 304, or nil if the client doesn't have the document in any encoding. An
-// HTTP cache serves its copy with that ETag, so the ETag must belong to an encoding that the client accepts.
+// matchingTag returns the ETag for a 304, or nil if the client doesn't have the document. plain is the ETag of
+// the uncompressed document, and compress says whether a full response would use gzip.
+//
+// The gzip form has an ETag of its own, and either ETag proves that the client has the document. But an HTTP
+// cache may hold both forms, and serves the one that the 304 names. So the gzip ETag is returned only if
+// compress is set.
 func (q *renderRead) matchingTag(plain []string, compress bool) (tag []string) {
 	if q.ifNoneMatch == nil {
 		return nil

@@ -24,9 +24,9 @@ type channelRead struct {
 	name string
 	// served is the result of the last render.
 	served gate.Served
-	// sendsAdvice is set if the reader sent Conclave-Reader-Facts, and so gets the Conclave-Channel header.
-	// uncounted is set if the channel ignores the reader's reports.
-	sendsAdvice, uncounted bool
+	// sendsChannelHeader is set if the reader described itself in Conclave-Reader-Facts, and so gets the header
+	// Conclave-Channel. uncounted is set if the channel ignores the reader's reports.
+	sendsChannelHeader, uncounted bool
 	// mustRepoll is set once a named reader must poll again, even if its document is unchanged.
 	mustRepoll bool
 }
@@ -48,7 +48,7 @@ func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	if q.channel == nil {
 		return gate.WaitOptions{Scopes: q.Scopes(), Timeout: q.wait.timeout, ReadOptions: q.readOpts}
 	}
-	// Cap a named reader's wait, so that its reports come often enough for the channel's policy.
+	// A named reader reports only at the start of a poll. Cap its wait, or the leader would take it for dead.
 	if limit := call.ChannelWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {
 		q.wait = waitRequest{timeout: limit}
 	}
@@ -59,7 +59,8 @@ func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	}
 }
 
-// render returns the document, which the caller must release.
+// render renders the document, through the channel if the request names one. The caller must free the document
+// with its Release method.
 func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (
 	*rendercache.Document, config.Standing, error,
 ) {
@@ -68,14 +69,18 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts confi
 		return call.Render(ctx, q.Key, readOpts)
 	}
 	doc, meta, served, err := call.RenderChannel(ctx, q.Key, readOpts, c.name, q.reader)
-	// End the poll if the channel's choice has changed since the last render, or if the channel now allows only
-	// a shorter wait. A reader reports only at the start of a poll, and must learn that its candidate became
-	// stable.
+	// A named reader's poll must sometimes end although its document is unchanged:
+	//   - The channel's choice has changed since the previous render, if there was one. For example, the
+	//     candidate became stable, or the rollout reached its next step. The reader must learn that, and report
+	//     again.
+	//   - The channel's policy now allows only a shorter wait.
 	c.mustRepoll = q.reader != nil &&
 		((c.served.Release != "" && served.Choice != c.served.Choice) || served.MaxWait < q.wait.timeout)
 	c.served = served
-	c.sendsAdvice = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
-	if c.sendsAdvice {
+	c.sendsChannelHeader = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
+	if c.sendsChannelHeader {
+		// A report counts only if the caller passes the channel's list of reporters, and belongs to its
+		// environment.
 		c.uncounted = !call.IsReporter(served.Channel) || !call.MayReport(served.Channel, q.Layers)
 	}
 	return doc, meta, err
@@ -89,47 +94,48 @@ func (c *channelRead) setHeaders(header http.Header) {
 	if c == nil {
 		return
 	}
+	// Candidate is set only if the candidate changes this reader's document. Otherwise name the stable release.
 	release := c.served.Channel.Stable.Name
 	if c.served.Candidate {
 		release = c.served.Release + "; candidate"
 	}
 	header["Conclave-Release"] = []string{release}
 	header["Vary"] = varyReader
-	if c.sendsAdvice {
-		header["Conclave-Channel"] = []string{c.advice()}
+	if c.sendsChannelHeader {
+		header["Conclave-Channel"] = []string{c.channelHeader()}
 	}
 }
 
-// advice returns the Conclave-Channel header, which gives a reader the channel's policy and its own role in the
-// rollout. The flags mean:
+// channelHeader returns the Conclave-Channel header, which gives a reader the channel's policy and its own role
+// in the rollout. The flags mean:
 //   - last: the rollout is in its last step.
 //   - rescue: the reader gets the candidate, and reports that it fails on the stable release.
 //   - revert: the candidate has the values of the previous release.
 //   - needs-trial: the reader must first try the candidate in a trial (canary) pod.
 //   - uncounted: the channel ignores the reader's reports.
-func (c *channelRead) advice() string {
+func (c *channelRead) channelHeader() string {
 	s, p := &c.served, &c.served.Channel.Policy
-	advice := fmt.Appendf(nil, "level=%d; bake-ms=%d; timeout-ms=%d; silence-ms=%d; tolerance=%d",
+	value := fmt.Appendf(nil, "level=%d; bake-ms=%d; timeout-ms=%d; silence-ms=%d; tolerance=%d",
 		s.Level, p.Bake.Milliseconds(), p.Timeout.Milliseconds(), p.Silence.Milliseconds(), p.TolerancePercent)
 	if r := &s.Channel.Rollout; r.State == config.RolloutRunning {
-		advice = fmt.Appendf(advice, "; rollout=%d", r.Start)
+		value = fmt.Appendf(value, "; rollout=%d", r.Start)
 	}
 	if s.Candidate && s.Last {
-		advice = append(advice, "; last"...)
+		value = append(value, "; last"...)
 	}
 	if s.Candidate && s.Rescue {
-		advice = append(advice, "; rescue"...)
+		value = append(value, "; rescue"...)
 	}
 	if s.Candidate && s.Revert {
-		advice = append(advice, "; revert"...)
+		value = append(value, "; revert"...)
 	}
 	if s.Candidate && s.NeedsTrial {
-		advice = append(advice, "; needs-trial"...)
+		value = append(value, "; needs-trial"...)
 	}
 	if c.uncounted {
-		advice = append(advice, "; uncounted"...)
+		value = append(value, "; uncounted"...)
 	}
-	return string(advice)
+	return string(value)
 }
 
 // RenderFailure names the key and field that keep a channel's candidate from rendering for a reader, or returns

@@ -90,6 +90,8 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	if err := body.admit(r, to); err != nil {
 		return err
 	}
+	// admit may have used an old state of the channel, so check the permission again on the record that is
+	// changed.
 	find := func(view *config.View, to target) (*config.Channel, error) {
 		return to.call.Channel(r.Context(), view, to.name, to.query.Get("prefix"), body.permission())
 	}
@@ -100,8 +102,8 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 			return nil, noChannel(to)
 		}
 		if err := body.checkUndo(c, r.Header.Get("If-Match") != ""); err != nil {
-			// The error suggests starting the previous release. Say so if that would bring back withdrawn
-			// changes.
+			// The error suggests starting the previous release. Add a warning if that release contains changes
+			// that were withdrawn or undone.
 			advised := &gate.RolloutAction{Action: "start", Release: c.Previous.Name}
 			if caveat := to.call.WithdrawnWarning(ctx, view, c, advised); caveat != "" {
 				return nil, fmt.Errorf("%w; but %s", err, caveat)
@@ -145,16 +147,18 @@ func (b *actionBody) admit(r *http.Request, to target) error {
 		return err
 	}
 	condition, err := readPrecondition(r.Header)
+	// Refuse a missing If-Match, and If-Match: *.
 	if err == nil && (condition == config.Precondition{} || condition == config.IfExists()) {
 		return problem.Malformed.Because("approve needs If-Match with the channel's revision from before you read the diff")
 	}
 	return err
 }
 
-// checkUndo refuses an undo after a withdrawal, unless the request names the rollout or has If-Match. The caller
-// probably wants to undo the withdrawn change, but would revert the good change before it.
-func (b *actionBody) checkUndo(c *config.Channel, conditional bool) error {
-	if b.Action != "undo" || b.Rollout != 0 || conditional ||
+// checkUndo refuses an undo that is probably a mistake. Suppose that v2 is stable, and the rollout of v3 was
+// withdrawn. A user who asks for an undo probably wants to get rid of v3, but would replace the good v2 with v1.
+// A request that names the rollout or has If-Match shows that its sender knows the state, and is allowed.
+func (b *actionBody) checkUndo(c *config.Channel, hasIfMatch bool) error {
+	if b.Action != "undo" || b.Rollout != 0 || hasIfMatch ||
 		c.Rollout.State != config.RolloutWithdrawn || c.Previous.Name == "" {
 		return nil
 	}

@@ -33,8 +33,9 @@ const (
 	eventsMediaType = "text/event-stream"
 	// restartID is the Last-Event-ID that asks for the state, as initial=1 does.
 	restartID = "initial"
-	// cursorTimeHeader carries the time of the revision that a watch resumes from, or 0.
-	// It also asks for that time with each event that has an id.
+	// cursorTimeHeader carries the time of the revision that a watch resumes from, or 0. A store that was
+	// deleted and recreated reuses revision numbers, and the time tells the two apart. A client that sends the
+	// header gets the revision's time with each server-sent event that has an ID.
 	cursorTimeHeader = "Conclave-Cursor-Time"
 )
 
@@ -77,8 +78,8 @@ func readWatch(r *http.Request, to target) (q watchRequest, err error) {
 			return q, err
 		}
 		q.Resumes = true
-		// After a resync, an EventSource reconnects to the same URL. Without an event ID, it would ask for the
-		// pruned revision again, so give it restartID.
+		// A browser's EventSource, which names this media type in Accept, reconnects to the same URL after a
+		// resync. Without an event ID, it would ask for the pruned revision again, so give it restartID.
 		if _, eventSource := acceptWeight(r.Header["Accept"], eventsMediaType); eventSource {
 			q.resyncID = restartID
 		}
@@ -132,6 +133,7 @@ func (h *Handler) watch(w http.ResponseWriter, r *http.Request, to target) error
 		view = nil // A long watch must not keep the view in memory.
 	}
 	if r.Method != http.MethodHead {
+		// Take the connection over from net/http if possible, because an idle watch then needs less memory.
 		if conn := h.detach(w, r); conn != nil {
 			conn.Header()["Connection"] = closeConnection
 			conn.WriteHeader(http.StatusOK)
@@ -204,6 +206,7 @@ func (s *watchStream) run(ctx context.Context, initial *config.View) error {
 			return err
 		}
 	} else if !s.request.Resumes {
+		// Give a new client a revision from which it can resume.
 		s.progress("bookmark", s.follower.Cursor())
 	}
 	if err := s.out.flush(); err != nil {
@@ -231,6 +234,7 @@ func (s *watchStream) sendState(view *config.View) (ended bool, err error) {
 			if lost := s.follower.Recheck(); lost != nil {
 				return true, s.bye(lost.Reason)
 			}
+			// Revision 0 gives the event no ID, because a client can't resume from a partial state.
 			s.out.beginChanges(0)
 		}
 		s.out.change(entry, size > 0)
@@ -264,6 +268,7 @@ func (s *watchStream) follow(ctx context.Context) error {
 		if ended, err := s.sendRevisions(); ended || err != nil {
 			return err
 		}
+		// Set the timer again if it has fired, or if a new check of the credential has changed its expiry.
 		if end := s.follower.Call.Caller().Expires; expiry == nil || !end.Equal(expiresAt) {
 			expiry, expiresAt = s.follower.Call.Expiry(), end
 		}
@@ -288,6 +293,7 @@ func (s *watchStream) follow(ctx context.Context) error {
 		case <-stale.phaseChanged:
 			stale.update()
 		case <-stale.expired:
+			// This member can't keep up with the cluster, so send the client to another one.
 			return s.endStale(ctx)
 		case <-s.follower.Displaced():
 			// Another namespace needs this watch's slot.
@@ -354,8 +360,9 @@ func (s *watchStream) send(revision *config.Revision, whole bool) error {
 // instead, so that the client moves to another member.
 func (s *watchStream) bookmark(ctx context.Context) (ended bool, err error) {
 	readyErr := s.handler.gate.Ready(ctx)
-	// Do this before acting on readyErr. A client that got revisions from a diverged state must get resync, and
-	// not resume from them at another member.
+	// The member may be unready because its state has diverged from the cluster's. The client may then have
+	// wrong revisions, and after a bye it would resume from them at another member. sendRevisions sends resync
+	// in that case, so it must run before readyErr is handled.
 	if ended, err := s.sendRevisions(); ended || err != nil {
 		return ended, err
 	}
@@ -372,9 +379,11 @@ func (s *watchStream) progress(event string, revision uint64) {
 	s.out.progress(event, revision, s.stalenessAt(event, revision))
 }
 
-// stalenessAt returns the staleness to put in an event, or config.NeverFresh to omit it. Released OpenAPI
-// schemas forbid new fields. So a member that isn't stale sends it only to the Go client, which ignores unknown
-// fields, and is recognized by wantsTimes.
+// stalenessAt returns the staleness to put in an event: the time since this member last proved to be up to date.
+// It returns config.NeverFresh to omit the field, which only bookmarks have.
+//
+// Released OpenAPI schemas forbid new fields, so generated clients may refuse it. An up-to-date member therefore
+// sends it only to the Go client, which ignores unknown fields, and is recognized by wantsTimes.
 func (s *watchStream) stalenessAt(event string, revision uint64) time.Duration {
 	wanted := s.request.wantsTimes || s.handler.Staleness.Phase() != staleness.Current
 	if event != "bookmark" || !wanted {

@@ -21,7 +21,8 @@ const (
 	minWatchLifetime = time.Second
 	// quorumLostWatchLifetime is the least time that a watch stays open without a quorum. The most is twice that.
 	quorumLostWatchLifetime = 30 * time.Second
-	// staleReconnectDelay is short, because the ends of the watches are already spread.
+	// staleReconnectDelay is how long a client waits after the bye. It needs no jitter, because the watches
+	// already end at random times.
 	staleReconnectDelay = 50 * time.Millisecond
 )
 
@@ -46,6 +47,7 @@ func (t *staleTimer) update() {
 		earliest := max(minWatchLifetime-time.Since(t.openedAt), 0)
 		t.expired = time.After(earliest + rand.N(staleByeSpread-earliest))
 	case staleness.QuorumLost:
+		// Keep a timer that is already running.
 		if t.expired == nil {
 			t.expired = time.After(quorumLostWatchLifetime + rand.N(quorumLostWatchLifetime))
 		}
@@ -60,7 +62,8 @@ func (s *watchStream) endStale(ctx context.Context) error {
 		if ended || err != nil {
 			return err
 		}
-		// A member on a slow link still applies revisions, so stop after an incomplete burst.
+		// sendRevisions sends up to watchBurst revisions. A member on a slow link keeps applying new ones, so
+		// waiting until none is left might never end. Stop as soon as a call advances by less than that.
 		if s.follower.Cursor()-cursor < watchBurst {
 			break
 		}
@@ -73,12 +76,13 @@ func (s *watchStream) endStale(ctx context.Context) error {
 	return s.out.flush()
 }
 
-// refuseWatch handles the error of a watch that didn't start. A standard EventSource never reconnects
-// after an error status. So if a resumed watch may succeed at another member, refuseWatch responds with
-// 200 and bye. Otherwise it returns the error. The Go client fails over sooner on an error status.
+// refuseWatch handles the error of a watch that didn't start. A browser's EventSource never reconnects after an
+// error status. So if a resumed watch may succeed at another member, refuseWatch responds with 200 and bye.
+// Otherwise it returns the error.
 func (h *Handler) refuseWatch(w http.ResponseWriter, r *http.Request, to target, startErr error) error {
 	q, err := readWatch(r, to)
 	resumed := q.Resumes || r.Header.Get("Last-Event-Id") == restartID
+	// wantsTimes identifies the Go client. It gets the error status, on which it fails over sooner.
 	mayBeEventSource := r.Method == http.MethodGet && !q.ndjson && !q.wantsTimes
 	kind := problem.KindOf(startErr)
 	tryElsewhere := kind.TryOtherMember || kind == problem.NotCaughtUp

@@ -11,14 +11,16 @@ type ForwardedCredentials struct {
 	// Authorization has bytes, because JSON would alter a string that isn't UTF-8.
 	Authorization []byte
 	Assertion     []string
-	// Secure is set if the client used TLS, or sent a token that counts only because it came over loopback.
+	// Secure makes the peer treat the credentials as sent over TLS. It is set if the client used TLS. It is also
+	// set if the node requires TLS for tokens, but exempts this client because it came over loopback.
 	Secure bool
 	// Certificates is the client's chain in DER. The sender has checked only that the client has the key.
 	Certificates [][]byte
 }
 
-// NeedTLS reports whether the credentials may travel only over peer TLS, because the peer must trust the
-// sender's description of the client's connection.
+// NeedTLS reports whether the credentials may be forwarded only if the members use TLS among themselves. The
+// peer can't verify Secure, or that the client has its certificate's key. It must take the sender's word, and
+// only TLS proves that the sender is a member.
 func (f *ForwardedCredentials) NeedTLS() bool { return f.Secure || len(f.Certificates) > 0 }
 
 // Forwarded returns credentials in the form for a peer. The authenticator may be nil.

@@ -35,8 +35,9 @@ type Options struct {
 	// UserCAs may issue users' certificates. AdminCAs may issue admins' too. Either
 	// may be nil or return nil. A changed set of CAs must be a new pool.
 	UserCAs, AdminCAs func() *x509.CertPool
-	// PlaintextTokens overrides the identity file's field of that name, and ignores letter case. If neither is
-	// set, and HTTPS is true, tokens need TLS or loopback.
+	// PlaintextTokens says whether tokens may be sent without TLS: Allowed or Refused, in any letter case. It
+	// overrides the identity file's field of that name. If neither is set, they are refused if HTTPS is true.
+	// Clients on loopback are always exempt.
 	PlaintextTokens string
 	// HTTPS is set if the node serves HTTPS.
 	HTTPS bool
@@ -80,8 +81,9 @@ var anonymous = access.Caller{Name: access.Anonymous}
 // Identify returns the caller, who is anonymous without credentials. A token takes
 // precedence over a certificate. The credential fails from Caller.Expires on.
 //
-// Every error is an *Error and comes with the anonymous caller. Only Plaintext
-// comes with the token's holder, because the token counts outside enforced mode.
+// Every error is an *Error, and comes with the anonymous caller. The exception is a valid token that was sent
+// without TLS (cause Plaintext). Such a token is refused only where the access rules are enforced, so its holder
+// is returned with the error.
 func (a *Authenticator) Identify(c Credentials, policy *access.Policy) (access.Caller, error) {
 	if c.empty() {
 		return anonymous, nil
@@ -90,6 +92,7 @@ func (a *Authenticator) Identify(c Credentials, policy *access.Policy) (access.C
 	var caller access.Caller
 	var err *Error
 	switch {
+	// The operator acts for a Kubernetes resource.
 	case c.Asserts():
 		caller, err = t.identifyAssertion(&c)
 	case c.authorization != "":
@@ -151,6 +154,7 @@ func (a *Authenticator) identifyBearer(
 	if caller, ok := policy.Token(sum); ok {
 		return caller, nil
 	}
+	// The token lacks the prefix of store tokens, so it may be a valid admin token that this node couldn't load.
 	if t.adminError != "" && !strings.HasPrefix(token, access.TokenPrefix) {
 		return anonymous, fail(NoKeys, "this node can't read its admin token file; its log names the problem")
 	}

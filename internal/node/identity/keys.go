@@ -28,12 +28,13 @@ const (
 )
 
 // keySet is a validated identity file: the JSON file with the audience, issuers and public keys of
-// ServiceAccount tokens. It owns the cache of verified tokens, so a verification that overlaps a reload can't
-// add a removed key's token to the new cache.
+// ServiceAccount tokens.
 type keySet struct {
-	raw   []byte
-	file  admin.IdentityFile
-	byID  map[string]publicKey
+	raw  []byte
+	file admin.IdentityFile
+	byID map[string]publicKey
+	// cache holds the tokens that these keys have verified. A reload may remove a key while a token is being
+	// verified with it. Each keySet has its own cache, so that token lands in the old cache, and is forgotten.
 	cache cache
 	// skipped says why each unusable key is not in byID.
 	skipped []string
@@ -122,8 +123,8 @@ func (s *keySet) signsFor(id, issuer string) bool {
 	return takesUnclaimed && !claimed
 }
 
-// sharingIssuers counts the issuers that name no keys of their own.
-func (s *keySet) sharingIssuers() (count int) {
+// countIssuersWithoutKeyIDs counts the issuers that list no key IDs, and so all accept the same keys.
+func (s *keySet) countIssuersWithoutKeyIDs() (count int) {
 	for _, i := range s.file.Issuers {
 		if len(i.KeyIDs) == 0 {
 			count++

@@ -98,7 +98,7 @@ func logLoaded(logger *slog.Logger, keys *keySet) {
 	for _, reason := range keys.skipped {
 		logger.Warn("skipped a key of the identity file; tokens that it signed are refused", "reason", reason)
 	}
-	if count := keys.sharingIssuers(); count > 1 {
+	if count := keys.countIssuersWithoutKeyIDs(); count > 1 {
 		logger.Warn("several issuers of the identity file share their keys; give each its keyIDs", "issuers", count)
 	}
 }

@@ -69,8 +69,8 @@ func checkIDToken(token *signedToken, config *admin.OIDC, now time.Time) (access
 		return anonymous, fail(Malformed, "the token is not an ID token with sub, exp and iat; send the provider's id_token, not its access token")
 	}
 	issued, expires := c.IssuedAt.Time().UTC(), c.Expiry.Time().UTC()
-	// The token is valid from the later of iat and nbf. A future iat would otherwise escape revocations and the
-	// lifetime limit.
+	// The token is valid from the later of iat (issued at) and nbf (not before). Revocations and the lifetime
+	// limit both go by iat, so a token with a future iat would escape them.
 	start := slices.MaxFunc([]time.Time{issued, c.NotBefore.Time()}, time.Time.Compare)
 	switch {
 	case expires.Sub(issued) > maxIDTokenSeconds*time.Second:

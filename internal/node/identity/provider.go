@@ -55,8 +55,9 @@ type providerState struct {
 	err       string
 }
 
-// providerKeys holds the provider's signing keys. It owns the token cache, so a verification that overlaps a
-// fetch can't add a removed key's token to the new cache.
+// providerKeys holds the provider's signing keys, and the tokens that they have verified. A fetch may remove a
+// key while a token is being verified with it. New keys get a new cache, so that token lands in the old cache,
+// and is forgotten.
 type providerKeys struct {
 	raw   []json.RawMessage
 	byID  map[string]publicKey

@@ -53,6 +53,7 @@ func (a *Authenticator) identifyServiceAccount(
 	if authErr := a.verify(token, key); authErr != nil {
 		return anonymous, authErr
 	}
+	// A token without an ID of its own is identified by the start of its hash.
 	caller.TokenID = cmp.Or(caller.TokenID, hex.EncodeToString(token.sum[:6]))
 	keys.cache.put(token.sum, &caller, a.options.CachedTokens)
 	return caller, nil
@@ -63,8 +64,8 @@ func noAccountKeys() *Error {
 		"an admin must check the RaftCluster's condition IdentityReady or the node's --identity-file")
 }
 
-// check returns the caller that the claims describe. It expires with the token or
-// with the issuer, whichever ends first.
+// check validates the claims, but not the signature, and returns the caller that they describe. A former issuer
+// is accepted only until Issuer.Until, so the caller expires then at the latest.
 func (c *claims) check(f *admin.IdentityFile, now time.Time) (access.Caller, *Error) {
 	if !c.Audience.Contains(f.Audience) {
 		return anonymous, fail(Audience, "the token's audience is %.200q; request one with the audience %q",
@@ -101,8 +102,8 @@ func (c *claims) checkTimes(maxSeconds int64, now time.Time) *Error {
 	if c.Expiry == nil || c.IssuedAt == nil || c.NotBefore == nil {
 		return fail(Malformed, "the token lacks exp, iat or nbf; send a projected ServiceAccount token")
 	}
-	// The token is valid from the later of nbf and iat. A future iat would otherwise escape revocations and the
-	// lifetime limit.
+	// The token is valid from the later of nbf (not before) and iat (issued at). Revocations and the lifetime
+	// limit both go by iat, so a token with a future iat would escape them.
 	start := max(*c.NotBefore, *c.IssuedAt)
 	switch lifetime := int64(*c.Expiry - *c.IssuedAt); {
 	case lifetime > maxSeconds:

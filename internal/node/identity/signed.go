@@ -54,6 +54,7 @@ func (a *Authenticator) identifyJWT(t *trust, text string, sum [32]byte, now tim
 	case p == nil:
 	case token.claims.Issuer == p.config.Issuer:
 		return a.identifyPerson(p, token, now)
+	// The token comes from neither the provider nor Kubernetes.
 	case token.claims.Kubernetes.Namespace == "":
 		return anonymous, fail(Issuer, "the issuer %.200q is not accepted; sign in at %s with conclave login",
 			token.claims.Issuer, p.config.Issuer)

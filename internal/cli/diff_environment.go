@@ -111,6 +111,7 @@ func (r *sideReader) read(ctx context.Context, side *diffSide) error {
 	for i, layer := range side.layers {
 		side.layers[i] = strings.TrimSuffix(layer, "/") + "/"
 	}
+	// named has only the user's layers, whereas resolveChannel may set side.layers to the channel's.
 	named := side.layers
 	if side.channel != "" {
 		if err := r.resolveChannel(ctx, side); err != nil {
@@ -118,6 +119,7 @@ func (r *sideReader) read(ctx context.Context, side *diffSide) error {
 		}
 	}
 	layers := side.layers
+	// For the single layer app/prod/, read app/base/ first. It joins side.layers only for messages.
 	if len(named) == 1 && path.Base(named[0]) != "base" {
 		parent, _ := path.Split(strings.TrimSuffix(named[0], "/"))
 		found, err := r.readLayer(ctx, side, parent+"base/")

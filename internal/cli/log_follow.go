@@ -27,8 +27,8 @@ const (
 	followWait = 30 * time.Second
 	// eventLevel is the feature level from which a store records events.
 	eventLevel = 6
-	// restoredRevisionMin identifies a restored store. Only a restore or recovery reaches this revision, because
-	// it sets the revision to the time in microseconds.
+	// restoredRevisionMin tells a restored store from a recreated one. A restore or recovery sets the revision
+	// to the time in microseconds, which is above this value. A store that counts up from 0 never gets that far.
 	restoredRevisionMin = 1e15
 )
 
@@ -58,8 +58,8 @@ func followLog(ctx context.Context, env *command.Env, c *client.Client, opts *lo
 
 // start sets the initial position. It prefers the --state file, then --from, then the store's current revision.
 func (t *logTailer) start(ctx context.Context) error {
-	// No revision is that high, so this read only returns the store's current revision.
-	present, err := t.read(ctx, math.MaxInt64, 0, 0)
+	// Ask for the revisions after the highest possible one. The page is empty, but has the current revision.
+	emptyPage, err := t.read(ctx, math.MaxInt64, 0, 0)
 	if err != nil {
 		return err
 	}
@@ -83,7 +83,7 @@ func (t *logTailer) start(ctx context.Context) error {
 	case t.Changed("from"):
 		return t.advance(t.from.Revision)
 	}
-	return t.advance(present.Revision)
+	return t.advance(emptyPage.Revision)
 }
 
 // warnOfEmptySelection warns if the namespace, prefix or author matches nothing. After a typo, the command would
@@ -116,7 +116,8 @@ func (t *logTailer) resume(text string) error {
 	if !ok {
 		return fmt.Errorf("--state %s holds no revision; name another file, or remove it to start from now", t.stateFile)
 	}
-	if saved.after != 0 { // The position replaces the time in --from, unless the last run never advanced.
+	// A time in --from (t.Since) only says where the first run starts. Drop it once a run has advanced.
+	if saved.after != 0 {
 		t.Since = time.Time{}
 	}
 	saved.clusterID = cmp.Or(saved.clusterID, t.clusterID)
@@ -161,6 +162,8 @@ func (t *logTailer) catchUp(ctx context.Context, wait time.Duration) error {
 	if replaced {
 		return t.startOver(ctx, page.Revision)
 	}
+	// A cursor is the exclusive upper bound of a page. page.Next is the cursor of the next older page, or 0 if
+	// this page has the oldest undelivered revisions.
 	for cursors := []uint64{page.Revision + 1}; err == nil; page, err = t.read(ctx, t.after, cursors[len(cursors)-1], 0) {
 		if page.Next != 0 {
 			cursors = append(cursors, page.Next)
@@ -176,8 +179,9 @@ func (t *logTailer) catchUp(ctx context.Context, wait time.Duration) error {
 }
 
 // storeWasReplaced reports whether the store, now at revision, has a different history than the position refers
-// to. The cluster ID and the revision aren't enough to decide: a recreated store may have the old ID and more
-// revisions. So it also compares the checkpoint's time or, failing that, the members' IDs.
+// to. Another cluster ID or a lower revision proves that. But a recreated store may have the old ID and more
+// revisions. So it also checks that the store has the same time for the checkpoint's revision. If that revision
+// isn't available, the store counts as replaced when none of its earlier members remains.
 func (t *logTailer) storeWasReplaced(ctx context.Context, cluster *client.Cluster, revision uint64) (bool, error) {
 	otherID := cluster.ClusterID != "" && cluster.ClusterID != t.clusterID
 	if otherID || revision < t.after {
@@ -242,11 +246,11 @@ func (t *logTailer) deliverPage(ctx context.Context, page *client.ActivityPage, 
 	return t.advance(end)
 }
 
-// deliverGap notifies every output that events may be missing, and moves to position.
-func (t *logTailer) deliverGap(ctx context.Context, position uint64, text string) error {
+// deliverGap notifies every output that events may be missing, and then moves the position to newPosition.
+func (t *logTailer) deliverGap(ctx context.Context, newPosition uint64, text string) error {
 	event := &client.ActivityEvent{Kinds: []string{"gap"}, Text: text}
-	return t.deliver(ctx, client.Activity{Revision: position, Namespace: t.Namespace,
-		Time: time.Now().UTC(), Changes: []client.KeyChange{}, Event: event}, position)
+	return t.deliver(ctx, client.Activity{Revision: newPosition, Namespace: t.Namespace,
+		Time: time.Now().UTC(), Changes: []client.KeyChange{}, Event: event}, newPosition)
 }
 
 // deliver sends a revision to standard output, --exec and the webhook. It saves the position only after all of

@@ -27,7 +27,7 @@ func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 	}
 	readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	// Only the newest version is read. It shows that the key is known.
+	// The loop reads only the newest version. Any version, even a deletion, shows that --key is no typo.
 	for version, err := range c.History(readCtx, opts.namespace, opts.key, client.ReadOptions{}) {
 		if errors.Is(err, client.ErrNotFound) {
 			break
@@ -44,9 +44,10 @@ func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 		opts.namespace, opts.key)
 }
 
-// checkNamespace warns, before the confirmation, of releases with past values and of a namespace without keys or
-// history. Such a namespace may be a typo, but the disks can still hold its pruned history. So it is an error
-// only if --yes skips the confirmation.
+// checkNamespace runs before the confirmation of a purge without --key. It warns of releases with past values,
+// and of a namespace without keys or history. Such a namespace may be a typo, but purging it can make sense,
+// because the disks can still hold its pruned history. With --yes, the user has no chance to react to that
+// warning, so it becomes an error. --force skips the test for an empty namespace.
 func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
 	if !opts.yes {
 		if err := warnOfReleases(ctx, env, c, opts.namespace); err != nil {
@@ -58,7 +59,7 @@ func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opt
 	// Errors are ignored here, because the purge itself reports an unavailable node.
 	if usage, err := c.NamespaceUsage(ctx, opts.namespace, client.ReadOptions{}); err == nil &&
 		usage.Bytes == 0 && !opts.force {
-		if share, err := c.HistoryShare(ctx, opts.namespace, client.ReadOptions{}); err == nil && share.Bytes == 0 {
+		if history, err := c.HistoryShare(ctx, opts.namespace, client.ReadOptions{}); err == nil && history.Bytes == 0 {
 			if opts.yes {
 				return fmt.Errorf("namespace %s has no keys and no history; check the spelling, or add --force to rewrite the disks anyway", opts.namespace)
 			}
@@ -123,6 +124,7 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 		steps = append(steps, fmt.Sprintf("Delete the release: {conclave} release delete %s %s%s",
 			opts.namespace, name, flags))
 	}
+	// The steps are printed after the error, with the program's name in place of {conclave}.
 	env.Advise = func(error) string { return strings.Join(steps, "\n") }
 	return fmt.Errorf("these releases hold an older version of %q: %s", opts.key, strings.Join(names, ", "))
 }
@@ -178,8 +180,9 @@ func olderReleases(
 		return nil, err
 	}
 	if slices.ContainsFunc(releases, func(r client.Release) bool { return r.Layers != "" }) {
-		// A caller who may read only some layers gets a partial list, which could miss a release. Reading the
-		// usage needs the whole namespace, so it fails for such a caller.
+		// A release with layers holds only some folders. A user who may read only some folders gets a partial
+		// list, which could miss a release with the leaked value. Reading the usage needs permission on the
+		// whole namespace, so this call serves only to fail for such a user.
 		if _, err := c.NamespaceUsage(listCtx, opts.namespace, client.ReadOptions{}); err != nil {
 			return nil, err
 		}
@@ -213,11 +216,12 @@ func holdsOlder(
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	for d, err := range c.Diff(ctx, opts.namespace, o) {
-		// With --key, only the first difference can be that key, because it sorts before longer keys that start
-		// with it.
+		// With --key db/url, the diff also covers keys such as db/url_replica. The key itself sorts first, so a
+		// difference in any other key means that there is nothing more to find.
 		if err != nil || (opts.key != "" && d.Key != opts.key) {
 			return false, err
 		}
+		// Before is the release's version. It is nil for a key that was created after the release.
 		if d.Before != nil {
 			return true, nil
 		}

@@ -16,9 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file is the revert command, which undoes one revision. A conflict is a key of that revision that has
-// changed again since. The node's preview tries to merge each conflict: Merged is then the value with only the
-// revision's fields undone, and otherwise Refusal says why that failed. Before is the key's current entry.
+// This file is the revert command, which undoes one revision. In the node's preview, a key's Before is its
+// current entry, and After is the entry to restore, or nil to delete the key. A conflict is a key that has
+// changed again since the revision. The preview tries to merge each conflict: Merged is then the current value
+// with only the revision's fields undone, and otherwise Refusal says why that failed.
 
 // namedConflictsMax limits the keys in the error of a revert.
 const namedConflictsMax = 10
@@ -35,6 +36,7 @@ type revertConflictError struct{ preview *client.RevertPreview }
 func (e *revertConflictError) Error() string {
 	p := e.preview
 	var keys []string
+	// unnamed ends up counting the conflicts that are neither known to merge nor named in keys.
 	unnamed := p.Conflicts
 	// Changes lists the conflicts first, and may be truncated.
 	for _, c := range p.Changes[:min(p.Conflicts, len(p.Changes))] {
@@ -121,6 +123,7 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	var result *client.RevertResult
+	// The node refuses a revert with any conflict, even one that merges. So don't ask it if conflicts are known.
 	if preview == nil || preview.Conflicts == 0 {
 		result, err = command.WithIdempotencyKey(ctx, env, &opts.IdempotencyKey,
 			func(ctx context.Context) (*client.RevertResult, error) {

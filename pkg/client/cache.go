@@ -36,7 +36,7 @@ type Cache struct {
 	becomeReady    sync.Once
 	// accessErr is set before ready is closed, if Run was denied access before it loaded the keys.
 	accessErr error
-	// restored is set while the entries come from a Copy.
+	// restored is set while the entries come from a saved Copy (see Restore), and not from the store.
 	restored bool
 }
 
@@ -63,7 +63,8 @@ func (c *Cache) Run(ctx context.Context) error {
 	return nil
 }
 
-// apply updates the cache with an event of its watch, whose member was current at currentAt.
+// apply updates the cache with an event of its watch. currentAt is the last time at which the watched node is
+// known to have had every acknowledged write, or zero.
 func (c *Cache) apply(event *Event, currentAt time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -72,7 +73,7 @@ func (c *Cache) apply(event *Event, currentAt time.Time) {
 		c.loading = map[string]*Entry{}
 		return
 	case EventBookmark:
-		// The entries come from a Copy, so a bookmark says nothing about them.
+		// A bookmark confirms only what the watch has sent, so it says nothing about restored entries.
 		if c.restored {
 			return
 		}

@@ -12,7 +12,8 @@ import (
 const (
 	// runningMax bounds the concurrent attempts of one call, including attempts that still wait for their ping.
 	runningMax = 8
-	// copiesMax bounds the concurrent requests of a repeatable call.
+	// copiesMax bounds how many copies of one request are in flight, if the call is repeatable: a read, or a
+	// write with an idempotency key.
 	copiesMax = 3
 	// hedgeDelayMin and hedgeDelayMax bound the wait before a call starts a parallel attempt; see hedgeDelay.
 	hedgeDelayMin = 50 * time.Millisecond
@@ -24,6 +25,10 @@ const (
 // A failover runs the attempts of one call. It starts with the preferred endpoint, and tries the next one if an
 // attempt fails or is slow to respond. A slow attempt keeps running in parallel (a hedged request), so a slow
 // endpoint has the caller's whole deadline. The first success cancels all other attempts.
+//
+// An attempt may ping its endpoint first. If the node is frozen, the request then stays unsent, and can safely
+// go elsewhere. A failure's Outcome is Rejected if the request was certainly not applied. Its Code is set if a
+// node sent the error, and is empty for an error of the network or a proxy.
 type failover[T any] struct {
 	client *Client
 	call   call
@@ -73,6 +78,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	}
 	f.permits, f.results = make(chan struct{}, copies), make(chan attempt[T], 1)
 	f.next, f.delay = int(f.client.preferred.Load()), hedgeDelay(ctx, len(f.call.body))
+	// A node without a quorum soon answers such a read with old data. Ask another node before that happens.
 	if f.call.staleIfError > 0 {
 		f.delay = min(f.delay, fallbackHedgeDelay)
 	}
@@ -87,6 +93,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	coordinator.Add(1)
 	hedgeTimer := time.AfterFunc(f.delay, func() {
 		defer coordinator.Done()
+		// The hedge delay has already passed, so the first check is due at once.
 		value, err = f.finish(ctx, cancel, 0)
 	})
 	first := f.try(ctx, index, ping)
@@ -122,8 +129,8 @@ func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time
 	if won {
 		return value, nil
 	}
-	// Prefer a node's earlier error to a timeout or connection failure. The exception is a non-repeatable write
-	// with an unknown outcome, about which an earlier rejection says nothing.
+	// A node's earlier error, such as no_leader, says more than a final timeout or connection failure, so prefer
+	// it. But if a non-repeatable write may have been applied, an earlier rejection would mislead the caller.
 	if f.failure.mayRetry(f.call) || (ctxErr != nil && !f.mayBeApplied) {
 		f.failure = preferResponse(f.lastNodeError, f.failure, ctxErr)
 	}
@@ -209,7 +216,8 @@ func (f *failover[T]) chooseEndpoint() (index int, ping bool) {
 		index = (index + 1) % endpoints
 	}
 	if slices.Contains(f.running, index) {
-		// Behind a Service, idle connections may lead to the same silent member.
+		// Every endpoint already has an attempt. An endpoint may be a Kubernetes Service, whose idle connections
+		// lead to the same silent node. A new connection has a chance to reach another node.
 		c.http.CloseIdleConnections()
 	}
 	ping = c.pings.shouldPing(index, len(f.running) > 0, f.call.writes())
@@ -258,7 +266,7 @@ func (f *failover[T]) record(result attempt[T]) bool {
 		return true
 	}
 	f.mayBeApplied = f.mayBeApplied || failure.Outcome == Unknown
-	if failure.Code != "" && failure.Code != CodeStopping { // A stopped member's last response is outdated.
+	if failure.Code != "" && failure.Code != CodeStopping { // "Stopping" is soon outdated, so don't keep it.
 		f.lastNodeError = failure
 	}
 	// Keep the failure that ruled out retries, unless this one is a node's permanent error.
@@ -278,6 +286,7 @@ func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff
 	if result.sent && (f.call.repeatable() || !f.noMoreAttempts) {
 		<-f.permits
 	}
+	// If all permits are taken, another attempt couldn't send its request.
 	if f.noMoreAttempts || f.started >= o.Attempts || ctx.Err() != nil || len(f.permits) == cap(f.permits) {
 		return 0, false
 	}
@@ -303,7 +312,8 @@ func (f *failover[T]) hasFailed() bool {
 		return true
 	case !f.noMoreAttempts:
 		return false
-	// No request is in flight, and none may be sent: the remaining attempts wait for a ping or a permit.
+	// The remaining attempts only wait for a ping or a permit, and have sent no request. Either a non-repeatable
+	// write has used up its only permit, or no permit is taken at all.
 	case !f.call.repeatable(), len(f.permits) == 0:
 		return true
 	// Another copy of the write may still succeed, unless this rejection applies to all copies.

@@ -39,9 +39,11 @@ func (c *Client) Follow(
 			return fmt.Errorf("client: set Reader, because the host name is unknown: %w", err)
 		}
 	}
+	// Build a request only to validate the options.
 	if _, err := o.call(namespace); err != nil {
 		return err
 	}
+	// verdict is sent with each poll. Its ETag names the last document, and is empty until the first arrives.
 	verdict := Verdict{State: ReaderApplying, Facts: ReaderFacts{Kind: KindProgram}}
 	// finalVerdict is reported when Follow ends. This value applies if apply panics; a normal exit replaces it.
 	finalVerdict := Verdict{State: ReaderRejected, Reason: ReasonCrash}

@@ -259,6 +259,7 @@ func (c *Client) readersStatus(ctx context.Context, namespace string, o WaitRead
 	if page.Counts[ReaderRejected] == 0 {
 		return status, nil
 	}
+	// The first page may lack the rejecting readers, so list them separately, with the default page size.
 	list.State, list.Limit = ReaderRejected, 0
 	if page, err = c.Readers(ctx, namespace, list); err != nil {
 		return nil, err

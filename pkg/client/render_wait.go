@@ -23,9 +23,12 @@ const ETagAbsent = `"0"`
 // Behind a proxy that removes every ETag, it polls once per Options.PauseMax.
 func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptions, etag string) (*Document, error) {
 	if etag != "" {
-		o.StaleIfError = 0 // An old document would look like a change.
+		// A stale node could return a document older than the caller's, whose other ETag would look like a
+		// change.
+		o.StaleIfError = 0
 	}
 	poll, err := o.call(namespace)
+	// With invalid options, Render returns the same error.
 	if err != nil || etag == "" {
 		return c.Render(ctx, namespace, o)
 	}
@@ -40,7 +43,8 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 		poll.query.Set("wait", renderWait.String())
 		interval = time.Second // Limit the rate, in case a proxy responds without waiting.
 		if strings.HasPrefix(etag, contentETagPrefix) {
-			// The node can't wait on an ETag that the client computed.
+			// A response came without an ETag, so the client computed this one from the content. The node
+			// doesn't know it and responds at once, so poll less often.
 			interval = max(interval, c.options.PauseMax)
 		}
 	}
@@ -88,6 +92,7 @@ func (c *Client) pollRender(ctx context.Context, poll call, o RenderOptions) (*D
 	ctx, cancel := context.WithTimeout(ctx, renderWait+c.options.AttemptTimeout)
 	defer cancel()
 	endpoint := c.options.Endpoints[c.preferred.Load()]
+	// The last argument tells a failover that data is arriving, and is unused here.
 	reply, err := c.roundTrip(ctx, endpoint, poll, new(atomic.Bool))
 	if failure, ok := errors.AsType[*Error](err); ok && failure.Status == http.StatusNotModified {
 		return nil, errNotModified

@@ -13,9 +13,9 @@ import (
 // in a trial, on extra pods.
 
 const (
-	// RescueHold is how long a program must stay healthy to count as recovered. Only then does its reader forget
-	// a failure on the stable release, and do other failing readers get the same candidate. (A rescue is the
-	// early delivery of a rollout's candidate to a reader that fails on the stable release.)
+	// RescueHold is how long a program must stay healthy to count as recovered. A reader that fails on the
+	// stable release can get the candidate early, in case that fixes it, which is called a rescue. Only after
+	// RescueHold does the reader forget its failure, and do other failing readers get the same candidate.
 	RescueHold = 30 * time.Second
 	// MaxReaderPods limits ReaderFacts.Pods.
 	MaxReaderPods = 20

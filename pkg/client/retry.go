@@ -18,7 +18,9 @@ func (e *Error) mayRetry(call call) bool {
 	if e.Outcome != Rejected {
 		return call.repeatable()
 	}
-	// Don't wait for a revision that must already exist: a retry could find a later write under that number.
+	// CodeNotReached means that the store hasn't reached the requested revision, which waiting normally cures.
+	// But if the caller meant an existing revision, a retry could find an unrelated later write under that
+	// number.
 	return e.Retryable && !(call.revisionMustExist && errors.Is(e, CodeNotReached))
 }
 

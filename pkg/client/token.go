@@ -24,7 +24,7 @@ const (
 type tokenSource struct {
 	// load is nil if the token is fixed or absent.
 	load func(context.Context) (string, error)
-	// loading is a lock that a context can interrupt.
+	// loading is a lock that a context can interrupt. It holds one element while a call loads the token.
 	loading chan struct{}
 	current atomic.Pointer[loadedToken]
 	// reportedExpiry is the last Conclave-Token-Expires that OnWarning got, as a string.
@@ -69,7 +69,8 @@ func (s *tokenSource) reload(ctx context.Context, stale *loadedToken) (*loadedTo
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-	// A token with a zero reloadAt comes from expire, and is not a new one.
+	// Another call may have loaded a token while this one waited for the lock. expire also replaces s.current,
+	// but with the old text and a zero reloadAt, so that doesn't count.
 	if token := s.current.Load(); token != stale && !token.reloadAt.IsZero() {
 		return token, nil
 	}
@@ -185,8 +186,8 @@ func (c *Client) handleUnauthenticated(call call, response *http.Response, failu
 		c.http.CloseIdleConnections() // The idle connections use the rejected certificate too.
 	}
 	awaitsRenewal := failure.Cause == "expired" && (certificateRejected || c.tokens.load != nil)
-	// The last two causes may pass by themselves: the credential isn't valid yet, or the node has no keys to
-	// verify it.
+	// call.reconnects marks a watch that has been connected before. Besides an expiry, it waits out two causes
+	// that may pass by themselves: the credential isn't valid yet, or the node has no keys to verify it.
 	if call.reconnects && (awaitsRenewal || failure.Cause == "not_yet_valid" || failure.Cause == "no_keys") {
 		failure.Retryable = true
 	}

@@ -106,8 +106,9 @@ var errStop = errors.New("the caller stopped iterating")
 // defaultReconnectDelay is the delay before a reconnection, unless the node asked for another.
 const defaultReconnectDelay = time.Second
 
-// maxFastReconnects is how many times in a row a watch leaves a stale member without the delay that the member
-// asks for. More stale members than that suggest a lost quorum.
+// A cluster member is stale if it can't confirm that its data is current. It then ends its watches, and asks the
+// clients to wait before they reconnect. maxFastReconnects is how many times in a row a watch ignores that
+// delay, to reach a current member quickly. More stale members than that suggest a lost quorum.
 const maxFastReconnects = 2
 
 // watch is the state of a running Watch.
@@ -128,10 +129,11 @@ type watch struct {
 	incomplete bool
 	// reconnectDelay is the delay before the next connection.
 	reconnectDelay time.Duration
-	// connected is set once any node has accepted the watch.
-	connected bool
-	// currentAt is the last time at which the connection's member is known to have been current.
-	// It is zero if unknown. At a sync or a bookmark, it holds for the delivered events too.
+	// everConnected is set once any node has accepted the watch.
+	everConnected bool
+	// currentAt is the last time at which the connection's member is known to have had every acknowledged write,
+	// or zero if unknown. After a sync or a bookmark, the caller has those writes too. Cache.Staleness relies on
+	// that.
 	currentAt time.Time
 	// staleDisconnects counts the connections that stale members have ended since the watch last saw a current
 	// member.
@@ -164,7 +166,7 @@ func (w *watch) run(ctx context.Context) error {
 	began := time.Now()
 	lines, err := w.client.openStream(ctx, request, w.options.Patience)
 	if err == nil {
-		w.reconnectDelay, w.connected = defaultReconnectDelay, true
+		w.reconnectDelay, w.everConnected = defaultReconnectDelay, true
 		w.noteStaleness(began, provenStaleness(lines.response.Header))
 		err = w.read(lines)
 		lines.close()
@@ -190,8 +192,9 @@ func (w *watch) run(ctx context.Context) error {
 		return err
 	case lines == nil: // No endpoint accepted the watch.
 		w.reconnectDelay = w.client.options.PauseMax
-	// The stream broke, or its member is stale. Unlike avoid, leaveMember also gets away from a member behind a
-	// Service.
+	// The stream broke, or its member is stale. Both leaveMember and avoid prefer the next endpoint. A single
+	// endpoint may be a Kubernetes Service, so leaveMember also closes the idle connections to reach another
+	// member.
 	case err != nil, w.staleDisconnects > 0:
 		w.client.leaveMember(lines.endpoint)
 	default:
@@ -204,8 +207,9 @@ func (w *watch) run(ctx context.Context) error {
 	return nil
 }
 
-// renewCredential reloads a token that has lost its permission, and reports whether a new connection
-// may have another credential. Without a token, only the transport knows the credential.
+// renewCredential reloads a token that has lost its permission, and reports whether a new connection may have
+// another credential. Without a token, the credential may be a client certificate. The watch can't see whether
+// that was renewed, so it assumes so.
 func (w *watch) renewCredential(ctx context.Context, token string) bool {
 	if token == "" {
 		return true
@@ -214,7 +218,7 @@ func (w *watch) renewCredential(ctx context.Context, token string) bool {
 	return renewed != ""
 }
 
-// noteStaleness records how stale the member was at the given time.
+// noteStaleness records how stale the member was at the given time. Unproven means that it knows no bound.
 func (w *watch) noteStaleness(at time.Time, staleness time.Duration) {
 	w.currentAt = time.Time{}
 	if staleness != Unproven {
@@ -227,9 +231,10 @@ func (w *watch) noteStaleness(at time.Time, staleness time.Duration) {
 
 // nextCall builds the request for the next connection.
 func (w *watch) nextCall() call {
+	// The header Conclave-Cursor-Time also asks the node for each event's time, so send "0" if no time is known.
 	request := call{method: http.MethodGet, path: "/v1/watch/" + escapeSegment(w.namespace), query: url.Values{},
 		header:     http.Header{"Accept": {"text/event-stream"}, "Conclave-Cursor-Time": {cmp.Or(w.cursorTime, "0")}},
-		reconnects: w.connected}
+		reconnects: w.everConnected}
 	if w.options.Prefix != "" {
 		request.query.Set("prefix", w.options.Prefix)
 	}
@@ -303,8 +308,11 @@ func (w *watch) handleEvent(event *serverEvent, lines *stream) (done bool, err e
 		w.incomplete, w.hasCursor, w.cursor = false, true, max(w.cursor, body.Revision)
 		return false, w.deliver(&Event{Kind: EventKind(event.kind), Revision: w.cursor})
 	case EventResync:
+		// The node can't continue from the cursor. Only a caller that asked for the initial keys can start over.
 		if !w.options.Initial {
 			title := "The next revision is pruned"
+			// If the node's history reaches back to the cursor, pruning isn't the cause: the cursor is of
+			// another store.
 			if body.OldestRevision <= w.cursor {
 				title = "The store was replaced, and the watch can't continue; read the keys again"
 			}
@@ -329,6 +337,7 @@ func (w *watch) handleBye(reason string, requested time.Duration, lines *stream)
 		return &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Status: http.StatusForbidden,
 			Code: CodeForbidden, Outcome: Rejected, Title: "The permission to watch was withdrawn"}
 	case "expired":
+		// The credential has expired. Make the next connection load the token again.
 		w.client.tokens.expire()
 	case string(CodeTooStale):
 		if w.staleDisconnects < maxFastReconnects {

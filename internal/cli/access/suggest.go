@@ -17,6 +17,10 @@ import (
 
 // This file is the command access suggest. In mode report, a node serves the requests that no rule allows, and
 // logs them. The command reads these denials, and proposes the rules that would allow them in mode enforced.
+//
+// A denial's need is the permission that the request lacked. Its cause is empty for a valid credential,
+// "missing" without one, and otherwise says why the credential is invalid. Rules are stored in an access
+// document for each namespace, and in one for the whole store, whose namespace is "".
 
 // skippedShownMax bounds the warnings about requests that get no rule.
 const skippedShownMax = 50
@@ -104,6 +108,7 @@ func readPolicy(ctx context.Context, env *command.Env, namespace string) (*acces
 		return nil, err
 	}
 	policy := new(access.Policy).With(namespace, &state.Document)
+	// access.Access is the permission to manage rules. Without a namespace, it refers to the store's document.
 	if !env.MayProbe(ctx, c, access.Need{Right: access.Access}) {
 		return policy, nil
 	}
@@ -181,6 +186,7 @@ func whyNoRule(denied denial, key string, widen bool) string {
 		return "anonymous callers; give them tokens before you enforce"
 	case (&access.Document{Rules: []access.Rule{rule}}).Check("") != nil:
 		return "lines with an invalid identity, right or key"
+	// Suggest rules only for requests that work today. These were refused, or tried to manage the rules.
 	case denied.enforced, denied.need.Right == access.Access:
 		return "the refused request of " + request
 	case denied.need.Namespace == "":

@@ -187,6 +187,7 @@ func (r *restorer) compare(ctx context.Context, loaded *loadedBackup) error {
 			r.changes = append(r.changes, client.Difference{Key: current.Key, Before: current, After: want})
 			return nil
 		})
+	// The keys that remain in wanted are missing from the store.
 	for key, want := range wanted {
 		r.changes = append(r.changes, client.Difference{Key: key, After: want})
 	}

@@ -33,8 +33,8 @@ func (r *restorer) writeChanges(ctx context.Context) error {
 	slices.SortStableFunc(r.changes, func(a, b client.Difference) int {
 		return cmp.Compare(sizeChangeSign(a), sizeChangeSign(b))
 	})
-	// The Pruner only prints the undo command. Every change counts as Deleted, because ShowUndo prints nothing
-	// otherwise.
+	// Borrow a Pruner for its ShowUndo, which prints the command that undoes the restore. ShowUndo prints
+	// nothing unless keys were deleted, so the loop counts every change as deleted.
 	undo := &command.Pruner{Env: r.Env, Client: r.client, Namespace: r.namespace}
 	defer undo.ShowUndo(ctx, r.prefix)
 	limit, err := command.TxnLimit(ctx, r.Env, r.client, len(r.changes))

@@ -69,10 +69,12 @@ func Advice(env *Env, called *cobra.Command, err error) string {
 // failed command, so that the user can paste its advice. After "get pay db/url", "history NAMESPACE KEY" becomes
 // "history pay db/url".
 func placeholders(called *cobra.Command) (pairs []string) {
+	// words is the usage line, such as "get NAMESPACE KEY", so the word after the name belongs to args[0].
 	words, args := strings.Fields(called.Use), called.Flags().Args()
 	for i, word := range words[min(1, len(words)):] {
 		switch given := i < len(args) && !strings.HasPrefix(args[i], "-"); {
 		case word == "[NAMESPACE]" && len(args) < len(words)-1:
+			// The user omitted the optional namespace, so the advice omits it too.
 			return append(pairs, " [NAMESPACE]", "")
 		case word == "[NAMESPACE]" && given:
 			pairs = append(pairs, " [NAMESPACE]", " "+ShellWord(args[i]), " NAMESPACE", " "+ShellWord(args[i]))

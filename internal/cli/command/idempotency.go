@@ -20,7 +20,8 @@ func WithIdempotencyKey[T any](
 	*key = client.NewIdempotencyKey()
 	attempt, cancel := context.WithCancel(ctx)
 	defer cancel()
-	// The client calls dropKey instead of retrying a capacity error; see Env.open.
+	// The client would keep retrying a capacity error with the same key. So its retry hook (see Env.open) calls
+	// dropKey on such an error, which ends this attempt.
 	env.generatedKey, env.dropKey = *key, cancel
 	result, err := write(attempt)
 	env.dropKey = nil

@@ -52,8 +52,9 @@ func MergeAdminTokenFlags(env *Env) error {
 	return errors.Join(RefuseEmpty(given), env.Cmd.Flags().Set("token-file", given[0].Value.String()))
 }
 
-// logIn chooses the token: flags, variables, the context, the sign-in, and last the admin Secret. The admin variables
-// are meant for the operations ports, so only --admin and the access commands send them elsewhere.
+// logIn chooses the token. It prefers flags, then environment variables, the saved context, the session of
+// conclave login, and last the cluster's admin Secret in Kubernetes. CONCLAVE_ADMIN_TOKEN is meant for the
+// operations ports, so it is used here only with --admin or for the access commands (env.AdminByDefault).
 func (env *Env) logIn() error {
 	creds := &env.Login
 	if err := checkLoginFlags(env); err != nil {
@@ -175,7 +176,8 @@ func Denied(err error) bool {
 		errors.Is(err, client.CodeForbidden)
 }
 
-// needsPrefix reports whether a command on channels or readers asked for a whole namespace.
+// needsPrefix reports whether a command on channels or readers ran without --prefix. It may then have been
+// denied only because the user's permissions don't cover the whole namespace.
 func needsPrefix(env *Env) bool {
 	if env.Cmd == nil || !env.Cmd.HasParent() || env.Changed("prefix") {
 		return false
@@ -184,7 +186,8 @@ func needsPrefix(env *Env) bool {
 	return group == "channel" || group == "rollout" || group == "readers"
 }
 
-// prefixAdvice says when --prefix helps. It depends only on the command, so it reveals no channel.
+// prefixAdvice says when --prefix helps. The user was denied access, so the text depends only on the command,
+// and reveals nothing about a channel.
 func prefixAdvice(env *Env) string {
 	switch env.Cmd.Name() {
 	case "list":

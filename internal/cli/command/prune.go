@@ -73,8 +73,9 @@ func (p *Pruner) DeleteListed(ctx context.Context) error {
 	return nil
 }
 
-// deleteBatch deletes keys in one transaction. Its revision conditions can succeed only once, so a delayed
-// duplicate can't delete a newer value. The idempotency key only serves to recover a lost response.
+// deleteBatch deletes keys in one transaction, on the condition that each still has its listed revision. So a
+// delayed duplicate can't delete a newer value, even without an idempotency key. An idempotency key only lets
+// the client retry after a lost response.
 func (p *Pruner) deleteBatch(ctx context.Context, batch []client.Condition) (revision uint64, err error) {
 	if p.DryRun {
 		return 0, nil
@@ -85,8 +86,8 @@ func (p *Pruner) deleteBatch(ctx context.Context, batch []client.Condition) (rev
 	AddDeletes(&txn, batch)
 	send := func(ctx context.Context) (*client.TxnResult, error) { return p.Client.Txn(ctx, txn) }
 	var result *client.TxnResult
-	// The first IdempotencyKeysMax transactions get a key. Members keep each key in memory, so later ones go
-	// without.
+	// Cluster members keep each idempotency key in memory, so a command uses a limited number: enough for
+	// IdempotencyKeysMax full transactions of TxnKeysMax deletes. Later transactions go without.
 	if p.Summary.Deleted < IdempotencyKeysMax*TxnKeysMax {
 		result, err = WithIdempotencyKey(ctx, p.Env, &txn.IdempotencyKey, send)
 	} else {
@@ -117,6 +118,7 @@ func NameConflict(ctx context.Context, c *client.Client, txn client.Txn, cause e
 	for _, want := range txn.If {
 		current, err := c.Get(ctx, txn.Namespace, want.Key, client.ReadOptions{})
 		if errors.Is(err, client.ErrNotFound) {
+			// A missing key compares as revision 0.
 			current = &client.Entry{}
 		} else if err != nil {
 			break
@@ -170,6 +172,7 @@ func (p *Pruner) ShowUndo(ctx context.Context, prefix string) {
 	file := ShellWord(fmt.Sprintf("%s-%d.jsonl", p.Namespace, revision))
 	copyBack := fmt.Sprintf("%s export %s --revision %d%s > %s && %[1]s import %[2]s %[5]s%[4]s",
 		name, namespace, revision, flags, file)
+	// Only import has the flag --prune. An import may also have added keys, which the undo must delete.
 	if p.Cmd.Flag("prune") != nil {
 		copyBack += " --prune"
 	}

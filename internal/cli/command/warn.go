@@ -42,6 +42,7 @@ func (env *Env) printNodeWarning(warning string) {
 	if _, isSkipped := env.skipped.Load(keyLabel); isSkipped {
 		return
 	}
+	// WrittenBroken is the phrase that marks a node's syntax warning.
 	if !env.checksSyntax.Load() || !strings.Contains(warning, document.WrittenBroken) {
 		env.WarnOnce(warning)
 	}
@@ -97,6 +98,7 @@ func (env *Env) CheckValue(name, key string, value []byte, mediaType string, str
 // SkipCheck suppresses the nodes' syntax warnings for a key that the user has exempted from CheckValue.
 func (env *Env) SkipCheck(key string) {
 	env.checksSyntax.Store(true)
+	// Store the key as a node's warning quotes it, which is the form that printNodeWarning looks up.
 	env.skipped.Store(fmt.Sprintf("key %+.200q", key), true)
 }
 
@@ -163,8 +165,9 @@ func (env *Env) WarnIfMatchesSiblings(
 	return false
 }
 
-// WarnIfRollbackMatchesSiblings is a stricter WarnIfMatchesSiblings. The intended key may have been deleted by
-// now, so any longer key causes a warning, at the latest revision or at the rollback's target.
+// WarnIfRollbackMatchesSiblings is WarnIfMatchesSiblings for a rollback. A rollback of the prefix "db/url" may
+// be meant to restore a deleted key. So "db/url_replica" causes a warning even if "db/url" doesn't exist. It
+// looks for such a key at the latest revision and at the rollback's target.
 func WarnIfRollbackMatchesSiblings(
 	ctx context.Context, env *Env, c *client.Client, namespace string, o client.Rollback,
 ) {
@@ -173,6 +176,7 @@ func WarnIfRollbackMatchesSiblings(
 		return
 	}
 	for _, at := range []client.ReadOptions{{}, {Revision: o.To, Release: o.ToRelease}} {
+		// A key that equals the prefix sorts first, so two keys are enough to find a longer one.
 		if keys, _ := firstKeys(ctx, env, c, namespace, o.Prefix, 2, at); len(keys) > 0 && keys[len(keys)-1].Key != o.Prefix {
 			warnOfSibling(env, o.Prefix, keys[len(keys)-1].Key)
 			return
@@ -217,5 +221,6 @@ func (env *Env) MayProbe(ctx context.Context, c *client.Client, need access.Need
 		return true
 	}
 	answer, err := c.CanI(ctx, need, client.CanIOptions{})
+	// In the mode Open, the store serves even a request that no rule allows. If CanI fails, try the read anyway.
 	return err != nil || answer.Allowed || answer.Mode == access.Open
 }

@@ -94,6 +94,7 @@ func runWait(ctx context.Context, env *command.Env, o *waitOptions) error {
 	if err != nil {
 		return err
 	}
+	// Keep to this Kubernetes context and namespace, even if the kubeconfig changes during the wait.
 	w.kube = w.kube.Pinned(ctx, set.Metadata.Namespace)
 	if w.awaited, err = set.readDeclaredKeys(ctx, w.kube); err != nil {
 		return err
@@ -191,9 +192,9 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 	return rolloutStatus{Message: progress}, nil
 }
 
-// trackUnusedCopies returns the condition Reconciling if the rollout failed or all exported copies are in use.
-// Keys in an unused copy reach no pod, so they don't count as delivered: the status is then pending, and becomes
-// reasonCopiesUnused after unusedGrace.
+// trackUnusedCopies returns the rollout's status, which is normally the condition Reconciling. But if no
+// workload refers to any of the copies, the keys reach no pod, and don't count as delivered. Unless the rollout
+// has failed, the status is then pending, and becomes reasonCopiesUnused after unusedGrace.
 func (w *waiter) trackUnusedCopies(set *configSet, now time.Time) rolloutStatus {
 	status := set.condition("Reconciling")
 	hasFailed := slices.Contains([]string{reasonKeysWithdrawn, reasonContentRejected, reasonKeysRefused}, status.Reason)

@@ -64,8 +64,10 @@ func (p *planner) chooseChecksums(w *workload) (removed, kept []string) {
 	return removed, kept
 }
 
-// namesProtectedConfig reports whether a checksum is named for a protected ConfigMap, or for plain configuration.
-// In doubt it reports false: a kept checksum costs a restart, while a removed one can withhold a new password.
+// namesProtectedConfig reports whether a checksum annotation seems to cover only protected ConfigMaps. Its name
+// must match one of them or have a generic word such as "config", and must not suggest a Secret or an
+// unprotected ConfigMap. In doubt it reports false. Keeping a checksum needlessly costs a restart, but removing
+// a Secret's checksum would leave the pods running with an old password.
 func (p *planner) namesProtectedConfig(w *workload, annotation string) bool {
 	words := slices.DeleteFunc(splitWords(annotation), checksumWord.MatchString)
 	if len(words) == 0 || slices.ContainsFunc(words, secretName.MatchString) {

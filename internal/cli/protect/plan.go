@@ -79,7 +79,7 @@ type Patch struct {
 	workload *workload
 }
 
-// Rename replaces the name at a JSON pointer.
+// Rename replaces a ConfigMap's name in a workload's manifest, at a JSON pointer.
 type Rename struct{ Pointer, From, To string }
 
 // planner holds a plan, and the indexes that it is made from.
@@ -88,7 +88,8 @@ type planner struct {
 	configMaps map[string]*configMap
 	// users maps a ConfigMap's name to the workloads that refer to it and can test a change.
 	users map[string][]Object
-	// namedBy maps a ConfigMap's name to a workload that has the name in a command-line argument.
+	// namedBy maps a ConfigMap's name to a workload that has the name in a command-line argument. Such a program
+	// reads the original through the Kubernetes API, so a copy wouldn't protect it.
 	namedBy map[string]*workload
 	// accessModes maps a PVC's name to its access modes.
 	accessModes map[string][]string
@@ -161,7 +162,8 @@ func (p *planner) indexConfigMaps(all []*configMap) error {
 			continue
 		}
 		existing := p.configMaps[c.Metadata.Name]
-		// A Helm or Argo CD hook may be an early copy of a lasting ConfigMap. The lasting one wins.
+		// A chart may define a ConfigMap twice: as a Helm or Argo CD hook, which is created early, and as an
+		// ordinary resource. The ordinary resource wins.
 		if existing == nil || existing.Metadata.isHook() {
 			p.configMaps[c.Metadata.Name] = c
 		} else if !c.Metadata.isHook() && !c.hasSameData(existing) {
@@ -245,7 +247,8 @@ func (p *planner) whyManaged(m metadata) string {
 	return ""
 }
 
-// whyNeverUpdated says why each change replaces a ConfigMap with one of another name, or returns "".
+// whyNeverUpdated says why a ConfigMap never changes in place, or returns "". An export follows one name, so it
+// would miss a change that arrives as a ConfigMap with a new name.
 func (p *planner) whyNeverUpdated(c *configMap) string {
 	name := c.Metadata.Name
 	hash := hexHash.FindString(name)
@@ -336,6 +339,8 @@ func (p *planner) planWorkload(w *workload) {
 		p.recordUnprotected(w.String(), reason)
 		return
 	}
+	// A trial tests a change on an extra pod first. A workload that can't have such a pod is still patched, and
+	// its finding gives the reason.
 	finding := Finding{Object: w.String(), Protection: WithTrial}
 	finding.Checksums, finding.KeptChecksums = p.chooseChecksums(w)
 	finding.Notes = workloadNotes(w, finding)

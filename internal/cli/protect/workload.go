@@ -168,8 +168,8 @@ func (w *workload) hasReadinessProbe() bool {
 func (w *workload) isScaledToZero() bool { return w.Spec.Replicas != nil && *w.Spec.Replicas == 0 }
 
 // whyCannotTest says why the workload's pods can never test a change, or returns "". Zero replicas and manual
-// updates count only in a legacy folder: a chart value can toggle them, and that must not move the workload out
-// of protection.
+// updates are no such reason: a chart value can toggle them, and that must not move the workload out of
+// protection. They count only with s.Legacy, which reproduces the rules of version 0.5.0.
 func (w *workload) whyCannotTest(s Settings) string {
 	switch {
 	case w.Kind == "Job" || w.Kind == "CronJob":

@@ -56,6 +56,7 @@ func checkFlags(checks map[string]string) string {
 // because the leader wouldn't wait for it. For rollout start, a check in the policy without a flag gets a
 // warning.
 func (o *rolloutWaitOptions) matchChecks(env *command.Env, checks map[string]string, channel *client.Channel) error {
+	// wanted is the union of both sets of names. It is longer than the policy's list if a flag adds a name.
 	wanted := slices.Compact(
 		slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(channel.Policy.Checks), maps.Keys(checks)))))
 	if len(wanted) > len(channel.Policy.Checks) {
@@ -82,8 +83,9 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 		if !w.isRunning(channel) || channel.Rollout.Progress == nil || len(channel.Rollout.Progress.Readers) == 0 {
 			continue
 		}
-		// A step needs a passed check after its bake time. When the leader starts to wait for that, run the
-		// check once ahead of its schedule, unless it is failing.
+		// Each step of a rollout waits a while for failures to show (the bake), and then needs a passed check.
+		// When the leader starts to wait for that, run the check at once instead of delaying the step. A failing
+		// check keeps its schedule.
 		awaited := channel.Rollout.Progress.AwaitsCheck()
 		runEarly := awaited && !wasAwaited && failures == 0
 		wasAwaited = awaited

@@ -50,10 +50,12 @@ type readerHealth struct {
 func summarize(env *command.Env, c *client.Client, namespace string, channel *client.Channel) channelSummary {
 	ctx, cancel := context.WithTimeout(env.Cmd.Context(), min(optionalReadTimeout, env.Timeout))
 	defer cancel()
+	// State and Limit narrow only page.Readers. The page's counts still cover all readers of the channel.
 	page, err := c.Readers(ctx, namespace, client.ReadersOptions{
 		Prefix: channel.Policy.Prefix, Channel: channel.Name, State: client.ReaderRejected, Limit: namedRejectionsMax,
 	})
 	if err != nil {
+		// CodeNoEndpoint comes from a node that is too old to track readers.
 		if !errors.Is(err, client.CodeNoEndpoint) {
 			env.WarnOnce(fmt.Sprintf("the readers may be failing, because their state is unknown: %v", command.Message(err)))
 		}

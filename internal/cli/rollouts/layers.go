@@ -44,7 +44,7 @@ func otherChannels(ctx context.Context, c *client.Client, namespace, name string
 }
 
 // warnOfSameLastLayer warns if another channel has the same last layer. That suggests layers in the wrong order,
-// which give one environment control of another.
+// such as prod/ before base/. Anyone who may write base/ could then start the rollouts of both channels.
 func (t *channelTarget) warnOfSameLastLayer(ctx context.Context, env *command.Env, c *client.Client, last string) {
 	for _, other := range otherChannels(ctx, c, t.namespace, t.name) {
 		if lastLayer(&other) == last {

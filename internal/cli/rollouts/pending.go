@@ -26,7 +26,7 @@ func NotePending(env *command.Env) {
 	}
 	for _, p := range pending {
 		line := rolloutLine(env, p, "start")
-		if err == nil { // Without a connection, the warning and the checks are left to rollout start.
+		if err == nil { // Both need a connection. Without one, rollout start tells the user later.
 			WarnOfWithdrawn(env, c, p)
 			line += checksHint(env, c, p)
 		}
@@ -42,6 +42,8 @@ func NotePendingRollback(ctx context.Context, env *command.Env, c *client.Client
 	}
 }
 
+// notePending prints the note for one channel. If a ConfigSet manages the written keys, it will revert the
+// write, so the note points to the ConfigSet's source instead of giving remedy.
 func notePending(env *command.Env, p command.Pending, remedy string) {
 	if env.WarnedOfConfigSet() {
 		remedy = "Make the change in git, or wherever the ConfigSet comes from."
@@ -57,9 +59,9 @@ func rolloutLine(env *command.Env, p command.Pending, action string) string {
 const CheckAdvice = "Put each check's command after its =. " +
 	"Omit --check with --now, or if something else runs the check."
 
-// BlankCheckFlags returns a --check flag for each check of a channel, for a suggested rollout start. The policy
-// has no commands for its checks, so they stay empty: rollout start rejects that, whereas it would run a
-// placeholder that the user forgot to replace.
+// BlankCheckFlags returns a flag such as " --check smoke=" for each check of a channel, for a suggested rollout
+// start. The channel's policy has only the checks' names, so the user must add the commands. There is no
+// placeholder, because rollout start would run a forgotten placeholder, whereas it rejects an empty command.
 func BlankCheckFlags(channel *client.Channel) string {
 	var flags strings.Builder
 	for _, check := range channel.Policy.Checks {
@@ -80,9 +82,9 @@ func checksHint(env *command.Env, c *client.Client, p command.Pending) string {
 	return BlankCheckFlags(channel) + "\n" + CheckAdvice
 }
 
-// rollbackHint suggests the command that gets the live keys to a channel's readers. It suggests returning at
-// once to the stable or previous release only if that release equals the live keys. Otherwise the live keys may
-// hold untested changes, and need a rollout. A held channel serves nothing until a rollout with --now.
+// rollbackHint suggests the command that gets the live keys to a channel's readers. The readers have already run
+// the stable release and the previous one. So if either equals the live keys, they can return to it at once.
+// Otherwise the live keys may hold untested changes, and need an ordinary rollout.
 func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p command.Pending) string {
 	channel, err := c.Channel(ctx, p.Namespace, p.Channel, client.ChannelOptions{Prefix: p.Prefix})
 	equalsLive := func(release string) bool {
@@ -101,6 +103,7 @@ func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p com
 	switch {
 	case err != nil || channel.Rollout == nil:
 	case channel.Held != "":
+		// A held channel serves nothing until a rollout with --now.
 		WarnOfWithdrawn(env, c, p)
 		return "The channel is held. To serve the live keys, run: " + rolloutLine(env, p, "start") + " --now"
 	case channel.Rollout.State == client.RolloutRunning && equalsLive(channel.Stable):
@@ -113,6 +116,7 @@ func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p com
 			p, "start") + " --now --release " + channel.Previous
 	}
 	line := rolloutLine(env, p, "start") + checksHint(env, c, p)
+	// Don't suggest --now if it would give every reader a change that was withdrawn before.
 	if WarnOfWithdrawn(env, c, p) {
 		return "To roll it out, run: " + line
 	}

@@ -131,6 +131,7 @@ func groupReaders(env *command.Env, readers []listedReader, byNamespace bool) {
 	}
 }
 
+// readerRow returns a reader's row of the table, followed by a row for each of its pods.
 func readerRow(r client.Reader) string {
 	revision, state, channel, layers := "-", string(r.State), cmp.Or(r.Channel, "-"), "-"
 	if r.Revision != 0 {
@@ -140,6 +141,8 @@ func readerRow(r client.Reader) string {
 	if r.Candidate {
 		channel += " (candidate)"
 	}
+	// Layers holds the reader's prefix, which may be empty, and then its overlays. It is nil if the user may not
+	// read them all.
 	if r.Layers != nil {
 		r.Layers[0] = cmp.Or(r.Layers[0], "''")
 		layers = strings.Join(r.Layers, " + ")

@@ -50,7 +50,8 @@ func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel
 }
 
 // changedPrefixes returns the prefixes of a channel whose live keys may differ from its stable release. A failed
-// diff counts as a difference. If a ConfigSet made one of the changes, it only sets byConfigSet.
+// diff counts as a difference. If a ConfigSet wrote one of the differing keys, it would revert a rollback, so
+// the result is no prefixes and byConfigSet.
 func (t *channelTarget) changedPrefixes(
 	ctx context.Context, c *client.Client, channel *client.Channel,
 ) (changed []string, byConfigSet bool) {
@@ -82,8 +83,8 @@ func warnIfShared(env *command.Env, channel *client.Channel, others []client.Cha
 	case len(names) > 0:
 		env.Warnf("layer %s is shared with %s, so its rollback also changes the next rollout there",
 			layer, strings.Join(names, " and "))
-	// A layer before the last may be shared even if others doesn't show it: that list lacks the channels that
-	// the caller may not read.
+	// Only the last layer is an environment's own. An earlier layer may be shared with a channel that is missing
+	// from others, because the user may not read that channel.
 	case layer != lastLayer(channel):
 		env.Warnf("layer %s may be shared with other environments, which its rollback would change too", layer)
 	}

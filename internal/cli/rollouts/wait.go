@@ -73,6 +73,7 @@ func (o *rolloutWaitOptions) follow(
 	if err != nil {
 		return err
 	}
+	// begin has started or found a rollout, and only a new channel has none.
 	if channel.Rollout == nil {
 		return errors.New("the channel was deleted and created again")
 	}
@@ -110,7 +111,8 @@ func (w *rolloutWaiter) isRunning(channel *client.Channel) bool {
 	return channel.Rollout != nil && channel.Rollout.ID == w.rollout.ID && channel.Rollout.State == client.RolloutRunning
 }
 
-// wait prints the progress and runs the checks until the rollout ends.
+// wait prints the progress and runs the checks until the rollout ends. checks maps each check's name to its
+// shell command.
 func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) error {
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -121,7 +123,8 @@ func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) erro
 	}
 	lastPrinted, lastReadFailed, notes := "", false, []string(nil)
 	for channel := w.latest.Load(); w.isRunning(channel); channel = w.latest.Load() {
-		// Progress is nil if the leader didn't respond. Print such a status only as the first line.
+		// Print the status when it changes. If the leader didn't respond, Progress is nil and the status is
+		// incomplete, so it is printed only if nothing has been printed yet.
 		if line := describeRollout(channel); line != lastPrinted && (lastPrinted == "" || channel.Rollout.Progress != nil) {
 			lastPrinted = line
 			w.printf("%s%s", line, describeBake(channel))
@@ -162,22 +165,26 @@ func (w *rolloutWaiter) showResult() error {
 	switch {
 	case !replaced:
 		failed = channel.Rollout.State != client.RolloutCompleted && channel.Rollout.State != client.RolloutRunning
-	// A rollout's ID is the revision that started it. So the awaited release became stable after that start, and
-	// before the next rollout replaced it.
+	// The channel records only its last rollout, so the outcome of a replaced rollout must be inferred. A
+	// rollout's ID is the revision that started it. The rollout completed if the stable release has changed
+	// since then, and the awaited release is now the stable release or its predecessor.
 	case channel.StableSince > w.rollout.ID && (channel.Stable == release || channel.Previous == release):
 		line = release + " completed, and another rollout followed"
 	default:
 		line, failed = release+" didn't become stable; the channel's rollout is now: "+line, true
 	}
-	if !failed { // Otherwise the line has the cause.
+	if !failed { // After a failure, line already names the cause.
 		w.target.warnOfReaders(w.env, w.client, channel)
 	}
 	if err := w.env.ShowLine(channel, line); err != nil || !failed {
 		return err
 	}
+	// Standard output got the channel's data instead of line, so explain the failure on standard error.
 	if w.env.Output != command.OutputText {
 		w.printf("%s", line)
 	}
+	// The bad change may still be in the keys, so say how to roll them back to the release that is being served.
+	// A held channel serves none.
 	if !replaced && channel.Held == "" {
 		w.target.showRollback(w.env, w.client, channel)
 	}

@@ -14,7 +14,8 @@ import (
 // warns of that.
 
 // warnOfWithdrawn warns if a rollout would bring back a withdrawn or undone change, and reports whether it
-// warned. Every command that suggests a rollout calls it.
+// warned. source selects what would be rolled out, and its zero value means the live keys. Every command that
+// suggests a rollout calls it.
 func (t *channelTarget) warnOfWithdrawn(env *command.Env, c *client.Client, source client.StartOptions) bool {
 	ctx, cancel := context.WithTimeout(env.Cmd.Context(), optionalReadTimeout)
 	defer cancel()

@@ -40,6 +40,7 @@ func (c *Checker) Gaps(ctx context.Context, in Input) ([]string, error) {
 	}
 	for _, key := range slices.Sorted(maps.Keys(unchecked)) {
 		for _, layers := range stacksOf(key, stacks) {
+			// base is the key's namesake in the first layer, such as base/ap.yaml for prod/ap.yaml.
 			base := layers[0] + strings.TrimPrefix(key, layers[layerIndex(key, layers)])
 			_, hasBase := slices.BinarySearch(keys, base)
 			if !hasBase && c.hasSchemaWithin(layers[0]) {

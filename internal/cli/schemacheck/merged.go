@@ -54,7 +54,8 @@ func (c *Checker) CheckMerged(ctx context.Context, in Input) ([]Violation, error
 	}
 	var violations []Violation
 	for _, merge := range findMerges(keys, stacks) {
-		// A pruned key is no source any more, but still affects the document. So look at all candidate keys.
+		// Find the document's last key that the input changes. Deleting an overlay changes the document too, so
+		// look at its key in every layer (candidates), and not only at the keys that will exist (sources).
 		changed := ""
 		for _, key := range merge.candidates {
 			if in.changes(key) {
@@ -128,7 +129,9 @@ func (c *Checker) checkSources(ctx context.Context, in Input, keys []string) (st
 // render merges the values of one name as a node does.
 func render(workspace *document.Workspace, parts []document.Part) (document.Result, error) {
 	hasNoFields := func(part document.Part) bool { return document.FileFormat(part) == "" }
-	if slices.ContainsFunc(parts, hasNoFields) { // Only a render of whole folders validates plain text.
+	// RenderFile merges structured files, such as YAML. Plain text is validated only in a render of whole
+	// folders, so present each value as a folder with one key.
+	if slices.ContainsFunc(parts, hasNoFields) {
 		options := document.RenderOptions{Format: document.JSON, Prefix: folderOf(parts[0].Key)}
 		for _, part := range parts[1:] {
 			layer := document.Layer{Prefix: folderOf(part.Key), Parts: []document.Part{part}}

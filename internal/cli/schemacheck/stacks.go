@@ -31,6 +31,7 @@ func findMerges(keys []string, declared [][]string) []merge {
 					m.sources = append(m.sources, layer+name)
 				}
 			}
+			// Every overlay of a document finds the same merge. Add it only for the last one.
 			if len(m.sources) > 1 && m.sources[len(m.sources)-1] == key {
 				merges = append(merges, m)
 			}
@@ -44,8 +45,9 @@ func layerIndex(key string, layers []string) int {
 	return slices.IndexFunc(layers, func(layer string) bool { return strings.HasPrefix(key, layer) })
 }
 
-// stacksOf returns each declared stack in which a key is an overlay.
-// If there is none, each folder of the key counts as an overlay of a base/ next to it.
+// stacksOf returns each declared stack in which a key is an overlay. If there is none, it assumes that each
+// folder of the key overlays a base/ next to it. For app/prod/db.yaml, the stacks are then [base/ app/] and
+// [app/base/ app/prod/].
 func stacksOf(key string, declared [][]string) [][]string {
 	var stacks [][]string
 	for _, layers := range declared {

@@ -46,7 +46,7 @@ func (i *importer) writeAtomically(ctx context.Context, items []exchange.Item) e
 	i.warnOfCollisions(ctx, neededWrites(changes))
 	// commit sends nothing in a dry run, so have the node check each put by itself.
 	for _, c := range changes {
-		if i.dryRun && !c.same {
+		if i.dryRun && !c.unchanged {
 			if _, err := i.put(ctx, []change{c}); err != nil {
 				return fmt.Errorf("%s: %w", c.origin, err)
 			}

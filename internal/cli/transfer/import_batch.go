@@ -34,6 +34,7 @@ func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) erro
 	i.progress = command.NewProgress(i.Env, len(items))
 	changes, readErr := i.compare(ctx, items)
 	writes := neededWrites(changes)
+	// i.pruner.Listed has the keys that --prune will delete. limit is the most keys that a transaction may have.
 	limit, err := command.TxnLimit(ctx, i.Env, i.client, len(writes)+len(i.pruner.Listed))
 	if err == nil && readErr == nil && !i.dryRun && len(writes) > 0 && len(i.pruner.Listed) > 0 &&
 		fitsTransaction(writes, i.pruner.Listed, limit) {
@@ -86,7 +87,7 @@ func (i *importer) warnOfCollisions(ctx context.Context, writes []change) {
 
 // neededWrites returns the changes whose keys differ from the store.
 func neededWrites(changes []change) []change {
-	return slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return c.same })
+	return slices.DeleteFunc(slices.Clone(changes), func(c change) bool { return c.unchanged })
 }
 
 // fitsTransaction reports whether writes and deletes are within all limits of one transaction.
@@ -112,6 +113,7 @@ func fitsTransaction(writes []change, deletes []client.Condition, limit int) boo
 // encodedBytes is the size of a value in a request: a JSON string, or base64 if it is binary.
 func encodedBytes(value []byte) int {
 	if !utf8.Valid(value) {
+		// Base64 takes 4 bytes for every 3, and up to 4 more for a padded last group.
 		return len(value)*4/3 + 4
 	}
 	text, _ := json.Marshal(string(value)) // A string always encodes.
@@ -122,7 +124,7 @@ func encodedBytes(value []byte) int {
 func nextBatch(changes []change, limit int) []change {
 	writes, bytes := 0, 0
 	for n, c := range changes {
-		if c.same {
+		if c.unchanged {
 			continue
 		}
 		bytes += 2*len(c.key) + len(c.options.Type) + len(c.value) // the condition repeats the key
@@ -145,15 +147,15 @@ func (i *importer) stopAdvice(err error) string {
 	return "run it again to go on"
 }
 
-// write applies changes in one request if it can. It halves a refused transaction,
-// under the same conditions, and so stops exactly at the first key that fails.
+// write applies changes in one request if it can. If the node rejects a transaction, write calls itself for each
+// half. So it writes all keys before the first one that fails, and can name that key.
 func (i *importer) write(ctx context.Context, changes []change) error {
 	writes := neededWrites(changes)
 	if len(writes) == 0 {
 		return i.recordFinished(changes, 0)
 	}
-	// Send one change as a put, and several writes as a transaction. Halve anything else down to single puts, as
-	// in a dry run, which only a put supports.
+	// Two cases skip the request and are halved until one change is left: a dry run, which only a put supports,
+	// and a single write among unchanged keys.
 	if single := len(changes) == 1; single || (len(writes) > 1 && !i.dryRun) {
 		revision, err := i.put(ctx, writes)
 		switch {
@@ -177,7 +179,7 @@ func (i *importer) recordFinished(changes []change, revision uint64) error {
 	var lines strings.Builder
 	for _, c := range changes {
 		switch {
-		case c.same:
+		case c.unchanged:
 			i.summary.Same++
 		case c.options.IfAbsent:
 			i.summary.Created++

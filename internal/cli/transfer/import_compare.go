@@ -20,8 +20,8 @@ type change struct {
 	key, origin string
 	value       []byte
 	options     client.PutOptions
-	// same is set if the key needs no write.
-	same bool
+	// unchanged is set if the key needs no write.
+	unchanged bool
 }
 
 // isStoredIn reports whether an entry, which may be nil, has the change's value and type.
@@ -41,15 +41,16 @@ func (i *importer) transaction(changes []change) client.Txn {
 	txn := client.Txn{Namespace: i.namespace}
 	for _, c := range changes {
 		txn.If = append(txn.If, c.condition())
-		if !c.same {
+		if !c.unchanged {
 			txn.Then = append(txn.Then, client.Operation{Op: client.OpPut, Key: c.key, Value: c.value, Type: c.options.Type})
 		}
 	}
 	return txn
 }
 
-// compare returns a change for each item, and warns about its value. If a read fails,
-// it also returns the changes before that key.
+// compare reads the items' keys, returns a change for each item, and warns of mistakes in the values. With
+// --strict, such a warning is also an error. If a read fails, compare returns its error together with the
+// changes before that key.
 func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes []change, strictErr error) {
 	changes = make([]change, len(items))
 	for n, item := range items {
@@ -70,7 +71,7 @@ func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes 
 			c.options.IfRevision, c.options.Type = current.Revision, cmp.Or(item.Type, current.Type)
 			i.warnOfMediaType(item, current)
 		}
-		c.same = c.isStoredIn(current)
+		c.unchanged = c.isStoredIn(current)
 		strictErr = cmp.Or(strictErr, i.checkItem(item, c.options.Type))
 		if i.strict {
 			strictErr = cmp.Or(strictErr,
@@ -92,7 +93,8 @@ func (i *importer) read(ctx context.Context, changes []change, found func(*chang
 			if err == nil {
 				continue
 			}
-			// Single reads fit any reply limit, and find the key that was refused.
+			// The batch may have failed because its reply was too large, or because one key was refused. Single
+			// reads avoid the first problem, and name the key in the second.
 			if !command.IsPermanentRejection(err) && !errors.Is(err, client.CodeOverloaded) {
 				return err
 			}

@@ -19,8 +19,8 @@ import (
 // resendDelay is the delay before a write with an unknown outcome is sent again.
 const resendDelay = 100 * time.Millisecond
 
-// put applies changes as one revision. If a response was lost, it reads the keys and
-// succeeds only if they hold the imported values.
+// put applies changes as one revision. If a response may have been lost, it reads the keys to learn the outcome,
+// and succeeds if they all hold the imported values.
 func (i *importer) put(ctx context.Context, changes []change) (revision uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
@@ -46,6 +46,7 @@ func (i *importer) put(ctx context.Context, changes []change) (revision uint64, 
 	case readErr == nil && differingKey == "":
 		return oldest, nil
 	case err == nil && differingKey != "":
+		// The write succeeded, but another writer has changed a key since.
 		return 0, fmt.Errorf("%q was written at revision %d and has %w", differingKey, revision, client.ErrChanged)
 	}
 	return revision, err

@@ -13,9 +13,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// readDelivery observes how far the ConfigChannel of spec.waitFor has rolled out the ConfigSet's keys: whether
-// it has seen them, and whether its stable release or its last rollout has them. The store must have the
-// declared keys at o.revision.
+// readDelivery observes how far the ConfigChannel of spec.waitFor has rolled out the ConfigSet's keys. The store
+// must have the declared keys at o.revision.
+//
+// A channel serves releases, which are fixed copies of the keys. A rollout moves the readers from the stable
+// release to a new release, the candidate. So readDelivery compares the keys with both releases.
 func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, s *configsync.Store) delivery {
 	channel := new(v1.ConfigChannel)
 	if err := live.Get(ctx, client.ObjectKey{Namespace: o.set.Namespace, Name: o.set.Spec.WaitFor}, channel); err != nil {
@@ -25,15 +27,17 @@ func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, 
 	d := delivery{channel: channel}
 	prefixes := configsync.RolledOutPrefixes(channel, o.set)
 	keys := o.declaredUnder(prefixes)
-	// Having no key in the channel's layers (the sub-prefixes that it rolls out) is a mistake, unless the
-	// ConfigSet's whole prefix is within one layer, and so is merely empty.
+	// A channel with layers rolls out only those sub-prefixes, such as app/eu/. If none of them has a declared
+	// key, spec.waitFor names the wrong channel. The exception is an empty ConfigSet whose whole prefix lies
+	// within one layer, because the channel would roll out any key that is added to it.
 	d.missesLayers = len(channel.Spec.Layers) > 0 && len(keys) == 0 && !slices.Contains(prefixes, o.set.Spec.Prefix)
-	d.seen = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite(keys))
+	d.channelSawKeys = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite(keys))
 	d.exports, d.err = o.listExports(ctx, cache)
-	if d.err != nil || !d.seen || !covers(channel, o.set) || status.Rollout == nil {
+	if d.err != nil || !d.channelSawKeys || !rollsOutKeysOf(channel, o.set) || status.Rollout == nil {
 		return d
 	}
 	d.inStable, d.err = o.isInRelease(ctx, s, status.Stable, prefixes)
+	// After a completed rollout, the candidate is the stable release, so one comparison answers for both.
 	if d.err != nil || status.Rollout.Release == status.Stable {
 		d.inCandidate = d.inStable
 		return d
@@ -52,7 +56,7 @@ func (o *observed) declaredUnder(prefixes []string) (keys []string) {
 	return keys
 }
 
-// lastWrite returns the highest revision of some declared keys.
+// lastWrite returns the revision of the latest write to any of the keys, or 0 without keys.
 func (o *observed) lastWrite(keys []string) (revision uint64) {
 	for _, key := range keys {
 		revision = max(revision, o.revisions[key])

@@ -17,6 +17,10 @@ import (
 
 // With spec.waitFor, a ConfigSet tells deploy tools such as Helm whether a ConfigChannel has rolled out its
 // keys. They wait while the condition Reconciling is true, and fail once Stalled is true.
+//
+// A rollout moves the channel's readers from the stable release (a fixed copy of the keys) to a new release, the
+// candidate. If readers fail, the rollout is withdrawn, and the channel may retry it later. In the channel's
+// status, Rollout.Retry is 0 for the first try, 1 for the first retry, and so on.
 
 // permanentFailures are the Ready reasons that last until a person acts. Other reasons, such as a missing
 // ConfigMap or a taken prefix, may end as the deploy tool applies its other resources.
@@ -31,14 +35,15 @@ type delivery struct {
 	err error
 	// channel is nil if the ConfigChannel doesn't exist.
 	channel *v1.ConfigChannel
-	// missesLayers is set if the channel has layers, and the ConfigSet has no key in them.
+	// missesLayers is set if the channel rolls out only some sub-prefixes (its layers), and the ConfigSet has no
+	// key in them.
 	missesLayers bool
-	// seen is set if the channel's status was written after the keys.
-	seen bool
-	// inStable is set if the stable release has the keys' content, and inCandidate if the last rollout's release
-	// has.
+	// channelSawKeys is set if the channel's status describes a revision at or after the last write of the keys.
+	channelSawKeys bool
+	// inStable is set if the stable release has the ConfigSet's content. inCandidate is set if the release of
+	// the last rollout has that content, whether or not the rollout still runs.
 	inStable, inCandidate bool
-	// exports lists the channel's exports that try the keys on pods.
+	// exports lists the ConfigExports that read the keys through the channel and test them on pods.
 	exports []v1.ConfigExport
 }
 
@@ -52,7 +57,7 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 	case slices.Contains(permanentFailures, ready.Reason):
 		return configsync.Reasonf(v1.ReasonKeysRefused, "%s", ready.Message)
 	case ready.Reason != v1.ReasonSynced:
-		// Ready's message may hold a network error, which differs in each reconcile.
+		// Quote only the reason. Ready's message may hold a network error, which differs in each reconcile.
 		return configsync.Reasonf(v1.ReasonDelivering, "The keys aren't synced with the store: %s.", ready.Reason)
 	case d.err != nil:
 		return configsync.Reasonf(v1.ReasonDelivering, "The operator can't compare the keys with the releases of ConfigChannel %s: %v",
@@ -63,13 +68,14 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 	case d.missesLayers:
 		return configsync.Reasonf(v1.ReasonChannelMismatch, "ConfigChannel %s rolls out only the layers %q, where this ConfigSet has no key. "+
 			"Name another in spec.waitFor.", name, d.channel.Spec.Layers)
-	case !covers(d.channel, set):
+	case !rollsOutKeysOf(d.channel, set):
 		return configsync.Reasonf(v1.ReasonChannelMismatch, "ConfigChannel %s doesn't roll out prefix %q of this cluster and store namespace. "+
 			"Name one that does in spec.waitFor.", name, set.Spec.Prefix)
-	case !d.seen:
+	case !d.channelSawKeys:
 		return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.",
 			name)
 	case d.inStable && !d.otherKeysAreRollingOut():
+		// The channel has finished, but an export may still be testing the keys or may have rejected them.
 		return cmp.Or(d.exportBlocker(),
 			configsync.Reasonf(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", name))
 	case d.inCandidate && isFinalWithdrawal(&d.channel.Status):
@@ -77,6 +83,7 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
 		return configsync.Reasonf(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawalMessage())
 	}
+	// The rollout is still to come or is running. Name the workload that may hold it up, such as a paused one.
 	if cause := d.manualUpdateMessage(); cause != "" {
 		return configsync.Reasonf(v1.ReasonDelivering, "%s ConfigChannel %s: %s", cause, name, readyMessage(d.channel))
 	}
@@ -89,14 +96,17 @@ func (d delivery) withdrawalMessage() string {
 		d.failedPodMessage(), d.channel.Name, readyMessage(d.channel)))
 }
 
-// otherKeysAreRollingOut reports whether readers still get other content, as just after a revert.
+// otherKeysAreRollingOut reports whether a running rollout delivers content other than the ConfigSet's. That
+// happens just after a bad change is reverted: the stable release matches the ConfigSet again, but some readers
+// still run the bad candidate.
 func (d delivery) otherKeysAreRollingOut() bool {
 	r := d.channel.Status.Rollout
 	return r != nil && r.State == string(store.RolloutRunning) && !d.inCandidate
 }
 
-// isFinalWithdrawal reports whether a deploy tool should give up on the channel's last rollout. The tool waits
-// for the first retry, which gets past a single crash at a pod's start. Later retries take too long.
+// isFinalWithdrawal reports whether a deploy tool should give up on the channel's last rollout. A single crash
+// at a pod's start can withdraw a good change, so the tool waits for the first retry. It doesn't wait for later
+// retries, which take too long.
 func isFinalWithdrawal(status *v1.ConfigChannelStatus) bool {
 	r := status.Rollout
 	if r == nil || r.Digest != status.Digest {
@@ -106,12 +116,14 @@ func isFinalWithdrawal(status *v1.ConfigChannelStatus) bool {
 	case store.RolloutWithdrawn:
 		return r.Retry > 0 || r.NextRetryTime == nil
 	case store.RolloutRunning:
-		// The withdrawal stays final until a reader has accepted a later retry, so that Stalled doesn't flap.
-		// The channel's reason then changes from Withdrawn to Progressing.
+		// From the second retry on, Stalled has already been reported. Clearing it at the start of every retry
+		// would make it flap, so it stays until a reader accepts the candidate. The channel shows that by
+		// changing its Ready reason from Withdrawn to Progressing.
 		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
 		isAccepted := ready != nil && ready.Reason == v1.ReasonProgressing
 		return r.Retry > 1 && !isAccepted
 	case store.RolloutUndone:
+		// The rollout completed, but the channel was then returned to its previous release.
 		return true
 	default:
 		return false
@@ -124,8 +136,8 @@ func awaitsFirstRetry(status *v1.ConfigChannelStatus) bool {
 	return r != nil && r.Digest == status.Digest && r.Retry == 0 && r.NextRetryTime != nil
 }
 
-// covers reports whether a channel rolls out a ConfigSet's prefix, or has a layer in it.
-func covers(channel *v1.ConfigChannel, set *v1.ConfigSet) bool {
+// rollsOutKeysOf reports whether a channel rolls out a ConfigSet's prefix, or has a layer in it.
+func rollsOutKeysOf(channel *v1.ConfigChannel, set *v1.ConfigSet) bool {
 	return sharesStore(set, channel, channel.Spec.Cluster, channel.Spec.Namespace) &&
 		len(configsync.RolledOutPrefixes(channel, set)) > 0
 }
@@ -145,8 +157,8 @@ func readyMessage(channel *v1.ConfigChannel) string {
 }
 
 // setDeliveryConditions sets Reconciling and Stalled from the result of deliveryCondition. Call it before
-// status.observedGeneration is updated. digest describes the sources, and is empty if there are none or they
-// weren't read.
+// status.observedGeneration is updated, because it uses that field to detect a new generation. digest is the
+// hash of the ConfigSet's ConfigMaps and Secrets, and is empty if there are none or they weren't read.
 func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReason, digest string) {
 	status := &set.Status
 	if condition.Reason == "" {
@@ -161,9 +173,11 @@ func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReas
 		status.FirstDigest = digest
 	}
 
-	// A ConfigMap or Secret that changes in place doesn't raise the ConfigSet's generation, so it must not cause
-	// Stalled. A deploy tool would apply the revert, read the old Stalled before the operator has noticed, and
-	// fail. ContentRejected never stalls for the same reason: its revert may change only the export.
+	// A deploy tool trusts a status whose observedGeneration is current, but editing a ConfigMap or Secret
+	// doesn't raise the ConfigSet's generation. If such an edit caused Stalled, the tool would apply the revert,
+	// read the outdated Stalled before the operator has noticed, and fail again. So the ConfigSet stays
+	// Reconciling instead. The same goes for the reason ContentRejected, whose revert may change only a
+	// ConfigExport.
 	changedInPlace := digest != status.FirstDigest
 	keysFailed := condition.Reason == v1.ReasonKeysWithdrawn || condition.Reason == v1.ReasonKeysRefused
 	stalled := (keysFailed && !changedInPlace) || condition.Reason == v1.ReasonChannelMismatch

@@ -38,14 +38,18 @@ func TestDeliveryConditionFollowsChannel(t *testing.T) {
 		{"a revert during a rollout", "running", "Delivering", func(d *delivery) { d.inStable, d.inCandidate = true, false }},
 		{"another ConfigSet's rollout", "running", "Delivered", func(d *delivery) { d.inStable = true }},
 		{"another ConfigSet's withdrawal", "withdrawn", "Delivered", func(d *delivery) { d.inStable = true }},
-		{"a stale status", "completed", "Delivering", func(d *delivery) { d.inStable, d.seen = true, false }},
+		{"a stale status", "completed", "Delivering", func(d *delivery) { d.inStable, d.channelSawKeys = true, false }},
 		{"a failed read", "withdrawn", "Delivering", func(d *delivery) { d.err = errors.New("timeout") }},
 		{"no channel", "", "ChannelMissing", func(d *delivery) { d.channel = nil }},
 		{"a narrower prefix", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Prefix = "app/db/x/" }},
 		{"another cluster", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Cluster.Name = "other" }},
 		{"another namespace", "", "ChannelMismatch", func(d *delivery) { d.channel.Spec.Namespace = "other" }},
 	} {
-		d := delivery{channel: &v1.ConfigChannel{Spec: v1.ConfigChannelSpec{Prefix: "app/"}}, seen: true, inCandidate: true}
+		d := delivery{
+			channel:        &v1.ConfigChannel{Spec: v1.ConfigChannelSpec{Prefix: "app/"}},
+			channelSawKeys: true,
+			inCandidate:    true,
+		}
 		d.channel.Status.Rollout = &v1.ChannelRollout{State: c.state}
 		c.change(&d)
 		if got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
@@ -71,7 +75,7 @@ func TestDeliveryConditionDuringLaterRetry(t *testing.T) {
 		v1.ReasonStoreUnavailable: v1.ReasonKeysWithdrawn,
 		v1.ReasonProgressing:      v1.ReasonDelivering,
 	} {
-		d := delivery{channel: new(v1.ConfigChannel), seen: true, inCandidate: true}
+		d := delivery{channel: new(v1.ConfigChannel), channelSawKeys: true, inCandidate: true}
 		d.channel.Status.Rollout = &v1.ChannelRollout{State: "running", Retry: 2}
 		d.channel.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: channelReason}}
 		if got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d).Reason; got != want {
@@ -120,7 +124,7 @@ func TestAWithdrawalNamesTheFailedPod(t *testing.T) {
 		export := v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
 		export.Status.Rollout = &v1.ExportRolloutStatus{Release: c.release, Failure: c.failure}
 		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: c.failure + "."}}
-		d := delivery{channel: channel, seen: true, inCandidate: true, exports: []v1.ConfigExport{{}, export}}
+		d := delivery{channel: channel, channelSawKeys: true, inCandidate: true, exports: []v1.ConfigExport{{}, export}}
 		for opening, nextRetry := range map[string]*metav1.Time{
 			"The change was withdrawn. ": nil, "The verdict waits for the first retry. ": {},
 		} {

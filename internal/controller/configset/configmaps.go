@@ -15,8 +15,8 @@ import (
 // hasSources reports whether a ConfigSet takes keys from ConfigMaps or Secrets.
 func hasSources(set *v1.ConfigSet) bool { return len(set.Spec.DataFrom)+len(set.Spec.SecretData) > 0 }
 
-// readSources reads a ConfigSet's ConfigMaps and Secrets into o.declared, or sets o.dataFailure. It gets them by
-// name, because a cache would hold all such objects of the Kubernetes cluster.
+// readSources reads a ConfigSet's ConfigMaps and Secrets into o.declared, or sets o.dataFailure. It gets each
+// object from the API server, because a cache would hold all such objects of the Kubernetes cluster.
 func (o *observed) readSources(ctx context.Context, live client.Reader) {
 	if !hasSources(o.set) || o.set.DeletionTimestamp != nil {
 		return
@@ -49,10 +49,12 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 		}
 		all = append(all, secret)
 	}
-	o.digest = digest.String()
+	o.sourceDigest = digest.String()
 	o.declare(all)
 }
 
+// readConfigMap returns the data of one entry of spec.dataFrom, and the reason why it is unusable, if any. A
+// missing optional ConfigMap counts as empty.
 func readConfigMap(ctx context.Context, live client.Reader, namespace string, source v1.DataSource) (
 	exchange.ConfigData, configsync.ConditionReason,
 ) {

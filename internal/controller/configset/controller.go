@@ -19,8 +19,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A ConfigSet writes only while it owns its prefix, which status.clusterID records. Ownership passes to a
-// successor, which names the owner in spec.replaces, or to a next owner, which waits for the owner's deletion.
+// A ConfigSet writes only while it owns its prefix. It claims the prefix by setting status.clusterID to the
+// store's cluster ID, so an empty status.clusterID means that it owns nothing. Ownership passes to a successor,
+// which names the owner in spec.replaces, or to a next owner, which waits for the owner's deletion.
+//
+// The Driver has two Kubernetes readers: d.Live asks the API server, and d.Cache may be behind.
 
 // Setup adds the ConfigSet controller to a manager.
 func Setup(mgr manager.Manager, options configsync.Options) error {
@@ -29,6 +32,7 @@ func Setup(mgr manager.Manager, options configsync.Options) error {
 		NewList: func() client.ObjectList { return new(v1.ConfigSetList) },
 		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
 		Watched: watchedKinds,
+		// Reconcile a ConfigSet when the channel in its spec.waitFor changes, or an export of that channel does.
 		Awaited: map[client.Object]func(client.Object) string{
 			&v1.ConfigChannel{}: client.Object.GetName,
 			&v1.ConfigExport{}:  func(o client.Object) string { return o.(*v1.ConfigExport).Spec.Source.Channel },
@@ -57,23 +61,27 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	if err := o.findNextOwners(ctx, d); err != nil {
 		return "", err
 	}
-	if err := o.listOthers(ctx, d.Cache); err != nil {
+	// Reading the prefix needs the other ConfigSets, to tell which undeclared keys this one may take over.
+	if err := o.listAllSets(ctx, d.Cache); err != nil {
 		return "", err
 	}
 	s, err := d.Open(ctx, set, set.Spec.Namespace, set.Spec.Prefix)
 	if err == nil {
 		o.clusterID = s.ClusterID
 		o.readSources(ctx, d.Live)
-		err = o.read(ctx, s)
+		err = o.readPrefix(ctx, s)
 	}
-	o.failure = configsync.Explain(err)
+	// An error of the store doesn't end the reconcile: decide reports it in the condition Ready.
+	o.storeFailure = configsync.Explain(err)
 	mayClaim := err == nil && set.Status.ClusterID != o.clusterID
 	if mayClaim {
 		c.ownershipMu.Lock()
 		defer c.ownershipMu.Unlock()
 	}
-	// List again: a successor whose writes the read has seen is in the cache by now.
-	if err := o.listOthers(ctx, d.Cache); err != nil {
+	// List again, because ownership may have changed during the read. A successor writes only after the cache
+	// shows its claim. So if the read saw a successor's writes, this list has that successor, and decide won't
+	// revert them.
+	if err := o.listAllSets(ctx, d.Cache); err != nil {
 		return "", err
 	}
 	next := decide(o)
@@ -96,32 +104,36 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	return reason, err
 }
 
-func (o *observed) listOthers(ctx context.Context, cache client.Reader) error {
+// listAllSets sets o.allSets from the cache. The items share memory with the cache, so they are read-only.
+func (o *observed) listAllSets(ctx context.Context, cache client.Reader) error {
 	var all v1.ConfigSetList
 	err := cache.List(ctx, &all, client.UnsafeDisableDeepCopy)
-	o.others = all.Items
+	o.allSets = all.Items
 	return err
 }
 
-// findNextOwners reads the ConfigSets that wait for the prefix of o.set, if that is being deleted. Once the
-// cache shows the deletion, it also has every ConfigSet that was created before.
+// findNextOwners sets o.nextOwners to the ConfigSets that wait for the prefix of o.set, if o.set is being
+// deleted. Keys that they will take over must survive the deletion.
 func (o *observed) findNextOwners(ctx context.Context, d *configsync.Driver) error {
 	if o.set.DeletionTimestamp == nil {
 		return nil
 	}
+	// A rename creates the new ConfigSet just before it deletes the old one, so the cache may lack the new one.
+	// The cache gets events in order: once it shows the deletion, it has every ConfigSet that was created
+	// before.
 	if err := awaitCache(ctx, d.Cache, o.set,
 		func(cached *v1.ConfigSet) bool { return cached.DeletionTimestamp != nil }); err != nil {
 		return err
 	}
-	if err := o.listOthers(ctx, d.Cache); err != nil {
+	if err := o.listAllSets(ctx, d.Cache); err != nil {
 		return err
 	}
-	for i := range o.others {
-		if !canTakeOver(&o.others[i], o.set) {
+	for i := range o.allSets {
+		if !canTakeOver(&o.allSets[i], o.set) {
 			continue
 		}
 		nextOwner := new(v1.ConfigSet)
-		if err := d.Live.Get(ctx, client.ObjectKeyFromObject(&o.others[i]), nextOwner); err == nil {
+		if err := d.Live.Get(ctx, client.ObjectKeyFromObject(&o.allSets[i]), nextOwner); err == nil {
 			o.nextOwners = append(o.nextOwners, keysOnly(ctx, d.Live, nextOwner))
 		} else if client.IgnoreNotFound(err) != nil {
 			return err
@@ -157,8 +169,9 @@ func wakeWaiting(ctx context.Context, d *configsync.Driver, gone client.ObjectKe
 	return err
 }
 
-// checkAccess checks that the ConfigSet may write its prefix, and then calls checkSensitive. Otherwise, a
-// ConfigSet with only the read permission could own a prefix by declaring its current values.
+// checkAccess checks that the ConfigSet may write its prefix, and that the store treats its keys from Secrets as
+// sensitive. A ConfigSet that declares the current values sends no write that the store could refuse. So without
+// this check, the read permission would be enough to own a prefix.
 func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	prefix := o.set.Spec.Prefix
 	permission, err := s.CanI(ctx, access.Need{Right: access.Write, Namespace: s.Namespace, Name: prefix, Prefix: true},
@@ -166,7 +179,8 @@ func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	if err != nil {
 		return err
 	}
-	// Unless access rules are enforced, they don't bind a ConfigSet in the RaftCluster's own namespace.
+	// Access rules always bind a ConfigSet outside the RaftCluster's Kubernetes namespace. Inside it (s.Local),
+	// they bind only in the mode Enforced.
 	if !permission.Allowed && (permission.Mode == access.Enforced || !s.Local()) {
 		return configsync.Reasonf(v1.ReasonForbidden, "%s needs read and write on prefix %q. An admin can add a rule with: conclave access edit %s",
 			permission.Who, prefix, s.Namespace)
@@ -174,8 +188,9 @@ func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	return o.checkSensitive(ctx, s)
 }
 
-// read lists the prefix at one revision.
-func (o *observed) read(ctx context.Context, s *configsync.Store) error {
+// readPrefix checks access, and records the stored keys of the prefix in o, all at one revision. It stops early
+// if there are more than one transaction can correct.
+func (o *observed) readPrefix(ctx context.Context, s *configsync.Store) error {
 	prefix := o.set.Spec.Prefix
 	if err := o.checkAccess(ctx, s); err != nil {
 		return err
@@ -190,7 +205,7 @@ func (o *observed) read(ctx context.Context, s *configsync.Store) error {
 			return err
 		}
 		o.addEntry(entry)
-		if o.overflows() {
+		if o.exceedsOneTxn() {
 			break
 		}
 	}
@@ -208,7 +223,9 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 			// A key has changed since the read. This reason causes another reconcile at once.
 			return v1.ReasonSyncing, nil
 		case err != nil:
-			o.failure = o.explainTxnError(err)
+			// The decision assumed that the transaction would succeed. Decide again to get the status for its
+			// failure.
+			o.storeFailure = o.explainTxnError(err)
 			next = decide(o)
 		default:
 			o.revision = result.Revision
@@ -218,6 +235,7 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 			recordWrite(d, o, next.txn, result.Revision)
 		}
 	}
+	// A deleted ConfigSet may vanish as soon as its finalizer is removed, so it gets no status.
 	if err := setFinalizer(ctx, d.Client, set, next.needsFinalizer); err != nil ||
 		(set.DeletionTimestamp != nil && !next.needsFinalizer) {
 		return "", err
@@ -225,11 +243,12 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 	after := set.DeepCopy()
 	status := &after.Status
 	status.ObservedClusterID = o.clusterID
+	// After a change of ownership, the record of what was applied no longer holds.
 	if status.ClusterID != next.ownedClusterID {
 		status.ClusterID, status.AppliedGeneration, status.AppliedDigest = next.ownedClusterID, 0, ""
 	}
-	if next.ready.Reason == v1.ReasonSynced && (writes || !o.applied(status)) {
-		status.Revision, status.AppliedGeneration, status.AppliedDigest = int64(o.revision), set.Generation, o.digest
+	if next.ready.Reason == v1.ReasonSynced && (writes || !o.wasApplied(status)) {
+		status.Revision, status.AppliedGeneration, status.AppliedDigest = int64(o.revision), set.Generation, o.sourceDigest
 	}
 	var delivered delivery
 	if set.Spec.WaitFor != "" && next.ready.Reason == v1.ReasonSynced {
@@ -239,13 +258,14 @@ func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *obse
 		d.Enqueue(client.ObjectKeyFromObject(set), d.Period)
 	}
 	status.UnusedCopies = delivered.unusedCopies()
-	setDeliveryConditions(after, deliveryCondition(set, next.ready, delivered), o.digest)
+	setDeliveryConditions(after, deliveryCondition(set, next.ready, delivered), o.sourceDigest)
 	return next.ready.Reason, d.Report(ctx, set, after, &status.SyncStatus, next.ready)
 }
 
-// applied reports whether the store has accepted the declared keys before.
-func (o *observed) applied(status *v1.ConfigSetStatus) bool {
-	return status.AppliedGeneration == o.set.Generation && status.AppliedDigest == o.digest
+// wasApplied reports whether status records a sync of the current spec, ConfigMaps and Secrets. If so, any
+// difference in the store comes from another writer.
+func (o *observed) wasApplied(status *v1.ConfigSetStatus) bool {
+	return status.AppliedGeneration == o.set.Generation && status.AppliedDigest == o.sourceDigest
 }
 
 // messageLevel is the feature level from which a write may have a message.
@@ -259,7 +279,7 @@ func (o *observed) writeMessage(level int64) string {
 		return ""
 	case o.set.DeletionTimestamp != nil:
 		return "the ConfigSet was deleted"
-	case o.applied(status):
+	case o.wasApplied(status):
 		return "reverted a change that the ConfigSet doesn't declare"
 	case status.AppliedGeneration == o.set.Generation:
 		return "a ConfigMap or Secret of the ConfigSet changed"
@@ -274,7 +294,7 @@ func recordWrite(d *configsync.Driver, o *observed, txn store.Txn, revision uint
 		keys = append(keys, operation.Key)
 	}
 	eventType, reason := corev1.EventTypeNormal, "Applied"
-	if o.applied(&o.set.Status) {
+	if o.wasApplied(&o.set.Status) {
 		eventType, reason = corev1.EventTypeWarning, "DriftCorrected"
 	}
 	d.Record(o.set, nil, eventType,

@@ -16,8 +16,9 @@ import (
 )
 
 // A ConfigSet declares all keys under its prefix, and deletes any others. So it must first own the prefix, which
-// status.clusterID records. It can't take ownership while another ConfigSet has it, or while the prefix has
-// undeclared keys that it may not delete. A successor is a ConfigSet that names this one in spec.replaces.
+// it does while its status.clusterID equals the store's cluster ID. It can't take ownership while another
+// ConfigSet has it, or while the prefix has undeclared keys that it may not delete. A successor is a ConfigSet
+// that names this one in spec.replaces.
 
 const (
 	// maxOperations is the limit of a transaction. It fits replacing 500 keys by 500 others.
@@ -29,39 +30,43 @@ const (
 // observed is everything that a decision depends on.
 type observed struct {
 	set *v1.ConfigSet
-	// others are the ConfigSets of all namespaces.
-	others []v1.ConfigSet
-	// clusterID is empty if the RaftCluster can't be used.
+	// allSets lists the cached ConfigSets of all namespaces, usually including set itself.
+	allSets []v1.ConfigSet
+	// clusterID is the store's current cluster ID. It is empty if the RaftCluster can't be used.
 	clusterID string
 	// nextOwners lists the ConfigSets, with their keys, that wait for the prefix of set while it is being
 	// deleted.
 	nextOwners []*v1.ConfigSet
-	// failure is why the prefix wasn't read. The fields below are then invalid.
-	failure  configsync.ConditionReason
+	// storeFailure is why the prefix couldn't be read or written. The fields below are then invalid.
+	storeFailure configsync.ConditionReason
+	// revision is the store's revision at the read, or after this reconcile's write.
 	revision uint64
 	// declared has a put for each key that the ConfigSet declares.
 	declared map[string]store.Operation
 	// dataFailure is why declared can't be used, such as a missing ConfigMap.
 	dataFailure configsync.ConditionReason
-	// digest is a hash of the ConfigMaps in spec.dataFrom, and of the versions of the Secrets in spec.secretData.
-	digest string
+	// sourceDigest is a hash of the ConfigMaps in spec.dataFrom, and of the versions of the Secrets in spec.secretData.
+	sourceDigest string
 	// revisions has the revision of each key that was read.
 	revisions map[string]uint64
-	// equal is true for each key that has its declared value and type.
-	equal map[string]bool
+	// upToDate is true for each key that is stored with its declared value and type.
+	upToDate map[string]bool
 	// undeclared lists the stored keys that the ConfigSet doesn't declare.
 	undeclared      []string
 	undeclaredBytes int
-	// foreign lists the undeclared keys that keep the ConfigSet from taking ownership of the prefix.
+	// foreign lists the undeclared keys that the ConfigSet doesn't inherit from an earlier ConfigSet, such as a
+	// key that a person wrote. They keep it from taking ownership. The list is empty for an owner.
 	foreign []string
 }
 
+// newObserved starts the observation of a ConfigSet. If the ConfigSet has sources (ConfigMaps or Secrets),
+// readSources declares its keys later. A deleted ConfigSet declares none.
 func newObserved(set *v1.ConfigSet) *observed {
 	o := &observed{
 		set:       set,
 		declared:  map[string]store.Operation{},
 		revisions: map[string]uint64{},
-		equal:     map[string]bool{},
+		upToDate:  map[string]bool{},
 	}
 	if set.DeletionTimestamp == nil && !hasSources(set) {
 		o.declare(nil)
@@ -91,9 +96,10 @@ func (o *observed) declare(sources []exchange.ConfigData) {
 func (o *observed) addEntry(e *store.Entry) {
 	o.revisions[e.Key] = e.Revision
 	if want, ok := o.declared[e.Key]; ok {
-		o.equal[e.Key] = e.Type == want.Type && bytes.Equal(e.Value, want.Value)
+		o.upToDate[e.Key] = e.Type == want.Type && bytes.Equal(e.Value, want.Value)
 		return
 	}
+	// A deleted ConfigSet must not delete a key that a waiting ConfigSet will take over.
 	if o.leavesToNextOwner(e) {
 		return
 	}
@@ -103,9 +109,9 @@ func (o *observed) addEntry(e *store.Entry) {
 	}
 }
 
-// overflows reports whether the prefix has too many keys or bytes to correct in one transaction, so that reading
+// exceedsOneTxn reports whether the prefix has too many keys or bytes to correct in one transaction, so that reading
 // stops.
-func (o *observed) overflows() bool {
+func (o *observed) exceedsOneTxn() bool {
 	return len(o.declared)+len(o.undeclared) > maxOperations || o.undeclaredBytes > maxUndeclaredBytes
 }
 
@@ -129,9 +135,11 @@ func (o *observed) invalidJSON() (keys []string) {
 	return keys
 }
 
-// decision is the next step. Its other fields are valid once txn has succeeded.
+// decision is the next step: a transaction, which may be empty, and the state to record once it has succeeded.
 type decision struct {
-	txn   store.Txn
+	// txn is sent only if it has operations.
+	txn store.Txn
+	// ready is the reason and message of the condition Ready.
 	ready configsync.ConditionReason
 	// ownedClusterID is the next status.clusterID: the cluster in which the ConfigSet owns its prefix, or "".
 	ownedClusterID string
@@ -149,7 +157,8 @@ func decide(o *observed) decision {
 		return d
 	}
 	// A deleted ConfigSet declares no keys, so d.txn deletes the stored keys. Drop the transaction and the
-	// finalizer if the keys should stay, aren't its own, or have no cluster any more.
+	// finalizer if the keys should stay, if the ConfigSet didn't already own them, if it is paused, or if its
+	// cluster is gone.
 	if !d.needsFinalizer || d.ownedClusterID != set.Status.ClusterID || set.Spec.ReconcilePolicy == v1.ReconcilePaused ||
 		d.ready.Reason == v1.ReasonClusterMissing {
 		return decision{ready: d.ready}
@@ -163,16 +172,16 @@ func decide(o *observed) decision {
 func decideKeys(o *observed) decision {
 	set, prefix := o.set, o.set.Spec.Prefix
 	switch successors := o.successorsOf(set); {
-	case o.failure.Reason == v1.ReasonForbidden || o.failure.Reason == v1.ReasonNamespaceNotAllowed:
+	case o.storeFailure.Reason == v1.ReasonForbidden || o.storeFailure.Reason == v1.ReasonNamespaceNotAllowed:
 		// Give up the ownership: without permission on a prefix, it must not block others.
-		return decision{ready: o.failure}
+		return decision{ready: o.storeFailure}
 	case len(successors) > 0:
 		return yieldToSuccessors(set, successors)
-	case o.failure.Reason == v1.ReasonClusterMissing && set.Status.ClusterID != "":
+	case o.storeFailure.Reason == v1.ReasonClusterMissing && set.Status.ClusterID != "":
 		return decision{ownedClusterID: set.Status.ClusterID, ready: configsync.Reasonf(v1.ReasonClusterMissing,
-			"%s To change spec.cluster, delete this ConfigSet and create it again.", o.failure.Message)}
-	case o.failure.Reason != "":
-		return decision{ready: o.failure, ownedClusterID: set.Status.ClusterID}
+			"%s To change spec.cluster, delete this ConfigSet and create it again.", o.storeFailure.Message)}
+	case o.storeFailure.Reason != "":
+		return decision{ready: o.storeFailure, ownedClusterID: set.Status.ClusterID}
 	}
 	d := decision{}
 	if owner := o.otherOwner(); owner != nil {
@@ -192,11 +201,12 @@ func decideKeys(o *observed) decision {
 		d.ready = configsync.TooLarge()
 	case d.ownedClusterID == "" && len(o.foreign) > 0:
 		d.ready = keysInTheWay(o.foreign)
-	case d.ownedClusterID == "" && o.overflows(): // The unread keys may be foreign.
+	case d.ownedClusterID == "" && o.exceedsOneTxn(): // The unread keys may be foreign.
 		d.ready = keysInTheWay(o.undeclared)
 	case d.ownedClusterID == "":
+		// Only claim the prefix now. The next reconcile writes, once the status has recorded the claim.
 		d.ownedClusterID, d.ready = o.clusterID, configsync.Reasonf(v1.ReasonSyncing, "Took ownership of prefix %q.", prefix)
-	case o.overflows():
+	case o.exceedsOneTxn():
 		d.txn = o.syncTxn(o.undeclared[:min(len(o.undeclared), maxOperations)])
 		d.ready = configsync.Reasonf(v1.ReasonSyncing, "Deleting undeclared keys in several steps.")
 	default:
@@ -223,28 +233,30 @@ func (o *observed) syncTxn(keys []string) store.Txn {
 	txn := store.Txn{Namespace: storeNamespace(o.set)}
 	for _, key := range keys {
 		unchanged := store.Condition{Key: key, Revision: o.revisions[key]}
+		// A key without a revision was absent at the read, and must still be absent.
 		if unchanged.Revision == 0 {
 			unchanged.Exists = new(false)
 		}
 		txn.If = append(txn.If, unchanged)
 		if put, declared := o.declared[key]; !declared {
 			txn.Then = append(txn.Then, store.Operation{Op: store.OpDelete, Key: key})
-		} else if !o.equal[key] {
+		} else if !o.upToDate[key] {
 			txn.Then = append(txn.Then, put)
 		}
 	}
 	return txn
 }
 
-// otherOwner returns the oldest ConfigSet that owns an overlapping prefix, or nil if there is none or that is
-// o.set. A prefix can have two owners only if their statuses were restored.
+// otherOwner returns the ConfigSet that keeps o.set from owning its prefix, or nil. Overlapping prefixes can
+// have several owners only if their statuses were restored. The oldest owner then wins, and the result is nil if
+// that is o.set.
 func (o *observed) otherOwner() (owner *v1.ConfigSet) {
 	if o.set.Status.ClusterID == o.clusterID {
 		owner = o.set
 	}
-	for i := range o.others {
-		other := &o.others[i]
-		if other.Status.ClusterID == o.clusterID && o.competesWith(other) && (owner == nil || older(other, owner)) {
+	for i := range o.allSets {
+		other := &o.allSets[i]
+		if other.Status.ClusterID == o.clusterID && o.competesWith(other) && (owner == nil || isOlder(other, owner)) {
 			owner = other
 		}
 	}

@@ -18,27 +18,31 @@ import (
 // A ConfigSet with spec.waitFor reports when its keys have reached the pods. The channel's status alone can't
 // tell that, so this file also reads the ConfigExports that deliver the keys and test them on pods. With
 // spec.copyOf, an export writes a copy of a ConfigMap (the original) from the ConfigSet's spec.dataFrom.
+//
+// A release is a fixed copy of the keys, and the stable release is the one that the channel serves outside a
+// rollout. In an export's status, Digest is empty until the export has content, and AwaitsRelease means that the
+// stable release doesn't have the copy's keys yet.
 
 // unreadReasons are the Ready reasons of an export that hasn't read its channel's stable release.
 var unreadReasons = []string{v1.ReasonSourceEmpty, v1.ReasonStoreRefused, v1.ReasonStoreUnavailable}
 
-// listExports returns the namespace's exports that try the ConfigSet's keys on pods, sorted by name. They
-// are read-only.
+// listExports returns the namespace's exports that test the ConfigSet's keys on pods, sorted by name. They share
+// memory with the cache, so they are read-only.
 func (o *observed) listExports(ctx context.Context, cache client.Reader) ([]v1.ConfigExport, error) {
 	var all v1.ConfigExportList
 	if err := cache.List(ctx, &all, client.InNamespace(o.set.Namespace), client.UnsafeDisableDeepCopy); err != nil {
 		return nil, err
 	}
 	exports := slices.DeleteFunc(all.Items, func(export v1.ConfigExport) bool {
-		return !o.isTriedBy(&export) || o.isObsolete(&export)
+		return !o.isTestedBy(&export) || o.isObsolete(&export)
 	})
 	slices.SortFunc(exports, func(a, b v1.ConfigExport) int { return strings.Compare(a.Name, b.Name) })
 	return exports, nil
 }
 
-// isTriedBy reports whether an export has an active spec.rollout, and reads the ConfigSet's keys through the
+// isTestedBy reports whether an export has an active spec.rollout, and reads the ConfigSet's keys through the
 // channel of spec.waitFor.
-func (o *observed) isTriedBy(export *v1.ConfigExport) bool {
+func (o *observed) isTestedBy(export *v1.ConfigExport) bool {
 	spec := &export.Spec
 	isActive := spec.Rollout != nil && spec.ReconcilePolicy != v1.ReconcilePaused && export.DeletionTimestamp == nil
 	if !isActive || spec.Source.Channel != o.set.Spec.WaitFor ||
@@ -53,6 +57,7 @@ func (o *observed) isTriedBy(export *v1.ConfigExport) bool {
 	return o.declaresKeyOf(export)
 }
 
+// declaresKeyOf reports whether the ConfigSet declares a key under one of the prefixes that an export reads.
 func (o *observed) declaresKeyOf(export *v1.ConfigExport) bool {
 	spec := &export.Spec
 	for key := range o.declared {
@@ -64,8 +69,8 @@ func (o *observed) declaresKeyOf(export *v1.ConfigExport) bool {
 	return false
 }
 
-// isObsolete reports whether an export has nothing to deliver, because the ConfigMap that it copies has been
-// dropped.
+// isObsolete reports whether an export waits for keys that the ConfigSet doesn't declare, as when its original
+// has been dropped. The ConfigSet will never supply those keys, so it must not wait for that export.
 func (o *observed) isObsolete(export *v1.ConfigExport) bool {
 	hasNoRelease := export.Status.AwaitsRelease || export.Status.Digest == ""
 	return hasNoRelease && !o.declaresKeyOf(export)
@@ -74,7 +79,8 @@ func (o *observed) isObsolete(export *v1.ConfigExport) bool {
 // maxUnusedCopies is the limit of status.unusedCopies.
 const maxUnusedCopies = 32
 
-// unusedCopies returns the exports' names if no workload refers to any of their copies.
+// unusedCopies returns the exports' names if no workload refers to any of their copies, which means that no
+// rollout protects the pods. It returns nil if one copy is in use, or if one status is outdated.
 func (d delivery) unusedCopies() (names []string) {
 	for i := range d.exports {
 		export := &d.exports[i]
@@ -86,8 +92,10 @@ func (d delivery) unusedCopies() (names []string) {
 	return names[:min(len(names), maxUnusedCopies)]
 }
 
-// exportBlocker says why stable keys haven't reached an export's pods, or returns the zero value. An export may
-// still be trying them: no rollout tests a channel's first release, or the new source of an edited export.
+// exportBlocker says why keys that are in the stable release haven't reached an export's pods, or returns the
+// zero value. Content can be stable without a rollout having tested it: a channel's first release is, and so is
+// the new source of an edited export. The export then withholds the content (status.Untried) and tests it by
+// itself. A final rejection takes precedence over exports that are still waiting.
 func (d delivery) exportBlocker() configsync.ConditionReason {
 	var blocker configsync.ConditionReason
 	for i := range d.exports {
@@ -107,24 +115,25 @@ func (d delivery) exportBlocker() configsync.ConditionReason {
 	return blocker
 }
 
-// isFinalRejection reports whether a deploy tool should give up on a release that an export tests without a
-// rollout. It should once the first retry has failed too, or if no retry is scheduled.
+// isFinalRejection reports whether a deploy tool should give up on a release that an export tests by itself
+// (r.OwnTrial). It should once the first retry has failed too, or if no retry is scheduled.
 func isFinalRejection(r *v1.ExportRolloutStatus, release string) bool {
 	if r == nil || r.OwnTrial == nil || r.OwnTrial.Release != release {
 		return false
 	}
 	attempt := r.OwnTrial
 	if attempt.RejectedTime == nil {
-		// A retry is running.
+		// The attempt hasn't failed so far. But if it is the second retry or a later one, the first retry has.
 		return attempt.Retries > 1
 	}
+	// Only these causes get a scheduled retry, because the content may not be at fault.
 	isRetried := attempt.Cause == string(store.CauseNeverWorked) || attempt.Cause == string(store.CauseInconclusive)
 	return attempt.Retries > 0 || !isRetried
 }
 
-// failedPodMessage returns the Ready message of an export that rejected the channel's last release, or "". The
-// text starts where it names the failed pod, and has the command for its log. The channel's own message names
-// only the export.
+// failedPodMessage returns the Ready message of an export that rejected the release of the channel's last
+// rollout, or "". The channel's own message names only the export, whereas this one names the failed pod and the
+// command for its log. The text before the failure is cut off.
 func (d delivery) failedPodMessage() string {
 	for i := range d.exports {
 		r := d.exports[i].Status.Rollout
@@ -138,8 +147,9 @@ func (d delivery) failedPodMessage() string {
 	return ""
 }
 
-// noVerdictNote matches the sentence of an export's Ready message that says why a workload's pods don't count in
-// a rollout. Package trial writes it, and no status field has that cause.
+// noVerdictNote matches a sentence of an export's Ready message, such as "Deployment web gives no verdict,
+// because it is paused." It captures the workload and the cause. No status field has that cause, so it must be
+// parsed from the text, which package trial writes.
 var noVerdictNote = regexp.MustCompile(`(\w+ \S+) gives no verdict, because ([^.]+)\.`)
 
 // manualUpdateRemedies has the remedy for each cause in noVerdictNote that stops rolling updates.

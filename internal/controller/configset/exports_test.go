@@ -37,7 +37,7 @@ func TestDeliveryConditionWaitsForExports(t *testing.T) {
 	} {
 		c.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: c.ready}}
 		channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{Stable: "v2"}}
-		d := delivery{channel: channel, seen: true, inStable: true, exports: []v1.ConfigExport{{Status: c.status}}}
+		d := delivery{channel: channel, channelSawKeys: true, inStable: true, exports: []v1.ConfigExport{{Status: c.status}}}
 		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
 		if got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got.Reason, c.want)
@@ -66,7 +66,7 @@ func TestDeliveryConditionSelectsExports(t *testing.T) {
 			Spec: spec{Source: v1.ExportSource{Prefix: "app/web/", Channel: "live"}, Rollout: new(v1.ExportRollout)},
 		}
 		c.change(&export.Spec)
-		if o.isTriedBy(export) != c.counts {
+		if o.isTestedBy(export) != c.counts {
 			t.Errorf("%s: want %t", name, c.counts)
 		}
 	}
@@ -103,7 +103,7 @@ func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
 		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: message}}
 		channel := new(v1.ConfigChannel)
 		channel.Status.Rollout = &v1.ChannelRollout{State: string(c.state)}
-		d := delivery{channel: channel, seen: true, exports: []v1.ConfigExport{{}, export}}
+		d := delivery{channel: channel, channelSawKeys: true, exports: []v1.ConfigExport{{}, export}}
 		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
 
 		got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)

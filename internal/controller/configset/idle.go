@@ -11,8 +11,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// watchedKinds lists the objects whose changes wake an idle ConfigSet. It omits Secrets, which the operator may
-// not watch.
+// watchedKinds lists the objects whose changes wake an idle ConfigSet. It omits Secrets, because the operator
+// has no permission to watch them.
 var watchedKinds = []configsync.WatchedKind{
 	{Kind: v1.GroupVersion.WithKind(v1.KindConfigSet), Cached: true},
 	{Kind: v1.GroupVersion.WithKind(v1.KindConfigChannel), Cached: true},
@@ -31,10 +31,11 @@ func idleWhileSynced(d *configsync.Driver, synced *observed) {
 			return false
 		}
 		o := &observed{set: set, clusterID: clusterID}
-		err = o.listOthers(ctx, d.Cache)
+		err = o.listAllSets(ctx, d.Cache)
 		if err != nil || len(o.successorsOf(set)) > 0 || o.otherOwner() != nil {
 			return false
 		}
+		// checkAccess sets dataFailure if a key from a Secret is no longer marked as sensitive.
 		err = o.checkAccess(ctx, s)
 		if err != nil || o.dataFailure.Reason != "" {
 			return false

@@ -72,9 +72,9 @@ func (w *world) under(prefix string) map[string]string {
 func (w *world) reconcile(i int, failure string, race bool) decision {
 	set := &w.sets[i]
 	o := newObserved(set)
-	o.others, o.clusterID, o.failure = w.sets[:], "id", configsync.ConditionReason{Reason: failure}
+	o.allSets, o.clusterID, o.storeFailure = w.sets[:], "id", configsync.ConditionReason{Reason: failure}
 	for _, name := range slices.Sorted(maps.Keys(w.under(set.Spec.Prefix))) {
-		if o.addEntry(new(w.keys[set.Spec.Prefix+name])); o.overflows() || failure != "" {
+		if o.addEntry(new(w.keys[set.Spec.Prefix+name])); o.exceedsOneTxn() || failure != "" {
 			break
 		}
 	}

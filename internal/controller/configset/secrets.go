@@ -24,7 +24,7 @@ func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, dig
 	values, secrets := map[string][]byte{}, map[string]*corev1.Secret{}
 	for _, key := range slices.Sorted(maps.Keys(set.Spec.SecretData)) {
 		entry := set.Spec.SecretData[key]
-		secret := secrets[entry.Name] // One read per Secret keeps a user and its password together.
+		secret := secrets[entry.Name] // Read each Secret once, so a user and its password are of one version.
 		if secret == nil {
 			var failure configsync.ConditionReason
 			secret, failure = readSecret(ctx, live, client.ObjectKey{Namespace: set.Namespace, Name: entry.Name})
@@ -68,20 +68,21 @@ func readSecret(
 	return secret, configsync.ConditionReason{}
 }
 
-// checkSensitive sets o.dataFailure unless the store treats each key of spec.secretData as sensitive. It asks
-// for single keys, because a listing's header may mark all keys as sensitive when it grows long.
+// checkSensitive sets o.dataFailure unless the store treats each key of spec.secretData as sensitive. The store
+// names the sensitive prefixes in a response header, even for a missing key. If that header would grow long, as
+// it may for a listing, it marks all keys as sensitive instead. So each key is read separately.
 func (o *observed) checkSensitive(ctx context.Context, s *configsync.Store) error {
 	if o.set.DeletionTimestamp != nil || o.dataFailure.Reason != "" {
 		return nil
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.set.Spec.SecretData)) {
-		var seen store.Sensitive
+		var sensitive store.Sensitive
 		key := o.set.Spec.Prefix + name
-		if _, err := s.Get(store.WithSensitive(ctx, &seen), s.Namespace, key, store.ReadOptions{}); err != nil &&
+		if _, err := s.Get(store.WithSensitive(ctx, &sensitive), s.Namespace, key, store.ReadOptions{}); err != nil &&
 			!errors.Is(err, store.CodeNotFound) {
 			return err
 		}
-		if !seen.Covers(s.Namespace, key) {
+		if !sensitive.Covers(s.Namespace, key) {
 			o.dataFailure = configsync.Reasonf(v1.ReasonKeyNotSensitive,
 				"Key %q is under no sensitive prefix, so no key changes. "+
 					"At feature level 5, an admin can mark it with: conclave access sensitive add %s -- '%s'",

@@ -13,8 +13,11 @@ import (
 // A prefix moves from one ConfigSet to another of the same Kubernetes namespace without a gap, in two ways. A
 // successor names the owner in spec.replaces, and takes over at once. Any other overlapping ConfigSet (a next
 // owner) waits, and takes over when the owner is deleted.
+//
+// A ConfigSet owns its prefix while its status.clusterID is the store's ID, o.clusterID. o.set is the ConfigSet
+// that is being reconciled.
 
-func older(a, b *v1.ConfigSet) bool {
+func isOlder(a, b *v1.ConfigSet) bool {
 	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.UID, b.UID)) < 0
 }
 
@@ -23,15 +26,16 @@ func canTakeOver(next, old *v1.ConfigSet) bool {
 	return next.UID != old.UID && next.Namespace == old.Namespace && next.DeletionTimestamp == nil && overlap(next, old)
 }
 
-// replaces reports whether next is a successor of old. If two name each other, the newer wins.
+// replaces reports whether next is a successor of old. A paused ConfigSet can't be replaced. If two ConfigSets
+// name each other, the newer one is the successor.
 func replaces(next, old *v1.ConfigSet) bool {
 	return next.Spec.Replaces != "" && next.Spec.Replaces == old.Name && canTakeOver(next, old) &&
-		old.Spec.ReconcilePolicy != v1.ReconcilePaused && (old.Spec.Replaces != next.Name || older(old, next))
+		old.Spec.ReconcilePolicy != v1.ReconcilePaused && (old.Spec.Replaces != next.Name || isOlder(old, next))
 }
 
 func (o *observed) successorsOf(old *v1.ConfigSet) (successors []*v1.ConfigSet) {
-	for i := range o.others {
-		next := &o.others[i]
+	for i := range o.allSets {
+		next := &o.allSets[i]
 		if next.UID == o.set.UID {
 			next = o.set // The cache may be behind.
 		}
@@ -42,43 +46,45 @@ func (o *observed) successorsOf(old *v1.ConfigSet) (successors []*v1.ConfigSet) 
 	return successors
 }
 
-// yieldToSuccessors returns the decision for a replaced ConfigSet. It stays an owner until every successor is
-// one, so that no third ConfigSet gets the prefix.
+// yieldToSuccessors returns the decision for a replaced ConfigSet. It writes nothing more, but keeps its
+// ownership until every successor has claimed its prefix. Otherwise a third ConfigSet could take the prefix in
+// between.
 func yieldToSuccessors(set *v1.ConfigSet, successors []*v1.ConfigSet) decision {
 	first := slices.MinFunc(successors, func(a, b *v1.ConfigSet) int { return cmp.Compare(a.Name, b.Name) })
 	d := decision{
 		ready: configsync.Reasonf(v1.ReasonReplaced, "ConfigSet %s replaces this one, which writes and deletes nothing. Delete this one.",
 			first.Name),
 	}
-	// An empty status.clusterID means that a ConfigSet doesn't own its prefix.
 	if slices.ContainsFunc(successors, func(next *v1.ConfigSet) bool { return next.Status.ClusterID == "" }) {
 		d.ownedClusterID = set.Status.ClusterID
 	}
 	return d
 }
 
-// competesWith reports whether another ConfigSet wants keys of o.set. A replaced ConfigSet yields to all
-// successors, so that in a chain of renames the last one wins.
+// competesWith reports whether another ConfigSet wants keys of o.set, and doesn't yield them to o.set.
 func (o *observed) competesWith(other *v1.ConfigSet) bool {
 	if other.UID == o.set.UID || isFinalized(other) || !overlap(o.set, other) {
 		return false
 	}
-	// They compete, unless o.set is a successor and other has been replaced.
+	// other yields only if it has been replaced, and o.set has spec.replaces and could take over its keys. o.set
+	// needn't name other itself: if c replaces b and b replaces a, then a also yields to c.
 	return o.set.Spec.Replaces == "" || !canTakeOver(o.set, other) || len(o.successorsOf(other)) == 0
 }
 
-// writer returns the name of the ConfigSet of o.set's Kubernetes namespace that wrote a key.
-func (o *observed) writer(e *store.Entry) (name string, ok bool) {
+// authorConfigSet returns the name of the ConfigSet that last wrote a key. ok is false unless the author is a
+// ConfigSet of o.set's Kubernetes namespace.
+func (o *observed) authorConfigSet(e *store.Entry) (name string, ok bool) {
 	return strings.CutPrefix(e.Author, "configset:"+o.set.Namespace+"/")
 }
 
-// inherits reports whether o.set may take a prefix that has this undeclared key.
-// It may if its predecessor owns the key, or if a ConfigSet of its namespace wrote
-// the key and no longer wants the prefix.
+// inherits reports whether o.set may claim its prefix although the prefix has the undeclared key e, which o.set
+// would then delete. It may in two cases:
+//   - o.set replaces the ConfigSet that owns the key.
+//   - A ConfigSet of the same Kubernetes namespace wrote the key, and is gone or no longer competes with o.set.
 func (o *observed) inherits(e *store.Entry) bool {
-	writer, inherited := o.writer(e)
-	for i := range o.others {
-		other := &o.others[i]
+	writer, inherited := o.authorConfigSet(e)
+	for i := range o.allSets {
+		other := &o.allSets[i]
 		if replaces(o.set, other) && other.Status.ClusterID == o.clusterID && strings.HasPrefix(e.Key, other.Spec.Prefix) {
 			return true
 		}
@@ -89,18 +95,22 @@ func (o *observed) inherits(e *store.Entry) bool {
 	return inherited
 }
 
-// leavesToNextOwner reports whether a key stays although o.set is being deleted. The next owner then overwrites
-// or deletes it in its first transaction.
+// leavesToNextOwner reports whether a key stays although o.set is being deleted. A key that a next owner may
+// declare stays, so that readers never miss it. So does a key that the next owner inherits, and will delete in
+// its first transaction. Any other key must go, because it would block the next owner's claim.
 func (o *observed) leavesToNextOwner(e *store.Entry) bool {
-	_, byConfigSet := o.writer(e)
+	_, byConfigSet := o.authorConfigSet(e)
 	return slices.ContainsFunc(o.nextOwners, func(nextOwner *v1.ConfigSet) bool {
 		name, inside := strings.CutPrefix(e.Key, nextOwner.Spec.Prefix)
+		// findNextOwners has put all keys of a next owner into Spec.Data. It has left the references to
+		// ConfigMaps and Secrets (the sources) only if it couldn't read them, and then any key may be declared.
 		_, declared := nextOwner.Spec.Data[name]
-		mayDeclare := hasSources(nextOwner) // keysOnly leaves the sources only if they couldn't be read.
+		mayDeclare := hasSources(nextOwner)
 		return inside && (declared || mayDeclare || byConfigSet)
 	})
 }
 
+// takeoverAdvice tells the user how to resolve the conflict between set and the owner of an overlapping prefix.
 func takeoverAdvice(set, owner *v1.ConfigSet) string {
 	switch {
 	case set.Namespace != owner.Namespace:

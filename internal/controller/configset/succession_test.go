@@ -131,7 +131,7 @@ func successionCases() map[string]successionCase {
 func TestSuccession(t *testing.T) {
 	for name, c := range successionCases() {
 		o := newObserved(&c.sets[0])
-		o.clusterID, o.others = "id", c.sets
+		o.clusterID, o.allSets = "id", c.sets
 		for i := range c.sets {
 			if o.set.DeletionTimestamp != nil && canTakeOver(&c.sets[i], o.set) {
 				o.nextOwners = append(o.nextOwners, &c.sets[i])

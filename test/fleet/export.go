@@ -102,7 +102,7 @@ func (g *exportGroup) reconcile() {
 	if plan.Busy {
 		g.nextReconcile = g.w.now + busyReconcileInterval
 	}
-	g.deliver(in, plan.Share)
+	g.deliver(in, plan.ShareCandidate)
 	g.record(&plan)
 	g.app.checkPlan(&plan)
 	// Stuck names the unready pods that block the workload's update.

@@ -94,7 +94,7 @@ func (w *world) observe() *decision.Observed {
 			Changed:        w.changedAt,
 			FromConfigSets: true,
 		},
-		Matches: r.Release.Name == w.gitVersion.String(), MatchesStable: c.Stable.Name == w.gitVersion.String(),
+		MatchesLastRollout: r.Release.Name == w.gitVersion.String(), MatchesStable: c.Stable.Name == w.gitVersion.String(),
 		Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
 	}
 	o.Channel = &client.Channel{

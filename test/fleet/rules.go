@@ -169,7 +169,7 @@ func (a *app) checkPlan(plan *trial.Plan) {
 			w.fail("trial: the operator deleted the ready pod %s", name)
 		}
 	}
-	if plan.Share && len(plan.Trials) == 0 && plan.Members[0].Verdict.State != client.ReaderRejected {
+	if plan.ShareCandidate && len(plan.Trials) == 0 && plan.Members[0].Verdict.State != client.ReaderRejected {
 		a.checkTrialEnd()
 	}
 	// Count from the last time at which the workload worked or changed, or the operator or the store was down.
@@ -181,7 +181,7 @@ func (a *app) checkPlan(plan *trial.Plan) {
 	if synced && a.replicas > 0 && !isBaselineExit && failingFor > seconds(w.channel.Policy.Timeout)+2*reactionTime {
 		w.fail("truth: %s is Synced, but its workload has failed for %d s", a.name, failingFor)
 	}
-	accepts := plan.Share && plan.Members[0].Verdict.State == client.ReaderAccepted
+	accepts := plan.ShareCandidate && plan.Members[0].Verdict.State == client.ReaderAccepted
 	mayWork := func(p *pod) bool { return p.ready || p.exits() > 0 } // The exit may be a baseline exit.
 	if accepts && a.protected.count(mayWork) < a.minWorkingPods() {
 		w.fail("truth: %s accepts the candidate below its minimum", a.name)

@@ -226,7 +226,7 @@ func (r *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 		})
 		if err == nil {
 			// The new rollout's release was made from the keys.
-			r.Matches = true
+			r.MatchesLastRollout = true
 			next.Notices = append(next.Notices, decision.ConditionReason{
 				Reason:  "RolloutStarted",
 				Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release),
@@ -258,7 +258,7 @@ func (r *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 	// The action has changed the stable release. The new one is known to match the keys only if it is the last
 	// rollout's release, and that matched. The readers' reports were about the old one, so drop them.
 	if r.Channel != nil && channel.Stable != r.Channel.Stable {
-		r.MatchesStable, r.Readers = r.Matches && channel.Stable == channel.Rollout.Release, store.ReaderPage{}
+		r.MatchesStable, r.Readers = r.MatchesLastRollout && channel.Stable == channel.Rollout.Release, store.ReaderPage{}
 	}
 	r.Channel = channel
 	r.recordEvents(next)
@@ -304,8 +304,9 @@ func (r *reconciler) read(ctx context.Context, state *channelState) (err error) 
 	// Compare the keys with the last rollout's release, unless that is deleted (ReleaseRevision is 0), and with
 	// the stable release. If both are the same release, one comparison is enough.
 	if rollout := r.Channel.Rollout; rollout.ReleaseRevision != 0 {
-		if r.Matches, err = r.releaseMatchesKeys(ctx, rollout.Release); err != nil || rollout.Release == r.Channel.Stable {
-			r.MatchesStable = r.Matches
+		if r.MatchesLastRollout, err = r.releaseMatchesKeys(ctx, rollout.Release); err != nil ||
+			rollout.Release == r.Channel.Stable {
+			r.MatchesStable = r.MatchesLastRollout
 			return err
 		}
 	}

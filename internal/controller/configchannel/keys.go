@@ -15,7 +15,7 @@ import (
 
 // A rollout starts only once a channel's keys have been quiet (unchanged) for a while, so that it doesn't carry
 // half of a change. This file notes when the keys changed, and whether ConfigSets made all the writes. A
-// ConfigSet writes its keys in one transaction, so the wait is shorter then.
+// ConfigSet writes its declared keys in one transaction, so the wait is shorter then.
 
 // keySummary describes a channel's keys, without their values. For a sensitive key, Digest
 // covers the revision, because a hash of the value could confirm a guess.

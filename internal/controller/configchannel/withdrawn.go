@@ -13,7 +13,7 @@ import (
 // withdrawn or undone. That happens because neither reverts the keys. An error is only logged, since the rollout
 // may be the way out of an outage.
 func (r *reconciler) withdrawnWarnings(ctx context.Context) []decision.ConditionReason {
-	if r.Matches { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
+	if r.MatchesLastRollout { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
 		return nil
 	}
 	options := store.StartOptions{

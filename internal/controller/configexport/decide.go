@@ -78,7 +78,7 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 	if o.stable.old {
 		c.hold = holdContent // No release can bring that content back, so it must be saved for a rollback.
 	}
-	if rollout.plan.Share && rollout.memberPlan.Changed {
+	if rollout.plan.ShareCandidate && rollout.memberPlan.Changed {
 		c.readResult = o.candidateOf(&rollout.memberPlan.Memory)
 		return c
 	}

@@ -71,7 +71,7 @@ func (o *observed) describeObject(m *trial.Member) {
 	m.SharedKeys = slices.Collect(maps.Keys(filesOf(o.object)))
 	m.Immutable = o.isImmutable()
 	reason := recordedReason(o.export)
-	m.Refused = reason == o.target().refusedReason || reason == v1.ReasonRestartFailed
+	m.WriteRefused = reason == o.target().refusedReason || reason == v1.ReasonRestartFailed
 }
 
 // describeContent sets the channel's reply and the content digests in m. offered says whether the group has a
@@ -91,7 +91,7 @@ func (o *observed) describeContent(m *trial.Member, offered bool) {
 	switch {
 	case condition.Reason == "":
 		m.Candidate = o.digest(o.rollout.candidate.content.files)
-		m.Keys = slices.Collect(maps.Keys(o.rollout.candidate.content.files))
+		m.CandidateKeys = slices.Collect(maps.Keys(o.rollout.candidate.content.files))
 	case m.Stable == "" && !m.Document.Candidate:
 		// The export has no content in either release, which isn't the candidate's fault.
 	default:

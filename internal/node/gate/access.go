@@ -33,7 +33,7 @@ func (c *Call) SetAccess(ctx context.Context, set config.SetAccess, dryRun bool)
 			break
 		}
 	}
-	return result, problem.Refused(result, err)
+	return result, problem.WithResult(result, err)
 }
 
 // setAccessOnce fills omitted fields from the current document, and writes the result. If another request

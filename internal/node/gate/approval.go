@@ -22,7 +22,7 @@ const ActionApprove = "approve"
 
 // WithApproval returns a copy of a channel with the caller's approval, or an error that says why the caller
 // can't approve. It writes nothing: pass the copy to SetChannel.
-func (c *Call) Approve(view *config.View, namespace string, channel *config.Channel) (*config.Channel, error) {
+func (c *Call) WithApproval(view *config.View, namespace string, channel *config.Channel) (*config.Channel, error) {
 	switch r := &channel.Rollout; {
 	case r.ApprovedBy != "":
 		return nil, fmt.Errorf("%w: %s has already approved release %s", rollout.ErrState, r.ApprovedBy, r.Release.Name)

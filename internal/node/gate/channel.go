@@ -56,7 +56,7 @@ func (c *Call) SetChannel(ctx context.Context, old *config.Channel, change confi
 	ctx, cancel := c.writeContext(ctx, func(*config.View) error { return c.recheckApproval(old, &change) })
 	defer cancel()
 	result, err := c.gate.store.SetChannel(ctx, change)
-	return result, problem.Refused(result, err)
+	return result, problem.WithResult(result, err)
 }
 
 // SetAction tells the audit log which rollout action, such as "promote", the request asks for. changesStore is
@@ -153,7 +153,7 @@ func (c *Call) RenderChannel(
 
 // MatchesReporters reports whether the caller passes a channel's list of reporters, the identities whose
 // feedback counts in rollouts. An empty list lets everyone pass.
-func (c *Call) IsReporter(channel *config.Channel) bool {
+func (c *Call) MatchesReporters(channel *config.Channel) bool {
 	return len(channel.Policy.Reporters) == 0 || c.policy.Matches(channel.Policy.Reporters, c.caller)
 }
 
@@ -273,7 +273,7 @@ func (g *Gate) RenderFailure(
 // MaxReaderWait returns how long a long poll may last for a channel's named readers (those that send
 // Conclave-Reader). A reader reports to the leader only when it starts a poll, so after a longer wait the leader
 // might take it for dead.
-func (c *Call) ChannelWait(namespace, name string) time.Duration {
+func (c *Call) MaxReaderWait(namespace, name string) time.Duration {
 	if channel := c.gate.store.Current().Channel(namespace, name); channel != nil {
 		// MaxWait is the same for all readers, so none is passed.
 		return rollout.Choose(channel, nil).MaxWait

@@ -125,7 +125,7 @@ func (c *Call) chooseNeeds(
 
 // AuthorizeChannel looks up a channel, and checks that the caller has access.Read or access.Write on it. A
 // channel that queryPrefix doesn't select counts as missing.
-func (c *Call) Channel(
+func (c *Call) AuthorizeChannel(
 	ctx context.Context, view *config.View, name, queryPrefix string, right access.Right,
 ) (*config.Channel, error) {
 	namespace := c.request.Namespace

@@ -97,7 +97,7 @@ func (c *Call) applyAction(
 	case r.State != config.RolloutRunning:
 		return nil, fmt.Errorf("%w: no rollout is running (last state: %v)", rollout.ErrState, r.State)
 	case a.Action == ActionApprove:
-		return c.Approve(view, namespace, channel)
+		return c.WithApproval(view, namespace, channel)
 	case a.Action == "promote" && channel.AwaitsApproval():
 		return nil, fmt.Errorf("%w: release %s must first be approved by %s",
 			rollout.ErrState, r.Release.Name, strings.Join(channel.Policy.Approvers, " or "))

@@ -68,7 +68,7 @@ func write[T any](
 		c.warnOfOwner(result.Revision)
 		c.addPendingHeaders(result.Revision)
 	}
-	return result, problem.Refused(result, err)
+	return result, problem.WithResult(result, err)
 }
 
 // Put writes a key.

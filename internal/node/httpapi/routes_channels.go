@@ -217,7 +217,7 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 	if err != nil {
 		return fmt.Errorf("get channel %s of %s: %w", to.name, to.namespace, err)
 	}
-	c, err := to.call.Channel(r.Context(), view, to.name, to.query.Get("prefix"), access.Read)
+	c, err := to.call.AuthorizeChannel(r.Context(), view, to.name, to.query.Get("prefix"), access.Read)
 	if err != nil {
 		return err
 	}
@@ -232,7 +232,7 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 	}
 	if c.AwaitsApproval() {
 		// Only the error matters: it says why this caller couldn't approve.
-		if _, err := to.call.Approve(view, to.namespace, c); err != nil {
+		if _, err := to.call.WithApproval(view, to.namespace, c); err != nil {
 			body.Rollout.CannotApprove = err.Error()
 		}
 	}

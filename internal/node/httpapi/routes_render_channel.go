@@ -49,7 +49,7 @@ func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 		return gate.WaitOptions{Scopes: q.Scopes(), Timeout: q.wait.timeout, ReadOptions: q.readOpts}
 	}
 	// A named reader reports only at the start of a poll. Cap its wait, or the leader would take it for dead.
-	if limit := call.ChannelWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {
+	if limit := call.MaxReaderWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {
 		q.wait = waitRequest{timeout: limit}
 	}
 	return gate.WaitOptions{
@@ -81,7 +81,7 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts confi
 	if c.sendsChannelHeader {
 		// A report counts only if the caller passes the channel's list of reporters, and belongs to its
 		// environment.
-		c.uncounted = !call.IsReporter(served.Channel) || !call.MayReport(served.Channel, q.Layers)
+		c.uncounted = !call.MatchesReporters(served.Channel) || !call.MayReport(served.Channel, q.Layers)
 	}
 	return doc, meta, err
 }

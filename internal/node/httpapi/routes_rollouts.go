@@ -93,7 +93,7 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	// admit may have used an old state of the channel, so check the permission again on the record that is
 	// changed.
 	find := func(view *config.View, to target) (*config.Channel, error) {
-		return to.call.Channel(r.Context(), view, to.name, to.query.Get("prefix"), body.permission())
+		return to.call.AuthorizeChannel(r.Context(), view, to.name, to.query.Get("prefix"), body.permission())
 	}
 	warning := ""
 	// changeChannel calls act with the newest record, and again after each conflicting write.

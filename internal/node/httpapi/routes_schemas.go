@@ -166,7 +166,7 @@ func (h *Handler) deleteSchema(w http.ResponseWriter, r *http.Request, to target
 	}
 	result, err := to.call.DetachSchema(r.Context(), detach)
 	if errors.Is(err, config.ErrNotFound) {
-		return problem.Refused(result, noSchema(to))
+		return problem.WithResult(result, noSchema(to))
 	}
 	if err != nil {
 		return err

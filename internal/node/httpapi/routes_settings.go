@@ -177,7 +177,7 @@ func (h *Handler) deleteNamespaceSettings(w http.ResponseWriter, r *http.Request
 	result, err := to.call.PutNamespaceSettings(r.Context(),
 		config.PutNamespaceSettings{Namespace: to.namespace, If: condition})
 	if errors.Is(err, config.ErrNotFound) {
-		return problem.Refused(result, noSettings(to))
+		return problem.WithResult(result, noSettings(to))
 	}
 	if err != nil {
 		return err

@@ -56,7 +56,7 @@ func (e *RefusedError) Unwrap() error { return e.Err }
 
 // WithResult attaches a write's result to its error, as a RefusedError, if the state machine rejected the write.
 // It returns any other error unchanged, including nil.
-func Refused(result config.Result, err error) error {
+func WithResult(result config.Result, err error) error {
 	if err == nil || result.Outcome == config.OutcomeNothing || errors.Is(err, config.ErrOutcomeUnknown) {
 		return err
 	}

@@ -155,7 +155,7 @@ func (w *world) observe() *Observed {
 		Changed:  o.Keys.Changed,
 	}
 	o.MatchesStable = w.channel.Stable == w.keys && w.keys != ""
-	o.Channel, o.Matches = nil, w.rollout.ReleaseRevision != 0 && w.rollout.Release == w.keys
+	o.Channel, o.MatchesLastRollout = nil, w.rollout.ReleaseRevision != 0 && w.rollout.Release == w.keys
 	if w.channel.Name != "" {
 		if o.Channel = new(w.channel); w.rollout.ID != 0 {
 			o.Channel.Rollout = new(w.rollout)

@@ -31,7 +31,7 @@ type Observed struct {
 	Keys    Keys
 	// MatchesLastRollout is set if the release of the channel's last rollout has the content of the current
 	// keys, and MatchesStable if the stable release has.
-	Matches, MatchesStable bool
+	MatchesLastRollout, MatchesStable bool
 	// Round is the last finished round of checks, or nil.
 	Round *Round
 

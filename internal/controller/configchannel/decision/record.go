@@ -88,7 +88,7 @@ func (o *Observed) withdrawalCause(r *store.Rollout) store.WithdrawalCause {
 // overrides is set if a person chose a release that differs from those keys.
 func (o *Observed) keysCoveredBy(r *store.Rollout) (digest string, overrides bool) {
 	switch {
-	case o.Matches:
+	case o.MatchesLastRollout:
 		return o.Keys.Digest, false
 	case o.isRecorded(r):
 		// The release differs from the current keys, so keep what was recorded about it.

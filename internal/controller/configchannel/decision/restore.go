@@ -197,7 +197,7 @@ func (o *Observed) catchUp(n *Next) {
 	}
 
 	covered := o.coversKeys(record)
-	stableInBackup := o.Matches && r.State == store.RolloutCompleted
+	stableInBackup := o.MatchesLastRollout && r.State == store.RolloutCompleted
 	wasRollingOut := stateOf(record) == store.RolloutRunning && !record.Overrides
 	// If the recorded rollout made its keys stable, readers run those values, and must wait until the store has
 	// them again. They needn't wait if it didn't, or if the backup's stable release has the same keys.
@@ -205,7 +205,7 @@ func (o *Observed) catchUp(n *Next) {
 		o.markCaughtUp(n)
 	}
 	switch {
-	case stableInBackup, o.Matches && !covered:
+	case stableInBackup, o.MatchesLastRollout && !covered:
 		n.Ready = o.describeRecord(o.recordOf(r)) // The backup's last rollout has the current keys.
 	case !covered, wasRollingOut:
 		o.startWhenReady(n)

@@ -26,7 +26,7 @@ func causeOf(record *v1.ChannelRollout) store.WithdrawalCause {
 // keys still hold its change. If a restore has lost its release, there is nothing to compare, and the caller's
 // check of the record's digest must do.
 func (o *Observed) allowsRetry(record *v1.ChannelRollout) bool {
-	hasKeys := !record.Overrides && (o.Matches || o.storeLacksRollout())
+	hasKeys := !record.Overrides && (o.MatchesLastRollout || o.storeLacksRollout())
 	return stateOf(record) == store.RolloutWithdrawn && retry.Allows(causeOf(record)) && hasKeys
 }
 

@@ -15,7 +15,7 @@ func level7(o *decision.Observed) { o.Level = store.RetryLevel }
 
 // reconcile keeps the status of one decision for the next.
 func reconcile(o *decision.Observed) {
-	o.Matches = o.Channel.Rollout.Release == o.Keys.Digest
+	o.MatchesLastRollout = o.Channel.Rollout.Release == o.Keys.Digest
 	o.Status = decision.Decide(o).Status
 }
 

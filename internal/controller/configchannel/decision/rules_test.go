@@ -51,7 +51,7 @@ func (edits given) observed() *decision.Observed {
 	}
 	all(keys("a"), rollout("a", completed, "a"), all(edits...))(o)
 	if o.Channel != nil && o.Channel.Rollout != nil {
-		o.Matches = o.Channel.Rollout.Release == o.Keys.Digest && o.Channel.Rollout.ReleaseRevision != 0
+		o.MatchesLastRollout = o.Channel.Rollout.Release == o.Keys.Digest && o.Channel.Rollout.ReleaseRevision != 0
 		o.MatchesStable = o.Channel.Stable == o.Keys.Digest
 	}
 	return o

@@ -168,7 +168,7 @@ func (s *fixture) pods(prefix string, timelines []podTimeline) (pods []Pod) {
 func (s *fixture) reconcile() {
 	s.in.Now = at(s.now)
 	s.workload().Pods = s.pods("old", s.own)
-	if s.plan.Share {
+	if s.plan.ShareCandidate {
 		s.workload().Pods = s.pods("new", s.updated)
 		for _, p := range s.pods("old", s.remaining) {
 			p.Current = false
@@ -183,7 +183,7 @@ func (s *fixture) reconcile() {
 	for i := range s.in.Members {
 		m := &s.in.Members[i]
 		m.Memory, m.Delivered = s.plan.Members[i].Memory, m.Stable
-		if s.plan.Share {
+		if s.plan.ShareCandidate {
 			m.Delivered = m.Candidate
 		}
 		m.Document.Channel.Rescue = m.Document.Candidate && m.Memory.FailsOnStable

@@ -19,7 +19,7 @@ import (
 func (d *decider) withMissingKey(w *Workload, p Pod) *Pod {
 	for i := range d.in.Members {
 		if m := &d.in.Members[i]; m.isChanged() {
-			p.markMissingKey(w, m.Name, m.Keys)
+			p.markMissingKey(w, m.Name, m.CandidateKeys)
 		}
 	}
 	return &p

@@ -255,7 +255,7 @@ func (d *ownTrialDecider) simulateOffer() *Input {
 		m := &in.Members[i]
 		m.Document = store.Document{ETag: m.Document.ETag, Release: d.attempt.Release, Candidate: true, Channel: channel}
 		m.Candidate = d.wanted[i].Digest
-		m.Keys = d.wanted[i].Keys
+		m.CandidateKeys = d.wanted[i].Keys
 		m.Invalid = ""
 	}
 	return in

@@ -56,7 +56,7 @@ type Member struct {
 	// candidate to any of them. Invalid says why the candidate can't be exported.
 	Stable, Candidate, Invalid string
 	// CandidateKeys are the names of the candidate's entries.
-	Keys []string
+	CandidateKeys []string
 	// Delivered is the digest of the shared object (the ConfigMap or Secret that the workloads read). It is
 	// empty until all workloads were restarted for that content.
 	Delivered string
@@ -65,7 +65,7 @@ type Member struct {
 	// Immutable is set if the shared object can't take other content.
 	Immutable bool
 	// WriteRefused is set if the API server refused the last write of that object, or the last restart.
-	Refused bool
+	WriteRefused bool
 	// KeysAreStable is set if the store's current keys are known to give the stable content.
 	KeysAreStable bool
 }
@@ -79,7 +79,7 @@ func (m *Member) isChanged() bool {
 // Memory, and only then do the rest.
 type Plan struct {
 	// ShareCandidate is set if the shared objects should hold the candidate instead of the stable content.
-	Share bool
+	ShareCandidate bool
 	// Members has an entry for each of Input.Members.
 	Members []MemberPlan
 	// Trials has each trial that should exist, by name. The caller deletes all others.

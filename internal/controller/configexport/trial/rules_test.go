@@ -143,7 +143,7 @@ func TestDecideTrialOutcome(t *testing.T) {
 	dead := neverReady.diesAt(0)
 	down, degraded := allOwn(dead), own(dead, dead, healthy)
 	mountsKey := func(s *fixture) { s.workload().Links["web"] = Link{MountedKeys: []string{"a"}} }
-	addsKey := func(s *fixture) { s.member().Keys = []string{"a"} }
+	addsKey := func(s *fixture) { s.member().CandidateKeys = []string{"a"} }
 	singleton := func(s *fixture) { s.workload().Replicas = 1 }
 	slowInit := func(now int) Pod {
 		p := readyFrom(2)(now)

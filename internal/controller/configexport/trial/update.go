@@ -67,12 +67,12 @@ type updateSummary struct {
 
 // decideUpdate evaluates the workloads' rolling update to the candidate, and then their last bake.
 func (d *decider) decideUpdate() {
-	d.plan.Share = true
+	d.plan.ShareCandidate = true
 	// The verdict is the report to the channel. The stable content can't be observed any more, so report that it
 	// worked. withGroupFacts corrects that for a rescue.
 	d.verdict.Facts.Stable = store.StableWorked
 	if failed := d.continueTrials(); failed != nil {
-		d.plan.Share = false
+		d.plan.ShareCandidate = false
 		d.rejectTrial(failed)
 		return
 	}
@@ -81,7 +81,7 @@ func (d *decider) decideUpdate() {
 	if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Delivered != m.Candidate }) {
 		d.reportWaiting(store.WaitProgress, "The workloads are getting release %s.", d.release)
 		// UpdateBlocked tells the channel that a newer change needn't wait for this update to end.
-		if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Refused }) {
+		if d.anyMember(func(m *Member) bool { return m.isChanged() && m.WriteRefused }) {
 			d.verdict.Facts.Update = store.UpdateBlocked
 		}
 		return

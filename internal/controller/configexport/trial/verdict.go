@@ -170,6 +170,7 @@ func (d *decider) workingPodsNote() string {
 func (d *decider) workloadNotes(w *Workload) (notes []string) {
 	switch {
 	case !w.GivesVerdict():
+		// Package configset matches this sentence, and the texts of NoVerdict.
 		return []string{fmt.Sprintf("%s gives no verdict, because %s.", w, cmp.Or(w.NoVerdict, "it has no replicas"))}
 	case !d.allowsTrial(w):
 		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.",

@@ -1,4 +1,4 @@
-// Reads, compares and writes access documents. The namespace '' stands for the store.
+// Reads, compares and writes access documents. The namespace '' stands for the whole store (the cluster).
 import { Problem, get, post, request } from './http.js';
 import { covers } from './rights.js';
 import { base64url } from './value.js';
@@ -71,6 +71,8 @@ export const sameJSON = (a, b) => JSON.stringify(a) === JSON.stringify(b);
  */
 export function replaceRule({ rules }, old, next) {
   const at = rules.findIndex((rule) => sameJSON(rule, old));
+  /** If `old` isn't found, the change may already be stored: the rule is removed, or `next` exists. */
+  /** Otherwise someone else has changed `old`, or there is no `old` and the rule is new. */
   if (at >= 0) rules.splice(at, 1, ...(next ? [next] : []));
   else if (!next || rules.some((rule) => sameJSON(rule, next))) return;
   else if (old) throw conflictError('rule');

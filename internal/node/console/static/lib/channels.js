@@ -43,7 +43,7 @@ export function roleOf(channel, release) {
 /** Returns the diff parameters that select a channel's keys. @param {Policy} policy */
 export const keysOf = ({ prefix, layers }) => ({ prefix, layers });
 
-/** Reports whether the caller may start and end a channel's rollouts. @param {Caller} caller @param {Policy} policy */
+/** Reports whether the caller may start and end a channel's rollouts. With layers, a rollout needs the write permission on the last layer. Otherwise it needs it on the prefix. @param {Caller} caller @param {Policy} policy */
 export const mayRollOut = (caller, { prefix, layers }) => may(caller, 'write', layers?.at(-1) ?? prefix);
 
 /**

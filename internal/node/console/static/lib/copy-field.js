@@ -6,6 +6,8 @@ import { fromEditor, toEditor } from './value.js';
 /** A field is named by a JSON pointer such as /db/host, or in properties and dotenv files by a name such as db.host. */
 /** Its span has offsets in the text: `start` for its name, and `from` and `to` for its value. */
 /** A span's `last` is the value's last member, and `flow` means that the field stands between brackets. */
+/** In TOML, `tables` marks an array of tables, and `table` is the pointer of the header above a "name = value" line. */
+/** A function that edits the target returns its new text, or undefined if it can't copy safely. */
 
 /** @typedef {{text: string, spans: Outline}} File */
 
@@ -31,15 +33,18 @@ const columnOf = (text, { start }) => start - lineStart(text, start);
  * @param {string} pointer @param {string} source @param {string} target empty for a new file @param {Syntax} syntax
  */
 export function copyField(pointer, source, target, syntax) {
+  /** toEditor removes the BOM and converts line endings to LF. At the end, fromEditor restores those of the target. */
   const [from, into] = [source, target.trim() || syntax !== 'json' ? target : '{}\n']
     .map(toEditor).map((text) => ({ text, spans: outline(text, syntax) }));
   const flat = syntax === 'properties' || syntax === 'dotenv';
   const field = flat ? namesOf(pointer).join('.') : pointer;
+  /** The copy includes everything inside the field: /db/host for /db, or hosts[0] for hosts. */
   const isCopied = (/** @type {string} */ name) => name === field || name.startsWith(field + (flat ? '[' : '/'));
   if (![...from.spans.keys()].some(flat ? isCopied : (name) => name === field)) return undefined;
   /** The test for several documents ignores comments and YAML directives. */
   if ([from, into].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, '')))) return undefined;
   const isAncestor = (/** @type {string} */ name) => !flat && field.startsWith(`${name}/`);
+  /** If a file defines the field or an ancestor twice, it is unclear which definition to read or replace. */
   const repeats = [from, into].some(({ spans }) => [...spans].some(([name, { repeated }]) => repeated && (name === field || isAncestor(name))));
   // A list is copied whole. In a pointer, a number is a member's name and never an item's position.
   const entersList = [...into.spans].some(([name, { tables, last }]) => isAncestor(name) && (tables || last?.name === ''));
@@ -108,6 +113,8 @@ function copyIntoLines(field, source, { text, spans }, syntax) {
   const nested = [...spans.keys()].some((name) => name.startsWith(`${field}.`) || field.startsWith(`${name.split('[')[0]}.`));
   if (old.length === 0) return nested && syntax === 'properties' ? undefined : appendLines(text, [...commentsAbove(source, copied[0]), lines].join('\n'));
   if (syntax === 'dotenv') return splice(text, old[0].from, old[0].to, valueText(source, copied[0]));
+  /** Replace the first old line and delete the others, each with the newline before it. */
+  /** Working backwards keeps the remaining offsets valid. */
   return old.reduceRight((rest, { start, to }, i) => (i > 0 ? splice(rest, start - 1, to, '') : splice(rest, start, to, lines)), text);
 }
 
@@ -126,6 +133,7 @@ function copyIntoTOML(field, source, target) {
   const old = target.spans.get(field);
   if (!span.tables && !old?.tables) return copyIntoTable(field, source, target);
   if (old && !old.tables && old.table === undefined) return undefined; // The old field is a table, or is inside an inline table.
+  /** Remove the old field first. New tables take the place of old tables, or else go to the end of the file. */
   const ranges = linesOfField(field, target);
   const rest = ranges.reduceRight((text, { start, end }) => splice(text, start, end + 1, ''), target.text);
   if (!span.tables) return copyIntoTable(field, source, { text: rest, spans: outline(rest, 'toml') });
@@ -157,15 +165,18 @@ function copyIntoTable(field, source, { text, spans }) {
   if (isHeader(span)) return undefined;
   if (old) return isHeader(old) ? undefined : splice(text, old.from, old.to, value);
   if ([...spans.keys()].some((other) => other.startsWith(`${field}/`))) return undefined;
+  /** Find the nearest ancestor that has a span in the target. The root, whose pointer is '', always has one. */
   let above = parent;
   while (!spans.has(above)) above = parentOf(above);
   const owner = /** @type {Span} */ (spans.get(above));
   if (!isHeader(owner)) return addFlowMember(text, owner, `${dotted(field.slice(above.length))} = ${value}`);
+  /** Returns the new assignment with its comments. Its name is relative to `table`: pool.size for /db/pool/size under [db]. */
   const lines = (/** @type {string} */ table, indent = '') =>
     [...span.flow ? [] : commentsAbove(source, span), `${dotted(field.slice(table.length))} = ${value}${commentOf(source, span)}`].map((line) => indent + line).join('\n');
   /** The last line that already assigns a field under the same parent. The new line goes after it. */
   const [, sibling] = [...spans].findLast(([other, { table }]) => other.startsWith(`${parent}/`) && table !== undefined && table.length <= parent.length) ?? [];
   if (!sibling && above !== parent) return appendLines(text, `${text && '\n'}[${dotted(parent)}]\n${lines(parent)}`);
+  /** A line below a header belongs to that table, so the first top-level field goes to the start of the file. */
   if (!sibling && !parent) return `${lines('')}\n${text}`;
   const end = lineEnd(text, (sibling ?? owner).to);
   return splice(text, end, end, `\n${lines(sibling?.table ?? parent, /^[ \t]*/.exec(text.slice((sibling ?? owner).start))?.[0])}`);
@@ -192,7 +203,7 @@ function copyIntoTree(field, source, target, syntax) {
   }
   // Only a block object, or a name without a value, can take a member.
   if (names.length > 0 && (syntax === 'json' || (targetSpan.last ? !targetSpan.last.name || targetSpan.last.flow : old !== ''))) return undefined;
-  /** The columns of the existing field's name and of its members. The root's members default to column 0. */
+  /** The columns of the existing field's name and of its members. The root counts as column -2, so its members default to 0. */
   const nameColumn = pointer ? columnOf(text, targetSpan) : -2;
   const first = targetSpan.last ? columnOf(text, targetSpan.last) : nameColumn + 2;
   const step = pointer ? first - nameColumn : 2;
@@ -217,6 +228,7 @@ function addFlowMember(text, targetSpan, member) {
   if (!text.slice(targetSpan.from, targetSpan.to).trim().startsWith('{')) return undefined;
   if (!targetSpan.last) return splice(text, targetSpan.to - 1, targetSpan.to - 1, member);
   const before = text.slice(lineStart(text, targetSpan.last.start), targetSpan.last.start);
+  /** If the last member doesn't start its line, as in {a: 1}, the new member joins that line. */
   if (before.trim()) return splice(text, targetSpan.last.to, targetSpan.last.to, `, ${member}`);
   // The comment after the last member stays on its line, and a trailing comma is repeated.
   const [tail, comma = '', comment = ''] = /^([ \t]*,)?((?:[ \t]*\/\*.*?\*\/)*(?:[ \t]*(?:\/\/|#).*)?)/.exec(text.slice(targetSpan.last.to)) ?? [''];

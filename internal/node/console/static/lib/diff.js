@@ -45,6 +45,7 @@ export function compareWords(line, other) {
   const [a, b] = [line, other].map((text) => text.match(/[\p{L}\p{M}\p{N}]+|./gsu) ?? []);
   const parts = [['', '']];
   for (const { left, right, same } of align(a, b, MAX_WORD_EDITS)) {
+    /** With an odd number of pairs, the last pair holds equal text. Start a new pair if this word is of the other kind. */
     if (same !== (parts.length % 2 === 1)) parts.push(['', '']);
     parts[parts.length - 1][0] += a[left] ?? '';
     parts[parts.length - 1][1] += b[right] ?? '';
@@ -54,7 +55,7 @@ export function compareWords(line, other) {
 
 /** The start of a run of equal lines, at index x of one text and y of the other. @typedef {{x: number, y: number, previous?: Run}} Run */
 
-/** Finds where the runs of equal lines start, by Myers's algorithm. @param {string[]} a @param {string[]} b @param {number} maxEdits */
+/** Finds where the runs of equal lines start, by Myers's algorithm. It returns no runs if the texts need more than maxEdits edits. @param {string[]} a @param {string[]} b @param {number} maxEdits */
 function commonRuns(a, b, maxEdits) {
   /** The furthest path on each diagonal x - y. @type {Map<number, {x: number, run?: Run}>} */
   const paths = new Map();
@@ -62,6 +63,7 @@ function commonRuns(a, b, maxEdits) {
     for (let k = -edits; k <= edits; k += 2) {
       const above = paths.get(k + 1) ?? { x: 0 };
       const left = paths.get(k - 1);
+      /** Extend the neighbouring path that gets further: `left` by removing a line of a, or `above` by adding a line of b. */
       let { x, run } = left && left.x >= above.x ? { x: left.x + 1, run: left.run } : above;
       if (x < a.length && a[x] === b[x - k]) run = { x, y: x - k, previous: run };
       while (x < a.length && a[x] === b[x - k]) x++;
@@ -103,6 +105,7 @@ function movesLines(lines, edit) {
   /** For each line, the hunk that replaces it, if any. */
   const removers = Array(lines.length);
   for (const hunk of edit) removers.fill(hunk, hunk.start, hunk.end);
+  /** A line has moved if one hunk adds it and another hunk removes it. */
   return edit.some((hunk) => splitLines(hunk.text).some((line) => {
     const remover = removers[positions.get(withoutPosition(line)) ?? -1];
     return remover !== undefined && remover !== hunk;

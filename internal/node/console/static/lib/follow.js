@@ -45,6 +45,7 @@ async function watch({ namespace, prefix }, from, parent) {
   let idleTimer = setTimeout(stop, IDLE_TIMEOUT_MS);
   try {
     const reply = await stream(`watch/${namespace}`, { query: { prefix, from }, headers: { Accept: 'application/x-ndjson' }, signal });
+    /** The reply's headers may have just named a sensitive prefix, so test again before reading any value. */
     if (touchesSensitive(namespace, prefix)) return;
     const reader = /** @type {ReadableStream} */ (reply.body).pipeThrough(new TextDecoderStream()).getReader();
     let partial = '';

@@ -82,6 +82,7 @@ export async function stream(path, { query = {}, reveal, ...options }) {
 
 /** Like stream, but a read falls back to the member's local data if the member has no leader or isn't caught up. @param {string} path @param {Options} options */
 export async function streamOrStale(path, options) {
+  /** A batch is sent with POST, but only reads. */
   const reads = STORE_READS.test(path) && (path === 'batch' || (options.method ?? 'GET') === 'GET');
   if (!reads || options.query?.consistency) return stream(path, options);
   /** The reply of a linearizable read, or a falsy value if only a local read can succeed. */
@@ -89,6 +90,7 @@ export async function streamOrStale(path, options) {
     if (!['no_leader', 'not_caught_up'].includes(error.code)) throw error;
   });
   const reply = current || await stream(path, { ...options, query: { ...options.query, consistency: 'local' } });
+  /** Notify the views when reads become stale or current. Once reads are current again, the views must also reload. */
   if (connection.stale !== !current) {
     connection.stale = !current;
     emit('health');

@@ -15,6 +15,7 @@ const MAX_FOLDERS = 200;
 const MAX_PROBES = 12;
 /** Limits the listing of one layer. A page holds up to 2 MiB of values. */
 const MAX_PAGES = 4;
+/** Matches the name of a base: a layer that environments inherit from. */
 const BASE = /^(base|common|defaults?|global|shared)\/$/i;
 /** Matches a folder that only groups environments, as overlays/ does in overlays/prod/. */
 const GROUP = /^(overlays|envs?|environments)\/$/i;
@@ -71,7 +72,9 @@ export function guessStacks(folders, used = []) {
 /** Returns the folders under root that could be layers, and the environments that they probably form. @param {ViewScope} viewScope @param {string} root */
 export async function discoverEnvironments(viewScope, root) {
   const { namespace, caller } = viewScope;
+  /** A channel, which serves releases to readers, may name the layers of an environment in its policy. */
   const declared = (await visibleChannels({ ...viewScope, path: root })).map(({ policy }) => policy.layers ?? []);
+  /** A caller who may not read root can't list its folders, so take the folders from the caller's grants. */
   if (!may(caller, 'read', root)) {
     const readable = scopes(caller, 'read', root).filter(isPrefix);
     return { folders: readable, stacks: guessStacks(readable.filter((folder) => rootOf(folder) === root), declared) };

@@ -23,6 +23,7 @@ const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
  * @param {Provider} provider @param {boolean} [offline] asks for consent to a refresh token that outlives the session at the provider
  */
 export async function startLogin(provider, offline = false) {
+  /** The redirect unloads the page, so save what finishLogin needs. `hash` is the console's page to return to. */
   const attempt = { provider, offline, state: random(), nonce: random(), verifier: random(), hash: location.hash };
   if (!writeStorage('login', attempt)) throw new Error('Signing in needs session storage. Allow site data for this page.');
   const url = new URL(provider.authorizationEndpoint ?? '');
@@ -110,6 +111,7 @@ async function renew({ provider, refreshToken }, stamp) {
   const isStillCurrent = () => credential.stamp === stamp;
   let failed = false;
   navigator.locks.request(`conclave.renew.${stamp}`, { ifAvailable: true }, async (lock) => {
+    /** Another attempt, usually in another tab, holds the lock. The loop below waits for its result. */
     if (!lock) return;
     try {
       const next = await redeem(provider, { grant_type: 'refresh_token', refresh_token: refreshToken });

@@ -16,6 +16,7 @@
  */
 /** Spans by JSON pointer. In properties and dotenv files, the keys are plain names. @typedef {Map<string, Span>} Outline */
 
+/** Fields that are nested more deeply get no span. */
 const MAX_DEPTH = 64;
 /** A string in double quotes with backslash escapes, or in single quotes with '' for a quote. */
 const QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"|'[^']*(?:''[^']*)*'`;
@@ -126,6 +127,7 @@ function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
       open.pop();
       next = undefined;
     } else {
+      /** This token starts a member. In an object it is the member's name, and in a list it is already the value. */
       if (parent && !next) {
         const name = parent.items === undefined ? token : '';
         const span = parent.span.last = { name, start, from: at, to: at, flow: true };
@@ -134,6 +136,7 @@ function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
         if (name) continue;
       }
       if (!next) break;
+      /** A named field outside all brackets keeps the `from` that the caller set. */
       if (parent || !pointer) next.span.from = start;
       next.span.to = at;
       if (token === '{' || token === '[') open.push({ ...next, items: token === '[' ? 0 : undefined });
@@ -156,12 +159,14 @@ function readYAML(text, root, spans) {
     const pointer = pointerTo(top().pointer, name || String(top().items++));
     const span = top().span.last = { name, start, from, to: from };
     addSpan(spans, pointer, span);
+    /** Beyond MAX_DEPTH, the placeholder 'deep' makes further nesting count as part of this field's value. */
     open.push({ pointer, span, column, items: 0, valueStart: open.length > MAX_DEPTH ? 'deep' : '' });
   }
   for (let start = 0, end; start < text.length; start = end + 1) {
     end = lineEnd(text, start);
     const line = text.slice(start, end);
     let column = line.search(/\S/);
+    /** A document marker (--- or ...) closes every field but the root. */
     if (/^(---|\.\.\.)(\s|$)/.test(line)) {
       open.length = 1;
       continue;
@@ -171,6 +176,7 @@ function readYAML(text, root, spans) {
     if (column < 0 || (line[column] === '#' && !(continues && /[|>]/.test(top().valueStart)))) continue;
     let to = end;
     if (!continues) {
+      /** Each leading dash opens a list item, so "- - a" opens two. */
       for (let dash; !top().valueStart.startsWith('deep') && (dash = /^-( +|$)/.exec(line.slice(column))); column += dash[0].length) {
         enter('', column, start + column, start + column + 1);
       }
@@ -185,6 +191,7 @@ function readYAML(text, root, spans) {
       else to = first ? at + (matchAt(SCALAR, text, at)?.[0].replace(/(?<![ \t])[ \t]+$/, '').length ?? 0) : start + column + tags.length;
       end = lineEnd(text, to);
     }
+    /** Every enclosing field extends to the end of this value. */
     for (const { span } of open) span.to = to;
   }
 }
@@ -193,7 +200,7 @@ function readYAML(text, root, spans) {
 function readTOML(text, root, spans) {
   /** Matches [table], [[array]] or "name =". It captures the second bracket, the header's name, and the field's name. */
   const statement = /^[ \t]*(?:\[(\[)?(.+?)\]\]?|([\w"'-][^=\n]*)=[ \t]*)/gm;
-  /** @type {Map<string, number>} */
+  /** The number of items so far in each array of tables, by pointer. @type {Map<string, number>} */
   const lengths = new Map();
   /** @type {Table} */
   let table = { pointer: '', span: root, arrays: [] };
@@ -214,6 +221,7 @@ function readTOML(text, root, spans) {
       array.to = span.to;
       array.last = span;
     }
+    /** Continue after the value, because a line inside a multi-line value could look like a statement. */
     statement.lastIndex = span.to;
   }
 }

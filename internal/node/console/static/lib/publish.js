@@ -80,5 +80,6 @@ export async function publishItems(items, message) {
  */
 function createSingleKey([{ namespace, key, base, value }, ...others], error, options) {
   if (Problem.from(error).status !== 403 || others.length > 0 || base || !value) throw error;
+  /** Revision 0 makes the write fail if the key exists. */
   return writeKey(namespace, key, value, 0, options);
 }

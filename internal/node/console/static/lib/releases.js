@@ -112,6 +112,7 @@ export function releaseWriter(namespace) {
       await request(`releases/${namespace}/${name}`, { ...options, headers: { 'Content-Type': 'application/json', 'Idempotency-Key': key } });
     } catch (error) {
       const { outcome, retryable } = Problem.from(error);
+      /** After a definite refusal, the next attempt is a new request, and so gets a new idempotency key. */
       if (outcome !== 'unknown' && !retryable) key = '';
       throw error;
     }

@@ -34,6 +34,7 @@ export async function relevantWarnings(renderRequest, { warnings, keyCounts }, e
   const counts = keyCounts.split(',');
   const layers = renderRequest.layers.filter((layer, i) => counts[i] !== '0' || emptyLayers.includes(layer));
   const someLackTheFiles = renderRequest.keys.length > 0 && layers.length > 0 && layers.length < renderRequest.layers.length;
+  /** Render again without the layers that lack the files, so that only the other warnings remain. */
   return someLackTheFiles ? (await readDocument({ ...renderRequest, layers })).warnings : warnings;
 }
 

@@ -38,11 +38,13 @@ async function readRelease({ namespace, signal }, channel, release, prefixes) {
   const { name, policy, usages } = channel;
   /** @type {Served} */
   const found = { channel: { name, policy, usages }, release, role: roleOf(channel, release), entries: new Map(), more: false };
+  /** Narrow the shown prefixes to the channel's keys, and then to the layers that its readers merge. */
   const covered = intersect(prefixes, prefixesOf(policy));
   for (const prefix of new Set(intersect(covered, usages.flatMap(({ layers }) => layers)))) {
     let cursor;
     for (let pages = 0; pages < MAX_PAGES && (cursor || pages === 0); pages++) {
       const page = await readChanges(namespace, { prefix, from: release }, cursor, signal);
+      /** The diff goes from the release to the store, so `before` is the release's entry. */
       for (const { key, before } of page.items) found.entries.set(key, before && { ...before, key });
       cursor = page.next;
     }
@@ -69,6 +71,7 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
     const layers = layersInUse(channel.usages, stack, name);
     if (layers.length === 0) continue;
     const current = layers.flatMap((layer) => stored[layer] ?? []);
+    /** `entries` has only the keys that differ. For any other key, the stored entry stands for the release's entry. */
     const released = layers.flatMap((layer) => (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
     const last = released.at(-1);
     /** Every layer contributes to a file with fields. For any other key, only the last layer that has it counts. */
@@ -77,7 +80,9 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
     const entry = last && reveal ? await revealEntry(namespace, last.key, last) : last;
     /** Compare fields only if the user has expanded the file (`open`), and both sides have it. */
     const comparable = open && released.length > 0 && current.length > 0;
+    /** If the file can't be rendered, `fields` stays undefined. renderErrorMessage rethrows all other errors. */
     const fields = comparable ? await differingFields(namespace, layers, name, release).catch((error) => void renderErrorMessage(error)) : undefined;
+    /** Two versions can differ in text and still merge to the same fields. Leave such a release out. */
     if (!fields || Object.keys(fields).length > 0) found.push({ channel, release, role, entry, fields });
   }
   return found;

@@ -43,6 +43,9 @@ export function stage(...proposals) {
   if (items.size + proposals.filter(({ namespace, key }) => !staged(namespace, key)).length > MAX_ITEMS) {
     throw new Problem({ status: 413, title: 'The tray is full', detail: `It holds ${MAX_ITEMS} keys. Publish or discard some, or use the conclave command.` });
   }
+  /** An upload, a restore and the promotion of a whole value (it has a `source`) would discard a pending edit. */
+  /** The promotion of one field has no `source`. */
+  /** It builds on the pending text, so it is allowed. */
   const edited = proposals.find(({ namespace, key, kind, source }) =>
     staged(namespace, key)?.kind === 'edit' && (kind === 'upload' || kind === 'restore' || (kind === 'promotion' && source)));
   if (edited) throw new Problem({ status: 409, title: 'An edit is pending', detail: `This would replace your edit of ${edited.key}. Publish or discard that first.` });
@@ -55,7 +58,7 @@ export function stage(...proposals) {
     else items.set(`${namespace}/${key}`, item);
   }
   save();
-  readNewKeys();
+  probeNewKeys();
 }
 
 /** @param {string} namespace @param {...string} keys */
@@ -75,7 +78,7 @@ export function setTicked(list, ticked) {
   save();
 }
 
-/** Reports whether a reload would lose a value. */
+/** Reports whether a reload would lose a value: saving failed, or a value is kept out of storage and has no `source` to fetch it from. */
 export const reloadLosesValues = () => (items.size > 0 && !stored) || trayItems().some((item) => mayBeSensitive(item) && item.value && !item.source);
 
 /** Fetches the contents of a stripped item from the node. A typed value can't be recovered, and stays undefined. @param {Item} item */
@@ -96,8 +99,9 @@ export const hasSensitiveValue = ({ namespace, key, source }) => isSensitive(nam
 const mayBeSensitive = (item) => !item.read || item.stripped || hasSensitiveValue(item);
 
 /** Learns whether new keys are sensitive. Until then their values stay in memory. */
-async function readNewKeys() {
+async function probeNewKeys() {
   const unread = trayItems().filter(({ read }) => !read);
+  /** The entry itself isn't needed. The node's reply names sensitive prefixes, which isSensitive then knows. */
   for (const item of unread) item.read ||= await peekKey(item.namespace, item.key).then(() => true, () => false);
   if (unread.length > 0) save();
 }
@@ -108,6 +112,7 @@ function withoutContents(item) {
   return { ...item, stripped: true, value: value && undefined, base: base && { key: base.key, type: base.type, revision: base.revision, by: base.by } };
 }
 
+/** Writes the tray to the tab's storage, and notifies the views. */
 function save() {
   stored = writeStorage('tray', [...items].map(([id, item]) => [id, mayBeSensitive(item) ? withoutContents(item) : item]));
   // An older copy must not come back after a reload.
@@ -115,4 +120,5 @@ function save() {
   emit('tray');
 }
 
+/** When a prefix turns out to be sensitive, saving again removes its values from storage. */
 on('sensitive', save);

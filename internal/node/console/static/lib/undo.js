@@ -35,6 +35,7 @@ export class UndoHistory {
     if (text === this.text) return;
     const step = stepBetween(this.text, text);
     const last = this.done.at(-1);
+    /** Extend the last step if the user keeps typing at its end. White space or a deletion starts a new step. */
     if (last && typed && this.typing && !step.removed && step.at === last.at + last.added.length && /\S/.test(step.added)) last.added += step.added;
     else this.done.push(step);
     Object.assign(this, { text, typing: typed, undone: [] });
@@ -44,7 +45,7 @@ export class UndoHistory {
     this.done.splice(0, Math.max(lastDropped + 1, this.done.length - MAX_STEPS));
   }
 
-  /** Returns the step that undoes or redoes a change, for the caller to apply. @param {boolean} back */
+  /** Returns the step that undoes a change (if `back`) or redoes one, for the caller to apply. @param {boolean} back */
   move(back) {
     const [from, to] = back ? [this.done, this.undone] : [this.undone, this.done];
     const last = from.pop();

@@ -15,7 +15,7 @@ import { folderOf } from './route.js';
 
 const MAX_READERS = 1000;
 
-/** @param {ViewScope} viewScope @returns {Promise<UsedChannel[]>} */
+/** Lists the visible channels that overlap the view's path, each with its usages. @param {ViewScope} viewScope @returns {Promise<UsedChannel[]>} */
 export async function usedChannels(viewScope) {
   const channels = await visibleChannels(viewScope);
   return Promise.all(channels.map((channel) => withUsages(viewScope, channel)));
@@ -29,6 +29,8 @@ export async function withUsages(viewScope, channel) {
   const { layers, prefix } = channel.policy;
   if (layers) return { ...channel, usages: [{ layers }] };
   const usages = await reportedUsages(viewScope, channel);
+  /** rootOf cuts a path before its environment: app/prod/ gives app/. */
+  /** If the prefix lies within one environment and no reader has reported, assume that readers use the prefix as their only layer. */
   const isWithinOneEnvironment = rootOf(prefix) !== folderOf(prefix);
   if (usages.length === 0 && isWithinOneEnvironment) usages.push({ layers: [prefix] });
   return { ...channel, usages };
@@ -49,7 +51,7 @@ async function reportedUsages({ namespace, signal }, { name, policy }) {
   return [...distinct.values()];
 }
 
-/** Returns the keys that a usage merges with a key, in order, or none if it doesn't read the key. @param {Usage} usage @param {string} key */
+/** Returns the keys that a usage merges with a key, in order, or none if it doesn't read the key. Example: with the layers base/ and prod/, the sources of prod/db are base/db and prod/db. @param {Usage} usage @param {string} key */
 function sourcesOf({ layers, keys }, key) {
   const layer = layers.findLast((prefix) => key.startsWith(prefix));
   if (layer === undefined) return [];
@@ -63,6 +65,7 @@ function sourcesOf({ layers, keys }, key) {
  * @param {Usage[]} usages @param {string[]} stack @param {string} name empty for all keys
  */
 export function layersInUse(usages, stack, name) {
+  /** The key in the stack's last layer. Only readers that merge this key belong to the environment. */
   const own = ownLayer(stack) + name;
   /** @type {string[]} */
   let longest = [];
@@ -83,13 +86,15 @@ export const mayUse = ({ usages }, key) => usages.length === 0 || usages.some((u
  * @param {ViewScope} viewScope @param {UsedChannel} channel @param {string} release
  * @param {{key: string, before?: unknown}} change `before` is absent if the release lacks the key
  */
-export async function runsAsReleased({ namespace, signal }, { usages, held }, release, { key, before }) {
+export async function readersGetReleasedValue({ namespace, signal }, { usages, held }, release, { key, before }) {
   const merges = usages.map((usage) => sourcesOf(usage, key)).filter((sources) => sources.length > 0);
+  /** A held channel serves no release at all. */
   if (held || merges.length === 0) return false;
   // Later layers override a key. If the release lacks the key, an earlier layer can also supply it.
   const otherSources = new Set(merges.flatMap((sources) => (before ? sources.slice(sources.indexOf(key)) : sources)));
   otherSources.delete(key);
   for (const otherSource of otherSources) {
+    /** A key sorts before all others that start with it, so one entry shows whether the release has the key. */
     const { entries } = await get(`keys/${namespace}`, { prefix: otherSource, release, limit: 1 }, signal);
     if (entries[0]?.key === otherSource) return false;
   }

@@ -8,7 +8,7 @@ import { revealEntry } from '../lib/store.js';
 import { BOM, bytesOf, decodeText, endingOf, hexDump, sameValue, withoutEnding } from '../lib/value.js';
 import { setHangingIndent } from './code.js';
 import { revealOnClick } from './mask.js';
-import { author, badge, button, isolated } from './parts.js';
+import { author, badge, bidiText, button } from './parts.js';
 import { highlight } from './syntax.js';
 /** @import {Row} from '../lib/diff.js' */
 /** @import {Child} from '../lib/dom.js' */
@@ -31,8 +31,9 @@ const ENDINGS = { '\n': 'LF', '\r\n': 'CRLF', '\r': 'CR', '': 'no newline' };
  * sides. `sensitive` masks the diff even if the key isn't sensitive.
  * @param {Change} change @param {Child} [title] @param {{labels?: [Child, Child], sensitive?: boolean}} [options]
  */
-export function changeCard({ namespace = currentRoute().namespace, key, before, after }, title = h('code', {}, isolated(escapeInvisible(key))), options = {}) {
+export function changeCard({ namespace = currentRoute().namespace, key, before, after }, title = h('code', {}, bidiText(escapeInvisible(key))), options = {}) {
   const { labels = [labelOf(before, 'Before'), labelOf(after, 'After')], sensitive } = options;
+  /** A hidden value is sensitive and came without its contents, so two hidden values are compared by revision. */
   const same = sameValue(before, after) || (before?.hidden && after?.hidden && before.revision === after.revision);
   const kind = (same && badge('unchanged')) || (!before && badge('created', 'ok')) || (!after && badge('deleted', 'danger')) || badge('modified');
   const typeChanged = before && after && before.type !== after.type;
@@ -51,13 +52,14 @@ function labelOf(value, fallback) {
 /** Draws the diff of two values, as text or as hex dumps. @param {Value | null | undefined} before @param {Value | null | undefined} after @param {Child[]} labels */
 function drawDiff(before, after, labels) {
   const values = [before, after];
+  /** An absent value counts as empty text. decodeText returns nothing for a binary value. */
   const [old, now] = values.map((value) => (value ? decodeText(value) : { encoding: '', text: '' }));
   const encodingChanged = old && now && before && after && old.encoding !== now.encoding;
   // Also use hex if different bytes decode to the same text, which some encodings allow.
   const binary = !old || !now || (old.text === now.text && !encodingChanged && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
   const [a, b] = (binary ? values.map((value) => (value ? hexDump(value) : '')) : [old.text, now.text]).map(splitLines);
   const type = binary ? '' : (after ?? before)?.type ?? '';
-  /** @param {Row} row */
+  /** Draws one row. `left` and `right` index the old lines (a) and the new lines (b), and are negative for a side without a line. @param {Row} row */
   function draw({ left, right, same }) {
     /** Strip line endings, and a byte order mark in the first row. drawSide labels those instead. */
     const [line, other] = [a[left], b[right]].map((text) => text && withoutEnding(text).replace(/^\uFEFF/, left > 0 || right > 0 ? BOM : ''));
@@ -96,6 +98,7 @@ function drawRows(rows, draw, fold) {
   while (at < rows.length && drawn.length < ROWS_AT_ONCE) {
     let end = at;
     while (fold && end < rows.length && isFarFromChange(end)) end++;
+    /** Collapse only two or more rows, because the button takes a row itself. */
     drawn.push(end > at + 1 ? expander(rows.slice(at, end), 'unchanged line', false) : draw(rows[at]));
     at = Math.max(end, at + 1);
   }
@@ -111,7 +114,7 @@ function drawSide(tag, index, line, other, content) {
     other !== undefined && endingOf(line) !== endingOf(other) && h('small', {}, ENDINGS[endingOf(line)])), line);
 }
 
-/** Draws one side of a changed line, with its different words marked. @param {string[][]} parts @param {number} at the side @param {string} type */
+/** Draws one side of a changed line, with its different words marked. Each part is a pair: the old text (side 0) and the new text (side 1). @param {string[][]} parts @param {number} at the side @param {string} type */
 function drawChangedWords(parts, at, type) {
   const rest = parts.slice(MAX_PARTS - 1);
   const limitedParts = rest.length > 1 ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))] : parts;

@@ -1,11 +1,11 @@
 import { thisCluster } from '../lib/cluster.js';
 import { fill, h } from '../lib/dom.js';
 import { Problem } from '../lib/http.js';
-import { button, isolated, problemNotice } from './parts.js';
+import { bidiText, button, problemNotice } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
 
 /** Returns a line with the cluster's name. Dialogs repeat the name because they cover the top bar. */
-export const clusterLine = () => h('p', { class: 'muted small cluster-name' }, 'Cluster: ', isolated(thisCluster()));
+export const clusterLine = () => h('p', { class: 'muted small cluster-name' }, 'Cluster: ', bidiText(thisCluster()));
 
 /**
  * Opens a modal form. It closes when the action succeeds, and shows the error otherwise.

@@ -147,6 +147,7 @@ export class CodeEditor {
     const { input, lineHeight } = this;
     input.setSelectionRange(from, to);
     const line = this.lineOf(from);
+    /** Wrapped lines vary in height, so their position is estimated from the offset's share of the text. */
     const top = input.wrap === 'off' ? line * lineHeight : input.scrollHeight * from / this.text.length;
     if (top < input.scrollTop || top + 3 * lineHeight > input.scrollTop + input.clientHeight) input.scrollTop = top - input.clientHeight / 3;
     // The letters of monospace fonts are about 0.6 em wide.
@@ -231,6 +232,7 @@ export class CodeEditor {
     const { text, level, input: { selectionStart: from, selectionEnd: to } } = this;
     if (from === to && !out) return this.replace(from, to, level);
     const start = lineStart(text, from);
+    /** A selection that ends at the start of a line doesn't include that line, hence `to - 1`. */
     const lines = text.slice(start, lineEnd(text, Math.max(from, to - 1)));
     const moved = out ? lines.replace(RegExp(`^(\t| {1,${level.length}})`, 'gm'), '') : lines.replace(/^(?=.)/gm, level);
     this.replace(start, start + lines.length, moved, 'select');

@@ -82,6 +82,7 @@ class List {
       element.remove();
       this.rows.delete(id);
     }
+    /** Moving an element drops its focus, so insert only the rows that aren't already in place. */
     let position = this.list.firstChild;
     for (const item of items) {
       const element = this.rowFor(item, this.loaded);

@@ -22,8 +22,8 @@ export const badge = (label, tone = '') => h('span', { class: `badge ${tone}` },
 /** @param {string} label @param {HTMLElement} input */
 export const field = (label, input) => h('label', { class: 'field' }, h('span', {}, label), input);
 
-/** Isolates stored text, so that right-to-left characters can't reorder its surroundings. @param {Child} text */
-export const isolated = (text) => h('bdi', {}, text);
+/** Wraps stored text in a bdi (bidirectional isolation) element, so that right-to-left characters can't reorder its surroundings. @param {Child} text */
+export const bidiText = (text) => h('bdi', {}, text);
 
 /** @param {string} time */
 export const timestamp = (time) => h('time', { datetime: time, title: time }, dateTime(time));

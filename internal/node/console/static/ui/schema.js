@@ -1,7 +1,7 @@
 // Summarizes a JSON Schema as a list of fields and their rules.
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
-import { badge, isolated } from './parts.js';
+import { badge, bidiText } from './parts.js';
 
 const MAX_FIELDS = 60;
 const MAX_RULE = 120;
@@ -37,8 +37,8 @@ export function schemaSummary(text) {
   const fields = [...fieldsOf(JSON.parse(text), '', false)];
   return h('ul', { class: 'schema-fields' },
     fields.slice(0, MAX_FIELDS).map(({ name, schema, required }) => h('li', {},
-      h('span', { class: 'row' }, name ? h('code', {}, isolated(name)) : 'The value', required && badge('required')),
-      h('span', { class: 'muted small' }, isolated([[schema.type ?? []].flat().join(' or '), ...rulesOf(schema)].filter(Boolean).join(', '))),
-      typeof schema.description === 'string' && h('span', { class: 'small about' }, isolated(schema.description)))),
+      h('span', { class: 'row' }, name ? h('code', {}, bidiText(name)) : 'The value', required && badge('required')),
+      h('span', { class: 'muted small' }, bidiText([[schema.type ?? []].flat().join(' or '), ...rulesOf(schema)].filter(Boolean).join(', '))),
+      typeof schema.description === 'string' && h('span', { class: 'small about' }, bidiText(schema.description)))),
     fields.length > MAX_FIELDS && h('li', { class: 'muted small' }, count(fields.length - MAX_FIELDS, 'more field')));
 }

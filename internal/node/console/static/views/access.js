@@ -6,7 +6,7 @@ import { get, post } from '../lib/http.js';
 import { isPrefix } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
 import { liveView } from '../ui/live.js';
-import { avatar, badge, button, isolated, noAccess, notice, timestamp } from '../ui/parts.js';
+import { avatar, badge, bidiText, button, noAccess, notice, timestamp } from '../ui/parts.js';
 import { MODES, groupForm, modeForm, ruleForm, sensitiveForm, tokenForm } from './access-forms.js';
 import { openReview } from './access-review.js';
 /** @import {Reader, Rules} from '../lib/access.js' */
@@ -69,10 +69,10 @@ const addButton = (label, run) => button([icon('plus'), label], run);
 const iconButton = (symbol, label, onclick) => h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': label, 'title': label, onclick }, icon(symbol));
 
 /** @param {string} who */
-const subject = (who) => h('span', { class: 'subject' }, avatar(who), isolated(who));
+const subject = (who) => h('span', { class: 'subject' }, avatar(who), bidiText(who));
 
 /** @param {string} key */
-const keyChip = (key) => (key ? h('code', { class: 'scope' }, isolated(key)) : h('span', {}, 'all keys'));
+const keyChip = (key) => (key ? h('code', { class: 'scope' }, bidiText(key)) : h('span', {}, 'all keys'));
 
 /** @param {string} namespace @param {Rules} rules @param {string} mode the mode in force */
 function modeCard(namespace, rules, mode) {
@@ -115,11 +115,11 @@ function rulesCard(namespace, path, { rules }) {
  */
 function readersCard(namespace, path, readers, anonymousReason, partial) {
   const builtIn = ['admin', ...['configsets', 'configexports', 'configchannels'].map((kind) => `${kind}:${namespace}`)];
-  return card(['Who may read ', h('code', {}, isolated(`${namespace}/${path}`))], null,
+  return card(['Who may read ', h('code', {}, bidiText(`${namespace}/${path}`))], null,
     anonymousReason && notice('warn', 'Anyone who reaches the cluster', h('p', {}, anonymousReason)),
     h('ul', { class: 'rows' },
       readers.map(({ who, source, only, members }) => h('li', {},
-        h('span', { class: 'row' }, subject(who), members && h('span', { class: 'muted small' }, isolated(members.join(', ') || 'no members')),
+        h('span', { class: 'row' }, subject(who), members && h('span', { class: 'muted small' }, bidiText(members.join(', ') || 'no members')),
           only.length > 0 && h('span', { class: 'muted' }, 'only'), only.map(keyChip)),
         h('span', { class: 'muted small' }, source))),
       h('li', {}, h('span', { class: 'row wide' }, builtIn.map(subject)), h('span', { class: 'muted small' }, 'Built in'))),

@@ -7,7 +7,7 @@ import { count } from '../lib/format.js';
 import { session } from '../lib/session.js';
 import { clearTray, trayItems } from '../lib/tray.js';
 import { openDialog } from '../ui/dialog.js';
-import { avatar, badge, button, detailList, isolated, notice, timestamp } from '../ui/parts.js';
+import { avatar, badge, bidiText, button, detailList, notice, timestamp } from '../ui/parts.js';
 import { signIn } from '../ui/signin.js';
 /** @import {Caller} from '../lib/rights.js' */
 
@@ -20,7 +20,7 @@ on('signout', () => {
 export function accountButton() {
   const { caller, problem } = session;
   const who = problem?.status !== 401 && caller?.who !== 'anonymous' && caller?.who;
-  return who ? button([avatar(who), isolated(who)], showIdentity, 'quiet identity') : button('Sign in', signIn, 'quiet');
+  return who ? button([avatar(who), bidiText(who)], showIdentity, 'quiet identity') : button('Sign in', signIn, 'quiet');
 }
 
 /** Returns the banner for a rejected or expired token. */
@@ -35,7 +35,7 @@ function showIdentity() {
   const { who, groups, expires, warning } = session.caller ?? {};
   const unsaved = drafts.size + trayItems().length;
   const dialog = openDialog('Signed in', [
-    detailList([['Identity', isolated(who)], ['Groups', groups?.join(', ')], ['Expires', expires && timestamp(expires)]]),
+    detailList([['Identity', bidiText(who)], ['Groups', groups?.join(', ')], ['Expires', expires && timestamp(expires)]]),
     warning && notice('warn', 'You have no teams.', h('p', {}, warning)),
     session.caller && permissionsSection(session.caller),
     button('Use another token', () => {
@@ -52,7 +52,7 @@ function permissionsSection({ mode, grants }) {
   return h('section', { class: 'stack tight' },
     h('h3', {}, session.namespace ? `Your rights in ${session.namespace}` : 'Your rights on the whole store'),
     grants.map(({ may, keys }) => h('p', { class: 'row' }, may.map((right) => badge(right, 'accent')), 'on',
-      keys.map((key) => (key ? h('code', {}, isolated(key)) : h('span', {}, 'all keys'))))),
+      keys.map((key) => (key ? h('code', {}, bidiText(key)) : h('span', {}, 'all keys'))))),
     grants.length === 0 && h('p', { class: 'muted' }, 'No rule names you.'),
     mode !== 'enforced' && h('p', { class: 'muted' }, `The mode is ${mode}, so anyone may read and write keys that aren't sensitive.`));
 }

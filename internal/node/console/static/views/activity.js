@@ -7,7 +7,7 @@ import { may } from '../lib/rights.js';
 import { folderOf, link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
-import { author, avatar, badge, emptyState, isolated, linkButton, relativeTime } from '../ui/parts.js';
+import { author, avatar, badge, bidiText, emptyState, linkButton, relativeTime } from '../ui/parts.js';
 import { welcome } from './namespaces.js';
 import { revertButton } from './revert.js';
 /** @import {Caller} from '../lib/rights.js' */
@@ -43,7 +43,7 @@ export function activityFeed({ query, caller, signal }) {
     return callers.get(name);
   }
 
-  /** @param {number} [before] */
+  /** Loads one page of the revisions below `before`, each with the caller's permissions in its namespace. @param {number} [before] */
   async function load(before) {
     const since = Number(hours) > 0 ? new Date(Math.max(0, Date.now() - Number(hours) * HOUR_MS)).toISOString() : '';
     /** @type {{revisions: Activity[], next?: number}} */
@@ -97,13 +97,14 @@ function filters(query, signal) {
 function row({ revision, namespace = '', time, by, reason, changed, changes, event }, caller) {
   const diff = link('history', namespace, '', { revision: String(revision) });
   const revertible = caller && changed > 0 && changes.every(({ key }) => may(caller, 'write', key) || may(caller, 'rollback', key));
+  /** The diff is in the history of the whole namespace (the path ''), so link to it only if the caller may read all of that. */
   const toDiff = (/** @type {Node | string} */ label) => (caller && !event && may(caller, 'read', '') ? h('a', { href: diff }, label) : label);
   // Most rollout steps have no author, because the leader takes them.
   const hasNoAuthor = event?.channel && !by && !event.kinds.includes('policy');
   return h('li', {}, hasNoAuthor ? h('span', { class: 'avatar unsigned' }, icon('rocket')) : avatar(by),
     h('div', { class: 'feed-body' },
       h('p', { class: 'feed-title' }, h('strong', {}, hasNoAuthor ? 'Rollout' : author(by)), namespace && [' in ', h('a', { href: link('keys', namespace) }, namespace)],
-        reason && h('span', { class: 'feed-message' }, isolated(reason))),
+        reason && h('span', { class: 'feed-message' }, bidiText(reason))),
       event && eventLine(namespace, event),
       changes.slice(0, KEYS_SHOWN).map((change) => changeLine(namespace, change)),
       changed > KEYS_SHOWN && h('p', { class: 'muted small' }, toDiff(`and ${count(changed - KEYS_SHOWN, 'more key')}`))),
@@ -112,16 +113,16 @@ function row({ revision, namespace = '', time, by, reason, changed, changes, eve
       revertible && revertButton(namespace, revision, 'quiet')));
 }
 
-/** @param {string} namespace @param {ActivityEvent} event */
+/** Draws an event: a change to a channel, a schema or access rules. Without a namespace, it links to the cluster's Access page. @param {string} namespace @param {ActivityEvent} event */
 function eventLine(namespace, { kinds, text, channel, prefix = '' }) {
   const page = channel ? link('rollouts', namespace, folderOf(prefix), { channel }) : link(kinds.includes('schema') ? 'schemas' : 'access', namespace, folderOf(prefix));
-  return h('p', { class: 'feed-change' }, kinds.map((kind) => badge(kind, TONES[kind])), h('a', { href: namespace ? page : '#/access' }, isolated(text)));
+  return h('p', { class: 'feed-change' }, kinds.map((kind) => badge(kind, TONES[kind])), h('a', { href: namespace ? page : '#/access' }, bidiText(text)));
 }
 
 /** @param {string} namespace @param {KeyChange} change */
 function changeLine(namespace, { key, change, sensitive, fields = [], changedFields = 0, ...sides }) {
   return h('p', { class: 'feed-change mono' },
-    h('a', { href: link(change === 'deleted' ? 'history' : 'keys', namespace, key) }, isolated(key)),
+    h('a', { href: link(change === 'deleted' ? 'history' : 'keys', namespace, key) }, bidiText(key)),
     change !== 'modified' && badge(change, change === 'created' ? 'ok' : 'danger'),
     sensitive ? badge([icon('lock'), 'hidden']) : arrow(sides),
     fields.map((field) => h('span', {}, h('bdi', { class: 'muted' }, field.path), ' ', arrow(field))),
@@ -131,5 +132,5 @@ function changeLine(namespace, { key, change, sensitive, fields = [], changedFie
 /** Shows "before → after", or the only side that exists. @param {Sides} sides */
 function arrow({ before, after }) {
   const [from, to] = [before, after].map((text) => (text === undefined ? text : formatInline(text)));
-  return (from ?? to) && h('span', {}, from && h('del', {}, isolated(from)), from && to && ' → ', to && h('ins', {}, isolated(to)));
+  return (from ?? to) && h('span', {}, from && h('del', {}, bidiText(from)), from && to && ' → ', to && h('ins', {}, bidiText(to)));
 }

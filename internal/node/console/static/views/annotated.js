@@ -6,11 +6,13 @@ import { namesOf, nearestSpan, outline } from '../lib/outline.js';
 import { link } from '../lib/route.js';
 import { toEditor } from '../lib/value.js';
 import { setHangingIndent } from '../ui/code.js';
-import { author, isolated } from '../ui/parts.js';
+import { author, bidiText } from '../ui/parts.js';
 import { highlight } from '../ui/syntax.js';
 /** @import {Stack} from '../lib/layers.js' */
 /** @import {Syntax} from '../lib/outline.js' */
 /** @import {RenderRequest, Source} from '../lib/render.js' */
+
+/** The document is merged from layers (folders), such as base/ and then prod/. A source names the key that set or deleted one field. */
 
 const MAX_LINES = 2000;
 const MAX_LINE = 2000;
@@ -20,6 +22,7 @@ const MAX_UNPLACED = 100;
 /** Indents one-line JSON, with each object member on its own line. Values aren't reformatted. @param {string} json */
 function indentJSON(json) {
   let depth = 0;
+  /** The number of open lists. Everything inside a list stays on one line. */
   let lists = 0;
   return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|[{}[\],:]/g, (token) => {
     if (token === '[' || token === ']') lists += token === '[' ? 1 : -1;
@@ -33,15 +36,17 @@ function indentJSON(json) {
 
 /** Draws a document with its sources. Deleted fields, and fields that can't be located, are listed below it. @param {string} document @param {Source[]} sources @param {RenderRequest} recipe @param {{stacks: Stack[]}} place */
 export function annotatedDocument(document, sources, { namespace, layers, keys, format = '' }, { stacks }) {
+  /** The formats env, dotenv and env-file all have NAME=value lines. */
   const syntax = /** @type {Syntax} */ (format.includes('env') ? 'dotenv' : format);
   const text = toEditor(format === 'json' && keys.length === 0 ? indentJSON(document) : document).replace(/\n$/, '');
   const spans = format ? outline(text, syntax) : new Map();
   const nested = !['dotenv', 'properties'].includes(syntax);
   const layerOf = (/** @type {Source} */ { key }) => layers.findLast((layer) => key.startsWith(layer));
+  /** Returns the CSS class for a source's colour. Each stack is an environment, and gives its colour to its last layer. */
   const hueOf = (/** @type {Source} */ source) => `hue-${stacks.findIndex((stack) => ownLayer(stack) === layerOf(source))}`;
   /** @param {Source} source */
   const sourceLabel = (source) => h('span', { class: 'source' },
-    h('a', { class: `layer ${hueOf(source)}`, href: link('keys', namespace, source.key), title: `Revision ${source.revision}` }, isolated(source.key)),
+    h('a', { class: `layer ${hueOf(source)}`, href: link('keys', namespace, source.key), title: `Revision ${source.revision}` }, bidiText(source.key)),
     source.by && h('span', {}, 'by ', author(source.by)));
 
   /** @type {Source[]} */
@@ -63,6 +68,7 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
     /** The sources whose ranges start on this line, by key. */
     const here = new Map();
     for (; located[next]?.from <= start + line.length; next++) here.set((last = located[next]).source.key, last.source);
+    /** A line takes the colour of the latest range, if that range starts on the line or extends into it. */
     const owner = last && (here.size > 0 || start < last.to) ? last.source : undefined;
     start += line.length + 1;
     const shown = line.length > MAX_LINE ? `${line.slice(0, MAX_LINE)}…` : line;
@@ -71,7 +77,7 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
       h('span', { class: 'sources' }, [...here.values()].map(sourceLabel)));
   });
   const remarks = unplaced.slice(0, MAX_UNPLACED).map((source) => h('li', { class: 'row' },
-    h('code', {}, isolated(nested ? namesOf(source.field).join('.') : source.field)), source.deleted ? 'is deleted by' : 'comes from', sourceLabel(source)));
+    h('code', {}, bidiText(nested ? namesOf(source.field).join('.') : source.field)), source.deleted ? 'is deleted by' : 'comes from', sourceLabel(source)));
   return h('div', {}, h('div', { class: 'annotated' }, rows),
     lines.length > MAX_LINES && h('p', { class: 'padded muted' }, `Download the document to see its ${count(lines.length - MAX_LINES, 'other line')}.`),
     remarks.length > 0 && h('ul', { class: 'unplaced small muted' }, remarks, unplaced.length > MAX_UNPLACED && h('li', {}, count(unplaced.length - MAX_UNPLACED, 'more field'))));

@@ -6,7 +6,7 @@ import { diagnose } from '../lib/health.js';
 import { connection, get } from '../lib/http.js';
 import { may } from '../lib/rights.js';
 import { session } from '../lib/session.js';
-import { badge, command, detailList, isolated, linkButton, loading, meter, notice } from '../ui/parts.js';
+import { badge, bidiText, command, detailList, linkButton, loading, meter, notice } from '../ui/parts.js';
 import { signInPrompt } from '../ui/signin.js';
 /** @import {Cluster, Finding, Member} from '../lib/health.js' */
 /** @import {StoreContext} from './pages.js' */
@@ -51,7 +51,7 @@ function findingsOf(cluster, nodeResponds) {
 function overview(cluster, usage, nodeResponds) {
   return h('div', { class: 'stack' },
     h('div', { class: 'row spread intro' },
-      h('div', { class: 'stack tight' }, h('h1', {}, 'Cluster'), h('p', { class: 'muted' }, 'As seen by member ', isolated(cluster.name), '.')),
+      h('div', { class: 'stack tight' }, h('h1', {}, 'Cluster'), h('p', { class: 'muted' }, 'As seen by member ', bidiText(cluster.name), '.')),
       linkButton('See this state in the tour', `#/tour/${chapterOf(cluster)}`)),
     h('div', { class: 'stack tight' }, findingsOf(cluster, nodeResponds).map((finding) =>
       notice(finding.tone, finding.title, h('p', {}, finding.advice), finding.command && command(finding.command)))),
@@ -87,7 +87,7 @@ function memberState(member, leader) {
 function memberCard(member, { leader }) {
   const [state, tone] = memberState(member, leader);
   return h('section', { 'class': `card padded stack member ${tone}`, 'aria-label': member.name },
-    h('div', { class: 'row spread' }, h('div', { class: 'named' }, h('span', { class: 'seat' }), h('h3', {}, isolated(member.name))), badge(state, tone)),
+    h('div', { class: 'row spread' }, h('div', { class: 'named' }, h('span', { class: 'seat' }), h('h3', {}, bidiText(member.name))), badge(state, tone)),
     detailList([['Role', member.role], ['Applied index', member.appliedIndex], ['Version', member.version]]),
     member.memoryBytes !== undefined && meter('Memory', member.memoryBytes, member.memoryLimitBytes),
     member.diskBytes !== undefined && meter('Disk', member.diskBytes, member.diskLimitBytes));

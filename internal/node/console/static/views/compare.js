@@ -8,7 +8,7 @@ import { valueAt } from '../lib/store.js';
 import { changeCard } from '../ui/change.js';
 import { pagedList } from '../ui/list.js';
 import { liveView } from '../ui/live.js';
-import { emptyState, field, isolated, noAccess, problemNotice } from '../ui/parts.js';
+import { bidiText, emptyState, field, noAccess, problemNotice } from '../ui/parts.js';
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Context} from './workspace.js' */
 
@@ -62,7 +62,7 @@ export function changeList({ namespace, signal }, query) {
       return { items: page.changes, next: page.next };
     },
     id: ({ key, after }) => `${after?.revision} ${key}`,
-    row: (change) => h('li', {}, changeCard(change, h('a', { class: 'mono', href: link('keys', namespace, change.key) }, isolated(change.key)))),
+    row: (change) => h('li', {}, changeCard(change, h('a', { class: 'mono', href: link('keys', namespace, change.key) }, bidiText(change.key)))),
     empty: emptyState('clock', 'No differences', 'The keys have the same values at both revisions.'),
   });
 }

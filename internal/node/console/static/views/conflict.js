@@ -3,7 +3,7 @@ import { merge } from '../lib/diff.js';
 import { h } from '../lib/dom.js';
 import { isText } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
-import { button, isolated, notice } from '../ui/parts.js';
+import { bidiText, button, notice } from '../ui/parts.js';
 /** @import {Draft} from '../lib/drafts.js' */
 /** @import {Entry} from '../lib/store.js' */
 
@@ -11,7 +11,7 @@ import { button, isolated, notice } from '../ui/parts.js';
 export function conflictPanel(mine, theirs, resolve, discard) {
   const { key, base } = mine;
   const mergedDraft = mergeDraft(mine, theirs);
-  const source = theirs && h('span', { class: 'muted small' }, ` · revision ${theirs.revision}`, theirs.by && [' by ', isolated(theirs.by)]);
+  const source = theirs && h('span', { class: 'muted small' }, ` · revision ${theirs.revision}`, theirs.by && [' by ', bidiText(theirs.by)]);
   return h('section', { 'class': 'stack', 'aria-label': 'Conflict' },
     notice('warn', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
       h('p', {}, mergedDraft

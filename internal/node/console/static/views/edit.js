@@ -16,7 +16,7 @@ import { openDialog } from '../ui/dialog.js';
 import { CodeEditor } from '../ui/editor.js';
 import { liveView } from '../ui/live.js';
 import { ownerNotice, ownerOf } from '../ui/owner.js';
-import { button, emptyState, field, isolated, noAccess, notice, toast } from '../ui/parts.js';
+import { bidiText, button, emptyState, field, noAccess, notice, toast } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { conflictPanel } from './conflict.js';
 import { EditorSidebar, promotedField } from './editor-sidebar.js';
@@ -46,7 +46,7 @@ const isMalformed = (key) => key.split('/').some((segment) => /^\.{0,2}$/.test(s
 export function editView(context) {
   const { namespace, path, caller, signal } = context;
   const draft = drafts.get(link('edit', namespace, path));
-  /** @param {Entry | null} base @param {Value | null} value @param {string} [key] */
+  /** Returns the editor, or a read-only card for a binary value. `base` is the stored entry. @param {Entry | null} base @param {Value | null} value @param {string} [key] */
   function draw(base, value, key = path) {
     if (value && value !== draft && !isText(value)) return valueCard({ key, revision: 0, ...value });
     return new Editor(context, { key, type: value?.type ?? context.query.get('type') ?? typeFor(path), text: value?.text ?? '', base }).element;
@@ -85,6 +85,7 @@ class Editor {
   conflict = h('div', { tabindex: -1 });
   owner = h('div');
   reloadWarning = h('p', { class: 'small muted', hidden: true }, 'A reload of this tab would lose this edit.');
+  /** Aborts at the next edit, which makes a waiting or running check obsolete. */
   checking = new AbortController();
   /** The text as it was loaded. Its BOM and line endings are restored in the draft. */
   original = '';
@@ -98,7 +99,7 @@ class Editor {
   base = null;
   /** The value that the editor last added to the tray. @type {(Value & {key: string}) | undefined} */
   added;
-  /** The newer entry that the conflict panel shows. @type {Entry | null | undefined} */
+  /** The newer entry that the conflict panel shows. It is null if the key was deleted, and undefined without a conflict. @type {Entry | null | undefined} */
   theirs;
 
   /** @param {Context} context @param {Draft} draft */
@@ -119,6 +120,7 @@ class Editor {
     this.load(draft);
     /** The task's result is false, which asks for a retry, only after a temporary error. */
     keepFresh(signal, () => this.syncWithStore().then(() => true, (error) => !Problem.from(error).retryable));
+    /** 'session' fires after each heartbeat. Repeat a failed check once the node responds and has a leader. */
     on('session', () => this.needsRecheck && !session.problem && session.hasLeader && this.changed(), signal);
     queueMicrotask(() => this.placeCursor());
   }
@@ -135,7 +137,7 @@ class Editor {
     if (searchText) code.find.open(searchText);
   }
 
-  /** @param {Draft} draft */
+  /** Replaces the editor's contents with a draft, and clears any conflict. @param {Draft} draft */
   load({ key, type, text, base }) {
     this.key.value = key;
     this.code.type = syntaxOf(key, this.type.value = type) ?? type;
@@ -148,7 +150,7 @@ class Editor {
     this.changed();
   }
 
-  /** @returns {Draft} */
+  /** The editor's contents. If the user has typed another key name, the old key's entry no longer counts as the base. @returns {Draft} */
   get draft() {
     const key = this.key.value;
     return { key, type: this.type.value.trim(), text: fromEditor(this.code.text, this.original), base: this.base?.key === key ? this.base : null };
@@ -168,6 +170,7 @@ class Editor {
     const { draft, context: { namespace, path } } = this;
     const baseline = staged(namespace, draft.key)?.value ?? draft.base;
     const dirty = baseline ? !sameValue(draft, baseline) : draft.text !== '' || draft.key !== path;
+    /** setDraft reports whether the draft will survive a reload. */
     this.reloadWarning.hidden = setDraft(this.address, dirty ? draft : undefined) || !dirty;
     this.needsSave = false;
     refill(this.conflict, this.theirs !== undefined && conflictPanel(draft, this.theirs, (resolved) => this.resolve(resolved), () => this.cancel()));
@@ -185,6 +188,7 @@ class Editor {
     await sleep(CHECK_DELAY_MS);
     if (signal.aborted) return;
     const draft = this.needsSave ? this.saveDraft() : this.draft;
+    /** There is nothing to check while the key's name is incomplete, or a new key is still untouched. */
     if (isPrefix(draft.key) || (!draft.base && !draft.text && draft.key === this.context.path)) this.code.report([]);
     else await this.check(draft, signal);
     if (!signal.aborted) this.sidebar.show(draft.key);
@@ -199,7 +203,7 @@ class Editor {
       /** Other errors say nothing about the draft. */
       const refused = [400, 403, 413].includes(result.status);
       this.needsRecheck = result.retryable || result.status === 401;
-      return this.code.report([{ tone: refused ? 'danger' : 'warn', title: refused ? result.title : 'Not checked', message: isolated(result.message) }]);
+      return this.code.report([{ tone: refused ? 'danger' : 'warn', title: refused ? result.title : 'Not checked', message: bidiText(result.message) }]);
     }
     const { findings = [], more } = result;
     const owned = findings.find(({ kind }) => kind === 'owner');
@@ -207,7 +211,7 @@ class Editor {
     this.showOwner(owner);
     /** @type {Finding[]} */
     const editorFindings = findings.filter(({ kind }) => kind !== 'owner').map(({ kind, severity, message, line }) =>
-      ({ tone: severity === 'error' ? 'danger' : 'warn', title: TITLES[kind] ?? kind, message: isolated(message), line }));
+      ({ tone: severity === 'error' ? 'danger' : 'warn', title: TITLES[kind] ?? kind, message: bidiText(message), line }));
     if (more) editorFindings.push({ tone: 'warn', title: 'There are more findings', message: 'Correct these to see them.' });
     const unchanged = sameValue({ type, text }, base);
     this.code.report(editorFindings, !unchanged && !connection.stale && (owner ? notice('warn', 'Valid, but the ConfigSet will revert it.') : notice('ok', 'Ready to publish: the node found no problem.')));
@@ -230,8 +234,12 @@ class Editor {
     if (signal.aborted || key !== this.key.value) return;
     const { draft, added } = this;
     const revision = theirs?.revision ?? 0;
+    /** A node that lags may return an older entry than the editor has. Ignore such a read, and an entry that is already known. */
     const stale = connection.stale || (theirs && revision < (draft.base?.revision ?? 0));
     if (stale || sameEntry(theirs, this.theirs === undefined ? draft.base : this.theirs)) return;
+    /** If the store now has the user's own value, that entry becomes the base. */
+    /** If it has someone else's text and the user has changed nothing, the editor loads that text. */
+    /** Anything else is a conflict. */
     const published = added?.key === key && sameValue(added, theirs);
     if (published || sameValue(draft, theirs)) {
       [this.base, this.theirs, this.added] = [theirs, undefined, undefined];
@@ -281,6 +289,7 @@ class Editor {
     }
     this.added = { key, ...value };
     this.saveDraft();
+    /** stage drops a change that equals the stored value. */
     const isStaged = Boolean(staged(namespace, key));
     if (!isStaged || !quietly) toast(isStaged ? 'Added to your changes' : 'The value is unchanged');
     return isStaged;

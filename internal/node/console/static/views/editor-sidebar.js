@@ -9,7 +9,7 @@ import { listSchemas, readSchema } from '../lib/schemas.js';
 import { peekKey } from '../lib/store.js';
 import { liveView } from '../ui/live.js';
 import { revealOnClick } from '../ui/mask.js';
-import { command, isolated } from '../ui/parts.js';
+import { bidiText, command } from '../ui/parts.js';
 import { schemaSummary } from '../ui/schema.js';
 import { readersOfKey } from './reader-summary.js';
 /** @import {Context} from './workspace.js' */
@@ -51,7 +51,7 @@ export class EditorSidebar {
       ? h('p', { class: 'muted small' }, 'None applies. ',
         may(caller, 'schemas', key) && h('a', { href: link('schemas', namespace, key, { new: '1' }) }, 'Attach one'))
       : schemas.map(({ prefix, text }) => h('div', {},
-        h('a', { class: 'small', href: link('schemas', namespace, prefix) }, prefix ? isolated(prefix) : 'All keys'), schemaSummary(text)))));
+        h('a', { class: 'small', href: link('schemas', namespace, prefix) }, prefix ? bidiText(prefix) : 'All keys'), schemaSummary(text)))));
   }
 }
 
@@ -62,6 +62,6 @@ export function promotedField({ namespace, query, signal }) {
   const load = async () => (await fieldsOf(namespace, [folderOf(key)], key.slice(folderOf(key).length))).get(field)?.json ?? 'null';
   const draw = () => liveView(signal, load, (json) => command(json));
   return liveView(signal, () => peekKey(namespace, key), (entry) => entry && h('section', { 'class': 'card padded stack tight', 'aria-label': 'Value to promote' },
-    h('p', { class: 'small' }, h('code', {}, isolated(namesOf(field).join('.'))), ' in ', h('a', { href: link('keys', namespace, key) }, isolated(key)), ', as JSON:'),
+    h('p', { class: 'small' }, h('code', {}, bidiText(namesOf(field).join('.'))), ' in ', h('a', { href: link('keys', namespace, key) }, bidiText(key)), ', as JSON:'),
     entry.hidden ? revealOnClick(key, draw) : draw()));
 }

@@ -19,7 +19,7 @@ import { copyButtons, copyText } from '../ui/copy.js';
 import { icon } from '../ui/icons.js';
 import { liveView } from '../ui/live.js';
 import { revealOnClick } from '../ui/mask.js';
-import { button, emptyState, field, isolated, notice, problemNotice } from '../ui/parts.js';
+import { bidiText, button, emptyState, field, notice, problemNotice } from '../ui/parts.js';
 import { annotatedDocument } from './annotated.js';
 import { layerName, layersButton, layersLink } from './layers.js';
 import { runningCard } from './running.js';
@@ -48,6 +48,7 @@ export function effectiveView(context) {
   const opening = childController(signal);
   async function load() {
     const found = query.has('env') ? stacksOf(query) : (await discoverEnvironments(context, root)).stacks;
+    /** Without environments, show one layer: the path's folder, or the first folder in it that the caller may read. */
     const stacks = found.length > 0 ? found : [[scopes(context.caller, 'read', folderOf(path)).find(isPrefix) ?? folderOf(path)]];
     /** The environment to show: the one that the URL's `of` names, or else the one with the path, or else the last. */
     const layers = stacks.find((stack) => ownLayer(stack) === query.get('of')) ?? stacks.find((stack) => path.startsWith(ownLayer(stack))) ?? stacks[stacks.length - 1];
@@ -73,10 +74,12 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   const files = [...names.filter((name) => syntaxOf(name)), ...names.filter(isOpaque)];
   // By default, show the first file if at least half of the keys are files. Otherwise show all keys as one document.
   const keys = query.has('key') || query.has('all') ? query.getAll('key') : files.slice(0, 2 * files.length >= names.length ? 1 : 0);
+  /** An opaque file has no fields. It is served as stored, so there is no format to choose. */
   const opaque = keys.some(isOpaque);
   const formats = opaque ? [] : Object.keys(FORMATS).filter((name) => name !== 'toml' || keys.length > 0);
   const format = formats.find((name) => name === query.get('format')) ?? (keys.length > 0 ? syntaxOf(keys[0]) : 'yaml');
   const profile = (keys.length > 0 && query.get('profile')) || undefined;
+  /** The render request, which the document, the diffs and the commands below all use. */
   const recipe = { namespace, layers, keys, format, profile };
   /** Returns this page's URL with some parameters changed. */
   const address = (/** @type {Record<string, string | string[] | undefined>} */ change) => {
@@ -92,7 +95,7 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   const profiles = h('input', { id: 'effective-profile', value: profile, placeholder: 'None', onchange: () => goTo(address({ profile: profiles.value }), profiles.id) });
   /** @param {string} label @param {[string, string, boolean][]} options the name, address and state of each */
   const switcher = (label, options) => h('div', { class: 'field' }, h('span', {}, label), h('nav', { 'class': 'switcher', 'aria-label': label }, options.map(([name, href, current], i) =>
-    h('a', { href, 'id': `effective-${label}-${i}`, 'aria-current': current && 'true', 'onclick': () => { refocus = `effective-${label}-${i}`; } }, isolated(name)))));
+    h('a', { href, 'id': `effective-${label}-${i}`, 'aria-current': current && 'true', 'onclick': () => { refocus = `effective-${label}-${i}`; } }, bidiText(name)))));
 
   refill(actions, layersButton('effective', namespace, root, stacks.filter((stack) => ownLayer(stack))));
   queueMicrotask(() => {
@@ -102,9 +105,9 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   const file = fileName(keys[0] ?? 'config', format);
   // The sensitive prefixes are known here, because the layers have been listed.
   const secret = layers.some((layer) => (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
-  const covering = async () => (await usedChannels({ ...context, path: layers[0] }))
+  const channelsWithLayers = async () => (await usedChannels({ ...context, path: layers[0] }))
     .filter(({ policy }) => layers.every((layer) => containsPath(policy, layer)));
-  const channels = async () => (await covering()).filter((channel) => runsDocument(channel, recipe));
+  const channels = async () => (await channelsWithLayers()).filter((channel) => runsDocument(channel, recipe));
   const documents = () => h('div', { class: 'stack' },
     runningDocuments(recipe, signal, channels, secret), documentCard(recipe, signal, { root, stacks, emptyLayers, file, here: address({}) }, secret));
   watchChanges(signal); // The workspace's watch reports only key changes.
@@ -115,12 +118,13 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
       !opaque && switcher('Format', formats.map((name) => [name, address({ format: name }), name === format])),
       keys.some((key) => ['yaml', 'properties'].includes(syntaxOf(key) ?? '')) && field('Spring profiles', profiles)),
     secret ? h('div', { class: 'card' }, revealOnClick('the document', documents)) : documents(),
-    liveView(signal, async () => channelsToOffer(await covering(), recipe, root), (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
+    liveView(signal, async () => channelsToOffer(await channelsWithLayers(), recipe, root), (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
   ];
 }
 
 /** Reports whether a channel's readers merge a document from the same layers. @param {UsedChannel} channel @param {RenderRequest} recipe */
 function runsDocument({ usages }, { layers, keys }) {
+  /** For layersInUse, the empty name stands for all keys. */
   const names = keys.length > 0 ? keys : [''];
   return names.every((name) => layersInUse(usages, layers, name).length === layers.length);
 }
@@ -155,6 +159,7 @@ function goTo(address, id) {
 
 /** Shows a diff for each served release whose document differs from the stored one. @param {RenderRequest} recipe @param {AbortSignal} signal @param {() => Promise<Channel[]>} channels @param {boolean} revealed */
 function runningDocuments(recipe, signal, channels, revealed) {
+  /** Whether to mask the diffs: a render had sensitive values, and the user hasn't asked to see them. */
   let secret = false;
   /** Renders the document. Returns undefined if it can't be rendered. @param {string} [release] */
   const read = (release) => readDocument({ ...recipe, release }).then(({ bytes, type, sensitive }) => {
@@ -174,9 +179,12 @@ function runningDocuments(recipe, signal, channels, revealed) {
 
 /** Shows the merged document and keeps it current. `revealed` means that the user asked for sensitive values. @param {RenderRequest} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], emptyLayers: string[], file: string, here: string}} place @param {boolean} revealed */
 function documentCard(recipe, signal, place, revealed) {
+  /** liveView compares the results of load as JSON, so the bytes and the Problem are kept outside of the result. */
   let bytes = new Uint8Array();
   /** @type {Problem | undefined} */
   let renderProblem;
+  /** Returns the document, or a message if it can't be rendered. */
+  /** Likewise, `sources` lists the key that set each field, or is a message that says why that list is missing. */
   async function load() {
     try {
       const { revision, ...rendered } = await readDocument(recipe);
@@ -211,7 +219,7 @@ function documentCard(recipe, signal, place, revealed) {
       h('section', { 'class': 'card effective', 'aria-label': 'Effective document' },
         h('div', { class: 'card-head row spread' },
           h('p', { class: 'row small muted' }, recipe.layers.flatMap((layer, i) => [i > 0 && '+',
-            h('span', { class: `layer hue-${place.stacks.findIndex((stack) => ownLayer(stack) === layer)}` }, isolated(layerName(layer, place.root)))]),
+            h('span', { class: `layer hue-${place.stacks.findIndex((stack) => ownLayer(stack) === layer)}` }, bidiText(layerName(layer, place.root)))]),
           h('span', {}, Array.isArray(sources) && readable && `· ${count(sources.filter(({ deleted }) => !deleted).length, 'field')} `, `· ${size(bytes.length)}`)),
           copyButtons({ key: place.file, type, ...(readable ? { text } : { base64: base64Of(bytes) }) })),
         sensitive && !revealed ? revealOnClick('the document', body) : body()),

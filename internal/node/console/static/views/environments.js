@@ -12,7 +12,7 @@ import { revealEntry } from '../lib/store.js';
 import { setVisitState, visitState } from '../lib/visit.js';
 import { icon } from '../ui/icons.js';
 import { liveView, runWithStatus } from '../ui/live.js';
-import { badge, button, command, emptyState, isolated, loading } from '../ui/parts.js';
+import { badge, bidiText, button, command, emptyState, loading } from '../ui/parts.js';
 import { layerName, layersButton, layersLink } from './layers.js';
 import { Matrix } from './matrix.js';
 /** @import {FieldRow} from '../lib/fields.js' */
@@ -44,6 +44,7 @@ export function environmentsView(context) {
   }
   return liveView(discovery.signal, load, ({ stacks, below }) => {
     if (stacks.length > 1) {
+      /** The table keeps itself current. Stop the discovery, so that a later change doesn't replace the table. */
       discovery.abort();
       return show(stacks);
     }
@@ -55,7 +56,7 @@ export function environmentsView(context) {
     }
     return [h('p', { class: 'muted' }, 'These folders have environments.'), h('div', { class: 'cards' }, below.map(({ folder, stacks: found }) =>
       h('a', { class: 'card padded stack tight application', href: link('environments', namespace, folder) },
-        h('h2', {}, isolated(layerName(folder, root))), h('span', { class: 'row' }, found.map((stack) => badge(layerName(ownLayer(stack), folder)))))))];
+        h('h2', {}, bidiText(layerName(folder, root))), h('span', { class: 'row' }, found.map((stack) => badge(layerName(ownLayer(stack), folder)))))))];
   });
 }
 
@@ -66,6 +67,7 @@ class Comparison {
   end = h('div', { class: 'row spread small muted' });
   /** @type {Row[]} */
   rows = [];
+  /** Whether the layers have keys beyond `rows`. */
   more = false;
   /** Caches the fields of expanded files. `id` identifies the entries that the fields came from. @type {Map<string, {id: string, fields: FieldRow[] | string, warnings: string[]}>} */
   files = new Map();
@@ -73,7 +75,8 @@ class Comparison {
   running = new Map();
   /** Whether too many served keys differ to mark them all. */
   runningIsPartial = false;
-  /** The view's settings. `open` lists the files that the user expanded or collapsed. @type {{wanted: number, start: string, differing: boolean, open: [string, boolean][]}} */
+  /** The view's settings. `wanted` is the number of rows to load, `start` filters names by prefix, and `differing` hides equal rows. */
+  /** `open` lists the files that the user expanded or collapsed. @type {{wanted: number, start: string, differing: boolean, open: [string, boolean][]}} */
   state = visitState('environments') ?? { wanted: PAGE_ROWS, start: '', differing: false, open: [] };
   /** Chains the loads, so that they never overlap. */
   queue = Promise.resolve(true);
@@ -129,11 +132,12 @@ class Comparison {
     for (const { entries } of rows.filter(({ name }) => this.matrix.revealed.has(name))) {
       for (const [layer, entry] of Object.entries(entries)) entries[layer] = await revealEntry(namespace, entry.key, entry);
     }
-    const chosen = new Map(this.state.open);
+    /** The user's choice to expand or collapse a file overrides the default of OPEN_FILES. */
+    const expanded = new Map(this.state.open);
     const small = (/** @type {Row} */ { entries }) => Object.values(entries).every(({ key, text = '' }) => text.length <= OPEN_LENGTH && !isSensitive(namespace, key));
     /** @type {Comparison['files']} */
     const files = new Map();
-    for (const row of rows.filter(hasFields).filter((file, i) => chosen.get(file.name) ?? (i < OPEN_FILES && small(file)))) {
+    for (const row of rows.filter(hasFields).filter((file, i) => expanded.get(file.name) ?? (i < OPEN_FILES && small(file)))) {
       const id = JSON.stringify(row.entries);
       const cached = this.files.get(row.name);
       files.set(row.name, cached?.id === id ? cached : { id, ...await this.readFile(row) });
@@ -151,7 +155,7 @@ class Comparison {
     this.drawnState = drawnState;
   }
 
-  /** @param {Row} row */
+  /** Compares a file across the environments. If its layers can't be merged, `fields` is the error message. @param {Row} row */
   async readFile(row) {
     const { namespace } = this.context;
     const fields = await compareFields(namespace, this.stacks, row);
@@ -166,6 +170,7 @@ class Comparison {
     const nothing = rows.length > 0 ? `No differences${more ? ' among these keys' : ''}.` : `These layers have no keys${start && ' that start like this'}.`;
     this.table.hidden = false;
     refill(this.table, h('table', { class: 'matrix' }, this.matrix.head(), h('tbody', {}, lines)), lines.length === 0 && h('p', { class: 'padded muted' }, nothing));
+    /** With fewer rows than wanted, the listing hit its size limit, so asking for more rows wouldn't help. */
     const canExtend = more && rows.length >= wanted && wanted < MAX_ROWS;
     if (!more) fill(this.end, count(rows.length, 'key'));
     else refill(this.end, `The first ${count(rows.length, 'key')}. To reach others, type the start of their names.`, canExtend && button('Show more', () => this.update({ wanted: wanted + PAGE_ROWS })));

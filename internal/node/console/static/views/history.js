@@ -10,7 +10,7 @@ import { changeCard } from '../ui/change.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
 import { liveView } from '../ui/live.js';
-import { avatar, badge, button, byline, emptyState, isolated, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
+import { avatar, badge, bidiText, button, byline, emptyState, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
 import { changesBetween } from './compare.js';
 import { confirmRestore, mayRestore } from './restore.js';
 import { revertButton } from './revert.js';
@@ -31,7 +31,7 @@ export function historyView(context) {
   if (!may(caller, 'read', path)) {
     const parts = isPrefix(path) ? scopes(caller, 'read', path) : [];
     return parts.length === 0 ? noAccess('read') : emptyState('clock', 'Choose a history', 'You may read these keys and prefixes.',
-      parts.map((scope) => h('p', {}, h('a', { class: 'mono', href: link('history', namespace, scope) }, isolated(scope)))));
+      parts.map((scope) => h('p', {}, h('a', { class: 'mono', href: link('history', namespace, scope) }, bidiText(scope)))));
   }
   fill(actions, !mayRestore(context) && permissionBadge(isPrefix(path) ? 'rollback' : 'write'), linkButton('Compare revisions', link('compare', namespace, path)));
   // If the URL has a revision, the list starts there.
@@ -48,7 +48,7 @@ export function historyView(context) {
   }))];
 }
 
-/** @param {Context} context @param {string} [cursor] @returns {Promise<{items: Revision[], next?: unknown}>} */
+/** Loads one page of a prefix's revisions, or of a key's versions in the same form. @param {Context} context @param {string} [cursor] @returns {Promise<{items: Revision[], next?: unknown}>} */
 async function loadPage({ namespace, path, signal }, cursor) {
   if (isPrefix(path)) {
     const { revisions, next } = await get(`revisions/${namespace}`, { prefix: path, before: cursor, limit: PAGE_SIZE }, signal);
@@ -64,7 +64,7 @@ async function loadPage({ namespace, path, signal }, cursor) {
 function row(context, { revision, time, by, reason, version, changes, changed }) {
   const { namespace, path, query, caller, signal } = context;
   const [first] = changes;
-  const keys = h('span', { class: 'mono' }, changes.slice(0, KEYS_SHOWN).flatMap(({ key }, i) => [i > 0 && ', ', isolated(key.slice(path.length))]),
+  const keys = h('span', { class: 'mono' }, changes.slice(0, KEYS_SHOWN).flatMap(({ key }, i) => [i > 0 && ', ', bidiText(key.slice(path.length))]),
     changed > KEYS_SHOWN && ` and ${changed - KEYS_SHOWN} more`);
   const subject = isPrefix(path) ? keys : version !== undefined && `Version ${version}`;
   const body = h('div', { class: 'stack revision-body' });
@@ -72,10 +72,11 @@ function row(context, { revision, time, by, reason, version, changes, changed })
   const details = h('details', { open: visitState('open')?.includes(revision) ?? linked },
     h('summary', {}, icon('chevron'), avatar(by),
       h('span', { class: 'stack' },
-        h('span', { class: 'row' }, h('strong', {}, reason ? isolated(reason) : subject), changed === 1 && first.deleted && badge('deleted', 'danger')),
+        h('span', { class: 'row' }, h('strong', {}, reason ? bidiText(reason) : subject), changed === 1 && first.deleted && badge('deleted', 'danger')),
         h('span', { class: 'muted small keys' }, byline(by, time), reason && subject && [' · ', subject])),
       h('span', { class: 'muted small' }, `revision ${revision}`)),
     body);
+  /** Aborts when the row collapses, so that its diff stops reloading. */
   let opened = childController(signal);
   details.addEventListener('toggle', () => {
     if (signal.aborted) return;
@@ -102,6 +103,7 @@ function changesOf(context, revision) {
   if (isPrefix(key)) return changesBetween(context, String(revision - 1), String(revision));
   return liveView(signal, () => readChange(namespace, key, revision), ([version, previous]) => {
     const after = valueOf(version);
+    /** Version 1 created the key, so its diff needs no predecessor. For any other version, a missing predecessor was pruned. */
     if (previous || after?.version === 1) return changeCard({ key, before: valueOf(previous), after });
     return [h('p', { class: 'muted' }, 'The store has pruned the earlier versions.'), after && valueCard({ ...after, key })];
   });

@@ -16,7 +16,7 @@ import { bytesOf, isText, sameValue, toEditor } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
-import { badge, isolated, toast } from '../ui/parts.js';
+import { badge, bidiText, toast } from '../ui/parts.js';
 import { layerName, layersLink } from './layers.js';
 import { channelLink } from './rollout-summary.js';
 /** @import {Child} from '../lib/dom.js' */
@@ -44,7 +44,7 @@ const MAX_SHOWN = 160;
 const SOPS_MAC = /mac["']?\s*[:=]\s*["']?ENC\[AES256_GCM,/;
 
 /** @param {string} text */
-const truncatedText = (text) => isolated(escapeInvisible(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text));
+const truncatedText = (text) => bidiText(escapeInvisible(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text));
 
 /** @param {string} text */
 const remark = (text) => h('span', { class: 'remark' }, text);
@@ -95,6 +95,7 @@ export class Matrix {
     this.page = page;
     this.layers = stacks.map(ownLayer);
     this.names = this.layers.map((layer) => layerName(layer, root));
+    /** The indexes of the columns that are compared and promoted, from left to right. Shared base layers are usually left out. */
     this.compared = comparedColumns(stacks);
   }
 
@@ -102,9 +103,9 @@ export class Matrix {
     const { context: { namespace }, root, stacks } = this;
     return h('thead', {}, h('tr', {}, h('th', { scope: 'col' }, 'Key'), stacks.map((stack, column) => h('th', { scope: 'col' },
       h('div', { class: 'row spread' },
-        h('span', { class: `layer hue-${column}` }, isolated(this.names[column])),
+        h('span', { class: `layer hue-${column}` }, bidiText(this.names[column])),
         h('a', { 'href': layersLink('effective', namespace, root, stacks, { of: this.layers[column] }), 'aria-label': `Effective document of ${this.names[column]}` }, 'Effective')),
-      h('span', { class: 'remark' }, stack.length > 1 ? ['over ', isolated(layerName(stack[stack.length - 2], root))] : 'inherits nothing')))));
+      h('span', { class: 'remark' }, stack.length > 1 ? ['over ', bidiText(layerName(stack[stack.length - 2], root))] : 'inherits nothing')))));
   }
 
   /**
@@ -117,25 +118,26 @@ export class Matrix {
     const sensitive = this.stacks.flat().some((layer) => isSensitive(this.context.namespace, layer + name));
     const hidden = sensitive && !this.revealed.has(name);
     const cells = this.stacks.map((stack, column) => this.keyCell(stack.flatMap((layer) => entries[layer] ?? []), this.layers[column] + name, file));
+    /** For an expanded file, `fields` is its fields, or a message that says why they can't be compared. */
     const open = fields !== undefined;
     const fieldElements = Array.isArray(fields) ? this.fieldLines(row, fields, running, hidden, onlyDifferences) : undefined;
     /** Sensitive values that haven't been fetched can't be compared. */
-    const unknown = Object.values(entries).some((entry) => entry.hidden);
+    const unfetched = Object.values(entries).some((entry) => entry.hidden);
     const differs = fieldElements ? fieldElements.length > 0 : cells.some((_, column) => this.differs(cells, column));
-    const notable = unknown || differs || warnings.length > 0 || running.flat().length > 0;
+    const notable = unfetched || differs || warnings.length > 0 || running.flat().length > 0;
     if (onlyDifferences && !notable) return [];
-    const opener = file && h('button', { 'type': 'button', 'class': 'opener', 'aria-expanded': String(open), 'onclick': () => this.page.toggle(name, !open) }, icon('chevron'), isolated(name));
+    const opener = file && h('button', { 'type': 'button', 'class': 'opener', 'aria-expanded': String(open), 'onclick': () => this.page.toggle(name, !open) }, icon('chevron'), bidiText(name));
     const reveal = sensitive && h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': `Reveal ${name}`, 'aria-pressed': String(!hidden), 'onclick': () => this.reveal(name) }, icon('eye'));
     return [
-      h('tr', { class: file && 'file' }, h('th', { scope: 'row' }, h('div', { class: 'cell' }, opener || [icon('file'), isolated(name)], reveal)),
-        cells.map((_, column) => this.cell(row, cells, column, { hidden: hidden && !file, marked: !fieldElements && !unknown, running: running[column] }))),
+      h('tr', { class: file && 'file' }, h('th', { scope: 'row' }, h('div', { class: 'cell' }, opener || [icon('file'), bidiText(name)], reveal)),
+        cells.map((_, column) => this.cell(row, cells, column, { hidden: hidden && !file, highlight: !fieldElements && !unfetched, running: running[column] }))),
       ...warnings.map((warning) => this.note(`Warning: ${warning}`)),
       ...fieldElements ?? [],
       typeof fields === 'string' && this.note(`The fields can't be compared: ${fields}`),
     ].filter((line) => line !== false);
   }
 
-  /** @param {string} name */
+  /** Shows a sensitive row's values, or hides them again. @param {string} name */
   reveal(name) {
     if (!this.revealed.delete(name)) this.revealed.add(name);
     this.page.reload();
@@ -149,11 +151,14 @@ export class Matrix {
   /** Returns one environment's cell for a whole key. @param {Entry[]} sources @param {string} key the column's own @param {boolean} file @returns {Cell | undefined} */
   keyCell(sources, key, file) {
     const from = sources.at(-1);
+    /** null is a pending deletion, and undefined means that no value is pending. */
     const pending = staged(this.context.namespace, key)?.value;
     const value = pending ?? from;
     if (!value) return undefined;
+    /** `sources` has the key's entries in layer order. A file merges them all, but for any other key only the last counts. */
     const id = JSON.stringify((file ? sources : sources.slice(-1)).map(({ type, text, base64 }) => [type, text ?? base64]));
     const content = file ? remark(count(toEditor(value.text ?? '').trimEnd().split('\n').length, 'line')) : preview(value);
+    /** A key that exists only in the tray has no stored entry, so it gets a placeholder with revision 0. */
     return { from: from ?? { ...value, key, revision: 0 }, id, content: pending === null ? remark('Deleted') : content, pending: pending !== undefined };
   }
 
@@ -161,22 +166,23 @@ export class Matrix {
   fieldLines(row, fields, running, hidden, onlyDifferences) {
     const cache = new Map();
     const byKey = new Map(Object.values(row.entries).map((entry) => [entry.key, entry]));
-    const removed = new Set(running.flat().flatMap((one) => Object.keys(one.fields ?? {})));
-    for (const { pointer } of fields) removed.delete(pointer);
-    const all = [...fields, ...[...removed].map((pointer) => ({ pointer, cells: this.stacks.map(() => undefined) }))];
+    const servedOnly = new Set(running.flat().flatMap((one) => Object.keys(one.fields ?? {})));
+    for (const { pointer } of fields) servedOnly.delete(pointer);
+    const all = [...fields, ...[...servedOnly].map((pointer) => ({ pointer, cells: this.stacks.map(() => undefined) }))];
     const rows = all.map(({ pointer, cells }) => ({
       pointer,
       runs: running.map((column) => column.filter((one) => one.fields?.[pointer] !== undefined)),
       cells: cells.map((field, column) => {
         const pending = this.pendingField(this.layers[column] + row.name, pointer, cache);
+        /** A field that exists only in the tray comes from no stored entry, so any entry of the row serves as a placeholder. */
         const from = byKey.get(field?.key ?? '') ?? (pending === undefined ? undefined : Object.values(row.entries)[0]);
         const text = pending ?? (field?.json && plain(field.json));
         return from && { from, id: field?.json ?? '', content: text === undefined ? remark('Deleted') : truncatedText(text), pending: pending !== undefined };
       }),
     })).filter(({ cells, runs }) => !onlyDifferences || runs.flat().length > 0 || cells.some((_, column) => this.differs(cells, column)));
     const lines = rows.slice(0, MAX_FIELDS).map(({ pointer, cells, runs }) => h('tr', { class: 'member' },
-      h('th', { scope: 'row' }, isolated(namesOf(pointer).join('.') || 'The value')),
-      cells.map((_, column) => this.cell(row, cells, column, { hidden, marked: true, running: runs[column], choice: { pointer, fields } }))));
+      h('th', { scope: 'row' }, bidiText(namesOf(pointer).join('.') || 'The value')),
+      cells.map((_, column) => this.cell(row, cells, column, { hidden, highlight: true, running: runs[column], selection: { pointer, fields } }))));
     return rows.length > MAX_FIELDS ? [...lines, this.note(`${count(rows.length - MAX_FIELDS, 'more field')}. Show only differences, or compare the files.`)] : lines;
   }
 
@@ -184,6 +190,7 @@ export class Matrix {
   pendingField(key, pointer, cache) {
     const item = staged(this.context.namespace, key);
     if (!item?.value) return undefined;
+    /** Properties and dotenv files name a field db.host instead of /db/host, so try both forms. */
     const [before, after] = [item.base, item.value].map((file) => file && fieldTexts(key, file, cache))
       .map((texts) => texts?.get(pointer) ?? texts?.get(namesOf(pointer).join('.')));
     return before === after ? undefined : after;
@@ -195,14 +202,14 @@ export class Matrix {
     return before !== undefined && (cells[column]?.id ?? '') !== (cells[before]?.id ?? '');
   }
 
-  /** Draws one cell with its buttons. `hidden` masks the value, and `marked` allows highlighting a difference. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {{hidden: boolean, marked: boolean, running: Running[], choice?: FieldSelection}} options */
-  cell(row, cells, column, { hidden, marked, running, choice }) {
-    const pointer = choice?.pointer;
+  /** Draws one cell with its buttons. `hidden` masks the value, and `highlight` allows marking a difference. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {{hidden: boolean, highlight: boolean, running: Running[], selection?: FieldSelection}} options */
+  cell(row, cells, column, { hidden, highlight, running, selection }) {
+    const pointer = selection?.pointer;
     const { namespace, caller } = this.context;
     const cell = cells[column];
     const key = this.layers[column] + row.name;
     const inherited = cell && !cell.pending && cell.from.key !== key;
-    const differs = marked && this.differs(cells, column);
+    const differs = highlight && this.differs(cells, column);
     const subject = pointer ? `${namesOf(pointer).join('.')} of ${row.name}` : row.name;
     const content = cell ? (hidden ? masked() : cell.content) : remark('Not set');
     // A new override needs the media type of the other layers: as text, 8 would be a string.
@@ -215,15 +222,15 @@ export class Matrix {
         cell?.pending && badge('unpublished', 'accent'),
         h('span', { class: 'offers' },
           may(caller, 'write', key) && h('a', { 'class': 'button edit', 'href': address, 'aria-label': `Edit ${subject} in ${this.names[column]}`, 'title': 'Edit' }, icon('edit')),
-          this.promoteButton(row, cells, column, subject, choice))),
+          this.promoteButton(row, cells, column, subject, selection))),
       running.map((one) => h('p', { class: 'runs' },
         h('a', { href: channelLink(namespace, one.channel), title: `Release ${one.release}` }, `${one.role} in ${one.channel.name}`), ': ',
         hidden ? masked() : runningContent(one, row, pointer))));
   }
 
-  /** Returns the button that copies a value to the next environment, or undefined if that doesn't apply. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject @param {FieldSelection} [choice] */
-  promoteButton(row, cells, column, subject, choice) {
-    const pointer = choice?.pointer;
+  /** Returns the button that copies a value to the next environment, or undefined if that doesn't apply. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject @param {FieldSelection} [selection] */
+  promoteButton(row, cells, column, subject, selection) {
+    const pointer = selection?.pointer;
     const next = this.compared.includes(column) ? this.compared[this.compared.indexOf(column) + 1] : undefined;
     const source = row.entries[this.layers[column]];
     /** Offer only a stored value of the column's own layer that differs from the next column, in a row with nothing hidden. */
@@ -232,9 +239,10 @@ export class Matrix {
     const base = row.entries[this.layers[next]] ?? null;
     // Don't offer a promotion into an environment that inherits from this layer.
     if (this.stacks[next].includes(this.layers[column]) || !may(this.context.caller, 'write', key) || (!pointer && sameValue(source, base))) return undefined;
+    /** Promoting a whole file replaces all of the target's fields, so the user first confirms the diff. */
     const whole = !pointer && hasFields(row);
     const done = cells[next]?.pending && !whole;
-    const copy = () => (choice && pointer ? this.promoteField(row, choice, column, next) : this.promote(source, key, base));
+    const copy = () => (selection && pointer ? this.promoteField(row, selection, column, next) : this.promote(source, key, base));
     const promote = () => {
       if (whole) this.confirmFilePromotion(source, key, base, [this.names[next], this.names[column]]);
       else this.promotions = this.promotions.then(copy);
@@ -259,16 +267,18 @@ export class Matrix {
     return stagePromotion({ namespace, key, base, value: source, kind: 'promotion', note: `from ${source.key}`, source: { key: source.key, revision: source.revision } });
   }
 
-  /** Stages one field, on top of any pending change to the target file. @param {Row} row @param {FieldSelection} choice @param {number} column @param {number} next */
+  /** Stages one field, on top of any pending change to the target file. @param {Row} row @param {FieldSelection} selection @param {number} column @param {number} next */
   async promoteField(row, { pointer, fields }, column, next) {
     const { namespace, signal } = this.context;
     const source = row.entries[this.layers[column]];
     const key = this.layers[next] + row.name;
     if (this.exposesSensitive(source, key)) return refuseExposure(key);
     const refuse = (/** @type {Child} */ cause) => this.offerEditor(key, pointer, source.key, cause);
+    /** A numbered field such as FLAGS_0_ENABLED may belong to another item in the target. */
+    /** `list` then names the list, and is '' if the list has no name. */
     const list = findAmbiguousList(pointer, storedValues(fields, column), this.pendingValues(key, fields, next));
     if (list !== undefined) {
-      return refuse(['It is unclear which item of ', h('code', {}, isolated(list || row.name)), ` this is in ${this.names[next]}, because the lists differ in their items or order.`]);
+      return refuse(['It is unclear which item of ', h('code', {}, bidiText(list || row.name)), ` this is in ${this.names[next]}, because the lists differ in their items or order.`]);
     }
     const earlier = staged(namespace, key);
     const base = earlier?.value ? earlier.base : row.entries[this.layers[next]] ?? null;
@@ -324,7 +334,7 @@ function storedValues(fields, column) {
 
 /** @param {string} key */
 function refuseExposure(key) {
-  openDialog('This would expose a sensitive value', h('p', {}, h('code', {}, isolated(key)), ' is not under a sensitive prefix. Mark it on the Access page first.'));
+  openDialog('This would expose a sensitive value', h('p', {}, h('code', {}, bidiText(key)), ' is not under a sensitive prefix. Mark it on the Access page first.'));
 }
 
 /** @param {Proposal} proposal */

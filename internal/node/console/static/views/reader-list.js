@@ -6,7 +6,7 @@ import { get } from '../lib/http.js';
 import { listReleases } from '../lib/releases.js';
 import { rejectionReason } from '../lib/failures.js';
 import { runWithStatus } from '../ui/live.js';
-import { badge, button, isolated, loading } from '../ui/parts.js';
+import { badge, bidiText, button, loading } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {ViewScope, Release} from '../lib/releases.js' */
 
@@ -35,6 +35,7 @@ export const readerBadge = ({ state, reason, exitStatus }) => badge(reason ? `${
 
 /** Sorts readers by state, failures first. Within a state, readers of a candidate come first. @param {Reader[]} readers */
 export function sortByUrgency(readers) {
+  /** States are two ranks apart, so subtracting one for a candidate never moves a reader into another state. */
   const rank = (/** @type {Reader} */ { state, candidate }) => 2 * Object.keys(TONES).indexOf(state) - Number(candidate ?? false);
   return [...readers].sort((a, b) => rank(a) - rank(b));
 }
@@ -121,6 +122,6 @@ function row(reader, short) {
   return h('li', { class: short ? 'reader short' : 'reader' },
     h('span', {}, h('span', { class: 'mono' }, name), candidate && h('span', { class: 'small candidate' }, ' candidate'),
       h('div', { class: 'small muted' }, remarks.filter(Boolean).join(' · '))),
-    !short && [reads, identity, revision].map((text) => h('span', { class: 'small muted' }, isolated(text))),
+    !short && [reads, identity, revision].map((text) => h('span', { class: 'small muted' }, bidiText(text))),
     readerBadge(reader));
 }

@@ -2,7 +2,7 @@
 import { h } from '../lib/dom.js';
 import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix } from '../lib/route.js';
-import { isolated, noAccess } from '../ui/parts.js';
+import { bidiText, noAccess } from '../ui/parts.js';
 import { readerList } from './reader-list.js';
 /** @import {Context} from './workspace.js' */
 
@@ -14,6 +14,6 @@ export function readersView(context) {
     h('div', { class: 'stack tight' }, h('h2', {}, 'Readers'),
       h('p', { class: 'muted' }, "Agents, Go programs and exports with a rollout report what they run. Plain reads and watches aren't listed.")),
     ...readable.map((prefix) => h('section', { class: 'card table' },
-      readable.length > 1 && h('h3', { class: 'card-head row mono' }, isolated(prefix)), readerList(context, { prefix }))),
+      readable.length > 1 && h('h3', { class: 'card-head row mono' }, bidiText(prefix)), readerList(context, { prefix }))),
   ];
 }

@@ -4,7 +4,7 @@ import { readChanges } from '../lib/releases.js';
 import { link } from '../lib/route.js';
 import { changeCard } from '../ui/change.js';
 import { pagedList } from '../ui/list.js';
-import { byline, emptyState, isolated } from '../ui/parts.js';
+import { bidiText, byline, emptyState } from '../ui/parts.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {Sides} from '../lib/releases.js' */
 
@@ -24,7 +24,7 @@ export function releaseChanges({ namespace, signal }, sides, { empty, onEnd } = 
     },
     id: ({ key, before, after }) => `${before?.revision} ${after?.revision} ${key}`,
     row: (change) => h('li', {}, changeCard({ ...change, namespace }, [
-      h('a', { class: 'mono', href: link('keys', namespace, change.key) }, isolated(change.key)),
+      h('a', { class: 'mono', href: link('keys', namespace, change.key) }, bidiText(change.key)),
       change.after?.by && h('span', { class: 'muted small changed-by' }, byline(change.after.by)),
     ], { labels })),
     empty: empty ?? h('div', { class: 'card' }, emptyState('check', 'No differences', 'Both sides have the same values.')),

@@ -33,6 +33,7 @@ export function restoreButtons(viewScope, release, sides, label) {
   const layers = sides.key ? undefined : sides.layers;
   const parts = layers?.map((prefix) => ({ prefix })) ?? [sides];
   return parts.filter((part) => mayRestore(viewScope, part)).map((part) => {
+    /** The last layer, such as prod/, is the environment's own. Earlier layers, such as base/, are labelled as shared. */
     const sharing = part === parts.at(-1) ? '' : ' for every environment';
     return button(layers ? `Restore ${part.prefix}${sharing}` : label, () => restoreRelease(viewScope, release, part));
   });
@@ -57,6 +58,7 @@ async function restoreRelease(viewScope, release, part) {
 async function confirmRollback({ namespace, signal }, toRelease, { prefix }, title) {
   /** @type {{from: number, changes: Change[], next?: string}} */
   const { from, changes, next } = await post(`rollback/${namespace}`, { toRelease, prefix }, { 'dry-run': 1 });
+  /** The user has left the page or opened another dialog. Returning true keeps the caller from opening one too. */
   if (signal.aborted || document.querySelector('dialog[open]')) return true;
   if (changes.length === 0 && !next) return false;
   const reason = h('input', { required: true, value: `restore release ${toRelease}` });
@@ -67,6 +69,8 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
   ], {
     label: 'Restore',
     async run() {
+      /** `from` is the previewed revision. */
+      /** It is the condition that keeps the rollback from undoing a change that the user hasn't seen. */
       await post(`rollback/${namespace}`, { from, toRelease, prefix, reason: reason.value });
       announceWrite(namespace, changes, `Restored release ${toRelease}`, reason.value);
     },

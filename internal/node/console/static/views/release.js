@@ -14,7 +14,7 @@ import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
 import { liveView } from '../ui/live.js';
 import { maskIfSensitive } from '../ui/mask.js';
-import { badge, button, detailList, emptyState, field, isolated, linkButton, noAccess, permissionBadge, timestamp, toast } from '../ui/parts.js';
+import { badge, bidiText, button, detailList, emptyState, field, linkButton, noAccess, permissionBadge, timestamp, toast } from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
 import { restoreButtons } from './release-restore.js';
 import { channelBadges } from './releases.js';
@@ -42,6 +42,7 @@ export function releaseView(context) {
 
 /** Returns the diff parameters for the keys that the path and all the releases cover. @param {string} path @param {...Release} releases @returns {Sides} */
 function partOf(path, ...releases) {
+  /** Overlapping prefixes are nested, so the longest one selects the keys that they have in common. */
   const [prefix] = [path, ...releases.map((release) => release.prefix)].sort((a, b) => b.length - a.length);
   const hasLayers = releases.some((release) => release.layers);
   const layers = hasLayers ? releases.map(prefixesOf).reduce(intersect, [path]) : undefined;
@@ -62,6 +63,7 @@ function summary(context, release, channels) {
   const { name, prefix, layers, revision, keys, bytes, time, by } = release;
   const comparing = query.has('compare');
   const part = partOf(path, release);
+  /** Whether the page's path narrows the view to a part of the release. */
   const partial = part.prefix !== prefix;
   const targets = channels.filter((channel) => mayStart(context, channel, release));
   return h('section', { class: 'card padded stack' },
@@ -72,10 +74,10 @@ function summary(context, release, channels) {
         ...restoreButtons(context, name, part, [icon('undo'), `Restore${partial ? ` this ${part.key ? 'key' : 'folder'}` : ''}`]),
         ...targets.map((channel) => button([icon('rocket'), `Roll out to ${channel.name}`], () => startDialog(context, channel, release))),
         may(caller, 'write', prefix) ? button('Delete this release', () => confirmDelete(context, release), 'danger') : permissionBadge('write'))),
-    detailList([['Prefix', prefix ? h('code', {}, isolated(prefix)) : 'the whole namespace'],
-      ['Layers', layers && h('code', {}, isolated(layers.join(' + ')))], ['Revision', revision], ['Keys', keys],
-      ['Quota used', size(bytes)], ['Made', timestamp(time)], ['By', by && isolated(by)]]),
-    partial && h('p', { class: 'muted small' }, 'This page shows only ', h('code', {}, isolated(path)), '. ',
+    detailList([['Prefix', prefix ? h('code', {}, bidiText(prefix)) : 'the whole namespace'],
+      ['Layers', layers && h('code', {}, bidiText(layers.join(' + ')))], ['Revision', revision], ['Keys', keys],
+      ['Quota used', size(bytes)], ['Made', timestamp(time)], ['By', by && bidiText(by)]]),
+    partial && h('p', { class: 'muted small' }, 'This page shows only ', h('code', {}, bidiText(path)), '. ',
       h('a', { href: link('release', namespace, folderOf(prefix), Object.fromEntries(query)) }, 'Show the whole release')));
 }
 
@@ -110,7 +112,7 @@ function content({ namespace, path, signal }, release) {
     },
     id: ({ key }) => key,
     row: (entry) => h('li', { class: 'card' },
-      h('div', { class: 'card-head row spread' }, h('code', {}, isolated(entry.key)), badge(entry.type)),
+      h('div', { class: 'card-head row spread' }, h('code', {}, bidiText(entry.key)), badge(entry.type)),
       maskIfSensitive(namespace, entry, (value) => (isText(value) ? codeBlock(value.text ?? '', value.type)
         : h('p', { class: 'padded muted' }, `Binary value: ${size(bytesOf(value).length)}`)))),
     empty: emptyState('layers', 'Not in this release', 'Nothing was stored here at its revision.'),

@@ -9,7 +9,7 @@ import { folderOf, isPrefix, link } from '../lib/route.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { liveView } from '../ui/live.js';
-import { badge, button, byline, emptyState, field, isolated, noAccess, permissionBadge, toast } from '../ui/parts.js';
+import { badge, bidiText, button, byline, emptyState, field, noAccess, permissionBadge, toast } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Release} from '../lib/releases.js' */
 /** @import {Context} from './workspace.js' */
@@ -37,7 +37,7 @@ function row({ namespace, path }, { name, prefix, layers, keys, revision, time, 
   const folders = layers?.join(' + ') ?? prefix;
   return h('li', {}, h('a', { class: 'release-row', href: link('release', namespace, path.startsWith(prefix) ? path : folderOf(prefix), { name }) },
     h('span', { class: 'row' }, icon('layers'), h('strong', { class: 'mono' }, name), channelBadges(name, channels)),
-    h('span', { class: 'muted small' }, count(keys, 'key'), folders && [' under ', h('code', {}, isolated(folders))], ` · revision ${revision}`),
+    h('span', { class: 'muted small' }, count(keys, 'key'), folders && [' under ', h('code', {}, bidiText(folders))], ` · revision ${revision}`),
     h('span', { class: 'muted small' }, byline(by, time))));
 }
 

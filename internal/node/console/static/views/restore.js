@@ -45,6 +45,7 @@ async function planKey(context, to) {
   if (rollback && !rollback.all && rollback.changes.every((change) => change.key === key)) return rollback;
   const [before, after] = await Promise.all([readKey(namespace, key), valueAt(namespace, key, String(to))]);
   const write = async (/** @type {boolean} */ dryRun) => after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun });
+  /** A dry run, so that a refusal appears before the user confirms. */
   await write(true);
   return { changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false, apply: () => write(false) };
 }

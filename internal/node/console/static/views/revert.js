@@ -47,12 +47,15 @@ async function revert(namespace, revision) {
     revertWithoutTray(namespace, revision, preview, message);
     return;
   }
+  /** `source` tells the tray where to fetch the value again after a reload: the key just before the reverted revision. */
+  /** A merged value was never stored, so it has no source. */
   stage(...changes.map(({ key, before, after, merged, conflict, refusal }) => ({
     namespace, key, base: before ?? null, value: merged ?? after ?? null, kind: /** @type {const} */ ('revert'), note: `of revision ${revision}${merged ? ', keeping later changes' : ''}`,
     source: after && !merged ? { key, revision: revision - 1 } : undefined, overwrites: conflict && !merged, refusal,
   })));
   /** Preselect only the keys whose revert loses no later change. */
   const only = changes.filter(({ conflict, merged }) => !conflict || merged).map(({ key }) => key);
+  /** stage drops changes that equal the stored value, so the tray may have none of them. */
   if (changes.some(({ key }) => staged(namespace, key))) openTray(namespace, { message, only });
   else toast(`Nothing to revert: the keys have their values from before revision ${revision}`);
 }

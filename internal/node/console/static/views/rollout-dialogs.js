@@ -6,7 +6,7 @@ import { Problem, get, request } from '../lib/http.js';
 import { reasonHeader } from '../lib/publish.js';
 import { RELEASE_PATTERN } from '../lib/releases.js';
 import { openDialog } from '../ui/dialog.js';
-import { command, field, isolated, notice, problemNotice, toast } from '../ui/parts.js';
+import { bidiText, command, field, notice, problemNotice, toast } from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
 import { channelLink } from './rollout-summary.js';
 /** @import {Channel} from '../lib/channels.js' */
@@ -31,7 +31,7 @@ export async function withdrawnNotice({ namespace, signal }, { name, policy }, {
   const found = await get(`channels/${namespace}/${name}`, { prefix, release, revision, withdrawn: 1 }, signal).then(({ withdrawn }) => withdrawn, () => undefined);
   if (!found) return notice('warn', 'The rollout was not checked for withdrawn changes');
   return found.changes.length > 0 && notice('danger', 'This brings back changes that were taken from the readers',
-    h('div', {}, found.changes.map((change) => h('p', {}, h('code', {}, isolated(change.key)), ` was ${change.state} with ${change.release}.`))),
+    h('div', {}, found.changes.map((change) => h('p', {}, h('code', {}, bidiText(change.key)), ` was ${change.state} with ${change.release}.`))),
     h('p', {}, found.more && 'There may be more. ', 'To leave them out, restore those keys first.'));
 }
 
@@ -75,6 +75,7 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   const title = `Roll out ${release ?? 'the live keys'} to channel ${name}`;
   /** This request only fetches the store's revision, so that the preview and the rollout use the same live keys. */
   const reply = await request(`channels/${namespace}`, { query: { prefix: policy.prefix }, signal }).catch(Problem.from);
+  /** A named release never changes, so it needs no revision. */
   const revision = release || reply instanceof Problem ? undefined : reply.revision;
   const withdrawn = !(reply instanceof Problem) && await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
   if (signal.aborted || document.querySelector('dialog[open]')) return undefined;
@@ -130,6 +131,7 @@ export function endDialog({ namespace, signal }, channel, action, offer = {}) {
     label: title,
     danger: action !== 'promote',
     async run() {
+      /** Send the rollout's ID, so that the action can't hit a newer rollout than the one that the user saw. */
       await sendRolloutAction(namespace, channel, { action, rollout: rollout?.id, ...(action === 'withdraw' && { reason: reason.value }) }, reasonHeader(reason.value));
       emit('change');
       toast({ withdraw: 'Withdrawn', promote: 'Promoted', undo: 'Undone' }[action]);

@@ -4,7 +4,7 @@ import { h } from '../lib/dom.js';
 import { shortName } from '../lib/format.js';
 import { link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
-import { author, avatar, byline, isolated, notice } from '../ui/parts.js';
+import { author, avatar, bidiText, byline, notice } from '../ui/parts.js';
 import { stateBadge } from './rollout-summary.js';
 import { withdrawalDetails } from './withdrawal.js';
 /** @import {Channel, Rollout} from '../lib/channels.js' */
@@ -22,14 +22,14 @@ export function progressCard({ namespace, path }, channel, rollout) {
     h('div', { class: 'row spread' },
       h('div', { class: 'row' }, h('h3', {}, 'Rollout of ', h('a', { href: link('release', namespace, path, { name: release }) }, release)), stateBadge(channel)),
       h('span', { class: 'row muted small' }, avatar(by), byline(by, started))),
-    message && h('p', {}, h('q', {}, isolated(message))),
+    message && h('p', {}, h('q', {}, bidiText(message))),
     h('ol', { class: 'steps' }, steps(channel, rollout)),
-    channel.held && h('div', { role: 'alert' }, notice('danger', 'Held', h('p', {}, 'Readers get no release, because ', isolated(channel.held), '. Start a rollout and skip the steps.'))),
-    rollout.halted && h('div', { role: 'alert' }, notice('danger', 'Halted', h('p', {}, 'Only readers that fail on the stable release get it: ', isolated(rollout.halted)))),
-    (rollout.progress?.notes ?? []).map((note) => h('p', { class: 'muted small' }, 'Note: ', isolated(note))),
+    channel.held && h('div', { role: 'alert' }, notice('danger', 'Held', h('p', {}, 'Readers get no release, because ', bidiText(channel.held), '. Start a rollout and skip the steps.'))),
+    rollout.halted && h('div', { role: 'alert' }, notice('danger', 'Halted', h('p', {}, 'Only readers that fail on the stable release get it: ', bidiText(rollout.halted)))),
+    (rollout.progress?.notes ?? []).map((note) => h('p', { class: 'muted small' }, 'Note: ', bidiText(note))),
     state === 'withdrawn' ? h('div', { role: 'alert' }, notice('danger', endedBy ? `Withdrawn by ${shortName(endedBy)}` : 'Withdrawn',
-      h('p', {}, isolated(sentence)), withdrawalDetails(channel, rollout)))
-      : h('p', { class: 'muted' }, runningRollout(channel) ? waitingText(channel, rollout) : [isolated(`${sentence}.`), endedBy && ` Requested by ${shortName(endedBy)}.`]));
+      h('p', {}, bidiText(sentence)), withdrawalDetails(channel, rollout)))
+      : h('p', { class: 'muted' }, runningRollout(channel) ? waitingText(channel, rollout) : [bidiText(`${sentence}.`), endedBy && ` Requested by ${shortName(endedBy)}.`]));
 }
 
 /** Returns a sentence that says what the rollout is waiting for. @param {Channel} channel @param {Rollout} rollout */
@@ -53,7 +53,9 @@ function steps({ policy }, rollout) {
   const { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy } = rollout;
   // Show a cross only if the first reader failed, because it appears next to that reader's name.
   const firstReaderFailed = failedOnFirstReader(rollout);
+  /** The display state of the step that the rollout has reached. */
   const current = (state !== 'withdrawn' && 'current') || (firstReaderFailed ? 'failed' : 'stopped');
+  /** Only a completed rollout can be undone, so both states show the same steps. */
   const finished = state === 'completed' || state === 'undone';
   const list = shares.map((share, i) => {
     const label = share === '1' ? 'One reader' : share;

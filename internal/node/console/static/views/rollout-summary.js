@@ -8,10 +8,10 @@ import { prefixesOf } from '../lib/releases.js';
 import { folderOf, link } from '../lib/route.js';
 import { useStyle } from '../lib/style.js';
 import { pollReaders, readFailures } from '../lib/failures.js';
-import { mayUse, runsAsReleased, withUsages } from '../lib/usage.js';
+import { mayUse, readersGetReleasedValue, withUsages } from '../lib/usage.js';
 import { isText } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
-import { badge, byline, isolated, relativeTime } from '../ui/parts.js';
+import { badge, bidiText, byline, relativeTime } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {ViewScope} from '../lib/releases.js' */
 /** @import {Caller} from '../lib/rights.js' */
@@ -20,8 +20,11 @@ import { badge, byline, isolated, relativeTime } from '../ui/parts.js';
 /**
  * `drift` has the first keys whose stored values differ from the stable release. `failures` describes the failing
  * readers: it is empty for none, and undefined if unknown.
- * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], others?: string, failures?: string}} Summary
+ * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], moreDrift?: string, failures?: string}} Summary
  */
+
+/** A channel serves its readers a stable release, an immutable copy of some keys. A rollout gives them a new release in steps. */
+/** Readers return to the old release if the rollout is withdrawn while it runs, or undone after it has completed. */
 
 const MAX_NAMESPACES = 30;
 /** How long the home page lists a rollout after its end. */
@@ -57,33 +60,37 @@ export async function withDrift(viewScope, channel) {
   if (!stable) return channel;
   const { items: all, more } = await diffFromRelease(viewScope, channel, stable);
   if (all.length === 0 && !more) return channel;
+  /** The channel's prefix may hold several environments, so keep only the keys that its readers may merge. */
   const used = await withUsages(viewScope, channel);
   const items = all.filter(({ key }) => mayUse(used, key));
   const drift = await Promise.all(items.slice(0, KEYS_SHOWN).map(async (change) => {
-    const runs = await runsAsReleased(viewScope, used, stable, change);
+    /** `before` is the release's value. */
+    /** Another layer may override it, so show it as running only if readers are known to get it. */
+    const runs = await readersGetReleasedValue(viewScope, used, stable, change);
     return { key: change.key, running: runs ? shortValue(change.before) : undefined, stored: shortValue(change.after) };
   }));
-  return { ...channel, drift, others: (more && 'More keys may differ.') || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || '' };
+  return { ...channel, drift, moreDrift: (more && 'More keys may differ.') || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || '' };
 }
 
 /** Draws a channel's row: its rollout, its failing readers, and the stored keys that it doesn't serve yet. @param {string} namespace @param {Summary} channel @param {string} [title] */
 export function channelRow(namespace, channel, title = channel.name) {
-  const { policy, stable, rollout, drift = [], others, failures } = channel;
+  const { policy, stable, rollout, drift = [], moreDrift, failures } = channel;
   const folders = prefixesOf(policy).join(' + ');
   const rolledBack = rollout && ['withdrawn', 'undone'].includes(rollout.state);
+  /** `reason` says why the rollout ended, and `message` why it was started. An undone rollout shows neither. */
   const comment = rollout?.state === 'withdrawn' ? rollout.reason : !rolledBack && rollout?.message;
   const by = rolledBack ? rollout.endedBy : rollout?.by;
   const time = rollout?.ended ?? rollout?.started;
   return h('li', {}, h('a', { class: 'release-row', href: channelLink(namespace, channel) },
     h('span', { class: 'row' }, icon('rocket'), h('strong', {}, title), stateBadge(channel), failureBadge(failures)),
-    h('span', { class: 'muted small' }, folders && [h('code', {}, isolated(folders)), ' · '],
+    h('span', { class: 'muted small' }, folders && [h('code', {}, bidiText(folders)), ' · '],
       rolledBack ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}` : [stable, runningRollout(channel)?.release].filter(Boolean).join(' → ') || 'no release',
-      comment && [' · ', isolated(comment)]),
+      comment && [' · ', bidiText(comment)]),
     h('span', { class: 'muted small' }, time && (by || !rolledBack ? byline(by, time) : relativeTime(time))),
-    Boolean(failures) && h('span', { class: 'drift small' }, 'Readers: ', isolated(failures ?? '')),
-    !runningRollout(channel) && drift.map((one) => h('span', { class: 'drift small' }, h('code', {}, isolated(one.key)),
-      one.running && one.stored && one.running !== one.stored ? [' runs as ', h('code', {}, isolated(one.running)), ', but is stored as ', h('code', {}, isolated(one.stored))] : ` is stored with another value than in ${stable}`)),
-    !runningRollout(channel) && others && h('span', { class: 'drift small' }, others)));
+    Boolean(failures) && h('span', { class: 'drift small' }, 'Readers: ', bidiText(failures ?? '')),
+    !runningRollout(channel) && drift.map((one) => h('span', { class: 'drift small' }, h('code', {}, bidiText(one.key)),
+      one.running && one.stored && one.running !== one.stored ? [' runs as ', h('code', {}, bidiText(one.running)), ', but is stored as ', h('code', {}, bidiText(one.stored))] : ` is stored with another value than in ${stable}`)),
+    !runningRollout(channel) && moreDrift && h('span', { class: 'drift small' }, moreDrift)));
 }
 
 /** Reports whether readers fail, or a rollout runs or has just ended. */
@@ -121,6 +128,7 @@ export function runningRollouts({ namespaces, signal }) {
         namespaces.length > MAX_NAMESPACES && h('p', { class: 'muted small' }, `This list covers the first ${MAX_NAMESPACES} namespaces.`),
       ]);
     }
+    /** Returning false makes keepFresh retry. */
     return !results.some((result) => result.status === 'rejected' && result.reason.retryable);
   });
   pollReaders(signal, refresh);

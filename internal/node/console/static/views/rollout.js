@@ -6,7 +6,7 @@ import { Problem, get } from '../lib/http.js';
 import { may } from '../lib/rights.js';
 import { icon } from '../ui/icons.js';
 import { runWithStatus } from '../ui/live.js';
-import { badge, button, detailList, emptyState, isolated, loading, notice, permissionBadge, problemNotice, toast } from '../ui/parts.js';
+import { badge, bidiText, button, detailList, emptyState, loading, notice, permissionBadge, problemNotice, toast } from '../ui/parts.js';
 import { readerList } from './reader-list.js';
 import { releaseChanges } from './release-changes.js';
 import { restoreButtons } from './release-restore.js';
@@ -15,6 +15,9 @@ import { progressCard } from './rollout-progress.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
 /** @import {Context} from './workspace.js' */
+
+/** A channel serves its readers a stable release, an immutable copy of some keys. A rollout gives them a candidate release in steps. */
+/** A guarded channel has approvers, and its rollouts wait for an approval. The live keys are the keys as they are stored now. */
 
 const POLL_MS = 1000;
 
@@ -46,6 +49,7 @@ export function channelView(context) {
     const found = channel &&= await get(`channels/${namespace}/${channel.name}`, { prefix: channel.policy.prefix }, signal).catch((error) => {
       if (error.code !== 'no_channel') throw error;
     });
+    /** keysOf returns the policy's prefix and layers. `found` is undefined if the channel doesn't exist. */
     body.update(found && keysOf(found.policy), () => {
       lifetime.abort();
       lifetime = childController(signal);
@@ -111,8 +115,8 @@ class ChannelPage {
         h('div', { class: 'row' }, h('h2', {}, `Channel ${name}`), guarded && badge([icon('shield'), 'Guarded'], 'accent')),
         may(caller, 'write', policy.prefix) && (!guarded || may(caller, 'access', ''))
           && button([icon('edit'), 'Edit policy'], () => channelDialog(namespace, policy.prefix, this.channel), 'quiet')),
-      detailList([['Prefix', policy.prefix ? h('code', {}, isolated(policy.prefix)) : 'the whole namespace'],
-        ['Layers', policy.layers && h('code', {}, isolated(policy.layers.join(' + ')))], ['Stable', stable ?? 'none yet'], ['Previous', previous],
+      detailList([['Prefix', policy.prefix ? h('code', {}, bidiText(policy.prefix)) : 'the whole namespace'],
+        ['Layers', policy.layers && h('code', {}, bidiText(policy.layers.join(' + ')))], ['Stable', stable ?? 'none yet'], ['Previous', previous],
         ['Steps', policy.steps.join(', ')], ['Bake', formatDuration(policy.bakeMillis)], ['Checks', policy.checks.join(', ')], ['Approvers', policy.approvers.join(', ')]]),
     ];
   }
@@ -131,11 +135,13 @@ class ChannelPage {
     const { policy, stable } = this.channel;
     const to = runningRollout(this.channel)?.release;
     const onEnd = () => {
+      /** The signal has aborted if a newer diff replaced this one. The end of the old diff must not enable Approve. */
       this.diffLoaded ||= !signal.aborted;
       this.show();
     };
     const empty = !to && h('div', { class: 'card' }, stable ? emptyState('check', 'Nothing to roll out', `The live keys are the same as ${stable}.`)
       : emptyState('layers', 'No keys yet', 'Write the keys first, and then start a rollout.'));
+    /** Holds a warning if the diff brings back changes of a withdrawn or undone rollout. */
     const withdrawn = h('div', { hidden: true });
     withdrawnNotice({ ...this.context, signal }, this.channel, { release: to }).then((found) => {
       withdrawn.hidden = !found;
@@ -167,7 +173,7 @@ class ChannelPage {
   approval() {
     const { channel, unseenHint } = this; // The approval is conditional on this revision, even after later polls.
     const { cannotApprove, now, release } = channel.rollout ?? {};
-    if (cannotApprove) return [h('p', { class: 'muted small' }, "You can't approve: ", isolated(cannotApprove), '.')];
+    if (cannotApprove) return [h('p', { class: 'muted small' }, "You can't approve: ", bidiText(cannotApprove), '.')];
     const failure = h('div', { role: 'alert' });
     const approve = button([icon('check'), 'Approve'], async () => {
       if (approve.ariaDisabled) return;
@@ -183,6 +189,7 @@ class ChannelPage {
       }
     }, 'primary');
     approve.ariaDisabled = unseenHint ? 'true' : null;
+    /** `now` marks a rollout that skips the steps. A channel's first release also goes to all readers at once. */
     const effect = now || !channel.stable ? 'Every reader gets these changes at once.' : 'Readers get these changes step by step.';
     return [h('p', { class: 'muted small' }, unseenHint || effect), failure, approve];
   }

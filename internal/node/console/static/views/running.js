@@ -7,7 +7,7 @@ import { watchChanges } from '../lib/follow.js';
 import { get } from '../lib/http.js';
 import { containsPath } from '../lib/releases.js';
 import { commonFolder } from '../lib/route.js';
-import { mayUse, runsAsReleased, usedChannels } from '../lib/usage.js';
+import { mayUse, readersGetReleasedValue, usedChannels } from '../lib/usage.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { liveView } from '../ui/live.js';
@@ -49,7 +49,7 @@ export function runningValue(viewScope) {
     for (const channel of channels) {
       for (const release of servedReleases(channel)) {
         const [change] = (await diffFromRelease(viewScope, channel, release, path)).items;
-        if (change) found.push({ channel, release, change, runs: await runsAsReleased(viewScope, channel, release, change) });
+        if (change) found.push({ channel, release, change, runs: await readersGetReleasedValue(viewScope, channel, release, change) });
       }
     }
     return found;
@@ -86,26 +86,33 @@ async function offerRolloutAction(namespace, changes, done, reason) {
   const { viewScope, channels } = await affectedChannels(namespace, changes.map(({ key }) => key), new AbortController().signal);
   /** Reports whether a release has the values that the write stored. @param {Channel} channel @param {string} [release] */
   async function containsWrite(channel, release) {
+    /** The store has the write, so a release has it if none of the written keys differ. */
+    /** A failed or incomplete diff can't show that, and counts as false. */
     const found = release && await diffFromRelease(viewScope, channel, release, changes.length === 1 ? changes[0].key : undefined).catch(() => undefined);
     return Boolean(found && !found.more && !found.items.some(({ key }) => changes.some((change) => change.key === key)));
   }
-  /** The channels with a served release that lacks the write. `stable` is true if only the candidate lacks it. */
+  /** The channels with a served release that lacks the write. `inStable` is true if only the candidate lacks it. */
   const behind = [];
   for (const channel of channels) {
-    const [stable, candidate] = [await containsWrite(channel, channel.stable), !runningRollout(channel) || await containsWrite(channel, runningRollout(channel)?.release)];
-    if (!stable || !candidate) behind.push({ channel, stable });
+    const [inStable, inCandidate] = [await containsWrite(channel, channel.stable), !runningRollout(channel) || await containsWrite(channel, runningRollout(channel)?.release)];
+    if (!inStable || !inCandidate) behind.push({ channel, inStable });
   }
   if (behind.length === 0) return;
   const names = behind.map(({ channel }) => channel.name).join(', ');
   toast(`${done}. Readers of channel ${names} don't have it yet.`);
-  const [{ channel, stable }] = behind;
+  const [{ channel, inStable }] = behind;
   /** Whether the previous release has the written values, so that undoing the last rollout delivers them. */
-  const undoes = reason !== undefined && !stable && channel.rollout?.state === 'completed' && !channel.held && await containsWrite(channel, channel.previous);
+  const undoes = reason !== undefined && !inStable && channel.rollout?.state === 'completed' && !channel.held && await containsWrite(channel, channel.previous);
+  /** The requests above took time. Don't interrupt a user who has since left the page or opened another dialog. */
   if (reason === undefined || !channel.stable || page !== location.hash || document.querySelector('dialog[open]')) return;
   const lead = notice('warn', `Readers of channel ${names} don't have this yet`, h('p', {}, `${done}, but that changed only the stored keys.`));
+  /** A warning for each ConfigSet, a Kubernetes resource, that manages a written key and will overwrite the write. */
   const owners = ownerNotices(changes);
+  /** If the stable release has the written values, withdrawing the candidate delivers them. */
+  /** If the previous release has them, an undo does. */
+  /** Otherwise they need a new rollout, or a change in git if a ConfigSet manages the keys. */
   if (!mayRollOut(viewScope.caller, channel.policy)) openDialog('The way back', [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
-  else if (stable || undoes) endDialog(viewScope, channel, stable ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
+  else if (inStable || undoes) endDialog(viewScope, channel, inStable ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
   else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);
   else await startDialog(viewScope, channel, undefined, { lead, reason });
   // Focus Cancel, so that the Enter key that published can't also confirm this dialog.

@@ -14,7 +14,7 @@ import { openDialog } from '../ui/dialog.js';
 import { CodeEditor } from '../ui/editor.js';
 import { icon } from '../ui/icons.js';
 import { liveView } from '../ui/live.js';
-import { button, emptyState, field, isolated, linkButton, noAccess, notice, relativeTime, toast } from '../ui/parts.js';
+import { bidiText, button, emptyState, field, linkButton, noAccess, notice, relativeTime, toast } from '../ui/parts.js';
 import { schemaSummary } from '../ui/schema.js';
 /** @import {Listed, Schema} from '../lib/schemas.js' */
 /** @import {Finding} from '../ui/editor.js' */
@@ -28,7 +28,7 @@ const MAX_OFFENDING = 20;
 const STARTER = '{\n  "type": "object",\n  "properties": {}\n}\n';
 
 /** @param {string} prefix */
-const scopeOf = (prefix) => (prefix ? h('code', {}, isolated(prefix)) : 'all keys');
+const scopeOf = (prefix) => (prefix ? h('code', {}, bidiText(prefix)) : 'all keys');
 
 /** Returns the list of schemas, or the editor if the URL has `new` or `edit`. @param {Context} context */
 export function schemasView(context) {
@@ -103,7 +103,7 @@ class SchemaEditor {
     this.saveButton = button(base ? 'Save schema' : 'Attach', () => this.save(), 'primary');
     this.code = new CodeEditor('Schema', [linkButton('Cancel', link('schemas', namespace, path)), this.saveButton], () => this.changed());
     this.code.type = 'application/json';
-    /** @type {Schema} */
+    /** Prefer the draft that changed() saved, and then the stored schema. Revision 0 marks a new schema. @type {Schema} */
     const draft = visitState('schema') ?? base ?? { prefix: path, revision: 0, text: STARTER };
     this.revision = draft.revision;
     this.prefix.value = draft.prefix;
@@ -169,7 +169,7 @@ class SchemaEditor {
       { tone: 'danger', title: `${keys} would violate this schema`, message: 'Correct or delete them first, or relax the schema.' },
       .../** @type {{key: string, pointer: string, schemaPointer: string, message: string}[]} */ (violations).map((violation) => ({
         tone: /** @type {const} */ ('warn'),
-        title: h('a', { href: link('edit', namespace, violation.key, { field: violation.pointer }) }, isolated(violation.key)),
+        title: h('a', { href: link('edit', namespace, violation.key, { field: violation.pointer }) }, bidiText(violation.key)),
         message: `${violation.pointer || 'The value'} ${violation.message}`,
         line: violation.schemaPointer ? lineOf(violation.schemaPointer) : undefined,
       })),

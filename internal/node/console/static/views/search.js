@@ -5,7 +5,7 @@ import { MAX_NAMESPACES, listNamespaces } from '../lib/namespaces.js';
 import { scopes } from '../lib/rights.js';
 import { listKeys } from '../lib/store.js';
 import { pagedList } from '../ui/list.js';
-import { emptyState, isolated } from '../ui/parts.js';
+import { bidiText, emptyState } from '../ui/parts.js';
 import { keyRow } from './key-row.js';
 /** @import {Usage} from '../lib/namespaces.js' */
 /** @import {StoreContext} from './pages.js' */
@@ -32,7 +32,7 @@ export function searchView({ query, signal }) {
   }
 
   return [
-    h('div', { class: 'stack tight' }, h('h1', {}, 'Search for ', h('q', {}, isolated(search))), note),
+    h('div', { class: 'stack tight' }, h('h1', {}, 'Search for ', h('q', {}, bidiText(search))), note),
     h('div', { class: 'card table' }, pagedList(signal, {
       style: 'rows',
       load,

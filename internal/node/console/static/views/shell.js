@@ -14,7 +14,7 @@ import { copyButtons } from '../ui/copy.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { menu } from '../ui/menu.js';
-import { badge, button, isolated, notice, updateTimes } from '../ui/parts.js';
+import { badge, bidiText, button, notice, updateTimes } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { accountButton, rejectedTokenNotice } from './account.js';
 import { STORE_PAGES } from './pages.js';
@@ -132,11 +132,11 @@ function banner() {
   if (problem) return notice('warn', `${problem.title}.`, h('p', {}, 'What you see may be stale. Reconnecting… Keep this tab open to keep unsaved edits.'));
   const member = cluster.last?.name ?? 'this member';
   return (!connection.hasLeader || connection.stale) && notice('warn', connection.hasLeader ? `${member} can't confirm its data with the leader.` : 'The cluster has no leader.',
-    h('p', {}, 'Values come from the copy on member ', isolated(member), ' and may be stale. Publishing needs a quorum.'), h('a', { href: '#/cluster' }, 'See the members'));
+    h('p', {}, 'Values come from the copy on member ', bidiText(member), ' and may be stale. Publishing needs a quorum.'), h('a', { href: '#/cluster' }, 'See the members'));
 }
 
 function showDrafts() {
   const dialog = openDialog('Unsaved edits', [...drafts].map(([address, draft]) => h('div', { class: 'row spread' },
-    h('p', {}, h('a', { href: address, class: 'mono', onclick: () => dialog.close() }, `${address.split('/')[2]}/`, isolated(draft.key))),
+    h('p', {}, h('a', { href: address, class: 'mono', onclick: () => dialog.close() }, `${address.split('/')[2]}/`, bidiText(draft.key))),
     copyButtons(draft))));
 }

@@ -7,7 +7,7 @@ import { isText } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
 import { icon } from '../ui/icons.js';
 import { ownerNotice, ownerOf } from '../ui/owner.js';
-import { author, button, isolated, notice } from '../ui/parts.js';
+import { author, bidiText, button, notice } from '../ui/parts.js';
 /** @import {Finding} from '../lib/publish.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Item} from '../lib/tray.js' */
@@ -25,7 +25,7 @@ export function itemCard(item, leave) {
   const lost = value === undefined;
   const box = h('input', { type: 'checkbox', checked: !skipped && !lost, disabled: lost });
   box.addEventListener('change', () => setTicked([item], () => box.checked));
-  const title = h('span', { class: 'row' }, h('label', { class: 'tick' }, box, h('code', {}, isolated(key))),
+  const title = h('span', { class: 'row' }, h('label', { class: 'tick' }, box, h('code', {}, bidiText(key))),
     (note || !['edit', 'delete'].includes(kind)) && h('span', { class: 'muted small' }, kind, note && ' ', note));
   const element = lost
     ? h('div', { class: 'card change' }, h('div', { class: 'card-head row spread' }, title))
@@ -43,6 +43,7 @@ export function itemCard(item, leave) {
     const state = JSON.stringify([findings, theirs === undefined, theirs?.revision]);
     if (state === drawnState) return;
     drawnState = state;
+    /** An owner is a ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes. */
     const owner = findings.find((finding) => finding.kind === 'owner');
     const configSet = owner?.configSet ?? ownerOf(base);
     refill(notes,
@@ -64,6 +65,7 @@ function conflict(item, theirs) {
   // do.
   const repeatable = item.kind === 'revert' || item.kind === 'promotion';
   const mergeable = !repeatable && base && theirs && value && [base, theirs, value].every(isText) && theirs.type === base.type;
+  /** The three-way merge of both changes, or undefined if they can't be merged. */
   const text = mergeable ? merge(base.text ?? '', value.text ?? '', theirs.text ?? '') : undefined;
   return h('section', { 'class': 'stack tight', 'aria-label': `Conflict in ${key}` },
     notice('danger', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,

@@ -54,7 +54,7 @@ class Drawer {
   status = h('div', { role: 'status', class: 'stack tight' });
   message = h('input', { placeholder: 'Why are you making this change?', maxlength: 250, autocomplete: 'off', autofocus: true, oninput: () => this.saveMessage() });
   summary = h('span', { class: 'muted small' });
-  /** @type {HTMLButtonElement} */
+  /** The Publish button. When the check finds errors it stops being a submit button, and then handles its own click. @type {HTMLButtonElement} */
   confirm = h('button', { class: 'primary', onclick: (event) => this.confirm.type === 'button' && this.submit(event) }, 'Publish');
 
   /** @param {string} namespace */
@@ -71,11 +71,13 @@ class Drawer {
         h('div', { class: 'row' }, this.summary, button('Discard all', () => this.discard(), 'quiet'), this.confirm)));
   }
 
-  /** @param {string} [message] */
+  /** Shows the drawer. A revert or restore passes its own `message`, which replaces the saved one. @param {string} [message] */
   open(message) {
     const { signal } = this.lifetime;
     const savedMessage = readStorage(`message.${this.namespace}`) ?? '';
     this.message.value = message ?? savedMessage;
+    /** Unticked items stay in the tray, and will need the saved message later. */
+    /** Items with `overwrites` don't count: they are parts of a revert that start unticked because they would undo a later change. */
     if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites)) this.previousMessage = savedMessage;
     this.saveMessage();
     // The tray also notifies when it learns whether a key is sensitive. That must not cancel a Publish.
@@ -147,15 +149,16 @@ class Drawer {
       checkItems(ticked, signal), affectedChannels(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
     ]);
     // Read the keys too, because the node reports only the first conflict, and compares only revisions.
+    /** An item's `base` is the entry that the user saw, or null for a new key. */
     const compared = findings.some(({ kind }) => kind === 'conflict') ? ticked : ticked.filter(({ base }) => base);
     const current = await readKeys(this.namespace, compared.map(({ key }) => key));
     const theirs = new Map(current.flatMap((entry, i) => (sameEntry(entry, compared[i].base) ? [] : [[compared[i].key, entry]])));
     if (signal.aborted) return;
     // An earlier attempt may have been applied without a reply.
-    const done = ticked.filter(({ key, value }) => theirs.has(key) && sameValue(theirs.get(key), value));
-    if (done.length > 0) {
-      toast(`The store already has ${count(done.length, 'change')} of the tray`);
-      unstage(this.namespace, ...done.map(({ key }) => key));
+    const alreadyStored = ticked.filter(({ key, value }) => theirs.has(key) && sameValue(theirs.get(key), value));
+    if (alreadyStored.length > 0) {
+      toast(`The store already has ${count(alreadyStored.length, 'change')} of the tray`);
+      unstage(this.namespace, ...alreadyStored.map(({ key }) => key));
       return;
     }
     this.checkResult = { accepted: accepted && theirs.size === 0, findings, theirs, channels };
@@ -171,6 +174,7 @@ class Drawer {
       card.annotate(checkResult?.findings.filter(({ key }) => key === item.key) ?? [], checkResult?.theirs.get(item.key));
       return card.element;
     });
+    /** Refilling the list drops the keyboard focus, so do it only if the cards have changed. */
     if (elements.length !== this.list.children.length || elements.some((element, i) => element !== this.list.children[i])) {
       const focused = this.list.contains(document.activeElement);
       fill(this.list, elements);
@@ -202,14 +206,15 @@ class Drawer {
     if (this.publishing || this.confirm.ariaDisabled === 'true') return;
     this.publishing = this.ticked;
     try {
+      /** Only "Publish anyway" arrives as a click. An ordinary Publish arrives as the form's submit event. */
       await this.publish(event.type === 'click');
     } finally {
       this.publishing = undefined;
     }
   }
 
-  /** Checks the ticked items again, and publishes them unless the check found something new. @param {boolean} overriding whether the user pressed Publish anyway */
-  async publish(overriding) {
+  /** Checks the ticked items again, and publishes them unless the check found something new. @param {boolean} despiteErrors whether the user pressed Publish anyway */
+  async publish(despiteErrors) {
     const { signal } = this.checking;
     const seen = JSON.stringify(this.checkResult?.findings ?? []);
     try {
@@ -221,7 +226,7 @@ class Drawer {
     const { checkResult, ticked } = this;
     // The user must have seen each finding.
     if (signal.aborted || !checkResult?.accepted || (checkResult.findings.length > 0 && JSON.stringify(checkResult.findings) !== seen)) return;
-    if (!overriding && checkResult.findings.some(({ severity }) => severity === 'error')) return;
+    if (!despiteErrors && checkResult.findings.some(({ severity }) => severity === 'error')) return;
     fill(this.status, h('p', { class: 'muted' }, 'Publishing…'));
     const result = await publishItems(ticked, this.message.value).catch(Problem.from);
     if (result instanceof Problem) {
@@ -234,6 +239,7 @@ class Drawer {
     writeStorage(`message.${this.namespace}`, this.previousMessage);
     // The user may have closed the drawer and changed a key again in the meantime.
     unstage(this.namespace, ...trayItems(this.namespace).filter((item) => ticked.includes(item)).map(({ key }) => key));
+    /** When given a message, announceWrite may offer a rollout action that gets the rollback to a channel's readers. */
     const isRollback = ticked.some(({ kind }) => kind === 'revert' || kind === 'restore');
     announceWrite(this.namespace, ticked.map(({ key, base }) => ({ key, before: base })), `Published ${count(ticked.length, 'key')} as revision ${result}`, isRollback ? this.message.value : undefined);
   }
@@ -245,7 +251,7 @@ class Drawer {
   }
 }
 
-/** @param {CheckResult} [checkResult] */
+/** Sums up a check in one line, followed by the findings that belong to no key. @param {CheckResult} [checkResult] */
 function checkSummary(checkResult) {
   if (!checkResult) return h('p', { class: 'checks muted' }, icon('clock'), 'Checking…');
   const { accepted, findings } = checkResult;

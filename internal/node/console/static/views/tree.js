@@ -5,7 +5,7 @@ import { get } from '../lib/http.js';
 import { isPrefix, link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
-import { isolated } from '../ui/parts.js';
+import { bidiText } from '../ui/parts.js';
 
 /** Returns the tree's element, and `select`, which marks a path and opens its folders. @param {string} namespace @param {string[]} readable the caller's scopes @param {AbortSignal} signal */
 export function keyTree(namespace, readable, signal) {
@@ -31,7 +31,7 @@ export function keyTree(namespace, readable, signal) {
 
   /** @param {string} path @param {string} name @param {AbortSignal} lifetime */
   function node(path, name, lifetime) {
-    const anchor = h('a', { href: link('keys', namespace, path), tabindex: -1, title: name }, icon(isPrefix(path) ? 'chevron' : 'file'), isolated(name));
+    const anchor = h('a', { href: link('keys', namespace, path), tabindex: -1, title: name }, icon(isPrefix(path) ? 'chevron' : 'file'), bidiText(name));
     const branch = h('div');
     const setOpen = isPrefix(path) ? makeExpandable(anchor, branch, lifetime, (open) => children(path, open)) : undefined;
     function update() {
@@ -43,7 +43,7 @@ export function keyTree(namespace, readable, signal) {
     return h('li', {}, anchor, branch);
   }
 
-  const root = h('a', { href: link('keys', namespace), class: 'root' }, icon('layers'), isolated(namespace), h('kbd', { 'aria-hidden': 'true' }, '↑↓←→'));
+  const root = h('a', { href: link('keys', namespace), class: 'root' }, icon('layers'), bidiText(namespace), h('kbd', { 'aria-hidden': 'true' }, '↑↓←→'));
   const element = h('nav', { 'class': 'tree', 'aria-label': 'Key tree; use the arrow keys' }, root, children('', signal));
   element.addEventListener('keydown', (event) => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];

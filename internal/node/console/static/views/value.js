@@ -16,7 +16,7 @@ import { icon } from '../ui/icons.js';
 import { liveView } from '../ui/live.js';
 import { maskIfSensitive } from '../ui/mask.js';
 import { ownerNotice, ownerOf } from '../ui/owner.js';
-import { avatar, badge, button, byline, emptyState, isolated, linkButton, noAccess, permissionBadge, toast } from '../ui/parts.js';
+import { avatar, badge, bidiText, button, byline, emptyState, linkButton, noAccess, permissionBadge, toast } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { revertButton } from './revert.js';
 import { runningValue } from './running.js';
@@ -43,7 +43,7 @@ export function valueView(context) {
     return [
       owner && ownerNotice(owner),
       h('div', { class: 'row spread' },
-        h('p', { class: 'row provenance' }, avatar(entry.by), byline(entry.by, latest?.time), latest?.reason && h('q', {}, isolated(latest.reason))),
+        h('p', { class: 'row provenance' }, avatar(entry.by), byline(entry.by, latest?.time), latest?.reason && h('q', {}, bidiText(latest.reason))),
         h('p', { class: 'muted small' }, `Version ${entry.version} · revision ${entry.revision}`)),
       card,
       previous?.op === 'put' && [

@@ -7,7 +7,7 @@ import { scopes } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
 import { showPage } from '../ui/page.js';
-import { button, isolated, notice } from '../ui/parts.js';
+import { bidiText, button, notice } from '../ui/parts.js';
 import { PAGES } from './pages.js';
 import { keyTree } from './tree.js';
 /** @import {Caller} from '../lib/rights.js' */
@@ -84,10 +84,10 @@ function heading({ view, namespace, path }) {
   const segments = path.split('/').filter(Boolean);
   const names = [namespace, ...segments];
   const parents = names.slice(0, -1).flatMap((name, depth) => [
-    h('a', { href: link(PAGES[view].under ?? view, namespace, folderOf(segments.slice(0, depth + 1).join('/'))) }, isolated(name)),
+    h('a', { href: link(PAGES[view].under ?? view, namespace, folderOf(segments.slice(0, depth + 1).join('/'))) }, bidiText(name)),
     h('span', { class: 'slash' }, '/'),
   ]);
-  return h('h1', { class: path.length > 80 && 'long' }, parents, isolated(names.at(-1)));
+  return h('h1', { class: path.length > 80 && 'long' }, parents, bidiText(names.at(-1)));
 }
 
 /** Returns the tabs. A folder gets all of them, and a key those whose page supports single keys. @param {Route} route */

@@ -54,8 +54,8 @@ type acknowledgements struct {
 	values []int64
 }
 
-// note counts one acknowledged write.
-func (a *acknowledgements) note(worker int, value int64) {
+// record counts one acknowledged write.
+func (a *acknowledgements) record(worker int, value int64) {
 	now := time.Now()
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -65,6 +65,7 @@ func (a *acknowledgements) note(worker int, value int64) {
 
 // measure kills leaders while workers write, each to a key of its own.
 func (f failover) measure(ctx context.Context, d deployment) (gaps, error) {
+	// The -1 spreads the connections over all members. The workers don't write through them: each opens its own.
 	clients, err := connectAll(d, f.clients, -1)
 	if err != nil {
 		return gaps{}, err
@@ -89,7 +90,7 @@ func (f failover) measure(ctx context.Context, d deployment) (gaps, error) {
 	}
 	cancel()
 	running.Wait()
-	return f.check(context.WithoutCancel(ctx), d, &acks, g)
+	return f.countLostWrites(context.WithoutCancel(ctx), d, &acks, g)
 }
 
 // write writes an increasing counter until ctx ends. After an error, it switches to the next member.
@@ -106,12 +107,14 @@ func (f failover) write(ctx context.Context, d deployment, worker int, acks *ack
 		if now := time.Now(); due.Before(now) {
 			due = now // Don't catch up on missed writes.
 		}
+		// Here err is the result of the last connect or put. If connecting failed, go straight to the next
+		// member.
 		if err == nil {
 			limited, cancel := context.WithTimeout(ctx, time.Second)
 			err = c.put(limited, key, []byte(strconv.FormatInt(value, 10)))
 			cancel()
 			if err == nil {
-				acks.note(worker, value)
+				acks.record(worker, value)
 				continue
 			}
 			c.close()
@@ -163,9 +166,9 @@ func (f failover) killLeader(ctx context.Context, d deployment, acks *acknowledg
 	return gap, d.await(ctx)
 }
 
-// check counts lost writes. Each worker's counter may be higher than its last acknowledged value, but never
+// countLostWrites counts lost writes. Each worker's counter may be higher than its last acknowledged value, but never
 // lower.
-func (f failover) check(ctx context.Context, d deployment, acks *acknowledgements, g gaps) (gaps, error) {
+func (f failover) countLostWrites(ctx context.Context, d deployment, acks *acknowledgements, g gaps) (gaps, error) {
 	c, err := d.connect(0)
 	if err != nil {
 		return g, err
@@ -173,6 +176,7 @@ func (f failover) check(ctx context.Context, d deployment, acks *acknowledgement
 	defer c.close()
 	g.Acknowledged = acks.count
 	for worker, acknowledged := range acks.values {
+		// The read is linearizable (true), so a lagging member can't make a write look lost.
 		raw, err := c.get(ctx, "f/"+strconv.Itoa(worker), true)
 		if err != nil {
 			return g, err

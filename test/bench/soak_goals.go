@@ -53,6 +53,7 @@ func (all soaks) checkGoals() []goalResult {
 		}
 		return median(values)
 	}
+	// served is the lowest fraction of its scheduled requests that any soak completed.
 	served := 1.0
 	var elections uint64
 	for _, s := range all {

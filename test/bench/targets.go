@@ -9,6 +9,7 @@ import (
 )
 
 // metric extracts one number from a measurement, and defines how it is compared with a bound.
+// of extracts the number.
 type metric struct {
 	of   func(measurement) float64
 	unit string
@@ -24,6 +25,9 @@ type metric struct {
 	ownBaselineName string
 }
 
+// These are the metrics that targets can bound. Resident is the servers' memory, Idle their memory before the
+// readers connect, and Restarted their memory after a restart. Last is the time until the last waiting reader
+// has its reply.
 var (
 	rate         = metric{of: measurement.throughput, unit: "/s", higherIsBetter: true}
 	memory       = metric{of: func(m measurement) float64 { return float64(m.Resident) / (1 << 20) }, unit: " MiB"}
@@ -90,8 +94,8 @@ func (bench benchmark) rows(r result) (rows []row) {
 	return rows
 }
 
-// fill sets the row's values. all[0] is Conclave's series. For a ratio, the baseline is the best of the other
-// series, unless the metric has its own.
+// fill sets the row's values. A series holds one system's measurements, one for each round, and all[0] is
+// Conclave's series.
 func (r *row) fill(all []series) {
 	for _, s := range all {
 		if failed := s.failed(); failed > 0 {
@@ -108,6 +112,8 @@ func (r *row) fill(all []series) {
 		r.value = math.Round(median(ours)) // as the table shows it
 		return
 	}
+	// The metric is a ratio. If it has its own baseline, both numbers come from Conclave's rounds, such as a
+	// reply's size with and without gzip. Otherwise the baseline is the other system with the best median.
 	best, of := series{r.ownBaselineName, all[0].Rounds}, r.ownBaseline
 	if of == nil {
 		order := func(a, b series) int { return cmp.Compare(medianOf(&a, r.of), medianOf(&b, r.of)) }
@@ -145,6 +151,7 @@ func (r row) texts() (value, goal string) {
 	default:
 		value, goal = fmt.Sprintf("%.2f×", r.value), fmt.Sprintf("%s%g×", sign, r.bound)
 	}
+	// Show the margin of error only if it is wider than the rounds aim for.
 	if r.margin > tolerance {
 		value += fmt.Sprintf(" ± %.0f %%", 100*r.margin)
 	}
@@ -183,6 +190,7 @@ func writeResults(b *strings.Builder, rows []row) {
 	b.WriteString("\n| # | Workload | Conclave | Baseline | Ratio |\n|---|---|---:|---:|---:|\n")
 	for _, r := range rows {
 		ratio, _ := r.texts()
+		// A measured row without a baseline is a count or an absolute value, and has no ratio.
 		if r.ours != "" && r.theirs == "" {
 			ratio = ""
 		}

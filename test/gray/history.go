@@ -67,6 +67,8 @@ func startHistory(ctx context.Context, l *lab) *historyRecorder {
 	return h
 }
 
+// write puts the round's number, which makes each value unique, and records the operation. A failed write may
+// still take effect, so its outcome is unknown unless the server says that it rejected the write.
 func (h *historyRecorder) write(ctx context.Context, round int, baseURL string) {
 	op := history.Operation{Worker: round, Kind: history.Put, Key: historyKey, Value: strconv.Itoa(round)}
 	got, err := h.send(ctx, &op, conclavePut(baseURL, historyKey, op.Value))
@@ -87,6 +89,7 @@ func (h *historyRecorder) write(ctx context.Context, round int, baseURL string) 
 	}
 }
 
+// read reads the key, and records the operation if it returned a value or found no key.
 func (h *historyRecorder) read(ctx context.Context, round int, baseURL string) {
 	op := history.Operation{Worker: round, Kind: history.Get, Key: historyKey}
 	got, err := h.send(ctx, &op, request{url: conclaveKeyURL(baseURL, historyKey)})

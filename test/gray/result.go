@@ -30,7 +30,8 @@ type result struct {
 	LoadAverage float64
 	// CPU is the CPU time of the harness, the members and the sidecars.
 	CPU time.Duration
-	// TimeOutside is how long each member was outside the Service, during and after the fault.
+	// TimeOutside is how long each member was outside the Service, during and after the fault. The Service
+	// imitates a Kubernetes Service: a member that is unready is outside it.
 	TimeOutside map[string]time.Duration
 	// OutsideAtHeal lists the members that were outside the Service when the fault ended.
 	OutsideAtHeal []string
@@ -89,6 +90,7 @@ func (r *result) details() string {
 	fmt.Fprintln(table, "reader\tfailed\tslow\tlongest s\tage s\tunwarned s\terrors")
 	for _, s := range r.Readers {
 		counts := fmt.Sprintf("%d/%d\t%d\t%.1f", s.Failed, s.Requests, s.Slow, s.MaxLatency.Seconds())
+		// This reader waits for changes, so its request count and its latency say little.
 		if s.Waits {
 			counts = fmt.Sprintf("%d\t-\t-", s.Failed)
 		}

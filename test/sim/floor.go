@@ -34,13 +34,15 @@ type purge struct {
 	revision, floor uint64
 }
 
-// drawFloors draws whether a run has purges and floods. It changes no other option.
+// drawFloors draws Floors, the chance that a client's operation is a purge or a flood. Only runs with releases
+// have them. It has its own random source, so that it doesn't shift the other draws.
 func (o *Options) drawFloors() {
 	if o.Releases > 0 {
 		o.Floors = pick(rand.New(rand.NewPCG(o.Seed, 0xf1002)), 0.02, 0.05, 0.1)
 	}
 }
 
+// drawPurgeOrFlood returns a flood, or one time in four a purge of either namespace.
 func (c *client) drawPurgeOrFlood() *request {
 	r := &request{Operation: history.Operation{Worker: c.number, Kind: kindFlood, Key: noisyNamespace}}
 	if c.w.chance(0.25) {
@@ -60,6 +62,8 @@ func (r *request) writePurgeOrFlood(ctx context.Context, s *config.Store) (confi
 // checks the floors instead.
 func (m *model) purge(r *request) config.Result {
 	p := purge{namespace: r.Key, revision: m.revision + 1}
+	// Find the namespace's last key change. m.keys holds the changes in the clients' namespace (the constant
+	// namespace), and m.floods holds the revisions of the writes to noisyNamespace.
 	if r.Key == namespace {
 		for _, changes := range m.keys {
 			p.floor = max(p.floor, changes[len(changes)-1].revision)
@@ -84,6 +88,7 @@ func (m *model) flood() config.Result {
 		CreateRevision: m.floods[0],
 		Version:        uint64(n),
 	}
+	// Current is the revision that the key had before this write.
 	if n > 1 {
 		result.Current = m.floods[n-2]
 	}
@@ -121,7 +126,8 @@ func (o *oracle) checkFloors(n *node, view *config.View) {
 		w.fail("%v has floors %d, %d for all and %d for noisy, and %d bytes of history, at revision %d after purges %+v and %+v",
 			n, floor, ageFloor, view.Floor(noisyNamespace), view.HistoryBytes, view.Revision, clientPurge, noisyPurge)
 	}
-	// Every key must match the model at the floor, and halfway from there to the present.
+	// Every key must match the model at the floor, and halfway from there to the present. In the model, version
+	// 0 means that the key doesn't exist.
 	for key := range m.keys {
 		for _, at := range []uint64{floor, (floor + view.Revision) / 2} {
 			want := m.at(key, at)
@@ -135,8 +141,8 @@ func (o *oracle) checkFloors(n *node, view *config.View) {
 		w.fail("%v reads below its floor %d: %v", n, floor, err)
 	}
 	// Count each new floor that neither age nor a purge explains. The size limit has caused it.
-	if evicted := view.Floor(noisyNamespace); evicted > max(ageFloor, noisyPurge.revision, o.evicted) {
-		o.evicted = evicted
+	if evicted := view.Floor(noisyNamespace); evicted > max(ageFloor, noisyPurge.revision, o.evictionFloor) {
+		o.evictionFloor = evicted
 		w.count(Evictions)
 	}
 }

@@ -67,8 +67,8 @@ type node struct {
 	delivered uint64
 	// delivering is set while the next notification is scheduled.
 	delivering bool
-	// tampering makes the node corrupt its state with the next command (see tamper.go).
-	tampering bool
+	// tamperPending makes the node corrupt its state with the next command (see tamper.go).
+	tamperPending bool
 	// tampered is set while the state is corrupt.
 	tampered bool
 	// hashes holds the state hashes that haven't been reported to the loop yet.
@@ -268,7 +268,7 @@ func (n *node) clearProcess() {
 	n.incarnation++
 	n.loop, n.writing, n.applyQueue = nil, nil, nil
 	n.applying, n.batching, n.paused, n.deferred = false, false, false, nil
-	n.tampering, n.tampered, n.hashes, n.servedIndex = false, false, nil, 0
+	n.tamperPending, n.tampered, n.hashes, n.servedIndex = false, false, nil, 0
 	n.w.dropRequests(n)
 	n.pending = nil
 	n.w.oracle.dropPendingWrite(n)

@@ -41,7 +41,7 @@ type oracle struct {
 	leaderships []*leadership
 	// byTerm indexes leaderships.
 	byTerm map[raft.Term]*leadership
-	// entries holds all entries seen, by index.
+	// entries holds all entries seen, by index. An index can have several entries, each of a different term.
 	entries [][]seenEntry
 	// committed holds the term of each committed entry, by index.
 	committed []raft.Term
@@ -62,8 +62,8 @@ type oracle struct {
 	proposals map[bootID]*bootProposals
 	// model predicts the store's results.
 	model model
-	// evicted is the highest floor (oldest readable revision) that the history's size limit gave noisyNamespace.
-	evicted uint64
+	// evictionFloor is the highest floor (oldest readable revision) that the history's size limit gave noisyNamespace.
+	evictionFloor uint64
 }
 
 // seenEntry is an entry observed in a write or message, with the term of its predecessor.
@@ -114,6 +114,7 @@ func (o *oracle) init(w *world) {
 	o.commands = map[*byte]*operation{}
 	o.proposals = map[bootID]*bootProposals{}
 	o.model = newModel()
+	// Log indexes start at 1, so both slices get a placeholder for index 0.
 	o.entries = [][]seenEntry{nil}
 	o.committed = []raft.Term{0}
 }
@@ -156,6 +157,7 @@ func sameEntry(a, b *raft.Entry) bool {
 		len(a.Data) != len(b.Data) || (a.Membership == nil) != (b.Membership == nil) {
 		return false
 	}
+	// Commands that share their memory are equal, so their bytes need no comparison.
 	if len(a.Data) > 0 && &a.Data[0] != &b.Data[0] && !bytes.Equal(a.Data, b.Data) {
 		return false
 	}
@@ -190,8 +192,11 @@ func (o *oracle) membershipAt(i raft.Index) raft.MembershipAt {
 	return o.memberships[0]
 }
 
-// checkEffects checks the effects of a node's step before any of them is executed.
+// checkEffects checks the effects of a node's step before any of them is executed. In a step, the node handles a
+// batch of events. The effects are the resulting disk write, messages and entries to apply.
 func (o *oracle) checkEffects(n *node, effects *replica.Effects) {
+	// A forked node has a restored disk whose history the cluster has lost. The oracle's records describe the
+	// cluster's history, so that node has rules of its own.
 	if n.forked != nil {
 		o.checkForkedEffects(n, effects)
 		return
@@ -221,9 +226,10 @@ func (o *oracle) checkEffects(n *node, effects *replica.Effects) {
 	o.recordStep(n, disk)
 }
 
-// checkMessage checks a message that a node is about to send. It also maintains disk.rejectedStaleLog, which
-// checkCandidacy needs: refusing a vote to a candidate with a stale log sets it, and accepting a leader clears
-// it.
+// checkMessage checks a message that a node is about to send.
+//
+// It also maintains disk.rejectedStaleLog for checkCandidacy, which lets a learner campaign only while that flag
+// is set. Refusing a vote to a candidate with a stale log sets the flag, and accepting a leader clears it.
 func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.From != n.id {
 		o.w.fail("%v sends a message from %s", n, memberText(m.From))
@@ -246,6 +252,7 @@ func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 		o.checkCommit(n, disk, m.Term, m.Commit)
 	case raft.KindInstallSnapshot:
 		o.checkElectionSafety(n, disk, m)
+		// A snapshot covers only committed entries, so sending it announces its index as committed.
 		o.checkCommit(n, disk, m.Term, m.Snapshot.Index)
 	case raft.KindTimeoutNow:
 		o.checkElectionSafety(n, disk, m)
@@ -268,6 +275,7 @@ func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 		disk.rejectedStaleLog = disk.rejectedStaleLog && m.Reject && m.Reason == raft.ReasonOldTerm
 		o.checkAck(n, disk, m)
 	case raft.KindReadIndexReply:
+		// A read index is a commit index, and this reply may be the first message to reveal it.
 		if !m.Reject && m.LogIndex > o.commitIndex() {
 			o.checkCommit(n, disk, n.loop.Status().Term, m.LogIndex)
 		}
@@ -351,6 +359,8 @@ func (o *oracle) checkPlannedWrite(n *node, disk *shadowDisk, w *raft.Write) {
 func (o *oracle) checkEntriesToApply(n *node, disk *shadowDisk, step *replica.ApplyWork) {
 	for i := range step.Entries {
 		e := &step.Entries[i]
+		// The node applies more than any leader has announced. It thereby claims that the whole batch is
+		// committed.
 		if e.Index > o.commitIndex() {
 			o.checkCommit(n, disk, n.loop.Status().Term, step.Entries[len(step.Entries)-1].Index)
 		}

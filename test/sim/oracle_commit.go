@@ -13,10 +13,12 @@ import (
 // o.committed.
 func (o *oracle) checkCommit(n *node, disk *shadowDisk, term raft.Term, index raft.Index) {
 	lead := o.byTerm[term]
+	// The index is already known to be committed. If the node leads this term, its entry there must be the
+	// committed one.
 	if index <= o.commitIndex() {
 		if lead != nil && lead.leader == n.id {
 			lead.commit = max(lead.commit, index)
-			if t, ok := o.leaderTerm(lead, disk, index); ok && t != o.committed[index] {
+			if t, ok := o.leaderEntryTerm(lead, disk, index); ok && t != o.committed[index] {
 				o.w.fail("%v, which leads term %d, calls entry %s committed, but committed is %s",
 					n, term, positionText(index, t), positionText(index, o.committed[index]))
 			}
@@ -36,11 +38,13 @@ func (o *oracle) checkCommit(n *node, disk *shadowDisk, term raft.Term, index ra
 		o.w.fail("%v takes index %d for committed in term %d, no leader has claimed more than %d",
 			n, index, term, o.commitIndex())
 	}
-	t, ok := o.leaderTerm(lead, disk, index)
+	t, ok := o.leaderEntryTerm(lead, disk, index)
 	if !ok {
 		o.w.fail("%v commits index %d in term %d, where nobody has an entry of it", n, index, term)
 	}
 	holder := o.requireQuorum(n, o.activeMemberships(n, disk, lead, index), index, t)
+	// Committing an entry commits all entries before it. By Log Matching, any disk with the entry has their
+	// terms.
 	for i := o.commitIndex() + 1; i <= index; i++ {
 		t, _ := holder.termAt(o, i)
 		o.committed = append(o.committed, t)
@@ -66,9 +70,9 @@ func (o *oracle) lastLeadership(id raft.MemberID) *leadership {
 	return nil
 }
 
-// leaderTerm returns the term of entry i in a leader's log. It returns false if the leader has neither written
+// leaderEntryTerm returns the term of entry i in a leader's log. It returns false if the leader has neither written
 // nor sent the entry.
-func (o *oracle) leaderTerm(lead *leadership, disk *shadowDisk, i raft.Index) (raft.Term, bool) {
+func (o *oracle) leaderEntryTerm(lead *leadership, disk *shadowDisk, i raft.Index) (raft.Term, bool) {
 	if w := disk.writing; w != nil {
 		if len(w.Entries) > 0 && i >= w.Entries[0].Index && i <= w.Entries[len(w.Entries)-1].Index {
 			return w.Entries[i-w.Entries[0].Index].Term, true
@@ -91,10 +95,13 @@ func (o *oracle) committedIn(i raft.Index) raft.Term {
 	return first
 }
 
-// activeMemberships returns the configurations under which a leader may have committed index since its previous
-// step: the current one, the one at that step, and any transient one in between. It also checks that the current
-// configuration is the newest in the log, unless the disk lags behind memory.
+// activeMemberships returns the configurations under which a leader may have committed index. The commit
+// happened at some point since the leader's previous step, and the configuration may have changed meanwhile. So
+// the result holds the current configuration, the one at that step, and any transient one in between.
+//
+// It also checks that the current configuration is the newest in the log, unless the disk lags behind memory.
 func (o *oracle) activeMemberships(n *node, disk *shadowDisk, lead *leadership, index raft.Index) []*raft.Membership {
+	// Find the newest configuration that the log will hold once the write in flight is saved.
 	newest := disk.membership()
 	if w := disk.writing; w != nil {
 		if w.TruncateFrom != 0 && newest.Index >= w.TruncateFrom {
@@ -135,7 +142,8 @@ func (o *oracle) transientMembership(n *node, disk *shadowDisk, lead *leadership
 	}
 	// Look for an entry of the leader's term that has committed the joint configuration.
 	for i := joint.Index; i < index; i++ {
-		if t, ok := o.leaderTerm(lead, disk, i); ok && t == lead.term && o.quorum(&joint.Membership, i, t) != nil {
+		if t, ok := o.leaderEntryTerm(lead, disk, i); ok && t == lead.term &&
+			o.diskIfQuorumHolds(&joint.Membership, i, t) != nil {
 			return &raft.Membership{Voters: joint.Membership.Voters}
 		}
 	}
@@ -146,7 +154,7 @@ func (o *oracle) transientMembership(n *node, disk *shadowDisk, lead *leadership
 // disk that holds the entry.
 func (o *oracle) requireQuorum(n *node, memberships []*raft.Membership, index raft.Index, term raft.Term) *shadowDisk {
 	for _, m := range memberships {
-		if holder := o.quorum(m, index, term); holder != nil {
+		if holder := o.diskIfQuorumHolds(m, index, term); holder != nil {
 			return holder
 		}
 	}
@@ -162,10 +170,12 @@ func (o *oracle) requireQuorum(n *node, memberships []*raft.Membership, index ra
 	return nil
 }
 
-// quorum returns a disk that holds the entry, if a majority of each voter set of m has saved it, or else nil.
+// diskIfQuorumHolds returns a disk that holds the entry, if a majority of each voter set of m has saved it,
+// or else nil.
 // Entries that a disk fault has since removed still count.
-func (o *oracle) quorum(m *raft.Membership, index raft.Index, term raft.Term) *shadowDisk {
+func (o *oracle) diskIfQuorumHolds(m *raft.Membership, index raft.Index, term raft.Term) *shadowDisk {
 	var holder *shadowDisk
+	// Outgoing holds the old voters of a joint configuration, and is otherwise empty.
 	for _, half := range [][]raft.MemberID{m.Voters, m.Outgoing} {
 		have := 0
 		for _, id := range half {
@@ -197,11 +207,15 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 		if m.Term != disk.preVoteTerm {
 			o.checkCandidacy(n, disk)
 		}
+		// beforeLoss is the log from before a disk fault removed entries. It stays set until the node has caught
+		// up.
 		if disk.beforeLoss != nil {
 			o.w.fail("%v stands for election, and its disk has lost what it had acknowledged", n)
 		}
 		o.voteRequests[ballot{n.id, m.Term}] = position{m.LogIndex, m.LogTerm}
-		if disk.hardState.Term == m.Term && disk.logAsVoted && !disk.holds(o, m.LogIndex, m.LogTerm) {
+		// The candidate must have saved the last entry that it announces. The disk can show this only while its
+		// term and its log are unchanged since the vote.
+		if disk.hardState.Term == m.Term && disk.logUnchangedSinceVote && !disk.holds(o, m.LogIndex, m.LogTerm) {
 			index, term := disk.end(o)
 			o.w.fail("%v stands for election with a log up to %s, its disk has it up to %s",
 				n, positionText(m.LogIndex, m.LogTerm), positionText(index, term))
@@ -233,7 +247,7 @@ func (o *oracle) checkCandidateLog(n *node, disk *shadowDisk, m *raft.Message) {
 	if !ok {
 		o.w.fail("%v votes for %s in term %d, which has not asked", n, memberText(m.To), m.Term)
 	}
-	if disk.hardState.Term != m.Term || !disk.logAsVoted {
+	if disk.hardState.Term != m.Term || !disk.logUnchangedSinceVote {
 		return
 	}
 	for ; disk != nil; disk = disk.beforeLoss {
@@ -260,6 +274,7 @@ func (o *oracle) checkAck(n *node, disk *shadowDisk, m *raft.Message) {
 		o.w.fail("%v acknowledges index %d, its disk has a log up to %d", n, m.LogIndex, disk.last())
 	}
 	if lead := o.byTerm[m.Term]; lead != nil && m.LogIndex > 0 && m.LogIndex <= raft.Index(len(lead.log)) {
+		// A term of 0 means that the leader hasn't sent that entry, so there is nothing to compare with.
 		if want := lead.log[m.LogIndex-1]; want != 0 && want != t {
 			o.w.fail("%v acknowledges index %d, where it has %s and its leader %s",
 				n, m.LogIndex, positionText(m.LogIndex, t), positionText(m.LogIndex, want))

@@ -29,10 +29,11 @@ type shadowDisk struct {
 	rejectedStaleLog bool
 	// preVoteTerm is the term of the member's last PreVote.
 	preVoteTerm raft.Term
-	// logAsVoted is set while the log is unchanged since the last vote.
-	logAsVoted bool
-	// beforeLoss is the log from before a fault removed entries. It is set until the log is as up to date again,
-	// because the earlier acknowledgements still count.
+	// logUnchangedSinceVote is set while the log is unchanged since the last vote.
+	logUnchangedSinceVote bool
+	// beforeLoss is the log from before a fault removed entries, or nil. The member may have acknowledged those
+	// entries, and a leader may still count them towards a quorum. So the oracle keeps the old log until the
+	// current log is as up to date. Repeated losses form a chain, with the latest loss first.
 	beforeLoss *shadowDisk
 	// oldCopy is an earlier log, to which a fault may revert the disk.
 	oldCopy *shadowDisk
@@ -65,6 +66,7 @@ func (s *shadowDisk) termAt(o *oracle, i raft.Index) (raft.Term, bool) {
 	}
 }
 
+// holds reports whether the log has an entry with index i and term t.
 func (s *shadowDisk) holds(o *oracle, i raft.Index, t raft.Term) bool {
 	have, ok := s.termAt(o, i)
 	return ok && have == t
@@ -107,6 +109,7 @@ func (s *shadowDisk) membership() raft.MembershipAt {
 	return s.memberships[len(s.memberships)-1]
 }
 
+// membershipBefore returns the newest configuration whose index is below i, or the zero value if there is none.
 func (s *shadowDisk) membershipBefore(i raft.Index) raft.MembershipAt {
 	for n := len(s.memberships) - 1; n >= 0; n-- {
 		if s.memberships[n].Index < i {
@@ -129,9 +132,11 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 		o.w.fail("%v goes back from term %d and vote %s to term %d and vote %s", n,
 			s.hardState.Term, memberText(s.hardState.Vote), w.HardState.Term, memberText(w.HardState.Vote))
 	}
+	// If the write saves a new vote, set logUnchangedSinceVote. The code below clears it if the same write
+	// changes the log.
 	if w.HardState.Vote != raft.NoMember &&
 		(w.HardState.Vote != s.hardState.Vote || w.HardState.Term != s.hardState.Term) {
-		s.logAsVoted = true
+		s.logUnchangedSinceVote = true
 	}
 	s.hardState = w.HardState
 	switch {
@@ -146,7 +151,7 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 	for i := range w.Entries {
 		e := &w.Entries[i]
 		s.terms = append(s.terms, e.Term)
-		s.logAsVoted = false
+		s.logUnchangedSinceVote = false
 		if e.Kind == raft.EntryMembership {
 			s.memberships = append(s.memberships, raft.MembershipAt{Index: e.Index, Membership: *e.Membership})
 		}
@@ -157,13 +162,14 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 // checkTruncation checks that a write may remove the entries that it truncates, and removes them from s.
 func (o *oracle) checkTruncation(n *node, s *shadowDisk, w *raft.Write) {
 	from := w.TruncateFrom
+	// If the first removed entry is the committed one, the truncation is legal only under an earlier leader.
 	if from <= o.commitIndex() && from <= s.last() && s.holds(o, from, o.committed[from]) && !o.followsEarlierLeader(w) {
 		o.w.fail("%v removes entry %s, which is committed", n, positionText(from, o.committed[from]))
 	}
 	if from <= s.base {
 		o.w.fail("%v removes entries from %d on, its log begins after %d", n, from, s.base)
 	}
-	s.logAsVoted = false
+	s.logUnchangedSinceVote = false
 	o.w.count(Truncations)
 	s.truncate(from)
 }
@@ -174,7 +180,7 @@ func (o *oracle) recordLoss(n *node, rest *shadowDisk) {
 	former := s.clone()
 	former.beforeLoss = s.beforeLoss
 	s.base, s.terms, s.memberships = rest.base, slices.Clone(rest.terms), slices.Clone(rest.memberships)
-	s.beforeLoss, s.logAsVoted = former, false
+	s.beforeLoss, s.logUnchangedSinceVote = former, false
 	o.clearLossIfRecovered(s)
 	last, term := s.end(o)
 	o.w.trace.logf(traceFault, n, "the disk comes back with a log up to %s", positionText(last, term))
@@ -207,7 +213,7 @@ func (o *oracle) checkInstall(n *node, s *shadowDisk, meta *raft.SnapshotMeta) {
 			}
 		}
 	}
-	s.base, s.terms, s.logAsVoted = meta.Index, nil, false
+	s.base, s.terms, s.logUnchangedSinceVote = meta.Index, nil, false
 	s.memberships = []raft.MembershipAt{{Index: meta.MembershipIndex, Membership: meta.Membership}}
 }
 
@@ -219,7 +225,9 @@ func (o *oracle) followsEarlierLeader(w *raft.Write) bool {
 	if w.HardState.Term < commitTerm {
 		return true
 	}
-	// The member may have learned of the later term between the truncation and this write.
+	// The member may have learned of the later term between the truncation and this write. Its saved term then
+	// says nothing about the leader that it followed, so use the term of the entry that replaces the committed
+	// one.
 	return len(w.Entries) > 0 && w.Entries[0].Term != o.committed[w.TruncateFrom] && w.Entries[0].Term < commitTerm
 }
 

@@ -20,14 +20,15 @@ func (o *oracle) checkMembershipChange(n *node, disk *shadowDisk, e *raft.Entry)
 		return
 	}
 	lead := o.byTerm[e.Term]
+	// The oracle learns of a leader from its messages and commits, and may not have seen this one yet.
 	if lead == nil {
 		lead = &leadership{term: e.Term, leader: n.id}
 	}
-	if t, ok := o.leaderTerm(lead, disk, s.Committed); ok && t != e.Term {
+	if t, ok := o.leaderEntryTerm(lead, disk, s.Committed); ok && t != e.Term {
 		o.w.fail("%v changes the membership by entry %s, and has committed no entry of its term",
 			n, positionText(e.Index, e.Term))
 	}
-	// Only a joint configuration adds voters.
+	// Only a joint configuration adds voters. Its Voters are the new set, and Outgoing is the old set.
 	if !e.Membership.IsJoint() {
 		return
 	}
@@ -36,15 +37,15 @@ func (o *oracle) checkMembershipChange(n *node, disk *shadowDisk, e *raft.Entry)
 			continue
 		}
 		// A learner with an empty log has never matched the leader's log, however small its lag.
-		if lastIndex := o.disks[id].longest(); lastIndex == 0 || lastIndex+maxPromotionLag < e.Index-1 {
+		if lastIndex := o.disks[id].highestIndex(); lastIndex == 0 || lastIndex+maxPromotionLag < e.Index-1 {
 			o.w.fail("%v makes %s a voter by entry %s, whose log ends with %d",
 				n, memberText(id), positionText(e.Index, e.Term), lastIndex)
 		}
 	}
 }
 
-// longest returns the log's last index, counting entries that the disk has lost.
-func (s *shadowDisk) longest() raft.Index {
+// highestIndex returns the log's last index, counting entries that the disk has lost.
+func (s *shadowDisk) highestIndex() raft.Index {
 	longest := s.last()
 	for former := s.beforeLoss; former != nil; former = former.beforeLoss {
 		longest = max(longest, former.last())
@@ -69,9 +70,11 @@ func (o *oracle) checkCandidacy(n *node, disk *shadowDisk) {
 // checkTransfer checks a TimeoutNow message. The target of a leadership transfer must have every entry that the
 // leader had written or sent by its previous step.
 func (o *oracle) checkTransfer(n *node, disk *shadowDisk, m *raft.Message) {
-	if to := o.disks[m.To]; disk.prevLeaderTerm == m.Term && to.longest() < disk.prevLastIndex {
+	// prevLastIndex is a position in this leader's log only if the node already led this term at its previous
+	// step.
+	if to := o.disks[m.To]; disk.prevLeaderTerm == m.Term && to.highestIndex() < disk.prevLastIndex {
 		o.w.fail("%v hands over to %s, whose log ends with %d, its own with %d",
-			n, memberText(m.To), to.longest(), disk.prevLastIndex)
+			n, memberText(m.To), to.highestIndex(), disk.prevLastIndex)
 	}
 }
 

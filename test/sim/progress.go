@@ -29,7 +29,7 @@ func (w *world) heal() {
 	o.Delay, o.DiskDelay, o.ApplyDelay = min(o.Delay, beat/4), min(o.DiskDelay, beat/4), min(o.ApplyDelay, beat/50)
 	w.trace.logf(traceHealed, nil, "everything heals")
 	for _, n := range w.nodes {
-		n.tampering = false
+		n.tamperPending = false
 		n.diskSlow, n.applySlow, n.stalledUntil = 0, 0, w.now
 		n.setSpace(raft.SpacePlenty)
 		n.setClock()

@@ -21,7 +21,8 @@ const (
 	kindDeleteRelease history.Kind = "delete release"
 )
 
-// release is a release in the model. It exists from revision made until deleted, if that isn't 0.
+// release is a release in the model. made and deleted are the revisions that created and deleted it. deleted is
+// 0 while the release exists.
 type release struct {
 	name, prefix, author string
 	made, deleted        uint64
@@ -35,7 +36,8 @@ func needsFeatureLevel(kind history.Kind) bool {
 		kind == kindPurge || kind == kindFlood
 }
 
-// drawRelease returns a random request that creates or deletes a release, or changes a channel.
+// drawRelease returns a random request that creates or deletes a release, or changes a channel (a named pointer
+// to a release).
 func (c *client) drawRelease() *request {
 	random := c.w.random
 	if random.IntN(3) == 0 {

@@ -34,8 +34,9 @@ const idleTicks = 150
 // drawHistoryChecks draws which nodes check for forked histories, and whether the run has a restore phase.
 func (o *Options) drawHistoryChecks() {
 	r := rand.New(rand.NewPCG(o.Seed, 0xf04c))
-	// The history check finds the index at which two logs agree. So the leader's probing for that index is
-	// tested mostly by nodes without the check.
+	// A node that checks for a fork also finds the index at which its log agrees with the leader's, so the
+	// leader rarely has to probe for that index. To test the probing too, some runs turn the check off on some
+	// or all nodes. A restore needs the check on every node.
 	o.UncheckedNodes = pick(r, 0, 0, 0, 1, 2, maxNodes, maxNodes)
 	o.RestoreDisks = o.UncheckedNodes == 0 && r.IntN(3) == 0
 }
@@ -43,6 +44,7 @@ func (o *Options) drawHistoryChecks() {
 // restoreDisks runs the restore phase on a cluster that has settled.
 func (w *world) restoreDisks() {
 	voters := w.leader().loop.Membership().Membership.Voters
+	// With fewer than three voters, the others can't form a majority without the forked node.
 	if len(voters) < 3 {
 		return
 	}
@@ -51,6 +53,7 @@ func (w *world) restoreDisks() {
 	w.crashAll()
 	// Don't reuse a boot number of the second world.
 	w.boots = lost.boots
+	// Give a random minority of the voters the newer disks.
 	var newer []*node
 	count := 1 + w.random.IntN((len(voters)-1)/2)
 	for _, i := range w.random.Perm(len(voters))[:count] {
@@ -59,6 +62,7 @@ func (w *world) restoreDisks() {
 		n.forked = &forkedDisk{last: lost.oracle.commitIndex()}
 		newer = append(newer, n)
 	}
+	// The majority runs alone through one or two restarts, and so commits entries that the newer disks lack.
 	for range pick(w.random, 1, 1, 2) {
 		w.restartAllExcept(newer)
 		w.writeAtLeader(pick(w.random, 0, 0, 1, 3, 20))
@@ -71,12 +75,14 @@ func (w *world) restoreDisks() {
 	w.requireProgress()
 }
 
-// lostHistory returns a stopped world that has this world's history, and more.
+// lostHistory returns the second world, stopped. It reproduces this world's history by running the same seed,
+// and then commits the entries that the restore will lose.
 func (w *world) lostHistory() *world {
 	lost := newWorld(Draw(w.options.Seed), nil)
 	lost.runSafetyAndLiveness()
 	lost.random = rand.New(rand.NewPCG(w.random.Uint64(), 2))
-	// If both worlds hold the same number of elections, the two histories have equal terms.
+	// Each restart forces an election. If both worlds happen to hold the same number of elections, the two
+	// histories have equal terms, and terms alone can't reveal the fork.
 	for range pick(w.random, 0, 1, 1, 3) {
 		lost.restartAllExcept(nil)
 	}
@@ -102,7 +108,8 @@ func (w *world) crashAll() {
 	w.queue.events = nil
 }
 
-// restartAllExcept crashes all nodes, starts some, and waits until they have committed an entry.
+// restartAllExcept crashes all nodes, starts those that aren't in absent, and waits until they have committed an
+// entry.
 func (w *world) restartAllExcept(absent []*node) {
 	w.crashAll()
 	before := w.oracle.commitIndex()
@@ -167,7 +174,8 @@ func (o *oracle) checkForkedEffects(n *node, effects *replica.Effects) {
 	}
 }
 
-// saveFork checks the state that a node saves, and reports the save a little later.
+// saveFork simulates saving a copy of a forked node's state, which must include the whole lost history. After a
+// random delay, it tells the node that the copy is saved.
 func (n *node) saveFork() {
 	if index := raft.Index(n.machine.View().Index); index != n.forked.last {
 		n.w.fail("%v saves its forked state at index %d, want %d", n, index, n.forked.last)
@@ -181,7 +189,8 @@ func (n *node) saveFork() {
 
 // endFork returns a node to the ordinary oracles, when it installs a snapshot.
 func (n *node) endFork() {
-	// A leader that has compacted the node's last index can't tell a fork from a lag.
+	// A leader that has compacted its log beyond the node's last index can't compare the two logs. It sends a
+	// snapshot as it would to any lagging member, so in that case the node need not have saved its state.
 	compacted := slices.ContainsFunc(n.w.nodes, func(other *node) bool {
 		return other != n && other.base > n.forked.last
 	})

@@ -8,8 +8,9 @@ import (
 // The scenarios in this file produce replies that must not count towards a quorum, because they are late or come
 // from learners.
 
-// echoTimeoutRatio is the ratio of the longest to the shortest election timeout in scenarioEcho. A leader
-// tolerates delays up to the longest timeout, so followers have time to elect another leader.
+// echoTimeoutRatio is the ratio of the longest to the shortest election timeout in scenarioEcho. A leader steps
+// down only after the longest timeout without replies, but a follower may campaign after the shortest. A high
+// ratio thus gives the followers time to elect a new leader while the old one still leads.
 const echoTimeoutRatio = 4
 
 // configureEcho sets up scenarioEcho: a fast network without random faults, and many reads of one key. A deposed

@@ -49,7 +49,7 @@ func (o *Options) drawComparison() {
 
 // anyTampered reports whether any node's state is corrupt or about to be corrupted.
 func (w *world) anyTampered() bool {
-	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.tampering || n.tampered })
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.tamperPending || n.tampered })
 }
 
 // anyParked reports whether any node is parked, in memory or on disk.
@@ -62,7 +62,7 @@ func (w *world) anyParked() bool {
 // tamper makes a node corrupt its state with the next command, unless a node is already corrupt or parked.
 func (w *world) tamper(n *node) {
 	if !w.anyTampered() && !w.anyParked() {
-		n.tampering = true
+		n.tamperPending = true
 	}
 }
 
@@ -71,19 +71,20 @@ func (n *node) commandOf(e *raft.Entry) []byte {
 	if e.Kind != raft.EntryCommand {
 		return nil
 	}
-	// Don't replace the command that raises the feature level. A member that missed it would stop with a fatal
-	// error, which is not simulated.
-	if !n.tampering || (n.w.options.AccessChanges > 0 && n.machine.View().Settings.FeatureLevel < config.AccessLevel) {
+	// A run with access changes raises the store's feature level by a command. A member that missed that command
+	// would stop with a fatal error, which is not simulated. So tampering waits until the level has been raised.
+	if !n.tamperPending || (n.w.options.AccessChanges > 0 && n.machine.View().Settings.FeatureLevel < config.AccessLevel) {
 		return e.Data
 	}
-	n.tampering, n.tampered = false, true
+	n.tamperPending, n.tampered = false, true
 	n.w.count(StatesTampered)
 	n.w.trace.logf(traceFault, n, "applies another command than that of %s", positionText(e.Index, e.Term))
 	n.w.sequence++
 	command := config.Put{Namespace: namespace, Key: "k1", Value: fmt.Appendf(nil, "wrong %d", n.w.sequence)}
 	data, err := command.Encode()
 	n.must(err)
-	// Without this mark, an access document would make the store refuse the wrong command.
+	// The store's access rules could refuse the wrong command. Exempt marks the command so that they don't
+	// apply.
 	data, err = n.machine.View().Exempt(data)
 	n.must(err)
 	return data
@@ -142,6 +143,8 @@ func (o *oracle) checkParking(n *node, effects *replica.Effects) {
 	if cause != raft.ParkDiffers {
 		return
 	}
+	// Parking is saved on disk, but the corrupt state is not. So a node that restarts while parked has an intact
+	// state, and is still rightly parked.
 	if !n.tampered && !n.startedParked {
 		o.w.fail("%v is parked, and its state was left alone", n)
 	}

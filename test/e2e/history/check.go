@@ -69,6 +69,7 @@ func (h *History) checkWithin(limit time.Duration) error {
 func (h *History) byKey() map[string][]Operation {
 	byKey := make(map[string][]Operation)
 	for _, o := range splitByKey(resolve(h.Operations)) {
+		// The empty consistency level means linearizable.
 		if o.Level == "" {
 			byKey[o.Key] = append(byKey[o.Key], o)
 		}
@@ -109,6 +110,8 @@ func checkOrder(operations []Operation) []error {
 			}
 			byRevision[o.Revision] = o
 		}
+		// A read's Revision is the revision of the value that it returned. Its StoreRevision is the revision of
+		// the whole store at that moment, or 0 if unknown.
 		if o.Kind == Get && o.StoreRevision != 0 && o.Revision > o.StoreRevision {
 			problems = append(problems, fmt.Errorf("a read of the future:\n%v", o))
 		}
@@ -149,15 +152,17 @@ func (o Operation) observedRevision() uint64 {
 	case o.Acknowledged():
 		return o.Revision
 	case o.Kind == Txn && o.Outcome == Done:
+		// The transaction changed no key, so it has no revision of its own.
 		return o.StoreRevision
 	default:
 		return 0
 	}
 }
 
-// freshAsOf returns the time before which the operation must reflect all completed operations. This is its
-// start, minus the reported age or the staleness bound, whichever is smaller. A weaker read with neither has no
-// such limit.
+// freshAsOf returns a time such that the operation must reflect every operation that ended before it. For a
+// write or a linearizable read, this is its start. A weaker read may lag by the age that its response reported
+// or by the bound that it requested, whichever is smaller. For example, a read that starts at 10 s with a bound
+// of 3 s and an age of 1 s is fresh as of 9 s. A weaker read with neither may be arbitrarily stale.
 func (o Operation) freshAsOf() time.Duration {
 	switch {
 	// A negative Age means that the response reported none.
@@ -173,7 +178,8 @@ func (o Operation) freshAsOf() time.Duration {
 // calls returns one key's operations in porcupine's form.
 func calls(operations []Operation) []porcupine.Operation {
 	operations = resolve(operations)
-	// Without swaps and deletes, only a read of its value can reveal a write.
+	// A swap's or a delete's result depends on the key's state, so it can reveal that an earlier write took
+	// effect. Without swaps and deletes, only a read of the written value can reveal that.
 	onlyPutsAndGets := !slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind != Put && o.Kind != Get })
 	var all []porcupine.Operation
 	for _, o := range operations {

@@ -105,6 +105,7 @@ func (c *contents) checkConditions(o Operation) (problem string) {
 	if o.Revision != 0 {
 		evaluatedAt = o.Revision - 1
 	}
+	// There is nothing to check unless the store evaluated the conditions, and at a known revision.
 	if (o.Outcome != Done && o.Outcome != Conflict) || (evaluatedAt == 0 && o.Revision == 0) {
 		return ""
 	}

@@ -111,6 +111,7 @@ func (c changes) position(o Operation, earliest int) (place int, ok bool) {
 	switch {
 	case o.Outcome == Unknown:
 		return 2*len(c) + 1, true
+	// A conflict reports the key's revision, so a conflict with revision 0 found no key either.
 	case o.absent(), o.Outcome == Conflict && o.Revision == 0:
 		// Position 2n follows n writes. The key is absent there if n is 0, or if the n-th write is a delete.
 		for n := (earliest + 1) / 2; n <= len(c); n++ {

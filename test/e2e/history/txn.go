@@ -89,6 +89,8 @@ func (o Operation) splitByKey() []Operation {
 		part.Txn, part.Kind, part.Key, part.Value = nil, s.Kind, s.Key, s.Value
 		switch {
 		case s.Kind == Delete:
+			// Unlike a plain Delete, a transaction's delete also succeeds if the key is missing, so it has its
+			// own kind.
 			part.Kind = txnDelete
 		case s.Kind == Get && results == nil:
 			continue
@@ -103,8 +105,9 @@ func (o Operation) splitByKey() []Operation {
 	return parts
 }
 
-// readRevision returns the store revision at which the operation read, or 0 if unknown. A transaction's own
-// revision serves, because a transaction reads no key that it writes.
+// readRevision returns the store revision at which the operation read, or 0 if unknown. A transaction reads no
+// key that it writes, so the keys that it reads are the same before and after it. Its own revision can therefore
+// stand for the revision of its reads.
 func (o Operation) readRevision() uint64 {
 	if o.Kind == Txn && o.Revision != 0 {
 		return o.Revision
@@ -165,6 +168,8 @@ func resolve(operations []Operation) []Operation {
 				continue
 			}
 			o.Outcome, o.Revision, o.End = Done, read.Revision, max(read.End, o.Start)
+			// Values are unique, so the value shows which branch ran. Copy the transaction, which the caller's
+			// slice shares.
 			if o.Kind == Txn {
 				t := *o.Txn
 				t.Succeeded, t.Results = !t.wroteElse(value), nil

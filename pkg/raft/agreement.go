@@ -74,7 +74,8 @@ func (h *hashList) add(s StateHash) {
 		return
 	}
 	*h = slices.Insert(*h, i, s)
-	// If a limit is exceeded, evict the oldest hash of this version.
+	// If a limit is exceeded, evict the oldest hash of this version. A search for index 0 finds that hash. The
+	// version has too many hashes if the one that lies hashesKept places later still belongs to it.
 	oldest, _ := h.find(hashKey{version: s.Version})
 	surplus := oldest + hashesKept
 	versionFull := surplus < len(*h) && (*h)[surplus].Version == s.Version
@@ -148,7 +149,8 @@ func (r *Raft) knowsStateIsWrong() bool { return r.park.blocksApply() || r.park.
 
 // broadcastHash sends a hash to all other members. The zero hash only retracts the hashes of an earlier state.
 func (r *Raft) broadcastHash(s StateHash) {
-	// A frequent hash must not postpone the resending of a rare one.
+	// All versions share one resend timer. If every broadcast reset it, a frequent hash would postpone the
+	// resending of a rare one forever. So it is reset only if this is the member's only version.
 	hasOtherVersion := slices.ContainsFunc(r.agreement.own, func(own StateHash) bool { return own.Version != s.Version })
 	if !hasOtherVersion {
 		r.agreement.repeatTicks = 0
@@ -251,8 +253,9 @@ func (r *Raft) compareAt(key hashKey) {
 	if own, known := r.reportedHash(r.id, key); known && own.contradicts(majorityHash) && !r.knowsStateIsWrong() {
 		r.parkDiverged(majorityHash)
 	}
-	// A parked member tracks the majority's newest hash. A leader checks its own state against that hash before
-	// it sends a repair snapshot.
+	// A member that is parked because its state differs keeps the majority's newest hash as its proof. A leader
+	// checks its own state against that proof before it sends a repair snapshot. The first proof also sets the
+	// lowest index that such a snapshot may have.
 	if r.park.differs && key.index > r.park.proof.Index {
 		r.park.proof = majorityHash
 		if r.park.minSnapshotIndex == 0 {
@@ -298,8 +301,8 @@ func (r *Raft) compareMembers(key hashKey) (differ, complete bool) {
 	return differ, complete
 }
 
-// updateDisagreement raises the alarm if hashes differ, and clears it if all voters agree. They may agree at the
-// alarm's own index, because an idle log doesn't grow after a repair.
+// updateDisagreement raises the alarm if the hashes for key differ. It clears the alarm if all voters agree at
+// the alarm's index or later. The same index must be enough, because an idle log doesn't grow after a repair.
 func (r *Raft) updateDisagreement(key hashKey) {
 	a := &r.agreement
 	differ, complete := r.compareMembers(key)
@@ -311,8 +314,9 @@ func (r *Raft) updateDisagreement(key hashKey) {
 	if differ || !complete || key.index < a.disagreement {
 		return
 	}
-	// Another hash function may miss the difference. Its result counts only after the member
-	// that differed has replaced its state.
+	// All voters agree, but perhaps by another hash function than the one that raised the alarm, and that
+	// function may miss the difference. Its result therefore counts only once the conflicting hashes are gone,
+	// as after the member that differed has replaced its state.
 	stillDiffer, _ := r.compareMembers(hashKey{version: a.disagreementVersion, index: a.disagreement})
 	if key.version == a.disagreementVersion || !stillDiffer {
 		a.disagreement = 0

@@ -4,19 +4,21 @@ package raft
 // from a quorum but commits nothing, so it steps down. It can't transfer leadership, because no follower has the
 // end of its log.
 //
-// Load and slow disks don't trigger this. Any reply to an AppendEntries resets a follower's undeliveredTicks,
-// and so does a heartbeat reply that reports a busy or full disk.
+// For each follower, undeliveredTicks counts how long it has lacked entries and answered only heartbeats. Load
+// and slow disks must not depose a leader. So any reply to an AppendEntries resets the count, and so does a
+// heartbeat reply that reports a busy or full disk.
 
-// Both are multiples of ElectionTicksMax.
+// These durations are multiples of ElectionTicksMax.
 const (
 	// undeliveredTimeouts is how long entries may go unanswered: 4.8 s by default.
 	undeliveredTimeouts = 16
-	// abstainTimeouts is how long the former leader stays out of elections, which its
-	// longer log would win.
+	// abstainTimeouts is how long the former leader stays out of elections. It has the longest log, so it would
+	// otherwise be elected again.
 	abstainTimeouts = 10
 )
 
-// diskReason returns what a heartbeat reply reports about this member's disk.
+// diskReason returns what a heartbeat reply reports about this member's disk: ReasonDiskFull, ReasonOverloaded
+// while it is freeing space or has any unfinished write, or else ReasonNone.
 func (r *Raft) diskReason() Reason {
 	switch {
 	case r.space == SpaceFull:
@@ -36,9 +38,9 @@ func (p *progress) recordDelivery(m *Message) {
 	}
 }
 
-// tickDelivery counts how long each follower has answered only heartbeats while it lacks
-// entries. It reports whether that blocks commits and the others can elect a leader.
-// If they can't, stepping down would only stop reads as well.
+// tickDelivery advances each follower's undeliveredTicks. It reports that the leader should step down if
+// undelivered entries block commits, and the other members can elect a leader. If they can't, stepping down
+// would only stop reads as well.
 func (r *Raft) tickDelivery() (stepDown bool) {
 	isActive := func(p *progress) bool { return p != nil && p.id != r.id && p.contactTicks < r.config.ElectionTicksMax }
 	for i := range r.followers {

@@ -42,8 +42,9 @@ func (r *Raft) Space() Space { return r.space }
 // no commands.
 func (r *Raft) SetReclaiming(reclaiming bool) { r.reclaiming = reclaiming }
 
-// shouldPostpone reports whether a follower should drop entries, to leave the remaining disk space for its
-// snapshot. The leader sends them again.
+// shouldPostpone reports whether a follower should drop entries, which the leader then sends again. The driver
+// frees space by writing a snapshot, which itself needs space. So while it does that at SpaceLow, the follower
+// accepts only batches of no-ops.
 func (r *Raft) shouldPostpone(entries []Entry) bool {
 	return r.reclaiming && r.space == SpaceLow && len(leadingNoOps(entries)) < len(entries)
 }
@@ -54,8 +55,9 @@ func (r *Raft) hasSpace(freesSpace bool) bool {
 	return (r.space == SpacePlenty || (r.space == SpaceLow && freesSpace)) && r.quorumHasSpace()
 }
 
-// quorumHasSpace reports whether enough reachable voters have disk space to commit. It returns true if no
-// follower's disk is full, because quorumActive already covers unreachable voters.
+// quorumHasSpace reports whether enough reachable voters have disk space to commit. If no follower's disk is
+// full, it returns true without counting: a quorum can then be missing only because voters are unreachable,
+// which quorumActive detects.
 func (r *Raft) quorumHasSpace() bool {
 	if !slices.ContainsFunc(r.followers, func(p progress) bool { return p.diskFull }) {
 		return true
@@ -126,8 +128,8 @@ func (r *Raft) needsAppend(p *progress) bool {
 	return !p.diskFull || r.log.isFirstOfTerm(p.next)
 }
 
-// promisedIndex returns the index up to which m promises that its sender's log is durable, or 0 if m makes no
-// such promise.
+// promisedIndex returns the index up to which the sender's log must be durable before m is sent, or 0 for no
+// such index. An acknowledgement and a vote request both claim that the sender has the log up to LogIndex.
 func (m *Message) promisedIndex() Index {
 	if (m.Kind == KindAppendEntriesReply && !m.Reject) || m.Kind == KindRequestVote {
 		return m.LogIndex
@@ -177,8 +179,9 @@ func (b *transferBackoff) tick() {
 // transferIfDiskUnhealthy starts a leadership transfer if this leader's disk is full or stalled. It then backs
 // off, so that leadership doesn't circulate endlessly.
 func (r *Raft) transferIfDiskUnhealthy() {
-	// With a full disk, commit the whole log first. The successor's first commit needs a majority with the whole
-	// log, and the other disks may fill up unnoticed.
+	// A leader with a full disk transfers only once its whole log is committed. The successor's first commit
+	// needs a majority that has the whole log. If entries were still missing there, the other disks might fill
+	// up unnoticed and refuse them.
 	full := r.space == SpaceFull && r.transferBackoff.fullTicks == 0 && r.log.committed == r.log.last
 	stalled := r.stalled() && r.transferBackoff.stallTicks == 0
 	if r.transfer != nil || (!full && !stalled) {

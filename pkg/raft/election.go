@@ -137,7 +137,7 @@ func (r *Raft) handlePreVote(m *Message) {
 	case r.park.forked():
 		// This member's log has another history than the cluster's, so it can't judge the candidate's. See
 		// fork.go.
-		reason = r.forkedVote(m.From)
+		reason = r.forkedVoteRefusal(m.From)
 	default:
 		reason = r.checkCandidateLog(m)
 	}
@@ -159,7 +159,7 @@ func (r *Raft) handleRequestVote(m *Message) {
 		// This term already has a leader, which won without this member's vote.
 		reason = ReasonLeaderAlive
 	case r.park.forked():
-		reason = r.forkedVote(m.From)
+		reason = r.forkedVoteRefusal(m.From)
 	default:
 		reason = r.checkCandidateLog(m)
 	}

@@ -29,18 +29,20 @@ type fork struct {
 	leader MemberID
 	// foundAt is the tick at which the member learned of the fork, or 0 after a restart.
 	foundAt uint64
-	// saved is set once the driver has saved the state.
-	saved bool
+	// backupSaved is set once the driver has saved the state.
+	backupSaved bool
 }
 
-// forkQuietTimeouts is how many maximum election timeouts a forked member hides its later term from the
-// leader. Other forked members must learn of their forks before the election that the term causes.
+// forkQuietTimeouts is how long a member that has found its fork ignores messages of earlier terms, in multiples
+// of ElectionTicksMax. Its term may be later than the leader's, and a reply would then cause an election. The
+// delay lets other forked members learn of their forks first, so that they don't campaign.
 const forkQuietTimeouts = 4
 
 func (p *parkState) forked() bool { return p.fork.leader != NoMember }
 
-// forkProofVersion is the hash version of a HardState.Proof that records a fork. Release 0.5.0 would refuse a
-// new field, but reads this as a parked member's proof.
+// forkProofVersion marks a HardState.Proof that records a fork. That field normally holds the majority's state
+// hash, for a member whose state differs. A fork reuses it because release 0.5.0 would refuse a new field,
+// whereas it reads this value as an ordinary parked member's proof.
 const forkProofVersion = math.MaxUint32
 
 // encodeProof encodes the fork as a HardState.Proof. The index is 1 because a storage may drop a proof whose
@@ -84,7 +86,8 @@ func (r *Raft) provesFork(m *Message) bool {
 		// A deposed leader may have entries that were never committed.
 		return false
 	}
-	// These cases cover a leader that makes no checks, or has compacted the entry to compare.
+	// A leader sends no verdict if it makes no checks, or has compacted the entry to compare. So the member also
+	// compares the entries that the message names with its own log.
 	switch m.Kind {
 	case KindAppendEntries:
 		contradicts := func(e Entry) bool { return r.contradictsCommitted(e.Index, e.Term) }
@@ -105,7 +108,8 @@ func (r *Raft) contradictsCommitted(index Index, term Term) bool {
 	return index <= r.log.committed && r.termDiffers(LogPosition{Index: index, Term: term})
 }
 
-// mustOfferHistory reports whether a leader's message was sent before this member passed its check.
+// mustOfferHistory reports whether the member must answer a leader's message with offerHistory. That is so if
+// both make history checks, and the message doesn't say that the member passed its check in its current boot.
 func (r *Raft) mustOfferHistory(m *Message) bool {
 	if !r.checksHistory() || m.History.State == HistoryNone {
 		return false
@@ -118,6 +122,7 @@ func (r *Raft) mustOfferHistory(m *Message) bool {
 // confirm the leader's reads.
 func (r *Raft) offerHistory(m *Message) {
 	index := r.log.last
+	// If the leader lacked the previous offer, its message names an upper limit for the next one.
 	if limit := m.History.Entry; m.History.State == HistoryUnchecked && limit.Index != 0 {
 		index, _ = r.log.lastPossibleMatch(limit.Index, limit.Term)
 	}
@@ -143,10 +148,11 @@ func (r *Raft) hidesTerm() bool {
 	return r.park.forked() && r.ticks < r.park.fork.foundAt+quietTicks
 }
 
-// stepForked handles a message from the current leader on a forked member.
+// stepForked handles a message from the current leader on a forked member. Until its backup is saved, the member
+// only replies that it is forked. After that, it asks for a snapshot and installs it.
 func (r *Raft) stepForked(m *Message) {
 	r.park.fork.leader = m.From
-	if m.Kind == KindInstallSnapshot && r.park.fork.saved {
+	if m.Kind == KindInstallSnapshot && r.park.fork.backupSaved {
 		r.installSnapshot(m)
 		return
 	}
@@ -154,15 +160,16 @@ func (r *Raft) stepForked(m *Message) {
 		Kind: KindHeartbeatReply, To: m.From, Session: m.Session, Boot: r.config.Boot,
 		Parked: true, History: History{State: HistoryForked},
 	}
-	if r.park.fork.saved {
-		// This member's indexes mean nothing in the leader's log, so it asks for any snapshot.
+	if r.park.fork.backupSaved {
+		// LogIndex is the lowest snapshot index that the member accepts. Its own indexes mean nothing in the
+		// leader's log, so it sends 1, which any snapshot satisfies.
 		reply.LogIndex = 1
 	}
 	r.send(reply)
 }
 
-// forkedVote returns why a forked member refuses a candidate, or ReasonNone.
-func (r *Raft) forkedVote(candidate MemberID) Reason {
+// forkedVoteRefusal returns why a forked member refuses a candidate, or ReasonNone.
+func (r *Raft) forkedVoteRefusal(candidate MemberID) Reason {
 	if candidate != r.park.fork.leader {
 		return ReasonParked
 	}
@@ -172,9 +179,11 @@ func (r *Raft) forkedVote(candidate MemberID) Reason {
 // ForkBackupDue reports whether this member is forked, has applied all that it can, and waits for the
 // driver to save its state.
 func (r *Raft) ForkBackupDue() bool {
-	if !r.park.forked() || r.park.fork.saved || r.out.install != nil {
+	if !r.park.forked() || r.park.fork.backupSaved || r.out.install != nil {
 		return false
 	}
+	// log.applying is the last index that was handed to the driver, and log.applied the last that it has
+	// finished.
 	allHandedOut := r.log.applying == r.log.committed || r.park.blocksApply()
 	return allHandedOut && r.log.applied == r.log.applying
 }
@@ -182,6 +191,6 @@ func (r *Raft) ForkBackupDue() bool {
 // ForkBackupSaved records that a forked member's state is saved, so a snapshot may replace it.
 func (r *Raft) ForkBackupSaved() {
 	if r.park.forked() {
-		r.park.fork.saved = true
+		r.park.fork.backupSaved = true
 	}
 }

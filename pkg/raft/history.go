@@ -3,7 +3,7 @@ package raft
 // Raft assumes that a majority never forgets. Disks that are restored from different moments break
 // that: the older ones may elect a leader and commit, while a newer one holds other committed entries
 // at the same indexes, even of the same terms. So a leader checks each member's history at the start
-// of every replication session:
+// of every replication session (a new session starts when the member restarts):
 //
 //  1. The leader's messages say HistoryUnchecked. The member takes nothing from them. It replies with
 //     its commit index, and with its last entry that the leader may share.
@@ -55,12 +55,13 @@ type historyCheck struct {
 	result History
 	// sharedBefore is set once the member has passed a check in this term, in any session.
 	sharedBefore bool
-	// repairIndex is the lowest index of a snapshot for the member, once it is known to be forked.
+	// repairIndex is the lowest index of a snapshot that can repair the member. It is 0 until the member has
+	// confirmed that it is forked.
 	repairIndex Index
 	// suspect is a committed entry that this leader lacks, and that the member reported in a reply from a later
 	// term. See stepSuspectedFork.
 	suspect History
-	// suspectRound is the first read round after the member reported suspect.
+	// suspectRound is the first round of heartbeats that the leader started after the member reported suspect.
 	suspectRound uint64
 }
 
@@ -82,7 +83,8 @@ func (r *Raft) chainHash(index Index) uint64 {
 // termDiffers reports whether the log proves that it has another term at an entry's index.
 func (r *Raft) termDiffers(entry LogPosition) bool {
 	if entry.Index < r.log.base {
-		// The entry is compacted, but terms never decrease along a log.
+		// The entry is compacted, so its term in this log is unknown. But terms never decrease along a log, so
+		// that term was at most the term of the base, which is the last compacted entry.
 		baseTerm, _ := r.log.term(r.log.base)
 		return entry.Term > baseTerm
 	}
@@ -96,7 +98,8 @@ func (r *Raft) hasEntry(entry LogPosition) bool {
 	return ok && term == entry.Term
 }
 
-// chainDiffers reports whether the log has an entry's index and term, but another chain hash there.
+// chainDiffers reports whether the log has an entry's index and term, but another chain hash there. A chain hash
+// of 0 is unknown, and proves nothing.
 func (r *Raft) chainDiffers(entry LogPosition, chain uint64) bool {
 	if chain == 0 || !r.hasEntry(entry) {
 		return false
@@ -124,7 +127,8 @@ func (r *Raft) addHistoryResult(m *Message) {
 	if m.History.State == HistoryNone {
 		m.History.State = HistoryUnchecked
 	}
-	// A result is valid for one boot of the member, which may restart with another disk.
+	// The member may restart with another disk, so a result is valid only for the boot that was checked. The
+	// member compares this boot number with its own.
 	m.Boot = p.boot
 }
 
@@ -133,7 +137,8 @@ func isLeaderKind(kind MessageKind) bool {
 	return kind == KindAppendEntries || kind == KindHeartbeat || kind == KindInstallSnapshot
 }
 
-// awaitsHistoryCheck reports whether this member leads, and the sender has not passed its check.
+// awaitsHistoryCheck reports whether this member leads, and the sender has not passed its check or has restarted
+// since.
 func (r *Raft) awaitsHistoryCheck(m *Message) bool {
 	p := r.follower(m.From)
 	if p == nil || !r.checksHistory() {
@@ -155,7 +160,8 @@ func (r *Raft) stepHistoryCheck(p *progress, m *Message) (consumed bool) {
 	case !r.checksHistory():
 		return false
 	case m.Reason == ReasonOldTerm:
-		// Ignore a reply to a message of an earlier term, whose session had the same number.
+		// The member refused a message of an earlier term, whose session happened to have the same number as the
+		// current one. That reply is no part of this check, so it is ignored.
 	case m.History.State == HistoryNone:
 		// The member has passed its check, has installed this leader's snapshot, or knows no checks.
 		p.history.pass()
@@ -173,7 +179,8 @@ func (c *historyCheck) pass() {
 	*c = historyCheck{result: History{State: HistoryShared}, sharedBefore: true}
 }
 
-// failHistoryCheck records that a member is forked. Its earlier hashes must not count against the leader.
+// failHistoryCheck records that a member is forked. The state hashes that the member has reported describe
+// another history, so they are dropped: they must not help to outvote the leader's hash (see agreement.go).
 func (r *Raft) failHistoryCheck(p *progress, proof History) {
 	p.history.result = proof
 	p.history.result.State = HistoryForked
@@ -210,7 +217,8 @@ func (r *Raft) compareHistory(p *progress, m *Message) {
 	}
 }
 
-// startReplication ends a member's check, and sends it the log from an index on.
+// startReplication marks a member's check as passed, and sends it the log from next on, unless the member is
+// being sent a snapshot.
 func (r *Raft) startReplication(p *progress, next Index) {
 	p.history.pass()
 	if p.state == stateSnapshot {
@@ -221,8 +229,9 @@ func (r *Raft) startReplication(p *progress, next Index) {
 	r.sendAppends(p)
 }
 
-// repairFork handles the reply of a member that knows of its fork. Once the member asks for a snapshot,
-// it gets one with everything that was committed at its first reply.
+// repairFork handles the reply of a member that knows of its fork. The member first saves a backup, and then
+// asks for a snapshot (wantedSnapshot is 0 until then). The snapshot must include everything that the leader had
+// committed at the first such reply.
 func (r *Raft) repairFork(p *progress, m *Message) {
 	r.failHistoryCheck(p, m.History)
 	if p.history.repairIndex == 0 {
@@ -235,9 +244,10 @@ func (r *Raft) repairFork(p *progress, m *Message) {
 	r.maybeSendRepair(p)
 }
 
-// isLateVoteReply reports whether m belongs to an election that already has a winner. Its later term
-// must not depose that leader, because the sender may be forked and would win the next election. The
-// leader learns the term from the reply to its next heartbeat, which stepSuspectedFork can check.
+// isLateVoteReply reports whether m is a vote or pre-vote reply that arrives when this member already leads or
+// follows a leader. A later term in such a reply would normally depose that leader. But the sender may be
+// forked, and could win the next election, so the term must be ignored. The leader still learns it from the
+// reply to its next heartbeat, which stepSuspectedFork can check.
 func (r *Raft) isLateVoteReply(m *Message) bool {
 	isVoteReply := m.Kind == KindPreVoteReply || m.Kind == KindRequestVoteReply
 	hasLeader := r.role == Leader || (r.role == Follower && r.leader != NoMember)
@@ -261,6 +271,7 @@ func (r *Raft) stepSuspectedFork(m *Message) (consumed bool) {
 		check.suspect = m.History
 		check.suspectRound = r.reads.round
 	}
+	// As for a read, the leader must also have committed the first entry of its own term.
 	committedInTerm := r.log.committed >= r.termStart
 	if committedInTerm && r.isReadConfirmed(&pendingRead{from: r.id, round: check.suspectRound}) {
 		r.failHistoryCheck(p, m.History)

@@ -68,8 +68,9 @@ func (p *parkState) stored() (parked bool, proof StateHash) {
 	return p.differs, p.proof
 }
 
-// blocksApply reports whether the member must not apply entries. A forked member continues to apply although its
-// state differs: the fork explains the difference, and its backup needs the whole committed log.
+// blocksApply reports whether the member must not apply entries, because its state differs or is stuck. A
+// differing state doesn't stop a forked member: the fork explains the difference, and the backup that the member
+// saves before its repair needs the whole committed log.
 func (p *parkState) blocksApply() bool { return (p.differs && !p.forked()) || p.stuck }
 
 // parked reports whether the member must not serve its state.
@@ -146,7 +147,8 @@ func (r *Raft) resignAfterParking() {
 	r.counts.Parked++
 	switch {
 	case r.role == Leader && r.transfer != nil:
-		// A parked leader steps down when its transfer ends, even if the transfer fails.
+		// A transfer is already running, so there is nothing to start. A parked leader steps down when its
+		// transfer ends, even if the transfer fails.
 	case r.role == Leader:
 		to := r.bestSuccessor()
 		if to == NoMember {
@@ -170,11 +172,12 @@ func (r *Raft) dropVoteRequests() {
 }
 
 // wantedSnapshot returns the lowest index of a snapshot that would repair this member. It returns 0 if the
-// member needs no snapshot, or has no proof yet.
+// member's state doesn't differ, if it has no proof yet, or if a received snapshot already awaits adoption.
 func (r *Raft) wantedSnapshot() Index {
 	if !r.park.differs || r.park.proof.Index == 0 || r.out.adopt != nil {
 		return 0
 	}
+	// Adoption needs the log after the snapshot, so a snapshot from before the compacted base is of no use.
 	return max(r.park.minSnapshotIndex, r.log.base)
 }
 
@@ -196,6 +199,7 @@ func (r *Raft) isRepairSnapshot(meta *SnapshotMeta) bool {
 // scheduleAdoption arranges for a received snapshot to replace this member's own snapshots. The adoption waits
 // until the snapshot's last entry is durable in the log.
 func (r *Raft) scheduleAdoption(meta *SnapshotMeta) {
+	// A snapshot holds only committed entries.
 	r.commitTo(meta.Index)
 	r.out.adopt = meta
 }
@@ -209,6 +213,8 @@ func (r *Raft) adoptDue() bool {
 // rewindToSnapshot resets the applied index to a snapshot that is about to be adopted, so that the entries after
 // it are applied again.
 func (r *Raft) rewindToSnapshot(meta *SnapshotMeta) {
+	// Clients may have seen every entry that was handed out to be applied, also before an earlier repair that is
+	// still unfinished. The member must not serve again until it has reached that point.
 	reapplyUntil := max(r.log.applying, meta.Index, r.park.reapplyUntil)
 	r.log.applying, r.log.applied = meta.Index, meta.Index
 	r.out.applying = nil
@@ -224,6 +230,7 @@ func (r *Raft) beginRestore(until Index) {
 	r.agreement.replaced++
 	if r.park.parked() {
 		r.park = parkState{reapplyUntil: until}
+		// The zero hash tells the peers to forget the hashes of the wrong state.
 		r.agreement.retracting = true
 		r.broadcastHash(StateHash{})
 	}
@@ -256,8 +263,8 @@ func (r *Raft) canRepair(p *progress) bool {
 		return false
 	}
 	own, known := r.reportedHash(r.id, p.proof.key())
-	// The leader may lack a hash at that index, for example if it started from a later snapshot. A difference
-	// would then show in its next hash.
+	// The leader may lack a hash at the proof's index, for example if it started from a later snapshot. It then
+	// repairs the follower anyway. If the leader's state is wrong, its next hash shows that.
 	return !known || !own.contradicts(p.proof)
 }
 

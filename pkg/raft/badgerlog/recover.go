@@ -68,7 +68,8 @@ func Recover(
 	if err := from.Close(); err != nil {
 		return err
 	}
-	// The upper half of the boot number is the start count.
+	// Open raises the directory's start count, and puts it into the upper 32 bits of the boot number.
+	// Close has released the lock, so lockAndSwap uses that count to detect an Open by another process.
 	return lockAndSwap(dir, old, from.boot>>32)
 }
 
@@ -151,7 +152,8 @@ func lockAndSwap(dir string, old Identity, starts uint64) error {
 	defer lock.Close()
 	if old != (Identity{}) {
 		current, err := readStarts(filepath.Join(dir, startsFile))
-		if err != nil && !errors.Is(err, ErrDamaged) { // A corrupt counter reads as 0, and lets no member start.
+		// A corrupt counter reads as 0. It hides no start, because no member can start with it.
+		if err != nil && !errors.Is(err, ErrDamaged) {
 			return err
 		}
 		if current != starts {
@@ -191,6 +193,7 @@ func swap(dir, oldCluster string) error {
 	// mistake new files for old ones.
 	for _, name := range moving {
 		aside := filepath.Join(dir, name)
+		// The empty name exempts no file.
 		if err := moveDataFiles(dir, aside, ""); err != nil {
 			return err
 		}

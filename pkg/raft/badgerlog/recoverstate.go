@@ -16,18 +16,19 @@ import (
 // faulty until a leader has resent them.
 
 // recoverState runs during Open. It compares the log with the watermark, determines the hard state and whether
-// the member is faulty (has lost acknowledged data), and makes the result durable. found says that the log had
-// records. skipped says that skipCorruptPrefix moved the base.
-func (l *Log) recoverState(found, skipped bool) error {
+// the member is faulty, and makes the result durable. hasRecords is false for a new or lost log. baseMoved says
+// that skipCorruptPrefix moved the log's start past corrupt entries.
+func (l *Log) recoverState(hasRecords, baseMoved bool) error {
 	w := l.watermark.get()
 	if err := l.verifyWatermark(w.end); err != nil {
 		return err
 	}
 	hard, conflictingVotes := l.mergeHardState(w)
-	// The watermark is synced in the background, so after a power cut the head record may be ahead of it. The
-	// member may have acknowledged entries up to the later of the two.
+	// recordedEnd is the end that the stored head record names, whereas head.end is where the intact entries
+	// end. The watermark is synced in the background, so after a power cut recordedEnd may be ahead of it. The
+	// member may have acknowledged entries up to whichever is later.
 	acknowledged := w.end
-	if found && l.recordedEnd.isUpToDate(acknowledged) {
+	if hasRecords && l.recordedEnd.isUpToDate(acknowledged) {
 		acknowledged = l.recordedEnd
 	}
 	end := l.head.end
@@ -50,7 +51,8 @@ func (l *Log) recoverState(found, skipped bool) error {
 	}
 	recovered := head{hard: hard, end: end}
 	// There is nothing to write if the stored records are still right, or if the member is new.
-	if (found && !skipped && recovered == l.head && end == l.recordedEnd) || (!found && next == (watermark{})) {
+	if (hasRecords && !baseMoved && recovered == l.head && end == l.recordedEnd) ||
+		(!hasRecords && next == (watermark{})) {
 		return nil
 	}
 	return l.rebase(l.base, recovered)
@@ -77,6 +79,7 @@ func (l *Log) mergeHardState(w watermark) (hard raft.HardState, conflictingVotes
 	switch {
 	case w.term > hard.Term:
 		hard.Term, hard.Vote = w.term, w.vote
+	// The watermark adds nothing to the head.
 	case w.term < hard.Term || w.vote == raft.NoMember || w.vote == hard.Vote:
 	// Only the watermark has a vote in this term.
 	case hard.Vote == raft.NoMember:
@@ -133,8 +136,9 @@ func (w watermark) acknowledges(meta raft.SnapshotMeta) bool {
 	return at.index < w.end.index && at.term <= w.end.term
 }
 
-// lowerWatermark durably lowers the watermark to keep, before the log is truncated there. A faulty member's
-// watermark stays, because the truncated entries need not be the entries that it lost.
+// lowerWatermark durably lowers the watermark to keep, before the log is truncated there. Otherwise a crash
+// after the truncation would look like a loss of entries. A faulty member's watermark stays, because the
+// truncated entries need not be the entries that it lost.
 func (l *Log) lowerWatermark(keep position) error {
 	w := l.watermark.get()
 	if l.faulty || keep.index >= w.end.index {
@@ -172,7 +176,8 @@ func (l *Log) raiseWatermark() error {
 
 // runWatermarkSync syncs the watermark shortly after writes, until the log is closed or has failed.
 func (l *Log) runWatermarkSync() {
-	// syncDue is nil while nothing is written, so an idle log doesn't wake.
+	// watermarkTicks is nil except in tests. So syncDue blocks until a write starts the timer, and an idle log
+	// doesn't wake.
 	syncDue := l.options.watermarkTicks
 	written := l.watermark.written
 	for {

@@ -42,8 +42,9 @@ func countStart(dir string, now time.Time) (boot uint64, err error) {
 	return starts<<32 | uint64(binary.BigEndian.Uint32(b[:])), nil
 }
 
-// minStartCount returns the least count for a start at a time: the seconds since 2025. A clock that
-// is far ahead can use up only half of the counter's range.
+// minStartCount returns the least count for a start at a time: the seconds since 2025. A directory that was
+// restored from a copy has an old count, which the clock thus moves forward. The result is capped, so that a
+// clock that is far ahead can use up only half of the counter's range.
 func minStartCount(now time.Time) uint64 {
 	epoch := time.Date(2025, time.January, 1, 0, 0, 0, 0, time.UTC)
 	seconds := max(now.Unix()-epoch.Unix(), 0)

@@ -100,7 +100,7 @@ func (l *Loop) Handle(event Event) {
 	case SpaceMeasured:
 		l.handleSpaceMeasured(e.Space)
 	case HeadroomMeasured:
-		l.reclaim.measured, l.reclaim.headroom = true, e
+		l.reclaim.canTrim, l.reclaim.headroom = true, e
 	case Trimmed:
 		l.handleTrimmed(e)
 	case Applied:

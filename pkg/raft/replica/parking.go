@@ -27,6 +27,7 @@ func (l *Loop) forwardSelfCheck(e Applied) {
 // caller gets a result from a state that is known to be wrong.
 func (l *Loop) failRequestsIfParked() {
 	parked := l.core.Parked() != raft.ParkNone
+	// l.parked still holds the result of the previous call.
 	if parked && !l.parked {
 		for i, a := range l.effects.Answers {
 			if a.Err == nil && a.errIfParked != nil {
@@ -39,6 +40,7 @@ func (l *Loop) failRequestsIfParked() {
 		for _, id := range sortedIDs(l.readers.byID) {
 			l.finishRead(l.readers.byID[id], Answer{Err: ErrParked})
 		}
+		// A membership change that has begun may still be committed.
 		if req := l.adminRequests.changing; req != nil {
 			l.finishAdminRequest(req, Answer{Err: ErrOutcomeUnknown})
 		}
@@ -51,9 +53,9 @@ func (l *Loop) failRequestsIfParked() {
 // because the storage keeps only the snapshots that arrived last.
 const maxHeldSnapshots = 2
 
-// receive passes a message to the core, with one exception. A parked member holds back an
-// InstallSnapshot while its storage writes a local snapshot. Otherwise the local snapshot, which may
-// be wrong, would count as the newer one.
+// receive passes a message to the core, with one exception. A parked member holds back an InstallSnapshot while
+// its storage trims the log or writes a local snapshot. The local snapshot may hold the wrong state. If it were
+// finished after the leader's was installed, it would count as the newer one.
 func (l *Loop) receive(m raft.Message) {
 	if m.Kind == raft.KindInstallSnapshot && l.snapshots.saving && l.core.Parked() != raft.ParkNone {
 		if len(l.snapshots.held) == maxHeldSnapshots {

@@ -7,8 +7,9 @@ import (
 // proposals tracks each proposal until it is answered. A proposal goes through the states of
 // proposalState. If an attempt fails, or may have failed, the proposal is queued again.
 //
-// Every attempt carries the same raft.Origin. The log may therefore get several copies, and the
-// state machine applies only the first.
+// Every attempt carries the same raft.Origin, which identifies the proposal by member, boot and sequence number.
+// Retries may put several copies into the log. The state machine recognizes them by their origin, and applies
+// only the first.
 type proposals struct {
 	// member and boot go into the raft.Origin of every proposal.
 	member raft.MemberID
@@ -121,8 +122,8 @@ func (l *Loop) propose(e Proposed) {
 	p.queue(prop)
 }
 
-// queue appends a proposal to the queue. Cancelled proposals stay in the queue, so it removes them
-// when they make up more than half of it.
+// queue appends a proposal to the queue. Cancelled proposals stay in the queue, so it first removes them if they
+// make up more than half of it. The margin of 64 spares a short queue that work.
 func (p *proposals) queue(prop *proposal) {
 	if len(p.queued) > 2*len(p.byID)+64 {
 		waiting := p.queued[:0]
@@ -215,6 +216,7 @@ func (l *Loop) tickProposals() {
 	if p.ticks%(resendTicks/10) == 0 {
 		for _, prop := range p.open {
 			if prop.state == proposalSent && p.ticks-prop.attemptTick >= resendTicks {
+				// Perhaps only the reply was lost, so this attempt may be in the log.
 				prop.uncertainTerm = prop.term
 				retries = append(retries, p.endAttempt(prop))
 			}
@@ -246,6 +248,7 @@ func (l *Loop) handleProposalResult(r raft.ProposalResult) {
 		prop.state, prop.index = proposalAppended, r.Index
 		return
 	}
+	// err stays nil for the refusals that are always retried, such as ReasonNotLeader and ReasonNotReady.
 	var err error
 	switch r.Reason {
 	case raft.ReasonOverloaded:
@@ -294,7 +297,8 @@ func (l *Loop) resolveAppliedProposals(entries []raft.Entry, results []any) {
 		if e.Origin.Member != p.member || e.Origin.Boot != p.boot {
 			continue
 		}
-		// For a duplicate of an answered proposal, the subtraction wraps around and fails the bounds check.
+		// at is the proposal's position in open. A duplicate of a proposal that has left open has a sequence
+		// number of at most answered, so the unsigned subtraction wraps around and fails the bounds check.
 		if at := e.Origin.Sequence - p.answered - 1; at < uint64(len(p.open)) && p.open[at].state != proposalDone {
 			l.finishProposal(p.open[at], Answer{Index: e.Index, Result: results[i], errIfParked: ErrOutcomeUnknown})
 		}
@@ -321,7 +325,8 @@ func (l *Loop) resolveAppliedProposals(entries []raft.Entry, results []any) {
 	p.requeue(retries)
 }
 
-// retryAfterRestore retries proposals after the state machine has restored a snapshot:
+// retryAfterRestore runs after the state machine has restored a snapshot. This member never applies the entries
+// that the snapshot covers, so it can't look for its proposals among them. It retries a proposal in two cases:
 //
 //   - The snapshot may include the proposal. The state machine then recognizes the retry as a
 //     duplicate, and returns the first result.
@@ -351,8 +356,8 @@ func (l *Loop) retryAfterRestore(meta *raft.SnapshotMeta) {
 	p.requeue(retries)
 }
 
-// giveUp stops retrying a proposal. The caller gets err if the proposal can never reach the log, and
-// ErrOutcomeUnknown otherwise.
+// giveUp stops retrying a proposal. The caller gets err if no attempt is in flight or may be in the log.
+// Otherwise the proposal may still take effect, and the caller gets ErrOutcomeUnknown.
 func (prop *proposal) giveUp(l *Loop, err error) {
 	if prop.state != proposalQueued || prop.mayBeInLog() {
 		err = ErrOutcomeUnknown

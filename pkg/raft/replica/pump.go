@@ -222,10 +222,10 @@ func (r *Replica) runStorage(ctx context.Context) error {
 			r.measureSpace()
 			ticker.Reset(r.nextSpaceInterval())
 		case w := <-r.writes:
-			// The disk may have filled up since the last report to the core. This Write is
-			// saved anyway, or the term and vote would be stuck behind it. The storage's reserve is
-			// many times its size. measureSpace reports a full disk before the Saved event, so the
-			// core issues no further Write with entries.
+			// The core may have issued this Write before it learned that the disk is full. The Write is saved
+			// anyway, because later changes of term and vote would be stuck behind it. It fits, because a disk
+			// counts as full while it still has a reserve of many times that size. measureSpace reports a full
+			// disk before the Saved event, so the core issues no further Write with entries.
 			if w.NeedsDisk() {
 				if err := r.options.Storage.Save(w); err != nil {
 					return fmt.Errorf("replica: writing the log: %w", err)

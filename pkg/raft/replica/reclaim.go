@@ -6,14 +6,14 @@ import "github.com/conclave-dev/conclave/pkg/raft"
 // the newest snapshot replaces. Headroom is the free space above the threshold of raft.SpaceLow. There are three
 // stages:
 //
-//  1. Space is tight: snapshots start earlier and run at full speed, and a trim
-//     follows each.
+//  1. Space is tight (the log may use up the headroom while a snapshot is written): snapshots start earlier and
+//     run at full speed, and a trim follows each.
 //  2. Space is low: writes wait while the member trims and takes a snapshot.
 //  3. Space is still low: writes fail with ErrDiskFull. The member takes another
 //     snapshot only after a backoff, and only if something has changed.
 type reclaim struct {
-	// measured is false if the storage is not a Trimmer.
-	measured bool
+	// canTrim is set once the storage has reported its headroom, which only a Trimmer does.
+	canTrim bool
 	// headroom is the storage's last report.
 	headroom HeadroomMeasured
 	// trimmedIndex is the index of the newest snapshot when the last trim started.
@@ -28,8 +28,8 @@ type reclaim struct {
 	idleTicks int
 	// startIndex is the applied index when the last snapshot started.
 	startIndex raft.Index
-	// startBytes is the headroom when the last snapshot or trim started.
-	startBytes int64
+	// startHeadroomBytes is the headroom when the last snapshot or trim started.
+	startHeadroomBytes int64
 	// failed is set if the last snapshot or trim failed.
 	failed bool
 }
@@ -37,9 +37,9 @@ type reclaim struct {
 const (
 	// headroomStep is the smallest change of headroom that the loop acts on.
 	headroomStep = 8 << 20
-	// waitedAttempts is the number of snapshots that writes wait for. The second
-	// covers the entries that were in flight during the first.
-	waitedAttempts = 2
+	// maxDelayingAttempts is the number of snapshots that writes wait for in stage 2. The second snapshot covers
+	// the entries that were in flight during the first.
+	maxDelayingAttempts = 2
 	// settleTicks is how long writes still wait after a snapshot or trim, so that the file system
 	// can count removed files as free space.
 	settleTicks = 50
@@ -61,19 +61,19 @@ func (r *reclaim) tick(busy bool) {
 
 // shortOfSpace reports whether the member is in stage 2 or 3.
 func (l *Loop) shortOfSpace() bool {
-	return l.reclaim.measured && l.core.Space() != raft.SpacePlenty
+	return l.reclaim.canTrim && l.core.Space() != raft.SpacePlenty
 }
 
 // shouldDelayWrites reports whether the member is in stage 2, in which writes wait for space.
 func (l *Loop) shouldDelayWrites() bool {
 	r, s := &l.reclaim, &l.snapshots
-	if !l.shortOfSpace() || l.parked || r.failed || r.attempts > waitedAttempts {
+	if !l.shortOfSpace() || l.parked || r.failed || r.attempts > maxDelayingAttempts {
 		return false
 	}
 	// Wait while space may still appear: a snapshot or trim is running or has just ended, the newest snapshot
 	// has had no trim yet, or another attempt is allowed and has new entries to cover.
 	return s.busy || r.idleTicks < settleTicks || s.index > r.trimmedIndex ||
-		(r.attempts < waitedAttempts && l.applied > s.index)
+		(r.attempts < maxDelayingAttempts && l.applied > s.index)
 }
 
 // startSnapshotOrTrim starts a snapshot or a trim if one is due. The caller ensures that neither is
@@ -81,23 +81,25 @@ func (l *Loop) shouldDelayWrites() bool {
 func (l *Loop) startSnapshotOrTrim() {
 	r, s := &l.reclaim, &l.snapshots
 	short := l.shortOfSpace()
-	// After a failure, start over once there is clearly more space, or after a long wait.
-	if r.failed && (r.headroom.Bytes >= r.startBytes+2*headroomStep || r.idleTicks >= reclaimRetryTicks) {
+	// After a failure, start over once there is clearly more space, or after a long wait. Resetting the two
+	// indexes allows another trim and snapshot even if no entry was applied since.
+	if r.failed && (r.headroom.Bytes >= r.startHeadroomBytes+2*headroomStep || r.idleTicks >= reclaimRetryTicks) {
 		r.failed, r.trimmedIndex, r.startIndex = false, 0, 0
 	}
 	due := s.due(&l.options, l.core, l.applied)
-	// In stages 2 and 3, a failure suspends routine snapshots, unless a caller waits for one.
+	// In stages 2 and 3, a failure suspends routine snapshots, but not those that may free space. If a
+	// caller waits for a snapshot, the usual rule applies instead.
 	if short && len(s.requests) == 0 {
-		due = (due && !r.failed) || l.snapshotMayFree()
+		due = (due && !r.failed) || l.shouldSnapshotForSpace()
 	}
 	switch {
-	case r.trimRequested && r.measured:
+	case r.trimRequested && r.canTrim:
 		r.trimRequested = false
 		r.trimmedIndex, s.saving, l.effects.Trim = s.index, true, true
 	case (short || r.headroom.Tight) && s.index > r.trimmedIndex:
 		// Space is needed, and the newest snapshot has had no trim yet.
 		if !short && !due && l.core.CatchingUp() {
-			return // A follower still needs that part of the log.
+			return // In stage 1, the trim can wait for a follower that still needs the log.
 		}
 		r.trimmedIndex, s.saving, l.effects.Trim = s.index, true, true
 	case due || (!short && l.halfOfHeadroomUsed()):
@@ -108,9 +110,10 @@ func (l *Loop) startSnapshotOrTrim() {
 	default:
 		return
 	}
-	s.busy, r.idleTicks, r.startBytes = true, 0, r.headroom.Bytes
+	s.busy, r.idleTicks, r.startHeadroomBytes = true, 0, r.headroom.Bytes
 }
 
+// requestTrim schedules a trim. It answers the caller at once, without waiting for the trim.
 func (l *Loop) requestTrim(e TrimAsked) {
 	l.reclaim.trimRequested = true
 	l.answer(Answer{ID: e.ID})
@@ -124,9 +127,9 @@ func (l *Loop) halfOfHeadroomUsed() bool {
 	return r.headroom.Tight && s.backoffTicks == 0 && l.replayed() && s.bytes >= max(r.headroom.Bytes, headroomStep)
 }
 
-// snapshotMayFree reports whether a snapshot is due in stages 2 and 3. One new entry is enough,
-// because it may have deleted most of the state.
-func (l *Loop) snapshotMayFree() bool {
+// shouldSnapshotForSpace reports whether a snapshot is due in stages 2 and 3. One new entry is enough, because
+// it may have deleted most of the state.
+func (l *Loop) shouldSnapshotForSpace() bool {
 	r := &l.reclaim
 	// A snapshot is useless without new entries since the last snapshot or failed attempt. It also waits for the
 	// replay at startup.
@@ -134,13 +137,16 @@ func (l *Loop) snapshotMayFree() bool {
 		return false
 	}
 	// Stage 2 starts at once. Stage 3, and a retry after a failure, wait for the backoff.
-	return (r.attempts < waitedAttempts && !r.failed) || r.idleTicks >= reclaimPauseTicks+reclaimPauseFactor*r.busyTicks
+	return (r.attempts < maxDelayingAttempts && !r.failed) ||
+		r.idleTicks >= reclaimPauseTicks+reclaimPauseFactor*r.busyTicks
 }
 
 // replayed reports whether the member has applied the committed part of the log that it found at
-// startup.
+// startup. replayEnd was the log's last index at startup, and HardState caps the commit index at its argument.
 func (l *Loop) replayed() bool { return l.applied >= l.core.HardState(l.snapshots.replayEnd).Commit }
 
+// handleSpaceMeasured passes a new level of disk space to the core. With plenty of space, the count of attempts
+// starts over, so that the next shortage begins at stage 2.
 func (l *Loop) handleSpaceMeasured(space raft.Space) {
 	l.core.SetSpace(space)
 	if space == raft.SpacePlenty {
@@ -149,6 +155,8 @@ func (l *Loop) handleSpaceMeasured(space raft.Space) {
 	l.core.SetReclaiming(l.shouldDelayWrites())
 }
 
+// handleTrimmed records the end of a trim, and tells the core where the log now begins. It then delivers the
+// InstallSnapshot messages that were held back during the trim.
 func (l *Loop) handleTrimmed(e Trimmed) {
 	l.snapshots.busy, l.snapshots.saving = false, false
 	l.reclaim.failed = e.Err != nil

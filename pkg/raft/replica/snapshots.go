@@ -112,7 +112,7 @@ func (l *Loop) planSnapshot() {
 		// that is ahead of the durable log is dropped, because the entries that it waits for can't
 		// be written.
 		l.failSnapshots(ErrDiskFull)
-		if !l.reclaim.measured || (s.view != nil && s.view.Index > l.core.Durable()) {
+		if !l.reclaim.canTrim || (s.view != nil && s.view.Index > l.core.Durable()) {
 			if s.view != nil {
 				s.view, s.busy, l.reclaim.failed = nil, false, true
 			}

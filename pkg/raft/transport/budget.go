@@ -26,7 +26,7 @@ func (l *link) joinBudget() {
 	if l.purpose != wire.PurposeLog {
 		return
 	}
-	hadShare := l.budgeted.Swap(true)
+	hadShare := l.hasBudgetShare.Swap(true)
 	if !hadShare {
 		l.transport.budget.users.Add(1)
 	}
@@ -34,7 +34,7 @@ func (l *link) joinBudget() {
 
 // leaveBudget returns the share of an idle connection.
 func (l *link) leaveBudget() {
-	hadShare := l.budgeted.Swap(false)
+	hadShare := l.hasBudgetShare.Swap(false)
 	if hadShare {
 		l.transport.budget.users.Add(-1)
 	}

@@ -26,8 +26,9 @@ type link struct {
 	// roundTrip is the last ping's round-trip time, in nanoseconds.
 	roundTrip atomic.Int64
 
-	// budgeted is set while the link has a share of the send budget.
-	budgeted atomic.Bool
+	// hasBudgetShare is set while the link has a share of the send budget, which divides Options.SendBytes among
+	// the links that carry entries and proposals.
+	hasBudgetShare atomic.Bool
 
 	// peerSeen holds a token once the peer has connected to this node. The token ends the backoff before a dial.
 	peerSeen chan struct{}
@@ -75,6 +76,7 @@ func (l *link) push(item queueItem) {
 	l.joinBudget()
 	dropped, start := l.queue.push(item)
 	l.droppedFull.Add(uint64(dropped))
+	// transport.start fails once the transport is closed, and then no goroutine would drain the queue.
 	if start && !l.transport.start(l.run) {
 		l.abandon()
 	}
@@ -97,8 +99,8 @@ func (l *link) run() {
 	lastMessage := time.Now()
 	for {
 		batch := l.queue.take(ctx, l.transport.options.IdleTimeout)
-		// A batch without messages comes from keepOpen. It keeps the connection, but not the share of the send
-		// budget.
+		// keepOpen queues an item without a message. Such an item keeps the connection open, but only real
+		// messages keep the link's share of the send budget.
 		if countMessages(batch) > 0 {
 			lastMessage = time.Now()
 		} else if time.Since(lastMessage) >= l.transport.options.IdleTimeout {
@@ -111,6 +113,7 @@ func (l *link) run() {
 				l.abandon()
 				return
 			}
+			// release fails if an item has arrived meanwhile, which this goroutine must then handle.
 			if l.queue.release() {
 				return
 			}
@@ -189,8 +192,8 @@ func (l *link) awaitBackoff(ctx context.Context) error {
 	}
 }
 
-// notePeerSeen is called when the peer connects to this node. It ends the backoff, and cancels a dial to an
-// outdated location.
+// notePeerSeen is called when the peer connects to this node. It ends the backoff, and cancels a running dial if
+// the peer has moved since that dial began.
 func (l *link) notePeerSeen() {
 	l.cancelStaleDial()
 	select {
@@ -212,7 +215,8 @@ func (l *link) dial(ctx context.Context) (*session, error) {
 	if err != nil {
 		return nil, err
 	}
-	// The peer sends only pongs here, so a small frame limit is enough. Each ping sets its own read deadline.
+	// The peer sends only pongs here, so a small frame limit is enough. The read timeout is 0 (none), because
+	// each ping sets its own read deadline.
 	if err := s.finishHandshake(&l.peer.traffic, wire.MaxHelloBytes, 0, l.transport.options.WriteTimeout); err != nil {
 		s.close()
 		return nil, err

@@ -40,8 +40,8 @@ type overflowPolicy int
 const (
 	// dropOldest suits heartbeats, votes and reads, where a newer message supersedes older ones.
 	dropOldest overflowPolicy = iota
-	// dropNewest suits appends, because a follower rejects every append after a gap. It also serves proposals in
-	// order of arrival.
+	// dropNewest suits appends: dropping an older one would leave a gap, and a follower rejects every append
+	// after a gap. It also serves proposals in order of arrival.
 	dropNewest
 )
 
@@ -63,8 +63,8 @@ type queue struct {
 	bytes int
 	// owned is set while the queue has an owner.
 	owned bool
-	// bulkWaiting and bulkWriting are the budgeted bytes in items and in the
-	// batch being written.
+	// bulkWaiting and bulkWriting are the bytes that count against the budget, in items and in the batch being
+	// written. Only "bulk" messages count, which are those with entries or proposals.
 	bulkWaiting, bulkWriting int
 }
 

@@ -141,6 +141,8 @@ func (r *Raft) handlePreVote(m *Message) {
 	default:
 		reason = r.checkCandidateLog(m)
 	}
+	// A grant repeats the term that was asked about. A refusal carries this member's own term, so that a sender
+	// that is behind learns it.
 	reply := Message{Kind: KindPreVoteReply, To: m.From, Term: m.Term}
 	if reason != ReasonNone {
 		reply.Term, reply.Reject, reply.Reason = r.term, true, reason

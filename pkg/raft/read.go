@@ -119,6 +119,7 @@ func (r *Raft) confirmReads() {
 // isReadConfirmed reports whether a quorum followed this leader after the read was registered.
 func (r *Raft) isReadConfirmed(read *pendingRead) bool {
 	return read.round <= quorumValue(r.membership(), func(id MemberID) uint64 {
+		// The leader and the member that asked count without a heartbeat reply. See readQueue.
 		if id == r.id || id == read.from {
 			return read.round
 		}
@@ -163,6 +164,7 @@ func (r *Raft) forwardReads() {
 		return
 	}
 	if r.role == Leader {
+		// This member was elected after it had collected the reads.
 		r.registerReads(ids, r.id)
 		return
 	}

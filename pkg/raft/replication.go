@@ -56,8 +56,9 @@ func (r *Raft) truncateLog(from Index) {
 	assert(len(r.memberships) > 0 || r.log.last == 0, "truncation from %d left no configuration", from)
 }
 
-// trackMembers updates r.followers to match the active configuration. Existing members keep their progress.
-// Removed members stay for a while, so that they learn of their removal.
+// trackMembers updates r.followers to match the active configuration. Existing members keep their progress. A
+// removed member stays for a while, so that it learns of its removal. Its leavingTicks counts that time down,
+// and is 0 for all other members.
 func (r *Raft) trackMembers() {
 	old := r.followers
 	membership := r.membership()
@@ -91,6 +92,7 @@ func (r *Raft) dropRemovedFollowers() {
 		if p.leavingTicks == 0 {
 			return false
 		}
+		// The countdown ends at 1, because 0 means that the member is not leaving.
 		return p.leavingTicks == 1 || (p.match >= removedAt && p.sentCommit >= removedAt)
 	})
 	for i := range r.followers {
@@ -277,8 +279,9 @@ func (r *Raft) acknowledge(m *Message, match Index) {
 	if m.Told {
 		return
 	}
-	// Merge acknowledgements that queue up while the disk is busy. On a full disk they stay separate, because
-	// only the earlier one may be able to leave.
+	// Merge acknowledgements that queue up while the disk is busy. A full disk may never write the later
+	// entries, and a merged reply would wait for them. There the replies stay separate, so that the earlier one
+	// can be sent.
 	if n := len(r.out.messagesAfterSync); n > 0 && r.space != SpaceFull {
 		last := &r.out.messagesAfterSync[n-1]
 		if last.Kind == KindAppendEntriesReply && !last.Reject &&
@@ -355,7 +358,7 @@ func (r *Raft) stepFromFollower(m *Message) {
 	}
 	p.contactTicks = 0
 	if p.boot != m.Boot && p.boot != 0 {
-		// The follower has restarted.
+		// The follower has restarted. (p.boot is 0 only until its first reply.)
 		r.newSession(p, m.Boot)
 		r.sendAppends(p)
 		return
@@ -478,6 +481,7 @@ func (r *Raft) commitTo(index Index) {
 	}
 	assert(index <= r.log.last, "commit index %d beyond the last index %d", index, r.log.last)
 	if r.role == Leader {
+		// uncommittedBytes counts only the entries of this leader's own term, which begin at termStart.
 		for i := max(r.log.committed+1, r.termStart); i <= index; i++ {
 			r.uncommittedBytes -= r.log.tail.at(i).SizeBytes()
 		}

@@ -148,6 +148,8 @@ func (l *Log) scan(last raft.Index) (lastVerified raft.Index, err error) {
 	if s.next != last+1 {
 		return s.lastVerified(), corruptf("entry %d is missing; the log should end with entry %d", s.next, last)
 	}
+	// The head record has the term and chain hash only of the log's end, so a shorter scan can't be compared
+	// with it.
 	if s.end != l.recordedEnd && last == l.recordedEnd.index {
 		return s.lastVerified(), corruptf("the log up to entry %d is not the one that was written: its chain hash or its term differs", last)
 	}
@@ -173,8 +175,9 @@ type scanner struct {
 	sealer   *sealer
 }
 
-// lastVerified returns the last index whose chain hash the following entry has confirmed, or the base. That is
-// next-2: entry next-1 was read, but no later hash proves that it belongs to this log.
+// lastVerified returns the last index that is proven to belong to this log, or the base. An entry is proven by
+// the chain hash that the following entry stores. For example, if next is 10, entry 9 was read and proves entry
+// 8, but nothing proves entry 9. So the result is next-2.
 func (s *scanner) lastVerified() raft.Index { return max(s.next, s.view.base+2) - 2 }
 
 // read scans all entry records of one segment.
@@ -196,6 +199,8 @@ func (s *scanner) add(item *badger.Item) error {
 		return corruptf("there is a record with the unknown key %x", item.Key())
 	}
 	if i < s.first || i > s.until {
+		// A large entry has several records, called parts. The first marks the entry as obsolete, and the others
+		// are counted so that all of them can be deleted.
 		if part == 0 {
 			s.obsolete.markObsolete(i, i)
 		} else {

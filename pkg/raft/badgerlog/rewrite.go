@@ -39,6 +39,7 @@ func (l *Log) BeginRewrite() (Rewrite, error) {
 // Rewritten returns nil if the disk holds no segment from before the rewrite, and no
 // snapshot file from before the given index. Otherwise it names a file that remains.
 func (l *Log) Rewritten(r Rewrite, snapshot raft.Index) error {
+	// keyScan serves here only to list directories. It keeps a failure in s.err.
 	var s keyScan
 	for _, name := range s.list(filepath.Join(l.dir, logDirectory)) {
 		if number, ok := parseSegmentNumber(name); ok && number < r.segment {

@@ -92,6 +92,7 @@ func (l *Log) append(w *raft.Write) error {
 	if err := b.set(headKey, l.head.encode()); err != nil {
 		return err
 	}
+	// Use this transaction to delete some obsolete records too.
 	if err := b.sweep(l.obsolete, int(b.count)); err != nil {
 		return err
 	}
@@ -168,7 +169,7 @@ func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveRep
 			records = append(records, record{key: entryKey(e.Index, part)})
 		}
 		for _, r := range records {
-			// Always leave room for the head record, which every transaction includes.
+			// Every transaction ends with the head record, so two records must fit: this one and the head.
 			if !b.fits(2, len(r.key)+len(r.value)+maxHeadRecordBytes) {
 				sync, err := l.commitPartial(b, h)
 				if err != nil {

@@ -459,7 +459,7 @@ func (l *Log) removeReplaced() {
 		}
 		err = errors.Join(err, os.Remove(path))
 	}
-	l.logRemovalError(errors.Join(err, l.removeOutdated()))
+	l.logRemovalError(errors.Join(err, l.removeOutdatedReceived()))
 }
 
 // logRemovalError logs err unless it is nil. A file that couldn't be removed only wastes space until the next

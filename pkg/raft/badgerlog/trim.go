@@ -63,7 +63,8 @@ func (l *Log) trimTo(newest raft.SnapshotMeta) error {
 		return err
 	}
 	v := l.view.Load()
-	// The newest segment can only be removed once it has a successor.
+	// The newest segment can only be removed once it has a successor. So ask for a new segment if this one holds
+	// trimmed entries and has at least a memtable's worth of data.
 	l.needsRotation = l.needsRotation || (v.newest().first <= newest.Index && l.bytes >= memTableBytes)
 	v.markObsolete(l.base.at.Index+1, newest.Index)
 	if err := l.writeBounds(v, base{at: newest, snapshots: []raft.SnapshotMeta{newest}}, l.head); err != nil {
@@ -72,9 +73,9 @@ func (l *Log) trimTo(newest raft.SnapshotMeta) error {
 	return nil
 }
 
-// removeOutdated removes received snapshots from before the base of the log. They can
+// removeOutdatedReceived removes received snapshots from before the base of the log. They can
 // no longer be installed or adopted.
-func (l *Log) removeOutdated() error {
+func (l *Log) removeOutdatedReceived() error {
 	dir := filepath.Join(l.dir, snapshotDirectory)
 	names, err := globNames(dir, "*"+receivedSuffix)
 	for _, name := range names {

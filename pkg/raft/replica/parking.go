@@ -44,7 +44,7 @@ func (l *Loop) failRequestsIfParked() {
 		if req := l.adminRequests.changing; req != nil {
 			l.finishAdminRequest(req, Answer{Err: ErrOutcomeUnknown})
 		}
-		l.failSnapshots(ErrParked)
+		l.failSnapshotRequests(ErrParked)
 	}
 	l.parked = parked
 }
@@ -67,8 +67,8 @@ func (l *Loop) receive(m raft.Message) {
 	l.core.Step(m)
 }
 
-// releaseHeld passes the messages that receive held back to the core.
-func (l *Loop) releaseHeld() {
+// releaseHeldSnapshots passes the messages that receive held back to the core.
+func (l *Loop) releaseHeldSnapshots() {
 	held := l.snapshots.held
 	l.snapshots.held = nil
 	for _, m := range held {

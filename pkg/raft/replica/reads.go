@@ -119,6 +119,7 @@ func (l *Loop) resolveRead(result raft.ReadResult) {
 	r := &l.readers
 	i := slices.IndexFunc(r.groups, func(g readGroup) bool { return g.id == result.ID })
 	if i < 0 {
+		// The request has timed out, and tickReads has queued its callers again.
 		return
 	}
 	group := r.groups[i]
@@ -138,6 +139,7 @@ func (l *Loop) resolveRead(result raft.ReadResult) {
 	for _, caller := range group.readers {
 		caller.confirmed = true
 	}
+	// The comparison never returns 0, so the group goes after all groups with the same index.
 	at, _ := slices.BinarySearchFunc(r.waiting, group.index, func(g readGroup, index raft.Index) int {
 		if g.index <= index {
 			return -1
@@ -160,7 +162,8 @@ func (l *Loop) releaseReads() {
 	r.waiting = slices.Delete(r.waiting, 0, n)
 }
 
-// cancelRead answers a caller that has stopped waiting.
+// cancelRead answers a caller that has stopped waiting. The error says what it was waiting for: the entries up
+// to its read index, or a leader to give it that index.
 func (l *Loop) cancelRead(caller *reader) {
 	if caller.confirmed {
 		l.finishRead(caller, Answer{Err: ErrNotCaughtUp})

@@ -123,7 +123,7 @@ func (l *Loop) Abandon() []Answer {
 	for _, id := range sortedIDs(l.adminRequests.byID) {
 		l.finishAdminRequest(l.adminRequests.byID[id], Answer{Err: ErrOutcomeUnknown})
 	}
-	l.failSnapshots(ErrStopping)
+	l.failSnapshotRequests(ErrStopping)
 	answers := l.effects.Answers
 	l.effects.Answers = nil
 	return answers

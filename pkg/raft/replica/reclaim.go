@@ -161,5 +161,5 @@ func (l *Loop) handleTrimmed(e Trimmed) {
 	l.snapshots.busy, l.snapshots.saving = false, false
 	l.reclaim.failed = e.Err != nil
 	l.core.Compacted(e.Base)
-	l.releaseHeld()
+	l.releaseHeldSnapshots()
 }

@@ -108,10 +108,11 @@ func (s *snapshots) due(o *LoopOptions, core *raft.Raft, applied raft.Index) boo
 func (l *Loop) planSnapshot() {
 	s := &l.snapshots
 	if l.core.Space() == raft.SpaceFull {
-		// On a full disk, only a snapshot that frees space may use the storage's reserve. A view
-		// that is ahead of the durable log is dropped, because the entries that it waits for can't
-		// be written.
-		l.failSnapshots(ErrDiskFull)
+		// A full disk has only the storage's reserve left, which is for snapshots that free space. So the
+		// callers of TakeSnapshot fail, and a snapshot proceeds only if the storage can trim its log afterwards.
+		// Even then, a view that is ahead of the durable log is dropped, because the entries that it waits for
+		// can't be written.
+		l.failSnapshotRequests(ErrDiskFull)
 		if !l.reclaim.canTrim || (s.view != nil && s.view.Index > l.core.Durable()) {
 			if s.view != nil {
 				s.view, s.busy, l.reclaim.failed = nil, false, true
@@ -154,12 +155,12 @@ func (l *Loop) handleSnapshotSaved(e SnapshotSaved) {
 	s := &l.snapshots
 	s.busy, s.saving = false, false
 	l.reclaim.failed = e.Err != nil
-	defer l.releaseHeld()
+	defer l.releaseHeldSnapshots()
 	if e.Err != nil {
 		s.backoffTicks = retrySnapshotTicks
 		s.entries += s.savingEntries
 		s.bytes += s.savingBytes
-		l.failSnapshots(e.Err)
+		l.failSnapshotRequests(e.Err)
 		return
 	}
 	if e.Meta.Index > s.index {
@@ -194,8 +195,8 @@ func (l *Loop) resolveSnapshotRequests(index raft.Index) {
 	}
 }
 
-// failSnapshots answers all callers with an error.
-func (l *Loop) failSnapshots(err error) {
+// failSnapshotRequests answers all callers with an error.
+func (l *Loop) failSnapshotRequests(err error) {
 	for _, request := range l.snapshots.requests {
 		l.answer(Answer{ID: request.id, Err: err})
 	}

@@ -253,7 +253,7 @@ const (
 //
 // Retry and ScheduledRetries say whether it tries a withdrawn release again, and Accepted whether a reader then
 // worked. Reverts marks a return to the previous values. Shared is set while the workloads of a ConfigExport
-// have the candidate. Cause and Failed say why, and by which document, it stopped.
+// have the candidate and no update is blocked. Cause and Failed say why, and by which document, it stopped.
 type Attempt = channel.Attempt
 
 // FailedDocument names a RolloutDocument. The zero value means no document.

@@ -138,7 +138,7 @@ func Overdue(c *config.Channel, now time.Time) bool {
 	}
 	// Each step has one bake, the time for which its readers must work on the candidate.
 	bakes := len(c.Steps())
-	// Wide is set once the rollout tries a reader of each document. That may have taken a bake of its own, as
+	// Wide is set once the rollout has gone beyond its single first reader. That may have taken a bake of its own, as
 	// the second half of step "1".
 	if c.Fleet.Wide {
 		bakes++

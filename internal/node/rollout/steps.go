@@ -111,7 +111,7 @@ func (d *decider) passStep() *config.Channel {
 	}
 	step := int(d.rollout.Step)
 	switch {
-	// Step "1" may run twice: first with a single reader, and then (Wide) with a reader of each group.
+	// Step "1" may run twice: first with a single reader, and then (Wide) with a reader of each group that has several.
 	case step == 1 && d.needsSecondHalf():
 		d.fleet.Wide = true
 		return d.beginStep(1)

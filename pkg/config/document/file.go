@@ -110,7 +110,7 @@ type fileMerge struct {
 	sourceValues    map[string]sourcePosition
 	sourceNameBytes int
 	// notForShell is set if a source has CRLF or a space before "=". A shell couldn't read such a file, so the
-	// render omits its warnings about shells.
+	// render omits most of its warnings about shells.
 	notForShell bool
 	// ambiguousSpace has, by name, each variable whose last assignment has white space that dotenv parsers read
 	// differently, such as export A=b c.

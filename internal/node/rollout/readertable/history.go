@@ -152,7 +152,7 @@ func (r *row) recordStableFact(report *Report, facts PackedFacts, seen time.Dura
 		// The reader says nothing about it.
 	case r.stable == Unknown, facts.Kind == Export:
 		// The reader reports "worked". That may be about an earlier time, so it doesn't override a known
-		// failure. An export sees both releases at once, so its statement is current.
+		// failure. An export compares both releases itself, so its statement does override one.
 		r.stable = Works
 	}
 	if r.stable == Fails && r.StableAtFailure == Unknown {

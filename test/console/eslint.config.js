@@ -10,7 +10,7 @@ export default [
       'eqeqeq': 'error',
       'max-depth': ['error', 4],
       'max-lines': ['error', 500],
-      'max-lines-per-function': ['error', 70],
+      'max-lines-per-function': ['error', 90],
       'no-eval': 'error',
       'no-var': 'error',
       'prefer-const': 'error',
@@ -20,6 +20,10 @@ export default [
     files: ['internal/**/*.js'],
     rules: {
       'no-console': 'error',
+      'no-restricted-syntax': ['error', {
+        selector: String.raw`TemplateElement[value.raw=/\n *\x2f[\x2f*]/]`,
+        message: 'The server would strip this line of the template literal as a comment.',
+      }],
       'no-restricted-properties': ['error', ...['innerHTML', 'outerHTML', 'insertAdjacentHTML'].map(
         (property) => ({ property, message: 'Build elements with lib/dom.js, so that text stays text.' }))],
     },

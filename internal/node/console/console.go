@@ -45,8 +45,18 @@ type asset struct {
 	plain, compressed []byte
 }
 
-// docLine matches a JSDoc comment that fills its line. Browsers don't need it.
-var docLine = regexp.MustCompile(`(?m)^ */\*\* [^*\n]*\*/$`)
+// wholeLineComment matches a // comment or a JSDoc comment that shares no line with code. ESLint forbids
+// such text inside a template literal.
+var wholeLineComment = regexp.MustCompile(`(?m)^ *(//.*|/\*\*([^*]|\*+[^*/])*\*+/)$`)
+
+// stripComments removes a script's whole-line comments, which browsers don't need. It keeps their line
+// breaks, so that line numbers match the source.
+func stripComments(script []byte) []byte {
+	newline := []byte("\n")
+	return wholeLineComment.ReplaceAllFunc(script, func(comment []byte) []byte {
+		return bytes.Repeat(newline, bytes.Count(comment, newline))
+	})
+}
 
 // assets maps URL paths to files. It compresses them at the first request.
 var assets = sync.OnceValues(func() (map[string]*asset, error) {
@@ -61,7 +71,7 @@ var assets = sync.OnceValues(func() (map[string]*asset, error) {
 			return err
 		}
 		if path.Ext(name) == ".js" {
-			plain = docLine.ReplaceAll(plain, nil) // The empty lines stay, so line numbers match the source.
+			plain = stripComments(plain)
 		}
 		var compressed bytes.Buffer
 		zip.Reset(&compressed)

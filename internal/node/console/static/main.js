@@ -16,7 +16,10 @@ import { inWorkspace, workspace } from './views/workspace.js';
 /** @import {Caller} from './lib/rights.js' */
 /** @import {Route} from './lib/route.js' */
 
-/** The mounted page. It is replaced only when its id changes. @type {{id: string, lifetime: AbortController, show?: (route: Route) => void}} */
+/**
+ * The mounted page. It is replaced only when its id changes.
+ * @type {{id: string, lifetime: AbortController, show?: (route: Route) => void}}
+ */
 let page = { id: '', lifetime: new AbortController() };
 
 /** Signs in with the token of a #token= URL, and removes the token from the URL. */
@@ -24,7 +27,7 @@ function takeTokenFromURL() {
   const token = new URLSearchParams(location.hash.slice(1)).get('token');
   if (!location.hash.startsWith('#token=')) return;
   history.replaceState(null, '', '#/');
-  /** URLSearchParams has decoded each + of the token as a space. */
+  // URLSearchParams has decoded each + of the token as a space.
   setToken(token?.replaceAll(' ', '+') ?? '');
 }
 
@@ -36,7 +39,7 @@ function navigate() {
   takeTokenFromURL();
   const route = currentRoute();
   if (namespaceOf(route) !== session.namespace) restartHeartbeat(namespaceOf(route));
-  /** The tour reads the URL only when it mounts, so force a new mount. */
+  // The tour reads the URL only when it mounts, so force a new mount.
   if (route.view === 'tour') page.id = '';
   render();
   restoreScroll();
@@ -63,7 +66,12 @@ function render() {
   page.show?.(route);
 }
 
-/** Returns a page that belongs to no namespace, such as the home page or the tour. @param {Route} route @param {Caller | undefined} caller @param {AbortSignal} signal */
+/**
+ * Returns a page that belongs to no namespace, such as the home page or the tour.
+ * @param {Route} route
+ * @param {Caller | undefined} caller
+ * @param {AbortSignal} signal
+ */
 function storePage({ view, query }, caller, signal) {
   const element = h('div', { class: 'page stack' });
   if (view === 'tour') return fill(element, tourView(signal));

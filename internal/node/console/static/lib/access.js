@@ -4,14 +4,20 @@ import { covers } from './rights.js';
 import { base64url } from './value.js';
 /** @import {Caller} from './rights.js' */
 
-/** Gives the subjects in `who` the permissions in `may` on the keys and prefixes in `keys`. @typedef {{who: string[], may: string[], keys: string[]}} Rule */
+/**
+ * Gives the subjects in `who` the permissions in `may` on the keys and prefixes in `keys`.
+ * @typedef {{who: string[], may: string[], keys: string[]}} Rule
+ */
 /** @typedef {{name: string, sha256: string, issued: string, expires: string}} Token */
 /**
  * An access document. Every list is present, because a write that omits a list may leave the stored list unchanged.
  * @typedef {{mode?: string, minimumMode?: string, auditReads?: boolean, rules: Rule[], sensitive: string[], groups: Record<string, string[]>,
  *   tokens: Token[], revocations: {who?: string, issuedBefore?: string, podUID?: string}[]}} Rules
  */
-/** An access document as it was read. `now` is the node's time. @typedef {{rules: Rules, etag: string, now: number}} StoredRules */
+/**
+ * An access document as it was read. `now` is the node's time.
+ * @typedef {{rules: Rules, etag: string, now: number}} StoredRules
+ */
 
 /** @type {Record<string, string>} */
 export const RIGHTS = {
@@ -32,7 +38,12 @@ const pathOf = (namespace) => (namespace ? `access/${namespace}` : 'access');
 /** Reports whether the caller may change access rules. That needs a rule in every mode. @param {Caller} caller */
 export const managesAccess = (caller) => caller.grants.some(({ may }) => may.includes('access'));
 
-/** Reads an access document with its ETag. @param {string} namespace @param {AbortSignal} [signal] @returns {Promise<StoredRules>} */
+/**
+ * Reads an access document with its ETag.
+ * @param {string} namespace
+ * @param {AbortSignal} [signal]
+ * @returns {Promise<StoredRules>}
+ */
 export async function readRules(namespace, signal) {
   const { body, headers } = await request(pathOf(namespace), { signal });
   const etag = headers.get('ETag')?.replace(/^W\//, '');
@@ -48,16 +59,20 @@ export async function readStoreRules(signal) {
 
 /** Replaces a document if it still has the ETag. @param {string} namespace @param {Rules} rules @param {string} etag */
 export function writeRules(namespace, rules, etag, dryRun = false) {
-  /** The ETag "0" means that no document is stored yet. */
+  // The ETag "0" means that no document is stored yet.
   const headers = { 'Content-Type': 'application/json', ...(etag === '"0"' ? { 'If-None-Match': '*' } : { 'If-Match': etag }) };
   return request(pathOf(namespace), { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: JSON.stringify(rules) });
 }
 
-/** Asks the node whether the caller could still change a document after saving it. @param {string} namespace @param {Rules} policy */
+/**
+ * Asks the node whether the caller could still change a document after saving it.
+ * @param {string} namespace
+ * @param {Rules} policy
+ */
 export async function keepsAccess(namespace, policy) {
   const { allowed, who } = await post('can-i', { right: 'access', namespace, policy });
   if (namespace || !who.startsWith('token:')) return allowed;
-  /** The store's document also lists the tokens, so the caller's own token must still be in it. */
+  // The store's document also lists the tokens, so the caller's own token must still be in it.
   const { tokenID } = await get('whoami');
   return allowed && policy.tokens.some((token) => idOfToken(token) === tokenID);
 }
@@ -71,8 +86,8 @@ export const sameJSON = (a, b) => JSON.stringify(a) === JSON.stringify(b);
  */
 export function replaceRule({ rules }, old, next) {
   const at = rules.findIndex((rule) => sameJSON(rule, old));
-  /** If `old` isn't found, the change may already be stored: the rule is removed, or `next` exists. */
-  /** Otherwise someone else has changed `old`, or there is no `old` and the rule is new. */
+  // If `old` isn't found, the change may already be stored: the rule is removed, or `next` exists. Otherwise someone
+  // else has changed `old`, or there is no `old` and the rule is new.
   if (at >= 0) rules.splice(at, 1, ...(next ? [next] : []));
   else if (!next || rules.some((rule) => sameJSON(rule, next))) return;
   else if (old) throw conflictError('rule');
@@ -114,7 +129,10 @@ export function formatRules({ mode, minimumMode, auditReads, rules, sensitive, g
   ].filter(Boolean).map((line) => `${line}\n`).join('');
 }
 
-/** A subject that may read a path. If it may read just a part of the path, `only` lists that part. @typedef {{who: string, source: string, only: string[], members?: string[]}} Reader */
+/**
+ * A subject that may read a path. If it may read just a part of the path, `only` lists that part.
+ * @typedef {{who: string, source: string, only: string[], members?: string[]}} Reader
+ */
 
 /**
  * Lists the subjects whose rules let them read a key or prefix.
@@ -131,7 +149,11 @@ export function readersOf(namespace, path, own, store) {
   return [...from(own, namespace), ...from(store, 'the cluster')];
 }
 
-/** Returns a group's members, or undefined if the subject is no group or `store` is null. @param {string} subject @param {Rules | null} store */
+/**
+ * Returns a group's members, or undefined if the subject is no group or `store` is null.
+ * @param {string} subject
+ * @param {Rules | null} store
+ */
 function membersOf(subject, store) {
   if (!store || !subject.startsWith('group:')) return undefined;
   return Object.entries(store.groups).find(([name]) => `group:${name}` === subject)?.[1] ?? [];

@@ -6,8 +6,8 @@ import { may } from './rights.js';
 /** @import {Caller} from './rights.js' */
 /** @import {ViewScope} from './releases.js' */
 
-/** A channel serves its readers a stable release, an immutable copy of some keys. */
-/** A rollout gives them a candidate release in steps. It ends by making that release stable, or by withdrawing it. */
+// A channel serves its readers a stable release, an immutable copy of some keys. A rollout gives them a candidate
+// release in steps. It ends by making that release stable, or by withdrawing it.
 
 /**
  * @typedef {{prefix: string, layers?: string[], steps: string[], bakeMillis: number, checks: string[], approvers: string[]}} Policy
@@ -34,7 +34,11 @@ export function servedReleases(channel) {
   return [channel.stable, rollout?.awaitsApproval ? undefined : rollout?.release].flatMap((name) => name ?? []);
 }
 
-/** Returns the label of a served release: Stable or Candidate during a rollout, and otherwise Running. @param {Channel} channel @param {string} release */
+/**
+ * Returns the label of a served release: Stable or Candidate during a rollout, and otherwise Running.
+ * @param {Channel} channel
+ * @param {string} release
+ */
 export function roleOf(channel, release) {
   if (release !== channel.stable) return 'Candidate';
   return servedReleases(channel).length > 1 ? 'Stable' : 'Running';
@@ -43,7 +47,12 @@ export function roleOf(channel, release) {
 /** Returns the diff parameters that select a channel's keys. @param {Policy} policy */
 export const keysOf = ({ prefix, layers }) => ({ prefix, layers });
 
-/** Reports whether the caller may start and end a channel's rollouts. With layers, a rollout needs the write permission on the last layer. Otherwise it needs it on the prefix. @param {Caller} caller @param {Policy} policy */
+/**
+ * Reports whether the caller may start and end a channel's rollouts. With layers, a rollout needs the write
+ * permission on the last layer. Otherwise it needs it on the prefix.
+ * @param {Caller} caller
+ * @param {Policy} policy
+ */
 export const mayRollOut = (caller, { prefix, layers }) => may(caller, 'write', layers?.at(-1) ?? prefix);
 
 /**
@@ -55,7 +64,10 @@ export async function diffFromRelease({ namespace, signal }, { policy }, release
   return { items, more: Boolean(next) };
 }
 
-/** Returns the header that makes a request fail if the channel has changed since it was read. @param {Channel} channel */
+/**
+ * Returns the header that makes a request fail if the channel has changed since it was read.
+ * @param {Channel} channel
+ */
 export const ifUnchanged = ({ revision }) => ({ 'If-Match': `"${revision}"` });
 
 /**

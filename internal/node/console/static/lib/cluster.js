@@ -9,7 +9,10 @@ const TIMEOUT_MS = 5000;
 /** The feature level from which a write can carry a message. */
 const MESSAGE_LEVEL = 5;
 
-/** `current` is undefined while requests fail. `last` is the last successful response. @type {{current?: Cluster, last?: Cluster}} */
+/**
+ * `current` is undefined while requests fail. `last` is the last successful response.
+ * @type {{current?: Cluster, last?: Cluster}}
+ */
 export const cluster = {};
 
 /** Keeps `cluster` current for the life of the tab. Both tasks return true, which tells keepFresh not to retry. */

@@ -3,15 +3,18 @@ import { lineEnd, lineStart, namesOf, outline, parentOf } from './outline.js';
 import { fromEditor, toEditor } from './value.js';
 /** @import {Outline, Span, Syntax} from './outline.js' */
 
-/** A field is named by a JSON pointer such as /db/host, or in properties and dotenv files by a name such as db.host. */
-/** Its span has offsets in the text: `start` for its name, and `from` and `to` for its value. */
-/** A span's `last` is the value's last member, and `flow` means that the field stands between brackets. */
-/** In TOML, `tables` marks an array of tables, and `table` is the pointer of the header above a "name = value" line. */
-/** A function that edits the target returns its new text, or undefined if it can't copy safely. */
+// A field is named by a JSON pointer such as /db/host, or in properties and dotenv files by a name such as db.host.
+// Its span has offsets in the text: `start` for its name, and `from` and `to` for its value. A span's `last` is the
+// value's last member, and `flow` means that the field stands between brackets. In TOML, `tables` marks an array of
+// tables, and `table` is the pointer of the header above a "name = value" line. A function that edits the target
+// returns its new text, or undefined if it can't copy safely.
 
 /** @typedef {{text: string, spans: Outline}} File */
 
-/** Matches a document separator. In a file with several documents, the user must decide where a field belongs. @type {Partial<Record<Syntax, RegExp>>} */
+/**
+ * Matches a document separator. In a file with several documents, the user must decide where a field belongs.
+ * @type {Partial<Record<Syntax, RegExp>>}
+ */
 const SEPARATORS = { yaml: /\S\s*\n---(\s|$)/, properties: /^[#!]---/m };
 /** The start of a YAML value that is written as a block of lines. */
 const BLOCK = /^\s*(?:[!&]\S*\s+)*[|>]\d?(\+?)/;
@@ -33,18 +36,18 @@ const columnOf = (text, { start }) => start - lineStart(text, start);
  * @param {string} pointer @param {string} source @param {string} target empty for a new file @param {Syntax} syntax
  */
 export function copyField(pointer, source, target, syntax) {
-  /** toEditor removes the BOM and converts line endings to LF. At the end, fromEditor restores those of the target. */
+  // toEditor removes the BOM and converts line endings to LF. At the end, fromEditor restores those of the target.
   const [from, into] = [source, target.trim() || syntax !== 'json' ? target : '{}\n']
     .map(toEditor).map((text) => ({ text, spans: outline(text, syntax) }));
   const flat = syntax === 'properties' || syntax === 'dotenv';
   const field = flat ? namesOf(pointer).join('.') : pointer;
-  /** The copy includes everything inside the field: /db/host for /db, or hosts[0] for hosts. */
+  // The copy includes everything inside the field: /db/host for /db, or hosts[0] for hosts.
   const isCopied = (/** @type {string} */ name) => name === field || name.startsWith(field + (flat ? '[' : '/'));
   if (![...from.spans.keys()].some(flat ? isCopied : (name) => name === field)) return undefined;
-  /** The test for several documents ignores comments and YAML directives. */
+  // The test for several documents ignores comments and YAML directives.
   if ([from, into].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, '')))) return undefined;
   const isAncestor = (/** @type {string} */ name) => !flat && field.startsWith(`${name}/`);
-  /** If a file defines the field or an ancestor twice, it is unclear which definition to read or replace. */
+  // If a file defines the field or an ancestor twice, it is unclear which definition to read or replace.
   const repeats = [from, into].some(({ spans }) => [...spans].some(([name, { repeated }]) => repeated && (name === field || isAncestor(name))));
   // A list is copied whole. In a pointer, a number is a member's name and never an item's position.
   const entersList = [...into.spans].some(([name, { tables, last }]) => isAncestor(name) && (tables || last?.name === ''));
@@ -72,16 +75,25 @@ function involvesAnchors(source, target, isCopied, isAncestor) {
 /** @param {File} file @param {Span} span */
 const valueText = ({ text }, { from, to }) => text.slice(from, to);
 
-/** Reports whether every chosen leaf field of a has the same text in b. @param {File} a @param {File} b @param {(field: string) => boolean} chosen */
+/**
+ * Reports whether every chosen leaf field of a has the same text in b.
+ * @param {File} a
+ * @param {File} b
+ * @param {(field: string) => boolean} chosen
+ */
 const fieldsMatch = (a, b, chosen) => [...a.spans].every(([field, { last }]) => last || !chosen(field) || normalizedValue(a, field) === normalizedValue(b, field));
 
-/** Returns a value's text without indentation. For a YAML block scalar, it includes significant trailing white space. @param {File} file @param {string} field */
+/**
+ * Returns a value's text without indentation. For a YAML block scalar, it includes significant trailing white space.
+ * @param {File} file
+ * @param {string} field
+ */
 function normalizedValue(file, field) {
   const span = file.spans.get(field);
   if (!span) return undefined;
   const value = valueText(file, span);
   const block = BLOCK.exec(value);
-  /** A block marked with + keeps all trailing blank lines. Other blocks end at their last line with any characters. */
+  // A block marked with + keeps all trailing blank lines. Other blocks end at their last line with any characters.
   const after = block ? (block[1] ? /^(?:\s*\n)?/ : /^(?:\s*[ \t](?:\n|$)|\n?)/).exec(file.text.slice(span.to))?.[0] : '';
   return (block ? value.replace(HEAD, '$1') : value).replace(/^ +/gm, '') + after;
 }
@@ -95,7 +107,7 @@ function commentOf(file, span) {
 /** Returns the comment lines right above a field, unless they start the file. @param {File} file @param {Span} span */
 function commentsAbove({ text }, { start }) {
   const lines = text.slice(0, lineStart(text, start)).split('\n').slice(0, -1);
-  /** The nearest line above that isn't a comment with the field's indentation. */
+  // The nearest line above that isn't a comment with the field's indentation.
   const first = lines.findLastIndex((line) => !/^[ \t]*#/.test(line) || columnOf(text, { start }) + text.slice(start).search(/\S/) !== line.search(/\S/));
   return first < 0 ? [] : lines.slice(first + 1).map((line) => line.trim());
 }
@@ -103,22 +115,32 @@ function commentsAbove({ text }, { start }) {
 /** @param {string} text @param {string} lines */
 const appendLines = (text, lines) => `${text}${text && !text.endsWith('\n') ? '\n' : ''}${lines}\n`;
 
-/** Copies a field into a properties or dotenv file. A list has one line for each item, such as hosts[0]. @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
+/**
+ * Copies a field into a properties or dotenv file. A list has one line for each item, such as hosts[0].
+ * @param {string} field
+ * @param {File} source
+ * @param {File} target
+ * @param {Syntax} syntax
+ */
 function copyIntoLines(field, source, { text, spans }, syntax) {
   const [copied, old] = [source.spans, spans]
     .map((all) => [...all].flatMap(([name, span]) => (name === field || name.startsWith(`${field}[`) ? [span] : [])).sort((a, b) => a.start - b.start));
   let lines = copied.map(({ start, to }) => source.text.slice(start, lineEnd(source.text, to))).join('\n');
   if (syntax === 'dotenv' && mostlyExports({ text, spans }) && !EXPORT.test(lines)) lines = `export ${lines.trimStart()}`;
-  /** Whether the target has a parent or child of the field, such as db or db.host.port for db.host. */
+  // Whether the target has a parent or child of the field, such as db or db.host.port for db.host.
   const nested = [...spans.keys()].some((name) => name.startsWith(`${field}.`) || field.startsWith(`${name.split('[')[0]}.`));
   if (old.length === 0) return nested && syntax === 'properties' ? undefined : appendLines(text, [...commentsAbove(source, copied[0]), lines].join('\n'));
   if (syntax === 'dotenv') return splice(text, old[0].from, old[0].to, valueText(source, copied[0]));
-  /** Replace the first old line and delete the others, each with the newline before it. */
-  /** Working backwards keeps the remaining offsets valid. */
+  // Replace the first old line and delete the others, each with the newline before it. Working backwards keeps the
+  // remaining offsets valid.
   return old.reduceRight((rest, { start, to }, i) => (i > 0 ? splice(rest, start - 1, to, '') : splice(rest, start, to, lines)), text);
 }
 
-/** Reports whether at least half of the variables use `export`. A new variable then needs it too, or the shell would not pass it on. @param {File} file */
+/**
+ * Reports whether at least half of the variables use `export`. A new variable then needs it too, or the shell would
+ * not pass it on.
+ * @param {File} file
+ */
 function mostlyExports({ text, spans }) {
   const exported = [...spans.values()].filter(({ start, from }) => EXPORT.test(text.slice(start, from)));
   return exported.length > 0 && 2 * exported.length >= spans.size;
@@ -127,13 +149,18 @@ function mostlyExports({ text, spans }) {
 /** Reports whether a span is a table header, such as [db], or the root. @param {Span} span in TOML */
 const isHeader = ({ flow, table }) => !flow && table === undefined;
 
-/** Copies a field into a TOML file. It handles arrays of tables, and leaves other fields to copyIntoTable. @param {string} field @param {File} source @param {File} target */
+/**
+ * Copies a field into a TOML file. It handles arrays of tables, and leaves other fields to copyIntoTable.
+ * @param {string} field
+ * @param {File} source
+ * @param {File} target
+ */
 function copyIntoTOML(field, source, target) {
   const span = /** @type {Span} */ (source.spans.get(field));
   const old = target.spans.get(field);
   if (!span.tables && !old?.tables) return copyIntoTable(field, source, target);
   if (old && !old.tables && old.table === undefined) return undefined; // The old field is a table, or is inside an inline table.
-  /** Remove the old field first. New tables take the place of old tables, or else go to the end of the file. */
+  // Remove the old field first. New tables take the place of old tables, or else go to the end of the file.
   const ranges = linesOfField(field, target);
   const rest = ranges.reduceRight((text, { start, end }) => splice(text, start, end + 1, ''), target.text);
   if (!span.tables) return copyIntoTable(field, source, { text: rest, spans: outline(rest, 'toml') });
@@ -143,7 +170,11 @@ function copyIntoTOML(field, source, target) {
   return appendLines(rest, [...gap, ...commentsAbove(source, span), tables].join('\n'));
 }
 
-/** Returns the line ranges of a TOML field. An array of tables can have several, with other tables in between. @param {string} field @param {File} file */
+/**
+ * Returns the line ranges of a TOML field. An array of tables can have several, with other tables in between.
+ * @param {string} field
+ * @param {File} file
+ */
 function linesOfField(field, { text, spans }) {
   const ranges = [];
   let continues = false;
@@ -157,7 +188,13 @@ function linesOfField(field, { text, spans }) {
   return ranges;
 }
 
-/** Copies a value into a TOML table. It must join the table's one definition: a header, dotted keys, or an inline table. @param {string} field @param {File} source @param {File} target */
+/**
+ * Copies a value into a TOML table. It must join the table's one definition: a header, dotted keys, or an inline
+ * table.
+ * @param {string} field
+ * @param {File} source
+ * @param {File} target
+ */
 function copyIntoTable(field, source, { text, spans }) {
   const span = /** @type {Span} */ (source.spans.get(field));
   const dotted = (/** @type {string} */ pointer) => namesOf(pointer).map((name) => (/^[\w-]+$/.test(name) ? name : JSON.stringify(name))).join('.');
@@ -165,29 +202,36 @@ function copyIntoTable(field, source, { text, spans }) {
   if (isHeader(span)) return undefined;
   if (old) return isHeader(old) ? undefined : splice(text, old.from, old.to, value);
   if ([...spans.keys()].some((other) => other.startsWith(`${field}/`))) return undefined;
-  /** Find the nearest ancestor that has a span in the target. The root, whose pointer is '', always has one. */
+  // Find the nearest ancestor that has a span in the target. The root, whose pointer is '', always has one.
   let above = parent;
   while (!spans.has(above)) above = parentOf(above);
   const owner = /** @type {Span} */ (spans.get(above));
   if (!isHeader(owner)) return addFlowMember(text, owner, `${dotted(field.slice(above.length))} = ${value}`);
-  /** Returns the new assignment with its comments. Its name is relative to `table`: pool.size for /db/pool/size under [db]. */
+  // Returns the new assignment with its comments. Its name is relative to `table`: pool.size for /db/pool/size under
+  // [db].
   const lines = (/** @type {string} */ table, indent = '') =>
     [...span.flow ? [] : commentsAbove(source, span), `${dotted(field.slice(table.length))} = ${value}${commentOf(source, span)}`].map((line) => indent + line).join('\n');
-  /** The last line that already assigns a field under the same parent. The new line goes after it. */
+  // The last line that already assigns a field under the same parent. The new line goes after it.
   const [, sibling] = [...spans].findLast(([other, { table }]) => other.startsWith(`${parent}/`) && table !== undefined && table.length <= parent.length) ?? [];
   if (!sibling && above !== parent) return appendLines(text, `${text && '\n'}[${dotted(parent)}]\n${lines(parent)}`);
-  /** A line below a header belongs to that table, so the first top-level field goes to the start of the file. */
+  // A line below a header belongs to that table, so the first top-level field goes to the start of the file.
   if (!sibling && !parent) return `${lines('')}\n${text}`;
   const end = lineEnd(text, (sibling ?? owner).to);
   return splice(text, end, end, `\n${lines(sibling?.table ?? parent, /^[ \t]*/.exec(text.slice((sibling ?? owner).start))?.[0])}`);
 }
 
-/** Copies a field into a JSON or YAML file, and creates its missing parents. @param {string} field @param {File} source @param {File} target @param {Syntax} syntax */
+/**
+ * Copies a field into a JSON or YAML file, and creates its missing parents.
+ * @param {string} field
+ * @param {File} source
+ * @param {File} target
+ * @param {Syntax} syntax
+ */
 function copyIntoTree(field, source, target, syntax) {
   const { text, spans } = target;
   const span = /** @type {Span} */ (source.spans.get(field));
   const value = valueText(source, span).replace(HEAD, '$1').replace(/^[ \t]*/, '');
-  /** The names that the target lacks, from its nearest existing ancestor down to the field. Empty if the field exists. */
+  // The names that the target lacks, from its nearest existing ancestor down to the field. Empty if the field exists.
   const names = [];
   let pointer = field;
   for (; !spans.has(pointer); pointer = parentOf(pointer)) names.unshift(source.spans.get(pointer)?.name);
@@ -196,19 +240,20 @@ function copyIntoTree(field, source, target, syntax) {
   // A new parent object would shadow an object that the merge key (<<) provides.
   if (names.length > 1 && syntax === 'yaml' && spans.has(`${pointer}/<<`)) return undefined;
   if (targetSpan.flow || (names.length > 0 && old.startsWith('{'))) {
-    /** Between braces, a YAML value must be quoted, bracketed, or one line without special characters. */
+    // Between braces, a YAML value must be quoted, bracketed, or one line without special characters.
     if (syntax !== 'json' && !/^["'[{]/.test(value) && !/^[^\n,?[\]{}|>]+$/.test(value)) return undefined;
     if (names.length > 0) return addFlowMember(text, targetSpan, `${names.join(': {')}: ${value}${'}'.repeat(names.length - 1)}`);
     return text.slice(targetSpan.start, targetSpan.from).includes(':') ? splice(text, targetSpan.from, targetSpan.to, value) : undefined;
   }
   // Only a block object, or a name without a value, can take a member.
   if (names.length > 0 && (syntax === 'json' || (targetSpan.last ? !targetSpan.last.name || targetSpan.last.flow : old !== ''))) return undefined;
-  /** The columns of the existing field's name and of its members. The root counts as column -2, so its members default to 0. */
+  // The columns of the existing field's name and of its members. The root counts as column -2, so its members default
+  // to 0.
   const nameColumn = pointer ? columnOf(text, targetSpan) : -2;
   const first = targetSpan.last ? columnOf(text, targetSpan.last) : nameColumn + 2;
   const step = pointer ? first - nameColumn : 2;
   const indent = (/** @type {number} */ depth) => ' '.repeat(first + step * depth);
-  /** How far the value's later lines move to the right. */
+  // How far the value's later lines move to the right.
   const shift = (names.length > 0 ? first + step * (names.length - 1) : nameColumn) - columnOf(source.text, span);
   const moved = (/^(\n|$)/.test(value) ? '' : ' ') + value.replace(/\n( *)(?=.)/g, (_, blanks) => `\n${' '.repeat(Math.max(0, blanks.length + shift))}`);
   // An existing field keeps the target's comment, and a new field gets the source's. A block's comment goes on its
@@ -228,7 +273,7 @@ function addFlowMember(text, targetSpan, member) {
   if (!text.slice(targetSpan.from, targetSpan.to).trim().startsWith('{')) return undefined;
   if (!targetSpan.last) return splice(text, targetSpan.to - 1, targetSpan.to - 1, member);
   const before = text.slice(lineStart(text, targetSpan.last.start), targetSpan.last.start);
-  /** If the last member doesn't start its line, as in {a: 1}, the new member joins that line. */
+  // If the last member doesn't start its line, as in {a: 1}, the new member joins that line.
   if (before.trim()) return splice(text, targetSpan.last.to, targetSpan.last.to, `, ${member}`);
   // The comment after the last member stays on its line, and a trailing comma is repeated.
   const [tail, comma = '', comment = ''] = /^([ \t]*,)?((?:[ \t]*\/\*.*?\*\/)*(?:[ \t]*(?:\/\/|#).*)?)/.exec(text.slice(targetSpan.last.to)) ?? [''];

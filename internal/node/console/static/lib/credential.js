@@ -22,7 +22,10 @@ export let token = credential.token;
 /** Ends the wait in joinTabs when another tab sends its credential. */
 let onResponse = () => {};
 
-/** Returns local storage's record of the last credential change. `held` means that a token was set. @returns {{stamp: number, held?: boolean, signedOut?: boolean}} */
+/**
+ * Returns local storage's record of the last credential change. `held` means that a token was set.
+ * @returns {{stamp: number, held?: boolean, signedOut?: boolean}}
+ */
 function readLastChange() {
   try {
     return JSON.parse(localStorage.getItem(LAST_CHANGE_KEY) ?? '');

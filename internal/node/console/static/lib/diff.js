@@ -1,6 +1,9 @@
 // Compares texts by line or word, and merges them by line.
 
-/** Indexes of two lines shown side by side; -1 is no line. @typedef {{left: number, right: number, same: boolean}} Row */
+/**
+ * Indexes of two lines shown side by side; -1 is no line.
+ * @typedef {{left: number, right: number, same: boolean}} Row
+ */
 
 /** Beyond this many added and removed lines, the differing middle is paired by position. */
 const MAX_EDITS = 1000;
@@ -25,7 +28,11 @@ export function align(a, b, maxEdits = MAX_EDITS) {
   const rows = [];
   let x = 0;
   let y = 0;
-  /** Adds rows up to line toX of a and line toY of b, pairing the lines by position. @param {number} toX @param {number} toY */
+  /**
+   * Adds rows up to line toX of a and line toY of b, pairing the lines by position.
+   * @param {number} toX
+   * @param {number} toY
+   */
   function advance(toX, toY) {
     while (x < toX || y < toY) {
       const left = x < toX ? x++ : -1;
@@ -40,12 +47,17 @@ export function align(a, b, maxEdits = MAX_EDITS) {
   return rows;
 }
 
-/** Splits two lines into pairs of parts. Pairs at even indexes are equal, and the others differ. @param {string} line @param {string} other */
+/**
+ * Splits two lines into pairs of parts. Pairs at even indexes are equal, and the others differ.
+ * @param {string} line
+ * @param {string} other
+ */
 export function compareWords(line, other) {
   const [a, b] = [line, other].map((text) => text.match(/[\p{L}\p{M}\p{N}]+|./gsu) ?? []);
   const parts = [['', '']];
   for (const { left, right, same } of align(a, b, MAX_WORD_EDITS)) {
-    /** With an odd number of pairs, the last pair holds equal text. Start a new pair if this word is of the other kind. */
+    // With an odd number of pairs, the last pair holds equal text. Start a new pair if this word is of the other
+    // kind.
     if (same !== (parts.length % 2 === 1)) parts.push(['', '']);
     parts[parts.length - 1][0] += a[left] ?? '';
     parts[parts.length - 1][1] += b[right] ?? '';
@@ -53,9 +65,18 @@ export function compareWords(line, other) {
   return parts;
 }
 
-/** The start of a run of equal lines, at index x of one text and y of the other. @typedef {{x: number, y: number, previous?: Run}} Run */
+/**
+ * The start of a run of equal lines, at index x of one text and y of the other.
+ * @typedef {{x: number, y: number, previous?: Run}} Run
+ */
 
-/** Finds where the runs of equal lines start, by Myers's algorithm. It returns no runs if the texts need more than maxEdits edits. @param {string[]} a @param {string[]} b @param {number} maxEdits */
+/**
+ * Finds where the runs of equal lines start, by Myers's algorithm. It returns no runs if the texts need more than
+ * maxEdits edits.
+ * @param {string[]} a
+ * @param {string[]} b
+ * @param {number} maxEdits
+ */
 function commonRuns(a, b, maxEdits) {
   /** The furthest path on each diagonal x - y. @type {Map<number, {x: number, run?: Run}>} */
   const paths = new Map();
@@ -63,7 +84,8 @@ function commonRuns(a, b, maxEdits) {
     for (let k = -edits; k <= edits; k += 2) {
       const above = paths.get(k + 1) ?? { x: 0 };
       const left = paths.get(k - 1);
-      /** Extend the neighbouring path that gets further: `left` by removing a line of a, or `above` by adding a line of b. */
+      // Extend the neighbouring path that gets further: `left` by removing a line of a, or `above` by adding a line
+      // of b.
       let { x, run } = left && left.x >= above.x ? { x: left.x + 1, run: left.run } : above;
       if (x < a.length && a[x] === b[x - k]) run = { x, y: x - k, previous: run };
       while (x < a.length && a[x] === b[x - k]) x++;
@@ -93,19 +115,26 @@ function hunks(base, other) {
   return found;
 }
 
-/** Strips the parts of a line that depend on its position in a list: a trailing comma, and digits in its name. @param {string} line */
+/**
+ * Strips the parts of a line that depend on its position in a list: a trailing comma, and digits in its name.
+ * @param {string} line
+ */
 const withoutPosition = (line) => line.trim().replace(/,$/, '').replace(/^[^=:]*(?=[=:])/, (name) => name.replace(/\d+/g, ''));
 
-/** Reports whether an edit moves a unique line, as sorting does. @param {string[]} lines @param {ReturnType<typeof hunks>} edit */
+/**
+ * Reports whether an edit moves a unique line, as sorting does.
+ * @param {string[]} lines
+ * @param {ReturnType<typeof hunks>} edit
+ */
 function movesLines(lines, edit) {
   /** The position of each line, or -1 if it repeats. @type {Map<string, number>} */
   const positions = new Map();
   for (const [i, line] of lines.map(withoutPosition).entries()) positions.set(line, positions.has(line) ? -1 : i);
   positions.delete('');
-  /** For each line, the hunk that replaces it, if any. */
+  // For each line, the hunk that replaces it, if any.
   const removers = Array(lines.length);
   for (const hunk of edit) removers.fill(hunk, hunk.start, hunk.end);
-  /** A line has moved if one hunk adds it and another hunk removes it. */
+  // A line has moved if one hunk adds it and another hunk removes it.
   return edit.some((hunk) => splitLines(hunk.text).some((line) => {
     const remover = removers[positions.get(withoutPosition(line)) ?? -1];
     return remover !== undefined && remover !== hunk;

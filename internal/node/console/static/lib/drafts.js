@@ -5,7 +5,10 @@ import { isSensitive } from './sensitive.js';
 import { readStorage, writeStorage } from './storage.js';
 /** @import {Entry} from './store.js' */
 
-/** An unsaved edit. `base` is the entry that the edit replaces. @typedef {{key: string, type: string, text: string, base: Entry | null}} Draft */
+/**
+ * An unsaved edit. `base` is the entry that the edit replaces.
+ * @typedef {{key: string, type: string, text: string, base: Entry | null}} Draft
+ */
 
 /** @type {Map<string, Draft>} */
 export const drafts = new Map(readStorage('drafts'));
@@ -18,7 +21,11 @@ export function setDraft(address, draft) {
   return save() && !(draft && isSecret(address, draft));
 }
 
-/** Reports whether a draft's key is sensitive. An address is #/edit/NAMESPACE/PATH. @param {string} address @param {Draft} draft */
+/**
+ * Reports whether a draft's key is sensitive. An address is #/edit/NAMESPACE/PATH.
+ * @param {string} address
+ * @param {Draft} draft
+ */
 const isSecret = (address, { key }) => isSensitive(address.split('/')[2], key);
 
 const save = () => writeStorage('drafts', [...drafts].filter(([address, draft]) => !isSecret(address, draft)));

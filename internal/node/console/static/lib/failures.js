@@ -2,9 +2,11 @@
 import { get } from './http.js';
 /** @import {Channel} from './channels.js' */
 
-/** A page of a channel's readers (agents and other clients). */
-/** `counts` is by state, and `readers` names some that rejected. */
-/** @typedef {{counts: Record<string, number>, readers: {name: string, reason?: string, exitStatus?: number}[], documents?: {failing: number}[]}} Rejections */
+/**
+ * A page of a channel's readers (agents and other clients). `counts` is by state, and `readers` names some that
+ * rejected.
+ * @typedef {{counts: Record<string, number>, readers: {name: string, reason?: string, exitStatus?: number}[], documents?: {failing: number}[]}} Rejections
+ */
 
 const MAX_NAMED_READERS = 3;
 const POLL_MS = 5000;
@@ -31,7 +33,11 @@ export function readFailures({ namespace, signal }, { name, policy }) {
   return get(`readers/${namespace}`, query, signal).then(describeFailures, () => undefined);
 }
 
-/** Calls refresh periodically while the tab is visible. Reader reports create no revision, so they can't be watched. @param {AbortSignal} signal @param {() => unknown} refresh */
+/**
+ * Calls refresh periodically while the tab is visible. Reader reports create no revision, so they can't be watched.
+ * @param {AbortSignal} signal
+ * @param {() => unknown} refresh
+ */
 export function pollReaders(signal, refresh) {
   if (signal.aborted) return;
   const timer = setInterval(() => document.hidden || refresh(), POLL_MS);

@@ -7,17 +7,24 @@ import { readDocument, readSources } from './render.js';
 import { isText, toEditor } from './value.js';
 /** @import {Row, Stack} from './layers.js' */
 
-/** A layer is a folder, and an environment is a stack of layers in merge order, such as ['base/', 'prod/']. Each environment is one column of the comparison. */
-/** A Row is one file name, such as app.yaml, with its stored entry in each layer that has the file. */
+// A layer is a folder, and an environment is a stack of layers in merge order, such as ['base/', 'prod/']. Each
+// environment is one column of the comparison. A Row is one file name, such as app.yaml, with its stored entry in
+// each layer that has the file.
 
-/** A merged field. `json` is absent if the field was deleted. `key` is the key that set or deleted it. @typedef {{json?: string, key: string}} Field */
-/** One field, such as /db/host, with a cell for each environment. @typedef {{pointer: string, cells: (Field | undefined)[]}} FieldRow */
+/**
+ * A merged field. `json` is absent if the field was deleted. `key` is the key that set or deleted it.
+ * @typedef {{json?: string, key: string}} Field
+ */
+/**
+ * One field, such as /db/host, with a cell for each environment.
+ * @typedef {{pointer: string, cells: (Field | undefined)[]}} FieldRow
+ */
 
 /** Reports whether the node merges a row's values field by field. @param {Row} row */
 export function hasFields({ entries }) {
   const all = Object.values(entries);
-  /** Every layer must hold text in a known syntax, and at least one must look like fields rather than a single value. */
-  /** JSON must start with an object or a comment. Other text needs ": " or "=", except in a properties file. */
+  // Every layer must hold text in a known syntax, and at least one must look like fields rather than a single value.
+  // JSON must start with an object or a comment. Other text needs ": " or "=", except in a properties file.
   return all.every((entry) => isText(entry) && syntaxOf(entry.key, entry.type)) &&
     all.some(({ key, type, text = '' }) => (syntaxOf(key, type) === 'json' ? /^\s*[{/]/.test(text) : /:\s|=/.test(text) || syntaxOf(key) === 'properties'));
 }
@@ -25,7 +32,14 @@ export function hasFields({ entries }) {
 /** Returns JSON on one line, with a space after each comma and colon. @param {string} json */
 const compact = (json) => json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|([,:])|\s+/g, (_, string, separator) => string ?? (separator ? `${separator} ` : ''));
 
-/** Renders the file `name` from the layers, and returns its fields by JSON pointer. @param {string} namespace @param {Stack} layers @param {string} name @param {string} [release] @returns {Promise<Map<string, Field>>} */
+/**
+ * Renders the file `name` from the layers, and returns its fields by JSON pointer.
+ * @param {string} namespace
+ * @param {Stack} layers
+ * @param {string} name
+ * @param {string} [release]
+ * @returns {Promise<Map<string, Field>>}
+ */
 export async function fieldsOf(namespace, layers, name, release) {
   const renderRequest = { namespace, layers, keys: [name], format: 'json', release };
   const { bytes, revision } = await readDocument(renderRequest);
@@ -47,7 +61,7 @@ export async function compareFields(namespace, stacks, { name, entries }) {
     // Sort by first appearance at each level, so that a field that only a later column has appears next to its
     // siblings.
     const order = new Map();
-    /** Numbers the pointers as they first appear. The fixed width lets the numbers sort as text. */
+    // Numbers the pointers as they first appear. The fixed width lets the numbers sort as text.
     const rank = (/** @type {string} */ pointer) => order.get(pointer) ?? order.set(pointer, order.size.toString(36).padStart(4, '0')).get(pointer);
     /** Joins the ranks of a field's ancestors and its own rank. @type {(pointer: string) => string} */
     const sortKey = (pointer) => (pointer ? sortKey(parentOf(pointer)) + rank(pointer) : '');
@@ -61,12 +75,17 @@ export async function compareFields(namespace, stacks, { name, entries }) {
 /** Returns the message of an error that the file itself causes. It rethrows any other error. @param {unknown} error */
 export function renderErrorMessage(error) {
   const problem = Problem.from(error);
-  /** 404: something to render is missing. 409: the layers can't be merged. 413: the result is too large. */
+  // 404: something to render is missing. 409: the layers can't be merged. 413: the result is too large.
   if (![404, 409, 413].includes(problem.status)) throw problem;
   return problem.message;
 }
 
-/** Returns the node's warnings from merging a file's layers in their own format. @param {string} namespace @param {Stack[]} stacks @param {Row} row */
+/**
+ * Returns the node's warnings from merging a file's layers in their own format.
+ * @param {string} namespace
+ * @param {Stack[]} stacks
+ * @param {Row} row
+ */
 export async function mergeWarnings(namespace, stacks, { name, entries }) {
   // The node warns of each layer that lacks the file, but an environment may inherit a file or add one.
   const presentLayers = stacks.filter((stack) => stack.length > 1)
@@ -76,10 +95,13 @@ export async function mergeWarnings(namespace, stacks, { name, entries }) {
   return [...new Set(lists.flat())];
 }
 
-/** Returns the indexes of the columns to compare. Base layers are left out if at least two other columns remain. @param {Stack[]} stacks */
+/**
+ * Returns the indexes of the columns to compare. Base layers are left out if at least two other columns remain.
+ * @param {Stack[]} stacks
+ */
 export function comparedColumns(stacks) {
   const all = stacks.map((_, column) => column);
-  /** A column is a base if it has one layer, and another column's stack starts with that layer. */
+  // A column is a base if it has one layer, and another column's stack starts with that layer.
   const environments = all.filter((column) => stacks[column].length > 1 || !stacks.some((stack) => stack.length > 1 && stack[0] === ownLayer(stacks[column])));
   return environments.length > 1 ? environments : all;
 }

@@ -14,7 +14,11 @@ const IDLE_TIMEOUT_MS = 25_000;
 
 /** @typedef {{namespace: string, prefix: string}} Target */
 
-/** Emits "change" for changes in the store, until the signal aborts. @param {AbortSignal} signal @param {Target} [target] what to watch, if one prefix covers the view */
+/**
+ * Emits "change" for changes in the store, until the signal aborts.
+ * @param {AbortSignal} signal
+ * @param {Target} [target] what to watch, if one prefix covers the view
+ */
 export async function watchChanges(signal, target) {
   let seen = session.revision;
   while (!signal.aborted) {
@@ -36,7 +40,12 @@ async function withLock(task) {
   }
 }
 
-/** Watches a prefix until the stream ends or stalls, or the tab is hidden. @param {Target} target @param {number} from @param {AbortSignal} parent */
+/**
+ * Watches a prefix until the stream ends or stalls, or the tab is hidden.
+ * @param {Target} target
+ * @param {number} from
+ * @param {AbortSignal} parent
+ */
 async function watch({ namespace, prefix }, from, parent) {
   const controller = childController(parent);
   const { signal } = controller;
@@ -45,7 +54,7 @@ async function watch({ namespace, prefix }, from, parent) {
   let idleTimer = setTimeout(stop, IDLE_TIMEOUT_MS);
   try {
     const reply = await stream(`watch/${namespace}`, { query: { prefix, from }, headers: { Accept: 'application/x-ndjson' }, signal });
-    /** The reply's headers may have just named a sensitive prefix, so test again before reading any value. */
+    // The reply's headers may have just named a sensitive prefix, so test again before reading any value.
     if (touchesSensitive(namespace, prefix)) return;
     const reader = /** @type {ReadableStream} */ (reply.body).pipeThrough(new TextDecoderStream()).getReader();
     let partial = '';

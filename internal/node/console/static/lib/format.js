@@ -47,5 +47,8 @@ const INVISIBLE = /(?![\t\n\r ])[\p{C}\p{Z}\p{Default_Ignorable_Code_Point}\u280
 export const escapeInvisible = (text, characters = INVISIBLE) =>
   text.replace(characters, (one) => `⟨U+${one.codePointAt(0)?.toString(16).toUpperCase().padStart(4, '0')}⟩`);
 
-/** Formats a short value for display within a line. It adds quotes if HTML would collapse the value's white space. @param {string} text */
+/**
+ * Formats a short value for display within a line. It adds quotes if HTML would collapse the value's white space.
+ * @param {string} text
+ */
 export const formatInline = (text) => escapeInvisible(/^$|^\s|\s$|\s\s|[\t\r\n]/.test(text) ? JSON.stringify(text) : text);

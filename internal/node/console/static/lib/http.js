@@ -80,17 +80,21 @@ export async function stream(path, { query = {}, reveal, ...options }) {
   return reply.ok && reply.headers.has('Conclave-Revision') ? reply : noReply();
 }
 
-/** Like stream, but a read falls back to the member's local data if the member has no leader or isn't caught up. @param {string} path @param {Options} options */
+/**
+ * Like stream, but a read falls back to the member's local data if the member has no leader or isn't caught up.
+ * @param {string} path
+ * @param {Options} options
+ */
 export async function streamOrStale(path, options) {
-  /** A batch is sent with POST, but only reads. */
+  // A batch is sent with POST, but only reads.
   const reads = STORE_READS.test(path) && (path === 'batch' || (options.method ?? 'GET') === 'GET');
   if (!reads || options.query?.consistency) return stream(path, options);
-  /** The reply of a linearizable read, or a falsy value if only a local read can succeed. */
+  // The reply of a linearizable read, or a falsy value if only a local read can succeed.
   const current = connection.hasLeader && await stream(path, options).catch((error) => {
     if (!['no_leader', 'not_caught_up'].includes(error.code)) throw error;
   });
   const reply = current || await stream(path, { ...options, query: { ...options.query, consistency: 'local' } });
-  /** Notify the views when reads become stale or current. Once reads are current again, the views must also reload. */
+  // Notify the views when reads become stale or current. Once reads are current again, the views must also reload.
   if (connection.stale !== !current) {
     connection.stale = !current;
     emit('health');
@@ -118,7 +122,11 @@ export async function request(path, options = {}) {
   };
 }
 
-/** Returns the header that attaches a message to a write. @param {string} [message] @returns {Record<string, string>} */
+/**
+ * Returns the header that attaches a message to a write.
+ * @param {string} [message]
+ * @returns {Record<string, string>}
+ */
 export const messageHeader = (message) => (message ? { 'Conclave-Reason': encodeURIComponent(message) } : {});
 
 /** @param {string} path @param {Options['query']} [query] @param {AbortSignal} [signal] */

@@ -7,7 +7,10 @@ import { folderOf, isPrefix } from './route.js';
 /** @import {Entry} from './store.js' */
 
 /** The layers (folders) of one environment, in merge order, such as ['base/', 'prod/']. @typedef {string[]} Stack */
-/** A key's name within the layers, and its entry in each layer that has it. @typedef {{name: string, entries: Record<string, Entry>}} Row */
+/**
+ * A key's name within the layers, and its entry in each layer that has it.
+ * @typedef {{name: string, entries: Record<string, Entry>}} Row
+ */
 
 export const MAX_COLUMNS = 8;
 const MAX_FOLDERS = 200;
@@ -32,14 +35,22 @@ export const isBase = (folder) => BASE.test(nameOf(folder));
 /** Returns the last layer of an environment, which holds its overrides. @param {Stack} stack */
 export const ownLayer = (stack) => stack[stack.length - 1];
 
-/** Returns the folder that holds a path's environments: app/ for app/prod/db.yaml. Outside a layer, it returns the path's folder. @param {string} path */
+/**
+ * Returns the folder that holds a path's environments: app/ for app/prod/db.yaml. Outside a layer, it returns the
+ * path's folder.
+ * @param {string} path
+ */
 export function rootOf(path) {
   const segments = folderOf(path).match(/[^/]*\//g) ?? [];
   const at = segments.findLastIndex((segment) => isBase(segment) || stageOf(segment) >= 0);
   return at < 0 ? folderOf(path) : segments.slice(0, GROUP.test(segments[at - 1] ?? '') ? at - 1 : at).join('');
 }
 
-/** Parses a URL's `env` parameters. Each is a stack, such as `base/,prod/`. @param {URLSearchParams} query @returns {Stack[]} */
+/**
+ * Parses a URL's `env` parameters. Each is a stack, such as `base/,prod/`.
+ * @param {URLSearchParams} query
+ * @returns {Stack[]}
+ */
 export const stacksOf = (query) => query.getAll('env').slice(0, MAX_COLUMNS).map((text) => text.split(/(?<=\/),/).slice(0, MAX_COLUMNS + 1));
 
 /** @param {string} namespace @param {string} prefix @returns {Promise<string[]>} */
@@ -61,20 +72,24 @@ export function guessStacks(folders, used = []) {
   const base = folders.filter(isBase).slice(0, 1);
   const inUse = (/** @type {string} */ folder) => used.find((layers) => layers.length > 1 && ownLayer(layers) === folder);
   const recognized = folders.filter((folder) => stageOf(folder) >= 0 || inUse(folder)).sort((a, b) => stageOf(a) - stageOf(b) || a.length - b.length);
-  /** If there is a base but no recognized environment, every other folder counts as an environment. */
+  // If there is a base but no recognized environment, every other folder counts as an environment.
   const others = recognized.length > 0 || base.length === 0 ? recognized : folders.filter((folder) => folder !== base[0]);
   const stacks = others.map((folder) => inUse(folder) ?? [...base, folder]);
-  /** Each base gets a column of its own, before the environments. */
+  // Each base gets a column of its own, before the environments.
   const bases = new Set(stacks.filter((stack) => stack.length > 1 && !others.includes(stack[0])).map(([first]) => first));
   return [...[...bases].map((first) => [first]), ...stacks].slice(0, MAX_COLUMNS);
 }
 
-/** Returns the folders under root that could be layers, and the environments that they probably form. @param {ViewScope} viewScope @param {string} root */
+/**
+ * Returns the folders under root that could be layers, and the environments that they probably form.
+ * @param {ViewScope} viewScope
+ * @param {string} root
+ */
 export async function discoverEnvironments(viewScope, root) {
   const { namespace, caller } = viewScope;
-  /** A channel, which serves releases to readers, may name the layers of an environment in its policy. */
+  // A channel, which serves releases to readers, may name the layers of an environment in its policy.
   const declared = (await visibleChannels({ ...viewScope, path: root })).map(({ policy }) => policy.layers ?? []);
-  /** A caller who may not read root can't list its folders, so take the folders from the caller's grants. */
+  // A caller who may not read root can't list its folders, so take the folders from the caller's grants.
   if (!may(caller, 'read', root)) {
     const readable = scopes(caller, 'read', root).filter(isPrefix);
     return { folders: readable, stacks: guessStacks(readable.filter((folder) => rootOf(folder) === root), declared) };
@@ -88,7 +103,11 @@ export async function discoverEnvironments(viewScope, root) {
   return { folders, stacks: guessStacks(folders, [...declared, ...reported]) };
 }
 
-/** Returns the folders that contain environments, among the first MAX_PROBES folders. @param {string} namespace @param {string[]} folders */
+/**
+ * Returns the folders that contain environments, among the first MAX_PROBES folders.
+ * @param {string} namespace
+ * @param {string[]} folders
+ */
 export async function withEnvironments(namespace, folders) {
   const found = await Promise.all(folders.slice(0, MAX_PROBES).map(async (folder) => ({ folder, stacks: guessStacks(await candidateLayers(namespace, folder)) })));
   return found.filter(({ stacks }) => stacks.length > 1);
@@ -101,7 +120,12 @@ function byBytes(a, b) {
   return (a.codePointAt(at) ?? -1) - (b.codePointAt(at) ?? -1);
 }
 
-/** Lists up to `wanted` entries. `more` says that the prefix has others. @param {string} namespace @param {string} prefix @param {number} wanted */
+/**
+ * Lists up to `wanted` entries. `more` says that the prefix has others.
+ * @param {string} namespace
+ * @param {string} prefix
+ * @param {number} wanted
+ */
 async function firstEntries(namespace, prefix, wanted) {
   /** @type {Entry[]} */
   const entries = [];
@@ -123,7 +147,7 @@ export async function readRows(namespace, layers, start, wanted) {
   const lists = await Promise.all(layers.map((layer) => firstEntries(namespace, layer + start, wanted)));
   /** @type {Map<string, Row>} */
   const rows = new Map();
-  /** Fills `rows`, and collects the last name of each truncated listing. */
+  // Fills `rows`, and collects the last name of each truncated listing.
   const ends = lists.flatMap(({ entries, more }, i) => {
     const names = entries.map((entry) => {
       const name = entry.key.slice(layers[i].length);
@@ -136,7 +160,12 @@ export async function readRows(namespace, layers, start, wanted) {
   return { rows: completeRows.slice(0, wanted), more: ends.length > 0 || completeRows.length > wanted };
 }
 
-/** Adds a row without entries for each name that the listed range lacks. @param {{rows: Row[], more: boolean}} listing @param {string[]} names @returns {Row[]} */
+/**
+ * Adds a row without entries for each name that the listed range lacks.
+ * @param {{rows: Row[], more: boolean}} listing
+ * @param {string[]} names
+ * @returns {Row[]}
+ */
 export function withAbsent({ rows, more }, names) {
   const listed = new Set(rows.map(({ name }) => name));
   const inRange = (/** @type {string} */ name) => !more || byBytes(name, rows.at(-1)?.name ?? '') < 0;

@@ -23,7 +23,7 @@ const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
  * @param {Provider} provider @param {boolean} [offline] asks for consent to a refresh token that outlives the session at the provider
  */
 export async function startLogin(provider, offline = false) {
-  /** The redirect unloads the page, so save what finishLogin needs. `hash` is the console's page to return to. */
+  // The redirect unloads the page, so save what finishLogin needs. `hash` is the console's page to return to.
   const attempt = { provider, offline, state: random(), nonce: random(), verifier: random(), hash: location.hash };
   if (!writeStorage('login', attempt)) throw new Error('Signing in needs session storage. Allow site data for this page.');
   const url = new URL(provider.authorizationEndpoint ?? '');
@@ -55,14 +55,23 @@ export async function finishLogin() {
   return !next.renewal && !attempt.offline && attempt.provider.scopes.includes('offline_access') ? attempt.provider : undefined;
 }
 
-/** Converts the provider's error response to an Error. The cause is ENDED if the grant is no longer valid. @param {Record<string, string>} reply @param {number} [status] */
+/**
+ * Converts the provider's error response to an Error. The cause is ENDED if the grant is no longer valid.
+ * @param {Record<string, string>} reply
+ * @param {number} [status]
+ */
 function providerError({ error, error_description: description }, status) {
   // Dex answers a dead refresh token with invalid_request, which it also uses, with status 500, for its own failures.
   const ended = error === 'invalid_grant' || (error === 'invalid_request' && status === 400);
   return new Error(`The provider refused: ${`${description ?? error}`.slice(0, 300)}`, { cause: ended && ENDED });
 }
 
-/** Exchanges an authorization code or a refresh token for a new ID token. @param {Provider} provider @param {Record<string, string>} grant @param {string} [nonce] */
+/**
+ * Exchanges an authorization code or a refresh token for a new ID token.
+ * @param {Provider} provider
+ * @param {Record<string, string>} grant
+ * @param {string} [nonce]
+ */
 async function redeem(provider, grant, nonce) {
   const [reply, status] = await fetch(provider.tokenEndpoint ?? '', {
     method: 'POST', body: new URLSearchParams({ ...grant, client_id: provider.clientID }), redirect: 'error', credentials: 'omit',
@@ -90,7 +99,10 @@ function claimsOf(token) {
   }
 }
 
-/** The latest renewal attempt. `retry` is the earliest time of the next attempt for the same credential. @type {{stamp: number, done: Promise<unknown>, retry: number}} */
+/**
+ * The latest renewal attempt. `retry` is the earliest time of the next attempt for the same credential.
+ * @type {{stamp: number, done: Promise<unknown>, retry: number}}
+ */
 let lastRenewal = { stamp: -1, done: Promise.resolve(), retry: 0 };
 
 /** Renews the ID token if that is due. It waits for the result only if the token has expired. */
@@ -107,11 +119,11 @@ export async function renewIfDue() {
  * @param {Renewal} renewal @param {number} stamp
  */
 async function renew({ provider, refreshToken }, stamp) {
-  /** A credential's stamp changes whenever any tab renews it, signs in or signs out. */
+  // A credential's stamp changes whenever any tab renews it, signs in or signs out.
   const isStillCurrent = () => credential.stamp === stamp;
   let failed = false;
   navigator.locks.request(`conclave.renew.${stamp}`, { ifAvailable: true }, async (lock) => {
-    /** Another attempt, usually in another tab, holds the lock. The loop below waits for its result. */
+    // Another attempt, usually in another tab, holds the lock. The loop below waits for its result.
     if (!lock) return;
     try {
       const next = await redeem(provider, { grant_type: 'refresh_token', refresh_token: refreshToken });

@@ -3,9 +3,9 @@
 // name or content.
 import { namesOf } from './outline.js';
 
-/** Example: staging has FLAGS_0_NAME=search, and prod has FLAGS_0_NAME=checkout. */
-/** Copying FLAGS_0_ENABLED from staging (the source) to prod (the target) would switch the wrong flag. */
-/** An item's identity is the fields that tell it from the other items of its list, here NAME. */
+// Example: staging has FLAGS_0_NAME=search, and prod has FLAGS_0_NAME=checkout. Copying FLAGS_0_ENABLED from staging
+// (the source) to prod (the target) would switch the wrong flag. An item's identity is the fields that tell it from
+// the other items of its list, here NAME.
 
 /** Values by the names of their fields. @typedef {Map<string, string>} Values */
 /** Items by their numbers. @typedef {Map<number, Values>} List */
@@ -19,7 +19,10 @@ const NUMBER = /^-?[\d.]+$/;
 /** Converts /flags/0/enabled to flags.0.enabled. @param {string} pointer */
 const dotted = (pointer) => namesOf(pointer).join('.');
 
-/** Splits a name at each index: FLAGS_0_ENABLED gives the list FLAGS_, the number 0 and the field ENABLED. @param {string} name */
+/**
+ * Splits a name at each index: FLAGS_0_ENABLED gives the list FLAGS_, the number 0 and the field ENABLED.
+ * @param {string} name
+ */
 function splitAtIndexes(name) {
   return [...name.matchAll(ITEM_NUMBER)].map((match) => ({
     list: name.slice(0, match.index),
@@ -38,7 +41,12 @@ export function findAmbiguousList(pointer, source, target) {
   return ambiguous?.list.replace(/[._]+$/, '');
 }
 
-/** Collects the items of one list. @param {string} name the part before the number @param {Values} values by JSON pointer @returns {List} */
+/**
+ * Collects the items of one list.
+ * @param {string} name the part before the number
+ * @param {Values} values by JSON pointer
+ * @returns {List}
+ */
 function listOf(name, values) {
   const items = new Map();
   for (const [pointer, value] of values) {
@@ -50,17 +58,22 @@ function listOf(name, values) {
   return items;
 }
 
-/** Reports whether an index means the same item in both lists, or a new item that can be appended to the target. @param {number} number @param {List} source @param {List} target */
+/**
+ * Reports whether an index means the same item in both lists, or a new item that can be appended to the target.
+ * @param {number} number
+ * @param {List} source
+ * @param {List} target
+ */
 function targetsSameItem(number, source, target) {
-  /** Numbers that don't count up from 0 or 1 are part of a name, and so mean the same in both environments. */
+  // Numbers that don't count up from 0 or 1 are part of a name, and so mean the same in both environments.
   const numbersAreNames = !areConsecutive([...source.keys()]) && (target.size === 0 || !areConsecutive([...target.keys()])); // as in ERROR_404_PAGE
   if (numbersAreNames) return true;
   const item = source.get(number);
   const targetItem = target.get(number);
   if (!item || hasMoved(number, source, target)) return false;
   if (!targetItem) return isNextNewItem(number, source, target);
-  /** An item with one field, such as HOSTS_0, has no identity apart from the value that the copy replaces. */
-  /** So the copy is safe unless the source has the target's value at another index. */
+  // An item with one field, such as HOSTS_0, has no identity apart from the value that the copy replaces. So the copy
+  // is safe unless the source has the target's value at another index.
   const haveOneField = new Set([...item.keys(), ...targetItem.keys()]).size === 1;
   if (haveOneField) return !hasMoved(number, target, source);
   // A new item is promoted field by field, so the target may have only some of its fields.
@@ -68,7 +81,12 @@ function targetsSameItem(number, source, target) {
   return isPartOfItem || hasFieldValues(targetItem, identityOf(item, source));
 }
 
-/** Reports whether an item would leave no gap in the target, and resembles none of its items. @param {number} number @param {List} source @param {List} target */
+/**
+ * Reports whether an item would leave no gap in the target, and resembles none of its items.
+ * @param {number} number
+ * @param {List} source
+ * @param {List} target
+ */
 function isNextNewItem(number, source, target) {
   const leavesGap = source.has(number - 1) && !target.has(number - 1);
   const identity = identityOf(/** @type {Values} */ (source.get(number)), source);
@@ -82,19 +100,32 @@ function areConsecutive(numbers) {
   return numbers.every((number) => number < first + numbers.length);
 }
 
-/** Reports whether the item at `number` in `list` has a different index in `other`. @param {number} number @param {List} list @param {List} other */
+/**
+ * Reports whether the item at `number` in `list` has a different index in `other`.
+ * @param {number} number
+ * @param {List} list
+ * @param {List} other
+ */
 function hasMoved(number, list, other) {
   const identity = identityOf(/** @type {Values} */ (list.get(number)), list);
   return [...other].some(([otherNumber, item]) => otherNumber !== number && hasFieldValues(item, identity));
 }
 
-/** Reports whether an item has all these fields with these values. It is false for no fields. @param {Values} item @param {[string, string][]} fields */
+/**
+ * Reports whether an item has all these fields with these values. It is false for no fields.
+ * @param {Values} item
+ * @param {[string, string][]} fields
+ */
 const hasFieldValues = (item, fields) => fields.length > 0 && fields.every(([field, value]) => item.get(field) === value);
 
-/** Returns the fields whose values are unique in the list. It prefers name fields, then strings, then numbers. @param {Values} item @param {List} list */
+/**
+ * Returns the fields whose values are unique in the list. It prefers name fields, then strings, then numbers.
+ * @param {Values} item
+ * @param {List} list
+ */
 function identityOf(item, list) {
   const others = [...list.values()].filter((other) => other !== item);
-  /** A boolean never identifies an item, even if no other item has the same value. */
+  // A boolean never identifies an item, even if no other item has the same value.
   const uniqueFields = [...item].filter(([field, value]) => !BOOLEAN.test(value) && others.every((other) => other.get(field) !== value));
   const names = uniqueFields.filter(([field]) => NAMING_FIELD.test(field));
   if (names.length > 0) return names;

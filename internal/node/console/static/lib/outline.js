@@ -14,7 +14,10 @@
  * @property {string} [table] in TOML, the pointer of the header above the field's line
  * @property {Span} [last] the value's last member
  */
-/** Spans by JSON pointer. In properties and dotenv files, the keys are plain names. @typedef {Map<string, Span>} Outline */
+/**
+ * Spans by JSON pointer. In properties and dotenv files, the keys are plain names.
+ * @typedef {Map<string, Span>} Outline
+ */
 
 /** Fields that are nested more deeply get no span. */
 const MAX_DEPTH = 64;
@@ -33,7 +36,12 @@ const SCALAR = RegExp(String.raw`${TRIPLE_QUOTED}|${QUOTED}|.*?(?=[ \t]#|$)`, 'm
 /** @type {[RegExp, Syntax][]} */
 const FILE_NAMES = [[/\.jsonc?$/i, 'json'], [/\.ya?ml$/i, 'yaml'], [/\.toml$/i, 'toml'], [/\.properties$/i, 'properties'], [/\.env$|(^|\/)\.env\.[^/]*$/i, 'dotenv']];
 
-/** Returns the syntax in which the node parses a file, or undefined if the file has no fields. @param {string} key @param {string} [type] @returns {Syntax | undefined} */
+/**
+ * Returns the syntax in which the node parses a file, or undefined if the file has no fields.
+ * @param {string} key
+ * @param {string} [type]
+ * @returns {Syntax | undefined}
+ */
 export function syntaxOf(key, type = '') {
   if (/[/+]json\s*(;|$)/i.test(type)) return 'json';
   return /[/+-]yaml\s*(;|$)/i.test(type) ? 'yaml' : FILE_NAMES.find(([name]) => name.test(key))?.[1];
@@ -61,13 +69,22 @@ export function lineEnd(text, offset) {
   return end < 0 ? text.length : end;
 }
 
-/** Returns the span of a field, or else the span of its nearest ancestor. @param {Outline} spans @param {string} field */
+/**
+ * Returns the span of a field, or else the span of its nearest ancestor.
+ * @param {Outline} spans
+ * @param {string} field
+ */
 export function nearestSpan(spans, field) {
   while (field && !spans.has(field)) field = parentOf(field);
   return spans.get(field);
 }
 
-/** Returns the spans of all fields in a text, valid or not. For a duplicate field, the first wins, except in properties and dotenv. @param {string} text @param {Syntax} syntax */
+/**
+ * Returns the spans of all fields in a text, valid or not. For a duplicate field, the first wins, except in
+ * properties and dotenv.
+ * @param {string} text
+ * @param {Syntax} syntax
+ */
 export function outline(text, syntax) {
   /** @type {Outline} */
   const spans = new Map();
@@ -93,7 +110,12 @@ function pointerTo(parent, name) {
 /** @param {string} parent @param {string} name with dots, as TOML writes it */
 const dottedPointer = (parent, name) => (name.match(TOML_NAME) ?? []).reduce((pointer, part) => pointerTo(pointer, part), parent);
 
-/** Records a field's span. For a duplicate, it marks the first span as repeated instead. @param {Outline} spans @param {string} pointer @param {Span} span */
+/**
+ * Records a field's span. For a duplicate, it marks the first span as repeated instead.
+ * @param {Outline} spans
+ * @param {string} pointer
+ * @param {Span} span
+ */
 function addSpan(spans, pointer, span) {
   const first = spans.get(pointer);
   if (first) first.repeated = true;
@@ -111,7 +133,10 @@ function matchAt(sticky, text, at) {
  * @param {string} text @param {number} at @param {string} pointer @param {Span} owner @param {Outline} spans
  */
 function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
-  /** The enclosing brackets. `items` counts a list's items, and is undefined for an object. @type {{pointer: string, span: Span, items?: number}[]} */
+  /**
+   * The enclosing brackets. `items` counts a list's items, and is undefined for an object.
+   * @type {{pointer: string, span: Span, items?: number}[]}
+   */
   const open = [];
   /** The field whose value comes next. @type {{pointer: string, span: Span} | undefined} */
   let next = { pointer, span: owner };
@@ -127,7 +152,7 @@ function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
       open.pop();
       next = undefined;
     } else {
-      /** This token starts a member. In an object it is the member's name, and in a list it is already the value. */
+      // This token starts a member. In an object it is the member's name, and in a list it is already the value.
       if (parent && !next) {
         const name = parent.items === undefined ? token : '';
         const span = parent.span.last = { name, start, from: at, to: at, flow: true };
@@ -136,7 +161,7 @@ function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
         if (name) continue;
       }
       if (!next) break;
-      /** A named field outside all brackets keeps the `from` that the caller set. */
+      // A named field outside all brackets keeps the `from` that the caller set.
       if (parent || !pointer) next.span.from = start;
       next.span.to = at;
       if (token === '{' || token === '[') open.push({ ...next, items: token === '[' ? 0 : undefined });
@@ -147,42 +172,54 @@ function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
   return at;
 }
 
-/** Adds the spans of a YAML text, using indentation to find each field's parent. @param {string} text @param {Span} root @param {Outline} spans */
+/**
+ * Adds the spans of a YAML text, using indentation to find each field's parent.
+ * @param {string} text
+ * @param {Span} root
+ * @param {Outline} spans
+ */
 function readYAML(text, root, spans) {
-  /** The stack of enclosing fields. `valueStart` is non-empty if more deeply indented lines continue the field's value. */
+  // The stack of enclosing fields. `valueStart` is non-empty if more deeply indented lines continue the field's
+  // value.
   const open = [{ pointer: '', span: root, column: -1, items: 0, valueStart: '' }];
   const top = () => open[open.length - 1];
-  /** Closes the fields that end before this column, and opens a new field. @param {string} name empty for an item @param {number} column @param {number} start @param {number} from */
+  /**
+   * Closes the fields that end before this column, and opens a new field.
+   * @param {string} name empty for an item
+   * @param {number} column
+   * @param {number} start
+   * @param {number} from
+   */
   function enter(name, column, start, from) {
     // A list's dashes may have the same indentation as the name of its parent.
     while (top().column > column || (top().column === column && (name || !top().span.name))) open.pop();
     const pointer = pointerTo(top().pointer, name || String(top().items++));
     const span = top().span.last = { name, start, from, to: from };
     addSpan(spans, pointer, span);
-    /** Beyond MAX_DEPTH, the placeholder 'deep' makes further nesting count as part of this field's value. */
+    // Beyond MAX_DEPTH, the placeholder 'deep' makes further nesting count as part of this field's value.
     open.push({ pointer, span, column, items: 0, valueStart: open.length > MAX_DEPTH ? 'deep' : '' });
   }
   for (let start = 0, end; start < text.length; start = end + 1) {
     end = lineEnd(text, start);
     const line = text.slice(start, end);
     let column = line.search(/\S/);
-    /** A document marker (--- or ...) closes every field but the root. */
+    // A document marker (--- or ...) closes every field but the root.
     if (/^(---|\.\.\.)(\s|$)/.test(line)) {
       open.length = 1;
       continue;
     }
     const continues = top().valueStart && column > top().column;
-    /** Skip blank lines and comments. Within a block of text (| or >), a # is content. */
+    // Skip blank lines and comments. Within a block of text (| or >), a # is content.
     if (column < 0 || (line[column] === '#' && !(continues && /[|>]/.test(top().valueStart)))) continue;
     let to = end;
     if (!continues) {
-      /** Each leading dash opens a list item, so "- - a" opens two. */
+      // Each leading dash opens a list item, so "- - a" opens two.
       for (let dash; !top().valueStart.startsWith('deep') && (dash = /^-( +|$)/.exec(line.slice(column))); column += dash[0].length) {
         enter('', column, start + column, start + column + 1);
       }
       const name = YAML_NAME.exec(line.slice(column));
       if (name) enter(name[1], column, start + column, start + (column += name[0].length));
-      /** Skip anchors and tags, such as &a or !!str, to find the value's first character. */
+      // Skip anchors and tags, such as &a or !!str, to find the value's first character.
       const [before, tags = ''] = /^((?:\s*[&!]\S*)*)\s*/.exec(line.slice(column)) ?? [''];
       const at = start + column + before.length;
       const first = at < end && text[at] !== '#' ? text[at] : '';
@@ -191,14 +228,14 @@ function readYAML(text, root, spans) {
       else to = first ? at + (matchAt(SCALAR, text, at)?.[0].replace(/(?<![ \t])[ \t]+$/, '').length ?? 0) : start + column + tags.length;
       end = lineEnd(text, to);
     }
-    /** Every enclosing field extends to the end of this value. */
+    // Every enclosing field extends to the end of this value.
     for (const { span } of open) span.to = to;
   }
 }
 
 /** Adds the spans of a TOML text. @param {string} text @param {Span} root @param {Outline} spans */
 function readTOML(text, root, spans) {
-  /** Matches [table], [[array]] or "name =". It captures the second bracket, the header's name, and the field's name. */
+  // Matches [table], [[array]] or "name =". It captures the second bracket, the header's name, and the field's name.
   const statement = /^[ \t]*(?:\[(\[)?(.+?)\]\]?|([\w"'-][^=\n]*)=[ \t]*)/gm;
   /** The number of items so far in each array of tables, by pointer. @type {Map<string, number>} */
   const lengths = new Map();
@@ -221,7 +258,7 @@ function readTOML(text, root, spans) {
       array.to = span.to;
       array.last = span;
     }
-    /** Continue after the value, because a line inside a multi-line value could look like a statement. */
+    // Continue after the value, because a line inside a multi-line value could look like a statement.
     statement.lastIndex = span.to;
   }
 }
@@ -254,7 +291,7 @@ function openTable(span, isItem, lengths, spans) {
 
 /** Adds the spans of a properties or dotenv text. @param {string} text @param {Syntax} syntax @param {Outline} spans */
 function readAssignments(text, syntax, spans) {
-  /** Both patterns capture a name and its value. A value can span lines: in quotes (dotenv), or after a backslash. */
+  // Both patterns capture a name and its value. A value can span lines: in quotes (dotenv), or after a backslash.
   const assignment = syntax === 'dotenv'
     ? RegExp(String.raw`^[ \t]*(?:export[ \t]+)?([^\s#=]+)[ \t]*=([ \t]*(?:${QUOTED}|\x60[^\x60]*\x60)(?:\\'|${QUOTED})*|.*?(?=[ \t]#|$))`, 'gm')
     : /^[ \t]*(?![#!])((?:\\.|[^\s\\=:])+)[ \t]*[=:]?[ \t]*((?:[^\\\n]+|\\[^])*)/gm;

@@ -6,9 +6,14 @@ import { writeKey } from './store.js';
 import { toEditor } from './value.js';
 /** @import {Item} from './tray.js' */
 
-/** @typedef {{kind: string, severity: 'error' | 'warning', message: string, key?: string, line?: number, configSet?: string}} Finding */
+/**
+ * @typedef {{kind: string, severity: 'error' | 'warning', message: string, key?: string, line?: number, configSet?: string}} Finding
+ */
 
-/** Builds a transaction. Each write is conditional on the revision that the user saw, so a retry can't apply twice. @param {Item[]} items of one namespace */
+/**
+ * Builds a transaction. Each write is conditional on the revision that the user saw, so a retry can't apply twice.
+ * @param {Item[]} items of one namespace
+ */
 const transaction = (items) => ({
   namespace: items[0].namespace,
   if: items.map(({ key, base }) => (base ? { key, revision: base.revision } : { key, exists: false })),
@@ -21,7 +26,13 @@ const sanitizeMessage = (message = '') => (supportsMessages() ? message.replace(
 /** @param {string} [message] */
 export const reasonHeader = (message) => messageHeader(sanitizeMessage(message));
 
-/** Posts a JSON body with a message for the history. @param {string} path @param {object} body @param {string} [message] @param {AbortSignal} [signal] */
+/**
+ * Posts a JSON body with a message for the history.
+ * @param {string} path
+ * @param {object} body
+ * @param {string} [message]
+ * @param {AbortSignal} [signal]
+ */
 export async function postWithMessage(path, body, message, signal) {
   const headers = { 'Content-Type': 'application/json', ...reasonHeader(message) };
   return (await request(path, { method: 'POST', headers, body: JSON.stringify(body), signal })).body;
@@ -30,7 +41,12 @@ export async function postWithMessage(path, body, message, signal) {
 /** @param {Finding} finding */
 export const isSyntaxError = ({ kind, severity }) => kind === 'syntax' && severity === 'error';
 
-/** Has the node check the items without writing them. Comments in a JSON file that already had some are only a warning. @param {Item[]} items @param {AbortSignal} signal */
+/**
+ * Has the node check the items without writing them. Comments in a JSON file that already had some are only a
+ * warning.
+ * @param {Item[]} items
+ * @param {AbortSignal} signal
+ */
 export async function checkItems(items, signal) {
   const result = await check(items, signal);
   for (const finding of result.findings?.filter(isSyntaxError) ?? []) {
@@ -41,7 +57,11 @@ export async function checkItems(items, signal) {
   return result;
 }
 
-/** Reports whether a file parses before and after its change, but wasn't strict JSON. @param {Item} item @param {AbortSignal} signal */
+/**
+ * Reports whether a file parses before and after its change, but wasn't strict JSON.
+ * @param {Item} item
+ * @param {AbortSignal} signal
+ */
 async function keepsRelaxedJSON(item, signal) {
   const { key, base, value } = item;
   if (syntaxOf(key) !== 'json' || !base?.text || !value?.text || isStrictJSON(base.text)) return false;
@@ -60,7 +80,12 @@ function isStrictJSON(text) {
   }
 }
 
-/** Sends the transaction to the node's check. `accepted` says that the store would take it. @param {Item[]} items @param {AbortSignal} signal @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean}>} */
+/**
+ * Sends the transaction to the node's check. `accepted` says that the store would take it.
+ * @param {Item[]} items
+ * @param {AbortSignal} signal
+ * @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean}>}
+ */
 function check(items, signal) {
   return postWithMessage('check', transaction(items), '', signal).catch(async (error) => {
     const { warnings } = await createSingleKey(items, error, { dryRun: true, signal });
@@ -68,7 +93,12 @@ function check(items, signal) {
   });
 }
 
-/** Writes the items, and returns the new revision. @param {Item[]} items @param {string} message @returns {Promise<number>} */
+/**
+ * Writes the items, and returns the new revision.
+ * @param {Item[]} items
+ * @param {string} message
+ * @returns {Promise<number>}
+ */
 export async function publishItems(items, message) {
   return (await postWithMessage('txn', transaction(items), message).catch((error) => createSingleKey(items, error, { message: sanitizeMessage(message) }))).revision;
 }
@@ -80,6 +110,6 @@ export async function publishItems(items, message) {
  */
 function createSingleKey([{ namespace, key, base, value }, ...others], error, options) {
   if (Problem.from(error).status !== 403 || others.length > 0 || base || !value) throw error;
-  /** Revision 0 makes the write fail if the key exists. */
+  // Revision 0 makes the write fail if the key exists.
   return writeKey(namespace, key, value, 0, options);
 }

@@ -6,23 +6,39 @@ import { folderOf, isPrefix } from './route.js';
 /** @import {Caller} from './rights.js' */
 /** @import {Entry} from './store.js' */
 
-/** A release is a named, immutable copy of the keys under a prefix, or under several folders (its layers). */
-/** The live keys are the keys as they are stored now. */
+// A release is a named, immutable copy of the keys under a prefix, or under several folders (its layers). The live
+// keys are the keys as they are stored now.
 
-/** @typedef {{name: string, prefix: string, layers?: string[], revision: number, createRevision: number, time: string, by?: string, keys: number, bytes: number}} Release */
-/** The namespace and path that a view shows, its caller, and a signal that aborts when the view closes. @typedef {{namespace: string, path: string, caller: Caller, signal: AbortSignal}} ViewScope */
+/**
+ * @typedef {{name: string, prefix: string, layers?: string[], revision: number, createRevision: number, time: string, by?: string, keys: number, bytes: number}} Release
+ */
+/**
+ * The namespace and path that a view shows, its caller, and a signal that aborts when the view closes.
+ * @typedef {{namespace: string, path: string, caller: Caller, signal: AbortSignal}} ViewScope
+ */
 
 const PAGE_SIZE = 50;
 
 export const RELEASE_PATTERN = '[A-Za-z0-9][A-Za-z0-9._\\-]{0,127}';
 
-/** Reports whether a prefix holds a key, or has keys in common with a folder. @param {string} prefix @param {string} path */
+/**
+ * Reports whether a prefix holds a key, or has keys in common with a folder.
+ * @param {string} prefix
+ * @param {string} path
+ */
 export const overlaps = (prefix, path) => path.startsWith(prefix) || (isPrefix(path) && prefix.startsWith(path));
 
-/** Returns the prefixes that a release, or a channel's policy, holds. @param {{prefix: string, layers?: string[]}} holder */
+/**
+ * Returns the prefixes that a release, or a channel's policy, holds.
+ * @param {{prefix: string, layers?: string[]}} holder
+ */
 export const prefixesOf = ({ prefix, layers }) => layers ?? [prefix];
 
-/** Reports whether a release or a policy holds all of a key or folder. @param {{prefix: string, layers?: string[]}} holder @param {string} path */
+/**
+ * Reports whether a release or a policy holds all of a key or folder.
+ * @param {{prefix: string, layers?: string[]}} holder
+ * @param {string} path
+ */
 export const containsPath = (holder, path) => prefixesOf(holder).some((prefix) => path.startsWith(prefix));
 
 /** Returns the prefixes of the keys that lie in both lists. @param {string[]} some @param {string[]} others */
@@ -54,7 +70,11 @@ export async function listOverlapping(kind, { namespace, path, caller, signal })
 /** Lists the releases that overlap a path, newest first. @param {ViewScope} viewScope @returns {Promise<Release[]>} */
 export const listReleases = async (viewScope) => (await listOverlapping('releases', viewScope)).sort((a, b) => b.createRevision - a.createRevision);
 
-/** Returns a prefix that the caller may read and write, at or within a folder. @param {Caller} caller @param {string} folder */
+/**
+ * Returns a prefix that the caller may read and write, at or within a folder.
+ * @param {Caller} caller
+ * @param {string} folder
+ */
 export const writablePrefix = (caller, folder) => [...scopes(caller, 'read', folder), ...scopes(caller, 'write', folder)]
   .find((scope) => isPrefix(scope) && may(caller, 'read', scope) && may(caller, 'write', scope));
 
@@ -94,7 +114,7 @@ async function readPrefixChanges(namespace, { prefix, key, from, to, revision },
     : get(`keys/${namespace}`, { ...query, release: to, revision, values: 1 }, signal));
   /** @type {{key: string, before?: Entry, after?: Entry}[]} */
   const items = page.changes ?? page.entries.map((/** @type {Entry} */ after) => ({ key: after.key, after }));
-  /** A hidden entry is sensitive, and came without its value. Note the release from which to fetch the value later. */
+  // A hidden entry is sensitive, and came without its value. Note the release from which to fetch the value later.
   for (const { before, after } of items) {
     if (before?.hidden) before.release = from;
     if (after?.hidden) after.release = to;
@@ -103,7 +123,10 @@ async function readPrefixChanges(namespace, { prefix, key, from, to, revision },
   return key ? { items: items.filter((item) => item.key === key) } : { items, next: page.next };
 }
 
-/** Returns a function that writes a release. A retry after a lost response reuses the idempotency key. @param {string} namespace */
+/**
+ * Returns a function that writes a release. A retry after a lost response reuses the idempotency key.
+ * @param {string} namespace
+ */
 export function releaseWriter(namespace) {
   let key = '';
   return async (/** @type {string} */ name, /** @type {Options} */ options) => {
@@ -112,7 +135,7 @@ export function releaseWriter(namespace) {
       await request(`releases/${namespace}/${name}`, { ...options, headers: { 'Content-Type': 'application/json', 'Idempotency-Key': key } });
     } catch (error) {
       const { outcome, retryable } = Problem.from(error);
-      /** After a definite refusal, the next attempt is a new request, and so gets a new idempotency key. */
+      // After a definite refusal, the next attempt is a new request, and so gets a new idempotency key.
       if (outcome !== 'unknown' && !retryable) key = '';
       throw error;
     }

@@ -1,10 +1,16 @@
 // Fetches merged documents and their fields' sources, and builds the equivalent shell commands.
 import { request } from './http.js';
 
-/** The parameters of a render. `keys` names files; if it is empty, the document has all keys. @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string, channel?: string, release?: string}} RenderRequest */
+/**
+ * The parameters of a render. `keys` names files; if it is empty, the document has all keys.
+ * @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string, channel?: string, release?: string}} RenderRequest
+ */
 /** @typedef {{field: string, key: string, revision: number, by?: string, deleted?: boolean}} Source */
 
-/** Returns a render's query parameters. The command's flags have the same names. @param {RenderRequest} renderRequest */
+/**
+ * Returns a render's query parameters. The command's flags have the same names.
+ * @param {RenderRequest} renderRequest
+ */
 export function parametersOf({ layers: [prefix, ...overlays], keys, format, profile, channel, release }) {
   const all = [['prefix', prefix], ...overlays.map((layer) => ['overlay', layer]), ...keys.map((key) => ['key', key]), ['format', format], ['profile', profile],
     ['channel', channel], ['release', release]];
@@ -14,7 +20,10 @@ export function parametersOf({ layers: [prefix, ...overlays], keys, format, prof
 /** @param {RenderRequest} renderRequest */
 const pathOf = (renderRequest) => `render/${renderRequest.namespace}?${String(new URLSearchParams(parametersOf(renderRequest))).replaceAll('%2F', '/')}`.replace(/\?$/, '');
 
-/** Fetches a merged document. `keyCounts` has the number of keys from each layer, such as "3,0". @param {RenderRequest} renderRequest */
+/**
+ * Fetches a merged document. `keyCounts` has the number of keys from each layer, such as "3,0".
+ * @param {RenderRequest} renderRequest
+ */
 export async function readDocument(renderRequest) {
   const { body, revision, headers, warnings } = await request(pathOf(renderRequest), { raw: true });
   return {
@@ -34,11 +43,16 @@ export async function relevantWarnings(renderRequest, { warnings, keyCounts }, e
   const counts = keyCounts.split(',');
   const layers = renderRequest.layers.filter((layer, i) => counts[i] !== '0' || emptyLayers.includes(layer));
   const someLackTheFiles = renderRequest.keys.length > 0 && layers.length > 0 && layers.length < renderRequest.layers.length;
-  /** Render again without the layers that lack the files, so that only the other warnings remain. */
+  // Render again without the layers that lack the files, so that only the other warnings remain.
   return someLackTheFiles ? (await readDocument({ ...renderRequest, layers })).warnings : warnings;
 }
 
-/** Returns, for each field of a document, the key that set or deleted it. @param {RenderRequest} renderRequest @param {number} revision the document's @returns {Promise<Source[]>} */
+/**
+ * Returns, for each field of a document, the key that set or deleted it.
+ * @param {RenderRequest} renderRequest
+ * @param {number} revision the document's
+ * @returns {Promise<Source[]>}
+ */
 export async function readSources(renderRequest, revision) {
   return (await request(pathOf(renderRequest), { query: { explain: 'true', revision: (!renderRequest.release && revision) || undefined } })).body.fields;
 }
@@ -46,7 +60,7 @@ export async function readSources(renderRequest, revision) {
 /** Quotes a word for a POSIX shell. @param {string} word */
 export const shellWord = (word) => (/^[\w@%+:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
-/** Returns the shell commands that fetch the same document. */
+// Returns the shell commands that fetch the same document.
 /**
  * @param {RenderRequest} renderRequest @param {string} endpoint @param {boolean} signedIn @param {string} file the name to keep the document under
  * @returns {[string, string][]} what each command is for, and the command

@@ -26,7 +26,12 @@ export async function readSchema(namespace, prefix) {
   }
 }
 
-/** Writes a schema if it is still at `revision`, where 0 means absent. @param {string} namespace @param {Schema} schema @param {{dryRun?: boolean, signal?: AbortSignal}} [options] */
+/**
+ * Writes a schema if it is still at `revision`, where 0 means absent.
+ * @param {string} namespace
+ * @param {Schema} schema
+ * @param {{dryRun?: boolean, signal?: AbortSignal}} [options]
+ */
 export async function writeSchema(namespace, { prefix, revision, text }, { dryRun, signal } = {}) {
   const headers = { 'Content-Type': 'application/json', ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' }) };
   await request(schemaPath(namespace, prefix), { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: text, signal });

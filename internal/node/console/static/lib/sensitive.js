@@ -11,7 +11,11 @@ export function learnSensitive(header) {
   if (prefixes.size > sizeBefore) emit('sensitive');
 }
 
-/** Reports whether a key is sensitive. The result is reliable only after the key has been read. @param {string} namespace @param {string} key */
+/**
+ * Reports whether a key is sensitive. The result is reliable only after the key has been read.
+ * @param {string} namespace
+ * @param {string} key
+ */
 export const isSensitive = (namespace, key) => [...prefixes].some((prefix) => `${namespace}/${key}`.startsWith(prefix));
 
 /** Reports whether a key under prefix can be sensitive. @param {string} namespace @param {string} prefix */

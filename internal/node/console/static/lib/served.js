@@ -10,8 +10,9 @@ import { layersInUse, usedChannels } from './usage.js';
 /** @import {Entry} from './store.js' */
 /** @import {UsedChannel} from './usage.js' */
 
-/** A channel serves its readers a release, an immutable copy of some keys, so later writes don't reach them. */
-/** An environment is a stack of layers (folders), such as ['base/', 'prod/']. A channel's usages say which layers its readers merge. */
+// A channel serves its readers a release, an immutable copy of some keys, so later writes don't reach them. An
+// environment is a stack of layers (folders), such as ['base/', 'prod/']. A channel's usages say which layers its
+// readers merge.
 
 /**
  * A release that readers get. `entries` has the keys that differ from the store; undefined means that the release
@@ -27,24 +28,35 @@ import { layersInUse, usedChannels } from './usage.js';
 /** The maximum number of diff pages to read for one layer. */
 const MAX_PAGES = 10;
 
-/** Compares each served release with the stored keys. @param {ViewScope} viewScope @param {string[]} prefixes of the shown keys @returns {Promise<Served[]>} */
+/**
+ * Compares each served release with the stored keys.
+ * @param {ViewScope} viewScope
+ * @param {string[]} prefixes of the shown keys
+ * @returns {Promise<Served[]>}
+ */
 export async function readServed(viewScope, prefixes) {
   const channels = await usedChannels({ ...viewScope, path: commonFolder(prefixes) });
   return Promise.all(channels.flatMap((channel) => servedReleases(channel).map((release) => readRelease(viewScope, channel, release, prefixes))));
 }
 
-/** Diffs one release against the stored keys, within the prefixes that the channel's readers use. @param {ViewScope} viewScope @param {UsedChannel} channel @param {string} release @param {string[]} prefixes */
+/**
+ * Diffs one release against the stored keys, within the prefixes that the channel's readers use.
+ * @param {ViewScope} viewScope
+ * @param {UsedChannel} channel
+ * @param {string} release
+ * @param {string[]} prefixes
+ */
 async function readRelease({ namespace, signal }, channel, release, prefixes) {
   const { name, policy, usages } = channel;
   /** @type {Served} */
   const found = { channel: { name, policy, usages }, release, role: roleOf(channel, release), entries: new Map(), more: false };
-  /** Narrow the shown prefixes to the channel's keys, and then to the layers that its readers merge. */
+  // Narrow the shown prefixes to the channel's keys, and then to the layers that its readers merge.
   const covered = intersect(prefixes, prefixesOf(policy));
   for (const prefix of new Set(intersect(covered, usages.flatMap(({ layers }) => layers)))) {
     let cursor;
     for (let pages = 0; pages < MAX_PAGES && (cursor || pages === 0); pages++) {
       const page = await readChanges(namespace, { prefix, from: release }, cursor, signal);
-      /** The diff goes from the release to the store, so `before` is the release's entry. */
+      // The diff goes from the release to the store, so `before` is the release's entry.
       for (const { key, before } of page.items) found.entries.set(key, before && { ...before, key });
       cursor = page.next;
     }
@@ -53,7 +65,11 @@ async function readRelease({ namespace, signal }, channel, release, prefixes) {
   return found;
 }
 
-/** Returns the names, within the layers, of the keys that differ. @param {Served[]} releases @param {string[]} layers */
+/**
+ * Returns the names, within the layers, of the keys that differ.
+ * @param {Served[]} releases
+ * @param {string[]} layers
+ */
 export function servedNames(releases, layers) {
   const keys = releases.flatMap(({ entries }) => [...entries.keys()]);
   return layers.flatMap((layer) => keys.filter((key) => key.startsWith(layer)).map((key) => key.slice(layer.length)));
@@ -71,24 +87,31 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
     const layers = layersInUse(channel.usages, stack, name);
     if (layers.length === 0) continue;
     const current = layers.flatMap((layer) => stored[layer] ?? []);
-    /** `entries` has only the keys that differ. For any other key, the stored entry stands for the release's entry. */
+    // `entries` has only the keys that differ. For any other key, the stored entry stands for the release's entry.
     const released = layers.flatMap((layer) => (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
     const last = released.at(-1);
-    /** Every layer contributes to a file with fields. For any other key, only the last layer that has it counts. */
+    // Every layer contributes to a file with fields. For any other key, only the last layer that has it counts.
     const differs = merges ? layers.some((layer) => entries.has(layer + name)) : last !== current.at(-1);
     if (!differs) continue;
     const entry = last && reveal ? await revealEntry(namespace, last.key, last) : last;
-    /** Compare fields only if the user has expanded the file (`open`), and both sides have it. */
+    // Compare fields only if the user has expanded the file (`open`), and both sides have it.
     const comparable = open && released.length > 0 && current.length > 0;
-    /** If the file can't be rendered, `fields` stays undefined. renderErrorMessage rethrows all other errors. */
+    // If the file can't be rendered, `fields` stays undefined. renderErrorMessage rethrows all other errors.
     const fields = comparable ? await differingFields(namespace, layers, name, release).catch((error) => void renderErrorMessage(error)) : undefined;
-    /** Two versions can differ in text and still merge to the same fields. Leave such a release out. */
+    // Two versions can differ in text and still merge to the same fields. Leave such a release out.
     if (!fields || Object.keys(fields).length > 0) found.push({ channel, release, role, entry, fields });
   }
   return found;
 }
 
-/** Returns a release's JSON for each field that differs from the stored file, or null for a field that the release lacks. @param {string} namespace @param {Stack} layers @param {string} name @param {string} release */
+/**
+ * Returns a release's JSON for each field that differs from the stored file, or null for a field that the release
+ * lacks.
+ * @param {string} namespace
+ * @param {Stack} layers
+ * @param {string} name
+ * @param {string} release
+ */
 async function differingFields(namespace, layers, name, release) {
   // A release may hold only a folder within a layer.
   const folders = layers.map((layer) => layer + folderOf(name));

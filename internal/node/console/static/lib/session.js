@@ -14,9 +14,12 @@ const TIMEOUT_MS = 8000;
 const ANONYMOUS = { who: 'anonymous', mode: 'enforced', grants: [{ may: ['read'], keys: [''] }] };
 
 export const session = {
-  /** The namespace that `caller` describes, or '' for the store. */
+  // The namespace that `caller` describes, or '' for the store.
   namespace: '',
-  /** The last known identity. It is retained after a failure, so that open views stay mounted. @type {Caller | undefined} */
+  /**
+   * The last known identity. It is retained after a failure, so that open views stay mounted.
+   * @type {Caller | undefined}
+   */
   caller: undefined,
   /** Why the last heartbeat failed. @type {Problem | undefined} */
   problem: undefined,

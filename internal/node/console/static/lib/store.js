@@ -4,8 +4,14 @@ import { encodePath, isPrefix } from './route.js';
 import { bytesOf } from './value.js';
 /** @import {Value} from './value.js' */
 
-/** A stored key. For a hidden (sensitive) value, `release` names the release to fetch it from. @typedef {Value & {key: string, revision: number, version?: number, by?: string, time?: string, reason?: string, release?: string}} Entry */
-/** One write or deletion in a key's history. @typedef {Omit<Entry, 'key'> & {op: 'put' | 'delete', time: string, reason?: string}} Version */
+/**
+ * A stored key. For a hidden (sensitive) value, `release` names the release to fetch it from.
+ * @typedef {Value & {key: string, revision: number, version?: number, by?: string, time?: string, reason?: string, release?: string}} Entry
+ */
+/**
+ * One write or deletion in a key's history.
+ * @typedef {Omit<Entry, 'key'> & {op: 'put' | 'delete', time: string, reason?: string}} Version
+ */
 /** One side of a diff. @typedef {Value & {revision?: number, release?: string}} Side */
 /** @typedef {{namespace?: string, key: string, before?: Side | null, after?: Side | null}} Change */
 
@@ -20,7 +26,13 @@ function keyPath(namespace, key) {
   return `${namespace}/${encodePath(key)}`;
 }
 
-/** Reads a key, or null if it is absent. Without `reveal`, a sensitive value stays hidden. @param {string} namespace @param {string} key @param {{revision?: string, release?: string}} [at] @returns {Promise<Entry | null>} */
+/**
+ * Reads a key, or null if it is absent. Without `reveal`, a sensitive value stays hidden.
+ * @param {string} namespace
+ * @param {string} key
+ * @param {{revision?: string, release?: string}} [at]
+ * @returns {Promise<Entry | null>}
+ */
 export async function readKey(namespace, key, at, reveal = true) {
   return (await post('batch', { items: [{ namespace, key }] }, at, reveal)).results[0].entry;
 }
@@ -40,7 +52,12 @@ export async function revealEntry(namespace, key, entry) {
   return { ...entry, text: value.text, base64: value.base64, hidden: undefined };
 }
 
-/** Reads keys in batches, including sensitive values. An absent key gives null. @param {string} namespace @param {string[]} keys @returns {Promise<(Entry | null)[]>} */
+/**
+ * Reads keys in batches, including sensitive values. An absent key gives null.
+ * @param {string} namespace
+ * @param {string[]} keys
+ * @returns {Promise<(Entry | null)[]>}
+ */
 export async function readKeys(namespace, keys) {
   const entries = [];
   for (let batchSize = BATCH_ITEMS; entries.length < keys.length;) {

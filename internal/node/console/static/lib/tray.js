@@ -38,14 +38,16 @@ export const staged = (namespace, key) => items.get(`${namespace}/${key}`);
 /** @param {string} [namespace] all if omitted */
 export const trayItems = (namespace) => [...items.values()].filter((item) => !namespace || item.namespace === namespace);
 
-/** Adds changes, all or none. Each replaces its key's earlier change, but a copied value never replaces typed text. @param {...Proposal} proposals */
+/**
+ * Adds changes, all or none. Each replaces its key's earlier change, but a copied value never replaces typed text.
+ * @param {...Proposal} proposals
+ */
 export function stage(...proposals) {
   if (items.size + proposals.filter(({ namespace, key }) => !staged(namespace, key)).length > MAX_ITEMS) {
     throw new Problem({ status: 413, title: 'The tray is full', detail: `It holds ${MAX_ITEMS} keys. Publish or discard some, or use the conclave command.` });
   }
-  /** An upload, a restore and the promotion of a whole value (it has a `source`) would discard a pending edit. */
-  /** The promotion of one field has no `source`. */
-  /** It builds on the pending text, so it is allowed. */
+  // An upload, a restore and the promotion of a whole value (it has a `source`) would discard a pending edit. The
+  // promotion of one field has no `source`. It builds on the pending text, so it is allowed.
   const edited = proposals.find(({ namespace, key, kind, source }) =>
     staged(namespace, key)?.kind === 'edit' && (kind === 'upload' || kind === 'restore' || (kind === 'promotion' && source)));
   if (edited) throw new Problem({ status: 409, title: 'An edit is pending', detail: `This would replace your edit of ${edited.key}. Publish or discard that first.` });
@@ -53,7 +55,7 @@ export function stage(...proposals) {
     const { namespace, key, base, value } = proposal;
     /** @type {Item} */
     const item = { ...proposal, value: value && { type: value.type, text: value.text, base64: value.base64 }, read: Boolean(base) };
-    /** A change back to the stored value cancels the key's pending change. */
+    // A change back to the stored value cancels the key's pending change.
     if (sameValue(base, value)) items.delete(`${namespace}/${key}`);
     else items.set(`${namespace}/${key}`, item);
   }
@@ -78,10 +80,16 @@ export function setTicked(list, ticked) {
   save();
 }
 
-/** Reports whether a reload would lose a value: saving failed, or a value is kept out of storage and has no `source` to fetch it from. */
+/**
+ * Reports whether a reload would lose a value: saving failed, or a value is kept out of storage and has no `source`
+ * to fetch it from.
+ */
 export const reloadLosesValues = () => (items.size > 0 && !stored) || trayItems().some((item) => mayBeSensitive(item) && item.value && !item.source);
 
-/** Fetches the contents of a stripped item from the node. A typed value can't be recovered, and stays undefined. @param {Item} item */
+/**
+ * Fetches the contents of a stripped item from the node. A typed value can't be recovered, and stays undefined.
+ * @param {Item} item
+ */
 export async function restoreContents(item) {
   if (!item.stripped) return;
   const { namespace, key, base, source } = item;
@@ -101,7 +109,7 @@ const mayBeSensitive = (item) => !item.read || item.stripped || hasSensitiveValu
 /** Learns whether new keys are sensitive. Until then their values stay in memory. */
 async function probeNewKeys() {
   const unread = trayItems().filter(({ read }) => !read);
-  /** The entry itself isn't needed. The node's reply names sensitive prefixes, which isSensitive then knows. */
+  // The entry itself isn't needed. The node's reply names sensitive prefixes, which isSensitive then knows.
   for (const item of unread) item.read ||= await peekKey(item.namespace, item.key).then(() => true, () => false);
   if (unread.length > 0) save();
 }
@@ -120,5 +128,5 @@ function save() {
   emit('tray');
 }
 
-/** When a prefix turns out to be sensitive, saving again removes its values from storage. */
+// When a prefix turns out to be sensitive, saving again removes its values from storage.
 on('sensitive', save);

@@ -4,9 +4,17 @@ const MAX_STEPS = 500;
 /** The oldest steps are dropped when the history holds more characters than this. */
 const MAX_CHARACTERS = 16 * 2 ** 20;
 
-/** One edit: the text `added` replaced the text `removed` at the offset `at`. @typedef {{at: number, removed: string, added: string}} Step */
+/**
+ * One edit: the text `added` replaced the text `removed` at the offset `at`.
+ * @typedef {{at: number, removed: string, added: string}} Step
+ */
 
-/** Returns the one replacement that turns `before` into `after`. @param {string} before @param {string} after @returns {Step} */
+/**
+ * Returns the one replacement that turns `before` into `after`.
+ * @param {string} before
+ * @param {string} after
+ * @returns {Step}
+ */
 function stepBetween(before, after) {
   const limit = Math.min(before.length, after.length);
   let at = 0;
@@ -22,7 +30,7 @@ export class UndoHistory {
   done = [];
   /** @type {Step[]} */
   undone = [];
-  /** Whether typing may extend the last step. */
+  // Whether typing may extend the last step.
   typing = false;
 
   /** @param {string} text */
@@ -35,12 +43,12 @@ export class UndoHistory {
     if (text === this.text) return;
     const step = stepBetween(this.text, text);
     const last = this.done.at(-1);
-    /** Extend the last step if the user keeps typing at its end. White space or a deletion starts a new step. */
+    // Extend the last step if the user keeps typing at its end. White space or a deletion starts a new step.
     if (last && typed && this.typing && !step.removed && step.at === last.at + last.added.length && /\S/.test(step.added)) last.added += step.added;
     else this.done.push(step);
     Object.assign(this, { text, typing: typed, undone: [] });
     let size = 0;
-    /** The newest step that no longer fits MAX_CHARACTERS, or -1. */
+    // The newest step that no longer fits MAX_CHARACTERS, or -1.
     const lastDropped = this.done.findLastIndex(({ removed, added }) => (size += removed.length + added.length) > MAX_CHARACTERS);
     this.done.splice(0, Math.max(lastDropped + 1, this.done.length - MAX_STEPS));
   }

@@ -7,15 +7,25 @@ import { folderOf } from './route.js';
 /** @import {Channel} from './channels.js' */
 /** @import {ViewScope} from './releases.js' */
 
-/** A channel serves a release, an immutable copy of some keys. */
-/** Each reader merges layers (folders) of that release, such as base/ and then prod/. */
+// A channel serves a release, an immutable copy of some keys. Each reader merges layers (folders) of that release,
+// such as base/ and then prod/.
 
-/** The layers and keys that a group of readers merges. Without `keys`, they read every key of the layers. @typedef {{layers: string[], keys?: string[]}} Usage */
-/** A channel with the usages of its readers. `usages` is empty if they are unknown. @typedef {Channel & {usages: Usage[]}} UsedChannel */
+/**
+ * The layers and keys that a group of readers merges. Without `keys`, they read every key of the layers.
+ * @typedef {{layers: string[], keys?: string[]}} Usage
+ */
+/**
+ * A channel with the usages of its readers. `usages` is empty if they are unknown.
+ * @typedef {Channel & {usages: Usage[]}} UsedChannel
+ */
 
 const MAX_READERS = 1000;
 
-/** Lists the visible channels that overlap the view's path, each with its usages. @param {ViewScope} viewScope @returns {Promise<UsedChannel[]>} */
+/**
+ * Lists the visible channels that overlap the view's path, each with its usages.
+ * @param {ViewScope} viewScope
+ * @returns {Promise<UsedChannel[]>}
+ */
 export async function usedChannels(viewScope) {
   const channels = await visibleChannels(viewScope);
   return Promise.all(channels.map((channel) => withUsages(viewScope, channel)));
@@ -29,14 +39,19 @@ export async function withUsages(viewScope, channel) {
   const { layers, prefix } = channel.policy;
   if (layers) return { ...channel, usages: [{ layers }] };
   const usages = await reportedUsages(viewScope, channel);
-  /** rootOf cuts a path before its environment: app/prod/ gives app/. */
-  /** If the prefix lies within one environment and no reader has reported, assume that readers use the prefix as their only layer. */
+  // rootOf cuts a path before its environment: app/prod/ gives app/. If the prefix lies within one environment and no
+  // reader has reported, assume that readers use the prefix as their only layer.
   const isWithinOneEnvironment = rootOf(prefix) !== folderOf(prefix);
   if (usages.length === 0 && isWithinOneEnvironment) usages.push({ layers: [prefix] });
   return { ...channel, usages };
 }
 
-/** Returns the distinct usages that readers have reported, or an empty list if the request fails. @param {ViewScope} viewScope @param {Channel} channel @returns {Promise<Usage[]>} */
+/**
+ * Returns the distinct usages that readers have reported, or an empty list if the request fails.
+ * @param {ViewScope} viewScope
+ * @param {Channel} channel
+ * @returns {Promise<Usage[]>}
+ */
 async function reportedUsages({ namespace, signal }, { name, policy }) {
   const query = { prefix: policy.prefix, channel: name, limit: MAX_READERS };
   /** @type {(Partial<Usage> & {state: string})[]} */
@@ -51,7 +66,12 @@ async function reportedUsages({ namespace, signal }, { name, policy }) {
   return [...distinct.values()];
 }
 
-/** Returns the keys that a usage merges with a key, in order, or none if it doesn't read the key. Example: with the layers base/ and prod/, the sources of prod/db are base/db and prod/db. @param {Usage} usage @param {string} key */
+/**
+ * Returns the keys that a usage merges with a key, in order, or none if it doesn't read the key. Example: with the
+ * layers base/ and prod/, the sources of prod/db are base/db and prod/db.
+ * @param {Usage} usage
+ * @param {string} key
+ */
 function sourcesOf({ layers, keys }, key) {
   const layer = layers.findLast((prefix) => key.startsWith(prefix));
   if (layer === undefined) return [];
@@ -65,7 +85,7 @@ function sourcesOf({ layers, keys }, key) {
  * @param {Usage[]} usages @param {string[]} stack @param {string} name empty for all keys
  */
 export function layersInUse(usages, stack, name) {
-  /** The key in the stack's last layer. Only readers that merge this key belong to the environment. */
+  // The key in the stack's last layer. Only readers that merge this key belong to the environment.
   const own = ownLayer(stack) + name;
   /** @type {string[]} */
   let longest = [];
@@ -78,7 +98,11 @@ export function layersInUse(usages, stack, name) {
   return longest;
 }
 
-/** Reports whether a channel's readers use a key, or may do so because their usages are unknown. @param {UsedChannel} channel @param {string} key */
+/**
+ * Reports whether a channel's readers use a key, or may do so because their usages are unknown.
+ * @param {UsedChannel} channel
+ * @param {string} key
+ */
 export const mayUse = ({ usages }, key) => usages.length === 0 || usages.some((usage) => sourcesOf(usage, key).length > 0);
 
 /**
@@ -88,13 +112,13 @@ export const mayUse = ({ usages }, key) => usages.length === 0 || usages.some((u
  */
 export async function readersGetReleasedValue({ namespace, signal }, { usages, held }, release, { key, before }) {
   const merges = usages.map((usage) => sourcesOf(usage, key)).filter((sources) => sources.length > 0);
-  /** A held channel serves no release at all. */
+  // A held channel serves no release at all.
   if (held || merges.length === 0) return false;
   // Later layers override a key. If the release lacks the key, an earlier layer can also supply it.
   const otherSources = new Set(merges.flatMap((sources) => (before ? sources.slice(sources.indexOf(key)) : sources)));
   otherSources.delete(key);
   for (const otherSource of otherSources) {
-    /** A key sorts before all others that start with it, so one entry shows whether the release has the key. */
+    // A key sorts before all others that start with it, so one entry shows whether the release has the key.
     const { entries } = await get(`keys/${namespace}`, { prefix: otherSource, release, limit: 1 }, signal);
     if (entries[0]?.key === otherSource) return false;
   }

@@ -22,7 +22,11 @@ export const sameValue = (a, b) => !a?.hidden && !b?.hidden && a?.type === b?.ty
  */
 export const sameEntry = (a, b) => a?.revision === b?.revision && sameValue(a, b);
 
-/** Reports whether a value is editable text. It also checks NUL and the charset: other encodings can be valid UTF-8 by chance. @param {Value} value */
+/**
+ * Reports whether a value is editable text. It also checks NUL and the charset: other encodings can be valid UTF-8 by
+ * chance.
+ * @param {Value} value
+ */
 export function isText({ text, type }) {
   return text !== undefined && !text.includes('\0') && /^(utf-?8|us-ascii|iso-8859-1)$/i.test(charsetOf(type) ?? 'utf-8');
 }
@@ -30,7 +34,11 @@ export function isText({ text, type }) {
 /** @param {string} type */
 const charsetOf = (type) => /;\s*charset="?([^";\s]+)/i.exec(type)?.[1];
 
-/** Decodes a value for display, unless it is binary. Without a byte order mark or a charset, it tries UTF-8 and then Latin-1. @param {Value} value */
+/**
+ * Decodes a value for display, unless it is binary. Without a byte order mark or a charset, it tries UTF-8 and then
+ * Latin-1.
+ * @param {Value} value
+ */
 export function decodeText(value) {
   if (isText(value)) return { encoding: 'utf-8', text: value.text ?? '' };
   const bytes = bytesOf(value);

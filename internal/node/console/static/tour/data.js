@@ -1,7 +1,7 @@
 // Fetches the tour's recordings. The node runs Raft; the page only draws the result.
 
-/** A recording is a list of moments. Each is one step of a simulated cluster, with its caption in `text`. */
-/** A member's `side` is its side of a network partition. `detail` marks what only the Details switch shows. */
+// A recording is a list of moments. Each is one step of a simulated cluster, with its caption in `text`. A member's
+// `side` is its side of a network partition. `detail` marks what only the Details switch shows.
 
 /**
  * @typedef {{index: number, term: number, command?: string, saved?: boolean, committed?: boolean, hidden?: boolean}} Entry

@@ -15,7 +15,11 @@ export function withoutDetails(moment) {
   };
 }
 
-/** Counts a candidate's votes, or the copies of a leader's first uncommitted write. @param {Member} member @param {Moment} moment */
+/**
+ * Counts a candidate's votes, or the copies of a leader's first uncommitted write.
+ * @param {Member} member
+ * @param {Moment} moment
+ */
 export function tally(member, { members }) {
   const needed = Math.floor(members.length / 2) + 1;
   const count = (/** @type {string} */ noun, /** @type {(other: Member) => boolean} */ counts) => {

@@ -23,7 +23,11 @@ export function logTable({ members, dropped = [] }) {
       h('td', { class: 'tour-value' }, member.value ?? '–')))));
 }
 
-/** Draws one log entry. @param {Entry | undefined} entry @param {Entry | undefined} dropped the write that was in its place */
+/**
+ * Draws one log entry.
+ * @param {Entry | undefined} entry
+ * @param {Entry | undefined} dropped the write that was in its place
+ */
 function entryBox(entry, dropped) {
   const struck = dropped && h('del', {}, dropped.command, h('span', { class: 'visually-hidden' }, ' dropped'));
   if (!entry) return h('div', { class: 'tour-entry' }, struck);

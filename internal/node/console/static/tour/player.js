@@ -16,12 +16,15 @@ const label = (name) => [svg('svg', { class: 'icon', viewBox: '0 0 16 16', 'aria
 export class Player {
   /** @type {Moment[]} */
   #recorded = [];
-  /** The moments that are shown under the Details switch. `place` is each moment's index in the recording. @type {(Moment & {place: number})[]} */
+  /**
+   * The moments that are shown under the Details switch. `place` is each moment's index in the recording.
+   * @type {(Moment & {place: number})[]}
+   */
   #moments = [];
   /** @type {Moment | undefined} */
   #drawn;
   #index = 0;
-  /** The index in the recording where playback starts. */
+  // The index in the recording where playback starts.
   #start = 0;
   #playing = false;
   #frame = 0;
@@ -44,7 +47,11 @@ export class Player {
       h('label', { class: 'row small', title: 'Pre-votes, no-ops and disk writes' }, this.#details, 'Details')),
     h('div', { class: 'tour-side' }, this.#clock, this.#logs, legend()));
 
-  /** Shows moments[start], and plays unless the visitor prefers less motion. @param {Moment[]} moments @param {number} start */
+  /**
+   * Shows moments[start], and plays unless the visitor prefers less motion.
+   * @param {Moment[]} moments
+   * @param {number} start
+   */
   load(moments, start) {
     this.#recorded = moments;
     this.#start = start;
@@ -78,7 +85,10 @@ export class Player {
     cancelAnimationFrame(this.#frame);
   }
 
-  /** Filters the moments by the Details switch. Returns the index of the last shown moment at or before `place`. @param {number} place */
+  /**
+   * Filters the moments by the Details switch. Returns the index of the last shown moment at or before `place`.
+   * @param {number} place
+   */
   #filterMoments(place) {
     const all = this.#recorded.map((moment, i) => ({ ...moment, place: i }));
     this.#moments = this.#details.checked ? all : all.filter(({ detail }) => !detail).map((moment) => ({ ...withoutDetails(moment), place: moment.place }));
@@ -89,7 +99,11 @@ export class Player {
     return this.#moments.length - 1;
   }
 
-  /** Shows a moment. During playback, it advances once the caption has had time to be read. @param {number} index @param {boolean} animate */
+  /**
+   * Shows a moment. During playback, it advances once the caption has had time to be read.
+   * @param {number} index
+   * @param {boolean} animate
+   */
   #showMoment(index, animate) {
     this.stop();
     this.#index = Math.min(Math.max(index, 0), this.#last);

@@ -5,7 +5,12 @@ import { getPlay } from './data.js';
 /** @import {Moment} from './data.js' */
 /** @import {Player} from './player.js' */
 
-/** Returns the controls with which the visitor acts on a simulated cluster. `opening` is its initial state. @param {Player} player @param {Moment} opening @param {number} maxActions */
+/**
+ * Returns the controls with which the visitor acts on a simulated cluster. `opening` is its initial state.
+ * @param {Player} player
+ * @param {Moment} opening
+ * @param {number} maxActions
+ */
 export function playground(player, opening, maxActions) {
   /** @type {string[]} */
   let actions = [];
@@ -13,7 +18,7 @@ export function playground(player, opening, maxActions) {
   const member = () => latest.members[chosen];
   const down = () => member().role === 'Down';
   const split = () => latest.members.some(({ side }) => side);
-  /** Whether the chosen member is on a minority side of a network partition. */
+  // Whether the chosen member is on a minority side of a network partition.
   const cutOff = () => 2 * latest.members.filter(({ side }) => side === member().side).length < latest.members.length;
   const problem = h('p', { class: 'tour-problem', role: 'alert' });
   const autoWait = h('input', { type: 'checkbox', checked: true });

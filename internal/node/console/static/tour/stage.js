@@ -20,7 +20,12 @@ export function createStage() {
   return svg('svg', { class: 'tour-stage', viewBox: `0 0 ${WIDTH} ${HEIGHT}`, role: 'img' });
 }
 
-/** Returns the position of member number `seat` of `seats`, on a slightly widened circle. @param {number} seat @param {number} seats @returns {Point} */
+/**
+ * Returns the position of member number `seat` of `seats`, on a slightly widened circle.
+ * @param {number} seat
+ * @param {number} seats
+ * @returns {Point}
+ */
 function onCircle(seat, seats, radius = ORBIT) {
   const angle = 2 * Math.PI * (seats % 2 ? seat : seat - .5) / seats;
   const middle = HEIGHT / 2 + (seats % 2 ? ORBIT * (1 - Math.cos(Math.PI / seats)) / 2 : 0);
@@ -48,13 +53,13 @@ function computePositions(moments, index) {
 export function drawStage(stage, moments, index, progress) {
   const now = moments[index], before = moments[index - 1] ?? now;
   const has = (/** @type {Moment} */ moment, /** @type {Message} */ { id }) => moment.messages?.some((m) => m.id === id);
-  /** The share of the transition in which old messages arrive, if any do. */
+  // The share of the transition in which old messages arrive, if any do.
   const arrivalEnd = before.messages?.some((message) => !has(now, message)) ? .4 : 0;
   const arriving = progress < arrivalEnd, shown = arriving ? before : now;
   const t = ease((progress - arrivalEnd) / (1 - arrivalEnd));
   const seats = computePositions(moments, index);
   const seat = (/** @type {string} */ name) => /** @type {Point} */ (seats.get(name));
-  /** Returns how far along its path a message is, from 0 to 1. Between moments, messages rest halfway. */
+  // Returns how far along its path a message is, from 0 to 1. Between moments, messages rest halfway.
   const travelled = (/** @type {Message} */ message) => {
     if (!has(before, message)) return t / 2;
     return has(now, message) || message.lost ? .5 : .5 + ease(progress / arrivalEnd) / 2;
@@ -72,7 +77,10 @@ export function drawStage(stage, moments, index, progress) {
   return shown;
 }
 
-/** Returns the client to show in each corner: the newest, unless an older client is receiving a response. @param {Moment} moment */
+/**
+ * Returns the client to show in each corner: the newest, unless an older client is receiving a response.
+ * @param {Moment} moment
+ */
 function visibleClients({ clients = [], messages = [] }) {
   return CLIENT_SEATS.flatMap((_, seat) => {
     const queue = clients.filter((_, i) => i % CLIENT_SEATS.length === seat);
@@ -80,7 +88,12 @@ function visibleClients({ clients = [], messages = [] }) {
   });
 }
 
-/** @param {Member} member @param {Point} at @param {number} left the share of the timeout that remains @param {Moment} moment */
+/**
+ * @param {Member} member
+ * @param {Point} at
+ * @param {number} left the share of the timeout that remains
+ * @param {Moment} moment
+ */
 function drawMember(member, at, left, moment) {
   const count = tally(member, moment);
   const details = [member.role !== 'Replica' && `term ${member.term}`, member.timeoutMillis > 0 && `${member.leftMillis} ms`, member.slowDisk && 'slow disk'];
@@ -108,7 +121,11 @@ function drawClient(client, at) {
     svg('text', { class: 'tour-detail', y: 34 }, `${client.command}: ${client.state}`));
 }
 
-/** Shades each side of a partition. A wide, round stroke makes the outline. @param {Moment} moment @param {(name: string) => Point} seat */
+/**
+ * Shades each side of a partition. A wide, round stroke makes the outline.
+ * @param {Moment} moment
+ * @param {(name: string) => Point} seat
+ */
 function drawPartition(moment, seat) {
   const sides = isSplit(moment) ? [...new Set(moment.members.map(({ side }) => side))] : [];
   return sides.map((side) => {
@@ -117,7 +134,14 @@ function drawPartition(moment, seat) {
   });
 }
 
-/** Draws a message and its trail. `lane` separates messages between the same two members. @param {Message} message @param {Point} from @param {Point} to @param {number} share of the way @param {number} lane */
+/**
+ * Draws a message and its trail. `lane` separates messages between the same two members.
+ * @param {Message} message
+ * @param {Point} from
+ * @param {Point} to
+ * @param {number} share of the way
+ * @param {number} lane
+ */
 function drawMessage(message, from, to, share, lane) {
   // Diagonals cross at the centre, so their messages stop short of it to avoid overlapping.
   const diagonal = Math.hypot(from.x + to.x - WIDTH, from.y + to.y - HEIGHT) < 1;

@@ -5,8 +5,8 @@ import { Player } from './player.js';
 import { playground } from './playground.js';
 
 /** @import {Contents, Recording} from './data.js' */
-/** Chapters tell one story about Raft. Scenes are recordings of the Raft tests, grouped into parts. */
-/** In a Stop, `mark` is the label in the list, and `place` the line above the title. Only a scene has a `part`. */
+// Chapters tell one story about Raft. Scenes are recordings of the Raft tests, grouped into parts. In a Stop, `mark`
+// is the label in the list, and `place` the line above the title. Only a scene has a `part`.
 
 /**
  * A page of the tour: a chapter, a scene or the playground. Its URL is #/tour/ID.
@@ -19,7 +19,11 @@ const styled = new Promise((resolve) => {
   document.head.append(h('link', { rel: 'stylesheet', href: 'tour/tour.css', onload: resolve, onerror: resolve }));
 });
 
-/** Mounts the tour, and opens the chapter or scene that the URL names. @param {HTMLElement} element @returns {() => void} unmounts it */
+/**
+ * Mounts the tour, and opens the chapter or scene that the URL names.
+ * @param {HTMLElement} element
+ * @returns {() => void} unmounts it
+ */
 export function mount(element) {
   const mounted = new AbortController();
   async function start() {
@@ -90,7 +94,10 @@ class Tour {
     await this.#load(stop);
   }
 
-  /** Returns the stop before or after the current one. Chapters and scenes are separate sequences. @param {number} distance */
+  /**
+   * Returns the stop before or after the current one. Chapters and scenes are separate sequences.
+   * @param {number} distance
+   */
   #neighbour(distance) {
     const sequence = this.#stop?.part ? this.scenes : this.chapters;
     return sequence[sequence.findIndex((stop) => stop === this.#stop) + distance];

@@ -33,7 +33,7 @@ const ENDINGS = { '\n': 'LF', '\r\n': 'CRLF', '\r': 'CR', '': 'no newline' };
  */
 export function changeCard({ namespace = currentRoute().namespace, key, before, after }, title = h('code', {}, bidiText(escapeInvisible(key))), options = {}) {
   const { labels = [labelOf(before, 'Before'), labelOf(after, 'After')], sensitive } = options;
-  /** A hidden value is sensitive and came without its contents, so two hidden values are compared by revision. */
+  // A hidden value is sensitive and came without its contents, so two hidden values are compared by revision.
   const same = sameValue(before, after) || (before?.hidden && after?.hidden && before.revision === after.revision);
   const kind = (same && badge('unchanged')) || (!before && badge('created', 'ok')) || (!after && badge('deleted', 'danger')) || badge('modified');
   const typeChanged = before && after && before.type !== after.type;
@@ -44,24 +44,37 @@ export function changeCard({ namespace = currentRoute().namespace, key, before, 
     !same && (sensitive || isSensitive(namespace, key) ? revealOnClick(key, fetched) : drawDiff(before, after, labels)));
 }
 
-/** @param {(Value & {revision?: number, by?: string}) | null | undefined} value @param {string} fallback @returns {Child} */
+/**
+ * @param {(Value & {revision?: number, by?: string}) | null | undefined} value
+ * @param {string} fallback
+ * @returns {Child}
+ */
 function labelOf(value, fallback) {
   return value?.revision ? [`Revision ${value.revision}`, value.by && ' · ', value.by && author(value.by)] : fallback;
 }
 
-/** Draws the diff of two values, as text or as hex dumps. @param {Value | null | undefined} before @param {Value | null | undefined} after @param {Child[]} labels */
+/**
+ * Draws the diff of two values, as text or as hex dumps.
+ * @param {Value | null | undefined} before
+ * @param {Value | null | undefined} after
+ * @param {Child[]} labels
+ */
 function drawDiff(before, after, labels) {
   const values = [before, after];
-  /** An absent value counts as empty text. decodeText returns nothing for a binary value. */
+  // An absent value counts as empty text. decodeText returns nothing for a binary value.
   const [old, now] = values.map((value) => (value ? decodeText(value) : { encoding: '', text: '' }));
   const encodingChanged = old && now && before && after && old.encoding !== now.encoding;
   // Also use hex if different bytes decode to the same text, which some encodings allow.
   const binary = !old || !now || (old.text === now.text && !encodingChanged && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
   const [a, b] = (binary ? values.map((value) => (value ? hexDump(value) : '')) : [old.text, now.text]).map(splitLines);
   const type = binary ? '' : (after ?? before)?.type ?? '';
-  /** Draws one row. `left` and `right` index the old lines (a) and the new lines (b), and are negative for a side without a line. @param {Row} row */
+  /**
+   * Draws one row. `left` and `right` index the old lines (a) and the new lines (b), and are negative for a side
+   * without a line.
+   * @param {Row} row
+   */
   function draw({ left, right, same }) {
-    /** Strip line endings, and a byte order mark in the first row. drawSide labels those instead. */
+    // Strip line endings, and a byte order mark in the first row. drawSide labels those instead.
     const [line, other] = [a[left], b[right]].map((text) => text && withoutEnding(text).replace(/^\uFEFF/, left > 0 || right > 0 ? BOM : ''));
     const parts = same || left < 0 || right < 0 ? undefined : compareWords(line, other);
     const content = (/** @type {number} */ at) => (parts ? drawChangedWords(parts, at, type) : highlight(escapeInvisible([line, other][at] ?? ''), type));
@@ -98,14 +111,21 @@ function drawRows(rows, draw, fold) {
   while (at < rows.length && drawn.length < ROWS_AT_ONCE) {
     let end = at;
     while (fold && end < rows.length && isFarFromChange(end)) end++;
-    /** Collapse only two or more rows, because the button takes a row itself. */
+    // Collapse only two or more rows, because the button takes a row itself.
     drawn.push(end > at + 1 ? expander(rows.slice(at, end), 'unchanged line', false) : draw(rows[at]));
     at = Math.max(end, at + 1);
   }
   return at < rows.length ? [...drawn, expander(rows.slice(at), 'more line', fold)] : drawn;
 }
 
-/** Draws one side of a diff row, and labels a BOM or line ending that differs from the other side. @param {'span' | 'del' | 'ins'} tag @param {number} index @param {string | undefined} line @param {string | undefined} other @param {Child} content */
+/**
+ * Draws one side of a diff row, and labels a BOM or line ending that differs from the other side.
+ * @param {'span' | 'del' | 'ins'} tag
+ * @param {number} index
+ * @param {string | undefined} line
+ * @param {string | undefined} other
+ * @param {Child} content
+ */
 function drawSide(tag, index, line, other, content) {
   if (line === undefined) return h('span', { class: 'absent' });
   return setHangingIndent(h(tag, { 'data-line': index + 1 },
@@ -114,13 +134,19 @@ function drawSide(tag, index, line, other, content) {
     other !== undefined && endingOf(line) !== endingOf(other) && h('small', {}, ENDINGS[endingOf(line)])), line);
 }
 
-/** Draws one side of a changed line, with its different words marked. Each part is a pair: the old text (side 0) and the new text (side 1). @param {string[][]} parts @param {number} at the side @param {string} type */
+/**
+ * Draws one side of a changed line, with its different words marked. Each part is a pair: the old text (side 0) and
+ * the new text (side 1).
+ * @param {string[][]} parts
+ * @param {number} at the side
+ * @param {string} type
+ */
 function drawChangedWords(parts, at, type) {
   const rest = parts.slice(MAX_PARTS - 1);
   const limitedParts = rest.length > 1 ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))] : parts;
   return limitedParts.flatMap((part, i) => {
     const text = part[at];
-    /** Parts at odd indexes differ. If both sides look alike, spell out white space and all characters beyond ASCII. */
+    // Parts at odd indexes differ. If both sides look alike, spell out white space and all characters beyond ASCII.
     if (i % 2 === 1) return text && h('mark', {}, looksAlike(part) ? escapeInvisible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥') : escapeInvisible(text));
     if (text.length <= 4 * CONTEXT_CHARACTERS) return i === 0 ? highlight(escapeInvisible(text), type) : escapeInvisible(text);
     const [head, middle, tail] = [[0, CONTEXT_CHARACTERS], [CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS], [-CONTEXT_CHARACTERS]].map((range) => escapeInvisible(text.slice(...range)));
@@ -129,7 +155,10 @@ function drawChangedWords(parts, at, type) {
   });
 }
 
-/** Reports whether two texts differ only in white space, in how they compose letters, or perhaps in lookalike letters. @param {string[]} texts */
+/**
+ * Reports whether two texts differ only in white space, in how they compose letters, or perhaps in lookalike letters.
+ * @param {string[]} texts
+ */
 function looksAlike(texts) {
   const [a, b] = texts.map((text) => text.normalize('NFKC').replace(/\s/g, ''));
   return a === b || texts.some((text) => MIXED_SCRIPTS.test(text));

@@ -18,7 +18,12 @@ export function setHangingIndent(element, line) {
   return element;
 }
 
-/** Returns a block that shows text, highlighted for its media type. @param {string} text @param {string} type @param {{line?: number}} [options] a line to mark and scroll to */
+/**
+ * Returns a block that shows text, highlighted for its media type.
+ * @param {string} text
+ * @param {string} type
+ * @param {{line?: number}} [options] a line to mark and scroll to
+ */
 export function codeBlock(text, type, { line = 0 } = {}) {
   const displayText = toEditor(text).replace(/\n$/, '');
   const lines = displayText.split('\n', Math.max(MAX_LINES, line) + 1);

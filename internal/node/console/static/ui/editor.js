@@ -17,23 +17,23 @@ const OVERSCAN_LINES = 30;
 
 /** The enclosing view checks the text, and passes the results to report(). */
 export class CodeEditor {
-  /** The highlighted copy of the visible lines, behind the text area. */
+  // The highlighted copy of the visible lines, behind the text area.
   copy = h('div', { 'class': 'editor-copy', 'aria-hidden': 'true' });
   gutter = h('div');
   position = h('span');
   hint = h('span', { id: 'editor-hint' });
-  /** Shows the check results below the text. */
+  // Shows the check results below the text.
   checkResult = h('div', { role: 'status', class: 'verdict' });
   history = new UndoHistory('');
-  /** The offset at which each line starts. */
+  // The offset at which each line starts.
   starts = [0];
-  /** A media type or syntax. */
+  // A media type or syntax.
   type = '';
   /** Labels in the status bar for properties that a text area can't hold, such as CRLF. @type {string[]} */
   encodingNotes = [];
   /** @type {Finding[]} */
   findings = [];
-  /** Whether Tab indents. Tab moves the focus until the user types or clicks, and again after Escape. */
+  // Whether Tab indents. Tab moves the focus until the user types or clicks, and again after Escape.
   tabIndents = false;
 
   /** @param {string} label @param {Child} actions the toolbar's buttons @param {() => void} onchange */
@@ -76,7 +76,13 @@ export class CodeEditor {
     this.indexLines();
   }
 
-  /** Replaces a range as one step of the history. @param {number} from @param {number} to @param {string} text @param {SelectionMode} [selection] */
+  /**
+   * Replaces a range as one step of the history.
+   * @param {number} from
+   * @param {number} to
+   * @param {string} text
+   * @param {SelectionMode} [selection]
+   */
   replace(from, to, text, selection = 'end') {
     this.input.setRangeText(text, from, to, selection);
     this.changed(false);
@@ -98,7 +104,7 @@ export class CodeEditor {
     this.select(step.at + step.added.length);
   }
 
-  /** Recomputes the line offsets and the search matches, and redraws. */
+  // Recomputes the line offsets and the search matches, and redraws.
   indexLines() {
     const { text } = this;
     let long = false;
@@ -123,7 +129,7 @@ export class CodeEditor {
     return parseFloat(getComputedStyle(this.pane).lineHeight) || 22;
   }
 
-  /** Redraws the status bar, and the gutter and highlighted copy of the visible lines. */
+  // Redraws the status bar, and the gutter and highlighted copy of the visible lines.
   draw() {
     const { input, starts, text, lineHeight } = this;
     const current = this.lineOf(input.selectionDirection === 'backward' ? input.selectionStart : input.selectionEnd);
@@ -147,7 +153,7 @@ export class CodeEditor {
     const { input, lineHeight } = this;
     input.setSelectionRange(from, to);
     const line = this.lineOf(from);
-    /** Wrapped lines vary in height, so their position is estimated from the offset's share of the text. */
+    // Wrapped lines vary in height, so their position is estimated from the offset's share of the text.
     const top = input.wrap === 'off' ? line * lineHeight : input.scrollHeight * from / this.text.length;
     if (top < input.scrollTop || top + 3 * lineHeight > input.scrollTop + input.clientHeight) input.scrollTop = top - input.clientHeight / 3;
     // The letters of monospace fonts are about 0.6 em wide.
@@ -165,14 +171,18 @@ export class CodeEditor {
     this.select(at);
   }
 
-  /** Marks the check result as outdated. Findings stay until the next report, but a success message is removed. */
+  // Marks the check result as outdated. Findings stay until the next report, but a success message is removed.
   markCheckPending() {
     this.checkResult.ariaBusy = 'true';
     if (this.findings.length === 0) fill(this.checkResult);
     this.draw();
   }
 
-  /** Marks findings in the gutter and lists them. @param {Finding[]} findings @param {Child} [otherwise] shown without any */
+  /**
+   * Marks findings in the gutter and lists them.
+   * @param {Finding[]} findings
+   * @param {Child} [otherwise] shown without any
+   */
   report(findings, otherwise) {
     this.findings = findings;
     this.checkResult.ariaBusy = null;
@@ -203,7 +213,7 @@ export class CodeEditor {
     if (event.ctrlKey || event.metaKey) {
       if (/^[zy]$/i.test(key)) this.undoOrRedo(/z/i.test(key) && !shiftKey, event);
     } else if (key !== 'Tab') {
-      /** Escape releases Tab, and any other key captures it. The test skips the call if nothing would change. */
+      // Escape releases Tab, and any other key captures it. The test skips the call if nothing would change.
       if (this.tabIndents === (key === 'Escape')) this.captureTab(key !== 'Escape');
       if (key === 'Enter') this.breakLine(event);
     } else if (this.tabIndents) {
@@ -212,12 +222,16 @@ export class CodeEditor {
     }
   }
 
-  /** One level of indentation, detected from the text. YAML forbids tabs. */
+  // One level of indentation, detected from the text. YAML forbids tabs.
   get level() {
     return (/yaml/i.test(this.type) ? /^ {2,4}(?=\S)/m : /^(?:\t| {2,4}(?=\S))/m).exec(this.text)?.[0] ?? '  ';
   }
 
-  /** Inserts a line break with the current indentation, plus one level after a colon or opening bracket in JSON or YAML. @param {Event} event */
+  /**
+   * Inserts a line break with the current indentation, plus one level after a colon or opening bracket in JSON or
+   * YAML.
+   * @param {Event} event
+   */
   breakLine(event) {
     event.preventDefault();
     const { selectionStart: from, selectionEnd: to } = this.input;
@@ -232,7 +246,7 @@ export class CodeEditor {
     const { text, level, input: { selectionStart: from, selectionEnd: to } } = this;
     if (from === to && !out) return this.replace(from, to, level);
     const start = lineStart(text, from);
-    /** A selection that ends at the start of a line doesn't include that line, hence `to - 1`. */
+    // A selection that ends at the start of a line doesn't include that line, hence `to - 1`.
     const lines = text.slice(start, lineEnd(text, Math.max(from, to - 1)));
     const moved = out ? lines.replace(RegExp(`^(\t| {1,${level.length}})`, 'gm'), '') : lines.replace(/^(?=.)/gm, level);
     this.replace(start, start + lines.length, moved, 'select');

@@ -25,7 +25,7 @@ export class FindBar {
         button('Replace', () => this.replaceOne(), 'quiet'), button('Replace all', () => this.replaceAll(), 'quiet'), button('Close', () => this.close(), 'quiet')));
   }
 
-  /** The search text as a literal pattern, or undefined if the bar is closed or empty. */
+  // The search text as a literal pattern, or undefined if the bar is closed or empty.
   get pattern() {
     const searchText = this.element.hidden ? '' : this.query.value;
     return searchText ? RegExp(searchText.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'), this.matchCase.checked ? 'g' : 'gi') : undefined;
@@ -57,7 +57,7 @@ export class FindBar {
     else this.selectMatch(event.shiftKey ? -1 : 1);
   }
 
-  /** Finds the matches again and redraws, without moving the selection. */
+  // Finds the matches again and redraws, without moving the selection.
   search() {
     const { pattern, editor } = this;
     this.matches = [];
@@ -75,13 +75,16 @@ export class FindBar {
     fill(this.matchCount, this.query.value && (at ? `${at} of ${all}` : `${all} found`));
   }
 
-  /** Searches, and selects the first match from the cursor on. */
+  // Searches, and selects the first match from the cursor on.
   restart() {
     this.search();
     this.selectMatch(0);
   }
 
-  /** Selects the previous (-1) or next (1) match. With 0, a match at the cursor qualifies too. @param {-1 | 0 | 1} direction */
+  /**
+   * Selects the previous (-1) or next (1) match. With 0, a match at the cursor qualifies too.
+   * @param {-1 | 0 | 1} direction
+   */
   selectMatch(direction) {
     const { matches, editor } = this;
     const { selectionStart, selectionEnd } = editor.input;

@@ -27,13 +27,13 @@ class List {
   /** The cursor of the next page, if there is one. @type {unknown} */
   next;
   loaded = false;
-  /** How many rows a refresh loads, so that the list keeps its length. */
+  // How many rows a refresh loads, so that the list keeps its length.
   wanted = MIN_ROWS;
   queue = Promise.resolve(true);
   status = h('div', { role: 'status' }, loading());
   end = h('div');
   more = button('Show more', () => this.enqueue(() => this.extend()), 'quiet more');
-  /** Presses "Show more" when the button comes near the viewport. */
+  // Presses "Show more" when the button comes near the viewport.
   observer = new IntersectionObserver((seen) => seen.at(-1)?.isIntersecting && this.more.click(), { rootMargin: '400px' });
 
   /** @param {AbortSignal} signal @param {Source<T>} source */
@@ -63,7 +63,7 @@ class List {
     return items;
   }
 
-  /** Appends the next rows. */
+  // Appends the next rows.
   async extend() {
     if (this.more.hidden) return;
     for (const item of await this.read(this.next, MIN_ROWS)) this.list.append(this.rowFor(item, false));
@@ -71,7 +71,7 @@ class List {
     this.showEnd();
   }
 
-  /** Reloads the list from its start, and reuses the elements of unchanged rows. */
+  // Reloads the list from its start, and reuses the elements of unchanged rows.
   async refresh() {
     const items = await this.read(undefined, this.wanted);
     const ids = new Set(items.map(this.source.id));
@@ -82,7 +82,7 @@ class List {
       element.remove();
       this.rows.delete(id);
     }
-    /** Moving an element drops its focus, so insert only the rows that aren't already in place. */
+    // Moving an element drops its focus, so insert only the rows that aren't already in place.
     let position = this.list.firstChild;
     for (const item of items) {
       const element = this.rowFor(item, this.loaded);
@@ -117,7 +117,12 @@ class List {
   }
 }
 
-/** Returns a list of the source's items, which stays current until the signal aborts. @template T @param {AbortSignal} signal @param {Source<T>} source */
+/**
+ * Returns a list of the source's items, which stays current until the signal aborts.
+ * @template T
+ * @param {AbortSignal} signal
+ * @param {Source<T>} source
+ */
 export function pagedList(signal, source) {
   const { status, list, more, end } = new List(signal, source);
   return h('div', { class: 'paged' }, status, list, more, end);

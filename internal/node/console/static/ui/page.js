@@ -4,7 +4,10 @@ import { useStyle } from '../lib/style.js';
 import { button, loading, notice } from './parts.js';
 /** @import {Child} from '../lib/dom.js' */
 
-/** The view functions of pages that have loaded. These pages draw without a placeholder. @type {Map<object, (context: any) => Child>} */
+/**
+ * The view functions of pages that have loaded. These pages draw without a placeholder.
+ * @type {Map<object, (context: any) => Child>}
+ */
 const loaded = new Map();
 
 /**

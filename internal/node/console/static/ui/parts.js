@@ -22,7 +22,11 @@ export const badge = (label, tone = '') => h('span', { class: `badge ${tone}` },
 /** @param {string} label @param {HTMLElement} input */
 export const field = (label, input) => h('label', { class: 'field' }, h('span', {}, label), input);
 
-/** Wraps stored text in a bdi (bidirectional isolation) element, so that right-to-left characters can't reorder its surroundings. @param {Child} text */
+/**
+ * Wraps stored text in a bdi (bidirectional isolation) element, so that right-to-left characters can't reorder its
+ * surroundings.
+ * @param {Child} text
+ */
 export const bidiText = (text) => h('bdi', {}, text);
 
 /** @param {string} time */
@@ -75,7 +79,12 @@ export function detailList(pairs) {
   return h('dl', { class: 'facts' }, present.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
 }
 
-/** Returns a bar that shows bytes used against a limit. @param {string} label @param {number} bytes @param {number} [limit] */
+/**
+ * Returns a bar that shows bytes used against a limit.
+ * @param {string} label
+ * @param {number} bytes
+ * @param {number} [limit]
+ */
 export function meter(label, bytes, limit) {
   const share = limit ? Math.min(bytes / limit, 1) : 0;
   const bar = h('div', { hidden: !share });

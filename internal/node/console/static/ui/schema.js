@@ -12,9 +12,15 @@ const UNLISTED = ['$schema', '$id', '$comment', '$defs', 'definitions', 'title',
 
 /** @typedef {{name: string, schema: any, required: boolean}} Field */
 
-/** Yields a schema's fields recursively, with dotted names. @param {any} schema @param {string} name @param {boolean} required @returns {Generator<Field>} */
+/**
+ * Yields a schema's fields recursively, with dotted names.
+ * @param {any} schema
+ * @param {string} name
+ * @param {boolean} required
+ * @returns {Generator<Field>}
+ */
 function* fieldsOf(schema, name, required) {
-  /** An object that only groups other fields gets no line of its own. */
+  // An object that only groups other fields gets no line of its own.
   if (!schema?.properties || required || schema.description || rulesOf(schema).length > 0) yield { name, schema, required };
   for (const [member, inner] of Object.entries(schema?.properties ?? {})) {
     yield* fieldsOf(inner, name ? `${name}.${member}` : member, Array.isArray(schema.required) && schema.required.includes(member));

@@ -11,7 +11,9 @@ export function signIn() {
   openSignIn('');
 }
 
-/** Completes a sign-in at the provider, and shows any error. If the token can't be renewed, it offers offline access. */
+/**
+ * Completes a sign-in at the provider, and shows any error. If the token can't be renewed, it offers offline access.
+ */
 export async function finishSignIn() {
   const provider = await finishLogin().catch((error) => openSignIn(error.message));
   if (!provider) return;
@@ -40,7 +42,10 @@ function openSignIn(failure) {
   });
 }
 
-/** Returns the button for signing in at the provider, or a notice of why that is impossible. @param {Provider} provider */
+/**
+ * Returns the button for signing in at the provider, or a notice of why that is impossible.
+ * @param {Provider} provider
+ */
 function providerOffer(provider) {
   const { host } = new URL(provider.issuer);
   const element = h('div', { class: 'stack' });

@@ -9,8 +9,9 @@ import { button, command, field, notice } from '../ui/parts.js';
 import { openForm } from './access-review.js';
 /** @import {Rule, Rules} from '../lib/access.js' */
 
-/** An access document holds the rules of a namespace, or of the whole cluster if the namespace is ''. Each form gives openForm a function that runs when the user presses Review. */
-/** Its result has `apply`, which changes a copy of the newest document, and may have `effect`, a warning to show. */
+// An access document holds the rules of a namespace, or of the whole cluster if the namespace is ''. Each form gives
+// openForm a function that runs when the user presses Review. Its result has `apply`, which changes a copy of the
+// newest document, and may have `effect`, a warning to show.
 
 /** @type {Record<string, string>} */
 export const MODES = {
@@ -24,7 +25,11 @@ const NAME_HINT = 'Letters, digits and -._@+';
 const SUBJECTS = 'person:ada@example.com\nserviceaccount:shop/checkout\ntoken:ci';
 const LIFETIME_DAYS = [1, 7, 30, 90, 365];
 
-/** Returns a text area with one item on each line, and a function that reads the items. @param {string[]} items @param {string} placeholder */
+/**
+ * Returns a text area with one item on each line, and a function that reads the items.
+ * @param {string[]} items
+ * @param {string} placeholder
+ */
 function listInput(items, placeholder) {
   const input = h('textarea', { class: 'mono', rows: 3, placeholder, spellcheck: 'false' }, items.join('\n'));
   // Trim only new items: an existing item's spaces must stay.
@@ -46,7 +51,12 @@ const chosen = (choices) => choices.filter(({ input }) => input.checked).map(({ 
 /** @param {string} detail */
 const incomplete = (detail) => new Problem({ status: 400, title: 'The form is incomplete', detail });
 
-/** Opens the form for the mode. `effective` is the mode in force, which may be inherited. @param {string} namespace @param {Rules} rules @param {string} effective */
+/**
+ * Opens the form for the mode. `effective` is the mode in force, which may be inherited.
+ * @param {string} namespace
+ * @param {Rules} rules
+ * @param {string} effective
+ */
 export function modeForm(namespace, rules, effective) {
   const modes = Object.entries(MODES).map(([mode, text]) => choice('radio', mode, mode === (rules.mode ?? effective), text));
   const audit = choice('checkbox', 'Audit reads', Boolean(rules.auditReads), 'Log allowed reads too.');
@@ -103,7 +113,7 @@ export function groupForm(oldName, oldMembers) {
   openForm('', oldName ? 'Edit the group' : 'Add a group', [field('Name', name), field('Members, one on each line', members.input)], () => ({
     apply({ groups }) {
       const current = Object.hasOwn(groups, name.value) ? groups[name.value] : undefined;
-      /** Refuse to overwrite a concurrent change, unless it gave the same members. */
+      // Refuse to overwrite a concurrent change, unless it gave the same members.
       if (!sameJSON(current, oldMembers) && !sameJSON(current, members.read())) {
         throw oldName ? conflictError('group') : new Problem({ status: 409, title: 'The group exists', detail: 'Choose another name, or edit that group.' });
       }

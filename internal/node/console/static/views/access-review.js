@@ -32,7 +32,12 @@ export function openForm(namespace, title, fields, read) {
   dialog.classList.add('access-form');
 }
 
-/** Opens the review of a change that needs no form. @param {string} namespace @param {string} title @param {Edit} edit */
+/**
+ * Opens the review of a change that needs no form.
+ * @param {string} namespace
+ * @param {string} title
+ * @param {Edit} edit
+ */
 export function openReview(namespace, title, edit) {
   prepare(namespace, edit).then((plan) => review(namespace, title, edit, plan), (error) => {
     const problem = Problem.from(error);
@@ -40,7 +45,11 @@ export function openReview(namespace, title, edit) {
   });
 }
 
-/** Applies an edit to the newest document, and checks the result with a dry run. Returns null if nothing changes. @param {string} namespace @param {Edit} edit */
+/**
+ * Applies an edit to the newest document, and checks the result with a dry run. Returns null if nothing changes.
+ * @param {string} namespace
+ * @param {Edit} edit
+ */
 async function prepare(namespace, edit) {
   const { rules: before, etag, now } = await readRules(namespace);
   const after = structuredClone(before);
@@ -50,7 +59,14 @@ async function prepare(namespace, edit) {
   return { before, after, etag, locksOut: !await keepsAccess(namespace, after) };
 }
 
-/** Opens the dialog that shows the diff and saves it. After a conflict, it shows the new diff for confirmation. @param {string} namespace @param {string} title @param {Edit} edit @param {Awaited<ReturnType<typeof prepare>>} first @param {() => void} [back] */
+/**
+ * Opens the dialog that shows the diff and saves it. After a conflict, it shows the new diff for confirmation.
+ * @param {string} namespace
+ * @param {string} title
+ * @param {Edit} edit
+ * @param {Awaited<ReturnType<typeof prepare>>} first
+ * @param {() => void} [back]
+ */
 function review(namespace, title, edit, first, back) {
   if (!first) return toast('Nothing to change');
   let plan = first;
@@ -67,7 +83,7 @@ function review(namespace, title, edit, first, back) {
     try {
       await writeRules(namespace, plan.after, plan.etag);
     } catch (error) {
-      /** 412 means that the document has changed since the review. */
+      // 412 means that the document has changed since the review.
       if (Problem.from(error).status !== 412) throw error;
       const next = await prepare(namespace, edit); // null means that the change is already stored, as after a lost response.
       if (next) {

@@ -28,7 +28,7 @@ export function accessView({ namespace, path, caller, signal }) {
   }
   return liveView(signal, load, ({ rules, store, anyone }) => {
     const unguarded = caller.mode !== 'enforced' && !rules.sensitive.some((prefix) => path.startsWith(prefix));
-    /** Why anonymous callers may read the path, or false if they may not. */
+    // Why anonymous callers may read the path, or false if they may not.
     const anonymousReason = anyone.allowed ? 'A rule names anonymous.'
       : unguarded && `The mode is ${caller.mode}, so no rule is needed${anyone.mode === 'enforced' ? ', except for the sensitive keys' : ''}.`;
     const readers = readersCard(namespace, path, readersOf(namespace, path, rules, store), anonymousReason, store === null);
@@ -108,7 +108,7 @@ function rulesCard(namespace, path, { rules }) {
   'No rules yet. A rule gives rights on keys to people, teams, ServiceAccounts or tokens.'));
 }
 
-/** Lists who may read a path. `partial` means that the caller can't see the cluster's rules. */
+// Lists who may read a path. `partial` means that the caller can't see the cluster's rules.
 /**
  * @param {string} namespace @param {string} path @param {Reader[]} readers
  * @param {string | false} anonymousReason why callers without credentials may read @param {boolean} partial

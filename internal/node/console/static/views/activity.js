@@ -43,7 +43,10 @@ export function activityFeed({ query, caller, signal }) {
     return callers.get(name);
   }
 
-  /** Loads one page of the revisions below `before`, each with the caller's permissions in its namespace. @param {number} [before] */
+  /**
+   * Loads one page of the revisions below `before`, each with the caller's permissions in its namespace.
+   * @param {number} [before]
+   */
   async function load(before) {
     const since = Number(hours) > 0 ? new Date(Math.max(0, Date.now() - Number(hours) * HOUR_MS)).toISOString() : '';
     /** @type {{revisions: Activity[], next?: number}} */
@@ -67,7 +70,11 @@ export function activityFeed({ query, caller, signal }) {
     })));
 }
 
-/** Returns the filter form. The filters are stored in the URL. @param {URLSearchParams} query @param {AbortSignal} signal */
+/**
+ * Returns the filter form. The filters are stored in the URL.
+ * @param {URLSearchParams} query
+ * @param {AbortSignal} signal
+ */
 function filters(query, signal) {
   const chosen = query.get('namespace') ?? '';
   const option = (/** @type {string} */ name) => h('option', { value: name, selected: name === chosen }, name || 'All namespaces');
@@ -85,7 +92,7 @@ function filters(query, signal) {
   form.addEventListener('submit', (event) => event.preventDefault());
   form.addEventListener('change', () => {
     if (signal.aborted) return;
-    /** Expand a short name, such as ci, to the full identity token:ci. */
+    // Expand a short name, such as ci, to the full identity token:ci.
     by.value = [...authors].find((name) => shortName(name) === by.value) ?? by.value;
     const parameters = new URLSearchParams([...new FormData(form)].filter(([, value]) => value).map(([name, value]) => [name, String(value)]));
     location.assign(parameters.size > 0 ? `#/?${parameters}` : '#/');
@@ -93,11 +100,16 @@ function filters(query, signal) {
   return form;
 }
 
-/** Draws one revision: its author, its event or first changed keys, and Revert. @param {Activity} item @param {Caller} [caller] with its rights in the item's namespace */
+/**
+ * Draws one revision: its author, its event or first changed keys, and Revert.
+ * @param {Activity} item
+ * @param {Caller} [caller] with its rights in the item's namespace
+ */
 function row({ revision, namespace = '', time, by, reason, changed, changes, event }, caller) {
   const diff = link('history', namespace, '', { revision: String(revision) });
   const revertible = caller && changed > 0 && changes.every(({ key }) => may(caller, 'write', key) || may(caller, 'rollback', key));
-  /** The diff is in the history of the whole namespace (the path ''), so link to it only if the caller may read all of that. */
+  // The diff is in the history of the whole namespace (the path ''), so link to it only if the caller may read all of
+  // that.
   const toDiff = (/** @type {Node | string} */ label) => (caller && !event && may(caller, 'read', '') ? h('a', { href: diff }, label) : label);
   // Most rollout steps have no author, because the leader takes them.
   const hasNoAuthor = event?.channel && !by && !event.kinds.includes('policy');
@@ -113,7 +125,12 @@ function row({ revision, namespace = '', time, by, reason, changed, changes, eve
       revertible && revertButton(namespace, revision, 'quiet')));
 }
 
-/** Draws an event: a change to a channel, a schema or access rules. Without a namespace, it links to the cluster's Access page. @param {string} namespace @param {ActivityEvent} event */
+/**
+ * Draws an event: a change to a channel, a schema or access rules. Without a namespace, it links to the cluster's
+ * Access page.
+ * @param {string} namespace
+ * @param {ActivityEvent} event
+ */
 function eventLine(namespace, { kinds, text, channel, prefix = '' }) {
   const page = channel ? link('rollouts', namespace, folderOf(prefix), { channel }) : link(kinds.includes('schema') ? 'schemas' : 'access', namespace, folderOf(prefix));
   return h('p', { class: 'feed-change' }, kinds.map((kind) => badge(kind, TONES[kind])), h('a', { href: namespace ? page : '#/access' }, bidiText(text)));

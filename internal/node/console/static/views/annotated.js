@@ -12,7 +12,8 @@ import { highlight } from '../ui/syntax.js';
 /** @import {Syntax} from '../lib/outline.js' */
 /** @import {RenderRequest, Source} from '../lib/render.js' */
 
-/** The document is merged from layers (folders), such as base/ and then prod/. A source names the key that set or deleted one field. */
+// The document is merged from layers (folders), such as base/ and then prod/. A source names the key that set or
+// deleted one field.
 
 const MAX_LINES = 2000;
 const MAX_LINE = 2000;
@@ -22,7 +23,7 @@ const MAX_UNPLACED = 100;
 /** Indents one-line JSON, with each object member on its own line. Values aren't reformatted. @param {string} json */
 function indentJSON(json) {
   let depth = 0;
-  /** The number of open lists. Everything inside a list stays on one line. */
+  // The number of open lists. Everything inside a list stays on one line.
   let lists = 0;
   return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|[{}[\],:]/g, (token) => {
     if (token === '[' || token === ']') lists += token === '[' ? 1 : -1;
@@ -34,15 +35,22 @@ function indentJSON(json) {
   });
 }
 
-/** Draws a document with its sources. Deleted fields, and fields that can't be located, are listed below it. @param {string} document @param {Source[]} sources @param {RenderRequest} recipe @param {{stacks: Stack[]}} place */
+/**
+ * Draws a document with its sources. Deleted fields, and fields that can't be located, are listed below it.
+ * @param {string} document
+ * @param {Source[]} sources
+ * @param {RenderRequest} recipe
+ * @param {{stacks: Stack[]}} place
+ */
 export function annotatedDocument(document, sources, { namespace, layers, keys, format = '' }, { stacks }) {
-  /** The formats env, dotenv and env-file all have NAME=value lines. */
+  // The formats env, dotenv and env-file all have NAME=value lines.
   const syntax = /** @type {Syntax} */ (format.includes('env') ? 'dotenv' : format);
   const text = toEditor(format === 'json' && keys.length === 0 ? indentJSON(document) : document).replace(/\n$/, '');
   const spans = format ? outline(text, syntax) : new Map();
   const nested = !['dotenv', 'properties'].includes(syntax);
   const layerOf = (/** @type {Source} */ { key }) => layers.findLast((layer) => key.startsWith(layer));
-  /** Returns the CSS class for a source's colour. Each stack is an environment, and gives its colour to its last layer. */
+  // Returns the CSS class for a source's colour. Each stack is an environment, and gives its colour to its last
+  // layer.
   const hueOf = (/** @type {Source} */ source) => `hue-${stacks.findIndex((stack) => ownLayer(stack) === layerOf(source))}`;
   /** @param {Source} source */
   const sourceLabel = (source) => h('span', { class: 'source' },
@@ -51,7 +59,7 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
 
   /** @type {Source[]} */
   const unplaced = [];
-  /** The range of text that each source set, in order. A source without a field covers the whole document. */
+  // The range of text that each source set, in order. A source without a field covers the whole document.
   const located = sources.flatMap((source) => {
     const at = source.deleted ? undefined : spans.get(source.field) ?? (source.field && nested ? nearestSpan(spans, source.field) : undefined);
     if (at || !source.field) return [{ source, from: at?.start ?? 0, to: at?.to ?? text.length }];
@@ -60,15 +68,15 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
   }).sort((a, b) => a.from - b.from);
 
   const lines = text.split('\n');
-  /** The offset of the current line, and the index of the next range in `located`. */
+  // The offset of the current line, and the index of the next range in `located`.
   let [start, next] = [0, 0];
   /** @type {typeof located[number] | undefined} */
   let last;
   const rows = lines.slice(0, MAX_LINES).map((line, i) => {
-    /** The sources whose ranges start on this line, by key. */
+    // The sources whose ranges start on this line, by key.
     const here = new Map();
     for (; located[next]?.from <= start + line.length; next++) here.set((last = located[next]).source.key, last.source);
-    /** A line takes the colour of the latest range, if that range starts on the line or extends into it. */
+    // A line takes the colour of the latest range, if that range starts on the line or extends into it.
     const owner = last && (here.size > 0 || start < last.to) ? last.source : undefined;
     start += line.length + 1;
     const shown = line.length > MAX_LINE ? `${line.slice(0, MAX_LINE)}…` : line;

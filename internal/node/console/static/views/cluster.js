@@ -36,10 +36,19 @@ export function clusterView({ caller, signal }) {
   return element;
 }
 
-/** Returns the cluster without a leader, and with only the members' names and roles. @param {Cluster} cluster @returns {Cluster} */
+/**
+ * Returns the cluster without a leader, and with only the members' names and roles.
+ * @param {Cluster} cluster
+ * @returns {Cluster}
+ */
 const withoutReports = (cluster) => ({ ...cluster, leader: '', members: cluster.members.map(({ name, role }) => ({ name, role })) });
 
-/** Returns the health notices to show, the worst first. @param {Cluster} cluster @param {boolean} nodeResponds @returns {Finding[]} */
+/**
+ * Returns the health notices to show, the worst first.
+ * @param {Cluster} cluster
+ * @param {boolean} nodeResponds
+ * @returns {Finding[]}
+ */
 function findingsOf(cluster, nodeResponds) {
   if (!nodeResponds) return [{ tone: 'danger', title: 'The health is unknown', advice: `${cluster.name} doesn't answer. Open the console of another member.`, command: 'conclave status' }];
   const findings = diagnose(cluster);

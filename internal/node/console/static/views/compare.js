@@ -34,7 +34,11 @@ export function compareView(context) {
   ];
 }
 
-/** Resolves the user's input to a revision. @param {Context} context @param {string} text a revision, a time, or empty */
+/**
+ * Resolves the user's input to a revision.
+ * @param {Context} context
+ * @param {string} text a revision, a time, or empty
+ */
 async function revisionFor({ namespace, signal }, text) {
   if (/^\d*$/.test(text)) return text;
   const time = parseTime(text);
@@ -42,7 +46,12 @@ async function revisionFor({ namespace, signal }, text) {
   return String((await get(`revision-at/${namespace}`, { time: time.toISOString() }, signal)).revision);
 }
 
-/** Shows the diff of the context's key or prefix. Sensitive values stay hidden. @param {Context} context @param {string} from @param {string} to empty for the current revision */
+/**
+ * Shows the diff of the context's key or prefix. Sensitive values stay hidden.
+ * @param {Context} context
+ * @param {string} from
+ * @param {string} to empty for the current revision
+ */
 export function changesBetween(context, from, to) {
   const { namespace, path, signal } = context;
   if (!isPrefix(path)) {

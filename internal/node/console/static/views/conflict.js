@@ -7,7 +7,13 @@ import { bidiText, button, notice } from '../ui/parts.js';
 /** @import {Draft} from '../lib/drafts.js' */
 /** @import {Entry} from '../lib/store.js' */
 
-/** Returns the panel. `theirs` is null after a deletion. `resolve` gets the draft with which to continue. @param {Draft} mine @param {Entry | null} theirs @param {(draft: Draft) => void} resolve @param {() => void} discard */
+/**
+ * Returns the panel. `theirs` is null after a deletion. `resolve` gets the draft with which to continue.
+ * @param {Draft} mine
+ * @param {Entry | null} theirs
+ * @param {(draft: Draft) => void} resolve
+ * @param {() => void} discard
+ */
 export function conflictPanel(mine, theirs, resolve, discard) {
   const { key, base } = mine;
   const mergedDraft = mergeDraft(mine, theirs);
@@ -26,7 +32,12 @@ export function conflictPanel(mine, theirs, resolve, discard) {
       changeCard({ key, before: base, after: mine }, h('strong', {}, 'Your change'))));
 }
 
-/** Returns a draft with both changes, or undefined if they can't be merged. @param {Draft} mine @param {Entry | null} theirs @returns {Draft | undefined} */
+/**
+ * Returns a draft with both changes, or undefined if they can't be merged.
+ * @param {Draft} mine
+ * @param {Entry | null} theirs
+ * @returns {Draft | undefined}
+ */
 function mergeDraft(mine, theirs) {
   const { base } = mine;
   if (!base || !theirs || !isText(theirs) || theirs.type !== base.type) return undefined;

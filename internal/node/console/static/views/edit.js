@@ -27,8 +27,8 @@ import { valueCard } from './value.js';
 /** @import {Finding} from '../ui/editor.js' */
 /** @import {Context} from './workspace.js' */
 
-/** A draft is text that exists only in this tab's editor. Adding it stages it in the tray of unpublished changes. */
-/** A key's owner is the ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes. */
+// A draft is text that exists only in this tab's editor. Adding it stages it in the tray of unpublished changes. A
+// key's owner is the ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes.
 
 const CHECK_DELAY_MS = 350;
 /** A draft up to this length is stored at each keystroke. A longer draft is stored when typing pauses. */
@@ -42,16 +42,29 @@ const TITLES = {
 /** Reports whether a key has an empty, "." or ".." segment. @param {string} key */
 const isMalformed = (key) => key.split('/').some((segment) => /^\.{0,2}$/.test(segment));
 
-/** Opens the editor with the key's draft, or else its staged value, or else its stored value. @param {Context} context */
+/**
+ * Opens the editor with the key's draft, or else its staged value, or else its stored value.
+ * @param {Context} context
+ */
 export function editView(context) {
   const { namespace, path, caller, signal } = context;
   const draft = drafts.get(link('edit', namespace, path));
-  /** Returns the editor, or a read-only card for a binary value. `base` is the stored entry. @param {Entry | null} base @param {Value | null} value @param {string} [key] */
+  /**
+   * Returns the editor, or a read-only card for a binary value. `base` is the stored entry.
+   * @param {Entry | null} base
+   * @param {Value | null} value
+   * @param {string} [key]
+   */
   function draw(base, value, key = path) {
     if (value && value !== draft && !isText(value)) return valueCard({ key, revision: 0, ...value });
     return new Editor(context, { key, type: value?.type ?? context.query.get('type') ?? typeFor(path), text: value?.text ?? '', base }).element;
   }
-  /** Opens the editor. For a sensitive value, it asks first. @param {Entry | null} base @param {Value | null} value @param {string} [key] */
+  /**
+   * Opens the editor. For a sensitive value, it asks first.
+   * @param {Entry | null} base
+   * @param {Value | null} value
+   * @param {string} [key]
+   */
   function open(base, value, key = path) {
     if (!value?.hidden && !(value?.text && isSensitive(namespace, key))) return draw(base, value, key);
     const reveal = () => revealEntry(namespace, key, base)
@@ -85,21 +98,25 @@ class Editor {
   conflict = h('div', { tabindex: -1 });
   owner = h('div');
   reloadWarning = h('p', { class: 'small muted', hidden: true }, 'A reload of this tab would lose this edit.');
-  /** Aborts at the next edit, which makes a waiting or running check obsolete. */
+  // Aborts at the next edit, which makes a waiting or running check obsolete.
   checking = new AbortController();
-  /** The text as it was loaded. Its BOM and line endings are restored in the draft. */
+  // The text as it was loaded. Its BOM and line endings are restored in the draft.
   original = '';
-  /** The media type follows the key's extension until the user chooses one. */
+  // The media type follows the key's extension until the user chooses one.
   typeChosen = false;
-  /** Whether the text has changed since the last saveDraft. */
+  // Whether the text has changed since the last saveDraft.
   needsSave = false;
-  /** Whether the last check failed in a way that calls for a retry. */
+  // Whether the last check failed in a way that calls for a retry.
   needsRecheck = false;
   /** The stored entry that the edit started from, or null for a new key. @type {Entry | null} */
   base = null;
   /** The value that the editor last added to the tray. @type {(Value & {key: string}) | undefined} */
   added;
-  /** The newer entry that the conflict panel shows. It is null if the key was deleted, and undefined without a conflict. @type {Entry | null | undefined} */
+  /**
+   * The newer entry that the conflict panel shows. It is null if the key was deleted, and undefined without a
+   * conflict.
+   * @type {Entry | null | undefined}
+   */
   theirs;
 
   /** @param {Context} context @param {Draft} draft */
@@ -118,14 +135,14 @@ class Editor {
     addEventListener('beforeunload', () => this.needsSave && this.saveDraft(), { signal, capture: true });
     signal.addEventListener('abort', () => this.needsSave && this.saveDraft());
     this.load(draft);
-    /** The task's result is false, which asks for a retry, only after a temporary error. */
+    // The task's result is false, which asks for a retry, only after a temporary error.
     keepFresh(signal, () => this.syncWithStore().then(() => true, (error) => !Problem.from(error).retryable));
-    /** 'session' fires after each heartbeat. Repeat a failed check once the node responds and has a leader. */
+    // 'session' fires after each heartbeat. Repeat a failed check once the node responds and has a leader.
     on('session', () => this.needsRecheck && !session.problem && session.hasLeader && this.changed(), signal);
     queueMicrotask(() => this.placeCursor());
   }
 
-  /** Places the cursor according to the URL parameter `line`, `field` or `find`. */
+  // Places the cursor according to the URL parameter `line`, `field` or `find`.
   placeCursor() {
     const { path, query } = this.context;
     const { code } = this;
@@ -150,7 +167,10 @@ class Editor {
     this.changed();
   }
 
-  /** The editor's contents. If the user has typed another key name, the old key's entry no longer counts as the base. @returns {Draft} */
+  /**
+   * The editor's contents. If the user has typed another key name, the old key's entry no longer counts as the base.
+   * @returns {Draft}
+   */
   get draft() {
     const key = this.key.value;
     return { key, type: this.type.value.trim(), text: fromEditor(this.code.text, this.original), base: this.base?.key === key ? this.base : null };
@@ -165,19 +185,19 @@ class Editor {
     this.changed();
   }
 
-  /** Saves and returns the draft. A draft that equals the staged or stored value is removed instead. */
+  // Saves and returns the draft. A draft that equals the staged or stored value is removed instead.
   saveDraft() {
     const { draft, context: { namespace, path } } = this;
     const baseline = staged(namespace, draft.key)?.value ?? draft.base;
     const dirty = baseline ? !sameValue(draft, baseline) : draft.text !== '' || draft.key !== path;
-    /** setDraft reports whether the draft will survive a reload. */
+    // setDraft reports whether the draft will survive a reload.
     this.reloadWarning.hidden = setDraft(this.address, dirty ? draft : undefined) || !dirty;
     this.needsSave = false;
     refill(this.conflict, this.theirs !== undefined && conflictPanel(draft, this.theirs, (resolved) => this.resolve(resolved), () => this.cancel()));
     return draft;
   }
 
-  /** Saves the draft, and checks it once typing pauses. */
+  // Saves the draft, and checks it once typing pauses.
   async changed() {
     this.checking.abort();
     const { signal } = this.checking = childController(this.context.signal);
@@ -188,7 +208,7 @@ class Editor {
     await sleep(CHECK_DELAY_MS);
     if (signal.aborted) return;
     const draft = this.needsSave ? this.saveDraft() : this.draft;
-    /** There is nothing to check while the key's name is incomplete, or a new key is still untouched. */
+    // There is nothing to check while the key's name is incomplete, or a new key is still untouched.
     if (isPrefix(draft.key) || (!draft.base && !draft.text && draft.key === this.context.path)) this.code.report([]);
     else await this.check(draft, signal);
     if (!signal.aborted) this.sidebar.show(draft.key);
@@ -199,8 +219,8 @@ class Editor {
     const result = await checkItems([{ namespace: this.context.namespace, key, base, value: { type, text }, kind: 'edit' }], signal).catch(Problem.from);
     if (signal.aborted) return;
     if (result instanceof Problem) {
-      /** An invalid, forbidden or oversized write would also fail when published. */
-      /** Other errors say nothing about the draft. */
+      // An invalid, forbidden or oversized write would also fail when published. Other errors say nothing about the
+      // draft.
       const refused = [400, 403, 413].includes(result.status);
       this.needsRecheck = result.retryable || result.status === 401;
       return this.code.report([{ tone: refused ? 'danger' : 'warn', title: refused ? result.title : 'Not checked', message: bidiText(result.message) }]);
@@ -225,7 +245,7 @@ class Editor {
     else delete this.owner.dataset.name;
   }
 
-  /** Rereads the key. If it has changed, the editor adopts the new entry or shows a conflict. */
+  // Rereads the key. If it has changed, the editor adopts the new entry or shows a conflict.
   async syncWithStore() {
     const { namespace, caller, signal } = this.context;
     const key = this.key.value;
@@ -234,12 +254,12 @@ class Editor {
     if (signal.aborted || key !== this.key.value) return;
     const { draft, added } = this;
     const revision = theirs?.revision ?? 0;
-    /** A node that lags may return an older entry than the editor has. Ignore such a read, and an entry that is already known. */
+    // A node that lags may return an older entry than the editor has. Ignore such a read, and an entry that is
+    // already known.
     const stale = connection.stale || (theirs && revision < (draft.base?.revision ?? 0));
     if (stale || sameEntry(theirs, this.theirs === undefined ? draft.base : this.theirs)) return;
-    /** If the store now has the user's own value, that entry becomes the base. */
-    /** If it has someone else's text and the user has changed nothing, the editor loads that text. */
-    /** Anything else is a conflict. */
+    // If the store now has the user's own value, that entry becomes the base. If it has someone else's text and the
+    // user has changed nothing, the editor loads that text. Anything else is a conflict.
     const published = added?.key === key && sameValue(added, theirs);
     if (published || sameValue(draft, theirs)) {
       [this.base, this.theirs, this.added] = [theirs, undefined, undefined];
@@ -289,7 +309,7 @@ class Editor {
     }
     this.added = { key, ...value };
     this.saveDraft();
-    /** stage drops a change that equals the stored value. */
+    // stage drops a change that equals the stored value.
     const isStaged = Boolean(staged(namespace, key));
     if (!isStaged || !quietly) toast(isStaged ? 'Added to your changes' : 'The value is unchanged');
     return isStaged;
@@ -299,14 +319,14 @@ class Editor {
     if (this.add(true)) openTray(this.context.namespace);
   }
 
-  /** Leaves the editor once the tray has closed. Leaving earlier would close a tray that may have other changes. */
+  // Leaves the editor once the tray has closed. Leaving earlier would close a tray that may have other changes.
   leaveAfterTray() {
     const tray = document.querySelector('dialog[open]');
     if (tray) tray.addEventListener('close', () => this.leave(), { signal: this.context.signal });
     else this.leave();
   }
 
-  /** Returns to the page that opened the editor, or else to the key. */
+  // Returns to the page that opened the editor, or else to the key.
   leave() {
     const { namespace, path, query } = this.context;
     const back = query.get('back');

@@ -26,7 +26,10 @@ export class EditorSidebar {
     this.show(context.path);
   }
 
-  /** Shows the schemas and readers of a key, unless they are already shown. @param {string} key or the prefix of a key that has no name yet */
+  /**
+   * Shows the schemas and readers of a key, unless they are already shown.
+   * @param {string} key or the prefix of a key that has no name yet
+   */
   show(key) {
     if (key === this.key) return;
     this.key = key;
@@ -55,7 +58,10 @@ export class EditorSidebar {
   }
 }
 
-/** Shows the value that Promote couldn't copy. The URL parameters `from` and `field` name its key and field. @param {Context} context */
+/**
+ * Shows the value that Promote couldn't copy. The URL parameters `from` and `field` name its key and field.
+ * @param {Context} context
+ */
 export function promotedField({ namespace, query, signal }) {
   const [key, field] = [query.get('from'), query.get('field')];
   if (!key || !field) return undefined;

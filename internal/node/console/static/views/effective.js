@@ -30,7 +30,8 @@ import { runningCard } from './running.js';
 /** @import {UsedChannel} from '../lib/usage.js' */
 /** @import {Context} from './workspace.js' */
 
-/** An environment is a stack of layers (folders) that are merged in order, such as ['base/', 'prod/']. A channel serves its readers a release, an immutable copy of the layers, which may differ from the stored keys. */
+// An environment is a stack of layers (folders) that are merged in order, such as ['base/', 'prod/']. A channel
+// serves its readers a release, an immutable copy of the layers, which may differ from the stored keys.
 
 /** Each format, with the extension of its files. @type {Record<string, string>} */
 const FORMATS = { 'yaml': 'yaml', 'json': 'json', 'toml': 'toml', 'properties': 'properties', 'env': 'sh', 'dotenv': 'env', 'env-file': 'env' };
@@ -48,9 +49,9 @@ export function effectiveView(context) {
   const opening = childController(signal);
   async function load() {
     const found = query.has('env') ? stacksOf(query) : (await discoverEnvironments(context, root)).stacks;
-    /** Without environments, show one layer: the path's folder, or the first folder in it that the caller may read. */
+    // Without environments, show one layer: the path's folder, or the first folder in it that the caller may read.
     const stacks = found.length > 0 ? found : [[scopes(context.caller, 'read', folderOf(path)).find(isPrefix) ?? folderOf(path)]];
-    /** The environment to show: the one that the URL's `of` names, or else the one with the path, or else the last. */
+    // The environment to show: the one that the URL's `of` names, or else the one with the path, or else the last.
     const layers = stacks.find((stack) => ownLayer(stack) === query.get('of')) ?? stacks.find((stack) => path.startsWith(ownLayer(stack))) ?? stacks[stacks.length - 1];
     const names = await Promise.all(layers.map(async (prefix) =>
       /** @type {Entry[]} */ ((await get(`keys/${namespace}`, { prefix })).entries).map(({ key }) => key.slice(prefix.length))));
@@ -58,13 +59,13 @@ export function effectiveView(context) {
     return { stacks, layers, emptyLayers, names: [...new Set(names.flat())].sort() };
   }
   return liveView(opening.signal, load, ({ stacks, layers, ...contents }) => {
-    /** Load only once, so that later changes don't replace the page's controls. */
+    // Load only once, so that later changes don't replace the page's controls.
     opening.abort();
     return page(context, root, stacks, layers, contents);
   });
 }
 
-/** Draws the page for the environment `layers`: the controls, the document and the commands. */
+// Draws the page for the environment `layers`: the controls, the document and the commands.
 /**
  * @param {Context} context @param {string} root @param {Stack[]} stacks @param {Stack} layers
  * @param {{names: string[], emptyLayers: string[]}} contents the layers' first keys, and the layers without any
@@ -74,19 +75,20 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   const files = [...names.filter((name) => syntaxOf(name)), ...names.filter(isOpaque)];
   // By default, show the first file if at least half of the keys are files. Otherwise show all keys as one document.
   const keys = query.has('key') || query.has('all') ? query.getAll('key') : files.slice(0, 2 * files.length >= names.length ? 1 : 0);
-  /** An opaque file has no fields. It is served as stored, so there is no format to choose. */
+  // An opaque file has no fields. It is served as stored, so there is no format to choose.
   const opaque = keys.some(isOpaque);
   const formats = opaque ? [] : Object.keys(FORMATS).filter((name) => name !== 'toml' || keys.length > 0);
   const format = formats.find((name) => name === query.get('format')) ?? (keys.length > 0 ? syntaxOf(keys[0]) : 'yaml');
   const profile = (keys.length > 0 && query.get('profile')) || undefined;
-  /** The render request, which the document, the diffs and the commands below all use. */
+  // The render request, which the document, the diffs and the commands below all use.
   const recipe = { namespace, layers, keys, format, profile };
-  /** Returns this page's URL with some parameters changed. */
+  // Returns this page's URL with some parameters changed.
   const address = (/** @type {Record<string, string | string[] | undefined>} */ change) => {
     const options = { of: ownLayer(layers), key: keys, format: query.get('format') ?? undefined, profile, ...change };
     return layersLink('effective', namespace, root, stacks, { ...options, all: options.key.length === 0 ? '1' : undefined });
   };
-  /** Each choice is a list of files: none for "All keys", the URL's selection if it isn't listed, and each single file. */
+  // Each choice is a list of files: none for "All keys", the URL's selection if it isn't listed, and each single
+  // file.
   const choices = [[], ...(keys.length > 1 || (keys.length === 1 && !files.includes(keys[0])) ? [keys] : []), ...files.map((name) => [name])];
   /** @type {HTMLSelectElement} */
   const chooser = h('select', { id: 'effective-file', onchange: () => goTo(address({ key: choices[chooser.selectedIndex], format: undefined }), chooser.id) },
@@ -122,9 +124,13 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   ];
 }
 
-/** Reports whether a channel's readers merge a document from the same layers. @param {UsedChannel} channel @param {RenderRequest} recipe */
+/**
+ * Reports whether a channel's readers merge a document from the same layers.
+ * @param {UsedChannel} channel
+ * @param {RenderRequest} recipe
+ */
 function runsDocument({ usages }, { layers, keys }) {
-  /** For layersInUse, the empty name stands for all keys. */
+  // For layersInUse, the empty name stands for all keys.
   const names = keys.length > 0 ? keys : [''];
   return names.every((name) => layersInUse(usages, layers, name).length === layers.length);
 }
@@ -142,7 +148,11 @@ function channelsToOffer(channels, recipe, root) {
 /** @param {string} name */
 const isOpaque = (name) => !syntaxOf(name) && OPAQUE_FILE.test(name);
 
-/** Returns the name for a document's file. @param {string} key @param {string} [format] none if the document is served as stored */
+/**
+ * Returns the name for a document's file.
+ * @param {string} key
+ * @param {string} [format] none if the document is served as stored
+ */
 function fileName(key, format) {
   const name = key.slice(folderOf(key).length);
   return format ? `${name.replace(/\.[^.]*$/, '')}.${FORMATS[format]}` : name;
@@ -157,9 +167,15 @@ function goTo(address, id) {
   location.assign(address);
 }
 
-/** Shows a diff for each served release whose document differs from the stored one. @param {RenderRequest} recipe @param {AbortSignal} signal @param {() => Promise<Channel[]>} channels @param {boolean} revealed */
+/**
+ * Shows a diff for each served release whose document differs from the stored one.
+ * @param {RenderRequest} recipe
+ * @param {AbortSignal} signal
+ * @param {() => Promise<Channel[]>} channels
+ * @param {boolean} revealed
+ */
 function runningDocuments(recipe, signal, channels, revealed) {
-  /** Whether to mask the diffs: a render had sensitive values, and the user hasn't asked to see them. */
+  // Whether to mask the diffs: a render had sensitive values, and the user hasn't asked to see them.
   let secret = false;
   /** Renders the document. Returns undefined if it can't be rendered. @param {string} [release] */
   const read = (release) => readDocument({ ...recipe, release }).then(({ bytes, type, sensitive }) => {
@@ -177,14 +193,22 @@ function runningDocuments(recipe, signal, channels, revealed) {
   return element;
 }
 
-/** Shows the merged document and keeps it current. `revealed` means that the user asked for sensitive values. @param {RenderRequest} recipe @param {AbortSignal} signal @param {{root: string, stacks: Stack[], emptyLayers: string[], file: string, here: string}} place @param {boolean} revealed */
+/**
+ * Shows the merged document and keeps it current. `revealed` means that the user asked for sensitive values.
+ * @param {RenderRequest} recipe
+ * @param {AbortSignal} signal
+ * @param {{root: string, stacks: Stack[], emptyLayers: string[], file: string, here: string}} place
+ * @param {boolean} revealed
+ */
 function documentCard(recipe, signal, place, revealed) {
-  /** liveView compares the results of load as JSON, so the bytes and the Problem are kept outside of the result. */
+  // liveView compares the results of load as JSON, so the bytes and the Problem are kept outside of the result.
   let bytes = new Uint8Array();
   /** @type {Problem | undefined} */
   let renderProblem;
-  /** Returns the document, or a message if it can't be rendered. */
-  /** Likewise, `sources` lists the key that set each field, or is a message that says why that list is missing. */
+  /**
+   * Returns the document, or a message if it can't be rendered. Likewise, `sources` lists the key that set each
+   * field, or is a message that says why that list is missing.
+   */
   async function load() {
     try {
       const { revision, ...rendered } = await readDocument(recipe);
@@ -204,7 +228,7 @@ function documentCard(recipe, signal, place, revealed) {
   return liveView(signal, load, (loaded) => {
     if (typeof loaded === 'string') return renderProblem && problemNotice(renderProblem);
     const { text, type, sources, warnings, sensitive, keyCounts } = loaded;
-    /** keyCounts has a number for each layer, such as "0,0". */
+    // keyCounts has a number for each layer, such as "0,0".
     if (/^[0,]+$/.test(keyCounts)) return emptyState('layers', 'These layers have no keys', 'Choose other layers, or create a key.');
     const readable = text !== undefined && !/[\0\uFFFD]/.test(text);
     const knownSources = typeof sources === 'string' ? [] : sources;

@@ -20,9 +20,9 @@ import { Matrix } from './matrix.js';
 /** @import {Running} from '../lib/served.js' */
 /** @import {Context} from './workspace.js' */
 
-/** A layer is a folder. */
-/** An environment is a stack of layers that are merged in order, such as ['base/', 'prod/']. The table has a column for each environment, and a row for each key name. */
-/** A value is "running" if a channel serves it to readers from a release, whatever is stored now. */
+// A layer is a folder. An environment is a stack of layers that are merged in order, such as ['base/', 'prod/']. The
+// table has a column for each environment, and a row for each key name. A value is "running" if a channel serves it
+// to readers from a release, whatever is stored now.
 
 const PAGE_ROWS = 100;
 const MAX_ROWS = 500;
@@ -31,7 +31,10 @@ const OPEN_FILES = 3;
 const OPEN_LENGTH = 64 * 1024;
 const FILTER_DELAY_MS = 200;
 
-/** Returns the table. With fewer than two environments, it lists the subfolders that have some. @param {Context} context */
+/**
+ * Returns the table. With fewer than two environments, it lists the subfolders that have some.
+ * @param {Context} context
+ */
 export function environmentsView(context) {
   const { namespace, path, query, signal, actions } = context;
   const root = rootOf(path);
@@ -44,7 +47,7 @@ export function environmentsView(context) {
   }
   return liveView(discovery.signal, load, ({ stacks, below }) => {
     if (stacks.length > 1) {
-      /** The table keeps itself current. Stop the discovery, so that a later change doesn't replace the table. */
+      // The table keeps itself current. Stop the discovery, so that a later change doesn't replace the table.
       discovery.abort();
       return show(stacks);
     }
@@ -67,18 +70,24 @@ class Comparison {
   end = h('div', { class: 'row spread small muted' });
   /** @type {Row[]} */
   rows = [];
-  /** Whether the layers have keys beyond `rows`. */
+  // Whether the layers have keys beyond `rows`.
   more = false;
-  /** Caches the fields of expanded files. `id` identifies the entries that the fields came from. @type {Map<string, {id: string, fields: FieldRow[] | string, warnings: string[]}>} */
+  /**
+   * Caches the fields of expanded files. `id` identifies the entries that the fields came from.
+   * @type {Map<string, {id: string, fields: FieldRow[] | string, warnings: string[]}>}
+   */
   files = new Map();
   /** For each row and column, the served values that differ from the stored value. @type {Map<string, Running[][]>} */
   running = new Map();
-  /** Whether too many served keys differ to mark them all. */
+  // Whether too many served keys differ to mark them all.
   runningIsPartial = false;
-  /** The view's settings. `wanted` is the number of rows to load, `start` filters names by prefix, and `differing` hides equal rows. */
-  /** `open` lists the files that the user expanded or collapsed. @type {{wanted: number, start: string, differing: boolean, open: [string, boolean][]}} */
+  /**
+   * The view's settings. `wanted` is the number of rows to load, `start` filters names by prefix, and `differing`
+   * hides equal rows. `open` lists the files that the user expanded or collapsed.
+   * @type {{wanted: number, start: string, differing: boolean, open: [string, boolean][]}}
+   */
   state = visitState('environments') ?? { wanted: PAGE_ROWS, start: '', differing: false, open: [] };
-  /** Chains the loads, so that they never overlap. */
+  // Chains the loads, so that they never overlap.
   queue = Promise.resolve(true);
   drawnState = '';
 
@@ -121,7 +130,7 @@ class Comparison {
     return this.queue = this.queue.then(() => runWithStatus(this.status, () => this.load()));
   }
 
-  /** Reads the rows, the fields of expanded files and the served values, and redraws if any have changed. */
+  // Reads the rows, the fields of expanded files and the served values, and redraws if any have changed.
   async load() {
     const { namespace, signal } = this.context;
     const { start, wanted } = this.state;
@@ -132,7 +141,7 @@ class Comparison {
     for (const { entries } of rows.filter(({ name }) => this.matrix.revealed.has(name))) {
       for (const [layer, entry] of Object.entries(entries)) entries[layer] = await revealEntry(namespace, entry.key, entry);
     }
-    /** The user's choice to expand or collapse a file overrides the default of OPEN_FILES. */
+    // The user's choice to expand or collapse a file overrides the default of OPEN_FILES.
     const expanded = new Map(this.state.open);
     const small = (/** @type {Row} */ { entries }) => Object.values(entries).every(({ key, text = '' }) => text.length <= OPEN_LENGTH && !isSensitive(namespace, key));
     /** @type {Comparison['files']} */
@@ -155,7 +164,10 @@ class Comparison {
     this.drawnState = drawnState;
   }
 
-  /** Compares a file across the environments. If its layers can't be merged, `fields` is the error message. @param {Row} row */
+  /**
+   * Compares a file across the environments. If its layers can't be merged, `fields` is the error message.
+   * @param {Row} row
+   */
   async readFile(row) {
     const { namespace } = this.context;
     const fields = await compareFields(namespace, this.stacks, row);
@@ -170,7 +182,7 @@ class Comparison {
     const nothing = rows.length > 0 ? `No differences${more ? ' among these keys' : ''}.` : `These layers have no keys${start && ' that start like this'}.`;
     this.table.hidden = false;
     refill(this.table, h('table', { class: 'matrix' }, this.matrix.head(), h('tbody', {}, lines)), lines.length === 0 && h('p', { class: 'padded muted' }, nothing));
-    /** With fewer rows than wanted, the listing hit its size limit, so asking for more rows wouldn't help. */
+    // With fewer rows than wanted, the listing hit its size limit, so asking for more rows wouldn't help.
     const canExtend = more && rows.length >= wanted && wanted < MAX_ROWS;
     if (!more) fill(this.end, count(rows.length, 'key'));
     else refill(this.end, `The first ${count(rows.length, 'key')}. To reach others, type the start of their names.`, canExtend && button('Show more', () => this.update({ wanted: wanted + PAGE_ROWS })));

@@ -36,7 +36,7 @@ export function historyView(context) {
   fill(actions, !mayRestore(context) && permissionBadge(isPrefix(path) ? 'rollback' : 'write'), linkButton('Compare revisions', link('compare', namespace, path)));
   // If the URL has a revision, the list starts there.
   const start = Number(query.get('revision'));
-  /** A prefix's cursor is exclusive, and a key's cursor is inclusive. */
+  // A prefix's cursor is exclusive, and a key's cursor is inclusive.
   const cursorAtStart = start > 0 ? String(isPrefix(path) ? start + 1 : start) : undefined;
   const hint = start > 0 && h('p', { class: 'muted' }, `Revision ${start} and earlier. `, h('a', { href: link('history', namespace, path) }, 'Show the latest'));
   return [hint, h('div', { class: 'card table' }, pagedList(signal, {
@@ -48,7 +48,12 @@ export function historyView(context) {
   }))];
 }
 
-/** Loads one page of a prefix's revisions, or of a key's versions in the same form. @param {Context} context @param {string} [cursor] @returns {Promise<{items: Revision[], next?: unknown}>} */
+/**
+ * Loads one page of a prefix's revisions, or of a key's versions in the same form.
+ * @param {Context} context
+ * @param {string} [cursor]
+ * @returns {Promise<{items: Revision[], next?: unknown}>}
+ */
 async function loadPage({ namespace, path, signal }, cursor) {
   if (isPrefix(path)) {
     const { revisions, next } = await get(`revisions/${namespace}`, { prefix: path, before: cursor, limit: PAGE_SIZE }, signal);
@@ -60,7 +65,11 @@ async function loadPage({ namespace, path, signal }, cursor) {
   return { items, next };
 }
 
-/** Draws one revision. Its diff and buttons load when the user expands it. @param {Context} context @param {Revision} item */
+/**
+ * Draws one revision. Its diff and buttons load when the user expands it.
+ * @param {Context} context
+ * @param {Revision} item
+ */
 function row(context, { revision, time, by, reason, version, changes, changed }) {
   const { namespace, path, query, caller, signal } = context;
   const [first] = changes;
@@ -76,7 +85,7 @@ function row(context, { revision, time, by, reason, version, changes, changed })
         h('span', { class: 'muted small keys' }, byline(by, time), reason && subject && [' · ', subject])),
       h('span', { class: 'muted small' }, `revision ${revision}`)),
     body);
-  /** Aborts when the row collapses, so that its diff stops reloading. */
+  // Aborts when the row collapses, so that its diff stops reloading.
   let opened = childController(signal);
   details.addEventListener('toggle', () => {
     if (signal.aborted) return;
@@ -103,7 +112,8 @@ function changesOf(context, revision) {
   if (isPrefix(key)) return changesBetween(context, String(revision - 1), String(revision));
   return liveView(signal, () => readChange(namespace, key, revision), ([version, previous]) => {
     const after = valueOf(version);
-    /** Version 1 created the key, so its diff needs no predecessor. For any other version, a missing predecessor was pruned. */
+    // Version 1 created the key, so its diff needs no predecessor. For any other version, a missing predecessor was
+    // pruned.
     if (previous || after?.version === 1) return changeCard({ key, before: valueOf(previous), after });
     return [h('p', { class: 'muted' }, 'The store has pruned the earlier versions.'), after && valueCard({ ...after, key })];
   });

@@ -20,7 +20,10 @@ const PREVIEW_LENGTH = 240;
 /** How many characters a preview shows before a search match. */
 const BEFORE_MATCH = 24;
 
-/** `name` is the key as it is displayed. `search` is the text to mark, or empty. @typedef {{namespace: string, name: string, search: string, writable: boolean, signal: AbortSignal}} RowOptions */
+/**
+ * `name` is the key as it is displayed. `search` is the text to mark, or empty.
+ * @typedef {{namespace: string, name: string, search: string, writable: boolean, signal: AbortSignal}} RowOptions
+ */
 
 /** @param {Entry} entry @param {RowOptions} rowOptions */
 export function keyRow(entry, rowOptions) {
@@ -34,7 +37,7 @@ export function keyRow(entry, rowOptions) {
       keyName(name, search), /\s$/.test(key) && badge('trailing space'), ownerOf(entry) && [' ', badge('ConfigSet', 'warn')]),
     cell, last);
 
-  /** The key's unpublished change in the tray, if any. */
+  // The key's unpublished change in the tray, if any.
   let item = staged(namespace, key);
   function draw() {
     item = staged(namespace, key);

@@ -8,9 +8,9 @@ import { icon } from '../ui/icons.js';
 import { button, field } from '../ui/parts.js';
 /** @import {Stack} from '../lib/layers.js' */
 
-/** A stack is one environment's layers in merge order, such as ['base/', 'prod/']. Its own layer is the last. */
+// A stack is one environment's layers in merge order, such as ['base/', 'prod/']. Its own layer is the last.
 
-/** Returns the URL of a view with an `env` parameter for each stack, such as env=base/,prod/. */
+// Returns the URL of a view with an `env` parameter for each stack, such as env=base/,prod/.
 /**
  * @param {string} view @param {string} namespace @param {string} root @param {Stack[]} stacks
  * @param {Record<string, string | string[] | undefined>} [options] empty ones are omitted
@@ -31,7 +31,13 @@ export function layersButton(view, namespace, root, stacks) {
     (chosen) => location.assign(layersLink(view, namespace, root, chosen))));
 }
 
-/** Opens the dialog. `folders` are its suggestions, and `done` gets the chosen stacks. @param {string} root @param {Stack[]} stacks @param {Promise<string[]>} folders @param {(stacks: Stack[]) => void} done */
+/**
+ * Opens the dialog. `folders` are its suggestions, and `done` gets the chosen stacks.
+ * @param {string} root
+ * @param {Stack[]} stacks
+ * @param {Promise<string[]>} folders
+ * @param {(stacks: Stack[]) => void} done
+ */
 function chooseLayers(root, stacks, folders, done) {
   const input = (/** @type {string} */ value, /** @type {string} */ placeholder) =>
     h('input', { class: 'mono', value, placeholder, list: 'layer-folders', spellcheck: 'false', autocapitalize: 'off' });
@@ -54,7 +60,7 @@ function chooseLayers(root, stacks, folders, done) {
   openDialog('Choose layers', [help, list, suggestions, h('div', {}, add)], {
     label: 'Show',
     run() {
-      /** Maps each layer to the layer that it inherits from. Both get a trailing slash unless they are empty. */
+      // Maps each layer to the layer that it inherits from. Both get a trailing slash unless they are empty.
       const parents = new Map(rows.map((row) => /** @type {[string, string]} */ (row.map(({ value }) => value.replace(/[^/]$/, '$&/')))));
       parents.delete('');
       done([...parents.keys()].map((layer) => stackOf(layer, parents)));
@@ -62,7 +68,11 @@ function chooseLayers(root, stacks, folders, done) {
   });
 }
 
-/** Returns a layer after its ancestors, base first. It throws on a cycle. @param {string} layer @param {Map<string, string>} parents */
+/**
+ * Returns a layer after its ancestors, base first. It throws on a cycle.
+ * @param {string} layer
+ * @param {Map<string, string>} parents
+ */
 function stackOf(layer, parents) {
   const stack = [layer];
   for (let parent; (parent = parents.get(stack[0])); stack.unshift(parent)) {

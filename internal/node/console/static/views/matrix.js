@@ -28,9 +28,9 @@ import { channelLink } from './rollout-summary.js';
 /** @import {Value} from '../lib/value.js' */
 /** @import {Context} from './workspace.js' */
 
-/** Each column is an environment: a stack of layers (folders), such as ['base/', 'prod/']. Its own layer is the last. */
-/** A pending value is staged in the tray of unpublished changes. */
-/** A running value is one that a channel serves to readers, and that differs from the stored value. */
+// Each column is an environment: a stack of layers (folders), such as ['base/', 'prod/']. Its own layer is the last.
+// A pending value is staged in the tray of unpublished changes. A running value is one that a channel serves to
+// readers, and that differs from the stored value.
 
 /**
  * One environment's value of a key or field. `from` is the entry that supplies it. Equal values have the same `id`.
@@ -60,7 +60,12 @@ const masked = () => h('span', { 'role': 'img', 'aria-label': 'Hidden' }, 'â€¢â€
 /** Removes the quotes of a JSON string, unless it could be mistaken for another type. @param {string} json */
 const plain = (json) => json.replace(/^"(?!(?:true|false|null|-?[\d.]+)")([^\\]+)"$/, '$1');
 
-/** Shows the value that a channel serves for a key or field. @param {Running} running @param {Row} row @param {string} [pointer] */
+/**
+ * Shows the value that a channel serves for a key or field.
+ * @param {Running} running
+ * @param {Row} row
+ * @param {string} [pointer]
+ */
 function runningContent({ entry, fields }, row, pointer) {
   if (pointer !== undefined) {
     const json = fields?.[pointer];
@@ -70,7 +75,12 @@ function runningContent({ entry, fields }, row, pointer) {
   return hasFields(row) ? remark('Another version') : preview(entry);
 }
 
-/** Returns the text of each field of a file. @param {string} key @param {Value} file @param {Map<Value, Map<string, string>>} cache */
+/**
+ * Returns the text of each field of a file.
+ * @param {string} key
+ * @param {Value} file
+ * @param {Map<Value, Map<string, string>>} cache
+ */
 function fieldTexts(key, file, cache) {
   const text = toEditor(file.text ?? '');
   const texts = cache.get(file) ?? new Map([...outline(text, syntaxOf(key, file.type) ?? 'json')].map(([field, { from, to }]) => [field, text.slice(from, to).trim()]));
@@ -95,7 +105,8 @@ export class Matrix {
     this.page = page;
     this.layers = stacks.map(ownLayer);
     this.names = this.layers.map((layer) => layerName(layer, root));
-    /** The indexes of the columns that are compared and promoted, from left to right. Shared base layers are usually left out. */
+    // The indexes of the columns that are compared and promoted, from left to right. Shared base layers are usually
+    // left out.
     this.compared = comparedColumns(stacks);
   }
 
@@ -118,10 +129,10 @@ export class Matrix {
     const sensitive = this.stacks.flat().some((layer) => isSensitive(this.context.namespace, layer + name));
     const hidden = sensitive && !this.revealed.has(name);
     const cells = this.stacks.map((stack, column) => this.keyCell(stack.flatMap((layer) => entries[layer] ?? []), this.layers[column] + name, file));
-    /** For an expanded file, `fields` is its fields, or a message that says why they can't be compared. */
+    // For an expanded file, `fields` is its fields, or a message that says why they can't be compared.
     const open = fields !== undefined;
     const fieldElements = Array.isArray(fields) ? this.fieldLines(row, fields, running, hidden, onlyDifferences) : undefined;
-    /** Sensitive values that haven't been fetched can't be compared. */
+    // Sensitive values that haven't been fetched can't be compared.
     const unfetched = Object.values(entries).some((entry) => entry.hidden);
     const differs = fieldElements ? fieldElements.length > 0 : cells.some((_, column) => this.differs(cells, column));
     const notable = unfetched || differs || warnings.length > 0 || running.flat().length > 0;
@@ -148,21 +159,35 @@ export class Matrix {
     return h('tr', {}, h('td', { colspan: this.stacks.length + 1, class: 'note' }, text));
   }
 
-  /** Returns one environment's cell for a whole key. @param {Entry[]} sources @param {string} key the column's own @param {boolean} file @returns {Cell | undefined} */
+  /**
+   * Returns one environment's cell for a whole key.
+   * @param {Entry[]} sources
+   * @param {string} key the column's own
+   * @param {boolean} file
+   * @returns {Cell | undefined}
+   */
   keyCell(sources, key, file) {
     const from = sources.at(-1);
-    /** null is a pending deletion, and undefined means that no value is pending. */
+    // null is a pending deletion, and undefined means that no value is pending.
     const pending = staged(this.context.namespace, key)?.value;
     const value = pending ?? from;
     if (!value) return undefined;
-    /** `sources` has the key's entries in layer order. A file merges them all, but for any other key only the last counts. */
+    // `sources` has the key's entries in layer order. A file merges them all, but for any other key only the last
+    // counts.
     const id = JSON.stringify((file ? sources : sources.slice(-1)).map(({ type, text, base64 }) => [type, text ?? base64]));
     const content = file ? remark(count(toEditor(value.text ?? '').trimEnd().split('\n').length, 'line')) : preview(value);
-    /** A key that exists only in the tray has no stored entry, so it gets a placeholder with revision 0. */
+    // A key that exists only in the tray has no stored entry, so it gets a placeholder with revision 0.
     return { from: from ?? { ...value, key, revision: 0 }, id, content: pending === null ? remark('Deleted') : content, pending: pending !== undefined };
   }
 
-  /** Returns a table row for each field of a file, including fields that only a served release has. @param {Row} row @param {FieldRow[]} fields @param {Running[][]} running @param {boolean} hidden @param {boolean} onlyDifferences */
+  /**
+   * Returns a table row for each field of a file, including fields that only a served release has.
+   * @param {Row} row
+   * @param {FieldRow[]} fields
+   * @param {Running[][]} running
+   * @param {boolean} hidden
+   * @param {boolean} onlyDifferences
+   */
   fieldLines(row, fields, running, hidden, onlyDifferences) {
     const cache = new Map();
     const byKey = new Map(Object.values(row.entries).map((entry) => [entry.key, entry]));
@@ -174,7 +199,8 @@ export class Matrix {
       runs: running.map((column) => column.filter((one) => one.fields?.[pointer] !== undefined)),
       cells: cells.map((field, column) => {
         const pending = this.pendingField(this.layers[column] + row.name, pointer, cache);
-        /** A field that exists only in the tray comes from no stored entry, so any entry of the row serves as a placeholder. */
+        // A field that exists only in the tray comes from no stored entry, so any entry of the row serves as a
+        // placeholder.
         const from = byKey.get(field?.key ?? '') ?? (pending === undefined ? undefined : Object.values(row.entries)[0]);
         const text = pending ?? (field?.json && plain(field.json));
         return from && { from, id: field?.json ?? '', content: text === undefined ? remark('Deleted') : truncatedText(text), pending: pending !== undefined };
@@ -186,23 +212,38 @@ export class Matrix {
     return rows.length > MAX_FIELDS ? [...lines, this.note(`${count(rows.length - MAX_FIELDS, 'more field')}. Show only differences, or compare the files.`)] : lines;
   }
 
-  /** Returns a field's text in the tray, if the tray changes it. @param {string} key @param {string} pointer @param {Map<Value, Map<string, string>>} cache */
+  /**
+   * Returns a field's text in the tray, if the tray changes it.
+   * @param {string} key
+   * @param {string} pointer
+   * @param {Map<Value, Map<string, string>>} cache
+   */
   pendingField(key, pointer, cache) {
     const item = staged(this.context.namespace, key);
     if (!item?.value) return undefined;
-    /** Properties and dotenv files name a field db.host instead of /db/host, so try both forms. */
+    // Properties and dotenv files name a field db.host instead of /db/host, so try both forms.
     const [before, after] = [item.base, item.value].map((file) => file && fieldTexts(key, file, cache))
       .map((texts) => texts?.get(pointer) ?? texts?.get(namesOf(pointer).join('.')));
     return before === after ? undefined : after;
   }
 
-  /** Reports whether a cell differs from the previous compared column. @param {(Cell | undefined)[]} cells @param {number} column */
+  /**
+   * Reports whether a cell differs from the previous compared column.
+   * @param {(Cell | undefined)[]} cells
+   * @param {number} column
+   */
   differs(cells, column) {
     const before = this.compared[this.compared.indexOf(column) - 1];
     return before !== undefined && (cells[column]?.id ?? '') !== (cells[before]?.id ?? '');
   }
 
-  /** Draws one cell with its buttons. `hidden` masks the value, and `highlight` allows marking a difference. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {{hidden: boolean, highlight: boolean, running: Running[], selection?: FieldSelection}} options */
+  /**
+   * Draws one cell with its buttons. `hidden` masks the value, and `highlight` allows marking a difference.
+   * @param {Row} row
+   * @param {(Cell | undefined)[]} cells
+   * @param {number} column
+   * @param {{hidden: boolean, highlight: boolean, running: Running[], selection?: FieldSelection}} options
+   */
   cell(row, cells, column, { hidden, highlight, running, selection }) {
     const pointer = selection?.pointer;
     const { namespace, caller } = this.context;
@@ -228,18 +269,26 @@ export class Matrix {
         hidden ? masked() : runningContent(one, row, pointer))));
   }
 
-  /** Returns the button that copies a value to the next environment, or undefined if that doesn't apply. @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject @param {FieldSelection} [selection] */
+  /**
+   * Returns the button that copies a value to the next environment, or undefined if that doesn't apply.
+   * @param {Row} row
+   * @param {(Cell | undefined)[]} cells
+   * @param {number} column
+   * @param {string} subject
+   * @param {FieldSelection} [selection]
+   */
   promoteButton(row, cells, column, subject, selection) {
     const pointer = selection?.pointer;
     const next = this.compared.includes(column) ? this.compared[this.compared.indexOf(column) + 1] : undefined;
     const source = row.entries[this.layers[column]];
-    /** Offer only a stored value of the column's own layer that differs from the next column, in a row with nothing hidden. */
+    // Offer only a stored value of the column's own layer that differs from the next column, in a row with nothing
+    // hidden.
     if (next === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden) || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next)) return undefined;
     const key = this.layers[next] + row.name;
     const base = row.entries[this.layers[next]] ?? null;
     // Don't offer a promotion into an environment that inherits from this layer.
     if (this.stacks[next].includes(this.layers[column]) || !may(this.context.caller, 'write', key) || (!pointer && sameValue(source, base))) return undefined;
-    /** Promoting a whole file replaces all of the target's fields, so the user first confirms the diff. */
+    // Promoting a whole file replaces all of the target's fields, so the user first confirms the diff.
     const whole = !pointer && hasFields(row);
     const done = cells[next]?.pending && !whole;
     const copy = () => (selection && pointer ? this.promoteField(row, selection, column, next) : this.promote(source, key, base));
@@ -252,7 +301,13 @@ export class Matrix {
       whole ? 'Compare' : 'Promote', icon(done ? 'check' : 'arrow'));
   }
 
-  /** Shows the diff of a whole file, and promotes the file on confirmation. @param {Entry} source @param {string} key @param {Entry | null} base @param {[string, string]} labels */
+  /**
+   * Shows the diff of a whole file, and promotes the file on confirmation.
+   * @param {Entry} source
+   * @param {string} key
+   * @param {Entry | null} base
+   * @param {[string, string]} labels
+   */
   confirmFilePromotion(source, key, base, labels) {
     const { namespace } = this.context;
     const sensitive = isSensitive(namespace, source.key);
@@ -267,15 +322,21 @@ export class Matrix {
     return stagePromotion({ namespace, key, base, value: source, kind: 'promotion', note: `from ${source.key}`, source: { key: source.key, revision: source.revision } });
   }
 
-  /** Stages one field, on top of any pending change to the target file. @param {Row} row @param {FieldSelection} selection @param {number} column @param {number} next */
+  /**
+   * Stages one field, on top of any pending change to the target file.
+   * @param {Row} row
+   * @param {FieldSelection} selection
+   * @param {number} column
+   * @param {number} next
+   */
   async promoteField(row, { pointer, fields }, column, next) {
     const { namespace, signal } = this.context;
     const source = row.entries[this.layers[column]];
     const key = this.layers[next] + row.name;
     if (this.exposesSensitive(source, key)) return refuseExposure(key);
     const refuse = (/** @type {Child} */ cause) => this.offerEditor(key, pointer, source.key, cause);
-    /** A numbered field such as FLAGS_0_ENABLED may belong to another item in the target. */
-    /** `list` then names the list, and is '' if the list has no name. */
+    // A numbered field such as FLAGS_0_ENABLED may belong to another item in the target. `list` then names the list,
+    // and is '' if the list has no name.
     const list = findAmbiguousList(pointer, storedValues(fields, column), this.pendingValues(key, fields, next));
     if (list !== undefined) {
       return refuse(['It is unclear which item of ', h('code', {}, bidiText(list || row.name)), ` this is in ${this.names[next]}, because the lists differ in their items or order.`]);
@@ -297,7 +358,12 @@ export class Matrix {
     return findings.some(isSyntaxError) ? refuse("A copy would break the file's syntax.") : stagePromotion(proposal);
   }
 
-  /** Returns a column's values with the tray's changes. @param {string} key @param {FieldRow[]} fields @param {number} column */
+  /**
+   * Returns a column's values with the tray's changes.
+   * @param {string} key
+   * @param {FieldRow[]} fields
+   * @param {number} column
+   */
   pendingValues(key, fields, column) {
     const values = storedValues(fields, column);
     const cache = new Map();
@@ -308,13 +374,23 @@ export class Matrix {
     return values;
   }
 
-  /** Reports whether a promotion would copy a sensitive value to a key that isn't sensitive. @param {Entry} source @param {string} key */
+  /**
+   * Reports whether a promotion would copy a sensitive value to a key that isn't sensitive.
+   * @param {Entry} source
+   * @param {string} key
+   */
   exposesSensitive(source, key) {
     const { namespace } = this.context;
     return isSensitive(namespace, source.key) && !isSensitive(namespace, key);
   }
 
-  /** Explains why a field can't be copied automatically, and offers the editor. @param {string} key @param {string} field @param {string} from @param {Child} cause */
+  /**
+   * Explains why a field can't be copied automatically, and offers the editor.
+   * @param {string} key
+   * @param {string} field
+   * @param {string} from
+   * @param {Child} cause
+   */
   offerEditor(key, field, from, cause) {
     openDialog('Promote this field in the editor', h('p', {}, cause, ' Nothing was changed.'),
       { label: 'Open the editor', run: () => location.assign(link('edit', this.context.namespace, key, { field, from, back: this.page.here })) });
@@ -324,7 +400,12 @@ export class Matrix {
 /** @param {string} text */
 const unquoted = (text) => text.replace(/^(["'])(.*)\1$/s, '$2');
 
-/** Returns one column's field values by JSON pointer. @param {FieldRow[]} fields @param {number} column @returns {Map<string, string>} */
+/**
+ * Returns one column's field values by JSON pointer.
+ * @param {FieldRow[]} fields
+ * @param {number} column
+ * @returns {Map<string, string>}
+ */
 function storedValues(fields, column) {
   return new Map(fields.flatMap(({ pointer, cells }) => {
     const json = cells[column]?.json;

@@ -40,7 +40,10 @@ function openByDefault(signal) {
   return get('whoami', { namespace: `unused-${Date.now()}` }, signal).then(({ mode }) => mode !== 'enforced', () => false);
 }
 
-/** Draws a namespace's link. `keys` is undefined unless the caller may read all of the namespace. @param {Usage} usage */
+/**
+ * Draws a namespace's link. `keys` is undefined unless the caller may read all of the namespace.
+ * @param {Usage} usage
+ */
 function row({ namespace, keys, bytes = 0, quotaBytes }) {
   const share = quotaBytes ? bytes / quotaBytes : 0;
   return h('li', {}, h('a', { href: link('keys', namespace), title: keys !== undefined && `${size(bytes)}${quotaBytes ? ` of ${size(quotaBytes)}` : ''}` },
@@ -50,7 +53,11 @@ function row({ namespace, keys, bytes = 0, quotaBytes }) {
       : h('span', { class: 'muted small' }, keys === undefined ? 'Limited access' : count(keys, 'key'))));
 }
 
-/** Returns the feed's empty state. It checks for namespaces, because a store with keys can also have no history. @param {Caller} caller @param {AbortSignal} signal */
+/**
+ * Returns the feed's empty state. It checks for namespaces, because a store with keys can also have no history.
+ * @param {Caller} caller
+ * @param {AbortSignal} signal
+ */
 export function welcome(caller, signal) {
   const element = h('div', {}, emptyState('pulse', 'No recent changes', 'Changes to the keys that you may read appear here as they happen.'));
   const start = () => emptyState('layers', 'The store is empty', 'The first key creates its namespace. Write one here, or from a shell and watch it appear.',

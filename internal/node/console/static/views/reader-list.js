@@ -10,8 +10,8 @@ import { badge, bidiText, button, loading } from '../ui/parts.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {ViewScope, Release} from '../lib/releases.js' */
 
-/** A reader is an agent, program or export that reports whether it accepted its configuration. */
-/** A channel serves its readers a stable release, and during a rollout gives some of them a candidate release. */
+// A reader is an agent, program or export that reports whether it accepted its configuration. A channel serves its
+// readers a stable release, and during a rollout gives some of them a candidate release.
 
 /**
  * @typedef {{name: string, identity?: string, state: string, reason?: string, exitStatus?: number, revision?: number, ageMillis: number,
@@ -33,9 +33,12 @@ const COLUMNS = ['Reader', 'Reads', 'Identity', 'Revision', 'State'];
 /** Returns a badge with a reader's state, and its reason for a rejection. @param {Reader} reader */
 export const readerBadge = ({ state, reason, exitStatus }) => badge(reason ? `${state}: ${rejectionReason({ reason, exitStatus })}` : state, `${TONES[state] ?? ''} dot`);
 
-/** Sorts readers by state, failures first. Within a state, readers of a candidate come first. @param {Reader[]} readers */
+/**
+ * Sorts readers by state, failures first. Within a state, readers of a candidate come first.
+ * @param {Reader[]} readers
+ */
 export function sortByUrgency(readers) {
-  /** States are two ranks apart, so subtracting one for a candidate never moves a reader into another state. */
+  // States are two ranks apart, so subtracting one for a candidate never moves a reader into another state.
   const rank = (/** @type {Reader} */ { state, candidate }) => 2 * Object.keys(TONES).indexOf(state) - Number(candidate ?? false);
   return [...readers].sort((a, b) => rank(a) - rank(b));
 }
@@ -58,9 +61,9 @@ export function readerList(viewScope, selection) {
       refill(content, drawnState = ''); // Clear the list, so that old states aren't mistaken for current ones.
       throw error;
     });
-    /** Compare ages in whole minutes, so that not every poll redraws the list. */
+    // Compare ages in whole minutes, so that not every poll redraws the list.
     const current = sentQuery + JSON.stringify(page, (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
-    /** Drop the response if the user has changed the filter in the meantime. */
+    // Drop the response if the user has changed the filter in the meantime.
     if (sentQuery !== JSON.stringify(query) || current === drawnState) return;
     const around = { ...viewScope, path: selection.prefix };
     const [channels, releases] = page.readers.some(({ channel }) => channel) ? await Promise.all([listChannels(around), listReleases(around)]) : [[], []];
@@ -105,7 +108,7 @@ export function readerList(viewScope, selection) {
 function groupOf({ channel: name, state, revision, candidate }, channels, releases, short) {
   if (!name) return 'Without a channel: the stored keys, or a named release';
   const { stable, stableSince = Infinity, previous, rollout } = channels.find((channel) => channel.name === name) ?? {};
-  /** Several releases can have the same revision, so try the likeliest first. */
+  // Several releases can have the same revision, so try the likeliest first.
   const releaseNames = [candidate && rollout?.release, stable, rollout?.release, previous, ...releases.map((one) => one.name).filter((one) => one.startsWith(`${name}-r`))];
   const release = releaseNames.find((one) => releases.some((other) => other.name === one && other.revision === revision))
     || (revision && (revision >= stableSince ? stable : `revision ${revision}`));

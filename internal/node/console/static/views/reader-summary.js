@@ -13,11 +13,18 @@ import { readerBadge, sortByUrgency } from './reader-list.js';
 const POLL_MS = 5000;
 const MAX_NAMED_READERS = 4;
 
-/** Reports whether a reader reads a key. It assumes so if the caller may not see the reader's layers. @param {Reader} reader @param {string} key */
+/**
+ * Reports whether a reader reads a key. It assumes so if the caller may not see the reader's layers.
+ * @param {Reader} reader
+ * @param {string} key
+ */
 const readsKey = ({ state, layers, keys }, key) => state !== 'leaving'
   && (layers?.some((layer) => (keys ? keys.some((name) => layer + name === key) : key.startsWith(layer))) ?? true);
 
-/** Returns the card, which is empty while the key has no known reader. @param {{namespace: string, key: string, caller: Caller, signal: AbortSignal}} options */
+/**
+ * Returns the card, which is empty while the key has no known reader.
+ * @param {{namespace: string, key: string, caller: Caller, signal: AbortSignal}} options
+ */
 export function readersOfKey({ namespace, key, caller, signal }) {
   const element = h('div');
   const folder = folderOf(key);

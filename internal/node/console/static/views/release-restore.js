@@ -15,10 +15,14 @@ import { announceWrite } from './running.js';
 /** @import {ViewScope, Sides} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
-/** A release is an immutable copy of some keys. The live keys are the keys as they are stored now. */
-/** The tray holds the user's unpublished changes. */
+// A release is an immutable copy of some keys. The live keys are the keys as they are stored now. The tray holds the
+// user's unpublished changes.
 
-/** Reports whether to use the rollback API. That takes a prefix, so for the key db/url it would also restore db/url2. @param {ViewScope} viewScope @param {Sides} part */
+/**
+ * Reports whether to use the rollback API. That takes a prefix, so for the key db/url it would also restore db/url2.
+ * @param {ViewScope} viewScope
+ * @param {Sides} part
+ */
 const usesRollback = ({ caller }, { prefix, key }) => !key && may(caller, 'rollback', prefix);
 
 /** @param {ViewScope} viewScope @param {Sides} part */
@@ -33,7 +37,7 @@ export function restoreButtons(viewScope, release, sides, label) {
   const layers = sides.key ? undefined : sides.layers;
   const parts = layers?.map((prefix) => ({ prefix })) ?? [sides];
   return parts.filter((part) => mayRestore(viewScope, part)).map((part) => {
-    /** The last layer, such as prod/, is the environment's own. Earlier layers, such as base/, are labelled as shared. */
+    // The last layer, such as prod/, is the environment's own. Earlier layers, such as base/, are labelled as shared.
     const sharing = part === parts.at(-1) ? '' : ' for every environment';
     return button(layers ? `Restore ${part.prefix}${sharing}` : label, () => restoreRelease(viewScope, release, part));
   });
@@ -54,11 +58,17 @@ async function restoreRelease(viewScope, release, part) {
   }
 }
 
-/** Opens the rollback dialog. Returns false if there is nothing to restore. @param {ViewScope} viewScope @param {string} toRelease @param {Sides} part @param {string} title */
+/**
+ * Opens the rollback dialog. Returns false if there is nothing to restore.
+ * @param {ViewScope} viewScope
+ * @param {string} toRelease
+ * @param {Sides} part
+ * @param {string} title
+ */
 async function confirmRollback({ namespace, signal }, toRelease, { prefix }, title) {
   /** @type {{from: number, changes: Change[], next?: string}} */
   const { from, changes, next } = await post(`rollback/${namespace}`, { toRelease, prefix }, { 'dry-run': 1 });
-  /** The user has left the page or opened another dialog. Returning true keeps the caller from opening one too. */
+  // The user has left the page or opened another dialog. Returning true keeps the caller from opening one too.
   if (signal.aborted || document.querySelector('dialog[open]')) return true;
   if (changes.length === 0 && !next) return false;
   const reason = h('input', { required: true, value: `restore release ${toRelease}` });
@@ -69,15 +79,20 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
   ], {
     label: 'Restore',
     async run() {
-      /** `from` is the previewed revision. */
-      /** It is the condition that keeps the rollback from undoing a change that the user hasn't seen. */
+      // `from` is the previewed revision. It is the condition that keeps the rollback from undoing a change that the
+      // user hasn't seen.
       await post(`rollback/${namespace}`, { from, toRelease, prefix, reason: reason.value });
       announceWrite(namespace, changes, `Restored release ${toRelease}`, reason.value);
     },
   });
 }
 
-/** Stages the release's values, and opens the tray. Returns false if there is nothing to restore. @param {ViewScope} viewScope @param {string} release @param {Sides} part */
+/**
+ * Stages the release's values, and opens the tray. Returns false if there is nothing to restore.
+ * @param {ViewScope} viewScope
+ * @param {string} release
+ * @param {Sides} part
+ */
 async function stageRestore({ namespace, signal }, release, part) {
   const changes = [];
   let cursor;
@@ -87,7 +102,7 @@ async function stageRestore({ namespace, signal }, release, part) {
     cursor = page.next;
   } while (cursor && changes.length <= MAX_ITEMS); // Above the limit, stage rejects all changes, so no restore is partial.
   if (changes.length === 0) return false;
-  /** The diff leads from the release (`before`) to the live keys (`after`), so the restore reverses it. */
+  // The diff leads from the release (`before`) to the live keys (`after`), so the restore reverses it.
   stage(...changes.map(({ key, before, after }) =>
     ({ namespace, key, base: after ?? null, value: before ?? null, kind: /** @type {const} */ ('restore'), note: `from release ${release}` })));
   openTray(namespace, { message: `restore release ${release}`, only: changes.map(({ key }) => key) });

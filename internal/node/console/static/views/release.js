@@ -24,7 +24,10 @@ import { startDialog } from './rollout-dialogs.js';
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Context} from './workspace.js' */
 
-/** Returns the page of the release that the URL's `name` gives. A release is an immutable copy of some keys. @param {Context} context */
+/**
+ * Returns the page of the release that the URL's `name` gives. A release is an immutable copy of some keys.
+ * @param {Context} context
+ */
 export function releaseView(context) {
   const { path, query, caller, signal } = context;
   if (scopes(caller, 'read', path).length === 0) return noAccess('read');
@@ -40,16 +43,26 @@ export function releaseView(context) {
   });
 }
 
-/** Returns the diff parameters for the keys that the path and all the releases cover. @param {string} path @param {...Release} releases @returns {Sides} */
+/**
+ * Returns the diff parameters for the keys that the path and all the releases cover.
+ * @param {string} path
+ * @param {...Release} releases
+ * @returns {Sides}
+ */
 function partOf(path, ...releases) {
-  /** Overlapping prefixes are nested, so the longest one selects the keys that they have in common. */
+  // Overlapping prefixes are nested, so the longest one selects the keys that they have in common.
   const [prefix] = [path, ...releases.map((release) => release.prefix)].sort((a, b) => b.length - a.length);
   const hasLayers = releases.some((release) => release.layers);
   const layers = hasLayers ? releases.map(prefixesOf).reduce(intersect, [path]) : undefined;
   return { prefix, layers, key: isPrefix(path) ? undefined : path };
 }
 
-/** Reports whether the caller can roll a release out to a channel. @param {Context} context @param {Channel} channel @param {Release} release */
+/**
+ * Reports whether the caller can roll a release out to a channel.
+ * @param {Context} context
+ * @param {Channel} channel
+ * @param {Release} release
+ */
 function mayStart({ caller }, channel, release) {
   const fits = prefixesOf(channel.policy).every((prefix) => containsPath(release, prefix));
   const isPermitted = release.layers ? mayRollOut(caller, channel.policy) : may(caller, 'write', release.prefix);
@@ -57,13 +70,18 @@ function mayStart({ caller }, channel, release) {
   return fits && isPermitted && isNew;
 }
 
-/** Returns the card with a release's details and actions. @param {Context} context @param {Release} release @param {Channel[]} channels */
+/**
+ * Returns the card with a release's details and actions.
+ * @param {Context} context
+ * @param {Release} release
+ * @param {Channel[]} channels
+ */
 function summary(context, release, channels) {
   const { namespace, path, query, caller } = context;
   const { name, prefix, layers, revision, keys, bytes, time, by } = release;
   const comparing = query.has('compare');
   const part = partOf(path, release);
-  /** Whether the page's path narrows the view to a part of the release. */
+  // Whether the page's path narrows the view to a part of the release.
   const partial = part.prefix !== prefix;
   const targets = channels.filter((channel) => mayStart(context, channel, release));
   return h('section', { class: 'card padded stack' },
@@ -81,7 +99,12 @@ function summary(context, release, channels) {
       h('a', { href: link('release', namespace, folderOf(prefix), Object.fromEntries(query)) }, 'Show the whole release')));
 }
 
-/** Returns the diff to the release that the URL's `to` names, or else to the live (currently stored) keys. @param {Context} context @param {Release} release @param {Release[]} releases */
+/**
+ * Returns the diff to the release that the URL's `to` names, or else to the live (currently stored) keys.
+ * @param {Context} context
+ * @param {Release} release
+ * @param {Release[]} releases
+ */
 function comparison(context, release, releases) {
   const { namespace, path, query } = context;
   const others = releases.filter((one) => intersect(prefixesOf(one), prefixesOf(release)).length > 0);

@@ -27,7 +27,11 @@ export function releasesView(context) {
       : h('ul', { class: 'rows' }, releases.map((release) => row(context, release, channels)))));
 }
 
-/** Returns badges for the channels that serve a release, or have just withdrawn it. @param {string} release @param {Channel[]} channels */
+/**
+ * Returns badges for the channels that serve a release, or have just withdrawn it.
+ * @param {string} release
+ * @param {Channel[]} channels
+ */
 export const channelBadges = (release, channels) => channels.map((channel) => (channel.stable === release && badge(`stable in ${channel.name}`, 'ok'))
   || (runningRollout(channel)?.release === release && badge(`candidate in ${channel.name}`, 'accent'))
   || (channel.rollout?.release === release && channel.rollout.state === 'withdrawn' && badge(`withdrawn from ${channel.name}`, 'danger')));

@@ -25,7 +25,12 @@ const mayRollBack = ({ caller, path }) => ['rollback', 'read'].every((right) => 
 /** Like mayRollBack, but for a single key the write permission is enough. @param {Context} context */
 export const mayRestore = (context) => mayRollBack(context) || (!isPrefix(context.path) && may(context.caller, 'write', context.path));
 
-/** Plans a prefix's rollback with a dry run. Applying it sends the previewed revision as the condition `from`. @param {Context} context @param {number} to @returns {Promise<Plan>} */
+/**
+ * Plans a prefix's rollback with a dry run. Applying it sends the previewed revision as the condition `from`.
+ * @param {Context} context
+ * @param {number} to
+ * @returns {Promise<Plan>}
+ */
 async function planRollback({ namespace, path: prefix }, to) {
   const { from, changes, next } = await post(`rollback/${namespace}`, { to, prefix }, { 'dry-run': 1 });
   return {
@@ -45,12 +50,16 @@ async function planKey(context, to) {
   if (rollback && !rollback.all && rollback.changes.every((change) => change.key === key)) return rollback;
   const [before, after] = await Promise.all([readKey(namespace, key), valueAt(namespace, key, String(to))]);
   const write = async (/** @type {boolean} */ dryRun) => after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun });
-  /** A dry run, so that a refusal appears before the user confirms. */
+  // A dry run, so that a refusal appears before the user confirms.
   await write(true);
   return { changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false, apply: () => write(false) };
 }
 
-/** Opens the dialog that previews and confirms a rollback to the revision `to`. @param {Context} context @param {number} to */
+/**
+ * Opens the dialog that previews and confirms a rollback to the revision `to`.
+ * @param {Context} context
+ * @param {number} to
+ */
 export async function confirmRestore(context, to) {
   const title = `Roll back to revision ${to}`;
   const plan = await (isPrefix(context.path) ? planRollback : planKey)(context, to).catch(Problem.from);

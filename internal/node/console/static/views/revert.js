@@ -32,7 +32,11 @@ export function revertButton(namespace, revision, style) {
   return h('button', { 'type': 'button', 'class': style, 'aria-label': `Revert revision ${revision}`, onclick }, icon('undo'), 'Revert');
 }
 
-/** Previews the revert, and stages it in the tray of unpublished changes if it fits there. @param {string} namespace @param {number} revision */
+/**
+ * Previews the revert, and stages it in the tray of unpublished changes if it fits there.
+ * @param {string} namespace
+ * @param {number} revision
+ */
 async function revert(namespace, revision) {
   const [preview, caller] = await Promise.all([
     /** @type {Promise<Preview>} */ (post(`revert/${namespace}`, { revision }, { 'dry-run': 1 })), get('whoami', { namespace }),
@@ -47,20 +51,26 @@ async function revert(namespace, revision) {
     revertWithoutTray(namespace, revision, preview, message);
     return;
   }
-  /** `source` tells the tray where to fetch the value again after a reload: the key just before the reverted revision. */
-  /** A merged value was never stored, so it has no source. */
+  // `source` tells the tray where to fetch the value again after a reload: the key just before the reverted revision.
+  // A merged value was never stored, so it has no source.
   stage(...changes.map(({ key, before, after, merged, conflict, refusal }) => ({
     namespace, key, base: before ?? null, value: merged ?? after ?? null, kind: /** @type {const} */ ('revert'), note: `of revision ${revision}${merged ? ', keeping later changes' : ''}`,
     source: after && !merged ? { key, revision: revision - 1 } : undefined, overwrites: conflict && !merged, refusal,
   })));
-  /** Preselect only the keys whose revert loses no later change. */
+  // Preselect only the keys whose revert loses no later change.
   const only = changes.filter(({ conflict, merged }) => !conflict || merged).map(({ key }) => key);
-  /** stage drops changes that equal the stored value, so the tray may have none of them. */
+  // stage drops changes that equal the stored value, so the tray may have none of them.
   if (changes.some(({ key }) => staged(namespace, key))) openTray(namespace, { message, only });
   else toast(`Nothing to revert: the keys have their values from before revision ${revision}`);
 }
 
-/** Opens a dialog in which the node reverts all keys atomically, without the tray. @param {string} namespace @param {number} revision @param {Preview} preview @param {string} message */
+/**
+ * Opens a dialog in which the node reverts all keys atomically, without the tray.
+ * @param {string} namespace
+ * @param {number} revision
+ * @param {Preview} preview
+ * @param {string} message
+ */
 function revertWithoutTray(namespace, revision, { changes, changed, conflicts = 0 }, message) {
   const input = h('input', { value: message });
   async function run() {

@@ -13,10 +13,13 @@ import { channelLink } from './rollout-summary.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {ViewScope, Release} from '../lib/releases.js' */
 
-/** A channel serves its readers a stable release. A rollout gives them a new release in steps. */
-/** Each step lasts at least the bake time. The live keys are the keys as they are stored now. */
+// A channel serves its readers a stable release. A rollout gives them a new release in steps. Each step lasts at
+// least the bake time. The live keys are the keys as they are stored now.
 
-/** Options of a dialog that opens automatically. `lead` explains why, and `reason` prefills the Reason field. @typedef {{lead?: Child, reason?: string}} Offer */
+/**
+ * Options of a dialog that opens automatically. `lead` explains why, and `reason` prefills the Reason field.
+ * @typedef {{lead?: Child, reason?: string}} Offer
+ */
 
 /** @param {string} text */
 const splitCommas = (text) => text.split(',').map((word) => word.trim()).filter(Boolean);
@@ -56,7 +59,7 @@ export function channelDialog(namespace, folder, old) {
       const body = JSON.stringify({ ...channel.policy, steps: splitCommas(steps.value), bakeMillis: parseDuration(bake.value), approvers: splitCommas(approvers.value) });
       const headers = { 'Content-Type': 'application/json', ...(old ? ifUnchanged(old) : { 'If-None-Match': '*' }) };
       await request(`channels/${namespace}/${channel.name}`, { method: 'PUT', headers, body }).catch((error) => {
-        /** For a new channel, 412 means that If-None-Match found the name taken. */
+        // For a new channel, 412 means that If-None-Match found the name taken.
         throw old || error.status !== 412 ? error : new Problem({ status: 409, title: 'The channel exists', detail: 'Choose another name.' });
       });
       emit('change');
@@ -73,9 +76,9 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   const release = source?.name;
   const { name, policy, stable } = channel;
   const title = `Roll out ${release ?? 'the live keys'} to channel ${name}`;
-  /** This request only fetches the store's revision, so that the preview and the rollout use the same live keys. */
+  // This request only fetches the store's revision, so that the preview and the rollout use the same live keys.
   const reply = await request(`channels/${namespace}`, { query: { prefix: policy.prefix }, signal }).catch(Problem.from);
-  /** A named release never changes, so it needs no revision. */
+  // A named release never changes, so it needs no revision.
   const revision = release || reply instanceof Problem ? undefined : reply.revision;
   const withdrawn = !(reply instanceof Problem) && await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
   if (signal.aborted || document.querySelector('dialog[open]')) return undefined;
@@ -131,7 +134,7 @@ export function endDialog({ namespace, signal }, channel, action, offer = {}) {
     label: title,
     danger: action !== 'promote',
     async run() {
-      /** Send the rollout's ID, so that the action can't hit a newer rollout than the one that the user saw. */
+      // Send the rollout's ID, so that the action can't hit a newer rollout than the one that the user saw.
       await sendRolloutAction(namespace, channel, { action, rollout: rollout?.id, ...(action === 'withdraw' && { reason: reason.value }) }, reasonHeader(reason.value));
       emit('change');
       toast({ withdraw: 'Withdrawn', promote: 'Promoted', undo: 'Undone' }[action]);

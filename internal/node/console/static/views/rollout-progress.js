@@ -11,8 +11,8 @@ import { withdrawalDetails } from './withdrawal.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {ViewScope} from '../lib/releases.js' */
 
-/** A rollout gives a release to a growing share of a channel's readers, such as 1, 10% and 100%. `step` counts from 1, and `first` names the first reader. */
-/** The bake is the time for which a step is observed. */
+// A rollout gives a release to a growing share of a channel's readers, such as 1, 10% and 100%. `step` counts from 1,
+// and `first` names the first reader. The bake is the time for which a step is observed.
 
 /** @param {ViewScope} viewScope @param {Channel} channel @param {Rollout} rollout */
 export function progressCard({ namespace, path }, channel, rollout) {
@@ -48,14 +48,18 @@ function failedOnFirstReader({ first, endedBy, reason = '' }) {
   return !endedBy && reason.includes(`reader ${first} `);
 }
 
-/** Returns a list item for the approval, if any, and for each step. @param {Channel} channel @param {Rollout} rollout */
+/**
+ * Returns a list item for the approval, if any, and for each step.
+ * @param {Channel} channel
+ * @param {Rollout} rollout
+ */
 function steps({ policy }, rollout) {
   const { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy } = rollout;
   // Show a cross only if the first reader failed, because it appears next to that reader's name.
   const firstReaderFailed = failedOnFirstReader(rollout);
-  /** The display state of the step that the rollout has reached. */
+  // The display state of the step that the rollout has reached.
   const current = (state !== 'withdrawn' && 'current') || (firstReaderFailed ? 'failed' : 'stopped');
-  /** Only a completed rollout can be undone, so both states show the same steps. */
+  // Only a completed rollout can be undone, so both states show the same steps.
   const finished = state === 'completed' || state === 'undone';
   const list = shares.map((share, i) => {
     const label = share === '1' ? 'One reader' : share;
@@ -69,7 +73,12 @@ function steps({ policy }, rollout) {
   return awaitsApproval ? [stepItem('Approval', 'current', 'waiting'), ...list] : list;
 }
 
-/** @param {string} label @param {string} state @param {Child} detail @param {number} [baked] the share of the bake that has passed */
+/**
+ * @param {string} label
+ * @param {string} state
+ * @param {Child} detail
+ * @param {number} [baked] the share of the bake that has passed
+ */
 function stepItem(label, state, detail, baked = 0) {
   const bar = h('div');
   bar.style.width = `${100 * baked}%`;

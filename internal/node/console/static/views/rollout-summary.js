@@ -23,8 +23,9 @@ import { badge, bidiText, byline, relativeTime } from '../ui/parts.js';
  * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], moreDrift?: string, failures?: string}} Summary
  */
 
-/** A channel serves its readers a stable release, an immutable copy of some keys. A rollout gives them a new release in steps. */
-/** Readers return to the old release if the rollout is withdrawn while it runs, or undone after it has completed. */
+// A channel serves its readers a stable release, an immutable copy of some keys. A rollout gives them a new release
+// in steps. Readers return to the old release if the rollout is withdrawn while it runs, or undone after it has
+// completed.
 
 const MAX_NAMESPACES = 30;
 /** How long the home page lists a rollout after its end. */
@@ -45,39 +46,55 @@ export function stateBadge({ rollout, policy }) {
   return badge(label, `${tone} dot`);
 }
 
-/** Returns a badge for failing readers. stateBadge stays green after a completed rollout even if readers fail. @param {string | undefined} failures */
+/**
+ * Returns a badge for failing readers. stateBadge stays green after a completed rollout even if readers fail.
+ * @param {string | undefined} failures
+ */
 const failureBadge = (failures) => (failures === undefined ? badge('Readers unknown', 'warn') : failures !== '' && badge('Readers fail', 'danger'));
 
 /** @param {ViewScope} viewScope @returns {Promise<Summary[]>} */
 export const listWithFailures = async (viewScope) => Promise.all((await listChannels(viewScope)).map(async (channel) => ({ ...channel, failures: await readFailures(viewScope, channel) })));
 
-/** Formats a value for a row. Returns undefined unless it is absent or one short line of text. @param {Value} [value] */
+/**
+ * Formats a value for a row. Returns undefined unless it is absent or one short line of text.
+ * @param {Value} [value]
+ */
 const shortValue = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH && formatInline(value.text ?? '') : 'absent') || undefined;
 
-/** Adds the keys whose stored values differ from the channel's stable release. @param {ViewScope} viewScope @param {Summary} channel @returns {Promise<Summary>} */
+/**
+ * Adds the keys whose stored values differ from the channel's stable release.
+ * @param {ViewScope} viewScope
+ * @param {Summary} channel
+ * @returns {Promise<Summary>}
+ */
 export async function withDrift(viewScope, channel) {
   const { stable } = channel;
   if (!stable) return channel;
   const { items: all, more } = await diffFromRelease(viewScope, channel, stable);
   if (all.length === 0 && !more) return channel;
-  /** The channel's prefix may hold several environments, so keep only the keys that its readers may merge. */
+  // The channel's prefix may hold several environments, so keep only the keys that its readers may merge.
   const used = await withUsages(viewScope, channel);
   const items = all.filter(({ key }) => mayUse(used, key));
   const drift = await Promise.all(items.slice(0, KEYS_SHOWN).map(async (change) => {
-    /** `before` is the release's value. */
-    /** Another layer may override it, so show it as running only if readers are known to get it. */
+    // `before` is the release's value. Another layer may override it, so show it as running only if readers are known
+    // to get it.
     const runs = await readersGetReleasedValue(viewScope, used, stable, change);
     return { key: change.key, running: runs ? shortValue(change.before) : undefined, stored: shortValue(change.after) };
   }));
   return { ...channel, drift, moreDrift: (more && 'More keys may differ.') || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || '' };
 }
 
-/** Draws a channel's row: its rollout, its failing readers, and the stored keys that it doesn't serve yet. @param {string} namespace @param {Summary} channel @param {string} [title] */
+/**
+ * Draws a channel's row: its rollout, its failing readers, and the stored keys that it doesn't serve yet.
+ * @param {string} namespace
+ * @param {Summary} channel
+ * @param {string} [title]
+ */
 export function channelRow(namespace, channel, title = channel.name) {
   const { policy, stable, rollout, drift = [], moreDrift, failures } = channel;
   const folders = prefixesOf(policy).join(' + ');
   const rolledBack = rollout && ['withdrawn', 'undone'].includes(rollout.state);
-  /** `reason` says why the rollout ended, and `message` why it was started. An undone rollout shows neither. */
+  // `reason` says why the rollout ended, and `message` why it was started. An undone rollout shows neither.
   const comment = rollout?.state === 'withdrawn' ? rollout.reason : !rolledBack && rollout?.message;
   const by = rolledBack ? rollout.endedBy : rollout?.by;
   const time = rollout?.ended ?? rollout?.started;
@@ -93,9 +110,11 @@ export function channelRow(namespace, channel, title = channel.name) {
     !runningRollout(channel) && moreDrift && h('span', { class: 'drift small' }, moreDrift)));
 }
 
-/** Reports whether readers fail, or a rollout runs or has just ended. */
-/** A completed rollout counts only if it replaced a release. */
-/** @param {Summary} channel */
+/**
+ * Reports whether readers fail, or a rollout runs or has just ended. A completed rollout counts only if it replaced a
+ * release.
+ * @param {Summary} channel
+ */
 const needsAttention = ({ rollout, previous, failures }) => Boolean(failures) || rollout?.state === 'running'
   || ((rollout?.state !== 'completed' || previous) && Date.now() - Date.parse(rollout?.ended ?? '') < END_SHOWN_MS);
 
@@ -106,7 +125,10 @@ const needsAttention = ({ rollout, previous, failures }) => Boolean(failures) ||
  */
 export function runningRollouts({ namespaces, signal }) {
   const element = h('div', { class: 'stack tight' });
-  /** The caller's permissions by namespace. Checking them first keeps denied requests out of the audit log. @type {Map<string, Caller>} */
+  /**
+   * The caller's permissions by namespace. Checking them first keeps denied requests out of the audit log.
+   * @type {Map<string, Caller>}
+   */
   const callers = new Map();
   /** @param {string} namespace */
   async function read(namespace) {
@@ -128,7 +150,7 @@ export function runningRollouts({ namespaces, signal }) {
         namespaces.length > MAX_NAMESPACES && h('p', { class: 'muted small' }, `This list covers the first ${MAX_NAMESPACES} namespaces.`),
       ]);
     }
-    /** Returning false makes keepFresh retry. */
+    // Returning false makes keepFresh retry.
     return !results.some((result) => result.status === 'rejected' && result.reason.retryable);
   });
   pollReaders(signal, refresh);

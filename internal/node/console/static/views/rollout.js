@@ -16,8 +16,9 @@ import { progressCard } from './rollout-progress.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {Context} from './workspace.js' */
 
-/** A channel serves its readers a stable release, an immutable copy of some keys. A rollout gives them a candidate release in steps. */
-/** A guarded channel has approvers, and its rollouts wait for an approval. The live keys are the keys as they are stored now. */
+// A channel serves its readers a stable release, an immutable copy of some keys. A rollout gives them a candidate
+// release in steps. A guarded channel has approvers, and its rollouts wait for an approval. The live keys are the
+// keys as they are stored now.
 
 const POLL_MS = 1000;
 
@@ -33,7 +34,10 @@ function region(style = 'stack') {
   return { element, update };
 }
 
-/** Polls the channel that the URL names. It builds a new page if the channel's prefix or layers change. @param {Context} context */
+/**
+ * Polls the channel that the URL names. It builds a new page if the channel's prefix or layers change.
+ * @param {Context} context
+ */
 export function channelView(context) {
   const { namespace, query, signal } = context;
   const status = h('div', { role: 'status' }, loading());
@@ -44,12 +48,12 @@ export function channelView(context) {
   /** @type {Channel | undefined} */
   let channel;
   poll(signal, POLL_MS, () => runWithStatus(status, async () => {
-    /** The list gives the channel's prefix. Reading the channel itself then adds the rollout's progress. */
+    // The list gives the channel's prefix. Reading the channel itself then adds the rollout's progress.
     channel ??= (await listChannels(context)).find(({ name }) => name === query.get('channel'));
     const found = channel &&= await get(`channels/${namespace}/${channel.name}`, { prefix: channel.policy.prefix }, signal).catch((error) => {
       if (error.code !== 'no_channel') throw error;
     });
-    /** keysOf returns the policy's prefix and layers. `found` is undefined if the channel doesn't exist. */
+    // keysOf returns the policy's prefix and layers. `found` is undefined if the channel doesn't exist.
     body.update(found && keysOf(found.policy), () => {
       lifetime.abort();
       lifetime = childController(signal);
@@ -66,9 +70,9 @@ class ChannelPage {
   progress = region();
   changes = region();
   decision = region();
-  /** Whether the diff has loaded completely. */
+  // Whether the diff has loaded completely.
   diffLoaded = false;
-  /** The channel's revision when the page first showed the pending approval request, or 0. */
+  // The channel's revision when the page first showed the pending approval request, or 0.
   reviewedRevision = 0;
 
   /** @param {Context} context @param {Channel} channel */
@@ -76,7 +80,7 @@ class ChannelPage {
     this.context = context;
     this.channel = channel;
     this.diffLifetime = childController(context.signal);
-    /** Expanding a part of the diff may enable Approve. */
+    // Expanding a part of the diff may enable Approve.
     new MutationObserver(() => this.show()).observe(this.changes.element, { childList: true, subtree: true });
     this.element = h('div', { class: 'stack' }, this.head.element,
       h('div', { class: 'review' }, h('div', { class: 'stack' }, this.progress.element, this.changes.element),
@@ -100,7 +104,7 @@ class ChannelPage {
       () => !outdated && h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' }, candidate ? this.rolloutActions() : this.idleActions()));
   }
 
-  /** An instruction for seeing the rest of the diff, or '' if all changes are shown. Approve is disabled until then. */
+  // An instruction for seeing the rest of the diff, or '' if all changes are shown. Approve is disabled until then.
   get unseenHint() {
     if (!this.diffLoaded) return 'Scroll to the end of the changes first. For more than 2,000 keys, use conclave rollout approve.';
     return this.changes.element.querySelector('.unseen') ? 'A long diff hides changed lines. Show them first, or use conclave rollout approve.' : '';
@@ -121,7 +125,11 @@ class ChannelPage {
     ];
   }
 
-  /** Draws the diff from the stable release to the candidate or the stored keys, or a notice if the review is outdated. @param {boolean} outdated */
+  /**
+   * Draws the diff from the stable release to the candidate or the stored keys, or a notice if the review is
+   * outdated.
+   * @param {boolean} outdated
+   */
   drawChanges(outdated) {
     this.diffLifetime.abort();
     const { signal } = this.diffLifetime = childController(this.context.signal);
@@ -135,13 +143,13 @@ class ChannelPage {
     const { policy, stable } = this.channel;
     const to = runningRollout(this.channel)?.release;
     const onEnd = () => {
-      /** The signal has aborted if a newer diff replaced this one. The end of the old diff must not enable Approve. */
+      // The signal has aborted if a newer diff replaced this one. The end of the old diff must not enable Approve.
       this.diffLoaded ||= !signal.aborted;
       this.show();
     };
     const empty = !to && h('div', { class: 'card' }, stable ? emptyState('check', 'Nothing to roll out', `The live keys are the same as ${stable}.`)
       : emptyState('layers', 'No keys yet', 'Write the keys first, and then start a rollout.'));
-    /** Holds a warning if the diff brings back changes of a withdrawn or undone rollout. */
+    // Holds a warning if the diff brings back changes of a withdrawn or undone rollout.
     const withdrawn = h('div', { hidden: true });
     withdrawnNotice({ ...this.context, signal }, this.channel, { release: to }).then((found) => {
       withdrawn.hidden = !found;
@@ -169,7 +177,7 @@ class ChannelPage {
     ];
   }
 
-  /** Returns the Approve button with its explanation, or why the caller can't approve. */
+  // Returns the Approve button with its explanation, or why the caller can't approve.
   approval() {
     const { channel, unseenHint } = this; // The approval is conditional on this revision, even after later polls.
     const { cannotApprove, now, release } = channel.rollout ?? {};
@@ -189,7 +197,7 @@ class ChannelPage {
       }
     }, 'primary');
     approve.ariaDisabled = unseenHint ? 'true' : null;
-    /** `now` marks a rollout that skips the steps. A channel's first release also goes to all readers at once. */
+    // `now` marks a rollout that skips the steps. A channel's first release also goes to all readers at once.
     const effect = now || !channel.stable ? 'Every reader gets these changes at once.' : 'Readers get these changes step by step.';
     return [h('p', { class: 'muted small' }, unseenHint || effect), failure, approve];
   }

@@ -19,10 +19,16 @@ import { channelLink } from './rollout-summary.js';
 /** @import {ViewScope} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
-/** A channel serves its readers a stable release, an immutable copy of some keys, so a write doesn't reach them. */
-/** During a rollout, some readers get a candidate release instead. */
+// A channel serves its readers a stable release, an immutable copy of some keys, so a write doesn't reach them.
+// During a rollout, some readers get a candidate release instead.
 
-/** Shows the diff between a served value and the stored value. @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change */
+/**
+ * Shows the diff between a served value and the stored value.
+ * @param {string} namespace
+ * @param {Channel} channel
+ * @param {string} release
+ * @param {Change} change
+ */
 export function runningCard(namespace, channel, release, change, sensitive = false) {
   const card = changeCard({ ...change, namespace }, h('strong', {}, release === channel.stable && !runningRollout(channel) ? 'Readers of ' : 'Some readers of ',
     h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), " don't get what is stored"), { labels: [`${roleOf(channel, release)}: ${release}`, 'Stored'], sensitive });
@@ -39,7 +45,10 @@ function releasedCard(namespace, channel, release, change) {
   return changeCard({ ...change, namespace }, title, { labels: [`Release ${release}`, 'Stored'] });
 }
 
-/** Returns an element with a diff for each served release in which the key differs from the store. @param {ViewScope} viewScope */
+/**
+ * Returns an element with a diff for each served release in which the key differs from the store.
+ * @param {ViewScope} viewScope
+ */
 export function runningValue(viewScope) {
   const { namespace, path, signal } = viewScope;
   watchChanges(signal); // The workspace's watch reports only key changes.
@@ -62,7 +71,12 @@ export function runningValue(viewScope) {
   return element;
 }
 
-/** Returns the channels whose readers may use any of the keys. They get a write only through a rollout. @param {string} namespace @param {string[]} keys @param {AbortSignal} signal */
+/**
+ * Returns the channels whose readers may use any of the keys. They get a write only through a rollout.
+ * @param {string} namespace
+ * @param {string[]} keys
+ * @param {AbortSignal} signal
+ */
 export async function affectedChannels(namespace, keys, signal) {
   const viewScope = { namespace, path: commonFolder(keys), signal, caller: await get('whoami', { namespace }, signal) };
   const channels = (await usedChannels(viewScope)).filter((channel) => keys.some((key) => containsPath(channel.policy, key) && mayUse(channel, key)));
@@ -80,18 +94,28 @@ export function announceWrite(namespace, changes, done, reason) {
   offerRolloutAction(namespace, changes, done, reason).catch(() => toast(`${done}. Readers of a channel get it only in a rollout.`));
 }
 
-/** Names the channels that lack a write. With `reason`, it opens the fitting dialog for the first of them. @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason] */
+/**
+ * Names the channels that lack a write. With `reason`, it opens the fitting dialog for the first of them.
+ * @param {string} namespace
+ * @param {Change[]} changes
+ * @param {string} done
+ * @param {string} [reason]
+ */
 async function offerRolloutAction(namespace, changes, done, reason) {
   const page = location.hash;
   const { viewScope, channels } = await affectedChannels(namespace, changes.map(({ key }) => key), new AbortController().signal);
-  /** Reports whether a release has the values that the write stored. @param {Channel} channel @param {string} [release] */
+  /**
+   * Reports whether a release has the values that the write stored.
+   * @param {Channel} channel
+   * @param {string} [release]
+   */
   async function containsWrite(channel, release) {
-    /** The store has the write, so a release has it if none of the written keys differ. */
-    /** A failed or incomplete diff can't show that, and counts as false. */
+    // The store has the write, so a release has it if none of the written keys differ. A failed or incomplete diff
+    // can't show that, and counts as false.
     const found = release && await diffFromRelease(viewScope, channel, release, changes.length === 1 ? changes[0].key : undefined).catch(() => undefined);
     return Boolean(found && !found.more && !found.items.some(({ key }) => changes.some((change) => change.key === key)));
   }
-  /** The channels with a served release that lacks the write. `inStable` is true if only the candidate lacks it. */
+  // The channels with a served release that lacks the write. `inStable` is true if only the candidate lacks it.
   const behind = [];
   for (const channel of channels) {
     const [inStable, inCandidate] = [await containsWrite(channel, channel.stable), !runningRollout(channel) || await containsWrite(channel, runningRollout(channel)?.release)];
@@ -101,16 +125,15 @@ async function offerRolloutAction(namespace, changes, done, reason) {
   const names = behind.map(({ channel }) => channel.name).join(', ');
   toast(`${done}. Readers of channel ${names} don't have it yet.`);
   const [{ channel, inStable }] = behind;
-  /** Whether the previous release has the written values, so that undoing the last rollout delivers them. */
+  // Whether the previous release has the written values, so that undoing the last rollout delivers them.
   const undoes = reason !== undefined && !inStable && channel.rollout?.state === 'completed' && !channel.held && await containsWrite(channel, channel.previous);
-  /** The requests above took time. Don't interrupt a user who has since left the page or opened another dialog. */
+  // The requests above took time. Don't interrupt a user who has since left the page or opened another dialog.
   if (reason === undefined || !channel.stable || page !== location.hash || document.querySelector('dialog[open]')) return;
   const lead = notice('warn', `Readers of channel ${names} don't have this yet`, h('p', {}, `${done}, but that changed only the stored keys.`));
-  /** A warning for each ConfigSet, a Kubernetes resource, that manages a written key and will overwrite the write. */
+  // A warning for each ConfigSet, a Kubernetes resource, that manages a written key and will overwrite the write.
   const owners = ownerNotices(changes);
-  /** If the stable release has the written values, withdrawing the candidate delivers them. */
-  /** If the previous release has them, an undo does. */
-  /** Otherwise they need a new rollout, or a change in git if a ConfigSet manages the keys. */
+  // If the stable release has the written values, withdrawing the candidate delivers them. If the previous release
+  // has them, an undo does. Otherwise they need a new rollout, or a change in git if a ConfigSet manages the keys.
   if (!mayRollOut(viewScope.caller, channel.policy)) openDialog('The way back', [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
   else if (inStable || undoes) endDialog(viewScope, channel, inStable ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
   else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);

@@ -103,7 +103,10 @@ class SchemaEditor {
     this.saveButton = button(base ? 'Save schema' : 'Attach', () => this.save(), 'primary');
     this.code = new CodeEditor('Schema', [linkButton('Cancel', link('schemas', namespace, path)), this.saveButton], () => this.changed());
     this.code.type = 'application/json';
-    /** Prefer the draft that changed() saved, and then the stored schema. Revision 0 marks a new schema. @type {Schema} */
+    /**
+     * Prefer the draft that changed() saved, and then the stored schema. Revision 0 marks a new schema.
+     * @type {Schema}
+     */
     const draft = visitState('schema') ?? base ?? { prefix: path, revision: 0, text: STARTER };
     this.revision = draft.revision;
     this.prefix.value = draft.prefix;
@@ -118,7 +121,7 @@ class SchemaEditor {
     return { prefix: this.prefix.value, revision: this.revision, text: fromEditor(this.code.text, this.base?.text ?? '') };
   }
 
-  /** Saves the draft and checks it with a dry run, once typing pauses. */
+  // Saves the draft and checks it with a dry run, once typing pauses.
   async changed() {
     this.checking.abort();
     const { signal } = this.checking = childController(this.context.signal);
@@ -152,7 +155,7 @@ class SchemaEditor {
   findingsOf({ status, title, message, violations, retryable }) {
     const { namespace } = this.context;
     const { text } = this.code;
-    /** 412 means that the stored schema is no longer at the revision that the edit started from. */
+    // 412 means that the stored schema is no longer at the revision that the edit started from.
     if (status === 412) {
       const theirs = h('a', { href: link('schemas', namespace, this.prefix.value), target: '_blank' }, 'Open the stored schema in a new tab');
       return [{ tone: 'warn', title: this.revision ? 'Someone else changed this schema' : 'This prefix has a schema', message: [theirs, ', and edit that one.'] }];
@@ -160,7 +163,7 @@ class SchemaEditor {
     const spans = outline(text, 'json');
     const lineOf = (/** @type {string} */ pointer) => lineAt(text, nearestSpan(spans, pointer)?.start ?? 0);
     if (violations.length === 0) {
-      /** The message may locate the error in the schema, as in: line 3, or: at "/properties/port". */
+      // The message may locate the error in the schema, as in: line 3, or: at "/properties/port".
       const [, line, pointer] = /\bline (\d+)|\bat "(\/[^"]*)"/.exec(message) ?? [];
       return [{ tone: retryable ? 'warn' : 'danger', title, message, line: pointer ? lineOf(pointer) : Number(line) }];
     }

@@ -17,7 +17,10 @@ export function searchView({ query, signal }) {
   /** @type {Usage[]} */
   let namespaces = [];
 
-  /** Loads one page of matches. It searches one namespace at a time, because a node runs only two searches at once. @param {{index: number, position?: any}} [cursor] */
+  /**
+   * Loads one page of matches. It searches one namespace at a time, because a node runs only two searches at once.
+   * @param {{index: number, position?: any}} [cursor]
+   */
   async function load({ index, position } = { index: 0 }) {
     if (index === 0 && !position) namespaces = await listNamespaces(signal);
     if (namespaces.length === MAX_NAMESPACES) note.textContent = `This covers the first ${MAX_NAMESPACES} namespaces.`;
@@ -43,7 +46,11 @@ export function searchView({ query, signal }) {
   ];
 }
 
-/** Returns the keys and prefixes of a namespace that rules let the caller read. @param {string} namespace @param {AbortSignal} signal */
+/**
+ * Returns the keys and prefixes of a namespace that rules let the caller read.
+ * @param {string} namespace
+ * @param {AbortSignal} signal
+ */
 async function readableScopes(namespace, signal) {
   try {
     // The node withheld the namespace's usage, so the caller can't read all of it, whatever the mode. Count only

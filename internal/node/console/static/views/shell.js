@@ -102,7 +102,12 @@ function helpItems() {
   ];
 }
 
-/** Draws a part again if its state differs. @param {HTMLElement} element @param {unknown} state @param {() => Child} draw */
+/**
+ * Draws a part again if its state differs.
+ * @param {HTMLElement} element
+ * @param {unknown} state
+ * @param {() => Child} draw
+ */
 function redraw(element, state, draw) {
   const text = JSON.stringify(state);
   if (drawnStates.get(element.id) !== text) refill(element, draw());

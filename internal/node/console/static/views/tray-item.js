@@ -12,16 +12,20 @@ import { author, bidiText, button, notice } from '../ui/parts.js';
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Item} from '../lib/tray.js' */
 
-/** The tray holds unpublished changes. An item's `base` is the stored entry that the change started from. */
-/** A finding is an error or warning from the node's check of the change. */
+// The tray holds unpublished changes. An item's `base` is the stored entry that the change started from. A finding is
+// an error or warning from the node's check of the change.
 
 /** @type {Record<string, string>} */
 const TITLES = { syntax: 'Invalid syntax', schema: 'Schema violation', render: 'This breaks a render', unchecked: 'Not fully checked' };
 
-/** Returns an item's card, and a function that shows check results on it. @param {Item} item @param {() => void} leave closes the drawer */
+/**
+ * Returns an item's card, and a function that shows check results on it.
+ * @param {Item} item
+ * @param {() => void} leave closes the drawer
+ */
 export function itemCard(item, leave) {
   const { namespace, key, base, value, kind, note, skipped } = item;
-  /** A reload drops a value that may be sensitive. A deletion has null instead. */
+  // A reload drops a value that may be sensitive. A deletion has null instead.
   const lost = value === undefined;
   const box = h('input', { type: 'checkbox', checked: !skipped && !lost, disabled: lost });
   box.addEventListener('change', () => setTicked([item], () => box.checked));
@@ -37,13 +41,16 @@ export function itemCard(item, leave) {
   element.children[0].after(notes);
 
   let drawnState = '';
-  /** @param {Finding[]} findings @param {Entry | null | undefined} theirs the current entry, if it isn't the item's base */
+  /**
+   * @param {Finding[]} findings
+   * @param {Entry | null | undefined} theirs the current entry, if it isn't the item's base
+   */
   function annotate(findings, theirs) {
     element.classList.toggle('skipped', !box.checked);
     const state = JSON.stringify([findings, theirs === undefined, theirs?.revision]);
     if (state === drawnState) return;
     drawnState = state;
-    /** An owner is a ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes. */
+    // An owner is a ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes.
     const owner = findings.find((finding) => finding.kind === 'owner');
     const configSet = owner?.configSet ?? ownerOf(base);
     refill(notes,
@@ -65,7 +72,7 @@ function conflict(item, theirs) {
   // do.
   const repeatable = item.kind === 'revert' || item.kind === 'promotion';
   const mergeable = !repeatable && base && theirs && value && [base, theirs, value].every(isText) && theirs.type === base.type;
-  /** The three-way merge of both changes, or undefined if they can't be merged. */
+  // The three-way merge of both changes, or undefined if they can't be merged.
   const text = mergeable ? merge(base.text ?? '', value.text ?? '', theirs.text ?? '') : undefined;
   return h('section', { 'class': 'stack tight', 'aria-label': `Conflict in ${key}` },
     notice('danger', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,

@@ -28,7 +28,11 @@ import { itemCard } from './tray-item.js';
  * @typedef {{accepted: boolean, findings: Finding[], theirs: Map<string, Entry | null>, channels: Channel[]}} CheckResult
  */
 
-/** Opens the drawer for a namespace, or for another one if this one has no changes. `only` lists the keys to tick. @param {string} namespace @param {Review} review */
+/**
+ * Opens the drawer for a namespace, or for another one if this one has no changes. `only` lists the keys to tick.
+ * @param {string} namespace
+ * @param {Review} review
+ */
 export function showTray(namespace, { message, only }) {
   const openedNamespace = trayItems(namespace)[0]?.namespace ?? trayItems()[0]?.namespace;
   if (!openedNamespace || document.querySelector('dialog.drawer')) return;
@@ -37,9 +41,9 @@ export function showTray(namespace, { message, only }) {
 }
 
 class Drawer {
-  /** Aborts when the drawer closes. */
+  // Aborts when the drawer closes.
   lifetime = new AbortController();
-  /** Aborts when the items change, which makes a running check obsolete. */
+  // Aborts when the items change, which makes a running check obsolete.
   checking = new AbortController();
   /** @type {WeakMap<Item, ReturnType<typeof itemCard>>} */
   cards = new WeakMap();
@@ -47,14 +51,17 @@ class Drawer {
   checkResult;
   /** The items that are being published, if any. @type {Item[] | undefined} */
   publishing;
-  /** The user's earlier message, which a revert or restore replaced. It is restored after publishing. */
+  // The user's earlier message, which a revert or restore replaced. It is restored after publishing.
   previousMessage = '';
   namespaces = h('div', { class: 'row' });
   list = h('div', { class: 'stack drawer-body' });
   status = h('div', { role: 'status', class: 'stack tight' });
   message = h('input', { placeholder: 'Why are you making this change?', maxlength: 250, autocomplete: 'off', autofocus: true, oninput: () => this.saveMessage() });
   summary = h('span', { class: 'muted small' });
-  /** The Publish button. When the check finds errors it stops being a submit button, and then handles its own click. @type {HTMLButtonElement} */
+  /**
+   * The Publish button. When the check finds errors it stops being a submit button, and then handles its own click.
+   * @type {HTMLButtonElement}
+   */
   confirm = h('button', { class: 'primary', onclick: (event) => this.confirm.type === 'button' && this.submit(event) }, 'Publish');
 
   /** @param {string} namespace */
@@ -71,13 +78,16 @@ class Drawer {
         h('div', { class: 'row' }, this.summary, button('Discard all', () => this.discard(), 'quiet'), this.confirm)));
   }
 
-  /** Shows the drawer. A revert or restore passes its own `message`, which replaces the saved one. @param {string} [message] */
+  /**
+   * Shows the drawer. A revert or restore passes its own `message`, which replaces the saved one.
+   * @param {string} [message]
+   */
   open(message) {
     const { signal } = this.lifetime;
     const savedMessage = readStorage(`message.${this.namespace}`) ?? '';
     this.message.value = message ?? savedMessage;
-    /** Unticked items stay in the tray, and will need the saved message later. */
-    /** Items with `overwrites` don't count: they are parts of a revert that start unticked because they would undo a later change. */
+    // Unticked items stay in the tray, and will need the saved message later. Items with `overwrites` don't count:
+    // they are parts of a revert that start unticked because they would undo a later change.
     if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites)) this.previousMessage = savedMessage;
     this.saveMessage();
     // The tray also notifies when it learns whether a key is sensitive. That must not cancel a Publish.
@@ -99,18 +109,18 @@ class Drawer {
     writeStorage(`message.${this.namespace}`, this.message.value);
   }
 
-  /** The items to publish: those whose checkbox is ticked, and whose value no reload has dropped. */
+  // The items to publish: those whose checkbox is ticked, and whose value no reload has dropped.
   get ticked() {
     return trayItems(this.namespace).filter(({ skipped, value }) => !skipped && value !== undefined);
   }
 
-  /** Reports whether exactly the ticked items are being published. */
+  // Reports whether exactly the ticked items are being published.
   isPublishingTicked() {
     const { publishing, ticked } = this;
     return publishing?.length === ticked.length && ticked.every((item, i) => item === publishing[i]);
   }
 
-  /** Redraws and rechecks the items. It closes the drawer if none is left. */
+  // Redraws and rechecks the items. It closes the drawer if none is left.
   async update() {
     const items = trayItems(this.namespace);
     if (items.length === 0) {
@@ -124,7 +134,7 @@ class Drawer {
     this.checking.abort();
     const { signal } = this.checking = childController(this.lifetime.signal);
     this.checkResult = undefined;
-    /** A stripped item was saved without its possibly sensitive contents, so fetch them again. */
+    // A stripped item was saved without its possibly sensitive contents, so fetch them again.
     for (const item of items.filter(({ stripped }) => stripped)) {
       // Ignore a pruned version, which affects only its own item.
       const problem = await restoreContents(item).catch(Problem.from);
@@ -149,7 +159,7 @@ class Drawer {
       checkItems(ticked, signal), affectedChannels(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
     ]);
     // Read the keys too, because the node reports only the first conflict, and compares only revisions.
-    /** An item's `base` is the entry that the user saw, or null for a new key. */
+    // An item's `base` is the entry that the user saw, or null for a new key.
     const compared = findings.some(({ kind }) => kind === 'conflict') ? ticked : ticked.filter(({ base }) => base);
     const current = await readKeys(this.namespace, compared.map(({ key }) => key));
     const theirs = new Map(current.flatMap((entry, i) => (sameEntry(entry, compared[i].base) ? [] : [[compared[i].key, entry]])));
@@ -174,7 +184,7 @@ class Drawer {
       card.annotate(checkResult?.findings.filter(({ key }) => key === item.key) ?? [], checkResult?.theirs.get(item.key));
       return card.element;
     });
-    /** Refilling the list drops the keyboard focus, so do it only if the cards have changed. */
+    // Refilling the list drops the keyboard focus, so do it only if the cards have changed.
     if (elements.length !== this.list.children.length || elements.some((element, i) => element !== this.list.children[i])) {
       const focused = this.list.contains(document.activeElement);
       fill(this.list, elements);
@@ -206,14 +216,17 @@ class Drawer {
     if (this.publishing || this.confirm.ariaDisabled === 'true') return;
     this.publishing = this.ticked;
     try {
-      /** Only "Publish anyway" arrives as a click. An ordinary Publish arrives as the form's submit event. */
+      // Only "Publish anyway" arrives as a click. An ordinary Publish arrives as the form's submit event.
       await this.publish(event.type === 'click');
     } finally {
       this.publishing = undefined;
     }
   }
 
-  /** Checks the ticked items again, and publishes them unless the check found something new. @param {boolean} despiteErrors whether the user pressed Publish anyway */
+  /**
+   * Checks the ticked items again, and publishes them unless the check found something new.
+   * @param {boolean} despiteErrors whether the user pressed Publish anyway
+   */
   async publish(despiteErrors) {
     const { signal } = this.checking;
     const seen = JSON.stringify(this.checkResult?.findings ?? []);
@@ -230,7 +243,7 @@ class Drawer {
     fill(this.status, h('p', { class: 'muted' }, 'Publishing…'));
     const result = await publishItems(ticked, this.message.value).catch(Problem.from);
     if (result instanceof Problem) {
-      /** 412 means that a key has changed since the check. A new check shows the conflict. */
+      // 412 means that a key has changed since the check. A new check shows the conflict.
       if (result.status === 412) this.update();
       else this.fail(result, result.outcome === 'unknown' ? 'The write may have been applied. Publishing again is safe.' : 'Nothing was published. The tray keeps your changes.');
       return;
@@ -239,7 +252,7 @@ class Drawer {
     writeStorage(`message.${this.namespace}`, this.previousMessage);
     // The user may have closed the drawer and changed a key again in the meantime.
     unstage(this.namespace, ...trayItems(this.namespace).filter((item) => ticked.includes(item)).map(({ key }) => key));
-    /** When given a message, announceWrite may offer a rollout action that gets the rollback to a channel's readers. */
+    // When given a message, announceWrite may offer a rollout action that gets the rollback to a channel's readers.
     const isRollback = ticked.some(({ kind }) => kind === 'revert' || kind === 'restore');
     announceWrite(this.namespace, ticked.map(({ key, base }) => ({ key, before: base })), `Published ${count(ticked.length, 'key')} as revision ${result}`, isRollback ? this.message.value : undefined);
   }

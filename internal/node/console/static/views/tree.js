@@ -7,17 +7,27 @@ import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
 import { bidiText } from '../ui/parts.js';
 
-/** Returns the tree's element, and `select`, which marks a path and opens its folders. @param {string} namespace @param {string[]} readable the caller's scopes @param {AbortSignal} signal */
+/**
+ * Returns the tree's element, and `select`, which marks a path and opens its folders.
+ * @param {string} namespace
+ * @param {string[]} readable the caller's scopes
+ * @param {AbortSignal} signal
+ */
 export function keyTree(namespace, readable, signal) {
   const selection = new EventTarget();
   let selected = '';
 
-  /** Returns the list of a folder's subfolders and keys. @param {string} prefix @param {AbortSignal} lifetime @returns {HTMLElement} */
+  /**
+   * Returns the list of a folder's subfolders and keys.
+   * @param {string} prefix
+   * @param {AbortSignal} lifetime
+   * @returns {HTMLElement}
+   */
   function children(prefix, lifetime) {
     return pagedList(lifetime, {
       style: 'branch',
       async load(cursor) {
-        /** If the caller may not read the whole namespace, the top level lists the readable keys and prefixes. */
+        // If the caller may not read the whole namespace, the top level lists the readable keys and prefixes.
         if (prefix === '' && readable[0] !== '') return { items: readable };
         /** @type {{prefixes: string[], entries: {key: string}[], next?: string}} */
         const page = await get(`keys/${namespace}`, { prefix, delimiter: '/', cursor }, lifetime);
@@ -79,7 +89,7 @@ function makeExpandable(anchor, branch, lifetime, load) {
     fill(branch, opened && load(opened.signal));
   }
   anchor.addEventListener('click', (event) => {
-    /** A click on the chevron or on the selected folder toggles it. Any other click follows the link. */
+    // A click on the chevron or on the selected folder toggles it. Any other click follows the link.
     if (!anchor.ariaCurrent && !(event.target instanceof SVGElement)) return;
     event.preventDefault();
     setOpen(!opened);

@@ -14,7 +14,12 @@ import { openTray } from '../ui/tray.js';
 
 const MAX_VALUE_BYTES = 2 << 20;
 
-/** Returns the Upload button. Under a prefix, each file becomes a key with its name. For a key, the file replaces the value. @param {string} namespace @param {string} path */
+/**
+ * Returns the Upload button. Under a prefix, each file becomes a key with its name. For a key, the file replaces the
+ * value.
+ * @param {string} namespace
+ * @param {string} path
+ */
 export function uploadButton(namespace, path) {
   const input = h('input', { type: 'file', hidden: true, multiple: isPrefix(path) });
   input.addEventListener('change', async () => {
@@ -33,7 +38,13 @@ export function uploadButton(namespace, path) {
   return h('div', {}, button([icon('upload'), 'Upload'], () => input.click()), input);
 }
 
-/** Returns the change that writes a file to a key. An existing key keeps its media type. @param {string} namespace @param {string} key @param {File} file @returns {Promise<Proposal>} */
+/**
+ * Returns the change that writes a file to a key. An existing key keeps its media type.
+ * @param {string} namespace
+ * @param {string} key
+ * @param {File} file
+ * @returns {Promise<Proposal>}
+ */
 async function proposalForFile(namespace, key, file) {
   if (file.size > MAX_VALUE_BYTES) {
     throw new Problem({ status: 413, title: `${file.name} is too large`, detail: `It has ${size(file.size)}, and a value holds at most ${size(MAX_VALUE_BYTES)}.` });

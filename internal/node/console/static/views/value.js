@@ -86,7 +86,11 @@ function pendingChange({ namespace, path: key, signal }) {
   return element;
 }
 
-/** Returns the buttons Delete, Upload and Edit, as far as they apply. @param {Context} context @param {Entry | null} entry */
+/**
+ * Returns the buttons Delete, Upload and Edit, as far as they apply.
+ * @param {Context} context
+ * @param {Entry | null} entry
+ */
 function writeActions({ namespace, path: key }, entry) {
   const editor = link('edit', namespace, key);
   const label = (drafts.has(editor) && 'Resume editing') || (entry ? 'Edit' : 'Create');

@@ -4,8 +4,8 @@ import { timestamp } from '../ui/parts.js';
 /** @import {Channel, Rollout} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
 
-/** A withdrawal returns a channel's readers to the stable release. */
-/** The operator may retry a rollout that it started for a ConfigChannel, the Kubernetes resource of a channel. */
+// A withdrawal returns a channel's readers to the stable release. The operator may retry a rollout that it started
+// for a ConfigChannel, the Kubernetes resource of a channel.
 
 /** @type {Record<string, string>} */
 const CAUSES = {
@@ -18,7 +18,12 @@ const CAUSES = {
 /** The operator's delays from a withdrawal to each scheduled retry. The store doesn't record them. */
 const RETRY_DELAY_MINUTES = [1, 3, 9];
 
-/** Shows the cause and the next retry. Returns undefined if the store has recorded no cause. @param {Channel} channel @param {Rollout} rollout @returns {Child} */
+/**
+ * Shows the cause and the next retry. Returns undefined if the store has recorded no cause.
+ * @param {Channel} channel
+ * @param {Rollout} rollout
+ * @returns {Child}
+ */
 export function withdrawalDetails(channel, rollout) {
   const { cause } = rollout;
   if (!cause) return undefined;
@@ -27,7 +32,12 @@ export function withdrawalDetails(channel, rollout) {
     h('p', {}, 'Next retry: ', nextRetry(channel, rollout)));
 }
 
-/** Returns the rest of the sentence "Next retry: ". @param {Channel} channel @param {Rollout} rollout @returns {Child} */
+/**
+ * Returns the rest of the sentence "Next retry: ".
+ * @param {Channel} channel
+ * @param {Rollout} rollout
+ * @returns {Child}
+ */
 function nextRetry({ policy }, { cause, by = '', ended = '', scheduledRetries = 0 }) {
   if (cause === 'person') return 'none. Start a rollout to try again.';
   if (!by.startsWith('configchannel:')) return 'none, unless a ConfigChannel manages this channel. Start a rollout to try again.';

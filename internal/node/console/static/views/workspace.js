@@ -27,9 +27,9 @@ export const inWorkspace = ({ view, namespace }) => Object.hasOwn(PAGES, view) &
  * @param {HTMLElement} parent @param {string} namespace @param {Caller} caller @param {AbortSignal} signal
  */
 export function workspace(parent, namespace, caller, signal) {
-  /** The keys and prefixes that the caller may read. The prefix '' is the whole namespace. */
+  // The keys and prefixes that the caller may read. The prefix '' is the whole namespace.
   const readable = scopes(caller, 'read');
-  /** A watch covers one prefix. For any other set of permissions, watchChanges polls the store's revision. */
+  // A watch covers one prefix. For any other set of permissions, watchChanges polls the store's revision.
   watchChanges(signal, readable.length === 1 && isPrefix(readable[0]) ? { namespace, prefix: readable[0] } : undefined);
   const tree = keyTree(namespace, readable, signal);
   const treeToggle = button([icon('folder'), 'Tree'], () => { treeToggle.ariaExpanded = String(treeToggle.ariaExpanded !== 'true'); }, 'tree-toggle');
@@ -37,11 +37,11 @@ export function workspace(parent, namespace, caller, signal) {
   const missingNotice = readable.length > 0 && missingNamespaceNotice(namespace, signal);
   fill(parent, h('div', { class: 'workspace' }, h('div', { class: 'sidebar' }, treeToggle, tree.element), content));
 
-  /** Aborted at each navigation, which stops the previous page's requests and listeners. */
+  // Aborted at each navigation, which stops the previous page's requests and listeners.
   let lifetime = childController(signal);
   let drawnHash = '';
   return (/** @type {Route} */ route) => {
-    /** This function also runs after each heartbeat, which must not rebuild the page. */
+    // This function also runs after each heartbeat, which must not rebuild the page.
     if (drawnHash === location.hash) return;
     drawnHash = location.hash;
     lifetime.abort();
@@ -52,19 +52,23 @@ export function workspace(parent, namespace, caller, signal) {
     const nav = tabs(route);
     fill(content, h('div', { class: 'row spread heading' }, heading(route), actions), nav, route.view !== 'edit' && missingNotice);
     const current = nav.querySelector('[aria-current]');
-    /** Centre the current tab if the tabs don't all fit. */
+    // Centre the current tab if the tabs don't all fit.
     if (current instanceof HTMLElement) nav.scrollLeft = current.offsetLeft - nav.clientWidth / 2;
     showPage(content, PAGES[route.view], { ...route, caller, signal: lifetime.signal, actions });
   };
 }
 
-/** Returns an element that shows a warning while the namespace doesn't exist. @param {string} namespace @param {AbortSignal} signal */
+/**
+ * Returns an element that shows a warning while the namespace doesn't exist.
+ * @param {string} namespace
+ * @param {AbortSignal} signal
+ */
 function missingNamespaceNotice(namespace, signal) {
   const element = h('div');
   const lifetime = childController(signal);
   async function check() {
     if (await namespaceExists(namespace, signal)) {
-      /** The namespace exists, so stop checking and remove the warning. */
+      // The namespace exists, so stop checking and remove the warning.
       lifetime.abort();
       fill(element);
     } else if (!element.firstChild) {
@@ -73,7 +77,7 @@ function missingNamespaceNotice(namespace, signal) {
         h('p', {}, suggestion && ['Did you mean ', h('a', { href: link('keys', suggestion) }, suggestion), '? '], 'Publishing a key here creates the namespace.')));
     }
   }
-  /** keepFresh runs the check now and after each change in the store. The result true means that no retry is needed. */
+  // keepFresh runs the check now and after each change in the store. The result true means that no retry is needed.
   // Ignore errors here, because the page reports its own failed reads.
   keepFresh(lifetime.signal, () => check().then(() => true, () => true));
   return element;
@@ -90,9 +94,12 @@ function heading({ view, namespace, path }) {
   return h('h1', { class: path.length > 80 && 'long' }, parents, bidiText(names.at(-1)));
 }
 
-/** Returns the tabs. A folder gets all of them, and a key those whose page supports single keys. @param {Route} route */
+/**
+ * Returns the tabs. A folder gets all of them, and a key those whose page supports single keys.
+ * @param {Route} route
+ */
 function tabs({ view, namespace, path }) {
-  /** A page without a tab, such as the editor, appears `under` another page's tab. */
+  // A page without a tab, such as the editor, appears `under` another page's tab.
   const current = PAGES[view].under ?? view;
   return h('nav', { 'class': 'tabs', 'aria-label': 'Views' }, Object.entries(PAGES).map(([name, { tab, keys }]) =>
     tab && (keys || isPrefix(path) || name === current) &&

@@ -97,10 +97,12 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 		return "", err
 	}
 	next := decision.Decide(&r.Observed)
+	// Each action changes the channel, so decide again after it. For example, a new channel needs SetPolicy and
+	// then Start.
 	for i := 0; i < decision.MaxActions && next.Action != decision.None; i++ {
 		r.Status = next.Status
 		err := r.act(ctx, next)
-		if err == nil && !slices.Equal(r.readPrefixes, r.prefixes()) {
+		if err == nil && !slices.Equal(r.observedPrefixes, r.prefixes()) {
 			err = r.read(ctx, state) // The channel has other layers now, and so other keys.
 		}
 		if errors.Is(err, store.ErrChanged) {
@@ -170,8 +172,8 @@ type reconciler struct {
 	decision.Observed
 	driver *configsync.Driver
 	store  *configsync.Store
-	// readPrefixes are the prefixes that Keys describes.
-	readPrefixes []string
+	// observedPrefixes are the prefixes that Keys describes.
+	observedPrefixes []string
 }
 
 // prefixes returns the sorted prefixes that the channel rolls out. An existing channel's layers count until the
@@ -255,8 +257,10 @@ func (r *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 	if err != nil {
 		return err
 	}
-	// The action has changed the stable release. The new one is known to match the keys only if it is the last
-	// rollout's release, and that matched. The readers' reports were about the old one, so drop them.
+	// If the action has changed the stable release, two observations are outdated. The readers' reports were
+	// about the old release, so drop them. MatchesStable says whether the stable release has the content of the
+	// keys. Without another read, that is known only if the last rollout's release had it, and is now the stable
+	// one.
 	if r.Channel != nil && channel.Stable != r.Channel.Stable {
 		r.MatchesStable, r.Readers = r.MatchesLastRollout && channel.Stable == channel.Rollout.Release, store.ReaderPage{}
 	}
@@ -292,11 +296,13 @@ func (r *reconciler) read(ctx context.Context, state *channelState) (err error) 
 	if err != nil && !errors.Is(err, store.CodeNoChannel) {
 		return err
 	}
-	r.readPrefixes = r.prefixes()
-	if state.keys, err = readKeys(ctx, s, r.readPrefixes, state.keys, r.Quiet); err != nil {
+	r.observedPrefixes = r.prefixes()
+	if state.keys, err = readKeys(ctx, s, r.observedPrefixes, state.keys, r.Quiet); err != nil {
 		return err
 	}
 	r.Keys, r.Now = state.keys.Keys, time.Now()
+	// There is nothing to compare the keys with before the first rollout, or while the channel has another
+	// prefix.
 	if r.Channel == nil || r.Channel.Rollout == nil || r.Channel.Policy.Prefix != prefix {
 		return nil
 	}
@@ -342,7 +348,7 @@ func (r *reconciler) readReaders(ctx context.Context, state *channelState) {
 
 // releaseMatchesKeys reports whether a release has the content of the current keys.
 func (r *reconciler) releaseMatchesKeys(ctx context.Context, release string) (bool, error) {
-	for _, prefix := range r.readPrefixes {
+	for _, prefix := range r.observedPrefixes {
 		options := store.DiffOptions{Prefix: prefix, FromRelease: release, To: r.Keys.Revision}
 		// The first difference or error decides.
 		for _, err := range r.store.Diff(ctx, r.store.Namespace, options) {

@@ -22,7 +22,7 @@ func TestHasKeysOutsideRelease(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		p := &reconciler{store: &configsync.Store{Client: c, Namespace: "shop"}, readPrefixes: []string{"app/"}}
+		p := &reconciler{store: &configsync.Store{Client: c, Namespace: "shop"}, observedPrefixes: []string{"app/"}}
 		got, err := p.releaseMatchesKeys(t.Context(), "prod-r8")
 		if got || (err != nil) != wantError {
 			t.Errorf("%s: got %v and error %v, want false and an error: %v", code, got, err, wantError)

@@ -36,10 +36,12 @@ const configSetAuthor = "configset:"
 // quiet. It is false for a mere deletion, which shows no author. It is also false after a restore or the
 // operator's start, when ConfigSets catch up one by one.
 func (k *keySummary) onlyConfigSetsWrote(previous *keySummary, quiet time.Duration) bool {
-	onlySetsWrote := k.Newest > previous.Revision && k.newestByOthers <= previous.Revision
-	// An earlier write by another client still needs its full wait, unless that had passed before this change.
+	// Since the previous read, some key was written, and each such key was last written by a ConfigSet.
+	newWritesAreFromSets := k.Newest > previous.Revision && k.newestByOthers <= previous.Revision
+	// Suppose that a person writes a key, and a ConfigSet writes another just afterwards. The person's change
+	// may still be incomplete, so the ConfigSet's write must not shorten the wait.
 	earlierWritesSettled := previous.FromConfigSets || k.Changed.Sub(previous.Changed) >= quiet
-	return k.clusterID == previous.clusterID && onlySetsWrote && earlierWritesSettled
+	return k.clusterID == previous.clusterID && newWritesAreFromSets && earlierWritesSettled
 }
 
 // readKeys returns a summary of the current keys. It reads their values only if a key was written or deleted

@@ -43,7 +43,7 @@ func writesKeysOf(set *v1.ConfigSet, channel *v1.ConfigChannel) bool {
 }
 
 // isAwaited reports whether at least one of sets writes the channel's keys, and all that do so name the channel
-// in spec.waitFor.
+// in spec.waitFor. Argo CD's health script then leaves it to those ConfigSets to report a change's outcome.
 func isAwaited(channel *v1.ConfigChannel, sets []v1.ConfigSet) bool {
 	awaited := false
 	for i := range sets {

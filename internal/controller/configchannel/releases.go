@@ -24,7 +24,7 @@ func (r *reconciler) start(ctx context.Context, options store.StartOptions) (*st
 	if !errors.Is(err, store.CodeTooMany) {
 		return channel, err
 	}
-	if err := r.dropReleases(ctx); err != nil {
+	if err := r.makeRoomForRelease(ctx); err != nil {
 		return nil, err
 	}
 	channel, err = s.StartRollout(ctx, s.Namespace, r.Resource.Name, options)
@@ -40,18 +40,18 @@ func (r *reconciler) namespaceFull(item string, err error) configsync.ConditionR
 		item, r.store.Namespace, configsync.Explain(err).Message)
 }
 
-// dropReleases deletes unused generated releases, with the resource's permissions. If those don't cover the
+// makeRoomForRelease deletes unused generated releases, with the resource's permissions. If those don't cover the
 // namespace, it stays within the resource's prefix.
-func (r *reconciler) dropReleases(ctx context.Context) error {
-	err := r.dropReleasesUnder(ctx, "")
+func (r *reconciler) makeRoomForRelease(ctx context.Context) error {
+	err := r.makeRoomUnder(ctx, "")
 	if errors.Is(err, store.CodeForbidden) {
-		return r.dropReleasesUnder(ctx, r.Resource.Spec.Prefix)
+		return r.makeRoomUnder(ctx, r.Resource.Spec.Prefix)
 	}
 	return err
 }
 
-// dropReleasesUnder is like dropReleases, for the releases under one prefix.
-func (r *reconciler) dropReleasesUnder(ctx context.Context, prefix string) error {
+// makeRoomUnder is like makeRoomForRelease, for the releases under one prefix.
+func (r *reconciler) makeRoomUnder(ctx context.Context, prefix string) error {
 	exports, err := listExports(ctx, r.driver.ListCached, r.Resource)
 	if err != nil {
 		return err

@@ -19,9 +19,11 @@ func channelStalledBy(object client.Object) string {
 	return set.Spec.WaitFor
 }
 
-// conditionsWithStalled returns a channel's conditions, with Stalled while a ConfigSet with spec.stallChannel
-// has it. Helm 4 waits until each resource is either ready or stalled, and a channel isn't ready after a
-// withdrawn rollout. Without Stalled, Helm would wait until its timeout.
+// conditionsWithStalled returns a channel's conditions. It adds Stalled while a ConfigSet that waits for the
+// channel is stalled and has spec.stallChannel, and removes it otherwise.
+//
+// Helm 4 waits until each resource is either ready or stalled, and a channel isn't ready after a withdrawn
+// rollout. Without Stalled, Helm would wait until its timeout.
 func conditionsWithStalled(channel *v1.ConfigChannel, sets []v1.ConfigSet) []metav1.Condition {
 	var first *v1.ConfigSet // The cache's order varies, so the lowest name wins.
 	for i := range sets {

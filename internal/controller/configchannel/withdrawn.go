@@ -10,8 +10,8 @@ import (
 )
 
 // withdrawnWarnings returns a warning if a rollout of the current keys would bring back changes that were
-// withdrawn or undone. That happens because neither reverts the keys. An error is only logged, since the rollout
-// may be the way out of an outage.
+// withdrawn or undone. For example, a bad timeout stays in the keys after its withdrawal, so a later change of
+// another key rolls it out again. An error is only logged, since the rollout may be the way out of an outage.
 func (r *reconciler) withdrawnWarnings(ctx context.Context) []decision.ConditionReason {
 	if r.MatchesLastRollout { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
 		return nil

@@ -22,7 +22,7 @@ import (
 func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason string, wait time.Duration, _ error) {
 	for i, o := range g.members {
 		// An export that no longer takes part in rollouts says so to its channel first.
-		if next[i].rollout.leave {
+		if next[i].rollout.leavesChannel {
 			r.readers.leave(ctx, o.key())
 		}
 	}
@@ -62,9 +62,11 @@ func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 	return reason, wait, errors.Join(failures, err)
 }
 
-// saveOldContents saves the content that a member had before an edit or a takeover, because no release can bring
-// it back in a rollback. A conflict is returned, so that the reconcile is repeated. After any other failure, no
-// member's content changes, and each reports the error.
+// saveOldContents saves the content that each member had before its spec was edited, or before it took over an
+// existing ConfigMap or Secret. A rollback needs that content, and the store may have no release with it.
+//
+// A conflict is returned, so that the reconcile is repeated. After any other failure, no member's content
+// changes, and each reports the error.
 func (r *reconciler) saveOldContents(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
 		err := r.savePrevious(ctx, o, &next[i].delivery)
@@ -77,7 +79,7 @@ func (r *reconciler) saveOldContents(ctx context.Context, g *group, next []decis
 		condition := configsync.Reasonf(o.target().refusedReason, "The operator can't keep the old content in %s %s: %v",
 			o.target().kind, o.previousName(), err)
 		for j, member := range g.members {
-			next[j].delivery = keepObject(member, condition)
+			next[j].delivery = blockedDelivery(member, condition)
 		}
 	}
 	return nil
@@ -87,25 +89,25 @@ func (r *reconciler) saveOldContents(ctx context.Context, g *group, next []decis
 // If a write fails, it replaces that member's delivery with one that reports the error.
 func (r *reconciler) writeObjects(ctx context.Context, g *group, next []decision) error {
 	for i, o := range g.members {
-		err := r.writeObject(ctx, o.object, next[i].delivery.object)
+		err := r.createOrPatch(ctx, o.object, next[i].delivery.object)
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 			return err // Another client wrote the object. The next reconcile reads it again.
 		}
 		if err != nil {
-			next[i].delivery = keepObject(o, configsync.Reasonf(o.target().refusedReason, "%v", err))
+			next[i].delivery = blockedDelivery(o, configsync.Reasonf(o.target().refusedReason, "%v", err))
 		}
 	}
 	for i, o := range g.members {
-		if err := r.emptyPrevious(ctx, o, &next[i].delivery); err != nil {
+		if err := r.clearPrevious(ctx, o, &next[i].delivery); err != nil {
 			return fmt.Errorf("empty %s: %w", o.previousName(), err)
 		}
 	}
 	return nil
 }
 
-// writeObject creates desired if current is nil, and otherwise patches current. It does nothing if desired is
+// createOrPatch creates desired if current is nil, and otherwise patches current. It does nothing if desired is
 // nil.
-func (r *reconciler) writeObject(ctx context.Context, current, desired client.Object) error {
+func (r *reconciler) createOrPatch(ctx context.Context, current, desired client.Object) error {
 	switch {
 	case desired == nil:
 		return nil

@@ -42,8 +42,8 @@ func (r *reconciler) keepFailedPod(ctx context.Context, o *observed, pods []core
 // stopNow is the shortest activeDeadlineSeconds.
 const stopNow int64 = 1
 
-// deadlineSeconds returns the activeDeadlineSeconds that let a pod run for more time from now. Kubernetes counts
-// them from the pod's start.
+// deadlineSeconds returns the activeDeadlineSeconds that let a pod keep running for the duration more.
+// Kubernetes counts from the pod's start: for a pod that started 60 s ago and may run 30 s more, it returns 90.
 func deadlineSeconds(pod *corev1.Pod, now time.Time, more time.Duration) int64 {
 	if more == 0 {
 		return stopNow

@@ -30,10 +30,10 @@ func labelField(o *observed, d *delivery) string {
 func (r *reconciler) labelWorkloads(ctx context.Context, g *group, next []decision) {
 	for i, o := range g.members {
 		d := &next[i].delivery
-		for _, name := range d.label {
+		for _, name := range d.toLabel {
 			if err := o.workloads[name].patch(ctx, r.driver.Client,
 				`{"metadata":{"labels":{`+watchedField+`,`+labelField(o, d)+`}}}`); err != nil {
-				d.ready = o.restartFailed(name, err)
+				d.ready = o.restartFailedProblem(name, err)
 			}
 		}
 	}
@@ -44,14 +44,14 @@ func (r *reconciler) restartWorkloads(ctx context.Context, g *group, next []deci
 	results := map[v1.Workload]error{}
 	for i, o := range g.members {
 		d := &next[i].delivery
-		for _, name := range d.restart {
+		for _, name := range d.toRestart {
 			w := o.workloads[name]
 			if _, done := results[name]; !done {
 				results[name] = w.patch(ctx, r.driver.Client, restartPatch(g, next, name))
 			}
 			if err := results[name]; err != nil {
 				d.status.PendingRestarts = append(d.status.PendingRestarts, name)
-				d.ready = o.restartFailed(name, err)
+				d.ready = o.restartFailedProblem(name, err)
 				continue
 			}
 			d.status.RestartedTime = &metav1.Time{Time: o.now}
@@ -67,7 +67,7 @@ func restartPatch(g *group, next []decision, name v1.Workload) string {
 	labels := []string{watchedField}
 	var restartAnnotations []string
 	for i, o := range g.members {
-		if d := &next[i].delivery; slices.Contains(d.restart, name) {
+		if d := &next[i].delivery; slices.Contains(d.toRestart, name) {
 			labels = append(labels, labelField(o, d))
 			restartAnnotations = append(restartAnnotations,
 				fmt.Sprintf("%q:%q", stamp.Key(o.export), stamp.Value(o.export, &d.status)))
@@ -76,8 +76,8 @@ func restartPatch(g *group, next []decision, name v1.Workload) string {
 	annotations := fmt.Sprintf(`"annotations":{%s}`, strings.Join(restartAnnotations, ","))
 	metadata := fmt.Sprintf(`"labels":{%s}`, strings.Join(labels, ","))
 	if name.Kind == "Deployment" {
-		// Only a Deployment's undo reverts this second copy. stamp.StateOf uses it to tell an undo from an apply
-		// that dropped the template's annotation.
+		// A Deployment also gets the annotations in its own metadata. kubectl rollout undo reverts both copies,
+		// but an apply can drop just the template's copy. That lets stamp.StateOf tell the two apart.
 		metadata += "," + annotations
 	}
 	return fmt.Sprintf(`{"metadata":{%s},"spec":{"template":{"metadata":{%s}}}}`, metadata, annotations)

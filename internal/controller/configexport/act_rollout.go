@@ -21,6 +21,9 @@ import (
 // This file carries out the plan of package trial for a group's members, which are ConfigExports that roll out
 // changes together. A trial is a ReplicaSet of extra (canary) pods that read a copy of the candidate, the new
 // content. A verdict is an export's report to its channel in the store on whether the pods work.
+//
+// In a member's plan, Memory is its next status.rollout, and Changed says that the candidate changes its
+// content.
 
 // sendVerdicts records an event for each active member's new phase, and reports its verdict to the channel.
 // outdated is set if a reply differs from the reply on which the plan was based.
@@ -31,19 +34,20 @@ func (r *reconciler) sendVerdicts(ctx context.Context, g *group, next []decision
 			continue
 		}
 		r.recordPhaseEvent(o, new(o.recordedRollout()), &d.memberPlan.Memory)
-		if !d.leave {
-			differs := r.link(o).sendVerdict(ctx, o, d)
+		if !d.leavesChannel {
+			differs := r.link(o).reportIfChanged(ctx, o, d)
 			outdated = outdated || differs
 		}
 	}
 	return outdated
 }
 
-// cleanUp removes the trials and kept pods that an export no longer needs. It deletes a trial even if keeping
-// its failed pod fails.
+// cleanUp removes the trials that an export no longer needs. It first detaches one pod of a failed trial, so
+// that the user can read its log, but deletes the trial even if that fails. It also ends pods that were kept
+// earlier.
 func (r *reconciler) cleanUp(ctx context.Context, g *group, o *observed, d *rolloutDecision) error {
 	keepErr := r.keepFailedPod(ctx, o, g.pods, &d.plan)
-	removeErr := r.removeTrials(ctx, d.remove)
+	removeErr := r.removeTrials(ctx, d.obsoleteTrials)
 	return errors.Join(keepErr, removeErr, r.endKeptPods(ctx, o, d))
 }
 
@@ -59,10 +63,11 @@ func (r *reconciler) followPlan(
 	}
 	owner, d := g.members[first], &next[first].rollout
 	err := r.deleteStuck(ctx, owner, g.pods, d.plan.Stuck)
-	if !d.leave && !outdated {
+	if !d.leavesChannel && !outdated {
 		r.link(owner).reader.trialErrors = r.runTrials(ctx, g, &d.plan)
 	}
-	// A new phase, or a new try of the trials, is only recorded at first. The next decision acts on it.
+	// When the rollout enters a new phase or retries its trials, this reconcile only records that in the status.
+	// The next reconcile acts on it, and so should come soon.
 	before, after := owner.recordedRollout(), d.memberPlan.Memory
 	return outdated || after.Phase != before.Phase || after.Retries != before.Retries, err
 }
@@ -78,12 +83,12 @@ func (r *reconciler) recordPhaseEvent(o *observed, before, after *v1.ExportRollo
 	}
 }
 
-// sendVerdict reports a changed verdict at once, and saves the verdict for the next reconcile to repeat. That
+// reportIfChanged reports a changed verdict at once, and saves the verdict for the next reconcile to repeat. That
 // also retries a failed report. outdated is set if the channel's reply is no longer the one that the plan used.
-func (l *storeLink) sendVerdict(ctx context.Context, o *observed, d *rolloutDecision) (outdated bool) {
+func (l *storeLink) reportIfChanged(ctx context.Context, o *observed, d *rolloutDecision) (outdated bool) {
 	l.reader.remember(d.memberPlan.Verdict, o.now.Add(d.wait))
 	// The reconcile began by sending a verdict, to get the channel's reply. Don't send the same one twice.
-	if d.memberPlan.Verdict == o.rollout.sent {
+	if d.memberPlan.Verdict == o.rollout.sentVerdict {
 		return false
 	}
 	reply, err := l.source.report(ctx, d.memberPlan.Verdict)
@@ -127,7 +132,7 @@ func (r *reconciler) deleteStuck(ctx context.Context, o *observed, pods []corev1
 func (r *reconciler) runTrials(ctx context.Context, g *group, plan *trial.Plan) (trialErrors map[string]string) {
 	trialErrors = map[string]string{}
 	for name := range plan.Trials {
-		err := r.runTrial(ctx, g, plan, name)
+		err := r.createOrScaleTrial(ctx, g, plan, name)
 		if err != nil && !apierrors.IsConflict(err) {
 			trialErrors[name] = fmt.Sprintf("%.400v", err)
 		}
@@ -135,10 +140,10 @@ func (r *reconciler) runTrials(ctx context.Context, g *group, plan *trial.Plan) 
 	return trialErrors
 }
 
-// runTrial creates a trial's ReplicaSet with no replicas, then the ConfigMaps and Secrets with its copies of the
-// candidate, and then scales it. The ReplicaSet comes first because it owns the copies. The pods come last,
-// because a pod with an optional reference wouldn't wait for its copy.
-func (r *reconciler) runTrial(ctx context.Context, g *group, plan *trial.Plan, name string) error {
+// createOrScaleTrial creates a trial's ReplicaSet with no replicas, then the ConfigMaps and Secrets with
+// its copies of the candidate, and then scales it. The ReplicaSet comes first because it owns the copies.
+// The pods come last, because a pod with an optional reference wouldn't wait for its copy.
+func (r *reconciler) createOrScaleTrial(ctx context.Context, g *group, plan *trial.Plan, name string) error {
 	active, wanted := g.active(), plan.Trials[name]
 	owner := active[0]
 	set, err := r.ensureReplicaSet(ctx, g, plan, name)
@@ -189,9 +194,9 @@ func (r *reconciler) ensureReplicaSet(
 			changed = append(changed, o.export)
 		}
 	}
-	original, _ := g.workload(v1.Workload{Kind: "Deployment", Name: plan.Trials[name].Deployment}).
+	deployment, _ := g.workload(v1.Workload{Kind: "Deployment", Name: plan.Trials[name].Deployment}).
 		object.(*appsv1.Deployment)
-	set := trial.ReplicaSet(name, original, owner.export, changed)
+	set := trial.ReplicaSet(name, deployment, owner.export, changed)
 	owner.takeControl(set)
 	return set, r.driver.Client.Create(ctx, set)
 }
@@ -213,7 +218,7 @@ func (r *reconciler) ensureCopy(
 	object := o.target().newObject()
 	object.SetName(name)
 	object.SetNamespace(set.Namespace)
-	object.SetLabels(o.copyLabels(v1.LabelTrial, set.Labels[v1.LabelTrial]))
+	object.SetLabels(o.labelsForCopy(v1.LabelTrial, set.Labels[v1.LabelTrial]))
 	object.SetOwnerReferences(ownedBy(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")))
 	candidate.fill(object, true)
 	return r.driver.Client.Create(ctx, object)

@@ -84,7 +84,7 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 	options := renderOptions(spec)
 	rendered, err := render(ctx, s, options)
 	if errors.Is(err, store.CodeNotFound) && len(spec.Source.Keys) > 0 {
-		// None of the named keys exists. missingSource reports that, from the empty content.
+		// None of the named keys exists. missingSourceProblem reports that, from the empty content.
 		return content{keyCounts: make([]int, 1+len(spec.Source.Overlays))}, nil
 	} else if err != nil {
 		return content{}, err
@@ -121,7 +121,8 @@ func render(ctx context.Context, s *configsync.Store, o store.RenderOptions) (*s
 		return nil, errors.New("the reply lacks the header Conclave-Keys")
 	}
 	if o.Format == store.FormatDotenv || o.Format == store.FormatEnvFile {
-		// The second render must see the same keys as the first.
+		// The second render must see the same keys as the first. A channel or the live keys may change in
+		// between, so name the release or the revision that the first render used.
 		o.Format = store.FormatEnv
 		if o.Channel != "" {
 			o.Channel, o.Release = "", rendered.Release
@@ -254,7 +255,8 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 	return c, nil
 }
 
-// overriddenFileWarnings warns of files in several layers that Merge replaces whole or rewrites.
+// overriddenFileWarnings warns of structured files other than JSON that occur in several layers, such as
+// base/app.yaml and prod/app.yaml. The merge replaces or rewrites such a file, which may lose or reorder fields.
 func overriddenFileWarnings(layers []document.Layer) []string {
 	var keys []string
 	seen := map[string]bool{}

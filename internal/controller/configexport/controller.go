@@ -76,7 +76,8 @@ type reconciler struct {
 type storeLink struct {
 	// source is nil if the store can't be opened.
 	source source
-	// reader is nil unless the reconcile has asked the channel.
+	// reader is the export's state as a reader of its channel. It is nil unless this reconcile has sent the
+	// channel a report.
 	reader *reader
 	// sensitive collects the sensitive prefixes of all reads.
 	sensitive store.Sensitive
@@ -110,7 +111,7 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	}
 	if names[0] != key.Name {
 		d.Enqueue(client.ObjectKey{Namespace: key.Namespace, Name: names[0]}, groupReconcileDelay(export, d.Period))
-		c.idleMember(d, export, names)
+		c.makeMemberIdle(d, export, names)
 		return recordedReason(export), nil
 	}
 	locked := c.locks.tryLock(key.Namespace, names)
@@ -139,7 +140,7 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 		// before going idle.
 		d.Enqueue(key, d.Period/10)
 	case r.idle:
-		c.idleGroup(r, g, wait)
+		c.makeGroupIdle(r, g, wait)
 	case wait != never:
 		d.Enqueue(key, wait)
 	}
@@ -187,9 +188,10 @@ func (r *reconciler) sync(ctx context.Context, g *group) (reason string, wait ti
 		r.warnOfWithdrawal(ctx, g, next)
 		err = errors.Join(err, r.updateOwners(ctx, g, next))
 	}
-	// act returns settleTime or less if it has left work for the next reconcile. The second test rules out a
-	// polling period that is just as short.
+	// The group can't go idle if act has left work for the next reconcile, which act signals by a wait of
+	// settleTime or less. But if the polling period is itself that short, a wait of one period is an ordinary
+	// poll.
 	requeuesSoon := wait <= settleTime && wait < g.members[0].period
-	r.idle = err == nil && reason == v1.ReasonSynced && !requeuesSoon && canIdle(g, next)
+	r.idle = err == nil && reason == v1.ReasonSynced && !requeuesSoon && groupCanIdle(g, next)
 	return reason, wait, err
 }

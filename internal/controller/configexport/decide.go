@@ -44,7 +44,8 @@ func decide(g *group) []decision {
 		d.status.Unused = o.isUnused()
 		all = append(all, decision{delivery: d, rollout: rollout})
 	}
-	// Some member's content changes in this reconcile, so its restarts are due only in the next one.
+	// If a member's content changes in this reconcile, its restarts are due only in the next one. The other
+	// members then wait too.
 	if slices.ContainsFunc(all, func(d decision) bool { return d.rollout.mode == rolloutOn && d.delivery.changed }) {
 		deferRestarts(g, all)
 	}
@@ -54,7 +55,8 @@ func decide(g *group) []decision {
 // contentChoice is the content for an export's object, and the rules for restarting its workloads.
 type contentChoice struct {
 	readResult
-	// hold says how stable content that no pod has run yet is kept from the pods.
+	// hold is set if no pod has run the stable content yet, as after an edit of the export's prefix. Until a
+	// trial has passed, the object keeps its old content (holdContent), or the restarts wait (holdRestarts).
 	hold holdKind
 	// noRestart is set if the pods must stay as they are.
 	noRestart bool
@@ -73,19 +75,22 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 		return contentChoice{readResult: readResult{failure: cmp.Or(o.readFailure(), g.unreadMember().readFailure())}}
 	}
 	// There is no restartGap, because a rollback must not wait.
-	c := contentChoice{readResult: o.stable, hold: g.holdOf(o)}
-	// With spec.copyOf, o.stable is the object's own old content until a release has the original's keys.
-	if o.stable.old {
+	c := contentChoice{readResult: o.stable, hold: g.chooseHold(o)}
+	// With spec.copyOf, the object mirrors a user's ConfigMap. Until a release has that ConfigMap's keys, the
+	// object's own old content stands in for the stable content.
+	if o.stable.isOldContent {
 		c.hold = holdContent // No release can bring that content back, so it must be saved for a rollback.
 	}
+	// The plan gives the workloads the candidate, and the candidate changes this member's content.
 	if rollout.plan.ShareCandidate && rollout.memberPlan.Changed {
 		c.readResult = o.candidateOf(&rollout.memberPlan.Memory)
 		return c
 	}
 	if c.hold == holdContent {
-		c.readResult = o.oldContent()
+		c.readResult = o.oldContentResult()
 	}
-	c.noRestart = !o.stable.old && o.podsAreUntouched(c.hold)
+	// During a hold, pods that still run the old content have no reason to restart.
+	c.noRestart = !o.stable.isOldContent && o.podsStillRunOldContent(c.hold)
 	return c
 }
 
@@ -93,10 +98,10 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 // group's objects then restarts once, after all of them have changed.
 func deferRestarts(g *group, all []decision) {
 	for i, o := range g.members {
-		if d := &all[i].delivery; len(d.restart) > 0 {
-			d.status.PendingRestarts = d.restart
-			d.restart = nil
-			d.ready = o.restartPending()
+		if d := &all[i].delivery; len(d.toRestart) > 0 {
+			d.status.PendingRestarts = d.toRestart
+			d.toRestart = nil
+			d.ready = o.restartPendingCondition()
 			d.wait = o.period / 5
 		}
 	}
@@ -133,7 +138,7 @@ const (
 // complete, and then ignores whatever hasn't been read.
 func (o *observed) rolloutBlocker() rolloutBlocker {
 	switch {
-	case o.export.Spec.Rollout == nil || o.paused() || o.objectIsTaken():
+	case o.export.Spec.Rollout == nil || o.isPaused() || o.objectIsTaken():
 		return notWanted
 	case !o.mayRestart || o.rollout.forbidden:
 		return noPermission
@@ -184,16 +189,16 @@ const (
 // rolloutDecision is the part of a decision that serves spec.rollout.
 type rolloutDecision struct {
 	mode rolloutMode
-	// noEffect says why spec.rollout is off, if Ready's reason doesn't say so by itself.
-	noEffect string
-	// leave is set if the export stops being a reader of its channel.
-	leave bool
+	// noEffectCause says why spec.rollout is off, if Ready's reason doesn't say so by itself.
+	noEffectCause string
+	// leavesChannel is set if the export stops being a reader of its channel.
+	leavesChannel bool
 	// plan is the group's plan. It is zero unless the mode is rolloutOn.
 	plan trial.Plan
 	// memberPlan is this export's part of plan.
 	memberPlan trial.MemberPlan
-	// remove lists the trials that must go.
-	remove []appsv1.ReplicaSet
+	// obsoleteTrials lists the trials that must go.
+	obsoleteTrials []appsv1.ReplicaSet
 	// wait is the time until the next reconcile.
 	wait time.Duration
 }
@@ -203,27 +208,31 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	var d rolloutDecision
 	switch o.rolloutBlocker() {
 	case notWanted, sensitiveSource, notSeeded:
-		d = rolloutDecision{mode: rolloutOff, leave: true}
+		d = rolloutDecision{mode: rolloutOff, leavesChannel: true}
 	case noPermission:
-		d = rolloutDecision{mode: rolloutOff, leave: true, noEffect: "the operator may not run trials. " + rbacRemedy + "."}
+		d = rolloutDecision{
+			mode:          rolloutOff,
+			leavesChannel: true,
+			noEffectCause: "the operator may not run trials. " + rbacRemedy + ".",
+		}
 	case storeDown:
 		d = rolloutDecision{mode: rolloutFrozen}
 	case storeRefuses:
 		d = rolloutDecision{mode: rolloutOff}
 	case levelTooLow:
-		d = rolloutDecision{mode: rolloutOff, leave: true,
-			noEffect: fmt.Sprintf("it needs feature level %d. Upgrade the RaftCluster, and set its spec.store.featureLevel.", rolloutLevel)}
+		d = rolloutDecision{mode: rolloutOff, leavesChannel: true,
+			noEffectCause: fmt.Sprintf("it needs feature level %d. Upgrade the RaftCluster, and set its spec.store.featureLevel.", rolloutLevel)}
 	case uncounted: // The export keeps reporting, to notice when the channel starts to count it.
 		d = rolloutDecision{mode: rolloutOff,
-			noEffect: fmt.Sprintf("channel %s doesn't count its reports. "+
+			noEffectCause: fmt.Sprintf("channel %s doesn't count its reports. "+
 				"Add configexports:%s to the channel's reporters only if it lists some: a first entry excludes "+
 				"all other readers. Otherwise allow the export to read the channel's last layer.",
 				o.export.Spec.Source.Channel, o.export.Namespace)}
 	case readFailed:
-		d = rolloutDecision{mode: rolloutFrozen, leave: !g.shouldReport(o)}
+		d = rolloutDecision{mode: rolloutFrozen, leavesChannel: !g.shouldReport(o)}
 	case notBlocked:
 		// The group decides together, so this member stays frozen while another member's content is unknown.
-		d = rolloutDecision{mode: rolloutFrozen, leave: !g.shouldReport(o)}
+		d = rolloutDecision{mode: rolloutFrozen, leavesChannel: !g.shouldReport(o)}
 		if g.unreadMember() == nil {
 			d.mode = rolloutOn
 			d.plan = *plan
@@ -232,7 +241,7 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	}
 	for _, set := range o.rollout.trialSets {
 		if _, planned := d.plan.Trials[set.Name]; d.mode != rolloutFrozen && !planned {
-			d.remove = append(d.remove, set)
+			d.obsoleteTrials = append(d.obsoleteTrials, set)
 		}
 	}
 	d.wait = o.rolloutWait(&d)
@@ -243,7 +252,7 @@ func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 func (o *observed) rolloutWait(d *rolloutDecision) time.Duration {
 	soon, policy := o.period/5, o.rollout.reply.Channel
 	switch {
-	case d.mode == rolloutOff && len(d.remove) == 0 && len(o.rollout.keptPods) == 0:
+	case d.mode == rolloutOff && len(d.obsoleteTrials) == 0 && len(o.rollout.keptPods) == 0:
 		return never
 	case d.mode != rolloutOn || d.plan.Busy:
 		return soon

@@ -157,12 +157,12 @@ func effects(o *singleExport, d *decision) (does []string) {
 			does = append(does, effect)
 		}
 	}
-	add(d.rollout.leave, "leave")
+	add(d.rollout.leavesChannel, "leave")
 	add(d.delivery.object != nil, "write "+filesOf(d.delivery.object)["mode"])
-	add(len(d.delivery.label) > 0, "label")
-	add(len(d.delivery.restart) > 0, "restart")
+	add(len(d.delivery.toLabel) > 0, "label")
+	add(len(d.delivery.toRestart) > 0, "restart")
 	add(len(d.delivery.status.PendingRestarts) > 0, "owe a restart")
-	add(len(d.rollout.remove) > 0, "remove the trial")
+	add(len(d.rollout.obsoleteTrials) > 0, "remove the trial")
 	add(len(d.rollout.plan.Trials) > 0, "run a trial")
 	if d.rollout.mode == rolloutOn {
 		_, event := phaseEvent(new(o.recordedRollout()), &d.rollout.memberPlan.Memory)

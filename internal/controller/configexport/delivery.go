@@ -25,12 +25,12 @@ type delivery struct {
 	delivers bool
 	// changed is set if the status records new content.
 	changed bool
-	// restart lists the workloads to restart now.
-	restart []v1.Workload
-	// label lists the workloads that get their labels, without a restart.
-	label  []v1.Workload
-	status v1.ConfigExportStatus
-	ready  configsync.ConditionReason
+	// toRestart lists the workloads to restart now.
+	toRestart []v1.Workload
+	// toLabel lists the workloads that get their labels, without a restart.
+	toLabel []v1.Workload
+	status  v1.ConfigExportStatus
+	ready   configsync.ConditionReason
 	// wait is the time until pending restarts are due.
 	wait time.Duration
 }
@@ -39,7 +39,7 @@ type delivery struct {
 // object, and records the restarts as pending. The second restarts, at least restartGap after the last restart.
 func decideDelivery(o *observed, chosen contentChoice) delivery {
 	if condition := o.deliveryBlocker(chosen.readResult); condition.Reason != "" {
-		return keepObject(o, condition)
+		return blockedDelivery(o, condition)
 	}
 	d := delivery{delivers: true, status: *o.export.Status.DeepCopy()}
 	o.recordHold(&d, chosen.hold)
@@ -49,8 +49,9 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 		d.object = o.desiredObject(content.files, digest)
 	}
 
+	// The status names any Secret that the export has, even a leftover from before spec.target became ConfigMap.
 	status.SecretName = ""
-	if o.toSecret() || o.oldTargetRemains {
+	if o.targetIsSecret() || o.oldTargetRemains {
 		status.SecretName = o.export.Name
 	}
 	o.recordSources(status, chosen.readResult, digest)
@@ -67,39 +68,40 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 
 	needs := o.workloadNeeds(status)
 	if chosen.noRestart {
-		needs.restart = nil
+		needs.toRestart = nil
 	}
-	// A workload's label records the content that its pods run. Under holdRestarts, the object has new content
-	// that the pods haven't read, so the label would be wrong.
+	// A workload's label records the content that its pods run. holdRestarts means that the object has new
+	// content, but the pods keep the old content until a trial has passed. A new label would then be wrong.
 	if chosen.hold != holdRestarts {
-		d.label = needs.label
+		d.toLabel = needs.toLabel
 	}
 	if status.RestartedTime != nil {
 		d.wait = status.RestartedTime.Add(chosen.restartGap).Sub(o.now)
 	}
 	switch {
 	case len(o.export.Spec.Restart) > 0 && !o.mayRestart:
-		status.PendingRestarts = needs.restart
+		status.PendingRestarts = needs.toRestart
 		d.ready = configsync.Reasonf(v1.ReasonRestartFailed,
 			"The %s is current, but restarts are off. %s. Otherwise remove spec.restart.",
 			o.target().kind, rbacRemedy)
-	case len(needs.restart) > 0 && (d.changed || d.wait > 0):
-		status.PendingRestarts = needs.restart
-		d.ready = o.restartPending()
+	case len(needs.toRestart) > 0 && (d.changed || d.wait > 0):
+		// The restarts wait: the status must record them first, or the last restart is too recent.
+		status.PendingRestarts = needs.toRestart
+		d.ready = o.restartPendingCondition()
 	default:
 		status.PendingRestarts = nil
-		d.restart = needs.restart
+		d.toRestart = needs.toRestart
 		d.ready = cmp.Or(o.immutableProblem(), needs.problem, o.oldTargetProblem(), o.deliveredCondition(chosen.readResult))
 	}
 	return d
 }
 
-// recordSources records the overlays and files that the content came from, so that missingSource can detect
+// recordSources records the overlays and files that the content came from, so that missingSourceProblem can detect
 // their loss. They are unknown for old content.
 func (o *observed) recordSources(status *v1.ConfigExportStatus, r readResult, digest string) {
 	switch {
-	case !r.old:
-		status.FilledOverlays, _ = o.overlays(r.content)
+	case !r.isOldContent:
+		status.FilledOverlays, _ = o.partitionOverlays(r.content)
 		status.Sources = r.content.sources
 	case status.Digest != digest:
 		status.FilledOverlays = nil
@@ -110,22 +112,23 @@ func (o *observed) recordSources(status *v1.ConfigExportStatus, r readResult, di
 // deliveredCondition returns the Ready condition for delivered content. If the object keeps old content, it
 // reports any problem with the stable content that should replace it.
 func (o *observed) deliveredCondition(r readResult) configsync.ConditionReason {
-	if !r.old {
+	if !r.isOldContent {
 		return o.syncedCondition(r.content)
 	}
 	return cmp.Or(o.contentProblem(o.stable),
 		configsync.Reasonf(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
 }
 
-// keepObject returns a delivery that changes no content, and reports condition as the cause. Under the retention
+// blockedDelivery returns a delivery that changes no content, and reports condition as the cause. Under the retention
 // policy Retain, it still removes the export's owner reference, so that users can delete an export and keep its
 // object even without a working store.
-func keepObject(o *observed, condition configsync.ConditionReason) delivery {
+func blockedDelivery(o *observed, condition configsync.ConditionReason) delivery {
 	status := *o.export.Status.DeepCopy()
 	switch {
 	case condition.Reason == v1.ReasonSyncPaused && (o.owns(o.object) || (o.mayWrite(o.object) && status.Digest != "")):
-		// Users may edit the object during a pause, and pods may start with those edits. Record the object's
-		// real digest, so that overwriting the edits later counts as a change, and restarts the pods.
+		// The export is paused, and either owns the object, or may write it and has delivered before. Users may
+		// edit the object during the pause, and pods may start with those edits. Record the object's real
+		// digest, so that overwriting the edits later counts as a change, and restarts the pods.
 		status.Digest = o.digest(filesOf(o.object))
 	case condition.Reason == v1.ReasonSensitiveKeys && o.object == nil:
 		// The keys have become sensitive, and the ConfigMap is deleted. Its unkeyed digests would still let
@@ -133,6 +136,8 @@ func keepObject(o *observed, condition configsync.ConditionReason) delivery {
 		status.Digest, status.PreviousDigest = "", ""
 		status.Untried = nil
 	case condition.Reason == v1.ReasonSensitiveKeys && status.Untried != nil:
+		// The ConfigMap still shows its own values. Only the digest of content that it hasn't got yet would
+		// reveal more.
 		status.Untried.Digest = ""
 	}
 	status.SecretName = ""
@@ -140,7 +145,7 @@ func keepObject(o *observed, condition configsync.ConditionReason) delivery {
 		status.SecretName = o.export.Name
 	}
 	d := delivery{status: status, ready: condition}
-	if o.mustRetain(o.object) {
+	if o.mustDisown(o.object) {
 		d.object = o.withoutExportOwner(o.object)
 	}
 	return d
@@ -153,9 +158,10 @@ func recordChange(o *observed, status *v1.ConfigExportStatus, c content, digest 
 	if status.Digest != "" || o.objectDiffers(c.files) {
 		status.PendingRestarts = slices.Clone(o.export.Spec.Restart)
 	}
-	// A Secret's status must not keep the plain digest of its former ConfigMap, which could confirm a guessed
-	// value. Keyed digests start with their key's ID.
-	mayKeepDigest := !o.toSecret() || strings.HasPrefix(status.Digest, digest[:keyIDLength])
+	// If spec.target has just changed from ConfigMap to Secret, the old digest is a plain hash, which could
+	// confirm a guessed value. So a Secret keeps the old digest only if it is an HMAC under the current key.
+	// Such digests start with the same key ID.
+	mayKeepDigest := !o.targetIsSecret() || strings.HasPrefix(status.Digest, digest[:keyIDLength])
 	status.PreviousDigest = ""
 	if o.export.Spec.Source.Channel != "" && mayKeepDigest {
 		status.PreviousDigest = status.Digest
@@ -168,7 +174,7 @@ func recordChange(o *observed, status *v1.ConfigExportStatus, c content, digest 
 // deliveryBlocker returns why the object must stay unchanged, or the zero value.
 func (o *observed) deliveryBlocker(chosen readResult) configsync.ConditionReason {
 	switch {
-	case o.paused():
+	case o.isPaused():
 		return configsync.Paused()
 	case o.wouldExposeSecrets():
 		return o.sensitiveKeysProblem()
@@ -176,7 +182,7 @@ func (o *observed) deliveryBlocker(chosen readResult) configsync.ConditionReason
 		return o.takenProblem()
 	case o.isImmutable() && o.objectDiffers(chosen.content.files):
 		return o.immutableProblem()
-	case chosen.old:
+	case chosen.isOldContent:
 		// The object has held this content before, so it needs no check.
 		return configsync.ConditionReason{}
 	}
@@ -188,5 +194,5 @@ func (o *observed) contentProblem(r readResult) configsync.ConditionReason {
 	if r.failure.Reason != "" {
 		return r.failure
 	}
-	return cmp.Or(o.missingSource(r), r.content.files.check(o.target().kind))
+	return cmp.Or(o.missingSourceProblem(r), r.content.files.check(o.target().kind))
 }

@@ -52,7 +52,7 @@ func TestResumeRestartsPodsThatMayRunManualChanges(t *testing.T) {
 	o.workloads = map[v1.Workload]workload{app: {digest: digestLabel(&d.status)}}
 	o.export.Spec.ReconcilePolicy, o.object.(*corev1.ConfigMap).Data["a"] = v1.ReconcilePaused, "manual"
 	if d = decideAlone(o).delivery; d.ready.Reason != v1.ReasonSyncPaused ||
-		d.object != nil || d.restart != nil || d.label != nil {
+		d.object != nil || d.toRestart != nil || d.toLabel != nil {
 		t.Fatalf("paused: got %+v", d)
 	}
 	o.export.Spec.ReconcilePolicy, o.export.Status = v1.ReconcileManaged, d.status
@@ -83,7 +83,7 @@ func TestASecretsDigestIsKeyedAndOutlivesItsKey(t *testing.T) {
 	o.object, o.export.Status = first.object, first.status
 	o.workloads = map[v1.Workload]workload{app: {digest: digestLabel(&first.status)}}
 	if d := decideAlone(o).delivery; d.object != nil || d.ready.Reason != v1.ReasonSynced ||
-		d.status.Digest != first.status.Digest || d.restart != nil {
+		d.status.Digest != first.status.Digest || d.toRestart != nil {
 		t.Errorf("another key: got %+v", d)
 	}
 	o.stable.content.files = files{"a": "changed"}

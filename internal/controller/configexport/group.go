@@ -52,9 +52,11 @@ func (g *group) shouldReport(o *observed) bool {
 }
 
 // copyAwaitsManualUpdate reports whether an export with spec.copyOf has a workload that doesn't replace its pods
-// by itself: it is paused, or has OnDelete or a partition. No pod of that workload can try a change. The group
-// still reports to its channel, so that the store's leader holds the change back. It also stays Ready, or Helm
-// would fail the upgrade that pauses the workload.
+// by itself, such as a paused Deployment, or a StatefulSet with OnDelete or a partition. NoVerdict then holds
+// the reason, and no pod of that workload can try a change.
+//
+// The group still reports to its channel, so that the store's leader holds the change back. It also stays Ready,
+// or Helm would fail the upgrade that pauses the workload.
 func (g *group) copyAwaitsManualUpdate() bool {
 	isManual := func(w *trial.Workload) bool { return w.Replicas > 0 && w.NoVerdict != "" }
 	return slices.ContainsFunc(g.members, func(o *observed) bool {
@@ -118,8 +120,8 @@ func readGroup(
 // exportLocks keeps two reconciles from handling the same export while its group changes. The zero value is
 // ready to use.
 type exportLocks struct {
-	mu   sync.Mutex
-	held map[client.ObjectKey]bool
+	mu     sync.Mutex
+	locked map[client.ObjectKey]bool
 }
 
 // tryLock locks all of the named exports or none, and reports whether it succeeded.
@@ -127,14 +129,14 @@ func (l *exportLocks) tryLock(namespace string, names []string) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if slices.ContainsFunc(names,
-		func(name string) bool { return l.held[client.ObjectKey{Namespace: namespace, Name: name}] }) {
+		func(name string) bool { return l.locked[client.ObjectKey{Namespace: namespace, Name: name}] }) {
 		return false
 	}
-	if l.held == nil {
-		l.held = map[client.ObjectKey]bool{}
+	if l.locked == nil {
+		l.locked = map[client.ObjectKey]bool{}
 	}
 	for _, name := range names {
-		l.held[client.ObjectKey{Namespace: namespace, Name: name}] = true
+		l.locked[client.ObjectKey{Namespace: namespace, Name: name}] = true
 	}
 	return true
 }
@@ -143,6 +145,6 @@ func (l *exportLocks) unlock(namespace string, names []string) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, name := range names {
-		delete(l.held, client.ObjectKey{Namespace: namespace, Name: name})
+		delete(l.locked, client.ObjectKey{Namespace: namespace, Name: name})
 	}
 }

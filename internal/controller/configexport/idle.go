@@ -32,8 +32,8 @@ var watchedKinds = []configsync.WatchedKind{
 	{Kind: appsv1.SchemeGroupVersion.WithKind("DaemonSet"), Label: v1.LabelWatched},
 }
 
-// canIdle reports whether a group needs no polling, because time alone can't change its decisions.
-func canIdle(g *group, next []decision) bool {
+// groupCanIdle reports whether a group needs no polling, because time alone can't change its decisions.
+func groupCanIdle(g *group, next []decision) bool {
 	for i, o := range g.members {
 		if !o.canIdle(&next[i]) {
 			return false
@@ -63,11 +63,13 @@ func (o *observed) canIdle(d *decision) bool {
 	if o.export.Spec.Rollout == nil {
 		return true
 	}
-	// An idle export repeats its verdict without looking at the pods, so that verdict must be unable to advance
-	// a rollout. Accepting the stable release is safe. "No replicas" isn't: repeated after a scale-up, it would
-	// let a rollout complete although no pod has tried it.
+	// An idle export repeats its verdict without looking at the pods, so it may go idle only with a verdict that
+	// can't advance a rollout: that it accepts the stable release. Suppose that it kept repeating "no replicas"
+	// after a scale-up. A rollout would then complete although no pod had tried it.
 	acceptsStable := d.rollout.memberPlan.Verdict.State == store.ReaderAccepted && !o.rollout.reply.Candidate
 	isIdle := !d.rollout.plan.Busy && d.rollout.plan.Reason == ""
+	// A baseline exit is a container exit that also occurs on the stable content, and so isn't blamed on a
+	// change. It expires once the pods have run for long enough, which only polling notices.
 	return d.rollout.mode == rolloutOn && acceptsStable && isIdle &&
 		!trial.BaselineExitMayExpire(&d.rollout.memberPlan.Memory)
 }
@@ -89,9 +91,9 @@ func (o *observed) storeFingerprint() string {
 		o.stable.failure.Reason, c.files.digest(), c.keyCounts, c.sources, c.warnings)
 }
 
-// idleGroup replaces a group's polling with a cheaper check of its members and their store. wait is the time
+// makeGroupIdle replaces a group's polling with a cheaper check of its members and their store. wait is the time
 // after which the group would have polled.
-func (c *controller) idleGroup(r *reconciler, g *group, wait time.Duration) {
+func (c *controller) makeGroupIdle(r *reconciler, g *group, wait time.Duration) {
 	var members []idleExport
 	var names []string
 	for _, o := range g.members {
@@ -110,7 +112,7 @@ func (c *controller) idleGroup(r *reconciler, g *group, wait time.Duration) {
 			return false
 		}
 		defer c.locks.unlock(first.Namespace, names)
-		unchanged := c.hasGroup(ctx, d, first, names)
+		unchanged := c.groupIsUnchanged(ctx, d, first, names)
 		for i := 0; unchanged && i < len(members); i++ {
 			unchanged = members[i].storeUnchanged(ctx, d)
 		}
@@ -145,18 +147,20 @@ func (member *idleExport) storeUnchanged(ctx context.Context, d *configsync.Driv
 	return o.storeFingerprint() == member.fingerprint
 }
 
-// idleMember makes an export idle that isn't the first of its group, until the group changes. The first member's
+// makeMemberIdle makes an export idle that isn't the first of its group, until the group changes. The first member's
 // reconcile does this export's work.
-func (c *controller) idleMember(d *configsync.Driver, export *v1.ConfigExport, names []string) {
+func (c *controller) makeMemberIdle(d *configsync.Driver, export *v1.ConfigExport, names []string) {
 	configsync.DropValues(export)
 	d.Idle(configsync.IdleCheck{
 		Every:     d.Period,
-		Unchanged: func(ctx context.Context) bool { return c.hasGroup(ctx, d, export, names) },
+		Unchanged: func(ctx context.Context) bool { return c.groupIsUnchanged(ctx, d, export, names) },
 	})
 }
 
-// hasGroup reports whether an export's group is known to have these members.
-func (c *controller) hasGroup(ctx context.Context, d *configsync.Driver, export *v1.ConfigExport, names []string) bool {
+// groupIsUnchanged reports whether an export's group is known to have these members.
+func (c *controller) groupIsUnchanged(
+	ctx context.Context, d *configsync.Driver, export *v1.ConfigExport, names []string,
+) bool {
 	if export.Spec.Rollout != nil && c.cacheLags(export.Namespace) {
 		return false
 	}

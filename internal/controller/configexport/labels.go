@@ -46,8 +46,8 @@ func inheritedLabels(from ...client.Object) labels.Set {
 }
 
 // objectLabels returns the labels for a write of the export's ConfigMap or Secret, given its current labels.
-// With spec.copyOf, that object mirrors a user's ConfigMap (the original), so inherited values replace current
-// ones. Otherwise they only fill gaps.
+// Normally, inherited labels only fill gaps: an object with team=a keeps that, even if the export has team=b.
+// With spec.copyOf, the object mirrors a user's ConfigMap (o.original), so the inherited values win.
 func (o *observed) objectLabels(current labels.Set) labels.Set {
 	inherited := inheritedLabels(o.export, o.original)
 	if !o.export.Spec.Retention.OwnedByWorkloads {
@@ -61,9 +61,9 @@ func (o *observed) objectLabels(current labels.Set) labels.Set {
 	return merged
 }
 
-// copyLabels returns the labels for a trial's copy or for the saved old content: the inherited labels, plus
+// labelsForCopy returns the labels for a trial's copy or for the saved old content: the inherited labels, plus
 // key=value.
-func (o *observed) copyLabels(key, value string) labels.Set {
+func (o *observed) labelsForCopy(key, value string) labels.Set {
 	merged := inheritedLabels(o.export, o.original, o.object)
 	merged[key] = value
 	return merged

@@ -47,14 +47,14 @@ func (w *world) reconcile(steps int) delivery {
 	_, nested := w.stable.content.files["a/b"]
 	if w.stable.failure.Reason != "" || len(w.stable.content.files) == 0 || nested ||
 		(w.object != nil && len(w.object.GetOwnerReferences()) == 0) {
-		w.require(d.object == nil && d.restart == nil && d.ready.Reason != v1.ReasonSynced,
+		w.require(d.object == nil && d.toRestart == nil && d.ready.Reason != v1.ReasonSynced,
 			"a bad read or a foreign ConfigMap changes nothing")
 	}
 	if d.object != nil {
 		w.owed = w.owed || (w.exported != nil && !maps.Equal(w.exported, w.stable.content.files))
 		w.object, w.exported = d.object, w.stable.content.files
 	}
-	if steps > 1 && len(d.restart) > 0 {
+	if steps > 1 && len(d.toRestart) > 0 {
 		w.require(w.mayRestart, "restarts need the chart's consent")
 		if next := stamp.Value(w.export, &w.export.Status); next != w.stamp {
 			w.require(w.owed, "one change restarts once, and equal bytes never")
@@ -120,7 +120,7 @@ func TestRandomEditsFailuresAndCrashes(t *testing.T) {
 		w.store(files{"a": "2"})
 		before := w.export.Status
 		d := w.reconcile(3)
-		w.require(d.object == nil && d.restart == nil && reflect.DeepEqual(d.status, before) &&
+		w.require(d.object == nil && d.toRestart == nil && reflect.DeepEqual(d.status, before) &&
 			d.ready.Reason == v1.ReasonSynced, "nothing is written at rest")
 		restarts += w.restarts
 	}

@@ -30,11 +30,11 @@ func (r *reconciler) openStore(ctx context.Context, o *observed) source {
 	readsLiveKeys := spec.Source.Release == "" && spec.Source.Channel == ""
 	// With spec.copyOf, the first content (the seed) comes from the live keys, even if the export has a channel.
 	mayNeedSeed := spec.CopyOf != "" && o.export.Status.Digest == ""
-	if !o.paused() && (readsLiveKeys || mayNeedSeed) {
+	if !o.isPaused() && (readsLiveKeys || mayNeedSeed) {
 		watched = layersOf(&spec.Source)
 	}
 	s, err := r.driver.Open(ctx, o.export, spec.Source.Namespace, watched...)
-	if o.toSecret() {
+	if o.targetIsSecret() {
 		var keyErr error
 		o.digestKey, keyErr = r.driver.DigestKey(ctx, o.export)
 		err = cmp.Or(err, keyErr)
@@ -51,31 +51,31 @@ func (r *reconciler) openStore(ctx context.Context, o *observed) source {
 // observe fills g. It returns errors from Kubernetes, and records errors from the store in the members.
 func (r *reconciler) observe(ctx context.Context, g *group) error {
 	for _, o := range g.members {
-		if err := r.readObjects(ctx, o); err != nil {
+		if err := r.observeTarget(ctx, o); err != nil {
 			return err
 		}
 		if err := r.readPrevious(ctx, o); err != nil {
 			return err
 		}
-		if !o.paused() && o.storeErr == nil && o.mayRestart {
+		if !o.isPaused() && o.storeErr == nil && o.mayRestart {
 			o.workloads = readWorkloads(ctx, r.driver.Live, o.export)
 		}
 		if err := r.readTrials(ctx, o); err != nil {
 			return err
 		}
 	}
-	if err := r.readPods(ctx, g); err != nil {
+	if err := r.observeWorkloadPods(ctx, g); err != nil {
 		return err
 	}
 	// Ask the channel before reading the stable release, so that the stable content is never older than the
 	// channel's reply.
 	if active := g.active(); len(active) > 0 && g.shouldReport(active[0]) {
-		initialVerdict := trial.InitialVerdict(g.trialSetup())
+		initialVerdict := trial.InitialVerdict(g.partialTrialInput())
 		for _, o := range active {
 			r.askChannel(ctx, g, o, initialVerdict)
 		}
 	}
-	r.readContents(ctx, g)
+	r.readStableAndCandidate(ctx, g)
 	for _, o := range g.members {
 		if err := r.observeOriginal(ctx, g, o); err != nil {
 			return err
@@ -84,11 +84,11 @@ func (r *reconciler) observe(ctx context.Context, g *group) error {
 	return nil
 }
 
-// readContents reads each member's stable content, and each active member's candidate.
+// readStableAndCandidate reads each member's stable content, and each active member's candidate.
 //
 // After a failed trial, one pod is kept for its log until the user reverts the change. A revert shows only in
 // the store's live keys, so it reads those while there is such a pod and no candidate.
-func (r *reconciler) readContents(ctx context.Context, g *group) {
+func (r *reconciler) readStableAndCandidate(ctx context.Context, g *group) {
 	active, release := g.active(), g.offeredRelease()
 	for _, o := range g.members {
 		l := r.link(o)
@@ -105,9 +105,9 @@ func (r *reconciler) readContents(ctx context.Context, g *group) {
 	}
 }
 
-// readObjects reads the export's ConfigMap or Secret. It also looks for a leftover object of the other kind,
+// observeTarget reads the export's ConfigMap or Secret. It also looks for a leftover object of the other kind,
 // from before spec.target changed.
-func (r *reconciler) readObjects(ctx context.Context, o *observed) (err error) {
+func (r *reconciler) observeTarget(ctx context.Context, o *observed) (err error) {
 	if _, known := targets[o.target().kind]; !known {
 		return fmt.Errorf("this operator doesn't know target %s; upgrade it", o.export.Spec.Target)
 	}
@@ -115,7 +115,7 @@ func (r *reconciler) readObjects(ctx context.Context, o *observed) (err error) {
 	if err != nil {
 		return err
 	}
-	if !o.toSecret() && o.export.Status.SecretName == "" {
+	if !o.targetIsSecret() && o.export.Status.SecretName == "" {
 		return nil // The export has no Secret, and the operator may lack the permission to read one.
 	}
 	other, err := r.readObject(ctx, o.key(), o.target().other)
@@ -134,7 +134,8 @@ func (r *reconciler) readObject(
 	return object, nil
 }
 
-// readTrials lists the export's ReplicaSets and kept pods, if it may have any.
+// readTrials lists the ReplicaSets of the export's trial (canary) pods, and the failed trial pods that it keeps
+// for their logs. If spec.rollout was removed, some may remain for as long as status.rollout exists.
 func (r *reconciler) readTrials(ctx context.Context, o *observed) error {
 	wanted := o.export.Spec.Rollout != nil && o.mayRestart
 	if !wanted && o.export.Status.Rollout == nil {
@@ -162,9 +163,9 @@ func (r *reconciler) readTrials(ctx context.Context, o *observed) error {
 	return err
 }
 
-// readPods observes the workloads of the active members, with their pods. It fails if a workload couldn't be
+// observeWorkloadPods observes the workloads of the active members, with their pods. It fails if a workload couldn't be
 // read, which would otherwise look absent.
-func (r *reconciler) readPods(ctx context.Context, g *group) error {
+func (r *reconciler) observeWorkloadPods(ctx context.Context, g *group) error {
 	var exports []*v1.ConfigExport
 	var names []v1.Workload
 	for _, o := range g.active() {
@@ -255,13 +256,13 @@ func (r *reconciler) listPods(
 // readStable reads the content that the spec names. A paused export reads nothing.
 func (l *storeLink) readStable(ctx context.Context, o *observed) readResult {
 	source := &o.export.Spec.Source
-	if o.paused() || o.storeErr != nil {
+	if o.isPaused() || o.storeErr != nil {
 		return readResult{failure: explainReadError(o.storeErr, source, l.sensitive.Any())}
 	}
 	stable := l.readRelease(ctx, o, "")
 	// Content that has lost a file or an overlay is normally refused, but an undo of a rollout may rightly
 	// remove one. Asking the channel about an undo costs a request, so do that only if something is missing.
-	if source.Channel != "" && stable.failure.Reason == "" && o.missingSource(stable).Reason != "" {
+	if source.Channel != "" && stable.failure.Reason == "" && o.missingSourceProblem(stable).Reason != "" {
 		stable.undone = l.source.lastRollout(ctx).State == store.RolloutUndone
 	}
 	return stable

@@ -18,13 +18,16 @@ type observed struct {
 	export *v1.ConfigExport
 	// object is the ConfigMap or Secret with the export's name, or nil.
 	object client.Object
-	// previous is the object that status.untried names for the old content, or nil.
+	// previous is a second ConfigMap or Secret, or nil. After an edit of the export, it saves the old content
+	// for a rollback.
 	previous client.Object
-	// original is the ConfigMap of spec.copyOf. It is nil if that is missing, or needsOriginal is false.
+	// original is the user's ConfigMap that spec.copyOf names. It is nil if it doesn't exist, or this reconcile
+	// didn't need to read it.
 	original client.Object
 	// copyState says where the stable content of an export with spec.copyOf comes from.
 	copyState copyState
-	// oldTargetRemains is set if the export also owns an object of the other kind.
+	// oldTargetRemains is set if an object is left from before spec.target changed, such as the ConfigMap of an
+	// export that now writes a Secret.
 	oldTargetRemains bool
 	// workloads has the entries of spec.restart, unless restarts are off.
 	workloads map[v1.Workload]workload
@@ -59,8 +62,9 @@ type readResult struct {
 	failure configsync.ConditionReason
 	// undone is set if the content is a channel's stable release after an undo.
 	undone bool
-	// old is set if the content is what the object had before an edit or a takeover. It has only files and a revision.
-	old bool
+	// isOldContent is set if the content is what the object had before an edit or a takeover. It has only
+	// files and a revision.
+	isOldContent bool
 }
 
 // observedRollout holds the state that is read for spec.rollout. With a rolloutBlocker, all fields but
@@ -77,8 +81,8 @@ type observedRollout struct {
 	// trialErrors holds, by trial name, why the last reconcile couldn't write one of the trial's objects.
 	trialErrors map[string]string
 
-	// sent is the verdict that askChannel reported.
-	sent store.Verdict
+	// sentVerdict is the verdict that askChannel reported.
+	sentVerdict store.Verdict
 	// reply is the channel's response to that report.
 	reply store.Document
 	// uncounted is set, instead of reply, if the channel ignores the export's reports.
@@ -90,7 +94,7 @@ type observedRollout struct {
 	liveContent *readResult
 }
 
-func (o *observed) paused() bool { return o.export.Spec.ReconcilePolicy == v1.ReconcilePaused }
+func (o *observed) isPaused() bool { return o.export.Spec.ReconcilePolicy == v1.ReconcilePaused }
 
 func (o *observed) key() client.ObjectKey { return client.ObjectKeyFromObject(o.export) }
 
@@ -103,7 +107,8 @@ func (o *observed) candidateOf(memory *v1.ExportRolloutStatus) readResult {
 	return o.rollout.candidate
 }
 
-// podsMayRunCandidate reports whether the workloads got a candidate that has neither become stable nor left all pods.
+// podsMayRunCandidate reports whether the workloads' pods may run content that isn't stable. SharedTime is set
+// when the workloads get a candidate, and cleared once it has become stable or has left all pods.
 func (o *observed) podsMayRunCandidate() bool {
 	record := o.export.Status.Rollout
 	return record != nil && record.SharedTime != nil

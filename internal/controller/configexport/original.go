@@ -63,11 +63,12 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 	case o.stableIsBehind():
 		o.copyState = awaitingRelease
 		if o.stable.failure.Reason == "" {
-			o.stable = o.oldContent()
+			o.stable = o.oldContentResult()
 		}
 	}
-	// An empty candidate must not empty the copy just because the original is gone. digest(nil) is the digest of
-	// empty content.
+	// If the user deletes the original, the candidate (the release being rolled out) has no keys for this
+	// export. That must not empty the copy, which pods may still need. digest(nil) is the digest of empty
+	// content.
 	isEmptyAlready := o.export.Status.Digest == o.digest(nil)
 	if hasCandidate && o.rollout.candidate.isEmpty() && !o.wantsEmptyCopy() && !isEmptyAlready {
 		o.rollout.candidate = o.stable // The rollout changes nothing for this export.
@@ -79,10 +80,12 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 // idle export polls each unwatched object that its last reconcile read, so a needless read would be repeated for
 // as long as it is idle.
 func (o *observed) needsOriginal(hasCandidate bool) bool {
-	if o.export.Spec.CopyOf == "" || o.paused() {
+	if o.export.Spec.CopyOf == "" || o.isPaused() {
 		return false
 	}
 	isCurrent := o.stable.failure.Reason == "" && o.object != nil && !o.objectDiffers(o.stable.content.files)
+	// hasNewSource means that the export is new or was edited. AwaitsRelease means that the stable release
+	// hadn't caught up with the copy at the last delivery.
 	return hasCandidate || !isCurrent || o.hasNewSource() || o.export.Status.AwaitsRelease
 }
 
@@ -96,24 +99,27 @@ func (g *group) needsSeed(o *observed) bool {
 	if o.stable.failure.Reason != "" && !hasNoRelease {
 		return false
 	}
-	// An empty digest means that this export has never delivered anything.
-	isFirstUse := o.export.Status.Digest == "" && !g.podsPredateExport(o)
+	// At a first use, this export has delivered nothing (it has no digest), and no older pod depends on the
+	// copy.
+	isFirstUse := o.export.Status.Digest == "" && !g.wasInUseBeforeExport(o)
 	if o.object == nil {
 		// At a first use, any keys in the stable release are from an earlier installation, so they don't count.
 		// Later, a deleted copy is seeded only if neither that release nor saved content can restore it.
 		return isFirstUse || (o.stableIsBehind() && !o.hasSavedPrevious())
 	}
-	// A copy outlives the removal of its export or its original, and may be months old when it is used again.
+	// A copy outlives the removal of its export or its original, and may be months old when it is used again. It
+	// counts as such a leftover only if the pods were listed, because isFirstUse is otherwise a guess.
 	isLeftover := isFirstUse && o.rollout.podsListed && o.hasWritten(o.object)
-	// A leftover is seeded if the stable release has no keys for it. But the channel may have released the
-	// original's keys just before this reconcile, and that race must not change the result.
+	// A leftover is seeded if the stable release has no keys for it. In a reinstallation, the channel may
+	// release the original's keys just before this reconcile instead of just after it. isOutdated detects that,
+	// so that both orders seed the copy.
 	stable := o.stable.content.files
 	isOutdated := o.objectDiffers(stable) && maps.Equal(stable, filesOf(o.original))
 	return isLeftover && (hasNoRelease || o.stable.isEmpty() || isOutdated)
 }
 
-// podsPredateExport reports whether a running pod has used the object since before the export was deployed.
-func (g *group) podsPredateExport(o *observed) bool {
+// wasInUseBeforeExport reports whether a running pod has used the object since before the export was deployed.
+func (g *group) wasInUseBeforeExport(o *observed) bool {
 	deployed := o.export.CreationTimestamp.Add(-deployDuration)
 	return slices.ContainsFunc(g.pods, func(pod corev1.Pod) bool {
 		isRunning := pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning
@@ -133,15 +139,18 @@ func (o *observed) stableIsBehind() bool {
 	case o.object != nil && !o.objectDiffers(stable):
 		return false
 	case len(stable) > 0:
-		// The release has other keys than the copy. After a seed, they count as older until they equal the
-		// original's.
+		// The release's content differs from the copy's, which normally means that the release is newer. But a
+		// seed comes from the live keys, and so can be ahead of the release. After a seed, the release therefore
+		// counts as older until it equals the original.
 		return (status.AwaitsRelease || o.hasUnrecordedSeed()) && !maps.Equal(stable, filesOf(o.original))
 	case o.wantsEmptyCopy():
 		return false
 	}
-	// The release is empty, but the copy shouldn't be. observeOriginal skips such a candidate, so no pod may
-	// have tried it, and it normally counts as behind. The exception is a copy that was empty before: if a
-	// rollout filled it, the withdrawal or undo of that rollout must empty it again.
+	// The release is empty, although the pods need keys. observeOriginal ignores an empty candidate in that
+	// case, so possibly no pod has tried this release, and the copy normally keeps its content.
+	//
+	// There is one exception. Suppose that the copy was empty, the user added a first key to the original, and
+	// that rollout was withdrawn or undone. The empty release is then the content to return to.
 	isReverted := o.wasEmptyBeforeLastChange() && (o.podsMayRunCandidate() || o.stable.undone)
 	staysEmpty := status.Digest == o.digest(nil) || isReverted
 	return isUnreleased || o.original == nil || !staysEmpty
@@ -204,8 +213,8 @@ func (o *observed) recordCopyState(d *delivery) {
 	case released:
 	case unseeded:
 		if o.object == nil && len(o.stable.content.files) > 0 && len(d.status.PendingRestarts) == 0 {
-			// A pod with a required reference waits for the copy to exist. A pod with an optional reference may
-			// have started without it, and so needs a restart.
+			// The copy is about to be created, with keys. A pod with a required reference has waited for it. A
+			// pod with an optional reference may have started without it, and so needs a restart.
 			d.status.PendingRestarts = o.workloadsThat(trial.UsesOptionally)
 		}
 		if d.ready.Reason == v1.ReasonSynced { // The next reconcile looks at the channel and the pods.

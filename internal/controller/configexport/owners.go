@@ -80,7 +80,8 @@ func (o *observed) withOwners(object client.Object) client.Object {
 		o.annotateOwner(object)
 	case hasAdoptLabel:
 		// The user has lent the object to the export with this label, and removing the label must revoke that.
-		// With the annotation, the object would then look restored, and stay writable.
+		// If ownerAnnotation stayed, isRestored would be true after that removal, and the export would keep
+		// writing.
 		delete(object.GetAnnotations(), ownerAnnotation)
 	case o.isRestored(object):
 		o.takeControl(object)
@@ -116,14 +117,14 @@ func (r *reconciler) updateOwners(ctx context.Context, g *group, next []decision
 		if written := next[i].delivery.object; written != nil {
 			current = written
 		}
-		if o.paused() || !o.hasWritten(current) {
+		if o.isPaused() || !o.hasWritten(current) {
 			continue
 		}
 		desired := o.withOwners(current)
 		if equality.Semantic.DeepEqual(current, desired) {
 			continue
 		}
-		err := r.writeObject(ctx, current, desired)
+		err := r.createOrPatch(ctx, current, desired)
 		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
 			r.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("OwnersRefused",
 				"The operator can't set the owners of %s %s: %v. On OpenShift, grant it delete on that object.",

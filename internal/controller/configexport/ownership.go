@@ -43,8 +43,10 @@ func (o *observed) objectIsTaken() bool { return o.object != nil && !o.mayWrite(
 
 // takenProblem returns the Ready condition for an object that the export may not write.
 func (o *observed) takenProblem() configsync.ConditionReason {
+	// An object without an owner may be the export's own, restored from a backup. Recognizing it takes the
+	// store's cluster ID. If that is unknown, report the store's error instead of a conflict.
 	if o.clusterID == "" && o.storeErr != nil && isOrphan(o.object) {
-		return configsync.Explain(o.storeErr) // Only the cluster's ID shows whether the object is the export's.
+		return configsync.Explain(o.storeErr)
 	}
 	kind, name := o.target().kind, o.export.Name
 	condition := configsync.Reasonf(o.target().takenReason,
@@ -57,8 +59,9 @@ func (o *observed) takenProblem() configsync.ConditionReason {
 		condition.Message, o.export.Namespace, strings.ToLower(string(kind)), name, v1.LabelAdopt)
 }
 
-// mustRetain reports whether an object would be deleted with the export, against its spec.
-func (o *observed) mustRetain(object client.Object) bool {
+// mustDisown reports whether the export must remove its owner reference from an object. With the policy Retain,
+// the object must outlive the export, but Kubernetes would delete it together with its owner.
+func (o *observed) mustDisown(object client.Object) bool {
 	return o.export.Spec.Retention.WhenDeleted == v1.RetentionRetain && o.owns(object)
 }
 

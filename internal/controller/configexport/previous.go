@@ -66,18 +66,18 @@ func (r *reconciler) savePrevious(ctx context.Context, o *observed, d *delivery)
 	default:
 		return fmt.Errorf("it doesn't belong to ConfigExport %s; delete it", o.export.Name)
 	}
-	object.SetLabels(o.copyLabels(v1.LabelPrevious, o.export.Name))
+	object.SetLabels(o.labelsForCopy(v1.LabelPrevious, o.export.Name))
 	filesOf(o.object).fill(object, false)
-	return r.writeObject(ctx, o.previous, object)
+	return r.createOrPatch(ctx, o.previous, object)
 }
 
-// emptyPrevious drops old content that the export no longer needs.
-func (r *reconciler) emptyPrevious(ctx context.Context, o *observed, d *delivery) error {
+// clearPrevious drops old content that the export no longer needs.
+func (r *reconciler) clearPrevious(ctx context.Context, o *observed, d *delivery) error {
 	if !o.hasSavedPrevious() || o.needsPrevious(&d.status) {
 		return nil
 	}
 	object := cloneObject(o.previous)
 	delete(object.GetLabels(), v1.LabelPrevious)
 	files{}.fill(object, false)
-	return r.writeObject(ctx, o.previous, object)
+	return r.createOrPatch(ctx, o.previous, object)
 }

@@ -107,18 +107,19 @@ func (r *reconciler) askChannel(ctx context.Context, g *group, o *observed, init
 	l.reader.level = int(o.level)
 	o.rollout.trialErrors = l.reader.trialErrors
 	if o.now.Before(l.reader.expires) && trial.MayRepeat(l.reader.verdict, o.export.Name, g.workloads) {
-		o.rollout.sent = l.reader.verdict
+		o.rollout.sentVerdict = l.reader.verdict
 	} else {
-		o.rollout.sent = initialVerdict
+		o.rollout.sentVerdict = initialVerdict
 	}
-	o.rollout.sent.Facts = o.rollout.sent.Facts.AtLevel(int(o.level)) // A restore may have lowered the level.
+	// A restore may have lowered the level.
+	o.rollout.sentVerdict.Facts = o.rollout.sentVerdict.Facts.AtLevel(int(o.level))
 
-	reply, err := l.source.report(store.WithSensitive(ctx, &l.sensitive), o.rollout.sent)
+	reply, err := l.source.report(store.WithSensitive(ctx, &l.sensitive), o.rollout.sentVerdict)
 	switch {
 	case errors.Is(err, store.CodeNotFound) || errors.Is(err, store.CodeRenderConflict):
-		// The leader never offers a candidate that doesn't render, so the error is about the stable release,
-		// whose read will report it. But the error carries no policy, and a timeout of zero would fail every
-		// starting pod.
+		// The leader never offers a candidate that doesn't render, so the error is about the stable release. The
+		// later read of that release reports it. But without a reply, the channel's timeout for starting pods is
+		// unknown. Left at zero, it would fail each of them at once.
 		o.rollout.reply.Channel.Timeout = never
 	case err != nil:
 		o.storeErr = err

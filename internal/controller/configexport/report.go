@@ -36,7 +36,8 @@ func buildReport(g *group, o *observed, done *delivery, rollout *rolloutDecision
 	condition := g.readyWithRollout(rollout, done.ready)
 
 	sentences := []string{condition.Message}
-	// Without a PreviousKind, there was no old content to save and to return to.
+	// A trial has rejected the content that an edit or a takeover brought (status.untried). Normally the old
+	// content stays, but an empty PreviousKind means that there was none to save.
 	if untried := r.status.Untried; untried != nil && untried.PreviousKind == "" &&
 		condition.Reason == v1.ReasonContentRejected {
 		sentences = append(sentences, fmt.Sprintf("Warning: the %s was missing, so it has the failed content, and any pod that starts gets that.",
@@ -60,26 +61,27 @@ func (o *observed) deliveryWait(done *delivery) time.Duration {
 		return done.wait
 	}
 	// No watch reports a change of a channel or a Secret, or the end of startupGrace.
-	followsChannel := !o.paused() && o.export.Spec.Source.Channel != ""
-	awaitsWorkload := o.justRestarted(&done.status) || o.unavailableWarning(&done.status) != ""
-	if followsChannel || o.toSecret() || awaitsWorkload {
+	followsChannel := !o.isPaused() && o.export.Spec.Source.Channel != ""
+	awaitsWorkload := o.wasJustRestarted(&done.status) || o.unavailableWarning(&done.status) != ""
+	if followsChannel || o.targetIsSecret() || awaitsWorkload {
 		return o.period
 	}
 	return never
 }
 
-func (o *observed) justRestarted(status *v1.ConfigExportStatus) bool {
+func (o *observed) wasJustRestarted(status *v1.ConfigExportStatus) bool {
 	return status.RestartedTime != nil && o.now.Sub(status.RestartedTime.Time) < startupGrace
 }
 
 // unavailableWarning names the first restarted workload that lacks available pods, or is "".
 func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
-	if status.RestartedTime == nil || o.justRestarted(status) {
+	if status.RestartedTime == nil || o.wasJustRestarted(status) {
 		return ""
 	}
 	for _, name := range o.export.Spec.Restart {
 		w := o.workloads[name]
 		_, template := w.selectorAndTemplate()
+		// The stamp is the export's restart annotation. It shows that this export has restarted the workload.
 		if w.hasMissingOrOutdatedPods() && stamp.Exists(o.export, template) {
 			return fmt.Sprintf("Warning: %s %s is not fully available after its restart. Run: kubectl -n %s rollout status %s/%[2]s",
 				name.Kind, name.Name, o.export.Namespace, strings.ToLower(name.Kind))
@@ -97,7 +99,7 @@ func (o *observed) rolloutStatus(
 	if rollout.mode == rolloutOn {
 		return &rollout.memberPlan.Memory
 	}
-	ended := o.export.Spec.Rollout == nil || rollout.noEffect != "" || delivered.Reason == v1.ReasonSensitiveKeys
+	ended := o.export.Spec.Rollout == nil || rollout.noEffectCause != "" || delivered.Reason == v1.ReasonSensitiveKeys
 	if rollout.mode == rolloutOff && ended && len(o.rollout.trialSets) == 0 && len(o.rollout.keptPods) == 0 {
 		return nil
 	}
@@ -115,7 +117,7 @@ func (g *group) readyWithRollout(
 	lacksVerdict := hasReplicas && !givesVerdict && !g.copyAwaitsManualUpdate()
 	// An export is unprotected if it has spec.rollout, but changes reach its pods untested: that field has no
 	// effect, or no running workload can give a verdict on a change, as when all are paused.
-	unprotected := rollout.noEffect != "" || (rollout.mode == rolloutOn && lacksVerdict)
+	unprotected := rollout.noEffectCause != "" || (rollout.mode == rolloutOn && lacksVerdict)
 	switch {
 	case rollout.plan.Reason != "" && (synced || delivered.Reason == v1.ReasonSyncing):
 		return configsync.Reasonf(rollout.plan.Reason, "%s", rollout.plan.Message)
@@ -128,8 +130,8 @@ func (g *group) readyWithRollout(
 // rolloutNotes returns further sentences for Ready.
 func rolloutNotes(rollout *rolloutDecision, status *v1.ExportRolloutStatus, ready configsync.ConditionReason) []string {
 	switch {
-	case rollout.noEffect != "":
-		return []string{"spec.rollout has no effect, because " + rollout.noEffect}
+	case rollout.noEffectCause != "":
+		return []string{"spec.rollout has no effect, because " + rollout.noEffectCause}
 	case ready.Reason == v1.ReasonSyncPaused && status != nil && status.SharedTime != nil:
 		return []string{"Warning: the workloads got a candidate before the pause, and a withdrawal doesn't reach them."}
 	}

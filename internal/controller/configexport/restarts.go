@@ -19,7 +19,7 @@ import (
 
 // workloadNeeds lists the workloads that need a restart, or only labels, to match the content in a status.
 type workloadNeeds struct {
-	restart, label []v1.Workload
+	toRestart, toLabel []v1.Workload
 	// problem says why a workload can't get the content, or is the zero value.
 	problem configsync.ConditionReason
 }
@@ -33,13 +33,15 @@ func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadN
 		case w.missing: // Its first pods will read the current content.
 			missing = append(missing, name.Kind+"/"+name.Name)
 		case slices.Contains(status.PendingRestarts, name) || o.isBehind(w, status):
-			needs.restart = append(needs.restart, name)
+			needs.toRestart = append(needs.toRestart, name)
 		case w.err != nil:
-			needs.problem = o.restartFailed(name, w.err)
+			needs.problem = o.restartFailedProblem(name, w.err)
 		case w.stalePod != "":
-			needs.problem = o.missedRestart(name, w.stalePod)
+			needs.problem = o.missedRestartProblem(name, w.stalePod)
 		case known && (w.digest == "" || w.unwatched):
-			needs.label = append(needs.label, name)
+			// The workload needs no restart, but lacks the digest label or the label by which the operator
+			// watches it.
+			needs.toLabel = append(needs.toLabel, name)
 		}
 	}
 	if needs.problem.Reason == "" && len(missing) > 0 {
@@ -53,12 +55,12 @@ func (o *observed) workloadNeeds(status *v1.ConfigExportStatus) (needs workloadN
 // isBehind reports whether a workload shows that it wasn't restarted for the content of a status.
 func (o *observed) isBehind(w workload, status *v1.ConfigExportStatus) bool {
 	labelDiffers := w.digest != "" && w.digest != digestLabel(status)
-	return labelDiffers || o.lostRestart(w)
+	return labelDiffers || o.hasLostRestart(w)
 }
 
-// lostRestart reports whether another client has removed or reverted a workload's restart annotation, so that
+// hasLostRestart reports whether another client has removed or reverted a workload's restart annotation, so that
 // the restart must be repeated. That matters only while pods may run a candidate.
-func (o *observed) lostRestart(w workload) bool {
+func (o *observed) hasLostRestart(w workload) bool {
 	if !o.podsMayRunCandidate() || w.object == nil || w.missing || w.err != nil {
 		return false
 	}
@@ -69,13 +71,16 @@ func (o *observed) lostRestart(w workload) bool {
 	if template == nil {
 		return false
 	}
-	// A dropped annotation is always set again. An undo depends on the direction. During the update to a
-	// candidate, it is the user's way to reject that candidate, so it must stay. During a rollback, it can bring
-	// back the withdrawn candidate's pod template, so the restart is repeated.
+	// If an apply has dropped the annotation, the restart is always repeated. After an undo, that depends on
+	// where the workload was going:
+	//   - During the update to a candidate, an undo is the user's way to reject that candidate, so it must stay.
+	//   - During a rollback, an undo can bring back the candidate's pod template, so the restart is repeated.
 	state := stamp.StateOf(o.export, w.object.GetAnnotations(), template)
 	record := o.export.Status.Rollout
+	// An own trial tests an edit of the export, and runs without a rollout of the channel.
 	rolloutIsRunning := trial.IsOwn(record) || o.rollout.reply.Channel.Rollout == uint64(record.ID)
 	updating := record.Phase == v1.ExportUpdating && rolloutIsRunning
+	// record.Digest is the candidate's digest, and Status.Digest belongs to the content that was last delivered.
 	rollingBack := record.Digest != o.export.Status.Digest && !updating
 	return state == stamp.Dropped || (state == stamp.Undone && rollingBack)
 }
@@ -97,11 +102,11 @@ func (o *observed) deliveredDigest() string {
 // digestLabel returns the digest of the current content, shortened to fit a label's 63 characters.
 func digestLabel(status *v1.ConfigExportStatus) string { return fmt.Sprintf("%.32s", status.Digest) }
 
-func (o *observed) restartPending() configsync.ConditionReason {
+func (o *observed) restartPendingCondition() configsync.ConditionReason {
 	return configsync.Reasonf(v1.ReasonSyncing, "The %s is current, and a restart is pending.", o.target().kind)
 }
 
-func (o *observed) restartFailed(name v1.Workload, err error) configsync.ConditionReason {
+func (o *observed) restartFailedProblem(name v1.Workload, err error) configsync.ConditionReason {
 	if apierrors.IsForbidden(err) {
 		err = fmt.Errorf("%w. If it lacks permissions: %s", err, rbacRemedy)
 	}
@@ -109,9 +114,9 @@ func (o *observed) restartFailed(name v1.Workload, err error) configsync.Conditi
 		o.target().kind, name.Kind, name.Name, err)
 }
 
-// missedRestart describes a workload that joined spec.restart after a change. The operator doesn't
+// missedRestartProblem describes a workload that joined spec.restart after a change. The operator doesn't
 // restart it, because no trial has run the content for it.
-func (o *observed) missedRestart(name v1.Workload, pod string) configsync.ConditionReason {
+func (o *observed) missedRestartProblem(name v1.Workload, pod string) configsync.ConditionReason {
 	return configsync.Reasonf(v1.ReasonCandidateBlocked,
 		"The %s is current, but %s %s was listed after the last change, so pod %s may run old values. "+
 			"Run: kubectl -n %s rollout restart %s/%s",

@@ -11,22 +11,22 @@ import (
 // An export's source consists of layers: a base prefix, and overlay prefixes whose keys override it. This file
 // detects content that has lost a layer or a file, which the export then refuses to deliver.
 
-// missingSource returns why the content is incomplete, or the zero value. An overlay that never had keys is
+// missingSourceProblem returns why the content is incomplete, or the zero value. An overlay that never had keys is
 // fine, but one that was emptied isn't: if prod/ is deleted by mistake, production must not restart on the
 // base's values.
-func (o *observed) missingSource(r readResult) configsync.ConditionReason {
+func (o *observed) missingSourceProblem(r readResult) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	if o.export.Spec.CopyOf != "" {
 		return configsync.ConditionReason{} // observeOriginal has already replaced content that must not be empty.
 	}
 	if len(source.Keys) > 0 {
-		return o.missingFile(r)
+		return o.missingFileProblem(r)
 	}
 	if r.content.keyCounts[0] == 0 || len(r.content.files) == 0 {
 		return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.",
 			source.Prefix)
 	}
-	_, empty := o.overlays(r.content)
+	_, empty := o.partitionOverlays(r.content)
 	for _, overlay := range empty {
 		if slices.Contains(o.export.Status.FilledOverlays, overlay) && !o.mayShrink(r) {
 			return configsync.Reasonf(v1.ReasonSourceEmpty, "Overlay %q was emptied. Restore its keys, or remove it from spec.source.overlays.",
@@ -37,7 +37,8 @@ func (o *observed) missingSource(r readResult) configsync.ConditionReason {
 }
 
 // mayShrink reports whether the content may lack a file or an overlay that the export had before. That is
-// allowed for a named release, and for a channel that returns to earlier content.
+// allowed if the spec names a release, or if a channel returns to earlier content. For example, if a rollout
+// added the first keys under prod/, its withdrawal or undo must empty that overlay again.
 func (o *observed) mayShrink(r readResult) bool {
 	source, status := &o.export.Spec.Source, &o.export.Status
 	switch {
@@ -52,8 +53,8 @@ func (o *observed) mayShrink(r readResult) bool {
 	return digest == status.Digest || digest == status.PreviousDigest
 }
 
-// missingFile is missingSource for an export with source.keys.
-func (o *observed) missingFile(r readResult) configsync.ConditionReason {
+// missingFileProblem is missingSourceProblem for an export with source.keys.
+func (o *observed) missingFileProblem(r readResult) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	for _, layer := range layersOf(source) {
 		for _, name := range source.Keys {
@@ -76,8 +77,8 @@ func (o *observed) missingFile(r readResult) configsync.ConditionReason {
 	return configsync.ConditionReason{}
 }
 
-// overlays lists the overlays that contribute keys, and those that don't.
-func (o *observed) overlays(c content) (filled, empty []string) {
+// partitionOverlays lists the overlays that contribute keys, and those that don't.
+func (o *observed) partitionOverlays(c content) (filled, empty []string) {
 	for i, overlay := range o.export.Spec.Source.Overlays {
 		if c.keyCounts[i+1] > 0 {
 			filled = append(filled, overlay)
@@ -93,7 +94,7 @@ func (o *observed) overlays(c content) (filled, empty []string) {
 func (o *observed) syncedCondition(c content) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	message := fmt.Sprintf("%s %s is current.", o.target().kind, o.export.Name)
-	_, empty := o.overlays(c)
+	_, empty := o.partitionOverlays(c)
 	if len(empty) > 0 && len(source.Keys) == 0 {
 		message += fmt.Sprintf(" The overlays %s have no keys.", configsync.QuoteSome(empty))
 	} else if len(empty) > 0 {

@@ -35,10 +35,10 @@ var targets = map[v1.ExportTarget]target{
 
 func (o *observed) target() target { return targets[cmp.Or(o.export.Spec.Target, v1.TargetConfigMap)] }
 
-func (o *observed) toSecret() bool { return o.export.Spec.Target == v1.TargetSecret }
+func (o *observed) targetIsSecret() bool { return o.export.Spec.Target == v1.TargetSecret }
 
 // wouldExposeSecrets reports whether the source has sensitive keys, and the object is a ConfigMap.
-func (o *observed) wouldExposeSecrets() bool { return len(o.sensitive) > 0 && !o.toSecret() }
+func (o *observed) wouldExposeSecrets() bool { return len(o.sensitive) > 0 && !o.targetIsSecret() }
 
 // keyIDLength is the number of characters at the start of a keyed digest that identify its key.
 const keyIDLength = 8
@@ -48,7 +48,7 @@ const keyIDLength = 8
 // workload restarts.
 func (o *observed) digest(f files) string {
 	plain := f.digest()
-	if !o.toSecret() {
+	if !o.targetIsSecret() {
 		return plain
 	}
 	keyed := func(text string) string {
@@ -65,7 +65,7 @@ func (o *observed) digest(f files) string {
 	case o.digestKey == nil: // Only a paused export goes on without the key.
 		return o.export.Status.Digest
 	case isDigest(recorded) && !strings.HasPrefix(recorded, keyID) && filesOf(o.object).digest() == plain:
-		// The key has changed, but the content hasn't.
+		// The object has this very content, and a valid digest of it under an earlier key.
 		return recorded
 	}
 	return keyID + keyed(plain)[keyIDLength:]
@@ -78,11 +78,11 @@ func isDigest(text string) bool {
 
 // isCurrent reports whether the object has the content and the operator's metadata.
 func (o *observed) isCurrent(f files, digest string) bool {
-	if o.object == nil || o.objectDiffers(f) || o.mustRetain(o.object) ||
+	if o.object == nil || o.objectDiffers(f) || o.mustDisown(o.object) ||
 		o.object.GetLabels()[v1.LabelExport] != o.export.Name {
 		return false
 	}
-	return !o.toSecret() || o.object.GetAnnotations()[v1.AnnotationDigest] == digest
+	return !o.targetIsSecret() || o.object.GetAnnotations()[v1.AnnotationDigest] == digest
 }
 
 // objectDiffers reports whether the object exists, and has other files.
@@ -107,7 +107,7 @@ func (o *observed) desiredObject(f files, digest string) client.Object {
 		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, v1.AnnotationDigest, digest)
 	}
 	f.fill(object, false)
-	if o.mustRetain(object) {
+	if o.mustDisown(object) {
 		return o.withoutExportOwner(object)
 	}
 	return object
@@ -148,7 +148,7 @@ func (o *observed) oldTargetProblem() configsync.ConditionReason {
 
 // ownsSecret reports whether the export has a Secret, as its object or as its old one.
 func (o *observed) ownsSecret() bool {
-	if o.toSecret() {
+	if o.targetIsSecret() {
 		return o.hasWritten(o.object)
 	}
 	return o.oldTargetRemains

@@ -15,9 +15,9 @@ import (
 // candidate: the content of a release that their channel is rolling out. Only active members, which can follow a
 // rollout, take part. The describe methods each fill some fields of a trial.Member.
 
-// trialSetup returns the part of trialInput that is known before the channel has answered.
+// partialTrialInput returns the part of trialInput that is known before the channel has answered.
 // The group must have an active member.
-func (g *group) trialSetup() *trial.Input {
+func (g *group) partialTrialInput() *trial.Input {
 	active := g.active()
 	in := &trial.Input{
 		Workloads: g.workloads,
@@ -37,17 +37,18 @@ func (g *group) trialSetup() *trial.Input {
 
 // trialInput converts a group's observed state into the input of package trial.
 func (g *group) trialInput() *trial.Input {
-	in := g.trialSetup()
+	in := g.partialTrialInput()
 	in.Trials = map[string]trial.Trial{}
 	offered := g.offeredRelease() != ""
 	for i, o := range g.active() {
 		o.describeContent(&in.Members[i], offered)
 		o.describeObject(&in.Members[i])
-		o.describeHold(&in.Members[i], g.holdOf(o))
+		o.describeHold(&in.Members[i], g.chooseHold(o))
 		for _, set := range o.rollout.trialSets {
 			in.Trials[set.Name] = trial.ObserveTrial(&set, g.pods)
 		}
-		// A trial whose objects the last reconcile couldn't write counts as blocked.
+		// A trial whose objects the last reconcile couldn't write, as when an admission policy refused them,
+		// counts as blocked.
 		for name, message := range o.rollout.trialErrors {
 			in.Trials[name] = trial.Trial{Blocked: trial.Refusal(message), Pods: in.Trials[name].Pods}
 		}
@@ -61,7 +62,7 @@ func (g *group) trialInput() *trial.Input {
 // wantedContents returns each active member's content in the stable release.
 func (g *group) wantedContents() (all []trial.Wanted) {
 	for _, o := range g.active() {
-		all = append(all, trial.Wanted{Digest: o.wantedDigest(), Keys: slices.Collect(maps.Keys(o.stable.content.files))})
+		all = append(all, trial.Wanted{Digest: o.stableDigest(), Keys: slices.Collect(maps.Keys(o.stable.content.files))})
 	}
 	return all
 }
@@ -79,8 +80,9 @@ func (o *observed) describeObject(m *trial.Member) {
 func (o *observed) describeContent(m *trial.Member, offered bool) {
 	m.Document = o.rollout.reply
 	m.Delivered = o.deliveredDigest()
-	m.Stable = o.wantedDigest()
-	// A failed trial pod is kept for its log until the change is reverted, which KeysAreStable signals.
+	m.Stable = o.stableDigest()
+	// A failed trial pod is kept for its log until the user reverts the change. After a revert, the store's live
+	// keys yield the stable content again.
 	if live := o.rollout.liveContent; live != nil && live.failure.Reason == "" {
 		m.KeysAreStable = maps.Equal(live.content.files, o.stable.content.files)
 	}
@@ -93,7 +95,8 @@ func (o *observed) describeContent(m *trial.Member, offered bool) {
 		m.Candidate = o.digest(o.rollout.candidate.content.files)
 		m.CandidateKeys = slices.Collect(maps.Keys(o.rollout.candidate.content.files))
 	case m.Stable == "" && !m.Document.Candidate:
-		// The export has no content in either release, which isn't the candidate's fault.
+		// Neither release has exportable content for this export, and the channel has offered the candidate only
+		// to other members. So this export has no reason to reject it.
 	default:
 		m.Invalid = strings.TrimSuffix(condition.Message, ".")
 	}

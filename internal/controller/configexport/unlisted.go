@@ -32,6 +32,8 @@ func (r *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []d
 	var starting []*observed
 	for i, o := range g.members {
 		plan := &next[i].rollout.memberPlan
+		// Memory is the next status.rollout, so a new ID there means a new rollout. Changed is set if that
+		// rollout changes this export's content.
 		if plan.Changed && plan.Memory.ID != 0 && plan.Memory.ID != o.recordedRollout().ID {
 			starting = append(starting, o)
 		}

@@ -12,10 +12,14 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
-// Content normally reaches pods through a rollout, which tests it. But if an export is edited (say, to another
-// prefix), or takes over an existing ConfigMap or Secret (its object), the channel's stable release can yield
-// content that no pod has run. The export then holds this untried content back until it has passed a trial, and
-// records the hold in status.untried. A member is one export of a group that rolls out changes together.
+// Content normally reaches pods through a rollout, which tests it as a candidate. But suppose that a user edits
+// an export's prefix from app/ to app-v2/. The channel's stable release then yields content that no pod has run,
+// and no rollout starts. The same can happen if an export takes over an existing ConfigMap or Secret (its
+// object).
+//
+// The export holds such untried content back, and records the hold in status.untried. Its group (the exports, or
+// members, that roll out changes together) then runs its own trial: it tests the content in canary pods, and
+// then updates the workloads.
 
 // holdKind says how an export keeps untried content from its pods.
 type holdKind int
@@ -52,67 +56,74 @@ func (o *observed) hasNewSource() bool {
 	return status.SourceHash != o.sourceHash()
 }
 
-// wantedDigest returns the digest of the stable content, or "" if that can't be exported.
-func (o *observed) wantedDigest() string {
+// stableDigest returns the digest of the stable content, or "" if that can't be exported.
+func (o *observed) stableDigest() string {
 	if o.contentProblem(o.stable).Reason != "" {
 		return ""
 	}
 	return o.digest(o.stable.content.files)
 }
 
-// holdOf returns how a member holds back its stable content. It first decides whether a hold is needed, and then
+// chooseHold returns how a member holds back its stable content. It first decides whether a hold is needed, and then
 // chooses its kind by where the old content still exists.
-func (g *group) holdOf(o *observed) holdKind {
+func (g *group) chooseHold(o *observed) holdKind {
 	untried, hasNewSource := o.export.Status.Untried, o.hasNewSource()
 	switch {
 	case untried == nil && (!hasNewSource || o.podsRunNewSource() || o.inheritsCandidate()):
-		// No hold is in progress, and there is no untried content to start one.
+		// No hold is in progress, and none must begin: the source is unchanged, the pods already run its
+		// content, or the object has the candidate of a running rollout.
 		return noHold
 	case hasNewSource && !g.anyWorkloadOf(o, (*trial.Workload).GivesVerdict):
 		// No workload could test the content, so a hold would never end.
 		return noHold
 	case !hasNewSource && g.holdHasEnded(o):
+		// A hold was in progress, and no further edit has renewed it.
 		return noHold
 	}
 
 	old, known := o.oldFiles()
-	differs := known && o.digest(old) != o.wantedDigest()
-	// A record without saved old content means that the last reconcile chose holdRestarts.
-	heldRestarts := untried != nil && untried.PreviousKind == ""
+	oldContentDiffers := known && o.digest(old) != o.stableDigest()
+	// Only holdContent sets PreviousKind, so a hold without it was holdRestarts.
+	wasHoldingRestarts := untried != nil && untried.PreviousKind == ""
 	updating := trial.IsShared(new(o.recordedRollout()))
 	switch {
-	case heldRestarts && updating && !hasNewSource:
-		// The workloads are being updated, and the hold lasts until that has passed.
+	case wasHoldingRestarts && updating && !hasNewSource:
+		// The restarts were held, and the workloads are now being updated. The hold lasts until that update has
+		// passed.
 		return holdRestarts
-	case g.podsPredateObject(o) && (!differs || (heldRestarts && !updating)):
-		// Running pods may have older content, which no object holds any more.
+	case g.podsPredateObject(o) && (!oldContentDiffers || (wasHoldingRestarts && !updating)):
+		// Some pods started before the object existed, and may run content that is saved nowhere. The object
+		// can't stand in for it: it is missing, has the new content, or was filled during this hold.
 		return holdRestarts
-	case differs && (hasNewSource || !heldRestarts):
-		// The old content still exists, so the object can keep it.
+	case oldContentDiffers && (hasNewSource || !wasHoldingRestarts):
+		// The old content still exists, so the object can keep it. An earlier holdRestarts turns into
+		// holdContent only after another edit.
 		return holdContent
 	}
 	return noHold
 }
 
 // podsRunNewSource reports whether an edit changes nothing for the pods, because they already run the content
-// that the new source yields. If they have a rollout's candidate (its content under test), it compares that.
+// that the new source yields. Pods in the middle of a rollout run its candidate, so for them it compares the new
+// source's candidate with the recorded one.
 func (o *observed) podsRunNewSource() bool {
 	if o.podsMayRunCandidate() {
 		return o.rollout.reply.Candidate && o.digest(o.rollout.candidate.content.files) == o.recordedRollout().Digest
 	}
-	return o.workloadsRun(o.wantedDigest())
+	return o.allWorkloadsHaveDigest(o.stableDigest())
 }
 
-// inheritsCandidate reports whether a re-created export finds the running rollout's candidate in the object that
-// its predecessor retained. A rollback must then go to the stable content, not to the object's content.
+// inheritsCandidate reports whether a new export finds the running rollout's candidate in its object. That
+// happens if an export with the policy Retain is deleted and re-created during a rollout. The object's content
+// must not be saved as the old content then, or a rollback would return to the candidate.
 func (o *observed) inheritsCandidate() bool {
 	isRecreated := o.export.Status.Digest == "" && o.hasWritten(o.object)
 	hasCandidate := o.rollout.reply.Candidate && o.rollout.candidate.failure.Reason == ""
 	return isRecreated && hasCandidate && !o.objectDiffers(o.rollout.candidate.content.files)
 }
 
-// workloadsRun reports whether each existing workload's label has the given digest.
-func (o *observed) workloadsRun(digest string) bool {
+// allWorkloadsHaveDigest reports whether each existing workload's label has the given digest.
+func (o *observed) allWorkloadsHaveDigest(digest string) bool {
 	label := digestLabel(&v1.ConfigExportStatus{Digest: digest})
 	for _, w := range o.workloads {
 		if !w.missing && w.digest != label {
@@ -130,9 +141,11 @@ func (g *group) anyWorkloadOf(o *observed, match func(*trial.Workload) bool) boo
 	})
 }
 
-// holdHasEnded reports whether the content in status.untried needs no more holding back. That is so if the
-// channel has replaced it, if no workload has replicas and no trial has rejected it, or if the workloads got it
-// and have passed their update.
+// holdHasEnded reports whether the content in status.untried needs no more holding back. Each of these ends a
+// hold:
+//   - The channel has replaced that content.
+//   - No workload has replicas, and no trial has rejected the content.
+//   - The object has the content, and the workloads have passed their update to it.
 func (g *group) holdHasEnded(o *observed) bool {
 	attempt := o.recordedRollout().OwnTrial
 	wasRejected := attempt != nil && attempt.Failure != ""
@@ -144,12 +157,12 @@ func (g *group) holdHasEnded(o *observed) bool {
 // channelHasMoved reports whether the channel's stable content has changed since the hold began, by a rollout, a
 // promotion, an undo or a restore. Exports deliver the result of these at once, so it ends the hold.
 func (o *observed) channelHasMoved() bool {
-	before, current := o.export.Status.Untried.Digest, o.wantedDigest()
+	before, current := o.export.Status.Untried.Digest, o.stableDigest()
 	if !isDigest(before) || !isDigest(current) {
 		return false
 	}
 	// A Secret's digests are HMACs, which are comparable only under the same key.
-	sameKey := !o.toSecret() || before[:keyIDLength] == current[:keyIDLength]
+	sameKey := !o.targetIsSecret() || before[:keyIDLength] == current[:keyIDLength]
 	return sameKey && before != current
 }
 
@@ -160,7 +173,7 @@ func (g *group) updateHasPassed() (passed bool) {
 		switch {
 		case !trial.IsShared(&record):
 			// This member's workloads aren't being updated.
-		case record.Digest != o.wantedDigest():
+		case record.Digest != o.stableDigest():
 			// The update is to other content than the held one.
 			return false
 		case trial.IsOwn(&record):
@@ -182,19 +195,19 @@ func (o *observed) oldFiles() (_ files, known bool) {
 	return filesOf(o.object), o.object != nil
 }
 
-// oldContent returns the content that a member delivers under holdContent.
-func (o *observed) oldContent() readResult {
+// oldContentResult returns the content that a member delivers under holdContent.
+func (o *observed) oldContentResult() readResult {
 	old, _ := o.oldFiles()
 	revision := o.export.Status.Revision
 	if record := o.export.Status.Untried; record != nil {
 		revision = record.PreviousRevision
 	}
-	return readResult{content: content{files: old, revision: uint64(revision)}, old: true}
+	return readResult{content: content{files: old, revision: uint64(revision)}, isOldContent: true}
 }
 
 // podsPredateObject reports whether a container uses the object, started before it existed, and may run other content.
 func (g *group) podsPredateObject(o *observed) bool {
-	if o.workloadsRun(o.wantedDigest()) {
+	if o.allWorkloadsHaveDigest(o.stableDigest()) {
 		return false
 	}
 	startedBefore := func(c corev1.ContainerStatus) bool {
@@ -207,9 +220,9 @@ func (g *group) podsPredateObject(o *observed) bool {
 	})
 }
 
-// podsAreUntouched reports whether a member's pods still run the content from before its hold. They then need no
+// podsStillRunOldContent reports whether a member's pods still run the content from before its hold. They then need no
 // restart, whatever their workloads' labels say.
-func (o *observed) podsAreUntouched(hold holdKind) bool {
+func (o *observed) podsStillRunOldContent(hold holdKind) bool {
 	status := &o.export.Status
 	switch hold {
 	case holdContent:
@@ -229,15 +242,16 @@ func (o *observed) describeHold(m *trial.Member, hold holdKind) {
 	case noHold:
 		return
 	case holdContent:
-		m.Stable = o.digest(o.oldContent().content.files)
+		m.Stable = o.digest(o.oldContentResult().content.files)
 	case holdRestarts:
 		m.Stable = unknownDigest
 	}
 	m.KeysAreStable = false
-	// A trial begins only once the stable content counts as delivered. Untouched pods run the old content, even
-	// if no label or digest says so.
+	// Package trial begins a trial only once the workloads run the stable content, that is, once Delivered
+	// equals Stable. Pods that weren't restarted during the hold do run the old content, but after a takeover,
+	// for example, no label or digest says so.
 	gotCandidate := o.podsMayRunCandidate() && m.Delivered != ""
-	if o.podsAreUntouched(hold) && !gotCandidate {
+	if o.podsStillRunOldContent(hold) && !gotCandidate {
 		m.Delivered = m.Stable
 	}
 }
@@ -247,10 +261,10 @@ func (o *observed) recordHold(d *delivery, hold holdKind) {
 	d.status.SourceHash = o.sourceHash()
 	d.status.Untried = nil
 	if hold != noHold {
-		d.status.Untried = &v1.ExportUntried{Digest: o.wantedDigest()}
+		d.status.Untried = &v1.ExportUntried{Digest: o.stableDigest()}
 	}
 	if hold == holdContent {
 		d.status.Untried.PreviousKind = o.target().kind
-		d.status.Untried.PreviousRevision = int64(o.oldContent().content.revision)
+		d.status.Untried.PreviousRevision = int64(o.oldContentResult().content.revision)
 	}
 }

@@ -47,9 +47,11 @@ func (l *storeLink) readWithdrawal(ctx context.Context, o *observed, d *rolloutD
 	if isNewPhase && after.Phase == v1.ExportRejected && d.memberPlan.Changed {
 		return after.Release, after.Failure
 	}
-	// Go on only if the export has just left a rollout of the channel whose candidate it hadn't rejected, and
-	// which didn't become stable.
-	hadCandidate := before.Phase != "" && before.Phase != v1.ExportRejected && before.Digest != o.wantedDigest()
+	// Otherwise, look for a withdrawal by the channel. There can be one only if all of these hold:
+	//   - The export had a candidate that it didn't reject, and that hasn't become the stable content.
+	//   - The export has just left that rollout, so the ID has changed.
+	//   - The rollout was the channel's, and not the export's own trial of an edit of its spec.
+	hadCandidate := before.Phase != "" && before.Phase != v1.ExportRejected && before.Digest != o.stableDigest()
 	if !hadCandidate || after.ID == before.ID || trial.IsOwn(&before) {
 		return "", ""
 	}

@@ -23,7 +23,7 @@ func (o *Observed) runChecks(n *Next) {
 	if r == nil || r.AwaitsApproval {
 		return
 	}
-	// Poll five times as often as usual while a rollout runs.
+	// Quiet is the usual polling period. Poll five times as often while a rollout runs.
 	n.Wait = min(n.Wait, o.Quiet/5)
 	if len(o.Resource.Spec.Checks) == 0 || !o.HasPrometheus {
 		return
@@ -48,13 +48,14 @@ func (o *Observed) runChecks(n *Next) {
 // to the leader: the check just doesn't pass.
 func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 	for _, result := range round.results {
-		// A halted rollout has already failed, and stays only for the readers that need its candidate.
+		// Halted holds the reason if the rollout has already failed, and only goes on for readers that don't
+		// work on the stable release. It needn't be failed again.
 		if result.failuresInARow >= maxFailures && r.Halted == "" {
 			o.failCheck(n, result)
 			return
 		}
 		// Post a result once, while it is fresh, and only for a check that the store's policy knows.
-		post := !round.Posted && !o.hasExpired(round) && slices.Contains(o.Channel.Policy.Checks, result.check)
+		shouldPost := !round.Posted && !o.hasExpired(round) && slices.Contains(o.Channel.Policy.Checks, result.check)
 		switch result.verdict() {
 		case checkFails:
 			n.Ready.Message += fmt.Sprintf(" Check %s failed: %s.", result.check, result.failure)
@@ -63,11 +64,11 @@ func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 				result.check, oneLine(result.query.Problem))
 		case checkWaits:
 			n.Ready.Message += fmt.Sprintf(" Check %s waits for %s.", result.check, result.awaits)
-			if post {
+			if shouldPost {
 				n.Pending = append(n.Pending, result.check)
 			}
 		case checkPasses:
-			if post {
+			if shouldPost {
 				n.Passed = append(n.Passed, result.check)
 			}
 		}
@@ -91,8 +92,9 @@ func (o *Observed) roundIsDue(r *store.Rollout, last *Round) bool {
 	if last == nil || o.Now.Sub(last.Began) >= o.Channel.Policy.CheckInterval() {
 		return true
 	}
-	// A bake ends with a new pass from each check. If only that is missing, don't wait for the interval.
-	return last.passed() && last.Posted && r.Progress.AwaitsCheck()
+	// The leader ends a bake only after a new pass from each check. If it is waiting for that, and already has
+	// the last round's passes, begin the next round without waiting for the interval.
+	return last.allChecksPassed() && last.Posted && r.Progress.AwaitsCheck()
 }
 
 // lastRound returns the last round if it is about this rollout and the spec's checks, or nil.

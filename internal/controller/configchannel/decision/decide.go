@@ -11,7 +11,8 @@ const (
 	needsPolicy situation = iota
 	// pausedWithoutChannel: the channel is missing, and a paused resource doesn't create it.
 	pausedWithoutChannel
-	// channelHeld: the channel serves no release, so its readers keep their current configuration.
+	// channelHeld: the channel serves no release, so its readers keep their current configuration. Channel.Held
+	// has the reason, such as a restore that lost the stable release.
 	channelHeld
 	// needsHold: a restore has lost the stable release, and no repair brings it back.
 	needsHold
@@ -25,7 +26,7 @@ const (
 
 func (o *Observed) situation() situation {
 	switch {
-	case !o.paused() && !o.hasWantedPolicy():
+	case !o.isPaused() && !o.hasWantedPolicy():
 		return needsPolicy
 	case o.Channel == nil:
 		return pausedWithoutChannel
@@ -54,7 +55,7 @@ func Decide(o *Observed) Next {
 	if owner := o.otherOwner(); owner != nil {
 		// ClusterID is this resource's claim to the channel, so give it up.
 		n.Status.ClusterID = ""
-		n.Ready = channelTaken(owner)
+		n.Ready = describeTakenChannel(owner)
 		return n
 	}
 	o.setKeysStatus(&n)
@@ -71,18 +72,18 @@ func Decide(o *Observed) Next {
 		o.setPrinterColumns(&n)
 		return n
 	case needsHold:
-		o.hold(&n)
+		o.chooseHold(&n)
 		return n
 	case needsRepair:
-		o.repair(&n)
+		o.chooseRepair(&n)
 	case needsCatchingUp:
 		o.catchUp(&n)
 	case upToDate:
 		o.followKeys(&n)
 	}
 
-	if o.paused() {
-		o.pause(&n)
+	if o.isPaused() {
+		o.cancelForPause(&n)
 	}
 	o.warnOfLoss(&n)
 	if n.Action == None {
@@ -94,11 +95,11 @@ func Decide(o *Observed) Next {
 	return n
 }
 
-// pause cancels the action and the queries that an earlier step chose, and keeps its status changes.
-func (o *Observed) pause(n *Next) {
+// cancelForPause cancels the action and the queries that an earlier step chose, and keeps its status changes.
+func (o *Observed) cancelForPause(n *Next) {
 	n.cancel(pausedReason)
 	n.Query = nil
-	// A restored store holds back its readers until this mark. A paused resource repairs nothing, so they would
-	// wait in vain.
+	// After a restore, the store makes its readers wait until each ConfigChannel's status says that it has
+	// caught up. A paused resource repairs nothing, so it says that at once.
 	o.markCaughtUp(n)
 }

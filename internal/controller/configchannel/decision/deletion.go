@@ -43,6 +43,7 @@ const (
 // Outcome decides a deletion, with a reason for Undecided and Kept. After Deadline it never returns Undecided.
 func (d *Deletion) Outcome() (DeletionOutcome, ConditionReason) {
 	resource := d.Resource
+	// status.clusterID is empty unless this resource has claimed the channel by setting its policy.
 	if resource.Spec.Retention.WhenDeleted != v1.RetentionDelete || resource.Status.ClusterID == "" {
 		return Unclaimed, ConditionReason{}
 	}

@@ -39,36 +39,39 @@ func (o *Observed) CommandArgs() string {
 	return storeNamespace(o.Resource) + " " + o.Resource.Name
 }
 
-func channelTaken(owner *v1.ConfigChannel) ConditionReason {
+func describeTakenChannel(owner *v1.ConfigChannel) ConditionReason {
 	return reasonf(v1.ReasonChannelTaken, "ConfigChannel %s/%s owns this channel. Delete one of the two, or use another name.",
 		owner.Namespace, owner.Name)
 }
 
-func (o *Observed) approversLost() ConditionReason {
+func (o *Observed) describeLostApprovers() ConditionReason {
 	return reasonf(v1.ReasonApproversLost, "A restore or deletion removed the channel's approvers, so no rollout starts. "+
 		"Set them again with conclave channel set %s --approvers SUBJECTS. To go on without approval, run: conclave rollout start %[1]s", o.CommandArgs())
 }
 
-func (o *Observed) readersFailing(documents []string) ConditionReason {
+func (o *Observed) describeFailingReaders(documents []string) ConditionReason {
 	return reasonf(v1.ReasonReadersFailing, "Release %s has the keys and is stable, but no reader of %s works with it. Commit a fix or a revert. "+
 		"To see the readers, run: conclave readers list %s --channel %s",
 		o.Channel.Stable, quoteSome(documents), storeNamespace(o.Resource), o.Resource.Name)
 }
 
-// describeHold returns Ready for a held channel, which serves no release after a restore. The message has the
-// commands that end the hold, unless such a rollout already awaits approval.
+// describeHold returns Ready for a held channel. Such a channel serves no release, as after a restore that lost
+// the stable one, and Channel.Held is the reason as text. The message has the commands that end the hold.
 func (o *Observed) describeHold() ConditionReason {
 	ready := reasonf(v1.ReasonStableLost, "The channel is held, because %s. Readers keep what they run, and new pods without a fallback wait.",
 		o.Channel.Held)
+	// A rollout that would end the hold has been started since the restore, and lacks only its approval.
 	if r := o.runningRollout(); r != nil && r.AwaitsApproval && !o.storeIsBehindRecord() {
 		ready.Message += " " + o.describeRunning(r).Message
 		return ready
 	}
-	if record := o.Status.Rollout; o.coversKeys(record) && !madeKeysStable(record) {
+	// The advice below gives the keys to all readers. Warn if their recorded rollout never made them stable, as
+	// when it was withdrawn.
+	if record := o.Status.Rollout; o.coversKeys(record) && !hasCompletedWithKeys(record) {
 		ready.Message += fmt.Sprintf(" The keys were not stable before the restore (release %s: %s), so check them first.",
 			record.Release, record.State)
 	}
-	if o.lostApprovers() {
+	if o.hasLostApprovers() {
 		ready.Message += " The restore also removed the channel's approvers; set them again with conclave channel set."
 	}
 	ready.Message += " To give all readers the keys, run: conclave rollout start " + o.CommandArgs() + " --now"
@@ -78,7 +81,8 @@ func (o *Observed) describeHold() ConditionReason {
 	return ready
 }
 
-// describeRecord returns Ready for a recorded rollout that has the current keys, or overrides them.
+// describeRecord returns Ready if the current keys need no new rollout: the recorded rollout had them, or a
+// person chose its release instead of them (Overrides).
 func (o *Observed) describeRecord(record *v1.ChannelRollout) ConditionReason {
 	if record.Overrides {
 		return reasonf(v1.ReasonOverridden, "Somebody started release %s, which differs from the keys. %s "+

@@ -54,7 +54,7 @@ type Keys struct {
 	FromConfigSets bool
 }
 
-func (o *Observed) paused() bool {
+func (o *Observed) isPaused() bool {
 	return o.Resource.Spec.ReconcilePolicy == v1.ReconcilePaused
 }
 
@@ -80,10 +80,11 @@ func (o *Observed) needsApproval() bool {
 	return len(o.Channel.Policy.Approvers) > 0
 }
 
-// quietTime returns how long the keys must stay unchanged before a start. It is shorter after a ConfigSet's
-// write, which applies a whole git commit at once. A first release and the end of a hold (in which a restored
-// channel serves nothing) always wait in full, because they have no steps that would catch a partial change.
+// quietTime returns how long the keys must stay unchanged before a start, so that a rollout doesn't carry half
+// of a change. A ConfigSet writes a whole git commit at once, so the wait after its write is shorter.
 func (o *Observed) quietTime() time.Duration {
+	// A release goes to all readers at once if the channel serves none so far: it is new, or it is on hold after
+	// a restore (Held has the reason). No step would catch a partial change then, so the full wait applies.
 	hasSteps := o.Channel.Stable != "" && o.Channel.Held == ""
 	if o.Keys.FromConfigSets && hasSteps {
 		return o.Quiet / 5

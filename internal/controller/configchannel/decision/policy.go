@@ -13,10 +13,10 @@ import (
 // keptStepsLevel is the feature level from which a rollout keeps the steps that it began with.
 const keptStepsLevel = 6
 
-// claimsChannel reports whether a ConfigChannel with this status has claimed the store's channel.
+// hasClaim reports whether a ConfigChannel with this status has claimed the store's channel.
 // status.clusterID is set when the resource writes the channel's policy, so a resource without the write
 // permission can't claim it. A restore changes the cluster's ID, and so voids all claims.
-func (o *Observed) claimsChannel(status *v1.ConfigChannelStatus) bool {
+func (o *Observed) hasClaim(status *v1.ConfigChannelStatus) bool {
 	return status.ClusterID == o.ClusterID
 }
 
@@ -28,10 +28,11 @@ func (o *Observed) otherOwner() *v1.ConfigChannel {
 		other := &o.Others[i]
 		sameChannel := other.Name == own.Name && storeNamespace(other) == storeNamespace(own)
 		isRival := sameChannel && other.Namespace != own.Namespace && other.DeletionTimestamp == nil
-		if !isRival || !o.claimsChannel(&other.Status) {
+		if !isRival || !o.hasClaim(&other.Status) {
 			continue
 		}
-		if !o.claimsChannel(&o.Status) || other.Namespace < own.Namespace {
+		// The other resource has a claim. It wins if this one has none, or by the order of their namespaces.
+		if !o.hasClaim(&o.Status) || other.Namespace < own.Namespace {
 			return other
 		}
 	}
@@ -40,7 +41,7 @@ func (o *Observed) otherOwner() *v1.ConfigChannel {
 
 // hasWantedPolicy reports whether this resource has claimed the channel, and the channel has its policy.
 func (o *Observed) hasWantedPolicy() bool {
-	return o.Channel != nil && o.claimsChannel(&o.Status) && samePolicy(o.Channel.Policy, o.wantedPolicy())
+	return o.Channel != nil && o.hasClaim(&o.Status) && samePolicy(o.Channel.Policy, o.wantedPolicy())
 }
 
 // setPolicy chooses the action SetPolicy, unless the store is too old for the spec.
@@ -97,7 +98,7 @@ func (o *Observed) wantedLayers() []string {
 }
 
 // storeRefusesNewSteps reports whether a change of the policy's steps must wait until the running rollout has
-// ended.
+// ended. Below keptStepsLevel, a rollout has no steps of its own, and follows the policy's.
 func (o *Observed) storeRefusesNewSteps() bool {
 	r := o.runningRollout()
 	return o.Level < keptStepsLevel && r != nil && r.Step > 0

@@ -35,7 +35,7 @@ func (o *Observed) startAfterPreflight(n *Next) {
 		n.Ready = progressing("The operator is trying the checks.")
 	default:
 		n.Warnings = append(n.Warnings, preflightWarnings(last)...)
-		start(n)
+		chooseStart(n)
 	}
 }
 

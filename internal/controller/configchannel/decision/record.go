@@ -11,8 +11,11 @@ import (
 )
 
 // The record is a ConfigChannel's status.rollout: a copy of the store's last rollout, plus the digest of the
-// keys that this rollout covers. Covered keys get no new rollout. That keeps the operator from starting a
-// withdrawn change again, or from replacing a release that a person chose.
+// keys that this rollout covers. Covered keys get no new rollout.
+//
+// For example, a withdrawal leaves the bad values in the store's keys. They still differ from the stable
+// release, but the withdrawn rollout covers them, so the operator doesn't take them for a new change. Likewise,
+// if a person rolls out an older release, that rollout covers (overrides) the current keys.
 
 // operatorSubject is the prefix of the subject under which the operator acts for a ConfigChannel.
 const operatorSubject = "configchannel:"
@@ -36,7 +39,7 @@ func (o *Observed) coversKeys(record *v1.ChannelRollout) bool {
 
 // recordOf returns the status.rollout for r, the store's last rollout.
 func (o *Observed) recordOf(r *store.Rollout) *v1.ChannelRollout {
-	digest, overrides := o.keysCoveredBy(r)
+	digest, overrides := o.coveredDigest(r)
 	record := &v1.ChannelRollout{
 		ID:               int64(r.ID),
 		StartedTime:      metav1.NewMicroTime(r.Started),
@@ -48,10 +51,10 @@ func (o *Observed) recordOf(r *store.Rollout) *v1.ChannelRollout {
 		Guarded:          o.needsApproval(),
 		Digest:           digest,
 		Overrides:        overrides,
-		Replaced:         o.replacedBefore(r),
+		Replaced:         o.countReplacedBefore(r),
 		ScheduledRetries: int32(r.ScheduledRetries),
 	}
-	record.Retry, record.EarlierReason = o.triesBefore(r)
+	record.Retry, record.EarlierReason = o.countTriesBefore(r)
 	if r.State == store.RolloutWithdrawn && r.Cause != "" {
 		record.Cause = string(o.withdrawalCause(r))
 		record.WithdrawnTime = &metav1.Time{Time: r.Ended.Truncate(time.Second)}
@@ -59,8 +62,8 @@ func (o *Observed) recordOf(r *store.Rollout) *v1.ChannelRollout {
 	return record
 }
 
-// triesBefore counts the earlier tries of a retry's release, and says why the last was withdrawn.
-func (o *Observed) triesBefore(r *store.Rollout) (tries int32, reason string) {
+// countTriesBefore counts the earlier tries of a retry's release, and says why the last was withdrawn.
+func (o *Observed) countTriesBefore(r *store.Rollout) (tries int32, reason string) {
 	record := o.Status.Rollout
 	switch {
 	case r.Retry == "":
@@ -84,17 +87,18 @@ func (o *Observed) withdrawalCause(r *store.Rollout) store.WithdrawalCause {
 	return r.Cause
 }
 
-// keysCoveredBy returns the digest of the keys that the store's last rollout covers (see coversKeys), or "".
+// coveredDigest returns the digest of the keys that the store's last rollout covers (see coversKeys), or "".
 // overrides is set if a person chose a release that differs from those keys.
-func (o *Observed) keysCoveredBy(r *store.Rollout) (digest string, overrides bool) {
+func (o *Observed) coveredDigest(r *store.Rollout) (digest string, overrides bool) {
 	switch {
 	case o.MatchesLastRollout:
+		// r's release has the content of the current keys.
 		return o.Keys.Digest, false
 	case o.isRecorded(r):
 		// The release differs from the current keys, so keep what was recorded about it.
 		return o.Status.Rollout.Digest, o.Status.Rollout.Overrides
 	case o.Keys.Newest >= r.ID:
-		return "", false // A rollout's ID is the revision of its start, so the keys are newer.
+		return "", false // A rollout's ID is the revision of its start, so a key was written after r began.
 	case r.ReleaseRevision == 0:
 		// The release is deleted, so it can't be compared. It may have had these keys and been withdrawn, so
 		// assume that it covers them.
@@ -105,8 +109,8 @@ func (o *Observed) keysCoveredBy(r *store.Rollout) (digest string, overrides boo
 	return "", false // The operator started it for other keys.
 }
 
-// replacedBefore counts the rollouts in a row that were replaced before this one.
-func (o *Observed) replacedBefore(r *store.Rollout) int32 {
+// countReplacedBefore counts the rollouts in a row, just before r, that a newer rollout replaced while they ran.
+func (o *Observed) countReplacedBefore(r *store.Rollout) int32 {
 	record := o.Status.Rollout
 	switch {
 	case record == nil:
@@ -131,7 +135,7 @@ func (o *Observed) addRolloutEvent(n *Next, record *v1.ChannelRollout) {
 	case stateOf(record) == store.RolloutWithdrawn && !o.coversKeys(record):
 		// Ready describes newer keys, so it won't report this withdrawal.
 		n.Warnings = append(n.Warnings, ConditionReason{v1.ReasonWithdrawn, withdrawalMessage(record)})
-	case o.replacedTooOften(record):
+	case o.wasReplacedTooOften(record):
 		n.Warnings = append(n.Warnings, ConditionReason{"RolloutsReplaced", replacementsMessage(record)})
 	}
 }

@@ -5,12 +5,13 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// After a restore from a backup, status.rollout (the record) can be newer than the store. The operator then
-// takes one of three steps:
+// After a restore from a backup, status.rollout (the record) can be newer than the store. For example, the
+// backup has release A as stable, but the record shows that B replaced it later, so the readers run B. The
+// operator then takes one of three steps:
 //
-//	repair    repeats the end of the backup's last rollout, or an undo
-//	hold      stops serving the channel, so that readers don't go back to an older release
-//	catchUp   decides about the keys by the record, because the store lacks their rollout
+//	chooseRepair  repeats the end of the backup's last rollout, or an undo
+//	chooseHold    stops serving the channel, so that readers don't go back to an older release
+//	catchUp       decides about the keys by the record, because the store lacks their rollout
 //
 // "The keys" are the store's current keys under the channel's prefix. The record has the digest of the keys that
 // its rollout delivered or tried, or that a person overrode with another release; it covers those keys.
@@ -40,8 +41,8 @@ func (o *Observed) storeLacksEnd() bool {
 		return false
 	}
 	recorded := stateOf(o.Status.Rollout)
-	// The states also differ if the store is ahead. Running is a rollout's first state and Undone its last, so
-	// the store can't be behind in those cases.
+	// The states also differ if the store is ahead of the record. That must be the case if the record says
+	// Running, a rollout's first state, or if the store says Undone, its last.
 	storeMovedOn := recorded == store.RolloutRunning || r.State == store.RolloutUndone
 	return r.State != recorded && !storeMovedOn
 }
@@ -52,8 +53,8 @@ func (o *Observed) storeIsBehindRecord() bool {
 	return o.storeLacksRollout() || o.storeLacksEnd()
 }
 
-// madeKeysStable reports whether a recorded rollout completed with the keys that its digest describes.
-func madeKeysStable(record *v1.ChannelRollout) bool {
+// hasCompletedWithKeys reports whether a recorded rollout completed with the keys that its digest describes.
+func hasCompletedWithKeys(record *v1.ChannelRollout) bool {
 	return stateOf(record) == store.RolloutCompleted && !record.Overrides
 }
 
@@ -63,18 +64,21 @@ func (o *Observed) stableDiffers() bool {
 	return recorded != "" && recorded != o.Channel.Stable
 }
 
-// lostStable reports whether the store serves other values than the recorded stable release.
-func (o *Observed) lostStable() bool {
+// hasLostStable reports whether the store serves other values than the recorded stable release.
+func (o *Observed) hasLostStable() bool {
 	if !o.storeIsBehindRecord() || !o.stableDiffers() {
 		return false
 	}
 	record := o.Status.Rollout
-	onlyTheNameDiffers := madeKeysStable(record) && o.coversKeys(record) && o.MatchesStable
+	// Two releases can have the same values. They do if the recorded rollout made the current keys stable, and
+	// the store's stable release has those keys too (MatchesStable).
+	onlyTheNameDiffers := hasCompletedWithKeys(record) && o.coversKeys(record) && o.MatchesStable
 	return !onlyTheNameDiffers
 }
 
-// lostApprovers reports whether the channel had approvers after the backup, and has none now.
-func (o *Observed) lostApprovers() bool {
+// hasLostApprovers reports whether the channel had approvers after the backup, which the record notes as
+// Guarded, and has none now.
+func (o *Observed) hasLostApprovers() bool {
 	return o.storeLacksRollout() && o.Status.Rollout.Guarded && !o.needsApproval()
 }
 
@@ -104,8 +108,8 @@ func (o *Observed) dueRepair() repair {
 		return repair{}
 	}
 	if r.State != store.RolloutRunning {
-		// The backup's rollout has ended. If the recorded stable release is the one before it, it was undone
-		// later.
+		// The backup's rollout has ended, say by replacing release A with B. If the record names A as stable,
+		// that rollout was undone after the backup.
 		if o.stableDiffers() && record.Stable == o.Channel.Previous {
 			return repair{action: Undo}
 		}
@@ -114,6 +118,7 @@ func (o *Observed) dueRepair() repair {
 	// The rollout was still running at the backup. End it the way that it ended afterwards.
 	switch {
 	case r.Release == record.Stable && !r.AwaitsApproval:
+		// Its release became stable. But a repair must not bypass an approval.
 		return repair{action: Promote}
 	case o.storeLacksRollout():
 		return repair{action: Withdraw, reason: "a later rollout had replaced it before the store was restored"}
@@ -125,8 +130,8 @@ func (o *Observed) dueRepair() repair {
 	return repair{}
 }
 
-// repair chooses the action of dueRepair.
-func (o *Observed) repair(n *Next) {
+// chooseRepair chooses the action of dueRepair.
+func (o *Observed) chooseRepair(n *Next) {
 	due := o.dueRepair()
 	n.Action = due.action
 	n.Reason = due.reason
@@ -137,18 +142,18 @@ func (o *Observed) repair(n *Next) {
 // mustHold reports whether the channel must be held now, because readers would otherwise get an older release.
 func (o *Observed) mustHold() bool {
 	switch {
-	case o.Level < holdLevel || !o.lostStable():
+	case o.Level < holdLevel || !o.hasLostStable():
 		return false
 	case o.wasCaughtUp():
 		return false // The restored store already serves its readers, so a hold would come too late.
 	}
 	// A repair may bring the stable release back, but a paused resource makes none.
-	repairComesFirst := !o.paused() && o.dueRepair().action != None
+	repairComesFirst := !o.isPaused() && o.dueRepair().action != None
 	return !repairComesFirst
 }
 
-// hold chooses the action Hold.
-func (o *Observed) hold(n *Next) {
+// chooseHold chooses the action Hold. The channel then serves no release, so its readers keep what they run.
+func (o *Observed) chooseHold(n *Next) {
 	n.Action = Hold
 	n.Reason = "the restored store lacks release " + o.Status.Rollout.Stable + ", which was stable"
 	n.Ready = progressing("The operator is holding the channel.")
@@ -174,10 +179,12 @@ func (o *Observed) decideWhileHeld(n *Next) {
 	}
 }
 
-// mayEndHold reports whether the record has the digest of the lost release, and the operator may start that.
+// mayEndHold reports whether the operator may end a hold by itself, once the keys have the lost release's
+// content. To recognize that content, it needs a record whose rollout made its keys stable. It also must not act
+// for a paused resource, or bypass approvers that the restore has removed.
 func (o *Observed) mayEndHold() bool {
-	knowsLostKeys := o.storeIsBehindRecord() && madeKeysStable(o.Status.Rollout)
-	return knowsLostKeys && !o.paused() && !o.lostApprovers()
+	knowsLostKeys := o.storeIsBehindRecord() && hasCompletedWithKeys(o.Status.Rollout)
+	return knowsLostKeys && !o.isPaused() && !o.hasLostApprovers()
 }
 
 func makeStableAgain(n *Next) {
@@ -197,19 +204,22 @@ func (o *Observed) catchUp(n *Next) {
 	}
 
 	covered := o.coversKeys(record)
+	// MatchesLastRollout means that r exists, and that its release has the content of the current keys.
 	stableInBackup := o.MatchesLastRollout && r.State == store.RolloutCompleted
 	wasRollingOut := stateOf(record) == store.RolloutRunning && !record.Overrides
 	// If the recorded rollout made its keys stable, readers run those values, and must wait until the store has
 	// them again. They needn't wait if it didn't, or if the backup's stable release has the same keys.
-	if !madeKeysStable(record) || (covered && stableInBackup) {
+	if !hasCompletedWithKeys(record) || (covered && stableInBackup) {
 		o.markCaughtUp(n)
 	}
 	switch {
 	case stableInBackup, o.MatchesLastRollout && !covered:
 		n.Ready = o.describeRecord(o.recordOf(r)) // The backup's last rollout has the current keys.
 	case !covered, wasRollingOut:
+		// The keys are new, or the restore has interrupted their rollout.
 		o.startWhenReady(n)
-	case madeKeysStable(record):
+	case hasCompletedWithKeys(record):
+		// The keys have already passed a rollout, so they need no steps.
 		makeStableAgain(n)
 	default:
 		o.describeOrRetry(n) // The keys were withdrawn, undone or overridden.
@@ -217,8 +227,8 @@ func (o *Observed) catchUp(n *Next) {
 
 	// If the restore has removed the approvers, a start would bypass their approval.
 	starts := n.Action == Start || n.Action == StartNow
-	if starts && o.lostApprovers() {
-		n.cancel(o.approversLost())
+	if starts && o.hasLostApprovers() {
+		n.cancel(o.describeLostApprovers())
 		o.markCaughtUp(n)
 	}
 }
@@ -226,7 +236,7 @@ func (o *Observed) catchUp(n *Next) {
 // warnOfLoss warns if the store has lost the stable release, and the channel isn't held.
 func (o *Observed) warnOfLoss(n *Next) {
 	// The step before may have recorded the store's stable release, which ends the loss.
-	if !o.lostStable() || n.Status.Rollout.Stable == o.Channel.Stable {
+	if !o.hasLostStable() || n.Status.Rollout.Stable == o.Channel.Stable {
 		return
 	}
 	loss := reasonf(v1.ReasonStableLost, "The store lacks release %s, which was stable, so readers may have older values.",

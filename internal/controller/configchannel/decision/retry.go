@@ -23,9 +23,10 @@ func causeOf(record *v1.ChannelRollout) store.WithdrawalCause {
 }
 
 // allowsRetry reports whether the recorded rollout was withdrawn by a reader or a check, and the store's current
-// keys still hold its change. If a restore has lost its release, there is nothing to compare, and the caller's
-// check of the record's digest must do.
+// keys still hold its change.
 func (o *Observed) allowsRetry(record *v1.ChannelRollout) bool {
+	// MatchesLastRollout compares the keys with the withdrawn release. If a restore has lost that release, it is
+	// enough that the keys have the record's digest, which the callers have checked.
 	hasKeys := !record.Overrides && (o.MatchesLastRollout || o.storeLacksRollout())
 	return stateOf(record) == store.RolloutWithdrawn && retry.Allows(causeOf(record)) && hasKeys
 }
@@ -36,7 +37,7 @@ func (o *Observed) describeOrRetry(n *Next) {
 	record := n.Status.Rollout
 	record.NextRetryTime = nil
 	n.Ready = o.describeRecord(record)
-	if !o.allowsRetry(record) || o.paused() {
+	if !o.allowsRetry(record) || o.isPaused() {
 		return
 	}
 	if o.outageMayBeStarting() {
@@ -45,9 +46,9 @@ func (o *Observed) describeOrRetry(n *Next) {
 	w := o.lastWithdrawal(&n.Status)
 	switch w.Next() {
 	case retry.Outage:
-		o.retry(n, store.RetryOutage)
+		o.chooseRetry(n, store.RetryOutage)
 	case retry.NewTemplate:
-		o.retry(n, store.RetryScheduled)
+		o.chooseRetry(n, store.RetryScheduled)
 	case retry.Schedule:
 		o.retryOnSchedule(n, w)
 	case retry.None:
@@ -68,7 +69,7 @@ func (o *Observed) lastWithdrawal(status *v1.ConfigChannelStatus) *retry.Withdra
 		Time:          ptr.Deref(record.WithdrawnTime, metav1.Time{}).Time,
 		Retries:       record.ScheduledRetries,
 		Limit:         o.maxRetries(),
-		NewOutage:     slices.ContainsFunc(o.outages(), isNew),
+		NewOutage:     slices.ContainsFunc(o.groupsWithOutage(), isNew),
 		WorkloadFails: slices.ContainsFunc(o.Readers.Documents, exportFails),
 		OutageRetries: status.OutageRetries,
 		NewTemplate:   o.hasNewTemplate(record),
@@ -76,7 +77,8 @@ func (o *Observed) lastWithdrawal(status *v1.ConfigChannelStatus) *retry.Withdra
 }
 
 // hasNewTemplate reports whether an export that rejected the rollout now has a different pod template or
-// spec.rollout. The retry has a new ID, so a stale status can't cause a second retry.
+// spec.rollout (SetupChanged), such as a new image that understands the change. The retry has a new ID, so a
+// stale status can't cause a second retry.
 func (o *Observed) hasNewTemplate(record *v1.ChannelRollout) bool {
 	return slices.ContainsFunc(o.Exports, func(export v1.ConfigExport) bool {
 		exportStatus := export.Status.Rollout
@@ -97,9 +99,9 @@ func (o *Observed) outageMayBeStarting() bool {
 	})
 }
 
-// outageRetriesWith counts the retries that the current outages (see hasOutage) have caused, including the
+// countOutageRetries counts the retries that the current outages (see hasOutage) have caused, including the
 // store's last rollout r.
-func (o *Observed) outageRetriesWith(r *store.Rollout) int32 {
+func (o *Observed) countOutageRetries(r *store.Rollout) int32 {
 	before := o.Status.OutageRetries
 	// The count starts again once the outages have ended, or with a rollout that isn't a retry.
 	if len(o.Status.Outages) == 0 || r.Retry == "" {
@@ -135,7 +137,7 @@ func (o *Observed) retryOnSchedule(n *Next, w *retry.Withdrawal) {
 	case blocker != "":
 		n.Ready = o.describeWithdrawn(record, fmt.Sprintf("%s waits for %s.", name, blocker))
 	default:
-		o.retry(n, store.RetryScheduled)
+		o.chooseRetry(n, store.RetryScheduled)
 	}
 }
 
@@ -149,7 +151,8 @@ func (o *Observed) retryBlocker(status *v1.ConfigChannelStatus, w *retry.Withdra
 	case !w.NeedsRecovery(o.Now):
 		return ""
 	}
-	// Let the readers recover from the last try. A group that already had an outage before it isn't expected to.
+	// The last try was inconclusive, and readers that are still down couldn't judge the next one either. So wait
+	// for a working reader in each group, except in groups that had an outage before that try.
 	for _, document := range o.Readers.Documents {
 		if document.Working == 0 && !slices.Contains(status.Outages, document.Name) {
 			return fmt.Sprintf("a reader of %q to work again", document.Name)
@@ -158,8 +161,8 @@ func (o *Observed) retryBlocker(status *v1.ConfigChannelStatus, w *retry.Withdra
 	return ""
 }
 
-// retry chooses the action that tries the withdrawn change again.
-func (o *Observed) retry(n *Next, kind store.RetryKind) {
+// chooseRetry chooses the action that tries the withdrawn change again.
+func (o *Observed) chooseRetry(n *Next, kind store.RetryKind) {
 	if o.storeLacksRollout() { // A restore has lost the withdrawn release.
 		o.startWhenReady(n)
 		return
@@ -174,8 +177,8 @@ func hasOutage(document store.DocumentReaders) bool {
 	return (document.Failing > 0 && document.Working == 0) || document.FailingExports > 0
 }
 
-// outages names the reader groups that have an outage now.
-func (o *Observed) outages() (names []string) {
+// groupsWithOutage names the reader groups that have an outage now.
+func (o *Observed) groupsWithOutage() (names []string) {
 	for _, document := range o.Readers.Documents {
 		if hasOutage(document) {
 			names = append(names, document.Name)
@@ -191,11 +194,12 @@ func (o *Observed) outagesTriedBy(r *store.Rollout) (names []string) {
 	case r.State == store.RolloutCompleted:
 		return nil
 	case !o.isRecorded(r) && r.State == store.RolloutWithdrawn && r.Retry != store.RetryOutage:
-		// r began and ended between two reconciles. A current outage may have begun after it, and so counts as
-		// new.
+		// r began and was withdrawn between two reconciles, and no outage had prompted it. A current outage may
+		// have begun after r, and so counts as new.
 		return nil
 	case !o.isRecorded(r):
-		return o.outages()
+		// The operator sees r for the first time, so it takes the current outages as those at r's start.
+		return o.groupsWithOutage()
 	}
 	for _, name := range o.Status.Outages {
 		if !o.outageHasEnded(name) {

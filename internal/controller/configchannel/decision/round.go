@@ -106,7 +106,7 @@ func (r *Round) isAbout(rollout uint64, checks []v1.ChannelCheck) bool {
 	return r != nil && r.Rollout == rollout && slices.Equal(r.Checks, checks)
 }
 
-func (r *Round) passed() bool {
+func (r *Round) allChecksPassed() bool {
 	for _, result := range r.results {
 		if result.verdict() != checkPasses {
 			return false

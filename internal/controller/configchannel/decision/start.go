@@ -18,7 +18,7 @@ func (o *Observed) followKeys(n *Next) {
 	if r := o.lastRollout(); r != nil {
 		n.Status.Rollout = o.recordOf(r)
 		n.Status.Outages = o.outagesTriedBy(r)
-		n.Status.OutageRetries = o.outageRetriesWith(r)
+		n.Status.OutageRetries = o.countOutageRetries(r)
 		o.addRolloutEvent(n, n.Status.Rollout)
 	}
 	if o.coversKeys(n.Status.Rollout) {
@@ -38,7 +38,7 @@ func (o *Observed) startWhenReady(n *Next) {
 	case o.Keys.Count == 0:
 		n.Ready = reasonf(v1.ReasonNoKeys, "Prefix %q has no keys, so readers keep their release. Write some.",
 			o.Resource.Spec.Prefix)
-	case o.waitsForRunningRollout():
+	case o.mustWaitForRunningRollout():
 		n.Ready = o.describeRunning(o.runningRollout())
 		n.Ready.Message += " The keys have changed since, and wait for its end."
 	case o.untilQuiet() > 0:
@@ -47,27 +47,28 @@ func (o *Observed) startWhenReady(n *Next) {
 	case o.needsPreflight():
 		o.startAfterPreflight(n)
 	default:
-		start(n)
+		chooseStart(n)
 	}
 }
 
-func start(n *Next) {
+func chooseStart(n *Next) {
 	n.Action = Start
 	n.Ready = progressing("The operator is starting a rollout.")
 }
 
-// keysAreUrgent reports whether the keys are a revert, or may be the fix for failing readers.
-// Such keys wait only until they are quiet.
+// keysAreUrgent reports whether the keys are a revert (they match the stable release again), or may be the fix
+// for failing readers. Such keys skip spec.whileRunning: Wait, and the test run of the checks.
 func (o *Observed) keysAreUrgent() bool {
-	return o.MatchesStable || len(o.outages()) > 0
+	return o.MatchesStable || len(o.groupsWithOutage()) > 0
 }
 
-// waitsForRunningRollout reports whether new keys let the running rollout end, instead of replacing it.
-func (o *Observed) waitsForRunningRollout() bool {
+// mustWaitForRunningRollout reports whether new keys let the running rollout end, instead of replacing it.
+func (o *Observed) mustWaitForRunningRollout() bool {
 	r := o.runningRollout()
 	switch {
 	case r == nil, r.Halted != "", o.MatchesStable:
-		// There is nothing to wait for, the rollout may never end by itself, or the keys revert its change.
+		// No rollout runs, or it has failed and may never end by itself (Halted has the reason), or the keys
+		// match the stable release, and so revert its change.
 		return false
 	case o.workloadsHaveCandidate(r):
 		// A new rollout would first return those workloads to the stable content, which may not work any more.
@@ -80,7 +81,8 @@ func (o *Observed) waitsForRunningRollout() bool {
 }
 
 // workloadsHaveCandidate reports whether an export has written the candidate to the ConfigMap or Secret that its
-// workloads read. Below RetryLevel, that shows only once the export has accepted its update.
+// workloads read. From the feature level RetryLevel on, the store records that as Shared. Below it, the only
+// sign is an export that has accepted the candidate in its regular pods, and not just in trial (canary) pods.
 func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
 	if o.Level >= store.RetryLevel {
 		return r.Shared

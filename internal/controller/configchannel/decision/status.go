@@ -31,6 +31,8 @@ func (o *Observed) setPrinterColumns(n *Next) {
 		n.Status.Readers = new(
 			int32(counts[store.ReaderAccepted] + counts[store.ReaderApplying] + counts[store.ReaderRejected]))
 	}
+	// Held is the reason why the channel serves no release, as after a restore. It then shows no release or
+	// step.
 	if o.Channel.Held != "" {
 		return
 	}
@@ -46,9 +48,9 @@ func (o *Observed) stepCount(r *store.Rollout) int {
 	return cmp.Or(len(r.Steps.List()), len(o.Channel.Policy.Steps))
 }
 
-// replacedTooOften reports whether so many rollouts were replaced in a row that Ready should advise
+// wasReplacedTooOften reports whether so many rollouts were replaced in a row that Ready should advise
 // whileRunning: Wait. record may be nil.
-func (o *Observed) replacedTooOften(record *v1.ChannelRollout) bool {
+func (o *Observed) wasReplacedTooOften(record *v1.ChannelRollout) bool {
 	if record == nil || o.Resource.Spec.WhileRunning == v1.WhileRunningWait {
 		return false
 	}
@@ -56,7 +58,7 @@ func (o *Observed) replacedTooOften(record *v1.ChannelRollout) bool {
 }
 
 func (o *Observed) reportReplacements(n *Next) {
-	if o.replacedTooOften(n.Status.Rollout) {
+	if o.wasReplacedTooOften(n.Status.Rollout) {
 		n.Ready.Message += " " + replacementsMessage(n.Status.Rollout)
 	}
 }
@@ -68,7 +70,7 @@ func (o *Observed) reportFailingReaders(n *Next) {
 	synced := n.Ready.Reason == v1.ReasonSynced
 	switch {
 	case len(failing) > 0 && synced:
-		n.Ready = o.readersFailing(failing)
+		n.Ready = o.describeFailingReaders(failing)
 	case len(failing) > 0:
 		n.Ready.Message = fmt.Sprintf("No reader of %s works with the stable release. %s",
 			quoteSome(failing), n.Ready.Message)
@@ -84,8 +86,8 @@ func (o *Observed) reportFailingReaders(n *Next) {
 // only the readers that have reported to it. So until its list is complete, the absence of failures doesn't show
 // a recovery.
 func (o *Observed) readersMayStillFail() bool {
-	failedOnIt := o.lastReady().Reason == v1.ReasonReadersFailing && o.Status.Stable == o.Channel.Stable
-	return failedOnIt && !o.Readers.Complete
+	failedOnThisRelease := o.lastReady().Reason == v1.ReasonReadersFailing && o.Status.Stable == o.Channel.Stable
+	return failedOnThisRelease && !o.Readers.Complete
 }
 
 // lastReady returns the recorded condition Ready, or the zero value.

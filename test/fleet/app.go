@@ -76,7 +76,8 @@ type manifest struct {
 	startStages
 }
 
-// app is a program with its workload.
+// app is a program with its workload. It embeds what its owner declared (manifest), how its code behaves (program),
+// and what has happened to it (appHistory).
 type app struct {
 	w    *world
 	name string
@@ -86,10 +87,11 @@ type app struct {
 	// source is the document that the app's pods, or its first export, read.
 	source source
 
-	// protected is the workload that Conclave serves.
-	// baseline is the same workload without Conclave; see baseline.go. It is nil unless the app is an export.
-	protected, baseline *workload
-	// workloads lists protected and, if there is one, baseline.
+	// The protected workload gets its configuration through Conclave. The baseline workload is a copy that gets
+	// each git commit at once, to show how the app would do without Conclave. It is nil unless the app is an
+	// export.
+	protectedWorkload, baselineWorkload *workload
+	// workloads lists the protected workload and, if there is one, the baseline workload.
 	workloads []*workload
 	exports   *exportGroup
 }
@@ -101,7 +103,8 @@ type source struct {
 	changed bool
 }
 
-// versionIn returns the version of the document in a release.
+// versionIn returns the version of the document in a release. For example, a document that the commits don't change
+// is still v1 in release v2.
 func (s *source) versionIn(release version) version {
 	if !s.changed {
 		return oldVersion
@@ -143,12 +146,14 @@ func (a *app) deploy() {
 	if a.kind == export {
 		a.exports = newExportGroup(a)
 	}
-	a.protected = a.addWorkload(a.name)
+	a.protectedWorkload = a.addWorkload(a.name)
 	if a.kind == export {
-		a.baseline = a.addWorkload("baseline-of-" + a.name)
+		a.baselineWorkload = a.addWorkload("baseline-of-" + a.name)
 	}
 }
 
+// tick simulates one second of the app. For an export, it also checks that enough pods work (checkFloor), and that
+// no trial pod is in their way.
 func (a *app) tick() {
 	if a.kind == export {
 		a.exports.tick()

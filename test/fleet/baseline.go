@@ -10,11 +10,11 @@ import "github.com/conclave-dev/conclave/pkg/config"
 const floorGrace = 90
 
 // commitToBaseline applies a git commit to the baseline workload.
-func (a *app) commitToBaseline(keys version) {
-	next := a.source.versionIn(keys)
-	if a.baseline != nil && a.baseline.configMapVersion != next {
-		a.baseline.configMapVersion = next
-		a.baseline.restart()
+func (a *app) commitToBaseline(committed version) {
+	next := a.source.versionIn(committed)
+	if a.baselineWorkload != nil && a.baselineWorkload.configMapVersion != next {
+		a.baselineWorkload.configMapVersion = next
+		a.baselineWorkload.restart()
 	}
 }
 
@@ -33,8 +33,8 @@ func (a *app) minWorkingPods() int {
 func (p *pod) works() bool { return p.isUp() && !p.servesErrors() }
 
 // isHealthyOn reports whether all replicas work with a version, and would keep working.
-func (l *workload) isHealthyOn(keys version) bool {
-	wanted := l.app.source.versionIn(keys)
+func (l *workload) isHealthyOn(release version) bool {
+	wanted := l.app.source.versionIn(release)
 	healthyPods := l.count(func(p *pod) bool {
 		return p.isCurrent() && p.isUp() && p.version == wanted && p.faultOn(wanted).symptom == healthy
 	})
@@ -45,10 +45,11 @@ func (l *workload) isHealthyOn(keys version) bool {
 // baseline workload and its minimum for longer than floorGrace. limits.go has the exemptions.
 func (a *app) checkFloor() {
 	w := a.w
-	working := a.protected.count((*pod).works)
+	working := a.protectedWorkload.count((*pod).works)
+	// For example, if the owner wants 3 working pods and the baseline workload has only 2, the floor is 2.
 	floor := a.minWorkingPods()
 	if working < floor {
-		floor = min(floor, a.baseline.count((*pod).works))
+		floor = min(floor, a.baselineWorkload.count((*pod).works))
 	}
 	// The promise doesn't apply at an old feature level, while a service or a person holds the change up, or if
 	// the change's dependency arrived only after the last retry.
@@ -57,7 +58,7 @@ func (a *app) checkFloor() {
 	// The two workloads restart at different moments, so by luck the baseline workload may have replaced an
 	// unhealthy pod or found a free node. The shortfall breaks the promise only if it remains without such luck,
 	// so that the content of the ConfigMap must be the cause.
-	byContent := isBelow && working+a.protected.count((*pod).isDownRegardlessOfContent) < floor &&
+	byContent := isBelow && working+a.protectedWorkload.count((*pod).isDownRegardlessOfContent) < floor &&
 		!a.lacksCapacityToUpdate()
 	// Count the consecutive seconds of each condition.
 	a.belowFloor = streak(a.belowFloor, isBelow)
@@ -71,14 +72,17 @@ func (a *app) checkFloor() {
 	}
 }
 
-// promisesFloor reports whether the last rollout had the feature level that Floor and Arrival need.
+// promisesFloor reports whether Floor and Arrival apply. Both rely on retries, so the store must have had a feature
+// level with retries when the last rollout began.
 func (w *world) promisesFloor() bool { return w.lastAttempt().level >= config.RetryLevel }
 
-// checkArrival checks the promise Arrival at the end of a run: if the baseline workload is healthy on git's
-// keys, the protected workload must be too. A channel has one stable release, so the promise covers only keys
-// that work for all its readers.
+// checkArrival checks the promise Arrival at the end of a run: if the baseline workload is healthy on the version
+// in git, the protected workload must be too. All apps share one stable release, so a version that breaks any app
+// needn't arrive anywhere.
 func (w *world) checkArrival() {
-	baselineFails := w.anyApp(func(a *app) bool { return a.baseline != nil && !a.baseline.isHealthyOn(w.gitVersion) })
+	baselineFails := w.anyApp(func(a *app) bool {
+		return a.baselineWorkload != nil && !a.baselineWorkload.isHealthyOn(w.gitVersion)
+	})
 	if baselineFails || w.isBad(w.gitVersion) || !w.promisesFloor() || w.personBlocksChange() {
 		return
 	}
@@ -89,7 +93,7 @@ func (w *world) checkArrival() {
 	}
 	for _, a := range w.apps {
 		switch {
-		case a.baseline == nil, a.protected.isHealthyOn(w.gitVersion):
+		case a.baselineWorkload == nil, a.protectedWorkload.isHealthyOn(w.gitVersion):
 		case w.anyApp((*app).lacksCapacityToUpdate):
 			// No rolling update is sure to finish with so little capacity, so the baseline workload was lucky.
 			w.luckyBaseline = true

@@ -18,7 +18,7 @@
 //  4. No harm. A reader that fails without the candidate gets it, and keeps it.
 //  5. Truth. Nothing is Synced while its readers fail, and each endless wait names a remedy.
 //  6. Floor. An export's workload isn't below both the baseline workload and its minimum for more than 90 s.
-//  7. Arrival. If the baseline workload ends healthy on git's keys, so does the protected workload.
+//  7. Arrival. If the baseline workload ends healthy on the version in git, so does the protected workload.
 //
 // "Limits of the promises" in docs/reference/rollouts.md lists every exception that the checks
 // allow. Before you add one, look for a better rule in the product.

@@ -10,6 +10,7 @@ import "github.com/conclave-dev/conclave/pkg/config"
 // planFleetEvent schedules one random event that can happen to any fleet.
 func (w *world) planFleetEvent(at int) {
 	a := oneOf(w, w.apps...)
+	// The case numbers are only weights: a rolling restart has a chance of 3 in 14.
 	switch w.random.IntN(14) {
 	case 0, 1, 2:
 		w.at(at, "rolling restart of "+a.name, func() { a.setImage(a.image) })
@@ -59,7 +60,8 @@ func (w *world) planStoreEvent(at int) {
 	}
 }
 
-// planExportEvent schedules one random event for the first app, which must be an export.
+// planExportEvent schedules one random event that concerns a ConfigExport or the operator. It is for the scenarios
+// whose first app, apps[0], has a ConfigExport.
 func (w *world) planExportEvent(at int) {
 	a := w.apps[0]
 	if len(w.channel.Policy.Checks) > 0 && w.chance(50) {
@@ -120,6 +122,7 @@ func (w *world) planUnhealthyPod(a *app) {
 // workload are hit at the same indexes, so that they stay comparable.
 func (w *world) forRandomPods(percent int, act func(*pod)) {
 	for _, a := range w.apps {
+		// hit[i] is drawn once, and then applies to the i-th pod of both workloads.
 		var hit []bool
 		for _, l := range a.workloads {
 			for i, p := range l.livePods() {

@@ -22,8 +22,9 @@ const (
 // exportGroup simulates an app's ConfigExports and their controller. Like package configexport, it observes the
 // workload, calls trial.Decide, and executes the plan.
 type exportGroup struct {
-	w       *world
-	app     *app
+	w   *world
+	app *app
+	// members has the export of the ConfigMap and then, if there is one, the export of the Secret.
 	members []*groupMember
 	// message is the message of the condition Ready.
 	message       string
@@ -44,7 +45,8 @@ type groupMember struct {
 	writtenVersion, delivered version
 	// restartAnnotation is the value of the export's annotation in the pod template.
 	restartAnnotation string
-	// verdict is the export's last report. An outage of the operator or the store resets it.
+	// verdict is the export's last report to the store on whether its pods work. An outage of the operator or the
+	// store resets it.
 	verdict client.Verdict
 	// poll is the export's last request to the store.
 	poll poll
@@ -107,7 +109,7 @@ func (g *exportGroup) reconcile() {
 	g.app.checkPlan(&plan)
 	// Stuck names the unready pods that block the workload's update.
 	for _, name := range plan.Stuck {
-		g.app.protected.podNamed(name).remove()
+		g.app.protectedWorkload.podNamed(name).remove()
 	}
 	g.runTrials(in, &plan)
 }
@@ -115,7 +117,7 @@ func (g *exportGroup) reconcile() {
 // observe returns the controller's view of Kubernetes.
 func (g *exportGroup) observe() *trial.Input {
 	a := g.app
-	if g.observedRevision != a.protected.revision {
+	if g.observedRevision != a.protectedWorkload.revision {
 		g.observeObjects()
 	}
 	in := &trial.Input{Workloads: g.workloads, Trials: g.trials, Namespace: "pay", Level: int(g.w.level), Now: g.w.time()}
@@ -135,7 +137,7 @@ func (g *exportGroup) observe() *trial.Input {
 }
 
 func (g *exportGroup) observeObjects() {
-	l := g.app.protected
+	l := g.app.protectedWorkload
 	var exports []*v1.ConfigExport
 	for _, m := range g.members {
 		exports = append(exports, m.resource)
@@ -198,8 +200,8 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 		g.w.log("%s writes %s", a.name, shared)
 		a.checkUpdate(shared)
 		a.sharedAt = g.w.now
-		a.protected.configMapVersion = shared
-		a.protected.revision++
+		a.protectedWorkload.configMapVersion = shared
+		a.protectedWorkload.revision++
 		g.requeueSoon()
 		return
 	}
@@ -208,12 +210,13 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 			m.delivered = m.writtenVersion
 			m.restartAnnotation = stamp.Value(m.resource, &m.resource.Status)
 		}
-		a.protected.restart()
+		a.protectedWorkload.restart()
 	}
 }
 
-// combinedVersion returns the version that a pod gets from all exports together, or mixedVersion if they
-// disagree. ofMember returns the version of one export. An export whose document never changes fits any version.
+// combinedVersion returns the version that a pod gets from all exports together. ofMember returns the version of
+// one export. For example, a ConfigMap at v2 and a Secret at v1 give mixedVersion, unless the commits never change
+// the Secret: then they give v2.
 func (g *exportGroup) combinedVersion(ofMember func(i int) version) version {
 	for i, m := range g.members {
 		if m.source.changed && ofMember(i) != ofMember(0) {
@@ -248,7 +251,7 @@ func (g *exportGroup) record(plan *trial.Plan) {
 
 // runTrials deletes, creates and scales the trials' ReplicaSets.
 func (g *exportGroup) runTrials(in *trial.Input, plan *trial.Plan) {
-	l := g.app.protected
+	l := g.app.protectedWorkload
 	for _, set := range slices.Clone(l.trials) {
 		if _, wanted := plan.Trials[set.name]; !wanted {
 			l.deleteTrial(set)

@@ -29,6 +29,7 @@ type attempt struct {
 	// retry is set if the rollout before had the same version, and was withdrawn.
 	retry     bool
 	withdrawn bool
+	// interference has the external causes, such as outages, that hit this rollout.
 	interference
 }
 
@@ -106,6 +107,7 @@ func (w *world) recordStart(r *config.Rollout) {
 	}
 	w.attempts = append(w.attempts, next)
 	for _, a := range w.apps {
+		// A program worked in the last second, and the leader has been in office long enough to have heard of it.
 		a.hadWorkingReader = a.workedAt >= w.now-1 && w.now-w.electedAt > refillTime
 		a.secondsWithoutCapacity = 0
 		a.failedTrial = a.failedTrial && next.retry
@@ -140,14 +142,14 @@ func (p *pod) recordWork() {
 		p.worked = true
 		p.failing = false
 	}
-	if !p.isUp() || p.workload != a.protected {
+	if !p.isUp() || p.workload != a.protectedWorkload {
 		return
 	}
 	a.workedAt = now
 	run := now - p.cleanSince
 	if p.isTrial() {
 		a.longestTrial[p.version] = max(a.longestTrial[p.version], run)
-	} else if a.kind == export && p.version == a.protected.configMapVersion {
+	} else if a.kind == export && p.version == a.protectedWorkload.configMapVersion {
 		// An export's pods together count as one reader, whose run began when the ConfigMap changed.
 		run = max(run, now-a.sharedAt)
 	}
@@ -159,8 +161,8 @@ func (p *pod) recordWork() {
 // isUp reports whether the pod is ready, or unready only because of a baseline exit.
 func (p *pod) isUp() bool { return !p.removed && !p.frozen && (p.ready || p.inBaselineExit) }
 
-// servesErrors reports whether the program answers with errors although it is ready. The first test only avoids
-// the cost of the second.
+// servesErrors reports whether the program answers with errors although it is ready. Most scenarios have no such
+// fault, so it tests the scenario's fault before the costlier faultOn.
 func (p *pod) servesErrors() bool {
 	return p.w.fault.symptom == servesErrors && p.faultOn(p.version).symptom == servesErrors
 }
@@ -172,7 +174,7 @@ func (p *pod) recordFailure(cause externalCause) {
 	if p.isTrial() {
 		p.app.trialFailedAt = now
 	}
-	if p.workload == p.app.protected && p.version == p.app.source.versionIn(p.w.stable()) {
+	if p.workload == p.app.protectedWorkload && p.version == p.app.source.versionIn(p.w.stable()) {
 		p.app.failedOnStable = true
 	}
 	p.worked = p.worked || (p.ready && now-p.readyChanged >= provenAfter)
@@ -191,13 +193,14 @@ func (p *pod) recordFailure(cause externalCause) {
 // recordWorkload updates the history of an export's workload for the current second.
 func (a *app) recordWorkload() {
 	a.trackBaselineExits()
-	if a.protected.fails() {
+	if a.protectedWorkload.fails() {
 		a.failedAt = a.w.now
 	} else {
 		a.healthyAt = a.w.now
 	}
-	if a.protected.lacksCapacity(a.protected.sets) || a.protected.lacksCapacity(a.protected.trials) ||
-		a.protected.lacksCapacityForYieldedTrial() {
+	if a.protectedWorkload.lacksCapacity(a.protectedWorkload.sets) ||
+		a.protectedWorkload.lacksCapacity(a.protectedWorkload.trials) ||
+		a.protectedWorkload.lacksCapacityForYieldedTrial() {
 		a.secondsWithoutCapacity++
 	}
 }
@@ -209,9 +212,9 @@ func (l *workload) lacksCapacityForYieldedTrial() bool {
 	return hasYielded && l.app.shortage != noShortage && len(l.pods) >= l.app.capacity
 }
 
-// fails reports whether the workload as a whole fails. One unhealthy pod among working pods is not enough.
-// Either pods fail and none is up, overall or within the newest template, or at least two fail and too few are
-// up.
+// fails reports whether the workload as a whole fails. One unhealthy pod among working pods is not enough. The
+// workload fails if a pod of the newest template fails and no pod of that template is up, if two or more pods fail
+// and fewer than the minimum are up, or if a pod fails and none at all is up.
 func (l *workload) fails() bool {
 	failing, up, currentFailing, currentUp := 0, 0, 0, 0
 	for _, p := range l.pods {

@@ -67,7 +67,8 @@ func (w *world) recordExternalCause(cause externalCause, looksLikeEvidence bool)
 // withdrawal.
 func (p *pod) recordExternalCause(cause externalCause) {
 	w, a := p.w, p.app
-	if cause == noExternalCause || p.workload != a.protected || p.version != w.lastAttempt().version {
+	// Conclave can blame the candidate only for a pod that it serves, and that runs the candidate.
+	if cause == noExternalCause || p.workload != a.protectedWorkload || p.version != w.lastAttempt().version {
 		return
 	}
 	switch {
@@ -105,14 +106,15 @@ func (p *pod) recordBaselineExit() {
 
 func (p *pod) exits() int { return p.init.exits + p.main.exits + p.helper.exits }
 
-// trackBaselineExits sets baselineExitsSeen to the most baseline exits that the operator can see in a live pod.
-// The value stays unchanged while the workload's ConfigMap holds the candidate.
+// trackBaselineExits updates baselineExitsSeen, the number of exits that the operator can know to be normal. For
+// example, if two pods have had 1 and 3 baseline exits, it is 3. Only the stable version shows what is normal, so
+// the number stays unchanged while the ConfigMap holds the candidate.
 func (a *app) trackBaselineExits() {
-	if a.exitPattern == noExitPattern || a.protected.configMapVersion != a.w.stable() {
+	if a.exitPattern == noExitPattern || a.protectedWorkload.configMapVersion != a.w.stable() {
 		return
 	}
 	a.baselineExitsSeen = 0
-	for _, p := range a.protected.pods {
+	for _, p := range a.protectedWorkload.pods {
 		if !p.removed && !p.isTrial() && p.worked && p.lastExitWasBaseline {
 			a.baselineExitsSeen = max(a.baselineExitsSeen, p.exits())
 		}
@@ -214,7 +216,7 @@ func (a *app) blocksRetry() bool {
 	if a.kind != export || w.isBad(w.gitVersion) || !awaitsRetry {
 		return false
 	}
-	return a.replicas == 0 || (a.failedTrial && a.protected.lacksCapacity(a.protected.trials))
+	return a.replicas == 0 || (a.failedTrial && a.protectedWorkload.lacksCapacity(a.protectedWorkload.trials))
 }
 
 // allowRetry gives replicas and capacity to each app that blocks a retry.
@@ -222,6 +224,7 @@ func (w *world) allowRetry() {
 	for _, a := range w.apps {
 		if a.blocksRetry() {
 			a.scale(max(a.replicas, 1))
+			// The extra place is for the trial pod.
 			a.capacity = a.replicas + 1
 		}
 	}
@@ -231,8 +234,10 @@ func (w *world) allowRetry() {
 // configuration wouldn't fix. The two workloads restart at different moments, and by luck a restart can
 // replace an unhealthy pod or end a back-off. So such a pod doesn't count against Floor.
 func (p *pod) isDownRegardlessOfContent() bool {
+	// The outage crashed the pod, and the kubelet hasn't restarted it yet.
 	backsOffAfterOutage := !p.main.up && p.lastCause == outage
-	baselineVersion := p.app.baseline.configMapVersion
+	baselineVersion := p.app.baselineWorkload.configMapVersion
+	// The pod already has the baseline workload's version, and fails on it.
 	failsLikeBaseline := p.failing && p.version == baselineVersion && p.workload.configMapVersion == baselineVersion &&
 		p.faultOn(baselineVersion).symptom != healthy
 	return !p.isTrial() && !p.works() &&
@@ -245,13 +250,13 @@ func (p *pod) isDownRegardlessOfContent() bool {
 func (a *app) missedItsDependency() bool {
 	last := a.w.lastAttempt()
 	return last.withdrawn && last.externalCause == missingDependency &&
-		a.w.retries() >= scheduledRetries && !a.protected.fails()
+		a.w.retries() >= scheduledRetries && !a.protectedWorkload.fails()
 }
 
-// keysBreakAnotherReader reports whether the change renames a key whose old name working readers still need. It
-// ignores exports.
+// keysBreakAnotherReader reports whether the change renames a key, while pods with the old image (plainImage) still
+// work and need the old name. Only the first app reads that key. The result is false if that app is an export.
 func (w *world) keysBreakAnotherReader() bool {
 	a := w.apps[0]
 	needsOldName := func(p *pod) bool { return p.works() && p.set.image == plainImage }
-	return w.change == renamed && a.kind != export && a.protected.count(needsOldName) > 0
+	return w.change == renamed && a.kind != export && a.protectedWorkload.count(needsOldName) > 0
 }

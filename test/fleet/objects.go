@@ -58,10 +58,12 @@ func (l *workload) object() metav1.Object {
 // newTemplate returns the pod template for the app's manifest and its exports' restart annotations.
 func (a *app) newTemplate() *corev1.PodTemplateSpec {
 	template := new(corev1.PodTemplateSpec)
+	// Each edit by the owner changes the template, as kubectl rollout restart does.
 	template.Annotations = map[string]string{"kubectl.kubernetes.io/restartedAt": fmt.Sprint(a.templateEdits)}
 	imageName := fmt.Sprint("app:", a.image, ".", a.build)
 	main := corev1.Container{Name: "main", Image: imageName, ReadinessProbe: new(corev1.Probe)}
 	for _, m := range a.exports.members {
+		// An export restarts the pods by changing this annotation.
 		template.Annotations[stamp.Key(m.resource)] = m.restartAnnotation
 		reference := corev1.LocalObjectReference{Name: m.resource.Name}
 		if m.resource.Spec.Target == v1.TargetSecret {
@@ -92,6 +94,7 @@ func (a *app) newTemplate() *corev1.PodTemplateSpec {
 	return template
 }
 
+// pvcs returns the app's PersistentVolumeClaims. Only a program that locks its volume has one.
 func (a *app) pvcs() []corev1.PersistentVolumeClaim {
 	if !a.locksVolume {
 		return nil
@@ -139,6 +142,7 @@ func (p *pod) metadata() metav1.ObjectMeta {
 	meta := metadata(p.name, p.set.name, p.created)
 	if p.app.strategy == statefulSet {
 		meta = metadata(p.name, p.workload.name, p.created)
+		// A StatefulSet reuses its pods' names, so the name alone wouldn't be unique.
 		meta.UID = types.UID(fmt.Sprint(p.created, "-", p.name))
 		meta.Labels = map[string]string{appsv1.ControllerRevisionHashLabelKey: p.set.name}
 	}
@@ -156,6 +160,7 @@ func (p *pod) status() corev1.PodStatus {
 		return corev1.PodStatus{Phase: corev1.PodPending, Conditions: []corev1.PodCondition{pending}}
 	}
 	status := corev1.PodStatus{Phase: corev1.PodRunning, StartTime: new(metaTimeAt(p.scheduledAt))}
+	// A pod stays Pending until its main container has started once.
 	if !p.main.up && p.main.exits == 0 {
 		status.Phase = corev1.PodPending
 	}

@@ -20,7 +20,8 @@ import (
 
 const operatorName = "configchannel:pay/live"
 
-// operator holds the state of the ConfigChannel, its controller, and the keys in git.
+// operator holds the state of the ConfigChannel, its controller, and git. world embeds it, along with store, from
+// which w.channel (the channel's replicated state) and w.table (the readers' reports) come.
 type operator struct {
 	resource *v1.ConfigChannel
 	status   v1.ConfigChannelStatus
@@ -35,8 +36,8 @@ type operator struct {
 	// changedAt is when the operator saw the keys change.
 	changedAt     time.Time
 	nextReconcile int
-	// wokeExportsFor is the channel's revision at the last reconcile.
-	wokeExportsFor uint64
+	// seenChannelRevision is the channel's revision at the last reconcile.
+	seenChannelRevision uint64
 	// watchesRollout is set if a rollout was running at the last reconcile.
 	watchesRollout bool
 	// readers caches the list of readers from the time readersAt, when the channel had readersRevision.
@@ -70,14 +71,14 @@ func (w *world) setUpOperator(p config.ChannelPolicy) {
 }
 
 // commit simulates a git commit that changes the keys to a version.
-func (w *world) commit(keys version) {
+func (w *world) commit(committed version) {
 	w.revision++
-	w.gitVersion = keys
+	w.gitVersion = committed
 	w.keysRevision = w.revision
 	w.changedAt = w.time()
 	w.nextReconcile = w.now
 	for _, a := range w.apps {
-		a.commitToBaseline(keys)
+		a.commitToBaseline(committed)
 	}
 }
 
@@ -125,6 +126,7 @@ func (w *world) observe() *decision.Observed {
 	}
 	o.Readers = w.readers
 	for _, a := range w.apps {
+		// After a withdrawal, the controller also reads the ConfigExports, to decide on a retry.
 		if a.kind == export && r.State == config.RolloutWithdrawn {
 			o.Exports = append(o.Exports, *a.exports.members[0].resource)
 		}
@@ -161,8 +163,9 @@ func (w *world) runOperator() {
 		w.changedAt = w.time()
 		return
 	}
-	// Like the real controller, react at once to each step of a running rollout.
-	sawStep := w.watchesRollout && w.channel.Revision != w.wokeExportsFor
+	// Each step of a rollout changes the channel's revision. The real controller watches a running rollout, so it
+	// reacts at once instead of waiting for nextReconcile.
+	sawStep := w.watchesRollout && w.channel.Revision != w.seenChannelRevision
 	if (w.now < w.nextReconcile && !sawStep) || w.now < w.storeDownUntil {
 		return
 	}
@@ -180,7 +183,7 @@ func (w *world) runOperator() {
 				w.log("ConfigChannel is %s: %s", n.Ready.Reason, n.Ready.Message)
 			}
 			w.ready = n.Ready
-			w.checkStatus()
+			w.checkSyncedStatus()
 			w.checkRetryStatus()
 			return
 		}
@@ -193,10 +196,10 @@ func (w *world) runOperator() {
 // none, as if the operator lacked the permission to watch workloads.
 func (w *world) wakeExports() {
 	w.watchesRollout = w.rolloutIsRunning()
-	if w.wokeExportsFor == w.channel.Revision {
+	if w.seenChannelRevision == w.channel.Revision {
 		return
 	}
-	w.wokeExportsFor = w.channel.Revision
+	w.seenChannelRevision = w.channel.Revision
 	for _, a := range w.apps {
 		if a.kind == export {
 			a.exports.nextReconcile = w.now
@@ -275,7 +278,7 @@ func (w *world) queryPrometheus(readers []string) (answer decision.QueryResult) 
 		return decision.QueryResult{Problem: "Prometheus doesn't answer"}
 	}
 	for _, a := range w.apps {
-		for _, p := range a.protected.pods {
+		for _, p := range a.protectedWorkload.pods {
 			if p.servesErrors() && slices.Contains(readers, p.name) {
 				answer.Failing = append(answer.Failing, p.name)
 			}

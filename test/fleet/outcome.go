@@ -58,7 +58,8 @@ type Outcome struct {
 	OldLevel bool
 	Keys     Keys
 	End      End
-	// Cause is empty if the first rollout ended as it should.
+	// Cause explains an unusual end, such as "a database outage" for a good change that was withdrawn. It is empty
+	// if a change completed normally in its first rollout, or a bad change was withdrawn.
 	Cause string
 }
 
@@ -113,8 +114,10 @@ func (w *world) causeOfWithdrawal() string {
 		return ""
 	case last.externalCause != noExternalCause:
 		return string(last.externalCause)
+	// A renamed key is good for the app's new image, but breaks the pods that still run the old one.
 	case w.change == renamed:
 		return "the old image failed first"
+	// Below this feature level, the leader can't test whether a failed reader would fail without the change too.
 	case last.level < config.FleetLevel:
 		return "a reader that fails on both releases"
 	}

@@ -53,8 +53,10 @@ type pod struct {
 	// frozen stops both its program and its reader.
 	unhealthy, crashPending, frozen bool
 
+	// podHistory records what really happened to the pod, for the checks of the run.
 	podHistory
-	// reader is unused in the pods of an export.
+	// reader is the pod's client of the store, with its tracker of the program's health. The pods of an export
+	// don't use it.
 	reader
 }
 
@@ -81,6 +83,7 @@ func (l *workload) addPod(set *replicaSet, name string) {
 // isTrial reports whether the pod is an extra pod in which an export tests a new version.
 func (p *pod) isTrial() bool { return p.set.trialVersion != noVersion }
 
+// isCurrent reports whether the pod has its workload's newest template.
 func (p *pod) isCurrent() bool { return p.set == p.workload.current() }
 
 // bind gives the pod a node.
@@ -196,8 +199,8 @@ func (p *pod) runProgram() {
 	case symptom == freezes:
 		p.frozen = true
 	case symptom == failsProbe:
-		// The program fails on the stable release, and has had time to report that. If a running rollout has the
-		// fix, check that the fix reaches the pod in time.
+		// After 10 s, the reader has had time to report that the program fails on the stable release. If a running
+		// rollout has the fix, check that the fix reaches the pod in time.
 		if !p.hasCandidate && age > 10 {
 			p.checkRescueDelay()
 		}
@@ -285,7 +288,7 @@ func (p *pod) stopIn(drain int) {
 	p.stopsAt = p.w.now + drain
 	p.set.live--
 	p.workload.revision++
-	if p.workload == p.app.protected {
+	if p.workload == p.app.protectedWorkload {
 		p.app.podDeletedAt = p.w.now
 	}
 }

@@ -2,7 +2,8 @@ package fleet
 
 import "slices"
 
-// version identifies the content of a document. Its name also serves as the release's name and the ETag.
+// version identifies the content of a document, the configuration that one app reads. Its name, such as "v2", also
+// serves as the release's name and the ETag.
 type version int
 
 const (
@@ -26,8 +27,11 @@ func versionNamed(name string) version { return version(slices.Index(versionName
 type image int
 
 const (
+	// plainImage is the image that every app starts with.
 	plainImage image = iota
+	// needsNewVersion crashes on oldVersion.
 	needsNewVersion
+	// brokenImage crashes on every version.
 	brokenImage
 )
 
@@ -138,7 +142,8 @@ func (k readerKind) visibleSymptom(s symptom) symptom {
 	return s
 }
 
-// at returns the symptom that a probe or the kubelet sees when the program has had its version for some seconds.
+// at returns the symptom that a probe or the kubelet sees when the program has had its version for age seconds. For
+// example, a crash with after = 20 is healthy up to age 19.
 func (f fault) at(age int) symptom {
 	switch {
 	case age < f.after, f.symptom == servesErrors:
@@ -180,6 +185,8 @@ func (p *pod) runExitPattern() {
 	}
 }
 
+// baselineExit ends a container as its exitPattern demands. That is no failure, so a pod that was ready still
+// counts as working (inBaselineExit) until it is ready again.
 func (p *pod) baselineExit(c *container, code int) {
 	p.inBaselineExit = p.inBaselineExit || p.ready
 	p.recordBaselineExit()

@@ -9,8 +9,11 @@ import (
 
 // This file checks Conclave's promises against what really happened in a simulated run; each check states its
 // promise. The candidate is the version being rolled out, and a bake is how long a step watches the readers that
-// have it. An external cause is a disturbance, such as an outage, that can make a good change look bad. Times
-// are seconds since the run's start, and 0 means never.
+// have it. An external cause is a disturbance, such as an outage, that can make a good change look bad.
+//
+// w.change is the scenario's kind of change, and w.ready the ConfigChannel's condition Ready. A change that
+// concerns one special app, such as a renamed key, concerns w.apps[0]. An app's protected workload is the one that
+// Conclave serves. Times are seconds since the run's start, and 0 means never.
 
 // maxRescueDelay is how many seconds pods may keep failing while the leader knows that they need the candidate.
 const maxRescueDelay = 100
@@ -22,8 +25,10 @@ func (w *world) coversEachGroup() bool {
 	return len(w.apps) == 1 || (w.lastAttempt().level >= config.FleetLevel && len(w.apps) <= rollout.MaxCompared)
 }
 
-// checkBlast checks the promise Small blast: at most one reader at a time runs a bad change.
-func (w *world) checkBlast() {
+// checkBadChangeIsContained checks the promise Small blast: at most one reader at a time runs a bad change. The
+// promise applies only if the first step is a single reader (StepOne), and the change fails within a bake. If the
+// change harms only one app, the rollout must also test each app separately.
+func (w *world) checkBadChangeIsContained() {
 	promised := w.change == badForAll || (w.change == badForOne && w.coversEachGroup())
 	if !promised || !w.rolloutIsRunning() || w.channel.Steps()[0] != config.StepOne {
 		return
@@ -31,7 +36,7 @@ func (w *world) checkBlast() {
 	exposed := 0
 	for _, a := range w.apps {
 		if a.harmed && a.couldBeTried() {
-			exposed += a.protected.count((*pod).isExposed)
+			exposed += a.protectedWorkload.count((*pod).isExposed)
 		}
 	}
 	if exposed > 1 {
@@ -98,11 +103,13 @@ func (w *world) checkBlame() {
 // they fail.
 func (w *world) leaderMayMissRename() bool {
 	a := w.apps[0]
-	reported := a.protected.count(func(p *pod) bool { return p.failedOnStable && w.now-p.created > 8 })
+	// A program starts within 8 s, so an older pod has had time to report its failure.
+	reported := a.protectedWorkload.count(func(p *pod) bool { return p.failedOnStable && w.now-p.created > 8 })
 	return w.change == renamed && (a.kind == export || w.leaderIsNew() || reported == 0)
 }
 
-// leaderIsNew reports whether the leader may not have heard from a reader in a crash back-off.
+// leaderIsNew reports whether the leader may not know all readers yet. An election discards their reports, and a
+// crashed reader reports again only after its back-off, which lasts up to MaxBackOff.
 func (w *world) leaderIsNew() bool {
 	return w.electedAt > 0 && w.now-w.electedAt <= seconds(readertable.MaxBackOff)
 }
@@ -111,6 +118,8 @@ func (w *world) leaderIsNew() bool {
 // change for a whole bake. It also checks that the rollout's reason claims no more than happened.
 func (w *world) checkEvidence() {
 	result, reason := w.result(), w.channel.Rollout.Reason
+	// Either all programs ignore changed files, or none does. If they do and no Prometheus check ran, nothing has
+	// tested the change, and the reason must admit that.
 	if w.apps[0].ignoresChanges && len(w.channel.Policy.Checks) == 0 && result.passedEveryStep && !result.unverified {
 		w.fail("truth: no program read the change, but the result is: %s", reason)
 	}
@@ -164,8 +173,8 @@ func (p *pod) checkRescueDelay() {
 	}
 }
 
-// checkStatus checks the promise Truth: the ConfigChannel must not stay Synced while none of its readers works.
-func (w *world) checkStatus() {
+// checkSyncedStatus checks the promise Truth: the ConfigChannel must not stay Synced while none of its readers works.
+func (w *world) checkSyncedStatus() {
 	a := w.apps[0]
 	// In the scenario reverted, a person has made the bad version stable. It stays so until git is reverted.
 	stableIsBad := w.change == reverted && w.gitVersion == newVersion
@@ -200,10 +209,10 @@ func (w *world) checkRemedy() {
 
 // causeOfWait returns the allowed cause for which the rollout waits for a person, or "" if there is none.
 func (w *world) causeOfWait() string {
-	ambiguous := w.lastAttempt().externalCause != noExternalCause
+	hadExternalCause := w.lastAttempt().externalCause != noExternalCause
 	isDown := func(a *app) bool { return a.documentChanges && w.now-a.workedAt > 60 }
 	switch {
-	case !w.rolloutIsRunning() && w.restored && ambiguous:
+	case !w.rolloutIsRunning() && w.restored && hadExternalCause:
 		return "a restore lost the withdrawal"
 	case !w.rolloutIsRunning():
 		return ""
@@ -211,11 +220,13 @@ func (w *world) causeOfWait() string {
 		return "an outage at level 5"
 	// A failed rollout halts instead of being withdrawn if some reader seems to need the candidate. An external
 	// cause can give that impression, and so can an unhealthy or vanished pod (seemedFailing).
-	case w.channel.Fleet.Halted != "" && (ambiguous || (w.seemedFailing && w.changeFailsWithinBake())):
+	case w.channel.Fleet.Halted != "" && (hadExternalCause || (w.seemedFailing && w.changeFailsWithinBake())):
 		return "a halt"
 	case w.personBlocksChange(), w.anyApp((*app).lacksCapacityToUpdate):
 		return "no room"
-	case w.anyApp(func(a *app) bool { return a.failedTrial && a.protected.lacksCapacity(a.protected.trials) }):
+	case w.anyApp(func(a *app) bool {
+		return a.failedTrial && a.protectedWorkload.lacksCapacity(a.protectedWorkload.trials)
+	}):
 		return "no room" // A retry needs a trial.
 	case w.anyApp((*app).blocksRetry):
 		return "no replicas"
@@ -227,8 +238,8 @@ func (w *world) causeOfWait() string {
 	return ""
 }
 
-// lacksCapacityToUpdate reports whether capacity is so scarce that a rolling update couldn't finish even without
-// Conclave.
+// lacksCapacityToUpdate reports whether a rolling update couldn't finish even without Conclave. For example, with 4
+// replicas, maxUnavailable 0 and room for 4 pods, no old pod may stop, and no new pod fits.
 func (a *app) lacksCapacityToUpdate() bool {
 	return a.shortage != noShortage && a.replicas-a.maxUnavailable >= a.capacity
 }

@@ -12,9 +12,11 @@ import (
 // requestsPerSecond limits a reader's requests within one tick.
 const requestsPerSecond = 3
 
-// reader simulates a pod's client of the store: an agent, a script, or a call of client.Follow.
+// reader simulates a pod's client of the store: an agent, a script, or a call of client.Follow. pod embeds it, so
+// the methods below reach its fields as p.tracker, p.etag and so on.
 type reader struct {
-	tracker    verdict.Tracker
+	tracker verdict.Tracker
+	// savedState is what the agent remembers across a restart of its container, such as a failure.
 	savedState verdict.SavedState
 	// hasCopy is set once the agent has saved a stable document.
 	hasCopy bool
@@ -40,6 +42,7 @@ func (p *pod) startReader() {
 func (p *pod) runReader() {
 	w := p.w
 	serves := w.storeServes()
+	// A change of the channel, such as a new step, can end the open poll with another document.
 	if serves && w.changedDuringPoll(&p.poll) {
 		d, ended := w.wake(&p.app.source, &p.poll)
 		if ended {

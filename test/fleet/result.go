@@ -10,7 +10,7 @@ type result struct {
 	blamesSilence bool
 	// passedEveryStep is set if the reason says that every step passed.
 	passedEveryStep bool
-	// droppedGroup is set if the reason says that the rollout continued without a reader group.
+	// droppedGroup is set if the reason says that the rollout stopped waiting for the readers of some document.
 	droppedGroup bool
 	// unverified is set if the reason says that no reader knew whether its program read the change.
 	unverified bool

@@ -32,6 +32,8 @@ func (a *app) checkUpdate(v version) {
 	a.checkRevertTrial(v)
 	policy, trialSeconds := &w.channel.Policy, a.longestTrial[v]
 	failedJustNow := a.failedAt > 0 && w.now-a.failedAt <= reactionTime
+	// Skipping the trial risks a real pod. So the owner must allow an unavailable pod and not insist on a trial,
+	// and the version must not have failed a trial before.
 	mayGoUntried := a.maxUnavailable > 0 && !a.requireTrial && !a.failedTrial
 	// Each empty case is an allowed way to share the version.
 	switch {
@@ -50,7 +52,7 @@ func (a *app) checkUpdate(v version) {
 
 // checkTrialPods checks that a trial pod runs only where it may, and gives way to real pods.
 func (a *app) checkTrialPods() {
-	w, l := a.w, a.protected
+	w, l := a.w, a.protectedWorkload
 	running := l.count(func(p *pod) bool { return p.isTrial() && p.scheduled })
 	if running == 0 || w.serviceIsDown() {
 		a.trialUnwanted = 0
@@ -101,13 +103,15 @@ func (w *world) checkStart(next *attempt) {
 // retryIsDue reports whether the schedule allows a retry now. It allows none after a withdrawal that blamed the
 // candidate (CauseEvidence).
 func (w *world) retryIsDue() bool {
+	// The three retries come 1, 3 and 9 minutes after the preceding withdrawal.
 	delays := [scheduledRetries]int{60, 180, 540}
 	done := w.retries()
 	return w.channel.Attempt.Cause != config.CauseEvidence && done < len(delays) &&
 		w.now-w.lastAttempt().endedAt >= delays[done]
 }
 
-// hasNewSetup reports whether an export that rejected the last rollout has had its workload edited since.
+// hasNewSetup reports whether, since the last rollout began, the export has rejected the candidate and has got
+// another image or trialPods. The candidate may work with the new setup, which justifies a retry.
 func (a *app) hasNewSetup() bool {
 	return min(a.rejectedAt, a.setupChangedAt) > a.w.lastAttempt().startedAt
 }
@@ -150,7 +154,7 @@ func (a *app) checkRevertTrial(v version) {
 // sharesCandidate reports whether an export's real pods get the candidate, and the operator has had time to say so.
 func (a *app) sharesCandidate() bool {
 	w := a.w
-	return a.kind == export && a.protected.configMapVersion == w.lastAttempt().version &&
+	return a.kind == export && a.protectedWorkload.configMapVersion == w.lastAttempt().version &&
 		a.replicas > 0 && w.now-a.sharedAt > reactionTime
 }
 
@@ -160,12 +164,13 @@ func (a *app) updateMayBeBlocked() bool {
 	return a.sharesCandidate() && (a.secondsWithoutCapacity > 0 || a.failedAt >= a.w.lastAttempt().startedAt)
 }
 
-// checkPlan checks the plan of an export's controller. plan.Stuck names the pods to delete, plan.Share gives the
+// checkPlan checks the plan of an export's controller: it must delete no ready pod, end no trial early, and not
+// report a failing workload as healthy. plan.Stuck names the pods to delete, plan.ShareCandidate gives the
 // candidate to the real pods, and plan.Members[0] is the app's first export.
 func (a *app) checkPlan(plan *trial.Plan) {
 	w := a.w
 	for _, name := range plan.Stuck {
-		if a.protected.podNamed(name).ready {
+		if a.protectedWorkload.podNamed(name).ready {
 			w.fail("trial: the operator deleted the ready pod %s", name)
 		}
 	}
@@ -183,7 +188,7 @@ func (a *app) checkPlan(plan *trial.Plan) {
 	}
 	accepts := plan.ShareCandidate && plan.Members[0].Verdict.State == client.ReaderAccepted
 	mayWork := func(p *pod) bool { return p.ready || p.exits() > 0 } // The exit may be a baseline exit.
-	if accepts && a.protected.count(mayWork) < a.minWorkingPods() {
+	if accepts && a.protectedWorkload.count(mayWork) < a.minWorkingPods() {
 		w.fail("truth: %s accepts the candidate below its minimum", a.name)
 	}
 }
@@ -195,7 +200,7 @@ func (a *app) checkTrialEnd() {
 	w := a.w
 	couldGoOn := a.allowsTrial() && a.shortage == noShortage && a.templateEdits == 0
 	isYoung := func(p *pod) bool { return p.isTrial() && p.ready && w.now-p.created < seconds(w.channel.Policy.Bake) }
-	if couldGoOn && a.protected.count(isYoung) > 0 {
+	if couldGoOn && a.protectedWorkload.count(isYoung) > 0 {
 		w.fail("trial: %s ended its trial before a whole bake", a.name)
 	}
 }
@@ -204,14 +209,15 @@ func (a *app) checkTrialEnd() {
 // killed within the last bake, unless the leader can't know of it yet.
 func (a *app) checkLastBake() {
 	w, policy := a.w, &a.w.channel.Policy
-	// The crash may not count if the app failed anyway, or the tolerance covers at least one pod.
+	// The crash may not count if the app failed on the stable version too, or if the policy tolerates a whole pod's
+	// failure, as 30 % of 4 replicas does.
 	mayBeExcused := a.failedOnStable || a.replicas*int(policy.TolerancePercent) >= 100
 	crashedInBake := func(p *pod) bool {
 		last := &p.main.last
 		leaderKnows := w.now-last.finished > reactionTime && last.finished > w.operatorDownUntil
 		return p.isCurrent() && last.code == killed && leaderKnows && w.now-last.finished < seconds(policy.Bake)
 	}
-	if !mayBeExcused && a.protected.count(crashedInBake) > 0 {
+	if !mayBeExcused && a.protectedWorkload.count(crashedInBake) > 0 {
 		w.fail("evidence: a pod of %s crashed during the last bake", a.name)
 	}
 }

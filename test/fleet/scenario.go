@@ -36,7 +36,8 @@ const (
 	goodButReverted change = "good and reverted"
 )
 
-// scenario holds the random choices that a seed makes before the run.
+// scenario holds the random choices that a seed makes before the run. world embeds it, so w.change and w.fault are
+// its fields.
 type scenario struct {
 	family Family
 	change change
@@ -160,6 +161,7 @@ func (w *world) chooseMixedFleet() {
 	w.firstBackOff = 10
 	documents := oneOf(w, 1, 1, 1, 2, 2, 3)
 	maxReplicas := oneOf(w, 1, 3, 5, 8)
+	// Of 1000 seeds, 2 get up to 500 replicas, 3 get 50 to 80 documents, and 15 get up to 50 replicas.
 	size := w.random.IntN(1000)
 	switch {
 	case size < 2:
@@ -176,6 +178,7 @@ func (w *world) chooseMixedFleet() {
 		if w.change == badForOne {
 			a.harmed = i == documents-1
 		}
+		// The commit always changes the first app's document, and the document of each app that it harms.
 		a.documentChanges = i == 0 || a.harmed || w.chance(85)
 		if ignoresChanges {
 			a.kind = sidecar
@@ -197,12 +200,15 @@ func (w *world) chooseKind(documents int) readerKind {
 	return k
 }
 
-// chooseDemandingWorkload adds an export whose workload makes a trial hard, and sometimes a second app.
+// chooseDemandingWorkload adds an app with a ConfigExport, and sometimes a second app. An export tests each change
+// in an extra trial pod, and this app's workload may make that hard.
 func (w *world) chooseDemandingWorkload() {
 	w.firstBackOff = 1
 	a := w.addApp(export, oneOf(w, 1, 2, 4, 8))
 	a.strategy = oneOf(w, rollingUpdate, rollingUpdate, rollingUpdate, a.strategy)
 	a.maxUnavailable = oneOf(w, a.replicas/4, 1)
+	// Of 10 workloads, 3 exit on every version, 2 have room for at most one extra pod, and 1 can't run two pods at
+	// once.
 	switch w.random.IntN(10) {
 	case 0, 1, 2:
 		a.exitPattern = oneOf(w, crashesOnceAtStart, exitsWhenDone, helperRestarts)
@@ -226,7 +232,8 @@ func (w *world) chooseDemandingWorkload() {
 	}
 }
 
-// planChange plans the events that belong to the change.
+// planChange schedules the events that belong to the change, such as a new image for the first app. An empty event
+// only appears in the trace, and keeps the run going until its time.
 func (w *world) planChange() {
 	a := w.apps[0]
 	w.withoutDependency = oneOf(w, crashes, crashes, failsProbe)

@@ -29,8 +29,8 @@ var (
 type startStages struct {
 	// initSeconds is how long the init container runs, or 0 without one.
 	initSeconds int
-	// initChecks moves a crash at the program's start into the init container, even if it happens on every
-	// version.
+	// initChecks is set if the init container checks the configuration. A crash that the program would have at its
+	// start then happens in the init container instead, even a crash that happens on every version.
 	initChecks bool
 	// forgetsInitRuns is set for a kubelet up to 1.35, which keeps only the restart count of a completed init container.
 	forgetsInitRuns bool
@@ -53,6 +53,7 @@ func (w *world) chooseStartStages(random *rand.Rand, longest Pods) {
 			a.forgetsInitRuns = oneIn(2)
 		}
 		if oneIn(4) {
+			// The init container, the program's startup and the gate together must fit into longest.start.
 			a.gateSeconds = min(1+random.IntN(longest.gate), longest.start-a.initSeconds-a.startup)
 		}
 		if oneIn(4) {
@@ -84,6 +85,7 @@ func (p *pod) runInit() {
 	switch {
 	case a.initChecks && a.exitPattern == crashesOnceAtStart && p.init.exits == 0:
 		p.baselineExit(&p.init, 1)
+	// The program would crash 0 s after its start, so the init container's check fails.
 	case a.initChecks && f.at(0) == crashes:
 		p.recordFailure(f.cause)
 		p.exit(&p.init, 1)

@@ -15,7 +15,8 @@ import (
 // answers each reader's long poll with a release, and forwards the reader's report to the leader. The leader
 // collects the reports, and advances the rollout by writing the channel's record. Times of type int are seconds.
 
-// store simulates the Conclave cluster: a channel's replicated record, the members and the leader.
+// store simulates the Conclave cluster: a channel's replicated record, the members and the leader. world embeds it,
+// along with operator, from which w.gitVersion and w.status (the ConfigChannel's status) come.
 type store struct {
 	channel, backup *config.Channel
 	// level is the feature level, and revision counts the store's writes.
@@ -103,7 +104,7 @@ func (w *world) write(next *config.Channel, by string) {
 		r.State, r.Release.Name, r.Step, r.First, r.Cut, r.Reason, next.Held, next.Attempt, next.Fleet)
 }
 
-// start starts a rollout of git's keys. With skipSteps, all readers get them at once.
+// start starts a rollout of the version in git. With skipSteps, all readers get that version at once.
 func (w *world) start(by string, skipSteps bool) {
 	release := config.ReleaseRef{Name: w.gitVersion.String(), CreateRevision: 1}
 	w.writeRequested(rollout.Start(w.channel, release, skipSteps), by)
@@ -120,6 +121,7 @@ func (w *world) withdrawByHand() {
 
 // elect simulates an election, which discards the leader's in-memory state.
 func (w *world) elect() {
+	// The table holds the readers' reports. No run reaches its limit of 1 GiB.
 	w.table = readertable.NewTable(1<<30, w.time())
 	w.timers = rollout.Timers{}
 	w.passes = map[string]rollout.Pass{}
@@ -143,8 +145,9 @@ func (w *world) restore() {
 	w.elect()
 }
 
-// storeServes reports whether the store responds to readers. After a restore, they wait until the ConfigChannel has
-// caught up.
+// storeServes reports whether the store responds to readers. It needs a quorum. A restore may bring back outdated
+// values, so readers also wait until the operator has caught up with the new cluster ID, and while the operator has
+// put the channel on hold (Held has the reason).
 func (w *world) storeServes() bool {
 	return w.now >= w.storeDownUntil && w.channel.Held == "" && w.status.CaughtUpClusterID == w.clusterID
 }
@@ -189,7 +192,8 @@ func (w *world) serveRequest(s *source, name string, p *poll, v client.Verdict) 
 	p.verdict = v
 	p.report = readertable.Report{
 		Name: name, Request: s.request, State: readertable.State(cmp.Or(v.State, client.ReaderApplying)),
-		Reason:  string(v.Reason),
+		Reason: string(v.Reason),
+		// A reader without a document has just started.
 		Started: v.ETag == "" && v.State == client.ReaderApplying,
 		Facts: readertable.Facts{
 			Kind: string(f.Kind), Stable: string(f.Stable), Waiting: string(f.Waiting), Pods: f.Pods,

@@ -117,6 +117,7 @@ func (l *workload) stepRollingUpdate() {
 		wanted += set.wanted
 		available += min(l.available(set), set.wanted)
 	}
+	// This is 25 % of the replicas, rounded up.
 	surge := (a.replicas + 3) / 4
 	added := min(a.replicas+surge-wanted, a.replicas-current.wanted)
 	if added > 0 {
@@ -124,9 +125,11 @@ func (l *workload) stepRollingUpdate() {
 		wanted += added
 	}
 
-	// Scale the old sets down as far as the minimum allows. The first loop removes unavailable pods, and the
-	// second available ones. New pods that aren't available yet don't count towards the minimum.
+	// Scale the old sets down as far as the minimum allows. The first loop removes unavailable pods, and the second
+	// available ones.
 	minimum := max(0, a.replicas-a.maxUnavailable)
+	// spare is how many old pods may go. For example, with 4 old pods, 1 new pod that is still starting, and a
+	// minimum of 3, it is 5 - 3 - 1 = 1.
 	spare := wanted - minimum - max(0, current.wanted-l.available(current))
 	for _, set := range l.outdated() {
 		removed := max(0, min(spare, set.wanted-l.available(set)))

@@ -9,6 +9,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// A run commits one configuration change to git. The operator then starts a rollout, which gives the new version to
+// more pods in each step. The rollout either completes, which makes that version the stable one, or is withdrawn,
+// after which the operator may retry it. An app of the kind export gets its configuration through a ConfigMap that
+// a ConfigExport writes.
+
 // All times of the simulator are whole seconds since the start of the run.
 const (
 	// commitAt is when the change under test is committed to git. The fleet has settled by then.
@@ -23,9 +28,13 @@ const (
 
 // world is the state of one simulated run.
 type world struct {
+	// scenario has the seed's choices, such as whether the change is good or bad.
 	scenario
+	// store is the Conclave cluster. Its field channel has the stable version and the running or last rollout.
 	store
+	// operator has the version in git, and the ConfigChannel resource with its status.
 	operator
+	// apps has at least one app. Only apps[0] can be short of capacity, or depend on a password.
 	apps []*app
 
 	random *rand.Rand
@@ -40,8 +49,8 @@ type world struct {
 
 	// attempts has an entry for each rollout, in the order of their starts.
 	attempts []*attempt
-	// seemedFailing is set once a pod has become unhealthy or vanished. The leader may then give the candidate
-	// early to a replacement that doesn't need it.
+	// seemedFailing is set once a pod has become unhealthy or vanished. To the store's leader, that can look like a
+	// failure on the stable version, so it may give the new version early to a pod that doesn't need it.
 	seemedFailing bool
 	// luckyBaseline is set if a workload's copy without Conclave did better only by the timing of its restarts.
 	luckyBaseline bool
@@ -57,7 +66,8 @@ func Run(seed uint64, pods Pods, trace io.Writer) Report {
 	w.setUp(rand.New(rand.NewPCG(seed, 8)), pods)
 	w.simulate()
 	outcome := w.outcome()
-	// A retry may wait for replicas or capacity. Supply both, and check that the change then arrives.
+	// A retry can't test the change in an app that has no replicas, or no capacity for an extra pod. It may wait
+	// then, if a status tells a person what to do. Act as that person, and run on: the change must now arrive.
 	if w.anyApp((*app).blocksRetry) {
 		w.checkRemedy()
 		w.at(w.now, "replicas and room return", w.allowRetry)
@@ -85,48 +95,64 @@ func (w *world) tick() {
 		a.tick()
 	}
 	w.runLeader()
-	w.checkBlast()
+	w.checkBadChangeIsContained()
 }
 
-// isOver reports whether nothing will change any more, or the run has taken too long.
+// isOver reports whether the simulation can stop, because the fleet has converged or a deadline has passed. The
+// deadline is needed because some rollouts never end, such as one that waits for a person.
 func (w *world) isOver() bool {
+	// Run all scheduled events. Also give the operator 30 s to start the commit's rollout: it first waits until the
+	// keys have stopped changing.
 	if w.now <= max(w.lastEventAt, commitAt+30) {
 		return false
 	}
-	policy := &w.channel.Policy
-	longestRollout := (len(w.channel.Steps()) + 2) * seconds(policy.Bake+policy.Timeout)
-	// Rollouts beyond maxAttempts don't extend the deadline, so that endless retries can't keep the run going.
+	// In each step, pods may take Timeout to start working, and must then work for Bake. Two extra steps are a
+	// margin, since the first step can run twice.
+	policy := &w.store.channel.Policy
+	longestRollout := (len(w.store.channel.Steps()) + 2) * seconds(policy.Bake+policy.Timeout)
+	// Each new rollout moves the deadline. Only the first maxAttempts do so, or endless retries would keep the run
+	// going forever.
 	lastStart := w.attempts[min(len(w.attempts), maxAttempts)-1].startedAt
 	deadline := max(w.lastEventAt, lastStart) + longestRollout
-	// A rollout that lacks the capacity to ever finish needs no extra time.
+	// Crash back-offs and the pauses between retries take extra time. Omit it only if a running rollout has no
+	// capacity to replace the pods, because waiting wouldn't help.
 	if !w.rolloutIsRunning() || !w.apps[0].lacksCapacityToUpdate() {
 		deadline += extraRunTime
 	}
 	return w.hasConverged() || w.now >= deadline
 }
 
-// hasConverged reports whether the rollout has ended, no retry can follow, and the exports' workloads are
-// healthy or have had settlingTime.
+// hasConverged reports whether the run has reached its final state: no rollout is running or expected, and the pods
+// have had time to follow the last one.
 func (w *world) hasConverged() bool {
-	if !w.gitRolloutHasEnded() || w.status.Rollout.NextRetryTime != nil {
+	// A rollout is running or has yet to start, or the operator has scheduled a retry.
+	if !w.gitRolloutHasEnded() || w.operator.status.Rollout.NextRetryTime != nil {
 		return false
 	}
 	quietFor := w.now - max(w.lastAttempt().endedAt, w.lastEventAt)
-	withdrawn := w.channel.Rollout.State == config.RolloutWithdrawn
+	withdrawn := w.store.channel.Rollout.State == config.RolloutWithdrawn
 	switch {
+	// Every back-off and update has had time to end, so pods that are still unhealthy will stay so.
 	case quietFor > settlingTime:
 		return true
-	case withdrawn && (quietFor <= reactionTime || !w.isBad(w.gitVersion)):
-		return false // A retry may still come.
+	// The operator may yet decide to retry. It needs up to reactionTime to notice any withdrawal. A good change can
+	// also be retried much later, as when pods begin to fail without it, so it gets all of settlingTime.
+	case withdrawn && (quietFor <= reactionTime || !w.scenario.isBad(w.operator.gitVersion)):
+		return false
 	}
-	return !w.anyApp(func(a *app) bool { return a.kind == export && !a.protected.isHealthyOn(w.stable()) })
+	// An export's pods change their version only by restarting, which can outlast the rollout. Stop early only if
+	// all of them already work on the stable version.
+	return !w.anyApp(func(a *app) bool { return a.kind == export && !a.protectedWorkload.isHealthyOn(w.stable()) })
 }
 
-// gitRolloutHasEnded reports whether the last rollout had git's keys, and has ended.
+// gitRolloutHasEnded reports whether the version that is now in git has had its rollout, with any result.
 func (w *world) gitRolloutHasEnded() bool {
-	name := w.gitVersion.String()
-	return !w.rolloutIsRunning() && w.status.Digest == name &&
-		w.channel.Rollout.Release.Name == name && w.channel.Held == ""
+	// Digest is the version that the operator last saw, and Release the version of the last rollout. Held is the
+	// reason for which the channel refuses all readers, as after a restore from an old backup. It takes another
+	// rollout to end such a hold.
+	name := w.operator.gitVersion.String()
+	return !w.rolloutIsRunning() && w.operator.status.Digest == name &&
+		w.store.channel.Rollout.Release.Name == name && w.store.channel.Held == ""
 }
 
 // at schedules an event. The trace shows its name.
@@ -154,12 +180,14 @@ func (w *world) fail(format string, args ...any) {
 
 func (w *world) time() time.Time { return timeAt(w.now) }
 
+// timeAt converts a second of the run to a time. The run starts at an arbitrary date.
 func timeAt(second int) time.Time { return time.Unix(1e9+int64(second), 0) }
 
 func seconds(d time.Duration) int { return int(d / time.Second) }
 
 func (w *world) chance(percent int) bool { return w.random.IntN(100) < percent }
 
+// between returns a random number from low to high, inclusive.
 func (w *world) between(low, high int) int { return low + w.random.IntN(high-low+1) }
 
 func oneOf[T any](w *world, list ...T) T { return list[w.random.IntN(len(list))] }

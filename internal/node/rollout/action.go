@@ -95,7 +95,9 @@ func Fail(c *config.Channel, reason string, cause config.WithdrawalCause) *confi
 	return &next
 }
 
-// Hold makes a channel refuse its readers, and withdraws a running rollout. It returns a held channel as it is.
+// Hold makes a channel refuse its readers until a rollout completes, and withdraws a running rollout. The operator
+// uses it when a restore from a backup has brought back outdated values. Held stores the reason, and a channel that
+// already has one is returned as it is.
 func Hold(c *config.Channel, reason string) *config.Channel {
 	if c.Held != "" {
 		return c
@@ -138,8 +140,8 @@ func Overdue(c *config.Channel, now time.Time) bool {
 	}
 	// Each step has one bake, the time for which its readers must work on the candidate.
 	bakes := len(c.Steps())
-	// Wide is set once the rollout has gone beyond its single first reader. That may have taken a bake of its own, as
-	// the second half of step "1".
+	// Step "1" can bake twice: first with a single reader, and then with readers of the other documents. If Wide is
+	// set, that second bake may have happened.
 	if c.Fleet.Wide {
 		bakes++
 	}

@@ -36,14 +36,15 @@ func SetPolicy(c *config.Channel, policy config.ChannelPolicy, level uint64) (*c
 		next.Fleet.Steps = c.Steps()
 	}
 	switch {
-	// Without approvers, any change is allowed. The next two cases add the first approvers, and the last one
-	// moves the prefix beyond the keys that the approvers have reviewed.
+	// A policy without approvers needs no further check.
 	case !next.Guarded():
+	// In this case and the next, the channel gets its first approvers.
 	case !c.Guarded() && running:
 		return nil, fmt.Errorf("%w: release %s is rolling out without approval; add approvers after it ends, or withdraw it",
 			ErrState, c.Rollout.Release.Name)
 	case !c.Guarded():
 		next.Previous = config.ReleaseRef{} // It was never approved, so an undo must not return to it.
+	// The prefix may narrow, as from app/ to app/eu/. Any other change could serve keys that no approver has seen.
 	case !strings.HasPrefix(policy.Prefix, c.Policy.Prefix) && (running || c.Stable.Name != ""):
 		return nil, fmt.Errorf("%w: its approvals cover only the prefix %q; create another channel for %q",
 			ErrState, c.Policy.Prefix, policy.Prefix)
@@ -74,6 +75,7 @@ func Involvement(view *config.View, namespace string, c *config.Channel, author 
 	case candidate.Author == author:
 		return "made release " + candidate.Name, nil
 	}
+	// Only writes after the stable release belong to this change. Without a stable release, all writes do.
 	since, found := uint64(0), ""
 	if stable, err := view.Release(namespace, c.Stable.Name); err == nil {
 		since = stable.Revision

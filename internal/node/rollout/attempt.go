@@ -31,7 +31,8 @@ func (d *decider) updateAttempt() {
 	}
 }
 
-// isRevert reports whether the candidate has the values of the previous release, and hasn't failed since.
+// isRevert reports whether the candidate has the values of the previous release. Such values are trusted because
+// they have run before. A retry means that they have failed since, so it doesn't count as a revert.
 func (d *decider) isRevert() bool { return d.in.Reverts && !d.isRetry() }
 
 // bakeTime returns the length of the current step's bake.

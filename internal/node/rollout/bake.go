@@ -219,8 +219,9 @@ func (d *decider) lateReaders(isLate func(*reader) bool) (l lateReaders) {
 	return l
 }
 
-// beyondTolerance returns l, or no readers if the policy would tolerate the failure of all of them. It never
-// tolerates a late export, which represents many pods.
+// beyondTolerance returns l if the step must wait for these readers, and otherwise no readers. For example, if the
+// policy tolerates 3 failures and 1 reader has failed, 2 late readers can't change the result, so the step goes on.
+// It always waits for a late export, which represents many pods.
 func (d *decider) beyondTolerance(l lateReaders) lateReaders {
 	hasExport := l.count > 0 && l.example.isExport()
 	if !hasExport && l.count+d.failures() <= d.tolerated() {

@@ -102,6 +102,7 @@ func (d *decider) needsCanary(group *readerGroup) bool {
 	case !d.features.tryEachGroup, group.phase(d.scope()) != due:
 		// The feature level has no canaries for groups, or this step doesn't wait for the group.
 		return false
+	// The group has a canary, another of its readers already tests the candidate, or it has no reader to pick.
 	case group.Trier != 0, group.trying > 0, group.available == 0:
 		return false
 	}

@@ -35,8 +35,8 @@ type Choice struct {
 	step, round, stableSince, stableThrough uint64
 }
 
-// longestPoll returns the longest wait of a poll. Two such polls end within the policy's silence, the time
-// without a report after which a reader counts as missing.
+// longestPoll returns the longest wait of a poll. A reader reports once per poll, and counts as missing after
+// p.Silence without a report. Two polls fit into that time: a silence of 60 s gives polls of 24 s.
 func longestPoll(p *config.ChannelPolicy) time.Duration { return p.Silence * 2 / 5 }
 
 // timeToHearFromAll returns how long a new leader takes to hear from every reader of a channel. A reader reports with

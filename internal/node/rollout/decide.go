@@ -90,7 +90,8 @@ type decider struct {
 	features features
 	now      time.Duration
 
-	// observation is set by observe, and completed by classify.
+	// observation provides d.readers, the readers whose documents the candidate changes, and d.groups, which groups
+	// them by document. observe sets it, and classify completes it.
 	observation
 	// all counts the readers of all groups.
 	all tally

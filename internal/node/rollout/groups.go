@@ -24,10 +24,12 @@ const (
 	dropAfter = 10 * time.Minute
 )
 
-// readerGroup is all readers that request one document, which the candidate changes. Its capitalized fields are
-// the group's entry in the channel's record. The fields of tally count its readers anew in each decision.
+// readerGroup is all readers that request one document, which the candidate changes.
 type readerGroup struct {
+	// RolloutDocument is the group's entry in the record. It provides the capitalized fields, such as Passed and
+	// Exits, which last from one decision to the next.
 	config.RolloutDocument
+	// tally provides the counts of readers, such as working and recent. Each decision counts them anew.
 	tally
 	// recorded is set if the record already had the group before this decision.
 	recorded bool
@@ -200,6 +202,7 @@ func (d *decider) updateGroups() {
 		if !group.Passed {
 			group.Exits = max(group.Exits, uint64(group.exitedEarly))
 		}
+		// canTry counts the present readers that may get the candidate before the last step.
 		if group.canTry > 1 {
 			group.Several = true
 		}

@@ -55,8 +55,8 @@ func (group *readerGroup) mayNeedCandidate() bool {
 	// failing reader, that reader may be in a crash back-off since before an election, and still need the
 	// candidate.
 	readerMissing := group.Rescuer != 0 && group.failingOnStable == 0
-	// The candidate may still fix a failing reader until all of them, or maxRescueAttempts, have failed on it
-	// too.
+	// For example, 10 readers fail on the stable release, and 2 of them have failed on the candidate too. The
+	// candidate may still fix the others. That hope ends once maxRescueAttempts, or all of them, have failed on it.
 	attemptsLeft := group.failingOnBoth < min(group.failingOnStable, maxRescueAttempts)
 	return group.rescued > 0 || attemptsLeft || readerMissing
 }
@@ -73,6 +73,8 @@ func (d *decider) planHalted() *config.Channel {
 		return Withdraw(d.channel, d.fleet.Halted, d.attempt.Cause)
 	case d.all.rescued == 0:
 		return d.wait("a reader that fails on the stable release to accept the candidate; the rollout is halted")
+	// Stay halted while readers need the stable release, unless the failure may have been transient. A new leader
+	// also waits, because such a reader may not have reported to it yet.
 	case d.stableIsNeeded() && !d.causeMayHavePassed(), !d.heardFromAll():
 		return d.wait(haltWaitText)
 	}

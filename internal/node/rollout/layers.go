@@ -21,11 +21,14 @@ func checkLayerChange(c *config.Channel, next *config.ChannelPolicy) error {
 	case c.Rollout.State == config.RolloutRunning:
 		return fmt.Errorf("%w: release %s is rolling out; change the layers after it ends, or withdraw it",
 			ErrState, c.Rollout.Release.Name)
+	// The channel serves nothing yet, so any layers will do.
 	case c.Stable.Name == "":
 		return nil
+	// Without layers, the channel would cover its whole prefix, including keys that no approver has seen.
 	case len(next.Layers) == 0 && len(next.Approvers) > 0 && c.Guarded():
 		return fmt.Errorf("%w: its approvals cover only the layers %q; create another channel", ErrState, old.Layers)
 	}
+	// A channel may drop layers, but can't add keys that it has never rolled out.
 	for _, layer := range next.Layers {
 		if !old.Covers(layer) {
 			return fmt.Errorf("%w: it has rolled out only %q, so it can't add the layer %q; create another channel, and move the readers to it",

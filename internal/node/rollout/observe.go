@@ -223,7 +223,8 @@ func (d *decider) referenceHealthOf(r *reader) health {
 		before = r.row.History.StableAtFailure
 	}
 	switch {
-	// A listed suspect must pass the stricter test of healthOfSuspect.
+	// The reader worked, and then failed on the candidate. That isn't enough for a reader that the record lists as
+	// a suspect: it must keep working on the stable release for a while, which healthOfSuspect tests.
 	case before == works && r.failedOnCandidate() && !d.isListedSuspect(r):
 		return works
 	case before == fails, r.stableHealth == fails:

@@ -76,6 +76,8 @@ func (d *decider) belongsToRetries(r *reader) bool {
 	}
 	failedLastOnCandidate := d.failedAt(r) > r.failedOnStableAt()
 	stableIsDue := d.now-r.failedOnStableAt() > alternateAfter
+	// Only a reader that would otherwise get the candidate needs a pin. A pinned reader is never selected, so being
+	// listed counts too.
 	wouldGetCandidate := r.selected || d.isListedRetry(r)
 	return failedLastOnCandidate && stableIsDue && wouldGetCandidate
 }

@@ -87,7 +87,8 @@ func (p *Progress) addReader(name string) {
 	p.Readers = slices.Insert(p.Readers, at, name)
 }
 
-// caveats returns a note for each gap in the testing of the candidate.
+// caveats returns a note for each gap in the testing of the candidate. For example, the policy tolerated failed
+// readers, or the rollout dropped (stopped waiting for) a reader group, the readers of one document.
 func (d *decider) caveats() (notes []string) {
 	if d.all.regressed > 0 {
 		notes = append(notes, fmt.Sprintf("the policy tolerated the failure of %d of %d readers, such as %s",

@@ -8,29 +8,38 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// KeptReleases is the number of generated releases that a channel keeps. It keeps fewer if
-// the namespace's channels would otherwise reach its limit of releases.
+// A release is a named snapshot of the keys under a prefix. A channel serves one release (Stable), may be rolling
+// out another, and remembers the one before (Previous) for an undo. A rollout of the current keys first generates a
+// release from them. A namespace holds only a limited number of releases, so old generated ones must be deleted.
+
+// KeptReleases is the number of generated releases that a channel normally keeps.
 const KeptReleases = 5
 
-// GeneratedName returns the name of the release that a start makes from the keys at a revision.
+// GeneratedName returns the name of the release that a channel generates from the keys at a revision, such as
+// "live-r42".
 func GeneratedName(channel string, revision uint64) string {
 	return channel + "-r" + strconv.FormatUint(revision, 10)
 }
 
-// Surplus returns the generated releases to delete before c generates another. releases must be sorted oldest
-// first. If the namespace has reached limit, its maximum number of releases, the result includes releases of
-// other channels under allowedPrefix. Surplus never returns a release that a channel serves or can return to.
+// Surplus returns the generated releases to delete before c generates another. For example, if c has live-r1 to
+// live-r5, it returns live-r1, so that c has five again afterwards. It never returns a release that is in use: one
+// that a channel serves, or can return to by an undo.
+//
+// releases (oldest first) and channels are all those of the namespace, and limit is its maximum number of releases.
+// If the namespace is full, Surplus also prunes the other channels whose prefixes lie under allowedPrefix.
 func Surplus(
 	c *config.Channel, allowedPrefix string, releases []*config.Release, channels []*config.Channel, limit int,
 ) (surplus []*config.Release) {
-	kept := min(KeptReleases, limit/max(1, len(channels)))
-	full := len(releases) >= limit
+	// The channels share the limit equally. With a limit of 64 and 20 channels, each would keep 3.
+	keptPerChannel := min(KeptReleases, limit/max(1, len(channels)))
+	namespaceIsFull := len(releases) >= limit
 	for _, owner := range channels {
 		// Prune c's own releases always, and another channel's only if the namespace is full and the prefix is
 		// allowed.
-		if owner.Name != c.Name && (!full || !strings.HasPrefix(owner.Policy.Prefix, allowedPrefix)) {
+		if owner.Name != c.Name && (!namespaceIsFull || !strings.HasPrefix(owner.Policy.Prefix, allowedPrefix)) {
 			continue
 		}
+		// Select the releases that owner generated, which are recognized by their name and prefix.
 		generated := slices.DeleteFunc(slices.Clone(releases), func(r *config.Release) bool {
 			return r.Prefix != owner.Policy.Prefix || r.Name != GeneratedName(owner.Name, r.Revision)
 		})
@@ -38,11 +47,10 @@ func Surplus(
 		if owner.Name == c.Name {
 			total++ // It is about to generate one.
 		}
-		excess := max(0, total-kept)
-		// One of the oldest releases may still be in use. With enough space, the channel then simply keeps more
-		// than KeptReleases, so consider only the oldest. If space is short, a newer release is deleted in its
-		// place.
-		if kept == KeptReleases && !full {
+		excess := max(0, total-keptPerChannel)
+		// Suppose that one release must go, but the oldest, live-r1, is in use. If space is short, live-r2 goes in
+		// its place. With enough space, the channel can simply keep one more, so only the oldest are considered.
+		if keptPerChannel == KeptReleases && !namespaceIsFull {
 			generated = generated[:excess]
 		}
 		unused := slices.DeleteFunc(generated, func(r *config.Release) bool {
@@ -55,8 +63,10 @@ func Surplus(
 	return surplus
 }
 
-// NoDifference reports whether both sides of a diff exist, and have the same values for a channel.
+// NoDifference reports whether the two sides that o names, such as two releases, have the same values for all keys
+// that a channel's policy covers. It returns false if the diff fails, as when a release doesn't exist.
 func NoDifference(view *config.View, namespace string, policy *config.ChannelPolicy, o config.DiffOptions) bool {
+	// One difference is enough to decide.
 	o.Limit = 1
 	for page, err := range DiffPages(view, namespace, policy, o) {
 		if err != nil || len(page.Differences) > 0 {
@@ -66,7 +76,8 @@ func NoDifference(view *config.View, namespace string, policy *config.ChannelPol
 	return true
 }
 
-// Reverts reports whether the candidate of a view's channel has the values of its previous release.
+// Reverts reports whether the release that c is rolling out has the values of its previous release, as after a git
+// revert. c must come from view.
 func Reverts(view *config.View, namespace string, c *config.Channel) bool {
 	previous, err := view.Release(namespace, c.Previous.Name)
 	// A release's name can be reused after a deletion, so compare the whole reference.

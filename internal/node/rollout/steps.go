@@ -200,6 +200,7 @@ func (d *decider) cutFor(percent int) uint64 {
 		leftToRescue := r.stableHealth == fails && d.features.rescue
 		switch {
 		case !r.isReporting(), !r.allowsTrial(), leftToRescue:
+		// The reader has been selected although the cut excludes it, as a canary is.
 		case r.selected && r.hash >= d.rollout.Cut:
 			selectedByName++
 		default:
@@ -209,6 +210,8 @@ func (d *decider) cutFor(percent int) uint64 {
 	slices.Sort(hashes)
 	// A program with two requests has two rows with one hash, and counts once.
 	hashes = slices.Compact(hashes)
+	// For example, 25 % of 10 readers rounds up to 3. If one is a canary, the cut must select 2 more, so it lies
+	// just above the second lowest hash.
 	share := ((len(hashes)+selectedByName)*percent + 99) / 100
 	selectedByHash := share - selectedByName
 	if selectedByHash <= 0 {

@@ -118,7 +118,7 @@ func (d *decider) failures() int {
 	return failures
 }
 
-// tolerated returns how many of the step's readers may fail.
+// tolerated returns how many of the step's readers (Expected) may fail. It rounds down, so 1 % of 50 readers is 0.
 func (d *decider) tolerated() int { return int(d.rollout.Expected * d.policy.TolerancePercent / 100) }
 
 // groupStopReason returns a failure of a reader group that stops the rollout regardless of the tolerance, or

@@ -72,8 +72,9 @@ type evidence struct {
 	verified bool
 }
 
-// evidence returns the evidence for the candidate. Rescued readers may run another image than the others, so
-// their acceptance counts only if no other reader can try the candidate.
+// evidence returns the evidence for the candidate. A rescued reader may run a new image that needs the candidate,
+// which doesn't show that the old image works with it. So rescued readers count only if no other reader is trying
+// the candidate, or could try it.
 func (t *tally) evidence() evidence {
 	if t.trying+t.available > 0 {
 		return t.fromAccepted
@@ -134,6 +135,7 @@ func (d *decider) countExport(r *reader, t *tally) {
 
 // noReaderAllowsTrial reports whether readers are present, and all are exports that can't run a trial pod.
 func (t *tally) noReaderAllowsTrial() bool {
+	// The sum counts the present readers, whether or not they fail on the stable release.
 	return t.needStable+t.failingOnStable > 0 && t.allowTrial == 0
 }
 

@@ -14,7 +14,8 @@ import (
 // Timers is the state that the leader keeps in memory between two decisions on a rollout. The zero value
 // restarts the step's bake. All times are durations since the reader table was created.
 type Timers struct {
-	// tableStart and tableSince are Readers.Start and Readers.Since at the last decision.
+	// tableStart is when the reader table was created, and tableSince when it was created or last lost reports.
+	// Both are from the last decision, so that forDecision notices a change.
 	tableStart, tableSince time.Time
 	// rollout and step are the rollout's ID and step after the last decision.
 	rollout, step uint64

@@ -7,17 +7,26 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// Some containers exit even on the stable content (the current configuration): for example, once at startup
-// while a proxy isn't up yet, or every hour by design. This file records such baseline exits, so that a similar
-// exit on the candidate (the configuration under test) doesn't reject it. A run is long, and a ready pod is
-// steady, after confirmTime.
+// Some containers exit even on the stable content (the current configuration). Such a baseline exit must not
+// reject the candidate (the configuration under test). Take a worker that exits with code 0 every 60 s:
+//
+//   - Learned: a pod on the stable content exits, and gets ready again. The exit is recorded in d.memory.Habits,
+//     a list in the export's status. It looks periodic, so its entry has Recurs set.
+//   - Excused: a pod on the candidate exits with code 0 after 50 s. That is similar, so it isn't a failure. An
+//     entry without Recurs, such as one crash at startup, excuses only as many exits as were seen.
+//   - Expired: a pod on the stable content runs for over 120 s, twice the recorded time. The exits have
+//     evidently stopped, so the entry loses Recurs. Between rollouts, such an entry is dropped once no pod's
+//     status shows the exit.
+//
+// A container's run is long once it has lasted confirmTime (10 s). A pod is steady once it has been ready for
+// that time without a restart.
 
 const (
 	// maxBaselineExits limits the length of status.rollout.habits.
 	maxBaselineExits = 32
-	// maxIgnoredExits is how many exits a baseline exit can cover if it doesn't recur, or if the pod wasn't
-	// ready between them.
-	maxIgnoredExits = 3
+	// maxExcusedExits is the most exits of one container that are excused, unless the baseline exit recurs and
+	// the pod gets ready between the exits.
+	maxExcusedExits = 3
 	// reportLag is how long after a quick restart the kubelet may report the pod as unready.
 	reportLag = 3 * time.Second
 )
@@ -26,22 +35,27 @@ const (
 // exit a habit.
 type baselineExits []v1.ExportHabit
 
-// baselineExitsOf returns the exits of p that qualify as baseline exits, because the pod was ready before or
-// after them. But an outage also begins with the crash of a ready pod. So once a crashed container has been down
-// for grace, its earlier readiness no longer counts. With a grace of 0, the container must run again.
+// baselineExitsOf returns the exits that can be learned from p: those after which the pod got ready, or until
+// which it was ready.
+//
+// Readiness before an exit is weak evidence, because an outage also begins with the crash of a ready pod. So it
+// counts only until the crashed container has been down for grace. For example, a container that crashed 5 s ago
+// and is still down qualifies with a grace of 15 s, but not with a grace of 0.
 func baselineExitsOf(w *Workload, p *Pod, now time.Time, grace time.Duration) (found baselineExits) {
 	for i := range p.Exits {
 		e := &p.Exits[i]
 		longRun := e.runTime() >= confirmTime
+		// A pod in a crash loop can be ready for a moment, so after a short run the pod must be steady.
 		readyAfter := p.isSteady(now) || (p.Ready && longRun)
 		staysDown := e.Down && e.Code != 0 && now.Sub(e.Finished) >= grace
 		readyBefore := p.wasReadyUntil(e) && !staysDown
+		// Ended says why a pod has stopped for good, as after an eviction. Such a pod won't recover.
 		if p.Ended != "" || (!readyAfter && !readyBefore) {
 			continue
 		}
-		// An exit recurs if it ended a long run, the current run isn't over twice as long, and it has either
-		// happened before or has code 0. A worker that exits by design keeps doing so, even after this pod is
-		// gone.
+		// An exit after 60 s looks periodic until the next run, which began at p.Started, exceeds 120 s. To
+		// count as recurring, a crash must also have happened twice. Code 0 suggests an exit by design, so once
+		// is enough.
 		looksPeriodic := longRun && (e.Down || now.Sub(p.Started) <= 2*e.runTime())
 		found = append(found, v1.ExportHabit{
 			Workload: w.String(), Container: e.Container, ExitCode: e.Code, RunSeconds: int64(e.runTime().Seconds()),
@@ -75,9 +89,9 @@ func (b baselineExits) indexOf(other v1.ExportHabit) int {
 	})
 }
 
-// isSimilarExit reports whether an exit matches a baseline exit. The container and the code must be equal, and
-// the run times within a factor of two, or both below confirmTime. If either code is unknown, only the container
-// counts.
+// isSimilarExit reports whether an exit has the container and code of a baseline exit, and a similar run time. A
+// run of 60 s is similar to runs of 30 to 120 s, and all runs under 10 s are similar to each other. If the
+// kubelet no longer reports one of the codes, only the containers are compared.
 func isSimilarExit(baseline *v1.ExportHabit, container string, code int32, runSeconds int64) bool {
 	if baseline.ExitCode == unknownCode || code == unknownCode {
 		return baseline.Container == container
@@ -100,31 +114,32 @@ func (b baselineExits) recurring() baselineExits {
 	return slices.DeleteFunc(slices.Clone(b), func(baseline v1.ExportHabit) bool { return !baseline.Recurs })
 }
 
-// cover reports whether e matches a baseline exit, and so isn't a failure.
-func (b baselineExits) cover(p *Pod, e *Exit) bool {
-	// A pod that keeps exiting without getting ready is in a crash loop, whatever the baseline is.
-	if e.Count > maxIgnoredExits && !p.Ready && !p.wasReadyUntil(e) {
+// isExcused reports whether p's exit e matches a baseline exit, and so isn't a failure.
+func (b baselineExits) isExcused(p *Pod, e *Exit) bool {
+	// From its fourth exit on, a pod that isn't ready, and wasn't ready before the exit, is in a crash loop. No
+	// baseline exit excuses that.
+	if e.Count > maxExcusedExits && !p.Ready && !p.wasReadyUntil(e) {
 		return false
 	}
 	return slices.ContainsFunc(b, func(baseline v1.ExportHabit) bool {
 		// An exit that doesn't recur is excused only as often as it was seen. One crash at startup on the stable
 		// content doesn't excuse two on the candidate.
-		countIsCovered := baseline.Recurs || e.Count <= min(baseline.Exits, maxIgnoredExits)
+		countIsExcused := baseline.Recurs || e.Count <= min(baseline.Exits, maxExcusedExits)
 		runSeconds := int64(e.runTime().Seconds())
 		if baseline.Recurs && e.Code == 0 {
 			runSeconds = min(runSeconds, baseline.RunSeconds) // A worker that ends by design may take longer.
 		}
-		return countIsCovered && isSimilarExit(&baseline, e.Container, e.Code, runSeconds)
+		return countIsExcused && isSimilarExit(&baseline, e.Container, e.Code, runSeconds)
 	})
 }
 
-// lastCrash returns an exit of p that no baseline exit covers, or nil. It prefers a container that is still
-// down, and otherwise returns the latest exit.
+// lastCrash returns an exit of p that isn't excused, or nil. It prefers a container that is still down, and
+// otherwise returns the latest such exit.
 func (b baselineExits) lastCrash(p *Pod) (last *Exit) {
 	for i := range p.Exits {
 		e := &p.Exits[i]
 		switch {
-		case b.cover(p, e):
+		case b.isExcused(p, e):
 		case e.Down:
 			return e
 		case last == nil || e.Finished.After(last.Finished):
@@ -134,25 +149,27 @@ func (b baselineExits) lastCrash(p *Pod) (last *Exit) {
 	return last
 }
 
-// explainUnready reports whether a pod that worked is unready only because of a baseline exit.
-func (b baselineExits) explainUnready(p *Pod) bool {
+// isUnreadinessExcused reports whether p is unready only because it is restarting after a baseline exit. That
+// requires that its last exit is excused, that it was ready until that exit and not since, and that no other
+// running container is unready.
+func (b baselineExits) isUnreadinessExcused(p *Pod) bool {
 	last := p.lastExit()
 	if last == nil {
 		return false
 	}
-	// If the pod turned unready well after the restart, it was ready in between, so the exit isn't the cause.
+	// Suppose that the container restarted at second 60 (p.Started), and the pod turned unready at second 80
+	// (p.Since). The pod was then ready in between, so the exit isn't the cause.
 	wasReadyAgain := p.WasReady && !last.Down && p.Since.Sub(p.Started) > reportLag
 	otherIsUnready := slices.ContainsFunc(p.Unready, func(container string) bool { return container != last.Container })
-	return b.cover(p, last) && p.wasReadyUntil(last) && !wasReadyAgain && !otherIsUnready
+	return b.isExcused(p, last) && p.wasReadyUntil(last) && !wasReadyAgain && !otherIsUnready
 }
 
 func (b baselineExits) hasContainer(container string) bool {
 	return slices.ContainsFunc(b, func(baseline v1.ExportHabit) bool { return baseline.Container == container })
 }
 
-// refreshBaselineExits records the baseline exits while there is no candidate. That can't wait for a trial,
-// because a pod's status has only each container's last exit, which an outage overwrites. If all pods of a
-// workload are steady, it drops the entries that those pods neither show nor may still show.
+// refreshBaselineExits learns and expires baseline exits while there is no candidate. Learning can't wait for a
+// candidate, because a pod's status has only each container's last exit, which an outage would overwrite.
 func (d *decider) refreshBaselineExits() {
 	// d.stable is nil while the workloads don't have the stable content.
 	if d.stable == nil {
@@ -163,6 +180,9 @@ func (d *decider) refreshBaselineExits() {
 		pods := d.stablePods(w)
 		steady := slices.DeleteFunc(slices.Clone(pods), func(p *Pod) bool { return !p.isSteady(d.now) })
 		recorded := baselineExits(d.memory.Habits).forWorkload(w)
+		// Expire entries only while the workload is healthy: all its pods are steady, and there are enough of
+		// them. Only the entries that may still recur stay. The loop below learns any other entry again if a
+		// pod's status still shows its exit.
 		if len(steady) >= max(len(pods), w.minAvailable()) {
 			recorded = slices.DeleteFunc(recorded, func(baseline v1.ExportHabit) bool {
 				return !mayStillRecur(&baseline, steady, d.now)
@@ -176,10 +196,14 @@ func (d *decider) refreshBaselineExits() {
 	d.memory.Habits = all
 }
 
-// expireRecurrences clears Recurs on the baseline exits that w's pods have stopped repeating during a trial.
-// Otherwise, an incident just before the rollout would hide the candidate's crash loop.
+// expireRecurrences clears Recurs on the baseline exits that w's own pods have stopped repeating while extra
+// pods test a candidate. It does nothing unless all pods on the stable content are steady.
+//
+// Suppose that a database outage crashed the pods every 20 s just before the rollout. If that entry kept Recurs,
+// it would excuse a candidate that crashes every 20 s.
 func (d *decider) expireRecurrences(w *Workload) {
 	pods := d.stablePods(w)
+	// A pod that isn't steady may be in the middle of another such exit.
 	if slices.ContainsFunc(pods, func(p *Pod) bool { return !p.isSteady(d.now) }) {
 		return
 	}
@@ -190,28 +214,34 @@ func (d *decider) expireRecurrences(w *Workload) {
 	}
 }
 
-// mayStillRecur reports whether a baseline exit recurs, and no pod has run for over twice its run time.
+// mayStillRecur reports whether a baseline exit has Recurs set, and no pod has disproved that by running without
+// a restart for over twice the recorded time.
 func mayStillRecur(baseline *v1.ExportHabit, pods []*Pod, now time.Time) bool {
 	longestRun := 2 * time.Duration(baseline.RunSeconds) * time.Second
 	return baseline.Recurs && !slices.ContainsFunc(pods, func(p *Pod) bool { return now.Sub(p.Started) > longestRun })
 }
 
-// learnExitsInRescue records baseline exits during a rescue, in which the candidate goes to a workload that
-// fails on the stable content. No working pod can show the usual exits then, so it takes them from pods on the
-// candidate.
+// learnExitsInRescue learns baseline exits from pods on the candidate during a rescue, in which the candidate
+// goes to a workload that fails on the stable content. No pod on the stable content can show the usual exits
+// then, so a program that always crashes once at startup would otherwise reject its own fix.
 //
-// It accepts a crash at startup and an exit with code 0. It accepts a later crash only after a rescue was rolled
-// back, and the stable content still fails: a pod that works between its crashes is then the better choice.
+// It learns crashes at startup and exits with code 0. It learns a crash after a long run only if a rescue in
+// this outage was already rolled back (RescueFailed). A pod that works between its crashes is then better than a
+// pod that doesn't work at all.
 func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
+	// It is a rescue only if a failure on the stable content was confirmed (FailsOnStable) and still lasts
+	// (FailingTime), and w isn't known to work on that content.
 	if !d.memory.FailsOnStable || d.memory.FailingTime == nil || d.stable[w].works {
 		return
 	}
 	var found baselineExits
 	for _, p := range pods {
 		if p.Ready {
-			// A rescue may begin before the pod is steady, so count this copy of it as ready since its start.
+			// A rescue may begin before the pod is steady. So in this copy, move the time at which the pod got
+			// ready (Since) back to its last container start.
 			p.Since = p.Started
 		}
+		// Only a pod of the current pod template is sure to run the candidate.
 		if p.Current {
 			found = append(found, baselineExitsOf(w, &p, d.now, recoveryTime)...)
 		}

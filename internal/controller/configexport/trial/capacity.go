@@ -22,9 +22,12 @@ func (d *decider) planCapacity(r *trialRun) {
 		r.blocker = Blocker{shortage.Lacks, fmt.Sprintf("the pods of %s go first, and %s", w, shortage.Text)}
 	}
 
+	// The memory (status.rollout) keeps the start of each shortage between decisions. Below, Lacks names the
+	// capacity that the trial is missing, and is "" if nothing or something else blocks it.
 	memory := &d.memory
 	i := d.shortageIndex(w)
-	// A pod that was just created may still turn out to have no node.
+	// A pod that was just created may still turn out to have no node. So a shortage ends only once all trial
+	// pods exist, and have started a container.
 	hasCapacity := len(r.pods) >= d.trialPods &&
 		!slices.ContainsFunc(r.pods, func(t trackedPod) bool { return !t.hasRun() })
 	switch {
@@ -45,8 +48,8 @@ func (d *decider) shortageIndex(w *Workload) int {
 	})
 }
 
-// mustYield reports whether a trial must scale to zero, because the workload's own pods lack capacity. A trial
-// with the only ready pod stays.
+// mustYield reports whether a trial must scale to zero, because the workload's own pods lack capacity. But if a
+// trial pod is ready and none of the workload's pods is, the trial stays, since nothing else can serve.
 func (d *decider) mustYield(r *trialRun) bool {
 	servesAlone := !r.workload.hasReadyPod() && slices.ContainsFunc(r.pods, func(t trackedPod) bool { return t.Ready })
 	return r.workload.shortage().exists() && !servesAlone

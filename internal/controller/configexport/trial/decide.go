@@ -82,9 +82,10 @@ func Decide(in *Input) Plan {
 	}
 	d.planKeptPods()
 	d.plan.Notes = d.notes()
-	// Busy asks for the next decision within seconds. That is needed during a rollout, while pods may run a
-	// candidate (SharedTime), and while a failure on the stable content has begun but hasn't lasted long enough
-	// to count.
+	// Busy asks for the next decision within seconds. That is needed in three cases:
+	//   - A workload has begun to fail on the stable content (FailingTime), and 10 s must pass to confirm it.
+	//   - A rollout is running, so its ID isn't 0.
+	//   - The workloads got a candidate (SharedTime) that is neither stable nor fully rolled back yet.
 	failureIsUnconfirmed := d.memory.FailingTime != nil && !d.memory.FailsOnStable
 	d.plan.Busy = d.plan.Busy || failureIsUnconfirmed || d.channel.Rollout != 0 || d.memory.SharedTime != nil
 	for i := range in.Members {
@@ -110,6 +111,9 @@ func (d *decider) readOffer() {
 	}
 	d.release = members[firstOffered].Document.Release
 	for i := range members {
+		// Replies about the same rollout can differ, and a flag in any of them holds for the group. Last and
+		// Rescue allow the update: in the rollout's last step, or early for failing workloads. NeedsTrial
+		// forbids skipping the trial for lack of capacity.
 		if reply := &members[i].Document.Channel; reply.Rollout == d.channel.Rollout {
 			d.channel.Last = d.channel.Last || reply.Last
 			d.channel.Rescue = d.channel.Rescue || reply.Rescue
@@ -117,14 +121,14 @@ func (d *decider) readOffer() {
 		}
 	}
 	for _, w := range d.monitored {
-		if d.anyMember(func(m *Member) bool { return m.isChanged() && m.restarts(w) }) {
+		if d.anyMember(func(m *Member) bool { return m.isChanged() && m.hasWorkload(w) }) {
 			d.affected = append(d.affected, w)
 		}
 	}
 }
 
-// restarts reports whether the member lists w in spec.restart.
-func (m *Member) restarts(w *Workload) bool {
+// hasWorkload reports whether the member lists w in spec.restart.
+func (m *Member) hasWorkload(w *Workload) bool {
 	_, linked := w.Links[m.Name]
 	return linked
 }
@@ -138,6 +142,7 @@ func (d *decider) anyMember(match func(*Member) bool) bool {
 	return false
 }
 
+// allowsTrial reports whether w can have extra pods (NoTrial gives the reason if not), and the group wants any.
 func (d *decider) allowsTrial(w *Workload) bool { return w.NoTrial == "" && d.trialPods > 0 }
 
 // invalidContent says why a member's object can't hold the candidate, or is "".
@@ -174,8 +179,10 @@ func (d *decider) decideWithoutCandidate() {
 		d.verdict.Reason = failure.reason
 		d.setReady(v1.ReasonWorkloadFailing, "%s. Correct its template or the keys.", failure.text)
 	case d.memory.SharedTime != nil:
+		// Some pods may still run a candidate that is no longer offered.
 		d.setReady(v1.ReasonProgressing, "The workloads are returning to the stable content.%s", d.rollbackBlockedNote())
 	case d.memory.FailsOnStable:
+		// No failure is confirmed right now, but the workloads haven't worked since the last one.
 		d.setReady(v1.ReasonWorkloadFailing, "The workloads failed on the stable content, and their pods don't work yet. See why with kubectl describe pod.")
 	case d.verdict.Facts.Stable == store.StableWorked && !updating:
 		d.verdict.State = store.ReaderAccepted
@@ -187,8 +194,11 @@ func (d *decider) decideWithoutCandidate() {
 }
 
 // recordSetupChange sets SetupChanged, which asks for a retry of a rejected candidate, if the pod templates or
-// trial settings have changed since the rejection. It waits until the workloads have worked for confirmTime, so
-// that keys that were deployed with the new template can replace the rejected keys first.
+// trial settings have changed since the rejection. For example, a new image may understand a value that crashed
+// the old image.
+//
+// The user may have deployed corrected keys along with that image. So it waits until the workloads have worked
+// for confirmTime (10 s), which lets those keys replace the rejected keys before the retry.
 func (d *decider) recordSetupChange() {
 	m := &d.memory
 	differs := m.RejectedSetup != "" && m.RejectedSetup != d.in.setupHash()
@@ -225,7 +235,8 @@ func (d *decider) warnOfNoReadyPod() {
 // reject records a rejection. If the workloads have the candidate, the next decision takes it away.
 func (d *decider) reject(f failure, cause store.WithdrawalCause) {
 	m := &d.memory
-	// A rescue gives the candidate to workloads that fail on the stable content.
+	// If the workloads got this candidate while they failed on the stable content, it was meant to rescue them.
+	// Record that it didn't, so that learnExitsInRescue excuses more crashes in the next attempt.
 	if m.FailsOnStable && isShared(m.Phase) {
 		m.RescueFailed = true
 	}
@@ -249,8 +260,9 @@ func (d *decider) repeatRejection() {
 	d.setReady(v1.ReasonProgressing, "The export waits for the channel to withdraw the candidate.")
 }
 
-// reportWaiting reports that there is no verdict yet, and sets Ready's message. Any kind but WaitPods makes the
-// store's leader restart the bake, the time for which all readers must accept the candidate.
+// reportWaiting tells the channel that there is no verdict yet, and sets the Ready condition. The kind affects
+// the bake, the time for which all readers must accept the candidate. WaitPods only delays its end, and
+// WaitProgress restarts it. WaitRoom restarts it too, and shows the user that the candidate is blocked.
 func (d *decider) reportWaiting(kind store.ReaderWait, format string, args ...any) {
 	d.verdict.State = store.ReaderApplying
 	d.verdict.Facts.Waiting = kind

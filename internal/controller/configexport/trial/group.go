@@ -7,9 +7,10 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// Group returns the sorted names of the exports in export's group, including export itself. The members of a
-// group have spec.rollout and the same channel, and are connected by shared workloads, possibly through other
-// members. all lists the exports of the namespace.
+// Group returns the sorted names of the exports that roll out changes together with export, including export
+// itself. They have spec.rollout and the same channel, and are connected by workloads. For example, if export a
+// restarts web, b restarts web and api, and c restarts api, all three form a group. all lists the exports of the
+// namespace.
 func Group(export *v1.ConfigExport, all []v1.ConfigExport) []string {
 	members, names := []*v1.ConfigExport{export}, []string{export.Name}
 	for next := 0; next < len(members); next++ {

@@ -12,10 +12,11 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A pod's status shows only each container's last exit. So status.rollout.pods keeps a history for pods on the
-// candidate (the configuration under test): how often each has failed, and since when it has worked. A bake is
-// the time for which a pod must work without a break. A baseline exit also occurs on the stable (current)
-// configuration, and isn't a failure. A pod is blocked if Kubernetes can't run it.
+// A pod's status shows only each container's last exit. So status.rollout.pods (d.memory.Pods) keeps a history
+// for pods on the candidate (the configuration under test): how often each has failed, and since when it has
+// worked. A bake is the time for which a pod must work without a break. A baseline exit also occurs on the
+// stable (current) configuration, so it is excused: it isn't a failure. A pod is blocked if Kubernetes can't run
+// it.
 
 const (
 	// failureInterval is how often a pod that keeps failing counts as another failure.
@@ -63,26 +64,28 @@ func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
 func (t *trackedPod) trackBake(criteria podCriteria) {
 	h := &t.history
 	last := t.lastExit()
-	// WorkingTime is when the pod began to work, and t.Since when its readiness last changed. So a pod that is
-	// unready now has still worked if the two are at least confirmTime apart.
+	// A pod has worked once it was ready for confirmTime (10 s), even if no decision saw that moment. For
+	// example, it began to work at second 5 (WorkingTime), and turned unready at second 17 (t.Since).
 	workedUntilNow := h.WorkingTime != nil && !t.Ready && t.Since.Sub(h.WorkingTime.Time) >= confirmTime
 	if workedUntilNow && last != nil && last.Started.After(h.WorkingTime.Time) {
 		workedUntilNow = false // WorkingTime spans a baseline exit, so the pod wasn't ready all that time.
 	}
 	h.Worked = h.Worked || workedUntilNow || t.isSteady(criteria.now)
-	// A lapse is a loss of readiness. The switch below clears WorkingTime, so each lapse counts once.
+	// A lapse is a loss of readiness: the pod was ready, and counts as starting again. Several decisions may see
+	// the same lapse. Only the first counts it, because the switch below then clears WorkingTime. A pod's first
+	// lapse needs no WorkingTime, since the pod may have had no history until now.
 	justLapsed := t.state == podStarting && t.WasReady && (h.WorkingTime != nil || h.Lapses == 0)
-	if justLapsed && !criteria.baselineExits.explainUnready(t.Pod) {
+	if justLapsed && !criteria.baselineExits.isUnreadinessExcused(t.Pod) {
 		h.Lapses++
 	}
 
-	if t.exitedUnwatched(criteria.now) {
+	if t.hasUnwatchedExit(criteria.now) {
 		h.WorkingTime = nil // Nothing shows whether the pod worked until that exit.
 	}
 	recurring := criteria.baselineExits.recurring()
-	afterBaselineExit := last != nil && recurring.cover(t.Pod, last) && last.runTime() >= confirmTime
+	afterBaselineExit := last != nil && recurring.isExcused(t.Pod, last) && last.runTime() >= confirmTime
 	switch {
-	case h.WorkingTime != nil && t.state != podBlocked && recurring.explainUnready(t.Pod):
+	case h.WorkingTime != nil && t.state != podBlocked && recurring.isUnreadinessExcused(t.Pod):
 		// The pod is restarting after a recurring baseline exit, so WorkingTime stays.
 	case t.state != podWorking:
 		h.WorkingTime = nil
@@ -96,28 +99,32 @@ func (t *trackedPod) trackBake(criteria podCriteria) {
 	}
 }
 
-// restartsBake reports whether a pod that worked has just had a baseline exit that isn't known to recur. Only a
-// whole bake after that exit can rule out a crash loop.
-func (t *trackedPod) restartsBake(criteria podCriteria) bool {
+// shouldRestartBake reports whether a pod has just had an excused exit after a run of at least confirmTime, and
+// that baseline exit isn't known to recur. Suppose that a pod on the stable content once crashed after 40 s, and
+// now this pod does. That is no failure, but only a whole bake without another crash rules out a crash loop.
+func (t *trackedPod) shouldRestartBake(criteria podCriteria) bool {
 	last := t.lastExit()
 	if last == nil || last.runTime() < confirmTime || t.state == podBlocked {
 		return false
 	}
 	isRecent := last.Down || criteria.now.Sub(last.Finished) < confirmTime
-	return isRecent && criteria.baselineExits.cover(t.Pod, last) && !criteria.baselineExits.recurring().cover(t.Pod, last)
+	return isRecent && criteria.baselineExits.isExcused(t.Pod, last) &&
+		!criteria.baselineExits.recurring().isExcused(t.Pod, last)
 }
 
-// exitedUnwatched reports whether a container exited while the operator wasn't watching: its history lacks
-// several exits, or one that is older than confirmTime.
-func (t *trackedPod) exitedUnwatched(now time.Time) bool {
+// hasUnwatchedExit reports whether a container exited while the operator wasn't watching. A running operator
+// records each exit within seconds. So it wasn't watching if the history lacks several exits, or an exit that is
+// older than confirmTime.
+func (t *trackedPod) hasUnwatchedExit(now time.Time) bool {
 	return slices.ContainsFunc(t.Exits, func(e Exit) bool {
 		unseen := e.Count - t.history.Exits[e.Container]
 		return unseen > 1 || (unseen == 1 && now.Sub(e.Finished) > confirmTime)
 	})
 }
 
-// trackDeadline fails a pod that hasn't worked for a whole bake within the timeout plus a bake, as when its
-// readiness flaps.
+// trackDeadline fails a pod that keeps getting ready, but never stays ready for a whole bake. The pod has the
+// timeout plus one bake, counted from StartTime. With a timeout of 300 s and a bake of 60 s, a pod that turns
+// unready every 20 s fails when it is next unready after 360 s.
 func (t *trackedPod) trackDeadline(criteria podCriteria, bake time.Duration) {
 	h := &t.history
 	switch {
@@ -152,7 +159,8 @@ func (t *trackedPod) countFailures(criteria podCriteria) {
 		if criteria.baselineExits.hasContainer(e.Container) {
 			unseen = 1 // Only the last exit is visible. The earlier ones may have been baseline exits.
 		}
-		if !criteria.baselineExits.cover(t.Pod, e) && t.Ended == "" {
+		// A pod that has stopped for good (Ended) is counted by the switch below instead.
+		if !criteria.baselineExits.isExcused(t.Pod, e) && t.Ended == "" {
 			t.addFailures(unseen, t.exitFailure(e))
 		}
 	}
@@ -185,8 +193,8 @@ func (t *trackedPod) clearFailures() {
 	t.history.StartTime = nil
 }
 
-// workingFor returns how long the pod has worked without a break, or 0 if it doesn't work. The result for a
-// working pod is always positive.
+// workingFor returns how long the pod has worked without a break. The result is positive for a working pod, and
+// 0 for any other.
 func (t *trackedPod) workingFor(now time.Time) time.Duration {
 	if t.state != podWorking || t.history.WorkingTime == nil {
 		return 0

@@ -7,17 +7,18 @@ import (
 )
 
 // A trial is a ReplicaSet of extra pods that test new configuration. A failed trial is deleted, but one of its
-// pods is detached, stopped and kept, so that the user can read its log. status.rollout.failedPod names that
-// pod.
+// pods is detached, stopped and kept, so that the user can read its log. d.memory, the state that status.rollout
+// carries between decisions, names that pod in FailedPod.
 
 // firstRestartDelay is how long the kubelet may take for a container's first restart, which has no back-off.
 const firstRestartDelay = 5 * time.Second
 
-// planKeptPods plans to keep the last failed trial pod, so that the user can read its log, and to delete all
-// other kept pods. That pod is deleted too once the change is reverted, or another pod lacks quota.
+// planKeptPods plans to keep the last failed trial pod, and to delete all other kept pods. It gives up that pod
+// too once the user reverts the change, or another pod lacks quota.
 func (d *decider) planKeptPods() {
 	memory := &d.memory
-	// The change is reverted if no rollout runs, and the live keys give every export its stable content.
+	// The user has reverted the change if no rollout runs, and the store's current keys give every export the
+	// configuration that it already has.
 	keysReverted := d.channel.Rollout == 0 && !d.anyMember(func(member *Member) bool { return !member.KeysAreStable })
 	if keysReverted || d.somePodLacksQuota() || d.failedPod() == nil {
 		memory.FailedPod = ""
@@ -37,7 +38,8 @@ func (d *decider) planKeptPods() {
 			d.plan.Busy = true
 		}
 	}
-	// The failed pod isn't detached yet. If it may run on, the channel's bake time is its limit.
+	// If the failed pod still belongs to its ReplicaSet, detach it. Unless it should stop now, it may run until
+	// its next crash, but at most for the channel's bake time (how long a trial must work to pass).
 	if p := d.failedPodInTrial(); p != nil {
 		d.plan.Keep = p.Name
 		d.plan.Busy = true
@@ -58,10 +60,11 @@ func (d *decider) somePodLacksQuota() bool {
 	return slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.Blocked.Lacks == Quota })
 }
 
-// shouldStop reports whether a failed pod should stop now. A stopped pod keeps only its last run's log, so
-// stopping a restarted container would lose the log of its crash. The pod therefore runs on until the container
-// is down again. It stops at once if it never crashed, a new trial is planned, or a workload lacks capacity or
-// has no replicas.
+// shouldStop reports whether a failed pod should stop now. A stopped pod keeps only its last run's log. If a
+// container crashed at second 20 and restarted at second 21, stopping it at second 25 would leave 4 s of log
+// without the crash. So the pod runs on until the container is down again.
+//
+// It stops at once if it never exited, a new trial is planned, or a workload lacks capacity or has no replicas.
 func (d *decider) shouldStop(p *Pod) bool {
 	mustNotRun := slices.ContainsFunc(d.in.Workloads, func(w Workload) bool {
 		return w.hasNoReplicas() || w.shortage().exists()

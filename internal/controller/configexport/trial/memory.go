@@ -39,8 +39,8 @@ func groupMemory(members []Member) v1.ExportRolloutStatus {
 func (d *decider) refreshMemory() {
 	memory, rolloutID := &d.memory, int64(d.channel.Rollout)
 	memory.SharedTime = d.sharedTime()
-	// In the update, sharedTime returns nil only once the candidate has become the stable content. A recorded
-	// failure is then about the former stable content.
+	// SharedTime is when the workloads got the candidate. If it turns nil during the update, the candidate has
+	// become the stable content. A recorded failure of the former stable content then no longer applies.
 	if completed := isShared(memory.Phase) && memory.SharedTime == nil; completed {
 		d.forgetStableFailure()
 	}
@@ -63,8 +63,9 @@ func (d *decider) refreshMemory() {
 	})
 	switch {
 	case rolloutID != 0 && rolloutID != memory.ID, contentChanged:
+		// The memory is about another candidate.
 		d.forgetRollout()
-	case d.getsAnotherTry():
+	case d.shouldTryAgain():
 		retries := memory.Retries
 		d.forgetRollout()
 		memory.Retries = retries + 1
@@ -89,11 +90,12 @@ func (d *decider) refreshMemory() {
 	}
 }
 
-// getsAnotherTry reports whether to forget a rejection within the same rollout. A rollout can stop offering a
-// rejected candidate, as in a halt, and offer it again later. The group then tries it if the failure may have
-// been transient. Unless a person rejected it, the group also does so if the stable content fails, or the pod
-// templates or trial settings have changed.
-func (d *decider) getsAnotherTry() bool {
+// shouldTryAgain reports whether to forget a rejection within the same rollout. A rollout can stop offering a
+// rejected candidate (SetAside), as in a halt, and later offer it again. The group then tries it again if:
+//   - the failure may have been transient, or
+//   - no person rejected it, and either the workloads fail on their current content too, or the pod templates or
+//     trial settings have changed.
+func (d *decider) shouldTryAgain() bool {
 	m := &d.memory
 	if !m.SetAside || d.release == "" {
 		return false
@@ -102,7 +104,8 @@ func (d *decider) getsAnotherTry() bool {
 	return retry.IsTransient(cause) || (retry.Allows(cause) && (m.FailsOnStable || m.SetupChanged))
 }
 
-// sharedTime returns when the first member shared a candidate that hasn't become stable, or nil.
+// sharedTime returns the earliest time at which a member gave its workloads a candidate, or nil. It skips a
+// member whose candidate has since become its stable (current) content, which leaves nothing to roll back.
 func (d *decider) sharedTime() (first *metav1.Time) {
 	for i := range d.in.Members {
 		member := &d.in.Members[i]
@@ -115,7 +118,8 @@ func (d *decider) sharedTime() (first *metav1.Time) {
 	return first
 }
 
-// forgetRollout resets the memory, except for the fields that outlast a rollout.
+// forgetRollout resets the memory. It keeps what outlasts a rollout: an unfinished rollback, what is known about
+// the workloads on the stable content, and the failed pod that is kept for its log.
 func (d *decider) forgetRollout() {
 	old := d.memory
 	d.memory = v1.ExportRolloutStatus{

@@ -28,7 +28,8 @@ func (d *decider) withMissingKey(w *Workload, p Pod) *Pod {
 // withMissingStableKey is like withMissingKey for a pod on the stable (current) content. It checks the keys that
 // the exports' objects have now, because a new pod template may need a key that only the candidate has.
 func (d *decider) withMissingStableKey(w *Workload, p *Pod) *Pod {
-	// The required keys are known only for the current template, and a pod that has run has mounted its volumes.
+	// The required keys come from the workload's current pod template, so they say nothing about an older pod.
+	// And a pod that has started a container has already mounted its volumes.
 	if !p.Current || p.hasRun() {
 		return p
 	}

@@ -45,7 +45,8 @@ func ReplicaSet(
 	}
 }
 
-// CopyName names the ConfigMap or Secret that holds an export's candidate for a trial.
+// CopyName returns the name of the ConfigMap or Secret that holds an export's candidate for a trial. Several
+// exports can share a trial. The copy for its owner has the trial's name, and the others add the export's name.
 func CopyName(trial string, owner, export *v1.ConfigExport) string {
 	if export.Name == owner.Name {
 		return trial
@@ -53,7 +54,8 @@ func CopyName(trial string, owner, export *v1.ConfigExport) string {
 	return trial + "-" + export.Name
 }
 
-// replicaSetName returns a trial's name, which is short enough for its pods' names to fit in 63 characters.
+// replicaSetName returns a trial's name, such as web-trial-1a2b3c4d, which ends in a hash of the arguments. It
+// cuts the Deployment's name so that the pods' names fit in 63 characters.
 func replicaSetName(deployment string, identity ...any) string {
 	return strings.TrimRight(fmt.Sprintf("%.40s", deployment), ".-") + "-trial-" + hash(deployment, identity)
 }

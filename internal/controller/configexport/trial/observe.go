@@ -50,6 +50,7 @@ func Observe(exports []*v1.ConfigExport, object metav1.Object, related Objects) 
 	w.Name = object.GetName()
 	w.Template = templateHash(template)
 	w.DeclaredTemplate = templateHash(template, "kubectl.kubernetes.io/restartedAt")
+	// A pod that lacks a key counts against the configuration only if one of these exports writes that object.
 	blockOnForeignKeys(w.Pods, func(kind, name string) bool {
 		return slices.ContainsFunc(exports, func(export *v1.ConfigExport) bool {
 			return string(targetOf(export)) == kind && export.Name == name
@@ -106,6 +107,7 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 		w.NoTrial = "its strategy is Recreate"
 		w.MaxUnavailable = 0
 	case podCount(ptr.Deref(update.MaxSurge, quarter), 1, true) == 0:
+		// Any positive percentage rounds up to a pod, so testing with one replica finds exactly 0 and 0%.
 		w.NoTrial = "its maxSurge is 0"
 		// Without a surge, Kubernetes takes one pod away even if maxUnavailable rounds down to 0.
 		w.MaxUnavailable = max(w.MaxUnavailable, 1)
@@ -120,7 +122,8 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 	return w
 }
 
-// hasSharedCandidate reports whether an export's workloads got content that hasn't become stable.
+// hasSharedCandidate reports whether an export has given its workloads new configuration whose rollout or
+// rollback hasn't finished.
 func hasSharedCandidate(export *v1.ConfigExport) bool {
 	return export.Status.Rollout != nil && export.Status.Rollout.SharedTime != nil
 }
@@ -234,8 +237,9 @@ func Refusal(message string) Blocker {
 	return refusal
 }
 
-// templateHash returns a hash of a template without some annotations. It always ignores the exports'
-// restart annotations, or a restart would replace the trial.
+// templateHash returns a hash of a template without the ignored annotations. It also leaves out the annotations
+// through which exports restart the pods. A trial's name includes this hash, so such a restart would otherwise
+// replace the trial.
 func templateHash(template *corev1.PodTemplateSpec, ignored ...string) string {
 	template = template.DeepCopy()
 	maps.DeleteFunc(template.Annotations, func(name, _ string) bool {

@@ -35,7 +35,8 @@ func hasEnded(pod *corev1.Pod) bool {
 }
 
 // wasDisrupted reports whether a pod has ended for an outside cause, such as preemption or node pressure. The
-// kubelet sets status.reason when it evicts or refuses a pod.
+// signs are the condition DisruptionTarget, or status.reason, which the kubelet sets when it evicts or refuses a
+// pod. An eviction for the pod's own storage limit isn't an outside cause.
 func wasDisrupted(pod *corev1.Pod) bool {
 	targeted := condition(pod, corev1.DisruptionTarget).Status == corev1.ConditionTrue
 	return hasEnded(pod) && (targeted || (pod.Status.Reason != "" && !exceededItsStorage(pod)))
@@ -75,8 +76,9 @@ func ObservePod(pod *corev1.Pod) Pod {
 	for i := range pod.Status.ContainerStatuses {
 		p.addContainer(&pod.Status.ContainerStatuses[i], false)
 	}
-	// The Ready condition turns False before the first container starts. So if it turned False after the last
-	// start, it was True in between.
+	// Kubernetes keeps only the last change of the Ready condition (Since), which is False from the outset. So
+	// if the last container started at second 5 (Started), and Ready turned False at second 40, it was True in
+	// between.
 	p.WasReady = !p.Ready && pod.Status.Phase == corev1.PodRunning && p.Since.After(p.Started)
 	switch {
 	case exceededItsStorage(pod):
@@ -86,7 +88,8 @@ func ObservePod(pod *corev1.Pod) Pod {
 	case !p.Ready:
 		p.Blocked = podBlocker(pod)
 	}
-	// A container that is down, unready or without its key explains the wait by itself.
+	// If a pod is pending without a blocker, and no container is down, unready or missing a key, the kubelet
+	// must still be creating a container.
 	isExplained := p.Blocked.exists() || p.isDown() || len(p.Unready) > 0 || p.MissingKeyMessage != ""
 	if pod.Status.Phase == corev1.PodPending && !isExplained {
 		p.Blocked = creationBlocker(pod)
@@ -127,7 +130,8 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	if completed {
 		end = c.LastTerminationState.Terminated
 	}
-	// A container ends as Unknown when its node restarts.
+	// There is nothing to record if the container never exited, is an init container that only succeeded, or was
+	// ended by a restart of its node, which the kubelet reports as Unknown.
 	if end == nil || (runsOnce && end.ExitCode == 0) || strings.HasSuffix(end.Reason, "Unknown") {
 		return
 	}
@@ -189,7 +193,8 @@ func creationBlocker(pod *corev1.Pod) Blocker {
 	return Blocker{Text: "waits for its image, network or volumes"}
 }
 
-// hasClosedGate reports whether a readiness gate keeps a pod unready. The kubelet takes a moment to see a gate open.
+// hasClosedGate reports whether a readiness gate keeps a pod unready. A gate that opened after the pod turned
+// unready still counts, because the kubelet takes a moment to notice it.
 func hasClosedGate(pod *corev1.Pod) bool {
 	unreadySince := condition(pod, corev1.PodReady).LastTransitionTime.Time
 	return slices.ContainsFunc(pod.Spec.ReadinessGates, func(gate corev1.PodReadinessGate) bool {

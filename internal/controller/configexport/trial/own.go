@@ -74,7 +74,8 @@ func DecideWithOwnTrial(in *Input, wanted []Wanted) Plan {
 	return plan
 }
 
-// withoutOutdatedResults drops the attempts and rejections from before the stable content changed.
+// withoutOutdatedResults returns a copy of in without the attempts and rejections that were recorded for other
+// wanted content, as before a second edit. A rejection stays while its rollout is still running.
 func withoutOutdatedResults(in *Input, stableHash string) *Input {
 	next := in.clone()
 	for i := range next.Members {
@@ -121,12 +122,14 @@ func (d *ownTrialDecider) decide() Plan {
 		d.attempt.TriedInOutage = false
 		d.attempt.OutageRetries = 0
 	}
+	// isShared means that the workloads' own pods are getting the content, or have it.
 	updating := IsOwn(&d.memory) && isShared(d.memory.Phase)
 	if !d.canTry() || (d.isInRollout() && !updating) {
 		return d.followChannel()
 	}
 	d.beginDueAttempt()
 	if d.attempt.RejectedTime != nil {
+		// The last attempt was rejected, and no retry is due.
 		return d.followChannel()
 	}
 	plan := Decide(d.simulateOffer())
@@ -161,12 +164,13 @@ func (d *ownTrialDecider) policyReply() store.Document {
 	return store.Document{}
 }
 
-// canTry reports whether the policy is known, and a workload that would get the new content gives a verdict.
+// canTry reports whether an own trial is possible. It needs the channel's policy, for the bake and the timeout,
+// and a workload that would get the new content and has pods to judge it by.
 func (d *ownTrialDecider) canTry() bool {
 	for i := range d.in.Members {
 		m := &d.in.Members[i]
 		givesVerdict := slices.ContainsFunc(d.in.Workloads, func(w Workload) bool {
-			return w.GivesVerdict() && m.restarts(&w)
+			return w.GivesVerdict() && m.hasWorkload(&w)
 		})
 		if givesVerdict && m.Stable != d.wanted[i].Digest {
 			return d.policyReply().Channel.Level > 0
@@ -182,7 +186,8 @@ func (d *ownTrialDecider) isInRollout() bool {
 	return offered || (id != 0 && id == uint64(d.memory.ID))
 }
 
-// beginDueAttempt begins the first attempt, or a retry.
+// beginDueAttempt begins the first attempt, or retries a rejected one. A retry is due if the retry policy grants
+// one for an outage or for changed pod templates or trial settings, or if its scheduled time has come.
 func (d *ownTrialDecider) beginDueAttempt() {
 	attempt, id := d.attempt, d.in.Now.UnixMilli()
 	// The ID doubles as the attempt's start time, which mayUpdate reads.
@@ -293,9 +298,11 @@ func (d *ownTrialDecider) recordAttempt(plan *Plan) {
 		// it.
 		attempt.AcceptedTime = nil
 	}
-	// If only mayUpdate holds back the update, say so. Decide's message would speak of the simulated rollout.
-	onlyWaits := m.NoTrial || (verdict.State == store.ReaderAccepted && d.policyReply().Channel.Rollout != 0)
-	if m.Phase == v1.ExportTrial && onlyWaits && !d.mayUpdate() {
+	// If only mayUpdate holds back the update, say so, because Decide's message would speak of the simulated
+	// rollout. That is the case if there is no trial pod to wait for, or the trial pods work while a real
+	// rollout is running.
+	isOtherwiseReady := m.NoTrial || (verdict.State == store.ReaderAccepted && d.policyReply().Channel.Rollout != 0)
+	if m.Phase == v1.ExportTrial && isOtherwiseReady && !d.mayUpdate() {
 		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.",
 			attempt.Release, rolloutGracePeriod)
 	}
@@ -317,6 +324,7 @@ func stillApplying(v store.Verdict) store.Verdict {
 // ContentRejected until a retry has passed its trial.
 func (d *ownTrialDecider) setUntriedReason(plan *Plan) {
 	attempt, m := d.attempt, &plan.Members[0].Memory
+	// An attempt's failure is shown unless the workloads are being updated, or a real rollout has taken over.
 	rejected := attempt != nil && attempt.Failure != "" && !isShared(m.Phase) && !d.isInRollout()
 	switch {
 	case rejected && attempt.RejectedTime == nil:

@@ -24,7 +24,7 @@ type Input struct {
 	Kept []Pod
 	// Namespace is the members' Kubernetes namespace.
 	Namespace string
-	// Level is the store's feature level.
+	// Level is the store's feature level, which determines what a report to the channel may contain.
 	Level int
 	Now   time.Time
 }
@@ -51,9 +51,9 @@ type Member struct {
 	Memory v1.ExportRolloutStatus
 	// Document is the channel's reply to the last report. Its bytes are not used.
 	Document store.Document
-	// Stable and Candidate are digests of the export's content in the stable and the candidate release. Stable
-	// is empty if the stable release can't be exported. Candidate is set for all members if the channel offers a
-	// candidate to any of them. Invalid says why the candidate can't be exported.
+	// Stable is the digest of the export's content in the stable release, or "" if that can't be exported.
+	// Candidate is the same for the candidate. All members have it if the channel offers a candidate to any.
+	// Invalid says why the candidate can't be exported, or is "".
 	Stable, Candidate, Invalid string
 	// CandidateKeys are the names of the candidate's entries.
 	CandidateKeys []string

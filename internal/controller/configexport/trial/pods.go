@@ -18,7 +18,8 @@ const (
 	confirmTime = 10 * time.Second
 	// unreadyLimit is how long a pod that has been ready may be unready.
 	unreadyLimit = 30 * time.Second
-	// recoveryTime covers the kubelet's first two back-offs.
+	// recoveryTime is how long a crashed container may be down before it looks like a crash loop. It covers the
+	// kubelet's first two restarts: one at once, and one after a back-off of 10 s.
 	recoveryTime = 15 * time.Second
 	// createTime is how long a pod may wait for its volumes and containers before it counts as blocked.
 	createTime = 30 * time.Second
@@ -31,8 +32,8 @@ type Pod struct {
 	Name, UID string
 	// Current is set if the pod has its workload's current template.
 	Current bool
-	// Started is when the pod got its node, or the last start of one of its containers.
-	// The end of an init container counts as a start.
+	// Started is the last time that a container started or an init container completed, so each restart moves
+	// it. Until then, it is when the pod got its node.
 	Started time.Time
 	// InitTime is the longest run of an init container that has completed.
 	InitTime time.Duration
@@ -55,7 +56,7 @@ type Pod struct {
 	MissingKeyMessage string
 	// KeySourceKind and KeySourceName identify the object that lacks the key, if the kubelet names it.
 	KeySourceKind, KeySourceName string
-	// Ended says why the pod has stopped permanently, such as an eviction for its storage limit.
+	// Ended says why the pod has stopped for good, such as an eviction for its storage limit. It is normally "".
 	Ended string
 	// Blocked says why Kubernetes can't run the pod.
 	Blocked Blocker
@@ -140,7 +141,7 @@ func (p *Pod) classify(criteria podCriteria) (podState, failure) {
 		// Without a readiness probe, a pod in a crash loop is ready after each restart. So readiness after a
 		// crash counts only once it has lasted.
 		return podStarting, p.exitFailure(crash)
-	case p.Ready && !p.restartedRecently(criteria.now):
+	case p.Ready && !p.mayBeCrashLooping(criteria.now):
 		return podWorking, failure{}
 	case p.MissingKeyMessage != "":
 		return podFailing, p.newFailure(store.ReasonCrash, p.MissingKeyMessage)
@@ -148,7 +149,7 @@ func (p *Pod) classify(criteria podCriteria) (podState, failure) {
 		// A pod that waits for the kubelet counts as blocked after createTime. A shorter timeout must not fail
 		// it before then.
 		return podStarting, failure{}
-	case criteria.baselineExits.explainUnready(p) && (p.isDown() || startingFor < unreadyLimit):
+	case criteria.baselineExits.isUnreadinessExcused(p) && (p.isDown() || startingFor < unreadyLimit):
 		// The pod is restarting after a baseline exit, as it would on the stable content.
 		return podWorking, failure{}
 	case p.WasReady && !p.isDown() && min(unreadyFor, startingFor) >= unreadyLimit:
@@ -178,8 +179,9 @@ func (p *Pod) isDown() bool {
 	return false
 }
 
-// lastingCrash returns a nonzero exit after which a container was down for at least recoveryTime, or nil. After
-// such a back-off, the crash counts until the pod has been ready again.
+// lastingCrash returns a nonzero exit after which a container was down for at least recoveryTime, or nil. For
+// example, a container crashes at second 0, and restarts at second 20. Its exit is returned from second 15 until
+// the pod gets ready again.
 func (p *Pod) lastingCrash(now time.Time) *Exit {
 	for i := range p.Exits {
 		e := &p.Exits[i]
@@ -198,9 +200,10 @@ func (p *Pod) hasRun() bool { return p.Ready || p.Running || len(p.Unready) > 0 
 // startDuration returns the longest stage of a ready pod's start: an init container, or the wait for readiness.
 func (p *Pod) startDuration() time.Duration { return max(p.InitTime, p.Since.Sub(p.Started)) }
 
-// restartedRecently reports whether the last run was shorter than confirmTime, and the current run still is. The
-// pod may then be in a crash loop, even if the exit is a baseline exit.
-func (p *Pod) restartedRecently(now time.Time) bool {
+// mayBeCrashLooping reports whether the last run was shorter than confirmTime, and the current run still is. A
+// container that exited after 3 s, and has now run for 2 s, may be about to exit again, even if its exit was a
+// baseline exit.
+func (p *Pod) mayBeCrashLooping(now time.Time) bool {
 	last := p.lastExit()
 	return last != nil && last.runTime() < confirmTime && now.Sub(p.Started) < confirmTime
 }
@@ -225,8 +228,9 @@ func (p *Pod) isSteady(now time.Time) bool { return p.Ready && now.Sub(p.readySi
 // wasReadyUntil reports whether an unready pod was ready until about the exit e, which ended a run of at least
 // confirmTime.
 func (p *Pod) wasReadyUntil(e *Exit) bool {
-	// Kubernetes records only the last change of readiness. If that came well into the run, and close to its
-	// end, the pod was ready until then.
+	// Kubernetes records only the last change of readiness. Take a run from second 0 to 60. If the pod turned
+	// unready at second 58, it was ready until about the exit. If it has been unready since second 0, it never
+	// got ready, and if since second 20, its trouble began long before the exit.
 	turnedUnreadyLate := !p.Ready && p.Since.Sub(e.Started) >= confirmTime
 	return turnedUnreadyLate && e.runTime() >= confirmTime && e.Finished.Sub(p.Since).Abs() < unreadyLimit
 }

@@ -14,9 +14,12 @@ import (
 // each idle period notices soon enough that such an exit has stopped.
 const longRunTime = 30 * time.Minute
 
-// BaselineExitMayExpire reports whether a baseline exit (an exit that also occurs on the stable content) would
-// stop counting as recurring if the pods just kept running. An idle export would miss that moment, and then
-// ignore the next candidate's crash loop.
+// BaselineExitMayExpire reports whether an export must keep polling to see a recurring exit stop. Habits lists
+// the baseline exits: container exits that occur on the current configuration, and so are excused on a new one.
+//
+// Suppose that pods crashed every 20 s during an incident. That entry expires once a pod has run for over 40 s,
+// but no watch event marks that moment. An idle export would keep the entry, and excuse the next change's crash
+// loop.
 func BaselineExitMayExpire(memory *v1.ExportRolloutStatus) bool {
 	return slices.ContainsFunc(memory.Habits, func(baseline v1.ExportHabit) bool {
 		return baseline.Recurs && baseline.RunSeconds < int64(longRunTime.Seconds())
@@ -27,8 +30,10 @@ func BaselineExitMayExpire(memory *v1.ExportRolloutStatus) bool {
 // baseline exit.
 func (w *Workload) IsSettled(now time.Time) bool {
 	mayChange := func(p *Pod) bool {
-		recovers := len(p.Exits) > 0 && (p.isDown() || now.Sub(p.readySince()) < 2*confirmTime)
-		return !p.Ready || p.Blocked.exists() || recovers
+		// An exit is learned once its pod has been ready again for confirmTime (10 s). Polling for twice that
+		// time lets a decision see it.
+		isRecovering := len(p.Exits) > 0 && (p.isDown() || now.Sub(p.readySince()) < 2*confirmTime)
+		return !p.Ready || p.Blocked.exists() || isRecovering
 	}
 	return !w.hasPod(mayChange)
 }

@@ -17,12 +17,15 @@ import (
 // other containers.
 func (p *Pod) startingSince() time.Time { return cmp.Or(p.UnreadyStarted, p.Started) }
 
-// slowerThanTrial returns a failure if a pod of the current template has been unready for unreadyLimit longer
-// than a steady trial pod needed to get ready. This catches a new image that needs a key of the candidate.
-func (d *decider) slowerThanTrial(w *Workload) failure {
+// slowerThanTrialFailure returns a failure if a pod of w's current template takes unreadyLimit (30 s) longer to
+// get ready than a trial pod did. For example, a new image needs a key that only the candidate has. The trial
+// pod gets ready in 5 s and stays ready, so w's own pod fails after 35 s.
+func (d *decider) slowerThanTrialFailure(w *Workload) failure {
 	for _, trialPod := range d.in.Trials[d.trialName(w)].Pods {
 		needed := trialPod.startDuration()
 		for _, p := range d.stablePods(w) {
+			// A pod that Kubernetes can't run (Blocked) isn't late. For the others, count from their start or
+			// their loss of readiness (Since), whichever is later.
 			isLate := p.Current && !p.Ready && !p.Blocked.exists() &&
 				d.now.Sub(latest(p.Since, p.startingSince())) >= needed+unreadyLimit
 			if isLate && trialPod.isSteady(d.now) {
@@ -33,9 +36,10 @@ func (d *decider) slowerThanTrial(w *Workload) failure {
 	return failure{}
 }
 
-// downAfterRollback returns a failure if, after a rejection or a failure on the stable content, w has no ready
-// pod and a pod has exceeded startLimit.
-func (d *decider) downAfterRollback(w *Workload) failure {
+// slowRecoveryFailure returns a failure if w has no ready pod, and a pod of its current template has been
+// starting for startLimit. It applies only after earlier trouble, as recorded in the export's status: a failure
+// on the stable content (FailsOnStable), or a rejected candidate (Failure).
+func (d *decider) slowRecoveryFailure(w *Workload) failure {
 	hasFailedBefore := d.memory.FailsOnStable || d.memory.Failure != ""
 	if !hasFailedBefore || w.hasReadyPod() {
 		return failure{}
@@ -49,10 +53,12 @@ func (d *decider) downAfterRollback(w *Workload) failure {
 	return failure{}
 }
 
-// startLimit returns how long downAfterRollback lets a pod take to get ready. A failure on the stable content
-// makes the channel retry the rejected candidate, so mistaking a slow pod for a failing one causes a needless
-// retry. If the retry begins in a trial pod, that is harmless, and the limit is short. Otherwise it restarts the
-// workload, so the pod gets twice the usual time, or the full timeout if that time is no guide.
+// startLimit returns how long slowRecoveryFailure lets a pod take to get ready.
+//
+// A failure on the stable content makes the channel retry the rejected candidate, so mistaking a slow pod for a
+// failing one causes a needless retry. In a trial pod, that is harmless, so the limit is 30 s. Without a trial,
+// the retry restarts the workload, so a pod that usually needs 40 s gets 80 s. It gets the full timeout if the
+// usual time is unknown, no container has started yet, or the candidate failed too.
 func (d *decider) startLimit(w *Workload, p *Pod) time.Duration {
 	usual := d.usualStart()
 	// ReturnTime is set if the workload was rolled back after failing on both contents.

@@ -11,8 +11,11 @@ import (
 
 // This file evaluates the workloads on the stable content, their current configuration. A candidate (new
 // configuration) is blamed for a failure only in comparison with that. A baseline exit is a container exit from
-// which pods recover on the stable content. SharedTime is when the workloads' own ConfigMaps and Secrets got a
-// candidate.
+// which pods recover on the stable content.
+//
+// d.memory is the state that status.rollout carries between decisions. Its Habits are the recorded baseline
+// exits. Its SharedTime is when the workloads' own ConfigMaps and Secrets got a candidate, and is nil once that
+// candidate is stable or rolled back.
 
 // stableHealth is a workload's health on the stable content.
 type stableHealth struct {
@@ -39,8 +42,10 @@ func (d *decider) hasStableContent() bool {
 // for it. It is false if the stable release can't be exported at all.
 func (m *Member) lacksStableContent() bool { return m.Stable != "" && m.Delivered != m.Stable }
 
-// mayRunCandidate reports whether a pod of an old template may have read a candidate. That is so if it started
-// after the candidate was written, or has turned unready since, which a mounted file can cause.
+// mayRunCandidate reports whether a pod of an old template may have read a candidate. Suppose that the candidate
+// was written at second 100. A pod may have read it if a container started at second 105. So may an older pod
+// that turned unready at second 105 (Since), because mounted files change in place, unless a blocker such as a
+// lost node explains that.
 func (d *decider) mayRunCandidate(p *Pod) bool {
 	shared := d.memory.SharedTime
 	if p.Current || shared == nil {
@@ -49,7 +54,7 @@ func (d *decider) mayRunCandidate(p *Pod) bool {
 	return !p.Started.Before(shared.Time) || (p.WasReady && !p.Blocked.exists() && !p.Since.Before(shared.Time))
 }
 
-// stablePods returns the pods of a workload that run the stable content.
+// stablePods returns w's pods that run the stable content, without those that have stopped for good.
 func (d *decider) stablePods(w *Workload) (pods []*Pod) {
 	for i := range w.Pods {
 		if p := &w.Pods[i]; p.Ended == "" && !d.mayRunCandidate(p) {
@@ -59,7 +64,8 @@ func (d *decider) stablePods(w *Workload) (pods []*Pod) {
 	return pods
 }
 
-// provenBaselineExits returns the exits from which w's pods are known to recover on the stable content.
+// provenBaselineExits returns the exits from which w's pods are known to recover on the stable content. A crash
+// whose container is still down counts only if a similar exit is already recorded.
 func (d *decider) provenBaselineExits(w *Workload) (proven baselineExits) {
 	for _, p := range d.stablePods(w) {
 		// With a grace period of 0, a crash doesn't qualify while its container is still down.
@@ -163,7 +169,7 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 			health.unhealthy++
 			failing = append(failing, f)
 			// An outdated pod counts too if it keeps a StatefulSet from ever getting to its current template.
-			if p.Current || w.neverReplaces(p) {
+			if p.Current || w.isStuckOn(p) {
 				templateFailure = cmp.Or(templateFailure, f)
 			}
 		case p.hasLostReadiness():
@@ -173,17 +179,19 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 			readinessFailure = cmp.Or(readinessFailure, f, p.newFailure(store.ReasonProbe, "was ready, and now no pod is"))
 		}
 	}
-	// The workload fails if its current template has a failing pod and no working one, if several pods fail and
-	// too few work, if it has lost its last ready pod, or if its pods are far too slow to start.
 	switch {
 	case templateFailure.exists() && !health.works:
+		// The current template has a failing pod and no working one, as after the deployment of a bad image.
 		health.failure = templateFailure
 	case len(failing) >= 2 && health.working < w.minAvailable():
+		// Several pods fail and too few work, as when 2 of 4 fail and 3 must be available.
 		health.failure = failing[0]
 	case readinessFailure.exists() && health.working == 0 && !w.hasReadyPod():
+		// The workload has lost its last ready pod.
 		health.failure = readinessFailure
 	case !health.works:
-		health.failure = cmp.Or(d.slowerThanTrial(w), d.downAfterRollback(w))
+		// No pod of the current template works or fails yet. They may still be far too slow to start.
+		health.failure = cmp.Or(d.slowerThanTrialFailure(w), d.slowRecoveryFailure(w))
 	}
 	return health
 }
@@ -217,7 +225,7 @@ func (d *decider) planRollback() {
 				continue
 			}
 			pending = true
-			if w.neverReplaces(p) {
+			if w.isStuckOn(p) {
 				d.plan.Stuck = append(d.plan.Stuck, p.Name)
 			}
 		}

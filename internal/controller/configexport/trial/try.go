@@ -75,7 +75,7 @@ func (d *decider) decideTrial() {
 		d.reportWaiting(store.WaitRoom, "Release %s can't reach an immutable object of the group. See the status of that object's ConfigExport.", d.release)
 		return
 	}
-	if !d.readyForTrial() {
+	if !d.isReadyForTrial() {
 		d.reportWaiting(store.WaitProgress, "The workloads must return to the stable content before release %s is tried.%s",
 			d.release, d.rollbackBlockedNote())
 		return
@@ -113,11 +113,13 @@ func (d *decider) outageRemedy() string {
 	return " Its last pod failed, and so do those on the stable content. Correct the template, the keys or what they depend on."
 }
 
-// readyForTrial reports whether the trials may begin. A trial is compared with pods on the stable content, so
-// the exports must have delivered that content, and no pod should still run an earlier candidate (SharedTime is
-// nil). It doesn't wait for such pods if their rollback can't end, or if the new candidate may fix failing
-// workloads and all of them allow a trial.
-func (d *decider) readyForTrial() bool {
+// isReadyForTrial reports whether the trials may begin. A trial is compared with pods on the stable content, so
+// the exports must have delivered that content. The rollback of any earlier candidate must also have ended
+// (SharedTime is nil), with two exceptions:
+//   - The rollback can't end, because its pods fail or are blocked.
+//   - The workloads have failed on the stable content, so the new candidate may be the fix, and all that it
+//     affects allow a trial.
+func (d *decider) isReadyForTrial() bool {
 	cannotReturn := d.stableFailure(d.monitored).exists() || d.rollbackBlockedNote() != ""
 	mayBeTheFix := d.memory.FailsOnStable &&
 		!slices.ContainsFunc(d.affected, func(w *Workload) bool { return !d.allowsTrial(w) })
@@ -219,9 +221,12 @@ func (d *decider) markInconclusive(runs []*trialRun) {
 // is retried on schedule.
 func (d *decider) rejectTrial(r *trialRun) {
 	failed := d.failedPods(r.name)[0]
-	// A trial can also fail during the update. If that update began because the stable content failed, no
-	// working pod is left to compare with. Before the update, FailsOnStable doesn't matter: a trial is rejected
-	// only if its own workload works, so the flag is about another workload.
+	// The failure is evidence against the candidate, unless something else may explain it:
+	//   - The pod failed before it ever worked, as a program does that can't run twice.
+	//   - Some of the workload's own pods are unhealthy too.
+	//   - The trial failed during an update that began because the stable content failed, so no working pod is
+	//     left to compare with. Before the update, a trial is rejected only if its own workload works, so
+	//     FailsOnStable is then about another workload.
 	wasRescued := d.memory.FailsOnStable && isShared(d.memory.Phase)
 	cause := store.CauseEvidence
 	switch {
@@ -264,10 +269,10 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 	case !allWork:
 		d.reportWaiting(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.%s",
 			d.release, d.channel.Timeout, d.outageRemedy())
-	case d.triesStableAgain():
+	case d.mustStayOnStable():
 		d.reportWaiting(store.WaitRoom, "The workloads failed on release %s too, so they try it and the stable content in turn. "+
 			"Correct their templates, the keys or what they depend on.", d.release)
-	case !rescue && slices.ContainsFunc(d.affected, d.awaitsStableHealth):
+	case !rescue && slices.ContainsFunc(d.affected, d.isStableHealthPending):
 		d.reportWaiting(store.WaitProgress, "Release %s waits until the pods show whether they work on the stable content.", d.release)
 	case allPassed && (d.channel.Last || (rescue && d.channel.Rescue)):
 		// The channel allows the update: its rollout is in the last step, or it has agreed to the rescue.
@@ -281,10 +286,11 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 	}
 }
 
-// awaitsStableHealth reports whether a workload without a trial has only just started, or begun to fail, on
-// the stable content. An update now would stop its pods before they serve, or blame the candidate for
-// their failure. The wait for starting pods ends confirmTime after their usual start time.
-func (d *decider) awaitsStableHealth(w *Workload) bool {
+// isStableHealthPending reports whether it is too early to tell if a workload without a trial works on the
+// stable content. If its pods have just begun to fail, an update would blame the candidate for that. If they
+// have all just started, an update would stop them before they serve. Pods that usually start in 20 s are given
+// up to 30 s, which is confirmTime more.
+func (d *decider) isStableHealthPending(w *Workload) bool {
 	pods := d.stablePods(w)
 	if d.allowsTrial(w) || len(pods) == 0 {
 		return false
@@ -298,9 +304,9 @@ func (d *decider) awaitsStableHealth(w *Workload) bool {
 	return !slices.ContainsFunc(pods, hasHadTime)
 }
 
-// requiredBake returns how long w's trial must work before the update. If w fails on the stable content, waiting
-// prolongs the outage, so the time is short, or zero without any ready pod. It is also short for a revert to the
-// previous release's values.
+// requiredBake returns how long w's trial must work before the update: normally the channel's bake time. If w
+// fails on the stable content, waiting prolongs the outage, so the time is at most 10 s, and zero if w has no
+// ready pod. It is also short for a revert to the previous release's values.
 func (d *decider) requiredBake(w *Workload) time.Duration {
 	switch {
 	case d.failsOnStable(w) && !w.hasReadyPod():
@@ -359,8 +365,8 @@ func (r *trialRun) workingPods() (names []string) {
 // while the operator was down.
 func (r *trialRun) failedOnlyAtStartup(name string) bool {
 	return slices.ContainsFunc(r.pods, func(t trackedPod) bool {
-		// Assume that the failed run needed as long to get ready as the current run. If it ended less than
-		// confirmTime after that, it never counted as working.
+		// Assume that the failed run needed as long to get ready as the current run, say 20 s. If it exited
+		// after 25 s, it was ready for only 5 s, and a pod must be ready for confirmTime (10 s) to have worked.
 		untilReady := t.readySince().Sub(t.Started)
 		endedEarly := func(e Exit) bool { return e.runTime()-untilReady < confirmTime }
 		return t.Name == name && t.state == podWorking && slices.ContainsFunc(t.Exits, endedEarly)

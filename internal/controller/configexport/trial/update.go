@@ -47,9 +47,9 @@ type updateSummary struct {
 	recovering int
 	// flapping counts the pods that have lost their readiness repeatedly, and haven't worked for a bake since.
 	flapping int
-	// ignoredExit is a recent container exit of a kind that also occurs on the stable content. It isn't a
+	// excusedExit is a recent container exit of a kind that also occurs on the stable content. It isn't a
 	// failure, but restarts the bake.
-	ignoredExit failure
+	excusedExit failure
 	// failures counts the failures beyond the tolerance.
 	failures int32
 	// failure describes one of those failures.
@@ -191,8 +191,8 @@ func (u *updateSummary) addPods(w *Workload, pods []trackedPod, criteria podCrit
 		if t.history.Lapses > 1 && t.history.Failures == 0 {
 			u.flapping++
 		}
-		if t.restartsBake(criteria) {
-			u.ignoredExit = t.exitFailure(t.lastExit())
+		if t.shouldRestartBake(criteria) {
+			u.excusedExit = t.exitFailure(t.lastExit())
 		}
 	}
 	u.replicas += w.Replicas
@@ -206,7 +206,7 @@ func (u *updateSummary) addPods(w *Workload, pods []trackedPod, criteria podCrit
 // stuckPods returns the names of the outdated pods that hold up a workload's update.
 func (d *decider) stuckPods(w *Workload, newPods []trackedPod) (names []string) {
 	for i := range w.Pods {
-		if p := &w.Pods[i]; !p.Current && d.blocksUpdate(w, p) {
+		if p := &w.Pods[i]; !p.Current && d.isBlockingUpdate(w, p) {
 			names = append(names, p.Name)
 		}
 	}
@@ -219,11 +219,12 @@ func (d *decider) stuckPods(w *Workload, newPods []trackedPod) (names []string) 
 	return names
 }
 
-// blocksUpdate reports whether w would wait forever for the outdated pod p, as a StatefulSet does for an unready
-// pod. That pod isn't expected to recover if it fails, or if the group fails on the stable content.
-func (d *decider) blocksUpdate(w *Workload, p *Pod) bool {
+// isBlockingUpdate reports whether w's update would wait forever for the outdated pod p. A StatefulSet doesn't
+// replace an unready pod, but waits for it to recover. No recovery is expected if the pod fails, or if the group
+// fails on the stable content.
+func (d *decider) isBlockingUpdate(w *Workload, p *Pod) bool {
 	state, _ := p.classify(d.criteriaFor(w))
-	return w.neverReplaces(p) && (d.memory.FailsOnStable || state == podFailing)
+	return w.isStuckOn(p) && (d.memory.FailsOnStable || state == podFailing)
 }
 
 // failedPodsUsingCapacity names the outdated pods of a Deployment that have stopped working on the stable
@@ -237,8 +238,10 @@ func (d *decider) failedPodsUsingCapacity(w *Workload) (names []string) {
 	}
 	for i := range w.Pods {
 		p := &w.Pods[i]
+		// The pod has an old template, hasn't stopped for good, and hasn't restarted since the update began.
 		runsStable := !p.Current && p.Ended == "" && p.Started.Before(updateBegan.Time)
 		state, _ := p.classify(d.criteriaFor(w))
+		// A pod that lost its readiness (at p.Since) counts as failing only after 30 s. Here, 10 s are enough.
 		isDown := state == podFailing || (state == podStarting && p.WasReady && d.now.Sub(p.Since) >= confirmTime)
 		if runsStable && isDown && !p.Ready {
 			names = append(names, p.Name)
@@ -255,8 +258,9 @@ func (d *decider) hadTrial(w *Workload) bool { return d.allowsTrial(w) && d.shor
 // 20% of 10 replicas excuses the two pods with the most failures.
 func (d *decider) failedBeyondTolerance(w *Workload) []v1.ExportPod {
 	failed := d.failedPods(w.String())
-	// A workload with too few working pods never accepts the candidate. If all its failures were tolerated, it
-	// would never reject it either. So tolerate no more pods than it can lose.
+	// Tolerate no more pods than the workload can lose. Suppose that 8 of 10 pods must work, the tolerance is
+	// 50%, and 3 pods fail. With 7 working pods, the candidate is never accepted. If all 3 were tolerated, it
+	// would never be rejected either.
 	tolerated := min(w.Replicas*d.channel.TolerancePercent/100, w.Replicas-w.minAvailable(), len(failed))
 	if progress := d.memory.Progress; progress != nil && d.now.Sub(progress.Time.Time) > d.channel.Timeout {
 		// Likewise, tolerated pods may be what stalls the update. After the timeout, they all count.
@@ -327,6 +331,8 @@ func (d *decider) recordUpdate(u *updateSummary) {
 // The cause is then inconclusive.
 func (d *decider) causeInUpdate() store.WithdrawalCause {
 	updateBegan := d.memory.SharedTime
+	// Look for an old pod that last started before the update, and so read the stable content. It must have lost
+	// its readiness (WasReady), and not through a blocker such as a lost node.
 	failsToo := func(p *Pod) bool {
 		return !p.Current && updateBegan != nil && p.Started.Before(updateBegan.Time) && p.WasReady && !p.Blocked.exists()
 	}
@@ -353,9 +359,9 @@ func (d *decider) alternateContents(f failure) {
 	}
 }
 
-// triesStableAgain reports whether the workloads must stay on the stable content after alternateContents. They
-// stay until it works, or until stableTurn has passed and it has failed again.
-func (d *decider) triesStableAgain() bool {
+// mustStayOnStable reports whether it is still the stable content's turn, after alternateContents rolled the
+// workloads back at ReturnTime. The turn ends when they work, or when stableTurn has passed and they fail again.
+func (d *decider) mustStayOnStable() bool {
 	m := &d.memory
 	if m.ReturnTime == nil || !m.FailsOnStable {
 		return false
@@ -381,8 +387,9 @@ func (d *decider) awaitUpdate(u *updateSummary) {
 		d.reportWaiting(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.",
 			d.release, d.memory.Progress.Ready, u.replicas)
 	}
-	// If no new pod is starting or recovering, the update may only be waiting for an old pod to stop, which is
-	// normal. So it looks broken only if its new pods are overdue, or the workloads were failing before.
+	// A stalled update also counts as blocked if the workloads are down, and no new pod works. But two such
+	// waits are normal: a new pod is within its usual startup time, or none is starting because an old pod must
+	// stop first. The second is no excuse if the workloads already failed on the stable content.
 	looksBroken := u.startingOnTime == 0 && (!noPodIsStarting || d.memory.FailsOnStable)
 	if u.down && len(u.working) == 0 && looksBroken && stalledFor >= stallTime {
 		// A newer change may be the fix. No pod works on this candidate, so replacing it does no harm.
@@ -402,9 +409,9 @@ func (d *decider) lastBake(u *updateSummary) {
 	case u.failures > 0 && (justFailed || u.recovering > 0):
 		d.reportWaiting(store.WaitProgress, "The last bake of release %s starts again, because %s. One more failure rejects it.",
 			d.release, u.failure.text)
-	case u.ignoredExit.exists():
+	case u.excusedExit.exists():
 		d.reportWaiting(store.WaitProgress, "The last bake of release %s starts again, because %s.",
-			d.release, u.ignoredExit.text)
+			d.release, u.excusedExit.text)
 	case u.belowMinimum && u.starting == 0 && u.blocker.exists():
 		// Kubernetes replaces a pod on a lost node by itself, so that pod only delays the update.
 		if !strings.HasSuffix(u.blocker.Text, onLostNode) {

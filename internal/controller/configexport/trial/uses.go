@@ -9,7 +9,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// Uses reports whether a pod takes variables or files from an export's object.
+// Uses reports whether a pod takes variables or files from an export's object: its ConfigMap or Secret.
 func Uses(pod *corev1.PodSpec, export *v1.ConfigExport) bool { return len(references(pod, export)) > 0 }
 
 // UsesOptionally reports whether a pod has an optional reference to an export's object.

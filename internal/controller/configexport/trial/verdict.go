@@ -16,7 +16,8 @@ import (
 // judge by). The candidate is the release under test. Notes go into the Ready condition, for users.
 
 // ShouldReport reports whether a group with these workloads sends verdicts to its channel. It does if a workload
-// gives a verdict or, from store.RetryLevel on, to say that none has replicas.
+// has pods to judge by. If all are scaled to zero, it reports that instead, provided that the store's feature
+// level supports such a report.
 func ShouldReport(workloads []Workload, level int) bool {
 	givesVerdict := slices.ContainsFunc(workloads, func(w Workload) bool { return w.GivesVerdict() })
 	return givesVerdict || (level >= store.RetryLevel && haveNoReplicas(workloads))
@@ -51,7 +52,7 @@ func MayRepeat(last store.Verdict, member string, workloads []Workload) bool {
 
 // ownWorkloads returns the workloads that the member restarts.
 func (m *Member) ownWorkloads(all []Workload) []Workload {
-	return slices.DeleteFunc(slices.Clone(all), func(w Workload) bool { return !m.restarts(&w) })
+	return slices.DeleteFunc(slices.Clone(all), func(w Workload) bool { return !m.hasWorkload(&w) })
 }
 
 func leavingVerdict(workloads []Workload) store.Verdict {
@@ -63,18 +64,21 @@ func (d *decider) runsNoTrial() bool {
 	return d.memory.NoTrial || !slices.ContainsFunc(d.monitored, d.allowsTrial)
 }
 
-func (d *decider) rejectsCandidate() bool {
+// hasRejectedCandidate reports whether the channel still offers a candidate (d.release) that the group's status
+// records as rejected.
+func (d *decider) hasRejectedCandidate() bool {
 	return d.release != "" && d.memory.Phase == v1.ExportRejected
 }
 
 // verdictOf returns the group's verdict as one member reports it.
 func (d *decider) verdictOf(m *Member) store.Verdict {
 	v := d.verdict
+	// m.Document is the channel's reply to this member. Check that it offers the candidate that the group tests.
 	hasCandidate := m.Document.Candidate && m.Document.Channel.Rollout == d.channel.Rollout
 	switch {
-	case hasCandidate && d.rejectsCandidate():
+	case hasCandidate && d.hasRejectedCandidate():
 		// Report the rejection, even if this member's own workloads give no verdict.
-	case !slices.ContainsFunc(d.monitored, m.restarts):
+	case !slices.ContainsFunc(d.monitored, m.hasWorkload):
 		v = leavingVerdict(m.ownWorkloads(d.in.Workloads))
 	case d.release != "" && !hasCandidate:
 		// The group is testing a candidate that only other members were offered, so its verdict isn't about this
@@ -100,13 +104,14 @@ func (d *decider) withGroupFacts(v store.Verdict) store.Verdict {
 	if len(d.in.Members) > 1 {
 		facts.Group = ReaderName(d.in.Namespace, d.in.Members[0].Name)
 	}
+	// Tell the channel that the workloads' own pods get the candidate, unless the update is reported as blocked.
 	if isShared(d.memory.Phase) {
 		facts.Update = cmp.Or(facts.Update, store.UpdateShared)
 	}
 	switch {
 	// The store's leader blames the candidate for a rejection if the reader worked on the stable release. The
 	// export has already compared both contents, so it always reports that with a rejection.
-	case d.rejectsCandidate():
+	case d.hasRejectedCandidate():
 		facts.Stable = store.StableWorked
 	case d.memory.FailsOnStable:
 		facts.Stable = store.StableFailed
@@ -132,6 +137,7 @@ func (d *decider) notes() (notes []string) {
 	if retry.IsTransient(store.WithdrawalCause(m.Cause)) && d.in.Level < store.RetryLevel {
 		add("From feature level %d on, a ConfigChannel retries such a change.", store.RetryLevel)
 	}
+	// The note counts pods on the stable release, so omit it while some may run a candidate (SharedTime).
 	if len(d.monitored) > 0 && m.SharedTime == nil {
 		add("%s", d.workingPodsNote())
 	}

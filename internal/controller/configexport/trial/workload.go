@@ -56,12 +56,13 @@ func (w *Workload) GivesVerdict() bool { return w.Replicas > 0 && w.NoVerdict ==
 // hasNoReplicas reports whether w is scaled to zero. The replicas of an Argo Rollout are unknown.
 func (w *Workload) hasNoReplicas() bool { return w.Replicas == 0 && w.Kind != "Rollout" }
 
-// minAvailable returns how many pods must work.
+// minAvailable returns how many pods must work: 3 for 4 replicas with a MaxUnavailable of 1, and never 0.
 func (w *Workload) minAvailable() int { return max(w.Replicas-w.MaxUnavailable, 1) }
 
-// neverReplaces reports whether w's controller would leave the outdated pod p in place. A StatefulSet's update
-// waits for an unready pod.
-func (w *Workload) neverReplaces(p *Pod) bool { return w.Kind == "StatefulSet" && !w.Stale && !p.Ready }
+// isStuckOn reports whether w's controller would leave the outdated pod p in place. A StatefulSet doesn't
+// replace an unready pod, but waits for it to get ready. While w is Stale, it isn't known which pods are
+// outdated.
+func (w *Workload) isStuckOn(p *Pod) bool { return w.Kind == "StatefulSet" && !w.Stale && !p.Ready }
 
 // hasPod reports whether any pod matches. It ignores pods that have ended, which Kubernetes keeps but has
 // replaced.

@@ -126,12 +126,14 @@ func (d bareFleetServer) checkWaiting(ctx context.Context, count int) (metrics, 
 	return nil, err
 }
 
-// replaceWithBare puts barePolls at the member's addresses, with the bytes of the member's render.
+// replaceWithBare kills the cluster's only member, and starts barePolls at its addresses. It then stores the
+// document that the member had rendered as the bare server's value, so that readers get the same bytes.
 func (r *fleetRun) replaceWithBare(ctx context.Context) (err error) {
 	d := bareFleetServer{r.cluster.(*conclaveCluster)}
 	d.kill()
 	r.writer.close()
 	s := d.servers[0]
+	// A cluster has credentials only if it serves HTTPS.
 	if s.args = []string{"bare-polls", d.http[0]}; d.credentials != nil {
 		s.args = append(s.args, d.https[0], d.dir+"/tls.crt", d.dir+"/tls.key")
 	}

@@ -2,112 +2,131 @@ package main
 
 import "time"
 
-// benchmark is a workload, its baseline and its targets.
+// benchmark measures Conclave under a workload, and compares the result with a baseline. By default, the
+// baseline is etcd under the same workload. The fields baseline, noBaseline and againstConsul each replace that
+// default.
 type benchmark struct {
 	id, title string
-	// ours is the workload for Conclave. The baseline is the same workload on etcd, unless baseline, noBaseline
-	// or consul is set.
-	ours workloadFunc
-	// baseline is another load on Conclave, called baselineName.
+	// run runs one round of the workload on a cluster of Conclave, etcd or Consul.
+	run workloadFunc
+	// baseline, if set, is a second workload, which gets a Conclave cluster of its own. For example, B1 compares
+	// an import with single puts. baselineName is its label in tables.
 	baseline     workloadFunc
 	baselineName string
 	noBaseline   bool
-	// consul makes the same load on Consul the baseline.
-	consul  bool
-	cluster clusterConfig
+	// againstConsul compares with Consul instead of etcd.
+	againstConsul bool
+	cluster       clusterConfig
 	// workersPerConn, if above 0, adds a second etcd baseline in which this many clients share each connection.
 	workersPerConn int
 	// long makes the benchmark run for all of --seconds, because memory and snapshots need time to build up.
 	// Other benchmarks run for three fifths of it.
 	long bool
-	// burst marks a benchmark that does a fixed amount of work instead of a steady load, so it can't be
-	// profiled.
-	burst   bool
-	targets []target
+	// fixedWork marks a benchmark that does a fixed amount of work, such as one import. The profile subcommand
+	// refuses it, because a profile needs a steady load.
+	fixedWork bool
+	targets   []target
 }
 
-// Clients on a shared etcd connection.
+// These are the values of workersPerConn for clients that read or write, and for clients that watch.
 const (
 	sharedWorkers  = 16
 	sharedWatchers = 100
 )
 
-const oneValue = "one value"
+// oneValueLabel names the baseline that reads a document's bytes from a single key.
+const oneValueLabel = "one value"
 
-// benchmarks lists all benchmarks. A target's bound is usually a ratio of Conclave's result to the baseline's:
-// {metric: lastReader, bound: 1.5} allows 1.5 times the baseline's time. The bounds of counts, readerMemory and
-// heldReaders are absolute (see targets.go).
+// benchmarks lists all benchmarks. The meaning of a target's bound depends on its metric:
+//   - Most bounds are ratios. {metric: lastReaderTime, bound: 1.5} allows 1.5 times the baseline's time. Without
+//     a bound, the ratio is only reported.
+//   - renders, compressions and elections count events. The highest count of any round must equal the bound.
+//   - kibPerReader and acceptedReaders have absolute bounds.
+//
+// A documentLoad repeatedly reads all keys under a prefix, rendered as one JSON document. A fleet is thousands
+// of readers that wait for such a document to change.
 var benchmarks = []benchmark{
-	againstValue("R1", "render 2,000 unchanged keys", documentLoad{keys: 2000}),
-	againstValue("R1-busy", "render while other prefixes are written", documentLoad{keys: 2000, busy: true}),
-	againstValue("R2", "304 for 2,000 keys", documentLoad{keys: 2000, conditional: true}),
-	againstValue("R2-20k", "304 for 20,000 keys", documentLoad{keys: 20_000, conditional: true}),
+	renderBenchmark("R1", "render 2,000 unchanged keys", documentLoad{keys: 2000}),
+	renderBenchmark("R1-busy", "render while other prefixes are written", documentLoad{keys: 2000, busy: true}),
+	renderBenchmark("R2", "304 for 2,000 keys", documentLoad{keys: 2000, conditional: true}),
+	renderBenchmark("R2-20k", "304 for 20,000 keys", documentLoad{keys: 20_000, conditional: true}),
 	{
 		id:             "R3",
 		title:          "read a prefix of 200 keys",
-		ours:           documentLoad{keys: 200}.run,
+		run:            documentLoad{keys: 200}.run,
 		workersPerConn: sharedWorkers,
 		targets:        minThroughputRatio(4),
 	},
 	{
-		id: "R4", title: "last of 5,000 waiting readers", burst: true,
-		ours:     fleet{readers: 5000, keys: 2000, gzip: true}.run,
-		baseline: fleet{readers: 5000, keys: 2000, gzip: true, asValue: true}.run, baselineName: oneValue,
+		id: "R4", title: "last of 5,000 waiting readers", fixedWork: true,
+		run:      fleet{readers: 5000, keys: 2000, gzip: true}.run,
+		baseline: fleet{readers: 5000, keys: 2000, gzip: true, asValue: true}.run, baselineName: oneValueLabel,
 		targets: []target{
-			{metric: lastReader, bound: 1.5},
+			{metric: lastReaderTime, bound: 1.5},
 			{title: "renders per node and change", metric: renders, bound: 1},
 			{title: "compressions per node and change", metric: compressions, bound: 1},
 		},
 	},
 	{
-		id: "R5", title: "reply size with gzip", ours: documentLoad{keys: 2000, gzip: true}.run, noBaseline: true,
+		id: "R5", title: "reply size with gzip", run: documentLoad{keys: 2000, gzip: true}.run, noBaseline: true,
 		targets: []target{
+			// The reply must be no larger than it is without gzip.
 			{metric: replySize, bound: 1},
 			{title: "compressions per node for all requests", metric: compressions, bound: 1},
 		},
 	},
-	perReader("memory per poll, 5,000 over TLS", fleetOf(5000).run),
-	perReader("memory per poll, 15,000 over TLS", fleetOf(15_000).run),
-	perReader("memory per watch, 5,000 over TLS", fleetOf(5000).watch),
-	perReader("memory per watch, 15,000 over TLS", fleetOf(15_000).watch),
+	readerMemoryBenchmark("memory per poll, 5,000 over TLS", fleetOf(5000).run),
+	readerMemoryBenchmark("memory per poll, 15,000 over TLS", fleetOf(15_000).run),
+	readerMemoryBenchmark("memory per watch, 5,000 over TLS", fleetOf(5000).watch),
+	readerMemoryBenchmark("memory per watch, 15,000 over TLS", fleetOf(15_000).watch),
 	{
-		id: "F2", title: "readers on a full member of 512 MiB", burst: true, noBaseline: true,
-		ours:    fleet{readers: 13_000, keys: fleetKeys, full: true}.run,
+		id: "F2", title: "readers on a full member of 512 MiB", fixedWork: true, noBaseline: true,
+		run:     fleet{readers: 13_000, keys: fleetKeys, fullStore: true}.run,
 		cluster: clusterConfig{members: 1, secure: true, memoryLimit: "512MiB"},
-		targets: []target{{metric: heldReaders, bound: 12_000}},
+		targets: []target{{metric: acceptedReaders, bound: 12_000}},
 	},
-	againstBare("last of 5,000 readers of 200 keys", false),
-	againstBare("last of 5,000 readers over TLS", true),
+	bareServerBenchmark("last of 5,000 readers of 200 keys", false /* secure */),
+	bareServerBenchmark("last of 5,000 readers over TLS", true /* secure */),
 	{
-		id: "F3-consul", title: "last of 5,000 readers over TLS", ours: fleetOf(5000).run, burst: true, consul: true,
-		cluster: clusterConfig{members: 1, secure: true}, targets: []target{{metric: lastReader}},
+		id: "F3-consul", title: "last of 5,000 readers over TLS", run: fleetOf(5000).run,
+		fixedWork: true, againstConsul: true,
+		cluster: clusterConfig{members: 1, secure: true}, targets: []target{{metric: lastReaderTime}},
 	},
 	{
-		id: "F4", title: "10,000 TLS readers return after a kill", burst: true, cluster: clusterConfig{secure: true},
-		ours: reconnect{fleet: fleetOf(10_000)}.run, baseline: reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run,
+		id: "F4", title: "10,000 TLS readers return after a kill", fixedWork: true, cluster: clusterConfig{secure: true},
+		run: reconnect{fleet: fleetOf(10_000)}.run, baseline: reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run,
 		baselineName: "handshakes",
-		targets:      []target{{metric: lastReader, bound: 2}, {title: "elections meanwhile", metric: elections, bound: 0}},
+		targets: []target{
+			{metric: lastReaderTime, bound: 2},
+			{title: "elections meanwhile", metric: elections, bound: 0},
+		},
 	},
 	{
 		id: "F5", title: "CPU for a 304", cluster: clusterConfig{members: 1},
-		ours:     documentLoad{keys: 2000, conditional: true}.run,
+		run:      documentLoad{keys: 2000, conditional: true}.run,
 		baseline: documentLoad{keys: 2000, conditional: true, bare: true}.run, baselineName: "bare net/http",
 		targets: []target{{metric: cpuPerRead, bound: 1.25}},
 	},
-	{id: "H1", title: "plain HTTP get at a follower, 64 connections", ours: plainReads, targets: []target{{metric: rate}}},
 	{
-		id: "H1-consul", title: "plain HTTP get at one member, 64 connections", ours: plainReads, consul: true,
-		cluster: clusterConfig{members: 1}, targets: []target{{metric: rate}},
+		id:      "H1",
+		title:   "plain HTTP get at a follower, 64 connections",
+		run:     plainReads,
+		targets: []target{{metric: throughput}},
 	},
 	{
-		id: "I1", title: "CPU of an idle member", ours: idle, cluster: clusterConfig{memoryLimit: "512MiB", podTiming: true},
+		id: "H1-consul", title: "plain HTTP get at one member, 64 connections", run: plainReads, againstConsul: true,
+		cluster: clusterConfig{members: 1}, targets: []target{{metric: throughput}},
+	},
+	{
+		id: "I1", title: "CPU of an idle member", run: idle,
+		cluster: clusterConfig{memoryLimit: "512MiB", podTiming: true},
 		targets: []target{{metric: idleCPU, bound: 1}},
 	},
 	{
 		id:           "B1",
 		title:        "import 20,000 keys",
-		burst:        true,
-		ours:         importKeys,
+		fixedWork:    true,
+		run:          importKeys,
 		baseline:     putKeys,
 		baselineName: "single puts",
 		targets:      minThroughputRatio(10),
@@ -115,11 +134,11 @@ var benchmarks = []benchmark{
 	{
 		id:      "W1",
 		title:   "put 256 B, 1 client",
-		ours:    workload{clients: 1, size: 256, connectTo: leader, do: put}.run,
+		run:     workload{clients: 1, size: 256, connectTo: leader, do: put}.run,
 		targets: minThroughputRatio(1.1),
 	},
 	{
-		id: "W2", title: "put 256 B, 256 clients", ours: workload{clients: 256, size: 256, do: put}.run,
+		id: "W2", title: "put 256 B, 256 clients", run: workload{clients: 256, size: 256, do: put}.run,
 		workersPerConn: sharedWorkers, long: true,
 		targets: append(minThroughputRatio(1.1), target{
 			id:     "M1",
@@ -129,102 +148,115 @@ var benchmarks = []benchmark{
 		}),
 	},
 	{
-		id: "M2", title: "memory of 50 files with 100 versions each", burst: true, long: true,
-		ours: edits{files: 50, size: 50_000, versions: 100}.run,
+		id: "M2", title: "memory of 50 files with 100 versions each", fixedWork: true, long: true,
+		run: edits{files: 50, size: 50_000, versions: 100}.run,
 		targets: []target{
 			{metric: memory, bound: 0.2},
-			{title: "the same after a restart", metric: restarted, bound: 0.2},
+			{title: "the same after a restart", metric: memoryAfterRestart, bound: 0.2},
+			// This bound is relative to Conclave's own memory before the restart.
 			{title: "the peak of that restart", metric: restartPeak, bound: 1.3},
 		},
 	},
-	largeValues("W3", "put 64 KiB of YAML, 64 clients", yamlCorpus, 1.5),
-	largeValues("W3-random", "put 64 KiB of random bytes, 64 clients", randomCorpus, 0.9),
+	largeValueBenchmark("W3", "put 64 KiB of YAML, 64 clients", yamlCorpus, 1.5 /* minRatio */),
+	largeValueBenchmark("W3-random", "put 64 KiB of random bytes, 64 clients", randomCorpus, 0.9 /* minRatio */),
 	{
 		id: "W4", title: "linearizable get, 256 clients", workersPerConn: sharedWorkers,
-		ours: workload{clients: 256, size: 256, connectTo: leader, do: get(true)}.run, targets: minThroughputRatio(1.1),
+		run:     workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
+		targets: minThroughputRatio(1.1),
 	},
 	{
 		id: "W5", title: "local get, 256 clients", workersPerConn: sharedWorkers,
-		ours: workload{clients: 256, size: 256, do: get(false)}.run, targets: minThroughputRatio(1.1),
+		run:     workload{clients: 256, size: 256, do: get(false /* linearizable */)}.run,
+		targets: minThroughputRatio(1.1),
 	},
 	{
 		id: "W7", title: "delivery p99, 5,000 watchers", workersPerConn: sharedWatchers,
-		ours: watchLoad{watchers: 5000, rate: 10, size: 1 << 10}.run, targets: []target{{metric: p99, bound: 0.32}},
+		run: watchLoad{watchers: 5000, rate: 10, size: 1 << 10}.run, targets: []target{{metric: p99, bound: 0.32}},
 	},
 }
 
-// minThroughputRatio returns the target that Conclave's throughput is at least lowest times the baseline's.
-func minThroughputRatio(lowest float64) []target { return []target{{metric: rate, bound: lowest}} }
+// minThroughputRatio returns the target that Conclave's throughput is at least minRatio times the baseline's.
+func minThroughputRatio(minRatio float64) []target {
+	return []target{{metric: throughput, bound: minRatio}}
+}
 
-// againstValue compares a rendered prefix with one value of the same bytes.
-func againstValue(id, title string, l documentLoad) benchmark {
+// renderBenchmark returns a benchmark of what rendering costs. Its baseline stores the finished document under a
+// single key and reads that key, so it gets the same bytes without any rendering.
+func renderBenchmark(id, title string, l documentLoad) benchmark {
 	value := l
 	value.asValue = true
 	return benchmark{
 		id:           id,
 		title:        title,
-		ours:         l.run,
+		run:          l.run,
 		baseline:     value.run,
-		baselineName: oneValue,
+		baselineName: oneValueLabel,
 		targets:      minThroughputRatio(0.8),
 	}
 }
 
-// fleetKeys is the size of the document in F1 to F4.
+// fleetKeys is the number of keys in the document of F1 to F4.
 const fleetKeys = 200
 
 func fleetOf(readers int) fleet { return fleet{readers: readers, keys: fleetKeys} }
 
-// perReader returns a benchmark of the memory that each waiting reader costs, in KiB.
-func perReader(title string, ours workloadFunc) benchmark {
+// readerMemoryBenchmark returns a benchmark of the memory that each waiting reader costs the server.
+func readerMemoryBenchmark(title string, run workloadFunc) benchmark {
 	return benchmark{
-		id: "F1", title: title, ours: ours, burst: true, noBaseline: true, cluster: clusterConfig{members: 1, secure: true},
-		targets: []target{{metric: readerMemory, bound: 21}},
+		id: "F1", title: title, run: run, fixedWork: true, noBaseline: true,
+		cluster: clusterConfig{members: 1, secure: true},
+		targets: []target{{metric: kibPerReader, bound: 21}},
 	}
 }
 
-// againstBare returns a benchmark that compares Conclave's long polls with those of a minimal server.
-func againstBare(title string, secure bool) benchmark {
+// bareServerBenchmark returns a benchmark that compares Conclave's long polls with those of a minimal server. If
+// secure is set, the readers use TLS.
+func bareServerBenchmark(title string, secure bool) benchmark {
 	return benchmark{
-		id: "F3", title: title, ours: fleetOf(5000).run, burst: true, cluster: clusterConfig{members: 1, secure: secure},
+		id: "F3", title: title, run: fleetOf(5000).run, fixedWork: true,
+		cluster:  clusterConfig{members: 1, secure: secure},
 		baseline: fleet{readers: 5000, keys: fleetKeys, bare: true}.run, baselineName: "bare server",
-		targets: []target{{metric: lastReader, bound: 2}},
+		targets: []target{{metric: lastReaderTime, bound: 2}},
 	}
 }
 
-// largeValues returns a benchmark that puts 64 KiB values. It raises the quota to etcd's, because 10,000 such
-// values exceed the default.
-func largeValues(id, title string, corpus func() []byte, lowest float64) benchmark {
+// largeValueBenchmark returns a benchmark that puts 64 KiB excerpts of corpus, and must reach minRatio times
+// etcd's throughput. The puts spread over 10,000 keys, which would exceed Conclave's default quota. So the
+// cluster gets the same quota as etcd.
+func largeValueBenchmark(id, title string, corpus func() []byte, minRatio float64) benchmark {
 	return benchmark{
 		id: id, title: title, workersPerConn: sharedWorkers, long: true, cluster: clusterConfig{quota: largeQuota},
-		ours: workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run, targets: minThroughputRatio(lowest),
+		run: workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run, targets: minThroughputRatio(minRatio),
 	}
 }
 
-// contenders returns Conclave first, then its baselines.
-func (b benchmark) contenders(ours conclave, etcdSystem etcd, consulProgram string) []contender {
-	ours.clusterConfig = b.cluster
-	all := []contender{{ours, b.ours}}
+// contenders returns the systems to measure, each with its workload. Conclave comes first, then its baselines.
+func (b benchmark) contenders(conclaveSystem conclave, etcdSystem etcd, consulProgram string) []contender {
+	conclaveSystem.clusterConfig = b.cluster
+	all := []contender{{conclaveSystem, b.run}}
 	if b.noBaseline {
 		return all
 	}
-	if b.consul {
-		return append(all, contender{consul{program: consulProgram, dataDir: ours.dataDir, secure: b.cluster.secure}, b.ours})
+	if b.againstConsul {
+		return append(all, contender{
+			consul{program: consulProgram, dataDir: conclaveSystem.dataDir, secure: b.cluster.secure},
+			b.run,
+		})
 	}
 	if b.baseline != nil {
-		ours.label = b.baselineName
-		return append(all, contender{ours, b.baseline})
+		conclaveSystem.label = b.baselineName
+		return append(all, contender{conclaveSystem, b.baseline})
 	}
-	all = append(all, contender{etcdSystem, b.ours})
+	all = append(all, contender{etcdSystem, b.run})
 	if b.workersPerConn > 0 {
 		etcdSystem.label, etcdSystem.workersPerConn = "etcd shared", b.workersPerConn
-		all = append(all, contender{etcdSystem, b.ours})
+		all = append(all, contender{etcdSystem, b.run})
 	}
 	return all
 }
 
-// timed returns the plan with this benchmark's durations.
-func (b benchmark) timed(p plan) plan {
+// scaleDurations returns p with its warm-up and duration cut to three fifths, unless the benchmark is long.
+func (b benchmark) scaleDurations(p plan) plan {
 	if !b.long {
 		p.warmUp, p.duration = p.warmUp*3/5, p.duration*3/5
 	}

@@ -13,7 +13,7 @@ const bulkKeys = 20_000
 
 // importKeys times conclave import from its start to its exit.
 func importKeys(ctx context.Context, d deployment, p plan) (measurement, error) {
-	pairs := sample(bulkKeys)
+	pairs := sampleConfig(bulkKeys)
 	var source, problems bytes.Buffer
 	for _, one := range pairs {
 		if err := json.NewEncoder(&source).Encode(one); err != nil {
@@ -33,7 +33,7 @@ func importKeys(ctx context.Context, d deployment, p plan) (measurement, error) 
 // putKeys is the baseline of importKeys. It writes the same keys one by one over one connection, for at most
 // p.duration.
 func putKeys(ctx context.Context, d deployment, p plan) (measurement, error) {
-	pairs := sample(bulkKeys)
+	pairs := sampleConfig(bulkKeys)
 	return timeBulk(ctx, d, func(c *httpClient) ([]pair, error) {
 		done := 0
 		for end := time.Now().Add(p.duration); done < len(pairs) && time.Now().Before(end); done++ {
@@ -53,7 +53,8 @@ func timeBulk(ctx context.Context, d deployment, write func(*httpClient) ([]pair
 	}
 	c := newHTTPClient("http://" + d.(*conclaveCluster).http[member])
 	defer c.close()
-	if err := c.put(ctx, "first", []byte("write")); err != nil { // waits for a new cluster's setup
+	// A new cluster's first write waits for the cluster's setup, so it must not be timed.
+	if err := c.put(ctx, "first", []byte("write")); err != nil {
 		return m, err
 	}
 	before, err := d.processes().cpu()
@@ -71,6 +72,7 @@ func timeBulk(ctx context.Context, d deployment, write func(*httpClient) ([]pair
 		return m, err
 	}
 	m.CPU = after - before
+	// render fails unless the store holds exactly these pairs under their prefix.
 	_, err = c.render(ctx, written)
 	return m, err
 }

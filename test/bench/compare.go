@@ -63,7 +63,7 @@ func (o compareOptions) run(ctx context.Context, programs []string) error {
 		for _, program := range programs {
 			builds = append(builds, contender{
 				conclave{program: program, dataDir: o.dir, label: program, clusterConfig: bench.cluster},
-				bench.ours,
+				bench.run,
 			})
 		}
 		r, failure := p.measure(ctx, bench, builds)

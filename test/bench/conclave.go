@@ -71,7 +71,7 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 	if err := os.WriteFile(token, []byte(adminToken), 0o600); err != nil {
 		return nil, err
 	}
-	members := cmp.Or(s.members, nodes)
+	members := cmp.Or(s.members, clusterSize)
 	if s.secure {
 		if err := c.secure(members); err != nil {
 			return nil, err
@@ -126,7 +126,8 @@ func (d *conclaveCluster) processes() *cluster { return d.cluster }
 // startTimeout limits a member's start, including the time to load a large store.
 const startTimeout = 5 * time.Minute
 
-// await waits until every running member serves a linearizable read. The key needn't exist.
+// await waits until every running member (one whose cmd is set) serves a linearizable read. The key needn't
+// exist.
 func (d *conclaveCluster) await(ctx context.Context) error {
 	for i, s := range d.servers {
 		if s.cmd == nil {
@@ -137,7 +138,7 @@ func (d *conclaveCluster) await(ctx context.Context) error {
 			return err
 		}
 		err = await(ctx, startTimeout, "member "+s.name, func(ctx context.Context) error {
-			_, err := c.get(ctx, "none", true)
+			_, err := c.get(ctx, "none", true /* linearizable */)
 			return err
 		})
 		c.close()

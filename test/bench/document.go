@@ -62,13 +62,13 @@ type documentLoad struct {
 
 // run stores the keys, and measures how fast clients, spread over all members, read them.
 func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	clients, err := connectAll(d, documentClients, -1)
+	clients, err := connectAll(d, documentClients, -1 /* all members */)
 	if err != nil {
 		return m, err
 	}
 	defer closeAll(clients)
-	pairs := sample(l.keys)
-	if err := store(ctx, clients[0], pairs); err != nil {
+	pairs := sampleConfig(l.keys)
+	if err := putInBatches(ctx, clients[0], pairs); err != nil {
 		return m, err
 	}
 	readers := load{clients: clients, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}
@@ -101,6 +101,7 @@ func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurem
 	}
 	m.SentBytes, m.PlainBytes = len(doc.body), doc.plainBytes
 	after, err := ours.scrape(ctx)
+	// With nil for the earlier metrics, this counts all compressions since each member started.
 	m.Compressions = after.maxIncrease(compressionsMetric, nil)
 	return m, err
 }
@@ -124,14 +125,14 @@ func (l documentLoad) read(doc document) operation {
 
 // runWithWrites runs a read load while other clients write. Failed writes count as failures too.
 func runWithWrites(ctx context.Context, d deployment, readers load) (measurement, error) {
-	clients, err := connectAll(d, busyWriters, -1)
+	clients, err := connectAll(d, busyWriters, -1 /* all members */)
 	if err != nil {
 		return measurement{}, err
 	}
 	defer closeAll(clients)
 	writers := load{
 		clients:  clients,
-		do:       put(valueOf(256), keyCount),
+		do:       put(valueOfSize(256), keyCount),
 		warmUp:   readers.warmUp,
 		duration: readers.duration,
 		rate:     busyRate,

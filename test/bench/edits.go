@@ -14,14 +14,14 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// edits is a workload that writes many versions of YAML files. Each version replaces one line of the previous
-// one.
+// edits is a workload that writes many versions of YAML files, each of about size bytes. Each version replaces
+// one line of the previous one.
 type edits struct{ files, size, versions int }
 
 // run measures the memory after the edits, and again after all servers were killed and started.
 // Both times it first waits for p.duration, and afterwards checks that no history was dropped.
 func (e edits) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	clients, err := connectAll(d, e.files, -1)
+	clients, err := connectAll(d, e.files, -1 /* all members */)
 	if err != nil {
 		return m, err
 	}
@@ -61,7 +61,8 @@ func (e edits) write(ctx context.Context, c client, file int) error {
 		}
 		lines, others := bytes.SplitAfter(text, []byte("\n")),
 			bytes.SplitAfterN(excerpt(yamlCorpus(), 1000, random), []byte("\n"), 3)
-		// An excerpt starts in the middle of a line, so its second line is the first complete one.
+		// Replace a random line with a line from elsewhere in the corpus. An excerpt may start in the middle of
+		// a line, so take its second line.
 		lines[random.IntN(len(lines))] = others[1]
 		text = slices.Concat(lines...)
 	}

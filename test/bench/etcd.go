@@ -48,7 +48,8 @@ type etcdCluster struct {
 	shared []*sharedConnection
 }
 
-// sharedConnection is a connection and the number of its workers.
+// sharedConnection is a connection that several workers use. users counts the current workers, and freeSlots is
+// how many more may join.
 type sharedConnection struct {
 	client           *clientv3.Client
 	users, freeSlots int
@@ -61,7 +62,7 @@ func (s etcd) start(ctx context.Context) (deployment, error) {
 	}
 	d := &etcdCluster{cluster: c, workersPerConn: max(1, s.workersPerConn)}
 	var peers, initial []string
-	for i := range nodes {
+	for i := range clusterSize {
 		at, err := takePort()
 		if err != nil {
 			return nil, err
@@ -150,6 +151,8 @@ func (d *etcdCluster) leader(ctx context.Context) (int, error) {
 	return 0, errNoLeader
 }
 
+// connect returns a client on the member's newest connection. It dials a new connection if that one can take no
+// more workers.
 func (d *etcdCluster) connect(member int) (client, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -65,8 +65,8 @@ func (a *acknowledgements) record(worker int, value int64) {
 
 // measure kills leaders while workers write, each to a key of its own.
 func (f failover) measure(ctx context.Context, d deployment) (gaps, error) {
-	// The -1 spreads the connections over all members. The workers don't write through them: each opens its own.
-	clients, err := connectAll(d, f.clients, -1)
+	// The workers don't write through these connections: each opens its own.
+	clients, err := connectAll(d, f.clients, -1 /* all members */)
 	if err != nil {
 		return gaps{}, err
 	}
@@ -166,8 +166,9 @@ func (f failover) killLeader(ctx context.Context, d deployment, acks *acknowledg
 	return gap, d.await(ctx)
 }
 
-// countLostWrites counts lost writes. Each worker's counter may be higher than its last acknowledged value, but never
-// lower.
+// countLostWrites reads each worker's counter, and returns g with Acknowledged and Lost set. A write that timed
+// out may still have been applied, so a counter may exceed its last acknowledged value. A lower counter means
+// that an acknowledged write was lost.
 func (f failover) countLostWrites(ctx context.Context, d deployment, acks *acknowledgements, g gaps) (gaps, error) {
 	c, err := d.connect(0)
 	if err != nil {
@@ -176,8 +177,8 @@ func (f failover) countLostWrites(ctx context.Context, d deployment, acks *ackno
 	defer c.close()
 	g.Acknowledged = acks.count
 	for worker, acknowledged := range acks.values {
-		// The read is linearizable (true), so a lagging member can't make a write look lost.
-		raw, err := c.get(ctx, "f/"+strconv.Itoa(worker), true)
+		// A local read at a lagging member could make a write look lost.
+		raw, err := c.get(ctx, "f/"+strconv.Itoa(worker), true /* linearizable */)
 		if err != nil {
 			return g, err
 		}

@@ -16,15 +16,17 @@ import (
 	"time"
 )
 
-// fleet is a workload in which many readers long-poll one prefix. On a secure cluster they use TLS, and each of
-// Conclave's readers has its own token.
+// fleet is a workload in which many readers long-poll one document: the keys under a prefix, rendered as JSON. A
+// writer changes one key, and the workload measures the time until the last reader has the new document. On a
+// secure cluster the readers use TLS, and each of Conclave's readers has its own token.
 type fleet struct {
 	readers, keys int
 	gzip          bool
 	// asValue makes the readers wait on a single key instead, whose value is the document's bytes as sent.
 	asValue bool
-	// full fills the store first, and drops the readers that the member refuses.
-	full bool
+	// fullStore fills the store to its quota first. The member may then refuse readers with status 429. Those
+	// readers leave the fleet, and don't count as failures.
+	fullStore bool
 	// bare replaces the member with barePolls, a minimal server of the same bytes.
 	bare bool
 }
@@ -32,15 +34,16 @@ type fleet struct {
 // publisher is a cluster that can serve a fleet.
 type publisher interface {
 	deployment
+	// publish writes the document's keys.
 	publish(ctx context.Context, c *httpClient, pairs []pair) error
-	// fetch reads the sample's prefix and verifies it.
+	// fetch reads the document, and checks that it holds exactly want.
 	fetch(ctx context.Context, c *httpClient, want []pair) (document, error)
 	// checkWaiting returns the members' metrics, and an error unless exactly count readers wait for a change.
 	checkWaiting(ctx context.Context, count int) (metrics, error)
 }
 
 func (d *conclaveCluster) publish(ctx context.Context, c *httpClient, pairs []pair) error {
-	return store(ctx, c, pairs)
+	return putInBatches(ctx, c, pairs)
 }
 
 func (d *conclaveCluster) fetch(ctx context.Context, c *httpClient, want []pair) (document, error) {
@@ -49,8 +52,8 @@ func (d *conclaveCluster) fetch(ctx context.Context, c *httpClient, want []pair)
 
 func (d *conclaveCluster) checkWaiting(ctx context.Context, count int) (metrics, error) {
 	now, err := d.scrape(ctx)
-	// The first gauge counts waiting requests and the second active ones, so the check also fails while any
-	// request is still being processed.
+	// conclave_http_watches counts the waiting requests, and conclave_http_requests those still being processed.
+	// Subtracting the second makes the check fail until the members have nothing left to do.
 	if waiting := now.sum("conclave_http_watches") - now.sum("conclave_http_requests"); err == nil &&
 		waiting != float64(count) {
 		err = fmt.Errorf("%.0f of %d wait", waiting, count)
@@ -78,9 +81,10 @@ type fleetRun struct {
 // cluster's heartbeats.
 const maxConcurrentDials = 50
 
-// open stores the document and prepares readers for a member, or for all if member is negative.
+// open stores the document, and creates the readers' clients without connecting them. All readers use the given
+// member. If member is negative, they are spread over all members.
 func (f fleet) open(ctx context.Context, d deployment, p plan, member int) (*fleetRun, error) {
-	r := &fleetRun{fleet: f, cluster: d.(publisher), pairs: sample(f.keys), served: newTally()}
+	r := &fleetRun{fleet: f, cluster: d.(publisher), pairs: sampleConfig(f.keys), served: newTally()}
 	if p.readers > 0 {
 		r.readers = min(r.readers, p.readers)
 	}
@@ -103,7 +107,7 @@ func (f fleet) open(ctx context.Context, d deployment, p plan, member int) (*fle
 	if err == nil && f.bare {
 		err = r.replaceWithBare(ctx)
 	}
-	if err == nil && f.full {
+	if err == nil && f.fullStore {
 		err = fillQuota(ctx, r.writer)
 	}
 	// Only a secure Conclave cluster gives the writer a token, and then the readers need tokens too.
@@ -145,8 +149,9 @@ func (r *fleetRun) close() {
 	}
 }
 
-// fillQuota writes values of 64 KiB up to the quota, and rewrites them to fill the history.
-// The versions have nothing in common, so history takes its full size in memory.
+// fillQuota writes new keys of 64 KiB until the store refuses one for its quota. It then overwrites each key, so
+// that the old versions fill the history. The values are random, so the store can't save memory by keeping only
+// the differences between versions.
 func fillQuota(ctx context.Context, c *httpClient) (err error) {
 	const size = 64 << 10
 	keys, random := -1, rand.New(rand.NewPCG(1, 1)) // repeatable data
@@ -165,17 +170,18 @@ func fillQuota(ctx context.Context, c *httpClient) (err error) {
 	return nil
 }
 
-// run makes one change for each planned second, and at least two. It reports the medians of Last and Resident
-// over the changes, and the maxima of Renders and Compressions.
+// run changes the document once for each second of p.duration, and at least twice. Over these changes, it
+// reports the median time until the last reader had its reply (Last), the servers' median memory (Resident), and
+// the most renders and compressions that one change caused on a member.
 func (f fleet) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	r, err := f.open(ctx, d, p, -1)
+	r, err := f.open(ctx, d, p, -1 /* all members */)
 	if err != nil {
 		return m, err
 	}
 	defer r.close()
 	var changes series
 	for range max(2, int(math.Ceil(p.duration.Seconds()))) {
-		one, err := r.change(ctx)
+		one, err := r.measureChange(ctx)
 		if err != nil {
 			return m, err
 		}
@@ -202,8 +208,9 @@ func (c *httpClient) poll(ctx context.Context, doc document) error {
 	return err
 }
 
-// change writes one key while all readers wait. It verifies the replies after the last has arrived.
-func (r *fleetRun) change(ctx context.Context) (m measurement, err error) {
+// measureChange starts a poll for every reader, waits until all polls block, and then writes one key. It
+// verifies the replies only after the last has arrived, so that verifying isn't timed.
+func (r *fleetRun) measureChange(ctx context.Context) (m measurement, err error) {
 	var waiting sync.WaitGroup
 	defer waiting.Wait()
 	ctx, cancel := context.WithCancel(ctx)
@@ -212,7 +219,8 @@ func (r *fleetRun) change(ctx context.Context) (m measurement, err error) {
 	old, arrived, errs := r.doc, make([]time.Time, len(r.clients)), make([]error, len(r.clients))
 	for i, c := range r.clients {
 		c.body.Reset()
-		c.body.Write(make([]byte, len(old.body)+2*bytes.MinRead)) // allocate before the clock starts
+		// Grow the buffer for the reply now, so that the allocation isn't timed.
+		c.body.Write(make([]byte, len(old.body)+2*bytes.MinRead))
 		waiting.Go(func() {
 			if errs[i] = c.poll(ctx, old); errs[i] != nil {
 				c.close()
@@ -240,12 +248,13 @@ func (r *fleetRun) change(ctx context.Context) (m measurement, err error) {
 		}
 		m.Renders, m.Compressions = after.maxIncrease(rendersMetric, before), after.maxIncrease(compressionsMetric, before)
 	}
+	// Fetch the new document, to compare the replies with. With asValue, write has already updated r.doc.
 	if !r.asValue {
 		r.doc, err = r.cluster.fetch(ctx, r.writer, r.pairs)
 	}
 	var accepted []*httpClient
 	for i, c := range r.clients {
-		if refused := r.full && c.status == http.StatusTooManyRequests; !refused {
+		if refused := r.fullStore && c.status == http.StatusTooManyRequests; !refused {
 			r.verify(c, arrived[i].Sub(began), errs[i])
 			accepted = append(accepted, c)
 		}
@@ -260,13 +269,14 @@ func (r *fleetRun) change(ctx context.Context) (m measurement, err error) {
 // verify counts a reader's last reply, which must be the current document.
 func (r *fleetRun) verify(c *httpClient, took time.Duration, err error) {
 	if err == nil && bytes.Equal(c.body.Bytes(), r.doc.body) {
-		r.served.note(took)
+		r.served.recordSuccess(took)
 	} else {
-		r.served.fail(errors.Join(errors.New("a reader did not get the current document"), err))
+		r.served.recordFailure(errors.Join(errors.New("a reader did not get the current document"), err))
 	}
 }
 
-// awaitReaders returns the nodes' metrics once every reader waits, except those whose poll has ended.
+// awaitReaders blocks until all readers wait for a change, and returns the members' metrics. ended counts the
+// readers not to wait for, such as those whose poll was refused.
 func (r *fleetRun) awaitReaders(ctx context.Context, ended *atomic.Int64) (now metrics, err error) {
 	err = await(ctx, 3*opTimeout, "readers", func(ctx context.Context) (err error) {
 		time.Sleep(100 * time.Millisecond) // a scrape costs the nodes CPU

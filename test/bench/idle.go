@@ -5,12 +5,13 @@ import (
 	"time"
 )
 
-// idleTime is how long an idle cluster is measured. CPU time is counted in steps of clockTick.
+// idleTime is how long an idle cluster is measured. It is long, because Linux reports CPU time only in steps of
+// 10 ms.
 const idleTime = 15 * time.Second
 
 // idle measures the CPU time of a cluster that has a few keys and gets no requests.
 func idle(ctx context.Context, d deployment, p plan) (measurement, error) {
-	if err := fill(ctx, d, 0, fleetKeys, valueOf(256)); err != nil {
+	if err := fill(ctx, d, 0, fleetKeys, valueOfSize(256)); err != nil {
 		return measurement{}, err
 	}
 	time.Sleep(p.warmUp)
@@ -28,5 +29,5 @@ func idle(ctx context.Context, d deployment, p plan) (measurement, error) {
 
 // millicoresPerMember returns the mean CPU use of one member.
 func (m measurement) millicoresPerMember() float64 {
-	return 1000 * m.CPU.Seconds() / m.Took.Seconds() / nodes
+	return 1000 * m.CPU.Seconds() / m.Took.Seconds() / clusterSize
 }

@@ -34,8 +34,8 @@ type largeRound struct {
 	// First and All are the times from the restart until the first server, and all servers, have served a
 	// linearizable read.
 	First, All time.Duration
-	// Quiet and Snapshots are the p99 latencies of puts in microseconds, without and during snapshots. Snapshots
-	// is 0 for a system that isn't a snapshotter.
+	// Quiet is the p99 latency of puts in microseconds while no snapshots are requested, and Snapshots is that
+	// latency during snapshots. Snapshots is 0 for etcd, which isn't a snapshotter.
 	Quiet, Snapshots int64
 	// Failed is how many puts failed.
 	Failed int64
@@ -65,7 +65,7 @@ type snapshotter interface {
 // measure fills a cluster, kills and starts it, and writes to it.
 func (l large) measure(ctx context.Context, d deployment) (r largeRound, err error) {
 	began := time.Now()
-	if err := fill(ctx, d, 0, l.keys, valueOf(256)); err != nil {
+	if err := fill(ctx, d, 0, l.keys, valueOfSize(256)); err != nil {
 		return r, err
 	}
 	r.Filling = time.Since(began)
@@ -132,8 +132,8 @@ func (l large) read(ctx context.Context, d deployment, member int) error {
 	defer c.close()
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	value, err := c.get(ctx, keyName(l.keys-1), true)
-	if err == nil && !bytes.Equal(value, valueOf(256)) {
+	value, err := c.get(ctx, keyName(l.keys-1), true /* linearizable */)
+	if err == nil && !bytes.Equal(value, valueOfSize(256)) {
 		err = fmt.Errorf("%s holds %.80q", keyName(l.keys-1), value)
 	}
 	return err
@@ -141,14 +141,14 @@ func (l large) read(ctx context.Context, d deployment, member int) error {
 
 // write runs the load of puts.
 func (l large) write(ctx context.Context, d deployment) (measurement, error) {
-	clients, err := connectAll(d, largeClients, -1)
+	clients, err := connectAll(d, largeClients, -1 /* all members */)
 	if err != nil {
 		return measurement{}, err
 	}
 	defer closeAll(clients)
 	return load{
 		clients:  clients,
-		do:       put(valueOf(256), l.keys),
+		do:       put(valueOfSize(256), l.keys),
 		warmUp:   l.warmUp,
 		duration: l.duration,
 		rate:     largePuts,

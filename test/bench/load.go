@@ -68,7 +68,8 @@ type load struct {
 	// The workers run unmeasured for warmUp, and are then measured for duration.
 	warmUp, duration time.Duration
 	// rate is the total number of operations started each second, or 0 for no limit. With a rate, latency counts
-	// from an operation's scheduled start, which avoids coordinated omission.
+	// from an operation's scheduled start. If a stalled server makes a worker start 1 s late, that second is
+	// part of the latency (this avoids coordinated omission).
 	rate float64
 	// onLatency, if not nil, is called with the latency of each measured operation.
 	onLatency func(took time.Duration)
@@ -122,6 +123,7 @@ func (l load) work(ctx context.Context, number int, all *tally, begin, end time.
 	due := begin.Add(-l.warmUp)
 	if l.rate > 0 {
 		interval = time.Duration(float64(time.Second) * float64(len(l.clients)) / l.rate)
+		// Start at a random offset, so that the workers don't all send at the same moment.
 		due = due.Add(time.Duration(random.Int64N(int64(interval))))
 	}
 	for {
@@ -141,12 +143,12 @@ func (l load) work(ctx context.Context, number int, all *tally, begin, end time.
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			all.fail(err)
+			all.recordFailure(err)
 			time.Sleep(time.Millisecond) // Don't spin: a member that is down refuses connections at once.
 		// With a rate, count the operations that were due after the warm-up. Without one, count those that ended
 		// between begin and end.
 		case l.rate > 0 && !start.Before(begin), l.rate == 0 && done.After(begin) && !done.After(end):
-			all.note(done.Sub(start))
+			all.recordSuccess(done.Sub(start))
 			if l.onLatency != nil {
 				l.onLatency(done.Sub(start))
 			}
@@ -156,16 +158,14 @@ func (l load) work(ctx context.Context, number int, all *tally, begin, end time.
 
 func newTally() *tally { return &tally{latencies: newHistogram()} }
 
-// note records a successful operation.
-func (t *tally) note(took time.Duration) {
+func (t *tally) recordSuccess(took time.Duration) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.operations++
 	record(t.latencies, took)
 }
 
-// fail records a failed operation.
-func (t *tally) fail(err error) {
+func (t *tally) recordFailure(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.failed, t.failure = t.failed+1, err
@@ -195,7 +195,7 @@ func keyName(number int) string { return fmt.Sprintf("k/%08d", number) }
 // fill writes count keys, starting at number first, in transactions of 100.
 func fill(ctx context.Context, d deployment, first, count int, value []byte) error {
 	const batch, writers = 100, 16
-	clients, err := connectAll(d, writers, -1)
+	clients, err := connectAll(d, writers, -1 /* all members */)
 	if err != nil {
 		return err
 	}
@@ -219,8 +219,8 @@ func fill(ctx context.Context, d deployment, first, count int, value []byte) err
 	return errors.Join(errs[:]...)
 }
 
-// valueOf returns size letters, which need no escaping in JSON.
-func valueOf(size int) []byte {
+// valueOfSize returns size letters, which need no escaping in JSON.
+func valueOfSize(size int) []byte {
 	value := make([]byte, size)
 	for i := range value {
 		value[i] = 'a' + byte(i%26)

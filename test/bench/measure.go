@@ -42,13 +42,13 @@ func (s settings) measure(ctx context.Context) (report, error) {
 	}
 	for _, bench := range selected {
 		// A benchmark against Consul gets a "skipped" row if Consul isn't installed.
-		if _, lookErr := exec.LookPath(s.consul); bench.consul && lookErr != nil {
+		if _, lookErr := exec.LookPath(s.consul); bench.againstConsul && lookErr != nil {
 			skipped := bench.rows(result{})[0]
 			skipped.skipped, skipped.theirs = true, "Consul is not installed"
 			rep.rows = append(rep.rows, skipped)
 			continue
 		}
-		r, failure := bench.timed(p).measure(ctx, bench, bench.contenders(ours, etcdSystem, s.consul))
+		r, failure := bench.scaleDurations(p).measure(ctx, bench, bench.contenders(ours, etcdSystem, s.consul))
 		if ctx.Err() != nil {
 			return rep, errors.Join(err, ctx.Err())
 		}
@@ -124,12 +124,14 @@ func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, etcdS
 }
 
 // selectBenchmarks returns the benchmarks named in only, or all if only is empty. A name includes its variants:
-// R1 selects R1-busy too. An unknown name is an error, unless it is in others.
-func selectBenchmarks(only []string, others ...string) (selected []benchmark, err error) {
-	known := slices.Clone(others)
+// R1 selects R1-busy too. A target's own ID selects its benchmark: M1 selects W2. Any other name is an error,
+// unless it is in extraNames.
+func selectBenchmarks(only []string, extraNames ...string) (selected []benchmark, err error) {
+	known := slices.Clone(extraNames)
 	for _, bench := range benchmarks {
 		family, _, _ := strings.Cut(bench.id, "-")
 		names := []string{family}
+		// An empty result gives one unmeasured row for each target.
 		for _, r := range bench.rows(result{}) {
 			names = append(names, r.id)
 		}

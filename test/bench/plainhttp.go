@@ -77,7 +77,7 @@ func plainReads(ctx context.Context, d deployment, p plan) (measurement, error) 
 		return measurement{}, err
 	}
 	defer writer.close()
-	key, value := keyName(0), valueOf(256)
+	key, value := keyName(0), valueOfSize(256)
 	if err := writer.put(ctx, key, value); err != nil {
 		return measurement{}, err
 	}
@@ -100,6 +100,7 @@ func plainReads(ctx context.Context, d deployment, p plan) (measurement, error) 
 		defer func() { pool <- c }()
 		return c.do(read)
 	}
-	workers := make([]client, plainConnections) // They take their connections from the pool.
+	// load starts one worker for each client. These clients stay nil, because do uses the pool instead.
+	workers := make([]client, plainConnections)
 	return load{clients: workers, do: do, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}.run(ctx, d)
 }

@@ -68,11 +68,11 @@ func (o profileOptions) run(ctx context.Context, names []string) error {
 		return err
 	}
 	for _, bench := range selected {
-		if bench.burst {
+		if bench.fixedWork {
 			return fmt.Errorf("%s is too short to profile; use a steady workload such as R1 or W2", bench.id)
 		}
 		take := func(ctx context.Context, d deployment) ([]string, error) {
-			return o.take(ctx, d.(*conclaveCluster), bench.id, bench.ours)
+			return o.take(ctx, d.(*conclaveCluster), bench.id, bench.run)
 		}
 		taken, err := onCluster(ctx,
 			conclave{program: o.node, dataDir: o.dir, label: "Conclave", clusterConfig: bench.cluster}, take)
@@ -96,8 +96,8 @@ func (o profileOptions) take(ctx context.Context, d *conclaveCluster, name strin
 		return nil, err
 	}
 	begun, ended := make(chan struct{}), make(chan error, 1)
-	// The profiles are taken one at a time, so that none includes another's overhead. Two extra seconds let the
-	// last download finish before the load ends.
+	// The load must outlast the CPU profile, the allocation profile and the trace. They are taken one at a time,
+	// so that none includes another's overhead. Two extra seconds let the last download finish.
 	duration := time.Duration(2*o.seconds+traceSeconds+2) * time.Second
 	p := plan{warmUp: time.Duration(o.warmUp) * time.Second, duration: duration, onWarm: func() { close(begun) }}
 	go func() {

@@ -26,7 +26,7 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	if err != nil {
 		return m, err
 	}
-	ours, victim := d.(*conclaveCluster), (leader+1)%nodes
+	ours, victim := d.(*conclaveCluster), (leader+1)%clusterSize
 	r, err := l.open(ctx, d, p, victim)
 	if err != nil {
 		return m, err
@@ -37,17 +37,18 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	// reconnected counts the readers that a surviving member has served, and failedPolls their later failures.
-	// noneEnded stays 0, to make awaitReaders wait for every reader.
+	// awaitReaders takes a count of readers not to wait for. noneEnded stays 0, to make it wait for all.
 	var reconnected, failedPolls, noneEnded atomic.Int64
 	arrived := make([]time.Time, r.readers)
 	for i, c := range r.clients {
 		polling.Go(func() {
 			_ = c.poll(ctx, r.doc) // The poll fails when the member is killed.
 			// Half of the readers go to each surviving member.
-			next := l.retry(ctx, r, i, (victim+1+i%2)%nodes)
+			next := l.connectUntilServed(ctx, r, i, (victim+1+i%2)%clusterSize)
 			defer func() { next.close() }()
 			arrived[i] = time.Now()
-			// Poll again, as a real reader would, so that the survivors keep carrying the load.
+			// Count the reader once. Unless only handshakes are measured, it then polls again, as a real reader
+			// would, so that the survivors keep carrying the load.
 			for reconnected.Add(1); !l.handshakeOnly; time.Sleep(100 * time.Millisecond) {
 				err := next.poll(ctx, r.doc)
 				if err == nil || ctx.Err() != nil {
@@ -58,7 +59,7 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 				}
 				// A reader dials only once, so it needs a new client after a lost connection.
 				next.close()
-				next = l.retry(ctx, r, i, (victim+1+i%2)%nodes)
+				next = l.connectUntilServed(ctx, r, i, (victim+1+i%2)%clusterSize)
 			}
 		})
 	}
@@ -71,7 +72,7 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	// Writes to an unrelated key must keep succeeding while the readers reconnect.
 	for ; reconnected.Load() < int64(r.readers); time.Sleep(10 * time.Millisecond) {
 		if err := r.writer.put(ctx, "beside", []byte(time.Now().String())); err != nil {
-			r.served.fail(err)
+			r.served.recordFailure(err)
 		}
 	}
 	if !l.handshakeOnly {
@@ -84,13 +85,14 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	return m, errors.Join(err, errBefore, errAfter)
 }
 
-// retry connects a reader to a member until it is served or ctx ends.
-func (l reconnect) retry(ctx context.Context, r *fleetRun, number, member int) *httpClient {
+// connectUntilServed connects a reader to a member and fetches the document, or with handshakeOnly just
+// completes the handshake. It retries until it succeeds or ctx ends, and returns the last client.
+func (l reconnect) connectUntilServed(ctx context.Context, r *fleetRun, number, member int) *httpClient {
 	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
-		c := r.reader(number, member, nil)
+		c := r.reader(number, member, nil /* no limit on concurrent handshakes */)
 		if l.handshakeOnly {
 			if conn, err := c.transport.DialTLSContext(ctx, "tcp", r.cluster.processes().https[member]); err == nil {
-				r.served.note(time.Since(began))
+				r.served.recordSuccess(time.Since(began))
 				_ = conn.Close() // nothing was sent
 				return c
 			}

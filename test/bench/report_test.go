@@ -141,10 +141,10 @@ func TestWrongRepliesFail(t *testing.T) {
 				t.Errorf("status %d: operation %d succeeded", status, i)
 			}
 		}
-		if _, err := c.render(t.Context(), sample(10)); err == nil {
+		if _, err := c.render(t.Context(), sampleConfig(10)); err == nil {
 			t.Errorf("status %d: an empty document passed", status)
 		}
-		if _, err := (consulServer{}).fetch(t.Context(), c, sample(10)); err == nil {
+		if _, err := (consulServer{}).fetch(t.Context(), c, sampleConfig(10)); err == nil {
 			t.Errorf("status %d: a wrong list from Consul passed", status)
 		}
 		server.Close()
@@ -154,7 +154,7 @@ func TestWrongRepliesFail(t *testing.T) {
 func TestSaveReplacesOnlyTheMarkedText(t *testing.T) {
 	before, after, err := readPage("../../docs/understand/performance.md")
 	path := filepath.Join(t.TempDir(), "page.md")
-	rows := benchmarks[0].rows(result{Series: []series{seriesOf("Conclave", 1, 9), seriesOf(oneValue, 1, 10)}})
+	rows := benchmarks[0].rows(result{Series: []series{seriesOf("Conclave", 1, 9), seriesOf(oneValueLabel, 1, 10)}})
 	rep := report{rows: append(rows, benchmarks[1].rows(result{})...)}
 	if err := errors.Join(err, os.WriteFile(path, []byte(before+beginMarker+endMarker+after), 0o600),
 		rep.save(path), rep.save(path)); err != nil {

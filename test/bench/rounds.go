@@ -6,8 +6,9 @@ import (
 )
 
 const (
-	// tolerance is the largest relative margin of error at which a ratio needs no further rounds.
-	tolerance = 0.1
+	// maxMargin is the largest margin of error at which a ratio needs no further rounds. For example, 2.0 ± 0.2
+	// is just precise enough.
+	maxMargin = 0.1
 	// extraRoundsTimeout is the time after which a workload gets no further rounds.
 	extraRoundsTimeout = 2 * time.Minute
 )
@@ -22,13 +23,14 @@ func (p plan) wantsRound(bench benchmark, r result, took time.Duration) bool {
 		return true
 	case done >= p.maxRounds:
 		return false
-	case done > p.rounds && done%2 == 0: // A median needs an odd number.
+	// Extra rounds go on to an odd total, so that the median is the middle round.
+	case done > p.rounds && done%2 == 0:
 		return true
 	case took > extraRoundsTimeout:
 		return false
 	}
 	for _, one := range bench.rows(r) {
-		if one.margin > tolerance {
+		if one.margin > maxMargin {
 			return true
 		}
 	}

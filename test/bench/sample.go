@@ -20,9 +20,9 @@ type pair struct {
 	Text string `json:"text"`
 }
 
-// sample generates a configuration with ten settings per service, in key order. Hosts,
+// sampleConfig generates a configuration with ten settings per service, in key order. Hosts,
 // digests and IDs are random, so it compresses like a real one. Each call returns the same.
-func sample(keys int) []pair {
+func sampleConfig(keys int) []pair {
 	random := rand.New(rand.NewPCG(1, 1)) // repeatable data
 	words := strings.Fields("account billing cart catalog checkout coupon export fraud invoice ledger mail order payment report search stock")
 	word := func() string { return words[random.IntN(len(words))] }
@@ -50,8 +50,8 @@ func sample(keys int) []pair {
 	return all[:keys]
 }
 
-// store writes pairs in transactions of 100.
-func store(ctx context.Context, c client, pairs []pair) error {
+// putInBatches writes pairs in transactions of 100.
+func putInBatches(ctx context.Context, c client, pairs []pair) error {
 	for batch := range slices.Chunk(pairs, 100) {
 		if err := c.putAll(ctx, batch); err != nil {
 			return err

@@ -111,7 +111,7 @@ func (d *conclaveCluster) enforceAccess(ctx context.Context) error {
 		return err
 	}
 	c.token = ""
-	if _, err := c.get(ctx, samplePrefix+"none", true); c.status != http.StatusUnauthorized {
+	if _, err := c.get(ctx, samplePrefix+"none", true /* linearizable */); c.status != http.StatusUnauthorized {
 		return errors.Join(fmt.Errorf("a read without a token got %d, want 401", c.status), err)
 	}
 	return nil

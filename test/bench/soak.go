@@ -16,15 +16,19 @@ import (
 	"github.com/spf13/cobra"
 )
 
+// A soak checks that memory and latency stay flat under a long, steady load. The machine's own speed varies,
+// so a fixed rate could overload the cluster at times. Instead, the load runs in short cycles: each measures
+// the peak throughput, and then sends requests at 70 % of it. Results are reported for windows of cycles.
+
 const (
 	// soakShare is the soak's request rate, as a fraction of the peak throughput.
 	soakShare = 0.7
 	// soakClients is the number of concurrent clients.
 	soakClients = 256
-	// soakWindow is the length of a window, the interval for which results are reported.
+	// soakWindow is the usual length of a window.
 	soakWindow = time.Minute
-	// soakWindows is the minimum number of windows. A short soak shortens its windows to reach it.
-	soakWindows = 15
+	// minSoakWindows is the minimum number of windows. A short soak shortens its windows to reach it.
+	minSoakWindows = 15
 	// Before the soak, clients run at full speed for 1/soakFillDivisor of its duration, to fill the store's
 	// history of old revisions.
 	soakFillDivisor = 5
@@ -34,9 +38,9 @@ const (
 	soakPeakDivisor = 6
 )
 
-// soak holds the results of one soak test: a long run at a fixed fraction of the peak throughput.
+// soak holds the results of one soak test.
 type soak struct {
-	// Young is the peak throughput of the new cluster, in operations a second.
+	// Young is the peak throughput of the new cluster before its history is full, in operations a second.
 	Young  float64
 	Failed int64
 	// Term is the Raft term at the start.
@@ -57,7 +61,8 @@ type window struct {
 	Resident int64
 	// Term is the Raft term at the end of the window.
 	Term uint64
-	// Pace is the speed of the machine's CPU and disk during the window.
+	// Pace is the machine's own speed during the window: the CPU time to sort a fixed list (Sort), and the
+	// longest fdatasync (Sync).
 	Pace machineSpeed
 	// Stolen is the machine's CPU steal time during the window.
 	Stolen time.Duration
@@ -94,8 +99,8 @@ func soakCommand() *cobra.Command {
 }
 
 func (s soakOptions) run(ctx context.Context) error {
-	if s.duration < soakWindows*soakCycle {
-		return fmt.Errorf("--long must be at least %v", soakWindows*soakCycle)
+	if s.duration < minSoakWindows*soakCycle {
+		return fmt.Errorf("--long must be at least %v", minSoakWindows*soakCycle)
 	}
 	if s.runs < 1 {
 		return errors.New("--runs must be at least 1")
@@ -134,19 +139,20 @@ func (s soakOptions) run(ctx context.Context) error {
 
 // soak fills a cluster and runs one soak test on it.
 func (p plan) soak(ctx context.Context, d *conclaveCluster, duration time.Duration) (*soak, error) {
-	if err := fill(ctx, d, 0, keyCount, valueOf(256)); err != nil {
+	if err := fill(ctx, d, 0, keyCount, valueOfSize(256)); err != nil {
 		return nil, err
 	}
-	clients, err := connectAll(d, soakClients, -1)
+	clients, err := connectAll(d, soakClients, -1 /* all members */)
 	if err != nil {
 		return nil, err
 	}
 	defer closeAll(clients)
-	l := load{clients: clients, do: mixed(0.5)(valueOf(256), keyCount), warmUp: p.warmUp}
+	l := load{clients: clients, do: mixed(0.5 /* share of reads */)(valueOfSize(256), keyCount), warmUp: p.warmUp}
 	s := new(soak)
 	if s.Young, err = l.throughput(ctx, d, p.duration); err != nil {
 		return nil, err
 	}
+	// This run only fills the history.
 	if _, err := l.throughput(ctx, d, duration/soakFillDivisor); err != nil {
 		return nil, err
 	}
@@ -160,7 +166,7 @@ func (p plan) soak(ctx context.Context, d *conclaveCluster, duration time.Durati
 	var machine speedProbe
 	watched := make(chan error, 1)
 	go func() { watched <- machine.watch(ctx, p.dataDir) }()
-	windowLength := min(soakWindow, duration/soakWindows)
+	windowLength := min(soakWindow, duration/minSoakWindows)
 	for range duration / windowLength {
 		if err = s.runWindow(ctx, p, d, l, &machine, windowLength); err != nil {
 			break
@@ -177,8 +183,7 @@ func (l load) throughput(ctx context.Context, d deployment, duration time.Durati
 	return m.throughput(), err
 }
 
-// runWindow runs one window and appends its results. Each cycle measures the current peak throughput, and then
-// runs at soakShare of it.
+// runWindow runs the cycles of one window, and appends the window's results.
 func (s *soak) runWindow(
 	ctx context.Context, p plan, d *conclaveCluster, l load, machine *speedProbe, windowLength time.Duration,
 ) error {
@@ -193,19 +198,20 @@ func (s *soak) runWindow(
 	cycles := windowLength / soakCycle
 	l.warmUp = soakCycle / soakPeakDivisor / 2
 	for range cycles {
+		// A rate of 0 means full speed. The latencies at the peak don't count.
 		l.rate, l.duration, l.onLatency = 0, soakCycle/soakPeakDivisor, nil
-		full, err := l.run(ctx, d)
+		peak, err := l.run(ctx, d)
 		if err != nil {
 			return err
 		}
-		l.rate, l.duration, l.onLatency = soakShare*full.throughput(), soakCycle, seen.note
+		l.rate, l.duration, l.onLatency = soakShare*peak.throughput(), soakCycle, seen.note
 		m, err := l.run(ctx, d)
 		if err != nil {
 			return err
 		}
-		w.Peak, w.Rate = w.Peak+full.throughput()/float64(cycles), w.Rate+l.rate/float64(cycles)
+		w.Peak, w.Rate = w.Peak+peak.throughput()/float64(cycles), w.Rate+l.rate/float64(cycles)
 		w.Took, w.Operations, w.Resident = w.Took+m.Took, w.Operations+m.Operations, m.Resident
-		s.Failed += full.Failed + m.Failed
+		s.Failed += peak.Failed + m.Failed
 	}
 	status, err := d.status(ctx, 0)
 	if err != nil {
@@ -268,14 +274,15 @@ func (l *latencies) medianSecondP99() int64 {
 	return median(l.p99)
 }
 
-// drift returns the ratio of a metric's median in the last third of the windows to its median in the middle
-// third. It ignores the first third, in which memory use is still settling.
+// drift returns the factor by which a metric changed late in the soak. With 15 windows, it divides the median of
+// windows 11 to 15 by the median of windows 6 to 10, so 1 means flat. It ignores the first third, in which
+// memory use is still settling.
 func (s *soak) drift(extract func(window) int64) float64 {
 	third := len(s.Windows) / 3
 	if third == 0 {
 		return 0
 	}
-	middle := func(windows []window) float64 {
+	medianOver := func(windows []window) float64 {
 		values := make([]int64, len(windows))
 		for i, w := range windows {
 			values[i] = extract(w)
@@ -283,7 +290,7 @@ func (s *soak) drift(extract func(window) int64) float64 {
 		return float64(median(values))
 	}
 	last := len(s.Windows) - third
-	return middle(s.Windows[last:]) / middle(s.Windows[last-third:last])
+	return medianOver(s.Windows[last:]) / medianOver(s.Windows[last-third:last])
 }
 
 // Metrics for drift.
@@ -292,8 +299,8 @@ func p99Of(w window) int64       { return w.P99 }
 func secondP99Of(w window) int64 { return w.SecondP99 }
 func peakOf(w window) int64      { return int64(w.Peak) }
 
-// served returns the fraction of the scheduled requests that succeeded.
-func (s *soak) served() float64 {
+// servedShare returns the fraction of the scheduled requests that succeeded.
+func (s *soak) servedShare() float64 {
 	var due float64
 	var done int64
 	for _, w := range s.Windows {
@@ -317,9 +324,9 @@ func (s *soak) elections() uint64 {
 // steadySync is the longest fdatasync at which the machine still counts as steady.
 const steadySync = 100 * time.Millisecond
 
-// steady returns the windows in which the CPU was at most 5 % slower than in the fastest window, and no sync
+// steadyWindows returns the windows in which the CPU was at most 5 % slower than in the fastest window, and no sync
 // exceeded steadySync.
-func (s *soak) steady() []window {
+func (s *soak) steadyWindows() []window {
 	fastest := slices.MinFunc(s.Windows, func(a, b window) int { return cmp.Compare(a.Pace.Sort, b.Pace.Sort) })
 	return slices.DeleteFunc(slices.Clone(s.Windows), func(w window) bool {
 		return w.Pace.Sort > fastest.Pace.Sort*21/20 || w.Pace.Sync > steadySync
@@ -374,7 +381,7 @@ func (s *soak) write(b *strings.Builder) {
 	if len(s.Windows) == 0 {
 		return
 	}
-	if steady := s.steady(); len(steady) > 0 {
+	if steady := s.steadyWindows(); len(steady) > 0 {
 		order := func(a, b window) int { return cmp.Compare(a.P99, b.P99) }
 		fmt.Fprintf(b, "\nIn %d of these %d lines the machine was steady: the numbers took it at most a twentieth longer than in the fastest, and no sync\n"+
 			"took more than %v. In these the 99th percentile was %d to %d us.\n",

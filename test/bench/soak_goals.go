@@ -41,8 +41,9 @@ func atLeast(id, what string, value, bound float64, unit string) goalResult {
 	}
 }
 
-// checkGoals checks that the soaks served their load, with flat memory and latency and without elections. The
-// load follows the peak throughput, so the peak must not fall by more than the machine's noise either.
+// checkGoals checks that the soaks served their load, with flat memory and latency and without elections. A
+// cluster that slows down also gets less load, because the load is a fraction of its current peak. Its latency
+// could then look flat, so the last goal checks the peak itself.
 func (all soaks) checkGoals() []goalResult {
 	// drift returns the median, over all soaks, of a metric's ratio between the last and the middle third of a
 	// soak.
@@ -57,7 +58,7 @@ func (all soaks) checkGoals() []goalResult {
 	served := 1.0
 	var elections uint64
 	for _, s := range all {
-		served = min(served, s.served())
+		served = min(served, s.servedShare())
 		elections += s.elections()
 	}
 	return []goalResult{

@@ -49,7 +49,7 @@ func (p *speedProbe) watch(ctx context.Context, dataDir string) (err error) {
 	runtime.LockOSThread() // threadTime measures one thread.
 	defer runtime.UnlockOSThread()
 	random := rand.New(rand.NewPCG(1, 1)) // the same numbers each time
-	unsorted, numbers, value := random.Perm(speedProbeNumbers), make([]int, speedProbeNumbers), valueOf(256)
+	unsorted, numbers, value := random.Perm(speedProbeNumbers), make([]int, speedProbeNumbers), valueOfSize(256)
 	tick := time.NewTicker(speedProbeInterval)
 	defer tick.Stop()
 	for {

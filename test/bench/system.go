@@ -6,8 +6,8 @@ import (
 	"fmt"
 )
 
-// nodes is the size of a cluster.
-const nodes = 3
+// clusterSize is the default number of members.
+const clusterSize = 3
 
 // system is a replicated store that can be measured.
 type system interface {

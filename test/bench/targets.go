@@ -8,18 +8,19 @@ import (
 	"strings"
 )
 
-// metric extracts one number from a measurement, and defines how it is compared with a bound.
-// of extracts the number.
+// metric extracts one number from a measurement, and defines how it is compared with a bound. Unless isCount or
+// absolute is set, the bound applies to a ratio: Conclave's median divided by the baseline's.
 type metric struct {
-	of   func(measurement) float64
-	unit string
+	extract func(measurement) float64
+	unit    string
 	// higherIsBetter is set if more is better.
 	higherIsBetter bool
 	// isCount is set for a number of events. Its highest value in any round must equal the bound.
 	isCount bool
-	// absolute is set if the bound applies to the median. Other metrics are ratios to a baseline.
+	// absolute is set if the bound applies to Conclave's median itself, as in "at most 21 KiB".
 	absolute bool
-	// ownBaseline, if set, takes the baseline from the same measurement.
+	// ownBaseline, if set, extracts the baseline from Conclave's own measurement. For example, replySize
+	// compares a reply's size with and without gzip.
 	ownBaseline func(measurement) float64
 	// ownBaselineName is that baseline's label in tables.
 	ownBaselineName string
@@ -29,37 +30,43 @@ type metric struct {
 // readers connect, and Restarted their memory after a restart. Last is the time until the last waiting reader
 // has its reply.
 var (
-	rate         = metric{of: measurement.throughput, unit: "/s", higherIsBetter: true}
-	memory       = metric{of: func(m measurement) float64 { return float64(m.Resident) / (1 << 20) }, unit: " MiB"}
-	restarted    = metric{of: func(m measurement) float64 { return float64(m.Restarted) / (1 << 20) }, unit: " MiB"}
-	p99          = metric{of: func(m measurement) float64 { return float64(m.P99) / 1000 }, unit: " ms"}
-	lastReader   = metric{of: func(m measurement) float64 { return m.Last.Seconds() * 1000 }, unit: " ms"}
-	renders      = metric{of: func(m measurement) float64 { return m.Renders }, isCount: true}
-	compressions = metric{of: func(m measurement) float64 { return m.Compressions }, isCount: true}
-	elections    = metric{of: func(m measurement) float64 { return m.Elections }, isCount: true}
-	cpuPerRead   = metric{of: func(m measurement) float64 { return m.cpuPerThousand() * 1e6 }, unit: " ns"}
-	idleCPU      = metric{of: measurement.millicoresPerMember, unit: " m"}
-	heldReaders  = metric{
-		of:             func(m measurement) float64 { return float64(m.Readers) },
+	throughput = metric{extract: measurement.throughput, unit: "/s", higherIsBetter: true}
+	memory     = metric{
+		extract: func(m measurement) float64 { return float64(m.Resident) / (1 << 20) },
+		unit:    " MiB",
+	}
+	memoryAfterRestart = metric{
+		extract: func(m measurement) float64 { return float64(m.Restarted) / (1 << 20) },
+		unit:    " MiB",
+	}
+	p99             = metric{extract: func(m measurement) float64 { return float64(m.P99) / 1000 }, unit: " ms"}
+	lastReaderTime  = metric{extract: func(m measurement) float64 { return m.Last.Seconds() * 1000 }, unit: " ms"}
+	renders         = metric{extract: func(m measurement) float64 { return m.Renders }, isCount: true}
+	compressions    = metric{extract: func(m measurement) float64 { return m.Compressions }, isCount: true}
+	elections       = metric{extract: func(m measurement) float64 { return m.Elections }, isCount: true}
+	cpuPerRead      = metric{extract: func(m measurement) float64 { return m.cpuPerThousand() * 1e6 }, unit: " ns"}
+	idleCPU         = metric{extract: measurement.millicoresPerMember, unit: " m"}
+	acceptedReaders = metric{
+		extract:        func(m measurement) float64 { return float64(m.Readers) },
 		absolute:       true,
 		higherIsBetter: true,
 	}
-	readerMemory = metric{
-		of:   func(m measurement) float64 { return float64(max(0, m.Resident-m.Idle)) / 1024 / float64(m.Readers) },
-		unit: " KiB", absolute: true,
+	kibPerReader = metric{
+		extract: func(m measurement) float64 { return float64(max(0, m.Resident-m.Idle)) / 1024 / float64(m.Readers) },
+		unit:    " KiB", absolute: true,
 	}
 	restartPeak = metric{
-		of: func(m measurement) float64 { return float64(m.RestartPeak) / (1 << 20) }, unit: " MiB",
-		ownBaseline: memory.of, ownBaselineName: "before it",
+		extract: func(m measurement) float64 { return float64(m.RestartPeak) / (1 << 20) }, unit: " MiB",
+		ownBaseline: memory.extract, ownBaselineName: "before it",
 	}
 	replySize = metric{
-		of: func(m measurement) float64 { return float64(m.SentBytes) }, unit: " B",
+		extract: func(m measurement) float64 { return float64(m.SentBytes) }, unit: " B",
 		ownBaseline: func(m measurement) float64 { return float64(m.PlainBytes) }, ownBaselineName: "without gzip",
 	}
 )
 
-// target is a bound on a metric. Its id and title default to the benchmark's. A ratio with a bound of 0 is only
-// reported.
+// target is a bound on a metric. Its id and title default to the benchmark's. A bound of 0 means that the value
+// is only reported, except for a count, which must then be 0.
 type target struct {
 	id, title string
 	metric
@@ -102,7 +109,7 @@ func (r *row) fill(all []series) {
 			r.failures = append(r.failures, fmt.Sprintf("%d failed in %s", failed, s.System))
 		}
 	}
-	ours := all[0].values(r.of)
+	ours := all[0].values(r.extract)
 	r.ours = withSpread(ours, r.unit)
 	if r.isCount {
 		r.value = slices.Max(ours)
@@ -112,18 +119,18 @@ func (r *row) fill(all []series) {
 		r.value = math.Round(median(ours)) // as the table shows it
 		return
 	}
-	// The metric is a ratio. If it has its own baseline, both numbers come from Conclave's rounds, such as a
-	// reply's size with and without gzip. Otherwise the baseline is the other system with the best median.
-	best, of := series{r.ownBaselineName, all[0].Rounds}, r.ownBaseline
-	if of == nil {
-		order := func(a, b series) int { return cmp.Compare(medianOf(&a, r.of), medianOf(&b, r.of)) }
-		if best, of = slices.MinFunc(all[1:], order), r.of; r.higherIsBetter {
+	// The metric is a ratio. Unless the metric has its own baseline, compare with the other system that has the
+	// best median, such as the faster of two etcd setups.
+	best, extractBaseline := series{r.ownBaselineName, all[0].Rounds}, r.ownBaseline
+	if extractBaseline == nil {
+		order := func(a, b series) int { return cmp.Compare(medianOf(&a, r.extract), medianOf(&b, r.extract)) }
+		if best, extractBaseline = slices.MinFunc(all[1:], order), r.extract; r.higherIsBetter {
 			best = slices.MaxFunc(all[1:], order)
 		}
 	}
-	r.theirs = best.System + ": " + withSpread(best.values(of), r.unit)
-	r.value = median(ours) / medianOf(&best, of)
-	r.margin = marginOf(ours, best.values(of))
+	r.theirs = best.System + ": " + withSpread(best.values(extractBaseline), r.unit)
+	r.value = median(ours) / medianOf(&best, extractBaseline)
+	r.margin = marginOf(ours, best.values(extractBaseline))
 }
 
 // unbounded reports whether the row has no target, and is only reported.
@@ -152,7 +159,7 @@ func (r row) texts() (value, goal string) {
 		value, goal = fmt.Sprintf("%.2f×", r.value), fmt.Sprintf("%s%g×", sign, r.bound)
 	}
 	// Show the margin of error only if it is wider than the rounds aim for.
-	if r.margin > tolerance {
+	if r.margin > maxMargin {
 		value += fmt.Sprintf(" ± %.0f %%", 100*r.margin)
 	}
 	if r.unbounded() {

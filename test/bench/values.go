@@ -15,7 +15,8 @@ const corpusBytes = 8 << 20
 // gzip.
 var yamlCorpus = sync.OnceValue(func() (text []byte) {
 	last := ""
-	for _, p := range sample(corpusBytes / 40) {
+	// A key's line averages more than 40 bytes, so these keys give enough text.
+	for _, p := range sampleConfig(corpusBytes / 40) {
 		service, name, _ := strings.Cut(strings.TrimPrefix(p.Key, samplePrefix), "/")
 		if service != last {
 			text, last = fmt.Appendf(text, "%s:\n", service), service

@@ -27,26 +27,28 @@ const stampDigits = 19
 // watchStart is the epoch of the timestamps.
 var watchStart = time.Now()
 
-// deliveries counts the events of writes made after since.
+// deliveries records the events that all watchers receive. Its tally holds their latencies and failures.
 type deliveries struct {
 	*tally
-	// since is a timestamp in nanoseconds after watchStart.
+	// since is when the measurement starts, in nanoseconds after watchStart. count is the number of events
+	// received for writes from then on.
 	since, count atomic.Int64
 }
 
-// receiver returns one watcher's callback. A malformed, repeated or reordered event fails.
+// receiver returns one watcher's callback, which computes each event's latency from the timestamp in its value.
+// A malformed, repeated or reordered event counts as a failure.
 func (d *deliveries) receiver(size int) func([]byte) {
 	var last int64
-	rest := valueOf(size)[stampDigits:]
+	rest := valueOfSize(size)[stampDigits:]
 	return func(value []byte) {
 		now := time.Since(watchStart)
 		stamp, err := strconv.ParseInt(string(value[:min(len(value), stampDigits)]), 10, 64)
 		if err != nil || stamp <= last || len(value) < size || !bytes.Equal(value[stampDigits:size], rest) {
-			d.fail(fmt.Errorf("watch: wrong event %.40q", value))
+			d.recordFailure(fmt.Errorf("watch: wrong event %.40q", value))
 			return
 		}
 		if last = stamp; stamp >= d.since.Load() {
-			d.note(now - time.Duration(stamp))
+			d.recordSuccess(now - time.Duration(stamp))
 			d.count.Add(1)
 		}
 	}
@@ -69,12 +71,14 @@ func (l watchLoad) open(ctx context.Context, clients []client, received *deliver
 		opened := make(chan error, len(group))
 		for _, c := range group {
 			watching.Go(func() {
+				// Each watch sends one result to opened: nil once it is established, or its error if it ends
+				// first.
 				var once sync.Once
 				report := func(err error) { once.Do(func() { opened <- err }) }
 				err := errors.Join(errors.New("a watch ended"),
 					c.watch(ctx, "w/", func() { report(nil) }, received.receiver(l.size)))
 				if report(err); ctx.Err() == nil {
-					received.fail(err)
+					received.recordFailure(err)
 				}
 			})
 		}
@@ -90,7 +94,7 @@ func (l watchLoad) open(ctx context.Context, clients []client, received *deliver
 // run measures the latency from the start of each write to its delivery at each watcher. A missing event counts
 // as a failure.
 func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	clients, err := connectAll(d, l.watchers, -1)
+	clients, err := connectAll(d, l.watchers, -1 /* all members */)
 	if err != nil {
 		return m, err
 	}
@@ -130,13 +134,14 @@ func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement
 	defer received.mu.Unlock()
 	m = received.summary()
 	m.Took, m.CPU, m.Resident = max(p.duration, time.Since(began)), after-before, resident
+	// Every watcher must get every write, so any shortfall counts as failed.
 	m.Failed, m.failure = max(m.Failed, int64(writes*l.watchers)-m.Operations), errors.Join(m.failure, deliveryErr)
 	return m, errors.Join(errBefore, errAfter, errResident)
 }
 
 // write writes stamped values at the load's rate.
 func (l watchLoad) write(ctx context.Context, c client, duration time.Duration) (writes int, err error) {
-	value := valueOf(l.size)
+	value := valueOfSize(l.size)
 	interval := time.Second / time.Duration(l.rate)
 	began := time.Now()
 	for due := began; due.Before(began.Add(duration)); due = due.Add(interval) {
@@ -150,9 +155,10 @@ func (l watchLoad) write(ctx context.Context, c client, duration time.Duration) 
 	return writes, nil
 }
 
-// watch opens a watch for each reader instead of a poll, and measures memory after ten events have reached all.
+// watch is a variant of the fleet workload, in which each reader opens a watch instead of a long poll. It
+// measures the servers' memory after ten events have reached every reader.
 func (f fleet) watch(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	r, err := f.open(ctx, d, p, -1)
+	r, err := f.open(ctx, d, p, -1 /* all members */)
 	if err != nil {
 		return m, err
 	}

@@ -69,7 +69,7 @@ func mixed(reads float64) func([]byte, int) operation {
 
 // run fills the store with keyCount keys, and then measures the load.
 func (w workload) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	if err := fill(ctx, d, 0, keyCount, valueOf(256)); err != nil {
+	if err := fill(ctx, d, 0, keyCount, valueOfSize(256)); err != nil {
 		return m, err
 	}
 	member, err := w.connectTo.member(ctx, d)
@@ -83,7 +83,7 @@ func (w workload) run(ctx context.Context, d deployment, p plan) (m measurement,
 	defer closeAll(clients)
 	return load{
 		clients:  clients,
-		do:       w.do(valueOf(w.size), keyCount),
+		do:       w.do(valueOfSize(w.size), keyCount),
 		warmUp:   p.warmUp,
 		duration: p.duration,
 		onWarm:   p.onWarm,

@@ -13,7 +13,7 @@ import (
 // store. A node authorizes a write against its own, possibly stale, documents. If one of them changes before the
 // write is applied, the store must refuse the write. The model, the simulator's reference store, predicts this.
 
-// kindAccess changes the access document of the namespace in Key. The history checker doesn't see it.
+// kindAccess changes the access document of the namespace in Key. The linearizability check omits it.
 const kindAccess history.Kind = "access"
 
 // accessDecision records the state on which a node authorized a write.
@@ -31,6 +31,7 @@ func (c *client) drawAccess() *request {
 	r := &request{
 		Operation: history.Operation{Worker: c.number, Kind: kindAccess, Key: pick(c.w.random, "", namespace, "other")},
 	}
+	// A request without a value removes the document. The whole store's document is never removed.
 	if r.Key == "" || c.w.chance(0.7) {
 		r.Value = c.smallValue()
 	}
@@ -57,6 +58,7 @@ func (op *operation) encode() ([]byte, error) {
 	if needsFeatureLevel(r.Kind) && !hasLevel {
 		r.Kind, op.record.Kind = kindSettings, kindSettings // This raises the level.
 	}
+	// scope is the namespace that the request writes to, or "" for the whole store.
 	scope := namespace
 	switch r.Kind {
 	case kindSettings:
@@ -67,10 +69,11 @@ func (op *operation) encode() ([]byte, error) {
 	_, storeDocument := view.AccessDocument("")
 	_, scopeDocument := view.AccessDocument(scope)
 	op.authorization.documents = map[string]uint64{"": storeDocument, scope: scopeDocument}
-	// Below the access feature level, a write loses its author, and a Store then repeats it if it has an
-	// idempotency key. The simulated clients don't, so they give such a write an author only once the author
-	// can't be lost.
-	if hasLevel && (r.idempotency == "" || storeDocument != 0) {
+	// The store binds an idempotency key to the write's author, but a node that hasn't yet applied the access
+	// feature level sends no author. A resend through such a node would look like another write with the same
+	// key. A real Store then retries, and the simulated clients don't. So a write with a key gets an author only
+	// once the whole store has an access document, which makes the store refuse that node's stale attempt.
+	if hasLevel && (r.idempotencyKey == "" || storeDocument != 0) {
 		op.authorization.author = fmt.Sprint("user:", op.client.number)
 	}
 	var proposed commandRecorder
@@ -82,7 +85,8 @@ func (op *operation) encode() ([]byte, error) {
 		Author: op.authorization.author,
 		Allow:  func(*config.View) error { return nil },
 	})
-	// The recorder makes every proposal fail, so err matters only if nothing was proposed.
+	// A Store encodes a command as part of proposing it, so run the write against the recorder. The recorder
+	// makes every proposal fail, so err matters only if nothing was proposed.
 	if err := r.write(ctx, s, &op.client.w.options); proposed.command == nil {
 		return nil, err
 	}

@@ -13,7 +13,7 @@ func (w *world) scheduleAdminRequest() {
 		return
 	}
 	w.after(w.randomAround(w.options.ChangeEvery), func() {
-		if w.healed {
+		if w.faultsEnded {
 			return
 		}
 		w.sendAdminRequest()
@@ -37,6 +37,7 @@ func (w *world) sendAdminRequest() {
 	if len(active.Voters) > 1 && w.chance(0.2) {
 		to := active.Voters[w.random.IntN(len(active.Voters))]
 		if w.chance(0.2) {
+			// Let the leader choose its successor.
 			to = raft.NoMember
 		}
 		w.trace.logf(traceFault, n, "order: hand over to %s", memberText(to))
@@ -54,8 +55,8 @@ func (w *world) sendAdminRequest() {
 	w.scenario.onMembershipChange(n)
 }
 
-// drawChange chooses a change that makes sense in a configuration. It lets
-// clusters shrink to a single voter now and then, and grow again.
+// drawChange picks a random node, and returns a change that adds, promotes or removes it, or false for no
+// change. Clusters thus shrink to a single voter now and then, and grow again.
 func (w *world) drawChange(active *raft.Membership) (raft.Change, bool) {
 	target := w.nodes[w.random.IntN(len(w.nodes))]
 	_, known := active.Member(target.id)

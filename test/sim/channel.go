@@ -13,8 +13,8 @@ import (
 // prefix. The release that it points to is its "stable" release. Clients change channels at random, and each
 // node's channels must match the model, the simulator's reference store.
 
-// kindSetChannel changes the channel named in Key, if its revision is ExpectedRevision. Value is the
-// channel's prefix. The history checker doesn't see it.
+// kindSetChannel changes the channel named in Key, if its revision is ExpectedRevision. Value is the channel's
+// prefix. The linearizability check omits it.
 const kindSetChannel history.Kind = "set channel"
 
 // channel is one record in the model. A deleted channel has no stable release.

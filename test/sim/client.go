@@ -25,8 +25,8 @@ type client struct {
 	current *operation
 	// operations holds all operations that the client has started.
 	operations []*operation
-	// keyed are the newest requests with an idempotency key, which may be sent again.
-	keyed []*request
+	// resendable holds the newest requests with an idempotency key, which may be sent again.
+	resendable []*request
 }
 
 // observation is a key's value and revision. Revision 0 means that the key doesn't exist.
@@ -77,10 +77,11 @@ func (c *client) scheduleNext() { c.w.after(c.w.randomAround(c.w.options.Think),
 
 // startNext picks a node, and sends it a new or repeated request. It does nothing once the faults have ended.
 func (c *client) startNext() {
-	if c.w.healed {
+	if c.w.faultsEnded {
 		return
 	}
 	n := c.w.nodes[c.preferredSlot]
+	// Move to a random node if the preferred one is down (it has no loop), and now and then anyway.
 	if n.loop == nil || c.w.random.IntN(6) == 0 {
 		n = c.w.randomRunningNode()
 	}
@@ -93,6 +94,7 @@ func (c *client) startNext() {
 	if r == nil {
 		r = c.drawRequest()
 	} else if c.w.chance(0.7) {
+		// A repeated request usually goes to a random node, which must recognize its idempotency key too.
 		n = c.w.randomRunningNode()
 	}
 	c.startOperation(n, r)
@@ -123,6 +125,7 @@ func (c *client) startOperation(n *node, r *request) {
 		// The oracle recognizes the command in log entries by the address of its first byte.
 		w.oracle.commands[&op.command[0]] = op
 	}
+	// The request reaches the node as a separate event, 1 ns later.
 	n.after(1, op.submit)
 	w.after(w.options.RequestTimeout, op.onTimeout)
 }
@@ -179,6 +182,7 @@ func (w *world) dropRequests(n *node) {
 func (op *operation) handleResponse(a replica.Answer) {
 	switch {
 	case op.ended:
+	// A node whose state the simulator has corrupted may answer anything, so its result isn't checked.
 	case op.discardIfTampered(a):
 	case errors.Is(a.Err, replica.ErrOutcomeUnknown):
 		op.finish(history.Unknown, a.Err.Error())
@@ -300,7 +304,8 @@ func (op *operation) finish(outcome history.Outcome, text string) {
 func (op *operation) updateLastSeen() {
 	known, o := op.client.lastSeen, &op.record
 	switch {
-	// A conflict reveals no value, and the kinds that need a feature level don't touch the clients' keys.
+	// The client learns nothing from a conflict, which reveals no value. Nor does it learn from the kinds of
+	// request that need a feature level, such as releases and purges, because they don't touch its keys.
 	case o.Outcome != history.Done && o.Outcome != history.Absent, needsFeatureLevel(o.Kind):
 	case o.Kind == history.Delete:
 		known[o.Key] = observation{}

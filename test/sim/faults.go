@@ -7,7 +7,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// faultKind is a kind of injected fault.
+// faultKind is a kind of injected fault. A kind without a comment is described at the function that injects it.
 type faultKind int
 
 const (
@@ -23,25 +23,25 @@ const (
 	faultStall
 	faultSlowDisk
 	faultSlowApply
-	faultBurst
+	faultTickBurst
 	// faultClock changes a node's clock speed and wall time.
 	faultClock
-	// faultForget makes a disk lose log entries that it had saved.
-	faultForget
-	faultFull
+	// faultLoseEntries makes a disk lose log entries that it had saved.
+	faultLoseEntries
+	faultFullDisk
 	faultWipe
-	// faultTamper corrupts a node's state in memory. It must come last, because drawFaults draws only the kinds
-	// before it.
+	// faultTamper corrupts a node's state in memory. Only specially configured runs may have it, so it must come
+	// last: drawFaults enables random kinds from those before it.
 	faultTamper
-	faultKinds
+	numFaultKinds
 )
 
-var faultNames = [faultKinds]string{
+var faultNames = [numFaultKinds]string{
 	"crash", "restart", "pause", "isolate", "split", "bridge", "one-way", "slow-links",
 	"stall", "slow-disk", "slow-apply", "burst", "clock", "forget", "full", "wipe", "tamper",
 }
 
-var faultCounters = [faultKinds]Counter{
+var faultCounters = [numFaultKinds]Counter{
 	FaultCrash, FaultRestart, FaultPause, FaultIsolate, FaultSplit, FaultBridge, FaultOneWay, FaultSlowLinks,
 	FaultStall, FaultSlowDisk, FaultSlowApply, FaultBurst, FaultClock, FaultForget, FaultFull, Wipes, FaultTamper,
 }
@@ -49,13 +49,14 @@ var faultCounters = [faultKinds]Counter{
 // String is the fault's name.
 func (k faultKind) String() string { return faultNames[k] }
 
-// scheduleFault injects faults at random intervals, until the run heals all faults for its liveness check.
+// scheduleFault injects faults at random intervals. It stops at w.faultsEnded, when the run begins to check that
+// the cluster recovers.
 func (w *world) scheduleFault() {
 	if w.options.FaultEvery == 0 {
 		return
 	}
 	w.after(w.randomAround(w.options.FaultEvery), func() {
-		if w.healed {
+		if w.faultsEnded {
 			return
 		}
 		w.injectRandomFault()
@@ -70,6 +71,7 @@ func (w *world) injectRandomFault() {
 	for _, weight := range w.options.Faults {
 		total += weight
 	}
+	// With weights 1, 0 and 3, for example, a draw of 0 selects the first kind, and 1 to 3 select the third.
 	chosen := w.random.IntN(total)
 	kind := faultKind(0)
 	for chosen >= w.options.Faults[kind] {
@@ -84,7 +86,8 @@ func (w *world) injectRandomFault() {
 		w.wipeSpare()
 		return
 	}
-	if n == nil || n.paused || (kind == faultForget && !w.mayLoseEntries(n)) {
+	// Skip the fault if all nodes are down, if n is paused, or if too many disks would have lost entries.
+	if n == nil || n.paused || (kind == faultLoseEntries && !w.mayLoseEntries(n)) {
 		return
 	}
 	w.injectFault(kind, n, w.randomAround(2*w.options.Timeout()))
@@ -117,30 +120,34 @@ func (w *world) injectFault(kind faultKind, n *node, d time.Duration) {
 		w.slowDisk(n, d)
 	case faultSlowApply:
 		w.slowApply(n, d)
-	case faultBurst:
-		w.burst(n)
+	case faultTickBurst:
+		w.tickBurst(n)
 	case faultClock:
 		n.setClock()
-	case faultForget:
+	case faultLoseEntries:
 		w.loseEntries(n, d)
-	case faultFull:
+	case faultFullDisk:
 		w.fillDisk(n, d)
 	case faultTamper:
 		w.tamper(n)
 	}
 }
 
+// crash kills a node's process, and starts it again after d.
 func (w *world) crash(n *node, d time.Duration) {
 	n.crash()
 	w.startLater(n, d)
 }
 
+// restart shuts a node down gracefully and starts it again. It simulates a quick, planned restart, so the node
+// is down for only an eighth of the time d that a crash would last.
 func (w *world) restart(n *node, d time.Duration) {
 	n.stop()
 	w.startLater(n, d/8)
 }
 
-// startLater starts a stopped node after d, unless something else has started it meanwhile.
+// startLater starts a stopped node after d, unless something else has started it meanwhile. A node's incarnation
+// grows at every start and exit of its process, and its event loop is nil while it is down.
 func (w *world) startLater(n *node, d time.Duration) {
 	incarnation := n.incarnation
 	w.after(d, func() {
@@ -201,7 +208,7 @@ func (w *world) oneWay(n *node, d time.Duration) {
 	}
 }
 
-// slowLinks delays the messages that a node sends.
+// slowLinks delays each message that n sends during d by up to two election timeouts.
 func (w *world) slowLinks(n *node, d time.Duration) {
 	for _, other := range w.nodes {
 		l := w.link(n, other)
@@ -209,19 +216,21 @@ func (w *world) slowLinks(n *node, d time.Duration) {
 	}
 }
 
+// slowDisk makes n's disk writes during d take up to an election timeout longer.
 func (w *world) slowDisk(n *node, d time.Duration) {
 	n.diskSlow = w.randomUpTo(w.options.Timeout())
 	w.after(d, func() { n.diskSlow = 0 })
 }
 
+// slowApply makes each step of n's state machine during d take up to an election timeout longer.
 func (w *world) slowApply(n *node, d time.Duration) {
 	n.applySlow = w.randomUpTo(w.options.Timeout())
 	w.after(d, func() { n.applySlow = 0 })
 }
 
-// burst gives a node many ticks at once, as after a pause that its clock has
-// counted.
-func (w *world) burst(n *node) {
+// tickBurst gives a node up to two election timeouts' worth of ticks at once, as if its process had been
+// suspended while its clock ran on.
+func (w *world) tickBurst(n *node) {
 	incarnation := n.incarnation
 	for range 1 + w.random.IntN(2*w.options.ElectionTicksMax) {
 		if n.incarnation == incarnation {
@@ -250,7 +259,8 @@ func (w *world) wipeSpare() {
 }
 
 // mayBeMember reports whether a node belongs to the newest committed configuration, or to a later one on any
-// node's disk or in its memory.
+// node's disk or in its memory. A later configuration counts because it may still be committed. The oracle, the
+// simulator's checker, records what is committed and what each disk holds.
 func (w *world) mayBeMember(n *node) bool {
 	newest := w.oracle.memberships[len(w.oracle.memberships)-1]
 	includesNode := func(known raft.MembershipAt) bool {

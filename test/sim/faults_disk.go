@@ -8,20 +8,21 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 )
 
-// mayLoseEntries reports whether the simulator may make n's disk lose acknowledged entries. Such disks must
-// remain a minority of each voter set, in every configuration that may take effect. Otherwise the committed
-// entries can't be determined, and the cluster is right to stop making progress.
+// mayLoseEntries reports whether the simulator may make n's disk lose acknowledged entries. If two of three
+// voters lost entries, the cluster couldn't tell what was committed, and would be right to stop. So such disks
+// must remain a minority of the voters, in every configuration that may take effect.
 func (w *world) mayLoseEntries(n *node) bool {
 	for _, m := range w.possibleMemberships() {
-		for _, half := range [][]raft.MemberID{m.Voters, m.Outgoing} {
+		// Outgoing holds the old voters of a joint configuration, and is otherwise empty.
+		for _, voterSet := range [][]raft.MemberID{m.Voters, m.Outgoing} {
 			faulty := 0
-			for _, id := range half {
+			for _, id := range voterSet {
 				// beforeLoss is set while a disk hasn't recovered the entries that it lost.
 				if id == n.id || w.oracle.disks[id].beforeLoss != nil {
 					faulty++
 				}
 			}
-			if slices.Contains(half, n.id) && 2*faulty >= len(half) {
+			if slices.Contains(voterSet, n.id) && 2*faulty >= len(voterSet) {
 				return false
 			}
 		}

@@ -14,21 +14,22 @@ import (
 // limit, clients "flood" a second namespace with large values. The model is the simulator's reference store.
 
 const (
-	// kindPurge purges the history of the namespace in Key. The history checker doesn't see it.
+	// kindPurge purges the history of the namespace in Key. The linearizability check omits it.
 	kindPurge history.Kind = "purge"
-	// kindFlood writes a large value to noisyNamespace. The history checker doesn't see it either.
+	// kindFlood writes a large value to noisyNamespace. The linearizability check omits it too.
 	kindFlood history.Kind = "flood"
 
 	noisyNamespace = "noisy"
-	// floodHistoryBytes is the smallest history that the settings allow. The clients' own
-	// namespace never holds half of it.
+	// floodHistoryBytes is the history's size limit in runs with floods, the lowest that the settings allow. The
+	// clients' own namespace never fills half of it, so only noisyNamespace should lose history to the limit.
 	floodHistoryBytes = 1 << 20
 )
 
 var floodValue = make([]byte, floodHistoryBytes/4)
 
-// purge is a purge in the model, applied at revision. It must raise the namespace's floor to at least floor, the
-// revision of the namespace's last key change.
+// purge is a purge in the model. For example, if a namespace's keys last changed at revision 7, and the purge is
+// applied as revision 10, then floor is 7 and revision is 10. The store must raise the namespace's floor to at
+// least 7.
 type purge struct {
 	namespace       string
 	revision, floor uint64
@@ -58,8 +59,8 @@ func (r *request) writePurgeOrFlood(ctx context.Context, s *config.Store) (confi
 	return s.Put(ctx, config.Put{Namespace: noisyNamespace, Key: "k", Value: floodValue})
 }
 
-// purge applies a purge. It doesn't predict Result.Current, because the model doesn't prune by age. checkFloors
-// checks the floors instead.
+// purge applies a purge to the model. It leaves Result.Current unset: the store's value depends on pruning by
+// age, which the model doesn't simulate. checkFloors checks the purge's effect instead.
 func (m *model) purge(r *request) config.Result {
 	p := purge{namespace: r.Key, revision: m.revision + 1}
 	// Find the namespace's last key change. m.keys holds the changes in the clients' namespace (the constant
@@ -112,7 +113,8 @@ func (o *oracle) checkFloors(n *node, view *config.View) {
 	if w.options.Floors == 0 {
 		return
 	}
-	// A namespace without writes has only the floor that pruning by age gives to all namespaces.
+	// Pruning by age raises the floors of all namespaces alike. No client writes to or purges "unused", so its
+	// floor shows the effect of age alone.
 	ageFloor, floor := view.Floor("unused"), view.Floor(namespace)
 	clientPurge, noisyPurge := m.lastPurge(namespace, view.Revision), m.lastPurge(noisyNamespace, view.Revision)
 	// The run fails if:

@@ -90,14 +90,14 @@ func (m *model) addRevision(changes ...change) {
 
 // apply executes a request, at most once for each idempotency key, and returns its result.
 func (m *model) apply(r *request) config.Result {
-	if r.idempotency == "" {
+	if r.idempotencyKey == "" {
 		return m.execute(r)
 	}
-	first := m.byIdempotencyKey[r.idempotency]
+	first := m.byIdempotencyKey[r.idempotencyKey]
 	switch {
 	case first == nil:
 		r.firstResult = m.execute(r)
-		m.byIdempotencyKey[r.idempotency] = r
+		m.byIdempotencyKey[r.idempotencyKey] = r
 		return r.firstResult
 	case first != r:
 		return config.Result{Outcome: config.OutcomeIdempotencyReused, Revision: m.revision}
@@ -146,6 +146,7 @@ func (m *model) execute(r *request) config.Result {
 
 // txn evaluates a transaction's conditions and executes one branch atomically.
 func (m *model) txn(t *history.Transaction) config.Result {
+	// failed is the index of the first condition that doesn't hold, or -1 if all hold.
 	failed := slices.IndexFunc(t.If, func(c history.Condition) bool { return m.current(c.Key).revision != c.Revision })
 	done := &config.TxnResult{Succeeded: failed < 0, Failed: max(failed, 0)}
 	result := config.Result{Outcome: config.OutcomeApplied, Revision: m.revision, Txn: done}
@@ -153,7 +154,8 @@ func (m *model) txn(t *history.Transaction) config.Result {
 	if failed >= 0 {
 		steps = t.Else
 	}
-	// Then is never empty, so a condition has failed and there is no Else branch.
+	// Clients never send an empty Then branch. So having no steps means that a condition failed and Else is
+	// empty.
 	if len(steps) == 0 {
 		result.Outcome, result.Current = config.OutcomeConflict, m.current(t.If[failed].Key).revision
 		return result
@@ -182,9 +184,9 @@ func (m *model) txn(t *history.Transaction) config.Result {
 	return result
 }
 
-// next returns the first revision in (after, last] that changes a key under prefix, and its changes under
+// nextRevision returns the first revision in (after, last] that changes a key under prefix, and its changes under
 // prefix. It returns 0 if there is none.
-func (m *model) next(prefix string, after, last uint64) (revision uint64, changes []change) {
+func (m *model) nextRevision(prefix string, after, last uint64) (revision uint64, changes []change) {
 	for revision = after + 1; revision <= min(last, m.revision); revision++ {
 		all := m.revisions[revision-1]
 		inside := 0

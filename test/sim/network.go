@@ -50,10 +50,11 @@ func (w *world) delay(l *link) time.Duration {
 	if l.slowUntil > w.now {
 		d += l.extraDelay + w.randomUpTo(l.extraJitter)
 	}
-	if w.chance(w.options.TailChance) && !w.healed {
+	if w.chance(w.options.TailChance) && !w.faultsEnded {
 		d += w.randomUpTo(w.options.TailDelay)
 	}
 	if w.options.InOrder {
+		// Arrive at least 1 ns after the link's previous message.
 		d = max(d, l.lastArrival+1-w.now)
 		l.lastArrival = w.now + d
 	}
@@ -75,7 +76,7 @@ func (w *world) send(from *node, m *raft.Message) {
 		w.count(MessagesCut)
 		return
 	// Once the faults have ended, no message is dropped or duplicated.
-	case w.healed:
+	case w.faultsEnded:
 	case w.chance(w.options.Drop):
 		w.count(MessagesDropped)
 		return
@@ -89,10 +90,10 @@ func (w *world) send(from *node, m *raft.Message) {
 }
 
 // shorten sometimes removes entries from the end of an AppendEntries message. Raft allows a leader to send fewer
-// entries than it has, but the core rarely does. To the follower, the next append seems to have overtaken the
-// removed entries.
+// entries than it has, but the core rarely does. If entries 5 to 8 are cut to 5 and 6, the follower sees a gap
+// before entry 9, as if the messages had been reordered.
 func (w *world) shorten(m *raft.Message) *raft.Message {
-	if m.Kind != raft.KindAppendEntries || len(m.Entries) == 0 || w.healed || !w.chance(w.options.Shorten) {
+	if m.Kind != raft.KindAppendEntries || len(m.Entries) == 0 || w.faultsEnded || !w.chance(w.options.Shorten) {
 		return m
 	}
 	w.count(MessagesShortened)
@@ -101,7 +102,8 @@ func (w *world) shorten(m *raft.Message) *raft.Message {
 	return &short
 }
 
-// deliver passes a message to its receiver. It drops the message if the receiver is down or the link is cut.
+// deliver passes a message to its receiver, or queues it while the receiver is paused. It drops the message if
+// either node has been wiped (w.node returns nil), the receiver is down (it has no loop), or the link is cut.
 func (w *world) deliver(m *raft.Message) {
 	from, to := w.node(m.From), w.node(m.To)
 	if from == nil || to == nil || to.loop == nil || w.isCut(from, to) {
@@ -163,7 +165,7 @@ func (w *world) stream(from *node, m raft.Message) {
 	switch {
 	case to == nil || to.loop == nil || w.isCut(from, to):
 		from.after(transferTime, func() { reportToSender(errStreamBroken) })
-	case w.healed || !w.chance(w.options.FailStream):
+	case w.faultsEnded || !w.chance(w.options.FailStream):
 		from.after(transferTime, func() { reportToSender(arrive()) })
 	default:
 		from.after(transferTime, func() { reportToSender(errStreamBroken) })

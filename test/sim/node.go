@@ -13,7 +13,7 @@ import (
 )
 
 // idsPerGeneration is added to a node's member ID whenever its disk is wiped, because a wiped node is a new
-// member. The ID modulo this number identifies the slot.
+// member. For example, the node in slot 0 has the IDs 1, 17, 33 and so on.
 const idsPerGeneration = 16
 
 // node is a simulated machine: a disk and, while it is up, a process.
@@ -27,7 +27,8 @@ type node struct {
 	// dropped.
 	incarnation int
 
-	// loop is nil while the process is down.
+	// loop is the real replica's event loop, or nil while the process is down. It takes events, such as messages
+	// and ticks, and returns effects, such as disk writes, which the node then simulates.
 	loop    *replica.Loop
 	storage rafttest.OpenedStorage
 	machine *config.State
@@ -81,9 +82,10 @@ type node struct {
 	servedIndex raft.Index
 	// parkedLeaderTicks counts the consecutive ticks for which the node has been a parked leader.
 	parkedLeaderTicks int
-	// forked is set while the disk holds a history that the cluster lost in a restore.
+	// forked is set while the disk, restored from a newer backup than the majority's, holds committed entries
+	// that the cluster has lost (see restore.go).
 	forked *forkedDisk
-	// forkedState is set while the state machine holds that history.
+	// forkedState is set while the state machine follows those lost entries.
 	forkedState bool
 	// pending holds the callbacks of the requests in flight. Don't iterate over it: map order isn't
 	// deterministic.
@@ -198,8 +200,9 @@ func (n *node) start() {
 		}
 	}
 	n.after(w.randomUpTo(n.tick), next)
-	// A third of the seeds also trim the log up to its newest snapshot when disk space is low. With Tight, half
-	// of those seeds trim after every snapshot.
+	// A loop trims its log up to the newest snapshot only if it has received a HeadroomMeasured event. A third
+	// of the seeds send one, and so trim when disk space is low. Half of those set Tight, and trim after every
+	// snapshot.
 	if seed := w.options.Seed; seed%3 == 2 {
 		n.loop.Handle(replica.HeadroomMeasured{Tight: seed%2 == 0})
 	}
@@ -215,7 +218,7 @@ func (n *node) tickOnce() {
 // setClock draws how fast the node's clock goes, and what its wall clock shows.
 func (n *node) setClock() {
 	n.tick = n.w.options.Tick
-	if skew := n.w.options.Skew; skew > 0 && !n.w.healed {
+	if skew := n.w.options.Skew; skew > 0 && !n.w.faultsEnded {
 		n.tick = time.Duration(float64(n.tick) * (1 + skew*(2*n.w.random.Float64()-1)))
 	}
 	n.wallOffset = n.w.randomUpTo(time.Hour)
@@ -243,6 +246,7 @@ func (n *node) maybeTear(w *raft.Write) *raft.Write {
 	n.w.count(WritesTorn)
 	part := *w
 	part.Entries = w.Entries[:n.w.random.IntN(len(w.Entries))]
+	// The saved commit index must not point beyond the surviving entries.
 	part.HardState.Commit = min(w.HardState.Commit, w.Entries[0].Index+raft.Index(len(part.Entries))-1)
 	return &part
 }
@@ -375,6 +379,7 @@ func (n *node) dispatchResponses(answers []replica.Answer) {
 // submit passes a request to the loop. callback gets the response, unless the process exits first.
 func (n *node) submit(newEvent func(id raft.RequestID) replica.Event, callback func(replica.Answer)) raft.RequestID {
 	n.w.sequence++
+	// As in a real replica, the top bit keeps these IDs apart from those that the loop creates itself.
 	id := raft.RequestID{Boot: n.boot, Sequence: 1<<63 | n.w.sequence}
 	n.pending[id] = callback
 	n.handle(newEvent(id))

@@ -66,7 +66,7 @@ type Options struct {
 	Skew float64
 
 	// Faults holds the relative weight of each kind of fault.
-	Faults [faultKinds]int
+	Faults [numFaultKinds]int
 	// FaultEvery is the mean time between random faults, or 0 for none.
 	FaultEvery time.Duration
 	// Scenario is a pattern of correlated faults, in addition to the random ones.
@@ -94,16 +94,17 @@ type Options struct {
 	Swaps        float64
 	// Keyed is the probability that a write has an idempotency key.
 	Keyed float64
-	// AccessChanges is the chance of an operation to change an access document. Runs
-	// without any stay at feature level 1.
+	// AccessChanges is the probability that an operation changes an access document, which holds permissions. If
+	// it is 0, the store stays at feature level 1, and the next three fields are 0 too.
 	AccessChanges float64
-	// Releases is the chance to make or delete a release, or to change a channel. It needs AccessChanges.
+	// Releases is the probability that an operation makes or deletes a release (an immutable copy of keys), or
+	// changes a channel (a pointer to a release).
 	Releases float64
 	// Floors is the chance to raise the oldest readable revision, by a purge or by filling the history from
 	// another namespace (floor.go). It needs Releases.
 	Floors float64
-	// LargeValues is the chance of a value that is compressed in the log. It needs AccessChanges,
-	// and more history than a run with Floors has.
+	// LargeValues is the probability that a value is large enough to be compressed in the log. Runs with Floors
+	// have too small a history for such values, and so have none.
 	LargeValues float64
 	// ValueBytes bounds the values.
 	ValueBytes int
@@ -127,13 +128,13 @@ func Draw(seed uint64) Options {
 	if o.Scenario != scenarioNone {
 		o.Scenario.hooks().configure(&o, r)
 	}
-	o.drawComparison()
+	o.drawHashChecks()
 	if seed%4 == 0 {
 		o.AccessChanges = pick(r, 0.02, 0.15)
 		o.Releases = pick(r, 0, 0.03, 0.15)
 	}
 	o.drawFloors()
-	o.drawHistoryChecks()
+	o.drawForkChecks()
 	if o.AccessChanges > 0 && o.Floors == 0 {
 		o.LargeValues = pick(r, 0.1, 0.3)
 	}
@@ -173,6 +174,7 @@ func (o *Options) drawLimits(r *rand.Rand) {
 	if r.IntN(2) == 0 {
 		o.CacheBytes = pick(r, 1, 400, 3000)
 	}
+	// A limit of 0 selects the loop's default.
 	o.MaxProposals, o.MaxReads = pick(r, 0, 0, 0, 1, 3), pick(r, 0, 0, 0, 1, 3)
 	if r.IntN(2) == 0 {
 		o.StallTicks, o.PauseTicks = 1+r.IntN(2*o.ElectionTicksMax), 10+r.IntN(200)
@@ -198,6 +200,8 @@ func (o *Options) drawNetwork(r *rand.Rand) {
 	o.Skew = pick(r, 0, 0.02, 0.3)
 }
 
+// drawFaults enables about half of the kinds of fault, and may add admin requests and a scenario. It leaves out
+// faultTamper, the last kind, which only drawHashChecks enables.
 func (o *Options) drawFaults(r *rand.Rand) {
 	for kind := range o.Faults[:faultTamper] {
 		if r.IntN(2) == 0 {
@@ -210,7 +214,7 @@ func (o *Options) drawFaults(r *rand.Rand) {
 		o.Spares = max(o.Spares, 1)
 	}
 	if r.IntN(4) > 0 {
-		o.Scenario = scenario(r.IntN(int(scenarioKinds)))
+		o.Scenario = scenario(r.IntN(int(numScenarios)))
 	}
 }
 

@@ -228,8 +228,9 @@ func (o *oracle) checkEffects(n *node, effects *replica.Effects) {
 
 // checkMessage checks a message that a node is about to send.
 //
-// It also maintains disk.rejectedStaleLog for checkCandidacy, which lets a learner campaign only while that flag
-// is set. Refusing a vote to a candidate with a stale log sets the flag, and accepting a leader clears it.
+// It also maintains disk.rejectedStaleLog for checkCandidacy. A learner normally must not campaign. But once it
+// has refused its vote to a candidate with a stale log, it may, until it next accepts a leader. So such a
+// refusal sets the flag, and a reply that accepts a leader clears it.
 func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.From != n.id {
 		o.w.fail("%v sends a message from %s", n, memberText(m.From))
@@ -298,7 +299,8 @@ func (o *oracle) checkElectionSafety(n *node, disk *shadowDisk, m *raft.Message)
 // scenario.
 func (o *oracle) checkNewLeader(n *node, disk *shadowDisk, term raft.Term) *leadership {
 	lead := &leadership{term: term, leader: n.id}
-	// By Log Matching, it is enough to check the last entry that an earlier term committed.
+	// The leader must hold every entry that an earlier term committed. By Log Matching, a log with the last of
+	// those entries has them all, so only that one is checked. Entry 1 is committed from the start.
 	var required raft.Index = 1
 	for _, other := range o.leaderships {
 		// A leader may lack entries that a later term has already committed.
@@ -359,8 +361,8 @@ func (o *oracle) checkPlannedWrite(n *node, disk *shadowDisk, w *raft.Write) {
 func (o *oracle) checkEntriesToApply(n *node, disk *shadowDisk, step *replica.ApplyWork) {
 	for i := range step.Entries {
 		e := &step.Entries[i]
-		// The node applies more than any leader has announced. It thereby claims that the whole batch is
-		// committed.
+		// No leader has announced this entry as committed yet. A node may apply only committed entries, so treat
+		// the batch as this node's announcement of a commit up to the batch's last entry.
 		if e.Index > o.commitIndex() {
 			o.checkCommit(n, disk, n.loop.Status().Term, step.Entries[len(step.Entries)-1].Index)
 		}

@@ -114,9 +114,10 @@ func (o *oracle) activeMemberships(n *node, disk *shadowDisk, lead *leadership, 
 		}
 	}
 	current := n.loop.Membership()
-	// A newer configuration may be in memory, beyond all entries that were written so far.
+	// The disk may lag behind memory in two ways. First, the node may have appended a newer configuration that
+	// it hasn't begun to write.
 	inMemory := current.Index > newest.Index && current.Index > disk.lastPlanned()
-	// A follower may have truncated the newest configuration in memory, but not yet on disk.
+	// Second, a follower may have truncated the newest configuration in memory, and be back at the one before.
 	before := disk.membershipBefore(newest.Index)
 	truncated := current.Index == before.Index && n.loop.Status().Role == raft.Follower &&
 		sameMembership(&current.Membership, &before.Membership)
@@ -132,9 +133,13 @@ func (o *oracle) activeMemberships(n *node, disk *shadowDisk, lead *leadership, 
 	return active
 }
 
-// transientMembership returns a configuration that a leader may have appended and truncated since its previous
-// step, or nil. Once a leader commits a joint configuration, it appends and uses the final one (Raft paper,
-// section 6). If it is deposed right then, it truncates that entry before writing or sending it.
+// transientMembership returns a configuration that a leader may have used without the oracle ever seeing it, or
+// nil. Within one step, a leader can:
+//   - commit a joint configuration, and so append the final one (Raft paper, section 6);
+//   - commit index with a quorum of the final configuration alone; and
+//   - be deposed, and truncate the final configuration before writing or sending it.
+//
+// The oracle then sees only a former leader in the joint configuration.
 func (o *oracle) transientMembership(n *node, disk *shadowDisk, lead *leadership, index raft.Index) *raft.Membership {
 	joint := n.loop.Membership()
 	if !joint.Membership.IsJoint() || n.loop.Status().Role == raft.Leader {
@@ -170,15 +175,15 @@ func (o *oracle) requireQuorum(n *node, memberships []*raft.Membership, index ra
 	return nil
 }
 
-// diskIfQuorumHolds returns a disk that holds the entry, if a majority of each voter set of m has saved it,
-// or else nil.
-// Entries that a disk fault has since removed still count.
+// diskIfQuorumHolds returns a disk that holds the entry if a majority of each voter set of m has saved it, and
+// otherwise nil. A leader can't know that a disk lost an entry after acknowledging it, so such a disk still
+// counts.
 func (o *oracle) diskIfQuorumHolds(m *raft.Membership, index raft.Index, term raft.Term) *shadowDisk {
 	var holder *shadowDisk
 	// Outgoing holds the old voters of a joint configuration, and is otherwise empty.
-	for _, half := range [][]raft.MemberID{m.Voters, m.Outgoing} {
+	for _, voterSet := range [][]raft.MemberID{m.Voters, m.Outgoing} {
 		have := 0
-		for _, id := range half {
+		for _, id := range voterSet {
 			if disk := o.disks[id]; disk.holdsOrLost(o, index, term) {
 				have++
 				// If the disk has lost the entry, go back to its log from before the loss.
@@ -187,7 +192,7 @@ func (o *oracle) diskIfQuorumHolds(m *raft.Membership, index raft.Index, term ra
 				}
 			}
 		}
-		if len(half) > 0 && 2*have <= len(half) {
+		if len(voterSet) > 0 && 2*have <= len(voterSet) {
 			return nil
 		}
 	}
@@ -223,7 +228,8 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 	} else {
 		o.w.count(Votes)
 	}
-	// The vote must be on disk. A later term on disk rules out a second vote too.
+	// The vote must be on disk before it is sent, or the node could crash and vote again in this term. A later
+	// term on disk is as good, because a node never votes in an earlier term.
 	if disk.hardState.Term < m.Term || (disk.hardState.Term == m.Term && disk.hardState.Vote != to) {
 		o.w.fail("%v votes for %s in term %d, its disk has term %d and vote %s",
 			n, memberText(to), m.Term, disk.hardState.Term, memberText(disk.hardState.Vote))
@@ -238,10 +244,11 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 	}
 }
 
-// checkCandidateLog checks that a vote goes to a candidate whose log is up to date (section 5.4.1). It compares
-// with the voter's log as of the write that saved the vote. If that write or a later one changed the log, the
-// log that the voter saw is unknown, and the check is skipped. A voter that has lost entries must also compare
-// with its log from before the loss.
+// checkCandidateLog checks that a vote goes to a candidate whose log is at least as up to date as the voter's
+// (section 5.4.1). If the voter's disk has lost entries, its logs from before the losses count too.
+//
+// A vote is sent only after it is saved, and the voter's log or term may change in that write or a later one.
+// The disk then no longer shows what the voter compared, so the comparison is skipped.
 func (o *oracle) checkCandidateLog(n *node, disk *shadowDisk, m *raft.Message) {
 	candidateEnd, ok := o.voteRequests[ballot{m.To, m.Term}]
 	if !ok {

@@ -162,7 +162,7 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 // checkTruncation checks that a write may remove the entries that it truncates, and removes them from s.
 func (o *oracle) checkTruncation(n *node, s *shadowDisk, w *raft.Write) {
 	from := w.TruncateFrom
-	// If the first removed entry is the committed one, the truncation is legal only under an earlier leader.
+	// A committed entry must not be removed, except in the case that followsEarlierLeader describes.
 	if from <= o.commitIndex() && from <= s.last() && s.holds(o, from, o.committed[from]) && !o.followsEarlierLeader(w) {
 		o.w.fail("%v removes entry %s, which is committed", n, positionText(from, o.committed[from]))
 	}
@@ -218,8 +218,9 @@ func (o *oracle) checkInstall(n *node, s *shadowDisk, meta *raft.SnapshotMeta) {
 }
 
 // followsEarlierLeader reports whether a truncation comes from a leader whose term precedes the term that
-// committed the entry. Such a truncation is legal: that leader may lack the entry, and a member that still
-// follows it wasn't part of the quorum that committed the entry.
+// committed the entry. For example, an entry of term 2 is committed only in term 4. The leader of term 3 may
+// lack it, and may overwrite it on a member that hasn't heard of term 4. That is legal, because this member
+// wasn't part of the quorum that committed the entry.
 func (o *oracle) followsEarlierLeader(w *raft.Write) bool {
 	commitTerm := o.committedIn(w.TruncateFrom)
 	if w.HardState.Term < commitTerm {

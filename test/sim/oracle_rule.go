@@ -6,8 +6,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// The rules in this file protect liveness, or duplicate the protection of other rules. Breaking one need not
-// violate safety, but the core guarantees them, so they are checked.
+// This file checks the preconditions of membership changes, campaigns and leadership transfers. Breaking one
+// need not lose data: promoting a learner that lags, for example, only stalls commits. The other checks could
+// miss such a bug, so these rules are checked directly.
 
 // maxPromotionLag is how many entries a learner may lack when it is promoted to voter.
 const maxPromotionLag = 256
@@ -36,7 +37,8 @@ func (o *oracle) checkMembershipChange(n *node, disk *shadowDisk, e *raft.Entry)
 		if slices.Contains(e.Membership.Outgoing, id) {
 			continue
 		}
-		// A learner with an empty log has never matched the leader's log, however small its lag.
+		// In a short log, even a learner without entries is within maxPromotionLag. But that learner has never
+		// matched the leader's log, so it must not be promoted either.
 		if lastIndex := o.disks[id].highestIndex(); lastIndex == 0 || lastIndex+maxPromotionLag < e.Index-1 {
 			o.w.fail("%v makes %s a voter by entry %s, whose log ends with %d",
 				n, memberText(id), positionText(e.Index, e.Term), lastIndex)

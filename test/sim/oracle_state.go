@@ -26,9 +26,11 @@ func (o *oracle) checkApplied(n *node, e *raft.Entry, result config.Result) {
 			n, positionText(e.Index, e.Term), resultText(result), resultText(a.result))
 	}
 	a.known, a.result = true, result
+	// No-op and membership entries carry no command.
 	if len(e.Data) == 0 {
 		return
 	}
+	// A run never copies commands, so the address of the first byte identifies the client's operation.
 	op := o.commands[&e.Data[0]]
 	a.operation = op
 	o.checkOrigin(op, e)
@@ -37,7 +39,8 @@ func (o *oracle) checkApplied(n *node, e *raft.Entry, result config.Result) {
 		o.w.fail("%v applies entry %s, which no client sent", n, positionText(e.Index, e.Term))
 	case op.appliedAt != 0 && op.appliedAt != e.Index:
 		o.checkDuplicate(op, e, result)
-	// A command that lost a race with an access change is in the log, but has no effect.
+	// A command that was reported as rejected must not be in the log. The exception is a command that the state
+	// machine itself rejected, because the access rules changed after it was authorized.
 	case op.ended && op.record.Outcome == history.Rejected && !op.lostAccessRace():
 		o.w.fail("client %d was told %q, and yet its command is applied at %d", op.client.number, op.record.Error, e.Index)
 	}
@@ -93,6 +96,7 @@ func (o *oracle) checkOrigin(op *operation, e *raft.Entry) {
 		o.w.fail("commands of clients %d and %d are both named %+v", other.client.number, op.client.number, e.Origin)
 	}
 	proposals.operations[e.Origin.Sequence] = op
+	// Check each sequence number that this entry newly declares answered.
 	for ; proposals.answered < e.Origin.Answered; proposals.answered++ {
 		if next := proposals.answered + 1; next < uint64(len(proposals.operations)) &&
 			proposals.operations[next] != nil && !proposals.operations[next].ended {
@@ -129,7 +133,7 @@ func (o *oracle) checkPublished(n *node) {
 	o.checkReleases(n, view)
 	o.checkChannels(n, view)
 	o.checkFloors(n, view)
-	n.deliver()
+	n.notifyWatches()
 	o.w.trace.note(traceApplied, n, view.Index, uint64(view.Hash[0])|uint64(view.Hash[1])<<8, view.Revision)
 }
 

@@ -22,7 +22,7 @@ const livenessTimeouts = 30
 // heal starts the liveness phase, in which the cluster must recover. It ends all faults, shortens the delays and
 // starts all nodes.
 func (w *world) heal() {
-	w.healed = true
+	w.faultsEnded = true
 	w.links = [maxNodes][maxNodes]link{}
 	o := &w.options
 	beat := time.Duration(o.HeartbeatTicks) * o.Tick
@@ -51,7 +51,7 @@ func (w *world) catchUpTime() time.Duration {
 // requireProgress runs the healed cluster until every member has served a write and reads, and all members have
 // converged. It fails the run if that takes too long.
 func (w *world) requireProgress() {
-	deadline := w.now + (livenessTimeouts+w.options.healTimeouts())*w.options.Timeout() + w.catchUpTime()
+	deadline := w.now + (livenessTimeouts+w.options.repairTimeouts())*w.options.Timeout() + w.catchUpTime()
 	probes := map[raft.MemberID]*probe{}
 	for {
 		if w.now >= deadline {
@@ -64,7 +64,7 @@ func (w *world) requireProgress() {
 			continue
 		}
 		w.advanceLogForRepair(leader)
-		settled := true
+		probesDone := true
 		for _, member := range leader.loop.Membership().Membership.Members {
 			p := probes[member.ID]
 			if p == nil {
@@ -72,9 +72,10 @@ func (w *world) requireProgress() {
 				w.clients = append(w.clients, p.client)
 				probes[member.ID] = p
 			}
-			settled = p.step() && settled
+			// step comes first, so that every probe advances even if an earlier one isn't done.
+			probesDone = p.step() && probesDone
 		}
-		if settled && w.settled(leader) {
+		if probesDone && w.settled(leader) {
 			return
 		}
 	}
@@ -117,6 +118,7 @@ func (p *probe) step() bool {
 	if p.node == nil {
 		w.fail("a member of the healed cluster is gone for good")
 	}
+	// If an operation has ended since the last call, record whether it succeeded.
 	if c.current == nil && p.seen < len(c.operations) {
 		p.seen = len(c.operations)
 		last := c.operations[p.seen-1].record

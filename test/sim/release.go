@@ -14,7 +14,7 @@ import (
 // readable after the history was pruned. Clients create and delete releases at random, and each node's releases
 // must match the model, the simulator's reference store.
 
-// These kinds create and delete the release named in Key. Value is its prefix. The history checker doesn't see
+// These kinds create and delete the release named in Key. Value is its prefix. The linearizability check omits
 // them.
 const (
 	kindMakeRelease   history.Kind = "make release"

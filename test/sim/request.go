@@ -10,7 +10,7 @@ import (
 )
 
 const (
-	// kindSettings changes the store's settings. The history checker doesn't see it.
+	// kindSettings changes the store's settings. The linearizability check omits it.
 	kindSettings history.Kind = "settings"
 	// outcomeKeyMisused is the outcome of a request that reuses another request's idempotency key.
 	outcomeKeyMisused history.Outcome = "misused"
@@ -22,8 +22,8 @@ type request struct {
 	history.Operation
 	// stable is the release that a kindSetChannel names. It is zero to delete the channel.
 	stable config.ReleaseRef
-	// idempotency is the idempotency key, or empty.
-	idempotency string
+	// idempotencyKey is empty for a request that is never resent.
+	idempotencyKey string
 	// firstResult is the model's result of the first execution. It is set only with an idempotency key.
 	firstResult config.Result
 	// attempts holds one operation for each time that the request was sent.
@@ -41,8 +41,8 @@ func (r *request) String() string {
 	case history.Txn:
 		text = r.Txn.String()
 	}
-	if r.idempotency != "" {
-		text += " with the key of " + r.idempotency
+	if r.idempotencyKey != "" {
+		text += " with the key of " + r.idempotencyKey
 	}
 	return text
 }
@@ -80,11 +80,11 @@ func (c *client) drawRequest() *request {
 		r.Value = c.value()
 	}
 	if w.chance(o.Keyed) {
-		r.idempotency = fmt.Sprintf("client %d, request %d", c.number, len(c.operations))
-		if len(c.keyed) == maxRemembered {
-			c.keyed = append(c.keyed[:0], c.keyed[1:]...)
+		r.idempotencyKey = fmt.Sprintf("client %d, request %d", c.number, len(c.operations))
+		if len(c.resendable) == maxRemembered {
+			c.resendable = append(c.resendable[:0], c.resendable[1:]...)
 		}
-		c.keyed = append(c.keyed, r)
+		c.resendable = append(c.resendable, r)
 	}
 	return r
 }
@@ -123,10 +123,10 @@ func (c *client) drawTxn() *history.Transaction {
 }
 
 // drawSteps returns random steps for one branch, each on a different key.
-func (c *client) drawSteps(least int) (steps []history.Step) {
+func (c *client) drawSteps(minSteps int) (steps []history.Step) {
 	random := c.w.random
 	keys := random.Perm(c.w.options.Keys)
-	for _, key := range keys[:min(len(keys), least+random.IntN(3))] {
+	for _, key := range keys[:min(len(keys), minSteps+random.IntN(3))] {
 		s := history.Step{
 			Kind: pick(random, history.Put, history.Put, history.Get, history.Delete),
 			Key:  fmt.Sprintf("k%d", 1+key),
@@ -143,10 +143,10 @@ func (c *client) drawSteps(least int) (steps []history.Step) {
 // and sometimes an older one. Rarely, it returns a new request that misuses an old idempotency key.
 func (c *client) drawResend() *request {
 	w := c.w
-	if len(c.keyed) == 0 {
+	if len(c.resendable) == 0 {
 		return nil
 	}
-	newest, earlier := c.keyed[len(c.keyed)-1], c.keyed[w.random.IntN(len(c.keyed))]
+	newest, earlier := c.resendable[len(c.resendable)-1], c.resendable[w.random.IntN(len(c.resendable))]
 	switch {
 	case !newest.answered && w.chance(0.9):
 		return newest
@@ -154,8 +154,8 @@ func (c *client) drawResend() *request {
 		return earlier
 	case earlier.answered && w.chance(0.02):
 		return &request{
-			Operation:   history.Operation{Worker: c.number, Kind: history.Put, Key: c.key(), Value: c.value()},
-			idempotency: earlier.idempotency,
+			Operation:      history.Operation{Worker: c.number, Kind: history.Put, Key: c.key(), Value: c.value()},
+			idempotencyKey: earlier.idempotencyKey,
 		}
 	default:
 		return nil
@@ -166,8 +166,10 @@ func (c *client) drawResend() *request {
 func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err error) {
 	switch r.Kind {
 	case kindSettings:
-		// With an age of 1 ms, the number of revisions decides what the store prunes.
+		// The store prunes a revision only if it is both too old and beyond the number to keep. With an age of 1
+		// ms, nearly every revision is too old, so the number decides.
 		command := config.PutSettings{Settings: config.Settings{HistoryRevisions: o.HistoryRevisions, HistoryAgeMillis: 1}}
+		// Raise the store's feature level as far as this run's requests need.
 		if o.AccessChanges > 0 {
 			command.FeatureLevel = config.AccessLevel
 		}
@@ -192,7 +194,7 @@ func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err e
 	case history.Txn:
 		command := config.Txn{
 			Namespace:   namespace,
-			Idempotency: r.idempotency,
+			Idempotency: r.idempotencyKey,
 			Then:        operations(r.Txn.Then),
 			Else:        operations(r.Txn.Else),
 		}
@@ -201,9 +203,9 @@ func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err e
 		}
 		_, _, err = s.Txn(ctx, command)
 	case history.Delete:
-		_, err = s.Delete(ctx, config.Delete{Namespace: namespace, Key: r.Key, Idempotency: r.idempotency})
+		_, err = s.Delete(ctx, config.Delete{Namespace: namespace, Key: r.Key, Idempotency: r.idempotencyKey})
 	default:
-		command := config.Put{Namespace: namespace, Key: r.Key, Value: []byte(r.Value), Idempotency: r.idempotency}
+		command := config.Put{Namespace: namespace, Key: r.Key, Value: []byte(r.Value), Idempotency: r.idempotencyKey}
 		if r.Kind == history.Swap {
 			command.If = config.IfRevision(r.ExpectedRevision)
 		}
@@ -223,13 +225,15 @@ func operations(steps []history.Step) (all []config.Operation) {
 	return all
 }
 
-// outcome merges a request's attempts into one operation for the history checker. It uses the first result that
-// the client received. If there was none, it uses the oracle's knowledge: the write ended when it was first
-// applied, or never happened. So every write has a revision, and the checker can decide every history.
+// mergeAttempts merges a request's attempts into one operation for the linearizability checker. The operation
+// lasts from the start of the first attempt until the first result that the client received.
+//
+// If the client never got a result, the simulator still knows whether a node applied the write. If one did, the
+// operation ends at that moment. So the checker never has to guess an unknown outcome.
 //
 // ok is false if the request had neither a result nor an effect, misused an idempotency key, or is of a kind
 // that the checker doesn't support.
-func (r *request) outcome(w *world) (o history.Operation, ok bool) {
+func (r *request) mergeAttempts(w *world) (o history.Operation, ok bool) {
 	first := r.attempts[0]
 	o = first.record
 	// The loop sets o to the attempt whose result arrived first, and applied to the attempt that took effect
@@ -269,7 +273,7 @@ func (w *world) checkHistory() {
 			if op != op.request.attempts[0] {
 				continue
 			}
-			if o, ok := op.request.outcome(w); ok {
+			if o, ok := op.request.mergeAttempts(w); ok {
 				all.Operations = append(all.Operations, o)
 			}
 		}

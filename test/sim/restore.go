@@ -27,12 +27,12 @@ type forkedDisk struct {
 	saved bool
 }
 
-// idleTicks is how long a cluster idles before its disks are copied. The core saves its commit index
-// after 100 ticks.
+// idleTicks is how long a cluster idles before its disks are copied. An idle core saves its commit index after
+// 100 ticks, so by then every member's disk has the final commit index.
 const idleTicks = 150
 
-// drawHistoryChecks draws which nodes check for forked histories, and whether the run has a restore phase.
-func (o *Options) drawHistoryChecks() {
+// drawForkChecks draws which nodes check for forked histories, and whether the run has a restore phase.
+func (o *Options) drawForkChecks() {
 	r := rand.New(rand.NewPCG(o.Seed, 0xf04c))
 	// A node that checks for a fork also finds the index at which its log agrees with the leader's, so the
 	// leader rarely has to probe for that index. To test the probing too, some runs turn the check off on some
@@ -51,7 +51,8 @@ func (w *world) restoreDisks() {
 	lost := w.lostHistory()
 	w.trace.logf(traceFault, nil, "all disks are restored")
 	w.crashAll()
-	// Don't reuse a boot number of the second world.
+	// A boot number must identify one process start, and the newer disks have seen the second world's. So
+	// continue from its count.
 	w.boots = lost.boots
 	// Give a random minority of the voters the newer disks.
 	var newer []*node
@@ -80,6 +81,7 @@ func (w *world) restoreDisks() {
 func (w *world) lostHistory() *world {
 	lost := newWorld(Draw(w.options.Seed), nil)
 	lost.runSafetyAndLiveness()
+	// From here on, the two worlds must make different random choices.
 	lost.random = rand.New(rand.NewPCG(w.random.Uint64(), 2))
 	// Each restart forces an election. If both worlds happen to hold the same number of elections, the two
 	// histories have equal terms, and terms alone can't reveal the fork.

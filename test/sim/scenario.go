@@ -41,10 +41,10 @@ const (
 	// scenarioNewcomer adds members late, and requests their promotion before they have caught up with a long
 	// log.
 	scenarioNewcomer
-	scenarioKinds
+	numScenarios
 )
 
-var scenarioNames = [scenarioKinds]string{
+var scenarioNames = [numScenarios]string{
 	"none", "churn", "figure-8", "deposed", "frozen", "lonely", "reshape", "slow-leader", "laggard", "late",
 	"echo", "rivals", "audience", "newcomer",
 }
@@ -59,7 +59,7 @@ type scenarioHooks struct {
 }
 
 func (s scenario) hooks() scenarioHooks {
-	return [scenarioKinds]scenarioHooks{
+	return [numScenarios]scenarioHooks{
 		scenarioChurn: {
 			configure:     configureChurn,
 			onElected:     (*scenarioRunner).failNewLeader,
@@ -87,7 +87,7 @@ func (s scenario) hooks() scenarioHooks {
 // String is the scenario's name.
 func (s scenario) String() string { return scenarioNames[s] }
 
-// scenarioRunner calls the hooks of a run's scenario, from begin until the faults end (world.healed).
+// scenarioRunner calls the hooks of a run's scenario, from begin until the faults end. w is nil before begin.
 type scenarioRunner struct {
 	w     *world
 	hooks scenarioHooks
@@ -95,24 +95,24 @@ type scenarioRunner struct {
 
 func (sr *scenarioRunner) begin(w *world) { sr.w, sr.hooks = w, w.options.Scenario.hooks() }
 
-// onElected is called for every new leader, in the middle of its first step. A hook that stops the node must
-// schedule that for later.
+// onElected is called for every new leader. The node's messages and writes are still being processed then, so a
+// hook that stops the node must schedule that with sr.later.
 func (sr *scenarioRunner) onElected(n *node) {
-	if sr.w != nil && !sr.w.healed && sr.hooks.onElected != nil {
+	if sr.w != nil && !sr.w.faultsEnded && sr.hooks.onElected != nil {
 		sr.hooks.onElected(sr, n)
 	}
 }
 
 // onFirstCommit is called at a leader's first commit, before any other node learns of it.
 func (sr *scenarioRunner) onFirstCommit(n *node) {
-	if sr.w != nil && !sr.w.healed && sr.hooks.onFirstCommit != nil {
+	if sr.w != nil && !sr.w.faultsEnded && sr.hooks.onFirstCommit != nil {
 		sr.hooks.onFirstCommit(sr, n)
 	}
 }
 
 // onMembershipChange is called after a node has received a request to change the membership.
 func (sr *scenarioRunner) onMembershipChange(n *node) {
-	if sr.w != nil && !sr.w.healed && sr.hooks.onMembershipChange != nil {
+	if sr.w != nil && !sr.w.faultsEnded && sr.hooks.onMembershipChange != nil {
 		sr.hooks.onMembershipChange(sr, n)
 	}
 }
@@ -121,7 +121,7 @@ func (sr *scenarioRunner) onMembershipChange(n *node) {
 func (sr *scenarioRunner) later(n *node, d time.Duration, do func()) {
 	incarnation := n.incarnation
 	sr.w.after(d, func() {
-		if n.incarnation == incarnation && !n.paused && !sr.w.healed {
+		if n.incarnation == incarnation && !n.paused && !sr.w.faultsEnded {
 			do()
 		}
 	})
@@ -157,22 +157,23 @@ func configureFigure8(o *Options, r *rand.Rand) {
 	o.Clients, o.RequestTimeout = max(o.Clients, 4), o.Timeout()*4
 	o.Drop, o.TailChance, o.Reads = 0, 0, 0.1
 	o.SnapshotEntries = 10_000
-	o.Faults, o.FaultEvery = [faultKinds]int{}, 0
+	o.Faults, o.FaultEvery = [numFaultKinds]int{}, 0
 	o.BatchChance = 0
 }
 
-// crashAfterPartialReplication crashes a new leader within three timeouts, and restarts it soon. Usually the
-// leader can first send only a few messages, to at most two followers.
+// crashAfterPartialReplication crashes a new leader, and restarts it soon. Four times in five, the leader
+// reaches at most two followers and crashes within a few round trips, so only some logs get its entries.
+// Otherwise it keeps all its links, and crashes within three election timeouts.
 func (sr *scenarioRunner) crashAfterPartialReplication(n *node) {
 	w := sr.w
 	maxDelay := sr.timeout() * 3
 	if w.chance(0.8) {
-		keep := [maxNodes]bool{}
+		reachable := [maxNodes]bool{}
 		for range w.random.IntN(3) {
-			keep[w.random.IntN(len(w.nodes))] = true
+			reachable[w.random.IntN(len(w.nodes))] = true
 		}
 		for _, other := range w.nodes {
-			if other != n && !keep[other.slot] {
+			if other != n && !reachable[other.slot] {
 				w.cutLink(n, other, sr.timeout()*2)
 			}
 		}
@@ -185,7 +186,8 @@ func (sr *scenarioRunner) crashAfterPartialReplication(n *node) {
 func (sr *scenarioRunner) crashAndDropMessages(n *node) {
 	w := sr.w
 	for _, other := range w.nodes {
-		// Overwrite any longer cut, so that the node reaches all peers after its restart.
+		// Cut the link for one message delay, which drops the messages in flight. Unlike cutLink, this also
+		// shortens a longer cut, so that the node reaches all peers after its restart.
 		w.link(n, other).cutUntil = w.now + w.options.Delay
 	}
 	w.injectFault(faultCrash, n, w.randomAround(sr.timeout()))
@@ -199,6 +201,7 @@ func (sr *scenarioRunner) crashAfterCommit(n *node) {
 		return
 	}
 	w.isolate(n, w.options.Delay*2)
+	// The node is in the middle of a step, so crash it 1 ns later.
 	sr.later(n, 1, func() { sr.crashAndDropMessages(n) })
 }
 
@@ -259,6 +262,8 @@ func (sr *scenarioRunner) slowThenCrash(n *node) {
 	})
 }
 
+// configureLaggard makes nodes take a snapshot every few entries, so that the leader soon compacts the entries
+// that an isolated follower lacks.
 func configureLaggard(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 3, 3, 5)
 	o.Spares = min(o.Spares, maxNodes-o.Voters)

@@ -13,8 +13,9 @@ import (
 // ratio thus gives the followers time to elect a new leader while the old one still leads.
 const echoTimeoutRatio = 4
 
-// configureEcho sets up scenarioEcho: a fast network without random faults, and many reads of one key. A deposed
-// leader that counts late replies then serves a stale read.
+// configureEcho sets up scenarioEcho, in which a deposed leader still receives old replies. If it wrongly takes
+// them as proof that it leads, it serves a stale read. To expose that read, the clients use a single key and
+// read often, on a fast network without random faults.
 func configureEcho(o *Options, r *rand.Rand) {
 	o.Voters = pick(r, 3, 3, 5)
 	o.Spares = min(o.Spares, maxNodes-o.Voters)
@@ -24,15 +25,15 @@ func configureEcho(o *Options, r *rand.Rand) {
 	o.Delay = o.Timeout() / 50
 	o.DiskDelay = o.Timeout() / 50
 	o.Drop, o.TailChance, o.InOrder, o.Skew = 0, 0, true, 0
-	o.Faults, o.FaultEvery = [faultKinds]int{}, 0
+	o.Faults, o.FaultEvery = [numFaultKinds]int{}, 0
 	o.Clients, o.Reads, o.Keys = 6, 0.6, 1
 	o.Think = min(o.Think, o.Timeout()/4)
 	o.ApplyDelay = o.Timeout() / 1000
 }
 
-// delayRepliesThenCut delays all messages to a leader by almost the time after which it would step down, and
-// later cuts its outbound links. The followers elect a new leader while the old one still receives their
-// replies.
+// delayRepliesThenCut delays all messages to a leader by three quarters of the time after which it would step
+// down, and later cuts its outbound links. The followers elect a new leader while the old one still receives
+// their replies.
 func (sr *scenarioRunner) delayRepliesThenCut(n *node) {
 	w := sr.w
 	late := sr.timeout() * 3 / echoTimeoutRatio

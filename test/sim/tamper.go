@@ -26,9 +26,9 @@ import (
 // Only one node at a time is tampered with, and the membership doesn't change. The corrupt state is never saved
 // in a snapshot, which could reach a lagging member and so corrupt a majority.
 
-// drawComparison draws whether members compare state hashes, and whether the run tampers with states. It has its
+// drawHashChecks draws whether members compare state hashes, and whether the run tampers with states. It has its
 // own random source, so that it doesn't shift the other draws.
-func (o *Options) drawComparison() {
+func (o *Options) drawHashChecks() {
 	r := rand.New(rand.NewPCG(o.Seed, 0x5ca1e))
 	switch r.IntN(6) {
 	// A sixth of the runs only compare hashes.
@@ -39,7 +39,7 @@ func (o *Options) drawComparison() {
 		o.HashEvery = pick[raft.Index](r, 1, 4, 16)
 		o.Voters, o.Spares = pick(r, 3, 3, 5), 0
 		o.ChangeEvery, o.Watchers = 0, 0
-		o.Faults[faultForget], o.Faults[faultWipe] = 0, 0
+		o.Faults[faultLoseEntries], o.Faults[faultWipe] = 0, 0
 		o.Faults[faultTamper] = 1 + r.IntN(8)
 		if o.FaultEvery == 0 {
 			o.FaultEvery = 4 * o.Timeout()
@@ -95,6 +95,7 @@ func (n *node) recordHash(index raft.Index) {
 	if every := n.w.options.HashEvery; every == 0 || index%every != 0 {
 		return
 	}
+	// View shows only published state, and index may be in the middle of a batch.
 	n.machine.Publish()
 	n.hashes = append(n.hashes, raft.StateHash{Index: index, Sum: n.machine.View().Hash})
 }
@@ -121,8 +122,9 @@ func (n *node) checkParkedLeader() {
 	}
 }
 
-// checkParking checks that only a corrupt node is parked for a differing state, that it then gets no entries to
-// apply, and that a serving node's state never goes back.
+// checkParking checks a node's step against the rules above. While the node isn't parked (ParkNone), its state
+// must never go back. If it is parked because its hash differs (ParkDiffers), it must have been tampered with,
+// and must get no entries to apply.
 func (o *oracle) checkParking(n *node, effects *replica.Effects) {
 	cause := n.loop.Parked()
 	if cause != n.parkCause {
@@ -198,10 +200,11 @@ func (w *world) advanceLogForRepair(leader *node) {
 	}
 }
 
-// healTimeouts returns the extra election timeouts that a run with tampering gets for recovery. They cover the
-// writes up to the next compared index (two in each timeout), leadership transfers, and the intervals between
-// hashes and between snapshots.
-func (o *Options) healTimeouts() time.Duration {
+// repairTimeouts returns how many extra election timeouts a run with tampering gets for recovery. The result is
+// a count, typed as a Duration for multiplying. Corruption shows only at the next compared index, up to
+// HashEvery writes away, and each write is allowed one timeout. The other 20 cover leadership transfers, and the
+// intervals between hashes and between snapshots.
+func (o *Options) repairTimeouts() time.Duration {
 	if o.Faults[faultTamper] == 0 {
 		return 0
 	}

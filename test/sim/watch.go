@@ -40,7 +40,7 @@ func newWatcher(w *world) *watcher {
 // scheduleNext calls step at random intervals, until the faults end.
 func (wt *watcher) scheduleNext() {
 	wt.w.after(wt.w.randomAround(wt.w.options.WatchEvery), func() {
-		if !wt.w.healed {
+		if !wt.w.faultsEnded {
 			wt.step()
 			wt.scheduleNext()
 		}
@@ -105,8 +105,10 @@ func (wt *watcher) read(limit int) {
 	w := wt.w
 	if wt.waiting {
 		wt.requireWakeup()
+		// A watcher that wasn't woken usually keeps waiting. Sometimes it reads anyway, to test that the cursor
+		// advances correctly without events (see checkBookmark).
 		if !wt.woken() && w.chance(0.7) {
-			return // Otherwise, read without a wakeup, to get a bookmark.
+			return
 		}
 	}
 	for range limit {
@@ -140,7 +142,8 @@ func (wt *watcher) woken() bool {
 
 // requireWakeup fails the run if the node has delivered a matching revision without waking the watcher.
 func (wt *watcher) requireWakeup() {
-	if missed, changes := wt.w.oracle.model.next(wt.prefix, wt.cursor, wt.node.delivered); missed != 0 && !wt.woken() {
+	if missed, changes := wt.w.oracle.model.nextRevision(wt.prefix, wt.cursor, wt.node.delivered); missed != 0 &&
+		!wt.woken() {
 		wt.w.fail("watcher %d of %q sleeps at %v after revision %d, where %d was delivered: %+v",
 			wt.number, wt.prefix, wt.node, wt.cursor, missed, changes)
 	}
@@ -149,7 +152,7 @@ func (wt *watcher) requireWakeup() {
 // checkRevision checks that a received revision is the next one in the model, and advances the cursor.
 func (wt *watcher) checkRevision(got *config.Revision) {
 	w := wt.w
-	revision, changes := w.oracle.model.next(wt.prefix, wt.cursor, w.oracle.model.revision)
+	revision, changes := w.oracle.model.nextRevision(wt.prefix, wt.cursor, w.oracle.model.revision)
 	gotChanges := slices.Collect(got.Changes())
 	ok := revision == got.Number && slices.EqualFunc(changes, gotChanges, func(want change, c config.Change) bool {
 		return c.Namespace == namespace && want.matches(c.Entry)
@@ -167,7 +170,7 @@ func (wt *watcher) checkRevision(got *config.Revision) {
 // bookmark must neither go back nor skip a matching revision. checkBookmark then advances the cursor.
 func (wt *watcher) checkBookmark(cursor uint64) {
 	w := wt.w
-	if missed, changes := w.oracle.model.next(wt.prefix, wt.cursor, cursor); missed != 0 || cursor < wt.cursor {
+	if missed, changes := w.oracle.model.nextRevision(wt.prefix, wt.cursor, cursor); missed != 0 || cursor < wt.cursor {
 		w.fail("watcher %d of %q is told by %v to be at revision %d after %d; in between is %d: %+v",
 			wt.number, wt.prefix, wt.node, cursor, wt.cursor, missed, changes)
 	}
@@ -181,8 +184,9 @@ func (wt *watcher) checkBookmark(cursor uint64) {
 func (wt *watcher) checkPruned(err *config.PrunedError) {
 	w, now := wt.w, wt.node.machine.View().Revision
 	kept := w.options.HistoryRevisions
-	// The cursor must precede the oldest readable revision. Unless a purge explains that revision, the store
-	// must also have kept as many revisions as its settings require.
+	// The error is justified only if the cursor precedes err.Oldest, the oldest readable revision. Unless a
+	// purge explains err.Oldest, the history limit must: a store at revision 50 that keeps 20 may report at most
+	// 30. If kept is 0, the store has its default limit, which no run reaches.
 	if wt.cursor < err.Oldest && err.Oldest < w.oracle.model.lastPurge(namespace, now).revision {
 		w.count(ResyncsAfterPurges)
 	} else if kept == 0 || wt.cursor+kept >= now || err.Oldest <= wt.cursor || err.Oldest+kept > now {
@@ -208,7 +212,7 @@ func (w *world) drainWatchers() {
 			}
 			wt.read(100)
 		}
-		if missed, changes := w.oracle.model.next(wt.prefix, wt.cursor, w.oracle.model.revision); missed != 0 {
+		if missed, changes := w.oracle.model.nextRevision(wt.prefix, wt.cursor, w.oracle.model.revision); missed != 0 {
 			w.fail("watcher %d of %q has nothing more to be told by %v after revision %d, and misses %d: %+v",
 				wt.number, wt.prefix, wt.node, wt.cursor, missed, changes)
 		}
@@ -216,8 +220,8 @@ func (w *world) drainWatchers() {
 	}
 }
 
-// deliver notifies a node's watches of the published revisions, after a random delay.
-func (n *node) deliver() {
+// notifyWatches notifies a node's watches of the published revisions, after a random delay.
+func (n *node) notifyWatches() {
 	if n.delivering || n.store.Watching() == 0 {
 		return
 	}

@@ -54,7 +54,8 @@ func (n *node) persist(w *raft.Write) {
 	if w.Snapshot != nil {
 		n.base = w.Snapshot.Index
 	}
-	// A disk that was restored from a lost history (restore.go) is unchecked until a snapshot replaces its log.
+	// A forked disk was restored with entries that the cluster has lost (restore.go), so it doesn't match the
+	// oracle's records. Its writes are checked again only once a snapshot replaces its log.
 	if n.forked != nil && w.Snapshot != nil {
 		n.endFork()
 	}
@@ -154,6 +155,7 @@ func (n *node) saveSnapshot(job *replica.SaveSnapshot) {
 		})
 		done := replica.SnapshotSaved{Meta: job.Meta, SizeBytes: size, Err: err}
 		if err == nil {
+			// first is the first index left in the compacted log, and a log's base is the index before that.
 			done.Base, n.base = first-1, first-1
 			n.w.count(Snapshots)
 		}

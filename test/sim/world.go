@@ -98,8 +98,8 @@ type world struct {
 	sequence uint64
 	// boots counts the process starts of all nodes.
 	boots uint64
-	// healed is set when the liveness phase begins.
-	healed bool
+	// faultsEnded is set when the liveness phase begins.
+	faultsEnded bool
 }
 
 func newWorld(o Options, trace io.Writer) *world {

@@ -17,7 +17,8 @@ import { inWorkspace, workspace } from './views/workspace.js';
 /** @import {Route} from './lib/route.js' */
 
 /**
- * The mounted page. It is replaced only when its id changes.
+ * The mounted page. It is replaced only when its id changes, which aborts `lifetime`. A namespace's page (the
+ * workspace) stays mounted across its routes, and `show` passes it each route.
  * @type {{id: string, lifetime: AbortController, show?: (route: Route) => void}}
  */
 let page = { id: '', lifetime: new AbortController() };
@@ -31,7 +32,7 @@ function takeTokenFromURL() {
   setToken(token?.replaceAll(' ', '+') ?? '');
 }
 
-/** @param {Route} route */
+/** Returns the namespace that a route shows, or '' for a page outside any namespace. @param {Route} route */
 const namespaceOf = (route) => (inWorkspace(route) ? route.namespace : '');
 
 /** Handles a change of the URL. */
@@ -55,7 +56,9 @@ function render() {
   const section = route.view === 'tour' ? 'How Raft works' : STORE_PAGES[route.view]?.nav ?? 'Console';
   document.title = `${namespace ? `${namespace}/${route.path}` : section} · Conclave`;
   // The id omits the token's expiry and ID, so that renewing the token doesn't remount the page.
-  const id = route.view === 'tour' ? 'tour' : JSON.stringify([namespace || location.hash, caller ? { ...caller, expires: 0, tokenID: 0 } : problem?.status]);
+  const id = route.view === 'tour'
+    ? 'tour'
+    : JSON.stringify([namespace || location.hash, caller ? { ...caller, expires: 0, tokenID: 0 } : problem?.status]);
   if (id !== page.id) {
     page.lifetime.abort();
     page = { id, lifetime: new AbortController() };
@@ -76,20 +79,27 @@ function storePage({ view, query }, caller, signal) {
   const element = h('div', { class: 'page stack' });
   if (view === 'tour') return fill(element, tourView(signal));
   if (!caller) return fill(element, session.problem?.status === 401 ? signInPrompt() : loading());
-  if (!Object.hasOwn(STORE_PAGES, view)) return fill(element, emptyState('search', 'No such page', 'Check the address.', linkButton('Go to the home page', '#/')));
+  if (!Object.hasOwn(STORE_PAGES, view))
+    return fill(element,
+      emptyState('search', 'No such page', 'Check the address.', linkButton('Go to the home page', '#/')));
   showPage(element, STORE_PAGES[view], { caller, signal, query });
   return element;
 }
 
-/** @param {AbortSignal} signal */
+/**
+ * Returns an element that loads the Raft tour on demand, and shows it until the signal aborts.
+ * @param {AbortSignal} signal
+ */
 function tourView(signal) {
   const element = h('div', {}, loading());
   import('./tour/tour.js').then(({ mount }) => {
+    // mount shows the tour at once, and returns the function that unmounts it.
     if (!signal.aborted) signal.addEventListener('abort', mount(fill(element)));
   }).catch((error) => fill(element, problemNotice(Problem.from(error))));
   return element;
 }
 
+// Fetches the caller's identity afresh and redraws, at startup and when the token changes.
 function restart() {
   restartHeartbeat(namespaceOf(currentRoute()));
   render();

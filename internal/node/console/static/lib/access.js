@@ -11,7 +11,8 @@ import { base64url } from './value.js';
 /** @typedef {{name: string, sha256: string, issued: string, expires: string}} Token */
 /**
  * An access document. Every list is present, because a write that omits a list may leave the stored list unchanged.
- * @typedef {{mode?: string, minimumMode?: string, auditReads?: boolean, rules: Rule[], sensitive: string[], groups: Record<string, string[]>,
+ * @typedef {{mode?: string, minimumMode?: string, auditReads?: boolean, rules: Rule[], sensitive: string[],
+ *   groups: Record<string, string[]>,
  *   tokens: Token[], revocations: {who?: string, issuedBefore?: string, podUID?: string}[]}} Rules
  */
 /**
@@ -46,8 +47,13 @@ export const managesAccess = (caller) => caller.grants.some(({ may }) => may.inc
  */
 export async function readRules(namespace, signal) {
   const { body, headers } = await request(pathOf(namespace), { signal });
+  // A proxy may have marked the ETag as weak (W/"7"). Writes need the original.
   const etag = headers.get('ETag')?.replace(/^W\//, '');
-  if (!etag) throw new Problem({ status: 0, title: 'The reply has no ETag', detail: 'Configure the proxy in front of the nodes to pass that header on.' });
+  if (!etag)
+    throw new Problem({
+      status: 0, title: 'The reply has no ETag',
+      detail: 'Configure the proxy in front of the nodes to pass that header on.'
+    });
   const rules = { rules: [], sensitive: [], groups: {}, tokens: [], revocations: [], ...body };
   return { rules, etag, now: Date.parse(headers.get('Date') ?? '') || Date.now() };
 }
@@ -60,8 +66,11 @@ export async function readStoreRules(signal) {
 /** Replaces a document if it still has the ETag. @param {string} namespace @param {Rules} rules @param {string} etag */
 export function writeRules(namespace, rules, etag, dryRun = false) {
   // The ETag "0" means that no document is stored yet.
-  const headers = { 'Content-Type': 'application/json', ...(etag === '"0"' ? { 'If-None-Match': '*' } : { 'If-Match': etag }) };
-  return request(pathOf(namespace), { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: JSON.stringify(rules) });
+  const headers = {
+    'Content-Type': 'application/json', ...(etag === '"0"' ? { 'If-None-Match': '*' } : { 'If-Match': etag })
+  };
+  return request(pathOf(namespace),
+    { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: JSON.stringify(rules) });
 }
 
 /**
@@ -82,7 +91,9 @@ export const sameJSON = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
 /**
  * Adds, replaces or removes a rule. It finds `old` by content, because a concurrent change may have moved it.
- * @param {Rules} document @param {Rule | undefined} old @param {Rule | undefined} next
+ * @param {Rules} document
+ * @param {Rule | undefined} old
+ * @param {Rule | undefined} next
  */
 export function replaceRule({ rules }, old, next) {
   const at = rules.findIndex((rule) => sameJSON(rule, old));
@@ -96,14 +107,23 @@ export function replaceRule({ rules }, old, next) {
 
 /** Returns the error for a rule or group that another user changed first. @param {string} noun */
 export const conflictError = (noun) =>
-  new Problem({ status: 409, title: `Somebody else changed this ${noun}`, detail: `Nothing was saved. Cancel, and open the ${noun} again.` });
+  new Problem({
+    status: 409, title: `Somebody else changed this ${noun}`,
+    detail: `Nothing was saved. Cancel, and open the ${noun} again.`
+  });
 
 /** @param {Token} token */
 export const idOfToken = (token) => token.sha256.slice(0, TOKEN_ID_DIGITS);
 
-/** Returns 'revoked', 'expired' or 'valid'. @param {Token} token @param {StoredRules} stored */
+/**
+ * Returns 'revoked', 'expired' or 'valid'. A revocation covers the tokens of one name that were issued before its
+ * time.
+ * @param {Token} token
+ * @param {StoredRules} stored
+ */
 export function tokenState({ name, issued, expires }, { rules, now }) {
-  const revoked = rules.revocations.some(({ who, issuedBefore = '', podUID }) => who === `token:${name}` && !podUID && Date.parse(issued) < Date.parse(issuedBefore));
+  const revoked = rules.revocations.some(({ who, issuedBefore = '', podUID }) =>
+    who === `token:${name}` && !podUID && Date.parse(issued) < Date.parse(issuedBefore));
   return (revoked && 'revoked') || (Date.parse(expires) <= now ? 'expired' : 'valid');
 }
 
@@ -123,9 +143,13 @@ export function formatRules({ mode, minimumMode, auditReads, rules, sensitive, g
   return [
     mode && `mode: ${mode}`, minimumMode && `minimumMode: ${minimumMode}`, `auditReads: ${Boolean(auditReads)}`,
     ...section('sensitive', sensitive.map((prefix) => `- ${quote(prefix)}`)),
-    ...section('rules', rules.flatMap(({ who, may, keys }) => [`- who: ${list(who)}`, `  may: [${may.join(', ')}]`, `  keys: ${list(keys)}`])),
-    ...section('groups', Object.keys(groups).sort().flatMap((name) => [`  ${name}:`, ...groups[name].map((member) => `  - ${quote(member)}`)])),
-    ...section('tokens', tokens.map((token) => `- {name: ${token.name}, id: ${idOfToken(token)}, expires: ${new Date(token.expires).toISOString().slice(0, 16)}Z}`)),
+    ...section('rules', rules.flatMap(({ who, may, keys }) =>
+      [`- who: ${list(who)}`, `  may: [${may.join(', ')}]`, `  keys: ${list(keys)}`])),
+    ...section('groups', Object.keys(groups).sort()
+      .flatMap((name) => [`  ${name}:`, ...groups[name].map((member) => `  - ${quote(member)}`)])),
+    ...section('tokens',
+      tokens.map((token) =>
+        `- {name: ${token.name}, id: ${idOfToken(token)}, expires: ${new Date(token.expires).toISOString().slice(0, 16)}Z}`)),
   ].filter(Boolean).map((line) => `${line}\n`).join('');
 }
 
@@ -135,8 +159,13 @@ export function formatRules({ mode, minimumMode, auditReads, rules, sensitive, g
  */
 
 /**
- * Lists the subjects whose rules let them read a key or prefix.
- * @param {string} namespace @param {string} path @param {Rules} own @param {Rules | null} store @returns {Reader[]}
+ * Lists the subjects whose rules let them read a key or prefix. `own` is the namespace's document. `store` is the
+ * cluster's, or null if the caller may not read it.
+ * @param {string} namespace
+ * @param {string} path
+ * @param {Rules} own
+ * @param {Rules | null} store
+ * @returns {Reader[]}
  */
 export function readersOf(namespace, path, own, store) {
   /** @param {Rules | null} document @param {string} owner */
@@ -144,7 +173,9 @@ export function readersOf(namespace, path, own, store) {
     const whole = keys.some((key) => covers(key, path));
     const only = whole ? [] : keys.filter((key) => covers(path, key));
     if (!may.includes('read') || !(whole || only.length)) return [];
-    return who.map((subject) => ({ who: subject, source: `Rule ${index + 1} of ${owner}`, only, members: membersOf(subject, store) }));
+    return who.map((subject) => ({
+      who: subject, source: `Rule ${index + 1} of ${owner}`, only, members: membersOf(subject, store)
+    }));
   });
   return [...from(own, namespace), ...from(store, 'the cluster')];
 }

@@ -10,19 +10,29 @@ import { may } from './rights.js';
 // release in steps. It ends by making that release stable, or by withdrawing it.
 
 /**
- * @typedef {{prefix: string, layers?: string[], steps: string[], bakeMillis: number, checks: string[], approvers: string[]}} Policy
- * @typedef {{waiting: string, accepted: number, pending: number, failed: number, bakeLeftMillis: number, notes?: string[]}} Progress
- * @typedef {{id: number, state: string, release: string, started: string, ended?: string, by?: string, step: number, first?: string, endedBy?: string,
- *   reason?: string, message?: string, now?: boolean, awaitsApproval?: boolean, cannotApprove?: string, approvedBy?: string,
- *   approved?: string, steps?: string[], halted?: string, cause?: string, scheduledRetries?: number, progress?: Progress}} Rollout
- * @typedef {{name: string, revision: number, policy: Policy, stable?: string, previous?: string, stableSince?: number, held?: string, rollout?: Rollout}} Channel
+ * A Policy says which keys a channel serves and how it rolls them out. In a Channel, `stable` and `previous` name
+ * releases, and `held`, if set, is the reason why it serves nothing. In a Rollout, `release` is the candidate,
+ * `first` is the reader of step "1", and `now` means that it skips the steps.
+ * @typedef {{prefix: string, layers?: string[], steps: string[], bakeMillis: number, checks: string[],
+ *   approvers: string[]}} Policy
+ * @typedef {{waiting: string, accepted: number, pending: number, failed: number, bakeLeftMillis: number,
+ *   notes?: string[]}} Progress
+ * @typedef {{id: number, state: string, release: string, started: string, ended?: string, by?: string, step: number,
+ *   first?: string, endedBy?: string,
+ *   reason?: string, message?: string, now?: boolean, awaitsApproval?: boolean, cannotApprove?: string,
+ *   approvedBy?: string,
+ *   approved?: string, steps?: string[], halted?: string, cause?: string, scheduledRetries?: number,
+ *   progress?: Progress}} Rollout
+ * @typedef {{name: string, revision: number, policy: Policy, stable?: string, previous?: string,
+ *   stableSince?: number, held?: string, rollout?: Rollout}} Channel
  */
 
 /** @param {ViewScope} viewScope @returns {Promise<Channel[]>} */
 export const listChannels = (viewScope) => listOverlapping('channels', viewScope);
 
 /** Like listChannels, but returns an empty list if the caller lacks permission. @param {ViewScope} viewScope */
-export const visibleChannels = (viewScope) => listChannels(viewScope).catch((error) => ([401, 403].includes(error.status) ? [] : Promise.reject(error)));
+export const visibleChannels = (viewScope) =>
+  listChannels(viewScope).catch((error) => ([401, 403].includes(error.status) ? [] : Promise.reject(error)));
 
 /** Returns the running rollout, if there is one. @param {Channel} channel */
 export const runningRollout = ({ rollout }) => (rollout?.state === 'running' ? rollout : undefined);
@@ -57,7 +67,10 @@ export const mayRollOut = (caller, { prefix, layers }) => may(caller, 'write', l
 
 /**
  * Returns the first keys whose stored values differ from a release of a channel. `more` says that there may be others.
- * @param {{namespace: string, signal: AbortSignal}} viewScope @param {Channel} channel @param {string} release @param {string} [key] the only key to compare
+ * @param {{namespace: string, signal: AbortSignal}} viewScope
+ * @param {Channel} channel
+ * @param {string} release
+ * @param {string} [key] the only key to compare
  */
 export async function diffFromRelease({ namespace, signal }, { policy }, release, key) {
   const { items, next } = await readChanges(namespace, { ...keysOf(policy), key, from: release }, undefined, signal);
@@ -73,17 +86,23 @@ export const ifUnchanged = ({ revision }) => ({ 'If-Match': `"${revision}"` });
 /**
  * Sends a rollout action, such as start or approve. `prefix` must cover the channel, and a release that the action
  * names.
- * @param {string} namespace @param {Channel} channel @param {object} action @param {Record<string, string>} [condition]
+ * @param {string} namespace
+ * @param {Channel} channel
+ * @param {object} action
+ * @param {Record<string, string>} [condition]
  */
 export function sendRolloutAction(namespace, channel, action, condition, prefix = channel.policy.prefix) {
   const headers = { 'Content-Type': 'application/json', ...condition };
-  return request(`rollouts/${namespace}/${channel.name}`, { method: 'POST', query: { prefix }, headers, body: JSON.stringify(action) });
+  return request(`rollouts/${namespace}/${channel.name}`,
+    { method: 'POST', query: { prefix }, headers, body: JSON.stringify(action) });
 }
 
 /**
  * Repeats a task while the tab is visible. Reader reports and rollout progress create no revision, so they can't be
  * watched.
- * @param {AbortSignal} signal @param {number} interval in milliseconds @param {() => Promise<unknown>} task
+ * @param {AbortSignal} signal
+ * @param {number} interval in milliseconds
+ * @param {() => Promise<unknown>} task
  */
 export async function poll(signal, interval, task) {
   for (let first = true; !signal.aborted; first = false) {

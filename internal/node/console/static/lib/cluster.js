@@ -19,15 +19,19 @@ export const cluster = {};
 export function watchCluster() {
   const { signal } = new AbortController();
   keepFresh(signal, async () => {
+    // With neither an identity nor an error, the first heartbeat hasn't ended yet.
     if (!session.caller && !session.problem) return true;
-    cluster.current = session.problem ? undefined : await get('cluster', {}, AbortSignal.timeout(TIMEOUT_MS)).catch(() => undefined);
+    cluster.current = session.problem
+      ? undefined
+      : await get('cluster', {}, AbortSignal.timeout(TIMEOUT_MS)).catch(() => undefined);
     cluster.last = cluster.current ?? cluster.last;
     emit('health');
     return true;
   }, 'session');
   // Only a linearizable read clears connection.stale. The open page may send none, so send one here.
   keepFresh(signal, async () => {
-    if (connection.stale && connection.hasLeader && !session.problem) await get('namespaces', { limit: 1 }).catch(() => undefined);
+    if (connection.stale && connection.hasLeader && !session.problem)
+      await get('namespaces', { limit: 1 }).catch(() => undefined);
     return true;
   }, 'session');
 }

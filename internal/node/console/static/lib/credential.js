@@ -48,7 +48,8 @@ export function shareCredential(fields) {
   const stamp = Math.max(Date.now(), credential.stamp + 1, readLastChange().stamp + 1);
   const next = { since: stamp, ...fields, stamp };
   try {
-    localStorage.setItem(LAST_CHANGE_KEY, JSON.stringify({ stamp, held: Boolean(next.token), signedOut: next.signedOut }));
+    localStorage.setItem(LAST_CHANGE_KEY,
+      JSON.stringify({ stamp, held: Boolean(next.token), signedOut: next.signedOut }));
   } catch {
     // Without local storage, only the open tabs learn of the change.
   }
@@ -74,6 +75,7 @@ export async function joinTabs() {
   if (credential.stamp < stamp) adopt({ token: '', stamp: held ? stamp - 1 : stamp, signedOut });
 }
 
+// A message is either another tab's credential, or its request for ours. Answer only if ours is up to date.
 tabs.addEventListener('message', ({ data }) => {
   if (data.stamp > credential.stamp) {
     adopt(data);
@@ -82,4 +84,5 @@ tabs.addEventListener('message', ({ data }) => {
     tabs.postMessage(credential);
   }
 });
+// A page that returns from the browser's back/forward cache may have missed messages.
 addEventListener('pageshow', (event) => event.persisted && joinTabs());

@@ -41,14 +41,16 @@ export function align(a, b, maxEdits = MAX_EDITS) {
     }
   }
   const { head, tail } = commonEnds(a, b);
-  for (const run of commonRuns(a.slice(head, a.length - tail), b.slice(head, b.length - tail), maxEdits)) advance(head + run.x, head + run.y);
+  for (const run of commonRuns(a.slice(head, a.length - tail), b.slice(head, b.length - tail), maxEdits))
+    advance(head + run.x, head + run.y);
   advance(a.length - tail, b.length - tail);
   advance(a.length, b.length);
   return rows;
 }
 
 /**
- * Splits two lines into pairs of parts. Pairs at even indexes are equal, and the others differ.
+ * Splits two lines into pairs of parts. Pairs at even indexes are equal, and the others differ. For example, "a: 1"
+ * and "a: 2" give [['a: ', 'a: '], ['1', '2']].
  * @param {string} line
  * @param {string} other
  */
@@ -91,6 +93,7 @@ function commonRuns(a, b, maxEdits) {
       while (x < a.length && a[x] === b[x - k]) x++;
       paths.set(k, { x, run });
       if (x < a.length || x - k < b.length) continue;
+      // This path has reached the end of both texts. Its runs are linked from last to first.
       const runs = [];
       for (; run; run = run.previous) runs.unshift(run);
       return runs;
@@ -99,7 +102,12 @@ function commonRuns(a, b, maxEdits) {
   return [];
 }
 
-/** Returns the ranges of base that other replaces. @param {string[]} base @param {string[]} other */
+/**
+ * Returns the edits that turn base into other. Each hunk replaces the lines of base from `start` up to `end`
+ * (exclusive) with `text`.
+ * @param {string[]} base
+ * @param {string[]} other
+ */
 function hunks(base, other) {
   /** @type {{start: number, end: number, text: string}[]} */
   const found = [];
@@ -119,7 +127,8 @@ function hunks(base, other) {
  * Strips the parts of a line that depend on its position in a list: a trailing comma, and digits in its name.
  * @param {string} line
  */
-const withoutPosition = (line) => line.trim().replace(/,$/, '').replace(/^[^=:]*(?=[=:])/, (name) => name.replace(/\d+/g, ''));
+const withoutPosition = (line) =>
+  line.trim().replace(/,$/, '').replace(/^[^=:]*(?=[=:])/, (name) => name.replace(/\d+/g, ''));
 
 /**
  * Reports whether an edit moves a unique line, as sorting does.
@@ -144,7 +153,9 @@ function movesLines(lines, edit) {
 /**
  * Merges two edits of one text (a three-way merge). Returns undefined if they change the same or adjacent lines.
  * It also returns undefined if one edit moves lines, because the other edit might then change the wrong list item.
- * @param {string} base @param {string} mine @param {string} theirs
+ * @param {string} base
+ * @param {string} mine
+ * @param {string} theirs
  */
 export function merge(base, mine, theirs) {
   const lines = splitLines(base);

@@ -10,7 +10,9 @@
 /**
  * Creates an HTML element.
  * @template {keyof HTMLElementTagNameMap} T
- * @param {T} tag @param {Attributes} [attributes] @param {...Child} children
+ * @param {T} tag
+ * @param {Attributes} [attributes]
+ * @param {...Child} children
  */
 export function h(tag, attributes = {}, ...children) {
   return fill(assign(document.createElement(tag), attributes), ...children);
@@ -19,7 +21,9 @@ export function h(tag, attributes = {}, ...children) {
 /**
  * Creates an SVG element.
  * @template {keyof SVGElementTagNameMap} T
- * @param {T} tag @param {Attributes} [attributes] @param {...Child} children
+ * @param {T} tag
+ * @param {Attributes} [attributes]
+ * @param {...Child} children
  */
 export function svg(tag, attributes = {}, ...children) {
   return fill(assign(document.createElementNS('http://www.w3.org/2000/svg', tag), attributes), ...children);
@@ -28,7 +32,8 @@ export function svg(tag, attributes = {}, ...children) {
 /**
  * Replaces an element's children.
  * @template {Element} E
- * @param {E} element @param {...Child} children
+ * @param {E} element
+ * @param {...Child} children
  */
 export function fill(element, ...children) {
   element.replaceChildren();
@@ -40,23 +45,29 @@ export function fill(element, ...children) {
 
 /**
  * Replaces an element's children, and returns the keyboard focus to the same link or button.
- * @param {Element} element @param {...Child} children
+ * @param {Element} element
+ * @param {...Child} children
  */
 export function refill(element, ...children) {
-  const identity = (/** @type {Element} */ control) => control.getAttribute('href') ?? control.getAttribute('aria-label') ?? control.textContent;
+  const identity = (/** @type {Element} */ control) =>
+    control.getAttribute('href') ?? control.getAttribute('aria-label') ?? control.textContent;
   const focused = element.querySelector(':focus');
   fill(element, ...children);
   if (!focused) return;
-  const successor = [...element.querySelectorAll(focused.localName)].find((control) => identity(control) === identity(focused));
+  const successor = [...element.querySelectorAll(focused.localName)]
+    .find((control) => identity(control) === identity(focused));
   if (successor instanceof HTMLElement) successor.focus({ preventScroll: true });
 }
 
 /**
- * Makes a tree equal to another by replacing only the nodes that differ, which keeps selected text. Kept nodes keep their listeners.
- * @param {ChildNode} current @param {ChildNode} next
+ * Makes a tree equal to another by replacing only the nodes that differ, which keeps selected text. Kept nodes keep
+ * their listeners.
+ * @param {ChildNode} current
+ * @param {ChildNode} next
  */
 export function patch(current, next) {
-  const alike = current.cloneNode().isEqualNode(next.cloneNode()) && current.childNodes.length === next.childNodes.length;
+  const alike = current.cloneNode().isEqualNode(next.cloneNode())
+    && current.childNodes.length === next.childNodes.length;
   if (alike) [...next.childNodes].forEach((child, i) => patch(current.childNodes[i], child));
   else current.replaceWith(next);
 }
@@ -67,8 +78,10 @@ export function byID(id) {
 }
 
 /**
+ * Sets an element's attributes and listeners.
  * @template {Element} E
- * @param {E} element @param {Attributes} attributes
+ * @param {E} element
+ * @param {Attributes} attributes
  */
 function assign(element, attributes) {
   for (const [name, value] of Object.entries(attributes)) {

@@ -30,4 +30,5 @@ const isSecret = (address, { key }) => isSensitive(address.split('/')[2], key);
 
 const save = () => writeStorage('drafts', [...drafts].filter(([address, draft]) => !isSecret(address, draft)));
 
+// When a prefix turns out to be sensitive, saving again removes its drafts from storage.
 on('sensitive', save);

@@ -5,7 +5,8 @@ import { get } from './http.js';
 /**
  * A page of a channel's readers (agents and other clients). `counts` is by state, and `readers` names some that
  * rejected.
- * @typedef {{counts: Record<string, number>, readers: {name: string, reason?: string, exitStatus?: number}[], documents?: {failing: number}[]}} Rejections
+ * @typedef {{counts: Record<string, number>, readers: {name: string, reason?: string, exitStatus?: number}[],
+ *   documents?: {failing: number}[]}} Rejections
  */
 
 const MAX_NAMED_READERS = 3;
@@ -14,6 +15,7 @@ const POLL_MS = 5000;
 /** Describes the failing readers, or returns '' if there are none. @param {Rejections} page */
 export function describeFailures({ counts, readers, documents = [] }) {
   const total = Object.entries(counts).reduce((sum, [state, count]) => (state === 'leaving' ? sum : sum + count), 0);
+  // Each document counts its readers that fail on the stable release, as opposed to a rollout's candidate.
   const onStable = documents.reduce((sum, { failing }) => sum + failing, 0);
   const names = readers.map((reader) => `${reader.name}: ${rejectionReason(reader)}`);
   if (counts.rejected > names.length) names.push('…');
@@ -26,7 +28,8 @@ export function describeFailures({ counts, readers, documents = [] }) {
 
 /**
  * Fetches and describes a channel's failing readers. Returns undefined if the request fails.
- * @param {{namespace: string, signal: AbortSignal}} viewScope @param {Channel} channel
+ * @param {{namespace: string, signal: AbortSignal}} viewScope
+ * @param {Channel} channel
  */
 export function readFailures({ namespace, signal }, { name, policy }) {
   const query = { prefix: policy.prefix, channel: name, state: 'rejected', limit: MAX_NAMED_READERS };

@@ -26,11 +26,18 @@ export function hasFields({ entries }) {
   // Every layer must hold text in a known syntax, and at least one must look like fields rather than a single value.
   // JSON must start with an object or a comment. Other text needs ": " or "=", except in a properties file.
   return all.every((entry) => isText(entry) && syntaxOf(entry.key, entry.type)) &&
-    all.some(({ key, type, text = '' }) => (syntaxOf(key, type) === 'json' ? /^\s*[{/]/.test(text) : /:\s|=/.test(text) || syntaxOf(key) === 'properties'));
+    all.some(({ key, type, text = '' }) =>
+      (syntaxOf(key, type) === 'json' ? /^\s*[{/]/.test(text) : /:\s|=/.test(text) || syntaxOf(key) === 'properties'));
 }
 
-/** Returns JSON on one line, with a space after each comma and colon. @param {string} json */
-const compact = (json) => json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|([,:])|\s+/g, (_, string, separator) => string ?? (separator ? `${separator} ` : ''));
+/**
+ * Returns JSON on one line, with a space after each comma and colon. The pattern matches whole strings first, so
+ * their contents stay unchanged.
+ * @param {string} json
+ */
+const compact = (json) =>
+  json.replace(/("[^"\\]*(?:\\.[^"\\]*)*")|([,:])|\s+/g,
+    (_, string, separator) => string ?? (separator ? `${separator} ` : ''));
 
 /**
  * Renders the file `name` from the layers, and returns its fields by JSON pointer.
@@ -53,20 +60,27 @@ export async function fieldsOf(namespace, layers, name, release) {
 
 /**
  * Returns a file's fields, or why the node can't merge it.
- * @param {string} namespace @param {Stack[]} stacks @param {Row} row @returns {Promise<FieldRow[] | string>}
+ * @param {string} namespace
+ * @param {Stack[]} stacks
+ * @param {Row} row
+ * @returns {Promise<FieldRow[] | string>}
  */
 export async function compareFields(namespace, stacks, { name, entries }) {
   try {
-    const columns = await Promise.all(stacks.map((stack) => (stack.some((layer) => entries[layer]) ? fieldsOf(namespace, stack, name) : undefined)));
+    const columns = await Promise.all(stacks.map((stack) =>
+      (stack.some((layer) => entries[layer]) ? fieldsOf(namespace, stack, name) : undefined)));
     // Sort by first appearance at each level, so that a field that only a later column has appears next to its
     // siblings.
     const order = new Map();
     // Numbers the pointers as they first appear. The fixed width lets the numbers sort as text.
-    const rank = (/** @type {string} */ pointer) => order.get(pointer) ?? order.set(pointer, order.size.toString(36).padStart(4, '0')).get(pointer);
+    const rank = (/** @type {string} */ pointer) =>
+      order.get(pointer) ?? order.set(pointer, order.size.toString(36).padStart(4, '0')).get(pointer);
     /** Joins the ranks of a field's ancestors and its own rank. @type {(pointer: string) => string} */
     const sortKey = (pointer) => (pointer ? sortKey(parentOf(pointer)) + rank(pointer) : '');
-    return [...new Set(columns.flatMap((fields) => [...fields?.keys() ?? []]))].map((pointer) => [sortKey(pointer), pointer])
-      .sort(([a], [b]) => (a < b ? -1 : 1)).map(([, pointer]) => ({ pointer, cells: columns.map((fields) => fields?.get(pointer)) }));
+    return [...new Set(columns.flatMap((fields) => [...fields?.keys() ?? []]))]
+      .map((pointer) => [sortKey(pointer), pointer])
+      .sort(([a], [b]) => (a < b ? -1 : 1))
+      .map(([, pointer]) => ({ pointer, cells: columns.map((fields) => fields?.get(pointer)) }));
   } catch (error) {
     return renderErrorMessage(error);
   }
@@ -91,7 +105,8 @@ export async function mergeWarnings(namespace, stacks, { name, entries }) {
   const presentLayers = stacks.filter((stack) => stack.length > 1)
     .map((stack) => stack.filter((layer) => entries[layer]))
     .filter((layers) => layers.length > 0);
-  const lists = await Promise.all(presentLayers.map((layers) => readDocument({ namespace, layers, keys: [name] }).then(({ warnings }) => warnings, renderErrorMessage)));
+  const lists = await Promise.all(presentLayers.map((layers) =>
+    readDocument({ namespace, layers, keys: [name] }).then(({ warnings }) => warnings, renderErrorMessage)));
   return [...new Set(lists.flat())];
 }
 
@@ -102,6 +117,7 @@ export async function mergeWarnings(namespace, stacks, { name, entries }) {
 export function comparedColumns(stacks) {
   const all = stacks.map((_, column) => column);
   // A column is a base if it has one layer, and another column's stack starts with that layer.
-  const environments = all.filter((column) => stacks[column].length > 1 || !stacks.some((stack) => stack.length > 1 && stack[0] === ownLayer(stacks[column])));
+  const environments = all.filter((column) =>
+    stacks[column].length > 1 || !stacks.some((stack) => stack.length > 1 && stack[0] === ownLayer(stacks[column])));
   return environments.length > 1 ? environments : all;
 }

@@ -25,7 +25,8 @@ export async function watchChanges(signal, target) {
     if (session.revision !== seen) emit('change');
     seen = session.revision;
     // A watch would carry sensitive values.
-    if (target && !touchesSensitive(target.namespace, target.prefix) && !document.hidden && !session.problem) await withLock(() => watch(target, seen, signal));
+    if (target && !touchesSensitive(target.namespace, target.prefix) && !document.hidden && !session.problem)
+      await withLock(() => watch(target, seen, signal));
     await sleep(POLL_MS);
   }
 }
@@ -35,7 +36,8 @@ async function withLock(task) {
   // Locks exist on HTTPS and localhost only.
   for (const name of navigator.locks ? LOCKS : []) {
     // The heartbeat reports failures and covers the time until the next watch.
-    const ran = await navigator.locks.request(name, { ifAvailable: true }, (lock) => lock && task().then(() => true)).catch(() => true);
+    const ran = await navigator.locks.request(name, { ifAvailable: true }, (lock) => lock && task().then(() => true))
+      .catch(() => true);
     if (ran) return;
   }
 }
@@ -53,7 +55,8 @@ async function watch({ namespace, prefix }, from, parent) {
   document.addEventListener('visibilitychange', stop, { signal });
   let idleTimer = setTimeout(stop, IDLE_TIMEOUT_MS);
   try {
-    const reply = await stream(`watch/${namespace}`, { query: { prefix, from }, headers: { Accept: 'application/x-ndjson' }, signal });
+    const reply = await stream(`watch/${namespace}`,
+      { query: { prefix, from }, headers: { Accept: 'application/x-ndjson' }, signal });
     // The reply's headers may have just named a sensitive prefix, so test again before reading any value.
     if (touchesSensitive(namespace, prefix)) return;
     const reader = /** @type {ReadableStream} */ (reply.body).pipeThrough(new TextDecoderStream()).getReader();

@@ -51,4 +51,5 @@ export const escapeInvisible = (text, characters = INVISIBLE) =>
  * Formats a short value for display within a line. It adds quotes if HTML would collapse the value's white space.
  * @param {string} text
  */
-export const formatInline = (text) => escapeInvisible(/^$|^\s|\s$|\s\s|[\t\r\n]/.test(text) ? JSON.stringify(text) : text);
+export const formatInline = (text) =>
+  escapeInvisible(/^$|^\s|\s$|\s\s|[\t\r\n]/.test(text) ? JSON.stringify(text) : text);

@@ -4,7 +4,8 @@
  * @typedef {{name: string, role: string, reachable?: boolean, version?: string, appliedIndex?: number,
  *   stale?: boolean, staleCause?: string, forked?: boolean,
  *   memoryBytes?: number, memoryLimitBytes?: number, diskBytes?: number, diskLimitBytes?: number}} Member
- * @typedef {{clusterID: string, name: string, version: string, ready: boolean, notReadyReason?: string, leader: string, term: number,
+ * @typedef {{clusterID: string, name: string, version: string, ready: boolean, notReadyReason?: string,
+ *   leader: string, term: number,
  *   revision: number, commitIndex: number, featureLevel: number, members: Member[]}} Cluster
  * @typedef {{tone: 'ok' | 'warn' | 'danger', title: string, advice: string, command?: string}} Finding
  */
@@ -19,32 +20,59 @@ export function diagnose({ name, ready, notReadyReason, leader, members }) {
   const quorum = `Writes need ${majority} of ${voters.length} voters.`;
   /** @type {Finding[]} */
   const findings = [];
-  if (!leader) findings.push({ tone: 'danger', title: 'No leader', advice: `${quorum} Start the stopped members, and check the network between them.` });
-  else if (voters.length > 0 && voters.filter(({ reachable }) => reachable === false).length > voters.length - majority) {
-    findings.push({ tone: 'danger', title: 'No quorum', advice: `${quorum} Start the stopped members, and check the network between them.` });
-  } else if (!ready) findings.push({ tone: 'warn', title: `${name} is not ready`, advice: notReadyReason ?? 'Check its log.', command: 'conclave status' });
+  if (!leader)
+    findings.push({
+      tone: 'danger', title: 'No leader',
+      advice: `${quorum} Start the stopped members, and check the network between them.`
+    });
+  else if (voters.length > 0
+      && voters.filter(({ reachable }) => reachable === false).length > voters.length - majority) {
+    findings.push({
+      tone: 'danger', title: 'No quorum',
+      advice: `${quorum} Start the stopped members, and check the network between them.`
+    });
+  } else if (!ready)
+    findings.push({
+      tone: 'warn', title: `${name} is not ready`, advice: notReadyReason ?? 'Check its log.',
+      command: 'conclave status'
+    });
   for (const member of members) {
     if (member.reachable === false) {
-      findings.push({ tone: 'warn', title: `${member.name} is unreachable`, advice: `It is down, or cut off from ${name}. ${quorum} Check its process and network.`, command: 'conclave status' });
+      findings.push({
+        tone: 'warn', title: `${member.name} is unreachable`,
+        advice: `It is down, or cut off from ${name}. ${quorum} Check its process and network.`,
+        command: 'conclave status'
+      });
     } else if (member.forked) {
       findings.push(forkFinding(member));
     } else if (member.stale) {
       findings.push(staleFinding(member));
     }
-    if (nearlyFull(member.memoryBytes, member.memoryLimitBytes)) findings.push(shortageFinding(member, 'memory', 'Raise its memory limit'));
-    if (nearlyFull(member.diskBytes, member.diskLimitBytes)) findings.push(shortageFinding(member, 'disk space', 'Enlarge its volume'));
+    if (nearlyFull(member.memoryBytes, member.memoryLimitBytes))
+      findings.push(shortageFinding(member, 'memory', 'Raise its memory limit'));
+    if (nearlyFull(member.diskBytes, member.diskLimitBytes))
+      findings.push(shortageFinding(member, 'disk space', 'Enlarge its volume'));
   }
   if (findings.length > 0) return findings;
   if (members.some(({ reachable }) => reachable === undefined)) {
-    return [{ tone: 'ok', title: 'The cluster has a leader', advice: `${quorum} This node has no report from some members.` }];
+    return [
+      { tone: 'ok', title: 'The cluster has a leader', advice: `${quorum} This node has no report from some members.` }
+    ];
   }
   const toleratedFailures = voters.length - majority;
-  return [{ tone: 'ok', title: 'The cluster is healthy', advice: toleratedFailures ? `${quorum} It keeps working if ${toleratedFailures} of them ${toleratedFailures > 1 ? 'fail' : 'fails'}.` : 'It needs three voters to survive a failure.' }];
+  return [
+    { tone: 'ok', title: 'The cluster is healthy', advice: toleratedFailures
+      ? `${quorum} It keeps working if ${toleratedFailures} of them ${toleratedFailures > 1 ? 'fail' : 'fails'}.`
+      : 'It needs three voters to survive a failure.' }
+  ];
 }
 
 /**
- * Sums up the health in a word or two. It says "Healthy" only if every member has just reported.
- * @param {Cluster | undefined} cluster @param {{offline: boolean, hasLeader: boolean, stale: boolean}} connection
+ * Sums up the health in a word or two. It says "Healthy" only if every member has just reported. The connection's
+ * `stale` means that the console's last read wasn't confirmed by a leader; a member's `stale` is that member's own
+ * report.
+ * @param {Cluster | undefined} cluster
+ * @param {{offline: boolean, hasLeader: boolean, stale: boolean}} connection
  */
 export function summarize(cluster, { offline, hasLeader, stale }) {
   if (offline) return { tone: 'danger', label: 'Offline' };
@@ -59,13 +87,16 @@ export function summarize(cluster, { offline, hasLeader, stale }) {
     return { tone: 'warn', label: `${staleMembers} of ${cluster.members.length} stale` };
   }
   if (stale || tone === 'warn') return { tone: 'warn', label: stale ? 'Stale' : 'Needs attention' };
-  return cluster.members.every(({ reachable }) => reachable) ? { tone: 'ok', label: 'Healthy' } : { tone: '', label: 'Has a leader' };
+  return cluster.members.every(({ reachable }) => reachable)
+    ? { tone: 'ok', label: 'Healthy' }
+    : { tone: '', label: 'Has a leader' };
 }
 
 /**
  * Returns a display name such as "cfg at HOST" for the members cfg-0, cfg-1 and so on. It includes the host because
  * staging and production may use the same names.
- * @param {Cluster | undefined} cluster @param {string} host the page's
+ * @param {Cluster | undefined} cluster
+ * @param {string} host the page's
  */
 export function clusterName(cluster, host) {
   const stems = new Set(cluster?.members.map(({ name }) => name.replace(/-?\d+$/, '')));
@@ -77,7 +108,10 @@ const nearlyFull = (bytes = 0, limit = 0) => limit > 0 && bytes >= NEARLY_FULL *
 
 /** @param {Member} member @param {string} resource @param {string} remedy @returns {Finding} */
 function shortageFinding({ name }, resource, remedy) {
-  return { tone: 'warn', title: `${name} is short of ${resource}`, advice: `${remedy}, or keep less history.`, command: 'conclave settings set --help' };
+  return {
+    tone: 'warn', title: `${name} is short of ${resource}`, advice: `${remedy}, or keep less history.`,
+    command: 'conclave settings set --help'
+  };
 }
 
 /** Describes a member whose data may be behind the leader's. @param {Member} member @returns {Finding} */
@@ -87,7 +121,7 @@ function staleFinding({ name, staleCause }) {
   return { tone: 'warn', title: `${name} is stale`, advice, command: 'conclave status' };
 }
 
-/** @param {Member} member @returns {Finding} */
+/** Describes a member whose committed log contradicts the leader's. @param {Member} member @returns {Finding} */
 function forkFinding({ name }) {
   const advice = 'It serves nothing. Keep it running while it saves a backup and repairs itself.';
   return { tone: 'warn', title: `${name} has another history than the leader`, advice, command: 'conclave status' };

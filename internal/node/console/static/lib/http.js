@@ -25,7 +25,10 @@ const STORE_READS = /^(access|activity|batch|channels|diff|history|keys|kv|names
  */
 export const connection = { hasLeader: true, stale: false, proxyFor: '' };
 
-/** A failed request. Status 0 means that the node gave no complete reply. */
+/**
+ * A failed request. Status 0 means that the node gave no complete reply. The outcome 'unknown' means that a write may
+ * have been applied.
+ */
 export class Problem extends Error {
   /**
    * @param {{status: number, title: string, detail: string, code?: string, cause?: string, outcome?: string,
@@ -43,7 +46,9 @@ export class Problem extends Error {
 
   /** Returns a Problem unchanged, and wraps any other error. @param {unknown} error */
   static from(error) {
-    return error instanceof Problem ? error : new Problem({ status: 0, title: 'The console failed', detail: `${error}. Reload the page.` });
+    return error instanceof Problem
+      ? error
+      : new Problem({ status: 0, title: 'The console failed', detail: `${error}. Reload the page.` });
   }
 }
 
@@ -62,19 +67,28 @@ export async function stream(path, { query = {}, reveal, ...options }) {
     if (value !== undefined && value !== '') url.searchParams.set(name, String(value));
   }
   await renewIfDue();
-  const headers = { ...(token && { Authorization: `Bearer ${token}` }), ...(!reveal && { Prefer: 'hide-sensitive' }), ...options.headers };
+  const headers = {
+    ...(token && { Authorization: `Bearer ${token}` }), ...(!reveal && { Prefer: 'hide-sensitive' }), ...options.headers
+  };
   for (const [name, value] of Object.entries(headers)) {
     if (/[^\t -~]/.test(value)) {
-      throw new Problem({ status: name === 'Authorization' ? 401 : 400, title: `Invalid ${name}`, detail: 'Use printable ASCII characters only.' });
+      throw new Problem({
+        status: name === 'Authorization' ? 401 : 400, title: `Invalid ${name}`,
+        detail: 'Use printable ASCII characters only.'
+      });
     }
   }
   const reply = await fetch(url, { ...options, headers, cache: 'no-store', redirect: 'error' }).catch(noReply);
   learnSensitive(reply.headers.get('Conclave-Sensitive'));
   connection.proxyFor = decodeURIComponent(reply.headers.get('Conclave-Cluster-Name') ?? '');
   if (reply.headers.has('Conclave-Leader')) connection.hasLeader = reply.headers.get('Conclave-Leader') !== 'unknown';
-  if (reply.headers.get('Content-Type') === 'application/problem+json') throw new Problem(await reply.json().catch(noReply));
+  if (reply.headers.get('Content-Type') === 'application/problem+json')
+    throw new Problem(await reply.json().catch(noReply));
   if (reply.status === 413) {
-    throw new Problem({ status: 413, title: 'A proxy refused the request', detail: `It is too large for ${location.host}. Raise the proxy's limit, such as client_max_body_size in nginx.` });
+    throw new Problem({
+      status: 413, title: 'A proxy refused the request',
+      detail: `It is too large for ${location.host}. Raise the proxy's limit, such as client_max_body_size in nginx.`
+    });
   }
   // Anything else without this header is a proxy's error or login page.
   return reply.ok && reply.headers.has('Conclave-Revision') ? reply : noReply();
@@ -105,7 +119,8 @@ export async function streamOrStale(path, options) {
 
 /**
  * Returns a reply's JSON body and what its headers say about the store.
- * @param {string} path @param {Options} [options]
+ * @param {string} path
+ * @param {Options} [options]
  * @returns {Promise<{body: any, revision: number, hasLeader: boolean, headers: Headers, warnings: string[]}>}
  */
 export async function request(path, options = {}) {
@@ -117,7 +132,8 @@ export async function request(path, options = {}) {
     revision: Number(reply.headers.get('Conclave-Revision')),
     hasLeader: reply.headers.get('Conclave-Leader') !== 'unknown',
     headers: reply.headers,
-    // The browser joins repeated headers with commas.
+    // The browser joins repeated headers with commas, and a warning may contain commas too. So split only before the
+    // words that start a warning, such as `key "` or `3 more warnings`.
     warnings: reply.headers.get('Conclave-Warning')?.split(/, (?=(?:key|prefix|overlay) "|\d+ more warnings)/) ?? [],
   };
 }
@@ -136,5 +152,7 @@ export async function get(path, query, signal) {
 
 /** @param {string} path @param {object} body @param {Options['query']} [query] @param {boolean} [reveal] */
 export async function post(path, body, query, reveal) {
-  return (await request(path, { method: 'POST', query, reveal, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(body) })).body;
+  return (await request(path,
+    { method: 'POST', query, reveal, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(
+      body) })).body;
 }

@@ -22,8 +22,13 @@ const MAX_PAGES = 4;
 const BASE = /^(base|common|defaults?|global|shared)\/$/i;
 /** Matches a folder that only groups environments, as overlays/ does in overlays/prod/. */
 const GROUP = /^(overlays|envs?|environments)\/$/i;
-/** Patterns for the folder names of environments, in the usual order of promotion. */
-const STAGES = ['local', 'dev|development', 'test|testing|qa|uat', 'stage|staging|stg', 'preprod|canary', 'prod|production|prd|live']
+/**
+ * Patterns for the folder names of environments, in the usual order of promotion. A suffix is allowed, as in prod-eu/
+ * or dev2/.
+ */
+const STAGES = [
+  'local', 'dev|development', 'test|testing|qa|uat', 'stage|staging|stg', 'preprod|canary', 'prod|production|prd|live'
+]
   .map((names) => RegExp(`^(${names})([-_.].*|\\d+)?/$`, 'i'));
 
 /** Returns a folder's last segment: prod/ for app/prod/. @param {string} folder */
@@ -51,7 +56,8 @@ export function rootOf(path) {
  * @param {URLSearchParams} query
  * @returns {Stack[]}
  */
-export const stacksOf = (query) => query.getAll('env').slice(0, MAX_COLUMNS).map((text) => text.split(/(?<=\/),/).slice(0, MAX_COLUMNS + 1));
+export const stacksOf = (query) =>
+  query.getAll('env').slice(0, MAX_COLUMNS).map((text) => text.split(/(?<=\/),/).slice(0, MAX_COLUMNS + 1));
 
 /** @param {string} namespace @param {string} prefix @returns {Promise<string[]>} */
 async function subfolders(namespace, prefix) {
@@ -61,22 +67,31 @@ async function subfolders(namespace, prefix) {
 /** Returns the folders that could be layers. @param {string} namespace @param {string} root */
 export async function candidateLayers(namespace, root) {
   const folders = await subfolders(namespace, root);
-  return (await Promise.all(folders.map((folder) => (GROUP.test(nameOf(folder)) ? subfolders(namespace, folder) : [folder])))).flat();
+  return (await Promise.all(folders.map((folder) =>
+    (GROUP.test(nameOf(folder)) ? subfolders(namespace, folder) : [folder])))).flat();
 }
 
 /**
- * Guesses environments from folder names. Layers that a channel or reader uses (`used`) take precedence.
- * @param {string[]} folders @param {string[][]} [used] @returns {Stack[]}
+ * Guesses environments from folder names: base/, dev/ and prod/ give [base/], [base/, dev/] and [base/, prod/].
+ * Layers that a channel or reader uses (`used`) take precedence.
+ * @param {string[]} folders
+ * @param {string[][]} [used]
+ * @returns {Stack[]}
  */
 export function guessStacks(folders, used = []) {
   const base = folders.filter(isBase).slice(0, 1);
-  const inUse = (/** @type {string} */ folder) => used.find((layers) => layers.length > 1 && ownLayer(layers) === folder);
-  const recognized = folders.filter((folder) => stageOf(folder) >= 0 || inUse(folder)).sort((a, b) => stageOf(a) - stageOf(b) || a.length - b.length);
+  const inUse = (/** @type {string} */ folder) =>
+    used.find((layers) => layers.length > 1 && ownLayer(layers) === folder);
+  const recognized = folders.filter((folder) => stageOf(folder) >= 0 || inUse(folder))
+    .sort((a, b) => stageOf(a) - stageOf(b) || a.length - b.length);
   // If there is a base but no recognized environment, every other folder counts as an environment.
-  const others = recognized.length > 0 || base.length === 0 ? recognized : folders.filter((folder) => folder !== base[0]);
+  const others = recognized.length > 0 || base.length === 0
+    ? recognized
+    : folders.filter((folder) => folder !== base[0]);
   const stacks = others.map((folder) => inUse(folder) ?? [...base, folder]);
   // Each base gets a column of its own, before the environments.
-  const bases = new Set(stacks.filter((stack) => stack.length > 1 && !others.includes(stack[0])).map(([first]) => first));
+  const bases = new Set(stacks.filter((stack) => stack.length > 1 && !others.includes(stack[0]))
+    .map(([first]) => first));
   return [...[...bases].map((first) => [first]), ...stacks].slice(0, MAX_COLUMNS);
 }
 
@@ -109,7 +124,8 @@ export async function discoverEnvironments(viewScope, root) {
  * @param {string[]} folders
  */
 export async function withEnvironments(namespace, folders) {
-  const found = await Promise.all(folders.slice(0, MAX_PROBES).map(async (folder) => ({ folder, stacks: guessStacks(await candidateLayers(namespace, folder)) })));
+  const found = await Promise.all(folders.slice(0, MAX_PROBES)
+    .map(async (folder) => ({ folder, stacks: guessStacks(await candidateLayers(namespace, folder)) })));
   return found.filter(({ stacks }) => stacks.length > 1);
 }
 
@@ -139,9 +155,12 @@ async function firstEntries(namespace, prefix, wanted) {
 }
 
 /**
- * Returns the first rows whose names start with `start`. The rows end with the earliest truncated listing of a layer,
- * so that no unlisted key appears to be absent.
- * @param {string} namespace @param {string[]} layers @param {string} start @param {number} wanted
+ * Returns the first rows whose names start with `start`. If one layer's listing is cut off at m.yaml, it is unknown
+ * whether that layer has z.yaml. So the rows end at the earliest such cut.
+ * @param {string} namespace
+ * @param {string[]} layers
+ * @param {string} start
+ * @param {number} wanted
  */
 export async function readRows(namespace, layers, start, wanted) {
   const lists = await Promise.all(layers.map((layer) => firstEntries(namespace, layer + start, wanted)));
@@ -156,7 +175,8 @@ export async function readRows(namespace, layers, start, wanted) {
     });
     return more ? names.slice(-1) : [];
   });
-  const completeRows = [...rows.values()].filter(({ name }) => ends.every((end) => byBytes(name, end) <= 0)).sort((a, b) => byBytes(a.name, b.name));
+  const completeRows = [...rows.values()].filter(({ name }) => ends.every((end) => byBytes(name, end) <= 0))
+    .sort((a, b) => byBytes(a.name, b.name));
   return { rows: completeRows.slice(0, wanted), more: ends.length > 0 || completeRows.length > wanted };
 }
 

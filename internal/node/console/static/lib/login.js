@@ -5,14 +5,17 @@ import { readStorage, writeStorage } from './storage.js';
 import { base64url } from './value.js';
 
 /**
- * @typedef {{issuer: string, clientID: string, scopes: string[], authorizationEndpoint?: string, tokenEndpoint?: string}} Provider
- * @typedef {{provider: Provider, refreshToken: string, due: number, expires: number}} Renewal times are by this browser's clock
+ * @typedef {{issuer: string, clientID: string, scopes: string[], authorizationEndpoint?: string,
+ *   tokenEndpoint?: string}} Provider
+ * @typedef {{provider: Provider, refreshToken: string, due: number, expires: number}} Renewal times are by this
+ *   browser's clock
  */
 
 const TIMEOUT_MS = 10_000;
 const RETRY_MS = 4000;
 /** How long before its expiry a token is renewed, at most. */
 const MARGIN_MS = 90_000;
+// Marks an error after which the refresh token is useless, so that renewals stop.
 const ENDED = 'the sign-in has ended';
 const REDIRECT = new URL('./', location.href).href;
 
@@ -20,17 +23,22 @@ const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 
 /**
  * Redirects to the provider's sign-in page. It needs a secure context.
- * @param {Provider} provider @param {boolean} [offline] asks for consent to a refresh token that outlives the session at the provider
+ * @param {Provider} provider
+ * @param {boolean} [offline] asks for consent to a refresh token that outlives the session at the provider
  */
 export async function startLogin(provider, offline = false) {
   // The redirect unloads the page, so save what finishLogin needs. `hash` is the console's page to return to.
   const attempt = { provider, offline, state: random(), nonce: random(), verifier: random(), hash: location.hash };
-  if (!writeStorage('login', attempt)) throw new Error('Signing in needs session storage. Allow site data for this page.');
+  if (!writeStorage('login', attempt))
+    throw new Error('Signing in needs session storage. Allow site data for this page.');
   const url = new URL(provider.authorizationEndpoint ?? '');
   for (const [name, value] of Object.entries({
-    response_type: 'code', client_id: provider.clientID, redirect_uri: REDIRECT, state: attempt.state, nonce: attempt.nonce,
-    scope: provider.scopes.filter((scope) => offline || scope !== 'offline_access').join(' '), ...(offline && { prompt: 'consent' }),
-    code_challenge_method: 'S256', code_challenge: base64url(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(attempt.verifier))),
+    response_type: 'code', client_id: provider.clientID, redirect_uri: REDIRECT, state: attempt.state,
+    nonce: attempt.nonce,
+    scope: provider.scopes.filter((scope) => offline || scope !== 'offline_access').join(' '),
+    ...(offline && { prompt: 'consent' }),
+    code_challenge_method: 'S256',
+    code_challenge: base64url(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(attempt.verifier))),
   })) url.searchParams.set(name, value);
   location.assign(url);
 }
@@ -45,14 +53,20 @@ export async function finishLogin() {
   const attempt = readStorage('login');
   writeStorage('login', null);
   history.replaceState(null, '', REDIRECT + (attempt?.hash ?? ''));
-  if (callback.get('state') !== attempt?.state || (callback.has('iss') && callback.get('iss') !== attempt.provider.issuer)) {
+  if (callback.get('state') !== attempt?.state
+      || (callback.has('iss') && callback.get('iss') !== attempt.provider.issuer)) {
     throw new Error("The provider's answer belongs to another sign-in. Try again in this tab.");
   }
   if (callback.has('error')) throw providerError(Object.fromEntries(callback));
-  const grant = { grant_type: 'authorization_code', code: callback.get('code') ?? '', redirect_uri: REDIRECT, code_verifier: attempt.verifier };
+  const grant = {
+    grant_type: 'authorization_code', code: callback.get('code') ?? '', redirect_uri: REDIRECT,
+    code_verifier: attempt.verifier
+  };
   const next = await redeem(attempt.provider, grant, attempt.nonce);
   shareCredential(next);
-  return !next.renewal && !attempt.offline && attempt.provider.scopes.includes('offline_access') ? attempt.provider : undefined;
+  return !next.renewal && !attempt.offline && attempt.provider.scopes.includes('offline_access')
+    ? attempt.provider
+    : undefined;
 }
 
 /**
@@ -74,20 +88,27 @@ function providerError({ error, error_description: description }, status) {
  */
 async function redeem(provider, grant, nonce) {
   const [reply, status] = await fetch(provider.tokenEndpoint ?? '', {
-    method: 'POST', body: new URLSearchParams({ ...grant, client_id: provider.clientID }), redirect: 'error', credentials: 'omit',
+    method: 'POST', body: new URLSearchParams({ ...grant, client_id: provider.clientID }), redirect: 'error',
+    credentials: 'omit',
     signal: AbortSignal.timeout(TIMEOUT_MS),
   }).then(async (response) => [await response.json(), response.status]).catch(() => {
     throw new Error(`No usable reply from ${provider.issuer}. Check that the provider is up and allows the web origin ${location.origin}.`);
   });
   if (reply.error) throw providerError(reply, status);
   const claims = claimsOf(reply.id_token);
-  if (claims.iss !== provider.issuer || (nonce && claims.nonce !== nonce)) throw new Error('The provider sent no ID token for this sign-in. Try again.');
+  if (claims.iss !== provider.issuer || (nonce && claims.nonce !== nonce))
+    throw new Error('The provider sent no ID token for this sign-in. Try again.');
   // Capping at the token's lifetime corrects for a local clock that is behind. The minimum of 2 s keeps a clock that
   // is ahead from causing constant renewals.
   const now = Date.now();
   const remainingMs = Math.max(Math.min(claims.exp * 1000 - now, (claims.exp - claims.iat) * 1000), 2000);
   const refreshToken = reply.refresh_token ?? grant.refresh_token;
-  return { token: reply.id_token, renewal: refreshToken && { provider, refreshToken, due: now + remainingMs - Math.min(MARGIN_MS, remainingMs / 2), expires: now + remainingMs } };
+  return {
+    token: reply.id_token,
+    renewal: refreshToken && {
+      provider, refreshToken, due: now + remainingMs - Math.min(MARGIN_MS, remainingMs / 2), expires: now + remainingMs
+    }
+  };
 }
 
 /** Decodes a JWT's claims without verifying them. The node verifies the token. @param {string} token */
@@ -109,14 +130,16 @@ let lastRenewal = { stamp: -1, done: Promise.resolve(), retry: 0 };
 export async function renewIfDue() {
   const { renewal, stamp } = credential;
   if (!renewal || Date.now() < renewal.due) return;
-  if (lastRenewal.stamp !== stamp || Date.now() > lastRenewal.retry) lastRenewal = { stamp, done: renew(renewal, stamp), retry: Date.now() + RETRY_MS };
+  if (lastRenewal.stamp !== stamp || Date.now() > lastRenewal.retry)
+    lastRenewal = { stamp, done: renew(renewal, stamp), retry: Date.now() + RETRY_MS };
   if (Date.now() >= renewal.expires) await lastRenewal.done;
 }
 
 /**
  * Renews the ID token, or waits for another tab to do so. Providers end a session whose refresh token is used twice.
  * So the renewing tab keeps its lock for MARGIN_MS, which gives the other tabs time to receive the new token.
- * @param {Renewal} renewal @param {number} stamp
+ * @param {Renewal} renewal
+ * @param {number} stamp
  */
 async function renew({ provider, refreshToken }, stamp) {
   // A credential's stamp changes whenever any tab renews it, signs in or signs out.
@@ -131,7 +154,8 @@ async function renew({ provider, refreshToken }, stamp) {
       await sleep(MARGIN_MS);
     } catch (error) {
       failed = true; // The node says when the token has expired, and the page then offers a new sign-in.
-      if (isStillCurrent() && error instanceof Error && error.cause === ENDED) shareCredential({ ...credential, renewal: undefined });
+      if (isStillCurrent() && error instanceof Error && error.cause === ENDED)
+        shareCredential({ ...credential, renewal: undefined });
     }
   });
   for (const end = Date.now() + TIMEOUT_MS; isStillCurrent() && !failed && Date.now() < end;) await sleep(50);

@@ -14,8 +14,13 @@ const MAX_TYPOS = 2;
 /** @param {AbortSignal} [signal] @returns {Promise<Usage[]>} */
 export const listNamespaces = async (signal) => (await get('namespaces', { limit: MAX_NAMESPACES }, signal)).namespaces;
 
-/** @param {string} name @param {AbortSignal} signal */
-export const namespaceExists = async (name, signal) => (await get('namespaces', { cursor: name, limit: 1 }, signal)).namespaces[0]?.namespace === name;
+/**
+ * Reports whether a namespace exists. A listing starts at its cursor, so it would be the first result.
+ * @param {string} name
+ * @param {AbortSignal} signal
+ */
+export const namespaceExists = async (name, signal) =>
+  (await get('namespaces', { cursor: name, limit: 1 }, signal)).namespaces[0]?.namespace === name;
 
 /**
  * Returns the most similar of `names`, or undefined if all differ by more than MAX_TYPOS.

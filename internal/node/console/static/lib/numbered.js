@@ -10,7 +10,7 @@ import { namesOf } from './outline.js';
 /** Values by the names of their fields. @typedef {Map<string, string>} Values */
 /** Items by their numbers. @typedef {Map<number, Values>} List */
 
-/** Matches an index in a field name, with its separators. */
+/** Matches an index in a field name: `[0].` in flags[0].on (group 1), or `0_` in FLAGS_0_ON (group 2). */
 const ITEM_NUMBER = /\[(\d{1,9})\]\.?|(?<=^|[._])(\d{1,9})(?:[._]+|$)/g;
 const NAMING_FIELD = /^(name|id|key)$/i;
 const BOOLEAN = /^(true|false|yes|no|on|off)$/i;
@@ -34,10 +34,13 @@ function splitAtIndexes(name) {
 /**
  * Returns the name of a list in which copying the field might change the wrong item, or undefined if the copy is
  * safe.
- * @param {string} pointer @param {Values} source by JSON pointer @param {Values} target
+ * @param {string} pointer
+ * @param {Values} source by JSON pointer
+ * @param {Values} target
  */
 export function findAmbiguousList(pointer, source, target) {
-  const ambiguous = splitAtIndexes(dotted(pointer)).find(({ list, number }) => !targetsSameItem(number, listOf(list, source), listOf(list, target)));
+  const ambiguous = splitAtIndexes(dotted(pointer))
+    .find(({ list, number }) => !targetsSameItem(number, listOf(list, source), listOf(list, target)));
   return ambiguous?.list.replace(/[._]+$/, '');
 }
 
@@ -66,7 +69,9 @@ function listOf(name, values) {
  */
 function targetsSameItem(number, source, target) {
   // Numbers that don't count up from 0 or 1 are part of a name, and so mean the same in both environments.
-  const numbersAreNames = !areConsecutive([...source.keys()]) && (target.size === 0 || !areConsecutive([...target.keys()])); // as in ERROR_404_PAGE
+  // An example is ERROR_404_PAGE.
+  const numbersAreNames = !areConsecutive([...source.keys()])
+    && (target.size === 0 || !areConsecutive([...target.keys()]));
   if (numbersAreNames) return true;
   const item = source.get(number);
   const targetItem = target.get(number);
@@ -90,7 +95,8 @@ function targetsSameItem(number, source, target) {
 function isNextNewItem(number, source, target) {
   const leavesGap = source.has(number - 1) && !target.has(number - 1);
   const identity = identityOf(/** @type {Values} */ (source.get(number)), source);
-  const resemblesOne = [...target.values()].some((item) => identity.some((uniqueField) => hasFieldValues(item, [uniqueField])));
+  const resemblesOne = [...target.values()]
+    .some((item) => identity.some((uniqueField) => hasFieldValues(item, [uniqueField])));
   return !leavesGap && !resemblesOne;
 }
 
@@ -116,7 +122,8 @@ function hasMoved(number, list, other) {
  * @param {Values} item
  * @param {[string, string][]} fields
  */
-const hasFieldValues = (item, fields) => fields.length > 0 && fields.every(([field, value]) => item.get(field) === value);
+const hasFieldValues = (item, fields) =>
+  fields.length > 0 && fields.every(([field, value]) => item.get(field) === value);
 
 /**
  * Returns the fields whose values are unique in the list. It prefers name fields, then strings, then numbers.
@@ -126,7 +133,8 @@ const hasFieldValues = (item, fields) => fields.length > 0 && fields.every(([fie
 function identityOf(item, list) {
   const others = [...list.values()].filter((other) => other !== item);
   // A boolean never identifies an item, even if no other item has the same value.
-  const uniqueFields = [...item].filter(([field, value]) => !BOOLEAN.test(value) && others.every((other) => other.get(field) !== value));
+  const uniqueFields = [...item]
+    .filter(([field, value]) => !BOOLEAN.test(value) && others.every((other) => other.get(field) !== value));
   const names = uniqueFields.filter(([field]) => NAMING_FIELD.test(field));
   if (names.length > 0) return names;
   const texts = uniqueFields.filter(([, value]) => !NUMBER.test(value));

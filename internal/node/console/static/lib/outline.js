@@ -1,4 +1,15 @@
-// Finds the offsets of a file's fields. It doesn't interpret values: the node parses, checks and merges files.
+// Finds where each field of a configuration file stands in its text. It doesn't interpret values: the node (the
+// server) parses, checks and merges files.
+//
+// A field is named by a JSON pointer: /db/port is `port` inside `db`, /hosts/0 is the first item of `hosts`, and ''
+// is the root. Its Span has three offsets:
+//
+//   {"port": 5432}
+//    ^       ^   ^
+//    start   from to
+//
+// So text.slice(from, to) is the value, and text.slice(start, to) is the name with the value. As in YAML, "flow"
+// means written between brackets, like {a: [1, 2]}, and "block" means structured by indentation.
 
 /** @typedef {'json' | 'yaml' | 'toml' | 'properties' | 'dotenv'} Syntax */
 /**
@@ -23,18 +34,37 @@
 const MAX_DEPTH = 64;
 /** A string in double quotes with backslash escapes, or in single quotes with '' for a quote. */
 const QUOTED = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"|'[^']*(?:''[^']*)*'`;
+// A multi-line string of TOML: """text""" or '''text'''. The text may end in one or two quotes, hence {3,5}.
 const TRIPLE_QUOTED = String.raw`"""(?:[^\\]|\\[^])*?"{3,5}|'''[^]*?'{3,5}`;
-/** Each of these three patterns matches one token. Group 1 is set for white space and comments. */
+
+// The next three patterns split a text into tokens for readFlow. Each matches one token, and sets group 1 if that is
+// white space or a comment.
+//
+// A JSON token is a string, a bare word such as 12 or true, or one character of punctuation.
 const JSON_TOKEN = RegExp(String.raw`(\s+|//.*|/\*[^]*?\*/)|${QUOTED}|[^\s{}[\],:/]+|.`, 'y');
-const FLOW_TOKEN = RegExp(String.raw`(\s+|#.*)|${TRIPLE_QUOTED}|${QUOTED}|[{}[\],:]|(?:[^\s{}[\],:]+|:(?![\s{}[\],])| +(?![\s#{}[\],:]))+`, 'y');
-const TOML_TOKEN = RegExp(String.raw`(\s+|#.*)|${TRIPLE_QUOTED}|[{}[\],=]|(?:${QUOTED}|[ \t]*\.[ \t]*|[^\s{}[\],=#"'.]+|(?<=\d) (?=\d))+`, 'y');
+// A token of flow YAML is a string, punctuation, or an unquoted value. That value may have spaces and colons inside
+// it: [New York, 10:30] has the two values `New York` and `10:30`.
+const FLOW_TOKEN = RegExp(
+  String.raw`(\s+|#.*)|${TRIPLE_QUOTED}|${QUOTED}|[{}[\],:]|(?:[^\s{}[\],:]+|:(?![\s{}[\],])| +(?![\s#{}[\],:]))+`,
+  'y');
+// A TOML token is a multi-line string, punctuation, or a run of words, strings and dots, such as db."max size" or
+// 1.5. A space between digits doesn't end the run, so that 1979-05-27 07:32:00 is one token.
+const TOML_TOKEN = RegExp(
+  String.raw`(\s+|#.*)|${TRIPLE_QUOTED}|[{}[\],=]|(?:${QUOTED}|[ \t]*\.[ \t]*|[^\s{}[\],=#"'.]+|(?<=\d) (?=\d))+`, 'y');
+
+// Matches one part of a dotted name: db."max size" has the parts db and "max size".
 const TOML_NAME = RegExp(String.raw`${QUOTED}|[\w-]+`, 'g');
-/** Matches "name:" at the start of a text, and captures the quoted or plain name. */
+// Matches `port:` or `"my port":` at the start of a text, and captures the name. White space or the end must follow
+// the colon, so http://host is no name. An unquoted name can't contain a comment, or start with a bracket or one of
+// #|>&!.
 const YAML_NAME = RegExp(String.raw`^(${QUOTED}|[^\s"'{[#|>&!](?:(?! #).){0,1024}?) *:(?=\s|$)`);
 /** Matches a quoted YAML value, or a plain value up to a comment or the end of its line. */
 const SCALAR = RegExp(String.raw`${TRIPLE_QUOTED}|${QUOTED}|.*?(?=[ \t]#|$)`, 'my');
 /** @type {[RegExp, Syntax][]} */
-const FILE_NAMES = [[/\.jsonc?$/i, 'json'], [/\.ya?ml$/i, 'yaml'], [/\.toml$/i, 'toml'], [/\.properties$/i, 'properties'], [/\.env$|(^|\/)\.env\.[^/]*$/i, 'dotenv']];
+const FILE_NAMES = [
+  [/\.jsonc?$/i, 'json'], [/\.ya?ml$/i, 'yaml'], [/\.toml$/i, 'toml'], [/\.properties$/i, 'properties'],
+  [/\.env$|(^|\/)\.env\.[^/]*$/i, 'dotenv']
+];
 
 /**
  * Returns the syntax in which the node parses a file, or undefined if the file has no fields.
@@ -47,10 +77,11 @@ export function syntaxOf(key, type = '') {
   return /[/+-]yaml\s*(;|$)/i.test(type) ? 'yaml' : FILE_NAMES.find(([name]) => name.test(key))?.[1];
 }
 
-/** Returns the names in a JSON pointer. @param {string} pointer */
-export const namesOf = (pointer) => pointer.split('/').slice(1).map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'));
+/** Splits a JSON pointer into unescaped names: /db/a~1b gives ['db', 'a/b']. @param {string} pointer */
+export const namesOf = (pointer) =>
+  pointer.split('/').slice(1).map((name) => name.replaceAll('~1', '/').replaceAll('~0', '~'));
 
-/** @param {string} pointer */
+/** Returns the pointer of a field's parent: /db for /db/port, and '' for /db. @param {string} pointer */
 export const parentOf = (pointer) => pointer.slice(0, Math.max(0, pointer.lastIndexOf('/')));
 
 /** Returns the line of an offset, from 1. @param {string} text @param {number} offset */
@@ -60,10 +91,18 @@ export function lineAt(text, offset) {
   return line;
 }
 
-/** @param {string} text @param {number} offset */
+/**
+ * Returns the offset of the first character of the line that holds `offset`.
+ * @param {string} text
+ * @param {number} offset
+ */
 export const lineStart = (text, offset) => (offset ? text.lastIndexOf('\n', offset - 1) + 1 : 0);
 
-/** @param {string} text @param {number} offset */
+/**
+ * Returns the offset of the next LF at or after `offset`, or else the text's length.
+ * @param {string} text
+ * @param {number} offset
+ */
 export function lineEnd(text, offset) {
   const end = text.indexOf('\n', offset);
   return end < 0 ? text.length : end;
@@ -107,8 +146,13 @@ function pointerTo(parent, name) {
   return `${parent}/${plain.replaceAll('~', '~0').replaceAll('/', '~1')}`;
 }
 
-/** @param {string} parent @param {string} name with dots, as TOML writes it */
-const dottedPointer = (parent, name) => (name.match(TOML_NAME) ?? []).reduce((pointer, part) => pointerTo(pointer, part), parent);
+/**
+ * Appends a dotted name to a JSON pointer: /db and pool.size give /db/pool/size.
+ * @param {string} parent
+ * @param {string} name with dots, as TOML writes it
+ */
+const dottedPointer = (parent, name) =>
+  (name.match(TOML_NAME) ?? []).reduce((pointer, part) => pointerTo(pointer, part), parent);
 
 /**
  * Records a field's span. For a duplicate, it marks the first span as repeated instead.
@@ -122,67 +166,103 @@ function addSpan(spans, pointer, span) {
   else spans.set(pointer, span);
 }
 
-/** @param {RegExp} sticky @param {string} text @param {number} at */
+/**
+ * Matches a pattern with the y flag exactly at the offset `at`.
+ * @param {RegExp} sticky
+ * @param {string} text
+ * @param {number} at
+ */
 function matchAt(sticky, text, at) {
   sticky.lastIndex = at;
   return sticky.exec(text);
 }
 
 /**
- * Reads one value of JSON, TOML or flow YAML into owner, and returns where it ends.
- * @param {string} text @param {number} at @param {string} pointer @param {Span} owner @param {Outline} spans
+ * Reads the JSON, TOML or flow YAML value at the offset `at`, and returns where it ends. `pointer` and `owner` are
+ * the pointer and span of the field that has this value. It updates `owner`, and adds a span for each nested field.
+ *
+ * The loop reads one token at a time. For {"a": [7]} at the root:
+ *
+ *   {     is the root's value, and pushes the root on `enclosing`
+ *   "a"   adds the span /a, which becomes `awaitingValue`
+ *   [     is the value of /a, and pushes /a
+ *   7     adds the span /a/0, and is also its value
+ *   ] }   each pop a field, and set where its value ends
+ * @param {string} text
+ * @param {number} at
+ * @param {string} pointer
+ * @param {Span} owner
+ * @param {Outline} spans
  */
 function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
   /**
-   * The enclosing brackets. `items` counts a list's items, and is undefined for an object.
+   * The fields whose brackets are still open, outermost first. `items` counts a list's items so far, and is undefined
+   * for an object.
    * @type {{pointer: string, span: Span, items?: number}[]}
    */
-  const open = [];
-  /** The field whose value comes next. @type {{pointer: string, span: Span} | undefined} */
-  let next = { pointer, span: owner };
-  for (let match; open.length <= MAX_DEPTH && (match = matchAt(tokens, text, at));) {
+  const enclosing = [];
+  /**
+   * The field whose value comes next. It is undefined between members.
+   * @type {{pointer: string, span: Span} | undefined}
+   */
+  let awaitingValue = { pointer, span: owner };
+  for (let match; enclosing.length <= MAX_DEPTH && (match = matchAt(tokens, text, at));) {
     const [token, blank] = match;
     const start = at;
-    const parent = open.at(-1);
+    const parent = enclosing.at(-1);
     at += token.length;
-    if (token === ',') next = undefined;
+    // A comma ends a member even if that had no value, as in YAML's {a, b}.
+    if (token === ',') awaitingValue = undefined;
     if (blank || token === ',' || token === (tokens === TOML_TOKEN ? '=' : ':')) continue;
     if (token === '}' || token === ']') {
       if (parent) parent.span.to = at;
-      open.pop();
-      next = undefined;
+      enclosing.pop();
+      awaitingValue = undefined;
     } else {
       // This token starts a member. In an object it is the member's name, and in a list it is already the value.
-      if (parent && !next) {
+      if (parent && !awaitingValue) {
         const name = parent.items === undefined ? token : '';
         const span = parent.span.last = { name, start, from: at, to: at, flow: true };
-        next = { pointer: (tokens === TOML_TOKEN ? dottedPointer : pointerTo)(parent.pointer, parent.items === undefined ? name : String(parent.items++)), span };
-        addSpan(spans, next.pointer, span);
+        awaitingValue = {
+          pointer: (tokens === TOML_TOKEN ? dottedPointer : pointerTo)(
+            parent.pointer, parent.items === undefined ? name : String(parent.items++)),
+          span
+        };
+        addSpan(spans, awaitingValue.pointer, span);
         if (name) continue;
       }
-      if (!next) break;
-      // A named field outside all brackets keeps the `from` that the caller set.
-      if (parent || !pointer) next.span.from = start;
-      next.span.to = at;
-      if (token === '{' || token === '[') open.push({ ...next, items: token === '[' ? 0 : undefined });
-      next = undefined;
+      if (!awaitingValue) break;
+      // The token is a value, or a value's opening bracket. Only an owner other than the root keeps the `from` that
+      // the caller set, which in block YAML is right after the colon.
+      if (parent || !pointer) awaitingValue.span.from = start;
+      awaitingValue.span.to = at;
+      if (token === '{' || token === '[') enclosing.push({ ...awaitingValue, items: token === '[' ? 0 : undefined });
+      awaitingValue = undefined;
     }
-    if (open.length === 0) break;
+    // With no bracket left open, the owner's value is complete.
+    if (enclosing.length === 0) break;
   }
   return at;
 }
 
 /**
- * Adds the spans of a YAML text, using indentation to find each field's parent.
+ * Adds the spans of a YAML text. It reads line by line, and keeps a stack of the fields that enclose the current
+ * line. A line either starts fields, or continues the value of the innermost field:
+ *
+ *   db:           pushes /db, which has no value on this line, so deeper lines are its members
+ *     note: |     pushes /db/note, whose value has begun, so deeper lines continue it
+ *       a: b      is only text, and extends /db/note and /db
+ *   hosts:        pops both, and pushes /hosts
+ *   - name: x     pushes /hosts/0 and then /hosts/0/name
  * @param {string} text
  * @param {Span} root
  * @param {Outline} spans
  */
 function readYAML(text, root, spans) {
-  // The stack of enclosing fields. `valueStart` is non-empty if more deeply indented lines continue the field's
-  // value.
-  const open = [{ pointer: '', span: root, column: -1, items: 0, valueStart: '' }];
-  const top = () => open[open.length - 1];
+  // For each field, `column` is the column of its name or dash, and `items` counts its list items so far.
+  // `firstValueChar` is the first character of its value, such as | above, or '' if no value has begun.
+  const enclosing = [{ pointer: '', span: root, column: -1, items: 0, firstValueChar: '' }];
+  const innermost = () => enclosing[enclosing.length - 1];
   /**
    * Closes the fields that end before this column, and opens a new field.
    * @param {string} name empty for an item
@@ -190,50 +270,66 @@ function readYAML(text, root, spans) {
    * @param {number} start
    * @param {number} from
    */
-  function enter(name, column, start, from) {
-    // A list's dashes may have the same indentation as the name of its parent.
-    while (top().column > column || (top().column === column && (name || !top().span.name))) open.pop();
-    const pointer = pointerTo(top().pointer, name || String(top().items++));
-    const span = top().span.last = { name, start, from, to: from };
+  function pushField(name, column, start, from) {
+    // Pop the fields that are indented at least as far as the new one. The exception is an item in the same column as
+    // a named field, like the dash below `hosts:` above: that field is the item's parent.
+    while (innermost().column > column || (innermost().column === column && (name || !innermost().span.name)))
+      enclosing.pop();
+    const pointer = pointerTo(innermost().pointer, name || String(innermost().items++));
+    const span = innermost().span.last = { name, start, from, to: from };
     addSpan(spans, pointer, span);
     // Beyond MAX_DEPTH, the placeholder 'deep' makes further nesting count as part of this field's value.
-    open.push({ pointer, span, column, items: 0, valueStart: open.length > MAX_DEPTH ? 'deep' : '' });
+    enclosing.push({ pointer, span, column, items: 0, firstValueChar: enclosing.length > MAX_DEPTH ? 'deep' : '' });
   }
-  for (let start = 0, end; start < text.length; start = end + 1) {
-    end = lineEnd(text, start);
-    const line = text.slice(start, end);
+  for (let lineFrom = 0, lineTo; lineFrom < text.length; lineFrom = lineTo + 1) {
+    lineTo = lineEnd(text, lineFrom);
+    const line = text.slice(lineFrom, lineTo);
     let column = line.search(/\S/);
     // A document marker (--- or ...) closes every field but the root.
     if (/^(---|\.\.\.)(\s|$)/.test(line)) {
-      open.length = 1;
+      enclosing.length = 1;
       continue;
     }
-    const continues = top().valueStart && column > top().column;
+    const continuesValue = innermost().firstValueChar && column > innermost().column;
     // Skip blank lines and comments. Within a block of text (| or >), a # is content.
-    if (column < 0 || (line[column] === '#' && !(continues && /[|>]/.test(top().valueStart)))) continue;
-    let to = end;
-    if (!continues) {
+    if (column < 0 || (line[column] === '#' && !(continuesValue && /[|>]/.test(innermost().firstValueChar)))) continue;
+    // Where the value ends. A continuation line belongs to the value as a whole.
+    let to = lineTo;
+    if (!continuesValue) {
       // Each leading dash opens a list item, so "- - a" opens two.
-      for (let dash; !top().valueStart.startsWith('deep') && (dash = /^-( +|$)/.exec(line.slice(column))); column += dash[0].length) {
-        enter('', column, start + column, start + column + 1);
+      for (let dash;
+        !innermost().firstValueChar.startsWith('deep') && (dash = /^-( +|$)/.exec(line.slice(column)));
+        column += dash[0].length) {
+        pushField('', column, lineFrom + column, lineFrom + column + 1);
       }
       const name = YAML_NAME.exec(line.slice(column));
-      if (name) enter(name[1], column, start + column, start + (column += name[0].length));
+      if (name) pushField(name[1], column, lineFrom + column, lineFrom + (column += name[0].length));
       // Skip anchors and tags, such as &a or !!str, to find the value's first character.
       const [before, tags = ''] = /^((?:\s*[&!]\S*)*)\s*/.exec(line.slice(column)) ?? [''];
-      const at = start + column + before.length;
-      const first = at < end && text[at] !== '#' ? text[at] : '';
-      top().valueStart = first;
-      if (first === '{' || first === '[') to = readFlow(text, at, top().pointer, top().span, spans);
-      else to = first ? at + (matchAt(SCALAR, text, at)?.[0].replace(/(?<![ \t])[ \t]+$/, '').length ?? 0) : start + column + tags.length;
-      end = lineEnd(text, to);
+      const at = lineFrom + column + before.length;
+      const first = at < lineTo && text[at] !== '#' ? text[at] : '';
+      innermost().firstValueChar = first;
+      // A value in brackets ends at its closing bracket, and any other value before its trailing blanks and comment.
+      // Without a value, the field ends after its colon or dash and any tags.
+      if (first === '{' || first === '[') to = readFlow(text, at, innermost().pointer, innermost().span, spans);
+      else to = first
+        ? at + (matchAt(SCALAR, text, at)?.[0].replace(/(?<![ \t])[ \t]+$/, '').length ?? 0)
+        : lineFrom + column + tags.length;
+      // A value in brackets or quotes may have run over several lines, so resume after its last line.
+      lineTo = lineEnd(text, to);
     }
     // Every enclosing field extends to the end of this value.
-    for (const { span } of open) span.to = to;
+    for (const { span } of enclosing) span.to = to;
   }
 }
 
-/** Adds the spans of a TOML text. @param {string} text @param {Span} root @param {Outline} spans */
+/**
+ * Adds the spans of a TOML text. A header sets the table for the assignments below it: after [db], the line `port =
+ * 1` is /db/port. Each [[hosts]] header starts another item of an array of tables: /hosts/0, then /hosts/1.
+ * @param {string} text
+ * @param {Span} root
+ * @param {Outline} spans
+ */
 function readTOML(text, root, spans) {
   // Matches [table], [[array]] or "name =". It captures the second bracket, the header's name, and the field's name.
   const statement = /^[ \t]*(?:\[(\[)?(.+?)\]\]?|([\w"'-][^=\n]*)=[ \t]*)/gm;
@@ -254,6 +350,7 @@ function readTOML(text, root, spans) {
       readFlow(text, span.from, pointer, span, spans, TOML_TOKEN);
       table.span.last = span;
     }
+    // Each array of tables around this statement now extends to the statement's end.
     for (const array of table.arrays) {
       array.to = span.to;
       array.last = span;
@@ -266,8 +363,13 @@ function readTOML(text, root, spans) {
 /** A TOML table, and the arrays of tables around it. @typedef {{pointer: string, span: Span, arrays: Span[]}} Table */
 
 /**
- * Adds the table of a header. In a header, the name of an array of tables stands for its last item.
- * @param {Span} span @param {boolean} isItem @param {Map<string, number>} lengths of the arrays so far @param {Outline} spans @returns {Table}
+ * Adds the table of a header. `isItem` marks a [[header]], which appends an item to an array of tables. Within a
+ * header, such an array's name stands for its last item: after two [[hosts]], [hosts.tls] is /hosts/1/tls.
+ * @param {Span} span
+ * @param {boolean} isItem
+ * @param {Map<string, number>} lengths of the arrays so far
+ * @param {Outline} spans
+ * @returns {Table}
  */
 function openTable(span, isItem, lengths, spans) {
   const names = (span.name.match(TOML_NAME) ?? []).slice(0, MAX_DEPTH);
@@ -281,6 +383,7 @@ function openTable(span, isItem, lengths, spans) {
       length++;
       lengths.set(pointer, length);
     }
+    // A name without items is a plain table, and needs no index.
     if (length === 0) continue;
     arrays.push(/** @type {Span} */ (spans.get(pointer)));
     pointer += `/${length - 1}`;
@@ -291,9 +394,16 @@ function openTable(span, isItem, lengths, spans) {
 
 /** Adds the spans of a properties or dotenv text. @param {string} text @param {Syntax} syntax @param {Outline} spans */
 function readAssignments(text, syntax, spans) {
-  // Both patterns capture a name and its value. A value can span lines: in quotes (dotenv), or after a backslash.
+  // Both patterns capture a name and its value.
+  //
+  // dotenv has `NAME=value` or `export NAME=value`. A value in quotes or backticks (\x60) may span lines. Any other
+  // value ends at " #" or with its line.
+  //
+  // properties has `name=value`, `name: value` or `name value`, and comment lines that start with # or !. A backslash
+  // escapes the next character, even a line break.
   const assignment = syntax === 'dotenv'
-    ? RegExp(String.raw`^[ \t]*(?:export[ \t]+)?([^\s#=]+)[ \t]*=([ \t]*(?:${QUOTED}|\x60[^\x60]*\x60)(?:\\'|${QUOTED})*|.*?(?=[ \t]#|$))`, 'gm')
+    ? RegExp(
+      String.raw`^[ \t]*(?:export[ \t]+)?([^\s#=]+)[ \t]*=([ \t]*(?:${QUOTED}|\x60[^\x60]*\x60)(?:\\'|${QUOTED})*|.*?(?=[ \t]#|$))`, 'gm')
     : /^[ \t]*(?![#!])((?:\\.|[^\s\\=:])+)[ \t]*[=:]?[ \t]*((?:[^\\\n]+|\\[^])*)/gm;
   for (const { 0: whole, 1: name, 2: value, index } of text.matchAll(assignment)) {
     const to = index + whole.length;

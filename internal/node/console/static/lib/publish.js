@@ -7,7 +7,8 @@ import { toEditor } from './value.js';
 /** @import {Item} from './tray.js' */
 
 /**
- * @typedef {{kind: string, severity: 'error' | 'warning', message: string, key?: string, line?: number, configSet?: string}} Finding
+ * @typedef {{kind: string, severity: 'error' | 'warning', message: string, key?: string, line?: number,
+ *   configSet?: string}} Finding
  */
 
 /**
@@ -23,7 +24,7 @@ const transaction = (items) => ({
 /** Replaces a message's control characters with spaces. It returns '' if the store doesn't support messages. */
 const sanitizeMessage = (message = '') => (supportsMessages() ? message.replace(/\p{Cc}/gu, ' ').trim() : '');
 
-/** @param {string} [message] */
+/** Returns the header that records a user's message in the history of a write. @param {string} [message] */
 export const reasonHeader = (message) => messageHeader(sanitizeMessage(message));
 
 /**
@@ -52,13 +53,15 @@ export async function checkItems(items, signal) {
   for (const finding of result.findings?.filter(isSyntaxError) ?? []) {
     const item = items.find(({ key }) => key === finding.key);
     if (!item || !await keepsRelaxedJSON(item, signal)) continue;
-    Object.assign(finding, { kind: 'warning', severity: 'warning', message: 'This file has comments or trailing commas, which a strict JSON reader refuses.' });
+    Object.assign(finding,
+      { kind: 'warning', severity: 'warning', message: 'This file has comments or trailing commas, which a strict JSON reader refuses.' });
   }
   return result;
 }
 
 /**
- * Reports whether a file parses before and after its change, but wasn't strict JSON.
+ * Reports whether a JSON file already had comments or trailing commas before its change (`base`), and whether both
+ * that version and the new one (`value`) parse once those are allowed.
  * @param {Item} item
  * @param {AbortSignal} signal
  */
@@ -66,7 +69,8 @@ async function keepsRelaxedJSON(item, signal) {
   const { key, base, value } = item;
   if (syntaxOf(key) !== 'json' || !base?.text || !value?.text || isStrictJSON(base.text)) return false;
   // Without a JSON media type, the node reads a file by its name, which allows comments.
-  const results = await Promise.all([base, value].map(({ text }) => check([{ ...item, value: { type: 'text/plain', text } }], signal)));
+  const results = await Promise.all([base, value]
+    .map(({ text }) => check([{ ...item, value: { type: 'text/plain', text } }], signal)));
   return !results.some(({ findings }) => findings?.some(isSyntaxError));
 }
 
@@ -89,7 +93,10 @@ function isStrictJSON(text) {
 function check(items, signal) {
   return postWithMessage('check', transaction(items), '', signal).catch(async (error) => {
     const { warnings } = await createSingleKey(items, error, { dryRun: true, signal });
-    return { accepted: true, findings: warnings.map((message) => ({ kind: 'warning', severity: 'warning', key: items[0].key, message })) };
+    return {
+      accepted: true,
+      findings: warnings.map((message) => ({ kind: 'warning', severity: 'warning', key: items[0].key, message }))
+    };
   });
 }
 
@@ -100,13 +107,16 @@ function check(items, signal) {
  * @returns {Promise<number>}
  */
 export async function publishItems(items, message) {
-  return (await postWithMessage('txn', transaction(items), message).catch((error) => createSingleKey(items, error, { message: sanitizeMessage(message) }))).revision;
+  return (await postWithMessage('txn', transaction(items), message)
+    .catch((error) => createSingleKey(items, error, { message: sanitizeMessage(message) }))).revision;
 }
 
 /**
  * Falls back to a plain PUT for a single new key, and otherwise rethrows `error`. This serves callers without the
  * read permission, which a transaction's conditions need.
- * @param {Item[]} items @param {unknown} error why the transaction failed @param {Parameters<typeof writeKey>[4]} options
+ * @param {Item[]} items
+ * @param {unknown} error why the transaction failed
+ * @param {Parameters<typeof writeKey>[4]} options
  */
 function createSingleKey([{ namespace, key, base, value }, ...others], error, options) {
   if (Problem.from(error).status !== 403 || others.length > 0 || base || !value) throw error;

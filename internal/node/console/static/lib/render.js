@@ -3,7 +3,8 @@ import { request } from './http.js';
 
 /**
  * The parameters of a render. `keys` names files; if it is empty, the document has all keys.
- * @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string, channel?: string, release?: string}} RenderRequest
+ * @typedef {{namespace: string, layers: string[], keys: string[], format?: string, profile?: string,
+ *   channel?: string, release?: string}} RenderRequest
  */
 /** @typedef {{field: string, key: string, revision: number, by?: string, deleted?: boolean}} Source */
 
@@ -12,13 +13,16 @@ import { request } from './http.js';
  * @param {RenderRequest} renderRequest
  */
 export function parametersOf({ layers: [prefix, ...overlays], keys, format, profile, channel, release }) {
-  const all = [['prefix', prefix], ...overlays.map((layer) => ['overlay', layer]), ...keys.map((key) => ['key', key]), ['format', format], ['profile', profile],
+  const all = [['prefix', prefix], ...overlays.map((layer) => ['overlay', layer]), ...keys.map((key) => ['key', key]),
+    ['format', format], ['profile', profile],
     ['channel', channel], ['release', release]];
   return /** @type {[string, string][]} */ (all.filter(([, value]) => value));
 }
 
-/** @param {RenderRequest} renderRequest */
-const pathOf = (renderRequest) => `render/${renderRequest.namespace}?${String(new URLSearchParams(parametersOf(renderRequest))).replaceAll('%2F', '/')}`.replace(/\?$/, '');
+/** Returns a render's API path, such as render/shop?prefix=base/&overlay=prod/. @param {RenderRequest} renderRequest */
+const pathOf = (renderRequest) =>
+  `render/${renderRequest.namespace}?${String(new URLSearchParams(parametersOf(renderRequest))).replaceAll('%2F', '/')}`.replace(
+    /\?$/, '');
 
 /**
  * Fetches a merged document. `keyCounts` has the number of keys from each layer, such as "3,0".
@@ -36,13 +40,15 @@ export async function readDocument(renderRequest) {
 /**
  * Returns a document's warnings, except for layers that merely lack the chosen files. An environment may inherit a
  * file or add one.
- * @param {RenderRequest} renderRequest @param {{warnings: string[], keyCounts: string}} rendered
+ * @param {RenderRequest} renderRequest
+ * @param {{warnings: string[], keyCounts: string}} rendered
  * @param {string[]} emptyLayers have no key at all. They may be misspelled, so they keep their warnings.
  */
 export async function relevantWarnings(renderRequest, { warnings, keyCounts }, emptyLayers) {
   const counts = keyCounts.split(',');
   const layers = renderRequest.layers.filter((layer, i) => counts[i] !== '0' || emptyLayers.includes(layer));
-  const someLackTheFiles = renderRequest.keys.length > 0 && layers.length > 0 && layers.length < renderRequest.layers.length;
+  const someLackTheFiles = renderRequest.keys.length > 0 && layers.length > 0
+    && layers.length < renderRequest.layers.length;
   // Render again without the layers that lack the files, so that only the other warnings remain.
   return someLackTheFiles ? (await readDocument({ ...renderRequest, layers })).warnings : warnings;
 }
@@ -54,19 +60,27 @@ export async function relevantWarnings(renderRequest, { warnings, keyCounts }, e
  * @returns {Promise<Source[]>}
  */
 export async function readSources(renderRequest, revision) {
-  return (await request(pathOf(renderRequest), { query: { explain: 'true', revision: (!renderRequest.release && revision) || undefined } })).body.fields;
+  // Ask at the document's revision, so that the sources match it. A release never changes, and needs no revision.
+  return (await request(pathOf(renderRequest),
+    { query: { explain: 'true', revision: (!renderRequest.release && revision) || undefined } })).body.fields;
 }
 
 /** Quotes a word for a POSIX shell. @param {string} word */
 export const shellWord = (word) => (/^[\w@%+:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`);
 
-// Returns the shell commands that fetch the same document.
 /**
- * @param {RenderRequest} renderRequest @param {string} endpoint @param {boolean} signedIn @param {string} file the name to keep the document under
+ * Returns the shell commands that fetch the same document.
+ * @param {RenderRequest} renderRequest
+ * @param {string} endpoint
+ * @param {boolean} signedIn
+ * @param {string} file the name to keep the document under
  * @returns {[string, string][]} what each command is for, and the command
  */
 export function commandsFor(renderRequest, endpoint, signedIn, file) {
-  const words = [renderRequest.namespace, ...parametersOf(renderRequest).flatMap(([name, value]) => [`--${name}`, value]), '--endpoint', endpoint].map(shellWord).join(' ');
+  const words = [
+    renderRequest.namespace, ...parametersOf(renderRequest).flatMap(([name, value]) => [`--${name}`, value]),
+    '--endpoint', endpoint
+  ].map(shellWord).join(' ');
   const authorization = signedIn ? '-H "Authorization: Bearer $CONCLAVE_CLIENT_TOKEN" ' : '';
   return [
     ['Print it', `conclave render ${words}`],

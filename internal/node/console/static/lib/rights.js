@@ -3,7 +3,8 @@ import { isPrefix } from './route.js';
 
 /**
  * The signed-in identity and its grants. Unless `mode` is "enforced", the console assumes every permission.
- * @typedef {{who: string, groups?: string[], expires?: string, warning?: string, mode: string, grants: {may: string[], keys: string[]}[]}} Caller
+ * @typedef {{who: string, groups?: string[], expires?: string, warning?: string, mode: string,
+ *   grants: {may: string[], keys: string[]}[]}} Caller
  */
 
 /** Reports whether a scope includes a path. @param {string} scope a rule's key or prefix @param {string} path */
@@ -11,7 +12,9 @@ export const covers = (scope, path) => (isPrefix(scope) ? path.startsWith(scope)
 
 /**
  * Returns the disjoint keys and prefixes under prefix on which the caller has a permission.
- * @param {Caller} caller @param {string} right @param {string} [prefix]
+ * @param {Caller} caller
+ * @param {string} right
+ * @param {string} [prefix]
  */
 export function scopes(caller, right, prefix = '') {
   if (may(caller, right, prefix)) return [prefix];
@@ -29,7 +32,11 @@ export function may(caller, right, path) {
   return caller.mode !== 'enforced' || granted(caller, right).some((scope) => covers(scope, path));
 }
 
-/** @param {Caller} caller @param {string} right */
+/**
+ * Returns the keys and prefixes of all grants that include a permission.
+ * @param {Caller} caller
+ * @param {string} right
+ */
 function granted(caller, right) {
   return caller.grants.filter((grant) => grant.may.includes(right)).flatMap((grant) => grant.keys);
 }

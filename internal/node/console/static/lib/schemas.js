@@ -8,7 +8,10 @@ import { encodePath } from './route.js';
 /** @param {string} namespace @param {string} prefix */
 function schemaPath(namespace, prefix) {
   // The browser would resolve dot segments and send the request to another route.
-  if (/(^|\/)\.\.?(\/|$)/.test(prefix)) throw new Problem({ status: 400, title: 'Invalid prefix', detail: 'A segment can\'t be "." or "..". Use a prefix such as db/.' });
+  if (/(^|\/)\.\.?(\/|$)/.test(prefix))
+    throw new Problem({
+      status: 400, title: 'Invalid prefix', detail: 'A segment can\'t be "." or "..". Use a prefix such as db/.'
+    });
   return `schemas/${namespace}/${encodePath(prefix)}`;
 }
 
@@ -33,8 +36,11 @@ export async function readSchema(namespace, prefix) {
  * @param {{dryRun?: boolean, signal?: AbortSignal}} [options]
  */
 export async function writeSchema(namespace, { prefix, revision, text }, { dryRun, signal } = {}) {
-  const headers = { 'Content-Type': 'application/json', ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' }) };
-  await request(schemaPath(namespace, prefix), { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: text, signal });
+  const headers = {
+    'Content-Type': 'application/json', ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' })
+  };
+  await request(schemaPath(namespace, prefix),
+    { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: text, signal });
 }
 
 /** @param {string} namespace @param {{prefix: string, revision: number}} schema */

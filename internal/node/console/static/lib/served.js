@@ -17,12 +17,14 @@ import { layersInUse, usedChannels } from './usage.js';
 /**
  * A release that readers get. `entries` has the keys that differ from the store; undefined means that the release
  * lacks the key. `more` says that further keys differ.
- * @typedef {{channel: Pick<UsedChannel, 'name' | 'policy' | 'usages'>, release: string, role: string, entries: Map<string, Entry | undefined>, more: boolean}} Served
+ * @typedef {{channel: Pick<UsedChannel, 'name' | 'policy' | 'usages'>, release: string, role: string,
+ *   entries: Map<string, Entry | undefined>, more: boolean}} Served
  */
 /**
  * The value of a key that one environment's readers get. `fields` has the JSON of each differing field, or null if
  * the release lacks the field.
- * @typedef {{channel: Served['channel'], release: string, role: string, entry?: Entry, fields?: Record<string, string | null>}} Running
+ * @typedef {{channel: Served['channel'], release: string, role: string, entry?: Entry, fields?: Record<string, string
+ *   | null>}} Running
  */
 
 /** The maximum number of diff pages to read for one layer. */
@@ -36,7 +38,8 @@ const MAX_PAGES = 10;
  */
 export async function readServed(viewScope, prefixes) {
   const channels = await usedChannels({ ...viewScope, path: commonFolder(prefixes) });
-  return Promise.all(channels.flatMap((channel) => servedReleases(channel).map((release) => readRelease(viewScope, channel, release, prefixes))));
+  return Promise.all(channels.flatMap((channel) =>
+    servedReleases(channel).map((release) => readRelease(viewScope, channel, release, prefixes))));
 }
 
 /**
@@ -49,7 +52,9 @@ export async function readServed(viewScope, prefixes) {
 async function readRelease({ namespace, signal }, channel, release, prefixes) {
   const { name, policy, usages } = channel;
   /** @type {Served} */
-  const found = { channel: { name, policy, usages }, release, role: roleOf(channel, release), entries: new Map(), more: false };
+  const found = {
+    channel: { name, policy, usages }, release, role: roleOf(channel, release), entries: new Map(), more: false
+  };
   // Narrow the shown prefixes to the channel's keys, and then to the layers that its readers merge.
   const covered = intersect(prefixes, prefixesOf(policy));
   for (const prefix of new Set(intersect(covered, usages.flatMap(({ layers }) => layers)))) {
@@ -77,7 +82,10 @@ export function servedNames(releases, layers) {
 
 /**
  * Returns the served values of a row in one environment, one for each release that differs from the store.
- * @param {string} namespace @param {Served[]} releases @param {Stack} stack @param {Row} row
+ * @param {string} namespace
+ * @param {Served[]} releases
+ * @param {Stack} stack
+ * @param {Row} row
  * @param {{merges: boolean, open: boolean, reveal: boolean}} options `merges` marks a file with fields
  * @returns {Promise<Running[]>}
  */
@@ -88,7 +96,8 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
     if (layers.length === 0) continue;
     const current = layers.flatMap((layer) => stored[layer] ?? []);
     // `entries` has only the keys that differ. For any other key, the stored entry stands for the release's entry.
-    const released = layers.flatMap((layer) => (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
+    const released = layers.flatMap((layer) =>
+      (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
     const last = released.at(-1);
     // Every layer contributes to a file with fields. For any other key, only the last layer that has it counts.
     const differs = merges ? layers.some((layer) => entries.has(layer + name)) : last !== current.at(-1);
@@ -97,7 +106,9 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
     // Compare fields only if the user has expanded the file (`open`), and both sides have it.
     const comparable = open && released.length > 0 && current.length > 0;
     // If the file can't be rendered, `fields` stays undefined. renderErrorMessage rethrows all other errors.
-    const fields = comparable ? await differingFields(namespace, layers, name, release).catch((error) => void renderErrorMessage(error)) : undefined;
+    const fields = comparable
+      ? await differingFields(namespace, layers, name, release).catch((error) => void renderErrorMessage(error))
+      : undefined;
     // Two versions can differ in text and still merge to the same fields. Leave such a release out.
     if (!fields || Object.keys(fields).length > 0) found.push({ channel, release, role, entry, fields });
   }
@@ -116,7 +127,10 @@ async function differingFields(namespace, layers, name, release) {
   // A release may hold only a folder within a layer.
   const folders = layers.map((layer) => layer + folderOf(name));
   const file = name.slice(folderOf(name).length);
-  const [released, current] = await Promise.all([fieldsOf(namespace, folders, file, release), fieldsOf(namespace, folders, file)]);
-  const pointers = [...released.keys(), ...current.keys()].filter((pointer) => released.get(pointer)?.json !== current.get(pointer)?.json);
+  const [released, current] = await Promise.all([
+    fieldsOf(namespace, folders, file, release), fieldsOf(namespace, folders, file)
+  ]);
+  const pointers = [...released.keys(), ...current.keys()]
+    .filter((pointer) => released.get(pointer)?.json !== current.get(pointer)?.json);
   return Object.fromEntries(pointers.map((pointer) => [pointer, released.get(pointer)?.json ?? null]));
 }

@@ -43,7 +43,7 @@ export async function restartHeartbeat(namespace) {
   }
 }
 
-/** @param {AbortSignal} signal */
+/** Asks the node who the caller is, and records the answer or the failure in `session`. @param {AbortSignal} signal */
 async function sendHeartbeat(signal) {
   const reply = await request('whoami', {
     query: { namespace: session.namespace }, signal: AbortSignal.any([signal, AbortSignal.timeout(TIMEOUT_MS)]),
@@ -53,8 +53,10 @@ async function sendHeartbeat(signal) {
     session.problem = reply;
     if (reply.status === 401 && !token) session.caller = ANONYMOUS;
   } else {
+    // Changes may have been missed while heartbeats failed, so make the views reload.
     if (session.problem) emit('change');
-    Object.assign(session, { caller: reply.body, problem: undefined, hasLeader: reply.hasLeader, revision: reply.revision });
+    Object.assign(session,
+      { caller: reply.body, problem: undefined, hasLeader: reply.hasLeader, revision: reply.revision });
   }
   emit('session');
 }

@@ -6,7 +6,8 @@ import { bytesOf } from './value.js';
 
 /**
  * A stored key. For a hidden (sensitive) value, `release` names the release to fetch it from.
- * @typedef {Value & {key: string, revision: number, version?: number, by?: string, time?: string, reason?: string, release?: string}} Entry
+ * @typedef {Value & {key: string, revision: number, version?: number, by?: string, time?: string, reason?: string,
+ *   release?: string}} Entry
  */
 /**
  * One write or deletion in a key's history.
@@ -21,7 +22,9 @@ const BATCH_ITEMS = 256;
 function keyPath(namespace, key) {
   // The browser would resolve dot segments and send the request to another key or route.
   if (key.split('/').some((segment) => ['', '.', '..'].includes(segment))) {
-    throw new Problem({ status: 400, title: 'Invalid key', detail: 'A segment can\'t be empty, "." or "..". Use a key such as db/url.' });
+    throw new Problem({
+      status: 400, title: 'Invalid key', detail: 'A segment can\'t be empty, "." or "..". Use a key such as db/url.'
+    });
   }
   return `${namespace}/${encodePath(key)}`;
 }
@@ -43,11 +46,16 @@ export const peekKey = (namespace, key) => readKey(namespace, key, {}, false);
 /**
  * Fetches the value of a hidden entry.
  * @template {Side | null | undefined} E
- * @param {string} namespace @param {string} key @param {E} entry @returns {Promise<E>}
+ * @param {string} namespace
+ * @param {string} key
+ * @param {E} entry
+ * @returns {Promise<E>}
  */
 export async function revealEntry(namespace, key, entry) {
   if (!entry?.hidden) return entry;
-  const value = await (entry.release ? readKey(namespace, key, { release: entry.release }) : valueAt(namespace, key, String(entry.revision)));
+  const value = await (entry.release
+    ? readKey(namespace, key, { release: entry.release })
+    : valueAt(namespace, key, String(entry.revision)));
   if (!value) throw new Problem({ status: 410, title: 'This version is gone', detail: 'Reload the page.' });
   return { ...entry, text: value.text, base64: value.base64, hidden: undefined };
 }
@@ -75,18 +83,27 @@ export async function readKeys(namespace, keys) {
 
 /**
  * Writes a key if it is still at `revision`, where 0 means absent. The reply has the new revision.
- * @param {string} namespace @param {string} key @param {Value} value @param {number} revision
+ * @param {string} namespace
+ * @param {string} key
+ * @param {Value} value
+ * @param {number} revision
  * @param {{dryRun?: boolean, message?: string, signal?: AbortSignal}} [options]
  */
 export function writeKey(namespace, key, value, revision, { dryRun, message, signal } = {}) {
-  const headers = { 'Content-Type': value.type, ...messageHeader(message), ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' }) };
+  const headers = {
+    'Content-Type': value.type, ...messageHeader(message),
+    ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' })
+  };
   const query = dryRun ? { 'dry-run': 1 } : {};
   return request(`kv/${keyPath(namespace, key)}`, { method: 'PUT', headers, query, body: bytesOf(value), signal });
 }
 
 /**
  * Returns a key's versions up to a revision, newest first.
- * @param {string} namespace @param {string} key @param {number} limit @param {string | number} [upTo]
+ * @param {string} namespace
+ * @param {string} key
+ * @param {number} limit
+ * @param {string | number} [upTo]
  * @returns {Promise<{entries: Version[], next?: string}>}
  */
 export async function readHistory(namespace, key, limit, upTo, reveal = false) {
@@ -100,7 +117,10 @@ export async function readHistory(namespace, key, limit, upTo, reveal = false) {
 
 /**
  * Returns the version that a revision wrote and its predecessor, as far as the history has them.
- * @param {string} namespace @param {string} key @param {number} revision @returns {Promise<(Version | undefined)[]>}
+ * @param {string} namespace
+ * @param {string} key
+ * @param {number} revision
+ * @returns {Promise<(Version | undefined)[]>}
  */
 export async function readChange(namespace, key, revision) {
   const { entries, next } = await readHistory(namespace, key, 2, revision);
@@ -112,7 +132,8 @@ export async function readChange(namespace, key, revision) {
 export const valueOf = (version) => (version?.op === 'put' ? version : null);
 
 /**
- * Lists one page of the keys in several scopes, with their values.
+ * Lists one page of the keys in several scopes, with their values. A scope is a prefix or a single key. `position` is
+ * the previous page's `next`: an index into `scopes`, and the node's cursor within that scope.
  * @param {{namespace: string, scopes: string[], search: string, signal: AbortSignal}} listing
  * @param {{scope: number, cursor?: string}} [position]
  * @returns {Promise<{items: Entry[], next?: object}>}
@@ -131,7 +152,10 @@ export async function listKeys({ namespace, scopes, search, signal }, { scope, c
 
 /**
  * Returns a key's value at a revision, or now.
- * @param {string} namespace @param {string} key @param {string} revision @returns {Promise<Value | null>}
+ * @param {string} namespace
+ * @param {string} key
+ * @param {string} revision
+ * @returns {Promise<Value | null>}
  */
 export async function valueAt(namespace, key, revision, reveal = true) {
   if (revision === '0') return null;
@@ -139,7 +163,9 @@ export async function valueAt(namespace, key, revision, reveal = true) {
     return await readKey(namespace, key, { revision }, reveal);
   } catch (error) {
     // The key's history can still have this version after its revision has been pruned.
-    const [version] = Problem.from(error).code === 'pruned' ? (await readHistory(namespace, key, 1, revision, reveal)).entries : [];
+    const [version] = Problem.from(error).code === 'pruned'
+      ? (await readHistory(namespace, key, 1, revision, reveal)).entries
+      : [];
     if (version) return valueOf(version);
     throw error;
   }

@@ -13,7 +13,8 @@ import { sameValue } from './value.js';
  * the key. `source` is the stored version that the value was copied from. `overwrites` marks a revert of a key that
  * changed again later, and `refusal` says why the node didn't merge it.
  * @typedef {{namespace: string, key: string, base: Entry | null, value: Value | null,
- *   kind: 'edit' | 'delete' | 'promotion' | 'upload' | 'revert' | 'restore', note?: string, source?: {key: string, revision: number},
+ *   kind: 'edit' | 'delete' | 'promotion' | 'upload' | 'revert' | 'restore', note?: string, source?: {key: string,
+ *   revision: number},
  *   overwrites?: boolean, refusal?: string}} Proposal
  */
 
@@ -21,7 +22,8 @@ import { sameValue } from './value.js';
  * A change in the tray. `read` means that it is known whether the key is sensitive. A `stripped` item came from
  * storage without its contents: `value` is undefined unless it is a deletion, and `base` has only its revision. A
  * `skipped` item is not ticked.
- * @typedef {Omit<Proposal, 'value'> & {value?: Value | null, read?: boolean, stripped?: boolean, skipped?: boolean}} Item
+ * @typedef {Omit<Proposal, 'value'> & {value?: Value | null, read?: boolean, stripped?: boolean,
+ *   skipped?: boolean}} Item
  */
 
 /** The maximum number of keys in a transaction. */
@@ -36,7 +38,8 @@ let stored = true;
 export const staged = (namespace, key) => items.get(`${namespace}/${key}`);
 
 /** @param {string} [namespace] all if omitted */
-export const trayItems = (namespace) => [...items.values()].filter((item) => !namespace || item.namespace === namespace);
+export const trayItems = (namespace) =>
+  [...items.values()].filter((item) => !namespace || item.namespace === namespace);
 
 /**
  * Adds changes, all or none. Each replaces its key's earlier change, but a copied value never replaces typed text.
@@ -44,17 +47,27 @@ export const trayItems = (namespace) => [...items.values()].filter((item) => !na
  */
 export function stage(...proposals) {
   if (items.size + proposals.filter(({ namespace, key }) => !staged(namespace, key)).length > MAX_ITEMS) {
-    throw new Problem({ status: 413, title: 'The tray is full', detail: `It holds ${MAX_ITEMS} keys. Publish or discard some, or use the conclave command.` });
+    throw new Problem({
+      status: 413, title: 'The tray is full',
+      detail: `It holds ${MAX_ITEMS} keys. Publish or discard some, or use the conclave command.`
+    });
   }
   // An upload, a restore and the promotion of a whole value (it has a `source`) would discard a pending edit. The
   // promotion of one field has no `source`. It builds on the pending text, so it is allowed.
   const edited = proposals.find(({ namespace, key, kind, source }) =>
-    staged(namespace, key)?.kind === 'edit' && (kind === 'upload' || kind === 'restore' || (kind === 'promotion' && source)));
-  if (edited) throw new Problem({ status: 409, title: 'An edit is pending', detail: `This would replace your edit of ${edited.key}. Publish or discard that first.` });
+    staged(namespace, key)?.kind === 'edit'
+      && (kind === 'upload' || kind === 'restore' || (kind === 'promotion' && source)));
+  if (edited)
+    throw new Problem({
+      status: 409, title: 'An edit is pending',
+      detail: `This would replace your edit of ${edited.key}. Publish or discard that first.`
+    });
   for (const proposal of proposals) {
     const { namespace, key, base, value } = proposal;
     /** @type {Item} */
-    const item = { ...proposal, value: value && { type: value.type, text: value.text, base64: value.base64 }, read: Boolean(base) };
+    const item = {
+      ...proposal, value: value && { type: value.type, text: value.text, base64: value.base64 }, read: Boolean(base)
+    };
     // A change back to the stored value cancels the key's pending change.
     if (sameValue(base, value)) items.delete(`${namespace}/${key}`);
     else items.set(`${namespace}/${key}`, item);
@@ -84,7 +97,8 @@ export function setTicked(list, ticked) {
  * Reports whether a reload would lose a value: saving failed, or a value is kept out of storage and has no `source`
  * to fetch it from.
  */
-export const reloadLosesValues = () => (items.size > 0 && !stored) || trayItems().some((item) => mayBeSensitive(item) && item.value && !item.source);
+export const reloadLosesValues = () =>
+  (items.size > 0 && !stored) || trayItems().some((item) => mayBeSensitive(item) && item.value && !item.source);
 
 /**
  * Fetches the contents of a stripped item from the node. A typed value can't be recovered, and stays undefined.
@@ -93,15 +107,19 @@ export const reloadLosesValues = () => (items.size > 0 && !stored) || trayItems(
 export async function restoreContents(item) {
   if (!item.stripped) return;
   const { namespace, key, base, source } = item;
-  const read = (/** @type {string} */ name, /** @type {number} */ revision) => valueAt(namespace, name, String(revision));
-  const [before, after] = await Promise.all([base && read(key, base.revision), source && read(source.key, source.revision)]);
+  const read = (/** @type {string} */ name, /** @type {number} */ revision) =>
+    valueAt(namespace, name, String(revision));
+  const [before, after] = await Promise.all([
+    base && read(key, base.revision), source && read(source.key, source.revision)
+  ]);
   if (base && before) item.base = { ...base, ...before };
   if (after && item.value === undefined) item.value = { type: after.type, text: after.text, base64: after.base64 };
   item.stripped = false;
 }
 
 /** @param {Item} item */
-export const hasSensitiveValue = ({ namespace, key, source }) => isSensitive(namespace, key) || Boolean(source && isSensitive(namespace, source.key));
+export const hasSensitiveValue = ({ namespace, key, source }) =>
+  isSensitive(namespace, key) || Boolean(source && isSensitive(namespace, source.key));
 
 /** Reports whether an item's contents may be sensitive, and so must stay out of storage. @param {Item} item */
 const mayBeSensitive = (item) => !item.read || item.stripped || hasSensitiveValue(item);
@@ -117,12 +135,16 @@ async function probeNewKeys() {
 /** Returns an item without its values, for storage. A deletion keeps its null. @param {Item} item @returns {Item} */
 function withoutContents(item) {
   const { base, value } = item;
-  return { ...item, stripped: true, value: value && undefined, base: base && { key: base.key, type: base.type, revision: base.revision, by: base.by } };
+  return {
+    ...item, stripped: true, value: value && undefined,
+    base: base && { key: base.key, type: base.type, revision: base.revision, by: base.by }
+  };
 }
 
 /** Writes the tray to the tab's storage, and notifies the views. */
 function save() {
-  stored = writeStorage('tray', [...items].map(([id, item]) => [id, mayBeSensitive(item) ? withoutContents(item) : item]));
+  stored = writeStorage('tray',
+    [...items].map(([id, item]) => [id, mayBeSensitive(item) ? withoutContents(item) : item]));
   // An older copy must not come back after a reload.
   if (!stored) writeStorage('tray', []);
   emit('tray');

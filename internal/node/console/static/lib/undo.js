@@ -20,9 +20,12 @@ function stepBetween(before, after) {
   let at = 0;
   let tail = 0;
   while (at < limit && before.charCodeAt(at) === after.charCodeAt(at)) at++;
-  while (at + tail < limit && before.charCodeAt(before.length - 1 - tail) === after.charCodeAt(after.length - 1 - tail)) tail++;
+  while (at + tail < limit && before.charCodeAt(before.length - 1 - tail) === after.charCodeAt(after.length - 1 - tail))
+    tail++;
   // Clone the slices, because a slice would keep the whole text in memory.
-  return structuredClone({ at, removed: before.slice(at, before.length - tail), added: after.slice(at, after.length - tail) });
+  return structuredClone({
+    at, removed: before.slice(at, before.length - tail), added: after.slice(at, after.length - tail)
+  });
 }
 
 export class UndoHistory {
@@ -44,12 +47,14 @@ export class UndoHistory {
     const step = stepBetween(this.text, text);
     const last = this.done.at(-1);
     // Extend the last step if the user keeps typing at its end. White space or a deletion starts a new step.
-    if (last && typed && this.typing && !step.removed && step.at === last.at + last.added.length && /\S/.test(step.added)) last.added += step.added;
+    if (last && typed && this.typing && !step.removed && step.at === last.at + last.added.length
+        && /\S/.test(step.added)) last.added += step.added;
     else this.done.push(step);
     Object.assign(this, { text, typing: typed, undone: [] });
     let size = 0;
     // The newest step that no longer fits MAX_CHARACTERS, or -1.
-    const lastDropped = this.done.findLastIndex(({ removed, added }) => (size += removed.length + added.length) > MAX_CHARACTERS);
+    const lastDropped = this.done.findLastIndex(({ removed, added }) =>
+      (size += removed.length + added.length) > MAX_CHARACTERS);
     this.done.splice(0, Math.max(lastDropped + 1, this.done.length - MAX_STEPS));
   }
 
@@ -58,6 +63,7 @@ export class UndoHistory {
     const [from, to] = back ? [this.done, this.undone] : [this.undone, this.done];
     const last = from.pop();
     if (!last) return undefined;
+    // Invert the step. `undone` holds inverted steps, so inverting one again redoes the edit.
     const step = { at: last.at, removed: last.added, added: last.removed };
     to.push(step);
     this.text = this.text.slice(0, step.at) + step.added + this.text.slice(step.at + step.removed.length);

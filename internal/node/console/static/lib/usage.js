@@ -33,7 +33,9 @@ export async function usedChannels(viewScope) {
 
 /**
  * Takes a channel's usages from its layers, or else from its readers' reports.
- * @param {ViewScope} viewScope @param {Channel} channel @returns {Promise<UsedChannel>}
+ * @param {ViewScope} viewScope
+ * @param {Channel} channel
+ * @returns {Promise<UsedChannel>}
  */
 export async function withUsages(viewScope, channel) {
   const { layers, prefix } = channel.policy;
@@ -82,7 +84,9 @@ function sourcesOf({ layers, keys }, key) {
 /**
  * Returns the layers of `stack` from which a channel's readers merge the key `name`. The list is empty if the readers
  * belong to another environment, or merge a layer that `stack` lacks.
- * @param {Usage[]} usages @param {string[]} stack @param {string} name empty for all keys
+ * @param {Usage[]} usages
+ * @param {string[]} stack
+ * @param {string} name empty for all keys
  */
 export function layersInUse(usages, stack, name) {
   // The key in the stack's last layer. Only readers that merge this key belong to the environment.
@@ -103,11 +107,14 @@ export function layersInUse(usages, stack, name) {
  * @param {UsedChannel} channel
  * @param {string} key
  */
-export const mayUse = ({ usages }, key) => usages.length === 0 || usages.some((usage) => sourcesOf(usage, key).length > 0);
+export const mayUse = ({ usages }, key) =>
+  usages.length === 0 || usages.some((usage) => sourcesOf(usage, key).length > 0);
 
 /**
  * Reports whether readers are known to get the release's value of a key, because no other layer replaces it.
- * @param {ViewScope} viewScope @param {UsedChannel} channel @param {string} release
+ * @param {ViewScope} viewScope
+ * @param {UsedChannel} channel
+ * @param {string} release
  * @param {{key: string, before?: unknown}} change `before` is absent if the release lacks the key
  */
 export async function readersGetReleasedValue({ namespace, signal }, { usages, held }, release, { key, before }) {

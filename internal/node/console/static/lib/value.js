@@ -13,12 +13,18 @@ export function bytesOf({ text, base64 }) {
   return base64 ? Uint8Array.from(atob(base64), (byte) => byte.charCodeAt(0)) : new TextEncoder().encode(text);
 }
 
-/** @param {Value | null | undefined} a @param {Value | null | undefined} b */
-export const sameValue = (a, b) => !a?.hidden && !b?.hidden && a?.type === b?.type && a?.text === b?.text && a?.base64 === b?.base64;
+/**
+ * Reports whether two values have the same type and contents. A hidden value is unknown, and so equals nothing.
+ * @param {Value | null | undefined} a
+ * @param {Value | null | undefined} b
+ */
+export const sameValue = (a, b) =>
+  !a?.hidden && !b?.hidden && a?.type === b?.type && a?.text === b?.text && a?.base64 === b?.base64;
 
 /**
  * Reports whether two entries are equal. It also compares values, because a re-created cluster reuses revisions.
- * @param {(Value & {revision: number}) | null | undefined} a @param {(Value & {revision: number}) | null | undefined} b
+ * @param {(Value & {revision: number}) | null | undefined} a
+ * @param {(Value & {revision: number}) | null | undefined} b
  */
 export const sameEntry = (a, b) => a?.revision === b?.revision && sameValue(a, b);
 
@@ -28,7 +34,8 @@ export const sameEntry = (a, b) => a?.revision === b?.revision && sameValue(a, b
  * @param {Value} value
  */
 export function isText({ text, type }) {
-  return text !== undefined && !text.includes('\0') && /^(utf-?8|us-ascii|iso-8859-1)$/i.test(charsetOf(type) ?? 'utf-8');
+  return text !== undefined && !text.includes('\0')
+    && /^(utf-?8|us-ascii|iso-8859-1)$/i.test(charsetOf(type) ?? 'utf-8');
 }
 
 /** @param {string} type */
@@ -48,7 +55,8 @@ export function decodeText(value) {
       const decoder = new TextDecoder(label, { fatal: true, ignoreBOM: true });
       const text = decoder.decode(bytes);
       // Latin-1 decodes any bytes, but its texts are mostly ASCII.
-      if (!text.includes('\0') && !(label === 'windows-1252' && /\P{ASCII}{64}/u.test(text))) return { encoding: decoder.encoding, text };
+      if (!text.includes('\0') && !(label === 'windows-1252' && /\P{ASCII}{64}/u.test(text)))
+        return { encoding: decoder.encoding, text };
     } catch {
       // The next encoding may fit.
     }
@@ -57,7 +65,9 @@ export function decodeText(value) {
 }
 
 /** Formats a value as hex, with 16 bytes on each line. @param {Value} value */
-export const hexDump = (value) => Array.from(bytesOf(value), (byte, i) => byte.toString(16).padStart(2, '0') + (i % 16 === 15 ? '\n' : ' ')).join('').replace(/ $/, '\n');
+export const hexDump = (value) =>
+  Array.from(bytesOf(value), (byte, i) => byte.toString(16).padStart(2, '0') + (i % 16 === 15 ? '\n' : ' ')).join('')
+    .replace(/ $/, '\n');
 
 /** Normalizes text for a text area: no BOM, and LF line endings. @param {string} text */
 export const toEditor = (text) => text.replace(/^\uFEFF/, '').replace(/\r\n?/g, '\n');
@@ -70,7 +80,8 @@ export const withoutEnding = (line) => line.slice(0, line.length - endingOf(line
 
 /**
  * Undoes toEditor. Existing lines get their original ending, and a new line gets the ending of the line before it.
- * @param {string} edited @param {string} original
+ * @param {string} edited
+ * @param {string} original
  */
 export function fromEditor(edited, original) {
   const bom = original.startsWith(BOM) ? BOM : '';
@@ -78,6 +89,7 @@ export function fromEditor(edited, original) {
   const endings = splitLines(original).map(endingOf);
   const lines = splitLines(edited);
   let previous = '';
+  // `left` indexes the original lines and `right` the edited lines. A side without the line has -1.
   for (const { left, right } of align(splitLines(toEditor(original)), lines)) {
     if (right < 0) continue;
     let ending = endings[left] || previous || endings[0];
@@ -92,19 +104,23 @@ export function fromEditor(edited, original) {
 /** Returns labels for a text's invisible properties, such as BOM and CRLF. @param {string} text */
 export function encodingLabels(text) {
   const endings = new Set(text.match(/\r\n?|\n/g));
-  const ending = endings.size > 1 ? 'mixed line endings' : (endings.has('\r\n') && 'CRLF') || (endings.has('\r') && 'CR');
+  const ending = endings.size > 1
+    ? 'mixed line endings'
+    : (endings.has('\r\n') && 'CRLF') || (endings.has('\r') && 'CR');
   return [...(text.startsWith(BOM) ? ['BOM'] : []), ...(ending ? [ending] : [])];
 }
 
 /** @param {Uint8Array} bytes */
 export function base64Of(bytes) {
   const chunks = [];
+  // Convert in chunks, because a call can take only so many arguments.
   for (let at = 0; at < bytes.length; at += 8192) chunks.push(String.fromCharCode(...bytes.subarray(at, at + 8192)));
   return btoa(chunks.join(''));
 }
 
 /** @param {ArrayBuffer | Uint8Array} bytes */
-export const base64url = (bytes) => base64Of(new Uint8Array(bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
+export const base64url = (bytes) =>
+  base64Of(new Uint8Array(bytes)).replaceAll('+', '-').replaceAll('/', '_').replaceAll('=', '');
 
 /** Undoes bytesOf. @param {Uint8Array} bytes @returns {Omit<Value, 'type'>} */
 export function valueFrom(bytes) {
@@ -118,4 +134,5 @@ export function valueFrom(bytes) {
 const EXTENSIONS = [['.json', 'application/json'], ['.yaml', 'application/yaml'], ['.yml', 'application/yaml']];
 
 /** Suggests the media type of a new key with a text value. @param {string} key */
-export const typeFor = (key) => EXTENSIONS.find(([extension]) => key.toLowerCase().endsWith(extension))?.[1] ?? 'text/plain';
+export const typeFor = (key) =>
+  EXTENSIONS.find(([extension]) => key.toLowerCase().endsWith(extension))?.[1] ?? 'text/plain';

@@ -4,10 +4,12 @@
 // `side` is its side of a network partition. `detail` marks what only the Details switch shows.
 
 /**
- * @typedef {{index: number, term: number, command?: string, saved?: boolean, committed?: boolean, hidden?: boolean}} Entry
+ * @typedef {{index: number, term: number, command?: string, saved?: boolean, committed?: boolean,
+ *   hidden?: boolean}} Entry
  * @typedef {{name: string, role: string, term: number, vote?: string, value?: string, side: number,
  *   slowDisk?: boolean, timeoutMillis: number, leftMillis: number, log: Entry[]}} Member
- * @typedef {{id: number, from: string, to: string, kind: string, label: string, lost?: boolean, detail?: boolean}} Message
+ * @typedef {{id: number, from: string, to: string, kind: string, label: string, lost?: boolean,
+ *   detail?: boolean}} Message
  * @typedef {{name: string, command: string, state: string}} Client
  * @typedef {{text: string, millis: number, members: Member[], actors?: string[], messages?: Message[],
  *   clients?: Client[], dropped?: (Entry & {member: string})[], quietHeartbeats?: boolean, detail?: boolean}} Moment
@@ -37,6 +39,9 @@ export const getScene = (number) => get(`scenes/${number}`);
 
 /**
  * Returns the last moment of the actions in `past`, followed by the moments of those in `next`.
- * @param {string[]} past @param {string[]} next @returns {Promise<Recording>}
+ * @param {string[]} past
+ * @param {string[]} next
+ * @returns {Promise<Recording>}
  */
-export const getPlay = (past, next) => get(`play?seen=${past.length}&${new URLSearchParams([...past, ...next].map((action) => ['do', action]))}`);
+export const getPlay = (past, next) =>
+  get(`play?seen=${past.length}&${new URLSearchParams([...past, ...next].map((action) => ['do', action]))}`);

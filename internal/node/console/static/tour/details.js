@@ -26,9 +26,13 @@ export function tally(member, { members }) {
     const n = members.filter(counts).length;
     return n < needed ? `${noun}: ${n} of ${needed} needed` : `${noun}: ${n}, a majority`;
   };
-  if (member.role === 'Candidate') return count('votes', ({ term, vote }) => term === member.term && vote === member.name);
+  if (member.role === 'Candidate')
+    return count('votes', ({ term, vote }) => term === member.term && vote === member.name);
   const pendingWrite = member.role === 'Leader' && member.log.find(({ command, committed }) => command && !committed);
-  return pendingWrite ? count('copies', ({ log }) => log.some(({ index, term, saved }) => saved && index === pendingWrite.index && term === pendingWrite.term)) : '';
+  return pendingWrite
+    ? count('copies', ({ log }) =>
+      log.some(({ index, term, saved }) => saved && index === pendingWrite.index && term === pendingWrite.term))
+    : '';
 }
 
 /** Returns the number of a term's colour. Terms cycle through 1 to 5, and term 0 gets 0. @param {number} term */

@@ -12,7 +12,8 @@ export function logTable({ members, dropped = [] }) {
   const used = [...new Set(entries.map(({ index }) => index))].sort((a, b) => a - b).slice(-COLUMNS);
   const indexes = Array.from({ length: COLUMNS }, (_, i) => used[i]);
   return h('table', { class: 'tour-logs', 'aria-label': 'Logs' },
-    h('caption', { class: 'muted' }, 'The newest entries. Skipped numbers are entries without a write; Details shows them.'),
+    h('caption', { class: 'muted' },
+      'The newest entries. Skipped numbers are entries without a write; Details shows them.'),
     h('thead', {}, h('tr', {},
       h('th', { class: 'tour-narrow' }, 'Log'), indexes.map((index) => (index ? h('th', {}, `#${index}`) : h('td'))),
       h('th', { class: 'tour-narrow' }, 'Value'))),
@@ -31,7 +32,9 @@ export function logTable({ members, dropped = [] }) {
 function entryBox(entry, dropped) {
   const struck = dropped && h('del', {}, dropped.command, h('span', { class: 'visually-hidden' }, ' dropped'));
   if (!entry) return h('div', { class: 'tour-entry' }, struck);
-  if (entry.hidden) return h('div', { class: 'tour-entry muted', title: 'An entry without a write. Details shows it.' }, struck || '···');
+  if (entry.hidden)
+    return h('div', { class: 'tour-entry muted', title: 'An entry without a write. Details shows it.' },
+      struck || '···');
   const state = entry.committed ? 'committed' : 'uncommitted';
   return h('div', { class: 'tour-entry', 'data-state': state, 'data-term': termColour(entry.term) },
     h('strong', {}, entry.command ?? 'no-op'),
@@ -41,7 +44,10 @@ function entryBox(entry, dropped) {
 
 export function legend() {
   return h('ul', { class: 'tour-legend', 'aria-label': 'Legend' },
-    ['Follower', 'Candidate', 'Leader'].map((role) => h('li', { 'data-role': role }, h('span', { class: 'tour-chip', 'data-term': 1 }), role)),
+    ['Follower', 'Candidate', 'Leader']
+      .map((role) => h('li', { 'data-role': role }, h('span', { class: 'tour-chip', 'data-term': 1 }), role)),
     h('li', {}, h('span', { class: 'tour-ring' }), 'Timeout'),
-    ['Uncommitted', 'Committed'].map((state) => h('li', {}, h('span', { class: 'tour-entry', 'data-term': 1, 'data-state': state.toLowerCase() }), state)));
+    ['Uncommitted', 'Committed']
+      .map((state) =>
+        h('li', {}, h('span', { class: 'tour-entry', 'data-term': 1, 'data-state': state.toLowerCase() }), state)));
 }

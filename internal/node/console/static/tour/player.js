@@ -7,11 +7,15 @@ import { createStage, drawStage } from './stage.js';
 /** @import {Moment} from './data.js' */
 
 const MOVE_MILLIS = 1000, READ_MILLIS_PER_CHARACTER = 45;
-const ICONS = { Back: 'M10 3 5 8l5 5', Step: 'm6 3 5 5-5 5', Play: 'M4.5 3v10l8-5z', Pause: 'M5.5 3v10m5-10v10', Replay: 'M3 8a5 5 0 1 0 2-4L3 6m0-3.5V6h3.5' };
+const ICONS = {
+  Back: 'M10 3 5 8l5 5', Step: 'm6 3 5 5-5 5', Play: 'M4.5 3v10l8-5z', Pause: 'M5.5 3v10m5-10v10',
+  Replay: 'M3 8a5 5 0 1 0 2-4L3 6m0-3.5V6h3.5'
+};
 const lessMotion = matchMedia('(prefers-reduced-motion: reduce)');
 
 /** @param {keyof typeof ICONS} name */
-const label = (name) => [svg('svg', { class: 'icon', viewBox: '0 0 16 16', 'aria-hidden': 'true' }, svg('path', { d: ICONS[name] })), name];
+const label = (name) =>
+  [svg('svg', { class: 'icon', viewBox: '0 0 16 16', 'aria-hidden': 'true' }, svg('path', { d: ICONS[name] })), name];
 
 export class Player {
   /** @type {Moment[]} */
@@ -37,13 +41,22 @@ export class Player {
   #back = h('button', { title: 'Left arrow', onclick: () => this.step(-1) }, label('Back'));
   #forward = h('button', { title: 'Right arrow', onclick: () => this.step(1) }, label('Step').reverse());
   #toggle = h('button', { class: 'primary tour-toggle', title: 'Space', onclick: () => this.toggle() });
-  #slider = h('input', { type: 'range', min: 0, 'aria-label': 'Moment', oninput: (event) => this.step(event.target.valueAsNumber - this.#index) });
-  #speed = h('select', { 'aria-label': 'Speed' }, [.5, 1, 2, 4].map((value) => h('option', { value, selected: value === 1 }, `${value}×`)));
-  #details = h('input', { type: 'checkbox', role: 'switch', onchange: () => this.#showMoment(this.#filterMoments(this.#moments[this.#index].place), false) });
+  #slider = h('input', {
+    type: 'range', min: 0, 'aria-label': 'Moment',
+    oninput: (event) => this.step(event.target.valueAsNumber - this.#index)
+  });
+  #speed = h('select', { 'aria-label': 'Speed' },
+    [.5, 1, 2, 4].map((value) => h('option', { value, selected: value === 1 }, `${value}×`)));
+  // Switching Details filters the moments again, and stays at the same place in the recording.
+  #details = h('input', {
+    type: 'checkbox', role: 'switch',
+    onchange: () => this.#showMoment(this.#filterMoments(this.#moments[this.#index].place), false)
+  });
 
   element = h('section', { class: 'card tour-player', 'aria-label': 'Player' },
     this.#stage, this.#caption,
-    h('div', { class: 'row tour-controls' }, this.#back, this.#toggle, this.#forward, this.#slider, this.#count, this.#speed,
+    h('div', { class: 'row tour-controls' }, this.#back, this.#toggle, this.#forward, this.#slider,
+      this.#count, this.#speed,
       h('label', { class: 'row small', title: 'Pre-votes, no-ops and disk writes' }, this.#details, 'Details')),
     h('div', { class: 'tour-side' }, this.#clock, this.#logs, legend()));
 
@@ -74,6 +87,7 @@ export class Player {
     this.#showMoment(this.#index + distance, distance === 1 && this.#index < this.#last);
   }
 
+  // Pauses or resumes. At the last moment, it replays from the start.
   toggle() {
     if (this.#playing) return this.step(0);
     this.#playing = true;
@@ -91,7 +105,9 @@ export class Player {
    */
   #filterMoments(place) {
     const all = this.#recorded.map((moment, i) => ({ ...moment, place: i }));
-    this.#moments = this.#details.checked ? all : all.filter(({ detail }) => !detail).map((moment) => ({ ...withoutDetails(moment), place: moment.place }));
+    this.#moments = this.#details.checked
+      ? all
+      : all.filter(({ detail }) => !detail).map((moment) => ({ ...withoutDetails(moment), place: moment.place }));
     return this.#moments.filter((moment) => moment.place <= place).length - 1;
   }
 
@@ -129,7 +145,8 @@ export class Player {
     this.#drawn = moment;
     fill(this.#logs, logTable(moment));
     this.element.toggleAttribute('data-replicas', moment.members[0].role === 'Replica');
-    fill(this.#clock, h('strong', {}, `${moment.millis.toLocaleString('en')} ms`), ' simulated', moment.quietHeartbeats && ' · heartbeats not drawn');
+    fill(this.#clock, h('strong', {}, `${moment.millis.toLocaleString('en')} ms`), ' simulated',
+      moment.quietHeartbeats && ' · heartbeats not drawn');
   }
 
   #updateControls() {

@@ -29,11 +29,13 @@ export function playground(player, opening, maxActions) {
   /** Runs an action, such as "heal", on the node, and plays the resulting moments. @param {string} action */
   async function act(action) {
     const next = autoWait.checked && !action.startsWith('wait') ? [action, 'wait 400'] : [action];
-    if (actions.length + next.length > maxActions) throw new Error(`A session has at most ${maxActions} actions and waits. Start over to go on.`);
+    if (actions.length + next.length > maxActions)
+      throw new Error(`A session has at most ${maxActions} actions and waits. Start over to go on.`);
     const { moments } = await getPlay(actions, next);
     if (!element.isConnected) return;
     actions.push(...next);
     latest = moments[moments.length - 1];
+    // The first moment repeats the state before the action, which the player already has.
     player.append(moments.slice(1));
   }
 
@@ -42,7 +44,13 @@ export function playground(player, opening, maxActions) {
     player.load([opening], 0);
   }
 
-  /** @param {() => string} text @param {() => Promise<void>} run @param {() => boolean} [possible] */
+  /**
+   * Returns a button that runs an action, unless another is running. `text` and `possible` are evaluated again at
+   * each update.
+   * @param {() => string} text
+   * @param {() => Promise<void>} run
+   * @param {() => boolean} [possible]
+   */
   function button(text, run, possible = () => true) {
     const control = h('button', { async onclick() {
       if (busy || !possible()) return;
@@ -59,8 +67,10 @@ export function playground(player, opening, maxActions) {
   const onMember = (/** @type {string} */ verb) => act(`${verb} ${member().name}`);
   const element = h('section', { class: 'tour-actions', 'aria-label': 'Actions' },
     h('div', { class: 'row' },
-      h('div', { class: 'tour-choice', role: 'radiogroup', 'aria-label': 'Member' }, opening.members.map(({ name }, i) => h('label', {},
-        h('input', { type: 'radio', name: 'tour-member', checked: i === 0, onchange() { chosen = i; update(); } }), name))),
+      h('div', { class: 'tour-choice', role: 'radiogroup', 'aria-label': 'Member' },
+        opening.members.map(({ name }, i) => h('label', {},
+          h('input', { type: 'radio', name: 'tour-member', checked: i === 0, onchange() { chosen = i; update(); } }),
+          name))),
       button(() => 'Write', () => onMember('write'), () => !down()),
       button(() => down() ? 'Restart' : 'Crash', () => onMember(down() ? 'restart' : 'crash')),
       button(() => cutOff() ? 'Reconnect' : 'Cut off', () => onMember('cut')),

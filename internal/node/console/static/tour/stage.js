@@ -9,6 +9,8 @@ import { tally, termColour } from './details.js';
 const WIDTH = 540, HEIGHT = 480, ORBIT = 160, BODY = 32, RING = 40;
 const CLIENT_SEATS = [{ x: WIDTH - 62, y: 24 }, { x: 62, y: 24 }];
 
+// lerp returns the point at the share t of the way from a to b. ease makes a progress from 0 to 1 start and end
+// slowly.
 const lerp = (/** @type {number} */ a, /** @type {number} */ b, /** @type {number} */ t) => a + (b - a) * t;
 const ease = (/** @type {number} */ t) => (1 - Math.cos(Math.PI * Math.min(Math.max(t, 0), 1))) / 2;
 const translate = (/** @type {Point} */ { x, y }) => `translate(${x} ${y})`;
@@ -27,6 +29,8 @@ export function createStage() {
  * @returns {Point}
  */
 function onCircle(seat, seats, radius = ORBIT) {
+  // An odd number of members has one at the top, and an even number has two. The odd figure reaches further up than
+  // down, so `middle` moves it down to centre it.
   const angle = 2 * Math.PI * (seats % 2 ? seat : seat - .5) / seats;
   const middle = HEIGHT / 2 + (seats % 2 ? ORBIT * (1 - Math.cos(Math.PI / seats)) / 2 : 0);
   return { x: WIDTH / 2 + 1.12 * radius * Math.sin(angle), y: middle - radius * Math.cos(angle) };
@@ -35,11 +39,14 @@ function onCircle(seat, seats, radius = ORBIT) {
 /**
  * Returns the position of each member and client. Members on the same side of the latest or next partition are
  * adjacent.
- * @param {Moment[]} moments @param {number} index @returns {Map<string, Point>}
+ * @param {Moment[]} moments
+ * @param {number} index
+ * @returns {Map<string, Point>}
  */
 function computePositions(moments, index) {
   const { members } = moments.slice(0, index + 1).reverse().find(isSplit) ?? moments.find(isSplit) ?? moments[index];
-  const seats = new Map([...members].sort((a, b) => a.side - b.side).map(({ name }, i) => [name, onCircle(i, members.length)]));
+  const seats = new Map([...members].sort((a, b) => a.side - b.side)
+    .map(({ name }, i) => [name, onCircle(i, members.length)]));
   const corners = members.length === 2 ? [...CLIENT_SEATS].reverse() : CLIENT_SEATS;
   moments[index].clients?.forEach(({ name }, i) => seats.set(name, corners[i % corners.length]));
   return seats;
@@ -47,12 +54,16 @@ function computePositions(moments, index) {
 
 /**
  * Draws the transition into moments[index]. Old messages arrive, the state changes, then new messages leave.
- * @param {SVGElement} stage @param {Moment[]} moments @param {number} index @param {number} progress from 0 to 1
+ * @param {SVGElement} stage
+ * @param {Moment[]} moments
+ * @param {number} index
+ * @param {number} progress from 0 to 1
  * @returns {Moment} the moment whose state is drawn
  */
 export function drawStage(stage, moments, index, progress) {
   const now = moments[index], before = moments[index - 1] ?? now;
-  const has = (/** @type {Moment} */ moment, /** @type {Message} */ { id }) => moment.messages?.some((m) => m.id === id);
+  const has = (/** @type {Moment} */ moment, /** @type {Message} */ { id }) =>
+    moment.messages?.some((m) => m.id === id);
   // The share of the transition in which old messages arrive, if any do.
   const arrivalEnd = before.messages?.some((message) => !has(now, message)) ? .4 : 0;
   const arriving = progress < arrivalEnd, shown = arriving ? before : now;
@@ -65,15 +76,20 @@ export function drawStage(stage, moments, index, progress) {
     return has(now, message) || message.lost ? .5 : .5 + ease(progress / arrivalEnd) / 2;
   };
   const messages = (shown.messages ?? []).map((message, _, all) => {
+    // Messages between the same two members get lanes around 0: three messages get -1, 0 and 1.
     const sameLink = all.filter(({ from, to }) => [from, to].includes(message.from) && [from, to].includes(message.to));
     const lane = sameLink.indexOf(message) - (sameLink.length - 1) / 2;
     return drawMessage(message, seat(message.from), seat(message.to), travelled(message), lane);
   });
-  const left = (/** @type {Member} */ member) => member.leftMillis / member.timeoutMillis || 0;
+  // The share of a member's election timeout that remains, or 0 without a timer.
+  const timeoutShare = (/** @type {Member} */ member) => member.leftMillis / member.timeoutMillis || 0;
   fill(stage, drawPartition(shown, seat), messages.map(({ trail }) => trail),
-    shown.members.map((member, i) => drawMember(member, seat(member.name), lerp(left(before.members[i]), left(member), t), shown)),
+    shown.members.map((member, i) =>
+      drawMember(member, seat(member.name), lerp(timeoutShare(before.members[i]), timeoutShare(member), t), shown)),
     visibleClients(shown).map((client) => drawClient(client, seat(client.name))), messages.map(({ packet }) => packet));
-  stage.setAttribute('aria-label', shown.members.map((member) => `${member.name}: ${roleName(member)}, term ${member.term}, value ${member.value ?? 'none'}`).join('. '));
+  stage.setAttribute('aria-label',
+    shown.members.map((member) =>
+      `${member.name}: ${roleName(member)}, term ${member.term}, value ${member.value ?? 'none'}`).join('. '));
   return shown;
 }
 
@@ -89,6 +105,7 @@ function visibleClients({ clients = [], messages = [] }) {
 }
 
 /**
+ * Draws a member with its labels, and a ring for its election timer.
  * @param {Member} member
  * @param {Point} at
  * @param {number} left the share of the timeout that remains
@@ -96,14 +113,23 @@ function visibleClients({ clients = [], messages = [] }) {
  */
 function drawMember(member, at, left, moment) {
   const count = tally(member, moment);
-  const details = [member.role !== 'Replica' && `term ${member.term}`, member.timeoutMillis > 0 && `${member.leftMillis} ms`, member.slowDisk && 'slow disk'];
+  const details = [
+    member.role !== 'Replica' && `term ${member.term}`, member.timeoutMillis > 0 && `${member.leftMillis} ms`,
+    member.slowDisk && 'slow disk'
+  ];
   const above = at.y < HEIGHT / 2 - 1, labelY = above ? -RING - 27 : RING + 19;
   const urgent = left < .2 ? ' tour-urgent' : '';
-  return svg('g', { class: 'tour-member', 'data-name': member.name, 'data-role': member.role, 'data-term': termColour(member.term), transform: translate(at) },
+  return svg('g', {
+    class: 'tour-member', 'data-name': member.name, 'data-role': member.role, 'data-term': termColour(member.term),
+    transform: translate(at)
+  },
     svg('circle', { class: moment.actors?.includes(member.name) ? 'tour-halo tour-acting' : 'tour-halo', r: RING + 5 }),
     member.timeoutMillis > 0 && [
       svg('circle', { class: 'tour-track', r: RING }),
-      svg('circle', { class: `tour-timeout${urgent}`, r: RING, pathLength: 1, 'stroke-dasharray': `${left} 1`, transform: 'rotate(-90)' }),
+      svg('circle', {
+        class: `tour-timeout${urgent}`, r: RING, pathLength: 1, 'stroke-dasharray': `${left} 1`,
+        transform: 'rotate(-90)'
+      }),
     ],
     svg('circle', { class: 'tour-body', r: BODY }),
     svg('text', { class: 'tour-name', y: -10 }, member.name),
@@ -157,7 +183,10 @@ function drawMessage(message, from, to, share, lane) {
       !lost && svg('line', { class: 'tour-ahead', x1: to.x, y1: to.y, x2: at.x, y2: at.y })),
     packet: svg('g', { class: 'tour-message', ...attributes, transform: translate(at) },
       svg('rect', { x: -width / 2, y: -12, width, height: 24, rx: 12 }),
-      svg('path', { d: lost ? 'M-4-4 4 4M4-4-4 4' : 'M-5 0H5M1-4 5 0 1 4', transform: `translate(${14 - width / 2}) rotate(${heading})` }),
+      svg('path', {
+        d: lost ? 'M-4-4 4 4M4-4-4 4' : 'M-5 0H5M1-4 5 0 1 4',
+        transform: `translate(${14 - width / 2}) rotate(${heading})`
+      }),
       svg('text', { x: 8, y: 4.5 }, message.label)),
   };
 }

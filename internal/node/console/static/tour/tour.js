@@ -10,10 +10,12 @@ import { playground } from './playground.js';
 
 /**
  * A page of the tour: a chapter, a scene or the playground. Its URL is #/tour/ID.
- * @typedef {{id: string, mark: string, place: string, title: string, part?: string, load: () => Promise<Recording | undefined>}} Stop
+ * @typedef {{id: string, mark: string, place: string, title: string, part?: string, load: () => Promise<Recording |
+ *   undefined>}} Stop
  */
 
-const INVITATION = 'Choose a member and try to lose a committed write. These five members are simulated, so your own cluster is safe.';
+const INVITATION =
+  'Choose a member and try to lose a committed write. These five members are simulated, so your own cluster is safe.';
 
 const styled = new Promise((resolve) => {
   document.head.append(h('link', { rel: 'stylesheet', href: 'tour/tour.css', onload: resolve, onerror: resolve }));
@@ -29,7 +31,8 @@ export function mount(element) {
   async function start() {
     try {
       const [contents, story] = await Promise.all([getContents(), getStory(), styled]);
-      if (!mounted.signal.aborted) await new Tour(element, contents, story, mounted.signal).open(location.hash.split('/')[2]);
+      if (!mounted.signal.aborted)
+        await new Tour(element, contents, story, mounted.signal).open(location.hash.split('/')[2]);
     } catch (error) {
       if (!mounted.signal.aborted) fill(element, failure(error, start));
     }
@@ -61,25 +64,35 @@ class Tour {
     this.signal = signal;
     /** @type {Stop[]} */
     this.chapters = story.map((chapter, i) => ({
-      id: `chapter-${i + 1}`, mark: `${i + 1}`, place: `Chapter ${i + 1} of ${story.length}`, title: chapter.title ?? '', load: async () => chapter,
+      id: `chapter-${i + 1}`, mark: `${i + 1}`, place: `Chapter ${i + 1} of ${story.length}`,
+      title: chapter.title ?? '', load: async () => chapter,
     }));
+    // Despite its name, contents.chapters lists the scenes.
     /** @type {Stop[]} */
     this.scenes = contents.chapters.map(({ part, title }, i, all) => ({
-      id: `${i + 1}`, mark: `${i + 1}`, place: `Scene ${i + 1} of ${all.length} · ${part}`, title, part, load: () => getScene(i + 1),
+      id: `${i + 1}`, mark: `${i + 1}`, place: `Scene ${i + 1} of ${all.length} · ${part}`, title, part,
+      load: () => getScene(i + 1),
     }));
+    // The playground is listed as the last chapter, but its ID follows those of the scenes.
     this.chapters.push({
-      id: `${this.scenes.length + 1}`, mark: '→', place: 'Playground', title: 'Your turn', load: async () => (contents.playground ? getPlay([], []) : undefined),
+      id: `${this.scenes.length + 1}`, mark: '→', place: 'Playground', title: 'Your turn',
+      load: async () => (contents.playground ? getPlay([], []) : undefined),
     });
     const parts = [...new Set(this.scenes.map(({ part }) => part))];
-    this.sceneList = h('details', { class: 'tour-scenes' }, h('summary', {}, `All ${this.scenes.length} scenes of the Raft tests`),
+    this.sceneList = h('details', { class: 'tour-scenes' },
+      h('summary', {}, `All ${this.scenes.length} scenes of the Raft tests`),
       h('nav', { class: 'tour-contents', 'aria-label': 'Scenes' },
-        parts.map((part) => h('div', {}, h('h2', {}, part), this.scenes.filter((stop) => stop.part === part).map((stop) => this.#link(stop))))));
+        parts.map((part) => h('div', {}, h('h2', {}, part),
+          this.scenes.filter((stop) => stop.part === part).map((stop) => this.#link(stop))))));
     this.element = fill(element, h('div', { class: 'tour stack' },
-      h('div', { class: 'tour-head' }, h('div', {}, this.#place, this.#title), h('div', { class: 'row' }, this.#previous, this.#next), this.#summary),
+      h('div', { class: 'tour-head' }, h('div', {}, this.#place, this.#title),
+        h('div', { class: 'row' }, this.#previous, this.#next), this.#summary),
       this.#body,
-      h('nav', { 'aria-label': 'Chapters' }, h('ol', { class: 'tour-chapters' }, this.chapters.map((stop) => h('li', {}, this.#link(stop))))),
+      h('nav', { 'aria-label': 'Chapters' },
+        h('ol', { class: 'tour-chapters' }, this.chapters.map((stop) => h('li', {}, this.#link(stop))))),
       h('p', { class: 'muted small' }, "This node's own Raft code computed every state. Keys: ",
-        h('kbd', {}, '←'), ' ', h('kbd', {}, '→'), ' step, ', h('kbd', {}, 'Space'), ' plays, ', h('kbd', {}, 'Shift'), ' with an arrow changes the chapter.'),
+        h('kbd', {}, '←'), ' ', h('kbd', {}, '→'), ' step, ', h('kbd', {}, 'Space'), ' plays, ', h('kbd', {}, 'Shift'),
+        ' with an arrow changes the chapter.'),
       this.sceneList));
     document.addEventListener('keydown', (event) => this.#handleKey(event), { signal });
     signal.addEventListener('abort', () => this.#player.stop());
@@ -109,7 +122,11 @@ class Tour {
     if (stop) this.open(stop.id);
   }
 
-  /** @param {Stop} stop */
+  /**
+   * Fetches a stop's recording and shows it, unless the visitor has moved on. The playground has no recording if the
+   * node doesn't offer it, and then shows how to run it locally.
+   * @param {Stop} stop
+   */
   async #load(stop) {
     const [result] = await Promise.allSettled([stop.load()]);
     if (this.signal.aborted || stop !== this.#stop) return;
@@ -121,12 +138,14 @@ class Tour {
       const { summary = INVITATION, moments, start } = result.value;
       const focused = this.#player.element.querySelector(':focus');
       fill(this.#summary, summary);
-      fill(this.#body, stop === this.chapters.at(-1) && playground(this.#player, moments[0], this.maxActions), this.#player.element);
+      fill(this.#body, stop === this.chapters.at(-1) && playground(this.#player, moments[0], this.maxActions),
+        this.#player.element);
       this.#player.load(moments, start);
       if (focused instanceof HTMLElement) focused.focus();
     } else {
       fill(this.#body, h('div', { class: 'card empty' }, h('h2', {}, 'Crash, cut and heal a cluster yourself'),
-        h('p', {}, "The playground runs on your own computer only. Run this command in Conclave's source, and open the address that it prints."),
+        h('p', {},
+          "The playground runs on your own computer only. Run this command in Conclave's source, and open the address that it prints."),
         h('pre', { class: 'command' }, 'make run')));
     }
   }
@@ -137,7 +156,9 @@ class Tour {
     fill(this.#title, title);
     fill(this.#summary);
     this.sceneList.open ||= Boolean(part);
-    this.element.querySelectorAll('nav a').forEach((link) => link.setAttribute('aria-current', link.getAttribute('href') === `#/tour/${id}` ? 'page' : 'false'));
+    this.element.querySelectorAll('nav a')
+      .forEach((link) =>
+        link.setAttribute('aria-current', link.getAttribute('href') === `#/tour/${id}` ? 'page' : 'false'));
     this.#previous.setAttribute('aria-disabled', String(!this.#neighbour(-1)));
     this.#next.setAttribute('aria-disabled', String(!this.#neighbour(1)));
   }

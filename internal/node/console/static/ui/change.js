@@ -29,22 +29,34 @@ const ENDINGS = { '\n': 'LF', '\r\n': 'CRLF', '\r': 'CR', '': 'no newline' };
 /**
  * Returns a card with the diff of one key. The namespace defaults to the current route's. `labels` names the two
  * sides. `sensitive` masks the diff even if the key isn't sensitive.
- * @param {Change} change @param {Child} [title] @param {{labels?: [Child, Child], sensitive?: boolean}} [options]
+ * @param {Change} change
+ * @param {Child} [title]
+ * @param {{labels?: [Child, Child], sensitive?: boolean}} [options]
  */
-export function changeCard({ namespace = currentRoute().namespace, key, before, after }, title = h('code', {}, bidiText(escapeInvisible(key))), options = {}) {
+export function changeCard(
+  { namespace = currentRoute().namespace, key, before, after },
+  title = h('code', {}, bidiText(escapeInvisible(key))),
+  options = {}
+) {
   const { labels = [labelOf(before, 'Before'), labelOf(after, 'After')], sensitive } = options;
   // A hidden value is sensitive and came without its contents, so two hidden values are compared by revision.
   const same = sameValue(before, after) || (before?.hidden && after?.hidden && before.revision === after.revision);
-  const kind = (same && badge('unchanged')) || (!before && badge('created', 'ok')) || (!after && badge('deleted', 'danger')) || badge('modified');
+  const kind = (same && badge('unchanged')) || (!before && badge('created', 'ok'))
+    || (!after && badge('deleted', 'danger')) || badge('modified');
   const typeChanged = before && after && before.type !== after.type;
-  const fetched = async () => drawDiff(await revealEntry(namespace, key, before), await revealEntry(namespace, key, after), labels);
+  const fetched = async () =>
+    drawDiff(await revealEntry(namespace, key, before), await revealEntry(namespace, key, after), labels);
   return h('div', { class: 'card change' },
     h('div', { class: 'card-head row spread' }, h('span', {}, title), kind),
-    typeChanged && h('p', { class: 'card-head row small' }, 'Media type', h('del', {}, before.type), '→', h('ins', {}, after.type)),
-    !same && (sensitive || isSensitive(namespace, key) ? revealOnClick(key, fetched) : drawDiff(before, after, labels)));
+    typeChanged && h('p', { class: 'card-head row small' }, 'Media type', h('del', {}, before.type), '→',
+      h('ins', {}, after.type)),
+    !same && (sensitive || isSensitive(namespace, key)
+      ? revealOnClick(key, fetched)
+      : drawDiff(before, after, labels)));
 }
 
 /**
+ * Returns the heading of one side of a diff, such as "Revision 7 · bob".
  * @param {(Value & {revision?: number, by?: string}) | null | undefined} value
  * @param {string} fallback
  * @returns {Child}
@@ -65,7 +77,8 @@ function drawDiff(before, after, labels) {
   const [old, now] = values.map((value) => (value ? decodeText(value) : { encoding: '', text: '' }));
   const encodingChanged = old && now && before && after && old.encoding !== now.encoding;
   // Also use hex if different bytes decode to the same text, which some encodings allow.
-  const binary = !old || !now || (old.text === now.text && !encodingChanged && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
+  const binary = !old || !now || (old.text === now.text && !encodingChanged
+    && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
   const [a, b] = (binary ? values.map((value) => (value ? hexDump(value) : '')) : [old.text, now.text]).map(splitLines);
   const type = binary ? '' : (after ?? before)?.type ?? '';
   /**
@@ -75,15 +88,21 @@ function drawDiff(before, after, labels) {
    */
   function draw({ left, right, same }) {
     // Strip line endings, and a byte order mark in the first row. drawSide labels those instead.
-    const [line, other] = [a[left], b[right]].map((text) => text && withoutEnding(text).replace(/^\uFEFF/, left > 0 || right > 0 ? BOM : ''));
+    const [line, other] = [a[left], b[right]]
+      .map((text) => text && withoutEnding(text).replace(/^\uFEFF/, left > 0 || right > 0 ? BOM : ''));
     const parts = same || left < 0 || right < 0 ? undefined : compareWords(line, other);
-    const content = (/** @type {number} */ at) => (parts ? drawChangedWords(parts, at, type) : highlight(escapeInvisible([line, other][at] ?? ''), type));
-    return h('div', { class: 'diff-row' }, drawSide(same ? 'span' : 'del', left, a[left], b[right], content(0)), drawSide(same ? 'span' : 'ins', right, b[right], a[left], content(1)));
+    const content = (/** @type {number} */ at) =>
+      (parts ? drawChangedWords(parts, at, type) : highlight(escapeInvisible([line, other][at] ?? ''), type));
+    return h('div', { class: 'diff-row' }, drawSide(same ? 'span' : 'del', left, a[left], b[right], content(0)),
+      drawSide(same ? 'span' : 'ins', right, b[right], a[left], content(1)));
   }
   const encoding = now?.encoding || old?.encoding;
   return [
-    binary && h('p', { class: 'card-head row small' }, `Binary value: ${values.map((value) => (value ? size(bytesOf(value).length) : 'absent')).join(' → ')}`),
-    !binary && (encodingChanged || encoding !== 'utf-8') && h('p', { class: 'card-head row small' }, 'Encoding', encodingChanged ? [h('del', {}, old.encoding), '→', h('ins', {}, now.encoding)] : ` ${encoding}`),
+    binary && h('p', { class: 'card-head row small' },
+      `Binary value: ${values.map((value) => (value ? size(bytesOf(value).length) : 'absent')).join(' → ')}`),
+    !binary && (encodingChanged || encoding !== 'utf-8')
+      && h('p', { class: 'card-head row small' }, 'Encoding',
+        encodingChanged ? [h('del', {}, old.encoding), '→', h('ins', {}, now.encoding)] : ` ${encoding}`),
     (!binary || (before && after)) && h('div', { class: before && after ? 'diff split' : 'diff', tabindex: -1 },
       before && after && h('div', { class: 'diff-labels' }, labels.map((label) => h('span', {}, label))),
       drawRows(align(a, b), draw, true)),
@@ -93,11 +112,18 @@ function drawDiff(before, after, labels) {
 /**
  * Draws the first rows, and a button that expands the rest. With `fold`, it also collapses rows far from a change. A
  * button that hides a change has the class `unseen`.
- * @param {Row[]} rows @param {(row: Row) => HTMLElement} draw @param {boolean} fold
+ * @param {Row[]} rows
+ * @param {(row: Row) => HTMLElement} draw
+ * @param {boolean} fold
  * @returns {HTMLElement[]}
  */
 function drawRows(rows, draw, fold) {
-  /** @param {Row[]} hidden @param {string} noun @param {boolean} foldAgain */
+  /**
+   * Returns a button that replaces itself with the hidden rows.
+   * @param {Row[]} hidden
+   * @param {string} noun
+   * @param {boolean} foldAgain
+   */
   function expander(hidden, noun, foldAgain) {
     const control = button(`Show ${count(hidden.length, noun)}`, () => {
       control.parentElement?.focus({ preventScroll: true });
@@ -105,7 +131,8 @@ function drawRows(rows, draw, fold) {
     }, hidden.every((row) => row.same) ? 'fold' : 'fold unseen');
     return control;
   }
-  const isFarFromChange = (/** @type {number} */ i) => rows.slice(Math.max(0, i - CONTEXT_LINES), i + CONTEXT_LINES + 1).every((row) => row.same);
+  const isFarFromChange = (/** @type {number} */ i) =>
+    rows.slice(Math.max(0, i - CONTEXT_LINES), i + CONTEXT_LINES + 1).every((row) => row.same);
   const drawn = [];
   let at = 0;
   while (at < rows.length && drawn.length < ROWS_AT_ONCE) {
@@ -143,14 +170,25 @@ function drawSide(tag, index, line, other, content) {
  */
 function drawChangedWords(parts, at, type) {
   const rest = parts.slice(MAX_PARTS - 1);
-  const limitedParts = rest.length > 1 ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))] : parts;
+  const limitedParts = rest.length > 1
+    ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))]
+    : parts;
   return limitedParts.flatMap((part, i) => {
     const text = part[at];
     // Parts at odd indexes differ. If both sides look alike, spell out white space and all characters beyond ASCII.
-    if (i % 2 === 1) return text && h('mark', {}, looksAlike(part) ? escapeInvisible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥') : escapeInvisible(text));
-    if (text.length <= 4 * CONTEXT_CHARACTERS) return i === 0 ? highlight(escapeInvisible(text), type) : escapeInvisible(text);
-    const [head, middle, tail] = [[0, CONTEXT_CHARACTERS], [CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS], [-CONTEXT_CHARACTERS]].map((range) => escapeInvisible(text.slice(...range)));
-    const control = button(`… ${count(middle.length, 'unchanged character')} …`, () => control.replaceWith(middle), 'fold inline');
+    if (i % 2 === 1)
+      return text
+        && h('mark', {}, looksAlike(part)
+          ? escapeInvisible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥')
+          : escapeInvisible(text));
+    // This part is unchanged. If it is long, show only its ends, with a button for the middle.
+    if (text.length <= 4 * CONTEXT_CHARACTERS)
+      return i === 0 ? highlight(escapeInvisible(text), type) : escapeInvisible(text);
+    const [head, middle, tail] = [
+      [0, CONTEXT_CHARACTERS], [CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS], [-CONTEXT_CHARACTERS]
+    ].map((range) => escapeInvisible(text.slice(...range)));
+    const control = button(`… ${count(middle.length, 'unchanged character')} …`, () => control.replaceWith(middle),
+      'fold inline');
     return [head, control, tail];
   });
 }

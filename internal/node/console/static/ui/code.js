@@ -11,7 +11,8 @@ const MAX_HANGING_INDENT = 16;
 /**
  * Gives a wrapped line a hanging indent, so that YAML's structure stays readable.
  * @template {HTMLElement} E
- * @param {E} element a block @param {string} line
+ * @param {E} element a block
+ * @param {string} line
  */
 export function setHangingIndent(element, line) {
   element.style.setProperty('--hang', `${Math.min(Math.max(0, line.search(/[^ ]/)) + 2, MAX_HANGING_INDENT)}ch`);
@@ -27,14 +28,17 @@ export function setHangingIndent(element, line) {
 export function codeBlock(text, type, { line = 0 } = {}) {
   const displayText = toEditor(text).replace(/\n$/, '');
   const lines = displayText.split('\n', Math.max(MAX_LINES, line) + 1);
-  const draw = (/** @type {string} */ one) => setHangingIndent(h('span', { class: 'line' }, highlight(one, type), '\n'), one);
+  const draw = (/** @type {string} */ one) =>
+    setHangingIndent(h('span', { class: 'line' }, highlight(one, type), '\n'), one);
   const plain = displayText.length > MAX_LENGTH || lines.length > MAX_LINES;
   const block = h('pre', { class: 'code' }, plain ? displayText : lines.map(draw));
   if (!(line >= 1 && line <= lines.length)) return block;
   let marked = block.children[line - 1];
   if (plain) {
+    // Plain text has no element for each line, so wrap just the line to mark.
     const start = lines.slice(0, line - 1).reduce((sum, one) => sum + one.length + 1, 0);
-    block.replaceChildren(displayText.slice(0, start), marked = h('span', {}, lines[line - 1]), displayText.slice(start + lines[line - 1].length));
+    block.replaceChildren(displayText.slice(0, start), marked = h('span', {}, lines[line - 1]),
+      displayText.slice(start + lines[line - 1].length));
   }
   marked.classList.add('sought');
   requestAnimationFrame(() => marked.scrollIntoView({ block: 'center' }));

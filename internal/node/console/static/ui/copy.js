@@ -9,7 +9,9 @@ import { button, toast } from './parts.js';
 const DOWNLOAD_MS = 10_000;
 
 /** Copies text to the clipboard. @param {string} text @param {string} remedy what to do if the browser refuses */
-export const copyText = (text, remedy) => navigator.clipboard.writeText(text).then(() => toast('Copied'), () => toast(`The browser refused to copy. ${remedy}`));
+export const copyText = (text, remedy) =>
+  navigator.clipboard.writeText(text)
+    .then(() => toast('Copied'), () => toast(`The browser refused to copy. ${remedy}`));
 
 /** Returns buttons that copy and download a value. @param {Value & {key: string}} value */
 export function copyButtons(value) {

@@ -9,7 +9,8 @@ export const clusterLine = () => h('p', { class: 'muted small cluster-name' }, '
 
 /**
  * Opens a modal form. It closes when the action succeeds, and shows the error otherwise.
- * @param {string} title @param {Child} content
+ * @param {string} title
+ * @param {Child} content
  * @param {{label: string, danger?: boolean, run: () => unknown}} [action]
  */
 export function openDialog(title, content, action) {
@@ -27,8 +28,11 @@ export function openDialog(title, content, action) {
       close();
     } catch (error) {
       const problem = Problem.from(error);
-      if (problem.status === 412) problem.message = 'Another write came first, so this request changed nothing. Cancel and review the current state.';
-      fill(failure, problemNotice(problem, problem.outcome === 'unknown' && h('p', {}, 'The request may have been applied. It is safe to repeat.')));
+      // 412 means that the write's condition, such as an expected revision, no longer holds.
+      if (problem.status === 412)
+        problem.message = 'Another write came first, so this request changed nothing. Cancel and review the current state.';
+      fill(failure, problemNotice(problem,
+        problem.outcome === 'unknown' && h('p', {}, 'The request may have been applied. It is safe to repeat.')));
     }
     confirm.ariaDisabled = null;
   }

@@ -1,4 +1,5 @@
-// A text editor: a transparent text area over a coloured copy of the visible lines. Selection and input methods stay native.
+// A text editor: a transparent text area over a coloured copy of the visible lines. Selection and input methods stay
+// native.
 import { fill, h } from '../lib/dom.js';
 import { lineEnd, lineStart } from '../lib/outline.js';
 import { UndoHistory } from '../lib/undo.js';
@@ -40,9 +41,11 @@ export class CodeEditor {
   constructor(label, actions, onchange) {
     this.onchange = onchange;
     this.input = h('textarea', {
-      'aria-label': label, 'aria-describedby': 'editor-hint', 'spellcheck': 'false', 'autocapitalize': 'off', 'autocomplete': 'off', 'wrap': 'off',
+      'aria-label': label, 'aria-describedby': 'editor-hint', 'spellcheck': 'false', 'autocapitalize': 'off',
+      'autocomplete': 'off', 'wrap': 'off',
       'oninput': (event) => this.changed(event.inputType === 'insertText'),
-      'onbeforeinput': (event) => event.inputType.startsWith('history') && this.undoOrRedo(event.inputType === 'historyUndo', event),
+      'onbeforeinput': (event) =>
+        event.inputType.startsWith('history') && this.undoOrRedo(event.inputType === 'historyUndo', event),
       'onkeydown': (event) => this.handleKey(event),
       'onkeyup': () => this.draw(),
       'onscroll': () => this.draw(),
@@ -51,7 +54,8 @@ export class CodeEditor {
       'onblur': () => this.captureTab(false),
     });
     this.find = new FindBar(this);
-    this.pane = h('div', { class: 'editor-pane' }, this.copy, this.input, h('div', { 'class': 'editor-gutter', 'aria-hidden': 'true' }, this.gutter));
+    this.pane = h('div', { class: 'editor-pane' }, this.copy, this.input,
+      h('div', { 'class': 'editor-gutter', 'aria-hidden': 'true' }, this.gutter));
     this.element = h('div', { class: 'editor card', onkeydown: (event) => this.handleShortcut(event) },
       h('div', { class: 'editor-toolbar row spread' },
         h('div', { class: 'row tools' },
@@ -135,13 +139,18 @@ export class CodeEditor {
     const current = this.lineOf(input.selectionDirection === 'backward' ? input.selectionStart : input.selectionEnd);
     fill(this.position, [`Line ${current + 1} of ${starts.length}`, ...this.encodingNotes].join(' · '));
     const first = Math.max(0, Math.floor(input.scrollTop / lineHeight) - OVERSCAN_LINES);
-    const visibleStarts = input.wrap === 'off' ? starts.slice(first, first + Math.ceil(input.clientHeight / lineHeight) + 2 * OVERSCAN_LINES) : [];
-    const styles = visibleStarts.map((_, i) => this.findings.find(({ line }) => line === first + i + 1)?.tone ?? (first + i === current && 'current'));
+    const visibleStarts = input.wrap === 'off'
+      ? starts.slice(first, first + Math.ceil(input.clientHeight / lineHeight) + 2 * OVERSCAN_LINES)
+      : [];
+    // Each line's CSS class: the tone of its finding, or else 'current' for the cursor's line.
+    const styles = visibleStarts.map((_, i) =>
+      this.findings.find(({ line }) => line === first + i + 1)?.tone ?? (first + i === current && 'current'));
     fill(this.gutter, styles.map((style, i) => h('div', { class: style }, first + i + 1)));
     fill(this.copy, visibleStarts.map((start, i) => {
       const line = text.slice(start, lineEnd(text, start));
       return h('div', { class: styles[i] }, this.find.markMatches(line, start) ?? highlight(line, this.type));
     }));
+    // The gutter and the copy hold only the lines from `first` on. Shift them to line up with the scrolled text area.
     const top = first * lineHeight - input.scrollTop;
     this.gutter.style.translate = `0 ${top}px`;
     this.copy.style.translate = `${-input.scrollLeft}px ${top}px`;
@@ -155,10 +164,12 @@ export class CodeEditor {
     const line = this.lineOf(from);
     // Wrapped lines vary in height, so their position is estimated from the offset's share of the text.
     const top = input.wrap === 'off' ? line * lineHeight : input.scrollHeight * from / this.text.length;
-    if (top < input.scrollTop || top + 3 * lineHeight > input.scrollTop + input.clientHeight) input.scrollTop = top - input.clientHeight / 3;
+    if (top < input.scrollTop || top + 3 * lineHeight > input.scrollTop + input.clientHeight)
+      input.scrollTop = top - input.clientHeight / 3;
     // The letters of monospace fonts are about 0.6 em wide.
     const left = (from - this.starts[line]) * 0.6 * parseFloat(getComputedStyle(input).fontSize);
-    if (left < input.scrollLeft || left > input.scrollLeft + 0.6 * input.clientWidth) input.scrollLeft = left - input.clientWidth / 2;
+    if (left < input.scrollLeft || left > input.scrollLeft + 0.6 * input.clientWidth)
+      input.scrollLeft = left - input.clientWidth / 2;
     this.draw();
   }
 
@@ -188,25 +199,36 @@ export class CodeEditor {
     this.checkResult.ariaBusy = null;
     const errors = findings.some(({ tone }) => tone === 'danger');
     this.input.ariaInvalid = errors ? 'true' : null;
-    fill(this.checkResult, findings.length === 0 ? otherwise : h('ul', { 'tabindex': 0, 'aria-label': 'Findings' }, findings.map(({ tone, title, message, line }) =>
-      h('li', { class: tone }, h('strong', {}, title), h('span', {}, message), line ? button(`Line ${line}`, () => this.goTo(line), 'quiet') : null))));
+    fill(this.checkResult,
+      findings.length === 0
+        ? otherwise
+        : h('ul', { 'tabindex': 0, 'aria-label': 'Findings' }, findings.map(({ tone, title, message, line }) =>
+          h('li', { class: tone }, h('strong', {}, title), h('span', {}, message),
+            line ? button(`Line ${line}`, () => this.goTo(line), 'quiet') : null))));
     this.draw();
   }
 
-  /** @param {boolean} capture */
+  /**
+   * Sets whether Tab indents instead of moving the focus, and shows or clears the hint about that.
+   * @param {boolean} capture
+   */
   captureTab(capture) {
     this.tabIndents = capture;
-    fill(this.hint, capture && ['Tab indents. ', h('kbd', {}, 'Esc'), ' then ', h('kbd', {}, 'Tab'), ' leaves the text.']);
+    fill(this.hint, capture
+      && ['Tab indents. ', h('kbd', {}, 'Esc'), ' then ', h('kbd', {}, 'Tab'), ' leaves the text.']);
   }
 
-  /** @param {KeyboardEvent} event */
+  /** Opens the find bar on Ctrl+F or Cmd+F. @param {KeyboardEvent} event */
   handleShortcut(event) {
     if (!(event.ctrlKey || event.metaKey) || event.altKey || event.key !== 'f') return;
     event.preventDefault();
     this.find.open();
   }
 
-  /** @param {KeyboardEvent} event */
+  /**
+   * Handles undo (Ctrl+Z), redo (Ctrl+Y or Ctrl+Shift+Z), Enter and Tab in the text area.
+   * @param {KeyboardEvent} event
+   */
   handleKey(event) {
     const { key, shiftKey } = event;
     if (event.isComposing || event.altKey || key === 'Shift') return;
@@ -248,7 +270,8 @@ export class CodeEditor {
     const start = lineStart(text, from);
     // A selection that ends at the start of a line doesn't include that line, hence `to - 1`.
     const lines = text.slice(start, lineEnd(text, Math.max(from, to - 1)));
-    const moved = out ? lines.replace(RegExp(`^(\t| {1,${level.length}})`, 'gm'), '') : lines.replace(/^(?=.)/gm, level);
+    const moved = out ? lines.replace(RegExp(
+      `^(\t| {1,${level.length}})`, 'gm'), '') : lines.replace(/^(?=.)/gm, level);
     this.replace(start, start + lines.length, moved, 'select');
     if (from === to) this.select(Math.max(start, from + moved.length - lines.length));
   }

@@ -7,8 +7,12 @@ import { button } from './parts.js';
 const MAX_MATCHES = 10_000;
 
 export class FindBar {
-  query = h('input', { 'class': 'mono', 'aria-label': 'Find', 'placeholder': 'Find', 'spellcheck': 'false', 'oninput': () => this.restart() });
-  replacement = h('input', { 'class': 'mono', 'aria-label': 'Replace with', 'placeholder': 'Replace with', 'spellcheck': 'false' });
+  query = h('input', {
+    'class': 'mono', 'aria-label': 'Find', 'placeholder': 'Find', 'spellcheck': 'false', 'oninput': () => this.restart()
+  });
+  replacement = h('input', {
+    'class': 'mono', 'aria-label': 'Replace with', 'placeholder': 'Replace with', 'spellcheck': 'false'
+  });
   matchCase = h('input', { type: 'checkbox', onchange: () => this.restart() });
   matchCount = h('span', { role: 'status', class: 'muted small tally' });
   /** Where each match starts. @type {number[]} */
@@ -22,13 +26,15 @@ export class FindBar {
         button('Previous', () => this.selectMatch(-1), 'quiet'), button('Next', () => this.selectMatch(1), 'quiet'),
         h('label', { class: 'row small muted' }, this.matchCase, 'Match case')),
       h('div', { class: 'row' }, this.replacement,
-        button('Replace', () => this.replaceOne(), 'quiet'), button('Replace all', () => this.replaceAll(), 'quiet'), button('Close', () => this.close(), 'quiet')));
+        button('Replace', () => this.replaceOne(), 'quiet'), button('Replace all', () => this.replaceAll(), 'quiet'),
+        button('Close', () => this.close(), 'quiet')));
   }
 
   // The search text as a literal pattern, or undefined if the bar is closed or empty.
   get pattern() {
     const searchText = this.element.hidden ? '' : this.query.value;
-    return searchText ? RegExp(searchText.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'), this.matchCase.checked ? 'g' : 'gi') : undefined;
+    return searchText ? RegExp(
+      searchText.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'), this.matchCase.checked ? 'g' : 'gi') : undefined;
   }
 
   /** @param {string} [searchText] by default the selected text */
@@ -95,15 +101,18 @@ export class FindBar {
     this.updateCount();
   }
 
+  // Replaces the selection if it is a match, and selects the next match.
   replaceOne() {
     const { selectionStart: from, selectionEnd: to } = this.editor.input;
-    if (this.matches.includes(from) && to - from === this.query.value.length) this.editor.replace(from, to, this.replacement.value);
+    if (this.matches.includes(from) && to - from === this.query.value.length)
+      this.editor.replace(from, to, this.replacement.value);
     this.selectMatch(0);
   }
 
   replaceAll() {
     const { pattern, editor, matches: [first] } = this;
     if (!pattern || first === undefined) return;
+    // Passing a function keeps patterns such as $& in the replacement literal.
     editor.replace(0, editor.text.length, editor.text.replace(pattern, () => this.replacement.value));
     editor.select(first);
   }
@@ -112,8 +121,10 @@ export class FindBar {
   markMatches(line, start) {
     const parts = [];
     let done = 0;
-    for (const { 0: text, index } of this.matches.length > 0 ? line.matchAll(/** @type {RegExp} */ (this.pattern)) : []) {
-      parts.push(line.slice(done, index), h('mark', { class: start + index === this.editor.input.selectionStart && 'current' }, text));
+    for (const { 0: text, index }
+      of this.matches.length > 0 ? line.matchAll(/** @type {RegExp} */ (this.pattern)) : []) {
+      parts.push(line.slice(done, index),
+        h('mark', { class: start + index === this.editor.input.selectionStart && 'current' }, text));
       done = index + text.length;
     }
     return parts.length > 0 ? [...parts, line.slice(done)] : undefined;

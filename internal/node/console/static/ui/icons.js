@@ -33,5 +33,6 @@ const PATHS = {
 
 /** @param {IconName} name */
 export function icon(name) {
-  return svg('svg', { 'class': `icon icon-${name}`, 'viewBox': '0 0 16 16', 'aria-hidden': 'true' }, svg('path', { d: PATHS[name] }));
+  return svg('svg', { 'class': `icon icon-${name}`, 'viewBox': '0 0 16 16', 'aria-hidden': 'true' },
+    svg('path', { d: PATHS[name] }));
 }

@@ -34,7 +34,8 @@ class List {
   end = h('div');
   more = button('Show more', () => this.enqueue(() => this.extend()), 'quiet more');
   // Presses "Show more" when the button comes near the viewport.
-  observer = new IntersectionObserver((seen) => seen.at(-1)?.isIntersecting && this.more.click(), { rootMargin: '400px' });
+  observer = new IntersectionObserver((seen) => seen.at(-1)?.isIntersecting && this.more.click(),
+    { rootMargin: '400px' });
 
   /** @param {AbortSignal} signal @param {Source<T>} source */
   constructor(signal, source) {
@@ -89,7 +90,9 @@ class List {
       if (element === position) position = element.nextSibling;
       else this.list.insertBefore(element, position);
     }
-    if (focused) [...this.list.querySelectorAll('a')].find((a) => a.getAttribute('href') === focused)?.focus({ preventScroll: true });
+    if (focused)
+      [...this.list.querySelectorAll('a')].find((a) => a.getAttribute('href') === focused)
+        ?.focus({ preventScroll: true });
     this.loaded = true;
     this.showEnd();
   }
@@ -106,11 +109,13 @@ class List {
     return element;
   }
 
+  // Updates what follows the rows: "Show more", the text for an empty list, or the note that MAX_ROWS is reached.
   showEnd() {
     const full = Boolean(this.next) && this.rows.size >= MAX_ROWS;
     this.more.hidden = !this.next || full;
     fill(this.end, this.rows.size === 0 && this.source.empty,
-      full && h('p', { class: 'padded muted' }, `The list ends after ${count(this.rows.size, 'row')}. Search, or open a narrower prefix.`));
+      full && h('p', { class: 'padded muted' },
+        `The list ends after ${count(this.rows.size, 'row')}. Search, or open a narrower prefix.`));
     // Observe again, so that the observer fires if the button is still in view.
     this.observer.disconnect();
     if (!this.signal.aborted) this.observer.observe(this.more);

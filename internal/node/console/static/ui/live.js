@@ -8,7 +8,8 @@ import { signInPrompt } from './signin.js';
 
 /**
  * Runs task, and shows its failure in status. Returns false if a retry may help.
- * @param {HTMLElement} status @param {() => Promise<unknown>} task
+ * @param {HTMLElement} status
+ * @param {() => Promise<unknown>} task
  */
 export async function runWithStatus(status, task) {
   try {
@@ -27,7 +28,9 @@ export async function runWithStatus(status, task) {
  * Returns an element that renders the result of load. It reloads after each change, and renders again if the result
  * differs.
  * @template T
- * @param {AbortSignal} signal @param {() => Promise<T>} load @param {(data: T) => Child} render
+ * @param {AbortSignal} signal
+ * @param {() => Promise<T>} load
+ * @param {(data: T) => Child} render
  * @param {(signal: AbortSignal, refresh: () => unknown) => void} [schedule] asks for loads that no change announces
  */
 export function liveView(signal, load, render, schedule) {

@@ -15,7 +15,9 @@ import { problemNotice } from './parts.js';
  * @param {(entry: Entry) => Child} draw
  */
 export const maskIfSensitive = (namespace, entry, draw) =>
-  (entry.hidden || isSensitive(namespace, entry.key) ? revealOnClick(entry.key, () => revealEntry(namespace, entry.key, entry).then(draw)) : draw(entry));
+  (entry.hidden || isSensitive(namespace, entry.key)
+    ? revealOnClick(entry.key, () => revealEntry(namespace, entry.key, entry).then(draw))
+    : draw(entry));
 
 /**
  * Returns a placeholder with a Reveal button. It calls draw only when the user presses the button.

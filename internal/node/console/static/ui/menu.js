@@ -17,7 +17,8 @@ export function menu(trigger, draw) {
     panel.style.top = `${bottom + MARGIN}px`;
     panel.style.left = `min(${left}px, 100% - var(--width) - ${MARGIN}px)`;
   });
-  panel.addEventListener('click', ({ target }) => target instanceof Element && target.closest('a, button') && panel.hidePopover(), { capture: true });
+  panel.addEventListener('click', ({ target }) =>
+    target instanceof Element && target.closest('a, button') && panel.hidePopover(), { capture: true });
   panel.addEventListener('keydown', (event) => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (!step) return;

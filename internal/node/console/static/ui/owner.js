@@ -11,8 +11,11 @@ export const ownerOf = (entry) => /^configset:(.+)/.exec(entry?.by ?? '')?.[1];
  * Warns once for each ConfigSet whose keys a list of changes would overwrite.
  * @param {{before?: object | null}[]} changes
  */
-export const ownerNotices = (changes) => [...new Set(changes.flatMap(({ before }) => ownerOf(before) ?? []))].map((owner) => ownerNotice(owner, 'some of these keys'));
+export const ownerNotices = (changes) =>
+  [...new Set(changes.flatMap(({ before }) => ownerOf(before) ?? []))]
+    .map((owner) => ownerNotice(owner, 'some of these keys'));
 
 /** @param {string} owner */
 export const ownerNotice = (owner, keys = 'this key') => notice('warn', `ConfigSet ${owner} manages ${keys}`,
-  h('p', {}, 'The operator overwrites other changes. Change the ConfigSet in git, where reverting the commit is the way back. Or pause it first.'));
+  h('p', {},
+    'The operator overwrites other changes. Change the ConfigSet in git, where reverting the commit is the way back. Or pause it first.'));

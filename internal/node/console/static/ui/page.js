@@ -13,13 +13,18 @@ const loaded = new Map();
 /**
  * Appends a page to parent.
  * @template {{signal: AbortSignal}} C
- * @param {HTMLElement} parent @param {{load: () => Promise<(context: C) => Child>, css?: string[]}} page @param {C} context
+ * @param {HTMLElement} parent
+ * @param {{load: () => Promise<(context: C) => Child>, css?: string[]}} page
+ * @param {C} context
  */
 export async function showPage(parent, page, context) {
-  const show = (/** @type {Child} */ content) => parent.append(...fill(document.createElement('div'), content).childNodes);
+  // The temporary div only converts the content to DOM nodes.
+  const show = (/** @type {Child} */ content) =>
+    parent.append(...fill(document.createElement('div'), content).childNodes);
   if (!loaded.has(page)) {
     const placeholder = parent.appendChild(loading());
-    await Promise.all([page.load(), ...(page.css ?? []).map(useStyle)]).then(([view]) => loaded.set(page, view), () => {});
+    await Promise.all([page.load(), ...(page.css ?? []).map(useStyle)])
+      .then(([view]) => loaded.set(page, view), () => {});
     placeholder.remove();
     if (context.signal.aborted) return;
   }

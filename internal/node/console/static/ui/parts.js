@@ -62,21 +62,26 @@ export const command = (text) => h('pre', { class: 'command' }, text);
 export const loading = () => h('p', { class: 'loading' }, 'Loading…');
 
 /** @param {string} tone @param {string} title @param {...Child} content */
-export const notice = (tone, title, ...content) => h('div', { class: `notice ${tone}` }, h('strong', {}, title), ...content);
+export const notice = (tone, title, ...content) =>
+  h('div', { class: `notice ${tone}` }, h('strong', {}, title), ...content);
 
 /** @param {IconName} symbol @param {string} title @param {Child} text @param {...Child} actions */
-export const emptyState = (symbol, title, text, ...actions) => h('div', { class: 'empty' }, icon(symbol), h('h2', {}, title), h('p', {}, text), ...actions);
+export const emptyState = (symbol, title, text, ...actions) =>
+  h('div', { class: 'empty' }, icon(symbol), h('h2', {}, title), h('p', {}, text), ...actions);
 
 /** Returns a badge that names the permission that changes need. @param {string} right */
 export const permissionBadge = (right) => badge([icon('lock'), `Changes need the ${right} right`]);
 
 /** @param {string} right */
-export const noAccess = (right) => emptyState('lock', 'No access', `This needs the right “${right}”. Sign in as someone who has it, or ask an admin of the namespace.`);
+export const noAccess = (right) =>
+  emptyState('lock', 'No access',
+    `This needs the right “${right}”. Sign in as someone who has it, or ask an admin of the namespace.`);
 
 /** Returns a list of names and values. @param {[string, Child][]} pairs those without a value are omitted */
 export function detailList(pairs) {
   const present = pairs.filter(([, value]) => value || value === 0);
-  return h('dl', { class: 'facts' }, present.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
+  return h('dl', { class: 'facts' },
+    present.map(([name, value]) => h('div', {}, h('dt', {}, name), h('dd', {}, value))));
 }
 
 /**
@@ -95,7 +100,11 @@ export function meter(label, bytes, limit) {
     h('div', { class: share >= NEARLY_FULL ? 'meter full' : 'meter' }, bar));
 }
 
-/** @param {Problem} problem @param {...Child} advice */
+/**
+ * Returns a notice for a failed request. It lists the schema violations if there are any, and else the message.
+ * @param {Problem} problem
+ * @param {...Child} advice
+ */
 export function problemNotice({ retryable, title, message, violations }, ...advice) {
   const list = violations.map(({ pointer, message }) =>
     h('li', {}, pointer ? h('code', {}, pointer) : 'The value', message.startsWith('line ') ? ', ' : ' ', message));

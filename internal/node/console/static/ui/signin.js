@@ -24,15 +24,17 @@ export async function finishSignIn() {
 /** Opens the sign-in dialog, with the error of an earlier attempt unless that is empty. @param {string} failure */
 function openSignIn(failure) {
   const input = h('input', { type: 'password', required: true, autocomplete: 'off', class: 'mono' });
-  const hint = h('p', { class: 'muted' }, 'Paste a store, ServiceAccount or admin token. The open tabs of this console share it.');
-  openDialog('Sign in', [failure && notice('danger', 'The sign-in failed.', h('p', {}, failure)), hint, field('Token', input)], {
-    label: 'Sign in',
-    async run() {
-      const candidate = input.value.trim();
-      await request('whoami', { headers: { Authorization: `Bearer ${candidate}` } });
-      setToken(candidate);
-    },
-  });
+  const hint = h('p', { class: 'muted' },
+    'Paste a store, ServiceAccount or admin token. The open tabs of this console share it.');
+  openDialog('Sign in',
+    [failure && notice('danger', 'The sign-in failed.', h('p', {}, failure)), hint, field('Token', input)], {
+      label: 'Sign in',
+      async run() {
+        const candidate = input.value.trim();
+        await request('whoami', { headers: { Authorization: `Bearer ${candidate}` } });
+        setToken(candidate);
+      },
+    });
   // Ignore a failure here. Submitting a token reports an unreachable node.
   get('login').catch(() => ({})).then((provider) => {
     if (!provider.issuer) return;
@@ -51,12 +53,18 @@ function providerOffer(provider) {
   const element = h('div', { class: 'stack' });
   /** @param {string} text */
   const unavailable = (text) => fill(element, notice('warn', `You can't sign in with ${host}.`, h('p', {}, text)));
-  if (!isSecureContext) return unavailable('Open the console over HTTPS, or run conclave login and then conclave console.');
-  if (!provider.authorizationEndpoint) return unavailable("The node hasn't reached the provider. Try again later, or ask an admin to read the node's log.");
-  return fill(element, button(`Continue with ${host}`, () => startLogin(provider).catch((error) => unavailable(error.message)), 'primary'));
+  if (!isSecureContext)
+    return unavailable('Open the console over HTTPS, or run conclave login and then conclave console.');
+  if (!provider.authorizationEndpoint)
+    return unavailable(
+      "The node hasn't reached the provider. Try again later, or ask an admin to read the node's log.");
+  return fill(element,
+    button(`Continue with ${host}`,
+      () => startLogin(provider).catch((error) => unavailable(error.message)), 'primary'));
 }
 
 export function signInPrompt() {
-  return emptyState('lock', 'Sign in to continue', ['This page needs to know who you are. Sign in, or run ', h('code', {}, 'conclave console'), '.'],
+  return emptyState('lock', 'Sign in to continue',
+    ['This page needs to know who you are. Sign in, or run ', h('code', {}, 'conclave console'), '.'],
     button('Sign in', signIn, 'primary'));
 }

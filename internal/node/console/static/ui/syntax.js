@@ -5,12 +5,16 @@ const MAX_LINE = 2000;
 const QUOTED = String.raw`"(?:[^"\\]|\\.)*"`;
 const LITERAL = String.raw`(?:-?\d[\d.eE+-]*|true|false|null)`;
 
-/** Each group's name is a CSS class. */
+/**
+ * A pattern for each syntax, whose group names select CSS classes. In `port: 80 # web`, port is a `name`, 80 a
+ * `literal`, and the rest a `comment`. Other quoted text is a `string`.
+ */
 const GRAMMARS = {
   json: RegExp(String.raw`(?<name>${QUOTED}(?=\s*:))|(?<string>${QUOTED})|(?<literal>${LITERAL})`, 'g'),
   yaml: RegExp(String.raw`(?<comment>(?<!\S)#.*)|(?<name>(?<![^\s{])[\w./-]+(?=:(?:\s|$)))` +
     String.raw`|(?<string>${QUOTED}|'[^']*')|(?<literal>(?<=[\s[])${LITERAL}(?=\s*(?:$|[#,\]}])))`, 'g'),
-  properties: RegExp(String.raw`(?<comment>^\s*[#;].*)|(?<name>^\s*[\w.-]+(?=\s*=)|^\[.*\])|(?<string>${QUOTED})|(?<literal>(?<== ?)${LITERAL}$)`, 'g'),
+  properties: RegExp(
+    String.raw`(?<comment>^\s*[#;].*)|(?<name>^\s*[\w.-]+(?=\s*=)|^\[.*\])|(?<string>${QUOTED})|(?<literal>(?<== ?)${LITERAL}$)`, 'g'),
 };
 
 /** @param {string} type a media type, or the name of a syntax */
@@ -27,7 +31,8 @@ export function highlight(line, type) {
   const parts = [];
   let at = 0;
   for (const { 0: text, index, groups = {} } of line.matchAll(grammar)) {
-    parts.push(line.slice(at, index), h('span', { class: `syntax-${Object.keys(groups).find((name) => groups[name])}` }, text));
+    parts.push(line.slice(at, index),
+      h('span', { class: `syntax-${Object.keys(groups).find((name) => groups[name])}` }, text));
     at = index + text.length;
   }
   return [...parts, line.slice(at)];

@@ -33,23 +33,38 @@ const LIFETIME_DAYS = [1, 7, 30, 90, 365];
 function listInput(items, placeholder) {
   const input = h('textarea', { class: 'mono', rows: 3, placeholder, spellcheck: 'false' }, items.join('\n'));
   // Trim only new items: an existing item's spaces must stay.
-  return { input, read: () => [...new Set(input.value.split('\n').map((line) => (items.includes(line) ? line : line.trim())))].filter(Boolean) };
+  return {
+    input,
+    read: () =>
+      [...new Set(input.value.split('\n').map((line) => (items.includes(line) ? line : line.trim())))].filter(Boolean)
+  };
 }
 
-/** @param {'checkbox' | 'radio'} type @param {string} value @param {boolean} checked @param {string} text */
+/**
+ * Returns a labelled checkbox or radio button. `value` is also its name on the page, and `text` explains it.
+ * @param {'checkbox' | 'radio'} type
+ * @param {string} value
+ * @param {boolean} checked
+ * @param {string} text
+ */
 function choice(type, value, checked, text) {
   const input = h('input', { type, name: type, value, checked, required: type === 'radio' });
-  return { input, element: h('label', { class: 'choice' }, input, h('strong', {}, value), h('span', { class: 'muted' }, text)) };
+  return {
+    input, element: h('label', { class: 'choice' }, input, h('strong', {}, value), h('span', { class: 'muted' }, text))
+  };
 }
 
 /** @param {string} legend @param {ReturnType<typeof choice>[]} choices */
 const fieldset = (legend, choices) => h('fieldset', {}, h('legend', {}, legend), choices.map(({ element }) => element));
 
-/** @param {ReturnType<typeof choice>[]} choices */
+/**
+ * Returns the values of the ticked choices.
+ * @param {ReturnType<typeof choice>[]} choices
+ */
 const chosen = (choices) => choices.filter(({ input }) => input.checked).map(({ input }) => input.value);
 
 /** @param {string} detail */
-const incomplete = (detail) => new Problem({ status: 400, title: 'The form is incomplete', detail });
+const incompleteFormError = (detail) => new Problem({ status: 400, title: 'The form is incomplete', detail });
 
 /**
  * Opens the form for the mode. `effective` is the mode in force, which may be inherited.
@@ -58,83 +73,127 @@ const incomplete = (detail) => new Problem({ status: 400, title: 'The form is in
  * @param {string} effective
  */
 export function modeForm(namespace, rules, effective) {
-  const modes = Object.entries(MODES).map(([mode, text]) => choice('radio', mode, mode === (rules.mode ?? effective), text));
+  const modes = Object.entries(MODES).map(([mode, text]) =>
+    choice('radio', mode, mode === (rules.mode ?? effective), text));
   const audit = choice('checkbox', 'Audit reads', Boolean(rules.auditReads), 'Log allowed reads too.');
-  openForm(namespace, namespace ? 'Change the mode' : 'Change the default mode', [fieldset('Mode', modes), audit.element], () => {
-    const [mode] = chosen(modes);
-    const changesMode = mode !== (rules.mode ?? effective);
-    const where = namespace || 'every namespace without a mode of its own';
-    return {
-      apply(next) {
-        if (changesMode) next.mode = mode;
-        if (audit.input.checked !== Boolean(rules.auditReads)) next.auditReads = audit.input.checked || undefined;
-      },
-      effect: changesMode && (mode === 'enforced' ? `In ${where}, callers without a rule are refused at once.`
-        : `In ${where}, anyone can read and write the keys that aren't sensitive, unless the minimum mode is stricter.`),
-    };
-  });
+  openForm(namespace, namespace ? 'Change the mode' : 'Change the default mode',
+    [fieldset('Mode', modes), audit.element], () => {
+      const [mode] = chosen(modes);
+      const changesMode = mode !== (rules.mode ?? effective);
+      const where = namespace || 'every namespace without a mode of its own';
+      return {
+        apply(next) {
+          if (changesMode) next.mode = mode;
+          if (audit.input.checked !== Boolean(rules.auditReads)) next.auditReads = audit.input.checked || undefined;
+        },
+        effect: changesMode && (mode === 'enforced' ? `In ${where}, callers without a rule are refused at once.`
+          : `In ${where}, anyone can read and write the keys that aren't sensitive, unless the minimum mode is stricter.`),
+      };
+    });
 }
 
-/** @param {string} namespace @param {string} path proposed for a new rule @param {Rule} [old] */
+/**
+ * Opens the form that adds a rule, or edits the rule `old`. For example, {who: ['token:ci'], may: ['read'], keys:
+ * ['db/']} lets that token read all keys under db/. The key '' stands for all keys.
+ * @param {string} namespace
+ * @param {string} path proposed for a new rule
+ * @param {Rule} [old]
+ */
 export function ruleForm(namespace, path, old) {
   const start = old ?? { who: [], may: ['read'], keys: [path] };
   const who = listInput(start.who, SUBJECTS);
-  const rights = Object.entries(RIGHTS).map(([right, text]) => choice('checkbox', right, start.may.includes(right), text));
+  const rights = Object.entries(RIGHTS).map(([right, text]) =>
+    choice('checkbox', right, start.may.includes(right), text));
   const all = choice('checkbox', 'All keys', start.keys.includes(''), namespace ? '' : 'of every namespace');
   const keys = listInput(start.keys.filter(Boolean), 'db/\napp.yaml');
   const keysField = field('Keys, and prefixes that end in /, one on each line', keys.input);
   const showKeys = () => { keysField.hidden = all.input.checked; };
   all.input.addEventListener('change', showKeys);
   showKeys();
-  openForm(namespace, old ? 'Edit the rule' : 'Add a rule', [field('Who, one on each line', who.input), fieldset('May', rights), all.element, keysField], () => {
-    const rule = { who: who.read(), may: chosen(rights), keys: all.input.checked ? [''] : keys.read() };
-    if (!rule.who.length || !rule.may.length || !rule.keys.length) throw incomplete('A rule needs a subject, a right, and a key or "All keys".');
-    return { apply: (next) => replaceRule(next, old, rule), effect: rule.who.includes('anonymous') && 'A rule for anonymous applies to every caller.' };
-  });
+  openForm(namespace, old ? 'Edit the rule' : 'Add a rule',
+    [field('Who, one on each line', who.input), fieldset('May', rights), all.element, keysField], () => {
+      const rule = { who: who.read(), may: chosen(rights), keys: all.input.checked ? [''] : keys.read() };
+      if (!rule.who.length || !rule.may.length || !rule.keys.length)
+        throw incompleteFormError('A rule needs a subject, a right, and a key or "All keys".');
+      return {
+        apply: (next) => replaceRule(next, old, rule),
+        effect: rule.who.includes('anonymous') && 'A rule for anonymous applies to every caller.'
+      };
+    });
 }
 
-/** @param {string} namespace @param {string} path @param {string} mode */
+/**
+ * Opens the form that adds a sensitive prefix. Keys under such a prefix need a rule in every mode.
+ * @param {string} namespace
+ * @param {string} path
+ * @param {string} mode
+ */
 export function sensitiveForm(namespace, path, mode) {
   const prefix = h('input', { class: 'mono', value: path, placeholder: 'secrets/', spellcheck: 'false' });
-  const hint = h('p', { class: 'muted' }, 'Every key that starts with this text becomes sensitive. An empty prefix covers the whole namespace.');
+  const hint = h('p', { class: 'muted' },
+    'Every key that starts with this text becomes sensitive. An empty prefix covers the whole namespace.');
   openForm(namespace, 'Add a sensitive prefix', [field('Prefix', prefix), hint], () => {
     const added = prefix.value.trim();
     return {
       apply: ({ sensitive }) => sensitive.includes(added) || sensitive.push(added),
-      effect: mode !== 'enforced' && `Requests that overlap the prefix now need a rule, although the mode is ${mode}. So do listings and renders of the whole namespace.`,
+      effect: mode !== 'enforced'
+        && `Requests that overlap the prefix now need a rule, although the mode is ${mode}. So do listings and renders of the whole namespace.`,
     };
   });
 }
 
-/** @param {string} [oldName] @param {string[]} [oldMembers] */
+/**
+ * Opens the form that edits a group of the cluster. Without arguments, it adds a group.
+ * @param {string} [oldName]
+ * @param {string[]} [oldMembers]
+ */
 export function groupForm(oldName, oldMembers) {
-  const name = h('input', { class: 'mono', value: oldName, readonly: Boolean(oldName), required: true, pattern: NAME_PATTERN, title: NAME_HINT, placeholder: 'pay-team' });
+  const name = h('input', {
+    class: 'mono', value: oldName, readonly: Boolean(oldName), required: true, pattern: NAME_PATTERN, title: NAME_HINT,
+    placeholder: 'pay-team'
+  });
   const members = listInput(oldMembers ?? [], SUBJECTS);
-  openForm('', oldName ? 'Edit the group' : 'Add a group', [field('Name', name), field('Members, one on each line', members.input)], () => ({
-    apply({ groups }) {
-      const current = Object.hasOwn(groups, name.value) ? groups[name.value] : undefined;
-      // Refuse to overwrite a concurrent change, unless it gave the same members.
-      if (!sameJSON(current, oldMembers) && !sameJSON(current, members.read())) {
-        throw oldName ? conflictError('group') : new Problem({ status: 409, title: 'The group exists', detail: 'Choose another name, or edit that group.' });
-      }
-      groups[name.value] = members.read();
-    },
-  }));
+  openForm('', oldName ? 'Edit the group' : 'Add a group',
+    [field('Name', name), field('Members, one on each line', members.input)], () => ({
+      apply({ groups }) {
+        const current = Object.hasOwn(groups, name.value) ? groups[name.value] : undefined;
+        // Refuse to overwrite a concurrent change, unless it gave the same members.
+        if (!sameJSON(current, oldMembers) && !sameJSON(current, members.read())) {
+          throw oldName
+            ? conflictError('group')
+            : new Problem({
+              status: 409, title: 'The group exists', detail: 'Choose another name, or edit that group.'
+            });
+        }
+        groups[name.value] = members.read();
+      },
+    }));
 }
 
+// Opens the form that creates a token. The browser generates the secret, and sends only its hash.
 export function tokenForm() {
   if (!isSecureContext) {
-    openDialog('Create a token', [h('p', {}, 'The browser makes tokens only over HTTPS or on localhost. Use the command instead:'), command('conclave access token create NAME')]);
+    openDialog('Create a token', [
+      h('p', {}, 'The browser makes tokens only over HTTPS or on localhost. Use the command instead:'),
+      command('conclave access token create NAME')
+    ]);
     return;
   }
-  const name = h('input', { class: 'mono', required: true, pattern: NAME_PATTERN, title: NAME_HINT, placeholder: 'ci' });
-  const days = h('select', {}, LIFETIME_DAYS.map((n) => h('option', { value: n, selected: n === 90 }, n === 1 ? '1 day' : `${n} days`)));
+  const name = h('input', {
+    class: 'mono', required: true, pattern: NAME_PATTERN, title: NAME_HINT, placeholder: 'ci'
+  });
+  const days = h('select', {},
+    LIFETIME_DAYS.map((n) => h('option', { value: n, selected: n === 90 }, n === 1 ? '1 day' : `${n} days`)));
   openForm('', 'Create a token', [field('Name', name), field('Expires after', days)], async () => {
     const { secret, sha256 } = await newSecret();
     return {
       apply({ tokens }, now) {
+        // `apply` runs again after a lost response, and must not add the token twice.
         if (tokens.some((token) => token.sha256 === sha256)) return;
-        tokens.push({ name: name.value, sha256, issued: new Date(now).toISOString(), expires: new Date(now + Number(days.value) * DAY_MS).toISOString() });
+        tokens.push({
+          name: name.value, sha256, issued: new Date(now).toISOString(),
+          expires: new Date(now + Number(days.value) * DAY_MS).toISOString()
+        });
       },
       saved: () => showSecret(name.value, secret),
     };
@@ -145,7 +204,8 @@ export function tokenForm() {
 function showSecret(name, secret) {
   const copy = () => copyText(secret, 'Select the token.');
   openDialog(`The secret of token:${name}`, [
-    notice('warn', 'Copy it now. It is shown only once.', h('p', {}, 'The cluster keeps only its hash. The token has the rights of the rules that name it.')),
+    notice('warn', 'Copy it now. It is shown only once.',
+      h('p', {}, 'The cluster keeps only its hash. The token has the rights of the rules that name it.')),
     h('pre', { class: 'command secret' }, secret), button([icon('copy'), 'Copy'], copy, 'primary'),
   ]).classList.add('access-form');
 }

@@ -18,12 +18,15 @@ import { button, notice, toast } from '../ui/parts.js';
 
 /**
  * Asks for the fields of a change, and then shows its review.
- * @param {string} namespace @param {string} title @param {Child} fields @param {() => Edit | Promise<Edit>} read
+ * @param {string} namespace
+ * @param {string} title
+ * @param {Child} fields
+ * @param {() => Edit | Promise<Edit>} read
  */
 export function openForm(namespace, title, fields, read) {
   async function run() {
     const edit = await read();
-    const plan = await prepare(namespace, edit);
+    const plan = await planEdit(namespace, edit);
     if (!dialog.open) return;
     dialog.close(); // Close first, so that the focus returns to the page after the review.
     review(namespace, title, edit, plan, () => openForm(namespace, title, fields, read));
@@ -39,7 +42,7 @@ export function openForm(namespace, title, fields, read) {
  * @param {Edit} edit
  */
 export function openReview(namespace, title, edit) {
-  prepare(namespace, edit).then((plan) => review(namespace, title, edit, plan), (error) => {
+  planEdit(namespace, edit).then((plan) => review(namespace, title, edit, plan), (error) => {
     const problem = Problem.from(error);
     openDialog(title, notice('danger', problem.title, h('p', {}, problem.message)));
   });
@@ -50,11 +53,12 @@ export function openReview(namespace, title, edit) {
  * @param {string} namespace
  * @param {Edit} edit
  */
-async function prepare(namespace, edit) {
+async function planEdit(namespace, edit) {
   const { rules: before, etag, now } = await readRules(namespace);
   const after = structuredClone(before);
   edit.apply(after, now);
   if (sameJSON(before, after)) return null;
+  // `true` makes the write a dry run. Below, `locksOut` means that the caller would lose the right to change rules.
   await writeRules(namespace, after, etag, true);
   return { before, after, etag, locksOut: !await keepsAccess(namespace, after) };
 }
@@ -64,19 +68,22 @@ async function prepare(namespace, edit) {
  * @param {string} namespace
  * @param {string} title
  * @param {Edit} edit
- * @param {Awaited<ReturnType<typeof prepare>>} first
+ * @param {Awaited<ReturnType<typeof planEdit>>} initialPlan
  * @param {() => void} [back]
  */
-function review(namespace, title, edit, first, back) {
-  if (!first) return toast('Nothing to change');
-  let plan = first;
+function review(namespace, title, edit, initialPlan, back) {
+  if (!initialPlan) return toast('Nothing to change');
+  let plan = initialPlan;
   const content = h('div', { class: 'stack' });
   function draw() {
-    const [before, after] = [plan.before, plan.after].map((rules) => ({ type: 'application/yaml', text: formatRules(rules) }));
+    const [before, after] = [plan.before, plan.after]
+      .map((rules) => ({ type: 'application/yaml', text: formatRules(rules) }));
     fill(content,
-      changeCard({ namespace: '', key: 'access', before, after }, `Access to ${namespace || 'the cluster'}`, { labels: ['Now', 'After saving'] }),
+      changeCard({ namespace: '', key: 'access', before, after }, `Access to ${namespace || 'the cluster'}`,
+        { labels: ['Now', 'After saving'] }),
       edit.effect && notice('warn', edit.effect),
-      plan.locksOut && notice('danger', 'This change locks you out.', h('p', {}, 'You lose the right to change these rules. Only another admin can give it back.'),
+      plan.locksOut && notice('danger', 'This change locks you out.',
+        h('p', {}, 'You lose the right to change these rules. Only another admin can give it back.'),
         h('label', { class: 'row' }, h('input', { type: 'checkbox', required: true }), 'Lock me out')));
   }
   async function run() {
@@ -85,10 +92,12 @@ function review(namespace, title, edit, first, back) {
     } catch (error) {
       // 412 means that the document has changed since the review.
       if (Problem.from(error).status !== 412) throw error;
-      const next = await prepare(namespace, edit); // null means that the change is already stored, as after a lost response.
+      // null means that the change is already stored, as after a lost response.
+      const next = await planEdit(namespace, edit);
       if (next) {
         plan = next;
         draw();
+        // Throwing keeps the dialog open, and shows this message in it.
         throw new Problem({
           status: 409, retryable: true, title: 'Somebody else changed the rules meanwhile',
           detail: 'Nothing was saved. The diff now shows your change on top of theirs. Check it, and save again.',

@@ -11,6 +11,7 @@ import { avatar, badge, bidiText, button, detailList, notice, timestamp } from '
 import { signIn } from '../ui/signin.js';
 /** @import {Caller} from '../lib/rights.js' */
 
+// Signing out discards the editor's drafts and the unpublished changes. setDraft without a draft deletes one.
 on('signout', () => {
   for (const address of drafts.keys()) setDraft(address);
   clearTray();
@@ -20,7 +21,9 @@ on('signout', () => {
 export function accountButton() {
   const { caller, problem } = session;
   const who = problem?.status !== 401 && caller?.who !== 'anonymous' && caller?.who;
-  return who ? button([avatar(who), bidiText(who)], showIdentity, 'quiet identity') : button('Sign in', signIn, 'quiet');
+  return who
+    ? button([avatar(who), bidiText(who)], showIdentity, 'quiet identity')
+    : button('Sign in', signIn, 'quiet');
 }
 
 /** Returns the banner for a rejected or expired token. */
@@ -31,18 +34,22 @@ export function rejectedTokenNotice() {
     button('Sign in again', signIn), button('Continue without a token', () => setToken('')));
 }
 
+// Opens the dialog with the caller's identity, rights and the Sign out button.
 function showIdentity() {
   const { who, groups, expires, warning } = session.caller ?? {};
   const unsaved = drafts.size + trayItems().length;
   const dialog = openDialog('Signed in', [
-    detailList([['Identity', bidiText(who)], ['Groups', groups?.join(', ')], ['Expires', expires && timestamp(expires)]]),
+    detailList([
+      ['Identity', bidiText(who)], ['Groups', groups?.join(', ')], ['Expires', expires && timestamp(expires)]
+    ]),
     warning && notice('warn', 'You have no teams.', h('p', {}, warning)),
     session.caller && permissionsSection(session.caller),
     button('Use another token', () => {
       dialog.close();
       signIn();
     }),
-    token && h('p', { class: 'muted' }, 'Signing out applies to every tab of this console, and discards their unsaved edits.'),
+    token && h('p', { class: 'muted' },
+      'Signing out applies to every tab of this console, and discards their unsaved edits.'),
     unsaved > 0 && notice('warn', `Signing out discards ${count(unsaved, 'unsaved edit')}.`),
   ], token ? { label: 'Sign out', run: signOut } : undefined);
 }
@@ -54,5 +61,6 @@ function permissionsSection({ mode, grants }) {
     grants.map(({ may, keys }) => h('p', { class: 'row' }, may.map((right) => badge(right, 'accent')), 'on',
       keys.map((key) => (key ? h('code', {}, bidiText(key)) : h('span', {}, 'all keys'))))),
     grants.length === 0 && h('p', { class: 'muted' }, 'No rule names you.'),
-    mode !== 'enforced' && h('p', { class: 'muted' }, `The mode is ${mode}, so anyone may read and write keys that aren't sensitive.`));
+    mode !== 'enforced' && h('p', { class: 'muted' },
+      `The mode is ${mode}, so anyone may read and write keys that aren't sensitive.`));
 }

@@ -16,7 +16,7 @@ import { highlight } from '../ui/syntax.js';
 // deleted one field.
 
 const MAX_LINES = 2000;
-const MAX_LINE = 2000;
+const MAX_LINE_LENGTH = 2000;
 /** Limits the list of fields below the document. */
 const MAX_UNPLACED = 100;
 
@@ -25,6 +25,7 @@ function indentJSON(json) {
   let depth = 0;
   // The number of open lists. Everything inside a list stays on one line.
   let lists = 0;
+  // The pattern matches whole strings too, so that punctuation inside a string is left alone.
   return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|[{}[\],:]/g, (token) => {
     if (token === '[' || token === ']') lists += token === '[' ? 1 : -1;
     if (token === ':' || (token === ',' && lists > 0)) return `${token} `;
@@ -46,22 +47,29 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
   // The formats env, dotenv and env-file all have NAME=value lines.
   const syntax = /** @type {Syntax} */ (format.includes('env') ? 'dotenv' : format);
   const text = toEditor(format === 'json' && keys.length === 0 ? indentJSON(document) : document).replace(/\n$/, '');
+  // Maps each field to its range in the text.
   const spans = format ? outline(text, syntax) : new Map();
+  // Nested formats name a field by a JSON pointer, such as /db/host. Flat formats use a name, such as db.host.
   const nested = !['dotenv', 'properties'].includes(syntax);
   const layerOf = (/** @type {Source} */ { key }) => layers.findLast((layer) => key.startsWith(layer));
   // Returns the CSS class for a source's colour. Each stack is an environment, and gives its colour to its last
   // layer.
-  const hueOf = (/** @type {Source} */ source) => `hue-${stacks.findIndex((stack) => ownLayer(stack) === layerOf(source))}`;
+  const hueOf = (/** @type {Source} */ source) =>
+    `hue-${stacks.findIndex((stack) => ownLayer(stack) === layerOf(source))}`;
   /** @param {Source} source */
   const sourceLabel = (source) => h('span', { class: 'source' },
-    h('a', { class: `layer ${hueOf(source)}`, href: link('keys', namespace, source.key), title: `Revision ${source.revision}` }, bidiText(source.key)),
+    h('a', {
+      class: `layer ${hueOf(source)}`, href: link('keys', namespace, source.key), title: `Revision ${source.revision}`
+    }, bidiText(source.key)),
     source.by && h('span', {}, 'by ', author(source.by)));
 
   /** @type {Source[]} */
   const unplaced = [];
   // The range of text that each source set, in order. A source without a field covers the whole document.
   const located = sources.flatMap((source) => {
-    const at = source.deleted ? undefined : spans.get(source.field) ?? (source.field && nested ? nearestSpan(spans, source.field) : undefined);
+    const at = source.deleted
+      ? undefined
+      : spans.get(source.field) ?? (source.field && nested ? nearestSpan(spans, source.field) : undefined);
     if (at || !source.field) return [{ source, from: at?.start ?? 0, to: at?.to ?? text.length }];
     unplaced.push(source);
     return [];
@@ -77,16 +85,24 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
     const here = new Map();
     for (; located[next]?.from <= start + line.length; next++) here.set((last = located[next]).source.key, last.source);
     // A line takes the colour of the latest range, if that range starts on the line or extends into it.
-    const owner = last && (here.size > 0 || start < last.to) ? last.source : undefined;
+    const lineSource = last && (here.size > 0 || start < last.to) ? last.source : undefined;
     start += line.length + 1;
-    const shown = line.length > MAX_LINE ? `${line.slice(0, MAX_LINE)}…` : line;
-    return h('div', { class: owner && `${hueOf(owner)} ${layerOf(owner) === layers[0] ? 'sourced' : 'sourced overridden'}` },
-      setHangingIndent(h('span', { 'class': 'text', 'data-number': i + 1 }, highlight(shown, nested ? format : 'properties')), line),
-      h('span', { class: 'sources' }, [...here.values()].map(sourceLabel)));
+    const shown = line.length > MAX_LINE_LENGTH ? `${line.slice(0, MAX_LINE_LENGTH)}…` : line;
+    return h('div', {
+      class: lineSource
+        && `${hueOf(lineSource)} ${layerOf(lineSource) === layers[0] ? 'sourced' : 'sourced overridden'}`
+    },
+    setHangingIndent(h('span', { 'class': 'text', 'data-number': i + 1 },
+      highlight(shown, nested ? format : 'properties')),
+    line),
+    h('span', { class: 'sources' }, [...here.values()].map(sourceLabel)));
   });
   const remarks = unplaced.slice(0, MAX_UNPLACED).map((source) => h('li', { class: 'row' },
-    h('code', {}, bidiText(nested ? namesOf(source.field).join('.') : source.field)), source.deleted ? 'is deleted by' : 'comes from', sourceLabel(source)));
+    h('code', {}, bidiText(nested ? namesOf(source.field).join('.') : source.field)),
+    source.deleted ? 'is deleted by' : 'comes from', sourceLabel(source)));
   return h('div', {}, h('div', { class: 'annotated' }, rows),
-    lines.length > MAX_LINES && h('p', { class: 'padded muted' }, `Download the document to see its ${count(lines.length - MAX_LINES, 'other line')}.`),
-    remarks.length > 0 && h('ul', { class: 'unplaced small muted' }, remarks, unplaced.length > MAX_UNPLACED && h('li', {}, count(unplaced.length - MAX_UNPLACED, 'more field'))));
+    lines.length > MAX_LINES && h('p', { class: 'padded muted' },
+      `Download the document to see its ${count(lines.length - MAX_LINES, 'other line')}.`),
+    remarks.length > 0 && h('ul', { class: 'unplaced small muted' },
+      remarks, unplaced.length > MAX_UNPLACED && h('li', {}, count(unplaced.length - MAX_UNPLACED, 'more field'))));
 }

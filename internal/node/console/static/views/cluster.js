@@ -1,5 +1,5 @@
 // The cluster's health and members, as the serving node sees them.
-import { cluster as known } from '../lib/cluster.js';
+import { cluster as clusterStatus } from '../lib/cluster.js';
 import { fill, h, patch } from '../lib/dom.js';
 import { keepFresh, on } from '../lib/events.js';
 import { diagnose } from '../lib/health.js';
@@ -16,20 +16,26 @@ import { signInPrompt } from '../ui/signin.js';
 /** The tour's chapters that show each state. */
 const CHAPTERS = { healthy: 13, election: 15, partition: 20 };
 
-/** @param {StoreContext} context */
+/**
+ * Returns the Cluster page, which redraws whenever the health may have changed.
+ * @param {StoreContext} context
+ */
 export function clusterView({ caller, signal }) {
   const element = h('div', {}, loading());
   /** @type {Usage | undefined} */
   let usage;
   function draw() {
-    const { last, current } = known;
+    // `current` is missing while the node doesn't answer. `last`, its latest answer, then still names the members,
+    // but what it says about their health is out of date.
+    const { last, current } = clusterStatus;
     if (session.problem?.status === 401) fill(element, signInPrompt());
     else if (last) patch(element.children[0], overview(current ?? withoutReports(last), usage, Boolean(current)));
   }
   on('health', draw, signal);
   keepFresh(signal, async () => {
     // A node that can't serve reads must still show its members.
-    if (may(caller, 'read', '') && !session.problem) usage = await get('usage', { consistency: 'local' }, signal).catch(() => undefined);
+    if (may(caller, 'read', '') && !session.problem)
+      usage = await get('usage', { consistency: 'local' }, signal).catch(() => undefined);
     draw();
     return true;
   }, 'session');
@@ -41,7 +47,8 @@ export function clusterView({ caller, signal }) {
  * @param {Cluster} cluster
  * @returns {Cluster}
  */
-const withoutReports = (cluster) => ({ ...cluster, leader: '', members: cluster.members.map(({ name, role }) => ({ name, role })) });
+const withoutReports = (cluster) =>
+  ({ ...cluster, leader: '', members: cluster.members.map(({ name, role }) => ({ name, role })) });
 
 /**
  * Returns the health notices to show, the worst first.
@@ -50,28 +57,46 @@ const withoutReports = (cluster) => ({ ...cluster, leader: '', members: cluster.
  * @returns {Finding[]}
  */
 function findingsOf(cluster, nodeResponds) {
-  if (!nodeResponds) return [{ tone: 'danger', title: 'The health is unknown', advice: `${cluster.name} doesn't answer. Open the console of another member.`, command: 'conclave status' }];
+  if (!nodeResponds)
+    return [
+      {
+        tone: 'danger', title: 'The health is unknown',
+        advice: `${cluster.name} doesn't answer. Open the console of another member.`, command: 'conclave status'
+      }
+    ];
   const findings = diagnose(cluster);
+  // The members can look healthy while this node's replies are stale or report no leader. Warn in that case.
   const unconfirmed = findings[0].tone === 'ok' && (connection.stale || !connection.hasLeader);
-  return unconfirmed ? [{ tone: 'warn', title: `${cluster.name} can't confirm its data with the leader`, advice: 'Check the network between the members.' }] : findings;
+  return unconfirmed
+    ? [
+      {
+        tone: 'warn', title: `${cluster.name} can't confirm its data with the leader`,
+        advice: 'Check the network between the members.'
+      }
+    ]
+    : findings;
 }
 
 /** @param {Cluster} cluster @param {Usage | undefined} usage @param {boolean} nodeResponds */
 function overview(cluster, usage, nodeResponds) {
   return h('div', { class: 'stack' },
     h('div', { class: 'row spread intro' },
-      h('div', { class: 'stack tight' }, h('h1', {}, 'Cluster'), h('p', { class: 'muted' }, 'As seen by member ', bidiText(cluster.name), '.')),
+      h('div', { class: 'stack tight' },
+        h('h1', {}, 'Cluster'), h('p', { class: 'muted' }, 'As seen by member ', bidiText(cluster.name), '.')),
       linkButton('See this state in the tour', `#/tour/${chapterOf(cluster)}`)),
     h('div', { class: 'stack tight' }, findingsOf(cluster, nodeResponds).map((finding) =>
       notice(finding.tone, finding.title, h('p', {}, finding.advice), finding.command && command(finding.command)))),
     nodeResponds && h('div', { class: 'card padded figures' }, detailList([
-      ['Leader', cluster.leader || 'none'], ['Term', cluster.term], ['Revision', cluster.revision], ['Commit index', cluster.commitIndex],
+      ['Leader', cluster.leader || 'none'], ['Term', cluster.term], ['Revision', cluster.revision],
+      ['Commit index', cluster.commitIndex],
       ['Cluster ID', h('code', {}, cluster.clusterID)],
     ])),
     h('h2', { class: 'section' }, 'Members'),
-    h('div', { class: 'cards' }, cluster.members.toSorted((a, b) => a.name.localeCompare(b.name)).map((member) => memberCard(member, cluster))),
+    h('div', { class: 'cards' },
+      cluster.members.toSorted((a, b) => a.name.localeCompare(b.name)).map((member) => memberCard(member, cluster))),
     usage && h('h2', { class: 'section' }, 'Store'),
-    usage && h('div', { class: 'card padded pair' }, meter('Keys and values', usage.bytes, usage.quotaBytes), meter('History', usage.historyBytes, usage.historyQuotaBytes)),
+    usage && h('div', { class: 'card padded pair' }, meter('Keys and values', usage.bytes, usage.quotaBytes),
+      meter('History', usage.historyBytes, usage.historyQuotaBytes)),
   );
 }
 
@@ -96,7 +121,9 @@ function memberState(member, leader) {
 function memberCard(member, { leader }) {
   const [state, tone] = memberState(member, leader);
   return h('section', { 'class': `card padded stack member ${tone}`, 'aria-label': member.name },
-    h('div', { class: 'row spread' }, h('div', { class: 'named' }, h('span', { class: 'seat' }), h('h3', {}, bidiText(member.name))), badge(state, tone)),
+    h('div', { class: 'row spread' },
+      h('div', { class: 'named' }, h('span', { class: 'seat' }), h('h3', {}, bidiText(member.name))),
+      badge(state, tone)),
     detailList([['Role', member.role], ['Applied index', member.appliedIndex], ['Version', member.version]]),
     member.memoryBytes !== undefined && meter('Memory', member.memoryBytes, member.memoryLimitBytes),
     member.diskBytes !== undefined && meter('Disk', member.diskBytes, member.diskLimitBytes));

@@ -14,7 +14,10 @@ import { bidiText, emptyState, field, noAccess, problemNotice } from '../ui/part
 
 const PAGE_SIZE = 20;
 
-/** @param {Context} context */
+/**
+ * Returns the form for two revisions, and the diff between the URL's `from` and `to`.
+ * @param {Context} context
+ */
 export function compareView(context) {
   const { namespace, path, query, caller } = context;
   if (!may(caller, 'read', path)) return noAccess('read');
@@ -24,13 +27,19 @@ export function compareView(context) {
   /** @param {SubmitEvent} event */
   async function onsubmit(event) {
     event.preventDefault();
-    const revisions = await Promise.all([from, to].map(({ value }) => revisionFor(context, value.trim()))).catch(Problem.from);
+    const revisions = await Promise.all([from, to].map(({ value }) => revisionFor(context, value.trim())))
+      .catch(Problem.from);
     if (revisions instanceof Problem) fill(failure, problemNotice(revisions));
-    else if (!context.signal.aborted) location.assign(link('compare', namespace, path, { from: revisions[0], to: revisions[1] }));
+    else if (!context.signal.aborted)
+      location.assign(link('compare', namespace, path, { from: revisions[0], to: revisions[1] }));
   }
   return [
-    h('form', { class: 'row fields', onsubmit }, field('From', from), field('To', to), h('button', {}, 'Compare')), failure,
-    from.value ? changesBetween(context, from.value, to.value) : emptyState('clock', 'Choose two points', 'Enter a revision, a time of day such as 10:30, an age such as 1h, or a date and time.'),
+    h('form', { class: 'row fields', onsubmit }, field('From', from), field('To', to), h('button', {}, 'Compare')),
+    failure,
+    from.value
+      ? changesBetween(context, from.value, to.value)
+      : emptyState('clock', 'Choose two points',
+        'Enter a revision, a time of day such as 10:30, an age such as 1h, or a date and time.'),
   ];
 }
 
@@ -42,7 +51,11 @@ export function compareView(context) {
 async function revisionFor({ namespace, signal }, text) {
   if (/^\d*$/.test(text)) return text;
   const time = parseTime(text);
-  if (!time) throw new Problem({ status: 400, title: `${text} is not a revision or a time`, detail: 'Use a form such as 41, 10:30, 1h or 2026-03-01T10:30.' });
+  if (!time)
+    throw new Problem({
+      status: 400, title: `${text} is not a revision or a time`,
+      detail: 'Use a form such as 41, 10:30, 1h or 2026-03-01T10:30.'
+    });
   return String((await get(`revision-at/${namespace}`, { time: time.toISOString() }, signal)).revision);
 }
 
@@ -55,13 +68,18 @@ async function revisionFor({ namespace, signal }, text) {
 export function changesBetween(context, from, to) {
   const { namespace, path, signal } = context;
   if (!isPrefix(path)) {
+    // `false` keeps valueAt from fetching a sensitive value.
     return liveView(signal, () => Promise.all([from, to].map((revision) => valueAt(namespace, path, revision, false))),
       ([before, after]) => changeCard({ key: path, before, after }));
   }
   return changeList(context, { prefix: path, from, to });
 }
 
-/** @param {Context} context @param {Record<string, string>} query the parameters of the diff */
+/**
+ * Returns a paged list with a diff for each changed key.
+ * @param {Context} context
+ * @param {Record<string, string>} query the parameters of the diff
+ */
 export function changeList({ namespace, signal }, query) {
   return pagedList(signal, {
     style: 'stack',
@@ -71,7 +89,8 @@ export function changeList({ namespace, signal }, query) {
       return { items: page.changes, next: page.next };
     },
     id: ({ key, after }) => `${after?.revision} ${key}`,
-    row: (change) => h('li', {}, changeCard(change, h('a', { class: 'mono', href: link('keys', namespace, change.key) }, bidiText(change.key)))),
+    row: (change) => h('li', {},
+      changeCard(change, h('a', { class: 'mono', href: link('keys', namespace, change.key) }, bidiText(change.key)))),
     empty: emptyState('clock', 'No differences', 'The keys have the same values at both revisions.'),
   });
 }

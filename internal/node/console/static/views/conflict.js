@@ -15,9 +15,12 @@ import { bidiText, button, notice } from '../ui/parts.js';
  * @param {() => void} discard
  */
 export function conflictPanel(mine, theirs, resolve, discard) {
+  // `base` is the stored entry that the edit started from. Making `theirs` the base resolves the conflict, because
+  // the edit is then published on top of their write.
   const { key, base } = mine;
   const mergedDraft = mergeDraft(mine, theirs);
-  const source = theirs && h('span', { class: 'muted small' }, ` · revision ${theirs.revision}`, theirs.by && [' by ', bidiText(theirs.by)]);
+  const source = theirs && h('span', { class: 'muted small' },
+    ` · revision ${theirs.revision}`, theirs.by && [' by ', bidiText(theirs.by)]);
   return h('section', { 'class': 'stack', 'aria-label': 'Conflict' },
     notice('warn', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
       h('p', {}, mergedDraft

@@ -1,4 +1,5 @@
-// Edits a key, or creates one if the path is a prefix. The edit goes to the change tray, conditional on the revision that the user saw.
+// Edits a key, or creates one if the path is a prefix. The edit goes to the change tray, conditional on the revision
+// that the user saw.
 import { fill, h, refill } from '../lib/dom.js';
 import { drafts, setDraft } from '../lib/drafts.js';
 import { childController, keepFresh, on, sleep } from '../lib/events.js';
@@ -33,10 +34,16 @@ import { valueCard } from './value.js';
 const CHECK_DELAY_MS = 350;
 /** A draft up to this length is stored at each keystroke. A longer draft is stored when typing pauses. */
 const MAX_EAGER_LENGTH = 64 * 1024;
-const MEDIA_TYPES = ['text/plain', 'application/json', 'application/yaml', 'application/toml', 'text/x-java-properties'];
-/** @type {Record<string, string>} */
+const MEDIA_TYPES = [
+  'text/plain', 'application/json', 'application/yaml', 'application/toml', 'text/x-java-properties'
+];
+/**
+ * The title of each kind of finding. A finding is an error or warning from the node's check of the draft.
+ * @type {Record<string, string>}
+ */
 const TITLES = {
-  syntax: 'Syntax', schema: 'Schema', render: 'Breaks a render', conflict: 'The stored key differs', store: 'The store refuses this', unchecked: 'Not fully checked',
+  syntax: 'Syntax', schema: 'Schema', render: 'Breaks a render', conflict: 'The stored key differs',
+  store: 'The store refuses this', unchecked: 'Not fully checked',
 };
 
 /** Reports whether a key has an empty, "." or ".." segment. @param {string} key */
@@ -57,7 +64,8 @@ export function editView(context) {
    */
   function draw(base, value, key = path) {
     if (value && value !== draft && !isText(value)) return valueCard({ key, revision: 0, ...value });
-    return new Editor(context, { key, type: value?.type ?? context.query.get('type') ?? typeFor(path), text: value?.text ?? '', base }).element;
+    return new Editor(context,
+      { key, type: value?.type ?? context.query.get('type') ?? typeFor(path), text: value?.text ?? '', base }).element;
   }
   /**
    * Opens the editor. For a sensitive value, it asks first.
@@ -66,15 +74,20 @@ export function editView(context) {
    * @param {string} [key]
    */
   function open(base, value, key = path) {
+    // A `hidden` entry came without its sensitive value, which revealEntry fetches.
     if (!value?.hidden && !(value?.text && isSensitive(namespace, key))) return draw(base, value, key);
     const reveal = () => revealEntry(namespace, key, base)
-      .then((entry) => fill(container, draw(entry, value?.hidden ? entry : value, key)), (error) => toast(Problem.from(error).message));
+      .then((entry) => fill(container, draw(entry, value?.hidden ? entry : value, key)),
+        (error) => toast(Problem.from(error).message));
     /** @type {HTMLElement} */
-    const container = h('div', {}, emptyState('lock', 'This value is sensitive', 'The editor shows it in full.', button('Reveal and edit', reveal, 'primary')));
+    const container = h('div', {},
+      emptyState('lock', 'This value is sensitive', 'The editor shows it in full.',
+        button('Reveal and edit', reveal, 'primary')));
     return container;
   }
   if (draft) return open(draft.base, draft, draft.key);
-  if (isPrefix(path) ? scopes(caller, 'write', path).length === 0 : !may(caller, 'write', path)) return noAccess('write');
+  if (isPrefix(path) ? scopes(caller, 'write', path).length === 0 : !may(caller, 'write', path))
+    return noAccess('write');
   async function load() {
     const item = staged(namespace, path);
     if (item) await restoreContents(item);
@@ -89,11 +102,15 @@ export function editView(context) {
   });
 }
 
+// The editing form. It saves and checks the draft as the user types, and watches the key for other writes.
 class Editor {
-  key = h('input', { class: 'mono', required: true, spellcheck: 'false', autocapitalize: 'off', placeholder: 'db/url' });
+  key = h('input', {
+    class: 'mono', required: true, spellcheck: 'false', autocapitalize: 'off', placeholder: 'db/url'
+  });
   type = h('input', { class: 'mono', required: true, spellcheck: 'false', autocapitalize: 'off', list: 'media-types' });
   code = new CodeEditor('Value', [
-    button('Cancel', () => this.cancel(), 'quiet'), button('Add to changes', () => this.add() && this.leave()), button('Review', () => this.review(), 'primary'),
+    button('Cancel', () => this.cancel(), 'quiet'), button('Add to changes', () => this.add() && this.leave()),
+    button('Review', () => this.review(), 'primary'),
   ], () => this.changed());
   conflict = h('div', { tabindex: -1 });
   owner = h('div');
@@ -103,7 +120,7 @@ class Editor {
   // The text as it was loaded. Its BOM and line endings are restored in the draft.
   original = '';
   // The media type follows the key's extension until the user chooses one.
-  typeChosen = false;
+  userChoseType = false;
   // Whether the text has changed since the last saveDraft.
   needsSave = false;
   // Whether the last check failed in a way that calls for a retry.
@@ -124,13 +141,18 @@ class Editor {
     const { namespace, path, signal } = this.context = context;
     this.address = link('edit', namespace, path);
     this.sidebar = new EditorSidebar(context);
-    this.fields = h('form', { class: 'row fields', oninput: (event) => this.keyOrTypeChanged(event), onsubmit: (event) => event.preventDefault() },
-      isPrefix(path) && field('Key', this.key), field('Media type', this.type),
-      h('datalist', { id: 'media-types' }, MEDIA_TYPES.map((value) => h('option', { value }))));
+    this.fields = h('form', {
+      class: 'row fields', oninput: (event) => this.keyOrTypeChanged(event), onsubmit: (event) => event.preventDefault()
+    },
+    isPrefix(path) && field('Key', this.key), field('Media type', this.type),
+    h('datalist', { id: 'media-types' }, MEDIA_TYPES.map((value) => h('option', { value }))));
     this.element = h('div', { class: 'editing' },
-      h('div', { class: 'stack' }, this.owner, this.conflict, promotedField(context), isPrefix(path) && this.fields, this.code.element, this.reloadWarning),
-      h('aside', { 'class': 'stack', 'aria-label': 'About this key' }, !isPrefix(path) && this.fields, this.sidebar.element,
-        h('p', { class: 'muted small shortcuts' }, h('kbd', {}, 'Ctrl/⌘ S'), ' adds to your changes.', h('br'), h('kbd', {}, 'Ctrl/⌘ Enter'), ' reviews them.')));
+      h('div', { class: 'stack' }, this.owner, this.conflict, promotedField(context), isPrefix(path) && this.fields,
+        this.code.element, this.reloadWarning),
+      h('aside', { 'class': 'stack', 'aria-label': 'About this key' },
+        !isPrefix(path) && this.fields, this.sidebar.element,
+        h('p', { class: 'muted small shortcuts' }, h('kbd', {}, 'Ctrl/⌘ S'), ' adds to your changes.', h('br'),
+          h('kbd', {}, 'Ctrl/⌘ Enter'), ' reviews them.')));
     addEventListener('keydown', (event) => this.shortcut(event), { signal });
     addEventListener('beforeunload', () => this.needsSave && this.saveDraft(), { signal, capture: true });
     signal.addEventListener('abort', () => this.needsSave && this.saveDraft());
@@ -148,6 +170,7 @@ class Editor {
     const { code } = this;
     const [pointer, searchText, syntax] = [query.get('field'), query.get('find'), syntaxOf(path, this.type.value)];
     const spans = pointer && syntax && outline(code.text, syntax);
+    // Properties and dotenv files name a field db.host instead of /db/host, so try both forms.
     const at = spans && (spans.get(namesOf(pointer).join('.')) ?? nearestSpan(spans, pointer));
     if (isPrefix(path)) return this.key.focus({ preventScroll: true });
     code.goTo(at ? lineAt(code.text, at.start) : Math.trunc(Number(query.get('line'))) || 1);
@@ -158,7 +181,7 @@ class Editor {
   load({ key, type, text, base }) {
     this.key.value = key;
     this.code.type = syntaxOf(key, this.type.value = type) ?? type;
-    this.typeChosen = type !== typeFor(key);
+    this.userChoseType = type !== typeFor(key);
     this.code.encodingNotes = encodingLabels(text);
     this.code.load(toEditor(this.original = text));
     this.base = base;
@@ -173,13 +196,16 @@ class Editor {
    */
   get draft() {
     const key = this.key.value;
-    return { key, type: this.type.value.trim(), text: fromEditor(this.code.text, this.original), base: this.base?.key === key ? this.base : null };
+    return {
+      key, type: this.type.value.trim(), text: fromEditor(this.code.text, this.original),
+      base: this.base?.key === key ? this.base : null
+    };
   }
 
   /** @param {Event} event in the key or the media type */
   keyOrTypeChanged({ target }) {
-    this.typeChosen ||= target === this.type;
-    if (!this.typeChosen) this.type.value = typeFor(this.key.value);
+    this.userChoseType ||= target === this.type;
+    if (!this.userChoseType) this.type.value = typeFor(this.key.value);
     if (target === this.key) this.theirs = undefined;
     this.code.type = syntaxOf(this.key.value, this.type.value) ?? this.type.value;
     this.changed();
@@ -193,7 +219,9 @@ class Editor {
     // setDraft reports whether the draft will survive a reload.
     this.reloadWarning.hidden = setDraft(this.address, dirty ? draft : undefined) || !dirty;
     this.needsSave = false;
-    refill(this.conflict, this.theirs !== undefined && conflictPanel(draft, this.theirs, (resolved) => this.resolve(resolved), () => this.cancel()));
+    refill(this.conflict,
+      this.theirs !== undefined && conflictPanel(draft, this.theirs, (resolved) => this.resolve(resolved),
+        () => this.cancel()));
     return draft;
   }
 
@@ -216,29 +244,50 @@ class Editor {
 
   /** Asks the node what publishing the draft would do. @param {Draft} draft @param {AbortSignal} signal */
   async check({ key, type, text, base }, signal) {
-    const result = await checkItems([{ namespace: this.context.namespace, key, base, value: { type, text }, kind: 'edit' }], signal).catch(Problem.from);
+    const result = await checkItems([
+      { namespace: this.context.namespace, key, base, value: { type, text }, kind: 'edit' }
+    ],
+    signal)
+      .catch(Problem.from);
     if (signal.aborted) return;
     if (result instanceof Problem) {
       // An invalid, forbidden or oversized write would also fail when published. Other errors say nothing about the
       // draft.
       const refused = [400, 403, 413].includes(result.status);
       this.needsRecheck = result.retryable || result.status === 401;
-      return this.code.report([{ tone: refused ? 'danger' : 'warn', title: refused ? result.title : 'Not checked', message: bidiText(result.message) }]);
+      return this.code.report([
+        {
+          tone: refused ? 'danger' : 'warn', title: refused ? result.title : 'Not checked',
+          message: bidiText(result.message)
+        }
+      ]);
     }
     const { findings = [], more } = result;
+    // An 'owner' finding gets its own notice above the editor, and is left out of the list of findings.
     const owned = findings.find(({ kind }) => kind === 'owner');
     const owner = ownerOf(base) ?? (owned && (owned.configSet ?? 'of unknown name'));
     this.showOwner(owner);
     /** @type {Finding[]} */
     const editorFindings = findings.filter(({ kind }) => kind !== 'owner').map(({ kind, severity, message, line }) =>
-      ({ tone: severity === 'error' ? 'danger' : 'warn', title: TITLES[kind] ?? kind, message: bidiText(message), line }));
-    if (more) editorFindings.push({ tone: 'warn', title: 'There are more findings', message: 'Correct these to see them.' });
+      ({
+        tone: severity === 'error' ? 'danger' : 'warn', title: TITLES[kind] ?? kind, message: bidiText(message), line
+      }));
+    if (more)
+      editorFindings.push({ tone: 'warn', title: 'There are more findings', message: 'Correct these to see them.' });
     const unchanged = sameValue({ type, text }, base);
-    this.code.report(editorFindings, !unchanged && !connection.stale && (owner ? notice('warn', 'Valid, but the ConfigSet will revert it.') : notice('ok', 'Ready to publish: the node found no problem.')));
-    if (findings.some(({ kind }) => kind === 'conflict')) await this.syncWithStore().catch(() => {}); // The finding already reports the conflict.
+    this.code.report(editorFindings,
+      !unchanged && !connection.stale
+        && (owner
+          ? notice('warn', 'Valid, but the ConfigSet will revert it.')
+          : notice('ok', 'Ready to publish: the node found no problem.')));
+    // The finding already reports the conflict.
+    if (findings.some(({ kind }) => kind === 'conflict')) await this.syncWithStore().catch(() => {});
   }
 
-  /** @param {string} [owner] */
+  /**
+   * Shows the warning that the named ConfigSet manages the key. Without a name, it removes the warning.
+   * @param {string} [owner]
+   */
   showOwner(owner) {
     if (this.owner.dataset.name !== owner) fill(this.owner, owner && ownerNotice(owner));
     if (owner) this.owner.dataset.name = owner;
@@ -285,7 +334,8 @@ class Editor {
 
   /** @param {KeyboardEvent} event */
   shortcut(event) {
-    if (!(event.ctrlKey || event.metaKey) || !['s', 'Enter'].includes(event.key) || document.querySelector('dialog[open]')) return;
+    if (!(event.ctrlKey || event.metaKey) || !['s', 'Enter'].includes(event.key)
+        || document.querySelector('dialog[open]')) return;
     event.preventDefault();
     if (event.key === 'Enter') this.review();
     else this.add();
@@ -295,7 +345,9 @@ class Editor {
   add(quietly) {
     const { namespace } = this.context;
     const { key, base, ...value } = this.saveDraft();
-    this.key.setCustomValidity(isMalformed(key) ? 'A segment can\'t be empty, "." or "..". Use a key such as db/url.' : '');
+    this.key.setCustomValidity(isMalformed(key)
+      ? 'A segment can\'t be empty, "." or "..". Use a key such as db/url.'
+      : '');
     if (!this.fields.reportValidity()) return false;
     if (this.theirs !== undefined) {
       this.conflict.focus();
@@ -333,6 +385,7 @@ class Editor {
     location.assign(back?.startsWith('#/') ? back : link('keys', namespace, this.base?.key ?? path));
   }
 
+  // Drops the draft and leaves the editor. It asks first if that would lose an edit.
   cancel() {
     const run = () => {
       this.checking.abort();
@@ -341,7 +394,9 @@ class Editor {
       this.leave();
     };
     this.saveDraft();
-    if (drafts.has(this.address)) openDialog('Discard your edit?', h('p', {}, 'The stored value stays as it is.'), { label: 'Discard', danger: true, run });
+    if (drafts.has(this.address))
+      openDialog('Discard your edit?', h('p', {}, 'The stored value stays as it is.'),
+        { label: 'Discard', danger: true, run });
     else run();
   }
 }

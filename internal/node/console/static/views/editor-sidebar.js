@@ -16,6 +16,7 @@ import { readersOfKey } from './reader-summary.js';
 
 export class EditorSidebar {
   element = h('div', { class: 'stack' });
+  // Aborts when the sidebar moves to another key, which stops the old panels' requests.
   lifetime = new AbortController();
   /** @type {string | undefined} */
   key;
@@ -36,25 +37,33 @@ export class EditorSidebar {
     this.lifetime.abort();
     const { signal } = this.lifetime = childController(this.context.signal);
     const { namespace, caller } = this.context;
-    fill(this.element, h('section', { class: 'card padded stack tight' }, h('h2', {}, 'Schema'), this.schemas(key, signal)),
+    fill(this.element,
+      h('section', { class: 'card padded stack tight' }, h('h2', {}, 'Schema'), this.schemas(key, signal)),
       readersOfKey({ namespace, key, caller, signal }));
   }
 
-  /** @param {string} key @param {AbortSignal} signal */
+  /**
+   * Returns a summary of each schema whose prefix covers the key.
+   * @param {string} key
+   * @param {AbortSignal} signal
+   */
   schemas(key, signal) {
     const { namespace, caller } = this.context;
     if (!may(caller, 'read', '')) {
-      return h('p', { class: 'muted small' }, 'The check applies any schema of this key. Listing them needs the read permission on the whole namespace.');
+      return h('p', { class: 'muted small' },
+        'The check applies any schema of this key. Listing them needs the read permission on the whole namespace.');
     }
     async function load() {
       const applying = (await listSchemas(namespace)).filter(({ prefix }) => key.startsWith(prefix));
-      return (await Promise.all(applying.map(({ prefix }) => readSchema(namespace, prefix)))).flatMap((schema) => schema ?? []);
+      return (await Promise.all(applying.map(({ prefix }) => readSchema(namespace, prefix))))
+        .flatMap((schema) => schema ?? []);
     }
     return liveView(signal, load, (schemas) => (schemas.length === 0
       ? h('p', { class: 'muted small' }, 'None applies. ',
         may(caller, 'schemas', key) && h('a', { href: link('schemas', namespace, key, { new: '1' }) }, 'Attach one'))
       : schemas.map(({ prefix, text }) => h('div', {},
-        h('a', { class: 'small', href: link('schemas', namespace, prefix) }, prefix ? bidiText(prefix) : 'All keys'), schemaSummary(text)))));
+        h('a', { class: 'small', href: link('schemas', namespace, prefix) }, prefix ? bidiText(prefix) : 'All keys'),
+        schemaSummary(text)))));
   }
 }
 
@@ -65,9 +74,13 @@ export class EditorSidebar {
 export function promotedField({ namespace, query, signal }) {
   const [key, field] = [query.get('from'), query.get('field')];
   if (!key || !field) return undefined;
-  const load = async () => (await fieldsOf(namespace, [folderOf(key)], key.slice(folderOf(key).length))).get(field)?.json ?? 'null';
+  // Read the source file on its own: staging/app.yaml is the file app.yaml of the single layer staging/.
+  const load = async () =>
+    (await fieldsOf(namespace, [folderOf(key)], key.slice(folderOf(key).length))).get(field)?.json ?? 'null';
   const draw = () => liveView(signal, load, (json) => command(json));
-  return liveView(signal, () => peekKey(namespace, key), (entry) => entry && h('section', { 'class': 'card padded stack tight', 'aria-label': 'Value to promote' },
-    h('p', { class: 'small' }, h('code', {}, bidiText(namesOf(field).join('.'))), ' in ', h('a', { href: link('keys', namespace, key) }, bidiText(key)), ', as JSON:'),
-    entry.hidden ? revealOnClick(key, draw) : draw()));
+  return liveView(signal, () => peekKey(namespace, key),
+    (entry) => entry && h('section', { 'class': 'card padded stack tight', 'aria-label': 'Value to promote' },
+      h('p', { class: 'small' }, h('code', {}, bidiText(namesOf(field).join('.'))), ' in ',
+        h('a', { href: link('keys', namespace, key) }, bidiText(key)), ', as JSON:'),
+      entry.hidden ? revealOnClick(key, draw) : draw()));
 }

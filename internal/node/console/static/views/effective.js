@@ -22,7 +22,7 @@ import { revealOnClick } from '../ui/mask.js';
 import { bidiText, button, emptyState, field, notice, problemNotice } from '../ui/parts.js';
 import { annotatedDocument } from './annotated.js';
 import { layerName, layersButton, layersLink } from './layers.js';
-import { runningCard } from './running.js';
+import { servedDiffCard } from './running.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Stack} from '../lib/layers.js' */
 /** @import {RenderRequest} from '../lib/render.js' */
@@ -34,7 +34,10 @@ import { runningCard } from './running.js';
 // serves its readers a release, an immutable copy of the layers, which may differ from the stored keys.
 
 /** Each format, with the extension of its files. @type {Record<string, string>} */
-const FORMATS = { 'yaml': 'yaml', 'json': 'json', 'toml': 'toml', 'properties': 'properties', 'env': 'sh', 'dotenv': 'env', 'env-file': 'env' };
+const FORMATS = {
+  'yaml': 'yaml', 'json': 'json', 'toml': 'toml', 'properties': 'properties', 'env': 'sh', 'dotenv': 'env',
+  'env-file': 'env'
+};
 /** Matches files without fields, such as keystores. Other dotted names, such as db.pool, are single values. */
 const OPAQUE_FILE = /\.(jks|jceks|p12|pfx|keystore|truststore|keytab|der|pem|crt|cer|conf|cfg|ini|xml|txt|sh|sql|html|png|ico|gz|zip|bin)$|(^|\/)cacerts$/i;
 /** A larger document is only offered for download. */
@@ -42,19 +45,27 @@ const MAX_SHOWN_BYTES = 1 << 20;
 /** Sources aren't fetched for a larger document, because their list is several times its size. */
 const MAX_EXPLAINED_BYTES = 128 * 1024;
 
-/** @param {Context} context */
+/**
+ * Chooses the environment to show, lists its keys, and returns its page.
+ * @param {Context} context
+ */
 export function effectiveView(context) {
   const { namespace, path, query, signal } = context;
+  // The folder that holds the environments: for app/prod/db, it is app/.
   const root = rootOf(path);
   const opening = childController(signal);
   async function load() {
     const found = query.has('env') ? stacksOf(query) : (await discoverEnvironments(context, root)).stacks;
     // Without environments, show one layer: the path's folder, or the first folder in it that the caller may read.
-    const stacks = found.length > 0 ? found : [[scopes(context.caller, 'read', folderOf(path)).find(isPrefix) ?? folderOf(path)]];
+    const stacks = found.length > 0
+      ? found
+      : [[scopes(context.caller, 'read', folderOf(path)).find(isPrefix) ?? folderOf(path)]];
     // The environment to show: the one that the URL's `of` names, or else the one with the path, or else the last.
-    const layers = stacks.find((stack) => ownLayer(stack) === query.get('of')) ?? stacks.find((stack) => path.startsWith(ownLayer(stack))) ?? stacks[stacks.length - 1];
+    const layers = stacks.find((stack) => ownLayer(stack) === query.get('of'))
+      ?? stacks.find((stack) => path.startsWith(ownLayer(stack))) ?? stacks[stacks.length - 1];
     const names = await Promise.all(layers.map(async (prefix) =>
-      /** @type {Entry[]} */ ((await get(`keys/${namespace}`, { prefix })).entries).map(({ key }) => key.slice(prefix.length))));
+      /** @type {Entry[]} */ ((await get(`keys/${namespace}`, { prefix })).entries)
+        .map(({ key }) => key.slice(prefix.length))));
     const emptyLayers = layers.filter((_, i) => names[i].length === 0);
     return { stacks, layers, emptyLayers, names: [...new Set(names.flat())].sort() };
   }
@@ -65,16 +76,22 @@ export function effectiveView(context) {
   });
 }
 
-// Draws the page for the environment `layers`: the controls, the document and the commands.
 /**
- * @param {Context} context @param {string} root @param {Stack[]} stacks @param {Stack} layers
+ * Draws the page for the environment `layers`: the controls, the document and the commands.
+ * @param {Context} context
+ * @param {string} root
+ * @param {Stack[]} stacks
+ * @param {Stack} layers
  * @param {{names: string[], emptyLayers: string[]}} contents the layers' first keys, and the layers without any
  */
 function page(context, root, stacks, layers, { names, emptyLayers }) {
   const { namespace, query, signal, actions } = context;
+  // `names` are relative to their layers. A file is a key such as app.yaml or ca.pem, unlike a value such as db/url.
   const files = [...names.filter((name) => syntaxOf(name)), ...names.filter(isOpaque)];
   // By default, show the first file if at least half of the keys are files. Otherwise show all keys as one document.
-  const keys = query.has('key') || query.has('all') ? query.getAll('key') : files.slice(0, 2 * files.length >= names.length ? 1 : 0);
+  const keys = query.has('key') || query.has('all')
+    ? query.getAll('key')
+    : files.slice(0, 2 * files.length >= names.length ? 1 : 0);
   // An opaque file has no fields. It is served as stored, so there is no format to choose.
   const opaque = keys.some(isOpaque);
   const formats = opaque ? [] : Object.keys(FORMATS).filter((name) => name !== 'toml' || keys.length > 0);
@@ -85,42 +102,62 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   // Returns this page's URL with some parameters changed.
   const address = (/** @type {Record<string, string | string[] | undefined>} */ change) => {
     const options = { of: ownLayer(layers), key: keys, format: query.get('format') ?? undefined, profile, ...change };
-    return layersLink('effective', namespace, root, stacks, { ...options, all: options.key.length === 0 ? '1' : undefined });
+    return layersLink('effective', namespace, root, stacks,
+      { ...options, all: options.key.length === 0 ? '1' : undefined });
   };
   // Each choice is a list of files: none for "All keys", the URL's selection if it isn't listed, and each single
   // file.
-  const choices = [[], ...(keys.length > 1 || (keys.length === 1 && !files.includes(keys[0])) ? [keys] : []), ...files.map((name) => [name])];
+  const choices = [
+    [], ...(keys.length > 1 || (keys.length === 1 && !files.includes(keys[0])) ? [keys] : []),
+    ...files.map((name) => [name])
+  ];
   /** @type {HTMLSelectElement} */
-  const chooser = h('select', { id: 'effective-file', onchange: () => goTo(address({ key: choices[chooser.selectedIndex], format: undefined }), chooser.id) },
-    choices.map((choice) => h('option', { selected: choice.join() === keys.join() }, choice.join(' + ') || 'All keys')));
+  const chooser = h('select', {
+    id: 'effective-file',
+    onchange: () => goTo(address({ key: choices[chooser.selectedIndex], format: undefined }), chooser.id)
+  },
+  choices.map((choice) =>
+    h('option', { selected: choice.join() === keys.join() }, choice.join(' + ') || 'All keys')));
   /** @type {HTMLInputElement} */
-  const profiles = h('input', { id: 'effective-profile', value: profile, placeholder: 'None', onchange: () => goTo(address({ profile: profiles.value }), profiles.id) });
+  const profiles = h('input', {
+    id: 'effective-profile', value: profile, placeholder: 'None',
+    onchange: () => goTo(address({ profile: profiles.value }), profiles.id)
+  });
   /** @param {string} label @param {[string, string, boolean][]} options the name, address and state of each */
-  const switcher = (label, options) => h('div', { class: 'field' }, h('span', {}, label), h('nav', { 'class': 'switcher', 'aria-label': label }, options.map(([name, href, current], i) =>
-    h('a', { href, 'id': `effective-${label}-${i}`, 'aria-current': current && 'true', 'onclick': () => { refocus = `effective-${label}-${i}`; } }, bidiText(name)))));
+  const switcher = (label, options) => h('div', { class: 'field' }, h('span', {}, label),
+    h('nav', { 'class': 'switcher', 'aria-label': label }, options.map(([name, href, current], i) =>
+      h('a', {
+        href, 'id': `effective-${label}-${i}`, 'aria-current': current && 'true',
+        'onclick': () => { idToRefocus = `effective-${label}-${i}`; }
+      }, bidiText(name)))));
 
   refill(actions, layersButton('effective', namespace, root, stacks.filter((stack) => ownLayer(stack))));
   queueMicrotask(() => {
-    document.getElementById(refocus)?.focus({ preventScroll: true });
-    refocus = '';
+    document.getElementById(idToRefocus)?.focus({ preventScroll: true });
+    idToRefocus = '';
   });
   const file = fileName(keys[0] ?? 'config', format);
   // The sensitive prefixes are known here, because the layers have been listed.
-  const secret = layers.some((layer) => (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
+  const needsReveal = layers.some((layer) =>
+    (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
   const channelsWithLayers = async () => (await usedChannels({ ...context, path: layers[0] }))
     .filter(({ policy }) => layers.every((layer) => containsPath(policy, layer)));
-  const channels = async () => (await channelsWithLayers()).filter((channel) => runsDocument(channel, recipe));
+  const channels = async () => (await channelsWithLayers()).filter((channel) => readersUseDocument(channel, recipe));
+  // With needsReveal, this runs only after the user has clicked Reveal. So that flag also serves as `revealed`.
   const documents = () => h('div', { class: 'stack' },
-    runningDocuments(recipe, signal, channels, secret), documentCard(recipe, signal, { root, stacks, emptyLayers, file, here: address({}) }, secret));
+    servedDocumentDiffs(recipe, signal, channels, needsReveal),
+    documentCard(recipe, signal, { root, stacks, emptyLayers, file, here: address({}) }, needsReveal));
   watchChanges(signal); // The workspace's watch reports only key changes.
   return [
     h('div', { class: 'row fields recipe' },
-      stacks.length > 1 && switcher('Environment', stacks.map((stack) => [layerName(ownLayer(stack), root), address({ of: ownLayer(stack) }), stack === layers])),
+      stacks.length > 1 && switcher('Environment',
+        stacks.map((stack) => [layerName(ownLayer(stack), root), address({ of: ownLayer(stack) }), stack === layers])),
       choices.length > 1 && field('Document', chooser),
       !opaque && switcher('Format', formats.map((name) => [name, address({ format: name }), name === format])),
       keys.some((key) => ['yaml', 'properties'].includes(syntaxOf(key) ?? '')) && field('Spring profiles', profiles)),
-    secret ? h('div', { class: 'card' }, revealOnClick('the document', documents)) : documents(),
-    liveView(signal, async () => channelsToOffer(await channelsWithLayers(), recipe, root), (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
+    needsReveal ? h('div', { class: 'card' }, revealOnClick('the document', documents)) : documents(),
+    liveView(signal, async () => channelsToOffer(await channelsWithLayers(), recipe, root),
+      (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
   ];
 }
 
@@ -129,7 +166,7 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
  * @param {UsedChannel} channel
  * @param {RenderRequest} recipe
  */
-function runsDocument({ usages }, { layers, keys }) {
+function readersUseDocument({ usages }, { layers, keys }) {
   // For layersInUse, the empty name stands for all keys.
   const names = keys.length > 0 ? keys : [''];
   return names.every((name) => layersInUse(usages, layers, name).length === layers.length);
@@ -137,12 +174,14 @@ function runsDocument({ usages }, { layers, keys }) {
 
 /**
  * Returns the names of the channels through which a new reader could get a document, best match first.
- * @param {UsedChannel[]} channels that hold its layers @param {RenderRequest} recipe @param {string} root
+ * @param {UsedChannel[]} channels that hold its layers
+ * @param {RenderRequest} recipe
+ * @param {string} root
  */
 function channelsToOffer(channels, recipe, root) {
-  const running = channels.filter((channel) => runsDocument(channel, recipe));
+  const inUse = channels.filter((channel) => readersUseDocument(channel, recipe));
   const sameName = channels.filter(({ name }) => name === layerName(ownLayer(recipe.layers), root));
-  return [...new Set([...running, ...sameName, ...channels])].map(({ name }) => name);
+  return [...new Set([...inUse, ...sameName, ...channels])].map(({ name }) => name);
 }
 
 /** @param {string} name */
@@ -159,11 +198,11 @@ function fileName(key, format) {
 }
 
 /** The id of the control that caused the navigation. It gets the focus back on the new page. */
-let refocus = '';
+let idToRefocus = '';
 
 /** @param {string} address @param {string} id */
 function goTo(address, id) {
-  refocus = id;
+  idToRefocus = id;
   location.assign(address);
 }
 
@@ -174,21 +213,23 @@ function goTo(address, id) {
  * @param {() => Promise<Channel[]>} channels
  * @param {boolean} revealed
  */
-function runningDocuments(recipe, signal, channels, revealed) {
+function servedDocumentDiffs(recipe, signal, channels, revealed) {
   // Whether to mask the diffs: a render had sensitive values, and the user hasn't asked to see them.
-  let secret = false;
+  let needsReveal = false;
   /** Renders the document. Returns undefined if it can't be rendered. @param {string} [release] */
   const read = (release) => readDocument({ ...recipe, release }).then(({ bytes, type, sensitive }) => {
-    secret ||= sensitive && !revealed;
+    needsReveal ||= sensitive && !revealed;
     return { type, ...valueFrom(bytes) };
   }, (error) => void documentProblem(error));
   async function load() {
-    const releases = (await channels()).flatMap((channel) => servedReleases(channel).map((release) => ({ channel, release })));
+    const releases = (await channels()).flatMap((channel) =>
+      servedReleases(channel).map((release) => ({ channel, release })));
     const after = releases.length > 0 ? await read() : undefined;
     return Promise.all(releases.map(async (one) => ({ ...one, before: await read(one.release), after })));
   }
   const element = liveView(signal, load, (found) => found.map(({ channel, release, before, after }) =>
-    !sameValue(before, after) && runningCard(recipe.namespace, channel, release, { key: '', before, after }, secret)));
+    !sameValue(before, after) && servedDiffCard(recipe.namespace, channel, release, { key: '', before, after },
+      needsReveal)));
   element.classList.add('optional');
   return element;
 }
@@ -229,13 +270,18 @@ function documentCard(recipe, signal, place, revealed) {
     if (typeof loaded === 'string') return renderProblem && problemNotice(renderProblem);
     const { text, type, sources, warnings, sensitive, keyCounts } = loaded;
     // keyCounts has a number for each layer, such as "0,0".
-    if (/^[0,]+$/.test(keyCounts)) return emptyState('layers', 'These layers have no keys', 'Choose other layers, or create a key.');
+    if (/^[0,]+$/.test(keyCounts))
+      return emptyState('layers', 'These layers have no keys', 'Choose other layers, or create a key.');
+    // A NUL or the decoder's replacement character shows that the document isn't UTF-8 text.
     const readable = text !== undefined && !/[\0\uFFFD]/.test(text);
     const knownSources = typeof sources === 'string' ? [] : sources;
     function body() {
-      if (text === undefined) return emptyState('download', 'This document is too large to show', 'Download it, or choose a file or a narrower folder.');
+      if (text === undefined)
+        return emptyState('download', 'This document is too large to show',
+          'Download it, or choose a file or a narrower folder.');
       if (readable) return annotatedDocument(text, knownSources, recipe, place);
-      return emptyState('download', 'This document is not UTF-8 text', knownSources.length === 1 ? `Readers get the bytes of ${knownSources[0].key}.` : 'Download it.');
+      return emptyState('download', 'This document is not UTF-8 text',
+        knownSources.length === 1 ? `Readers get the bytes of ${knownSources[0].key}.` : 'Download it.');
     }
     return [
       typeof sources === 'string' && notice('warn', 'Sources are not shown', h('p', {}, sources)),
@@ -243,8 +289,12 @@ function documentCard(recipe, signal, place, revealed) {
       h('section', { 'class': 'card effective', 'aria-label': 'Effective document' },
         h('div', { class: 'card-head row spread' },
           h('p', { class: 'row small muted' }, recipe.layers.flatMap((layer, i) => [i > 0 && '+',
-            h('span', { class: `layer hue-${place.stacks.findIndex((stack) => ownLayer(stack) === layer)}` }, bidiText(layerName(layer, place.root)))]),
-          h('span', {}, Array.isArray(sources) && readable && `· ${count(sources.filter(({ deleted }) => !deleted).length, 'field')} `, `· ${size(bytes.length)}`)),
+            h('span', { class: `layer hue-${place.stacks.findIndex((stack) => ownLayer(stack) === layer)}` },
+              bidiText(layerName(layer, place.root)))]),
+          h('span', {},
+            Array.isArray(sources) && readable
+              && `· ${count(sources.filter(({ deleted }) => !deleted).length, 'field')} `,
+            `· ${size(bytes.length)}`)),
           copyButtons({ key: place.file, type, ...(readable ? { text } : { base64: base64Of(bytes) }) })),
         sensitive && !revealed ? revealOnClick('the document', body) : body()),
     ];
@@ -254,18 +304,27 @@ function documentCard(recipe, signal, place, revealed) {
 /** Returns the Problem if the document itself caused the error, and rethrows any other error. @param {unknown} error */
 function documentProblem(error) {
   const problem = Problem.from(error);
+  // The render is invalid (400), lacks a key or release (404), has a conflict (409), or is too large (413).
   if (![400, 404, 409, 413].includes(problem.status)) throw problem;
   return problem;
 }
 
-/** @param {RenderRequest} recipe @param {string} file @param {string[]} channels that cover its layers */
+/**
+ * Returns the card with the commands that fetch the document. They use the first channel, if there is one.
+ * @param {RenderRequest} recipe
+ * @param {string} file
+ * @param {string[]} channels that cover its layers
+ */
 function commandsCard(recipe, file, [channel, ...others]) {
   const endpoint = new URL('..', location.href).href.replace(/\/$/, '');
   return h('section', { 'class': 'card padded stack', 'aria-label': 'Commands' }, h('h2', {}, 'Deliver it'),
-    channel && h('p', { class: 'small muted' }, `These commands get what channel ${channel} serves. Without the channel, a reader gets every write at once.`,
+    channel && h('p', { class: 'small muted' },
+      `These commands get what channel ${channel} serves. Without the channel, a reader gets every write at once.`,
       others.length > 0 && ` Other channels of these keys: ${others.join(', ')}.`),
     commandsFor(recipe, endpoint, Boolean(token), file).map(([purpose, text]) => h('div', { class: 'delivery' },
       h('span', { class: 'small muted' }, purpose), h('pre', { class: 'command' }, text),
-      isSecureContext && button([icon('copy'), 'Copy', h('span', { class: 'visually-hidden' }, `: ${purpose}`)], () => copyText(text, 'Select the command.'), 'quiet'))),
-    token && h('p', { class: 'small muted' }, 'Put a token that may read these layers into ', h('code', {}, 'CONCLAVE_CLIENT_TOKEN'), '.'));
+      isSecureContext && button([icon('copy'), 'Copy', h('span', { class: 'visually-hidden' }, `: ${purpose}`)],
+        () => copyText(text, 'Select the command.'), 'quiet'))),
+    token && h('p', { class: 'small muted' },
+      'Put a token that may read these layers into ', h('code', {}, 'CONCLAVE_CLIENT_TOKEN'), '.'));
 }

@@ -4,7 +4,9 @@ import { childController, keepFresh, on } from '../lib/events.js';
 import { compareFields, hasFields, mergeWarnings } from '../lib/fields.js';
 import { watchChanges } from '../lib/follow.js';
 import { count } from '../lib/format.js';
-import { discoverEnvironments, ownLayer, readRows, rootOf, stacksOf, withAbsent, withEnvironments } from '../lib/layers.js';
+import {
+  discoverEnvironments, ownLayer, readRows, rootOf, stacksOf, withAbsent, withEnvironments
+} from '../lib/layers.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
 import { readServed, runningIn, servedNames } from '../lib/served.js';
@@ -28,7 +30,7 @@ const PAGE_ROWS = 100;
 const MAX_ROWS = 500;
 /** This many files start expanded, if they are small. Each costs three renders per column. */
 const OPEN_FILES = 3;
-const OPEN_LENGTH = 64 * 1024;
+const MAX_OPEN_FILE_LENGTH = 64 * 1024;
 const FILTER_DELAY_MS = 200;
 
 /**
@@ -57,9 +59,11 @@ export function environmentsView(context) {
         'Folders with names such as base/, staging/ and prod/ appear side by side. Choose any others under Layers.',
         command(`conclave render ${namespace} --prefix base/ --overlay prod/`));
     }
-    return [h('p', { class: 'muted' }, 'These folders have environments.'), h('div', { class: 'cards' }, below.map(({ folder, stacks: found }) =>
-      h('a', { class: 'card padded stack tight application', href: link('environments', namespace, folder) },
-        h('h2', {}, bidiText(layerName(folder, root))), h('span', { class: 'row' }, found.map((stack) => badge(layerName(ownLayer(stack), folder)))))))];
+    return [h('p', { class: 'muted' }, 'These folders have environments.'),
+      h('div', { class: 'cards' }, below.map(({ folder, stacks: found }) =>
+        h('a', { class: 'card padded stack tight application', href: link('environments', namespace, folder) },
+          h('h2', {}, bidiText(layerName(folder, root))),
+          h('span', { class: 'row' }, found.map((stack) => badge(layerName(ownLayer(stack), folder)))))))];
   });
 }
 
@@ -67,6 +71,7 @@ export function environmentsView(context) {
 class Comparison {
   status = h('div', { role: 'status' }, loading());
   table = h('div', { class: 'matrix-frame card', hidden: true });
+  // The footer, with the number of keys and "Show more".
   end = h('div', { class: 'row spread small muted' });
   /** @type {Row[]} */
   rows = [];
@@ -89,6 +94,7 @@ class Comparison {
   state = visitState('environments') ?? { wanted: PAGE_ROWS, start: '', differing: false, open: [] };
   // Chains the loads, so that they never overlap.
   queue = Promise.resolve(true);
+  // The JSON of the data that the table shows.
   drawnState = '';
 
   /** @param {Context} context @param {string} root @param {Stack[]} stacks */
@@ -102,25 +108,36 @@ class Comparison {
     });
     let timer = 0;
     const filter = h('input', {
-      'type': 'search', 'value': this.state.start, 'placeholder': 'Keys that start with…', 'aria-label': 'Keys that start with', 'spellcheck': 'false',
+      'type': 'search', 'value': this.state.start, 'placeholder': 'Keys that start with…',
+      'aria-label': 'Keys that start with', 'spellcheck': 'false',
       'oninput': () => {
         clearTimeout(timer);
-        timer = setTimeout(() => signal.aborted || this.update({ start: filter.value, wanted: PAGE_ROWS }), FILTER_DELAY_MS);
+        timer = setTimeout(() => signal.aborted || this.update({ start: filter.value, wanted: PAGE_ROWS }),
+          FILTER_DELAY_MS);
       },
     });
-    const differing = h('input', { type: 'checkbox', checked: this.state.differing, onchange: (event) => this.update({ differing: event.target.checked }) });
+    const differing = h('input', {
+      type: 'checkbox', checked: this.state.differing,
+      onchange: (event) => this.update({ differing: event.target.checked })
+    });
     refill(actions, layersButton('environments', namespace, root, stacks));
     this.element = h('div', { class: 'stack' },
       h('div', { class: 'row spread matrix-tools' },
-        h('div', { class: 'row' }, h('div', { class: 'search' }, icon('search'), filter), h('label', { class: 'row' }, differing, 'Only differences')),
-        h('p', { class: 'row small muted legend' }, h('span', { class: 'differs' }, 'Differs from the environment before it'), h('span', { class: 'inherited' }, 'Inherited'))),
+        h('div', { class: 'row' }, h('div', { class: 'search' }, icon('search'), filter),
+          h('label', { class: 'row' }, differing, 'Only differences')),
+        h('p', { class: 'row small muted legend' },
+          h('span', { class: 'differs' }, 'Differs from the environment before it'),
+          h('span', { class: 'inherited' }, 'Inherited'))),
       this.status, this.table, this.end);
     watchChanges(signal); // The workspace's watch reports only key changes.
     keepFresh(signal, () => this.reload());
     on('tray', () => this.draw(), signal);
   }
 
-  /** @param {Partial<Comparison['state']>} change */
+  /**
+   * Changes the view's settings, remembers them for this visit of the page, and reloads the table.
+   * @param {Partial<Comparison['state']>} change
+   */
   update(change) {
     setVisitState('environments', Object.assign(this.state, change));
     this.reload();
@@ -135,31 +152,42 @@ class Comparison {
     const { namespace, signal } = this.context;
     const { start, wanted } = this.state;
     const layers = [...new Set(this.stacks.flat())];
-    const [listing, releases] = await Promise.all([readRows(namespace, layers, start, wanted), readServed(this.context, layers.map((layer) => layer + start))]);
+    const [listing, releases] = await Promise.all([
+      readRows(namespace, layers, start, wanted), readServed(this.context, layers.map((layer) => layer + start))
+    ]);
     const { more } = listing;
     const rows = withAbsent(listing, servedNames(releases, layers)); // Readers may still run a deleted key.
+    // The listing omits sensitive values. Fetch them for the rows that the user has revealed.
     for (const { entries } of rows.filter(({ name }) => this.matrix.revealed.has(name))) {
-      for (const [layer, entry] of Object.entries(entries)) entries[layer] = await revealEntry(namespace, entry.key, entry);
+      for (const [layer, entry] of Object.entries(entries))
+        entries[layer] = await revealEntry(namespace, entry.key, entry);
     }
     // The user's choice to expand or collapse a file overrides the default of OPEN_FILES.
     const expanded = new Map(this.state.open);
-    const small = (/** @type {Row} */ { entries }) => Object.values(entries).every(({ key, text = '' }) => text.length <= OPEN_LENGTH && !isSensitive(namespace, key));
+    const small = (/** @type {Row} */ { entries }) => Object.values(entries)
+      .every(({ key, text = '' }) => text.length <= MAX_OPEN_FILE_LENGTH && !isSensitive(namespace, key));
     /** @type {Comparison['files']} */
     const files = new Map();
-    for (const row of rows.filter(hasFields).filter((file, i) => expanded.get(file.name) ?? (i < OPEN_FILES && small(file)))) {
+    for (const row of rows.filter(hasFields)
+      .filter((file, i) => expanded.get(file.name) ?? (i < OPEN_FILES && small(file)))) {
       const id = JSON.stringify(row.entries);
       const cached = this.files.get(row.name);
       files.set(row.name, cached?.id === id ? cached : { id, ...await this.readFile(row) });
     }
     const running = new Map();
     for (const row of rows) {
-      const options = { merges: hasFields(row), open: Array.isArray(files.get(row.name)?.fields), reveal: this.matrix.revealed.has(row.name) };
-      running.set(row.name, await Promise.all(this.stacks.map((stack) => runningIn(namespace, releases, stack, row, options))));
+      const options = {
+        merges: hasFields(row), open: Array.isArray(files.get(row.name)?.fields),
+        reveal: this.matrix.revealed.has(row.name)
+      };
+      running.set(row.name,
+        await Promise.all(this.stacks.map((stack) => runningIn(namespace, releases, stack, row, options))));
     }
     Object.assign(this, { rows, more, files, running, runningIsPartial: releases.some((release) => release.more) });
     // Redraw only after a change, because a redraw loses the user's text selection.
     const drawnState = JSON.stringify([this.state, [...this.matrix.revealed], more, [...running], this.runningIsPartial,
-      rows.flatMap(({ entries }) => Object.values(entries).map((entry) => [entry, isSensitive(namespace, entry.key)]))]);
+      rows.flatMap(({ entries }) =>
+        Object.values(entries).map((entry) => [entry, isSensitive(namespace, entry.key)]))]);
     if (drawnState !== this.drawnState && !signal.aborted) this.draw();
     this.drawnState = drawnState;
   }
@@ -177,14 +205,22 @@ class Comparison {
 
   draw() {
     const { rows, more, state: { wanted, differing, start } } = this;
-    const lines = rows.flatMap((row) => this.matrix.lines(row, { ...this.files.get(row.name), running: this.running.get(row.name) ?? [] }, differing));
-    if (this.runningIsPartial) lines.push(this.matrix.note('Too many keys differ from what runs to mark them all. Type the start of their names.'));
-    const nothing = rows.length > 0 ? `No differences${more ? ' among these keys' : ''}.` : `These layers have no keys${start && ' that start like this'}.`;
+    const lines = rows.flatMap((row) =>
+      this.matrix.lines(row, { ...this.files.get(row.name), running: this.running.get(row.name) ?? [] }, differing));
+    if (this.runningIsPartial)
+      lines.push(
+        this.matrix.note('Too many keys differ from what runs to mark them all. Type the start of their names.'));
+    const nothing = rows.length > 0
+      ? `No differences${more ? ' among these keys' : ''}.`
+      : `These layers have no keys${start && ' that start like this'}.`;
     this.table.hidden = false;
-    refill(this.table, h('table', { class: 'matrix' }, this.matrix.head(), h('tbody', {}, lines)), lines.length === 0 && h('p', { class: 'padded muted' }, nothing));
+    refill(this.table, h('table', { class: 'matrix' }, this.matrix.head(), h('tbody', {}, lines)),
+      lines.length === 0 && h('p', { class: 'padded muted' }, nothing));
     // With fewer rows than wanted, the listing hit its size limit, so asking for more rows wouldn't help.
     const canExtend = more && rows.length >= wanted && wanted < MAX_ROWS;
     if (!more) fill(this.end, count(rows.length, 'key'));
-    else refill(this.end, `The first ${count(rows.length, 'key')}. To reach others, type the start of their names.`, canExtend && button('Show more', () => this.update({ wanted: wanted + PAGE_ROWS })));
+    else
+      refill(this.end, `The first ${count(rows.length, 'key')}. To reach others, type the start of their names.`,
+        canExtend && button('Show more', () => this.update({ wanted: wanted + PAGE_ROWS })));
   }
 }

@@ -10,7 +10,9 @@ import { changeCard } from '../ui/change.js';
 import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
 import { liveView } from '../ui/live.js';
-import { avatar, badge, bidiText, button, byline, emptyState, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
+import {
+  avatar, badge, bidiText, button, byline, emptyState, linkButton, noAccess, permissionBadge
+} from '../ui/parts.js';
 import { changesBetween } from './compare.js';
 import { confirmRestore, mayRestore } from './restore.js';
 import { revertButton } from './revert.js';
@@ -25,23 +27,31 @@ import { valueCard } from './value.js';
 const PAGE_SIZE = 50;
 const KEYS_SHOWN = 3;
 
-/** @param {Context} context */
+/**
+ * Returns the timeline. A caller who may read only parts of a prefix gets links to their histories instead.
+ * @param {Context} context
+ */
 export function historyView(context) {
   const { namespace, path, query, caller, signal, actions } = context;
   if (!may(caller, 'read', path)) {
     const parts = isPrefix(path) ? scopes(caller, 'read', path) : [];
-    return parts.length === 0 ? noAccess('read') : emptyState('clock', 'Choose a history', 'You may read these keys and prefixes.',
-      parts.map((scope) => h('p', {}, h('a', { class: 'mono', href: link('history', namespace, scope) }, bidiText(scope)))));
+    return parts.length === 0
+      ? noAccess('read')
+      : emptyState('clock', 'Choose a history', 'You may read these keys and prefixes.',
+        parts.map((scope) =>
+          h('p', {}, h('a', { class: 'mono', href: link('history', namespace, scope) }, bidiText(scope)))));
   }
-  fill(actions, !mayRestore(context) && permissionBadge(isPrefix(path) ? 'rollback' : 'write'), linkButton('Compare revisions', link('compare', namespace, path)));
+  fill(actions, !mayRestore(context) && permissionBadge(isPrefix(path) ? 'rollback' : 'write'),
+    linkButton('Compare revisions', link('compare', namespace, path)));
   // If the URL has a revision, the list starts there.
   const start = Number(query.get('revision'));
   // A prefix's cursor is exclusive, and a key's cursor is inclusive.
-  const cursorAtStart = start > 0 ? String(isPrefix(path) ? start + 1 : start) : undefined;
-  const hint = start > 0 && h('p', { class: 'muted' }, `Revision ${start} and earlier. `, h('a', { href: link('history', namespace, path) }, 'Show the latest'));
+  const firstCursor = start > 0 ? String(isPrefix(path) ? start + 1 : start) : undefined;
+  const hint = start > 0 && h('p', { class: 'muted' },
+    `Revision ${start} and earlier. `, h('a', { href: link('history', namespace, path) }, 'Show the latest'));
   return [hint, h('div', { class: 'card table' }, pagedList(signal, {
     style: 'rows timeline',
-    load: (cursor) => loadPage(context, cursor ?? cursorAtStart),
+    load: (cursor) => loadPage(context, cursor ?? firstCursor),
     id: ({ revision, time }) => `${revision} ${time}`,
     row: (item, lifetime) => row({ ...context, signal: lifetime }, item),
     empty: emptyState('clock', 'No history', 'Changes appear here as they happen. The store prunes old revisions.'),
@@ -56,7 +66,8 @@ export function historyView(context) {
  */
 async function loadPage({ namespace, path, signal }, cursor) {
   if (isPrefix(path)) {
-    const { revisions, next } = await get(`revisions/${namespace}`, { prefix: path, before: cursor, limit: PAGE_SIZE }, signal);
+    const { revisions, next } = await get(`revisions/${namespace}`,
+      { prefix: path, before: cursor, limit: PAGE_SIZE }, signal);
     return { items: revisions, next };
   }
   const { entries, next } = await readHistory(namespace, path, PAGE_SIZE, cursor);
@@ -73,15 +84,18 @@ async function loadPage({ namespace, path, signal }, cursor) {
 function row(context, { revision, time, by, reason, version, changes, changed }) {
   const { namespace, path, query, caller, signal } = context;
   const [first] = changes;
-  const keys = h('span', { class: 'mono' }, changes.slice(0, KEYS_SHOWN).flatMap(({ key }, i) => [i > 0 && ', ', bidiText(key.slice(path.length))]),
+  const keys = h('span', { class: 'mono' },
+    changes.slice(0, KEYS_SHOWN).flatMap(({ key }, i) => [i > 0 && ', ', bidiText(key.slice(path.length))]),
     changed > KEYS_SHOWN && ` and ${changed - KEYS_SHOWN} more`);
   const subject = isPrefix(path) ? keys : version !== undefined && `Version ${version}`;
   const body = h('div', { class: 'stack revision-body' });
   const linked = query.get('revision') === String(revision);
+  // visitState remembers the rows that the user expanded. Until then, only the URL's revision is expanded.
   const details = h('details', { open: visitState('open')?.includes(revision) ?? linked },
     h('summary', {}, icon('chevron'), avatar(by),
       h('span', { class: 'stack' },
-        h('span', { class: 'row' }, h('strong', {}, reason ? bidiText(reason) : subject), changed === 1 && first.deleted && badge('deleted', 'danger')),
+        h('span', { class: 'row' }, h('strong', {}, reason ? bidiText(reason) : subject),
+          changed === 1 && first.deleted && badge('deleted', 'danger')),
         h('span', { class: 'muted small keys' }, byline(by, time), reason && subject && [' · ', subject])),
       h('span', { class: 'muted small' }, `revision ${revision}`)),
     body);
@@ -93,6 +107,7 @@ function row(context, { revision, time, by, reason, version, changes, changed })
     opened = childController(signal);
     const others = /** @type {number[]} */ (visitState('open') ?? []).filter((other) => other !== revision);
     setVisitState('open', details.open ? [...others, revision] : others);
+    // "Roll back to here" undoes every later revision. Revert undoes only this one.
     const restorable = mayRestore(context) && (isPrefix(path) || !first.deleted);
     const revertible = changes.every(({ key }) => may(caller, 'write', key) || may(caller, 'rollback', key));
     fill(body, details.open && [
@@ -115,6 +130,8 @@ function changesOf(context, revision) {
     // Version 1 created the key, so its diff needs no predecessor. For any other version, a missing predecessor was
     // pruned.
     if (previous || after?.version === 1) return changeCard({ key, before: valueOf(previous), after });
-    return [h('p', { class: 'muted' }, 'The store has pruned the earlier versions.'), after && valueCard({ ...after, key })];
+    return [
+      h('p', { class: 'muted' }, 'The store has pruned the earlier versions.'), after && valueCard({ ...after, key })
+    ];
   });
 }

@@ -8,7 +8,7 @@ import { listNamespaces } from '../lib/namespaces.js';
 import { notice } from '../ui/parts.js';
 import { activityFeed } from './activity.js';
 import { namespaceList } from './namespaces.js';
-import { runningRollouts } from './rollout-summary.js';
+import { channelsNeedingAttention } from './rollout-summary.js';
 /** @import {StoreContext} from './pages.js' */
 
 /** @param {StoreContext} context */
@@ -17,7 +17,8 @@ export function homeView(context) {
   watchChanges(signal);
   return h('div', { class: 'workspace home' },
     h('div', { class: 'sidebar' }, namespaceList(caller, signal)),
-    h('div', { id: 'content', class: 'stack', tabindex: -1 }, findings(signal), rollouts(signal), activityFeed(context)));
+    h('div', { id: 'content', class: 'stack', tabindex: -1 },
+      findings(signal), rollouts(signal), activityFeed(context)));
 }
 
 /** Returns an element that shows the cluster's health problems. @param {AbortSignal} signal */
@@ -27,7 +28,8 @@ function findings(signal) {
   function draw() {
     // The banner reports a missing leader.
     const problems = cluster.current?.leader ? diagnose(cluster.current).filter(({ tone }) => tone !== 'ok') : [];
-    if (drawnState !== JSON.stringify(problems)) refill(element, problems.map(({ tone, title, advice }) => notice(tone, title, h('p', {}, advice))));
+    if (drawnState !== JSON.stringify(problems))
+      refill(element, problems.map(({ tone, title, advice }) => notice(tone, title, h('p', {}, advice))));
     drawnState = JSON.stringify(problems);
   }
   on('health', draw, signal);
@@ -46,9 +48,10 @@ function rollouts(signal) {
     drawnState = namespaces.join();
     lifetime.abort();
     lifetime = childController(signal);
-    fill(element, runningRollouts({ namespaces, signal: lifetime.signal }));
+    fill(element, channelsNeedingAttention({ namespaces, signal: lifetime.signal }));
   }
   // Show no error here, because the namespace list shows the same one.
+  // keepFresh runs update after each change in the store, and retries it if the result is false.
   keepFresh(signal, () => update().then(() => true, (error) => !error.retryable));
   return element;
 }

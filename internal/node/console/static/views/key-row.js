@@ -25,7 +25,11 @@ const BEFORE_MATCH = 24;
  * @typedef {{namespace: string, name: string, search: string, writable: boolean, signal: AbortSignal}} RowOptions
  */
 
-/** @param {Entry} entry @param {RowOptions} rowOptions */
+/**
+ * Returns the row: the key's name, a preview of its value, and its last or pending change.
+ * @param {Entry} entry
+ * @param {RowOptions} rowOptions
+ */
 export function keyRow(entry, rowOptions) {
   const { namespace, name, search, writable, signal } = rowOptions;
   const { key, by, time, reason } = entry;
@@ -34,7 +38,8 @@ export function keyRow(entry, rowOptions) {
   const line = search && !isSensitive(namespace, key) ? lineOfMatch(entry, search) : 0;
   const row = h('div', { class: 'key-row entry' },
     h('a', { class: 'key-name mono', href: link('keys', namespace, key, line > 1 ? { line: String(line) } : {}) },
-      keyName(name, search), /\s$/.test(key) && badge('trailing space'), ownerOf(entry) && [' ', badge('ConfigSet', 'warn')]),
+      keyName(name, search), /\s$/.test(key) && badge('trailing space'),
+      ownerOf(entry) && [' ', badge('ConfigSet', 'warn')]),
     cell, last);
 
   // The key's unpublished change in the tray, if any.
@@ -43,19 +48,23 @@ export function keyRow(entry, rowOptions) {
     item = staged(namespace, key);
     row.classList.toggle('pending', Boolean(item));
     fill(last, item ? badge(item.value === null ? 'deletion pending' : 'change pending', 'accent') : byline(by, time));
-    const fetched = async () => control(entry = await revealEntry(namespace, key, entry));
-    refill(cell, isSensitive(namespace, key) || (item && hasSensitiveValue(item)) ? revealOnClick(key, fetched) : control(entry));
+    const revealControl = async () => control(entry = await revealEntry(namespace, key, entry));
+    refill(cell, isSensitive(namespace, key) || (item && hasSensitiveValue(item))
+      ? revealOnClick(key, revealControl)
+      : control(entry));
   }
   /** Returns the value's preview, as a button if it can be edited in place. @param {Entry} stored */
   function control(stored) {
     const value = item?.value ?? stored;
     const previewElement = h('code', { class: 'preview' }, preview(value, search));
     const edit = () => inlineEditor(cell, value, `Value of ${key}`, signal, (text) => {
-      if (text !== undefined && text !== value.text) stage({ namespace, key, base: item ? item.base : stored, value: { type: value.type, text }, kind: 'edit' });
+      if (text !== undefined && text !== value.text)
+        stage({ namespace, key, base: item ? item.base : stored, value: { type: value.type, text }, kind: 'edit' });
       draw();
     });
     return writable && isShortLine(value)
-      ? h('button', { type: 'button', class: 'inline-value', onclick: edit }, h('span', { class: 'visually-hidden' }, `Edit ${key}: `), previewElement, icon('edit'))
+      ? h('button', { type: 'button', class: 'inline-value', onclick: edit },
+        h('span', { class: 'visually-hidden' }, `Edit ${key}: `), previewElement, icon('edit'))
       : previewElement;
   }
   on('tray', () => staged(namespace, key) !== item && draw(), signal);
@@ -63,24 +72,35 @@ export function keyRow(entry, rowOptions) {
   return h('li', {}, row);
 }
 
-/** @param {Value} value */
-const isShortLine = (value) => isText(value) && (value.text ?? '').length <= PREVIEW_LENGTH && !/[\r\n\uFEFF]/.test(withoutEnding(value.text ?? ''));
+/**
+ * Reports whether a one-line input can hold a value: short text with no BOM, and no line break except at its end.
+ * @param {Value} value
+ */
+const isShortLine = (value) =>
+  isText(value) && (value.text ?? '').length <= PREVIEW_LENGTH && !/[\r\n\uFEFF]/.test(withoutEnding(value.text ?? ''));
 
 /**
  * Shows a text field until the user presses Enter, Tab or Escape, it loses the focus, or the row is removed.
- * @param {HTMLElement} cell @param {Value} value @param {string} label @param {AbortSignal} signal @param {(text?: string) => void} done gets no text after Escape
+ * @param {HTMLElement} cell
+ * @param {Value} value
+ * @param {string} label
+ * @param {AbortSignal} signal
+ * @param {(text?: string) => void} onFinish gets no text after Escape
  */
-function inlineEditor(cell, { text = '' }, label, signal, done) {
-  const input = h('input', { 'class': 'mono', 'aria-label': label, 'spellcheck': 'false', 'autocapitalize': 'off', 'value': withoutEnding(text) });
+function inlineEditor(cell, { text = '' }, label, signal, onFinish) {
+  const input = h('input', {
+    'class': 'mono', 'aria-label': label, 'spellcheck': 'false', 'autocapitalize': 'off', 'value': withoutEnding(text)
+  });
   const editing = new AbortController();
   /** @param {boolean} keep */
   function finish(keep) {
     editing.abort();
     try {
-      done(keep ? input.value + endingOf(text) : undefined);
+      // The input hides the value's final line ending, so put it back.
+      onFinish(keep ? input.value + endingOf(text) : undefined);
     } catch (error) {
       toast(Problem.from(error).message);
-      done();
+      onFinish();
     }
   }
   const options = { signal: editing.signal };
@@ -90,6 +110,7 @@ function inlineEditor(cell, { text = '' }, label, signal, done) {
     finish(event.key !== 'Escape');
     cell.querySelector('button')?.focus();
   }, options);
+  // Switching to another window also fires blur, but must not end the edit.
   input.addEventListener('blur', () => document.hasFocus() && finish(true), options);
   signal.addEventListener('abort', () => finish(true), options);
   addEventListener('pagehide', () => finish(true), options);
@@ -101,27 +122,38 @@ function inlineEditor(cell, { text = '' }, label, signal, done) {
 /** @param {string} name @param {string} search */
 function keyName(name, search) {
   const folder = folderOf(name);
-  return search ? markMatch(name, search) : [h('span', { class: 'muted' }, folder), h('strong', {}, name.slice(folder.length))];
+  return search
+    ? markMatch(name, search)
+    : [h('span', { class: 'muted' }, folder), h('strong', {}, name.slice(folder.length))];
 }
 
-/** @param {Value} value @param {string} search */
+/**
+ * Returns a one-line excerpt of a value. During a search, it starts shortly before the first match.
+ * @param {Value} value
+ * @param {string} search
+ */
 function preview(value, search) {
   const { text, type } = value;
   if (!isText(value)) return badge(`binary, ${size(bytesOf(value).length)}`);
   if (!text) return badge('empty');
   const start = Math.max(0, find(text, search) - BEFORE_MATCH);
   const excerpt = (start ? '…' : '') + text.slice(start, start + PREVIEW_LENGTH);
-  return search ? markMatch(excerpt, search) : excerpt.split(/\r?\n/).flatMap((line) => [...highlight(line, type), ' ']);
+  return search
+    ? markMatch(excerpt, search)
+    : excerpt.split(/\r?\n/).flatMap((line) => [...highlight(line, type), ' ']);
 }
 
 /** Returns the offset of the first case-insensitive match, or -1. @param {string} text @param {string} search */
 const find = (text, search) => text.search(RegExp(search.replace(/[$()*+.?[\\\]^{|}]/g, '\\$&'), 'iu'));
 
 /** Returns the line of the first match, counted from 1. @param {Value} value @param {string} search */
-const lineOfMatch = ({ text = '' }, search) => toEditor(text.slice(0, Math.max(0, find(text, search)))).split('\n').length;
+const lineOfMatch = ({ text = '' }, search) =>
+  toEditor(text.slice(0, Math.max(0, find(text, search)))).split('\n').length;
 
 /** @param {string} text @param {string} search */
 function markMatch(text, search) {
   const at = find(text, search);
-  return at < 0 ? text : [text.slice(0, at), h('mark', {}, text.slice(at, at + search.length)), text.slice(at + search.length)];
+  return at < 0
+    ? text
+    : [text.slice(0, at), h('mark', {}, text.slice(at, at + search.length)), text.slice(at + search.length)];
 }

@@ -11,11 +11,15 @@ import { uploadButton } from './upload.js';
 import { valueView } from './value.js';
 /** @import {Context} from './workspace.js' */
 
-/** @param {Context} context */
+/**
+ * Returns the key list for a prefix such as db/, and the value's page for a key such as db/url.
+ * @param {Context} context
+ */
 export const keysView = (context) => (isPrefix(context.path) ? folderView : valueView)(context);
 
 /** Lists the keys under a prefix that the caller may read. @param {Context} context */
 function folderView({ namespace, path, query, caller, signal, actions }) {
+  // The first key or prefix under the path that the caller may write. "New key" starts in its folder.
   const [writable] = scopes(caller, 'write', path);
   fill(actions, writable === undefined ? permissionBadge('write') : [
     may(caller, 'write', path) && may(caller, 'read', path) && uploadButton(namespace, path),
@@ -25,18 +29,26 @@ function folderView({ namespace, path, query, caller, signal, actions }) {
   if (readable.length === 0) return noAccess('read');
   const search = query.get('search') ?? '';
   return [
-    !may(caller, 'read', path) && h('p', { class: 'row muted' }, icon('lock'), 'Showing only the keys that you may read.'),
-    search && h('p', { class: 'muted' }, `Matches in ${namespace}. `, h('a', { href: `#/search?${new URLSearchParams({ search })}` }, 'Search all namespaces')),
+    !may(caller, 'read', path) && h('p', { class: 'row muted' },
+      icon('lock'), 'Showing only the keys that you may read.'),
+    search && h('p', { class: 'muted' }, `Matches in ${namespace}. `,
+      h('a', { href: `#/search?${new URLSearchParams({ search })}` }, 'Search all namespaces')),
     h('div', { class: 'card table' },
-      h('div', { 'class': 'key-row entry columns', 'aria-hidden': 'true' }, ['Key', 'Value', 'Last change'].map((name) => h('span', {}, name))),
+      h('div', { 'class': 'key-row entry columns', 'aria-hidden': 'true' },
+        ['Key', 'Value', 'Last change'].map((name) => h('span', {}, name))),
       pagedList(signal, {
         style: 'rows',
         load: (position) => listKeys({ namespace, scopes: readable, search, signal }, position),
         id: ({ key, revision, time }) => `${revision} ${time} ${key}`,
-        row: (entry, lifetime) => keyRow(entry, { namespace, name: entry.key.slice(path.length), search, writable: may(caller, 'write', entry.key), signal: lifetime }),
+        row: (entry, lifetime) => keyRow(entry, {
+          namespace, name: entry.key.slice(path.length), search, writable: may(caller, 'write', entry.key),
+          signal: lifetime
+        }),
         empty: search
-          ? emptyState('search', 'No matches', 'No key or text value contains this text. Sensitive values are not searched.')
-          : emptyState('folder', 'No keys here', 'New keys appear as they are written. Deleted keys are under History.'),
+          ? emptyState('search', 'No matches',
+            'No key or text value contains this text. Sensitive values are not searched.')
+          : emptyState('folder', 'No keys here',
+            'New keys appear as they are written. Deleted keys are under History.'),
       })),
   ];
 }

@@ -10,60 +10,74 @@ import { button, field } from '../ui/parts.js';
 
 // A stack is one environment's layers in merge order, such as ['base/', 'prod/']. Its own layer is the last.
 
-// Returns the URL of a view with an `env` parameter for each stack, such as env=base/,prod/.
 /**
- * @param {string} view @param {string} namespace @param {string} root @param {Stack[]} stacks
+ * Returns the URL of a view with an `env` parameter for each stack, such as env=base/,prod/.
+ * @param {string} view
+ * @param {string} namespace
+ * @param {string} root
+ * @param {Stack[]} stacks
  * @param {Record<string, string | string[] | undefined>} [options] empty ones are omitted
  */
 export function layersLink(view, namespace, root, stacks, options = {}) {
   const pairs = Object.entries({ env: stacks.map((stack) => stack.join()), ...options })
     .flatMap(([name, values]) => [values ?? []].flat().filter(Boolean).map((value) => [name, value]));
+  // Leave slashes and commas unescaped, so that the URL stays readable.
   const query = String(new URLSearchParams(pairs)).replaceAll('%2F', '/').replaceAll('%2C', ',');
   return link(view, namespace, root) + (query && `?${query}`);
 }
 
 /** Returns a layer's display name: its path relative to root. @param {string} layer @param {string} root */
-export const layerName = (layer, root) => (layer.startsWith(root) && layer !== root ? layer.slice(root.length) : layer).replace(/\/$/, '') || 'All keys';
+export const layerName = (layer, root) =>
+  (layer.startsWith(root) && layer !== root ? layer.slice(root.length) : layer).replace(/\/$/, '') || 'All keys';
 
 /** @param {string} view @param {string} namespace @param {string} root @param {Stack[]} stacks */
 export function layersButton(view, namespace, root, stacks) {
-  return button([icon('layers'), 'Layers'], () => chooseLayers(root, stacks, candidateLayers(namespace, root).catch(() => []),
-    (chosen) => location.assign(layersLink(view, namespace, root, chosen))));
+  return button([icon('layers'), 'Layers'],
+    () => chooseLayers(root, stacks, candidateLayers(namespace, root).catch(() => []),
+      (chosen) => location.assign(layersLink(view, namespace, root, chosen))));
 }
 
 /**
- * Opens the dialog. `folders` are its suggestions, and `done` gets the chosen stacks.
+ * Opens the dialog. `folders` are its suggestions, and `onChosen` gets the chosen stacks.
  * @param {string} root
  * @param {Stack[]} stacks
  * @param {Promise<string[]>} folders
- * @param {(stacks: Stack[]) => void} done
+ * @param {(stacks: Stack[]) => void} onChosen
  */
-function chooseLayers(root, stacks, folders, done) {
+function chooseLayers(root, stacks, folders, onChosen) {
   const input = (/** @type {string} */ value, /** @type {string} */ placeholder) =>
-    h('input', { class: 'mono', value, placeholder, list: 'layer-folders', spellcheck: 'false', autocapitalize: 'off' });
+    h('input', {
+      class: 'mono', value, placeholder, list: 'layer-folders', spellcheck: 'false', autocapitalize: 'off'
+    });
   /** @type {HTMLInputElement[][]} */
   const rows = [];
   const list = h('div', { class: 'stack tight' });
   const add = button([icon('plus'), 'Add a layer'], () => addRow([]).focus(), 'quiet');
-  /** @param {Stack} stack */
+  /**
+   * Adds two inputs, for a stack's own layer and for the layer that it inherits from. Returns the first.
+   * @param {Stack} stack
+   */
   function addRow(stack) {
     const row = [input(ownLayer(stack) ?? '', `${root}prod/`), input(stack.at(-2) ?? '', 'Nothing')];
     add.hidden = rows.push(row) >= MAX_COLUMNS;
-    list.append(h('div', { class: 'row fields' }, field(`Layer ${rows.length}`, row[0]), field(`Layer ${rows.length} inherits from`, row[1])));
+    list.append(h('div', { class: 'row fields' },
+      field(`Layer ${rows.length}`, row[0]), field(`Layer ${rows.length} inherits from`, row[1])));
     return row[0];
   }
   stacks.forEach(addRow);
   while (rows.length < 2) addRow([]);
   const suggestions = h('datalist', { id: 'layer-folders' });
   folders.then((all) => fill(suggestions, all.map((value) => h('option', { value }))));
-  const help = h('p', { class: 'muted' }, 'A layer is a folder. Values are promoted from each layer to the next. Empty a layer to remove it.');
+  const help = h('p', { class: 'muted' },
+    'A layer is a folder. Values are promoted from each layer to the next. Empty a layer to remove it.');
   openDialog('Choose layers', [help, list, suggestions, h('div', {}, add)], {
     label: 'Show',
     run() {
       // Maps each layer to the layer that it inherits from. Both get a trailing slash unless they are empty.
-      const parents = new Map(rows.map((row) => /** @type {[string, string]} */ (row.map(({ value }) => value.replace(/[^/]$/, '$&/')))));
+      const parents = new Map(rows.map((row) =>
+        /** @type {[string, string]} */ (row.map(({ value }) => value.replace(/[^/]$/, '$&/')))));
       parents.delete('');
-      done([...parents.keys()].map((layer) => stackOf(layer, parents)));
+      onChosen([...parents.keys()].map((layer) => stackOf(layer, parents)));
     },
   });
 }
@@ -76,7 +90,10 @@ function chooseLayers(root, stacks, folders, done) {
 function stackOf(layer, parents) {
   const stack = [layer];
   for (let parent; (parent = parents.get(stack[0])); stack.unshift(parent)) {
-    if (stack.includes(parent)) throw new Problem({ status: 400, title: 'A layer inherits from itself', detail: `Change what ${stack[0]} inherits from.` });
+    if (stack.includes(parent))
+      throw new Problem({
+        status: 400, title: 'A layer inherits from itself', detail: `Change what ${stack[0]} inherits from.`
+      });
   }
   return stack;
 }

@@ -39,12 +39,13 @@ import { channelLink } from './rollout-summary.js';
 /** A field, and all fields of its file. @typedef {{pointer: string, fields: FieldRow[]}} FieldSelection */
 
 const MAX_FIELDS = 500;
-const MAX_SHOWN = 160;
+const MAX_SHOWN_LENGTH = 160;
 /** The checksum of a SOPS file, which covers all its values. */
 const SOPS_MAC = /mac["']?\s*[:=]\s*["']?ENC\[AES256_GCM,/;
 
 /** @param {string} text */
-const truncatedText = (text) => bidiText(escapeInvisible(text.length > MAX_SHOWN ? `${text.slice(0, MAX_SHOWN)}…` : text));
+const truncatedText = (text) =>
+  bidiText(escapeInvisible(text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH)}…` : text));
 
 /** @param {string} text */
 const remark = (text) => h('span', { class: 'remark' }, text);
@@ -58,18 +59,16 @@ function preview(value) {
 const masked = () => h('span', { 'role': 'img', 'aria-label': 'Hidden' }, '••••••••');
 
 /** Removes the quotes of a JSON string, unless it could be mistaken for another type. @param {string} json */
-const plain = (json) => json.replace(/^"(?!(?:true|false|null|-?[\d.]+)")([^\\]+)"$/, '$1');
+const displayJSON = (json) => json.replace(/^"(?!(?:true|false|null|-?[\d.]+)")([^\\]+)"$/, '$1');
 
 /**
  * Shows the value that a channel serves for a key or field.
- * @param {Running} running
- * @param {Row} row
- * @param {string} [pointer]
+ * @param {Running} running @param {Row} row @param {string} [pointer]
  */
 function runningContent({ entry, fields }, row, pointer) {
   if (pointer !== undefined) {
     const json = fields?.[pointer];
-    return json ? truncatedText(plain(json)) : remark('Not set');
+    return json ? truncatedText(displayJSON(json)) : remark('Not set');
   }
   if (!entry) return remark('Not set');
   return hasFields(row) ? remark('Another version') : preview(entry);
@@ -83,7 +82,8 @@ function runningContent({ entry, fields }, row, pointer) {
  */
 function fieldTexts(key, file, cache) {
   const text = toEditor(file.text ?? '');
-  const texts = cache.get(file) ?? new Map([...outline(text, syntaxOf(key, file.type) ?? 'json')].map(([field, { from, to }]) => [field, text.slice(from, to).trim()]));
+  const texts = cache.get(file) ?? new Map([...outline(text, syntaxOf(key, file.type) ?? 'json')]
+    .map(([field, { from, to }]) => [field, text.slice(from, to).trim()]));
   cache.set(file, texts);
   return texts;
 }
@@ -95,7 +95,10 @@ export class Matrix {
   promotions = Promise.resolve();
 
   /**
-   * @param {Context} context @param {string} root @param {Stack[]} stacks
+   * `page.here` is the page's URL, to which the editor returns. `page.toggle` expands or collapses a file.
+   * @param {Context} context
+   * @param {string} root
+   * @param {Stack[]} stacks
    * @param {{here: string, toggle: (name: string, open: boolean) => void, reload: () => void}} page
    */
   constructor(context, root, stacks, page) {
@@ -112,36 +115,53 @@ export class Matrix {
 
   head() {
     const { context: { namespace }, root, stacks } = this;
-    return h('thead', {}, h('tr', {}, h('th', { scope: 'col' }, 'Key'), stacks.map((stack, column) => h('th', { scope: 'col' },
-      h('div', { class: 'row spread' },
-        h('span', { class: `layer hue-${column}` }, bidiText(this.names[column])),
-        h('a', { 'href': layersLink('effective', namespace, root, stacks, { of: this.layers[column] }), 'aria-label': `Effective document of ${this.names[column]}` }, 'Effective')),
-      h('span', { class: 'remark' }, stack.length > 1 ? ['over ', bidiText(layerName(stack[stack.length - 2], root))] : 'inherits nothing')))));
+    return h('thead', {},
+      h('tr', {}, h('th', { scope: 'col' }, 'Key'), stacks.map((stack, column) => h('th', { scope: 'col' },
+        h('div', { class: 'row spread' },
+          h('span', { class: `layer hue-${column}` }, bidiText(this.names[column])),
+          h('a', {
+            'href': layersLink('effective', namespace, root, stacks, { of: this.layers[column] }),
+            'aria-label': `Effective document of ${this.names[column]}`
+          }, 'Effective')),
+        h('span', { class: 'remark' },
+          stack.length > 1 ? ['over ', bidiText(layerName(stack[stack.length - 2], root))] : 'inherits nothing')))));
   }
 
   /**
    * Returns the table rows of one key. Only an open file has `fields` and `warnings`.
-   * @param {Row} row @param {{fields?: FieldRow[] | string, warnings?: string[], running: Running[][]}} details @param {boolean} onlyDifferences
+   * @param {Row} row
+   * @param {{fields?: FieldRow[] | string, warnings?: string[], running: Running[][]}} details
+   * @param {boolean} onlyDifferences
    */
   lines(row, { fields, warnings = [], running }, onlyDifferences) {
     const { name, entries } = row;
     const file = hasFields(row);
     const sensitive = this.stacks.flat().some((layer) => isSensitive(this.context.namespace, layer + name));
     const hidden = sensitive && !this.revealed.has(name);
-    const cells = this.stacks.map((stack, column) => this.keyCell(stack.flatMap((layer) => entries[layer] ?? []), this.layers[column] + name, file));
+    const cells = this.stacks.map((stack, column) =>
+      this.keyCell(stack.flatMap((layer) => entries[layer] ?? []), this.layers[column] + name, file));
     // For an expanded file, `fields` is its fields, or a message that says why they can't be compared.
     const open = fields !== undefined;
-    const fieldElements = Array.isArray(fields) ? this.fieldLines(row, fields, running, hidden, onlyDifferences) : undefined;
+    const fieldElements = Array.isArray(fields)
+      ? this.fieldLines(row, fields, running, hidden, onlyDifferences)
+      : undefined;
     // Sensitive values that haven't been fetched can't be compared.
     const unfetched = Object.values(entries).some((entry) => entry.hidden);
     const differs = fieldElements ? fieldElements.length > 0 : cells.some((_, column) => this.differs(cells, column));
     const notable = unfetched || differs || warnings.length > 0 || running.flat().length > 0;
     if (onlyDifferences && !notable) return [];
-    const opener = file && h('button', { 'type': 'button', 'class': 'opener', 'aria-expanded': String(open), 'onclick': () => this.page.toggle(name, !open) }, icon('chevron'), bidiText(name));
-    const reveal = sensitive && h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': `Reveal ${name}`, 'aria-pressed': String(!hidden), 'onclick': () => this.reveal(name) }, icon('eye'));
+    const opener = file && h('button', {
+      'type': 'button', 'class': 'opener', 'aria-expanded': String(open), 'onclick': () => this.page.toggle(name, !open)
+    }, icon('chevron'), bidiText(name));
+    const reveal = sensitive && h('button', {
+      'type': 'button', 'class': 'quiet', 'aria-label': `Reveal ${name}`, 'aria-pressed': String(!hidden),
+      'onclick': () => this.reveal(name)
+    }, icon('eye'));
     return [
-      h('tr', { class: file && 'file' }, h('th', { scope: 'row' }, h('div', { class: 'cell' }, opener || [icon('file'), bidiText(name)], reveal)),
-        cells.map((_, column) => this.cell(row, cells, column, { hidden: hidden && !file, highlight: !fieldElements && !unfetched, running: running[column] }))),
+      h('tr', { class: file && 'file' },
+        h('th', { scope: 'row' }, h('div', { class: 'cell' }, opener || [icon('file'), bidiText(name)], reveal)),
+        cells.map((_, column) => this.cell(row, cells, column,
+          { hidden: hidden && !file, highlight: !fieldElements && !unfetched, running: running[column] }))),
       ...warnings.map((warning) => this.note(`Warning: ${warning}`)),
       ...fieldElements ?? [],
       typeof fields === 'string' && this.note(`The fields can't be compared: ${fields}`),
@@ -174,10 +194,16 @@ export class Matrix {
     if (!value) return undefined;
     // `sources` has the key's entries in layer order. A file merges them all, but for any other key only the last
     // counts.
-    const id = JSON.stringify((file ? sources : sources.slice(-1)).map(({ type, text, base64 }) => [type, text ?? base64]));
-    const content = file ? remark(count(toEditor(value.text ?? '').trimEnd().split('\n').length, 'line')) : preview(value);
+    const id = JSON.stringify((file ? sources : sources.slice(-1))
+      .map(({ type, text, base64 }) => [type, text ?? base64]));
+    const content = file
+      ? remark(count(toEditor(value.text ?? '').trimEnd().split('\n').length, 'line'))
+      : preview(value);
     // A key that exists only in the tray has no stored entry, so it gets a placeholder with revision 0.
-    return { from: from ?? { ...value, key, revision: 0 }, id, content: pending === null ? remark('Deleted') : content, pending: pending !== undefined };
+    return {
+      from: from ?? { ...value, key, revision: 0 }, id, content: pending === null ? remark('Deleted') : content,
+      pending: pending !== undefined
+    };
   }
 
   /**
@@ -193,23 +219,35 @@ export class Matrix {
     const byKey = new Map(Object.values(row.entries).map((entry) => [entry.key, entry]));
     const servedOnly = new Set(running.flat().flatMap((one) => Object.keys(one.fields ?? {})));
     for (const { pointer } of fields) servedOnly.delete(pointer);
-    const all = [...fields, ...[...servedOnly].map((pointer) => ({ pointer, cells: this.stacks.map(() => undefined) }))];
+    const all = [
+      ...fields, ...[...servedOnly].map((pointer) => ({ pointer, cells: this.stacks.map(() => undefined) }))
+    ];
     const rows = all.map(({ pointer, cells }) => ({
       pointer,
-      runs: running.map((column) => column.filter((one) => one.fields?.[pointer] !== undefined)),
+      servedValues: running.map((column) => column.filter((one) => one.fields?.[pointer] !== undefined)),
       cells: cells.map((field, column) => {
         const pending = this.pendingField(this.layers[column] + row.name, pointer, cache);
         // A field that exists only in the tray comes from no stored entry, so any entry of the row serves as a
         // placeholder.
         const from = byKey.get(field?.key ?? '') ?? (pending === undefined ? undefined : Object.values(row.entries)[0]);
-        const text = pending ?? (field?.json && plain(field.json));
-        return from && { from, id: field?.json ?? '', content: text === undefined ? remark('Deleted') : truncatedText(text), pending: pending !== undefined };
+        const text = pending ?? (field?.json && displayJSON(field.json));
+        return from && {
+          from, id: field?.json ?? '', content: text === undefined ? remark('Deleted') : truncatedText(text),
+          pending: pending !== undefined
+        };
       }),
-    })).filter(({ cells, runs }) => !onlyDifferences || runs.flat().length > 0 || cells.some((_, column) => this.differs(cells, column)));
-    const lines = rows.slice(0, MAX_FIELDS).map(({ pointer, cells, runs }) => h('tr', { class: 'member' },
+    })).filter(({ cells, servedValues }) =>
+      !onlyDifferences || servedValues.flat().length > 0 || cells.some((_, column) => this.differs(cells, column)));
+    const lines = rows.slice(0, MAX_FIELDS).map(({ pointer, cells, servedValues }) => h('tr', { class: 'member' },
       h('th', { scope: 'row' }, bidiText(namesOf(pointer).join('.') || 'The value')),
-      cells.map((_, column) => this.cell(row, cells, column, { hidden, highlight: true, running: runs[column], selection: { pointer, fields } }))));
-    return rows.length > MAX_FIELDS ? [...lines, this.note(`${count(rows.length - MAX_FIELDS, 'more field')}. Show only differences, or compare the files.`)] : lines;
+      cells.map((_, column) => this.cell(row, cells, column,
+        { hidden, highlight: true, running: servedValues[column], selection: { pointer, fields } }))));
+    return rows.length > MAX_FIELDS
+      ? [
+        ...lines,
+        this.note(`${count(rows.length - MAX_FIELDS, 'more field')}. Show only differences, or compare the files.`)
+      ]
+      : lines;
   }
 
   /**
@@ -229,8 +267,7 @@ export class Matrix {
 
   /**
    * Reports whether a cell differs from the previous compared column.
-   * @param {(Cell | undefined)[]} cells
-   * @param {number} column
+   * @param {(Cell | undefined)[]} cells @param {number} column
    */
   differs(cells, column) {
     const before = this.compared[this.compared.indexOf(column) - 1];
@@ -249,24 +286,35 @@ export class Matrix {
     const { namespace, caller } = this.context;
     const cell = cells[column];
     const key = this.layers[column] + row.name;
+    // For example, prod's cell is inherited if base/db supplies the value, and not prod/db.
     const inherited = cell && !cell.pending && cell.from.key !== key;
     const differs = highlight && this.differs(cells, column);
     const subject = pointer ? `${namesOf(pointer).join('.')} of ${row.name}` : row.name;
     const content = cell ? (hidden ? masked() : cell.content) : remark('Not set');
     // A new override needs the media type of the other layers: as text, 8 would be a string.
     const type = row.entries[this.layers[column]] ? undefined : (cell?.from ?? Object.values(row.entries)[0])?.type;
-    const address = link('edit', namespace, key, { ...(pointer && { field: pointer }), ...(type ? { type } : {}), back: this.page.here });
+    const address = link('edit', namespace, key,
+      { ...(pointer && { field: pointer }), ...(type ? { type } : {}), back: this.page.here });
     const title = inherited && `Inherited from ${cell.from.key}`;
-    return h('td', { 'class': [inherited && 'inherited', differs && 'differs', cell?.pending && 'pending'].filter(Boolean).join(' '), 'data-layer': this.names[column] },
-      h('div', { class: 'cell' },
-        h('span', { class: 'value', title }, content, h('span', { class: 'visually-hidden' }, inherited && ' (inherited)', differs && ' (differs)')),
-        cell?.pending && badge('unpublished', 'accent'),
-        h('span', { class: 'offers' },
-          may(caller, 'write', key) && h('a', { 'class': 'button edit', 'href': address, 'aria-label': `Edit ${subject} in ${this.names[column]}`, 'title': 'Edit' }, icon('edit')),
-          this.promoteButton(row, cells, column, subject, selection))),
-      running.map((one) => h('p', { class: 'runs' },
-        h('a', { href: channelLink(namespace, one.channel), title: `Release ${one.release}` }, `${one.role} in ${one.channel.name}`), ': ',
-        hidden ? masked() : runningContent(one, row, pointer))));
+    return h('td', {
+      'class': [inherited && 'inherited', differs && 'differs', cell?.pending && 'pending'].filter(Boolean).join(' '),
+      'data-layer': this.names[column]
+    },
+    h('div', { class: 'cell' },
+      h('span', { class: 'value', title },
+        content, h('span', { class: 'visually-hidden' }, inherited && ' (inherited)', differs && ' (differs)')),
+      cell?.pending && badge('unpublished', 'accent'),
+      h('span', { class: 'offers' },
+        may(caller, 'write', key) && h('a', {
+          'class': 'button edit', 'href': address, 'aria-label': `Edit ${subject} in ${this.names[column]}`,
+          'title': 'Edit'
+        }, icon('edit')),
+        this.promoteButton(row, cells, column, subject, selection))),
+    running.map((one) => h('p', { class: 'runs' },
+      h('a', { href: channelLink(namespace, one.channel), title: `Release ${one.release}` },
+        `${one.role} in ${one.channel.name}`),
+      ': ',
+      hidden ? masked() : runningContent(one, row, pointer))));
   }
 
   /**
@@ -283,22 +331,29 @@ export class Matrix {
     const source = row.entries[this.layers[column]];
     // Offer only a stored value of the column's own layer that differs from the next column, in a row with nothing
     // hidden.
-    if (next === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden) || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next)) return undefined;
+    if (next === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden)
+        || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next))
+      return undefined;
     const key = this.layers[next] + row.name;
     const base = row.entries[this.layers[next]] ?? null;
     // Don't offer a promotion into an environment that inherits from this layer.
-    if (this.stacks[next].includes(this.layers[column]) || !may(this.context.caller, 'write', key) || (!pointer && sameValue(source, base))) return undefined;
+    if (this.stacks[next].includes(this.layers[column]) || !may(this.context.caller, 'write', key)
+        || (!pointer && sameValue(source, base)))
+      return undefined;
     // Promoting a whole file replaces all of the target's fields, so the user first confirms the diff.
     const whole = !pointer && hasFields(row);
-    const done = cells[next]?.pending && !whole;
-    const copy = () => (selection && pointer ? this.promoteField(row, selection, column, next) : this.promote(source, key, base));
+    const alreadyStaged = cells[next]?.pending && !whole;
+    const copy = () =>
+      (selection && pointer ? this.promoteField(row, selection, column, next) : this.promote(source, key, base));
     const promote = () => {
       if (whole) this.confirmFilePromotion(source, key, base, [this.names[next], this.names[column]]);
       else this.promotions = this.promotions.then(copy);
     };
     const label = whole ? `Compare ${subject} with ${this.names[next]}` : `Promote ${subject} to ${this.names[next]}`;
-    return h('button', { 'type': 'button', 'class': 'quiet promote', 'aria-label': label, 'title': label, 'aria-disabled': done && 'true', 'onclick': () => done || promote() },
-      whole ? 'Compare' : 'Promote', icon(done ? 'check' : 'arrow'));
+    return h('button', {
+      'type': 'button', 'class': 'quiet promote', 'aria-label': label, 'title': label,
+      'aria-disabled': alreadyStaged && 'true', 'onclick': () => alreadyStaged || promote()
+    }, whole ? 'Compare' : 'Promote', icon(alreadyStaged ? 'check' : 'arrow'));
   }
 
   /**
@@ -311,7 +366,8 @@ export class Matrix {
   confirmFilePromotion(source, key, base, labels) {
     const { namespace } = this.context;
     const sensitive = isSensitive(namespace, source.key);
-    openDialog('Promote the whole file?', changeCard({ namespace, key, before: base, after: source }, undefined, { labels, sensitive }),
+    openDialog('Promote the whole file?',
+      changeCard({ namespace, key, before: base, after: source }, undefined, { labels, sensitive }),
       { label: 'Add to changes', run: () => this.promote(source, key, base) });
   }
 
@@ -319,7 +375,10 @@ export class Matrix {
   promote(source, key, base) {
     if (this.exposesSensitive(source, key)) return refuseExposure(key);
     const { namespace } = this.context;
-    return stagePromotion({ namespace, key, base, value: source, kind: 'promotion', note: `from ${source.key}`, source: { key: source.key, revision: source.revision } });
+    return stagePromotion({
+      namespace, key, base, value: source, kind: 'promotion', note: `from ${source.key}`,
+      source: { key: source.key, revision: source.revision }
+    });
   }
 
   /**
@@ -339,20 +398,27 @@ export class Matrix {
     // and is '' if the list has no name.
     const list = findAmbiguousList(pointer, storedValues(fields, column), this.pendingValues(key, fields, next));
     if (list !== undefined) {
-      return refuse(['It is unclear which item of ', h('code', {}, bidiText(list || row.name)), ` this is in ${this.names[next]}, because the lists differ in their items or order.`]);
+      return refuse([
+        'It is unclear which item of ', h('code', {}, bidiText(list || row.name)),
+        ` this is in ${this.names[next]}, because the lists differ in their items or order.`
+      ]);
     }
     const earlier = staged(namespace, key);
     const base = earlier?.value ? earlier.base : row.entries[this.layers[next]] ?? null;
     const target = earlier?.value ?? base ?? { type: source.type, text: '' };
     if ([source, target].some((file) => SOPS_MAC.test(file.text ?? ''))) {
-      return void openDialog('This file is encrypted', h('p', {}, "SOPS can't decrypt a file with a field from another one. Change it with sops, and upload it."));
+      return void openDialog('This file is encrypted',
+        h('p', {}, "SOPS can't decrypt a file with a field from another one. Change it with sops, and upload it."));
     }
     const syntax = syntaxOf(key, target.type);
     if (!syntax || syntax !== syntaxOf(source.key, source.type)) return refuse('The two files have different formats.');
     const text = copyField(pointer, source.text ?? '', target.text ?? '', syntax);
-    if (text === undefined) return refuse('A copy could change other fields, because the field uses an anchor or the files differ in shape.');
+    if (text === undefined)
+      return refuse('A copy could change other fields, because the field uses an anchor or the files differ in shape.');
     /** @type {Proposal} */
-    const proposal = { namespace, key, base, value: { type: target.type, text }, kind: 'promotion', note: `from ${source.key}` };
+    const proposal = {
+      namespace, key, base, value: { type: target.type, text }, kind: 'promotion', note: `from ${source.key}`
+    };
     // Ignore a failed request. The tray checks again before it publishes.
     const { findings = [] } = await checkItems([proposal], signal).catch(() => ({ findings: [] }));
     return findings.some(isSyntaxError) ? refuse("A copy would break the file's syntax.") : stagePromotion(proposal);
@@ -360,9 +426,7 @@ export class Matrix {
 
   /**
    * Returns a column's values with the tray's changes.
-   * @param {string} key
-   * @param {FieldRow[]} fields
-   * @param {number} column
+   * @param {string} key @param {FieldRow[]} fields @param {number} column
    */
   pendingValues(key, fields, column) {
     const values = storedValues(fields, column);
@@ -376,8 +440,7 @@ export class Matrix {
 
   /**
    * Reports whether a promotion would copy a sensitive value to a key that isn't sensitive.
-   * @param {Entry} source
-   * @param {string} key
+   * @param {Entry} source @param {string} key
    */
   exposesSensitive(source, key) {
     const { namespace } = this.context;
@@ -393,7 +456,10 @@ export class Matrix {
    */
   offerEditor(key, field, from, cause) {
     openDialog('Promote this field in the editor', h('p', {}, cause, ' Nothing was changed.'),
-      { label: 'Open the editor', run: () => location.assign(link('edit', this.context.namespace, key, { field, from, back: this.page.here })) });
+      {
+        label: 'Open the editor',
+        run: () => location.assign(link('edit', this.context.namespace, key, { field, from, back: this.page.here }))
+      });
   }
 }
 
@@ -402,8 +468,7 @@ const unquoted = (text) => text.replace(/^(["'])(.*)\1$/s, '$2');
 
 /**
  * Returns one column's field values by JSON pointer.
- * @param {FieldRow[]} fields
- * @param {number} column
+ * @param {FieldRow[]} fields @param {number} column
  * @returns {Map<string, string>}
  */
 function storedValues(fields, column) {
@@ -415,7 +480,8 @@ function storedValues(fields, column) {
 
 /** @param {string} key */
 function refuseExposure(key) {
-  openDialog('This would expose a sensitive value', h('p', {}, h('code', {}, bidiText(key)), ' is not under a sensitive prefix. Mark it on the Access page first.'));
+  openDialog('This would expose a sensitive value',
+    h('p', {}, h('code', {}, bidiText(key)), ' is not under a sensitive prefix. Mark it on the Access page first.'));
 }
 
 /** @param {Proposal} proposal */

@@ -13,10 +13,16 @@ import { badge, button, command, emptyState, field, linkButton } from '../ui/par
 /** @import {Usage} from '../lib/namespaces.js' */
 /** @import {Caller} from '../lib/rights.js' */
 
-/** @param {Caller} caller @param {AbortSignal} signal */
+/**
+ * Returns the list, with a New button if the caller may create a namespace.
+ * @param {Caller} caller
+ * @param {AbortSignal} signal
+ */
 export function namespaceList(caller, signal) {
   const mayCreate = scopes(caller, 'write').length > 0;
-  const create = () => h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': 'New namespace', 'onclick': askForName }, icon('plus'), 'New');
+  const create = () =>
+    h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': 'New namespace', 'onclick': askForName },
+      icon('plus'), 'New');
   const head = h('div', { class: 'row spread' }, h('h2', {}, 'Namespaces'), mayCreate && create());
   if (!mayCreate && !session.problem) openByDefault(signal).then((open) => open && head.append(create()));
   return [head, h('nav', { 'class': 'tree', 'aria-label': 'Namespaces' }, pagedList(signal, {
@@ -27,7 +33,8 @@ export function namespaceList(caller, signal) {
     },
     id: (usage) => JSON.stringify(usage),
     row,
-    empty: h('p', { class: 'padded muted small' }, mayCreate ? 'None yet' : 'No namespaces for you. Ask an admin for the read right.'),
+    empty: h('p', { class: 'padded muted small' },
+      mayCreate ? 'None yet' : 'No namespaces for you. Ask an admin for the read right.'),
   }))];
 }
 
@@ -37,7 +44,8 @@ export function namespaceList(caller, signal) {
  * @param {AbortSignal} signal
  */
 function openByDefault(signal) {
-  return get('whoami', { namespace: `unused-${Date.now()}` }, signal).then(({ mode }) => mode !== 'enforced', () => false);
+  return get('whoami', { namespace: `unused-${Date.now()}` }, signal)
+    .then(({ mode }) => mode !== 'enforced', () => false);
 }
 
 /**
@@ -46,7 +54,11 @@ function openByDefault(signal) {
  */
 function row({ namespace, keys, bytes = 0, quotaBytes }) {
   const share = quotaBytes ? bytes / quotaBytes : 0;
-  return h('li', {}, h('a', { href: link('keys', namespace), title: keys !== undefined && `${size(bytes)}${quotaBytes ? ` of ${size(quotaBytes)}` : ''}` },
+  return h('li', {},
+    h('a', {
+      href: link('keys', namespace),
+      title: keys !== undefined && `${size(bytes)}${quotaBytes ? ` of ${size(quotaBytes)}` : ''}`
+    },
     icon(keys === undefined ? 'lock' : 'layers'), h('bdi', {}, namespace),
     share >= NEARLY_FULL
       ? badge(`${Math.floor(100 * share)}% of quota`, 'warn')
@@ -59,17 +71,26 @@ function row({ namespace, keys, bytes = 0, quotaBytes }) {
  * @param {AbortSignal} signal
  */
 export function welcome(caller, signal) {
-  const element = h('div', {}, emptyState('pulse', 'No recent changes', 'Changes to the keys that you may read appear here as they happen.'));
-  const start = () => emptyState('layers', 'The store is empty', 'The first key creates its namespace. Write one here, or from a shell and watch it appear.',
+  const element = h('div', {},
+    emptyState('pulse', 'No recent changes', 'Changes to the keys that you may read appear here as they happen.'));
+  const start = () => emptyState('layers', 'The store is empty',
+    'The first key creates its namespace. Write one here, or from a shell and watch it appear.',
     command(`curl -X PUT -H 'Content-Type: text/plain' -d hello ${new URL('../v1/kv/demo/greeting', location.href)}`),
-    h('div', { class: 'row' }, button('Create the first key', askForName, 'primary'), linkButton('See how Raft works', '#/tour')));
-  if (scopes(caller, 'write').length > 0) get('namespaces', { limit: 1 }, signal).then(({ namespaces }) => namespaces.length === 0 && fill(element, start()), () => {});
+    h('div', { class: 'row' },
+      button('Create the first key', askForName, 'primary'), linkButton('See how Raft works', '#/tour')));
+  if (scopes(caller, 'write').length > 0)
+    get('namespaces', { limit: 1 }, signal)
+      .then(({ namespaces }) => namespaces.length === 0 && fill(element, start()), () => {});
   return element;
 }
 
+// Asks for a new namespace's name, and opens the editor there. The namespace exists once it has a key.
 function askForName() {
   const rule = 'Use up to 63 lowercase letters, digits and inner hyphens.';
-  const name = h('input', { class: 'mono', required: true, pattern: NAMESPACE_PATTERN, title: rule, autocapitalize: 'off' });
-  openDialog('New namespace', [field('Name', name), h('p', { class: 'muted small' }, `${rule} Publishing the first key creates the namespace.`)],
+  const name = h('input', {
+    class: 'mono', required: true, pattern: NAMESPACE_PATTERN, title: rule, autocapitalize: 'off'
+  });
+  openDialog('New namespace',
+    [field('Name', name), h('p', { class: 'muted small' }, `${rule} Publishing the first key creates the namespace.`)],
     { label: 'Continue', run: () => location.assign(link('edit', name.value)) });
 }

@@ -4,8 +4,10 @@
 /** @import {Context} from './workspace.js' */
 
 /**
- * A page of a namespace has a `tab`, or appears `under` another page's tab. A tab shows for prefixes, and with `keys` also for keys.
- * @typedef {{load: () => Promise<(context: Context) => Child>, css?: string[], tab?: string, keys?: boolean, under?: string}} Page
+ * A page of a namespace has a `tab`, or appears `under` another page's tab. A tab shows for prefixes, and with `keys`
+ * also for keys.
+ * @typedef {{load: () => Promise<(context: Context) => Child>, css?: string[], tab?: string, keys?: boolean,
+ *   under?: string}} Page
  */
 
 /** The pages at #/NAME/NAMESPACE/PATH, in the order of their tabs. @type {Record<string, Page>} */
@@ -15,7 +17,9 @@ export const PAGES = {
 
   // The editor and layers
   edit: { load: () => import('./edit.js').then((m) => m.editView), under: 'keys', css: ['editor'] },
-  environments: { load: () => import('./environments.js').then((m) => m.environmentsView), tab: 'Environments', css: ['layers'] },
+  environments: {
+    load: () => import('./environments.js').then((m) => m.environmentsView), tab: 'Environments', css: ['layers']
+  },
   effective: { load: () => import('./effective.js').then((m) => m.effectiveView), tab: 'Effective', css: ['layers'] },
 
   // History
@@ -23,7 +27,9 @@ export const PAGES = {
   compare: { load: () => import('./compare.js').then((m) => m.compareView), under: 'history' },
 
   // Releases and rollouts
-  releases: { load: () => import('./releases.js').then((m) => m.releasesView), tab: 'Releases', keys: true, css: ['rollouts'] },
+  releases: {
+    load: () => import('./releases.js').then((m) => m.releasesView), tab: 'Releases', keys: true, css: ['rollouts']
+  },
   release: { load: () => import('./release.js').then((m) => m.releaseView), under: 'releases', css: ['rollouts'] },
   rollouts: { load: () => import('./rollouts.js').then((m) => m.rolloutsView), tab: 'Rollouts', css: ['rollouts'] },
   readers: { load: () => import('./readers.js').then((m) => m.readersView), under: 'rollouts', css: ['rollouts'] },

@@ -14,8 +14,10 @@ import { badge, bidiText, button, loading } from '../ui/parts.js';
 // readers a stable release, and during a rollout gives some of them a candidate release.
 
 /**
- * @typedef {{name: string, identity?: string, state: string, reason?: string, exitStatus?: number, revision?: number, ageMillis: number,
- *   channel?: string, candidate?: boolean, layers?: string[], keys?: string[], pods?: string[], kind?: string, failsOnStable?: boolean}} Reader
+ * @typedef {{name: string, identity?: string, state: string, reason?: string, exitStatus?: number, revision?: number,
+ *   ageMillis: number,
+ *   channel?: string, candidate?: boolean, layers?: string[], keys?: string[], pods?: string[], kind?: string,
+ *   failsOnStable?: boolean}} Reader
  * @typedef {{incomplete?: string, counts: Record<string, number>, matching: number, readers: Reader[]}} Readers
  */
 
@@ -31,7 +33,8 @@ const VERBS = { accepted: 'Running', rejected: 'Rejected' };
 const COLUMNS = ['Reader', 'Reads', 'Identity', 'Revision', 'State'];
 
 /** Returns a badge with a reader's state, and its reason for a rejection. @param {Reader} reader */
-export const readerBadge = ({ state, reason, exitStatus }) => badge(reason ? `${state}: ${rejectionReason({ reason, exitStatus })}` : state, `${TONES[state] ?? ''} dot`);
+export const readerBadge = ({ state, reason, exitStatus }) =>
+  badge(reason ? `${state}: ${rejectionReason({ reason, exitStatus })}` : state, `${TONES[state] ?? ''} dot`);
 
 /**
  * Sorts readers by state, failures first. Within a state, readers of a candidate come first.
@@ -39,13 +42,15 @@ export const readerBadge = ({ state, reason, exitStatus }) => badge(reason ? `${
  */
 export function sortByUrgency(readers) {
   // States are two ranks apart, so subtracting one for a candidate never moves a reader into another state.
-  const rank = (/** @type {Reader} */ { state, candidate }) => 2 * Object.keys(TONES).indexOf(state) - Number(candidate ?? false);
+  const rank = (/** @type {Reader} */ { state, candidate }) =>
+    2 * Object.keys(TONES).indexOf(state) - Number(candidate ?? false);
   return [...readers].sort((a, b) => rank(a) - rank(b));
 }
 
 /**
  * Returns a list of readers that polls for updates. With a channel, the rows are short enough for a side column.
- * @param {ViewScope} viewScope @param {{prefix: string, channel?: string}} selection
+ * @param {ViewScope} viewScope
+ * @param {{prefix: string, channel?: string}} selection
  */
 export function readerList(viewScope, selection) {
   const { namespace, signal } = viewScope;
@@ -62,37 +67,50 @@ export function readerList(viewScope, selection) {
       throw error;
     });
     // Compare ages in whole minutes, so that not every poll redraws the list.
-    const current = sentQuery + JSON.stringify(page, (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
+    const current = sentQuery + JSON.stringify(page,
+      (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
     // Drop the response if the user has changed the filter in the meantime.
     if (sentQuery !== JSON.stringify(query) || current === drawnState) return;
     const around = { ...viewScope, path: selection.prefix };
-    const [channels, releases] = page.readers.some(({ channel }) => channel) ? await Promise.all([listChannels(around), listReleases(around)]) : [[], []];
+    const [channels, releases] = page.readers.some(({ channel }) => channel)
+      ? await Promise.all([listChannels(around), listReleases(around)])
+      : [[], []];
     if (sentQuery !== JSON.stringify(query)) return;
     drawnState = current;
-    refill(content, draw(page, (reader) => groupOf(reader, channels, releases, short)));
+    refill(content, draw(page, (reader) => groupHeading(reader, channels, releases, short)));
   });
 
   /** Returns a click handler that changes the query and reloads. @param {Partial<typeof query>} change */
-  const narrow = (change) => () => Object.assign(query, change) && load();
+  const changeQuery = (change) => () => Object.assign(query, change) && load();
 
-  /** @param {Readers} page @param {(reader: Reader) => string} group */
+  /**
+   * Draws the state filters and the groups. `matching` counts all readers that match, and `readers` has the first of
+   * them. `incomplete` says why some may be missing. `group` returns a reader's heading.
+   * @param {Readers} page
+   * @param {(reader: Reader) => string} group
+   */
   function draw({ incomplete, counts, matching, readers }, group) {
     /** @type {Map<string, Reader[]>} */
     const groups = new Map();
-    for (const reader of sortByUrgency(readers)) groups.set(group(reader), [...groups.get(group(reader)) ?? [], reader]);
+    for (const reader of sortByUrgency(readers))
+      groups.set(group(reader), [...groups.get(group(reader)) ?? [], reader]);
     const states = Object.keys(TONES).filter((state) => counts[state] > 0 || state === query.state);
     return [
       states.length > 0 && h('div', { class: 'row reader-note' }, states.map((state) => h('button', {
-        'type': 'button', 'class': 'chip', 'aria-pressed': String(state === query.state), 'onclick': narrow({ state: state === query.state ? '' : state }),
+        'type': 'button', 'class': 'chip', 'aria-pressed': String(state === query.state),
+        'onclick': changeQuery({ state: state === query.state ? '' : state }),
       }, `${counts[state]} ${state}`))),
-      !short && readers.length > 0 && h('div', { 'class': 'reader columns small muted', 'aria-hidden': 'true' }, COLUMNS.map((name) => h('span', {}, name))),
+      !short && readers.length > 0 && h('div', { 'class': 'reader columns small muted', 'aria-hidden': 'true' },
+        COLUMNS.map((name) => h('span', {}, name))),
       ...[...groups].flatMap(([title, members]) => [
-        h('p', { class: 'reader-group row spread' }, h('strong', {}, title), h('span', { class: 'muted' }, count(members.length, 'reader'))),
+        h('p', { class: 'reader-group row spread' },
+          h('strong', {}, title), h('span', { class: 'muted' }, count(members.length, 'reader'))),
         h('ul', { 'class': 'rows', 'aria-label': title }, members.map((reader) => row(reader, short))),
       ]),
       states.length === 0 && h('p', { class: 'reader-note muted' }, 'No reader has reported in the last 10 minutes.'),
-      matching > readers.length && h('p', { class: 'reader-note row spread muted small' }, `The first ${readers.length} of ${matching}, by name.`,
-        query.limit < MAX_ROWS && button('Show more', narrow({ limit: MAX_ROWS }), 'quiet')),
+      matching > readers.length && h('p', { class: 'reader-note row spread muted small' },
+        `The first ${readers.length} of ${matching}, by name.`,
+        query.limit < MAX_ROWS && button('Show more', changeQuery({ limit: MAX_ROWS }), 'quiet')),
       incomplete && h('p', { class: 'reader-note muted small' }, `Readers may be missing: ${incomplete}.`),
     ];
   }
@@ -103,27 +121,44 @@ export function readerList(viewScope, selection) {
 /**
  * Returns the heading of a reader's group, such as "Running v42". A reader reports only a revision: the revision of
  * its release, or a later one if the stable release has equal content.
- * @param {Reader} reader @param {Channel[]} channels @param {Release[]} releases @param {boolean} short
+ * @param {Reader} reader
+ * @param {Channel[]} channels
+ * @param {Release[]} releases
+ * @param {boolean} short
  */
-function groupOf({ channel: name, state, revision, candidate }, channels, releases, short) {
+function groupHeading({ channel: name, state, revision, candidate }, channels, releases, short) {
   if (!name) return 'Without a channel: the stored keys, or a named release';
   const { stable, stableSince = Infinity, previous, rollout } = channels.find((channel) => channel.name === name) ?? {};
   // Several releases can have the same revision, so try the likeliest first.
-  const releaseNames = [candidate && rollout?.release, stable, rollout?.release, previous, ...releases.map((one) => one.name).filter((one) => one.startsWith(`${name}-r`))];
-  const release = releaseNames.find((one) => releases.some((other) => other.name === one && other.revision === revision))
+  const releaseNames = [
+    candidate && rollout?.release, stable, rollout?.release, previous,
+    ...releases.map((one) => one.name).filter((one) => one.startsWith(`${name}-r`))
+  ];
+  // If no release has the revision, but it is no older than `stableSince`, the reader has the stable release.
+  const release = releaseNames.find((one) =>
+    releases.some((other) => other.name === one && other.revision === revision))
     || (revision && (revision >= stableSince ? stable : `revision ${revision}`));
-  const heading = state === 'applying' || !release ? 'No verdict on their release yet' : `${VERBS[state] ?? 'Last seen with'} ${release}`;
+  const heading = state === 'applying' || !release
+    ? 'No verdict on their release yet'
+    : `${VERBS[state] ?? 'Last seen with'} ${release}`;
   return short ? heading : `${heading} · channel ${name}`;
 }
 
-/** @param {Reader} reader @param {boolean} short */
+/**
+ * Draws one reader. A short row has only its name, remarks and state.
+ * @param {Reader} reader
+ * @param {boolean} short
+ */
 function row(reader, short) {
   const { name, identity, state, revision, ageMillis, candidate, layers, keys, pods, kind, failsOnStable } = reader;
   const remarks = [kind === 'export' && 'export', failsOnStable && 'fails on stable',
-    ['silent', 'leaving'].includes(state) && `last seen ${ago(new Date(Date.now() - ageMillis).toISOString())}`, pods && `Pods: ${pods.join(', ')}`];
-  const reads = [layers?.map((layer) => layer || 'the whole namespace').join(' + '), keys?.join(', ')].filter(Boolean).join(' · ');
+    ['silent', 'leaving'].includes(state) && `last seen ${ago(new Date(Date.now() - ageMillis).toISOString())}`,
+    pods && `Pods: ${pods.join(', ')}`];
+  const reads = [layers?.map((layer) => layer || 'the whole namespace').join(' + '), keys?.join(', ')].filter(Boolean)
+    .join(' · ');
   return h('li', { class: short ? 'reader short' : 'reader' },
-    h('span', {}, h('span', { class: 'mono' }, name), candidate && h('span', { class: 'small candidate' }, ' candidate'),
+    h('span', {},
+      h('span', { class: 'mono' }, name), candidate && h('span', { class: 'small candidate' }, ' candidate'),
       h('div', { class: 'small muted' }, remarks.filter(Boolean).join(' · '))),
     !short && [reads, identity, revision].map((text) => h('span', { class: 'small muted' }, bidiText(text))),
     readerBadge(reader));

@@ -34,7 +34,9 @@ export function readersOfKey({ namespace, key, caller, signal }) {
     /** @type {Readers | undefined} */
     const page = await get(`readers/${namespace}`, { prefix: key || folder }, signal).catch(() => undefined);
     const readers = sortByUrgency(page?.readers.filter((reader) => readsKey(reader, key)) ?? []);
+    // If the node returned only some of the readers, the counts are lower bounds.
     const countPrefix = page && (page.incomplete || page.matching > page.readers.length) ? 'At least ' : '';
+    // Compare only the fields that the card shows, so that not every poll redraws it.
     const current = countPrefix + JSON.stringify(readers, ['name', 'state', 'reason', 'exitStatus', 'channel']);
     if (current === drawnState) return;
     drawnState = current;
@@ -42,10 +44,15 @@ export function readersOfKey({ namespace, key, caller, signal }) {
     const channelReaders = readers.filter(({ channel }) => channel);
     const channels = [...new Set(channelReaders.map(({ channel }) => channel))].join(', ');
     refill(element, readers.length > 0 && h('section', { class: 'card padded stack tight' },
-      h('div', { class: 'row spread' }, h('h3', {}, 'Readers'), h('a', { class: 'small', href: link('readers', namespace, folder) }, 'All readers')),
-      channelReaders.length < readers.length && h('p', { class: 'small' }, `${countPrefix}${count(readers.length - channelReaders.length, 'reader')} without a channel. They get a change at once, unless they read a release.`),
-      channelReaders.length > 0 && h('p', { class: 'small' }, `${countPrefix}${count(channelReaders.length, 'reader')} on channel ${channels}. They get a change only in a rollout.`),
-      ...readers.slice(0, MAX_NAMED_READERS).map((reader) => h('p', { class: 'row spread' }, h('span', { class: 'mono' }, reader.name), readerBadge(reader)))));
+      h('div', { class: 'row spread' },
+        h('h3', {}, 'Readers'), h('a', { class: 'small', href: link('readers', namespace, folder) }, 'All readers')),
+      channelReaders.length < readers.length && h('p', { class: 'small' },
+        `${countPrefix}${count(readers.length - channelReaders.length, 'reader')} without a channel. They get a change at once, unless they read a release.`),
+      channelReaders.length > 0 && h('p', { class: 'small' },
+        `${countPrefix}${count(channelReaders.length, 'reader')} on channel ${channels}. They get a change only in a rollout.`),
+      ...readers.slice(0, MAX_NAMED_READERS)
+        .map((reader) =>
+          h('p', { class: 'row spread' }, h('span', { class: 'mono' }, reader.name), readerBadge(reader)))));
   });
   return element;
 }

@@ -10,10 +10,15 @@ import { bidiText, byline, emptyState } from '../ui/parts.js';
 
 /**
  * Returns a paged list of diffs. `onEnd` is called once the last page has loaded.
- * @param {{namespace: string, signal: AbortSignal}} context @param {Sides} sides @param {{empty?: Child, onEnd?: () => void}} [options]
+ * @param {{namespace: string, signal: AbortSignal}} context
+ * @param {Sides} sides
+ * @param {{empty?: Child, onEnd?: () => void}} [options]
  */
 export function releaseChanges({ namespace, signal }, sides, { empty, onEnd } = {}) {
-  /** @type {[string, string]} */
+  /**
+   * `sides.from` and `sides.to` name releases. Without `to`, the diff leads to the keys as they are stored now.
+   * @type {[string, string]}
+   */
   const labels = [sides.from ?? '', sides.to ?? 'Live keys'];
   return pagedList(signal, {
     style: 'stack',
@@ -27,6 +32,7 @@ export function releaseChanges({ namespace, signal }, sides, { empty, onEnd } = 
       h('a', { class: 'mono', href: link('keys', namespace, change.key) }, bidiText(change.key)),
       change.after?.by && h('span', { class: 'muted small changed-by' }, byline(change.after.by)),
     ], { labels })),
-    empty: empty ?? h('div', { class: 'card' }, emptyState('check', 'No differences', 'Both sides have the same values.')),
+    empty: empty ?? h('div', { class: 'card' },
+      emptyState('check', 'No differences', 'Both sides have the same values.')),
   });
 }

@@ -25,13 +25,21 @@ import { announceWrite } from './running.js';
  */
 const usesRollback = ({ caller }, { prefix, key }) => !key && may(caller, 'rollback', prefix);
 
-/** @param {ViewScope} viewScope @param {Sides} part */
-const mayRestore = (viewScope, part) => usesRollback(viewScope, part) || may(viewScope.caller, 'write', part.key ?? part.prefix);
+/**
+ * Reports whether the caller may restore a prefix or key, either by a rollback or by ordinary writes.
+ * @param {ViewScope} viewScope
+ * @param {Sides} part
+ */
+const mayRestore = (viewScope, part) =>
+  usesRollback(viewScope, part) || may(viewScope.caller, 'write', part.key ?? part.prefix);
 
 /**
  * Returns a button for a prefix or key, or one for each layer, as far as the caller may restore them.
  * Layers are restored one by one, because other environments may share them.
- * @param {ViewScope} viewScope @param {string} release @param {Sides} sides @param {Child} label for a prefix or key
+ * @param {ViewScope} viewScope
+ * @param {string} release
+ * @param {Sides} sides
+ * @param {Child} label for a prefix or key
  */
 export function restoreButtons(viewScope, release, sides, label) {
   const layers = sides.key ? undefined : sides.layers;
@@ -46,12 +54,15 @@ export function restoreButtons(viewScope, release, sides, label) {
 /**
  * Previews a rollback. For a single key, or without the rollback permission, it stages the changes in the tray
  * instead.
- * @param {ViewScope} viewScope @param {string} release @param {Sides} part the prefix or key to restore
+ * @param {ViewScope} viewScope
+ * @param {string} release
+ * @param {Sides} part the prefix or key to restore
  */
 async function restoreRelease(viewScope, release, part) {
   const title = `Restore release ${release}`;
   try {
-    const changed = await (usesRollback(viewScope, part) ? confirmRollback : stageRestore)(viewScope, release, part, title);
+    const changed = await (usesRollback(viewScope, part) ? confirmRollback : stageRestore)(viewScope, release,
+      part, title);
     if (!changed) openDialog(title, h('p', {}, 'Nothing to restore: the live keys have the same values.'));
   } catch (error) {
     if (!viewScope.signal.aborted) openDialog(title, problemNotice(Problem.from(error)));
@@ -73,9 +84,11 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
   if (changes.length === 0 && !next) return false;
   const reason = h('input', { required: true, value: `restore release ${toRelease}` });
   return openDialog(title, [
-    h('p', { class: 'muted' }, `This changes ${next ? 'more than these ' : ''}${count(changes.length, 'live key')} in one new revision. It moves no channel.`),
+    h('p', { class: 'muted' },
+      `This changes ${next ? 'more than these ' : ''}${count(changes.length, 'live key')} in one new revision. It moves no channel.`),
     field('Reason', reason),
-    ...changes.map((change) => changeCard({ ...change, after: change.after && { ...change.after, release: toRelease } }, undefined, { labels: ['Live keys', toRelease] })),
+    ...changes.map((change) => changeCard({ ...change, after: change.after && { ...change.after, release: toRelease } },
+      undefined, { labels: ['Live keys', toRelease] })),
   ], {
     label: 'Restore',
     async run() {
@@ -98,13 +111,20 @@ async function stageRestore({ namespace, signal }, release, part) {
   let cursor;
   do {
     const page = await readChanges(namespace, { ...part, from: release }, cursor, signal);
-    for (const { key, before, after } of page.items) changes.push({ key, before: await revealEntry(namespace, key, before), after: await revealEntry(namespace, key, after) });
+    for (const { key, before, after } of page.items)
+      changes.push({
+        key, before: await revealEntry(namespace, key, before), after: await revealEntry(namespace, key, after)
+      });
     cursor = page.next;
-  } while (cursor && changes.length <= MAX_ITEMS); // Above the limit, stage rejects all changes, so no restore is partial.
+  // Above the limit, stage rejects all changes, so no restore is partial.
+  } while (cursor && changes.length <= MAX_ITEMS);
   if (changes.length === 0) return false;
   // The diff leads from the release (`before`) to the live keys (`after`), so the restore reverses it.
   stage(...changes.map(({ key, before, after }) =>
-    ({ namespace, key, base: after ?? null, value: before ?? null, kind: /** @type {const} */ ('restore'), note: `from release ${release}` })));
+    ({
+      namespace, key, base: after ?? null, value: before ?? null, kind: /** @type {const} */ ('restore'),
+      note: `from release ${release}`
+    })));
   openTray(namespace, { message: `restore release ${release}`, only: changes.map(({ key }) => key) });
   return true;
 }

@@ -14,7 +14,9 @@ import { icon } from '../ui/icons.js';
 import { pagedList } from '../ui/list.js';
 import { liveView } from '../ui/live.js';
 import { maskIfSensitive } from '../ui/mask.js';
-import { badge, bidiText, button, detailList, emptyState, field, linkButton, noAccess, permissionBadge, timestamp, toast } from '../ui/parts.js';
+import {
+  badge, bidiText, button, detailList, emptyState, field, linkButton, noAccess, permissionBadge, timestamp, toast
+} from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
 import { restoreButtons } from './release-restore.js';
 import { channelBadges } from './releases.js';
@@ -34,12 +36,16 @@ export function releaseView(context) {
   watchChanges(signal); // The workspace's watch reports only key changes.
   let lifetime = childController(signal);
   return liveView(signal, () => Promise.all([listReleases(context), listChannels(context)]), ([releases, channels]) => {
+    // Stop the requests of the list that this redraw replaces.
     lifetime.abort();
     lifetime = childController(signal);
     const release = releases.find(({ name }) => name === query.get('name'));
     if (!release) return emptyState('layers', 'No such release', 'It may have been deleted.');
     const inner = { ...context, signal: lifetime.signal };
-    return [summary(context, release, channels), query.has('compare') ? comparison(inner, release, releases) : content(inner, release)];
+    return [
+      summary(context, release, channels),
+      query.has('compare') ? comparison(inner, release, releases) : content(inner, release)
+    ];
   });
 }
 
@@ -49,7 +55,7 @@ export function releaseView(context) {
  * @param {...Release} releases
  * @returns {Sides}
  */
-function partOf(path, ...releases) {
+function commonKeys(path, ...releases) {
   // Overlapping prefixes are nested, so the longest one selects the keys that they have in common.
   const [prefix] = [path, ...releases.map((release) => release.prefix)].sort((a, b) => b.length - a.length);
   const hasLayers = releases.some((release) => release.layers);
@@ -64,10 +70,10 @@ function partOf(path, ...releases) {
  * @param {Release} release
  */
 function mayStart({ caller }, channel, release) {
-  const fits = prefixesOf(channel.policy).every((prefix) => containsPath(release, prefix));
+  const coversChannel = prefixesOf(channel.policy).every((prefix) => containsPath(release, prefix));
   const isPermitted = release.layers ? mayRollOut(caller, channel.policy) : may(caller, 'write', release.prefix);
   const isNew = channel.stable !== release.name && runningRollout(channel)?.release !== release.name;
-  return fits && isPermitted && isNew;
+  return coversChannel && isPermitted && isNew;
 }
 
 /**
@@ -80,7 +86,7 @@ function summary(context, release, channels) {
   const { namespace, path, query, caller } = context;
   const { name, prefix, layers, revision, keys, bytes, time, by } = release;
   const comparing = query.has('compare');
-  const part = partOf(path, release);
+  const part = commonKeys(path, release);
   // Whether the page's path narrows the view to a part of the release.
   const partial = part.prefix !== prefix;
   const targets = channels.filter((channel) => mayStart(context, channel, release));
@@ -88,15 +94,21 @@ function summary(context, release, channels) {
     h('div', { class: 'row spread' },
       h('div', { class: 'row' }, h('h2', {}, `Release ${name}`), channelBadges(name, channels)),
       h('div', { class: 'row' },
-        linkButton(comparing ? 'Show content' : 'Compare with current', link('release', namespace, path, comparing ? { name } : { name, compare: '1' })),
-        ...restoreButtons(context, name, part, [icon('undo'), `Restore${partial ? ` this ${part.key ? 'key' : 'folder'}` : ''}`]),
-        ...targets.map((channel) => button([icon('rocket'), `Roll out to ${channel.name}`], () => startDialog(context, channel, release))),
-        may(caller, 'write', prefix) ? button('Delete this release', () => confirmDelete(context, release), 'danger') : permissionBadge('write'))),
+        linkButton(comparing ? 'Show content' : 'Compare with current',
+          link('release', namespace, path, comparing ? { name } : { name, compare: '1' })),
+        ...restoreButtons(context, name, part,
+          [icon('undo'), `Restore${partial ? ` this ${part.key ? 'key' : 'folder'}` : ''}`]),
+        ...targets.map((channel) =>
+          button([icon('rocket'), `Roll out to ${channel.name}`], () => startDialog(context, channel, release))),
+        may(caller, 'write', prefix)
+          ? button('Delete this release', () => confirmDelete(context, release), 'danger')
+          : permissionBadge('write'))),
     detailList([['Prefix', prefix ? h('code', {}, bidiText(prefix)) : 'the whole namespace'],
       ['Layers', layers && h('code', {}, bidiText(layers.join(' + ')))], ['Revision', revision], ['Keys', keys],
       ['Quota used', size(bytes)], ['Made', timestamp(time)], ['By', by && bidiText(by)]]),
     partial && h('p', { class: 'muted small' }, 'This page shows only ', h('code', {}, bidiText(path)), '. ',
-      h('a', { href: link('release', namespace, folderOf(prefix), Object.fromEntries(query)) }, 'Show the whole release')));
+      h('a', { href: link('release', namespace, folderOf(prefix), Object.fromEntries(query)) },
+        'Show the whole release')));
 }
 
 /**
@@ -109,20 +121,25 @@ function comparison(context, release, releases) {
   const { namespace, path, query } = context;
   const others = releases.filter((one) => intersect(prefixesOf(one), prefixesOf(release)).length > 0);
   const other = others.find(({ name }) => name === query.get('to'));
-  const options = (/** @type {Release | undefined} */ chosen) => others.map((one) => h('option', { selected: one === chosen }, one.name));
+  const options = (/** @type {Release | undefined} */ chosen) =>
+    others.map((one) => h('option', { selected: one === chosen }, one.name));
   const from = h('select', {}, options(release));
   const to = h('select', {}, h('option', { value: '' }, 'Live keys'), options(other));
   /** @param {SubmitEvent} event */
   function onsubmit(event) {
     event.preventDefault();
-    location.assign(link('release', namespace, path, { name: from.value, compare: '1', ...(to.value && { to: to.value }) }));
+    location.assign(link('release', namespace, path,
+      { name: from.value, compare: '1', ...(to.value && { to: to.value }) }));
   }
   return h('div', { class: 'stack' },
-    h('form', { class: 'row fields sides', onsubmit }, field('From', from), field('To', to), h('button', {}, 'Compare')),
+    h('form', { class: 'row fields sides', onsubmit },
+      field('From', from), field('To', to), h('button', {}, 'Compare')),
     other && prefixesOf(other).join() !== prefixesOf(release).join()
       && h('p', { class: 'muted small' }, 'This compares only the folders that both releases hold.'),
-    query.has('to') && !other ? emptyState('layers', 'Nothing to compare', 'The other release was deleted, or holds other keys.')
-      : releaseChanges(context, { ...partOf(path, release, other ?? release), from: release.name, to: other?.name }));
+    query.has('to') && !other
+      ? emptyState('layers', 'Nothing to compare', 'The other release was deleted, or holds other keys.')
+      : releaseChanges(context,
+        { ...commonKeys(path, release, other ?? release), from: release.name, to: other?.name }));
 }
 
 /** Lists the release's keys under the path, with their values. @param {Context} context @param {Release} release */
@@ -130,7 +147,9 @@ function content({ namespace, path, signal }, release) {
   return pagedList(signal, {
     style: 'stack',
     async load(cursor) {
-      const { items, next } = await readChanges(namespace, { ...partOf(path, release), to: release.name }, cursor, signal);
+      // A diff without `from` starts from nothing, so it lists every key of the release as `after`.
+      const { items, next } = await readChanges(namespace, { ...commonKeys(path, release), to: release.name },
+        cursor, signal);
       return { items: items.map(({ after }) => /** @type {Entry} */ (after)), next };
     },
     id: ({ key }) => key,
@@ -145,13 +164,14 @@ function content({ namespace, path, signal }, release) {
 /** @param {Context} context @param {Release} release */
 function confirmDelete({ namespace, path }, { name, prefix }) {
   const write = releaseWriter(namespace);
-  openDialog(`Delete release ${name}`, h('p', {}, 'Programs that name this release can no longer read it. The current keys stay as they are.'), {
-    label: 'Delete release',
-    danger: true,
-    async run() {
-      await write(name, { method: 'DELETE', query: { prefix } });
-      toast(`Deleted release ${name}`);
-      location.assign(link('releases', namespace, path));
-    },
-  });
+  openDialog(`Delete release ${name}`,
+    h('p', {}, 'Programs that name this release can no longer read it. The current keys stay as they are.'), {
+      label: 'Delete release',
+      danger: true,
+      async run() {
+        await write(name, { method: 'DELETE', query: { prefix } });
+        toast(`Deleted release ${name}`);
+        location.assign(link('releases', namespace, path));
+      },
+    });
 }

@@ -14,16 +14,22 @@ import { badge, bidiText, button, byline, emptyState, field, noAccess, permissio
 /** @import {Release} from '../lib/releases.js' */
 /** @import {Context} from './workspace.js' */
 
-/** @param {Context} context */
+/**
+ * Returns the Releases page. A release is a named, immutable copy of the keys under a prefix.
+ * @param {Context} context
+ */
 export function releasesView(context) {
   const { namespace, path, caller, signal, actions } = context;
   if (!scopes(caller, 'read', folderOf(path)).some(isPrefix)) return noAccess('read');
   const writable = writablePrefix(caller, folderOf(path));
-  fill(actions, writable === undefined ? permissionBadge('write') : button([icon('plus'), 'New release'], () => newReleaseDialog(namespace, writable), 'primary'));
+  fill(actions, writable === undefined
+    ? permissionBadge('write')
+    : button([icon('plus'), 'New release'], () => newReleaseDialog(namespace, writable), 'primary'));
   watchChanges(signal); // The workspace's watch reports only key changes.
   return liveView(signal, () => Promise.all([listReleases(context), listChannels(context)]), ([releases, channels]) =>
     h('div', { class: 'card table paged' }, releases.length === 0
-      ? emptyState('layers', 'No releases here', 'A release names what a prefix holds. It never changes, and outlives history.')
+      ? emptyState('layers', 'No releases here',
+        'A release names what a prefix holds. It never changes, and outlives history.')
       : h('ul', { class: 'rows' }, releases.map((release) => row(context, release, channels)))));
 }
 
@@ -32,22 +38,33 @@ export function releasesView(context) {
  * @param {string} release
  * @param {Channel[]} channels
  */
-export const channelBadges = (release, channels) => channels.map((channel) => (channel.stable === release && badge(`stable in ${channel.name}`, 'ok'))
-  || (runningRollout(channel)?.release === release && badge(`candidate in ${channel.name}`, 'accent'))
-  || (channel.rollout?.release === release && channel.rollout.state === 'withdrawn' && badge(`withdrawn from ${channel.name}`, 'danger')));
+export const channelBadges = (release, channels) =>
+  channels.map((channel) => (channel.stable === release && badge(`stable in ${channel.name}`, 'ok'))
+    || (runningRollout(channel)?.release === release && badge(`candidate in ${channel.name}`, 'accent'))
+    || (channel.rollout?.release === release && channel.rollout.state === 'withdrawn'
+      && badge(`withdrawn from ${channel.name}`, 'danger')));
 
 /** @param {Context} context @param {Release} release @param {Channel[]} channels */
 function row({ namespace, path }, { name, prefix, layers, keys, revision, time, by }, channels) {
   const folders = layers?.join(' + ') ?? prefix;
-  return h('li', {}, h('a', { class: 'release-row', href: link('release', namespace, path.startsWith(prefix) ? path : folderOf(prefix), { name }) },
+  // The link keeps the current path if that lies within the release. Otherwise it opens the release's own folder.
+  return h('li', {},
+    h('a', {
+      class: 'release-row',
+      href: link('release', namespace, path.startsWith(prefix) ? path : folderOf(prefix), { name })
+    },
     h('span', { class: 'row' }, icon('layers'), h('strong', { class: 'mono' }, name), channelBadges(name, channels)),
-    h('span', { class: 'muted small' }, count(keys, 'key'), folders && [' under ', h('code', {}, bidiText(folders))], ` · revision ${revision}`),
+    h('span', { class: 'muted small' },
+      count(keys, 'key'), folders && [' under ', h('code', {}, bidiText(folders))], ` · revision ${revision}`),
     h('span', { class: 'muted small' }, byline(by, time))));
 }
 
 /** @param {string} namespace @param {string} folder */
 function newReleaseDialog(namespace, folder) {
-  const name = h('input', { class: 'mono', required: true, pattern: RELEASE_PATTERN, placeholder: 'v42', title: 'Letters, digits, ".", "_" and "-"' });
+  const name = h('input', {
+    class: 'mono', required: true, pattern: RELEASE_PATTERN, placeholder: 'v42',
+    title: 'Letters, digits, ".", "_" and "-"'
+  });
   const prefix = h('input', { class: 'mono', value: folder, placeholder: 'the whole namespace' });
   const revision = h('input', { class: 'mono', inputmode: 'numeric', pattern: '[0-9]+', placeholder: 'current' });
   const write = releaseWriter(namespace);
@@ -57,7 +74,9 @@ function newReleaseDialog(namespace, folder) {
   ], {
     label: 'Make release',
     async run() {
-      const body = JSON.stringify({ prefix: prefix.value, revision: revision.value ? Number(revision.value) : undefined });
+      const body = JSON.stringify({
+        prefix: prefix.value, revision: revision.value ? Number(revision.value) : undefined
+      });
       await write(name.value, { method: 'PUT', body });
       toast(`Made release ${name.value}`);
       location.assign(link('release', namespace, folderOf(prefix.value), { name: name.value }));

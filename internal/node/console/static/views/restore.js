@@ -23,7 +23,8 @@ import { announceWrite } from './running.js';
 const mayRollBack = ({ caller, path }) => ['rollback', 'read'].every((right) => may(caller, right, folderOf(path)));
 
 /** Like mayRollBack, but for a single key the write permission is enough. @param {Context} context */
-export const mayRestore = (context) => mayRollBack(context) || (!isPrefix(context.path) && may(context.caller, 'write', context.path));
+export const mayRestore = (context) =>
+  mayRollBack(context) || (!isPrefix(context.path) && may(context.caller, 'write', context.path));
 
 /**
  * Plans a prefix's rollback with a dry run. Applying it sends the previewed revision as the condition `from`.
@@ -42,17 +43,23 @@ async function planRollback({ namespace, path: prefix }, to) {
 /**
  * Plans the rollback of one key. The rollback API records a reason, but takes a prefix: db/url also matches db/url2.
  * So the plan is a plain write if the API's dry run changes another key, or fails.
- * @param {Context} context @param {number} to @returns {Promise<Plan>}
+ * @param {Context} context
+ * @param {number} to
+ * @returns {Promise<Plan>}
  */
 async function planKey(context, to) {
   const { namespace, path: key } = context;
   const rollback = mayRollBack(context) && await planRollback(context, to).catch(() => undefined);
   if (rollback && !rollback.all && rollback.changes.every((change) => change.key === key)) return rollback;
   const [before, after] = await Promise.all([readKey(namespace, key), valueAt(namespace, key, String(to))]);
-  const write = async (/** @type {boolean} */ dryRun) => after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun });
+  // Writes the old value, on condition that the key is still at the previewed revision (0 if it doesn't exist).
+  const write = async (/** @type {boolean} */ dryRun) =>
+    after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun });
   // A dry run, so that a refusal appears before the user confirms.
   await write(true);
-  return { changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false, apply: () => write(false) };
+  return {
+    changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false, apply: () => write(false)
+  };
 }
 
 /**
@@ -63,13 +70,17 @@ async function planKey(context, to) {
 export async function confirmRestore(context, to) {
   const title = `Roll back to revision ${to}`;
   const plan = await (isPrefix(context.path) ? planRollback : planKey)(context, to).catch(Problem.from);
+  // Planning took time. Don't interrupt a user who has since left the page or opened another dialog.
   if (context.signal.aborted || document.querySelector('dialog[open]')) return undefined;
   if (plan instanceof Problem) return openDialog(title, problemNotice(plan));
-  if (plan.changes.length === 0) return openDialog(title, h('p', {}, 'Nothing to roll back: the current values are the same.'));
+  if (plan.changes.length === 0)
+    return openDialog(title, h('p', {}, 'Nothing to roll back: the current values are the same.'));
   const reason = h('input', { required: true, placeholder: 'Shown in the history' });
   return openDialog(title, [
-    h('p', { class: 'muted' }, `This keeps revision ${to} and undoes every later change. To undo revision ${to} itself, use Revert.`),
-    h('p', { class: 'muted' }, `It changes ${plan.all ? 'more than ' : ''}${count(plan.changes.length, 'key')} in one new revision, and keeps the history.`),
+    h('p', { class: 'muted' },
+      `This keeps revision ${to} and undoes every later change. To undo revision ${to} itself, use Revert.`),
+    h('p', { class: 'muted' },
+      `It changes ${plan.all ? 'more than ' : ''}${count(plan.changes.length, 'key')} in one new revision, and keeps the history.`),
     plan.takesReason && field('Message', reason),
     ...ownerNotices(plan.changes),
     ...plan.changes.map((change) => changeCard(change, undefined, { labels: ['Stored', 'After the rollback'] })),

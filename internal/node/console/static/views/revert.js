@@ -18,7 +18,8 @@ import { announceWrite } from './running.js';
 /**
  * The dry run of a revert. `before` is the current entry, and `after` the entry to restore. After a conflict, `merged`
  * undoes the revision and keeps the later changes. If that merge is impossible, `refusal` gives the reason.
- * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean, refusal?: string, before?: Entry, after?: Entry, merged?: Entry}[]}} Preview
+ * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean,
+ *   refusal?: string, before?: Entry, after?: Entry, merged?: Entry}[]}} Preview
  */
 
 /** How many characters of the original message a revert's message quotes. */
@@ -27,9 +28,12 @@ const MAX_CARDS = 20;
 
 /** @param {string} namespace @param {number} revision @param {string} [style] */
 export function revertButton(namespace, revision, style) {
-  const onclick = () => revert(namespace, revision).catch((error) => openDialog(`Revert revision ${revision}`, problemNotice(Problem.from(error),
-    error.status === 403 && h('p', {}, 'A revert needs rights on every key of the revision. To undo one key, roll it back under its History.'))));
-  return h('button', { 'type': 'button', 'class': style, 'aria-label': `Revert revision ${revision}`, onclick }, icon('undo'), 'Revert');
+  const onclick = () => revert(namespace, revision).catch((error) =>
+    openDialog(`Revert revision ${revision}`, problemNotice(Problem.from(error),
+      error.status === 403 && h('p', {},
+        'A revert needs rights on every key of the revision. To undo one key, roll it back under its History.'))));
+  return h('button', { 'type': 'button', 'class': style, 'aria-label': `Revert revision ${revision}`, onclick },
+    icon('undo'), 'Revert');
 }
 
 /**
@@ -39,14 +43,17 @@ export function revertButton(namespace, revision, style) {
  */
 async function revert(namespace, revision) {
   const [preview, caller] = await Promise.all([
-    /** @type {Promise<Preview>} */ (post(`revert/${namespace}`, { revision }, { 'dry-run': 1 })), get('whoami', { namespace }),
+    /** @type {Promise<Preview>} */ (post(`revert/${namespace}`, { revision }, { 'dry-run': 1 })),
+    get('whoami', { namespace }),
   ]);
+  // Don't interrupt a user who has opened another dialog during the requests.
   if (document.querySelector('dialog[open]')) return;
   const { changes, changed, reason } = preview;
   const message = reason ? `Revert "${[...reason].slice(0, MAX_QUOTED).join('')}"` : `Revert revision ${revision}`;
   // The tray can take the revert only if the preview is complete, the caller may write each key, and no key has
   // another kind of pending change.
-  const fitsTray = changes.length === changed && changes.every(({ key }) => may(caller, 'write', key) && (staged(namespace, key)?.kind ?? 'revert') === 'revert');
+  const fitsTray = changes.length === changed
+    && changes.every(({ key }) => may(caller, 'write', key) && (staged(namespace, key)?.kind ?? 'revert') === 'revert');
   if (!fitsTray) {
     revertWithoutTray(namespace, revision, preview, message);
     return;
@@ -54,7 +61,8 @@ async function revert(namespace, revision) {
   // `source` tells the tray where to fetch the value again after a reload: the key just before the reverted revision.
   // A merged value was never stored, so it has no source.
   stage(...changes.map(({ key, before, after, merged, conflict, refusal }) => ({
-    namespace, key, base: before ?? null, value: merged ?? after ?? null, kind: /** @type {const} */ ('revert'), note: `of revision ${revision}${merged ? ', keeping later changes' : ''}`,
+    namespace, key, base: before ?? null, value: merged ?? after ?? null, kind: /** @type {const} */ ('revert'),
+    note: `of revision ${revision}${merged ? ', keeping later changes' : ''}`,
     source: after && !merged ? { key, revision: revision - 1 } : undefined, overwrites: conflict && !merged, refusal,
   })));
   // Preselect only the keys whose revert loses no later change.
@@ -77,13 +85,18 @@ function revertWithoutTray(namespace, revision, { changes, changed, conflicts = 
     await postWithMessage(`revert/${namespace}`, { revision }, input.value);
     announceWrite(namespace, changes, `Reverted revision ${revision}`, input.value);
   }
+  // The notice that says why the revert is impossible, or false. With a blocker, the dialog has no Revert button.
   const blocker = conflicts > 0
-    ? notice('danger', `${count(conflicts, 'key')} changed again later`, h('p', {}, `Revert the later changes first, starting with ${changes[0].key}.`))
-    : !supportsMessages() && notice('danger', 'This revert needs feature level 5', h('p', {}, 'Ask an admin to raise the level, or use "Roll back to here" under History.'));
+    ? notice('danger', `${count(conflicts, 'key')} changed again later`,
+      h('p', {}, `Revert the later changes first, starting with ${changes[0].key}.`))
+    : !supportsMessages() && notice('danger', 'This revert needs feature level 5',
+      h('p', {}, 'Ask an admin to raise the level, or use "Roll back to here" under History.'));
   openDialog(`Revert revision ${revision}`, [
     blocker || field('Message', input),
-    h('p', { class: 'muted' }, `The revert changes ${count(changed, 'key')} in one revision.`, changed > MAX_CARDS && ` These are the first ${MAX_CARDS}.`),
+    h('p', { class: 'muted' }, `The revert changes ${count(changed, 'key')} in one revision.`,
+      changed > MAX_CARDS && ` These are the first ${MAX_CARDS}.`),
     ...ownerNotices(changes),
-    ...changes.slice(0, MAX_CARDS).map((change) => changeCard({ ...change, namespace }, undefined, { labels: ['Stored', 'After the revert'] })),
+    ...changes.slice(0, MAX_CARDS).map((change) =>
+      changeCard({ ...change, namespace }, undefined, { labels: ['Stored', 'After the revert'] })),
   ], blocker ? undefined : { label: 'Revert', run });
 }

@@ -1,5 +1,7 @@
 // The dialogs that set up a channel, and start or end its rollouts.
-import { DURATION_PATTERN, formatDuration, ifUnchanged, keysOf, parseDuration, runningRollout, sendRolloutAction } from '../lib/channels.js';
+import {
+  DURATION_PATTERN, formatDuration, ifUnchanged, keysOf, parseDuration, runningRollout, sendRolloutAction
+} from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
 import { childController, emit } from '../lib/events.js';
 import { Problem, get, request } from '../lib/http.js';
@@ -27,40 +29,60 @@ const splitCommas = (text) => text.split(',').map((word) => word.trim()).filter(
 /**
  * Returns a notice of the withdrawn or undone changes that a rollout brings back, or false if there are none.
  * `prefix` must cover the channel, and the release.
- * @param {{namespace: string, signal: AbortSignal}} viewScope @param {Channel} channel @param {{release?: string, revision?: number, prefix?: string}} source
+ * @param {{namespace: string, signal: AbortSignal}} viewScope
+ * @param {Channel} channel
+ * @param {{release?: string, revision?: number, prefix?: string}} source
  */
-export async function withdrawnNotice({ namespace, signal }, { name, policy }, { release, revision, prefix = policy.prefix }) {
+export async function withdrawnNotice({ namespace, signal }, { name, policy },
+  { release, revision, prefix = policy.prefix }) {
   /** @type {{changes: {key: string, release: string, state: string}[], more?: boolean} | undefined} */
-  const found = await get(`channels/${namespace}/${name}`, { prefix, release, revision, withdrawn: 1 }, signal).then(({ withdrawn }) => withdrawn, () => undefined);
+  const found = await get(`channels/${namespace}/${name}`, { prefix, release, revision, withdrawn: 1 }, signal)
+    .then(({ withdrawn }) => withdrawn, () => undefined);
   if (!found) return notice('warn', 'The rollout was not checked for withdrawn changes');
   return found.changes.length > 0 && notice('danger', 'This brings back changes that were taken from the readers',
-    h('div', {}, found.changes.map((change) => h('p', {}, h('code', {}, bidiText(change.key)), ` was ${change.state} with ${change.release}.`))),
+    h('div', {},
+      found.changes.map((change) =>
+        h('p', {}, h('code', {}, bidiText(change.key)), ` was ${change.state} with ${change.release}.`))),
     h('p', {}, found.more && 'There may be more. ', 'To leave them out, restore those keys first.'));
 }
 
 /** Creates a channel, or changes `old`. @param {string} namespace @param {string} folder @param {Channel} [old] */
 export function channelDialog(namespace, folder, old) {
-  const policy = old?.policy ?? { prefix: folder, steps: ['1', '10%', '50%', '100%'], bakeMillis: 300_000, approvers: [] };
-  const name = h('input', { class: 'mono', required: true, pattern: RELEASE_PATTERN, placeholder: 'live', title: 'Letters, digits, ".", "_" and "-"' });
+  const policy = old?.policy ?? {
+    prefix: folder, steps: ['1', '10%', '50%', '100%'], bakeMillis: 300_000, approvers: []
+  };
+  const name = h('input', {
+    class: 'mono', required: true, pattern: RELEASE_PATTERN, placeholder: 'live',
+    title: 'Letters, digits, ".", "_" and "-"'
+  });
   const prefix = h('input', { class: 'mono', value: policy.prefix, placeholder: 'the whole namespace' });
   const steps = h('input', { class: 'mono', required: true, value: policy.steps.join(', ') });
-  const bake = h('input', { class: 'mono', required: true, pattern: DURATION_PATTERN, value: formatDuration(policy.bakeMillis), title: 'Such as 30s, 5m or 1h' });
+  const bake = h('input', {
+    class: 'mono', required: true, pattern: DURATION_PATTERN, value: formatDuration(policy.bakeMillis),
+    title: 'Such as 30s, 5m or 1h'
+  });
   const approvers = h('input', { class: 'mono', value: policy.approvers.join(', '), placeholder: 'no approval' });
   openDialog(old ? `Policy of channel ${old.name}` : 'New channel', [
     !old && h('p', { class: 'muted' }, 'Programs that read through a channel get a change only in a rollout.'),
     !old && field('Name', name), !old && field('Prefix', prefix),
     h('div', { class: 'row fields' }, field('Steps', steps), field('Bake time of each step', bake)),
     field('Approvers', approvers),
-    h('p', { class: 'muted small' }, 'Subjects such as team:pay or group:on-call, separated by commas. They need the mode enforced, and you need the access right.'),
+    h('p', { class: 'muted small' },
+      'Subjects such as team:pay or group:on-call, separated by commas. They need the mode enforced, and you need the access right.'),
   ], {
     label: old ? 'Save policy' : 'Create channel',
     async run() {
       const channel = { name: old?.name ?? name.value, policy: { ...policy, ...(!old && { prefix: prefix.value }) } };
-      const body = JSON.stringify({ ...channel.policy, steps: splitCommas(steps.value), bakeMillis: parseDuration(bake.value), approvers: splitCommas(approvers.value) });
+      const body = JSON.stringify({
+        ...channel.policy, steps: splitCommas(steps.value), bakeMillis: parseDuration(bake.value),
+        approvers: splitCommas(approvers.value)
+      });
       const headers = { 'Content-Type': 'application/json', ...(old ? ifUnchanged(old) : { 'If-None-Match': '*' }) };
       await request(`channels/${namespace}/${channel.name}`, { method: 'PUT', headers, body }).catch((error) => {
         // For a new channel, 412 means that If-None-Match found the name taken.
-        throw old || error.status !== 412 ? error : new Problem({ status: 409, title: 'The channel exists', detail: 'Choose another name.' });
+        throw old || error.status !== 412
+          ? error
+          : new Problem({ status: 409, title: 'The channel exists', detail: 'Choose another name.' });
       });
       emit('change');
       location.assign(channelLink(namespace, channel));
@@ -70,34 +92,45 @@ export function channelDialog(namespace, folder, old) {
 
 /**
  * Previews a rollout of a release or of the live keys, and starts exactly that.
- * @param {ViewScope} viewScope @param {Channel} channel @param {Release} [source] @param {Offer} [offer]
+ * @param {ViewScope} viewScope
+ * @param {Channel} channel
+ * @param {Release} [source]
+ * @param {Offer} [offer]
  */
 export async function startDialog({ namespace, signal }, channel, source, offer = {}) {
   const release = source?.name;
   const { name, policy, stable } = channel;
   const title = `Roll out ${release ?? 'the live keys'} to channel ${name}`;
   // This request only fetches the store's revision, so that the preview and the rollout use the same live keys.
-  const reply = await request(`channels/${namespace}`, { query: { prefix: policy.prefix }, signal }).catch(Problem.from);
+  const reply = await request(`channels/${namespace}`, { query: { prefix: policy.prefix }, signal })
+    .catch(Problem.from);
   // A named release never changes, so it needs no revision.
   const revision = release || reply instanceof Problem ? undefined : reply.revision;
-  const withdrawn = !(reply instanceof Problem) && await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
+  const withdrawn = !(reply instanceof Problem)
+    && await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
   if (signal.aborted || document.querySelector('dialog[open]')) return undefined;
   if (reply instanceof Problem) return openDialog(title, problemNotice(reply));
   const lifetime = childController(signal);
-  const replaced = runningRollout(channel);
+  const replacedRollout = runningRollout(channel);
   const reason = h('input', { maxlength: 512, placeholder: 'What changes, and why', value: offer.reason });
+  // The checkbox "Skip the steps".
   const now = h('input', { type: 'checkbox' });
   const effect = h('p', { class: 'muted' });
-  const describe = () => fill(effect, policy.approvers.length > 0 && `${policy.approvers.join(' or ')} must approve it first. `,
-    !stable || now.checked ? 'Every reader gets it at once.' : `Readers get it in steps: ${policy.steps.join(', ')}.`);
+  // Says who gets the release when. A channel's first release goes to all readers at once.
+  const describe = () =>
+    fill(effect, policy.approvers.length > 0 && `${policy.approvers.join(' or ')} must approve it first. `,
+      !stable || now.checked
+        ? 'Every reader gets it at once.'
+        : `Readers get it in steps: ${policy.steps.join(', ')}.`);
   now.addEventListener('change', describe);
   const dialog = openDialog(title, [
     h('div', { class: 'stack tight' }, offer.lead, describe()),
     withdrawn,
-    replaced && notice('warn', `This replaces the rollout of ${replaced.release}`),
+    replacedRollout && notice('warn', `This replaces the rollout of ${replacedRollout.release}`),
     stable && policy.checks.length > 0 && notice('warn', "The console doesn't run the channel's checks",
       h('p', {}, 'Unless a ConfigChannel runs them, the rollout is withdrawn without this command:'),
-      command(`conclave rollout wait ${namespace} ${name} ${policy.checks.map((check) => `--check ${check}=COMMAND`).join(' ')}`)),
+      command(
+        `conclave rollout wait ${namespace} ${name} ${policy.checks.map((check) => `--check ${check}=COMMAND`).join(' ')}`)),
     field('Reason', reason),
     stable && h('label', { class: 'row' }, now, 'Skip the steps'),
     releaseChanges({ namespace, signal: lifetime.signal }, { ...keysOf(policy), from: stable, to: release, revision }),
@@ -105,8 +138,9 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
     label: 'Start',
     async run() {
       // Send no condition while a rollout runs, because each of its steps changes the channel's revision.
-      const condition = replaced ? {} : ifUnchanged(channel);
-      await sendRolloutAction(namespace, channel, { action: 'start', release, revision, now: now.checked, reason: reason.value }, condition, source?.prefix);
+      const condition = replacedRollout ? {} : ifUnchanged(channel);
+      await sendRolloutAction(namespace, channel,
+        { action: 'start', release, revision, now: now.checked, reason: reason.value }, condition, source?.prefix);
       emit('change');
       location.assign(channelLink(namespace, channel));
     },
@@ -116,26 +150,40 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
 
 /**
  * Asks for confirmation, and then withdraws, promotes or undoes the rollout that the page shows.
- * @param {ViewScope} viewScope @param {Channel} channel @param {'withdraw' | 'promote' | 'undo'} action @param {Offer} [offer]
+ * @param {ViewScope} viewScope
+ * @param {Channel} channel
+ * @param {'withdraw' | 'promote' | 'undo'} action
+ * @param {Offer} [offer]
  */
 export function endDialog({ namespace, signal }, channel, action, offer = {}) {
+  // Withdraw and promote end a rollout in progress: readers return to the stable release, or all get the new one.
+  // Undo follows a completed rollout, and returns them to the previous release.
   const { name, policy, stable, previous, rollout } = channel;
   const lifetime = childController(signal);
   const reason = h('input', { maxlength: 250, placeholder: 'Shown in the activity', value: offer.reason });
   const [title, text] = {
-    withdraw: [`Withdraw ${rollout?.release}`, `${stable ? `Every reader returns to ${stable}.` : 'The channel stays without a release.'} The live keys don't change.`],
+    withdraw: [
+      `Withdraw ${rollout?.release}`,
+      `${stable ? `Every reader returns to ${stable}.` : 'The channel stays without a release.'} The live keys don't change.`
+    ],
     promote: [`Promote ${rollout?.release}`, 'Every reader gets it at once, without the remaining steps and checks.'],
-    undo: [`Return to ${previous}`, `Every reader of channel ${name} returns from ${stable} to ${previous} at once, with all changes below. The live keys don't change.`],
+    undo: [
+      `Return to ${previous}`,
+      `Every reader of channel ${name} returns from ${stable} to ${previous} at once, with all changes below. The live keys don't change.`
+    ],
   }[action];
   openDialog(title, [
     h('div', { class: 'stack tight' }, offer.lead, h('p', {}, text)), field('Reason', reason),
-    action === 'undo' && releaseChanges({ namespace, signal: lifetime.signal }, { ...keysOf(policy), from: stable, to: previous }),
+    action === 'undo' && releaseChanges({ namespace, signal: lifetime.signal },
+      { ...keysOf(policy), from: stable, to: previous }),
   ], {
     label: title,
     danger: action !== 'promote',
     async run() {
       // Send the rollout's ID, so that the action can't hit a newer rollout than the one that the user saw.
-      await sendRolloutAction(namespace, channel, { action, rollout: rollout?.id, ...(action === 'withdraw' && { reason: reason.value }) }, reasonHeader(reason.value));
+      await sendRolloutAction(namespace, channel,
+        { action, rollout: rollout?.id, ...(action === 'withdraw' && { reason: reason.value }) },
+        reasonHeader(reason.value));
       emit('change');
       toast({ withdraw: 'Withdrawn', promote: 'Promoted', undo: 'Undone' }[action]);
       location.assign(channelLink(namespace, channel));

@@ -20,7 +20,8 @@ import { badge, bidiText, byline, relativeTime } from '../ui/parts.js';
 /**
  * `drift` has the first keys whose stored values differ from the stable release. `failures` describes the failing
  * readers: it is empty for none, and undefined if unknown.
- * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], moreDrift?: string, failures?: string}} Summary
+ * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], moreDrift?: string,
+ *   failures?: string}} Summary
  */
 
 // A channel serves its readers a stable release, an immutable copy of some keys. A rollout gives them a new release
@@ -34,15 +35,23 @@ const KEYS_SHOWN = 3;
 const MAX_VALUE_LENGTH = 40;
 
 /** @param {string} namespace @param {{name: string, policy: {prefix: string}}} channel */
-export const channelLink = (namespace, { name, policy }) => link('rollouts', namespace, folderOf(policy.prefix), { channel: name });
+export const channelLink = (namespace, { name, policy }) =>
+  link('rollouts', namespace, folderOf(policy.prefix), { channel: name });
 
 /** Returns a badge with the state of a channel's running or last rollout. @param {Channel} channel */
 export function stateBadge({ rollout, policy }) {
   if (!rollout) return badge('No release yet');
   if (rollout.awaitsApproval) return badge('Needs approval', 'warn dot');
   if (rollout.halted) return badge('Halted', 'danger');
-  if (rollout.state === 'running') return badge(rollout.step ? `Step ${rollout.step} of ${Math.max(rollout.step, (rollout.steps ?? policy.steps).length)}` : 'Starting', 'accent dot');
-  const [label, tone] = { completed: ['Completed', 'ok'], withdrawn: ['Withdrawn', 'danger'], undone: ['Undone', 'warn'] }[rollout.state] ?? [rollout.state, ''];
+  if (rollout.state === 'running')
+    return badge(rollout.step
+      ? `Step ${rollout.step} of ${Math.max(rollout.step, (rollout.steps ?? policy.steps).length)}`
+      : 'Starting',
+    'accent dot');
+  const [label, tone] = {
+    completed: ['Completed', 'ok'], withdrawn: ['Withdrawn', 'danger'], undone: ['Undone', 'warn']
+  }[rollout.state]
+    ?? [rollout.state, ''];
   return badge(label, `${tone} dot`);
 }
 
@@ -50,16 +59,26 @@ export function stateBadge({ rollout, policy }) {
  * Returns a badge for failing readers. stateBadge stays green after a completed rollout even if readers fail.
  * @param {string | undefined} failures
  */
-const failureBadge = (failures) => (failures === undefined ? badge('Readers unknown', 'warn') : failures !== '' && badge('Readers fail', 'danger'));
+const failureBadge = (failures) =>
+  (failures === undefined ? badge('Readers unknown', 'warn') : failures !== '' && badge('Readers fail', 'danger'));
 
-/** @param {ViewScope} viewScope @returns {Promise<Summary[]>} */
-export const listWithFailures = async (viewScope) => Promise.all((await listChannels(viewScope)).map(async (channel) => ({ ...channel, failures: await readFailures(viewScope, channel) })));
+/**
+ * Lists the channels that overlap the view's path, each with a description of its failing readers.
+ * @param {ViewScope} viewScope
+ * @returns {Promise<Summary[]>}
+ */
+export const listWithFailures = async (viewScope) => Promise.all((await listChannels(viewScope))
+  .map(async (channel) => ({ ...channel, failures: await readFailures(viewScope, channel) })));
 
 /**
  * Formats a value for a row. Returns undefined unless it is absent or one short line of text.
  * @param {Value} [value]
  */
-const shortValue = (value) => (value ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH && formatInline(value.text ?? '') : 'absent') || undefined;
+const shortValue = (value) => (value
+  ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH
+    && formatInline(value.text ?? '')
+  : 'absent')
+  || undefined;
 
 /**
  * Adds the keys whose stored values differ from the channel's stable release.
@@ -81,7 +100,11 @@ export async function withDrift(viewScope, channel) {
     const runs = await readersGetReleasedValue(viewScope, used, stable, change);
     return { key: change.key, running: runs ? shortValue(change.before) : undefined, stored: shortValue(change.after) };
   }));
-  return { ...channel, drift, moreDrift: (more && 'More keys may differ.') || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || '' };
+  return {
+    ...channel, drift,
+    moreDrift: (more && 'More keys may differ.')
+      || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || ''
+  };
 }
 
 /**
@@ -101,12 +124,19 @@ export function channelRow(namespace, channel, title = channel.name) {
   return h('li', {}, h('a', { class: 'release-row', href: channelLink(namespace, channel) },
     h('span', { class: 'row' }, icon('rocket'), h('strong', {}, title), stateBadge(channel), failureBadge(failures)),
     h('span', { class: 'muted small' }, folders && [h('code', {}, bidiText(folders)), ' · '],
-      rolledBack ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}` : [stable, runningRollout(channel)?.release].filter(Boolean).join(' → ') || 'no release',
+      rolledBack
+        ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}`
+        : [stable, runningRollout(channel)?.release].filter(Boolean).join(' → ') || 'no release',
       comment && [' · ', bidiText(comment)]),
     h('span', { class: 'muted small' }, time && (by || !rolledBack ? byline(by, time) : relativeTime(time))),
     Boolean(failures) && h('span', { class: 'drift small' }, 'Readers: ', bidiText(failures ?? '')),
+    // Unless a rollout is in progress, list the drift, such as "db/pool runs as 10, but is stored as 20".
     !runningRollout(channel) && drift.map((one) => h('span', { class: 'drift small' }, h('code', {}, bidiText(one.key)),
-      one.running && one.stored && one.running !== one.stored ? [' runs as ', h('code', {}, bidiText(one.running)), ', but is stored as ', h('code', {}, bidiText(one.stored))] : ` is stored with another value than in ${stable}`)),
+      one.running && one.stored && one.running !== one.stored
+        ? [
+          ' runs as ', h('code', {}, bidiText(one.running)), ', but is stored as ', h('code', {}, bidiText(one.stored))
+        ]
+        : ` is stored with another value than in ${stable}`)),
     !runningRollout(channel) && moreDrift && h('span', { class: 'drift small' }, moreDrift)));
 }
 
@@ -123,7 +153,7 @@ const needsAttention = ({ rollout, previous, failures }) => Boolean(failures) ||
  * that it can't read.
  * @param {{namespaces: string[], signal: AbortSignal}} options
  */
-export function runningRollouts({ namespaces, signal }) {
+export function channelsNeedingAttention({ namespaces, signal }) {
   const element = h('div', { class: 'stack tight' });
   /**
    * The caller's permissions by namespace. Checking them first keeps denied requests out of the audit log.
@@ -135,7 +165,8 @@ export function runningRollouts({ namespaces, signal }) {
     const caller = callers.get(namespace) ?? await get('whoami', { namespace }, signal);
     callers.set(namespace, caller);
     const viewScope = { namespace, path: '', caller, signal };
-    return Promise.all((await listWithFailures(viewScope)).filter(needsAttention).map(async (channel) => ({ namespace, channel: await withDrift(viewScope, channel) })));
+    return Promise.all((await listWithFailures(viewScope)).filter(needsAttention)
+      .map(async (channel) => ({ namespace, channel: await withDrift(viewScope, channel) })));
   }
   let drawnState = '[]';
   const refresh = keepFresh(signal, async () => {
@@ -146,8 +177,11 @@ export function runningRollouts({ namespaces, signal }) {
       await useStyle('rollouts');
       refill(element, found.length > 0 && [
         h('h2', {}, 'Rollouts'),
-        h('div', { class: 'card table paged' }, h('ul', { class: 'rows' }, found.map(({ namespace, channel }) => channelRow(namespace, channel, `${namespace} / ${channel.name}`)))),
-        namespaces.length > MAX_NAMESPACES && h('p', { class: 'muted small' }, `This list covers the first ${MAX_NAMESPACES} namespaces.`),
+        h('div', { class: 'card table paged' },
+          h('ul', { class: 'rows' },
+            found.map(({ namespace, channel }) => channelRow(namespace, channel, `${namespace} / ${channel.name}`)))),
+        namespaces.length > MAX_NAMESPACES
+          && h('p', { class: 'muted small' }, `This list covers the first ${MAX_NAMESPACES} namespaces.`),
       ]);
     }
     // Returning false makes keepFresh retry.

@@ -1,12 +1,16 @@
 // The page of one channel: its rollout, the diff to the stable release, the available actions, and its readers.
-import { formatDuration, ifUnchanged, keysOf, listChannels, mayRollOut, poll, runningRollout, sendRolloutAction } from '../lib/channels.js';
+import {
+  formatDuration, ifUnchanged, keysOf, listChannels, mayRollOut, poll, runningRollout, sendRolloutAction
+} from '../lib/channels.js';
 import { fill, h, refill } from '../lib/dom.js';
 import { childController } from '../lib/events.js';
 import { Problem, get } from '../lib/http.js';
 import { may } from '../lib/rights.js';
 import { icon } from '../ui/icons.js';
 import { runWithStatus } from '../ui/live.js';
-import { badge, bidiText, button, detailList, emptyState, loading, notice, permissionBadge, problemNotice, toast } from '../ui/parts.js';
+import {
+  badge, bidiText, button, detailList, emptyState, loading, notice, permissionBadge, problemNotice, toast
+} from '../ui/parts.js';
 import { readerList } from './reader-list.js';
 import { releaseChanges } from './release-changes.js';
 import { restoreButtons } from './release-restore.js';
@@ -50,9 +54,11 @@ export function channelView(context) {
   poll(signal, POLL_MS, () => runWithStatus(status, async () => {
     // The list gives the channel's prefix. Reading the channel itself then adds the rollout's progress.
     channel ??= (await listChannels(context)).find(({ name }) => name === query.get('channel'));
-    const found = channel &&= await get(`channels/${namespace}/${channel.name}`, { prefix: channel.policy.prefix }, signal).catch((error) => {
-      if (error.code !== 'no_channel') throw error;
-    });
+    const found = channel &&= await get(`channels/${namespace}/${channel.name}`,
+      { prefix: channel.policy.prefix }, signal)
+      .catch((error) => {
+        if (error.code !== 'no_channel') throw error;
+      });
     // keysOf returns the policy's prefix and layers. `found` is undefined if the channel doesn't exist.
     body.update(found && keysOf(found.policy), () => {
       lifetime.abort();
@@ -65,6 +71,7 @@ export function channelView(context) {
   return h('div', { class: 'stack' }, status, body.element);
 }
 
+// Draws a channel in four regions. Each redraws on its own, so that a rollout's progress doesn't reset the diff.
 class ChannelPage {
   head = region();
   progress = region();
@@ -96,18 +103,27 @@ class ChannelPage {
     // Pin the reviewed revision, so that a new request can't silently replace the one that the user is about to
     // approve.
     this.reviewedRevision = candidate?.awaitsApproval ? this.reviewedRevision || channel.revision : 0;
+    // Whether the channel has changed during the review. The actions are then hidden until the user asks to see the
+    // new request.
     const outdated = this.reviewedRevision !== 0 && this.reviewedRevision !== channel.revision;
     this.head.update([policy, stable, previous], () => this.drawHead());
     this.progress.update([policy, rollout], () => rollout && progressCard(this.context, channel, rollout));
     this.changes.update([stable, candidate?.id, outdated], () => this.drawChanges(outdated));
-    this.decision.update([stable, previous, rollout?.id, rollout?.state, this.reviewedRevision, rollout?.cannotApprove, this.unseenHint, outdated],
-      () => !outdated && h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' }, candidate ? this.rolloutActions() : this.idleActions()));
+    this.decision.update([
+      stable, previous, rollout?.id, rollout?.state, this.reviewedRevision, rollout?.cannotApprove,
+      this.unseenHint, outdated
+    ],
+    () => !outdated && h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' },
+      candidate ? this.rolloutActions() : this.idleActions()));
   }
 
   // An instruction for seeing the rest of the diff, or '' if all changes are shown. Approve is disabled until then.
   get unseenHint() {
-    if (!this.diffLoaded) return 'Scroll to the end of the changes first. For more than 2,000 keys, use conclave rollout approve.';
-    return this.changes.element.querySelector('.unseen') ? 'A long diff hides changed lines. Show them first, or use conclave rollout approve.' : '';
+    if (!this.diffLoaded)
+      return 'Scroll to the end of the changes first. For more than 2,000 keys, use conclave rollout approve.';
+    return this.changes.element.querySelector('.unseen')
+      ? 'A long diff hides changed lines. Show them first, or use conclave rollout approve.'
+      : '';
   }
 
   drawHead() {
@@ -116,12 +132,16 @@ class ChannelPage {
     const guarded = policy.approvers.length > 0;
     return [
       h('div', { class: 'row spread' },
-        h('div', { class: 'row' }, h('h2', {}, `Channel ${name}`), guarded && badge([icon('shield'), 'Guarded'], 'accent')),
+        h('div', { class: 'row' },
+          h('h2', {}, `Channel ${name}`), guarded && badge([icon('shield'), 'Guarded'], 'accent')),
         may(caller, 'write', policy.prefix) && (!guarded || may(caller, 'access', ''))
-          && button([icon('edit'), 'Edit policy'], () => channelDialog(namespace, policy.prefix, this.channel), 'quiet')),
+          && button([icon('edit'), 'Edit policy'],
+            () => channelDialog(namespace, policy.prefix, this.channel), 'quiet')),
       detailList([['Prefix', policy.prefix ? h('code', {}, bidiText(policy.prefix)) : 'the whole namespace'],
-        ['Layers', policy.layers && h('code', {}, bidiText(policy.layers.join(' + ')))], ['Stable', stable ?? 'none yet'], ['Previous', previous],
-        ['Steps', policy.steps.join(', ')], ['Bake', formatDuration(policy.bakeMillis)], ['Checks', policy.checks.join(', ')], ['Approvers', policy.approvers.join(', ')]]),
+        ['Layers', policy.layers && h('code', {}, bidiText(policy.layers.join(' + ')))],
+        ['Stable', stable ?? 'none yet'], ['Previous', previous],
+        ['Steps', policy.steps.join(', ')], ['Bake', formatDuration(policy.bakeMillis)],
+        ['Checks', policy.checks.join(', ')], ['Approvers', policy.approvers.join(', ')]]),
     ];
   }
 
@@ -147,8 +167,9 @@ class ChannelPage {
       this.diffLoaded ||= !signal.aborted;
       this.show();
     };
-    const empty = !to && h('div', { class: 'card' }, stable ? emptyState('check', 'Nothing to roll out', `The live keys are the same as ${stable}.`)
-      : emptyState('layers', 'No keys yet', 'Write the keys first, and then start a rollout.'));
+    const empty = !to && h('div', { class: 'card' },
+      stable ? emptyState('check', 'Nothing to roll out', `The live keys are the same as ${stable}.`)
+        : emptyState('layers', 'No keys yet', 'Write the keys first, and then start a rollout.'));
     // Holds a warning if the diff brings back changes of a withdrawn or undone rollout.
     const withdrawn = h('div', { hidden: true });
     withdrawnNotice({ ...this.context, signal }, this.channel, { release: to }).then((found) => {
@@ -158,7 +179,8 @@ class ChannelPage {
     return [
       withdrawn,
       h('h3', {}, to ? `Changes in ${to}` : 'Changes that are not rolled out'),
-      releaseChanges({ ...this.context, signal }, { ...keysOf(policy), from: stable, to }, { onEnd, empty: empty || undefined }),
+      releaseChanges({ ...this.context, signal }, { ...keysOf(policy), from: stable, to },
+        { onEnd, empty: empty || undefined }),
     ];
   }
 
@@ -170,7 +192,9 @@ class ChannelPage {
     const end = (/** @type {'withdraw' | 'promote'} */ action) => () => endDialog(this.context, this.channel, action);
     return [
       h('h3', {}, rollout?.awaitsApproval ? 'Review' : 'Rolling out'),
-      ...(rollout?.awaitsApproval ? this.approval() : [h('p', { class: 'muted small' }, 'The leader withdraws the release if a reader fails.')]),
+      ...(rollout?.awaitsApproval
+        ? this.approval()
+        : [h('p', { class: 'muted small' }, 'The leader withdraws the release if a reader fails.')]),
       mayWrite ? button('Withdraw', end('withdraw'), 'danger') : permissionBadge('write'),
       mayWrite && h('div', { class: 'row' }, !rollout?.awaitsApproval && button('Promote now', end('promote'), 'quiet'),
         button('New rollout', () => startDialog(this.context, this.channel), 'quiet')),
@@ -191,14 +215,17 @@ class ChannelPage {
         toast(`Approved ${release}`);
       } catch (error) {
         const problem = Problem.from(error);
-        if (problem.status === 412) problem.message = 'The channel changed during your review, so this click approved nothing.';
+        if (problem.status === 412)
+          problem.message = 'The channel changed during your review, so this click approved nothing.';
         fill(failure, problemNotice(problem));
         approve.ariaDisabled = null;
       }
     }, 'primary');
     approve.ariaDisabled = unseenHint ? 'true' : null;
     // `now` marks a rollout that skips the steps. A channel's first release also goes to all readers at once.
-    const effect = now || !channel.stable ? 'Every reader gets these changes at once.' : 'Readers get these changes step by step.';
+    const effect = now || !channel.stable
+      ? 'Every reader gets these changes at once.'
+      : 'Readers get these changes step by step.';
     return [h('p', { class: 'muted small' }, unseenHint || effect), failure, approve];
   }
 
@@ -207,13 +234,21 @@ class ChannelPage {
     const { caller } = this.context;
     const { policy, stable, previous, rollout } = this.channel;
     const mayWrite = mayRollOut(caller, policy);
+    // A withdrawal or undo leaves the unwanted change in the live keys, so offer to restore them too.
     const rolledBack = stable && ['withdrawn', 'undone'].includes(rollout?.state ?? '');
     return [
       h('h3', {}, 'Next rollout'),
-      h('p', { class: 'muted small' }, rolledBack ? `The channel serves ${stable} again. That didn't change the live keys.` : 'A rollout makes a release of the live keys.'),
-      mayWrite ? button([icon('rocket'), 'Start rollout'], () => startDialog(this.context, this.channel), rolledBack ? '' : 'primary') : permissionBadge('write'),
+      h('p', { class: 'muted small' },
+        rolledBack
+          ? `The channel serves ${stable} again. That didn't change the live keys.`
+          : 'A rollout makes a release of the live keys.'),
+      mayWrite
+        ? button([icon('rocket'), 'Start rollout'], () => startDialog(this.context, this.channel),
+          rolledBack ? '' : 'primary')
+        : permissionBadge('write'),
       ...(rolledBack ? restoreButtons(this.context, stable, keysOf(policy), 'Restore the live keys') : []),
-      mayWrite && previous && rollout?.state === 'completed' && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
+      mayWrite && previous && rollout?.state === 'completed'
+        && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
     ];
   }
 }

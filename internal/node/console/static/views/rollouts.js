@@ -20,9 +20,16 @@ export function rolloutsView(context) {
   if (query.has('channel')) return channelView(context);
   const writable = writablePrefix(caller, folderOf(path));
   fill(actions, linkButton([icon('pulse'), 'Readers'], link('readers', namespace, path)),
-    writable === undefined ? permissionBadge('write') : button([icon('plus'), 'New channel'], () => channelDialog(namespace, writable), 'primary'));
+    writable === undefined
+      ? permissionBadge('write')
+      : button([icon('plus'), 'New channel'], () => channelDialog(namespace, writable), 'primary'));
   watchChanges(signal); // The workspace's watch reports only key changes.
-  return liveView(signal, async () => Promise.all((await listWithFailures(context)).map((channel) => withDrift(context, channel))), (channels) => h('div', { class: 'card table paged' }, channels.length === 0
-    ? emptyState('rocket', 'No channels here', 'A channel gives a change to one reader first, and withdraws it if that reader fails.')
-    : h('ul', { class: 'rows' }, channels.map((channel) => channelRow(namespace, channel)))), pollReaders);
+  // Each channel is loaded with its failing readers and its drift: the stored keys that differ from the release that
+  // it serves. Readers' reports create no revision, so pollReaders refreshes the list too.
+  return liveView(signal,
+    async () => Promise.all((await listWithFailures(context)).map((channel) => withDrift(context, channel))),
+    (channels) => h('div', { class: 'card table paged' }, channels.length === 0
+      ? emptyState('rocket', 'No channels here',
+        'A channel gives a change to one reader first, and withdraws it if that reader fails.')
+      : h('ul', { class: 'rows' }, channels.map((channel) => channelRow(namespace, channel)))), pollReaders);
 }

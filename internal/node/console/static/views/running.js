@@ -19,8 +19,13 @@ import { channelLink } from './rollout-summary.js';
 /** @import {ViewScope} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
 
-// A channel serves its readers a stable release, an immutable copy of some keys, so a write doesn't reach them.
-// During a rollout, some readers get a candidate release instead.
+// A channel serves its readers a stable release, an immutable copy of some keys, so a write doesn't reach them. For
+// example, after db/pool is changed from 10 to 20, the stored value is 20, but the served value is still 10.
+//
+// A rollout replaces the stable release. While it is in progress (runningRollout), some readers get its candidate
+// release. Withdrawing it drops the candidate. Undoing a completed rollout returns to the previous release.
+//
+// The file's name and the CSS class "running" refer to the values that readers run, and not to a rollout.
 
 /**
  * Shows the diff between a served value and the stored value.
@@ -29,19 +34,25 @@ import { channelLink } from './rollout-summary.js';
  * @param {string} release
  * @param {Change} change
  */
-export function runningCard(namespace, channel, release, change, sensitive = false) {
-  const card = changeCard({ ...change, namespace }, h('strong', {}, release === channel.stable && !runningRollout(channel) ? 'Readers of ' : 'Some readers of ',
-    h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), " don't get what is stored"), { labels: [`${roleOf(channel, release)}: ${release}`, 'Stored'], sensitive });
+export function servedDiffCard(namespace, channel, release, change, sensitive = false) {
+  const card = changeCard({ ...change, namespace },
+    h('strong', {}, release === channel.stable && !runningRollout(channel) ? 'Readers of ' : 'Some readers of ',
+      h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), " don't get what is stored"),
+    { labels: [`${roleOf(channel, release)}: ${release}`, 'Stored'], sensitive });
   card.classList.add('running');
   return card;
 }
 
 /**
  * Shows a release's value that readers may not run, because a layer overrides it or their layers are unknown.
- * @param {string} namespace @param {Channel} channel @param {string} release @param {Change} change
+ * @param {string} namespace
+ * @param {Channel} channel
+ * @param {string} release
+ * @param {Change} change
  */
-function releasedCard(namespace, channel, release, change) {
-  const title = h('strong', {}, 'A release of ', h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), ' differs from what is stored');
+function releaseDiffCard(namespace, channel, release, change) {
+  const title = h('strong', {}, 'A release of ',
+    h('a', { href: channelLink(namespace, channel) }, `channel ${channel.name}`), ' differs from what is stored');
   return changeCard({ ...change, namespace }, title, { labels: [`Release ${release}`, 'Stored'] });
 }
 
@@ -49,7 +60,7 @@ function releasedCard(namespace, channel, release, change) {
  * Returns an element with a diff for each served release in which the key differs from the store.
  * @param {ViewScope} viewScope
  */
-export function runningValue(viewScope) {
+export function servedValueDiffs(viewScope) {
   const { namespace, path, signal } = viewScope;
   watchChanges(signal); // The workspace's watch reports only key changes.
   async function load() {
@@ -58,13 +69,16 @@ export function runningValue(viewScope) {
     for (const channel of channels) {
       for (const release of servedReleases(channel)) {
         const [change] = (await diffFromRelease(viewScope, channel, release, path)).items;
-        if (change) found.push({ channel, release, change, runs: await readersGetReleasedValue(viewScope, channel, release, change) });
+        if (change)
+          found.push({
+            channel, release, change, readersGetIt: await readersGetReleasedValue(viewScope, channel, release, change)
+          });
       }
     }
     return found;
   }
-  const element = liveView(signal, load, (found) => found.map(({ channel, release, change, runs }) => {
-    const card = runs ? runningCard : releasedCard;
+  const element = liveView(signal, load, (found) => found.map(({ channel, release, change, readersGetIt }) => {
+    const card = readersGetIt ? servedDiffCard : releaseDiffCard;
     return card(namespace, channel, release, change);
   }));
   element.classList.add('optional');
@@ -79,31 +93,44 @@ export function runningValue(viewScope) {
  */
 export async function affectedChannels(namespace, keys, signal) {
   const viewScope = { namespace, path: commonFolder(keys), signal, caller: await get('whoami', { namespace }, signal) };
-  const channels = (await usedChannels(viewScope)).filter((channel) => keys.some((key) => containsPath(channel.policy, key) && mayUse(channel, key)));
+  const channels = (await usedChannels(viewScope))
+    .filter((channel) => keys.some((key) => containsPath(channel.policy, key) && mayUse(channel, key)));
   return { viewScope, channels };
 }
 
 /**
- * Shows the message `done` after a write, and names the channels that don't serve the write yet. Pass `reason` only
- * for a revert or restore: a dialog may then offer to withdraw, undo or start a rollout.
- * @param {string} namespace @param {Change[]} changes @param {string} done @param {string} [reason]
+ * Shows `successMessage`, such as "Reverted revision 41", after a write, and names the channels that don't serve the
+ * write yet. Pass `reason`, the user's message for the write, only for a revert or restore: a dialog may then
+ * offer to withdraw, undo or start a rollout.
+ * @param {string} namespace
+ * @param {Change[]} changes
+ * @param {string} successMessage
+ * @param {string} [reason]
  */
-export function announceWrite(namespace, changes, done, reason) {
+export function announceWrite(namespace, changes, successMessage, reason) {
   emit('change');
-  toast(done);
-  offerRolloutAction(namespace, changes, done, reason).catch(() => toast(`${done}. Readers of a channel get it only in a rollout.`));
+  toast(successMessage);
+  offerRolloutAction(namespace, changes, successMessage, reason)
+    .catch(() => toast(`${successMessage}. Readers of a channel get it only in a rollout.`));
 }
 
 /**
- * Names the channels that lack a write. With `reason`, it opens the fitting dialog for the first of them.
+ * Names the channels that lack a write. With `reason`, it also opens a dialog for the first of them, if that channel
+ * has a stable release. The first case that applies chooses the dialog:
+ * - The caller may not roll out: advice to ask somebody who may.
+ * - The stable release has the written values, as after reverting the candidate's change: Withdraw.
+ * - The previous release has them, as after reverting the change of a completed rollout: Undo.
+ * - A ConfigSet manages a written key: advice to make the change in git.
+ * - Otherwise: start a new rollout.
  * @param {string} namespace
  * @param {Change[]} changes
- * @param {string} done
+ * @param {string} successMessage
  * @param {string} [reason]
  */
-async function offerRolloutAction(namespace, changes, done, reason) {
-  const page = location.hash;
-  const { viewScope, channels } = await affectedChannels(namespace, changes.map(({ key }) => key), new AbortController().signal);
+async function offerRolloutAction(namespace, changes, successMessage, reason) {
+  const hashAtStart = location.hash;
+  const { viewScope, channels } = await affectedChannels(namespace, changes.map(({ key }) => key),
+    new AbortController().signal);
   /**
    * Reports whether a release has the values that the write stored.
    * @param {Channel} channel
@@ -112,30 +139,42 @@ async function offerRolloutAction(namespace, changes, done, reason) {
   async function containsWrite(channel, release) {
     // The store has the write, so a release has it if none of the written keys differ. A failed or incomplete diff
     // can't show that, and counts as false.
-    const found = release && await diffFromRelease(viewScope, channel, release, changes.length === 1 ? changes[0].key : undefined).catch(() => undefined);
-    return Boolean(found && !found.more && !found.items.some(({ key }) => changes.some((change) => change.key === key)));
+    const found = release
+      && await diffFromRelease(viewScope, channel, release, changes.length === 1 ? changes[0].key : undefined)
+        .catch(() => undefined);
+    return Boolean(found && !found.more
+      && !found.items.some(({ key }) => changes.some((change) => change.key === key)));
   }
-  // The channels with a served release that lacks the write. `inStable` is true if only the candidate lacks it.
-  const behind = [];
+  // The channels with a served release that lacks the write. `stableHasWrite` is true if only the candidate lacks it.
+  const channelsBehind = [];
   for (const channel of channels) {
-    const [inStable, inCandidate] = [await containsWrite(channel, channel.stable), !runningRollout(channel) || await containsWrite(channel, runningRollout(channel)?.release)];
-    if (!inStable || !inCandidate) behind.push({ channel, inStable });
+    const [stableHasWrite, candidateHasWriteOrIsAbsent] = [
+      await containsWrite(channel, channel.stable),
+      !runningRollout(channel) || await containsWrite(channel, runningRollout(channel)?.release)
+    ];
+    if (!stableHasWrite || !candidateHasWriteOrIsAbsent) channelsBehind.push({ channel, stableHasWrite });
   }
-  if (behind.length === 0) return;
-  const names = behind.map(({ channel }) => channel.name).join(', ');
-  toast(`${done}. Readers of channel ${names} don't have it yet.`);
-  const [{ channel, inStable }] = behind;
-  // Whether the previous release has the written values, so that undoing the last rollout delivers them.
-  const undoes = reason !== undefined && !inStable && channel.rollout?.state === 'completed' && !channel.held && await containsWrite(channel, channel.previous);
+  if (channelsBehind.length === 0) return;
+  const names = channelsBehind.map(({ channel }) => channel.name).join(', ');
+  toast(`${successMessage}. Readers of channel ${names} don't have it yet.`);
+  const [{ channel, stableHasWrite }] = channelsBehind;
+  // Undoing a completed rollout delivers the write if the previous release has the written values. An undo isn't
+  // offered for a held channel, which is one that has been told to serve no release at all.
+  const undoDeliversWrite = reason !== undefined && !stableHasWrite && channel.rollout?.state === 'completed'
+    && !channel.held && await containsWrite(channel, channel.previous);
   // The requests above took time. Don't interrupt a user who has since left the page or opened another dialog.
-  if (reason === undefined || !channel.stable || page !== location.hash || document.querySelector('dialog[open]')) return;
-  const lead = notice('warn', `Readers of channel ${names} don't have this yet`, h('p', {}, `${done}, but that changed only the stored keys.`));
+  if (reason === undefined || !channel.stable || hashAtStart !== location.hash
+      || document.querySelector('dialog[open]')) return;
+  // The notice at the top of each dialog.
+  const lead = notice('warn', `Readers of channel ${names} don't have this yet`,
+    h('p', {}, `${successMessage}, but that changed only the stored keys.`));
   // A warning for each ConfigSet, a Kubernetes resource, that manages a written key and will overwrite the write.
   const owners = ownerNotices(changes);
-  // If the stable release has the written values, withdrawing the candidate delivers them. If the previous release
-  // has them, an undo does. Otherwise they need a new rollout, or a change in git if a ConfigSet manages the keys.
-  if (!mayRollOut(viewScope.caller, channel.policy)) openDialog('The way back', [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
-  else if (inStable || undoes) endDialog(viewScope, channel, inStable ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
+  if (!mayRollOut(viewScope.caller, channel.policy))
+    openDialog('The way back',
+      [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
+  else if (stableHasWrite || undoDeliversWrite)
+    endDialog(viewScope, channel, stableHasWrite ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
   else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);
   else await startDialog(viewScope, channel, undefined, { lead, reason });
   // Focus Cancel, so that the Enter key that published can't also confirm this dialog.

@@ -25,10 +25,10 @@ const CHECK_DELAY_MS = 500;
 const OPEN_SCHEMAS = 6;
 /** The node reports at most this many keys that violate a schema. */
 const MAX_OFFENDING = 20;
-const STARTER = '{\n  "type": "object",\n  "properties": {}\n}\n';
+const NEW_SCHEMA_TEXT = '{\n  "type": "object",\n  "properties": {}\n}\n';
 
 /** @param {string} prefix */
-const scopeOf = (prefix) => (prefix ? h('code', {}, bidiText(prefix)) : 'all keys');
+const prefixLabel = (prefix) => (prefix ? h('code', {}, bidiText(prefix)) : 'all keys');
 
 /** Returns the list of schemas, or the editor if the URL has `new` or `edit`. @param {Context} context */
 export function schemasView(context) {
@@ -44,7 +44,8 @@ export function schemasView(context) {
       return new SchemaEditor(context, schema).element;
     });
   }
-  const attach = () => linkButton([icon('plus'), 'Attach a schema'], link('schemas', namespace, path, { new: '1' }), 'primary');
+  const attach = () =>
+    linkButton([icon('plus'), 'Attach a schema'], link('schemas', namespace, path, { new: '1' }), 'primary');
   fill(actions, mayChange && attach());
   async function load() {
     // Listing schemas needs the read permission on the whole namespace.
@@ -52,25 +53,35 @@ export function schemasView(context) {
     return (await listSchemas(namespace)).filter(({ prefix }) => prefix.startsWith(path) || path.startsWith(prefix));
   }
   return liveView(signal, load, (schemas) => (schemas.length === 0
-    ? emptyState('shield', 'No schema applies here', 'A JSON Schema on a prefix makes the store accept only JSON or YAML values there that satisfy it.')
+    ? emptyState('shield', 'No schema applies here',
+      'A JSON Schema on a prefix makes the store accept only JSON or YAML values there that satisfy it.')
     : schemas.map((schema, i) => schemaCard(context, schema, i < OPEN_SCHEMAS))));
 }
 
-/** @param {Context} context @param {Listed | Schema} schema @param {boolean} open */
+/**
+ * Returns a schema's card. Its fields load at once if `open` is set, and otherwise on a click.
+ * @param {Context} context
+ * @param {Listed | Schema} schema
+ * @param {boolean} open
+ */
 function schemaCard({ namespace, caller, signal }, schema, open) {
   const body = h('div', { class: 'schema-body' });
   const draw = () => {
     const lifetime = childController(signal);
     fill(body, liveView(lifetime.signal, () => readSchema(namespace, schema.prefix), (stored) => {
       lifetime.abort(); // The list draws a changed schema again.
-      return stored && [schemaSummary(stored.text), h('details', {}, h('summary', { class: 'small muted' }, 'JSON Schema'), codeBlock(stored.text, 'application/json'))];
+      return stored && [
+        schemaSummary(stored.text),
+        h('details', {},
+          h('summary', { class: 'small muted' }, 'JSON Schema'), codeBlock(stored.text, 'application/json'))
+      ];
     }));
   };
   if (open) draw();
   else fill(body, button('Show the fields', draw, 'quiet'));
   return h('section', { 'class': 'card schema', 'aria-label': `Schema of ${schema.prefix || 'all keys'}` },
     h('div', { class: 'card-head row spread' },
-      h('div', { class: 'row' }, icon('shield'), h('h2', {}, schema.prefix ? scopeOf(schema.prefix) : 'All keys'),
+      h('div', { class: 'row' }, icon('shield'), h('h2', {}, schema.prefix ? prefixLabel(schema.prefix) : 'All keys'),
         'time' in schema && h('span', { class: 'muted small' }, 'attached ', relativeTime(schema.time))),
       may(caller, 'schemas', schema.prefix) && h('div', { class: 'row' },
         linkButton([icon('edit'), 'Edit'], link('schemas', namespace, schema.prefix, { edit: '1' }), 'quiet'),
@@ -80,7 +91,8 @@ function schemaCard({ namespace, caller, signal }, schema, open) {
 
 /** @param {string} namespace @param {Listed | Schema} schema */
 function confirmRemoval(namespace, schema) {
-  const text = h('p', {}, 'The store stops checking ', scopeOf(schema.prefix), ' against it. No key changes. History keeps no schemas, so copy it first if you may need it.');
+  const text = h('p', {}, 'The store stops checking ', prefixLabel(schema.prefix),
+    ' against it. No key changes. History keeps no schemas, so copy it first if you may need it.');
   openDialog('Remove this schema?', text, {
     label: 'Remove schema',
     danger: true,
@@ -93,32 +105,44 @@ function confirmRemoval(namespace, schema) {
 }
 
 class SchemaEditor {
-  prefix = h('input', { class: 'mono', spellcheck: 'false', autocapitalize: 'off', placeholder: 'Empty for all keys', oninput: () => this.changed() });
+  prefix = h('input', {
+    class: 'mono', spellcheck: 'false', autocapitalize: 'off', placeholder: 'Empty for all keys',
+    oninput: () => this.changed()
+  });
+  // Aborts at the next edit or at Save, which makes a waiting or running check obsolete.
   checking = new AbortController();
 
-  /** @param {Context} context @param {Schema | null} base */
+  /**
+   * `base` is the stored schema to edit, or null for a new one.
+   * @param {Context} context
+   * @param {Schema | null} base
+   */
   constructor(context, base) {
     const { namespace, path, signal } = this.context = context;
     this.base = base;
     this.saveButton = button(base ? 'Save schema' : 'Attach', () => this.save(), 'primary');
-    this.code = new CodeEditor('Schema', [linkButton('Cancel', link('schemas', namespace, path)), this.saveButton], () => this.changed());
+    this.code = new CodeEditor('Schema', [linkButton('Cancel', link('schemas', namespace, path)), this.saveButton],
+      () => this.changed());
     this.code.type = 'application/json';
     /**
      * Prefer the draft that changed() saved, and then the stored schema. Revision 0 marks a new schema.
      * @type {Schema}
      */
-    const draft = visitState('schema') ?? base ?? { prefix: path, revision: 0, text: STARTER };
+    const draft = visitState('schema') ?? base ?? { prefix: path, revision: 0, text: NEW_SCHEMA_TEXT };
     this.revision = draft.revision;
     this.prefix.value = draft.prefix;
     this.prefix.readOnly = Boolean(base);
     this.code.load(toEditor(draft.text));
-    this.element = h('div', { class: 'stack' }, h('div', { class: 'row fields' }, field('Applies to keys that start with', this.prefix)), this.code.element);
+    this.element = h('div', { class: 'stack' },
+      h('div', { class: 'row fields' }, field('Applies to keys that start with', this.prefix)), this.code.element);
     this.changed();
     queueMicrotask(() => signal.aborted || this.code.input.focus({ preventScroll: true }));
   }
 
   get draft() {
-    return { prefix: this.prefix.value, revision: this.revision, text: fromEditor(this.code.text, this.base?.text ?? '') };
+    return {
+      prefix: this.prefix.value, revision: this.revision, text: fromEditor(this.code.text, this.base?.text ?? '')
+    };
   }
 
   // Saves the draft and checks it with a dry run, once typing pauses.
@@ -131,7 +155,8 @@ class SchemaEditor {
     setVisitState('schema', this.draft);
     const problem = await writeSchema(this.context.namespace, this.draft, { dryRun: true, signal }).catch(Problem.from);
     if (signal.aborted) return;
-    this.code.report(problem ? this.findingsOf(problem) : [], !connection.stale && notice('ok', 'No stored key violates this schema.'));
+    this.code.report(problem ? this.findingsOf(problem) : [],
+      !connection.stale && notice('ok', 'No stored key violates this schema.'));
   }
 
   async save() {
@@ -144,11 +169,14 @@ class SchemaEditor {
     this.saveButton.ariaDisabled = null;
     if (problem) {
       const title = problem.outcome === 'unknown' ? 'The schema may have been saved' : 'Not saved';
-      return this.code.report([{ tone: 'danger', title, message: 'This page keeps your text.' }, ...this.findingsOf(problem)]);
+      return this.code.report([
+        { tone: 'danger', title, message: 'This page keeps your text.' }, ...this.findingsOf(problem)
+      ]);
     }
     emit('change');
     toast('Schema saved');
-    if (!signal.aborted) location.replace(link('schemas', namespace, draft.prefix.slice(0, draft.prefix.lastIndexOf('/') + 1)));
+    if (!signal.aborted)
+      location.replace(link('schemas', namespace, draft.prefix.slice(0, draft.prefix.lastIndexOf('/') + 1)));
   }
 
   /** Converts the error of a schema write to findings for the editor. @param {Problem} problem @returns {Finding[]} */
@@ -157,8 +185,14 @@ class SchemaEditor {
     const { text } = this.code;
     // 412 means that the stored schema is no longer at the revision that the edit started from.
     if (status === 412) {
-      const theirs = h('a', { href: link('schemas', namespace, this.prefix.value), target: '_blank' }, 'Open the stored schema in a new tab');
-      return [{ tone: 'warn', title: this.revision ? 'Someone else changed this schema' : 'This prefix has a schema', message: [theirs, ', and edit that one.'] }];
+      const theirs = h('a', { href: link('schemas', namespace, this.prefix.value), target: '_blank' },
+        'Open the stored schema in a new tab');
+      return [
+        {
+          tone: 'warn', title: this.revision ? 'Someone else changed this schema' : 'This prefix has a schema',
+          message: [theirs, ', and edit that one.']
+        }
+      ];
     }
     const spans = outline(text, 'json');
     const lineOf = (/** @type {string} */ pointer) => lineAt(text, nearestSpan(spans, pointer)?.start ?? 0);
@@ -167,15 +201,22 @@ class SchemaEditor {
       const [, line, pointer] = /\bline (\d+)|\bat "(\/[^"]*)"/.exec(message) ?? [];
       return [{ tone: retryable ? 'warn' : 'danger', title, message, line: pointer ? lineOf(pointer) : Number(line) }];
     }
+    // Each violation is a stored key that fails the schema. `pointer` locates the field in that key's value, and
+    // `schemaPointer` the rule in the schema.
     const keys = violations.length < MAX_OFFENDING ? count(violations.length, 'key') : `At least ${MAX_OFFENDING} keys`;
     return [
-      { tone: 'danger', title: `${keys} would violate this schema`, message: 'Correct or delete them first, or relax the schema.' },
-      .../** @type {{key: string, pointer: string, schemaPointer: string, message: string}[]} */ (violations).map((violation) => ({
-        tone: /** @type {const} */ ('warn'),
-        title: h('a', { href: link('edit', namespace, violation.key, { field: violation.pointer }) }, bidiText(violation.key)),
-        message: `${violation.pointer || 'The value'} ${violation.message}`,
-        line: violation.schemaPointer ? lineOf(violation.schemaPointer) : undefined,
-      })),
+      {
+        tone: 'danger', title: `${keys} would violate this schema`,
+        message: 'Correct or delete them first, or relax the schema.'
+      },
+      .../** @type {{key: string, pointer: string, schemaPointer: string, message: string}[]} */ (violations)
+        .map((violation) => ({
+          tone: /** @type {const} */ ('warn'),
+          title: h('a', { href: link('edit', namespace, violation.key, { field: violation.pointer }) },
+            bidiText(violation.key)),
+          message: `${violation.pointer || 'The value'} ${violation.message}`,
+          line: violation.schemaPointer ? lineOf(violation.schemaPointer) : undefined,
+        })),
     ];
   }
 }

@@ -13,7 +13,8 @@ import { keyRow } from './key-row.js';
 /** @param {StoreContext} context */
 export function searchView({ query, signal }) {
   const search = query.get('search') ?? '';
-  const note = h('p', { class: 'muted' }, 'Keys and text values in all namespaces that you may read. Sensitive values are not searched.');
+  const note = h('p', { class: 'muted' },
+    'Keys and text values in all namespaces that you may read. Sensitive values are not searched.');
   /** @type {Usage[]} */
   let namespaces = [];
 
@@ -22,12 +23,16 @@ export function searchView({ query, signal }) {
    * @param {{index: number, position?: any}} [cursor]
    */
   async function load({ index, position } = { index: 0 }) {
+    // The cursor is the index of a namespace, and the position of the search within it.
     if (index === 0 && !position) namespaces = await listNamespaces(signal);
     if (namespaces.length === MAX_NAMESPACES) note.textContent = `This covers the first ${MAX_NAMESPACES} namespaces.`;
     if (index >= namespaces.length) return { items: [] };
     const { namespace, keys } = namespaces[index];
+    // `keys` is a count, which only a caller who may read the whole namespace (the prefix '') gets.
     const readable = keys === undefined ? await readableScopes(namespace, signal) : [''];
-    const page = readable.length > 0 ? await listKeys({ namespace, scopes: readable, search, signal }, position) : { items: [], next: undefined };
+    const page = readable.length > 0
+      ? await listKeys({ namespace, scopes: readable, search, signal }, position)
+      : { items: [], next: undefined };
     return {
       items: page.items.map((entry) => ({ ...entry, namespace })),
       next: page.next ? { index, position: page.next } : index + 1 < namespaces.length && { index: index + 1 },
@@ -40,7 +45,9 @@ export function searchView({ query, signal }) {
       style: 'rows',
       load,
       id: ({ namespace, key, revision, time }) => `${revision} ${time} ${namespace}/${key}`,
-      row: (entry, lifetime) => keyRow(entry, { namespace: entry.namespace, name: `${entry.namespace}/${entry.key}`, search, writable: false, signal: lifetime }),
+      row: (entry, lifetime) => keyRow(entry, {
+        namespace: entry.namespace, name: `${entry.namespace}/${entry.key}`, search, writable: false, signal: lifetime
+      }),
       empty: emptyState('search', 'No matches', 'No key or text value contains this text.'),
     })),
   ];

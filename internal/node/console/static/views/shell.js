@@ -43,17 +43,22 @@ const drawnStates = new Map();
 /** Fills the top bar of index.html and keeps it current. Call it once. */
 export function startShell() {
   fill(byID('switcher'), switcher.element);
-  fill(byID('sections'), Object.entries(STORE_PAGES).map(([name, { nav }]) => nav && h('a', { href: `#/${name}` }, nav)));
+  fill(byID('sections'),
+    Object.entries(STORE_PAGES).map(([name, { nav }]) => nav && h('a', { href: `#/${name}` }, nav)));
   fill(byID('search'), icon('search'), search, h('kbd', {}, '/'));
   fill(byID('pending'), unsaved, review);
-  fill(byID('help'), menu(h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': 'Help' }, icon('help')), helpItems));
+  fill(byID('help'),
+    menu(h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': 'Help' }, icon('help')), helpItems));
   for (const topic of /** @type {const} */ (['session', 'health', 'drafts', 'tray'])) on(topic, update);
   on('session', updateTimes);
   startSearch();
   update();
   byID('skip').addEventListener('click', focusContent);
+  // Make the browser ask before it closes a tab with unpublished work.
   addEventListener('beforeunload', (event) => (drafts.size > 0 || trayItems().length > 0) && event.preventDefault());
-  new ResizeObserver(() => document.documentElement.style.setProperty('--banner', `${byID('banner').offsetHeight}px`)).observe(byID('banner'));
+  // Give the style sheets the banner's height, as the variable --banner.
+  new ResizeObserver(() =>
+    document.documentElement.style.setProperty('--banner', `${byID('banner').offsetHeight}px`)).observe(byID('banner'));
 }
 
 export function focusContent() {
@@ -62,7 +67,8 @@ export function focusContent() {
 
 /** Updates the top bar for the current route. @param {Route} route @param {string} namespace */
 export function showRouteInBar({ view, query }, namespace) {
-  for (const a of byID('sections').querySelectorAll('a')) a.ariaCurrent = !namespace && a.hash === `#/${view}` ? 'page' : null;
+  for (const a of byID('sections').querySelectorAll('a'))
+    a.ariaCurrent = !namespace && a.hash === `#/${view}` ? 'page' : null;
   switcher.show(namespace, view);
   search.ariaLabel = search.placeholder = `Search ${namespace || 'all namespaces'}`;
   if (document.activeElement !== search) search.value = query.get('search') ?? '';
@@ -83,9 +89,11 @@ function startSearch() {
       else location.assign(address);
     }, SEARCH_DELAY_MS);
   });
+  // A click may follow a link, and a delayed search must not navigate away from it.
   addEventListener('click', () => clearTimeout(timer));
   addEventListener('keydown', (event) => {
-    if (event.key !== '/' || event.ctrlKey || event.metaKey || document.activeElement?.matches('input, textarea, select')) return;
+    if (event.key !== '/' || event.ctrlKey || event.metaKey
+        || document.activeElement?.matches('input, textarea, select')) return;
     event.preventDefault();
     search.focus();
     search.select();
@@ -93,7 +101,8 @@ function startSearch() {
 }
 
 function helpItems() {
-  const showShortcuts = () => openDialog('Keyboard', SHORTCUTS.map(([keys, action]) => h('p', { class: 'row spread' }, action, h('kbd', {}, keys))));
+  const showShortcuts = () => openDialog('Keyboard',
+    SHORTCUTS.map(([keys, action]) => h('p', { class: 'row spread' }, action, h('kbd', {}, keys))));
   return [
     h('a', { href: '#/tour' }, 'How Raft works'),
     button('Keyboard', showShortcuts),
@@ -120,11 +129,14 @@ function update() {
   const changes = trayItems().length;
   review.hidden = changes === 0;
   unsaved.hidden = drafts.size === 0;
-  for (const [control, label] of /** @type {const} */ ([[review, `Review ${count(changes, 'change')}`], [unsaved, `${drafts.size} unsaved`]])) {
+  for (const [control, label] of /** @type {const} */ ([
+    [review, `Review ${count(changes, 'change')}`], [unsaved, `${drafts.size} unsaved`]
+  ])) {
     if (control.textContent !== label) control.textContent = label;
   }
   const name = cluster.last ? thisCluster() : '';
-  const { tone, label } = summarize(cluster.current, { ...connection, offline: Boolean(problem) && problem?.status !== 401 });
+  const { tone, label } = summarize(cluster.current,
+    { ...connection, offline: Boolean(problem) && problem?.status !== 401 });
   redraw(byID('health'), [name, label], () => [h('bdi', { title: name }, name), ' ', badge(label, `dot ${tone}`)]);
   redraw(byID('account'), [caller?.who, problem?.status, Boolean(token)], accountButton);
   redraw(byID('banner'), [problem?.message, connection, Boolean(token), cluster.last?.name], banner);
@@ -134,14 +146,22 @@ function update() {
 function banner() {
   const { problem } = session;
   if (problem?.status === 401) return rejectedTokenNotice();
-  if (problem) return notice('warn', `${problem.title}.`, h('p', {}, 'What you see may be stale. Reconnecting… Keep this tab open to keep unsaved edits.'));
+  if (problem)
+    return notice('warn', `${problem.title}.`,
+      h('p', {}, 'What you see may be stale. Reconnecting… Keep this tab open to keep unsaved edits.'));
   const member = cluster.last?.name ?? 'this member';
-  return (!connection.hasLeader || connection.stale) && notice('warn', connection.hasLeader ? `${member} can't confirm its data with the leader.` : 'The cluster has no leader.',
-    h('p', {}, 'Values come from the copy on member ', bidiText(member), ' and may be stale. Publishing needs a quorum.'), h('a', { href: '#/cluster' }, 'See the members'));
+  return (!connection.hasLeader || connection.stale) && notice('warn',
+    connection.hasLeader ? `${member} can't confirm its data with the leader.` : 'The cluster has no leader.',
+    h('p', {},
+      'Values come from the copy on member ', bidiText(member), ' and may be stale. Publishing needs a quorum.'),
+    h('a', { href: '#/cluster' }, 'See the members'));
 }
 
+// Lists the unsaved edits. Each is stored under its editor's address, #/edit/NAMESPACE/KEY.
 function showDrafts() {
   const dialog = openDialog('Unsaved edits', [...drafts].map(([address, draft]) => h('div', { class: 'row spread' },
-    h('p', {}, h('a', { href: address, class: 'mono', onclick: () => dialog.close() }, `${address.split('/')[2]}/`, bidiText(draft.key))),
+    h('p', {},
+      h('a', { href: address, class: 'mono', onclick: () => dialog.close() },
+        `${address.split('/')[2]}/`, bidiText(draft.key))),
     copyButtons(draft))));
 }

@@ -13,23 +13,31 @@ const MAX_SHOWN = 50;
 /** Returns the switcher's element, and `show`, which the top bar calls with each route. */
 export function namespaceSwitcher() {
   const label = h('bdi');
-  const trigger = h('button', { type: 'button' }, icon('layers'), h('span', { class: 'visually-hidden' }, 'Namespace: '), label, icon('selector'));
+  const trigger = h('button', { type: 'button' },
+    icon('layers'), h('span', { class: 'visually-hidden' }, 'Namespace: '), label, icon('selector'));
   let tab = 'keys';
 
+  // Returns the menu's contents: a filter and the matching namespaces. Enter opens the first match.
   function choices() {
-    const filter = h('input', { 'placeholder': 'Find a namespace', 'aria-label': 'Find a namespace', 'spellcheck': 'false', 'autocapitalize': 'off' });
+    const filter = h('input', {
+      'placeholder': 'Find a namespace', 'aria-label': 'Find a namespace', 'spellcheck': 'false',
+      'autocapitalize': 'off'
+    });
     const list = h('div', {}, loading());
     const loaded = listNamespaces().catch(Problem.from);
     async function draw() {
       const all = await loaded;
-      const found = all instanceof Problem ? [] : all.filter(({ namespace }) => namespace.includes(filter.value.trim().toLowerCase()));
+      const found = all instanceof Problem
+        ? []
+        : all.filter(({ namespace }) => namespace.includes(filter.value.trim().toLowerCase()));
       fill(list, found.slice(0, MAX_SHOWN).map(({ namespace }) =>
         h('a', { href: link(tab, namespace) }, namespace, namespace === label.textContent && icon('check'))),
       found.length > MAX_SHOWN && h('p', { class: 'muted small' }, 'Type to find the others.'),
       found.length === 0 && h('p', { class: 'muted small' }, all instanceof Problem ? all.title : 'No such namespace'));
     }
     filter.addEventListener('input', draw);
-    filter.addEventListener('keydown', ({ key }) => key === 'Enter' && loaded.then(draw).then(() => list.querySelector('a')?.click()));
+    filter.addEventListener('keydown',
+      ({ key }) => key === 'Enter' && loaded.then(draw).then(() => list.querySelector('a')?.click()));
     draw();
     return [filter, list];
   }
@@ -37,6 +45,7 @@ export function namespaceSwitcher() {
   /** @param {string} namespace @param {string} view */
   function show(namespace, view) {
     label.textContent = namespace || 'All namespaces';
+    // A page without a tab of its own switches to the tab that it appears under: the editor, for example, to Keys.
     tab = namespace ? PAGES[view].under ?? view : 'keys';
   }
   return { element: menu(trigger, choices), show };

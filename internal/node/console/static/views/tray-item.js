@@ -16,32 +16,43 @@ import { author, bidiText, button, notice } from '../ui/parts.js';
 // an error or warning from the node's check of the change.
 
 /** @type {Record<string, string>} */
-const TITLES = { syntax: 'Invalid syntax', schema: 'Schema violation', render: 'This breaks a render', unchecked: 'Not fully checked' };
+const TITLES = {
+  syntax: 'Invalid syntax', schema: 'Schema violation', render: 'This breaks a render', unchecked: 'Not fully checked'
+};
 
 /**
  * Returns an item's card, and a function that shows check results on it.
  * @param {Item} item
- * @param {() => void} leave closes the drawer
+ * @param {() => void} closeDrawer closes the drawer
  */
-export function itemCard(item, leave) {
+export function itemCard(item, closeDrawer) {
   const { namespace, key, base, value, kind, note, skipped } = item;
   // A reload drops a value that may be sensitive. A deletion has null instead.
-  const lost = value === undefined;
-  const box = h('input', { type: 'checkbox', checked: !skipped && !lost, disabled: lost });
+  const valueWasDropped = value === undefined;
+  const box = h('input', { type: 'checkbox', checked: !skipped && !valueWasDropped, disabled: valueWasDropped });
   box.addEventListener('change', () => setTicked([item], () => box.checked));
   const title = h('span', { class: 'row' }, h('label', { class: 'tick' }, box, h('code', {}, bidiText(key))),
     (note || !['edit', 'delete'].includes(kind)) && h('span', { class: 'muted small' }, kind, note && ' ', note));
-  const element = lost
+  const element = valueWasDropped
     ? h('div', { class: 'card change' }, h('div', { class: 'card-head row spread' }, title))
-    : changeCard({ namespace, key, before: base, after: value }, title, { labels: ['Stored', 'After publishing'], sensitive: hasSensitiveValue(item) });
+    : changeCard({ namespace, key, before: base, after: value }, title,
+      { labels: ['Stored', 'After publishing'], sensitive: hasSensitiveValue(item) });
   const notes = h('div', { class: 'stack tight notes' });
   element.children[0].append(h('span', { class: 'row tools' },
-    (lost || (value && isText(value))) && h('a', { 'class': 'button quiet', 'href': link('edit', namespace, key), 'aria-label': `Edit ${key}`, 'onclick': leave }, icon('edit')),
-    h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': `Discard ${key}`, 'onclick': () => unstage(namespace, key) }, icon('trash'))));
+    (valueWasDropped || (value && isText(value)))
+      && h('a', {
+        'class': 'button quiet', 'href': link('edit', namespace, key), 'aria-label': `Edit ${key}`,
+        'onclick': closeDrawer
+      }, icon('edit')),
+    h('button', {
+      'type': 'button', 'class': 'quiet', 'aria-label': `Discard ${key}`, 'onclick': () => unstage(namespace, key)
+    }, icon('trash'))));
   element.children[0].after(notes);
 
   let drawnState = '';
   /**
+   * Shows the item's findings and conflict. `theirs` is null if the key was deleted, and undefined without a
+   * conflict.
    * @param {Finding[]} findings
    * @param {Entry | null | undefined} theirs the current entry, if it isn't the item's base
    */
@@ -54,13 +65,17 @@ export function itemCard(item, leave) {
     const owner = findings.find((finding) => finding.kind === 'owner');
     const configSet = owner?.configSet ?? ownerOf(base);
     refill(notes,
-      lost && notice('warn', 'The reload dropped this value', h('p', {}, 'The browser never stores a value that may be sensitive. Enter it again.')),
+      valueWasDropped && notice('warn', 'The reload dropped this value',
+        h('p', {}, 'The browser never stores a value that may be sensitive. Enter it again.')),
+      // `overwrites` marks a revert that would also undo a later change. `refusal` says why they can't be separated.
       item.overwrites && notice('warn', 'This key changed again later', h('p', {},
         `The changes can't be separated: ${item.refusal ?? 'they overlap'}. Tick it only if you also want to undo the later one.`)),
       configSet ? ownerNotice(configSet) : owner && notice('warn', owner.message),
       theirs !== undefined && conflict(item, theirs),
-      findings.filter((finding) => !['owner', 'conflict'].includes(finding.kind)).map(({ kind: sort, severity, line, message }) =>
-        notice(severity === 'error' ? 'danger' : 'warn', `${TITLES[sort] ?? 'Warning'}${line ? ` in line ${line}` : ''}`, h('p', {}, message))));
+      findings.filter((finding) => !['owner', 'conflict'].includes(finding.kind))
+        .map(({ kind: findingKind, severity, line, message }) =>
+          notice(severity === 'error' ? 'danger' : 'warn',
+            `${TITLES[findingKind] ?? 'Warning'}${line ? ` in line ${line}` : ''}`, h('p', {}, message))));
   }
   return { element, annotate };
 }
@@ -71,15 +86,18 @@ function conflict(item, theirs) {
   // Repeat a revert or promotion instead of merging it. Both match list items by identity, which a line merge can't
   // do.
   const repeatable = item.kind === 'revert' || item.kind === 'promotion';
-  const mergeable = !repeatable && base && theirs && value && [base, theirs, value].every(isText) && theirs.type === base.type;
+  const mergeable = !repeatable && base && theirs && value && [base, theirs, value].every(isText)
+    && theirs.type === base.type;
   // The three-way merge of both changes, or undefined if they can't be merged.
   const text = mergeable ? merge(base.text ?? '', value.text ?? '', theirs.text ?? '') : undefined;
   return h('section', { 'class': 'stack tight', 'aria-label': `Conflict in ${key}` },
     notice('danger', `Someone else ${theirs ? 'wrote' : 'deleted'} this key first`,
       repeatable && h('p', {}, `To get both changes, keep their version and repeat the ${item.kind}.`),
       h('div', { class: 'row' },
-        value && text !== undefined && button('Merge both', () => stage({ ...item, base: theirs, value: { type: value.type, text }, source: undefined })),
+        value && text !== undefined && button('Merge both',
+          () => stage({ ...item, base: theirs, value: { type: value.type, text }, source: undefined })),
         button('Keep my version', () => stage({ ...item, base: theirs, value })),
         button('Keep their version', () => unstage(namespace, key)))),
-    changeCard({ namespace, key, before: base, after: theirs }, h('strong', {}, theirs?.by ? ['Change by ', author(theirs.by)] : 'Their change')));
+    changeCard({ namespace, key, before: base, after: theirs },
+      h('strong', {}, theirs?.by ? ['Change by ', author(theirs.by)] : 'Their change')));
 }

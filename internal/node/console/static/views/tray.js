@@ -25,7 +25,8 @@ import { itemCard } from './tray-item.js';
 /**
  * The result of a check. `theirs` has the current entry of each key with a conflict. The readers of `channels` get
  * the write only through a rollout.
- * @typedef {{accepted: boolean, findings: Finding[], theirs: Map<string, Entry | null>, channels: Channel[]}} CheckResult
+ * @typedef {{accepted: boolean, findings: Finding[], theirs: Map<string, Entry | null>,
+ *   channels: Channel[]}} CheckResult
  */
 
 /**
@@ -56,24 +57,32 @@ class Drawer {
   namespaces = h('div', { class: 'row' });
   list = h('div', { class: 'stack drawer-body' });
   status = h('div', { role: 'status', class: 'stack tight' });
-  message = h('input', { placeholder: 'Why are you making this change?', maxlength: 250, autocomplete: 'off', autofocus: true, oninput: () => this.saveMessage() });
+  message = h('input', {
+    placeholder: 'Why are you making this change?', maxlength: 250, autocomplete: 'off', autofocus: true,
+    oninput: () => this.saveMessage()
+  });
   summary = h('span', { class: 'muted small' });
   /**
    * The Publish button. When the check finds errors it stops being a submit button, and then handles its own click.
    * @type {HTMLButtonElement}
    */
-  confirm = h('button', { class: 'primary', onclick: (event) => this.confirm.type === 'button' && this.submit(event) }, 'Publish');
+  confirm = h('button', { class: 'primary', onclick: (event) => this.confirm.type === 'button' && this.submit(event) },
+    'Publish');
 
   /** @param {string} namespace */
   constructor(namespace) {
     this.namespace = namespace;
-    const close = h('button', { 'type': 'button', 'class': 'quiet', 'aria-label': 'Close', 'onclick': () => this.close() }, icon('close'));
+    const close = h('button', {
+      'type': 'button', 'class': 'quiet', 'aria-label': 'Close', 'onclick': () => this.close()
+    }, icon('close'));
     this.dialog = h('dialog', { 'class': 'drawer', 'aria-label': 'Review changes', 'onclose': () => this.close() },
       h('header', { class: 'row' }, h('h2', {}, 'Review changes'), this.namespaces, close),
       this.list,
       h('form', { class: 'stack tight', onsubmit: (event) => this.submit(event) },
         this.status,
-        supportsMessages() ? field('Message', this.message) : h('p', { class: 'muted small' }, 'Messages need feature level 5.'),
+        supportsMessages()
+          ? field('Message', this.message)
+          : h('p', { class: 'muted small' }, 'Messages need feature level 5.'),
         clusterLine(),
         h('div', { class: 'row' }, this.summary, button('Discard all', () => this.discard(), 'quiet'), this.confirm)));
   }
@@ -88,7 +97,8 @@ class Drawer {
     this.message.value = message ?? savedMessage;
     // Unticked items stay in the tray, and will need the saved message later. Items with `overwrites` don't count:
     // they are parts of a revert that start unticked because they would undo a later change.
-    if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites)) this.previousMessage = savedMessage;
+    if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites))
+      this.previousMessage = savedMessage;
     this.saveMessage();
     // The tray also notifies when it learns whether a key is sensitive. That must not cancel a Publish.
     on('tray', () => this.isPublishingTicked() || this.update(), signal);
@@ -129,7 +139,8 @@ class Drawer {
     }
     const names = [...new Set(trayItems().map(({ namespace }) => namespace))];
     refill(this.namespaces, names.map((name) => h('button', {
-      'type': 'button', 'class': 'chip', 'aria-pressed': String(name === this.namespace), 'onclick': () => this.switchTo(name),
+      'type': 'button', 'class': 'chip', 'aria-pressed': String(name === this.namespace),
+      'onclick': () => this.switchTo(name),
     }, `${name} · ${trayItems(name).length}`)));
     this.checking.abort();
     const { signal } = this.checking = childController(this.lifetime.signal);
@@ -156,13 +167,15 @@ class Drawer {
     const { ticked } = this;
     if (ticked.length === 0) return;
     const [{ accepted, findings = [] }, { channels }] = await Promise.all([
-      checkItems(ticked, signal), affectedChannels(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
+      checkItems(ticked, signal),
+      affectedChannels(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
     ]);
     // Read the keys too, because the node reports only the first conflict, and compares only revisions.
     // An item's `base` is the entry that the user saw, or null for a new key.
     const compared = findings.some(({ kind }) => kind === 'conflict') ? ticked : ticked.filter(({ base }) => base);
     const current = await readKeys(this.namespace, compared.map(({ key }) => key));
-    const theirs = new Map(current.flatMap((entry, i) => (sameEntry(entry, compared[i].base) ? [] : [[compared[i].key, entry]])));
+    const theirs =
+      new Map(current.flatMap((entry, i) => (sameEntry(entry, compared[i].base) ? [] : [[compared[i].key, entry]])));
     if (signal.aborted) return;
     // An earlier attempt may have been applied without a reply.
     const alreadyStored = ticked.filter(({ key, value }) => theirs.has(key) && sameValue(theirs.get(key), value));
@@ -181,15 +194,19 @@ class Drawer {
     const elements = trayItems(this.namespace).map((item) => {
       const card = this.cards.get(item) ?? itemCard(item, () => this.close());
       this.cards.set(item, card);
-      card.annotate(checkResult?.findings.filter(({ key }) => key === item.key) ?? [], checkResult?.theirs.get(item.key));
+      card.annotate(checkResult?.findings.filter(({ key }) => key === item.key) ?? [],
+        checkResult?.theirs.get(item.key));
       return card.element;
     });
     // Refilling the list drops the keyboard focus, so do it only if the cards have changed.
-    if (elements.length !== this.list.children.length || elements.some((element, i) => element !== this.list.children[i])) {
+    if (elements.length !== this.list.children.length
+        || elements.some((element, i) => element !== this.list.children[i])) {
       const focused = this.list.contains(document.activeElement);
       fill(this.list, elements);
       if (focused) this.message.focus();
     }
+    // `accepted` means that the store would take the write. It can be true despite errors that affect only readers,
+    // and the user may then publish anyway.
     const errors = checkResult?.findings.some(({ severity }) => severity === 'error');
     fill(this.summary, `${count(ticked.length, 'key')} in one revision`);
     fill(this.confirm, errors && checkResult?.accepted ? 'Publish anyway' : 'Publish');
@@ -197,10 +214,15 @@ class Drawer {
     this.confirm.type = errors ? 'button' : 'submit';
     this.confirm.classList.toggle('danger', Boolean(errors && checkResult?.accepted));
     this.confirm.ariaDisabled = String(ticked.length === 0 || checkResult?.accepted === false);
-    fill(this.status, ticked.length === 0 ? h('p', { class: 'muted' }, 'Tick the keys to publish.') : checkSummary(checkResult),
-      checkResult?.channels.map((channel) => notice('warn', `Publishing doesn't reach the readers of channel ${channel.name}`, h('p', {}, 'It changes the stored keys. The readers ',
-        channel.stable ? `keep ${channel.stable}` : 'wait', ' until ', h('a', { href: channelLink(this.namespace, channel) }, 'a rollout or an undo'), '.'))),
-      reloadLosesValues() && h('p', { class: 'muted small' }, 'A reload drops values that are sensitive, or too large for the browser to store.'));
+    fill(this.status,
+      ticked.length === 0 ? h('p', { class: 'muted' }, 'Tick the keys to publish.') : checkSummary(checkResult),
+      checkResult?.channels.map((channel) => notice('warn',
+        `Publishing doesn't reach the readers of channel ${channel.name}`,
+        h('p', {}, 'It changes the stored keys. The readers ',
+          channel.stable ? `keep ${channel.stable}` : 'wait', ' until ',
+          h('a', { href: channelLink(this.namespace, channel) }, 'a rollout or an undo'), '.'))),
+      reloadLosesValues() && h('p', { class: 'muted small' },
+        'A reload drops values that are sensitive, or too large for the browser to store.'));
   }
 
   /** Shows an error, with a button to sign in or to check again. @param {unknown} error @param {string} [advice] */
@@ -210,7 +232,10 @@ class Drawer {
     fill(this.status, problemNotice(problem, advice && h('p', {}, advice), remedy));
   }
 
-  /** @param {Event} event */
+  /**
+   * Handles the Publish button. It ignores a second press while the first is being published.
+   * @param {Event} event
+   */
   async submit(event) {
     event.preventDefault();
     if (this.publishing || this.confirm.ariaDisabled === 'true') return;
@@ -238,14 +263,18 @@ class Drawer {
     }
     const { checkResult, ticked } = this;
     // The user must have seen each finding.
-    if (signal.aborted || !checkResult?.accepted || (checkResult.findings.length > 0 && JSON.stringify(checkResult.findings) !== seen)) return;
+    if (signal.aborted || !checkResult?.accepted
+        || (checkResult.findings.length > 0 && JSON.stringify(checkResult.findings) !== seen)) return;
     if (!despiteErrors && checkResult.findings.some(({ severity }) => severity === 'error')) return;
     fill(this.status, h('p', { class: 'muted' }, 'Publishing…'));
     const result = await publishItems(ticked, this.message.value).catch(Problem.from);
     if (result instanceof Problem) {
       // 412 means that a key has changed since the check. A new check shows the conflict.
       if (result.status === 412) this.update();
-      else this.fail(result, result.outcome === 'unknown' ? 'The write may have been applied. Publishing again is safe.' : 'Nothing was published. The tray keeps your changes.');
+      else
+        this.fail(result, result.outcome === 'unknown'
+          ? 'The write may have been applied. Publishing again is safe.'
+          : 'Nothing was published. The tray keeps your changes.');
       return;
     }
     this.close();
@@ -254,7 +283,8 @@ class Drawer {
     unstage(this.namespace, ...trayItems(this.namespace).filter((item) => ticked.includes(item)).map(({ key }) => key));
     // When given a message, announceWrite may offer a rollout action that gets the rollback to a channel's readers.
     const isRollback = ticked.some(({ kind }) => kind === 'revert' || kind === 'restore');
-    announceWrite(this.namespace, ticked.map(({ key, base }) => ({ key, before: base })), `Published ${count(ticked.length, 'key')} as revision ${result}`, isRollback ? this.message.value : undefined);
+    announceWrite(this.namespace, ticked.map(({ key, base }) => ({ key, before: base })),
+      `Published ${count(ticked.length, 'key')} as revision ${result}`, isRollback ? this.message.value : undefined);
   }
 
   discard() {
@@ -270,9 +300,14 @@ function checkSummary(checkResult) {
   const { accepted, findings } = checkResult;
   const errors = findings.filter(({ severity }) => severity === 'error').length;
   const [tone, text] = (!accepted && ['danger', "This can't be published. Fix or untick the marked keys."]) ||
-    (errors > 0 && ['danger', `${count(errors, 'error')}. The store would accept this, but readers may fail. Only the button publishes it.`]) ||
+    (errors > 0 && [
+      'danger',
+      `${count(errors, 'error')}. The store would accept this, but readers may fail. Only the button publishes it.`
+    ])
+    ||
     (findings.length > 0 && ['warn', `${count(findings.length, 'warning')}. See the marked keys.`]) ||
     ['ok', 'Checks passed: syntax, schemas, renders, quotas and conflicts.'];
   return [h('p', { class: `checks ${tone}` }, icon(tone === 'ok' ? 'check' : 'alert'), text),
-    ...findings.filter(({ key }) => !key).map(({ severity, message }) => notice(severity === 'error' ? 'danger' : 'warn', message))];
+    ...findings.filter(({ key }) => !key)
+      .map(({ severity, message }) => notice(severity === 'error' ? 'danger' : 'warn', message))];
 }

@@ -39,11 +39,19 @@ export function keyTree(namespace, readable, signal) {
     });
   }
 
-  /** @param {string} path @param {string} name @param {AbortSignal} lifetime */
+  /**
+   * Returns the item of a key or folder. A folder opens when the selected path lies within it.
+   * @param {string} path
+   * @param {string} name
+   * @param {AbortSignal} lifetime
+   */
   function node(path, name, lifetime) {
-    const anchor = h('a', { href: link('keys', namespace, path), tabindex: -1, title: name }, icon(isPrefix(path) ? 'chevron' : 'file'), bidiText(name));
+    const anchor = h('a', { href: link('keys', namespace, path), tabindex: -1, title: name },
+      icon(isPrefix(path) ? 'chevron' : 'file'), bidiText(name));
     const branch = h('div');
-    const setOpen = isPrefix(path) ? makeExpandable(anchor, branch, lifetime, (open) => children(path, open)) : undefined;
+    const setOpen = isPrefix(path)
+      ? makeExpandable(anchor, branch, lifetime, (open) => children(path, open))
+      : undefined;
     function update() {
       anchor.ariaCurrent = selected === path ? 'page' : null;
       if (selected.startsWith(path)) setOpen?.(true);
@@ -53,8 +61,10 @@ export function keyTree(namespace, readable, signal) {
     return h('li', {}, anchor, branch);
   }
 
-  const root = h('a', { href: link('keys', namespace), class: 'root' }, icon('layers'), bidiText(namespace), h('kbd', { 'aria-hidden': 'true' }, '↑↓←→'));
-  const element = h('nav', { 'class': 'tree', 'aria-label': 'Key tree; use the arrow keys' }, root, children('', signal));
+  const root = h('a', { href: link('keys', namespace), class: 'root' },
+    icon('layers'), bidiText(namespace), h('kbd', { 'aria-hidden': 'true' }, '↑↓←→'));
+  const element = h('nav', { 'class': 'tree', 'aria-label': 'Key tree; use the arrow keys' },
+    root, children('', signal));
   element.addEventListener('keydown', (event) => {
     const step = { ArrowDown: 1, ArrowUp: -1 }[event.key];
     if (!step) return;
@@ -75,10 +85,16 @@ export function keyTree(namespace, readable, signal) {
 
 /**
  * Lets a folder's link open and close its branch.
- * @param {HTMLElement} anchor @param {HTMLElement} branch @param {AbortSignal} lifetime @param {(open: AbortSignal) => HTMLElement} load
+ * @param {HTMLElement} anchor
+ * @param {HTMLElement} branch
+ * @param {AbortSignal} lifetime
+ * @param {(open: AbortSignal) => HTMLElement} load
  */
 function makeExpandable(anchor, branch, lifetime, load) {
-  /** @type {AbortController | undefined} */
+  /**
+   * Is set while the folder is open. Aborting it stops the branch's requests.
+   * @type {AbortController | undefined}
+   */
   let opened;
   /** @param {boolean} open */
   function setOpen(open) {
@@ -94,7 +110,8 @@ function makeExpandable(anchor, branch, lifetime, load) {
     event.preventDefault();
     setOpen(!opened);
   });
-  anchor.addEventListener('keydown', ({ key }) => ['ArrowLeft', 'ArrowRight'].includes(key) && setOpen(key === 'ArrowRight'));
+  anchor.addEventListener('keydown',
+    ({ key }) => ['ArrowLeft', 'ArrowRight'].includes(key) && setOpen(key === 'ArrowRight'));
   setOpen(false);
   return setOpen;
 }

@@ -24,11 +24,14 @@ export function uploadButton(namespace, path) {
   const input = h('input', { type: 'file', hidden: true, multiple: isPrefix(path) });
   input.addEventListener('change', async () => {
     const files = [...input.files ?? []];
+    // Reset the input, so that choosing the same file again fires another change event.
     input.value = '';
     try {
       const proposals = [];
-      for (const file of files) proposals.push(await proposalForFile(namespace, isPrefix(path) ? path + file.name : path, file));
+      for (const file of files)
+        proposals.push(await proposalForFile(namespace, isPrefix(path) ? path + file.name : path, file));
       stage(...proposals);
+      // stage drops a change that equals the stored value, so the tray may have none of the files.
       if (proposals.some(({ key }) => staged(namespace, key))) openTray(namespace);
       else toast('The store already has the same content');
     } catch (error) {
@@ -47,7 +50,10 @@ export function uploadButton(namespace, path) {
  */
 async function proposalForFile(namespace, key, file) {
   if (file.size > MAX_VALUE_BYTES) {
-    throw new Problem({ status: 413, title: `${file.name} is too large`, detail: `It has ${size(file.size)}, and a value holds at most ${size(MAX_VALUE_BYTES)}.` });
+    throw new Problem({
+      status: 413, title: `${file.name} is too large`,
+      detail: `It has ${size(file.size)}, and a value holds at most ${size(MAX_VALUE_BYTES)}.`
+    });
   }
   const base = await readKey(namespace, key);
   const content = valueFrom(new Uint8Array(await file.arrayBuffer()));

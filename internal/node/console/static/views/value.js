@@ -16,54 +16,73 @@ import { icon } from '../ui/icons.js';
 import { liveView } from '../ui/live.js';
 import { maskIfSensitive } from '../ui/mask.js';
 import { ownerNotice, ownerOf } from '../ui/owner.js';
-import { avatar, badge, bidiText, button, byline, emptyState, linkButton, noAccess, permissionBadge, toast } from '../ui/parts.js';
+import {
+  avatar, badge, bidiText, button, byline, emptyState, linkButton, noAccess, permissionBadge, toast
+} from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { revertButton } from './revert.js';
-import { runningValue } from './running.js';
+import { servedValueDiffs } from './running.js';
 import { uploadButton } from './upload.js';
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Context} from './workspace.js' */
 
-/** @param {Context} context */
+/**
+ * Returns the page. The URL parameter `line` names a line of the value to scroll to.
+ * @param {Context} context
+ */
 export function valueView(context) {
   const { namespace, path: key, query, caller, signal, actions } = context;
   if (!may(caller, 'read', key)) return noAccess('read');
   const writable = may(caller, 'write', key);
   let line = Number(query.get('line'));
   async function load() {
+    // peekKey leaves a sensitive value hidden. readChange returns the key's latest version and the one before it.
     const entry = await peekKey(namespace, key);
     return { entry, versions: entry ? await readChange(namespace, key, entry.revision) : [] };
   }
-  return [pendingChange(context), runningValue(context), liveView(signal, load, ({ entry, versions: [latest, previous] }) => {
-    refill(actions, writable ? writeActions(context, entry) : permissionBadge('write'));
-    if (!entry) return emptyState('file', 'No such key', 'If the key was deleted, you can revert that under History.');
-    const owner = ownerOf(entry);
-    const card = valueCard(entry, line);
-    line = 0; // A later change must not scroll the page.
-    return [
-      owner && ownerNotice(owner),
-      h('div', { class: 'row spread' },
-        h('p', { class: 'row provenance' }, avatar(entry.by), byline(entry.by, latest?.time), latest?.reason && h('q', {}, bidiText(latest.reason))),
-        h('p', { class: 'muted small' }, `Version ${entry.version} · revision ${entry.revision}`)),
-      card,
-      previous?.op === 'put' && [
-        h('div', { class: 'row spread section' }, h('h2', {}, 'Latest change'), writable && revertButton(namespace, entry.revision)),
-        changeCard({ key, before: previous, after: entry }),
-      ],
-    ].flat();
-  })];
+  return [pendingChange(context), servedValueDiffs(context),
+    liveView(signal, load, ({ entry, versions: [latest, previous] }) => {
+      refill(actions, writable ? writeActions(context, entry) : permissionBadge('write'));
+      if (!entry)
+        return emptyState('file', 'No such key', 'If the key was deleted, you can revert that under History.');
+      // The owner is the ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes.
+      const owner = ownerOf(entry);
+      const card = valueCard(entry, line);
+      line = 0; // A later change must not scroll the page.
+      return [
+        owner && ownerNotice(owner),
+        h('div', { class: 'row spread' },
+          h('p', { class: 'row provenance' },
+            avatar(entry.by), byline(entry.by, latest?.time), latest?.reason && h('q', {}, bidiText(latest.reason))),
+          h('p', { class: 'muted small' }, `Version ${entry.version} · revision ${entry.revision}`)),
+        card,
+        previous?.op === 'put' && [
+          h('div', { class: 'row spread section' },
+            h('h2', {}, 'Latest change'), writable && revertButton(namespace, entry.revision)),
+          changeCard({ key, before: previous, after: entry }),
+        ],
+      ].flat();
+    })];
 }
 
-/** @param {Entry} entry @param {number} [line] a line to mark and scroll to */
+/**
+ * Returns the card with a value and its media type. A sensitive value starts masked.
+ * @param {Entry} entry
+ * @param {number} [line] a line to mark and scroll to
+ */
 export function valueCard(entry, line) {
   /** @param {Entry} value */
   function draw(value) {
     const { text = '', type } = value;
     return [
       h('div', { class: 'card-head row spread' },
-        h('div', { class: 'row small muted' }, badge(type, 'accent'), size(bytesOf(value).length), encodingLabels(text).map((trait) => badge(trait))),
+        h('div', { class: 'row small muted' },
+          badge(type, 'accent'), size(bytesOf(value).length), encodingLabels(text).map((trait) => badge(trait))),
         copyButtons(value)),
-      isText(value) ? codeBlock(text, type, { line }) : emptyState('file', 'Binary value', 'The console edits UTF-8 text only. Download this value, or upload a file to replace it.'),
+      isText(value)
+        ? codeBlock(text, type, { line })
+        : emptyState('file', 'Binary value',
+          'The console edits UTF-8 text only. Download this value, or upload a file to replace it.'),
     ];
   }
   return h('div', { class: 'card' }, maskIfSensitive(currentRoute().namespace, entry, draw));
@@ -76,9 +95,11 @@ function pendingChange({ namespace, path: key, signal }) {
     const item = staged(namespace, key);
     const title = h('span', { class: 'row' }, h('strong', {}, 'Not published yet'),
       button('Review', () => openTray(namespace), 'quiet'), button('Discard', () => unstage(namespace, key), 'quiet'));
+    // The browser doesn't store contents that may be sensitive. After a reload, such a change has no diff to show.
     refill(element, item && (item.stripped || item.value === undefined
       ? h('div', { class: 'card card-head' }, title)
-      : changeCard({ key, before: item.base, after: item.value }, title, { labels: ['Stored', 'After publishing'], sensitive: hasSensitiveValue(item) })));
+      : changeCard({ key, before: item.base, after: item.value }, title,
+        { labels: ['Stored', 'After publishing'], sensitive: hasSensitiveValue(item) })));
     element.firstElementChild?.classList.add('pending');
   }
   on('tray', draw, signal);

@@ -7,7 +7,10 @@ import { timestamp } from '../ui/parts.js';
 // A withdrawal returns a channel's readers to the stable release. The operator may retry a rollout that it started
 // for a ConfigChannel, the Kubernetes resource of a channel.
 
-/** @type {Record<string, string>} */
+/**
+ * The text for each recorded cause. A trial pod is an extra pod that tries the new release.
+ * @type {Record<string, string>}
+ */
 const CAUSES = {
   'never-worked': 'the trial pod never worked, and may lack something that arrives later',
   'inconclusive': 'the failure may have nothing to do with the change',
@@ -40,9 +43,12 @@ export function withdrawalDetails(channel, rollout) {
  */
 function nextRetry({ policy }, { cause, by = '', ended = '', scheduledRetries = 0 }) {
   if (cause === 'person') return 'none. Start a rollout to try again.';
-  if (!by.startsWith('configchannel:')) return 'none, unless a ConfigChannel manages this channel. Start a rollout to try again.';
+  if (!by.startsWith('configchannel:'))
+    return 'none, unless a ConfigChannel manages this channel. Start a rollout to try again.';
+  // The operator schedules a retry only if the change may not be at fault, and the channel needs no approval.
   const mayPassLater = cause === 'never-worked' || cause === 'inconclusive';
-  if (!mayPassLater || policy.approvers.length > 0) return "none is scheduled. The ConfigChannel's status says what would cause one.";
+  if (!mayPassLater || policy.approvers.length > 0)
+    return "none is scheduled. The ConfigChannel's status says what would cause one.";
 
   const minutes = RETRY_DELAY_MINUTES[Math.min(scheduledRetries, RETRY_DELAY_MINUTES.length - 1)];
   const due = timestamp(new Date(Date.parse(ended) + minutes * 60_000).toISOString());

@@ -24,7 +24,10 @@ export const inWorkspace = ({ view, namespace }) => Object.hasOwn(PAGES, view) &
 
 /**
  * Mounts the layout, and returns the function that shows a route in it.
- * @param {HTMLElement} parent @param {string} namespace @param {Caller} caller @param {AbortSignal} signal
+ * @param {HTMLElement} parent
+ * @param {string} namespace
+ * @param {Caller} caller
+ * @param {AbortSignal} signal
  */
 export function workspace(parent, namespace, caller, signal) {
   // The keys and prefixes that the caller may read. The prefix '' is the whole namespace.
@@ -32,7 +35,8 @@ export function workspace(parent, namespace, caller, signal) {
   // A watch covers one prefix. For any other set of permissions, watchChanges polls the store's revision.
   watchChanges(signal, readable.length === 1 && isPrefix(readable[0]) ? { namespace, prefix: readable[0] } : undefined);
   const tree = keyTree(namespace, readable, signal);
-  const treeToggle = button([icon('folder'), 'Tree'], () => { treeToggle.ariaExpanded = String(treeToggle.ariaExpanded !== 'true'); }, 'tree-toggle');
+  const treeToggle = button([icon('folder'), 'Tree'],
+    () => { treeToggle.ariaExpanded = String(treeToggle.ariaExpanded !== 'true'); }, 'tree-toggle');
   const content = h('div', { id: 'content', class: 'stack', tabindex: -1 });
   const missingNotice = readable.length > 0 && missingNamespaceNotice(namespace, signal);
   fill(parent, h('div', { class: 'workspace' }, h('div', { class: 'sidebar' }, treeToggle, tree.element), content));
@@ -50,7 +54,8 @@ export function workspace(parent, namespace, caller, signal) {
     tree.select(route.path);
     const actions = h('div', { class: 'row' });
     const nav = tabs(route);
-    fill(content, h('div', { class: 'row spread heading' }, heading(route), actions), nav, route.view !== 'edit' && missingNotice);
+    fill(content, h('div', { class: 'row spread heading' }, heading(route), actions), nav,
+      route.view !== 'edit' && missingNotice);
     const current = nav.querySelector('[aria-current]');
     // Centre the current tab if the tabs don't all fit.
     if (current instanceof HTMLElement) nav.scrollLeft = current.offsetLeft - nav.clientWidth / 2;
@@ -74,7 +79,8 @@ function missingNamespaceNotice(namespace, signal) {
     } else if (!element.firstChild) {
       const suggestion = closestName(namespace, (await listNamespaces(signal)).map((usage) => usage.namespace));
       fill(element, notice('warn', `There is no namespace ${namespace}`,
-        h('p', {}, suggestion && ['Did you mean ', h('a', { href: link('keys', suggestion) }, suggestion), '? '], 'Publishing a key here creates the namespace.')));
+        h('p', {}, suggestion && ['Did you mean ', h('a', { href: link('keys', suggestion) }, suggestion), '? '],
+          'Publishing a key here creates the namespace.')));
     }
   }
   // keepFresh runs the check now and after each change in the store. The result true means that no retry is needed.
@@ -88,7 +94,8 @@ function heading({ view, namespace, path }) {
   const segments = path.split('/').filter(Boolean);
   const names = [namespace, ...segments];
   const parents = names.slice(0, -1).flatMap((name, depth) => [
-    h('a', { href: link(PAGES[view].under ?? view, namespace, folderOf(segments.slice(0, depth + 1).join('/'))) }, bidiText(name)),
+    h('a', { href: link(PAGES[view].under ?? view, namespace, folderOf(segments.slice(0, depth + 1).join('/'))) },
+      bidiText(name)),
     h('span', { class: 'slash' }, '/'),
   ]);
   return h('h1', { class: path.length > 80 && 'long' }, parents, bidiText(names.at(-1)));
@@ -103,5 +110,6 @@ function tabs({ view, namespace, path }) {
   const current = PAGES[view].under ?? view;
   return h('nav', { 'class': 'tabs', 'aria-label': 'Views' }, Object.entries(PAGES).map(([name, { tab, keys }]) =>
     tab && (keys || isPrefix(path) || name === current) &&
-      h('a', { 'href': link(name, namespace, path), 'aria-current': name === current && 'page' }, name === 'keys' && !isPrefix(path) ? 'Value' : tab)));
+      h('a', { 'href': link(name, namespace, path), 'aria-current': name === current && 'page' },
+        name === 'keys' && !isPrefix(path) ? 'Value' : tab)));
 }

@@ -79,9 +79,10 @@ function storePage({ view, query }, caller, signal) {
   const element = h('div', { class: 'page stack' });
   if (view === 'tour') return fill(element, tourView(signal));
   if (!caller) return fill(element, session.problem?.status === 401 ? signInPrompt() : loading());
-  if (!Object.hasOwn(STORE_PAGES, view))
+  if (!Object.hasOwn(STORE_PAGES, view)) {
     return fill(element,
       emptyState('search', 'No such page', 'Check the address.', linkButton('Go to the home page', '#/')));
+  }
   showPage(element, STORE_PAGES[view], { caller, signal, query });
   return element;
 }

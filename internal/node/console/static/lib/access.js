@@ -49,11 +49,12 @@ export async function readRules(namespace, signal) {
   const { body, headers } = await request(pathOf(namespace), { signal });
   // A proxy may have marked the ETag as weak (W/"7"). Writes need the original.
   const etag = headers.get('ETag')?.replace(/^W\//, '');
-  if (!etag)
+  if (!etag) {
     throw new Problem({
       status: 0, title: 'The reply has no ETag',
       detail: 'Configure the proxy in front of the nodes to pass that header on.'
     });
+  }
   const rules = { rules: [], sensitive: [], groups: {}, tokens: [], revocations: [], ...body };
   return { rules, etag, now: Date.parse(headers.get('Date') ?? '') || Date.now() };
 }

@@ -30,8 +30,9 @@ export function watchCluster() {
   }, 'session');
   // Only a linearizable read clears connection.stale. The open page may send none, so send one here.
   keepFresh(signal, async () => {
-    if (connection.stale && connection.hasLeader && !session.problem)
+    if (connection.stale && connection.hasLeader && !session.problem) {
       await get('namespaces', { limit: 1 }).catch(() => undefined);
+    }
     return true;
   }, 'session');
 }

@@ -58,8 +58,9 @@ export function copyField(pointer, source, target, syntax) {
   // Give up if the source lacks the field.
   if (![...from.spans.keys()].some(flat ? isCopied : (name) => name === field)) return undefined;
   // The test for several documents ignores comments and YAML directives.
-  if ([from, into].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, ''))))
+  if ([from, into].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, '')))) {
     return undefined;
+  }
   const isAncestor = (/** @type {string} */ name) => !flat && field.startsWith(`${name}/`);
   // If a file defines the field or an ancestor twice, it is unclear which definition to read or replace.
   const repeats = [from, into]
@@ -67,8 +68,9 @@ export function copyField(pointer, source, target, syntax) {
   // A list is copied whole. In a pointer, a number is a member's name and never an item's position.
   const entersList = [...into.spans]
     .some(([name, { tables, last }]) => isAncestor(name) && (tables || last?.name === ''));
-  if (repeats || entersList || (syntax === 'yaml' && involvesAnchors(from, into, isCopied, isAncestor)))
+  if (repeats || entersList || (syntax === 'yaml' && involvesAnchors(from, into, isCopied, isAncestor))) {
     return undefined;
+  }
   const text =
     ((flat && copyIntoLines) || (syntax === 'toml' && copyIntoTOML) || copyIntoTree)(field, from, into, syntax);
   if (text === undefined) return undefined;
@@ -159,15 +161,17 @@ function copyIntoLines(field, source, { text, spans }, syntax) {
     .map((all) => [...all].flatMap(([name, span]) => (name === field || name.startsWith(`${field}[`) ? [span] : []))
       .sort((a, b) => a.start - b.start));
   let lines = copied.map(({ start, to }) => source.text.slice(start, lineEnd(source.text, to))).join('\n');
-  if (syntax === 'dotenv' && mostlyExports({ text, spans }) && !EXPORT.test(lines))
+  if (syntax === 'dotenv' && mostlyExports({ text, spans }) && !EXPORT.test(lines)) {
     lines = `export ${lines.trimStart()}`;
+  }
   // Whether the target has a parent or child of the field, such as db or db.host.port for db.host.
   const nested = [...spans.keys()]
     .some((name) => name.startsWith(`${field}.`) || field.startsWith(`${name.split('[')[0]}.`));
-  if (old.length === 0)
+  if (old.length === 0) {
     return nested && syntax === 'properties'
       ? undefined
       : appendLines(text, [...commentsAbove(source, copied[0]), lines].join('\n'));
+  }
   if (syntax === 'dotenv') return splice(text, old[0].from, old[0].to, valueText(source, copied[0]));
   // Replace the first old line and delete the others, each with the newline before it. Working backwards keeps the
   // remaining offsets valid.
@@ -291,9 +295,10 @@ function copyIntoTree(field, source, target, syntax) {
   if (targetSpan.flow || (missingNames.length > 0 && old.startsWith('{'))) {
     // Between braces, a YAML value must be quoted, bracketed, or one line without special characters.
     if (syntax !== 'json' && !/^["'[{]/.test(value) && !/^[^\n,?[\]{}|>]+$/.test(value)) return undefined;
-    if (missingNames.length > 0)
+    if (missingNames.length > 0) {
       return addFlowMember(text, targetSpan,
         `${missingNames.join(': {')}: ${value}${'}'.repeat(missingNames.length - 1)}`);
+    }
     return text.slice(targetSpan.start, targetSpan.from).includes(':')
       ? splice(text, targetSpan.from, targetSpan.to, value)
       : undefined;
@@ -301,8 +306,9 @@ function copyIntoTree(field, source, target, syntax) {
   // Second case: the field goes into indented YAML. Only an indented object, or a name without a value, can take a
   // new member there. A list or a plain value can't.
   if (missingNames.length > 0
-      && (syntax === 'json' || (targetSpan.last ? !targetSpan.last.name || targetSpan.last.flow : old !== '')))
+      && (syntax === 'json' || (targetSpan.last ? !targetSpan.last.name || targetSpan.last.flow : old !== ''))) {
     return undefined;
+  }
   // The columns of the existing field's name and of its members. The root counts as column -2, so its members default
   // to 0.
   const nameColumn = pointer ? columnOf(text, targetSpan) : -2;

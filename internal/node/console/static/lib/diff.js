@@ -41,8 +41,9 @@ export function align(a, b, maxEdits = MAX_EDITS) {
     }
   }
   const { head, tail } = commonEnds(a, b);
-  for (const run of commonRuns(a.slice(head, a.length - tail), b.slice(head, b.length - tail), maxEdits))
+  for (const run of commonRuns(a.slice(head, a.length - tail), b.slice(head, b.length - tail), maxEdits)) {
     advance(head + run.x, head + run.y);
+  }
   advance(a.length - tail, b.length - tail);
   advance(a.length, b.length);
   return rows;

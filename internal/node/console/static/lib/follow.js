@@ -25,8 +25,9 @@ export async function watchChanges(signal, target) {
     if (session.revision !== seen) emit('change');
     seen = session.revision;
     // A watch would carry sensitive values.
-    if (target && !touchesSensitive(target.namespace, target.prefix) && !document.hidden && !session.problem)
+    if (target && !touchesSensitive(target.namespace, target.prefix) && !document.hidden && !session.problem) {
       await withLock(() => watch(target, seen, signal));
+    }
     await sleep(POLL_MS);
   }
 }

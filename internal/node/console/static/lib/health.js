@@ -20,22 +20,23 @@ export function diagnose({ name, ready, notReadyReason, leader, members }) {
   const quorum = `Writes need ${majority} of ${voters.length} voters.`;
   /** @type {Finding[]} */
   const findings = [];
-  if (!leader)
+  if (!leader) {
     findings.push({
       tone: 'danger', title: 'No leader',
       advice: `${quorum} Start the stopped members, and check the network between them.`
     });
-  else if (voters.length > 0
+  } else if (voters.length > 0
       && voters.filter(({ reachable }) => reachable === false).length > voters.length - majority) {
     findings.push({
       tone: 'danger', title: 'No quorum',
       advice: `${quorum} Start the stopped members, and check the network between them.`
     });
-  } else if (!ready)
+  } else if (!ready) {
     findings.push({
       tone: 'warn', title: `${name} is not ready`, advice: notReadyReason ?? 'Check its log.',
       command: 'conclave status'
     });
+  }
   for (const member of members) {
     if (member.reachable === false) {
       findings.push({
@@ -48,10 +49,12 @@ export function diagnose({ name, ready, notReadyReason, leader, members }) {
     } else if (member.stale) {
       findings.push(staleFinding(member));
     }
-    if (nearlyFull(member.memoryBytes, member.memoryLimitBytes))
+    if (nearlyFull(member.memoryBytes, member.memoryLimitBytes)) {
       findings.push(shortageFinding(member, 'memory', 'Raise its memory limit'));
-    if (nearlyFull(member.diskBytes, member.diskLimitBytes))
+    }
+    if (nearlyFull(member.diskBytes, member.diskLimitBytes)) {
       findings.push(shortageFinding(member, 'disk space', 'Enlarge its volume'));
+    }
   }
   if (findings.length > 0) return findings;
   if (members.some(({ reachable }) => reachable === undefined)) {

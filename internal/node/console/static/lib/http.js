@@ -82,8 +82,9 @@ export async function stream(path, { query = {}, reveal, ...options }) {
   learnSensitive(reply.headers.get('Conclave-Sensitive'));
   connection.proxyFor = decodeURIComponent(reply.headers.get('Conclave-Cluster-Name') ?? '');
   if (reply.headers.has('Conclave-Leader')) connection.hasLeader = reply.headers.get('Conclave-Leader') !== 'unknown';
-  if (reply.headers.get('Content-Type') === 'application/problem+json')
+  if (reply.headers.get('Content-Type') === 'application/problem+json') {
     throw new Problem(await reply.json().catch(noReply));
+  }
   if (reply.status === 413) {
     throw new Problem({
       status: 413, title: 'A proxy refused the request',

@@ -29,8 +29,9 @@ const random = () => base64url(crypto.getRandomValues(new Uint8Array(32)));
 export async function startLogin(provider, offline = false) {
   // The redirect unloads the page, so save what finishLogin needs. `hash` is the console's page to return to.
   const attempt = { provider, offline, state: random(), nonce: random(), verifier: random(), hash: location.hash };
-  if (!writeStorage('login', attempt))
+  if (!writeStorage('login', attempt)) {
     throw new Error('Signing in needs session storage. Allow site data for this page.');
+  }
   const url = new URL(provider.authorizationEndpoint ?? '');
   for (const [name, value] of Object.entries({
     response_type: 'code', client_id: provider.clientID, redirect_uri: REDIRECT, state: attempt.state,
@@ -96,8 +97,9 @@ async function redeem(provider, grant, nonce) {
   });
   if (reply.error) throw providerError(reply, status);
   const claims = claimsOf(reply.id_token);
-  if (claims.iss !== provider.issuer || (nonce && claims.nonce !== nonce))
+  if (claims.iss !== provider.issuer || (nonce && claims.nonce !== nonce)) {
     throw new Error('The provider sent no ID token for this sign-in. Try again.');
+  }
   // Capping at the token's lifetime corrects for a local clock that is behind. The minimum of 2 s keeps a clock that
   // is ahead from causing constant renewals.
   const now = Date.now();
@@ -130,8 +132,9 @@ let lastRenewal = { stamp: -1, done: Promise.resolve(), retry: 0 };
 export async function renewIfDue() {
   const { renewal, stamp } = credential;
   if (!renewal || Date.now() < renewal.due) return;
-  if (lastRenewal.stamp !== stamp || Date.now() > lastRenewal.retry)
+  if (lastRenewal.stamp !== stamp || Date.now() > lastRenewal.retry) {
     lastRenewal = { stamp, done: renew(renewal, stamp), retry: Date.now() + RETRY_MS };
+  }
   if (Date.now() >= renewal.expires) await lastRenewal.done;
 }
 
@@ -154,8 +157,9 @@ async function renew({ provider, refreshToken }, stamp) {
       await sleep(MARGIN_MS);
     } catch (error) {
       failed = true; // The node says when the token has expired, and the page then offers a new sign-in.
-      if (isStillCurrent() && error instanceof Error && error.cause === ENDED)
+      if (isStillCurrent() && error instanceof Error && error.cause === ENDED) {
         shareCredential({ ...credential, renewal: undefined });
+      }
     }
   });
   for (const end = Date.now() + TIMEOUT_MS; isStillCurrent() && !failed && Date.now() < end;) await sleep(50);

@@ -273,8 +273,9 @@ function readYAML(text, root, spans) {
   function pushField(name, column, start, from) {
     // Pop the fields that are indented at least as far as the new one. The exception is an item in the same column as
     // a named field, like the dash below `hosts:` above: that field is the item's parent.
-    while (innermost().column > column || (innermost().column === column && (name || !innermost().span.name)))
+    while (innermost().column > column || (innermost().column === column && (name || !innermost().span.name))) {
       enclosing.pop();
+    }
     const pointer = pointerTo(innermost().pointer, name || String(innermost().items++));
     const span = innermost().span.last = { name, start, from, to: from };
     addSpan(spans, pointer, span);

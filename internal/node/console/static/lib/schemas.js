@@ -8,10 +8,11 @@ import { encodePath } from './route.js';
 /** @param {string} namespace @param {string} prefix */
 function schemaPath(namespace, prefix) {
   // The browser would resolve dot segments and send the request to another route.
-  if (/(^|\/)\.\.?(\/|$)/.test(prefix))
+  if (/(^|\/)\.\.?(\/|$)/.test(prefix)) {
     throw new Problem({
       status: 400, title: 'Invalid prefix', detail: 'A segment can\'t be "." or "..". Use a prefix such as db/.'
     });
+  }
   return `schemas/${namespace}/${encodePath(prefix)}`;
 }
 

@@ -57,11 +57,12 @@ export function stage(...proposals) {
   const edited = proposals.find(({ namespace, key, kind, source }) =>
     staged(namespace, key)?.kind === 'edit'
       && (kind === 'upload' || kind === 'restore' || (kind === 'promotion' && source)));
-  if (edited)
+  if (edited) {
     throw new Problem({
       status: 409, title: 'An edit is pending',
       detail: `This would replace your edit of ${edited.key}. Publish or discard that first.`
     });
+  }
   for (const proposal of proposals) {
     const { namespace, key, base, value } = proposal;
     /** @type {Item} */

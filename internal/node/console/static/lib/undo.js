@@ -20,8 +20,9 @@ function stepBetween(before, after) {
   let at = 0;
   let tail = 0;
   while (at < limit && before.charCodeAt(at) === after.charCodeAt(at)) at++;
-  while (at + tail < limit && before.charCodeAt(before.length - 1 - tail) === after.charCodeAt(after.length - 1 - tail))
+  while (at + tail < limit && before.charCodeAt(before.length - 1 - tail) === after.charCodeAt(after.length - 1 - tail)) {
     tail++;
+  }
   // Clone the slices, because a slice would keep the whole text in memory.
   return structuredClone({
     at, removed: before.slice(at, before.length - tail), added: after.slice(at, after.length - tail)

@@ -55,8 +55,9 @@ export function decodeText(value) {
       const decoder = new TextDecoder(label, { fatal: true, ignoreBOM: true });
       const text = decoder.decode(bytes);
       // Latin-1 decodes any bytes, but its texts are mostly ASCII.
-      if (!text.includes('\0') && !(label === 'windows-1252' && /\P{ASCII}{64}/u.test(text)))
+      if (!text.includes('\0') && !(label === 'windows-1252' && /\P{ASCII}{64}/u.test(text))) {
         return { encoding: decoder.encoding, text };
+      }
     } catch {
       // The next encoding may fit.
     }

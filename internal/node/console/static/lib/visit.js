@@ -40,6 +40,7 @@ export function restoreScroll() {
   });
   observer.observe(document.body);
   controller.signal.addEventListener('abort', () => observer.disconnect());
-  for (const type of ['wheel', 'pointerdown', 'keydown'])
+  for (const type of ['wheel', 'pointerdown', 'keydown']) {
     addEventListener(type, () => controller.abort(), { signal: controller.signal });
+  }
 }

@@ -26,8 +26,9 @@ export function tally(member, { members }) {
     const n = members.filter(counts).length;
     return n < needed ? `${noun}: ${n} of ${needed} needed` : `${noun}: ${n}, a majority`;
   };
-  if (member.role === 'Candidate')
+  if (member.role === 'Candidate') {
     return count('votes', ({ term, vote }) => term === member.term && vote === member.name);
+  }
   const pendingWrite = member.role === 'Leader' && member.log.find(({ command, committed }) => command && !committed);
   return pendingWrite
     ? count('copies', ({ log }) =>

@@ -32,9 +32,10 @@ export function logTable({ members, dropped = [] }) {
 function entryBox(entry, dropped) {
   const struck = dropped && h('del', {}, dropped.command, h('span', { class: 'visually-hidden' }, ' dropped'));
   if (!entry) return h('div', { class: 'tour-entry' }, struck);
-  if (entry.hidden)
+  if (entry.hidden) {
     return h('div', { class: 'tour-entry muted', title: 'An entry without a write. Details shows it.' },
       struck || '···');
+  }
   const state = entry.committed ? 'committed' : 'uncommitted';
   return h('div', { class: 'tour-entry', 'data-state': state, 'data-term': termColour(entry.term) },
     h('strong', {}, entry.command ?? 'no-op'),

@@ -29,8 +29,9 @@ export function playground(player, opening, maxActions) {
   /** Runs an action, such as "heal", on the node, and plays the resulting moments. @param {string} action */
   async function act(action) {
     const next = autoWait.checked && !action.startsWith('wait') ? [action, 'wait 400'] : [action];
-    if (actions.length + next.length > maxActions)
+    if (actions.length + next.length > maxActions) {
       throw new Error(`A session has at most ${maxActions} actions and waits. Start over to go on.`);
+    }
     const { moments } = await getPlay(actions, next);
     if (!element.isConnected) return;
     actions.push(...next);

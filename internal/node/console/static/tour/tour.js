@@ -31,8 +31,9 @@ export function mount(element) {
   async function start() {
     try {
       const [contents, story] = await Promise.all([getContents(), getStory(), styled]);
-      if (!mounted.signal.aborted)
+      if (!mounted.signal.aborted) {
         await new Tour(element, contents, story, mounted.signal).open(location.hash.split('/')[2]);
+      }
     } catch (error) {
       if (!mounted.signal.aborted) fill(element, failure(error, start));
     }

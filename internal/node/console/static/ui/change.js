@@ -176,14 +176,16 @@ function drawChangedWords(parts, at, type) {
   return limitedParts.flatMap((part, i) => {
     const text = part[at];
     // Parts at odd indexes differ. If both sides look alike, spell out white space and all characters beyond ASCII.
-    if (i % 2 === 1)
+    if (i % 2 === 1) {
       return text
         && h('mark', {}, looksAlike(part)
           ? escapeInvisible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥')
           : escapeInvisible(text));
+    }
     // This part is unchanged. If it is long, show only its ends, with a button for the middle.
-    if (text.length <= 4 * CONTEXT_CHARACTERS)
+    if (text.length <= 4 * CONTEXT_CHARACTERS) {
       return i === 0 ? highlight(escapeInvisible(text), type) : escapeInvisible(text);
+    }
     const [head, middle, tail] = [
       [0, CONTEXT_CHARACTERS], [CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS], [-CONTEXT_CHARACTERS]
     ].map((range) => escapeInvisible(text.slice(...range)));

@@ -29,8 +29,9 @@ export function openDialog(title, content, action) {
     } catch (error) {
       const problem = Problem.from(error);
       // 412 means that the write's condition, such as an expected revision, no longer holds.
-      if (problem.status === 412)
+      if (problem.status === 412) {
         problem.message = 'Another write came first, so this request changed nothing. Cancel and review the current state.';
+      }
       fill(failure, problemNotice(problem,
         problem.outcome === 'unknown' && h('p', {}, 'The request may have been applied. It is safe to repeat.')));
     }

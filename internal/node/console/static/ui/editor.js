@@ -164,12 +164,14 @@ export class CodeEditor {
     const line = this.lineOf(from);
     // Wrapped lines vary in height, so their position is estimated from the offset's share of the text.
     const top = input.wrap === 'off' ? line * lineHeight : input.scrollHeight * from / this.text.length;
-    if (top < input.scrollTop || top + 3 * lineHeight > input.scrollTop + input.clientHeight)
+    if (top < input.scrollTop || top + 3 * lineHeight > input.scrollTop + input.clientHeight) {
       input.scrollTop = top - input.clientHeight / 3;
+    }
     // The letters of monospace fonts are about 0.6 em wide.
     const left = (from - this.starts[line]) * 0.6 * parseFloat(getComputedStyle(input).fontSize);
-    if (left < input.scrollLeft || left > input.scrollLeft + 0.6 * input.clientWidth)
+    if (left < input.scrollLeft || left > input.scrollLeft + 0.6 * input.clientWidth) {
       input.scrollLeft = left - input.clientWidth / 2;
+    }
     this.draw();
   }
 

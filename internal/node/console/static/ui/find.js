@@ -104,8 +104,9 @@ export class FindBar {
   // Replaces the selection if it is a match, and selects the next match.
   replaceOne() {
     const { selectionStart: from, selectionEnd: to } = this.editor.input;
-    if (this.matches.includes(from) && to - from === this.query.value.length)
+    if (this.matches.includes(from) && to - from === this.query.value.length) {
       this.editor.replace(from, to, this.replacement.value);
+    }
     this.selectMatch(0);
   }
 

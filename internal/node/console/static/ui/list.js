@@ -90,9 +90,10 @@ class List {
       if (element === position) position = element.nextSibling;
       else this.list.insertBefore(element, position);
     }
-    if (focused)
+    if (focused) {
       [...this.list.querySelectorAll('a')].find((a) => a.getAttribute('href') === focused)
         ?.focus({ preventScroll: true });
+    }
     this.loaded = true;
     this.showEnd();
   }

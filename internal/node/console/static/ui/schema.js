@@ -26,8 +26,9 @@ const UNLISTED = [
  */
 function* fieldsOf(schema, name, required) {
   // An object that only groups other fields gets no line of its own.
-  if (!schema?.properties || required || schema.description || rulesOf(schema).length > 0)
+  if (!schema?.properties || required || schema.description || rulesOf(schema).length > 0) {
     yield { name, schema, required };
+  }
   for (const [member, inner] of Object.entries(schema?.properties ?? {})) {
     yield* fieldsOf(inner, name ? `${name}.${member}` : member,
       Array.isArray(schema.required) && schema.required.includes(member));

@@ -53,11 +53,13 @@ function providerOffer(provider) {
   const element = h('div', { class: 'stack' });
   /** @param {string} text */
   const unavailable = (text) => fill(element, notice('warn', `You can't sign in with ${host}.`, h('p', {}, text)));
-  if (!isSecureContext)
+  if (!isSecureContext) {
     return unavailable('Open the console over HTTPS, or run conclave login and then conclave console.');
-  if (!provider.authorizationEndpoint)
+  }
+  if (!provider.authorizationEndpoint) {
     return unavailable(
       "The node hasn't reached the provider. Try again later, or ask an admin to read the node's log.");
+  }
   return fill(element,
     button(`Continue with ${host}`,
       () => startLogin(provider).catch((error) => unavailable(error.message)), 'primary'));

@@ -113,8 +113,9 @@ export function ruleForm(namespace, path, old) {
   openForm(namespace, old ? 'Edit the rule' : 'Add a rule',
     [field('Who, one on each line', who.input), fieldset('May', rights), all.element, keysField], () => {
       const rule = { who: who.read(), may: chosen(rights), keys: all.input.checked ? [''] : keys.read() };
-      if (!rule.who.length || !rule.may.length || !rule.keys.length)
+      if (!rule.who.length || !rule.may.length || !rule.keys.length) {
         throw incompleteFormError('A rule needs a subject, a right, and a key or "All keys".');
+      }
       return {
         apply: (next) => replaceRule(next, old, rule),
         effect: rule.who.includes('anonymous') && 'A rule for anonymous applies to every caller.'

@@ -62,8 +62,9 @@ export function activityFeed({ query, caller, signal }) {
     const { revisions, next } = await get('activity',
       { namespace, author: by, prefix, since, before, kind, limit: PAGE_SIZE, values: 1, events: 1 }, signal);
     for (const item of revisions) if (item.by) authors.add(item.by);
-    if (suggestions.children.length !== authors.size)
+    if (suggestions.children.length !== authors.size) {
       fill(suggestions, [...authors].sort().map((value) => h('option', { value })));
+    }
     return {
       items: await Promise.all(revisions.map(async (item) =>
         ({ ...item, caller: item.namespace ? await callerIn(item.namespace) : undefined }))),

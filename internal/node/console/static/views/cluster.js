@@ -34,8 +34,9 @@ export function clusterView({ caller, signal }) {
   on('health', draw, signal);
   keepFresh(signal, async () => {
     // A node that can't serve reads must still show its members.
-    if (may(caller, 'read', '') && !session.problem)
+    if (may(caller, 'read', '') && !session.problem) {
       usage = await get('usage', { consistency: 'local' }, signal).catch(() => undefined);
+    }
     draw();
     return true;
   }, 'session');
@@ -57,13 +58,14 @@ const withoutReports = (cluster) =>
  * @returns {Finding[]}
  */
 function findingsOf(cluster, nodeResponds) {
-  if (!nodeResponds)
+  if (!nodeResponds) {
     return [
       {
         tone: 'danger', title: 'The health is unknown',
         advice: `${cluster.name} doesn't answer. Open the console of another member.`, command: 'conclave status'
       }
     ];
+  }
   const findings = diagnose(cluster);
   // The members can look healthy while this node's replies are stale or report no leader. Warn in that case.
   const unconfirmed = findings[0].tone === 'ok' && (connection.stale || !connection.hasLeader);

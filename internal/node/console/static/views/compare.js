@@ -30,8 +30,9 @@ export function compareView(context) {
     const revisions = await Promise.all([from, to].map(({ value }) => revisionFor(context, value.trim())))
       .catch(Problem.from);
     if (revisions instanceof Problem) fill(failure, problemNotice(revisions));
-    else if (!context.signal.aborted)
+    else if (!context.signal.aborted) {
       location.assign(link('compare', namespace, path, { from: revisions[0], to: revisions[1] }));
+    }
   }
   return [
     h('form', { class: 'row fields', onsubmit }, field('From', from), field('To', to), h('button', {}, 'Compare')),
@@ -51,11 +52,12 @@ export function compareView(context) {
 async function revisionFor({ namespace, signal }, text) {
   if (/^\d*$/.test(text)) return text;
   const time = parseTime(text);
-  if (!time)
+  if (!time) {
     throw new Problem({
       status: 400, title: `${text} is not a revision or a time`,
       detail: 'Use a form such as 41, 10:30, 1h or 2026-03-01T10:30.'
     });
+  }
   return String((await get(`revision-at/${namespace}`, { time: time.toISOString() }, signal)).revision);
 }
 

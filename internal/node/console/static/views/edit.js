@@ -86,8 +86,9 @@ export function editView(context) {
     return container;
   }
   if (draft) return open(draft.base, draft, draft.key);
-  if (isPrefix(path) ? scopes(caller, 'write', path).length === 0 : !may(caller, 'write', path))
+  if (isPrefix(path) ? scopes(caller, 'write', path).length === 0 : !may(caller, 'write', path)) {
     return noAccess('write');
+  }
   async function load() {
     const item = staged(namespace, path);
     if (item) await restoreContents(item);
@@ -272,8 +273,9 @@ class Editor {
       ({
         tone: severity === 'error' ? 'danger' : 'warn', title: TITLES[kind] ?? kind, message: bidiText(message), line
       }));
-    if (more)
+    if (more) {
       editorFindings.push({ tone: 'warn', title: 'There are more findings', message: 'Correct these to see them.' });
+    }
     const unchanged = sameValue({ type, text }, base);
     this.code.report(editorFindings,
       !unchanged && !connection.stale
@@ -394,9 +396,9 @@ class Editor {
       this.leave();
     };
     this.saveDraft();
-    if (drafts.has(this.address))
+    if (drafts.has(this.address)) {
       openDialog('Discard your edit?', h('p', {}, 'The stored value stays as it is.'),
         { label: 'Discard', danger: true, run });
-    else run();
+    } else run();
   }
 }

@@ -270,15 +270,17 @@ function documentCard(recipe, signal, place, revealed) {
     if (typeof loaded === 'string') return renderProblem && problemNotice(renderProblem);
     const { text, type, sources, warnings, sensitive, keyCounts } = loaded;
     // keyCounts has a number for each layer, such as "0,0".
-    if (/^[0,]+$/.test(keyCounts))
+    if (/^[0,]+$/.test(keyCounts)) {
       return emptyState('layers', 'These layers have no keys', 'Choose other layers, or create a key.');
+    }
     // A NUL or the decoder's replacement character shows that the document isn't UTF-8 text.
     const readable = text !== undefined && !/[\0\uFFFD]/.test(text);
     const knownSources = typeof sources === 'string' ? [] : sources;
     function body() {
-      if (text === undefined)
+      if (text === undefined) {
         return emptyState('download', 'This document is too large to show',
           'Download it, or choose a file or a narrower folder.');
+      }
       if (readable) return annotatedDocument(text, knownSources, recipe, place);
       return emptyState('download', 'This document is not UTF-8 text',
         knownSources.length === 1 ? `Readers get the bytes of ${knownSources[0].key}.` : 'Download it.');

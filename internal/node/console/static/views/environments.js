@@ -159,8 +159,9 @@ class Comparison {
     const rows = withAbsent(listing, servedNames(releases, layers)); // Readers may still run a deleted key.
     // The listing omits sensitive values. Fetch them for the rows that the user has revealed.
     for (const { entries } of rows.filter(({ name }) => this.matrix.revealed.has(name))) {
-      for (const [layer, entry] of Object.entries(entries))
+      for (const [layer, entry] of Object.entries(entries)) {
         entries[layer] = await revealEntry(namespace, entry.key, entry);
+      }
     }
     // The user's choice to expand or collapse a file overrides the default of OPEN_FILES.
     const expanded = new Map(this.state.open);
@@ -207,9 +208,10 @@ class Comparison {
     const { rows, more, state: { wanted, differing, start } } = this;
     const lines = rows.flatMap((row) =>
       this.matrix.lines(row, { ...this.files.get(row.name), running: this.running.get(row.name) ?? [] }, differing));
-    if (this.runningIsPartial)
+    if (this.runningIsPartial) {
       lines.push(
         this.matrix.note('Too many keys differ from what runs to mark them all. Type the start of their names.'));
+    }
     const nothing = rows.length > 0
       ? `No differences${more ? ' among these keys' : ''}.`
       : `These layers have no keys${start && ' that start like this'}.`;
@@ -219,8 +221,9 @@ class Comparison {
     // With fewer rows than wanted, the listing hit its size limit, so asking for more rows wouldn't help.
     const canExtend = more && rows.length >= wanted && wanted < MAX_ROWS;
     if (!more) fill(this.end, count(rows.length, 'key'));
-    else
+    else {
       refill(this.end, `The first ${count(rows.length, 'key')}. To reach others, type the start of their names.`,
         canExtend && button('Show more', () => this.update({ wanted: wanted + PAGE_ROWS })));
+    }
   }
 }

@@ -28,8 +28,9 @@ function findings(signal) {
   function draw() {
     // The banner reports a missing leader.
     const problems = cluster.current?.leader ? diagnose(cluster.current).filter(({ tone }) => tone !== 'ok') : [];
-    if (drawnState !== JSON.stringify(problems))
+    if (drawnState !== JSON.stringify(problems)) {
       refill(element, problems.map(({ tone, title, advice }) => notice(tone, title, h('p', {}, advice))));
+    }
     drawnState = JSON.stringify(problems);
   }
   on('health', draw, signal);

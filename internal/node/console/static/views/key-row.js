@@ -58,8 +58,9 @@ export function keyRow(entry, rowOptions) {
     const value = item?.value ?? stored;
     const previewElement = h('code', { class: 'preview' }, preview(value, search));
     const edit = () => inlineEditor(cell, value, `Value of ${key}`, signal, (text) => {
-      if (text !== undefined && text !== value.text)
+      if (text !== undefined && text !== value.text) {
         stage({ namespace, key, base: item ? item.base : stored, value: { type: value.type, text }, kind: 'edit' });
+      }
       draw();
     });
     return writable && isShortLine(value)

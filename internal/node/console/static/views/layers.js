@@ -90,10 +90,11 @@ function chooseLayers(root, stacks, folders, onChosen) {
 function stackOf(layer, parents) {
   const stack = [layer];
   for (let parent; (parent = parents.get(stack[0])); stack.unshift(parent)) {
-    if (stack.includes(parent))
+    if (stack.includes(parent)) {
       throw new Problem({
         status: 400, title: 'A layer inherits from itself', detail: `Change what ${stack[0]} inherits from.`
       });
+    }
   }
   return stack;
 }

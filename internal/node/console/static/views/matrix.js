@@ -332,14 +332,16 @@ export class Matrix {
     // Offer only a stored value of the column's own layer that differs from the next column, in a row with nothing
     // hidden.
     if (next === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden)
-        || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next))
+        || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next)) {
       return undefined;
+    }
     const key = this.layers[next] + row.name;
     const base = row.entries[this.layers[next]] ?? null;
     // Don't offer a promotion into an environment that inherits from this layer.
     if (this.stacks[next].includes(this.layers[column]) || !may(this.context.caller, 'write', key)
-        || (!pointer && sameValue(source, base)))
+        || (!pointer && sameValue(source, base))) {
       return undefined;
+    }
     // Promoting a whole file replaces all of the target's fields, so the user first confirms the diff.
     const whole = !pointer && hasFields(row);
     const alreadyStaged = cells[next]?.pending && !whole;
@@ -413,8 +415,9 @@ export class Matrix {
     const syntax = syntaxOf(key, target.type);
     if (!syntax || syntax !== syntaxOf(source.key, source.type)) return refuse('The two files have different formats.');
     const text = copyField(pointer, source.text ?? '', target.text ?? '', syntax);
-    if (text === undefined)
+    if (text === undefined) {
       return refuse('A copy could change other fields, because the field uses an anchor or the files differ in shape.');
+    }
     /** @type {Proposal} */
     const proposal = {
       namespace, key, base, value: { type: target.type, text }, kind: 'promotion', note: `from ${source.key}`

@@ -78,9 +78,10 @@ export function welcome(caller, signal) {
     command(`curl -X PUT -H 'Content-Type: text/plain' -d hello ${new URL('../v1/kv/demo/greeting', location.href)}`),
     h('div', { class: 'row' },
       button('Create the first key', askForName, 'primary'), linkButton('See how Raft works', '#/tour')));
-  if (scopes(caller, 'write').length > 0)
+  if (scopes(caller, 'write').length > 0) {
     get('namespaces', { limit: 1 }, signal)
       .then(({ namespaces }) => namespaces.length === 0 && fill(element, start()), () => {});
+  }
   return element;
 }
 

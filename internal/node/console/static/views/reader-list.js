@@ -92,8 +92,9 @@ export function readerList(viewScope, selection) {
   function draw({ incomplete, counts, matching, readers }, group) {
     /** @type {Map<string, Reader[]>} */
     const groups = new Map();
-    for (const reader of sortByUrgency(readers))
+    for (const reader of sortByUrgency(readers)) {
       groups.set(group(reader), [...groups.get(group(reader)) ?? [], reader]);
+    }
     const states = Object.keys(TONES).filter((state) => counts[state] > 0 || state === query.state);
     return [
       states.length > 0 && h('div', { class: 'row reader-note' }, states.map((state) => h('button', {

@@ -111,10 +111,11 @@ async function stageRestore({ namespace, signal }, release, part) {
   let cursor;
   do {
     const page = await readChanges(namespace, { ...part, from: release }, cursor, signal);
-    for (const { key, before, after } of page.items)
+    for (const { key, before, after } of page.items) {
       changes.push({
         key, before: await revealEntry(namespace, key, before), after: await revealEntry(namespace, key, after)
       });
+    }
     cursor = page.next;
   // Above the limit, stage rejects all changes, so no restore is partial.
   } while (cursor && changes.length <= MAX_ITEMS);

@@ -73,8 +73,9 @@ export async function confirmRestore(context, to) {
   // Planning took time. Don't interrupt a user who has since left the page or opened another dialog.
   if (context.signal.aborted || document.querySelector('dialog[open]')) return undefined;
   if (plan instanceof Problem) return openDialog(title, problemNotice(plan));
-  if (plan.changes.length === 0)
+  if (plan.changes.length === 0) {
     return openDialog(title, h('p', {}, 'Nothing to roll back: the current values are the same.'));
+  }
   const reason = h('input', { required: true, placeholder: 'Shown in the history' });
   return openDialog(title, [
     h('p', { class: 'muted' },

@@ -43,11 +43,12 @@ export function stateBadge({ rollout, policy }) {
   if (!rollout) return badge('No release yet');
   if (rollout.awaitsApproval) return badge('Needs approval', 'warn dot');
   if (rollout.halted) return badge('Halted', 'danger');
-  if (rollout.state === 'running')
+  if (rollout.state === 'running') {
     return badge(rollout.step
       ? `Step ${rollout.step} of ${Math.max(rollout.step, (rollout.steps ?? policy.steps).length)}`
       : 'Starting',
     'accent dot');
+  }
   const [label, tone] = {
     completed: ['Completed', 'ok'], withdrawn: ['Withdrawn', 'danger'], undone: ['Undone', 'warn']
   }[rollout.state]

@@ -119,8 +119,9 @@ class ChannelPage {
 
   // An instruction for seeing the rest of the diff, or '' if all changes are shown. Approve is disabled until then.
   get unseenHint() {
-    if (!this.diffLoaded)
+    if (!this.diffLoaded) {
       return 'Scroll to the end of the changes first. For more than 2,000 keys, use conclave rollout approve.';
+    }
     return this.changes.element.querySelector('.unseen')
       ? 'A long diff hides changed lines. Show them first, or use conclave rollout approve.'
       : '';
@@ -215,8 +216,9 @@ class ChannelPage {
         toast(`Approved ${release}`);
       } catch (error) {
         const problem = Problem.from(error);
-        if (problem.status === 412)
+        if (problem.status === 412) {
           problem.message = 'The channel changed during your review, so this click approved nothing.';
+        }
         fill(failure, problemNotice(problem));
         approve.ariaDisabled = null;
       }

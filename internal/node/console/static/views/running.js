@@ -69,10 +69,11 @@ export function servedValueDiffs(viewScope) {
     for (const channel of channels) {
       for (const release of servedReleases(channel)) {
         const [change] = (await diffFromRelease(viewScope, channel, release, path)).items;
-        if (change)
+        if (change) {
           found.push({
             channel, release, change, readersGetIt: await readersGetReleasedValue(viewScope, channel, release, change)
           });
+        }
       }
     }
     return found;
@@ -170,12 +171,12 @@ async function offerRolloutAction(namespace, changes, successMessage, reason) {
     h('p', {}, `${successMessage}, but that changed only the stored keys.`));
   // A warning for each ConfigSet, a Kubernetes resource, that manages a written key and will overwrite the write.
   const owners = ownerNotices(changes);
-  if (!mayRollOut(viewScope.caller, channel.policy))
+  if (!mayRollOut(viewScope.caller, channel.policy)) {
     openDialog('The way back',
       [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
-  else if (stableHasWrite || undoDeliversWrite)
+  } else if (stableHasWrite || undoDeliversWrite) {
     endDialog(viewScope, channel, stableHasWrite ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
-  else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);
+  } else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);
   else await startDialog(viewScope, channel, undefined, { lead, reason });
   // Focus Cancel, so that the Enter key that published can't also confirm this dialog.
   const cancel = document.querySelector('dialog[open] .row.end > button');

@@ -175,8 +175,9 @@ class SchemaEditor {
     }
     emit('change');
     toast('Schema saved');
-    if (!signal.aborted)
+    if (!signal.aborted) {
       location.replace(link('schemas', namespace, draft.prefix.slice(0, draft.prefix.lastIndexOf('/') + 1)));
+    }
   }
 
   /** Converts the error of a schema write to findings for the editor. @param {Problem} problem @returns {Finding[]} */

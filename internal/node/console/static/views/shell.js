@@ -67,8 +67,9 @@ export function focusContent() {
 
 /** Updates the top bar for the current route. @param {Route} route @param {string} namespace */
 export function showRouteInBar({ view, query }, namespace) {
-  for (const a of byID('sections').querySelectorAll('a'))
+  for (const a of byID('sections').querySelectorAll('a')) {
     a.ariaCurrent = !namespace && a.hash === `#/${view}` ? 'page' : null;
+  }
   switcher.show(namespace, view);
   search.ariaLabel = search.placeholder = `Search ${namespace || 'all namespaces'}`;
   if (document.activeElement !== search) search.value = query.get('search') ?? '';
@@ -146,9 +147,10 @@ function update() {
 function banner() {
   const { problem } = session;
   if (problem?.status === 401) return rejectedTokenNotice();
-  if (problem)
+  if (problem) {
     return notice('warn', `${problem.title}.`,
       h('p', {}, 'What you see may be stale. Reconnecting… Keep this tab open to keep unsaved edits.'));
+  }
   const member = cluster.last?.name ?? 'this member';
   return (!connection.hasLeader || connection.stale) && notice('warn',
     connection.hasLeader ? `${member} can't confirm its data with the leader.` : 'The cluster has no leader.',

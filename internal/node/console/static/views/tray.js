@@ -97,8 +97,9 @@ class Drawer {
     this.message.value = message ?? savedMessage;
     // Unticked items stay in the tray, and will need the saved message later. Items with `overwrites` don't count:
     // they are parts of a revert that start unticked because they would undo a later change.
-    if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites))
+    if (message && trayItems(this.namespace).some(({ skipped, overwrites }) => skipped && !overwrites)) {
       this.previousMessage = savedMessage;
+    }
     this.saveMessage();
     // The tray also notifies when it learns whether a key is sensitive. That must not cancel a Publish.
     on('tray', () => this.isPublishingTicked() || this.update(), signal);
@@ -271,10 +272,11 @@ class Drawer {
     if (result instanceof Problem) {
       // 412 means that a key has changed since the check. A new check shows the conflict.
       if (result.status === 412) this.update();
-      else
+      else {
         this.fail(result, result.outcome === 'unknown'
           ? 'The write may have been applied. Publishing again is safe.'
           : 'Nothing was published. The tray keeps your changes.');
+      }
       return;
     }
     this.close();

@@ -28,8 +28,9 @@ export function uploadButton(namespace, path) {
     input.value = '';
     try {
       const proposals = [];
-      for (const file of files)
+      for (const file of files) {
         proposals.push(await proposalForFile(namespace, isPrefix(path) ? path + file.name : path, file));
+      }
       stage(...proposals);
       // stage drops a change that equals the stored value, so the tray may have none of the files.
       if (proposals.some(({ key }) => staged(namespace, key))) openTray(namespace);

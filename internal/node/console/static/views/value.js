@@ -43,8 +43,9 @@ export function valueView(context) {
   return [pendingChange(context), servedValueDiffs(context),
     liveView(signal, load, ({ entry, versions: [latest, previous] }) => {
       refill(actions, writable ? writeActions(context, entry) : permissionBadge('write'));
-      if (!entry)
+      if (!entry) {
         return emptyState('file', 'No such key', 'If the key was deleted, you can revert that under History.');
+      }
       // The owner is the ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes.
       const owner = ownerOf(entry);
       const card = valueCard(entry, line);

@@ -43,12 +43,14 @@ export function withdrawalDetails(channel, rollout) {
  */
 function nextRetry({ policy }, { cause, by = '', ended = '', scheduledRetries = 0 }) {
   if (cause === 'person') return 'none. Start a rollout to try again.';
-  if (!by.startsWith('configchannel:'))
+  if (!by.startsWith('configchannel:')) {
     return 'none, unless a ConfigChannel manages this channel. Start a rollout to try again.';
+  }
   // The operator schedules a retry only if the change may not be at fault, and the channel needs no approval.
   const mayPassLater = cause === 'never-worked' || cause === 'inconclusive';
-  if (!mayPassLater || policy.approvers.length > 0)
+  if (!mayPassLater || policy.approvers.length > 0) {
     return "none is scheduled. The ConfigChannel's status says what would cause one.";
+  }
 
   const minutes = RETRY_DELAY_MINUTES[Math.min(scheduledRetries, RETRY_DELAY_MINUTES.length - 1)];
   const due = timestamp(new Date(Date.parse(ended) + minutes * 60_000).toISOString());

@@ -62,7 +62,8 @@ type snapshotter interface {
 	takeSnapshot(ctx context.Context, member int) error
 }
 
-// measure fills a cluster, kills and starts it, and writes to it.
+// measure runs one round. It fills the cluster, lets it idle, and reads its memory. It then times a restart of all
+// servers, and measures the latency of puts without snapshots and, if the system takes any on request, during them.
 func (l large) measure(ctx context.Context, d deployment) (r largeRound, err error) {
 	began := time.Now()
 	if err := fill(ctx, d, 0, l.keys, valueOfSize(256)); err != nil {
@@ -76,7 +77,7 @@ func (l large) measure(ctx context.Context, d deployment) (r largeRound, err err
 	if r.First, r.All, err = l.restart(ctx, d); err != nil {
 		return r, err
 	}
-	quiet, err := l.write(ctx, d)
+	quiet, err := l.runPuts(ctx, d)
 	if err != nil {
 		return r, err
 	}
@@ -108,7 +109,9 @@ func (l large) restart(ctx context.Context, d deployment) (first, all time.Durat
 	answers := make(chan answer, len(servers.servers))
 	for member := range servers.servers {
 		go func() {
-			err := await(ctx, startTimeout, "fresh read", func(ctx context.Context) error { return l.read(ctx, d, member) })
+			err := await(ctx, startTimeout, "fresh read", func(ctx context.Context) error {
+				return l.readLastKey(ctx, d, member)
+			})
 			answers <- answer{time.Since(began), err}
 		}()
 	}
@@ -123,8 +126,8 @@ func (l large) restart(ctx context.Context, d deployment) (first, all time.Durat
 	return first, all, err
 }
 
-// read reads the last key that was written.
-func (l large) read(ctx context.Context, d deployment, member int) error {
+// readLastKey reads the last key that was written.
+func (l large) readLastKey(ctx context.Context, d deployment, member int) error {
 	c, err := d.connect(member)
 	if err != nil {
 		return err
@@ -139,8 +142,8 @@ func (l large) read(ctx context.Context, d deployment, member int) error {
 	return err
 }
 
-// write runs the load of puts.
-func (l large) write(ctx context.Context, d deployment) (measurement, error) {
+// runPuts runs the load of puts.
+func (l large) runPuts(ctx context.Context, d deployment) (measurement, error) {
 	clients, err := connectAll(d, largeClients, -1 /* all members */)
 	if err != nil {
 		return measurement{}, err
@@ -172,7 +175,7 @@ func (l large) writeDuringSnapshots(ctx context.Context, d deployment, s snapsho
 			}
 		}
 	}()
-	m, err := l.write(ctx, d)
+	m, err := l.runPuts(ctx, d)
 	cancel()
 	return m, errors.Join(err, <-ended)
 }

@@ -63,6 +63,8 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 			}
 		})
 	}
+	// Wait until every reader polls the victim. A reader that has already reconnected lost its poll before the
+	// kill, which would spoil the measurement.
 	if _, err := r.awaitReaders(ctx, &reconnected); err != nil || reconnected.Load() > 0 {
 		return m, errors.Join(errors.New("not all readers wait before the kill"), err)
 	}

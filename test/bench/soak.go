@@ -40,7 +40,8 @@ const (
 
 // soak holds the results of one soak test.
 type soak struct {
-	// Young is the peak throughput of the new cluster before its history is full, in operations a second.
+	// Young is the peak throughput of the new cluster before its history is full, in operations a second. It is
+	// only reported, for comparison with the windows' peaks.
 	Young  float64
 	Failed int64
 	// Term is the Raft term at the start.
@@ -164,8 +165,8 @@ func (p plan) soak(ctx context.Context, d *conclaveCluster, duration time.Durati
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	var machine speedProbe
-	watched := make(chan error, 1)
-	go func() { watched <- machine.watch(ctx, p.dataDir) }()
+	probeErr := make(chan error, 1)
+	go func() { probeErr <- machine.watch(ctx, p.dataDir) }()
 	windowLength := min(soakWindow, duration/minSoakWindows)
 	for range duration / windowLength {
 		if err = s.runWindow(ctx, p, d, l, &machine, windowLength); err != nil {
@@ -173,7 +174,7 @@ func (p plan) soak(ctx context.Context, d *conclaveCluster, duration time.Durati
 		}
 	}
 	cancel()
-	return s, errors.Join(err, <-watched)
+	return s, errors.Join(err, <-probeErr)
 }
 
 // throughput runs the load for duration, and returns the operations per second.
@@ -187,15 +188,16 @@ func (l load) throughput(ctx context.Context, d deployment, duration time.Durati
 func (s *soak) runWindow(
 	ctx context.Context, p plan, d *conclaveCluster, l load, machine *speedProbe, windowLength time.Duration,
 ) error {
-	before, err := stolenTime()
+	stolenBefore, err := stolenTime()
 	if err != nil {
 		return err
 	}
 	// Discard the samples from before this window.
 	machine.take()
 	var w window
-	seen := newLatencies()
+	windowLatencies := newLatencies()
 	cycles := windowLength / soakCycle
+	// Each run of the load starts its workers anew, so each gets a short warm-up.
 	l.warmUp = soakCycle / soakPeakDivisor / 2
 	for range cycles {
 		// A rate of 0 means full speed. The latencies at the peak don't count.
@@ -204,7 +206,7 @@ func (s *soak) runWindow(
 		if err != nil {
 			return err
 		}
-		l.rate, l.duration, l.onLatency = soakShare*peak.throughput(), soakCycle, seen.note
+		l.rate, l.duration, l.onLatency = soakShare*peak.throughput(), soakCycle, windowLatencies.note
 		m, err := l.run(ctx, d)
 		if err != nil {
 			return err
@@ -217,12 +219,13 @@ func (s *soak) runWindow(
 	if err != nil {
 		return err
 	}
-	after, err := stolenTime()
+	stolenAfter, err := stolenTime()
 	if err != nil {
 		return err
 	}
-	w.P50, w.P99, w.SecondP99 = seen.all.ValueAtQuantile(50), seen.all.ValueAtQuantile(99), seen.medianSecondP99()
-	w.Term, w.Pace, w.Stolen = status.Term, machine.take(), after-before
+	w.P50, w.P99, w.SecondP99 = windowLatencies.all.ValueAtQuantile(50),
+		windowLatencies.all.ValueAtQuantile(99), windowLatencies.medianSecondP99()
+	w.Term, w.Pace, w.Stolen = status.Term, machine.take(), stolenAfter-stolenBefore
 	w.Pace.Sort = w.Pace.Sort.Truncate(time.Microsecond) // Compare at the precision that the table shows.
 	s.Windows = append(s.Windows, w)
 	fmt.Fprintf(p.log, "%-12s %8.0f of %8.0f /s  p50 %6d us  p99 %7d us  of a second %6d us  %d MiB  term %d  sort %v  longest sync %v  stolen %v\n",

@@ -32,10 +32,12 @@ func (w *world) planFleetEvent(at int) {
 	case 9:
 		w.at(oneOf(w, at, commitAt-w.between(1, 60)), "a machine dies", func() { w.forRandomPods(15, (*pod).vanish) })
 	case 10:
+		// Only planExportEvent gives this event to an app with a ConfigExport.
 		if a.kind != export {
 			w.planUnhealthyPod(a)
 		}
 	case 11:
+		// The outage crashes all programs on every version. It tests what happens when a good change looks bad.
 		if w.change == good {
 			w.planOutage(at, w.between(20, 200), "the database", &w.databaseDownUntil)
 		}
@@ -47,11 +49,14 @@ func (w *world) planFleetEvent(at int) {
 	}
 }
 
-// planStoreEvent schedules an upgrade of the feature level, a backup and restore, or a period of late reports.
+// planStoreEvent schedules an upgrade of the feature level if the store is at an old one. Otherwise it schedules
+// a backup and restore, or a period in which the readers' reports reach the leader late.
 func (w *world) planStoreEvent(at int) {
 	switch {
 	case w.level < config.FeatureLevel:
 		w.at(at, "the feature level rises", func() { w.level = config.FeatureLevel })
+	// The check after a restore requires that readers never return from the new version to the old one. That is
+	// right for a good change, but not for one that a person reverts, for example.
 	case w.change == good && w.family == MixedFleet && w.chance(50):
 		w.at(w.between(commitAt-20, at+20), "backup", func() { w.backup = new(*w.channel) })
 		w.at(at+w.between(30, 300), "restore", w.restore)
@@ -64,6 +69,7 @@ func (w *world) planStoreEvent(at int) {
 // whose first app, apps[0], has a ConfigExport.
 func (w *world) planExportEvent(at int) {
 	a := w.apps[0]
+	// The rollout queries Prometheus only if its policy has checks.
 	if len(w.channel.Policy.Checks) > 0 && w.chance(50) {
 		w.planOutage(at, w.between(20, 400), "Prometheus", &w.prometheusDownUntil)
 		return
@@ -72,6 +78,8 @@ func (w *world) planExportEvent(at int) {
 	case 0, 1, 2:
 		w.at(at, "the newest pod of "+a.name+" crashes once", a.crashNewestPod)
 	case 3, 4:
+		// nextVersion is the change plus a harmless edit, and never harms a program. So it can follow only a
+		// change that is harmless itself.
 		if w.change == good || w.change == newPassword {
 			w.at(at, "the next commit", func() { w.commit(nextVersion) })
 		}
@@ -87,6 +95,7 @@ func (w *world) planExportEvent(at int) {
 		if w.chance(50) {
 			w.planScaling(oneOf(w, at, commitAt-30), a, 0)
 		} else {
+			// The owner turns off the extra pod in which the ConfigExport tests a change first.
 			w.at(at, "trialPods becomes 0", func() {
 				a.trialPods = 0
 				a.setupChangedAt = w.now
@@ -110,7 +119,8 @@ func (w *world) planScaling(at int, a *app, replicas int) {
 	w.at(at, "scale "+a.name, func() { a.scale(replicas) })
 }
 
-// planUnhealthyPod makes a pod fail its probe from before the commit. It does so only if the change is plainly
+// planUnhealthyPod makes a pod fail its probe from before the commit. That tests two mistakes: blaming a good
+// change for the pod, and letting the pod hide a bad change. So it does nothing unless the change is plainly
 // good, or fails soon enough for a rollout to notice.
 func (w *world) planUnhealthyPod(a *app) {
 	if w.change == good || w.changeFailsWithinBake() {
@@ -137,7 +147,8 @@ func (w *world) forRandomPods(percent int, act func(*pod)) {
 	}
 }
 
-// setImage sets the app's image and replaces all pods, even if the image stays the same.
+// setImage sets the app's image and replaces all pods, even if the image stays the same. It notes a different
+// image in setupChangedAt, because the operator may then retry a withdrawn change.
 func (a *app) setImage(next image) {
 	if next != a.image {
 		a.setupChangedAt = a.w.now
@@ -173,6 +184,7 @@ func (a *app) breakOldestPod() {
 	for _, l := range a.workloads {
 		if len(l.pods) > 0 {
 			l.pods[0].unhealthy = true
+			// To Conclave, this pod seems to fail on its configuration. The run's checks must allow for that.
 			a.hadUnhealthyPod = true
 			a.w.seemedFailing = true
 		}

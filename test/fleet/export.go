@@ -41,8 +41,8 @@ type groupMember struct {
 	resource *v1.ConfigExport
 	source   source
 	// writtenVersion is the version in the export's ConfigMap or Secret.
-	// delivered is the version for which the workload was restarted.
-	writtenVersion, delivered version
+	// restartedFor is the version for which the workload was restarted, or noVersion while a restart is due.
+	writtenVersion, restartedFor version
 	// restartAnnotation is the value of the export's annotation in the pod template.
 	restartAnnotation string
 	// verdict is the export's last report to the store on whether its pods work. An outage of the operator or the
@@ -78,7 +78,7 @@ func (g *exportGroup) addMember(name string, target v1.ExportTarget, s source) {
 		resource:       resource,
 		source:         s,
 		writtenVersion: oldVersion,
-		delivered:      oldVersion,
+		restartedFor:   oldVersion,
 	})
 }
 
@@ -105,7 +105,7 @@ func (g *exportGroup) reconcile() {
 		g.nextReconcile = g.w.now + busyReconcileInterval
 	}
 	g.deliver(in, plan.ShareCandidate)
-	g.record(&plan)
+	g.publishStatuses(&plan)
 	g.app.checkPlan(&plan)
 	// Stuck names the unready pods that block the workload's update.
 	for _, name := range plan.Stuck {
@@ -128,7 +128,8 @@ func (g *exportGroup) observe() *trial.Input {
 			Name: m.resource.Name, UID: string(m.resource.UID), TrialPods: a.trialPods, RequireTrial: a.requireTrial,
 			Memory: *m.resource.Status.Rollout, Stable: m.source.versionIn(g.w.stable()).String(),
 		}
-		if m.delivered == m.writtenVersion {
+		// Content counts as delivered only once the workload was restarted for it.
+		if m.restartedFor == m.writtenVersion {
 			seen.Delivered = m.writtenVersion.String()
 		}
 		in.Members = append(in.Members, seen)
@@ -189,7 +190,7 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 		}
 		if m.writtenVersion != wanted {
 			m.writtenVersion = wanted
-			m.delivered = noVersion
+			m.restartedFor = noVersion
 			m.resource.Status.Digest = wanted.String()
 			m.resource.Status.Changes++
 			wrote = true
@@ -205,9 +206,9 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 		g.requeueSoon()
 		return
 	}
-	if slices.ContainsFunc(g.members, func(m *groupMember) bool { return m.delivered != m.writtenVersion }) {
+	if slices.ContainsFunc(g.members, func(m *groupMember) bool { return m.restartedFor != m.writtenVersion }) {
 		for _, m := range g.members {
-			m.delivered = m.writtenVersion
+			m.restartedFor = m.writtenVersion
 			m.restartAnnotation = stamp.Value(m.resource, &m.resource.Status)
 		}
 		a.protectedWorkload.restart()
@@ -228,8 +229,8 @@ func (g *exportGroup) combinedVersion(ofMember func(i int) version) version {
 
 func (g *exportGroup) requeueSoon() { g.nextReconcile = g.w.now + 1 }
 
-// record writes the statuses, and reports new verdicts at once.
-func (g *exportGroup) record(plan *trial.Plan) {
+// publishStatuses writes the exports' statuses, and reports new verdicts to the store at once.
+func (g *exportGroup) publishStatuses(plan *trial.Plan) {
 	g.message = plan.Message
 	for i, m := range g.members {
 		next := &plan.Members[i]

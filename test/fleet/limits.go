@@ -52,9 +52,9 @@ type interference struct {
 	departures map[string]int
 }
 
-// recordExternalCause excuses a withdrawal of the running rollout, if there is one. Pass true for
-// looksLikeEvidence if Conclave can't tell the cause from a bad candidate, and so needn't retry.
-func (w *world) recordExternalCause(cause externalCause, looksLikeEvidence bool) {
+// excuseWithdrawal records a cause that excuses a withdrawal of the running rollout, if there is one. Pass true
+// for looksLikeEvidence if Conclave can't tell the cause from a bad candidate, and so needn't retry.
+func (w *world) excuseWithdrawal(cause externalCause, looksLikeEvidence bool) {
 	if !w.rolloutIsRunning() {
 		return
 	}
@@ -77,21 +77,21 @@ func (p *pod) recordExternalCause(cause externalCause) {
 	case p.isTrial():
 		// Conclave retries after a trial pod that never worked, but blames the candidate if the pod worked
 		// first.
-		w.recordExternalCause(cause, p.worked)
+		w.excuseWithdrawal(cause, p.worked)
 	case a.kind == export:
 		w.lastAttempt().failuresAfterTrial++
 		// Once an export's real pods have the candidate, the operator tolerates one failure, and withdraws at
 		// the second. A failure counts again after each failureInterval. So one crash is enough if the pod's
 		// next back-off, which is twice the last, keeps it down that long.
 		if w.lastAttempt().failuresAfterTrial >= 2 || 2*max(p.init.backOff, p.main.backOff) >= failureInterval {
-			w.recordExternalCause(cause, true)
+			w.excuseWithdrawal(cause, true)
 		}
 	case cause == outage:
 		// The pod has its own reader, which reports the crash as a failure on the candidate.
-		w.recordExternalCause(cause, true)
+		w.excuseWithdrawal(cause, true)
 	case cause == badImage && (a.kind == follow || a.kind == script):
 		// Such a reader dies with its program, before it can report on either release.
-		w.recordExternalCause(cause, true)
+		w.excuseWithdrawal(cause, true)
 	}
 }
 
@@ -130,14 +130,15 @@ func (p *pod) recordVanishing() {
 	// A StatefulSet's next pod has the same name, so the leader attributes this pod's failures to it.
 	inheritsBlame := p.set.image == brokenImage && p.app.strategy == statefulSet
 	if p.app.kind != export && (hadCandidate || inheritsBlame) {
-		p.w.recordExternalCause(vanishedReader, true)
+		p.w.excuseWithdrawal(vanishedReader, true)
 	}
 }
 
 // recordLeaving records that a reader shuts down gracefully, in the cases that the leader counts against the
 // candidate.
 func (p *pod) recordLeaving() {
-	// A StatefulSet's pod returns under the same name, so it looks like one reader that keeps restarting.
+	// A StatefulSet's pod returns under the same name. If the store has assigned it the candidate (Rollout isn't
+	// 0), it looks like one reader that the candidate keeps restarting.
 	if p.app.strategy == statefulSet && p.poll.choice.Rollout != 0 {
 		p.w.recordDeparture(p.name)
 	}
@@ -154,7 +155,7 @@ func (w *world) recordDeparture(name string) {
 	}
 	current.departures[name]++
 	if current.departures[name] >= 3 {
-		w.recordExternalCause(thirdDeparture, true)
+		w.excuseWithdrawal(thirdDeparture, true)
 	}
 }
 
@@ -253,8 +254,9 @@ func (a *app) missedItsDependency() bool {
 		a.w.retries() >= scheduledRetries && !a.protectedWorkload.fails()
 }
 
-// keysBreakAnotherReader reports whether the change renames a key, while pods with the old image (plainImage) still
-// work and need the old name. Only the first app reads that key. The result is false if that app is an export.
+// keysBreakAnotherReader reports whether the change renames a key, while pods with the old image (plainImage)
+// still work and need the old name. Only the first app reads that key. If that app is an export, its old and new
+// pods together are a single reader, so there is no other reader to break.
 func (w *world) keysBreakAnotherReader() bool {
 	a := w.apps[0]
 	needsOldName := func(p *pod) bool { return p.works() && p.set.image == plainImage }

@@ -169,32 +169,35 @@ func (w *world) runOperator() {
 	if (w.now < w.nextReconcile && !sawStep) || w.now < w.storeDownUntil {
 		return
 	}
-	defer w.wakeExports()
+	defer w.noteChannelChange()
 	w.listReaders()
 	// Each decision returns one action. Apply it and decide again, until nothing is left to do.
 	for range decision.MaxActions {
-		n := decision.Decide(w.observe())
-		w.status = n.Status
-		w.nextReconcile = w.now + seconds(n.Wait)
-		w.runChecks(&n)
-		if n.Action == decision.None {
-			w.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: n.Ready.Reason, Message: n.Ready.Message}}
-			if n.Ready.Reason != w.ready.Reason {
-				w.log("ConfigChannel is %s: %s", n.Ready.Reason, n.Ready.Message)
+		decided := decision.Decide(w.observe())
+		w.status = decided.Status
+		w.nextReconcile = w.now + seconds(decided.Wait)
+		w.runChecks(&decided)
+		if decided.Action == decision.None {
+			w.status.Conditions = []metav1.Condition{
+				{Type: v1.ConditionReady, Reason: decided.Ready.Reason, Message: decided.Ready.Message},
 			}
-			w.ready = n.Ready
+			if decided.Ready.Reason != w.ready.Reason {
+				w.log("ConfigChannel is %s: %s", decided.Ready.Reason, decided.Ready.Message)
+			}
+			w.ready = decided.Ready
 			w.checkSyncedStatus()
 			w.checkRetryStatus()
 			return
 		}
-		w.log("operator: action %d %s", n.Action, n.Reason)
-		w.execute(&n)
+		w.log("operator: action %d %s", decided.Action, decided.Reason)
+		w.execute(&decided)
 	}
 }
 
-// wakeExports triggers a reconcile of each export if the channel has changed. A change of their pods triggers
-// none, as if the operator lacked the permission to watch workloads.
-func (w *world) wakeExports() {
+// noteChannelChange ends a reconcile. It remembers the channel's state for the next one and, if the channel has
+// changed, triggers a reconcile of each export. A change of the exports' pods triggers none, as if the operator
+// lacked the permission to watch workloads.
+func (w *world) noteChannelChange() {
 	w.watchesRollout = w.rolloutIsRunning()
 	if w.seenChannelRevision == w.channel.Revision {
 		return
@@ -209,14 +212,14 @@ func (w *world) wakeExports() {
 
 // execute applies the action that the ConfigChannel's decision returned. The last argument of writeRequested
 // names who starts a rollout, so it is empty for other actions.
-func (w *world) execute(n *decision.Next) {
+func (w *world) execute(decided *decision.Next) {
 	c := w.channel
-	cause := config.WithdrawalCause(n.Cause)
-	switch n.Action {
+	cause := config.WithdrawalCause(decided.Cause)
+	switch decided.Action {
 	case decision.SetPolicy:
 		policy := c.Policy
 		policy.Steps = nil
-		for _, name := range n.Policy.Steps {
+		for _, name := range decided.Policy.Steps {
 			step, _ := config.ParseStep(name) // The simulator wrote it.
 			policy.Steps = append(policy.Steps, step)
 		}
@@ -228,9 +231,9 @@ func (w *world) execute(n *decision.Next) {
 		w.status.ClusterID = w.clusterID
 		w.writeRequested(next, "")
 	case decision.Start, decision.StartNow:
-		w.start(operatorName, n.Action == decision.StartNow)
+		w.start(operatorName, decided.Action == decision.StartNow)
 	case decision.Retry:
-		next, err := rollout.Retry(c, config.RetryKind(n.Retry))
+		next, err := rollout.Retry(c, config.RetryKind(decided.Retry))
 		if err != nil {
 			w.fail("the operator asked for a retry that the store refuses: %v", err)
 			return
@@ -239,35 +242,35 @@ func (w *world) execute(n *decision.Next) {
 	case decision.Promote:
 		w.writeRequested(rollout.Complete(c, "it was promoted on request"), "")
 	case decision.Withdraw:
-		w.writeRequested(rollout.Withdraw(c, n.Reason, cause), "")
+		w.writeRequested(rollout.Withdraw(c, decided.Reason, cause), "")
 	case decision.FailCheck:
-		w.writeRequested(rollout.Fail(c, n.Reason, cause), "")
+		w.writeRequested(rollout.Fail(c, decided.Reason, cause), "")
 		w.checkEnd()
 	case decision.Hold:
 		// A held channel serves no reader, as after a restore that lacks the stable release.
-		w.writeRequested(rollout.Hold(c, n.Reason), "")
+		w.writeRequested(rollout.Hold(c, decided.Reason), "")
 		w.at(w.now+60, "a person ends the hold", w.startByHand)
 	default:
-		w.fail("the operator took the unexpected action %d", n.Action)
+		w.fail("the operator took the unexpected action %d", decided.Action)
 	}
 }
 
-// runChecks gives the leader the results of the last round of checks: passed, or pending without a result yet.
-// It then runs the next round, if the decision asks for one.
-func (w *world) runChecks(n *decision.Next) {
-	for _, check := range n.Passed {
+// runChecks gives the leader the results of the last round of Prometheus checks (passed, or still pending), and
+// marks that round as Posted. It then runs the next round, if the decision asks for one.
+func (w *world) runChecks(decided *decision.Next) {
+	for _, check := range decided.Passed {
 		w.passes[check] = rollout.Pass{Step: uint64(w.round.Step), At: w.time()}
 		w.round.Posted = true
 	}
-	for _, check := range n.Pending {
+	for _, check := range decided.Pending {
 		pass := w.passes[check]
 		pass.Pending = w.time()
 		w.passes[check] = pass
 		w.round.Posted = true
 	}
-	if n.Query != nil {
-		n.Query.Finish([]decision.QueryResult{w.queryPrometheus(n.Query.Readers)}, w.round)
-		w.round = n.Query
+	if decided.Query != nil {
+		decided.Query.Finish([]decision.QueryResult{w.queryPrometheus(decided.Query.Readers)}, w.round)
+		w.round = decided.Query
 		w.nextReconcile = w.now + 1
 	}
 }

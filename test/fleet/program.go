@@ -103,7 +103,8 @@ func (p *pod) faultOn(v version) fault {
 	return f
 }
 
-// programFaultOn is faultOn before the symptom is adapted to the kind of reader.
+// programFaultOn is faultOn before the symptom is adapted to the kind of reader. The first matching case wins,
+// so the faults that strike on every version hide any fault of v itself.
 func (p *pod) programFaultOn(v version) fault {
 	w, a, image := p.w, p.app, p.set.image
 	isFirstApp := a == w.apps[0]
@@ -191,5 +192,6 @@ func (p *pod) baselineExit(c *container, code int) {
 	p.inBaselineExit = p.inBaselineExit || p.ready
 	p.recordBaselineExit()
 	p.exit(c, code)
+	// exit has cleared this flag. It stays clear for a failing pod, whose exits don't show what is normal.
 	p.lastExitWasBaseline = !p.failing
 }

@@ -98,9 +98,10 @@ func (w *world) checkBlame() {
 	}
 }
 
-// leaderMayMissRename reports whether the withdrawal of a renamed key is excused. Old pods fail with the new name, and
-// new pods fail without it. The leader must keep the candidate for the new pods, but only once it can know that
-// they fail.
+// leaderMayMissRename reports whether the withdrawal of a renamed key is excused. Old pods fail with the new
+// name, and new pods fail without it. The leader must keep the candidate for the new pods, but only once it can
+// know that they fail. It may not know if an export gives one verdict for old and new pods together, if it was
+// just elected, or if no new pod has reported yet.
 func (w *world) leaderMayMissRename() bool {
 	a := w.apps[0]
 	// A program starts within 8 s, so an older pod has had time to report its failure.
@@ -123,12 +124,16 @@ func (w *world) checkEvidence() {
 	if w.apps[0].ignoresChanges && len(w.channel.Policy.Checks) == 0 && result.passedEveryStep && !result.unverified {
 		w.fail("truth: no program read the change, but the result is: %s", reason)
 	}
+	// The promise covers neither a rollout that doesn't test each app, nor a store that was restored from a
+	// backup.
 	if !w.coversEachGroup() || w.restored {
 		return
 	}
 	for _, a := range w.apps {
 		a.checkLastBake()
 		ran := a.longestRun[w.lastAttempt().version]
+		// An app needs no evidence if the rollout rightly stopped waiting for it, or if it has no pod to run the
+		// change.
 		exempt := (result.droppedGroup && a.mayBeDropped()) || (a.kind == export && a.lacksReplicas())
 		if a.documentChanges && a.hadWorkingReader && !exempt && ran < seconds(w.channel.Policy.Bake) {
 			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, ran, reason)
@@ -157,8 +162,11 @@ func (a *app) lacksReplicas() bool {
 // the pod needs the candidate, it must get it within maxRescueDelay.
 func (p *pod) checkRescueDelay() {
 	a, w := p.app, p.w
+	// The pod needs the candidate if that reverts a bad stable version, or if the pod's new image requires it.
+	// Below FleetLevel, the leader can't give a candidate early to failing pods.
 	needsRevert := w.change == reverted && w.gitVersion == oldVersion && w.lastAttempt().level >= config.FleetLevel
 	needsCandidate := needsRevert || p.set.image == needsNewVersion
+	// checkFloor covers the pods of an export.
 	if !needsCandidate || !w.rolloutIsRunning() || a.kind == export {
 		return
 	}
@@ -178,6 +186,8 @@ func (w *world) checkSyncedStatus() {
 	a := w.apps[0]
 	// In the scenario reverted, a person has made the bad version stable. It stays so until git is reverted.
 	stableIsBad := w.change == reverted && w.gitVersion == newVersion
+	// An app that was scaled may have no pods that could fail, and a new leader may not have heard of the
+	// failures.
 	if w.ready.Reason != v1.ReasonSynced || !stableIsBad || a.scaledAt > 0 || w.leaderIsNew() {
 		return
 	}
@@ -207,21 +217,27 @@ func (w *world) checkRemedy() {
 	}
 }
 
-// causeOfWait returns the allowed cause for which the rollout waits for a person, or "" if there is none.
+// causeOfWait returns the allowed cause for which the rollout waits for a person, or "" if there is none. If
+// several apply, it returns the first.
 func (w *world) causeOfWait() string {
 	hadExternalCause := w.lastAttempt().externalCause != noExternalCause
 	isDown := func(a *app) bool { return a.documentChanges && w.now-a.workedAt > 60 }
 	switch {
+	// No rollout runs, although git's version is due for one. That is allowed only if an external cause could
+	// have withdrawn the version, and a restore has erased the rollout.
 	case !w.rolloutIsRunning() && w.restored && hadExternalCause:
 		return "a restore lost the withdrawal"
 	case !w.rolloutIsRunning():
 		return ""
+	// A database outage makes readers fail on both releases. Below FleetLevel, the leader can't move a failed
+	// reader between the releases to find that out.
 	case w.level < config.FleetLevel && w.databaseDownUntil > 0:
 		return "an outage at level 5"
 	// A failed rollout halts instead of being withdrawn if some reader seems to need the candidate. An external
 	// cause can give that impression, and so can an unhealthy or vanished pod (seemedFailing).
 	case w.channel.Fleet.Halted != "" && (hadExternalCause || (w.seemedFailing && w.changeFailsWithinBake())):
 		return "a halt"
+	// The cluster has no capacity for a trial pod that a person requires, or for the rolling update itself.
 	case w.personBlocksChange(), w.anyApp((*app).lacksCapacityToUpdate):
 		return "no room"
 	case w.anyApp(func(a *app) bool {
@@ -230,6 +246,7 @@ func (w *world) causeOfWait() string {
 		return "no room" // A retry needs a trial.
 	case w.anyApp((*app).blocksRetry):
 		return "no replicas"
+	// In the last two cases, an affected app has no working pod left that could test the change.
 	case w.anyApp(func(a *app) bool { return isDown(a) && a.hadUnhealthyPod }):
 		return "a document's only reader is unhealthy"
 	case w.anyApp(func(a *app) bool { return isDown(a) && a.harmed && w.isBad(w.gitVersion) }):

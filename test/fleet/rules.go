@@ -26,6 +26,8 @@ const (
 // checkUpdate checks that a version has had a long enough trial before it reaches the workload's ConfigMap.
 func (a *app) checkUpdate(v version) {
 	w := a.w
+	// No trial is due for the stable version, or for an app that allows no trial pod or has no replicas.
+	// mixedVersion is no release: it means that the app's two exports disagree.
 	if v == a.source.versionIn(w.stable()) || v == mixedVersion || !a.allowsTrial() || a.replicas == 0 {
 		return
 	}
@@ -54,6 +56,7 @@ func (a *app) checkUpdate(v version) {
 func (a *app) checkTrialPods() {
 	w, l := a.w, a.protectedWorkload
 	running := l.count(func(p *pod) bool { return p.isTrial() && p.scheduled })
+	// During an outage, the operator may be unable to remove a trial pod, so that time doesn't count.
 	if running == 0 || w.serviceIsDown() {
 		a.trialUnwanted = 0
 		a.trialInTheWay = 0
@@ -61,6 +64,8 @@ func (a *app) checkTrialPods() {
 	}
 	readyPods := l.count(func(p *pod) bool { return !p.isTrial() && p.ready })
 	a.trialUnwanted = streak(a.trialUnwanted, a.replicas == 0 || !a.allowsTrial() || !w.rolloutIsRunning() || running > 1)
+	// A real pod lacks capacity. If no real pod is ready, the trial pod may be the only one that serves, and may
+	// stay.
 	a.trialInTheWay = streak(a.trialInTheWay, l.lacksCapacity(l.sets) && readyPods > 0)
 	switch {
 	case a.locksVolume:
@@ -88,6 +93,7 @@ func (w *world) checkStart(next *attempt) {
 	switch {
 	case next.retry && w.lastAttempt().externalCause == person:
 		w.fail("retry: the operator retried what a person withdrew")
+	// A restore rewinds the store's count of retries, so the schedule can't be checked after one.
 	case next.retry && !w.restored && !retryIsJustified:
 		// The try's number counts the first try, the earlier retries, and this one.
 		w.fail("retry: try %d came %d s after the withdrawal, although the stable release works",

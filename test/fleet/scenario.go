@@ -132,12 +132,14 @@ func (w *world) chooseChange() {
 	}
 }
 
+// chooseFault chooses how a program fails on a version that is bad for it. The first matching case wins.
 func (w *world) chooseFault(policy *config.ChannelPolicy) {
 	switch {
 	case w.change == reverted || w.change == renamed:
 		w.fault = fault{symptom: crashes}
 	case w.change == badLater:
 		w.fault = fault{symptom: crashes, after: w.between(90, 300)}
+	// A pod that serves errors stays ready, so only a Prometheus check can find this fault.
 	case len(policy.Checks) > 0 && w.chance(50):
 		w.fault = fault{symptom: servesErrors}
 	case w.family == DemandingWorkload && w.chance(10):
@@ -193,6 +195,8 @@ func (w *world) chooseKind(documents int) readerKind {
 	k := oneOf(w, supervisor, supervisor, supervisor, sidecar, sidecar, follow, script, oldAgent, export)
 	needsRescue := w.change == reverted || (len(w.apps) == 0 && w.comesWithImage())
 	asksForRescue := k == supervisor || k == sidecar || k == export
+	// The simulator uses exports only from FleetLevel on, and leaves them out of the fleets with 50 or more
+	// documents.
 	allowsExports := w.level >= config.FleetLevel && documents <= 3
 	if (needsRescue && !asksForRescue) || (k == export && !allowsExports) {
 		return supervisor
@@ -227,6 +231,7 @@ func (w *world) chooseDemandingWorkload() {
 	if w.chance(25) {
 		a.secondExport = oneOf(w, changedSecret, changedSecret, unchangedSecret)
 	}
+	// The second app may use an agent, and a flapping probe is simulated only for exports.
 	if w.chance(15) && w.fault.symptom != flaps {
 		w.addApp(oneOf(w, supervisor, export), 3)
 	}

@@ -51,6 +51,7 @@ type delivery struct {
 func (w *world) setUpStore(policy config.ChannelPolicy) {
 	w.channel = &config.Channel{Name: "live", Policy: policy}
 	w.clusterID = "1"
+	// A rollout's ID is a revision, and goes into the hash that selects readers. So vary it between seeds.
 	w.revision = w.random.Uint64N(1 << 20)
 	w.changedLayers = map[string]bool{}
 	w.gitVersion = oldVersion
@@ -70,12 +71,12 @@ var levelOfLayout = map[byte]uint64{2: config.FleetLevel, 3: config.RetryLevel}
 // record, and omits the fields that the feature level can't store. by names the starter of a new rollout.
 func (w *world) writeRequested(next *config.Channel, by string) {
 	if next != w.channel {
-		w.write(rollout.AtLevel(next, w.level), by)
+		w.writeChannel(rollout.AtLevel(next, w.level), by)
 	}
 }
 
-// write stores the channel's next record, and fills in the fields that the real state machine sets.
-func (w *world) write(next *config.Channel, by string) {
+// writeChannel stores the channel's next record, and fills in the fields that the real state machine sets.
+func (w *world) writeChannel(next *config.Channel, by string) {
 	command, err := (&config.SetChannel{Namespace: "pay", Name: "live", Channel: next}).Encode()
 	if err != nil || w.level < levelOfLayout[command[1]] {
 		w.fail("the store refuses the record %+v at level %d: %v", next, w.level, err)
@@ -114,7 +115,7 @@ func (w *world) startByHand() { w.start("admin", true) }
 
 func (w *world) withdrawByHand() {
 	if w.rolloutIsRunning() && w.storeServes() {
-		w.recordExternalCause(person, true)
+		w.excuseWithdrawal(person, true)
 		w.writeRequested(rollout.Withdraw(w.channel, "it was withdrawn on request", config.CausePerson), "admin")
 	}
 }
@@ -152,7 +153,8 @@ func (w *world) storeServes() bool {
 	return w.now >= w.storeDownUntil && w.channel.Held == "" && w.status.CaughtUpClusterID == w.clusterID
 }
 
-// document returns the response to a reader of s for a choice of release.
+// document returns the response to a reader of s for a choice of release. It also fails the run if a restore
+// takes the reader back to the old version after the new one had become stable.
 func (w *world) document(s *source, choice rollout.Choice) client.Document {
 	p, r := &w.channel.Policy, &w.channel.Rollout
 	chosen := s.versionIn(versionNamed(choice.Release))
@@ -205,6 +207,8 @@ func (w *world) serveRequest(s *source, name string, p *poll, v client.Verdict) 
 	p.revision = w.channel.Revision
 	p.ends = w.now + seconds(min(p.choice.MaxWait, readertable.MaxPoll)) - w.random.IntN(3)
 	d := w.document(s, p.choice)
+	// Annotate adds the choice to the report. If the ETags differ, it also discards the verdict, which is about
+	// an outdated document.
 	w.send(p.choice.Annotate(p.report, d.ETag == v.ETag, w.revision))
 	return d
 }
@@ -263,7 +267,7 @@ func (w *world) deliver() {
 				earlier.report.Rollout != 0
 		}) {
 			// The leader sees the new pod's start before the old pod's shutdown, which looks like a kill.
-			w.recordExternalCause(vanishedReader, true)
+			w.excuseWithdrawal(vanishedReader, true)
 		}
 		now := w.time()
 		if d.member != 0 { // Add nanoseconds, because real clocks order the reports within one second.
@@ -315,7 +319,7 @@ func (w *world) decide() {
 	}
 	w.timers, w.progress = d.Timers, d.Progress
 	if d.Next != nil {
-		w.write(d.Next, "")
+		w.writeChannel(d.Next, "")
 		w.checkEnd()
 	}
 }

@@ -229,7 +229,7 @@ func (op *operation) checkRead(a replica.Answer) {
 func (op *operation) checkWrite(a replica.Answer) {
 	w := op.client.w
 	result, ok := a.Result.(config.Result)
-	if !ok || w.oracle.application(a.Index).operation != op || !sameResult(op.result, result) {
+	if !ok || w.oracle.appliedEntry(a.Index).operation != op || !sameResult(op.result, result) {
 		w.fail("client %d is told by %v that its write is entry %d with %s; applied it was at %d with %s",
 			op.client.number, op.node, a.Index, resultText(result), op.appliedAt, resultText(op.result))
 	}
@@ -267,16 +267,16 @@ func (op *operation) recordResult(o *history.Operation, r config.Result) {
 	}
 	t := *o.Txn
 	t.Succeeded, t.Results = r.Txn.Succeeded, nil
-	for i, done := range r.Txn.Operations {
-		saw := history.Observation{}
+	for i, stepResult := range r.Txn.Operations {
+		observed := history.Observation{}
 		if t.Branch()[i].Kind == history.Get {
 			// The result has only the revision that was read, so the value comes from the model.
-			saw = history.Observation{
-				Revision: done.Revision,
-				Value:    op.client.w.oracle.model.at(t.Branch()[i].Key, done.Revision).value,
+			observed = history.Observation{
+				Revision: stepResult.Revision,
+				Value:    op.client.w.oracle.model.at(t.Branch()[i].Key, stepResult.Revision).value,
 			}
 		}
-		t.Results = append(t.Results, saw)
+		t.Results = append(t.Results, observed)
 	}
 	o.Txn, o.StoreRevision = &t, r.Revision
 }
@@ -302,24 +302,24 @@ func (op *operation) finish(outcome history.Outcome, text string) {
 
 // updateLastSeen records the key states that the response revealed to the client.
 func (op *operation) updateLastSeen() {
-	known, o := op.client.lastSeen, &op.record
+	lastSeen, o := op.client.lastSeen, &op.record
 	switch {
 	// The client learns nothing from a conflict, which reveals no value. Nor does it learn from the kinds of
 	// request that need a feature level, such as releases and purges, because they don't touch its keys.
 	case o.Outcome != history.Done && o.Outcome != history.Absent, needsFeatureLevel(o.Kind):
 	case o.Kind == history.Delete:
-		known[o.Key] = observation{}
+		lastSeen[o.Key] = observation{}
 	case o.Kind != history.Txn:
-		known[o.Key] = observation{o.Value, o.Revision}
+		lastSeen[o.Key] = observation{o.Value, o.Revision}
 	default:
 		for i, s := range o.Txn.Branch() {
 			switch s.Kind {
 			case history.Get:
-				known[s.Key] = observation{o.Txn.Results[i].Value, o.Txn.Results[i].Revision}
+				lastSeen[s.Key] = observation{o.Txn.Results[i].Value, o.Txn.Results[i].Revision}
 			case history.Put:
-				known[s.Key] = observation{s.Value, o.Revision}
+				lastSeen[s.Key] = observation{s.Value, o.Revision}
 			default:
-				known[s.Key] = observation{}
+				lastSeen[s.Key] = observation{}
 			}
 		}
 	}

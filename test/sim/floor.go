@@ -10,8 +10,9 @@ import (
 )
 
 // This file tests how the store drops old revisions. A namespace's floor is its oldest readable revision. Three
-// things raise it: pruning by age, a purge that a client requests, and the history's size limit. To reach that
-// limit, clients "flood" a second namespace with large values. The model is the simulator's reference store.
+// things raise it: pruning by age, a purge that a client requests, and the history's size limit. Clients
+// normally use the namespace "sim" (the constant namespace). To reach the size limit, they flood noisyNamespace
+// with large values. The model is the simulator's reference store.
 
 const (
 	// kindPurge purges the history of the namespace in Key. The linearizability check omits it.
@@ -115,32 +116,33 @@ func (o *oracle) checkFloors(n *node, view *config.View) {
 	}
 	// Pruning by age raises the floors of all namespaces alike. No client writes to or purges "unused", so its
 	// floor shows the effect of age alone.
-	ageFloor, floor := view.Floor("unused"), view.Floor(namespace)
+	ageFloor, clientFloor := view.Floor("unused"), view.Floor(namespace)
 	clientPurge, noisyPurge := m.lastPurge(namespace, view.Revision), m.lastPurge(noisyNamespace, view.Revision)
 	// The run fails if:
 	//   - pruning by age has left fewer revisions than the settings keep;
 	//   - a namespace's floor is below the floor that its last purge requires;
 	//   - the clients' floor is higher than both age and their last purge explain; or
 	//   - the history exceeds its size limit.
-	if kept := w.options.HistoryRevisions; (ageFloor > 0 && (kept == 0 || ageFloor+kept > view.Revision)) ||
-		floor < clientPurge.floor || (floor > ageFloor && floor >= clientPurge.revision) ||
+	if keptRevisions := w.options.HistoryRevisions; (ageFloor > 0 &&
+		(keptRevisions == 0 || ageFloor+keptRevisions > view.Revision)) ||
+		clientFloor < clientPurge.floor || (clientFloor > ageFloor && clientFloor >= clientPurge.revision) ||
 		view.Floor(noisyNamespace) < noisyPurge.floor || view.HistoryBytes > floodHistoryBytes {
 		w.fail("%v has floors %d, %d for all and %d for noisy, and %d bytes of history, at revision %d after purges %+v and %+v",
-			n, floor, ageFloor, view.Floor(noisyNamespace), view.HistoryBytes, view.Revision, clientPurge, noisyPurge)
+			n, clientFloor, ageFloor, view.Floor(noisyNamespace), view.HistoryBytes, view.Revision, clientPurge, noisyPurge)
 	}
 	// Every key must match the model at the floor, and halfway from there to the present. In the model, version
 	// 0 means that the key doesn't exist.
 	for key := range m.keys {
-		for _, at := range []uint64{floor, (floor + view.Revision) / 2} {
+		for _, at := range []uint64{clientFloor, (clientFloor + view.Revision) / 2} {
 			want := m.at(key, at)
 			if got, err := view.GetAt(namespace, key, at); err != nil ||
 				(got == nil) != (want.version == 0) || (got != nil && !want.matches(got)) {
-				w.fail("%v reads a key at revision %d, with floor %d, otherwise than the model", n, at, floor)
+				w.fail("%v reads a key at revision %d, with floor %d, otherwise than the model", n, at, clientFloor)
 			}
 		}
 	}
-	if _, err := view.GetAt(namespace, "k1", floor-1); floor > 0 && !errors.Is(err, config.ErrPruned) {
-		w.fail("%v reads below its floor %d: %v", n, floor, err)
+	if _, err := view.GetAt(namespace, "k1", clientFloor-1); clientFloor > 0 && !errors.Is(err, config.ErrPruned) {
+		w.fail("%v reads below its floor %d: %v", n, clientFloor, err)
 	}
 	// Count each new floor that neither age nor a purge explains. The size limit has caused it.
 	if evicted := view.Floor(noisyNamespace); evicted > max(ageFloor, noisyPurge.revision, o.evictionFloor) {

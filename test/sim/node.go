@@ -64,10 +64,10 @@ type node struct {
 	space raft.Space
 	// base is the index after which the log begins.
 	base raft.Index
-	// delivered is the revision up to which watches have been notified.
-	delivered uint64
-	// delivering is set while the next notification is scheduled.
-	delivering bool
+	// notifiedRevision is the revision up to which watches have been notified.
+	notifiedRevision uint64
+	// notifyPending is set while the next notification is scheduled.
+	notifyPending bool
 	// tamperPending makes the node corrupt its state with the next command (see tamper.go).
 	tamperPending bool
 	// tampered is set while the state is corrupt.
@@ -85,7 +85,8 @@ type node struct {
 	// forked is set while the disk, restored from a newer backup than the majority's, holds committed entries
 	// that the cluster has lost (see restore.go).
 	forked *forkedDisk
-	// forkedState is set while the state machine follows those lost entries.
+	// forkedState is set while the state machine holds the result of those lost entries. It outlasts forked: the
+	// leader's snapshot first replaces the disk's log, and only later the state in memory.
 	forkedState bool
 	// pending holds the callbacks of the requests in flight. Don't iterate over it: map order isn't
 	// deterministic.
@@ -184,7 +185,7 @@ func (n *node) start() {
 	n.must(err)
 	n.machine = config.NewState()
 	n.parkCause, n.startedParked = raft.ParkNone, n.storage.State.HardState.Parked
-	n.store, n.delivered, n.delivering = newStore(n), 0, false
+	n.store, n.notifiedRevision, n.notifyPending = newStore(n), 0, false
 	n.pending = map[raft.RequestID]func(replica.Answer){}
 	if n.storage.State.Snapshot.Index > 0 {
 		n.restore(n.storage.State.Snapshot)
@@ -192,14 +193,14 @@ func (n *node) start() {
 	w.trace.note(traceStarted, n, uint64(n.storage.State.HardState.Term), uint64(n.storage.State.Last), 0)
 	n.setClock()
 	incarnation := n.incarnation
-	var next func()
-	next = func() {
+	var tickAndReschedule func()
+	tickAndReschedule = func() {
 		n.tickOnce()
 		if n.incarnation == incarnation {
-			n.after(n.tick, next)
+			n.after(n.tick, tickAndReschedule)
 		}
 	}
-	n.after(w.randomUpTo(n.tick), next)
+	n.after(w.randomUpTo(n.tick), tickAndReschedule)
 	// A loop trims its log up to the newest snapshot only if it has received a HeadroomMeasured event. A third
 	// of the seeds send one, and so trim when disk space is low. Half of those set Tight, and trim after every
 	// snapshot.

@@ -228,8 +228,8 @@ func (o *oracle) checkEffects(n *node, effects *replica.Effects) {
 
 // checkMessage checks a message that a node is about to send.
 //
-// It also maintains disk.rejectedStaleLog for checkCandidacy. A learner normally must not campaign. But once it
-// has refused its vote to a candidate with a stale log, it may, until it next accepts a leader. So such a
+// It also maintains disk.rejectedStaleLog for checkCandidacy. A learner normally must not campaign. But if it
+// has refused its vote to a candidate with a stale log, it may be the only member that can win. So such a
 // refusal sets the flag, and a reply that accepts a leader clears it.
 func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.From != n.id {

@@ -212,8 +212,8 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 		if m.Term != disk.preVoteTerm {
 			o.checkCandidacy(n, disk)
 		}
-		// beforeLoss is the log from before a disk fault removed entries. It stays set until the node has caught
-		// up.
+		// beforeLoss is set from a disk fault that removed entries until the node has caught up. Some of those
+		// entries may be committed, so the node must not become the leader meanwhile.
 		if disk.beforeLoss != nil {
 			o.w.fail("%v stands for election, and its disk has lost what it had acknowledged", n)
 		}
@@ -245,7 +245,8 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 }
 
 // checkCandidateLog checks that a vote goes to a candidate whose log is at least as up to date as the voter's
-// (section 5.4.1). If the voter's disk has lost entries, its logs from before the losses count too.
+// (section 5.4.1). If the voter's disk has lost entries, its logs from before the losses count too, because a
+// commit may rest on its acknowledgement of those entries.
 //
 // A vote is sent only after it is saved, and the voter's log or term may change in that write or a later one.
 // The disk then no longer shows what the voter compared, so the comparison is skipped.
@@ -266,8 +267,8 @@ func (o *oracle) checkCandidateLog(n *node, disk *shadowDisk, m *raft.Message) {
 	}
 }
 
-// checkAck checks that an acknowledged entry is on the sender's disk and matches the leader's entry. It ignores
-// an acknowledgement for a term that the sender's disk has already left.
+// checkAck checks that an acknowledged entry is on the sender's disk and matches the leader's entry. It skips
+// the check if the disk already has a later term, whose leader may have overwritten the entry.
 func (o *oracle) checkAck(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.Reject || disk.hardState.Term > m.Term {
 		return

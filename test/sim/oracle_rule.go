@@ -9,6 +9,9 @@ import (
 // This file checks the preconditions of membership changes, campaigns and leadership transfers. Breaking one
 // need not lose data: promoting a learner that lags, for example, only stalls commits. The other checks could
 // miss such a bug, so these rules are checked directly.
+//
+// The checks run after each step, in which node n has handled a batch of events. disk is the oracle's own record
+// of what n has saved and sent.
 
 // maxPromotionLag is how many entries a learner may lack when it is promoted to voter.
 const maxPromotionLag = 256
@@ -17,6 +20,8 @@ const maxPromotionLag = 256
 // an entry of its term, and new voters must have nearly caught up.
 func (o *oracle) checkMembershipChange(n *node, disk *shadowDisk, e *raft.Entry) {
 	s := n.loop.Status()
+	// The node may have been deposed since it appended e. Its status then no longer shows what it knew as the
+	// leader.
 	if s.Role != raft.Leader || s.Term != e.Term {
 		return
 	}
@@ -39,15 +44,17 @@ func (o *oracle) checkMembershipChange(n *node, disk *shadowDisk, e *raft.Entry)
 		}
 		// In a short log, even a learner without entries is within maxPromotionLag. But that learner has never
 		// matched the leader's log, so it must not be promoted either.
-		if lastIndex := o.disks[id].highestIndex(); lastIndex == 0 || lastIndex+maxPromotionLag < e.Index-1 {
+		if lastIndex := o.disks[id].lastIndexWithLost(); lastIndex == 0 || lastIndex+maxPromotionLag < e.Index-1 {
 			o.w.fail("%v makes %s a voter by entry %s, whose log ends with %d",
 				n, memberText(id), positionText(e.Index, e.Term), lastIndex)
 		}
 	}
 }
 
-// highestIndex returns the log's last index, counting entries that the disk has lost.
-func (s *shadowDisk) highestIndex() raft.Index {
+// lastIndexWithLost returns the log's last index, counting entries that a disk fault has since removed. A
+// leader acts on acknowledgements: if a member acknowledged entry 90 and then lost entries 81 to 90, the leader
+// is right to assume 90 until it hears of the loss.
+func (s *shadowDisk) lastIndexWithLost() raft.Index {
 	longest := s.last()
 	for former := s.beforeLoss; former != nil; former = former.beforeLoss {
 		longest = max(longest, former.last())
@@ -55,8 +62,12 @@ func (s *shadowDisk) highestIndex() raft.Index {
 	return longest
 }
 
-// checkCandidacy checks that a node may campaign. It must be a voter in a configuration that it knows, or a
-// learner that refused its vote to a candidate with a stale log and hasn't accepted a leader since.
+// checkCandidacy checks that a node may campaign. That is allowed in two cases:
+//   - It is a voter in any configuration on its disk, or in the active one. Older configurations count, because
+//     a leader that appended its own removal and was then deposed may have the only complete log.
+//   - It is a learner that has refused its vote to a candidate with a stale log, and hasn't accepted a leader
+//     since. The candidate's log may hold an uncommitted promotion of the learner. The candidate may then need a
+//     vote that it can never get, and only the learner, with its newer log, can win the election.
 func (o *oracle) checkCandidacy(n *node, disk *shadowDisk) {
 	for i := range disk.memberships {
 		if disk.memberships[i].Membership.IsVoter(n.id) {
@@ -74,9 +85,9 @@ func (o *oracle) checkCandidacy(n *node, disk *shadowDisk) {
 func (o *oracle) checkTransfer(n *node, disk *shadowDisk, m *raft.Message) {
 	// prevLastIndex is a position in this leader's log only if the node already led this term at its previous
 	// step.
-	if to := o.disks[m.To]; disk.prevLeaderTerm == m.Term && to.highestIndex() < disk.prevLastIndex {
+	if to := o.disks[m.To]; disk.prevLeaderTerm == m.Term && to.lastIndexWithLost() < disk.prevLastIndex {
 		o.w.fail("%v hands over to %s, whose log ends with %d, its own with %d",
-			n, memberText(m.To), to.highestIndex(), disk.prevLastIndex)
+			n, memberText(m.To), to.lastIndexWithLost(), disk.prevLastIndex)
 	}
 }
 

@@ -9,8 +9,8 @@ import (
 // This file checks the state machines against each other and against the model, the simulator's reference store.
 // An entry's origin names its proposer and a sequence number, so that the store can detect a duplicate.
 
-// application returns the record for index i, and creates it if necessary.
-func (o *oracle) application(i raft.Index) *application {
+// appliedEntry returns the record for index i, and creates it if necessary.
+func (o *oracle) appliedEntry(i raft.Index) *application {
 	for int(i) >= len(o.applications) {
 		o.applications = append(o.applications, application{})
 	}
@@ -20,7 +20,7 @@ func (o *oracle) application(i raft.Index) *application {
 // checkApplied compares the result of applying an entry with the other nodes' results. The first time that a
 // command is applied, it also applies it to the model and compares the results.
 func (o *oracle) checkApplied(n *node, e *raft.Entry, result config.Result) {
-	a := o.application(e.Index)
+	a := o.appliedEntry(e.Index)
 	if a.known && !sameResult(a.result, result) {
 		o.w.fail("State Machine Safety: %v applies entry %s with %s, another had %s",
 			n, positionText(e.Index, e.Term), resultText(result), resultText(a.result))
@@ -125,7 +125,7 @@ func (o *oracle) checkPublished(n *node) {
 		o.w.trace.note(traceApplied, n, view.Index, uint64(view.Hash[0])|uint64(view.Hash[1])<<8, view.Revision)
 		return
 	}
-	a := o.application(raft.Index(view.Index))
+	a := o.appliedEntry(raft.Index(view.Index))
 	if a.hasHash && a.hash != view.Hash {
 		o.w.fail("State Machine Safety: %v holds another state at index %d than was seen before", n, view.Index)
 	}

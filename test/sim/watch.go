@@ -142,7 +142,7 @@ func (wt *watcher) woken() bool {
 
 // requireWakeup fails the run if the node has delivered a matching revision without waking the watcher.
 func (wt *watcher) requireWakeup() {
-	if missed, changes := wt.w.oracle.model.nextRevision(wt.prefix, wt.cursor, wt.node.delivered); missed != 0 &&
+	if missed, changes := wt.w.oracle.model.nextRevision(wt.prefix, wt.cursor, wt.node.notifiedRevision); missed != 0 &&
 		!wt.woken() {
 		wt.w.fail("watcher %d of %q sleeps at %v after revision %d, where %d was delivered: %+v",
 			wt.number, wt.prefix, wt.node, wt.cursor, missed, changes)
@@ -222,14 +222,14 @@ func (w *world) drainWatchers() {
 
 // notifyWatches notifies a node's watches of the published revisions, after a random delay.
 func (n *node) notifyWatches() {
-	if n.delivering || n.store.Watching() == 0 {
+	if n.notifyPending || n.store.Watching() == 0 {
 		return
 	}
-	n.delivering = true
+	n.notifyPending = true
 	n.after(n.w.randomUpTo(n.w.options.Delay), func() {
-		n.delivering = false
+		n.notifyPending = false
 		n.store.Deliver()
-		n.delivered = n.machine.View().Revision
+		n.notifiedRevision = n.machine.View().Revision
 	})
 }
 

@@ -16,11 +16,12 @@ import (
 // ErrState means that the channel's state doesn't allow an action.
 var ErrState = errors.New("not possible in the channel's state")
 
-// Start begins a rollout of release. It replaces a running rollout, and discards that rollout's approval. If now
-// is set, or the channel has no stable release, the rollout completes as soon as it needs no approval.
-func Start(c *config.Channel, release config.ReleaseRef, now bool) *config.Channel {
+// Start begins a rollout of release. It replaces a running rollout, and discards that rollout's approval. If
+// withoutSteps is set, or the channel has no stable release, the rollout completes as soon as it needs no
+// approval.
+func Start(c *config.Channel, release config.ReleaseRef, withoutSteps bool) *config.Channel {
 	next := *c
-	next.Rollout = config.Rollout{State: config.RolloutRunning, Release: release, Now: now}
+	next.Rollout = config.Rollout{State: config.RolloutRunning, Release: release, Now: withoutSteps}
 	// Fleet holds a rollout's progress for each document, and Attempt its retries. Both start empty.
 	next.Fleet = config.Fleet{}
 	next.Attempt = config.Attempt{}
@@ -69,7 +70,8 @@ func endRollout(c *config.Channel, state config.RolloutState, reason string) *co
 	return &next
 }
 
-// Withdraw returns all readers of a running rollout to the stable release.
+// Withdraw returns all readers of a running rollout to the stable release. It keeps Attempt.Failed, the document
+// whose readers failed, so that a retry can begin with them.
 func Withdraw(c *config.Channel, reason string, cause config.WithdrawalCause) *config.Channel {
 	next := endRollout(c, config.RolloutWithdrawn, reason)
 	next.Attempt.Cause = cause

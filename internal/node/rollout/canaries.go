@@ -67,6 +67,7 @@ func (d *decider) countExit(hash uint64) {
 			group = r.group
 		}
 	}
+	// A group that has passed has already shown that the candidate doesn't end its readers.
 	if group != nil && !group.Passed {
 		group.Exits++
 	}
@@ -113,6 +114,8 @@ func (d *decider) needsCanary(group *readerGroup) bool {
 
 // bestCanary returns the best canary for a group or, if group is nil, for the step. It returns nil if no reader
 // is eligible. picked has the readers that this decision has already picked.
+//
+// It prefers a reader that works now, because that reader's failure would point to the candidate.
 func (d *decider) bestCanary(group *readerGroup, picked map[string]bool) *reader {
 	eligible := func(r *reader) bool {
 		if group != nil && r.group != group {
@@ -136,6 +139,7 @@ func (d *decider) bestCanary(group *readerGroup, picked map[string]bool) *reader
 			prefer(worksNow(a), worksNow(b)),
 			// Avoid the overflow group, which mixes the documents that the record has no room for.
 			prefer(a.group.ID != overflowGroupID, b.group.ID != overflowGroupID),
+			// An export must first start a trial pod, whereas another reader can try the candidate at once.
 			prefer(!a.isExport(), !b.isExport()),
 			cmp.Compare(a.lastSeen, b.lastSeen),
 		)

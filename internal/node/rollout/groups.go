@@ -69,7 +69,7 @@ const (
 	everyGroup
 )
 
-// phase returns the group's phase in a step with the given scope.
+// phase returns the group's phase in a step with the given scope. The first matching case decides.
 func (group *readerGroup) phase(s evidenceScope) phase {
 	// Several is set once two readers were present together. A reader that exited may be in a crash back-off,
 	// where it isn't counted, so an exit also suggests a second reader.
@@ -199,11 +199,12 @@ func (d *decider) updateGroups() {
 		return group.Passed || group.evidence().baked
 	})
 	for _, group := range d.groups {
+		// Early exits count against the candidate only until a reader of the group has worked for a whole bake.
 		if !group.Passed {
 			group.Exits = max(group.Exits, uint64(group.exitedEarly))
 		}
-		// canTry counts the present readers that may get the candidate before the last step.
-		if group.canTry > 1 {
+		// presentAllowingTrial counts the present readers that may get the candidate before the last step.
+		if group.presentAllowingTrial > 1 {
 			group.Several = true
 		}
 		if group.Exits > 0 || group.regressed+group.lost+group.restarting > 0 {
@@ -220,6 +221,8 @@ func (d *decider) updateGroups() {
 // updateAwaited sets Awaited while the rollout must still hear from a reader of the group, such as a reader that
 // has the candidate. A new leader's table starts empty, which doesn't show that this reader has left. So the
 // flag is cleared only if the table has readers of the group.
+//
+// It does nothing at a feature level that can't store the flag, or for the overflow entry, which blocks no step.
 func (d *decider) updateAwaited(group *readerGroup) {
 	switch {
 	case !d.features.recordAttempt, group.ID == overflowGroupID:
@@ -231,7 +234,8 @@ func (d *decider) updateAwaited(group *readerGroup) {
 }
 
 // updateDropped drops a group that has had no working reader for dropAfter, or has only deleted exports. It
-// restores the group when a reader works again. No group is dropped before some group has passed.
+// restores the group when a reader works again. No group is dropped before some group has passed, because until
+// then nothing shows that the candidate works at all.
 func (d *decider) updateDropped(group *readerGroup, somePassed bool) {
 	idleSince := d.timers.idleSince[group.ID]
 	switch {

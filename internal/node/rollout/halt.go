@@ -41,6 +41,8 @@ func (d *decider) stop(f *stopReason) *config.Channel {
 }
 
 // candidateIsNeeded reports whether a withdrawal could take the candidate from a reader that fails without it.
+// Failing readers get the candidate early only if the feature level allows rescues, and never before a required
+// approval.
 func (d *decider) candidateIsNeeded() bool {
 	if !d.features.rescue || d.channel.AwaitsApproval() {
 		return false
@@ -71,6 +73,7 @@ func (d *decider) planHalted() *config.Channel {
 	switch {
 	case !d.candidateIsNeeded():
 		return Withdraw(d.channel, d.fleet.Halted, d.attempt.Cause)
+	// The candidate may still fix a failing reader, but hasn't yet, so the rollout stays halted.
 	case d.all.rescued == 0:
 		return d.wait("a reader that fails on the stable release to accept the candidate; the rollout is halted")
 	// Stay halted while readers need the stable release, unless the failure may have been transient. A new leader

@@ -22,7 +22,7 @@ func (d *decider) isListedSuspect(r *reader) bool { return slices.Contains(d.fle
 func (d *decider) isListedRetry(r *reader) bool { return slices.Contains(d.fleet.Retries, r.hash) }
 
 // pinFailedReaders rebuilds both lists. Their length is limited, and readers that are already listed have
-// priority.
+// priority, so that a newcomer doesn't interrupt their test of the stable release.
 func (d *decider) pinFailedReaders() {
 	var listed, added pinnedReaders
 	for i := range d.readers {
@@ -42,7 +42,8 @@ func (d *decider) pinFailedReaders() {
 		}
 	}
 	if d.all.suspects+d.all.failingOnBoth == 0 {
-		// Readers are added only while some reader is a suspect, or currently fails on both releases.
+		// No reader is a suspect or currently fails on both releases. So added can hold only readers that failed
+		// on both earlier, and are no longer known to fail on the stable release. They need no new test of it.
 		added = pinnedReaders{}
 	}
 	suspects := slices.Concat(listed.suspects, added.suspects)

@@ -17,7 +17,7 @@ import (
 // the candidate.
 func (d *decider) beginRollout() *config.Channel {
 	switch {
-	case d.all.canTry > 0:
+	case d.all.presentAllowingTrial > 0:
 		return d.beginStep(1)
 	case d.all.noReaderAllowsTrial():
 		return d.beginLastStep()
@@ -122,7 +122,8 @@ func (d *decider) passStep() *config.Channel {
 	return Complete(d.channel, strings.Join(reason, "; "))
 }
 
-// hasTwoHalves reports whether the first step is "1", and the feature level allows its second half.
+// hasTwoHalves reports whether the first step is "1", and the feature level lets it run twice. Its first half
+// tries a single reader. Its second half, which Fleet.Wide marks, tries a reader of each group that has several.
 func (d *decider) hasTwoHalves() bool {
 	return d.features.tryEachGroup && d.channel.Steps()[0] == config.StepOne
 }
@@ -143,12 +144,12 @@ func (d *decider) needsSecondHalf() bool {
 		secondHalf = everyGroup
 	}
 	isDue := func(group *readerGroup) bool { return group.phase(secondHalf) == due && !group.evidence().baked }
-	exportAwaitsIt := func(r *reader) bool {
-		lacksTrial := !r.selected && r.allowsTrial()
+	exportNeedsSecondHalf := func(r *reader) bool {
+		awaitsTrial := !r.selected && r.allowsTrial()
 		// An export updates its workloads in the last step, which is then the second half.
-		return r.isExport() && r.isReporting() && (lacksTrial || onlyStep)
+		return r.isExport() && r.isReporting() && (awaitsTrial || onlyStep)
 	}
-	return slices.ContainsFunc(d.groups, isDue) || d.anyReader(exportAwaitsIt)
+	return slices.ContainsFunc(d.groups, isDue) || d.anyReader(exportNeedsSecondHalf)
 }
 
 // beginLastStep skips the earlier steps. If "1" is the only step, the last is its second half.
@@ -164,7 +165,8 @@ func (d *decider) beginLastStep() *config.Channel {
 func (d *decider) beginStep(step int) *config.Channel {
 	d.rollout.Step = uint64(step)
 	// Wide makes the leader pick a canary, a reader that goes first, in each group with several readers. Step 1
-	// may have passed without setting it, but a group can get its second reader later, so set it now.
+	// may have passed without setting it, but a group can get its second reader later, so set it now. Also set
+	// it if no reader allows a trial: there is then no single first reader to wait for.
 	laterStepOfSeveral := step > 1 && len(d.groups) > 1
 	if d.hasTwoHalves() && (laterStepOfSeveral || d.all.noReaderAllowsTrial()) {
 		d.fleet.Wide = true

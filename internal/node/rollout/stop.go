@@ -122,7 +122,8 @@ func (d *decider) failures() int {
 func (d *decider) tolerated() int { return int(d.rollout.Expected * d.policy.TolerancePercent / 100) }
 
 // groupStopReason returns a failure of a reader group that stops the rollout regardless of the tolerance, or
-// nil. Either all its readers that tried the candidate failed, or too many exited.
+// nil. Either all its readers that tried the candidate failed, or too many exited. The first rule doesn't apply
+// to the overflow group, which mixes the readers of many documents.
 func (d *decider) groupStopReason(group *readerGroup) *stopReason {
 	allFailed := group.regressed > 0 && group.trying == 0
 	switch {
@@ -168,6 +169,8 @@ func (d *decider) stopReasonFor(r *reader) *stopReason {
 	// release now, an outage may just have ended in between. Likewise, a restart may be an unrelated kill.
 	wasSuspect := d.features.pinToStable && r.wasNewAtFailure() && !r.hasCandidate
 	f.mayBeChance = wasSuspect || r.failure == restarted
+	// The first matching case completes the text. Where something other than the candidate could explain the
+	// failure, it also makes the cause inconclusive.
 	switch {
 	case f.cause == config.CausePerson:
 		f.text += ", because somebody rolled its workload back"

@@ -15,9 +15,10 @@ type tally struct {
 	// readers counts all readers.
 	// recent counts the readers that have reported within the policy's silence, or are failing.
 	readers, recent int
-	// allowTrial counts the readers that may get the candidate before the last step.
-	// canTry counts those of them that still report, or are expected back.
-	allowTrial, canTry int
+	// allowingTrial counts the readers that may get the candidate before the last step. That excludes only
+	// exports that have left, or can't run an extra trial pod.
+	// presentAllowingTrial counts those of them that still report, or are expected back.
+	allowingTrial, presentAllowingTrial int
 	// owingVerdict counts the readers that the rollout must wait for; see reader.owesVerdict.
 	owingVerdict int
 	// working readers work on the stable release, or have shown that they work on the candidate.
@@ -95,7 +96,7 @@ func (d *decider) count(r *reader, t *tally) {
 		t.restarting++
 	}
 	if r.allowsTrial() {
-		t.allowTrial++
+		t.allowingTrial++
 	}
 	if r.owesVerdict() {
 		t.owingVerdict++
@@ -108,7 +109,7 @@ func (d *decider) count(r *reader, t *tally) {
 		return
 	}
 	if r.allowsTrial() {
-		t.canTry++
+		t.presentAllowingTrial++
 	}
 	if d.isWorking(r) {
 		t.working++
@@ -136,7 +137,7 @@ func (d *decider) countExport(r *reader, t *tally) {
 // noReaderAllowsTrial reports whether readers are present, and all are exports that can't run a trial pod.
 func (t *tally) noReaderAllowsTrial() bool {
 	// The sum counts the present readers, whether or not they fail on the stable release.
-	return t.needStable+t.failingOnStable > 0 && t.allowTrial == 0
+	return t.needStable+t.failingOnStable > 0 && t.allowingTrial == 0
 }
 
 func (d *decider) countClass(r *reader, t *tally) {
@@ -164,6 +165,8 @@ func (d *decider) countClass(r *reader, t *tally) {
 		t.rescued++
 		d.addEvidence(r, &t.fromRescued)
 	case failedOnBoth:
+		// The class can rest on an earlier failure on the stable release. Count only readers that still fail
+		// there.
 		if r.stableHealth == fails {
 			t.failingOnBoth++
 		}

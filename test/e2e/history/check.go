@@ -38,8 +38,8 @@ func (h *History) Check() error { return h.checkWithin(checkTimeout) }
 
 // checkWithin is Check with another limit for each key's search.
 func (h *History) checkWithin(limit time.Duration) error {
-	// resolve marks a write of unknown outcome as Done if a read has returned its value.
-	operations := resolve(h.Operations)
+	// A write of unknown outcome counts as Done if a read has returned its value.
+	operations := resolveUnknownWrites(h.Operations)
 	problems := slices.Concat(repeatedValues(operations), checkOrder(operations), contentsOf(operations).check(operations))
 	var undecided error
 	byKey := h.byKey()
@@ -68,7 +68,7 @@ func (h *History) checkWithin(limit time.Duration) error {
 // linearizable, because they may return old values.
 func (h *History) byKey() map[string][]Operation {
 	byKey := make(map[string][]Operation)
-	for _, o := range splitByKey(resolve(h.Operations)) {
+	for _, o := range splitByKey(resolveUnknownWrites(h.Operations)) {
 		// The empty consistency level means linearizable.
 		if o.Level == "" {
 			byKey[o.Key] = append(byKey[o.Key], o)
@@ -175,9 +175,9 @@ func (o Operation) freshAsOf() time.Duration {
 	}
 }
 
-// calls returns one key's operations in porcupine's form.
-func calls(operations []Operation) []porcupine.Operation {
-	operations = resolve(operations)
+// porcupineCalls returns one key's operations in porcupine's form.
+func porcupineCalls(operations []Operation) []porcupine.Operation {
+	operations = resolveUnknownWrites(operations)
 	// A swap's or a delete's result depends on the key's state, so it can reveal that an earlier write took
 	// effect. Without swaps and deletes, only a read of the written value can reveal that.
 	onlyPutsAndGets := !slices.ContainsFunc(operations, func(o Operation) bool { return o.Kind != Put && o.Kind != Get })
@@ -188,7 +188,8 @@ func calls(operations []Operation) []porcupine.Operation {
 		case o.Outcome == Rejected:
 			continue
 		case o.Outcome == Unknown && onlyPutsAndGets:
-			// No read saw this write, or resolve would have marked it Done. Omitting it shortens the search.
+			// No read saw this write, or resolveUnknownWrites would have marked it Done. Omitting it shortens
+			// the search.
 			continue
 		case o.Outcome == Unknown:
 			// The write may take effect at any later time.
@@ -230,7 +231,7 @@ func (h *History) Save(dir string) error {
 	allKeys.Partition = partition
 	var all []porcupine.Operation
 	for _, operations := range h.byKey() {
-		all = append(all, calls(operations)...)
+		all = append(all, porcupineCalls(operations)...)
 	}
 	_, info := porcupine.CheckOperationsVerbose(allKeys, all, checkTimeout)
 	return porcupine.VisualizePath(allKeys, info, filepath.Join(dir, "history.html"))

@@ -24,8 +24,8 @@ type contents struct {
 	unknownWrites map[string][]Operation
 }
 
-// contentsOf collects the writes among operations. Pass the result of resolve, so that every write whose value
-// was read has a revision.
+// contentsOf collects the writes among operations. Pass the result of resolveUnknownWrites, so that every write
+// whose value was read has a revision.
 func contentsOf(operations []Operation) *contents {
 	c := &contents{map[string][]version{}, map[string][]Operation{}}
 	for _, o := range splitByKey(operations) {

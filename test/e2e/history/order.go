@@ -16,7 +16,7 @@ import (
 // search is the last resort, because Porcupine doesn't use revisions to guide it. Clients that time out on an
 // isolated node leave dozens of overlapping writes, and Porcupine would try every subset of them.
 func checkKey(operations []Operation, limit time.Duration) porcupine.CheckResult {
-	all := calls(operations)
+	all := porcupineCalls(operations)
 	switch order, ok := orderByRevision(all); {
 	case ok && isLinearization(order):
 		return porcupine.Ok

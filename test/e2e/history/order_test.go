@@ -99,13 +99,13 @@ func TestOrderOfRevisionsAgreesWithSearch(t *testing.T) {
 			corrupt(r, all)
 		}
 		r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		order, ok := orderByRevision(calls(all))
+		order, ok := orderByRevision(porcupineCalls(all))
 		ok = ok && isLinearization(order)
-		found := porcupine.CheckOperations(model, calls(all))
+		found := porcupine.CheckOperations(model, porcupineCalls(all))
 		switch {
 		case ok && !found:
 			t.Fatalf("the revision order is a linearization, but Porcupine finds none:\n%s", formatOperations(all))
-		case !ok && found && !slices.ContainsFunc(calls(all), lacksRevision):
+		case !ok && found && !slices.ContainsFunc(porcupineCalls(all), lacksRevision):
 			t.Fatalf("Porcupine finds a linearization that the known revisions don't give:\n%s", formatOperations(all))
 		case ok:
 			proven++
@@ -131,7 +131,7 @@ func TestOrderByRevisionLinearizesValidHistories(t *testing.T) {
 	for range 1000 {
 		all := randomHistory(r, 2+r.IntN(60), 1+r.IntN(50))
 		r.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
-		if order, ok := orderByRevision(calls(all)); !ok || !isLinearization(order) {
+		if order, ok := orderByRevision(porcupineCalls(all)); !ok || !isLinearization(order) {
 			t.Fatalf("the revision order of a valid history is not a linearization:\n%s", formatOperations(all))
 		}
 	}

@@ -144,9 +144,10 @@ func (t *Transaction) wroteElse(value string) bool {
 	return slices.ContainsFunc(t.Else, func(s Step) bool { return s.Kind == Put && s.Value == value })
 }
 
-// resolve returns a copy of operations in which each write of unknown outcome is marked Done if a read returned
-// its value. The write gets the revision that the read saw, and ends when the first such read ended.
-func resolve(operations []Operation) []Operation {
+// resolveUnknownWrites returns a copy of operations in which each write of unknown outcome is marked Done
+// if a read returned its value. The write gets the revision that the read saw, and ends when the first such
+// read ended.
+func resolveUnknownWrites(operations []Operation) []Operation {
 	first := make(map[string]Operation) // the read of each value that ended first
 	for _, o := range splitByKey(operations) {
 		if o.Kind != Get || o.Outcome != Done || o.Revision == 0 {

@@ -96,13 +96,15 @@ var factValues = map[string][]string{
 	"cause": causes[1:], "update": updates[1:], "replicas": {"0"}, "export": {"deleted"},
 }
 
-// ParseFacts parses and validates a Conclave-Reader-Facts header. state is the state in the same report.
+// ParseFacts parses and validates a Conclave-Reader-Facts header. state is the state in the same report. An
+// unknown parameter is an error unless it starts with "x-", which lets newer readers send facts that older
+// members ignore.
 func ParseFacts(header string, state State) (Facts, error) {
 	given := map[string]string{}
 	for parameter := range strings.SplitSeq(header, ";") {
 		key, value, _ := strings.Cut(strings.TrimSpace(parameter), "=")
 		switch values, known := factValues[key]; {
-		case key == "x-status": // It takes any value.
+		case key == "x-status": // This is the only known x- parameter. Keep it, whatever its value.
 		case key == "" && value == "", strings.HasPrefix(key, "x-"):
 			continue
 		case given[key] != "":

@@ -3,10 +3,15 @@ package readertable
 import "time"
 
 // A single report can't show that a reader has crashed and restarted, or how long it has worked. This file
-// derives that from the sequence of its reports. A report's Rollout is the ID of the rollout whose candidate
-// (new release) the reader is given, or 0 for the stable release. Its Revision is 0 if the reader doesn't have
-// that document yet. seen is the report's time, and a member is the Raft member that forwarded it. An export is
-// a ConfigExport, for whose pods the operator reports.
+// derives that from the sequence of its reports. For example, while rollout 42 offers a new release, the
+// candidate:
+//
+//	Accepted, Rollout 0, Revision 7     the reader works on the stable release
+//	Applying, Rollout 42, Revision 0    it is given the candidate, but doesn't have that document yet
+//	Accepted, Rollout 42, Revision 45   it works on the candidate
+//	Applying, Started                   it starts without having reported Leaving, so it died on the candidate
+//
+// seen is a report's time. An export is a ConfigExport, for whose pods the operator reports.
 
 const (
 	// MinHealthyTime is how long a program must run after a failure to count as working again.
@@ -50,7 +55,7 @@ type History struct {
 	// switching is set when a reader that had a document is sent the candidate, at documentSince. It stays set
 	// until the reader reports on the candidate.
 	switching bool
-	// MemberReportsSending is set if the reader's member reports when it sends a candidate.
+	// MemberReportsSending is set if the Raft member that serves the reader reports when it sends a candidate.
 	// Members of 0.3.0 don't.
 	MemberReportsSending bool
 	// diedEarly is set if the reader's last unreported death came within MinHealthyTime, on the stable release.
@@ -89,6 +94,7 @@ func (r *row) hasLeft() bool { return states[r.state] == Leaving }
 func (r *row) record(report *Report, seen time.Duration) {
 	facts := report.Facts.Pack()
 	r.resetOutdated(report)
+	// A restart shows in one of three ways. Only the first match counts, so that no restart is counted twice.
 	switch {
 	case r.hasLeft() && report.State != Leaving:
 		r.recordReturn(seen)
@@ -170,6 +176,8 @@ func (r *row) recordDocument(report *Report, facts PackedFacts, seen time.Durati
 	if r.endsAcceptance(report, facts) {
 		r.Accepts = false
 	}
+	// A reader that is being sent the candidate may die before it reports on it. switching lets showsDeath
+	// notice that.
 	outdated := report.Revision == 0
 	r.switching = hadDocument && outdated && report.Rollout != 0
 	if outdated || !r.hasDocument {
@@ -190,6 +198,8 @@ func (r *row) endsAcceptance(report *Report, facts PackedFacts) bool {
 	case report.Started:
 		return false // The operator has restarted or was slow, and hasn't looked at the pods yet.
 	}
+	// An export that is applying again has taken back its acceptance, unless it only waits for some pods to
+	// start.
 	return hasAnotherDocument || (report.State == Applying && facts.Waits != WaitPods)
 }
 
@@ -219,6 +229,8 @@ func (r *row) recordAcceptance(rollout uint64, seen time.Duration) {
 		r.Accepts = true
 		r.AcceptedAt = seen
 	}
+	// The stable release gets no credit for an acceptance of the candidate, or while the reader says that it
+	// fails there.
 	if rollout != 0 || r.NeedsRescue {
 		return
 	}
@@ -259,14 +271,16 @@ func (r *row) recordDeath(seen time.Duration) {
 	r.diedEarly = early && !hadCandidate
 }
 
-// recordReturn records that a reader came back after it left.
+// recordReturn records that a reader came back after it left. Repeated returns with the candidate suggest a
+// failing liveness probe. That doesn't hold for an export, which leaves when it is deleted or scaled to zero.
 func (r *row) recordReturn(seen time.Duration) {
 	hadCandidate := r.rollout != 0
 	if hadCandidate && r.Kind != Export {
 		r.countReturn(seen)
 	}
 	if r.stable == Works && !r.Exited {
-		r.stable = Unknown // It may run another image now.
+		// The program didn't end by itself, so its pod may have been replaced with another image.
+		r.stable = Unknown
 	}
 	r.JoinedAt, r.Since = seen, seen
 	r.forgetDocument()
@@ -295,6 +309,7 @@ func rejectionIn(report *Report) failure {
 // recordFailure records a failure. If the reader worked on the stable release when it first failed on a
 // candidate, that failure counts against the candidate. A repetition then updates at most its time.
 func (r *row) recordFailure(f failure, seen time.Duration) {
+	// A late report may be about another release than the reader has now, and then doesn't end its acceptance.
 	if f.rollout == r.rollout {
 		r.Accepts = false
 	}

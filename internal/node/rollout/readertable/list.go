@@ -84,7 +84,8 @@ type DocumentReaders struct {
 
 type documentCounts map[*request]*DocumentReaders
 
-// add counts a row for its document. failing says whether the reader fails on the stable release.
+// add counts a row for its document. failing says whether the reader fails on the stable release. A silent
+// reader counts only if it is failing, because it may then be in a crash back-off.
 func (c documentCounts) add(r *row, state State, failing bool) {
 	if state == Leaving || (state == Silent && !failing) {
 		return
@@ -140,7 +141,7 @@ func (t *Table) List(q *Query, now time.Time) Page {
 	// Collect one extra row, which shows whether another page follows.
 	first, documents := firstRows{limit: max(q.Limit, 1) + 1}, documentCounts{}
 	for r := range n.each {
-		if !q.selects(&r.request.Request) {
+		if !q.coversRequest(&r.request.Request) {
 			continue
 		}
 		state := q.stateOf(r, silentCutoff)
@@ -149,7 +150,7 @@ func (t *Table) List(q *Query, now time.Time) Page {
 			mayReturn := now.Sub(t.start)-r.seen < MaxBackOff
 			documents.add(r, state, mayReturn && r.HealthOn(q.Stable) == Fails)
 		}
-		if !q.matches(r, state) {
+		if !q.listsRow(r, state) {
 			continue
 		}
 		page.Matching++
@@ -162,6 +163,7 @@ func (t *Table) List(q *Query, now time.Time) Page {
 	size := int64(0)
 	for i, r := range first.rows {
 		size += rowBytes + int64(len(r.readerID)) + t.texts[r].bytes() + r.request.textBytes()
+		// A page always takes its first row, so that paging makes progress. The row at limit-1 is the extra one.
 		tooLarge := i > 0 && size > pageBytes
 		if tooLarge || i == first.limit-1 {
 			page.Next = new(first.rows[i-1].cursor())
@@ -175,8 +177,8 @@ func (t *Table) List(q *Query, now time.Time) Page {
 	return page
 }
 
-// matches reports whether a selected row belongs on the query's pages.
-func (q *Query) matches(r *row, state State) bool {
+// listsRow reports whether a row passes the query's State and Behind, and so belongs on its pages.
+func (q *Query) listsRow(r *row, state State) bool {
 	switch {
 	case q.State != "" && q.State != state:
 		return false
@@ -199,8 +201,8 @@ func (q *Query) stateOf(r *row, silentCutoff time.Duration) State {
 	return Silent
 }
 
-// selects reports whether a request matches the query's Channel and Prefix.
-func (q *Query) selects(r *Request) bool {
+// coversRequest reports whether a request matches the query's Channel and Prefix.
+func (q *Query) coversRequest(r *Request) bool {
 	if q.Channel != "" && q.Channel != r.Channel {
 		return false
 	}

@@ -22,8 +22,8 @@ import (
 )
 
 // A channel in the store gives its readers a release, which is a snapshot of some keys. A rollout moves them in
-// steps from the stable release to a new one. "The keys" are the store's current keys under the channel's
-// prefix; this controller starts a rollout when they change. Package decision chooses each action.
+// steps from the stable release to a new one. This controller starts a rollout when the keys under the channel's
+// prefix change. Package decision chooses each action.
 
 // channelLevel is the feature level that ConfigChannels need.
 const channelLevel = 5
@@ -86,6 +86,7 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	}
 	state := c.stateFor(key, err != nil || resource.DeletionTimestamp != nil)
 	if state == nil {
+		// The resource is gone, or is being deleted.
 		return finalize(ctx, d, resource)
 	}
 	if err := setFinalizer(ctx, d.Client, resource,
@@ -186,6 +187,7 @@ func (r *reconciler) prefixes() []string {
 	return slices.Sorted(slices.Values(policy.Prefixes()))
 }
 
+// truncateMessage converts a decision's reason for the driver. Reasonf cuts the message to fit an event.
 func truncateMessage(condition decision.ConditionReason) configsync.ConditionReason {
 	return configsync.Reasonf(condition.Reason, "%s", condition.Message)
 }
@@ -200,7 +202,8 @@ func (r *reconciler) recordEvents(next decision.Next) {
 	}
 }
 
-// act executes a decision's action, unless the channel has changed since it was read.
+// act executes a decision's action, and updates r's observations for the next decision. It returns
+// store.ErrChanged if the channel has changed since it was read.
 func (r *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 	s, name, channel, writeOptions := r.store, r.Resource.Name, r.Channel,
 		store.ChannelWriteOptions{Prefix: r.Resource.Spec.Prefix}
@@ -211,6 +214,8 @@ func (r *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 	switch next.Action {
 	case decision.SetPolicy:
 		if channel, err = s.SetChannel(ctx, s.Namespace, name, next.Policy, writeOptions); err == nil {
+			// Setting the policy claims the channel, against ConfigChannels of the same name in other
+			// namespaces.
 			r.Status.ClusterID = r.ClusterID
 		} else if errors.Is(err, store.CodeTooMany) {
 			err = r.namespaceFull("channel", err)

@@ -89,7 +89,8 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 	if c.hold == holdContent {
 		c.readResult = o.oldContentResult()
 	}
-	// During a hold, pods that still run the old content have no reason to restart.
+	// During a hold, pods that still run the old content have no reason to restart. That doesn't apply if the
+	// old content only stands in for a release (see above), which follows the usual rules for restarts.
 	c.noRestart = !o.stable.isOldContent && o.podsStillRunOldContent(c.hold)
 	return c
 }
@@ -204,6 +205,9 @@ type rolloutDecision struct {
 }
 
 // decideRollout chooses a member's rolloutMode, takes its part of the plan, and lists its obsolete trials.
+//
+// A failed read freezes the rollout, so that a brief outage of the store ends no trial. Every other blocker
+// turns it off. The export then leaves its channel, unless it can't use the store, or is uncounted.
 func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	var d rolloutDecision
 	switch o.rolloutBlocker() {

@@ -23,23 +23,24 @@ import (
 // A release has no keys under the export's prefix if the original is empty, but also if the original was added
 // later or deleted. Only the first case empties the copy.
 
-// copyState says where the object's stable content comes from.
+// copyState says where the copy (o.object) gets its stable content, which it has outside a rollout.
 type copyState int
 
 const (
 	// released: from the stable release. An export without spec.copyOf is always in this state.
 	released copyState = iota
-	// unseeded: no older content exists, so the object is seeded from the live keys.
+	// unseeded: no older content exists, so the copy is seeded from the live keys.
 	unseeded
-	// awaitingRelease: from the object itself, until the stable release catches up.
+	// awaitingRelease: from the copy itself, until the stable release catches up.
 	awaitingRelease
 )
 
 // deployDuration is the longest expected time between a deploy tool's writes of a workload and of its export.
 const deployDuration = 10 * time.Second
 
-// observeOriginal reads the original if needed, and sets o.copyState. It replaces stable or candidate content
-// that must not reach the copy.
+// observeOriginal reads the original if needed, and sets o.copyState. It also overwrites two earlier reads:
+// o.stable with the live keys or the copy's own content, as that state says, and o.rollout.candidate if that
+// would wrongly empty the copy.
 func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed) error {
 	hasCandidate := g.offeredRelease() != ""
 	if !o.needsOriginal(hasCandidate) {
@@ -51,7 +52,7 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 		return fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", key.Name, err)
 	}
 	o.original = original
-	// stableIsBehind must know whether an undo has made the release empty again.
+	// copyMustAwaitRelease must know whether an undo has made the release empty again.
 	if o.stable.isEmpty() && o.wasEmptyBeforeLastChange() {
 		o.stable.undone = r.link(o).source.lastRollout(ctx).State == store.RolloutUndone
 	}
@@ -60,7 +61,7 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 	case g.needsSeed(o):
 		o.copyState = unseeded
 		o.stable = r.link(o).readSeed(ctx, o)
-	case o.stableIsBehind():
+	case o.copyMustAwaitRelease():
 		o.copyState = awaitingRelease
 		if o.stable.failure.Reason == "" {
 			o.stable = o.oldContentResult()
@@ -97,6 +98,7 @@ func (r readResult) isEmpty() bool { return r.failure.Reason == "" && len(r.cont
 func (g *group) needsSeed(o *observed) bool {
 	hasNoRelease := o.stable.failure.Reason == v1.ReasonSourceEmpty
 	if o.stable.failure.Reason != "" && !hasNoRelease {
+		// The read has failed, so it is unknown whether the stable release could fill the copy.
 		return false
 	}
 	// At a first use, this export has delivered nothing (it has no digest), and no older pod depends on the
@@ -105,17 +107,17 @@ func (g *group) needsSeed(o *observed) bool {
 	if o.object == nil {
 		// At a first use, any keys in the stable release are from an earlier installation, so they don't count.
 		// Later, a deleted copy is seeded only if neither that release nor saved content can restore it.
-		return isFirstUse || (o.stableIsBehind() && !o.hasSavedPrevious())
+		return isFirstUse || (o.copyMustAwaitRelease() && !o.hasSavedPrevious())
 	}
 	// A copy outlives the removal of its export or its original, and may be months old when it is used again. It
 	// counts as such a leftover only if the pods were listed, because isFirstUse is otherwise a guess.
 	isLeftover := isFirstUse && o.rollout.podsListed && o.hasWritten(o.object)
 	// A leftover is seeded if the stable release has no keys for it. In a reinstallation, the channel may
-	// release the original's keys just before this reconcile instead of just after it. isOutdated detects that,
-	// so that both orders seed the copy.
+	// release the original's keys just before this reconcile instead of just after it. releaseHasNewerOriginal
+	// detects that, so that both orders seed the copy.
 	stable := o.stable.content.files
-	isOutdated := o.objectDiffers(stable) && maps.Equal(stable, filesOf(o.original))
-	return isLeftover && (hasNoRelease || o.stable.isEmpty() || isOutdated)
+	releaseHasNewerOriginal := o.objectDiffers(stable) && maps.Equal(stable, filesOf(o.original))
+	return isLeftover && (hasNoRelease || o.stable.isEmpty() || releaseHasNewerOriginal)
 }
 
 // wasInUseBeforeExport reports whether a running pod has used the object since before the export was deployed.
@@ -127,16 +129,19 @@ func (g *group) wasInUseBeforeExport(o *observed) bool {
 	})
 }
 
-// stableIsBehind reports whether the stable release is older than the object, or lacks the original's keys. The
-// copy then keeps its content.
-func (o *observed) stableIsBehind() bool {
+// copyMustAwaitRelease reports whether the copy must keep its content, because the stable release is older than
+// the copy, or lacks the original's keys. The first matching case wins.
+func (o *observed) copyMustAwaitRelease() bool {
 	status, stable := &o.export.Status, o.stable.content.files
-	// isUnreleased is set if no release is known to have had the copy's content.
+	// No release is known to have had the copy's content if the last delivery already awaited one, or if the
+	// export is new or was edited.
 	isUnreleased := status.AwaitsRelease || o.hasNewSource()
 	switch {
 	case o.stable.failure.Reason != "":
+		// There is no release to compare with, so a copy that was waiting goes on waiting.
 		return isUnreleased
 	case o.object != nil && !o.objectDiffers(stable):
+		// The release has exactly the copy's content.
 		return false
 	case len(stable) > 0:
 		// The release's content differs from the copy's, which normally means that the release is newer. But a
@@ -144,16 +149,18 @@ func (o *observed) stableIsBehind() bool {
 		// counts as older until it equals the original.
 		return (status.AwaitsRelease || o.hasUnrecordedSeed()) && !maps.Equal(stable, filesOf(o.original))
 	case o.wantsEmptyCopy():
+		// The release is empty, and the copy should be too.
 		return false
 	}
 	// The release is empty, although the pods need keys. observeOriginal ignores an empty candidate in that
 	// case, so possibly no pod has tried this release, and the copy normally keeps its content.
 	//
-	// There is one exception. Suppose that the copy was empty, the user added a first key to the original, and
-	// that rollout was withdrawn or undone. The empty release is then the content to return to.
+	// The empty release counts in only two cases. The copy is still empty. Or it was empty, the user added a
+	// first key to the original, and that rollout was withdrawn or undone. Both need an existing original, and a
+	// copy that already follows the releases.
 	isReverted := o.wasEmptyBeforeLastChange() && (o.podsMayRunCandidate() || o.stable.undone)
-	staysEmpty := status.Digest == o.digest(nil) || isReverted
-	return isUnreleased || o.original == nil || !staysEmpty
+	emptyReleaseCounts := status.Digest == o.digest(nil) || isReverted
+	return isUnreleased || o.original == nil || !emptyReleaseCounts
 }
 
 // wasEmptyBeforeLastChange reports whether the object was empty before its last change.

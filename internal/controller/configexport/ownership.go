@@ -12,8 +12,14 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// These rules say which ConfigMaps and Secrets (objects) an export may write: those that it controls, those that
-// a restore from a backup has left without its owner reference, and those that v1.LabelAdopt hands to it.
+// These rules say which ConfigMaps and Secrets (objects) an export may write. They form three widening sets:
+//
+//   - owns: the export is the object's controller.
+//   - hasWritten: also an adopted or restored object that the export has already filled.
+//   - mayWrite: also such an object before its first write.
+//
+// An adopted object has a v1.LabelAdopt that names the export. A restored object came back from a backup without
+// its owner reference.
 
 // owns reports whether the export is an object's controller. It accepts nil.
 func (o *observed) owns(object client.Object) bool {

@@ -30,10 +30,10 @@ type statusReport struct {
 }
 
 // buildReport returns the statusReport for a delivery whose writes have been attempted. It does no I/O.
-func buildReport(g *group, o *observed, done *delivery, rollout *rolloutDecision) statusReport {
-	r := statusReport{status: done.status, wait: o.deliveryWait(done)}
-	r.status.Rollout = o.rolloutStatus(rollout, done.ready)
-	condition := g.readyWithRollout(rollout, done.ready)
+func buildReport(g *group, o *observed, attempted *delivery, rollout *rolloutDecision) statusReport {
+	r := statusReport{status: attempted.status, wait: o.deliveryWait(attempted)}
+	r.status.Rollout = o.rolloutStatus(rollout, attempted.ready)
+	condition := g.readyWithRollout(rollout, attempted.ready)
 
 	sentences := []string{condition.Message}
 	// A trial has rejected the content that an edit or a takeover brought (status.untried). Normally the old
@@ -44,7 +44,7 @@ func buildReport(g *group, o *observed, done *delivery, rollout *rolloutDecision
 			o.target().kind))
 	}
 	sentences = append(sentences, rolloutNotes(rollout, r.status.Rollout, condition)...)
-	if warning := o.unavailableWarning(&done.status); warning != "" && condition.Reason == v1.ReasonSynced {
+	if warning := o.unavailableWarning(&attempted.status); warning != "" && condition.Reason == v1.ReasonSynced {
 		sentences = append(sentences, warning)
 	}
 	if g.tooLarge {
@@ -56,13 +56,13 @@ func buildReport(g *group, o *observed, done *delivery, rollout *rolloutDecision
 }
 
 // deliveryWait returns how soon a delivery needs another reconcile, or never if a watch will trigger it.
-func (o *observed) deliveryWait(done *delivery) time.Duration {
-	if done.ready.Reason == v1.ReasonSyncing {
-		return done.wait
+func (o *observed) deliveryWait(attempted *delivery) time.Duration {
+	if attempted.ready.Reason == v1.ReasonSyncing {
+		return attempted.wait
 	}
 	// No watch reports a change of a channel or a Secret, or the end of startupGrace.
 	followsChannel := !o.isPaused() && o.export.Spec.Source.Channel != ""
-	awaitsWorkload := o.wasJustRestarted(&done.status) || o.unavailableWarning(&done.status) != ""
+	awaitsWorkload := o.wasJustRestarted(&attempted.status) || o.unavailableWarning(&attempted.status) != ""
 	if followsChannel || o.targetIsSecret() || awaitsWorkload {
 		return o.period
 	}
@@ -94,13 +94,14 @@ func (o *observed) unavailableWarning(status *v1.ConfigExportStatus) string {
 // because it may resume, as after a pause, and must then know whether its workloads have a candidate. The value
 // is dropped once spec.rollout is removed or can't take effect, and its trial pods are gone.
 func (o *observed) rolloutStatus(
-	rollout *rolloutDecision, delivered configsync.ConditionReason,
+	rollout *rolloutDecision, deliveryReady configsync.ConditionReason,
 ) *v1.ExportRolloutStatus {
 	if rollout.mode == rolloutOn {
 		return &rollout.memberPlan.Memory
 	}
-	ended := o.export.Spec.Rollout == nil || rollout.noEffectCause != "" || delivered.Reason == v1.ReasonSensitiveKeys
-	if rollout.mode == rolloutOff && ended && len(o.rollout.trialSets) == 0 && len(o.rollout.keptPods) == 0 {
+	wontResume := o.export.Spec.Rollout == nil || rollout.noEffectCause != "" ||
+		deliveryReady.Reason == v1.ReasonSensitiveKeys
+	if rollout.mode == rolloutOff && wontResume && len(o.rollout.trialSets) == 0 && len(o.rollout.keptPods) == 0 {
 		return nil
 	}
 	return o.export.Status.Rollout.DeepCopy()
@@ -109,9 +110,9 @@ func (o *observed) rolloutStatus(
 // readyWithRollout returns the Ready condition. A failure of the delivery takes precedence over the rollout's
 // state.
 func (g *group) readyWithRollout(
-	rollout *rolloutDecision, delivered configsync.ConditionReason,
+	rollout *rolloutDecision, deliveryReady configsync.ConditionReason,
 ) configsync.ConditionReason {
-	synced := delivered.Reason == v1.ReasonSynced
+	synced := deliveryReady.Reason == v1.ReasonSynced
 	hasReplicas := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
 	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.GivesVerdict() })
 	lacksVerdict := hasReplicas && !givesVerdict && !g.copyAwaitsManualUpdate()
@@ -119,12 +120,12 @@ func (g *group) readyWithRollout(
 	// effect, or no running workload can give a verdict on a change, as when all are paused.
 	unprotected := rollout.noEffectCause != "" || (rollout.mode == rolloutOn && lacksVerdict)
 	switch {
-	case rollout.plan.Reason != "" && (synced || delivered.Reason == v1.ReasonSyncing):
+	case rollout.plan.Reason != "" && (synced || deliveryReady.Reason == v1.ReasonSyncing):
 		return configsync.Reasonf(rollout.plan.Reason, "%s", rollout.plan.Message)
 	case synced && unprotected:
-		return configsync.ConditionReason{Reason: v1.ReasonRolloutUnavailable, Message: delivered.Message}
+		return configsync.ConditionReason{Reason: v1.ReasonRolloutUnavailable, Message: deliveryReady.Message}
 	}
-	return delivered
+	return deliveryReady
 }
 
 // rolloutNotes returns further sentences for Ready.

@@ -43,7 +43,7 @@ func (g *group) trialInput() *trial.Input {
 	for i, o := range g.active() {
 		o.describeContent(&in.Members[i], offered)
 		o.describeObject(&in.Members[i])
-		o.describeHold(&in.Members[i], g.chooseHold(o))
+		o.presentOldContentAsStable(&in.Members[i], g.chooseHold(o))
 		for _, set := range o.rollout.trialSets {
 			in.Trials[set.Name] = trial.ObserveTrial(&set, g.pods)
 		}

@@ -17,9 +17,9 @@ import (
 // and no rollout starts. The same can happen if an export takes over an existing ConfigMap or Secret (its
 // object).
 //
-// The export holds such untried content back, and records the hold in status.untried. Its group (the exports, or
-// members, that roll out changes together) then runs its own trial: it tests the content in canary pods, and
-// then updates the workloads.
+// The export holds such untried content back, and records the hold in status.untried. Together with the other
+// members of its group, which share its workloads, it then tests the content without a rollout: first in canary
+// pods, and then by updating the workloads. status.rollout.ownTrial tracks that test.
 
 // holdKind says how an export keeps untried content from its pods.
 type holdKind int
@@ -67,9 +67,9 @@ func (o *observed) stableDigest() string {
 // chooseHold returns how a member holds back its stable content. It first decides whether a hold is needed, and then
 // chooses its kind by where the old content still exists.
 func (g *group) chooseHold(o *observed) holdKind {
-	untried, hasNewSource := o.export.Status.Untried, o.hasNewSource()
+	recordedHold, hasNewSource := o.export.Status.Untried, o.hasNewSource()
 	switch {
-	case untried == nil && (!hasNewSource || o.podsRunNewSource() || o.inheritsCandidate()):
+	case recordedHold == nil && (!hasNewSource || o.podsRunNewSource() || o.inheritsCandidate()):
 		// No hold is in progress, and none must begin: the source is unchanged, the pods already run its
 		// content, or the object has the candidate of a running rollout.
 		return noHold
@@ -84,8 +84,10 @@ func (g *group) chooseHold(o *observed) holdKind {
 	old, known := o.oldFiles()
 	oldContentDiffers := known && o.digest(old) != o.stableDigest()
 	// Only holdContent sets PreviousKind, so a hold without it was holdRestarts.
-	wasHoldingRestarts := untried != nil && untried.PreviousKind == ""
+	wasHoldingRestarts := recordedHold != nil && recordedHold.PreviousKind == ""
 	updating := trial.IsShared(new(o.recordedRollout()))
+	// The first matching case wins, so pods whose content is saved nowhere take precedence over the object's old
+	// content.
 	switch {
 	case wasHoldingRestarts && updating && !hasNewSource:
 		// The restarts were held, and the workloads are now being updated. The hold lasts until that update has
@@ -100,6 +102,7 @@ func (g *group) chooseHold(o *observed) holdKind {
 		// holdContent only after another edit.
 		return holdContent
 	}
+	// Nothing is left to protect, as when the old content equals the new.
 	return noHold
 }
 
@@ -151,12 +154,13 @@ func (g *group) holdHasEnded(o *observed) bool {
 	wasRejected := attempt != nil && attempt.Failure != ""
 	hasReplicas := g.anyWorkloadOf(o, func(w *trial.Workload) bool { return w.Replicas > 0 })
 	isWritten := o.object != nil && !o.objectDiffers(o.stable.content.files)
-	return o.channelHasMoved() || (!hasReplicas && !wasRejected) || (isWritten && g.updateHasPassed())
+	return o.stableChangedDuringHold() || (!hasReplicas && !wasRejected) || (isWritten && g.updateHasPassed())
 }
 
-// channelHasMoved reports whether the channel's stable content has changed since the hold began, by a rollout, a
-// promotion, an undo or a restore. Exports deliver the result of these at once, so it ends the hold.
-func (o *observed) channelHasMoved() bool {
+// stableChangedDuringHold reports whether the channel's stable content has changed since the hold began, by
+// a rollout, a promotion, an undo or a restore. Exports deliver the result of these at once, so it ends the
+// hold.
+func (o *observed) stableChangedDuringHold() bool {
 	before, current := o.export.Status.Untried.Digest, o.stableDigest()
 	if !isDigest(before) || !isDigest(current) {
 		return false
@@ -166,21 +170,23 @@ func (o *observed) channelHasMoved() bool {
 	return sameKey && before != current
 }
 
-// updateHasPassed reports whether the group's update has ended well, in its own trial or in a rollout.
+// updateHasPassed reports whether the workloads were updated to the held content, and that update has
+// ended well. One member's status must show that, and none may show an update to other content.
 func (g *group) updateHasPassed() (passed bool) {
 	for _, o := range g.active() {
-		record := o.recordedRollout()
+		rolloutStatus := o.recordedRollout()
 		switch {
-		case !trial.IsShared(&record):
+		case !trial.IsShared(&rolloutStatus):
 			// This member's workloads aren't being updated.
-		case record.Digest != o.stableDigest():
+		case rolloutStatus.Digest != o.stableDigest():
 			// The update is to other content than the held one.
 			return false
-		case trial.IsOwn(&record):
-			passed = passed || record.OwnTrial.Passed
+		case trial.IsOwn(&rolloutStatus):
+			// The group tests the content without a rollout, and records the result itself.
+			passed = passed || rolloutStatus.OwnTrial.Passed
 		default:
 			// The candidate is now the stable content, so its rollout has passed once it no longer runs.
-			passed = passed || o.rollout.reply.Channel.Rollout != uint64(record.ID)
+			passed = passed || o.rollout.reply.Channel.Rollout != uint64(rolloutStatus.ID)
 		}
 	}
 	return passed
@@ -199,8 +205,8 @@ func (o *observed) oldFiles() (_ files, known bool) {
 func (o *observed) oldContentResult() readResult {
 	old, _ := o.oldFiles()
 	revision := o.export.Status.Revision
-	if record := o.export.Status.Untried; record != nil {
-		revision = record.PreviousRevision
+	if recordedHold := o.export.Status.Untried; recordedHold != nil {
+		revision = recordedHold.PreviousRevision
 	}
 	return readResult{content: content{files: old, revision: uint64(revision)}, isOldContent: true}
 }
@@ -236,8 +242,8 @@ func (o *observed) podsStillRunOldContent(hold holdKind) bool {
 	return false
 }
 
-// describeHold adjusts m for a hold, so that package trial sees the old content as the stable content.
-func (o *observed) describeHold(m *trial.Member, hold holdKind) {
+// presentOldContentAsStable adjusts m for a hold, so that package trial sees the old content as the stable content.
+func (o *observed) presentOldContentAsStable(m *trial.Member, hold holdKind) {
 	switch hold {
 	case noHold:
 		return
@@ -246,10 +252,13 @@ func (o *observed) describeHold(m *trial.Member, hold holdKind) {
 	case holdRestarts:
 		m.Stable = unknownDigest
 	}
+	// KeysAreStable would mean that the user has reverted the change. But it was computed for the held content,
+	// not for the old one.
 	m.KeysAreStable = false
 	// Package trial begins a trial only once the workloads run the stable content, that is, once Delivered
 	// equals Stable. Pods that weren't restarted during the hold do run the old content, but after a takeover,
-	// for example, no label or digest says so.
+	// for example, no label or digest says so. Once an update has begun and its delivery is complete, Delivered
+	// keeps its real value.
 	gotCandidate := o.podsMayRunCandidate() && m.Delivered != ""
 	if o.podsStillRunOldContent(hold) && !gotCandidate {
 		m.Delivered = m.Stable

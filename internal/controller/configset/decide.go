@@ -151,6 +151,8 @@ type decision struct {
 func decide(o *observed) decision {
 	set := o.set
 	d := decideKeys(o)
+	// Only an owner deletes its keys. A replaced ConfigSet may still be the owner, but its keys pass to its
+	// successor.
 	d.needsFinalizer = set.Spec.Retention.WhenDeleted == v1.RetentionDelete &&
 		d.ownedClusterID != "" && d.ready.Reason != v1.ReasonReplaced
 	if set.DeletionTimestamp == nil {
@@ -192,6 +194,8 @@ func decideKeys(o *observed) decision {
 	if set.Status.ClusterID == o.clusterID {
 		d.ownedClusterID = o.clusterID
 	}
+	// The first matching case wins. Three cases stop any ConfigSet, the next three are for one that has yet to
+	// claim its prefix, and only an owner reaches the last two, which write.
 	switch {
 	case set.Spec.ReconcilePolicy == v1.ReconcilePaused:
 		d.ready = configsync.Paused()

@@ -82,17 +82,18 @@ func (o *observed) authorConfigSet(e *store.Entry) (name string, ok bool) {
 //   - o.set replaces the ConfigSet that owns the key.
 //   - A ConfigSet of the same Kubernetes namespace wrote the key, and is gone or no longer competes with o.set.
 func (o *observed) inherits(e *store.Entry) bool {
-	writer, inherited := o.authorConfigSet(e)
+	// If a ConfigSet wrote the key, assume that it has abandoned it, unless the loop finds it still competing.
+	writer, isAbandoned := o.authorConfigSet(e)
 	for i := range o.allSets {
 		other := &o.allSets[i]
 		if replaces(o.set, other) && other.Status.ClusterID == o.clusterID && strings.HasPrefix(e.Key, other.Spec.Prefix) {
 			return true
 		}
-		if inherited && other.Name == writer && other.Namespace == o.set.Namespace && o.competesWith(other) {
-			inherited = false
+		if isAbandoned && other.Name == writer && other.Namespace == o.set.Namespace && o.competesWith(other) {
+			isAbandoned = false
 		}
 	}
-	return inherited
+	return isAbandoned
 }
 
 // leavesToNextOwner reports whether a key stays although o.set is being deleted. A key that a next owner may
@@ -105,8 +106,8 @@ func (o *observed) leavesToNextOwner(e *store.Entry) bool {
 		// findNextOwners has put all keys of a next owner into Spec.Data. It has left the references to
 		// ConfigMaps and Secrets (the sources) only if it couldn't read them, and then any key may be declared.
 		_, declared := nextOwner.Spec.Data[name]
-		mayDeclare := hasSources(nextOwner)
-		return inside && (declared || mayDeclare || byConfigSet)
+		hasUnreadSources := hasSources(nextOwner)
+		return inside && (declared || hasUnreadSources || byConfigSet)
 	})
 }
 

@@ -14,11 +14,12 @@ import (
 // that its last reconcile read by name. This file records those inputs, and checks their resource versions.
 
 // A watch can hang unnoticed, so it is trusted only for these multiples of Options.Period. After that, the API
-// server must confirm an object's version: by a listing that all resources share, or by a read by name. A
-// workload's failure takes three more periods to reach its ConfigChannel, and the total must fit into a minute.
+// server must confirm an object's version. A listing is shared by all resources, whereas a Get costs a request
+// for each object. Workloads are listed: their failure takes three more periods to reach the ConfigChannel, and
+// the total must fit into a minute.
 const (
-	listedPeriods = 2
-	namedPeriods  = 5
+	periodsBetweenLists = 2
+	periodsBetweenGets  = 5
 )
 
 // objectRef names a Kubernetes object. Without a name, it stands for a whole feed (the watch of a kind).
@@ -47,8 +48,8 @@ type inputIndex struct {
 	wake   func(resource client.ObjectKey)
 
 	mu sync.Mutex
-	// readers maps an object to the resources that have read it.
-	readers map[objectRef]map[client.ObjectKey]bool
+	// subscribers maps an object to the resources that have read it.
+	subscribers map[objectRef]map[client.ObjectKey]bool
 	// objectsRead maps a resource to the objects that it has read.
 	objectsRead map[client.ObjectKey][]objectRef
 }
@@ -59,14 +60,14 @@ func newInputIndex(
 ) *inputIndex {
 	index := &inputIndex{
 		api: api, feeds: map[objectRef]func() *feed{}, period: o.Period, wake: wake,
-		readers: map[objectRef]map[client.ObjectKey]bool{}, objectsRead: map[client.ObjectKey][]objectRef{},
+		subscribers: map[objectRef]map[client.ObjectKey]bool{}, objectsRead: map[client.ObjectKey][]objectRef{},
 	}
 	for _, objects := range watched {
 		for _, namespace := range o.scopes() {
 			f := &feed{WatchedKind: objects, namespace: namespace, api: api}
 			feedRef := objectRef{f.Kind, client.ObjectKey{Namespace: namespace}}
-			opened := func() { index.wakeReaders(feedRef) }
-			changed := func(key client.ObjectKey) { index.wakeReaders(objectRef{f.Kind, key}) }
+			opened := func() { index.wakeSubscribers(feedRef) }
+			changed := func(key client.ObjectKey) { index.wakeSubscribers(objectRef{f.Kind, key}) }
 			index.feeds[feedRef] = sync.OnceValue(func() *feed {
 				if !f.Cached {
 					go f.run(ctx, o.Period, opened, changed)
@@ -83,22 +84,22 @@ func (index *inputIndex) subscribe(resource client.ObjectKey, object objectRef) 
 	for _, namespace := range []string{object.key.Namespace, metav1.NamespaceAll} {
 		feedRef := objectRef{object.kind, client.ObjectKey{Namespace: namespace}}
 		if startFeed := index.feeds[feedRef]; startFeed != nil {
-			index.addReader(resource, object)
-			// The feed wakes all its readers after a gap in its watch.
-			index.addReader(resource, feedRef)
+			index.addSubscriber(resource, object)
+			// The feed wakes all its subscribers after a gap in its watch.
+			index.addSubscriber(resource, feedRef)
 			return startFeed()
 		}
 	}
 	return nil
 }
 
-func (index *inputIndex) addReader(resource client.ObjectKey, object objectRef) {
+func (index *inputIndex) addSubscriber(resource client.ObjectKey, object objectRef) {
 	index.mu.Lock()
 	defer index.mu.Unlock()
-	if index.readers[object] == nil {
-		index.readers[object] = map[client.ObjectKey]bool{}
+	if index.subscribers[object] == nil {
+		index.subscribers[object] = map[client.ObjectKey]bool{}
 	}
-	index.readers[object][resource] = true
+	index.subscribers[object][resource] = true
 	index.objectsRead[resource] = append(index.objectsRead[resource], object)
 }
 
@@ -106,52 +107,52 @@ func (index *inputIndex) forget(resource client.ObjectKey) {
 	index.mu.Lock()
 	defer index.mu.Unlock()
 	for _, object := range index.objectsRead[resource] {
-		delete(index.readers[object], resource)
-		if len(index.readers[object]) == 0 {
-			delete(index.readers, object)
+		delete(index.subscribers[object], resource)
+		if len(index.subscribers[object]) == 0 {
+			delete(index.subscribers, object)
 		}
 	}
 	delete(index.objectsRead, resource)
 }
 
-func (index *inputIndex) wakeReaders(object objectRef) {
+func (index *inputIndex) wakeSubscribers(object objectRef) {
 	index.mu.Lock()
 	defer index.mu.Unlock()
-	for resource := range index.readers[object] {
+	for resource := range index.subscribers[object] {
 		index.wake(resource)
 	}
 }
 
 // confirm reports whether an input still has its version. It trusts the last confirmation for one period, or for
 // several if a watch covers the object, and then asks the API server.
-func (index *inputIndex) confirm(ctx context.Context, object objectRef, in *input) (bool, error) {
-	watched := in.feed != nil && in.feed.isWatching()
+func (index *inputIndex) confirm(ctx context.Context, object objectRef, tracked *input) (bool, error) {
+	watched := tracked.feed != nil && tracked.feed.isWatching()
 	// A listing can't confirm that an object is still missing, because it may now exist without the feed's
 	// label.
-	listed := watched && in.feed.isListable() && in.version != ""
+	listed := watched && tracked.feed.isListable() && tracked.version != ""
 	maxAge := index.period
 	switch {
 	case listed:
-		maxAge *= listedPeriods
+		maxAge *= periodsBetweenLists
 	case watched:
-		maxAge *= namedPeriods
+		maxAge *= periodsBetweenGets
 	}
-	if time.Since(in.confirmedAt) < maxAge {
+	if time.Since(tracked.confirmedAt) < maxAge {
 		return true, nil
 	}
 	if listed {
-		current := in.feed.list(ctx, maxAge)
-		in.confirmedAt = current.readAt
-		return current.versions[object.key] == in.version, current.err
+		current := tracked.feed.list(ctx, maxAge)
+		tracked.confirmedAt = current.readAt
+		return current.versions[object.key] == tracked.version, current.err
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
 	defer cancel()
 	current := new(metav1.PartialObjectMetadata)
 	current.SetGroupVersionKind(object.kind)
-	in.confirmedAt = time.Now()
+	tracked.confirmedAt = time.Now()
 	err := index.api.Get(ctx, object.key, current)
-	return current.ResourceVersion == in.version, client.IgnoreNotFound(err)
+	return current.ResourceVersion == tracked.version, client.IgnoreNotFound(err)
 }
 
 // trackingReader is the client.Reader of one reconcile. It reads from the API server, and records the inputs.
@@ -177,19 +178,19 @@ func (t *trackingReader) Get(
 		return err
 	}
 	object := objectRef{kind, key}
-	in := &input{confirmedAt: time.Now()}
-	in.feed = t.index.subscribe(t.resource, object)
+	tracked := &input{confirmedAt: time.Now()}
+	tracked.feed = t.index.subscribe(t.resource, object)
 	// If the reconcile reads an object twice, keep the first version, so that a change in between is noticed.
 	if t.inputs[object] == nil {
-		t.inputs[object] = in
+		t.inputs[object] = tracked
 	}
 	if err := t.Reader.Get(ctx, key, into, options...); err != nil {
 		return err
 	}
-	in.version = into.GetResourceVersion()
+	tracked.version = into.GetResourceVersion()
 	// The object lacks the feed's label, so the watch won't report it.
-	if in.feed != nil && !in.feed.selects(into) {
-		in.feed = nil
+	if tracked.feed != nil && !tracked.feed.selects(into) {
+		tracked.feed = nil
 	}
 	return nil
 }
@@ -197,17 +198,17 @@ func (t *trackingReader) Get(
 // recordWrite records the new version of an input that the reconcile has patched with an optimistic lock.
 func (t *trackingReader) recordWrite(object client.Object) {
 	kind, err := t.index.api.GroupVersionKindFor(object)
-	in := t.inputs[objectRef{kind, client.ObjectKeyFromObject(object)}]
-	if err == nil && in != nil {
-		in.version = object.GetResourceVersion()
-		in.confirmedAt = time.Now()
+	tracked := t.inputs[objectRef{kind, client.ObjectKeyFromObject(object)}]
+	if err == nil && tracked != nil {
+		tracked.version = object.GetResourceVersion()
+		tracked.confirmedAt = time.Now()
 	}
 }
 
 // confirm reports whether all inputs still have their versions.
 func (t *trackingReader) confirm(ctx context.Context) (bool, error) {
-	for object, in := range t.inputs {
-		same, err := t.index.confirm(ctx, object, in)
+	for object, tracked := range t.inputs {
+		same, err := t.index.confirm(ctx, object, tracked)
 		if err != nil || !same {
 			return false, err
 		}

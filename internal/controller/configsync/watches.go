@@ -37,9 +37,9 @@ type watch struct {
 
 // watches watches prefixes in stores, and enqueues the resources whose keys change.
 type watches struct {
-	enqueue func(client.ObjectKey)
-	retry   time.Duration
-	running sync.WaitGroup
+	enqueue    func(client.ObjectKey)
+	retryDelay time.Duration
+	running    sync.WaitGroup
 
 	mu      sync.Mutex
 	byTopic map[topic]*watch
@@ -47,8 +47,13 @@ type watches struct {
 	wanted map[client.ObjectKey][]topic
 }
 
-func newWatches(enqueue func(client.ObjectKey), retry time.Duration) *watches {
-	return &watches{enqueue: enqueue, retry: retry, byTopic: map[topic]*watch{}, wanted: map[client.ObjectKey][]topic{}}
+func newWatches(enqueue func(client.ObjectKey), retryDelay time.Duration) *watches {
+	return &watches{
+		enqueue:    enqueue,
+		retryDelay: retryDelay,
+		byTopic:    map[topic]*watch{},
+		wanted:     map[client.ObjectKey][]topic{},
+	}
 }
 
 // topics returns the topic for each of a resource's prefixes.
@@ -118,13 +123,13 @@ func (w *watches) start(t topic) *watch {
 	ctx, stop := context.WithCancel(context.Background())
 	started := &watch{stop: stop, subscribers: map[client.ObjectKey][]string{}}
 	w.running.Go(func() {
-		wait.UntilWithContext(ctx, func(ctx context.Context) { w.stream(ctx, t, started) }, w.retry)
+		wait.UntilWithContext(ctx, func(ctx context.Context) { w.stream(ctx, t, started) }, w.retryDelay)
 	})
 	return started
 }
 
 // stream runs a watch until the first final error. The subscribers' own reads report the cause.
-func (w *watches) stream(ctx context.Context, t topic, own *watch) {
+func (w *watches) stream(ctx context.Context, t topic, topicWatch *watch) {
 	c, err := t.connection.client(t.assertion)
 	if err != nil {
 		return
@@ -137,17 +142,18 @@ func (w *watches) stream(ctx context.Context, t topic, own *watch) {
 	all := func(string) bool { return true }
 	// A subscriber may have read its keys before that revision, and the watch won't report a change in between.
 	// So all subscribers must read again.
-	w.notify(own, all)
+	w.notify(topicWatch, all)
 	for event, err := range c.Watch(ctx, t.namespace, store.WatchOptions{
 		Prefix:  t.prefix,
 		From:    page.Revision,
 		Initial: page.Revision == 0,
 	}) {
 		if err != nil || event.Kind == store.EventSync {
-			w.notify(own, all)
+			// It is unknown which keys have changed, so all subscribers read again.
+			w.notify(topicWatch, all)
 			continue
 		}
-		w.notify(own, func(prefix string) bool {
+		w.notify(topicWatch, func(prefix string) bool {
 			return slices.ContainsFunc(event.Changes, func(c store.Change) bool {
 				return strings.HasPrefix(c.Entry.Key, prefix)
 			})
@@ -156,10 +162,10 @@ func (w *watches) stream(ctx context.Context, t topic, own *watch) {
 }
 
 // notify enqueues the watch's subscribers that have a changed prefix.
-func (w *watches) notify(own *watch, changed func(prefix string) bool) {
+func (w *watches) notify(topicWatch *watch, changed func(prefix string) bool) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for key, prefixes := range own.subscribers {
+	for key, prefixes := range topicWatch.subscribers {
 		if slices.ContainsFunc(prefixes, changed) {
 			w.enqueue(key)
 		}
@@ -169,9 +175,9 @@ func (w *watches) notify(own *watch, changed func(prefix string) bool) {
 // close ends all watches. No reconcile may be running.
 func (w *watches) close() {
 	w.mu.Lock()
-	for _, own := range w.byTopic {
-		clear(own.subscribers)
-		own.stop()
+	for _, topicWatch := range w.byTopic {
+		clear(topicWatch.subscribers)
+		topicWatch.stop()
 	}
 	w.mu.Unlock()
 	w.running.Wait()

@@ -18,8 +18,8 @@ const (
 	needsHold
 	// needsRepair: a restore has lost the end of a rollout, or an undo, which the operator can repeat.
 	needsRepair
-	// needsCatchingUp: the recorded rollout began after the backup, and nothing is left to repair.
-	needsCatchingUp
+	// lacksRollout: the rollout in the status began after the backup, and nothing is left to repair.
+	lacksRollout
 	// upToDate: the store has everything that status.rollout records. This is the normal case.
 	upToDate
 )
@@ -37,12 +37,13 @@ func (o *Observed) situation() situation {
 	case o.dueRepair().action != None:
 		return needsRepair
 	case o.storeLacksRollout():
-		return needsCatchingUp
+		return lacksRollout
 	}
 	return upToDate
 }
 
-// Decide returns the next step. It has at most one action.
+// Decide returns the next step. It has at most one action. The steps read the old status from o.Status, and
+// write the new one to n.Status.
 //
 // A paused ConfigChannel only records the last rollout, runs its checks, and holds the channel after a restore.
 func Decide(o *Observed) Next {
@@ -60,6 +61,8 @@ func Decide(o *Observed) Next {
 	}
 	o.setKeysStatus(&n)
 
+	// The first four situations return early, because the channel must get its policy, or is held or about to
+	// be. The others go on to the checks and the readers.
 	switch o.situation() {
 	case needsPolicy:
 		o.setPolicy(&n)
@@ -76,8 +79,8 @@ func Decide(o *Observed) Next {
 		return n
 	case needsRepair:
 		o.chooseRepair(&n)
-	case needsCatchingUp:
-		o.catchUp(&n)
+	case lacksRollout:
+		o.followKeysAfterRestore(&n)
 	case upToDate:
 		o.followKeys(&n)
 	}
@@ -99,7 +102,7 @@ func Decide(o *Observed) Next {
 func (o *Observed) cancelForPause(n *Next) {
 	n.cancel(pausedReason)
 	n.Query = nil
-	// After a restore, the store makes its readers wait until each ConfigChannel's status says that it has
-	// caught up. A paused resource repairs nothing, so it says that at once.
-	o.markCaughtUp(n)
+	// A restored cluster makes its readers wait for each ConfigChannel's repairs. A paused resource repairs
+	// nothing, so they needn't wait for it.
+	o.unblockReaders(n)
 }

@@ -9,8 +9,8 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file words a ConfigChannel's Ready condition. "The keys" are the store's current keys under the channel's
-// prefix. The record is status.rollout, a copy of the last rollout that outlives a restore of the store.
+// This file words a ConfigChannel's Ready condition. Messages about an ended rollout use its copy in
+// status.rollout, because a restore from a backup may have removed it from the store.
 
 // ConditionReason is the reason and message of the condition Ready, or of an event.
 type ConditionReason struct{ Reason, Message string }
@@ -49,10 +49,10 @@ func (o *Observed) describeLostApprovers() ConditionReason {
 		"Set them again with conclave channel set %s --approvers SUBJECTS. To go on without approval, run: conclave rollout start %[1]s", o.CommandArgs())
 }
 
-func (o *Observed) describeFailingReaders(documents []string) ConditionReason {
+func (o *Observed) describeFailingReaders(groups []string) ConditionReason {
 	return reasonf(v1.ReasonReadersFailing, "Release %s has the keys and is stable, but no reader of %s works with it. Commit a fix or a revert. "+
 		"To see the readers, run: conclave readers list %s --channel %s",
-		o.Channel.Stable, quoteSome(documents), storeNamespace(o.Resource), o.Resource.Name)
+		o.Channel.Stable, quoteSome(groups), storeNamespace(o.Resource), o.Resource.Name)
 }
 
 // describeHold returns Ready for a held channel. Such a channel serves no release, as after a restore that lost
@@ -61,15 +61,15 @@ func (o *Observed) describeHold() ConditionReason {
 	ready := reasonf(v1.ReasonStableLost, "The channel is held, because %s. Readers keep what they run, and new pods without a fallback wait.",
 		o.Channel.Held)
 	// A rollout that would end the hold has been started since the restore, and lacks only its approval.
-	if r := o.runningRollout(); r != nil && r.AwaitsApproval && !o.storeIsBehindRecord() {
+	if r := o.runningRollout(); r != nil && r.AwaitsApproval && !o.storeIsBehindStatus() {
 		ready.Message += " " + o.describeRunning(r).Message
 		return ready
 	}
 	// The advice below gives the keys to all readers. Warn if their recorded rollout never made them stable, as
 	// when it was withdrawn.
-	if record := o.Status.Rollout; o.coversKeys(record) && !hasCompletedWithKeys(record) {
+	if inStatus := o.Status.Rollout; o.hasHandledKeys(inStatus) && !madeItsKeysStable(inStatus) {
 		ready.Message += fmt.Sprintf(" The keys were not stable before the restore (release %s: %s), so check them first.",
-			record.Release, record.State)
+			inStatus.Release, inStatus.State)
 	}
 	if o.hasLostApprovers() {
 		ready.Message += " The restore also removed the channel's approvers; set them again with conclave channel set."
@@ -81,31 +81,32 @@ func (o *Observed) describeHold() ConditionReason {
 	return ready
 }
 
-// describeRecord returns Ready if the current keys need no new rollout: the recorded rollout had them, or a
+// describeHandledKeys returns Ready if the current keys need no new rollout: the recorded rollout had them, or a
 // person chose its release instead of them (Overrides).
-func (o *Observed) describeRecord(record *v1.ChannelRollout) ConditionReason {
-	if record.Overrides {
+func (o *Observed) describeHandledKeys(inStatus *v1.ChannelRollout) ConditionReason {
+	if inStatus.Overrides {
 		return reasonf(v1.ReasonOverridden, "Somebody started release %s, which differs from the keys. %s "+
 			"Change the keys, or roll them out with: conclave rollout start %s",
-			record.Release, o.servedMessage(), o.CommandArgs())
+			inStatus.Release, o.servedMessage(), o.CommandArgs())
 	}
-	switch stateOf(record) {
+	switch stateOf(inStatus) {
 	case store.RolloutCompleted:
 		return reasonf(v1.ReasonSynced, "Release %s has the keys, and is stable.", o.Channel.Stable)
 	case store.RolloutWithdrawn:
-		return o.describeWithdrawn(record, o.retryLevelHint())
+		return o.describeWithdrawn(inStatus, o.retryLevelHint())
 	case store.RolloutUndone:
 		return reasonf(v1.ReasonUndone, "%s undid release %s. The keys still hold its values. %s",
-			cmp.Or(record.EndedBy, "Somebody"), record.Release, o.remedy())
+			cmp.Or(inStatus.EndedBy, "Somebody"), inStatus.Release, o.remedy())
 	default:
-		return o.describeAttempt(record, o.Channel.Rollout)
+		// The rollout is still running.
+		return o.describeAttempt(inStatus, o.Channel.Rollout)
 	}
 }
 
 // describeWithdrawn describes withdrawn keys. nextTry is a sentence about retries, or "".
-func (o *Observed) describeWithdrawn(record *v1.ChannelRollout, nextTry string) ConditionReason {
+func (o *Observed) describeWithdrawn(inStatus *v1.ChannelRollout, nextTry string) ConditionReason {
 	state := strings.TrimSpace("The keys still hold its values. " + nextTry)
-	return reasonf(v1.ReasonWithdrawn, "%s %s %s", withdrawalMessage(record), state, o.remedy())
+	return reasonf(v1.ReasonWithdrawn, "%s %s %s", withdrawalMessage(inStatus), state, o.remedy())
 }
 
 // retryLevelHint returns a sentence if the feature level is too low for retries, or "".
@@ -118,13 +119,13 @@ func (o *Observed) retryLevelHint() string {
 
 // describeAttempt returns Ready for a running rollout. For a retry, the reason stays Withdrawn until a reader
 // accepts, so that Ready doesn't flap.
-func (o *Observed) describeAttempt(record *v1.ChannelRollout, r *store.Rollout) ConditionReason {
+func (o *Observed) describeAttempt(inStatus *v1.ChannelRollout, r *store.Rollout) ConditionReason {
 	ready := o.describeRunning(r)
 	if ready.Reason != v1.ReasonProgressing || !isUnprovenRetry(r) {
 		return ready
 	}
 	return reasonf(v1.ReasonWithdrawn, "Release %s was withdrawn: %s. The operator is trying it again. %s To end the retries, run: conclave rollout withdraw %s",
-		r.Release, cmp.Or(record.EarlierReason, "see conclave log"), ready.Message, o.CommandArgs())
+		r.Release, cmp.Or(inStatus.EarlierReason, "see conclave log"), ready.Message, o.CommandArgs())
 }
 
 // remedy says what to do about keys that were withdrawn or undone.
@@ -162,14 +163,14 @@ func (o *Observed) describeRunning(r *store.Rollout) ConditionReason {
 	return ConditionReason{v1.ReasonProgressing, message}
 }
 
-func withdrawalMessage(record *v1.ChannelRollout) string {
+func withdrawalMessage(inStatus *v1.ChannelRollout) string {
 	by := ""
-	if record.EndedBy != "" {
-		by = " by " + record.EndedBy
+	if inStatus.EndedBy != "" {
+		by = " by " + inStatus.EndedBy
 	}
-	return fmt.Sprintf("Release %s was withdrawn%s: %s.", record.Release, by, record.Reason)
+	return fmt.Sprintf("Release %s was withdrawn%s: %s.", inStatus.Release, by, inStatus.Reason)
 }
 
-func replacementsMessage(record *v1.ChannelRollout) string {
-	return fmt.Sprintf("Newer keys replaced %d rollouts in a row before they could end. To let each rollout end, set spec.whileRunning to Wait.", record.Replaced)
+func replacementsMessage(inStatus *v1.ChannelRollout) string {
+	return fmt.Sprintf("Newer keys replaced %d rollouts in a row before they could end. To let each rollout end, set spec.whileRunning to Wait.", inStatus.Replaced)
 }

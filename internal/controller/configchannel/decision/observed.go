@@ -97,12 +97,12 @@ func (o *Observed) untilQuiet() time.Duration {
 	return o.Keys.Changed.Add(o.quietTime()).Sub(o.Now)
 }
 
-// failingDocuments names the reader groups (documents, in the API) in which a reader fails on the stable
+// failingGroups names the reader groups (documents, in the API) in which a reader fails on the stable
 // release, and none works.
-func (o *Observed) failingDocuments() (names []string) {
-	for _, document := range o.Readers.Documents {
-		if document.Failing > 0 && document.Working == 0 {
-			names = append(names, document.Name)
+func (o *Observed) failingGroups() (names []string) {
+	for _, group := range o.Readers.Documents {
+		if group.Failing > 0 && group.Working == 0 {
+			names = append(names, group.Name)
 		}
 	}
 	return names

@@ -5,91 +5,87 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// After a restore from a backup, status.rollout (the record) can be newer than the store. For example, the
-// backup has release A as stable, but the record shows that B replaced it later, so the readers run B. The
-// operator then takes one of three steps:
-//
-//	chooseRepair  repeats the end of the backup's last rollout, or an undo
-//	chooseHold    stops serving the channel, so that readers don't go back to an older release
-//	catchUp       decides about the keys by the record, because the store lacks their rollout
-//
-// "The keys" are the store's current keys under the channel's prefix. The record has the digest of the keys that
-// its rollout delivered or tried, or that a person overrode with another release; it covers those keys.
+// After a restore from a backup, a ConfigChannel's status.rollout can be newer than the store's last rollout.
+// For example, the backup has release A as stable, but the status shows that B replaced it later, so the readers
+// run B. Serving A would roll them back. This file repeats the lost actions where it can, and otherwise holds
+// the channel, which then serves no release.
 //
 // A deleted channel looks like a restore without a backup, except that the cluster ID stays.
 
 // holdLevel is the feature level at which a channel can be held.
 const holdLevel = 6
 
-// storeLacksRollout reports whether the recorded rollout is later than any in the store.
+// storeLacksRollout reports whether the rollout in the status is later than any in the store.
 // It also compares times, because a new, empty cluster counts its revisions from 1.
 func (o *Observed) storeLacksRollout() bool {
-	record, r := o.Status.Rollout, o.lastRollout()
+	inStatus, inStore := o.Status.Rollout, o.lastRollout()
 	switch {
-	case record == nil:
+	case inStatus == nil:
 		return false
-	case r == nil:
+	case inStore == nil:
 		return true
 	}
-	return int64(r.ID) < record.ID && r.Started.Before(record.StartedTime.Time)
+	return int64(inStore.ID) < inStatus.ID && inStore.Started.Before(inStatus.StartedTime.Time)
 }
 
-// storeLacksEnd reports whether the store has the recorded rollout, but in an earlier state.
+// storeLacksEnd reports whether the store has the status's rollout, but in an earlier state.
 func (o *Observed) storeLacksEnd() bool {
-	r := o.lastRollout()
-	if r == nil || !o.isRecorded(r) {
+	inStore := o.lastRollout()
+	if inStore == nil || !o.isInStatus(inStore) {
 		return false
 	}
-	recorded := stateOf(o.Status.Rollout)
-	// The states also differ if the store is ahead of the record. That must be the case if the record says
+	stateInStatus := stateOf(o.Status.Rollout)
+	// The states also differ if the store is ahead of the status. That must be the case if the status says
 	// Running, a rollout's first state, or if the store says Undone, its last.
-	storeMovedOn := recorded == store.RolloutRunning || r.State == store.RolloutUndone
-	return r.State != recorded && !storeMovedOn
+	storeMovedOn := stateInStatus == store.RolloutRunning || inStore.State == store.RolloutUndone
+	return inStore.State != stateInStatus && !storeMovedOn
 }
 
-// storeIsBehindRecord reports whether the store has lost the recorded rollout, or its end. If so, the record
-// isn't nil.
-func (o *Observed) storeIsBehindRecord() bool {
+// storeIsBehindStatus reports whether the store has lost the status's rollout, or its end. If so,
+// o.Status.Rollout isn't nil.
+func (o *Observed) storeIsBehindStatus() bool {
 	return o.storeLacksRollout() || o.storeLacksEnd()
 }
 
-// hasCompletedWithKeys reports whether a recorded rollout completed with the keys that its digest describes.
-func hasCompletedWithKeys(record *v1.ChannelRollout) bool {
-	return stateOf(record) == store.RolloutCompleted && !record.Overrides
+// madeItsKeysStable reports whether a rollout completed, and its release had the keys that its Digest describes.
+// With Overrides, a person had chosen another release instead of those keys.
+func madeItsKeysStable(inStatus *v1.ChannelRollout) bool {
+	return stateOf(inStatus) == store.RolloutCompleted && !inStatus.Overrides
 }
 
-// stableDiffers reports whether the record names another stable release than the store.
+// stableDiffers reports whether the status names another stable release than the store.
 func (o *Observed) stableDiffers() bool {
-	recorded := o.Status.Rollout.Stable
-	return recorded != "" && recorded != o.Channel.Stable
+	stableInStatus := o.Status.Rollout.Stable
+	return stableInStatus != "" && stableInStatus != o.Channel.Stable
 }
 
 // hasLostStable reports whether the store serves other values than the recorded stable release.
 func (o *Observed) hasLostStable() bool {
-	if !o.storeIsBehindRecord() || !o.stableDiffers() {
+	if !o.storeIsBehindStatus() || !o.stableDiffers() {
 		return false
 	}
-	record := o.Status.Rollout
+	inStatus := o.Status.Rollout
 	// Two releases can have the same values. They do if the recorded rollout made the current keys stable, and
 	// the store's stable release has those keys too (MatchesStable).
-	onlyTheNameDiffers := hasCompletedWithKeys(record) && o.coversKeys(record) && o.MatchesStable
+	onlyTheNameDiffers := madeItsKeysStable(inStatus) && o.hasHandledKeys(inStatus) && o.MatchesStable
 	return !onlyTheNameDiffers
 }
 
-// hasLostApprovers reports whether the channel had approvers after the backup, which the record notes as
+// hasLostApprovers reports whether the channel had approvers after the backup, which the status notes as
 // Guarded, and has none now.
 func (o *Observed) hasLostApprovers() bool {
 	return o.storeLacksRollout() && o.Status.Rollout.Guarded && !o.needsApproval()
 }
 
-// wasCaughtUp reports whether an earlier decision has called markCaughtUp in this cluster.
-func (o *Observed) wasCaughtUp() bool {
+// readersWereUnblocked reports whether an earlier decision has called unblockReaders since the last restore,
+// which changed the cluster ID.
+func (o *Observed) readersWereUnblocked() bool {
 	return o.Status.CaughtUpClusterID == o.ClusterID
 }
 
-// markCaughtUp records that readers need not wait for this resource. A restored cluster waits for that mark, for
-// a limited time, before it serves them.
-func (o *Observed) markCaughtUp(n *Next) {
+// unblockReaders notes in the next status that readers needn't wait for this ConfigChannel. A restored cluster
+// serves them only once the ConfigChannels have noted that, or after a time limit.
+func (o *Observed) unblockReaders(n *Next) {
 	n.Status.CaughtUpClusterID = o.ClusterID
 }
 
@@ -100,31 +96,31 @@ type repair struct {
 	cause  store.WithdrawalCause
 }
 
-// dueRepair returns the action that brings the store's last rollout into line with the record, or the zero
+// dueRepair returns the action that brings the store's last rollout into line with the status, or the zero
 // value.
 func (o *Observed) dueRepair() repair {
-	record, r := o.Status.Rollout, o.lastRollout()
-	if r == nil || !o.storeIsBehindRecord() {
+	inStatus, inStore := o.Status.Rollout, o.lastRollout()
+	if inStore == nil || !o.storeIsBehindStatus() {
 		return repair{}
 	}
-	if r.State != store.RolloutRunning {
-		// The backup's rollout has ended, say by replacing release A with B. If the record names A as stable,
+	if inStore.State != store.RolloutRunning {
+		// The backup's rollout has ended, say by replacing release A with B. If the status names A as stable,
 		// that rollout was undone after the backup.
-		if o.stableDiffers() && record.Stable == o.Channel.Previous {
+		if o.stableDiffers() && inStatus.Stable == o.Channel.Previous {
 			return repair{action: Undo}
 		}
 		return repair{}
 	}
 	// The rollout was still running at the backup. End it the way that it ended afterwards.
 	switch {
-	case r.Release == record.Stable && !r.AwaitsApproval:
+	case inStore.Release == inStatus.Stable && !inStore.AwaitsApproval:
 		// Its release became stable. But a repair must not bypass an approval.
 		return repair{action: Promote}
 	case o.storeLacksRollout():
 		return repair{action: Withdraw, reason: "a later rollout had replaced it before the store was restored"}
-	case stateOf(record) == store.RolloutWithdrawn:
-		return repair{action: Withdraw, reason: record.Reason, cause: causeOf(record)}
-	case stateOf(record) == store.RolloutUndone:
+	case stateOf(inStatus) == store.RolloutWithdrawn:
+		return repair{action: Withdraw, reason: inStatus.Reason, cause: causeOf(inStatus)}
+	case stateOf(inStatus) == store.RolloutUndone:
 		return repair{action: Withdraw, reason: "it had been undone before the store was restored"}
 	}
 	return repair{}
@@ -144,7 +140,7 @@ func (o *Observed) mustHold() bool {
 	switch {
 	case o.Level < holdLevel || !o.hasLostStable():
 		return false
-	case o.wasCaughtUp():
+	case o.readersWereUnblocked():
 		return false // The restored store already serves its readers, so a hold would come too late.
 	}
 	// A repair may bring the stable release back, but a paused resource makes none.
@@ -162,12 +158,15 @@ func (o *Observed) chooseHold(n *Next) {
 // decideWhileHeld is the step for a held channel. The operator ends a hold only if the keys have the content of
 // the lost stable release. Otherwise a person must decide.
 func (o *Observed) decideWhileHeld(n *Next) {
-	o.markCaughtUp(n) // The hold now protects this channel's readers.
-	if r := o.lastRollout(); r != nil && !o.storeIsBehindRecord() {
-		n.Status.Rollout = o.recordOf(r)
+	o.unblockReaders(n) // The hold now protects this channel's readers.
+	// A rollout that was started since the restore, and awaits approval, leaves the channel held. Show it in the
+	// status.
+	if inStore := o.lastRollout(); inStore != nil && !o.storeIsBehindStatus() {
+		n.Status.Rollout = o.rolloutStatusOf(inStore)
 	}
 	switch {
-	case o.mayEndHold() && o.coversKeys(o.Status.Rollout):
+	case o.mayEndHold() && o.hasHandledKeys(o.Status.Rollout):
+		// The current keys have the lost release's content, which the readers already run.
 		makeStableAgain(n)
 	case o.mayEndHold() && o.untilQuiet() > 0:
 		// The keys differ from the lost release, but have changed recently. ConfigSets may still be rewriting
@@ -179,11 +178,11 @@ func (o *Observed) decideWhileHeld(n *Next) {
 	}
 }
 
-// mayEndHold reports whether the operator may end a hold by itself, once the keys have the lost release's
-// content. To recognize that content, it needs a record whose rollout made its keys stable. It also must not act
-// for a paused resource, or bypass approvers that the restore has removed.
+// mayEndHold reports whether the operator may end a hold by itself, once the current keys have the lost
+// release's content. The status has the digest of that content only if its rollout made its keys stable. The
+// operator also must not act for a paused resource, or bypass approvers that the restore has removed.
 func (o *Observed) mayEndHold() bool {
-	knowsLostKeys := o.storeIsBehindRecord() && hasCompletedWithKeys(o.Status.Rollout)
+	knowsLostKeys := o.storeIsBehindStatus() && madeItsKeysStable(o.Status.Rollout)
 	return knowsLostKeys && !o.isPaused() && !o.hasLostApprovers()
 }
 
@@ -192,50 +191,59 @@ func makeStableAgain(n *Next) {
 	n.Ready = progressing("The operator is making the keys stable again, as they were after the backup.")
 }
 
-// catchUp decides whether the keys need a rollout while the store lacks the recorded one. Unlike the normal
-// step, followKeys, it keeps the record, which is the only trace of how that rollout ended. The next start in
-// the store ends this state.
-func (o *Observed) catchUp(n *Next) {
-	record, r := o.Status.Rollout, o.lastRollout()
-	if r != nil && r.State == store.RolloutUndone && o.wasCaughtUp() {
+// followKeysAfterRestore decides whether the current keys need a rollout, while the store has lost the rollout
+// in the status. Unlike the normal step, followKeys, it doesn't replace status.rollout, which is the only trace
+// of how the lost rollout ended. The next start in the store ends this state.
+func (o *Observed) followKeysAfterRestore(n *Next) {
+	inStatus, inStore := o.Status.Rollout, o.lastRollout()
+	if inStore != nil && inStore.State == store.RolloutUndone && o.readersWereUnblocked() {
 		// A person may undo a rollout after the restore. That starts no new rollout, so the store still looks
 		// behind. Record its stable release, or the undo would count as a loss.
 		n.Status.Rollout.Stable = o.Channel.Stable
 	}
 
-	covered := o.coversKeys(record)
-	// MatchesLastRollout means that r exists, and that its release has the content of the current keys.
-	stableInBackup := o.MatchesLastRollout && r.State == store.RolloutCompleted
-	wasRollingOut := stateOf(record) == store.RolloutRunning && !record.Overrides
-	// If the recorded rollout made its keys stable, readers run those values, and must wait until the store has
+	handledByLostRollout := o.hasHandledKeys(inStatus)
+	// MatchesLastRollout means that inStore isn't nil, and that its release has the content of the current keys.
+	stableInBackup := o.MatchesLastRollout && inStore.State == store.RolloutCompleted
+	wasRollingOut := stateOf(inStatus) == store.RolloutRunning && !inStatus.Overrides
+	// If the lost rollout made its keys stable, readers run those values, and must wait until the store serves
 	// them again. They needn't wait if it didn't, or if the backup's stable release has the same keys.
-	if !hasCompletedWithKeys(record) || (covered && stableInBackup) {
-		o.markCaughtUp(n)
+	if !madeItsKeysStable(inStatus) || (handledByLostRollout && stableInBackup) {
+		o.unblockReaders(n)
 	}
+	// The first matching case wins. In the examples, the backup's last rollout had the keys A, and the lost
+	// rollout had B.
 	switch {
-	case stableInBackup, o.MatchesLastRollout && !covered:
-		n.Ready = o.describeRecord(o.recordOf(r)) // The backup's last rollout has the current keys.
-	case !covered, wasRollingOut:
-		// The keys are new, or the restore has interrupted their rollout.
+	case stableInBackup, o.MatchesLastRollout && !handledByLostRollout:
+		// The current keys are A, so they have had their rollout: report how it ended. If B equals A, the lost
+		// rollout's outcome is newer, and the cases below apply, unless A is stable already.
+		n.Ready = o.describeHandledKeys(o.rolloutStatusOf(inStore))
+	case !handledByLostRollout, wasRollingOut:
+		// The current keys are neither A nor B, and so are a new change. Or they are B, and the restore has
+		// interrupted their rollout.
 		o.startWhenReady(n)
-	case hasCompletedWithKeys(record):
-		// The keys have already passed a rollout, so they need no steps.
+	case madeItsKeysStable(inStatus):
+		// The current keys are B, which has already passed its rollout, and so needs no steps.
 		makeStableAgain(n)
 	default:
-		o.describeOrRetry(n) // The keys were withdrawn, undone or overridden.
+		// The current keys are B, which was withdrawn, undone or overridden. The restore must not make it look
+		// new.
+		o.describeOrRetry(n)
 	}
 
-	// If the restore has removed the approvers, a start would bypass their approval.
+	// If the restore has removed the approvers, a start would bypass their approval. Only a person can go on
+	// then, so the readers stop waiting for the operator.
 	starts := n.Action == Start || n.Action == StartNow
 	if starts && o.hasLostApprovers() {
 		n.cancel(o.describeLostApprovers())
-		o.markCaughtUp(n)
+		o.unblockReaders(n)
 	}
 }
 
 // warnOfLoss warns if the store has lost the stable release, and the channel isn't held.
 func (o *Observed) warnOfLoss(n *Next) {
-	// The step before may have recorded the store's stable release, which ends the loss.
+	// hasLostStable reads o.Status, the status before this decision. n.Status is the next one, in which
+	// followKeysAfterRestore may just have accepted the store's stable release after an undo.
 	if !o.hasLostStable() || n.Status.Rollout.Stable == o.Channel.Stable {
 		return
 	}
@@ -244,9 +252,10 @@ func (o *Observed) warnOfLoss(n *Next) {
 	if o.Level < holdLevel {
 		loss.Message += " At feature level 6, the operator would have held the channel."
 	}
-	// Record the event only once, when the operator goes on without that release.
-	goesOn := n.Action == Start || n.Status.CaughtUpClusterID == o.ClusterID
-	if goesOn && !o.wasCaughtUp() {
+	// Emit the event only once, when the operator gives up on the lost release: it starts an ordinary rollout,
+	// or this decision is the first to unblock the readers.
+	acceptsLoss := n.Action == Start || n.Status.CaughtUpClusterID == o.ClusterID
+	if acceptsLoss && !o.readersWereUnblocked() {
 		n.Warnings = append(n.Warnings, loss)
 	}
 	if n.Ready.Reason != v1.ReasonProgressing {

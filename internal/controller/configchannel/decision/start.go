@@ -14,14 +14,14 @@ import (
 // followKeys is the normal step. It records the store's last rollout, and starts a new rollout unless the last
 // one has tried or overridden the current keys.
 func (o *Observed) followKeys(n *Next) {
-	o.markCaughtUp(n)
+	o.unblockReaders(n)
 	if r := o.lastRollout(); r != nil {
-		n.Status.Rollout = o.recordOf(r)
-		n.Status.Outages = o.outagesTriedBy(r)
+		n.Status.Rollout = o.rolloutStatusOf(r)
+		n.Status.Outages = o.outagesAlreadyTried(r)
 		n.Status.OutageRetries = o.countOutageRetries(r)
 		o.addRolloutEvent(n, n.Status.Rollout)
 	}
-	if o.coversKeys(n.Status.Rollout) {
+	if o.hasHandledKeys(n.Status.Rollout) {
 		o.describeOrRetry(n)
 		return
 	}
@@ -94,8 +94,8 @@ func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
 
 // needsAnotherFix reports whether a reader group fails on the stable release, and the candidate has fixed none
 // of its readers.
-func needsAnotherFix(document store.DocumentReaders) bool {
-	return hasOutage(document) && document.Rescued == 0
+func needsAnotherFix(group store.DocumentReaders) bool {
+	return hasOutage(group) && group.Rescued == 0
 }
 
 // isUnprovenRetry reports whether a running rollout is a retry that no reader has accepted yet.

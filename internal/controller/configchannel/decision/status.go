@@ -66,7 +66,7 @@ func (o *Observed) reportReplacements(n *Next) {
 // reportFailingReaders adds to Ready the reader groups that fail on the stable release and have no working
 // reader. Ready then can't be Synced.
 func (o *Observed) reportFailingReaders(n *Next) {
-	failing := o.failingDocuments()
+	failing := o.failingGroups()
 	synced := n.Ready.Reason == v1.ReasonSynced
 	switch {
 	case len(failing) > 0 && synced:

@@ -10,7 +10,7 @@ import (
 // Some containers exit even on the stable content (the current configuration). Such a baseline exit must not
 // reject the candidate (the configuration under test). Take a worker that exits with code 0 every 60 s:
 //
-//   - Learned: a pod on the stable content exits, and gets ready again. The exit is recorded in d.memory.Habits,
+//   - Learned: a pod on the stable content exits, and gets ready again. The exit is recorded in d.status.Habits,
 //     a list in the export's status. It looks periodic, so its entry has Recurs set.
 //   - Excused: a pod on the candidate exits with code 0 after 50 s. That is similar, so it isn't a failure. An
 //     entry without Recurs, such as one crash at startup, excuses only as many exits as were seen.
@@ -171,15 +171,15 @@ func (b baselineExits) hasContainer(container string) bool {
 // refreshBaselineExits learns and expires baseline exits while there is no candidate. Learning can't wait for a
 // candidate, because a pod's status has only each container's last exit, which an outage would overwrite.
 func (d *decider) refreshBaselineExits() {
-	// d.stable is nil while the workloads don't have the stable content.
-	if d.stable == nil {
+	// d.healthOnStable is nil while the workloads don't have the stable content.
+	if d.healthOnStable == nil {
 		return
 	}
 	var all baselineExits
 	for _, w := range d.monitored {
 		pods := d.stablePods(w)
 		steady := slices.DeleteFunc(slices.Clone(pods), func(p *Pod) bool { return !p.isSteady(d.now) })
-		recorded := baselineExits(d.memory.Habits).forWorkload(w)
+		recorded := baselineExits(d.status.Habits).forWorkload(w)
 		// Expire entries only while the workload is healthy: all its pods are steady, and there are enough of
 		// them. Only the entries that may still recur stay. The loop below learns any other entry again if a
 		// pod's status still shows its exit.
@@ -193,7 +193,7 @@ func (d *decider) refreshBaselineExits() {
 			all = all.merge(baselineExitsOf(w, p, d.now, 0))
 		}
 	}
-	d.memory.Habits = all
+	d.status.Habits = all
 }
 
 // expireRecurrences clears Recurs on the baseline exits that w's own pods have stopped repeating while extra
@@ -207,8 +207,8 @@ func (d *decider) expireRecurrences(w *Workload) {
 	if slices.ContainsFunc(pods, func(p *Pod) bool { return !p.isSteady(d.now) }) {
 		return
 	}
-	for i := range d.memory.Habits {
-		if baseline := &d.memory.Habits[i]; baseline.Workload == w.String() {
+	for i := range d.status.Habits {
+		if baseline := &d.status.Habits[i]; baseline.Workload == w.String() {
 			baseline.Recurs = mayStillRecur(baseline, pods, d.now)
 		}
 	}
@@ -231,7 +231,7 @@ func mayStillRecur(baseline *v1.ExportHabit, pods []*Pod, now time.Time) bool {
 func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
 	// It is a rescue only if a failure on the stable content was confirmed (FailsOnStable) and still lasts
 	// (FailingTime), and w isn't known to work on that content.
-	if !d.memory.FailsOnStable || d.memory.FailingTime == nil || d.stable[w].works {
+	if !d.status.FailsOnStable || d.status.FailingTime == nil || d.healthOnStable[w].templateWorks {
 		return
 	}
 	var found baselineExits
@@ -246,10 +246,10 @@ func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
 			found = append(found, baselineExitsOf(w, &p, d.now, recoveryTime)...)
 		}
 	}
-	if !d.memory.RescueFailed {
+	if !d.status.RescueFailed {
 		found = slices.DeleteFunc(found, isLateCrash)
 	}
-	d.memory.Habits = baselineExits(d.memory.Habits).merge(found)
+	d.status.Habits = baselineExits(d.status.Habits).merge(found)
 }
 
 // isLateCrash reports whether an exit has a nonzero code, and ended a run of at least confirmTime.

@@ -13,7 +13,7 @@ import (
 
 // planCapacity sets the number of a trial's pods, and records since when they have lacked a node, quota or
 // volume. If that lasts too long, it waives the trial: the update may begin without those pods.
-func (d *decider) planCapacity(r *trialRun) {
+func (d *decider) planCapacity(r *trackedTrial) {
 	w := r.workload
 	d.plan.Trials[r.name] = TrialPlan{Deployment: w.Name, Pods: d.trialPods}
 	if d.mustYield(r) {
@@ -22,9 +22,9 @@ func (d *decider) planCapacity(r *trialRun) {
 		r.blocker = Blocker{shortage.Lacks, fmt.Sprintf("the pods of %s go first, and %s", w, shortage.Text)}
 	}
 
-	// The memory (status.rollout) keeps the start of each shortage between decisions. Below, Lacks names the
+	// The status keeps the start of each shortage between decisions. Below, Lacks names the
 	// capacity that the trial is missing, and is "" if nothing or something else blocks it.
-	memory := &d.memory
+	status := &d.status
 	i := d.shortageIndex(w)
 	// A pod that was just created may still turn out to have no node. So a shortage ends only once all trial
 	// pods exist, and have started a container.
@@ -33,24 +33,24 @@ func (d *decider) planCapacity(r *trialRun) {
 	switch {
 	case r.blocker.Lacks != "" && i < 0:
 		// The shortage is new, so start its timer.
-		memory.Shortages = append(memory.Shortages, v1.ExportShortage{Deployment: w.Name, Time: *statusTime(d.now)})
+		status.Shortages = append(status.Shortages, v1.ExportShortage{Deployment: w.Name, Time: *statusTime(d.now)})
 	case r.blocker.Lacks != "":
-		r.waived = d.mayWaive(w, &memory.Shortages[i])
+		r.waived = d.mayWaive(w, &status.Shortages[i])
 	case hasCapacity && i >= 0:
-		memory.Shortages = slices.Delete(memory.Shortages, i, i+1)
+		status.Shortages = slices.Delete(status.Shortages, i, i+1)
 	}
 }
 
 // shortageIndex returns the index of w's entry in status.rollout.shortages, or -1.
 func (d *decider) shortageIndex(w *Workload) int {
-	return slices.IndexFunc(d.memory.Shortages, func(s v1.ExportShortage) bool {
+	return slices.IndexFunc(d.status.Shortages, func(s v1.ExportShortage) bool {
 		return w.Kind == "Deployment" && s.Deployment == w.Name
 	})
 }
 
 // mustYield reports whether a trial must scale to zero, because the workload's own pods lack capacity. But if a
 // trial pod is ready and none of the workload's pods is, the trial stays, since nothing else can serve.
-func (d *decider) mustYield(r *trialRun) bool {
+func (d *decider) mustYield(r *trackedTrial) bool {
 	servesAlone := !r.workload.hasReadyPod() && slices.ContainsFunc(r.pods, func(t trackedPod) bool { return t.Ready })
 	return r.workload.shortage().exists() && !servesAlone
 }
@@ -71,7 +71,7 @@ func (d *decider) mayWaive(w *Workload, shortage *v1.ExportShortage) bool {
 }
 
 // blockedTrialRemedy returns advice for the user about a trial that can't run.
-func (d *decider) blockedTrialRemedy(r *trialRun) string {
+func (d *decider) blockedTrialRemedy(r *trackedTrial) string {
 	skip := "set spec.rollout.trialPods to 0"
 	if len(d.in.Members) > 1 {
 		skip += " in each export of the group"

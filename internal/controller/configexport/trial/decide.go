@@ -21,19 +21,19 @@ type decider struct {
 	// trialPods and requireTrial are the strictest of all members' settings.
 	trialPods    int
 	requireTrial bool
-	// release is the candidate that the channel offers, or "".
-	release string
+	// offeredRelease is the candidate that the channel offers, or "".
+	offeredRelease string
 	// channel is the channel's policy and rollout state, merged from its replies to all members.
 	channel store.ChannelAdvice
 	// The monitored workloads give a verdict. The affected workloads are the monitored ones whose content the
 	// candidate changes.
 	monitored, affected []*Workload
-	// stable holds the health of each monitored workload on the stable content. It is nil until evaluateStable
+	// healthOnStable holds the health of each monitored workload on the stable content. It is nil until evaluateStable
 	// runs, and stays nil if the workloads don't have that content.
-	stable map[*Workload]stableHealth
+	healthOnStable map[*Workload]stableHealth
 
-	// memory is the group's next status.rollout.
-	memory v1.ExportRolloutStatus
+	// status is the group's next status.rollout.
+	status v1.ExportRolloutStatus
 	// verdict is the group's next report to the channel.
 	verdict store.Verdict
 	plan    Plan
@@ -43,7 +43,7 @@ func newDecider(in *Input) *decider {
 	d := &decider{
 		in:      in,
 		now:     in.Now,
-		memory:  groupMemory(in.Members),
+		status:  groupStatus(in.Members),
 		verdict: store.Verdict{State: store.ReaderApplying},
 	}
 	for i := range in.Members {
@@ -67,15 +67,17 @@ func newDecider(in *Input) *decider {
 func Decide(in *Input) Plan {
 	d := newDecider(in)
 	d.readOffer()
-	d.refreshMemory()
+	d.dropOutdatedStatus()
+	// The first matching case wins: a rejection stands while its candidate is offered, even if no workload is
+	// affected any more.
 	switch {
-	case d.release != "" && d.memory.Phase == v1.ExportRejected:
+	case d.offeredRelease != "" && d.status.Phase == v1.ExportRejected:
 		d.repeatRejection()
 	case len(d.affected) == 0:
 		d.decideWithoutCandidate()
 	case d.invalidContent() != "":
 		d.reject(failure{store.ReasonCheck, d.invalidContent()}, store.CauseEvidence)
-	case isShared(d.memory.Phase):
+	case workloadsGetCandidate(d.status.Phase):
 		d.decideUpdate()
 	default:
 		d.decideTrial()
@@ -86,12 +88,12 @@ func Decide(in *Input) Plan {
 	//   - A workload has begun to fail on the stable content (FailingTime), and 10 s must pass to confirm it.
 	//   - A rollout is running, so its ID isn't 0.
 	//   - The workloads got a candidate (SharedTime) that is neither stable nor fully rolled back yet.
-	failureIsUnconfirmed := d.memory.FailingTime != nil && !d.memory.FailsOnStable
-	d.plan.Busy = d.plan.Busy || failureIsUnconfirmed || d.channel.Rollout != 0 || d.memory.SharedTime != nil
+	failureIsUnconfirmed := d.status.FailingTime != nil && !d.status.FailsOnStable
+	d.plan.Busy = d.plan.Busy || failureIsUnconfirmed || d.channel.Rollout != 0 || d.status.SharedTime != nil
 	for i := range in.Members {
 		m := &in.Members[i]
 		d.plan.Members = append(d.plan.Members, MemberPlan{
-			Memory:  d.memoryOf(m),
+			Memory:  d.nextStatusOf(m),
 			Verdict: d.verdictOf(m),
 			Changed: m.isChanged(),
 		})
@@ -99,7 +101,7 @@ func Decide(in *Input) Plan {
 	return d.plan
 }
 
-// readOffer sets d.release, d.channel and d.affected from the channel's replies. A candidate that is offered to
+// readOffer sets d.offeredRelease, d.channel and d.affected from the channel's replies. A candidate that is offered to
 // one member applies to the whole group.
 func (d *decider) readOffer() {
 	members := d.in.Members
@@ -109,7 +111,7 @@ func (d *decider) readOffer() {
 	if firstOffered < 0 || !d.anyMember((*Member).isChanged) {
 		return
 	}
-	d.release = members[firstOffered].Document.Release
+	d.offeredRelease = members[firstOffered].Document.Release
 	for i := range members {
 		// Replies about the same rollout can differ, and a flag in any of them holds for the group. Last and
 		// Rescue allow the update: in the rollout's last step, or early for failing workloads. NeedsTrial
@@ -160,7 +162,7 @@ func (d *decider) criteriaFor(w *Workload) podCriteria {
 	return podCriteria{
 		now:           d.now,
 		timeout:       d.channel.Timeout,
-		baselineExits: baselineExits(d.memory.Habits).forWorkload(w),
+		baselineExits: baselineExits(d.status.Habits).forWorkload(w),
 	}
 }
 
@@ -178,10 +180,10 @@ func (d *decider) decideWithoutCandidate() {
 		d.verdict.State = store.ReaderRejected
 		d.verdict.Reason = failure.reason
 		d.setReady(v1.ReasonWorkloadFailing, "%s. Correct its template or the keys.", failure.text)
-	case d.memory.SharedTime != nil:
+	case d.status.SharedTime != nil:
 		// Some pods may still run a candidate that is no longer offered.
 		d.setReady(v1.ReasonProgressing, "The workloads are returning to the stable content.%s", d.rollbackBlockedNote())
-	case d.memory.FailsOnStable:
+	case d.status.FailsOnStable:
 		// No failure is confirmed right now, but the workloads haven't worked since the last one.
 		d.setReady(v1.ReasonWorkloadFailing, "The workloads failed on the stable content, and their pods don't work yet. See why with kubectl describe pod.")
 	case d.verdict.Facts.Stable == store.StableWorked && !updating:
@@ -200,12 +202,12 @@ func (d *decider) decideWithoutCandidate() {
 // The user may have deployed corrected keys along with that image. So it waits until the workloads have worked
 // for confirmTime (10 s), which lets those keys replace the rejected keys before the retry.
 func (d *decider) recordSetupChange() {
-	m := &d.memory
-	differs := m.RejectedSetup != "" && m.RejectedSetup != d.in.setupHash()
-	justStarted := func(w *Workload) bool { return d.now.Sub(d.stable[w].workingSince) < confirmTime }
+	status := &d.status
+	setupDiffers := status.RejectedSetup != "" && status.RejectedSetup != d.in.setupHash()
+	justStarted := func(w *Workload) bool { return d.now.Sub(d.healthOnStable[w].workingSince) < confirmTime }
 	accepted := d.verdict.State == store.ReaderAccepted
-	m.SetupChanged = differs && accepted && !slices.ContainsFunc(d.monitored, justStarted)
-	if differs && accepted && !m.SetupChanged {
+	status.SetupChanged = setupDiffers && accepted && !slices.ContainsFunc(d.monitored, justStarted)
+	if setupDiffers && accepted && !status.SetupChanged {
 		// Only the wait for confirmTime is left, and no event marks its end.
 		d.plan.Busy = true
 	}
@@ -234,28 +236,28 @@ func (d *decider) warnOfNoReadyPod() {
 
 // reject records a rejection. If the workloads have the candidate, the next decision takes it away.
 func (d *decider) reject(f failure, cause store.WithdrawalCause) {
-	m := &d.memory
+	status := &d.status
 	// If the workloads got this candidate while they failed on the stable content, it was meant to rescue them.
 	// Record that it didn't, so that learnExitsInRescue excuses more crashes in the next attempt.
-	if m.FailsOnStable && isShared(m.Phase) {
-		m.RescueFailed = true
+	if status.FailsOnStable && workloadsGetCandidate(status.Phase) {
+		status.RescueFailed = true
 	}
 	d.forgetAttempt()
-	m.Phase = v1.ExportRejected
-	m.Reason = string(f.reason)
-	m.Failure = f.text
-	m.Cause = string(cause)
-	m.RejectedSetup = d.in.setupHash()
+	status.Phase = v1.ExportRejected
+	status.Reason = string(f.reason)
+	status.Failure = f.text
+	status.Cause = string(cause)
+	status.RejectedSetup = d.in.setupHash()
 	d.plan.Trials = nil
 	d.repeatRejection()
 }
 
 // repeatRejection reports the recorded rejection, and continues the rollback.
 func (d *decider) repeatRejection() {
-	m := &d.memory
-	d.verdict = store.Verdict{State: store.ReaderRejected, Reason: store.RejectReason(m.Reason)}
-	d.verdict.Facts.Cause = store.WithdrawalCause(m.Cause)
-	d.verdict.Facts.Trial = m.FailedInTrial
+	status := &d.status
+	d.verdict = store.Verdict{State: store.ReaderRejected, Reason: store.RejectReason(status.Reason)}
+	d.verdict.Facts.Cause = store.WithdrawalCause(status.Cause)
+	d.verdict.Facts.Trial = status.FailedInTrial
 	d.planRollback()
 	d.setReady(v1.ReasonProgressing, "The export waits for the channel to withdraw the candidate.")
 }

@@ -4,8 +4,8 @@
 // The stable content is an export's render of its channel's stable release, and the candidate is its render of
 // the release that is being rolled out. A trial is a ReplicaSet of extra (canary) pods that read a copy of the
 // candidate. The shared objects are the ConfigMaps and Secrets that the workloads' own pods read. A rescue
-// delivers the candidate early to a workload that fails on the stable content. The memory is the state that
-// status.rollout carries from one decision to the next.
+// delivers the candidate early to a workload that fails on the stable content. status.rollout carries the state
+// from one decision to the next, as Member.Memory and MemberPlan.Memory.
 //
 // Exports that share a channel and a workload form a group, and one decision serves them all.
 // Decide turns the pods and the channel's replies into the trials that should exist, the content
@@ -42,8 +42,8 @@
 // status records that step before a shared object changes, so the operator can still roll back after a crash at
 // any write.
 //
-// Methods that describe something, such as trackPod, observeRun and newPods, change nothing. The steps that call
-// them, such as refreshRun and evaluateWorkload, write to the memory and the plan.
+// Methods that describe something, such as trackPod, trackTrial and newPods, change nothing. The steps that call
+// them, such as refreshTrial and evaluateWorkload, write to the next status and the plan.
 //
 // Observe and ReplicaSet translate from and to Kubernetes objects. Nothing here does I/O or
 // reads a clock. Package configexport and the fleet simulator call it.

@@ -12,7 +12,7 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A pod's status shows only each container's last exit. So status.rollout.pods (d.memory.Pods) keeps a history
+// A pod's status shows only each container's last exit. So status.rollout.pods (d.status.Pods) keeps a history
 // for pods on the candidate (the configuration under test): how often each has failed, and since when it has
 // worked. A bake is the time for which a pod must work without a break. A baseline exit also occurs on the
 // stable (current) configuration, so it is excused: it isn't a failure. A pod is blocked if Kubernetes can't run
@@ -36,22 +36,24 @@ type trackedPod struct {
 // trackPod returns p with its state and an updated copy of its history. owner names its trial or its workload.
 func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
 	t := trackedPod{Pod: p, history: v1.ExportPod{Name: p.Name, UID: p.UID, Owner: owner}}
-	h := &t.history
+	history := &t.history
 	if i := d.historyIndex(p); i >= 0 {
-		*h = *d.memory.Pods[i].DeepCopy()
+		*history = *d.status.Pods[i].DeepCopy()
 	}
 	criteria := d.criteriaFor(w)
 	// StartTime is the start of the pod's timeout. Time spent blocked must not count, so if the last decision
 	// found the pod blocked, the timeout starts now.
-	if h.Blocked {
-		h.StartTime = statusTime(d.now)
+	if history.Blocked {
+		history.StartTime = statusTime(d.now)
 	}
-	if h.StartTime != nil {
-		criteria.notBefore = h.StartTime.Time
+	if history.StartTime != nil {
+		criteria.notBefore = history.StartTime.Time
 	}
 	t.state, t.failure = p.classify(criteria)
-	h.Blocked = t.state == podBlocked
+	history.Blocked = t.state == podBlocked
 
+	// The order matters: trackDeadline reads the WorkingTime that trackBake sets, and may change t.state to
+	// podFailing, which countFailures then counts.
 	t.trackBake(criteria)
 	t.trackDeadline(criteria, d.channel.Bake)
 	t.countFailures(criteria)
@@ -62,40 +64,42 @@ func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
 // readiness. A recurring baseline exit (one that keeps happening on the stable content too) doesn't interrupt
 // the working time.
 func (t *trackedPod) trackBake(criteria podCriteria) {
-	h := &t.history
+	history := &t.history
 	last := t.lastExit()
 	// A pod has worked once it was ready for confirmTime (10 s), even if no decision saw that moment. For
 	// example, it began to work at second 5 (WorkingTime), and turned unready at second 17 (t.Since).
-	workedUntilNow := h.WorkingTime != nil && !t.Ready && t.Since.Sub(h.WorkingTime.Time) >= confirmTime
-	if workedUntilNow && last != nil && last.Started.After(h.WorkingTime.Time) {
-		workedUntilNow = false // WorkingTime spans a baseline exit, so the pod wasn't ready all that time.
+	workedBeforeUnready := history.WorkingTime != nil && !t.Ready && t.Since.Sub(history.WorkingTime.Time) >= confirmTime
+	if workedBeforeUnready && last != nil && last.Started.After(history.WorkingTime.Time) {
+		workedBeforeUnready = false // WorkingTime spans a baseline exit, so the pod wasn't ready all that time.
 	}
-	h.Worked = h.Worked || workedUntilNow || t.isSteady(criteria.now)
+	history.Worked = history.Worked || workedBeforeUnready || t.isSteady(criteria.now)
 	// A lapse is a loss of readiness: the pod was ready, and counts as starting again. Several decisions may see
 	// the same lapse. Only the first counts it, because the switch below then clears WorkingTime. A pod's first
 	// lapse needs no WorkingTime, since the pod may have had no history until now.
-	justLapsed := t.state == podStarting && t.WasReady && (h.WorkingTime != nil || h.Lapses == 0)
+	justLapsed := t.state == podStarting && t.WasReady && (history.WorkingTime != nil || history.Lapses == 0)
 	if justLapsed && !criteria.baselineExits.isUnreadinessExcused(t.Pod) {
-		h.Lapses++
+		history.Lapses++
 	}
 
 	if t.hasUnwatchedExit(criteria.now) {
-		h.WorkingTime = nil // Nothing shows whether the pod worked until that exit.
+		history.WorkingTime = nil // Nothing shows whether the pod worked until that exit.
 	}
 	recurring := criteria.baselineExits.recurring()
-	afterBaselineExit := last != nil && recurring.isExcused(t.Pod, last) && last.runTime() >= confirmTime
+	afterRecurringExit := last != nil && recurring.isExcused(t.Pod, last) && last.runTime() >= confirmTime
+	// Update WorkingTime, the start of the pod's bake. The first matching case wins. A pod that is restarting
+	// after a baseline exit has the state podWorking, although it is unready.
 	switch {
-	case h.WorkingTime != nil && t.state != podBlocked && recurring.isUnreadinessExcused(t.Pod):
+	case history.WorkingTime != nil && t.state != podBlocked && recurring.isUnreadinessExcused(t.Pod):
 		// The pod is restarting after a recurring baseline exit, so WorkingTime stays.
 	case t.state != podWorking:
-		h.WorkingTime = nil
+		history.WorkingTime = nil
 	case !t.Ready:
 		// The pod is restarting after a baseline exit that doesn't recur, so its bake starts again.
-		h.WorkingTime = statusTime(criteria.now)
-	case h.WorkingTime == nil || !afterBaselineExit:
+		history.WorkingTime = statusTime(criteria.now)
+	case history.WorkingTime == nil || !afterRecurringExit:
 		// The pod is ready. Count from its last start or readiness, unless it has only come back from a
 		// recurring baseline exit, which keeps the earlier time.
-		h.WorkingTime = statusTime(t.readySince())
+		history.WorkingTime = statusTime(t.readySince())
 	}
 }
 
@@ -126,15 +130,17 @@ func (t *trackedPod) hasUnwatchedExit(now time.Time) bool {
 // timeout plus one bake, counted from StartTime. With a timeout of 300 s and a bake of 60 s, a pod that turns
 // unready every 20 s fails when it is next unready after 360 s.
 func (t *trackedPod) trackDeadline(criteria podCriteria, bake time.Duration) {
-	h := &t.history
+	history := &t.history
 	switch {
 	case t.state == podBlocked || t.workingFor(criteria.now) > bake:
 		// No deadline runs for a pod that can't run, or has passed its bake.
-		h.StartTime = nil
-		h.Lapses = 0
-	case h.StartTime == nil:
-		h.StartTime = statusTime(t.Since)
-	case t.state == podStarting && h.WorkingTime == nil && criteria.now.Sub(h.StartTime.Time)-bake >= criteria.timeout:
+		history.StartTime = nil
+		history.Lapses = 0
+	case history.StartTime == nil:
+		// Start the deadline at the pod's last change of readiness.
+		history.StartTime = statusTime(t.Since)
+	case t.state == podStarting && history.WorkingTime == nil &&
+		criteria.now.Sub(history.StartTime.Time)-bake >= criteria.timeout:
 		t.state = podFailing
 		t.failure = t.newFailure(store.ReasonProbe,
 			fmt.Sprintf("didn't stay ready for %v within %v", bake, criteria.timeout+bake))
@@ -144,18 +150,18 @@ func (t *trackedPod) trackDeadline(criteria podCriteria, bake time.Duration) {
 // countFailures adds a failure for each crash since the last decision, and for each failureInterval that the pod
 // keeps failing.
 func (t *trackedPod) countFailures(criteria podCriteria) {
-	h := &t.history
-	before := h.Failures
+	history := &t.history
+	failuresBefore := history.Failures
 	for i := range t.Exits {
 		e := &t.Exits[i]
-		unseen := e.Count - h.Exits[e.Container]
+		unseen := e.Count - history.Exits[e.Container]
 		if unseen <= 0 {
 			continue
 		}
-		if h.Exits == nil {
-			h.Exits = map[string]int32{}
+		if history.Exits == nil {
+			history.Exits = map[string]int32{}
 		}
-		h.Exits[e.Container] = e.Count
+		history.Exits[e.Container] = e.Count
 		if criteria.baselineExits.hasContainer(e.Container) {
 			unseen = 1 // Only the last exit is visible. The earlier ones may have been baseline exits.
 		}
@@ -167,14 +173,15 @@ func (t *trackedPod) countFailures(criteria podCriteria) {
 	// CountedTime is when the current spell of failing last added a failure.
 	switch {
 	case t.state != podFailing:
-		h.CountedTime = nil
-	case h.Failures > before:
-		h.CountedTime = statusTime(criteria.now)
-	case h.CountedTime == nil, t.Ended == "" && criteria.now.Sub(h.CountedTime.Time) >= failureInterval:
+		history.CountedTime = nil
+	case history.Failures > failuresBefore:
+		// The loop above has just counted a crash, so don't count the same failure again.
+		history.CountedTime = statusTime(criteria.now)
+	case history.CountedTime == nil, t.Ended == "" && criteria.now.Sub(history.CountedTime.Time) >= failureInterval:
 		// The pod has begun to fail without a new crash, or has failed for another interval. A pod that has
 		// ended for good counts only once.
 		t.addFailures(1, t.failure)
-		h.CountedTime = statusTime(criteria.now)
+		history.CountedTime = statusTime(criteria.now)
 	}
 }
 
@@ -208,10 +215,14 @@ func (t *trackedPod) needsHistory() bool {
 	return t.history.Failures > 0 || t.history.Blocked || len(t.Exits) > 0 || t.WasReady
 }
 
-func lastFailure(h *v1.ExportPod) failure { return failure{store.RejectReason(h.Reason), h.Failure} }
+func lastFailure(history *v1.ExportPod) failure {
+	return failure{store.RejectReason(history.Reason), history.Failure}
+}
 
 func (d *decider) historyIndex(p *Pod) int {
-	return slices.IndexFunc(d.memory.Pods, func(h v1.ExportPod) bool { return h.Name == p.Name && h.UID == p.UID })
+	return slices.IndexFunc(d.status.Pods, func(history v1.ExportPod) bool {
+		return history.Name == p.Name && history.UID == p.UID
+	})
 }
 
 // recordHistories replaces the histories of one owner's pods. A history with failures stays after its pod is
@@ -223,27 +234,27 @@ func (d *decider) recordHistories(owner string, pods []trackedPod) {
 		present[[2]string{pods[i].Name, pods[i].UID}] = true
 		next = append(next, pods[i].history)
 	}
-	for _, h := range d.memory.Pods {
-		if h.Owner != owner || (h.Failures > 0 && !present[[2]string{h.Name, h.UID}]) {
-			next = append(next, h)
+	for _, history := range d.status.Pods {
+		if history.Owner != owner || (history.Failures > 0 && !present[[2]string{history.Name, history.UID}]) {
+			next = append(next, history)
 		}
 	}
 	// Failed pods come first, so they survive the cut to maxHistories.
 	slices.SortFunc(next, func(a, b v1.ExportPod) int {
 		return cmp.Or(cmp.Compare(b.Failures, a.Failures), cmp.Compare(a.Name, b.Name), cmp.Compare(a.UID, b.UID))
 	})
-	d.memory.Pods = next
+	d.status.Pods = next
 }
 
 // failedPods returns the histories of one owner's pods that have failed, most failures first.
 func (d *decider) failedPods(owner string) []v1.ExportPod {
-	return slices.DeleteFunc(slices.Clone(d.memory.Pods), func(h v1.ExportPod) bool {
-		return h.Owner != owner || h.Failures == 0
+	return slices.DeleteFunc(slices.Clone(d.status.Pods), func(history v1.ExportPod) bool {
+		return history.Owner != owner || history.Failures == 0
 	})
 }
 
 func (d *decider) forgetHistories(owner string) {
-	d.memory.Pods = slices.DeleteFunc(d.memory.Pods, func(h v1.ExportPod) bool { return h.Owner == owner })
+	d.status.Pods = slices.DeleteFunc(d.status.Pods, func(history v1.ExportPod) bool { return history.Owner == owner })
 }
 
 // statusTime truncates t to whole seconds, as the API server stores it.

@@ -7,8 +7,8 @@ import (
 )
 
 // A trial is a ReplicaSet of extra pods that test new configuration. A failed trial is deleted, but one of its
-// pods is detached, stopped and kept, so that the user can read its log. d.memory, the state that status.rollout
-// carries between decisions, names that pod in FailedPod.
+// pods is detached, stopped and kept, so that the user can read its log. status.rollout.failedPod names that
+// pod.
 
 // firstRestartDelay is how long the kubelet may take for a container's first restart, which has no back-off.
 const firstRestartDelay = 5 * time.Second
@@ -16,18 +16,18 @@ const firstRestartDelay = 5 * time.Second
 // planKeptPods plans to keep the last failed trial pod, and to delete all other kept pods. It gives up that pod
 // too once the user reverts the change, or another pod lacks quota.
 func (d *decider) planKeptPods() {
-	memory := &d.memory
+	status := &d.status
 	// The user has reverted the change if no rollout runs, and the store's current keys give every export the
 	// configuration that it already has.
 	keysReverted := d.channel.Rollout == 0 && !d.anyMember(func(member *Member) bool { return !member.KeysAreStable })
 	if keysReverted || d.somePodLacksQuota() || d.failedPod() == nil {
-		memory.FailedPod = ""
-		memory.FailedContainer = ""
+		status.FailedPod = ""
+		status.FailedContainer = ""
 	}
 	for i := range d.in.Kept {
 		p := &d.in.Kept[i]
 		switch {
-		case p.Name != memory.FailedPod:
+		case p.Name != status.FailedPod:
 			d.plan.Discard = append(d.plan.Discard, p.Name)
 		case p.Ended != "":
 			// The pod has already stopped.
@@ -79,7 +79,7 @@ func (d *decider) shouldStop(p *Pod) bool {
 
 // failedPod returns the pod that status.rollout.failedPod names, or nil if it is gone.
 func (d *decider) failedPod() *Pod {
-	if kept := podNamed(d.in.Kept, d.memory.FailedPod); kept != nil {
+	if kept := podNamed(d.in.Kept, d.status.FailedPod); kept != nil {
 		return kept
 	}
 	return d.failedPodInTrial()
@@ -88,7 +88,7 @@ func (d *decider) failedPod() *Pod {
 // failedPodInTrial returns the failed pod if it still belongs to its trial, or nil.
 func (d *decider) failedPodInTrial() *Pod {
 	for _, trial := range d.in.Trials {
-		if p := podNamed(trial.Pods, d.memory.FailedPod); p != nil {
+		if p := podNamed(trial.Pods, d.status.FailedPod); p != nil {
 			return p
 		}
 	}
@@ -107,7 +107,7 @@ func podNamed(pods []Pod, name string) *Pod {
 // logCommand returns the command that prints why a failed pod failed.
 func (d *decider) logCommand(p *Pod) string {
 	command := fmt.Sprintf("kubectl -n %s logs %s", d.in.Namespace, p.Name)
-	container := d.memory.FailedContainer
+	container := d.status.FailedContainer
 	runsAgain := slices.ContainsFunc(p.Exits, func(e Exit) bool { return e.Container == container && !e.Down })
 	switch {
 	case container == "":
@@ -120,14 +120,14 @@ func (d *decider) logCommand(p *Pod) string {
 
 // recordFailedPod records a trial's failed pod for planKeptPods, unless the pod has no log. That is the case if
 // it is gone, or a missing key kept it from starting.
-func (d *decider) recordFailedPod(r *trialRun, name string) {
+func (d *decider) recordFailedPod(r *trackedTrial, name string) {
 	p := podNamed(d.in.Trials[r.name].Pods, name)
 	if p == nil || d.withMissingKey(r.workload, *p).MissingKeyMessage != "" {
 		return
 	}
-	d.memory.FailedPod = name
-	d.memory.FailedContainer = ""
+	d.status.FailedPod = name
+	d.status.FailedContainer = ""
 	if crash := d.criteriaFor(r.workload).baselineExits.lastCrash(p); crash != nil {
-		d.memory.FailedContainer = crash.Container
+		d.status.FailedContainer = crash.Container
 	}
 }

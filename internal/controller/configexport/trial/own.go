@@ -11,9 +11,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// After an edit of an export, or its takeover of an existing ConfigMap or Secret, the channel's stable release
-// can give it content that no pod has run. No rollout tests this wanted content, so the group of exports (its
-// members) runs its own trial, with the old content as Member.Stable.
+// Suppose that a user edits an export's prefix from app/ to app-v2/. The channel's stable release then gives it
+// content that no pod has run, and no rollout starts. The same can happen when it takes over an existing
+// ConfigMap or Secret. So its group of exports tests that wanted content by itself, which the API calls an own
+// trial. Meanwhile, Member.Stable is the old content.
 //
 // This file plays the channel's part: it offers the wanted content to Decide as a candidate, times the last bake
 // (how long the updated workloads must work), and begins another attempt after a rejection.
@@ -30,45 +31,49 @@ type Wanted struct {
 	Keys []string
 }
 
-// IsOwn reports whether m describes the group's own trial of untried stable content, rather than a channel's
-// rollout.
-func IsOwn(m *v1.ExportRolloutStatus) bool { return m.OwnTrial != nil && m.OwnTrial.ID == m.ID }
+// IsOwn reports whether a status describes the group's test of untried content, rather than a channel's rollout.
+// The attempt's ID then stands in for the rollout's.
+func IsOwn(status *v1.ExportRolloutStatus) bool {
+	return status.OwnTrial != nil && status.OwnTrial.ID == status.ID
+}
 
-// IsShared reports whether the workloads should have the candidate, according to m.
-func IsShared(m *v1.ExportRolloutStatus) bool { return isShared(m.Phase) }
+// IsShared reports whether the workloads should have the candidate, according to status.
+func IsShared(status *v1.ExportRolloutStatus) bool { return workloadsGetCandidate(status.Phase) }
 
 // DecideWithOwnTrial is like Decide, but also runs the group's own trial if a member's Stable differs from its
 // wanted content. wanted has an entry for each member.
 func DecideWithOwnTrial(in *Input, wanted []Wanted) Plan {
 	var digests []string
-	untried, exportable := false, true
+	anyUntried, allExportable := false, true
 	for i := range in.Members {
 		digests = append(digests, wanted[i].Digest)
 		if wanted[i].Digest != in.Members[i].Stable {
-			untried = true
-			exportable = exportable && wanted[i].Digest != ""
+			anyUntried = true
+			allExportable = allExportable && wanted[i].Digest != ""
 		}
 	}
 	// Attempts and rejections are stored with this hash, so that they lapse when the wanted content changes.
-	stableHash := hash(digests)
-	in = withoutOutdatedResults(in, stableHash)
+	wantedHash := hash(digests)
+	in = withoutOutdatedResults(in, wantedHash)
 
-	d := ownTrialDecider{in: in, wanted: wanted, memory: groupMemory(in.Members)}
+	d := ownTrialDecider{in: in, wanted: wanted, oldStatus: groupStatus(in.Members)}
 	var plan Plan
-	if untried && exportable {
+	if anyUntried && allExportable {
 		plan = d.decide()
 	} else {
 		plan = Decide(in)
 	}
-	if untried {
+	if anyUntried {
 		d.setUntriedReason(&plan)
 	}
+	// Store the attempt in each member's next status. It is nil unless d.decide ran, so it is dropped once no
+	// content is left to try.
 	for i := range plan.Members {
-		m := &plan.Members[i].Memory
-		m.OwnTrial = d.attempt.DeepCopy()
-		m.StableHash = ""
-		if m.OwnTrial != nil || m.Failure != "" {
-			m.StableHash = stableHash
+		status := &plan.Members[i].Memory
+		status.OwnTrial = d.attempt.DeepCopy()
+		status.StableHash = ""
+		if status.OwnTrial != nil || status.Failure != "" {
+			status.StableHash = wantedHash
 		}
 	}
 	return plan
@@ -76,19 +81,19 @@ func DecideWithOwnTrial(in *Input, wanted []Wanted) Plan {
 
 // withoutOutdatedResults returns a copy of in without the attempts and rejections that were recorded for other
 // wanted content, as before a second edit. A rejection stays while its rollout is still running.
-func withoutOutdatedResults(in *Input, stableHash string) *Input {
+func withoutOutdatedResults(in *Input, wantedHash string) *Input {
 	next := in.clone()
 	for i := range next.Members {
 		member := &next.Members[i]
-		m := &member.Memory
-		if m.StableHash == "" || m.StableHash == stableHash {
+		status := &member.Memory
+		if status.StableHash == "" || status.StableHash == wantedHash {
 			continue
 		}
-		m.OwnTrial = nil
-		rolloutEnded := uint64(m.ID) != member.Document.Channel.Rollout
-		if m.Phase == v1.ExportRejected && rolloutEnded {
-			m.Phase = "" // Decide then forgets the rest.
-			m.FailedPod = ""
+		status.OwnTrial = nil
+		rolloutEnded := uint64(status.ID) != member.Document.Channel.Rollout
+		if status.Phase == v1.ExportRejected && rolloutEnded {
+			status.Phase = "" // Decide then forgets the rest.
+			status.FailedPod = ""
 		}
 	}
 	return next
@@ -105,8 +110,8 @@ func (in *Input) clone() *Input {
 type ownTrialDecider struct {
 	in     *Input
 	wanted []Wanted
-	// memory is the group's status.rollout before the decision.
-	memory v1.ExportRolloutStatus
+	// oldStatus is the group's status.rollout before the decision.
+	oldStatus v1.ExportRolloutStatus
 	// attempt is nil until the first attempt can begin.
 	attempt *v1.ExportOwnTrial
 }
@@ -118,12 +123,11 @@ func (d *ownTrialDecider) decide() Plan {
 		d.attempt = cmp.Or(d.attempt, d.in.Members[i].Memory.OwnTrial.DeepCopy())
 	}
 	// An outage is a failure of the workloads on the old content. Each outage gets its own retries.
-	if d.attempt != nil && !d.memory.FailsOnStable {
+	if d.attempt != nil && !d.oldStatus.FailsOnStable {
 		d.attempt.TriedInOutage = false
 		d.attempt.OutageRetries = 0
 	}
-	// isShared means that the workloads' own pods are getting the content, or have it.
-	updating := IsOwn(&d.memory) && isShared(d.memory.Phase)
+	updating := IsOwn(&d.oldStatus) && workloadsGetCandidate(d.oldStatus.Phase)
 	if !d.canTry() || (d.isInRollout() && !updating) {
 		return d.followChannel()
 	}
@@ -135,6 +139,7 @@ func (d *ownTrialDecider) decide() Plan {
 	plan := Decide(d.simulateOffer())
 	isBlocked := plan.Reason == v1.ReasonCandidateBlocked || groupVerdict(&plan).Facts.Update == store.UpdateBlocked
 	if isBlocked && d.isInRollout() {
+		// The running rollout needn't wait for an update that can't go on, so discard that plan.
 		return d.followChannel()
 	}
 	d.recordAttempt(&plan)
@@ -164,7 +169,7 @@ func (d *ownTrialDecider) policyReply() store.Document {
 	return store.Document{}
 }
 
-// canTry reports whether an own trial is possible. It needs the channel's policy, for the bake and the timeout,
+// canTry reports whether the wanted content can be tested. It needs the channel's policy, for the bake and the timeout,
 // and a workload that would get the new content and has pods to judge it by.
 func (d *ownTrialDecider) canTry() bool {
 	for i := range d.in.Members {
@@ -183,7 +188,7 @@ func (d *ownTrialDecider) canTry() bool {
 func (d *ownTrialDecider) isInRollout() bool {
 	id := d.policyReply().Channel.Rollout
 	offered := slices.ContainsFunc(d.in.Members, func(m Member) bool { return m.Document.Candidate })
-	return offered || (id != 0 && id == uint64(d.memory.ID))
+	return offered || (id != 0 && id == uint64(d.oldStatus.ID))
 }
 
 // beginDueAttempt begins the first attempt, or retries a rejected one. A retry is due if the retry policy grants
@@ -219,8 +224,8 @@ func (d *ownTrialDecider) lastWithdrawal() *retry.Withdrawal {
 		Time:          attempt.RejectedTime.Time,
 		Retries:       attempt.Retries,
 		Limit:         retry.DefaultLimit,
-		NewOutage:     d.memory.FailsOnStable && !attempt.TriedInOutage,
-		WorkloadFails: d.memory.FailsOnStable,
+		NewOutage:     d.oldStatus.FailsOnStable && !attempt.TriedInOutage,
+		WorkloadFails: d.oldStatus.FailsOnStable,
 		OutageRetries: attempt.OutageRetries,
 		NewTemplate:   attempt.Setup != d.in.setupHash(),
 	}
@@ -231,7 +236,7 @@ func (d *ownTrialDecider) retryIsDue(withdrawal *retry.Withdrawal) bool {
 	// SharedTime is set while pods may still run the rejected content, and a retry may have to wait for their
 	// rollback. If the workloads already failed before the attempt, the rollback won't heal them, so it doesn't
 	// wait.
-	recovering := d.memory.SharedTime != nil && !d.attempt.TriedInOutage
+	recovering := d.oldStatus.SharedTime != nil && !d.attempt.TriedInOutage
 	if recovering && withdrawal.NeedsRecovery(d.in.Now) {
 		return false
 	}
@@ -279,17 +284,17 @@ func groupVerdict(plan *Plan) store.Verdict {
 
 // recordAttempt records the attempt's rejection, or the progress of its last bake.
 func (d *ownTrialDecider) recordAttempt(plan *Plan) {
-	attempt, m, verdict, now := d.attempt, &plan.Members[0].Memory, groupVerdict(plan), d.in.Now
+	attempt, status, verdict, now := d.attempt, &plan.Members[0].Memory, groupVerdict(plan), d.in.Now
 	attempt.Setup = d.in.setupHash()
-	attempt.TriedInOutage = m.FailsOnStable
+	attempt.TriedInOutage = status.FailsOnStable
 	switch {
-	case m.Phase == v1.ExportRejected:
+	case status.Phase == v1.ExportRejected:
 		attempt.RejectedTime = statusTime(now)
 		attempt.AcceptedTime = nil
-		attempt.Failure = m.Failure
-		attempt.Cause = m.Cause
-		attempt.FailedInTrial = m.FailedInTrial
-	case m.Phase == v1.ExportUpdated && verdict.State == store.ReaderAccepted:
+		attempt.Failure = status.Failure
+		attempt.Cause = status.Cause
+		attempt.FailedInTrial = status.FailedInTrial
+	case status.Phase == v1.ExportUpdated && verdict.State == store.ReaderAccepted:
 		attempt.AcceptedTime = cmp.Or(attempt.AcceptedTime, statusTime(now))
 		attempt.Passed = now.Sub(attempt.AcceptedTime.Time) >= d.policyReply().Channel.Bake
 		plan.Message = fmt.Sprintf("The workloads run release %s, which is in its last bake.", attempt.Release)
@@ -301,8 +306,8 @@ func (d *ownTrialDecider) recordAttempt(plan *Plan) {
 	// If only mayUpdate holds back the update, say so, because Decide's message would speak of the simulated
 	// rollout. That is the case if there is no trial pod to wait for, or the trial pods work while a real
 	// rollout is running.
-	isOtherwiseReady := m.NoTrial || (verdict.State == store.ReaderAccepted && d.policyReply().Channel.Rollout != 0)
-	if m.Phase == v1.ExportTrial && isOtherwiseReady && !d.mayUpdate() {
+	isOtherwiseReady := status.NoTrial || (verdict.State == store.ReaderAccepted && d.policyReply().Channel.Rollout != 0)
+	if status.Phase == v1.ExportTrial && isOtherwiseReady && !d.mayUpdate() {
 		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.",
 			attempt.Release, rolloutGracePeriod)
 	}
@@ -323,18 +328,20 @@ func stillApplying(v store.Verdict) store.Verdict {
 // setUntriedReason sets Ready's reason and message while content is untried. After a rejection, the reason stays
 // ContentRejected until a retry has passed its trial.
 func (d *ownTrialDecider) setUntriedReason(plan *Plan) {
-	attempt, m := d.attempt, &plan.Members[0].Memory
+	attempt, status := d.attempt, &plan.Members[0].Memory
 	// An attempt's failure is shown unless the workloads are being updated, or a real rollout has taken over.
-	rejected := attempt != nil && attempt.Failure != "" && !isShared(m.Phase) && !d.isInRollout()
+	showsFailure := attempt != nil && attempt.Failure != "" && !workloadsGetCandidate(status.Phase) && !d.isInRollout()
 	switch {
-	case rejected && attempt.RejectedTime == nil:
+	case showsFailure && attempt.RejectedTime == nil:
 		// A retry is running: it has cleared RejectedTime, and kept Failure.
 		plan.Reason = v1.ReasonContentRejected
 		plan.Message = fmt.Sprintf("The export tries the new content again, after %s. %s", attempt.Failure, plan.Message)
-	case rejected && plan.Reason != v1.ReasonWorkloadFailing:
+	case showsFailure && plan.Reason != v1.ReasonWorkloadFailing:
+		// The last attempt has failed, and no retry runs. If the workloads fail on the old content too, Ready
+		// reports that instead.
 		plan.Reason = v1.ReasonContentRejected
 		plan.Message = "The content after an edit or a takeover failed, so the pods stay on the old content. Correct the keys or the export."
-		if m.Failure == "" { // Otherwise a note names it.
+		if status.Failure == "" { // Otherwise a note names it.
 			plan.Message += fmt.Sprintf(" In the last attempt, %s.", attempt.Failure)
 		}
 		if withdrawal := d.lastWithdrawal(); withdrawal.Next() == retry.Schedule {
@@ -343,7 +350,8 @@ func (d *ownTrialDecider) setUntriedReason(plan *Plan) {
 	case plan.Reason == "":
 		plan.Reason = v1.ReasonProgressing
 		plan.Message = "The pods keep the old content until the new content can be tried."
-	case attempt != nil && attempt.ID == m.ID:
+	case attempt != nil && attempt.ID == status.ID:
+		// An attempt is running. Decide's message describes it like a rollout, so explain why there is none.
 		plan.Notes = slices.Insert(plan.Notes, 0, "This content comes from an edit or a takeover, so the export tests it without a rollout.")
 	}
 }

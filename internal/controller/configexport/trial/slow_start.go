@@ -40,7 +40,7 @@ func (d *decider) slowerThanTrialFailure(w *Workload) failure {
 // starting for startLimit. It applies only after earlier trouble, as recorded in the export's status: a failure
 // on the stable content (FailsOnStable), or a rejected candidate (Failure).
 func (d *decider) slowRecoveryFailure(w *Workload) failure {
-	hasFailedBefore := d.memory.FailsOnStable || d.memory.Failure != ""
+	hasFailedBefore := d.status.FailsOnStable || d.status.Failure != ""
 	if !hasFailedBefore || w.hasReadyPod() {
 		return failure{}
 	}
@@ -62,7 +62,7 @@ func (d *decider) slowRecoveryFailure(w *Workload) failure {
 func (d *decider) startLimit(w *Workload, p *Pod) time.Duration {
 	usual := d.usualStart()
 	// ReturnTime is set if the workload was rolled back after failing on both contents.
-	candidateFailedToo := d.memory.ReturnTime != nil
+	candidateFailedToo := d.status.ReturnTime != nil
 	switch {
 	case d.allowsTrial(w):
 		return unreadyLimit
@@ -74,7 +74,7 @@ func (d *decider) startLimit(w *Workload, p *Pod) time.Duration {
 
 // usualStart returns the recorded result of slowestStart, or 0 if it is unknown.
 func (d *decider) usualStart() time.Duration {
-	return time.Duration(d.memory.StartSeconds) * time.Second
+	return time.Duration(d.status.StartSeconds) * time.Second
 }
 
 // slowestStart returns the longest startup time among the ready pods of workloads without a trial. A restarted
@@ -82,16 +82,16 @@ func (d *decider) usualStart() time.Duration {
 // such a pod makes the result 0 (unknown), since a slow start may have been the cause.
 func (d *decider) slowestStart() (seconds int64) {
 	if len(d.monitored) == 0 {
-		return d.memory.StartSeconds // A scale-up from zero will need it.
+		return d.status.StartSeconds // A scale-up from zero will need it.
 	}
 	for _, w := range d.monitored {
 		for _, p := range d.stablePods(w) {
 			switch {
 			case d.allowsTrial(w):
-			case len(p.Exits) > 0 && d.memory.FailsOnStable:
+			case len(p.Exits) > 0 && d.status.FailsOnStable:
 				return 0
 			case len(p.Exits) > 0:
-				seconds = max(seconds, d.memory.StartSeconds)
+				seconds = max(seconds, d.status.StartSeconds)
 			case p.Ready:
 				// Record at least one second, because 0 means unknown.
 				seconds = max(seconds, int64(p.startDuration().Seconds()), 1)

@@ -12,10 +12,8 @@ import (
 // This file evaluates the workloads on the stable content, their current configuration. A candidate (new
 // configuration) is blamed for a failure only in comparison with that. A baseline exit is a container exit from
 // which pods recover on the stable content.
-//
-// d.memory is the state that status.rollout carries between decisions. Its Habits are the recorded baseline
-// exits. Its SharedTime is when the workloads' own ConfigMaps and Secrets got a candidate, and is nil once that
-// candidate is stable or rolled back.
+// In the export's status, Habits are the recorded baseline exits. SharedTime is when the workloads' own
+// ConfigMaps and Secrets got a candidate, and is nil once that candidate is stable or rolled back.
 
 // stableHealth is a workload's health on the stable content.
 type stableHealth struct {
@@ -23,8 +21,8 @@ type stableHealth struct {
 	working, unhealthy int
 	// restarting counts the working pods that are unready after a baseline exit.
 	restarting int
-	// works is set if a pod of the current template works.
-	works bool
+	// templateWorks is set if a pod of the current template works.
+	templateWorks bool
 	// workingSince is when the first such pod began to work, or now if there is none.
 	workingSince time.Time
 	// failure says why the workload fails as a whole.
@@ -47,7 +45,7 @@ func (m *Member) lacksStableContent() bool { return m.Stable != "" && m.Delivere
 // that turned unready at second 105 (Since), because mounted files change in place, unless a blocker such as a
 // lost node explains that.
 func (d *decider) mayRunCandidate(p *Pod) bool {
-	shared := d.memory.SharedTime
+	shared := d.status.SharedTime
 	if p.Current || shared == nil {
 		return false
 	}
@@ -72,7 +70,7 @@ func (d *decider) provenBaselineExits(w *Workload) (proven baselineExits) {
 		proven = proven.merge(baselineExitsOf(w, p, d.now, 0))
 	}
 	for _, baseline := range d.likelyBaselineExits(w) {
-		if baselineExits(d.memory.Habits).indexOf(baseline) >= 0 { // A pod has recovered from a similar exit before.
+		if baselineExits(d.status.Habits).indexOf(baseline) >= 0 { // A pod has recovered from a similar exit before.
 			proven = proven.merge(baselineExits{baseline})
 		}
 	}
@@ -88,49 +86,49 @@ func (d *decider) likelyBaselineExits(w *Workload) (likely baselineExits) {
 	return likely
 }
 
-// evaluateStable fills d.stable, and records whether the group fails on the stable content. FailingTime marks
+// evaluateStable fills d.healthOnStable, and records whether the group fails on the stable content. FailingTime marks
 // the start of a failure, and FailsOnStable is set once it has lasted for confirmTime.
 func (d *decider) evaluateStable() {
-	memory := &d.memory
+	status := &d.status
 	if !d.hasStableContent() {
-		memory.FailingTime = nil
+		status.FailingTime = nil
 		// During the rollback of a candidate, an earlier failure on the stable content still counts.
-		memory.FailsOnStable = memory.FailsOnStable && memory.SharedTime != nil
+		status.FailsOnStable = status.FailsOnStable && status.SharedTime != nil
 		return
 	}
-	d.stable = map[*Workload]stableHealth{}
+	d.healthOnStable = map[*Workload]stableHealth{}
 	someFails, allWork := false, true
 	for _, w := range d.monitored {
 		health := d.stableHealthOf(w)
-		d.stable[w] = health
+		d.healthOnStable[w] = health
 		someFails = someFails || health.failure.exists()
-		allWork = allWork && health.works
+		allWork = allWork && health.templateWorks
 	}
 	switch {
 	case someFails:
-		memory.FailingTime = cmp.Or(memory.FailingTime, statusTime(d.now))
-		memory.FailsOnStable = memory.FailsOnStable || d.now.Sub(memory.FailingTime.Time) >= confirmTime
+		status.FailingTime = cmp.Or(status.FailingTime, statusTime(d.now))
+		status.FailsOnStable = status.FailsOnStable || d.now.Sub(status.FailingTime.Time) >= confirmTime
 	case allWork:
-		if memory.RescueFailed {
+		if status.RescueFailed {
 			// The workloads got a candidate during this outage, and were rolled back. After that,
 			// learnExitsInRescue accepts a crash after a long run as a baseline exit (Habits, in the API), even
 			// on a candidate. The stable content works again, so such crashes must count as failures again.
-			memory.Habits = slices.DeleteFunc(memory.Habits, isLateCrash)
+			status.Habits = slices.DeleteFunc(status.Habits, isLateCrash)
 		}
-		memory.StartSeconds = d.slowestStart()
+		status.StartSeconds = d.slowestStart()
 		d.forgetStableFailure()
 		d.verdict.Facts.Stable = store.StableWorked
 	default:
 		// No workload fails, but some don't work yet, as when their pods are starting. FailsOnStable stays set
 		// until they work, so that one outage doesn't count as several.
-		memory.FailingTime = nil
+		status.FailingTime = nil
 	}
 }
 
 func (d *decider) forgetStableFailure() {
-	d.memory.FailingTime = nil
-	d.memory.FailsOnStable = false
-	d.memory.RescueFailed = false
+	d.status.FailingTime = nil
+	d.status.FailsOnStable = false
+	d.status.RescueFailed = false
 }
 
 // stableFailure returns the first confirmed failure on the stable content among some workloads, or the zero
@@ -138,7 +136,7 @@ func (d *decider) forgetStableFailure() {
 func (d *decider) stableFailure(among []*Workload) failure {
 	for _, w := range among {
 		if d.failsOnStable(w) {
-			f := d.stable[w].failure
+			f := d.healthOnStable[w].failure
 			return failure{f.reason, fmt.Sprintf("%s fails on the stable content: %s", w, f.text)}
 		}
 	}
@@ -147,7 +145,8 @@ func (d *decider) stableFailure(among []*Workload) failure {
 
 // failsOnStable reports whether w fails on the stable content, and the group has been failing for confirmTime.
 func (d *decider) failsOnStable(w *Workload) bool {
-	return d.stable[w].failure.exists() && d.now.Sub(d.memory.FailingTime.Time) >= confirmTime
+	// evaluateStable sets FailingTime whenever it finds a failure.
+	return d.healthOnStable[w].failure.exists() && d.now.Sub(d.status.FailingTime.Time) >= confirmTime
 }
 
 // stableHealthOf evaluates w's pods on the stable content. One unhealthy pod among working pods doesn't fail the
@@ -180,7 +179,7 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 		}
 	}
 	switch {
-	case templateFailure.exists() && !health.works:
+	case templateFailure.exists() && !health.templateWorks:
 		// The current template has a failing pod and no working one, as after the deployment of a bad image.
 		health.failure = templateFailure
 	case len(failing) >= 2 && health.working < w.minAvailable():
@@ -189,7 +188,7 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 	case readinessFailure.exists() && health.working == 0 && !w.hasReadyPod():
 		// The workload has lost its last ready pod.
 		health.failure = readinessFailure
-	case !health.works:
+	case !health.templateWorks:
 		// No pod of the current template works or fails yet. They may still be far too slow to start.
 		health.failure = cmp.Or(d.slowerThanTrialFailure(w), d.slowRecoveryFailure(w))
 	}
@@ -205,7 +204,7 @@ func (health *stableHealth) addWorking(p *Pod) {
 	if !p.Current {
 		return
 	}
-	health.works = true
+	health.templateWorks = true
 	if p.Since.Before(health.workingSince) {
 		health.workingSince = p.Since
 	}
@@ -214,7 +213,7 @@ func (health *stableHealth) addWorking(p *Pod) {
 // planRollback follows the workloads' return from a candidate to the stable content, and plans to delete the
 // pods that block it. It clears SharedTime once no pod may run the candidate.
 func (d *decider) planRollback() {
-	if d.memory.SharedTime == nil || !d.hasStableContent() {
+	if d.status.SharedTime == nil || !d.hasStableContent() {
 		return
 	}
 	pending := false
@@ -231,7 +230,7 @@ func (d *decider) planRollback() {
 		}
 	}
 	if !pending {
-		d.memory.SharedTime = nil
+		d.status.SharedTime = nil
 	}
 }
 

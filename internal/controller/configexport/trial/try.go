@@ -15,8 +15,7 @@ import (
 // the update of the workloads follows. A failed trial rejects the candidate only if the stable content works.
 // Otherwise it is inconclusive, and listed in status.rollout.excused.
 //
-// d.memory is that status.rollout, and d.stable holds each workload's health on the stable content. The members
-// are the ConfigExports that roll out the candidate together.
+// The members are the ConfigExports that roll out the candidate together.
 
 const (
 	// maxBackOff is how long a trial pod may stay in crash back-off while its workload is down too. The trial is
@@ -26,8 +25,8 @@ const (
 	maxNamedPods = 10
 )
 
-// trialRun is the trial of one Deployment: extra (canary) pods that run the candidate.
-type trialRun struct {
+// trackedTrial is the trial of one Deployment: extra (canary) pods that run the candidate.
+type trackedTrial struct {
 	name     string
 	workload *Workload
 	pods     []trackedPod
@@ -60,54 +59,56 @@ func (d *decider) trialName(w *Workload) string {
 			candidates += m.Candidate
 		}
 	}
-	return replicaSetName(w.Name, d.in.Members[0].UID, d.memory.ID, candidates, d.memory.Retries, d.trialPods, w.Template)
+	return replicaSetName(w.Name, d.in.Members[0].UID, d.status.ID, candidates, d.status.Retries, d.trialPods, w.Template)
 }
 
 // decideTrial runs the trials, and begins the update once they have passed.
 func (d *decider) decideTrial() {
-	d.memory.Phase = v1.ExportTrial
+	d.status.Phase = v1.ExportTrial
 	d.verdict.Facts.Trial = slices.ContainsFunc(d.affected, d.allowsTrial)
 	d.evaluateStable()
 	// Pods may still run an earlier candidate, which was withdrawn or replaced.
 	d.planRollback()
 	if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Immutable }) {
 		d.verdict.Facts.Update = store.UpdateBlocked
-		d.reportWaiting(store.WaitRoom, "Release %s can't reach an immutable object of the group. See the status of that object's ConfigExport.", d.release)
+		d.reportWaiting(store.WaitRoom, "Release %s can't reach an immutable object of the group. See the status of that object's ConfigExport.", d.offeredRelease)
 		return
 	}
 	if !d.isReadyForTrial() {
 		d.reportWaiting(store.WaitProgress, "The workloads must return to the stable content before release %s is tried.%s",
-			d.release, d.rollbackBlockedNote())
+			d.offeredRelease, d.rollbackBlockedNote())
 		return
 	}
-	runs := d.planRuns()
-	byOutcome := map[trialOutcome]*trialRun{}
+	trials := d.planTrials()
+	byOutcome := map[trialOutcome]*trackedTrial{}
 	// Going backward leaves the first trial with each outcome in the map.
-	for _, r := range slices.Backward(runs) {
+	for _, r := range slices.Backward(trials) {
 		byOutcome[d.compareWithStable(r)] = r
 	}
+	// The group has one verdict, so the first of these outcomes that any trial has decides for all.
 	switch {
 	case byOutcome[trialWorse] != nil:
 		d.rejectTrial(byOutcome[trialWorse])
 	case byOutcome[trialNeedsRestart] != nil:
 		// Retries is part of trialName, so the next decision creates new trials.
-		d.memory.Retries++
+		d.status.Retries++
 		d.plan.Trials = nil
-		d.reportWaiting(store.WaitProgress, "The trial of release %s starts again.%s", d.release, d.outageRemedy())
+		d.reportWaiting(store.WaitProgress, "The trial of release %s starts again.%s", d.offeredRelease, d.outageRemedy())
 	case byOutcome[trialInconclusive] != nil:
-		d.markInconclusive(runs)
+		d.markInconclusive(trials)
 		r := byOutcome[trialInconclusive]
 		d.reportWaiting(store.WaitRoom, "Trial %s. That is no verdict on release %s, because %s doesn't work on the stable content either. "+
-			"Correct its template, the keys or what it depends on.", d.failedPods(r.name)[0].Failure, d.release, r.workload)
+			"Correct its template, the keys or what it depends on.",
+			d.failedPods(r.name)[0].Failure, d.offeredRelease, r.workload)
 	default:
-		d.bakeTrials(runs)
+		d.bakeTrials(trials)
 	}
 }
 
 // outageRemedy returns advice for the user if a trial had to start again while the workloads fail on the stable
 // content. Otherwise it returns "".
 func (d *decider) outageRemedy() string {
-	if !d.memory.FailsOnStable || d.memory.Retries == 0 {
+	if !d.status.FailsOnStable || d.status.Retries == 0 {
 		return ""
 	}
 	return " Its last pod failed, and so do those on the stable content. Correct the template, the keys or what they depend on."
@@ -121,35 +122,35 @@ func (d *decider) outageRemedy() string {
 //     affects allow a trial.
 func (d *decider) isReadyForTrial() bool {
 	cannotReturn := d.stableFailure(d.monitored).exists() || d.rollbackBlockedNote() != ""
-	mayBeTheFix := d.memory.FailsOnStable &&
+	mayBeTheFix := d.status.FailsOnStable &&
 		!slices.ContainsFunc(d.affected, func(w *Workload) bool { return !d.allowsTrial(w) })
-	return !d.anyMember((*Member).lacksStableContent) && (d.memory.SharedTime == nil || cannotReturn || mayBeTheFix)
+	return !d.anyMember((*Member).lacksStableContent) && (d.status.SharedTime == nil || cannotReturn || mayBeTheFix)
 }
 
-// planRuns plans a trial for each affected Deployment that allows one, and forgets all other trials.
-func (d *decider) planRuns() (runs []*trialRun) {
-	m := &d.memory
+// planTrials plans a trial for each affected Deployment that allows one, and forgets all other trials.
+func (d *decider) planTrials() (trials []*trackedTrial) {
+	status := &d.status
 	d.plan.Trials = map[string]TrialPlan{}
 	for _, w := range d.affected {
 		// Update the baseline exits (Habits, in the API): container exits that also occur on the stable content,
 		// and so don't count against the trial.
 		d.expireRecurrences(w)
-		m.Habits = baselineExits(m.Habits).merge(d.provenBaselineExits(w))
+		status.Habits = baselineExits(status.Habits).merge(d.provenBaselineExits(w))
 		if d.allowsTrial(w) {
-			r := d.refreshRun(w)
+			r := d.refreshTrial(w)
 			d.planCapacity(r)
-			runs = append(runs, r)
+			trials = append(trials, r)
 		}
 	}
 	isGone := func(trial string) bool { return d.plan.Trials[trial].Deployment == "" }
-	m.Excused = slices.DeleteFunc(m.Excused, isGone)
-	m.Pods = slices.DeleteFunc(m.Pods, func(h v1.ExportPod) bool { return isGone(h.Owner) })
-	return runs
+	status.Excused = slices.DeleteFunc(status.Excused, isGone)
+	status.Pods = slices.DeleteFunc(status.Pods, func(h v1.ExportPod) bool { return isGone(h.Owner) })
+	return trials
 }
 
-// observeRun returns a Deployment's trial, with the state of each pod.
-func (d *decider) observeRun(w *Workload) *trialRun {
-	r := &trialRun{name: d.trialName(w), workload: w}
+// trackTrial returns a Deployment's trial, with the state of each pod.
+func (d *decider) trackTrial(w *Workload) *trackedTrial {
+	r := &trackedTrial{name: d.trialName(w), workload: w}
 	existing := d.in.Trials[r.name]
 	if len(existing.Pods) < d.trialPods {
 		r.blocker = existing.Blocked
@@ -164,14 +165,14 @@ func (d *decider) observeRun(w *Workload) *trialRun {
 	return r
 }
 
-// refreshRun records the baseline exits and histories of a trial's pods, and returns the trial. An inconclusive
+// refreshTrial records the baseline exits and histories of a trial's pods, and returns the trial. An inconclusive
 // trial whose pods all work again loses its failures.
-func (d *decider) refreshRun(w *Workload) *trialRun {
+func (d *decider) refreshTrial(w *Workload) *trackedTrial {
 	d.learnExitsInRescue(w, d.in.Trials[d.trialName(w)].Pods)
-	r := d.observeRun(w)
+	r := d.trackTrial(w)
 	recovered := len(r.pods) > 0 && len(r.workingPods()) == len(r.pods)
-	if recovered && slices.Contains(d.memory.Excused, r.name) {
-		d.memory.Excused = slices.DeleteFunc(d.memory.Excused, func(name string) bool { return name == r.name })
+	if recovered && slices.Contains(d.status.Excused, r.name) {
+		d.status.Excused = slices.DeleteFunc(d.status.Excused, func(name string) bool { return name == r.name })
 		d.forgetHistories(r.name)
 		for i := range r.pods {
 			r.pods[i].clearFailures()
@@ -183,12 +184,12 @@ func (d *decider) refreshRun(w *Workload) *trialRun {
 
 // compareWithStable returns a trial's outcome. A failure counts against the candidate only if the stable content
 // works.
-func (d *decider) compareWithStable(r *trialRun) trialOutcome {
-	health := d.stable[r.workload]
+func (d *decider) compareWithStable(r *trackedTrial) trialOutcome {
+	health := d.healthOnStable[r.workload]
 	// A stable pod that has only just started may be about to fail like the trial pod.
 	settled := d.now.Sub(health.workingSince) >= confirmTime
-	stableWorks := health.works && settled && !health.failure.exists()
-	wasInconclusive := slices.Contains(d.memory.Excused, r.name)
+	stableWorks := health.templateWorks && settled && !health.failure.exists()
+	wasInconclusive := slices.Contains(d.status.Excused, r.name)
 	switch {
 	case len(d.failedPods(r.name)) == 0:
 		return trialHealthy
@@ -208,18 +209,18 @@ func (d *decider) compareWithStable(r *trialRun) trialOutcome {
 
 // markInconclusive records the failed trials in status.rollout.excused, so that their failures don't count when
 // the stable content recovers.
-func (d *decider) markInconclusive(runs []*trialRun) {
-	d.memory.Excused = nil
-	for _, r := range runs {
+func (d *decider) markInconclusive(trials []*trackedTrial) {
+	d.status.Excused = nil
+	for _, r := range trials {
 		if len(d.failedPods(r.name)) > 0 {
-			d.memory.Excused = append(d.memory.Excused, r.name)
+			d.status.Excused = append(d.status.Excused, r.name)
 		}
 	}
 }
 
 // rejectTrial rejects the candidate for a failed trial. The cause that it chooses determines whether the change
 // is retried on schedule.
-func (d *decider) rejectTrial(r *trialRun) {
+func (d *decider) rejectTrial(r *trackedTrial) {
 	failed := d.failedPods(r.name)[0]
 	// The failure is evidence against the candidate, unless something else may explain it:
 	//   - The pod failed before it ever worked, as a program does that can't run twice.
@@ -227,31 +228,31 @@ func (d *decider) rejectTrial(r *trialRun) {
 	//   - The trial failed during an update that began because the stable content failed, so no working pod is
 	//     left to compare with. Before the update, a trial is rejected only if its own workload works, so
 	//     FailsOnStable is then about another workload.
-	wasRescued := d.memory.FailsOnStable && isShared(d.memory.Phase)
+	wasRescued := d.status.FailsOnStable && workloadsGetCandidate(d.status.Phase)
 	cause := store.CauseEvidence
 	switch {
 	case !failed.Worked, r.failedOnlyAtStartup(failed.Name):
 		cause = store.CauseNeverWorked
-	case d.stable[r.workload].unhealthy > 0, wasRescued:
+	case d.healthOnStable[r.workload].unhealthy > 0, wasRescued:
 		cause = store.CauseInconclusive
 	}
 	d.recordFailedPod(r, failed.Name)
-	d.memory.FailedInTrial = true
+	d.status.FailedInTrial = true
 	f := lastFailure(&failed)
 	d.reject(failure{f.reason, "trial " + f.text}, cause)
 }
 
 // bakeTrials handles trials that haven't failed. It begins the update once they have worked for long enough, and
 // the channel allows it.
-func (d *decider) bakeTrials(runs []*trialRun) {
+func (d *decider) bakeTrials(trials []*trackedTrial) {
 	// In a rescue, a workload fails on the stable content, so it may get the candidate before the last step.
 	rescue := d.stableFailure(d.affected).exists()
 	var working []string
 	allWork, allPassed := true, true
-	for _, r := range runs {
+	for _, r := range trials {
 		if r.blocker.exists() && !r.waived {
 			d.reportWaiting(store.WaitRoom, "The trial of release %s can't run: %s. %s",
-				d.release, r.blocker.Text, d.blockedTrialRemedy(r))
+				d.offeredRelease, r.blocker.Text, d.blockedTrialRemedy(r))
 			return
 		}
 		working = append(working, r.workingPods()...)
@@ -262,27 +263,30 @@ func (d *decider) bakeTrials(runs []*trialRun) {
 	d.verdict.Facts.Pods = store.JoinPods(working)
 	// No trial pod runs, because every trial was waived, or no workload allows one.
 	if allWork && len(working) == 0 {
-		d.memory.NoTrial = true
+		d.status.NoTrial = true
 		d.verdict.Facts.Trial = false
 	}
+	// The first three cases hold back the update, even if the channel allows it.
 	switch {
 	case !allWork:
 		d.reportWaiting(store.WaitProgress, "The trial of release %s waits for its pods to be ready, for up to %v.%s",
-			d.release, d.channel.Timeout, d.outageRemedy())
+			d.offeredRelease, d.channel.Timeout, d.outageRemedy())
 	case d.mustStayOnStable():
 		d.reportWaiting(store.WaitRoom, "The workloads failed on release %s too, so they try it and the stable content in turn. "+
-			"Correct their templates, the keys or what they depend on.", d.release)
+			"Correct their templates, the keys or what they depend on.", d.offeredRelease)
 	case !rescue && slices.ContainsFunc(d.affected, d.isStableHealthPending):
-		d.reportWaiting(store.WaitProgress, "Release %s waits until the pods show whether they work on the stable content.", d.release)
+		d.reportWaiting(store.WaitProgress, "Release %s waits until the pods show whether they work on the stable content.",
+			d.offeredRelease)
 	case allPassed && (d.channel.Last || (rescue && d.channel.Rescue)):
 		// The channel allows the update: its rollout is in the last step, or it has agreed to the rescue.
-		d.beginUpdate(runs)
+		d.beginUpdate(trials)
 	case len(working) == 0:
-		d.reportWaiting(store.WaitProgress, "The workloads get release %s in the rollout's last step.", d.release)
+		d.reportWaiting(store.WaitProgress, "The workloads get release %s in the rollout's last step.", d.offeredRelease)
 	default:
+		// The trial pods work. Accepting the candidate lets the rollout advance toward its last step.
 		d.verdict.State = store.ReaderAccepted
 		d.setReady(v1.ReasonProgressing, "Release %s is on trial in %s.",
-			d.release, strings.Join(working[:min(len(working), maxNamedPods)], ", "))
+			d.offeredRelease, strings.Join(working[:min(len(working), maxNamedPods)], ", "))
 	}
 }
 
@@ -295,8 +299,8 @@ func (d *decider) isStableHealthPending(w *Workload) bool {
 	if d.allowsTrial(w) || len(pods) == 0 {
 		return false
 	}
-	if d.stable[w].failure.exists() {
-		return !d.memory.FailsOnStable // The failure is confirmed or gone within confirmTime.
+	if d.healthOnStable[w].failure.exists() {
+		return !d.status.FailsOnStable // The failure is confirmed or gone within confirmTime.
 	}
 	hasHadTime := func(p *Pod) bool {
 		return p.isSteady(d.now) || len(p.Exits) > 0 || d.now.Sub(p.Started) >= confirmTime+d.usualStart()
@@ -321,7 +325,7 @@ func (d *decider) requiredBake(w *Workload) time.Duration {
 
 // hasWorkedFor reports whether all pods of a trial have worked for the given time. In a waived trial, it skips
 // missing and blocked pods.
-func (d *decider) hasWorkedFor(r *trialRun, duration time.Duration) bool {
+func (d *decider) hasWorkedFor(r *trackedTrial, duration time.Duration) bool {
 	if len(r.pods) < d.trialPods && !r.waived {
 		return false
 	}
@@ -333,26 +337,26 @@ func (d *decider) hasWorkedFor(r *trialRun, duration time.Duration) bool {
 
 // beginUpdate moves to the phase Updating. Only the next decision writes the candidate to the workloads'
 // ConfigMaps and Secrets. The status is stored in between, so an operator that crashes still knows to roll back.
-func (d *decider) beginUpdate(runs []*trialRun) {
-	m := &d.memory
-	m.Phase = v1.ExportUpdating
-	m.SharedTime = cmp.Or(m.SharedTime, statusTime(d.now))
-	if slices.ContainsFunc(d.affected, func(w *Workload) bool { return !d.stable[w].failure.exists() }) {
-		m.FailingTime = nil // It stays set during the update only if all affected workloads fail.
+func (d *decider) beginUpdate(trials []*trackedTrial) {
+	status := &d.status
+	status.Phase = v1.ExportUpdating
+	status.SharedTime = cmp.Or(status.SharedTime, statusTime(d.now))
+	if slices.ContainsFunc(d.affected, func(w *Workload) bool { return !d.healthOnStable[w].failure.exists() }) {
+		status.FailingTime = nil // It stays set during the update only if all affected workloads fail.
 	}
-	m.ReturnTime = nil
-	m.FailedPod = ""
+	status.ReturnTime = nil
+	status.FailedPod = ""
 	// Keep only the shortages of waived trials. They tell the update which Deployments had no trial.
-	m.Shortages = slices.DeleteFunc(m.Shortages, func(s v1.ExportShortage) bool {
-		return !slices.ContainsFunc(runs, func(r *trialRun) bool { return r.waived && r.workload.Name == s.Deployment })
+	status.Shortages = slices.DeleteFunc(status.Shortages, func(s v1.ExportShortage) bool {
+		return !slices.ContainsFunc(trials, func(r *trackedTrial) bool { return r.waived && r.workload.Name == s.Deployment })
 	})
 	d.verdict.Facts.Trial = false
 	d.verdict.Facts.Pods = ""
-	d.reportWaiting(store.WaitProgress, "The workloads are getting release %s.", d.release)
+	d.reportWaiting(store.WaitProgress, "The workloads are getting release %s.", d.offeredRelease)
 }
 
 // workingPods names the trial's pods that work.
-func (r *trialRun) workingPods() (names []string) {
+func (r *trackedTrial) workingPods() (names []string) {
 	for i := range r.pods {
 		if r.pods[i].state == podWorking {
 			names = append(names, r.pods[i].Name)
@@ -363,7 +367,7 @@ func (r *trialRun) workingPods() (names []string) {
 
 // failedOnlyAtStartup reports whether the named pod failed at its start and works now, as when it recovered
 // while the operator was down.
-func (r *trialRun) failedOnlyAtStartup(name string) bool {
+func (r *trackedTrial) failedOnlyAtStartup(name string) bool {
 	return slices.ContainsFunc(r.pods, func(t trackedPod) bool {
 		// Assume that the failed run needed as long to get ready as the current run, say 20 s. If it exited
 		// after 25 s, it was ready for only 5 s, and a pod must be ready for confirmTime (10 s) to have worked.
@@ -374,7 +378,7 @@ func (r *trialRun) failedOnlyAtStartup(name string) bool {
 }
 
 // isInLongBackOff reports whether a trial pod has waited at least maxBackOff for a container's restart.
-func (r *trialRun) isInLongBackOff(now time.Time) bool {
+func (r *trackedTrial) isInLongBackOff(now time.Time) bool {
 	return slices.ContainsFunc(r.pods, func(t trackedPod) bool {
 		return t.isDown() && now.Sub(t.lastExit().Finished) >= maxBackOff
 	})

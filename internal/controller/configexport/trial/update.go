@@ -18,8 +18,7 @@ import (
 //
 // The update normally follows a trial, which tests the candidate in extra pods. A workload has no trial if it
 // allows no extra pod, or if the cluster had no room for one. A rescue is an update of workloads that already
-// fail on the stable content. d.memory is the state that status.rollout carries between decisions, and the
-// members are the ConfigExports that roll out the candidate together.
+// fail on the stable content. The members are the ConfigExports that roll out the candidate together.
 
 const (
 	// maxSurvivedFailures is how many failures beyond the tolerance an update survives.
@@ -50,10 +49,10 @@ type updateSummary struct {
 	// excusedExit is a recent container exit of a kind that also occurs on the stable content. It isn't a
 	// failure, but restarts the bake.
 	excusedExit failure
-	// failures counts the failures beyond the tolerance.
-	failures int32
-	// failure describes one of those failures.
-	failure failure
+	// failureCount counts the failures beyond the tolerance.
+	failureCount int32
+	// exampleFailure describes one of those failures.
+	exampleFailure failure
 	// failsOnBoth is set if the pods of a workload without a trial fail as they did on the stable content.
 	failsOnBoth failure
 	// outdated is set if any workload has pods of an old template, belowMinimum if it has too few working new
@@ -79,7 +78,7 @@ func (d *decider) decideUpdate() {
 	// The pods say nothing about the candidate until each member has written it to its ConfigMap or Secret, and
 	// has restarted its workloads.
 	if d.anyMember(func(m *Member) bool { return m.isChanged() && m.Delivered != m.Candidate }) {
-		d.reportWaiting(store.WaitProgress, "The workloads are getting release %s.", d.release)
+		d.reportWaiting(store.WaitProgress, "The workloads are getting release %s.", d.offeredRelease)
 		// UpdateBlocked tells the channel that a newer change needn't wait for this update to end.
 		if d.anyMember(func(m *Member) bool { return m.isChanged() && m.WriteRefused }) {
 			d.verdict.Facts.Update = store.UpdateBlocked
@@ -97,22 +96,24 @@ func (d *decider) decideUpdate() {
 	}
 	d.recordUpdate(&u)
 	d.verdict.Facts.Pods = store.JoinPods(u.working)
+	// A rejection comes first. In a rescue without a trial, failures at startup don't count toward it,
+	// because evaluateWorkload has cleared them.
 	switch {
-	case u.failures > maxSurvivedFailures:
-		d.reject(u.failure, d.causeInUpdate())
+	case u.failureCount > maxSurvivedFailures:
+		d.reject(u.exampleFailure, d.causeInUpdate())
 	case u.failsOnBoth.exists():
 		d.alternateContents(u.failsOnBoth)
-	case d.memory.Phase == v1.ExportUpdating:
-		d.awaitUpdate(&u)
+	case d.status.Phase == v1.ExportUpdating:
+		d.reportUnfinishedUpdate(&u)
 	default:
-		d.lastBake(&u)
+		d.reportLastBake(&u)
 	}
 }
 
 // continueTrials keeps unfinished trials running next to the update. A rescue or a revert begins its update
 // before the trial has worked for a whole bake, so the trial may still reveal a failure. A trial ends early if
 // the update needs its capacity. continueTrials returns a trial that has failed, or nil.
-func (d *decider) continueTrials() *trialRun {
+func (d *decider) continueTrials() *trackedTrial {
 	d.plan.Trials = map[string]TrialPlan{}
 	for _, w := range d.affected {
 		if _, exists := d.in.Trials[d.trialName(w)]; !exists || !d.allowsTrial(w) {
@@ -123,7 +124,7 @@ func (d *decider) continueTrials() *trialRun {
 			// the pods on the stable content, which is no evidence against the candidate.
 			continue
 		}
-		r := d.refreshRun(w)
+		r := d.refreshTrial(w)
 		if len(d.failedPods(r.name)) > 0 {
 			return r
 		}
@@ -146,7 +147,7 @@ func (d *decider) manualUndo() failure {
 }
 
 // evaluateWorkload adds w and its new pods to the summary, records each pod's history (its failures so far) in
-// the memory, and plans the deletion of old pods that hold up the update.
+// the status, and plans the deletion of old pods that hold up the update.
 func (d *decider) evaluateWorkload(u *updateSummary, w *Workload) {
 	d.learnExitsInRescue(w, w.Pods)
 	pods := d.newPods(w)
@@ -224,14 +225,14 @@ func (d *decider) stuckPods(w *Workload, newPods []trackedPod) (names []string) 
 // fails on the stable content.
 func (d *decider) isBlockingUpdate(w *Workload, p *Pod) bool {
 	state, _ := p.classify(d.criteriaFor(w))
-	return w.isStuckOn(p) && (d.memory.FailsOnStable || state == podFailing)
+	return w.isStuckOn(p) && (d.status.FailsOnStable || state == podFailing)
 }
 
 // failedPodsUsingCapacity names the outdated pods of a Deployment that have stopped working on the stable
 // content, and use capacity that its update needs. Kubernetes would replace them only one by one. If they are
 // deleted, their replacements read the candidate.
 func (d *decider) failedPodsUsingCapacity(w *Workload) (names []string) {
-	updateBegan := d.memory.SharedTime
+	updateBegan := d.status.SharedTime
 	// SharedTime is when the workloads got the candidate, so a pod that started earlier read the stable content.
 	if w.Kind != "Deployment" || updateBegan == nil || !w.shortage().exists() {
 		return nil
@@ -250,7 +251,7 @@ func (d *decider) failedPodsUsingCapacity(w *Workload) (names []string) {
 	return names
 }
 
-// hadTrial reports whether a workload got the candidate after a trial. During the update, the memory lists a
+// hadTrial reports whether a workload got the candidate after a trial. During the update, the status lists a
 // shortage of capacity only for the Deployments whose trials were skipped for it.
 func (d *decider) hadTrial(w *Workload) bool { return d.allowsTrial(w) && d.shortageIndex(w) < 0 }
 
@@ -262,7 +263,7 @@ func (d *decider) failedBeyondTolerance(w *Workload) []v1.ExportPod {
 	// 50%, and 3 pods fail. With 7 working pods, the candidate is never accepted. If all 3 were tolerated, it
 	// would never be rejected either.
 	tolerated := min(w.Replicas*d.channel.TolerancePercent/100, w.Replicas-w.minAvailable(), len(failed))
-	if progress := d.memory.Progress; progress != nil && d.now.Sub(progress.Time.Time) > d.channel.Timeout {
+	if progress := d.status.Progress; progress != nil && d.now.Sub(progress.Time.Time) > d.channel.Timeout {
 		// Likewise, tolerated pods may be what stalls the update. After the timeout, they all count.
 		tolerated = 0
 	}
@@ -272,8 +273,8 @@ func (d *decider) failedBeyondTolerance(w *Workload) []v1.ExportPod {
 // addFailures adds the failures in some histories to the summary. pods are the workload's new pods.
 func (u *updateSummary) addFailures(failed []v1.ExportPod, pods []trackedPod) {
 	for _, h := range failed {
-		u.failures += h.Failures
-		u.failure = cmp.Or(u.failure, lastFailure(&h))
+		u.failureCount += h.Failures
+		u.exampleFailure = cmp.Or(u.exampleFailure, lastFailure(&h))
 		isRecovering := func(t trackedPod) bool {
 			return t.Name == h.Name && t.UID == h.UID && t.Ended == "" && (t.state == podFailing || t.state == podStarting)
 		}
@@ -288,8 +289,8 @@ func (u *updateSummary) addFailures(failed []v1.ExportPod, pods []trackedPod) {
 func (d *decider) isRescueWithoutTrial(w *Workload) bool {
 	// FailsOnStable says that some workload failed. beginUpdate keeps FailingTime, the start of that failure,
 	// only if all of them did.
-	allFailed := d.memory.FailsOnStable && d.memory.FailingTime != nil
-	return !d.hadTrial(w) && allFailed && d.memory.Phase == v1.ExportUpdating
+	allFailed := d.status.FailsOnStable && d.status.FailingTime != nil
+	return !d.hadTrial(w) && allFailed && d.status.Phase == v1.ExportUpdating
 }
 
 // clearStartupFailures drops the failures of pods that haven't worked yet. In a rescue, such pods are no worse
@@ -307,22 +308,24 @@ func clearStartupFailures(pods []trackedPod) (f failure) {
 // recordUpdate records a new failure and the update's progress. It moves to the phase Updated once all pods are
 // replaced.
 func (d *decider) recordUpdate(u *updateSummary) {
-	m := &d.memory
-	if u.failures > m.Failures {
-		// FailureTime is the time of the last failure on the candidate. lastBake restarts the bake for it.
-		m.FailureTime = statusTime(d.now)
+	status := &d.status
+	if u.failureCount > status.Failures {
+		// FailureTime is the time of the last failure on the candidate. reportLastBake restarts the bake for it.
+		status.FailureTime = statusTime(d.now)
 	}
-	m.Failures = u.failures
+	status.Failures = u.failureCount
 
-	replaced := !u.outdated && !u.belowMinimum && u.starting == 0 && !u.failsOnBoth.exists()
+	allPodsReplaced := !u.outdated && !u.belowMinimum && u.starting == 0 && !u.failsOnBoth.exists()
 	progress := &v1.ExportProgress{Templates: hash(u.templates), Ready: int32(len(u.working)), Time: *statusTime(d.now)}
 	switch {
-	case replaced || m.Phase == v1.ExportUpdated:
-		m.Phase = v1.ExportUpdated
-		m.Progress = nil
-	case m.Progress == nil || m.Progress.Templates != progress.Templates || m.Progress.Ready < progress.Ready:
+	case allPodsReplaced || status.Phase == v1.ExportUpdated:
+		// The phase stays Updated even if a pod starts or fails later. reportLastBake handles that.
+		status.Phase = v1.ExportUpdated
+		status.Progress = nil
+	case status.Progress == nil || status.Progress.Templates != progress.Templates ||
+		status.Progress.Ready < progress.Ready:
 		// Restart the stall timer. Only a new pod template, or more working pods than ever before, is progress.
-		m.Progress = progress
+		status.Progress = progress
 	}
 }
 
@@ -330,13 +333,13 @@ func (d *decider) recordUpdate(u *updateSummary) {
 // stable content, or a pod from before the update has lost its readiness too, the candidate may not be at fault.
 // The cause is then inconclusive.
 func (d *decider) causeInUpdate() store.WithdrawalCause {
-	updateBegan := d.memory.SharedTime
+	updateBegan := d.status.SharedTime
 	// Look for an old pod that last started before the update, and so read the stable content. It must have lost
 	// its readiness (WasReady), and not through a blocker such as a lost node.
 	failsToo := func(p *Pod) bool {
 		return !p.Current && updateBegan != nil && p.Started.Before(updateBegan.Time) && p.WasReady && !p.Blocked.exists()
 	}
-	if d.memory.FailsOnStable || slices.ContainsFunc(d.affected, func(w *Workload) bool { return w.hasPod(failsToo) }) {
+	if d.status.FailsOnStable || slices.ContainsFunc(d.affected, func(w *Workload) bool { return w.hasPod(failsToo) }) {
 		return store.CauseInconclusive
 	}
 	return store.CauseEvidence
@@ -349,87 +352,90 @@ func (d *decider) causeInUpdate() store.WithdrawalCause {
 func (d *decider) alternateContents(f failure) {
 	d.verdict.Facts.Update = store.UpdateBlocked
 	d.reportWaiting(store.WaitRoom, "The workloads fail on release %s as on the stable content: %s. They return to the stable content after %v. "+
-		"Correct their templates, the keys or what they depend on.", d.release, f.text, candidateTurn)
-	if d.now.Sub(d.memory.Progress.Time.Time) >= candidateTurn {
+		"Correct their templates, the keys or what they depend on.", d.offeredRelease, f.text, candidateTurn)
+	if d.now.Sub(d.status.Progress.Time.Time) >= candidateTurn {
 		d.forgetAttempt()
-		d.memory.Phase = v1.ExportTrial
-		d.memory.ReturnTime = statusTime(d.now)
+		d.status.Phase = v1.ExportTrial
+		d.status.ReturnTime = statusTime(d.now)
 		// If the stable content works again, the trial gets its full time to find capacity.
-		d.memory.Shortages = nil
+		d.status.Shortages = nil
 	}
 }
 
 // mustStayOnStable reports whether it is still the stable content's turn, after alternateContents rolled the
 // workloads back at ReturnTime. The turn ends when they work, or when stableTurn has passed and they fail again.
 func (d *decider) mustStayOnStable() bool {
-	m := &d.memory
-	if m.ReturnTime == nil || !m.FailsOnStable {
+	status := &d.status
+	if status.ReturnTime == nil || !status.FailsOnStable {
 		return false
 	}
-	return d.now.Sub(m.ReturnTime.Time) < stableTurn || !d.stableFailure(d.monitored).exists()
+	return d.now.Sub(status.ReturnTime.Time) < stableTurn || !d.stableFailure(d.monitored).exists()
 }
 
-// awaitUpdate reports why an update hasn't finished, and whether it is blocked. WaitRoom stands for any wait
+// reportUnfinishedUpdate reports why an update hasn't finished, and whether it is blocked. WaitRoom stands for any wait
 // that needs the user's attention, not only for a lack of capacity.
-func (d *decider) awaitUpdate(u *updateSummary) {
-	stalledFor := d.now.Sub(d.memory.Progress.Time.Time)
+func (d *decider) reportUnfinishedUpdate(u *updateSummary) {
+	stalledFor := d.now.Sub(d.status.Progress.Time.Time)
 	noPodIsStarting := u.starting == 0 && u.recovering == 0
 	switch {
 	case noPodIsStarting && u.blocker.exists() && stalledFor >= stallTime:
 		d.verdict.Facts.Update = store.UpdateBlocked
 		d.reportWaiting(store.WaitRoom, "The update to release %s can't go on: %s. Remove that cause, or commit other keys.",
-			d.release, u.blocker.Text)
+			d.offeredRelease, u.blocker.Text)
 	case noPodIsStarting && stalledFor > d.channel.Timeout:
 		d.verdict.Facts.Update = store.UpdateBlocked
 		d.reportWaiting(store.WaitRoom, "The update to release %s makes no progress, but no new pod fails. "+
-			"Look for an old pod that is unready or slow to stop, and delete it.", d.release)
+			"Look for an old pod that is unready or slow to stop, and delete it.", d.offeredRelease)
 	default:
 		d.reportWaiting(store.WaitProgress, "The workloads are getting release %s: %d of %d new pods are ready.",
-			d.release, d.memory.Progress.Ready, u.replicas)
+			d.offeredRelease, d.status.Progress.Ready, u.replicas)
 	}
-	// A stalled update also counts as blocked if the workloads are down, and no new pod works. But two such
-	// waits are normal: a new pod is within its usual startup time, or none is starting because an old pod must
-	// stop first. The second is no excuse if the workloads already failed on the stable content.
-	looksBroken := u.startingOnTime == 0 && (!noPodIsStarting || d.memory.FailsOnStable)
-	if u.down && len(u.working) == 0 && looksBroken && stalledFor >= stallTime {
+	// A stalled update also counts as blocked if the workloads are down, and no new pod works, unless the wait
+	// is normal:
+	//   - A new pod is within its usual startup time.
+	//   - No new pod is starting, because an old pod must stop first, as with the strategy Recreate. That is no
+	//     excuse if the workloads already failed on the stable content.
+	waitIsAbnormal := u.startingOnTime == 0 && (!noPodIsStarting || d.status.FailsOnStable)
+	if u.down && len(u.working) == 0 && waitIsAbnormal && stalledFor >= stallTime {
 		// A newer change may be the fix. No pod works on this candidate, so replacing it does no harm.
 		d.verdict.Facts.Update = store.UpdateBlocked
 	}
 }
 
-// lastBake accepts the candidate while enough pods work with it. The store's leader times the bake: a report of
+// reportLastBake accepts the candidate while enough pods work with it. The store's leader times the bake: a report of
 // WaitProgress restarts it, and WaitPods only delays its end.
-func (d *decider) lastBake(u *updateSummary) {
-	m := &d.memory
-	justFailed := m.FailureTime != nil && d.now.Sub(m.FailureTime.Time) < confirmTime
+func (d *decider) reportLastBake(u *updateSummary) {
+	status := &d.status
+	justFailed := status.FailureTime != nil && d.now.Sub(status.FailureTime.Time) < confirmTime
 	// Below RetryLevel, the leader doesn't know WaitPods, and would restart the bake for each starting pod. So
 	// starting pods are ignored there, as long as enough others work.
 	canDelay := d.in.Level >= store.RetryLevel
+	// The cases that restart the bake come before those that only delay its end.
 	switch {
-	case u.failures > 0 && (justFailed || u.recovering > 0):
+	case u.failureCount > 0 && (justFailed || u.recovering > 0):
 		d.reportWaiting(store.WaitProgress, "The last bake of release %s starts again, because %s. One more failure rejects it.",
-			d.release, u.failure.text)
+			d.offeredRelease, u.exampleFailure.text)
 	case u.excusedExit.exists():
 		d.reportWaiting(store.WaitProgress, "The last bake of release %s starts again, because %s.",
-			d.release, u.excusedExit.text)
+			d.offeredRelease, u.excusedExit.text)
 	case u.belowMinimum && u.starting == 0 && u.blocker.exists():
 		// Kubernetes replaces a pod on a lost node by itself, so that pod only delays the update.
 		if !strings.HasSuffix(u.blocker.Text, onLostNode) {
 			d.verdict.Facts.Update = store.UpdateBlocked
 		}
 		d.reportWaiting(store.WaitPods, "The last bake of release %s can't end, because only %d of %d pods work: %s. Remove that cause, or lower the replicas.",
-			d.release, len(u.working), u.replicas, u.blocker.Text)
+			d.offeredRelease, len(u.working), u.replicas, u.blocker.Text)
 		d.plan.Reason = v1.ReasonCandidateBlocked
 	case u.belowMinimum || (u.starting > 0 && canDelay):
 		d.reportWaiting(store.WaitPods, "The last bake of release %s waits for pods to be ready: %d of %d work.",
-			d.release, len(u.working), u.replicas)
+			d.offeredRelease, len(u.working), u.replicas)
 	case u.flapping*2 > u.replicas:
 		// More than half of the pods keep losing their readiness.
 		d.reportWaiting(store.WaitPods, "The last bake of release %s waits for %d pods to stay ready for %v.",
-			d.release, u.flapping, d.channel.Bake)
+			d.offeredRelease, u.flapping, d.channel.Bake)
 	default:
 		d.verdict.State = store.ReaderAccepted
 		d.setReady(v1.ReasonProgressing, "The workloads run release %s, which isn't stable yet. %d of %d pods work.",
-			d.release, len(u.working), u.replicas)
+			d.offeredRelease, len(u.working), u.replicas)
 	}
 }

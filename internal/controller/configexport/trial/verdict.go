@@ -33,10 +33,10 @@ func haveNoReplicas(workloads []Workload) bool {
 func InitialVerdict(in *Input) store.Verdict {
 	d := newDecider(in)
 	v := d.verdict
-	v.Facts.Trial = d.memory.Phase == v1.ExportTrial && !d.runsNoTrial()
+	v.Facts.Trial = d.status.Phase == v1.ExportTrial && !d.runsNoTrial()
 	// Without pods to judge by, the group leaves, and the channel may complete the rollout untested. So a group
 	// with a recorded rejection stays, until it has reported that rejection.
-	if len(d.monitored) == 0 && d.memory.Phase != v1.ExportRejected {
+	if len(d.monitored) == 0 && d.status.Phase != v1.ExportRejected {
 		v = leavingVerdict(in.Workloads)
 	}
 	return d.withGroupFacts(v)
@@ -61,13 +61,13 @@ func leavingVerdict(workloads []Workload) store.Verdict {
 
 // runsNoTrial reports whether the workloads get a candidate without a trial, the test in extra pods.
 func (d *decider) runsNoTrial() bool {
-	return d.memory.NoTrial || !slices.ContainsFunc(d.monitored, d.allowsTrial)
+	return d.status.NoTrial || !slices.ContainsFunc(d.monitored, d.allowsTrial)
 }
 
-// hasRejectedCandidate reports whether the channel still offers a candidate (d.release) that the group's status
+// hasRejectedCandidate reports whether the channel still offers a candidate (d.offeredRelease) that the group's status
 // records as rejected.
 func (d *decider) hasRejectedCandidate() bool {
-	return d.release != "" && d.memory.Phase == v1.ExportRejected
+	return d.offeredRelease != "" && d.status.Phase == v1.ExportRejected
 }
 
 // verdictOf returns the group's verdict as one member reports it.
@@ -80,7 +80,7 @@ func (d *decider) verdictOf(m *Member) store.Verdict {
 		// Report the rejection, even if this member's own workloads give no verdict.
 	case !slices.ContainsFunc(d.monitored, m.hasWorkload):
 		v = leavingVerdict(m.ownWorkloads(d.in.Workloads))
-	case d.release != "" && !hasCandidate:
+	case d.offeredRelease != "" && !hasCandidate:
 		// The group is testing a candidate that only other members were offered, so its verdict isn't about this
 		// member's release. The member accepts its own release, unless the workloads fail on it, or it is the
 		// candidate of another rollout.
@@ -88,7 +88,7 @@ func (d *decider) verdictOf(m *Member) store.Verdict {
 			State: store.ReaderAccepted,
 			Facts: store.ReaderFacts{Stable: v.Facts.Stable, Update: v.Facts.Update},
 		}
-		if d.memory.FailsOnStable || m.Document.Candidate {
+		if d.status.FailsOnStable || m.Document.Candidate {
 			v.State = store.ReaderApplying
 		}
 	}
@@ -105,7 +105,7 @@ func (d *decider) withGroupFacts(v store.Verdict) store.Verdict {
 		facts.Group = ReaderName(d.in.Namespace, d.in.Members[0].Name)
 	}
 	// Tell the channel that the workloads' own pods get the candidate, unless the update is reported as blocked.
-	if isShared(d.memory.Phase) {
+	if workloadsGetCandidate(d.status.Phase) {
 		facts.Update = cmp.Or(facts.Update, store.UpdateShared)
 	}
 	switch {
@@ -113,7 +113,7 @@ func (d *decider) withGroupFacts(v store.Verdict) store.Verdict {
 	// export has already compared both contents, so it always reports that with a rejection.
 	case d.hasRejectedCandidate():
 		facts.Stable = store.StableWorked
-	case d.memory.FailsOnStable:
+	case d.status.FailsOnStable:
 		facts.Stable = store.StableFailed
 	}
 	// Drop the facts that the store's feature level doesn't support.
@@ -127,18 +127,18 @@ func ReaderName(namespace, export string) string { return "configexport:" + name
 // notes returns further sentences for Ready, the most important first.
 func (d *decider) notes() (notes []string) {
 	add := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
-	m := &d.memory
-	if m.Failure != "" {
-		add("The export rejected release %s: %s.", m.Release, m.Failure)
+	status := &d.status
+	if status.Failure != "" {
+		add("The export rejected release %s: %s.", status.Release, status.Failure)
 	}
 	if p := d.failedPod(); p != nil {
 		add("To see why its trial failed, run `%s`.", d.logCommand(p))
 	}
-	if retry.IsTransient(store.WithdrawalCause(m.Cause)) && d.in.Level < store.RetryLevel {
+	if retry.IsTransient(store.WithdrawalCause(status.Cause)) && d.in.Level < store.RetryLevel {
 		add("From feature level %d on, a ConfigChannel retries such a change.", store.RetryLevel)
 	}
 	// The note counts pods on the stable release, so omit it while some may run a candidate (SharedTime).
-	if len(d.monitored) > 0 && m.SharedTime == nil {
+	if len(d.monitored) > 0 && status.SharedTime == nil {
 		add("%s", d.workingPodsNote())
 	}
 	for i := range d.in.Workloads {
@@ -181,11 +181,11 @@ func (d *decider) workloadNotes(w *Workload) (notes []string) {
 	case !d.allowsTrial(w):
 		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.",
 			w, cmp.Or(w.NoTrial, "trialPods is 0")))
-	case d.shortageIndex(w) >= 0 && (isShared(d.memory.Phase) || (d.memory.NoTrial && d.memory.Phase == "")):
+	case d.shortageIndex(w) >= 0 && (workloadsGetCandidate(d.status.Phase) || (d.status.NoTrial && d.status.Phase == "")):
 		// The trial lacked capacity, and the update has begun without it, or waits for the rollout's last step.
 		notes = append(notes, fmt.Sprintf("%s gets this change without a trial, which found no room.", w))
 	}
-	if w.Replicas == 1 && d.allowsTrial(w) && d.memory.Cause == string(store.CauseNeverWorked) {
+	if w.Replicas == 1 && d.allowsTrial(w) && d.status.Cause == string(store.CauseNeverWorked) {
 		notes = append(notes, fmt.Sprintf("If %s can't run twice, as with a lock, set spec.rollout.trialPods: 0.", w))
 	}
 	if w.NoProbe {

@@ -19,14 +19,14 @@ type limitedConnection struct {
 	// handshaking is set on a TLS connection until the server's first write, which follows the costly part of
 	// the handshake.
 	handshaking atomic.Bool
-	// permit releases the semaphore permit that the connection holds, if any. Permits limit how many connections
+	// permitRelease releases the semaphore permit that the connection holds, if any. Permits limit how many connections
 	// compute a handshake, or return to the server, at a time.
-	permit atomic.Pointer[func()]
-	// readNow is for a detached connection, which waits outside net/http (see Detach), and may not read until
-	// input arrives. readNow starts that read early, so that it notices a Close or its deadline.
-	readNow atomic.Pointer[func()]
-	// reads and writes apply the deadlines lazily, and track the operations in flight.
-	reads, writes deadline
+	permitRelease atomic.Pointer[func()]
+	// earlyRead is set by Detach, which takes a waiting request out of net/http and may read nothing until input
+	// arrives. Calling earlyRead starts that read now, so that it notices a Close or its deadline.
+	earlyRead atomic.Pointer[func()]
+	// readDeadline and writeDeadline are applied lazily, and track the operations in flight.
+	readDeadline, writeDeadline deadline
 	// busy is set while a request is in progress.
 	busy atomic.Bool
 	// reply tracks the current reply, so that ShedSlow can find slow clients.
@@ -42,6 +42,7 @@ type limitedConnection struct {
 	// back.
 	detached, returned bool
 	// arriving is set on a TLS connection from its first byte until its first request ends or is detached.
+	// Connections expects such a connection to need less memory soon, and may wait for that instead of evicting.
 	arriving bool
 	// list and element locate the connection in one of the idle lists. element is nil if it is in none.
 	list    *list.List
@@ -66,30 +67,31 @@ func (c *limitedConnection) Read(p []byte) (int, error) {
 		// read, and acquire it again afterwards.
 		c.releasePermit()
 		defer c.acquirePermit(c.connections.handshakes)
+		// The handshake has begun only once the client has sent something, so count it after the read.
 		defer c.connections.beginArrival(c)
 	}
 	if len(p) == 1 {
 		// While a handler runs, net/http reads one byte in the background to notice a disconnect. Most requests
 		// end quickly, so delaying that read usually saves its system call.
-		c.reads.delay()
+		c.readDeadline.delay()
 	}
-	if err := c.reads.begin(); err != nil {
+	if err := c.readDeadline.begin(); err != nil {
 		return 0, err
 	}
-	defer c.reads.end()
+	defer c.readDeadline.end()
 	return c.Conn.Read(p)
 }
 
 func (c *limitedConnection) startRead() {
-	if start := c.readNow.Load(); start != nil {
+	if start := c.earlyRead.Load(); start != nil {
 		(*start)()
 	}
 }
 
-func (c *limitedConnection) acquirePermit(s semaphore) { c.permit.Store(new(s.acquire())) }
+func (c *limitedConnection) acquirePermit(s semaphore) { c.permitRelease.Store(new(s.acquire())) }
 
 func (c *limitedConnection) releasePermit() {
-	if release := c.permit.Swap(nil); release != nil {
+	if release := c.permitRelease.Swap(nil); release != nil {
 		(*release)()
 	}
 }
@@ -100,13 +102,13 @@ func (c *limitedConnection) Write(p []byte) (int, error) {
 		c.handshaking.Store(false)
 		c.releasePermit()
 	}
-	if err := c.writes.begin(); err != nil {
+	if err := c.writeDeadline.begin(); err != nil {
 		return 0, err
 	}
-	defer c.writes.end()
+	defer c.writeDeadline.end()
 	c.reply.add(len(p))
-	c.connections.sending.Add(1)
-	defer c.connections.sending.Add(-1)
+	c.connections.writesInFlight.Add(1)
+	defer c.connections.writesInFlight.Add(-1)
 	return c.Conn.Write(p)
 }
 
@@ -122,10 +124,10 @@ func closeWrite(conn net.Conn) error {
 }
 
 // SetReadDeadline implements net.Conn; see deadline.
-func (c *limitedConnection) SetReadDeadline(t time.Time) error { return c.reads.change(t) }
+func (c *limitedConnection) SetReadDeadline(t time.Time) error { return c.readDeadline.change(t) }
 
 // SetWriteDeadline implements net.Conn; see deadline.
-func (c *limitedConnection) SetWriteDeadline(t time.Time) error { return c.writes.change(t) }
+func (c *limitedConnection) SetWriteDeadline(t time.Time) error { return c.writeDeadline.change(t) }
 
 // SetDeadline implements net.Conn.
 func (c *limitedConnection) SetDeadline(t time.Time) error {

@@ -9,9 +9,6 @@ import (
 	"time"
 )
 
-// A detached connection has been taken out of net/http while its request waits, as in a long poll, to save
-// memory. It returns to the server for its next request. A served connection is one that net/http holds.
-
 // DefaultMaxConnections is the default limit on a node's client connections. It covers the maximum number of
 // waiting requests, plus some other clients.
 const DefaultMaxConnections = 24_000
@@ -24,37 +21,37 @@ const firstRequestGrace = time.Second
 // in net/http.
 const DetachedPerServed = 3
 
-// Connections limits the open connections of one or more servers. At a limit, a new connection evicts the
-// longest-idle one, and detached connections are evicted last. A new connection has a second for its first
-// request. If none can be evicted, one connection waits here and further connections wait in the kernel's
-// backlog.
+// Connections limits the number and the memory of the open connections of one or more servers. A connection
+// needs less memory while Detach has taken it out of net/http, as in a long poll. It returns to net/http for its
+// next request.
 //
-// A connection is arriving from its TLS handshake to the end of its first request. Many arriving connections are
-// probably clients that reconnect for long polls, which will soon be detached and need less memory. Evictions
-// would only cause more handshakes, so a new connection waits if that saving would make room for it.
+// At a limit, a new connection evicts the longest-idle one, and detached connections are evicted last. A new
+// connection has a second for its first request. If none can be evicted, one connection waits here and further
+// connections wait in the kernel's backlog.
 type Connections struct {
-	// limit is the maximum number of connections, and budget is their maximum total weight. A detached
-	// connection weighs 1, and any other weighs DetachedPerServed.
-	limit, budget int
+	// maxOpen limits the number of connections, and maxWeight their memory. A detached connection weighs 1, and
+	// any other weighs DetachedPerServed. For example, a maxWeight of 300 allows 100 connections in net/http, or
+	// 50 there and 150 detached.
+	maxOpen, maxWeight int
 	// These semaphores limit concurrent TLS handshakes, work after Detached.Wake, and returns to the server.
 	handshakes, waking, resuming semaphore
-	// sending counts all writes in progress. sendingDetached counts only the writes of detached connections.
-	sending, sendingDetached atomic.Int64
+	// writesInFlight counts all writes in progress. detachedWrites counts only the writes of detached connections.
+	writesInFlight, detachedWrites atomic.Int64
 	// shedding lets only one waiting write at a time call ShedSlow; see beginDetachedWrite.
 	shedding sync.Mutex
 
 	mu   sync.Mutex
 	open map[*limitedConnection]struct{}
-	// idle and fresh list the connections without a request, longest idle first. fresh has the connections that
-	// are new or have returned after Detach, which get firstRequestGrace. A connection that becomes busy is
-	// removed lazily, by oldestIdle.
-	idle, fresh list.List
+	// idle and idleWithGrace list the connections in net/http without a request, longest idle first.
+	// idleWithGrace has those that are new or have returned after Detach, which get firstRequestGrace. A
+	// connection that becomes busy is removed lazily, by oldestIdle.
+	idle, idleWithGrace list.List
 	// idleDetached lists the detached connections without a request.
 	idleDetached list.List
-	// detached counts all detached connections.
-	detached int
-	// arriving counts the TLS connections from their first byte to the end of their first request.
-	arriving int
+	// detachedCount counts all detached connections.
+	detachedCount int
+	// arrivingCount counts the TLS connections from their first byte to the end of their first request.
+	arrivingCount int
 	// lastIdleOrder is the last idleOrder that was given to a connection.
 	lastIdleOrder uint64
 	// slotFreed is closed when a waiting connection should try admit again. It is nil while none waits.
@@ -70,7 +67,7 @@ func NewConnections(limit int) *Connections { return NewConnectionsWithin(limit,
 // net/http. DetachedPerServed times as many fit while they are detached.
 func NewConnectionsWithin(limit, served int) *Connections {
 	return &Connections{
-		limit: limit, budget: served * DetachedPerServed, open: map[*limitedConnection]struct{}{},
+		maxOpen: limit, maxWeight: served * DetachedPerServed, open: map[*limitedConnection]struct{}{},
 		handshakes: make(semaphore, handshakePermits()), waking: make(semaphore, burstPermits),
 		resuming: make(semaphore, burstPermits),
 	}
@@ -116,7 +113,7 @@ func (c *Connections) beginArrival(lc *limitedConnection) {
 	defer c.mu.Unlock()
 	if lc.counted && !lc.arriving {
 		lc.arriving = true
-		c.arriving++
+		c.arrivingCount++
 	}
 }
 
@@ -124,7 +121,7 @@ func (c *Connections) beginArrival(lc *limitedConnection) {
 func (c *Connections) endArrival(lc *limitedConnection) {
 	if lc.arriving {
 		lc.arriving = false
-		c.arriving--
+		c.arrivingCount--
 	}
 }
 
@@ -136,7 +133,7 @@ func (c *Connections) markDetached(lc *limitedConnection) {
 		lc.removeFromList()
 		c.endArrival(lc)
 		lc.detached = true
-		c.detached++
+		c.detachedCount++
 		c.wakeWaiters()
 	}
 }
@@ -153,7 +150,9 @@ func (c *Connections) markDetachedIdle(lc *limitedConnection) bool {
 }
 
 // weight returns the weight of the open connections.
-func (c *Connections) weight() int { return c.detached + (len(c.open)-c.detached)*DetachedPerServed }
+func (c *Connections) weight() int {
+	return c.detachedCount + (len(c.open)-c.detachedCount)*DetachedPerServed
+}
 
 // markIdle records that a connection's request has ended, which makes it the newest candidate for eviction.
 func (c *Connections) markIdle(lc *limitedConnection) {
@@ -162,12 +161,13 @@ func (c *Connections) markIdle(lc *limitedConnection) {
 	lc.busy.Store(false)
 	lc.reply.reset()
 	c.endArrival(lc)
+	// The first matching case applies. A closed connection is neither detached nor counted, and joins no list.
 	switch {
 	case lc.detached:
 		c.moveToBack(lc, &c.idleDetached)
 	case lc.counted && lc.returned: // A long-polling client will ask again soon, so renew its grace period.
 		lc.admittedAt = time.Now()
-		c.moveToBack(lc, &c.fresh)
+		c.moveToBack(lc, &c.idleWithGrace)
 	case lc.counted:
 		c.moveToBack(lc, &c.idle)
 	}
@@ -177,11 +177,11 @@ func (c *Connections) markIdle(lc *limitedConnection) {
 // oldestEvictable returns the longest-idle connection that is neither detached nor in its grace period. If there
 // is none, it returns the time until a grace period ends, or 0 if all connections are busy.
 func (c *Connections) oldestEvictable() (lc *limitedConnection, retryAfter time.Duration) {
-	idle, fresh := oldestIdle(&c.idle), oldestIdle(&c.fresh)
-	if fresh != nil {
-		retryAfter = firstRequestGrace - time.Since(fresh.admittedAt)
-		if retryAfter <= 0 && (idle == nil || fresh.idleOrder < idle.idleOrder) {
-			return fresh, 0
+	idle, withGrace := oldestIdle(&c.idle), oldestIdle(&c.idleWithGrace)
+	if withGrace != nil {
+		retryAfter = firstRequestGrace - time.Since(withGrace.admittedAt)
+		if retryAfter <= 0 && (idle == nil || withGrace.idleOrder < idle.idleOrder) {
+			return withGrace, 0
 		}
 	}
 	if idle != nil {
@@ -245,7 +245,7 @@ func (c *Connections) removeLocked(lc *limitedConnection) {
 	lc.removeFromList()
 	c.endArrival(lc)
 	if lc.detached {
-		c.detached--
+		c.detachedCount--
 	}
 	lc.counted, lc.detached = false, false
 	delete(c.open, lc)
@@ -281,14 +281,16 @@ func (c *Connections) admit(lc *limitedConnection) (
 	lc.counted, lc.admittedAt = true, time.Now()
 	lc.busy.Store(false)
 	c.open[lc] = struct{}{}
-	c.moveToBack(lc, &c.fresh)
+	c.moveToBack(lc, &c.idleWithGrace)
 	return evicted, nil, 0
 }
 
 // chooseVictim returns the connection to evict in favor of lc. Without one, retryAfter is as in oldestEvictable.
 func (c *Connections) chooseVictim(lc *limitedConnection) (victim *limitedConnection, retryAfter time.Duration) {
-	// Evict nothing if lc would fit once the arriving connections are detached.
-	if c.hasRoomFor(lc, c.weight()-c.arriving*(DetachedPerServed-1)) {
+	// TLS connections that haven't finished their first request are probably clients that reconnect for long
+	// polls, and each will weigh only 1 once it is detached. If lc would fit then, it waits, because evictions
+	// would only cause more handshakes.
+	if c.hasRoomFor(lc, c.weight()-c.arrivingCount*(DetachedPerServed-1)) {
 		return nil, 0
 	}
 	victim, retryAfter = c.oldestEvictable()
@@ -303,10 +305,10 @@ func (c *Connections) chooseVictim(lc *limitedConnection) (victim *limitedConnec
 // hasRoomFor reports whether lc can be admitted, given the total weight of the open connections.
 func (c *Connections) hasRoomFor(lc *limitedConnection, weight int) bool {
 	if lc.detached {
-		// lc already weighs 1, and will weigh DetachedPerServed. If detached connections filled the budget and
-		// all had a request, none could ever return. So allow burstPermits served connections regardless of the
-		// budget.
-		return weight-1+DetachedPerServed <= c.budget || len(c.open)-c.detached < burstPermits
+		// lc already weighs 1, and will weigh DetachedPerServed. If detached connections used up maxWeight and
+		// all had a request, none could ever return. So net/http may hold burstPermits connections regardless of
+		// the weight.
+		return weight-1+DetachedPerServed <= c.maxWeight || len(c.open)-c.detachedCount < burstPermits
 	}
-	return len(c.open) < c.limit && weight+DetachedPerServed <= c.budget
+	return len(c.open) < c.maxOpen && weight+DetachedPerServed <= c.maxWeight
 }

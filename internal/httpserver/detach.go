@@ -66,8 +66,8 @@ func Detach(w http.ResponseWriter, r *http.Request) *Detached {
 	if len(d.unread) > 0 {
 		d.pending.Add(-1) // The input has already arrived.
 	} else {
-		// Run awaitInput when the socket has input. readNow lets Close and the idle timer run it earlier.
-		lc.readNow.Store(new(whenReadable(lc.Conn, d.awaitInput)))
+		// Run awaitInput when the socket has input. earlyRead lets Close and the idle timer run it earlier.
+		lc.earlyRead.Store(new(whenReadable(lc.Conn, d.awaitInput)))
 	}
 	return d
 }
@@ -96,14 +96,14 @@ func (d *Detached) Wake() (release func()) { return d.limited.connections.waking
 // Write implements http.ResponseWriter.
 func (d *Detached) Write(data []byte) (int, error) {
 	d.limited.connections.beginDetachedWrite()
-	defer d.limited.connections.sendingDetached.Add(-1)
+	defer d.limited.connections.detachedWrites.Add(-1)
 	return d.reply.Write(data)
 }
 
 // FlushError sends what was written. http.ResponseController calls it.
 func (d *Detached) FlushError() error {
 	d.limited.connections.beginDetachedWrite()
-	defer d.limited.connections.sendingDetached.Add(-1)
+	defer d.limited.connections.detachedWrites.Add(-1)
 	return d.flush()
 }
 

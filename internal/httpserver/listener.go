@@ -68,8 +68,8 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	}
 	limitUnsent(conn)
 	lc := &limitedConnection{
-		Conn: conn, connections: l.connections, listener: l, reads: deadline{conn: conn},
-		writes: deadline{conn: conn, isWrite: true},
+		Conn: conn, connections: l.connections, listener: l, readDeadline: deadline{conn: conn},
+		writeDeadline: deadline{conn: conn, isWrite: true},
 	}
 	lc.handshaking.Store(l.secure)
 	if err := l.awaitSlot(lc); err != nil {

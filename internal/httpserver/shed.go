@@ -16,7 +16,7 @@ import (
 const sendBufferBytes = 64 << 10
 
 // KernelBytes estimates the memory in the connections' send buffers.
-func (c *Connections) KernelBytes() int64 { return c.sending.Load() * sendBufferBytes }
+func (c *Connections) KernelBytes() int64 { return c.writesInFlight.Load() * sendBufferBytes }
 
 // A reply is slow if it passed largeReplyBytes at least slowAfter ago. A small
 // reply, such as the acknowledgement of a write, is never slow.
@@ -51,18 +51,18 @@ func (p *replyProgress) slow() bool {
 // ShedSlow resets the older half of the connections that wait for their client to
 // read, and returns their number. Their replies keep old values in memory.
 func (c *Connections) ShedSlow() int {
-	slow := c.oldestFirst(func(lc *limitedConnection) bool { return lc.reply.slow() && lc.writes.isInFlight() })
-	return reset(slow[:(len(slow)+1)/2])
+	slow := c.oldestFirst(func(lc *limitedConnection) bool { return lc.reply.slow() && lc.writeDeadline.isInFlight() })
+	return resetConnections(slow[:(len(slow)+1)/2])
 }
 
-// beginDetachedWrite counts a detached connection's write in sendingDetached, which the caller decrements
+// beginDetachedWrite counts a detached connection's write in detachedWrites, which the caller decrements
 // afterwards. Each blocked write fills a send buffer, and all of them together would exceed the memory limit. So
 // while too many writes are in progress, it first waits for up to 2 s, and resets slow connections.
 func (c *Connections) beginDetachedWrite() {
 	const interval = slowAfter / 5
-	// budget/DetachedPerServed is the number of connections that net/http may hold. Half as many writes may
+	// maxWeight/DetachedPerServed is the number of connections that net/http may hold. Half as many writes may
 	// block.
-	for waited := time.Duration(0); c.sendingDetached.Load() > int64(c.budget/DetachedPerServed/2) &&
+	for waited := time.Duration(0); c.detachedWrites.Load() > int64(c.maxWeight/DetachedPerServed/2) &&
 		waited < 8*slowAfter; waited += interval {
 		// The timer unlocks, so all waiting writes together shed at most once per interval.
 		if c.shedding.TryLock() {
@@ -71,14 +71,15 @@ func (c *Connections) beginDetachedWrite() {
 		}
 		time.Sleep(interval)
 	}
-	c.sendingDetached.Add(1)
+	c.detachedWrites.Add(1)
 }
 
 // ShedAny resets the oldest quarter of the connections, and returns their number. It never leaves fewer than a
-// quarter of the connections that net/http may hold.
+// quarter of the connections that net/http may hold. For example, if that limit is 400, it resets 50 of 200
+// connections, but only 10 of 110.
 func (c *Connections) ShedAny() int {
 	all := c.oldestFirst(func(*limitedConnection) bool { return true })
-	return reset(all[:max(0, min(len(all)/4, len(all)-c.budget/DetachedPerServed/4))])
+	return resetConnections(all[:max(0, min(len(all)/4, len(all)-c.maxWeight/DetachedPerServed/4))])
 }
 
 // oldestFirst returns the matching connections, ordered by the time at which
@@ -95,9 +96,9 @@ func (c *Connections) oldestFirst(match func(*limitedConnection) bool) (found []
 	return found
 }
 
-// reset closes connections and discards their unsent data. Their clients see an
+// resetConnections closes connections and discards their unsent data. Their clients see an
 // error, never a reply that looks complete.
-func reset(connections []*limitedConnection) int {
+func resetConnections(connections []*limitedConnection) int {
 	for _, lc := range connections {
 		// Errors mean that the connection is closed already.
 		if tcp, ok := lc.Conn.(*net.TCPConn); ok {

@@ -19,7 +19,7 @@ func TestOnlyALargeReplyThatTakesLongIsShed(t *testing.T) {
 			server, _ := net.Pipe()
 			defer server.Close()
 			all := NewConnections(1)
-			lc := &limitedConnection{Conn: server, connections: all, writes: deadline{conn: server, isWrite: true}}
+			lc := &limitedConnection{Conn: server, connections: all, writeDeadline: deadline{conn: server, isWrite: true}}
 			all.admit(lc)
 			lc.reply.add(1 << 20) // An earlier reply doesn't count.
 			all.markIdle(lc)

@@ -92,17 +92,17 @@ func (h *hashList) find(key hashKey) (int, bool) {
 
 // hashComparison holds the state hashes of this member and its peers, and the result of comparing them.
 type hashComparison struct {
-	own    hashList
-	others []memberHashes
-	// replaced counts how often a snapshot has replaced this member's state since it started.
-	replaced uint64
+	localHashes hashList
+	peers       []memberHashes
+	// replacedCount counts how often a snapshot has replaced this member's state since it started.
+	replacedCount uint64
 	// retracting is set from the repair of a parked member until its next hash. Meanwhile the member keeps
 	// resending the retraction of its old hashes.
 	retracting bool
 	// repeatTicks counts the ticks since the newest hashes were resent.
 	repeatTicks int
-	// disagreement is the last index at which two members' hashes differed, or 0 once all voters agree again.
-	disagreement Index
+	// disagreementIndex is the last index at which two members' hashes differed, or 0 once all voters agree again.
+	disagreementIndex Index
 	// disagreementVersion is the version of the hashes that differed.
 	disagreementVersion uint32
 }
@@ -113,20 +113,20 @@ type memberHashes struct {
 	hashes hashList
 	// boot is the peer's boot number when it reported the hashes.
 	boot uint64
-	// replaced is how often the peer's state had been replaced since that boot.
-	replaced uint64
+	// replacedCount is how often the peer's state had been replaced since that boot.
+	replacedCount uint64
 }
 
 // update drops the stored hashes if m shows that the peer has restarted or replaced its state. It returns false
 // if m is stale, that is, from before such an event.
 func (o *memberHashes) update(m *Message) bool {
-	if m.Boot < o.boot || (m.Boot == o.boot && m.Replaced < o.replaced) {
+	if m.Boot < o.boot || (m.Boot == o.boot && m.Replaced < o.replacedCount) {
 		return false
 	}
-	if m.Boot > o.boot || m.Replaced > o.replaced {
+	if m.Boot > o.boot || m.Replaced > o.replacedCount {
 		o.hashes = nil
 	}
-	o.boot, o.replaced = m.Boot, m.Replaced
+	o.boot, o.replacedCount = m.Boot, m.Replaced
 	return true
 }
 
@@ -136,7 +136,7 @@ func (r *Raft) StateHashed(s StateHash) {
 	if r.knowsStateIsWrong() {
 		return
 	}
-	r.agreement.own.add(s)
+	r.agreement.localHashes.add(s)
 	r.agreement.retracting = false
 	r.broadcastHash(s)
 	r.compareAt(s.key())
@@ -151,13 +151,21 @@ func (r *Raft) knowsStateIsWrong() bool { return r.park.blocksApply() || r.park.
 func (r *Raft) broadcastHash(s StateHash) {
 	// All versions share one resend timer. If every broadcast reset it, a frequent hash would postpone the
 	// resending of a rare one forever. So it is reset only if this is the member's only version.
-	hasOtherVersion := slices.ContainsFunc(r.agreement.own, func(own StateHash) bool { return own.Version != s.Version })
+	hasOtherVersion := slices.ContainsFunc(r.agreement.localHashes, func(stored StateHash) bool {
+		return stored.Version != s.Version
+	})
 	if !hasOtherVersion {
 		r.agreement.repeatTicks = 0
 	}
 	for _, member := range r.membership().Members {
 		if member.ID != r.id {
-			r.send(Message{Kind: KindStateHash, To: member.ID, State: s, Boot: r.config.Boot, Replaced: r.agreement.replaced})
+			r.send(Message{
+				Kind:     KindStateHash,
+				To:       member.ID,
+				State:    s,
+				Boot:     r.config.Boot,
+				Replaced: r.agreement.replacedCount,
+			})
 		}
 	}
 }
@@ -169,9 +177,9 @@ func (r *Raft) tickHashResend() {
 		return
 	}
 	r.agreement.repeatTicks = 0
-	own := r.agreement.own
-	for i, s := range own {
-		newestOfVersion := i == len(own)-1 || own[i+1].Version != s.Version
+	hashes := r.agreement.localHashes
+	for i, s := range hashes {
+		newestOfVersion := i == len(hashes)-1 || hashes[i+1].Version != s.Version
 		if newestOfVersion {
 			r.broadcastHash(s)
 		}
@@ -188,28 +196,28 @@ func (r *Raft) handleStateHash(m *Message) {
 		return
 	}
 	a := &r.agreement
-	i := slices.IndexFunc(a.others, func(o memberHashes) bool { return o.member == m.From })
+	i := slices.IndexFunc(a.peers, func(o memberHashes) bool { return o.member == m.From })
 	if i < 0 {
 		// Forget removed members before adding a new one, so that the list stays bounded.
-		a.others = slices.DeleteFunc(a.others, func(o memberHashes) bool {
+		a.peers = slices.DeleteFunc(a.peers, func(o memberHashes) bool {
 			_, isMember := membership.Member(o.member)
 			return !isMember
 		})
-		i = len(a.others)
-		a.others = append(a.others, memberHashes{member: m.From})
+		i = len(a.peers)
+		a.peers = append(a.peers, memberHashes{member: m.From})
 	}
 	// A hash with index 0 is only a retraction, which update has handled.
-	if !a.others[i].update(m) || m.State.Index == 0 {
+	if !a.peers[i].update(m) || m.State.Index == 0 {
 		return
 	}
-	a.others[i].hashes.add(m.State)
+	a.peers[i].hashes.add(m.State)
 	r.compareAt(m.State.key())
 }
 
 // dropHashesOf forgets the hashes that another member has reported.
 func (r *Raft) dropHashesOf(id MemberID) {
-	for i := range r.agreement.others {
-		if other := &r.agreement.others[i]; other.member == id {
+	for i := range r.agreement.peers {
+		if other := &r.agreement.peers[i]; other.member == id {
 			other.hashes = nil
 		}
 	}
@@ -218,9 +226,9 @@ func (r *Raft) dropHashesOf(id MemberID) {
 // hashesOf returns the hashes that a member has reported.
 func (r *Raft) hashesOf(id MemberID) hashList {
 	if id == r.id {
-		return r.agreement.own
+		return r.agreement.localHashes
 	}
-	for _, other := range r.agreement.others {
+	for _, other := range r.agreement.peers {
 		if other.member == id {
 			return other.hashes
 		}
@@ -250,14 +258,15 @@ func (r *Raft) compareAt(key hashKey) {
 	if !found {
 		return
 	}
-	if own, known := r.reportedHash(r.id, key); known && own.contradicts(majorityHash) && !r.knowsStateIsWrong() {
+	if localHash, known := r.reportedHash(r.id, key); known &&
+		localHash.contradicts(majorityHash) && !r.knowsStateIsWrong() {
 		r.parkDiverged(majorityHash)
 	}
-	// A member that is parked because its state differs keeps the majority's newest hash as its proof. A leader
-	// checks its own state against that proof before it sends a repair snapshot. The first proof also sets the
-	// lowest index that such a snapshot may have.
-	if r.park.differs && key.index > r.park.proof.Index {
-		r.park.proof = majorityHash
+	// A member that is parked because its state differs keeps the majority's newest hash. A leader checks its
+	// own state against that hash before it sends a repair snapshot. The first such hash also sets the lowest
+	// index that the snapshot may have.
+	if r.park.stateDiffers && key.index > r.park.majorityHash.Index {
+		r.park.majorityHash = majorityHash
 		if r.park.minSnapshotIndex == 0 {
 			r.park.minSnapshotIndex = key.index
 		}
@@ -286,43 +295,43 @@ func (r *Raft) majorityAt(key hashKey) (StateHash, bool) {
 }
 
 // compareMembers reports whether any two members' hashes differ, and whether all voters have reported one.
-func (r *Raft) compareMembers(key hashKey) (differ, complete bool) {
+func (r *Raft) compareMembers(key hashKey) (differ, allVotersReported bool) {
 	var previous StateHash
-	complete = true
+	allVotersReported = true
 	for _, member := range r.membership().Members {
 		s, known := r.reportedHash(member.ID, key)
 		if known {
 			differ = differ || s.contradicts(previous)
 			previous = s
 		} else if r.membership().IsVoter(member.ID) {
-			complete = false
+			allVotersReported = false
 		}
 	}
-	return differ, complete
+	return differ, allVotersReported
 }
 
 // updateDisagreement raises the alarm if the hashes for key differ. It clears the alarm if all voters agree at
 // the alarm's index or later. The same index must be enough, because an idle log doesn't grow after a repair.
 func (r *Raft) updateDisagreement(key hashKey) {
 	a := &r.agreement
-	differ, complete := r.compareMembers(key)
-	if differ && key.index > a.disagreement {
-		a.disagreement = key.index
+	differ, allVotersReported := r.compareMembers(key)
+	if differ && key.index > a.disagreementIndex {
+		a.disagreementIndex = key.index
 		a.disagreementVersion = key.version
 		r.counts.Disagreements++
 	}
-	if differ || !complete || key.index < a.disagreement {
+	if differ || !allVotersReported || key.index < a.disagreementIndex {
 		return
 	}
 	// All voters agree, but perhaps by another hash function than the one that raised the alarm, and that
 	// function may miss the difference. Its result therefore counts only once the conflicting hashes are gone,
 	// as after the member that differed has replaced its state.
-	stillDiffer, _ := r.compareMembers(hashKey{version: a.disagreementVersion, index: a.disagreement})
+	stillDiffer, _ := r.compareMembers(hashKey{version: a.disagreementVersion, index: a.disagreementIndex})
 	if key.version == a.disagreementVersion || !stillDiffer {
-		a.disagreement = 0
+		a.disagreementIndex = 0
 	}
 }
 
 // Disagreement returns the last index at which two members' states differed. It returns 0
 // once all voters agree again.
-func (r *Raft) Disagreement() Index { return r.agreement.disagreement }
+func (r *Raft) Disagreement() Index { return r.agreement.disagreementIndex }

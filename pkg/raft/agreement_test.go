@@ -99,7 +99,7 @@ func TestALaggingMemberComparesWithTheLastSixteen(t *testing.T) {
 		reportHash(r, hashReport{2, 8 * (i + 1), 1})
 		reportHash(r, hashReport{3, 8 * (i + 1), 1})
 	}
-	for _, o := range r.agreement.others {
+	for _, o := range r.agreement.peers {
 		if len(o.hashes) != hashesKept {
 			t.Fatalf("%d hashes of %s are kept", len(o.hashes), o.member)
 		}

@@ -123,8 +123,8 @@ func (r *Raft) mustOfferHistory(m *Message) bool {
 func (r *Raft) offerHistory(m *Message) {
 	index := r.log.last
 	// If the leader lacked the previous offer, its message names an upper limit for the next one.
-	if limit := m.History.Entry; m.History.State == HistoryUnchecked && limit.Index != 0 {
-		index, _ = r.log.lastPossibleMatch(limit.Index, limit.Term)
+	if upperLimit := m.History.Entry; m.History.State == HistoryUnchecked && upperLimit.Index != 0 {
+		index, _ = r.log.lastPossibleMatch(upperLimit.Index, upperLimit.Term)
 	}
 	reply := Message{Kind: KindHeartbeatReply, To: m.From, Session: m.Session, Boot: r.config.Boot}
 	r.addHistoryOffer(&reply, max(index, r.log.committed))
@@ -142,8 +142,8 @@ func (r *Raft) addHistoryOffer(reply *Message, index Index) {
 	}
 }
 
-// hidesTerm reports whether this member ignores messages of earlier terms. See forkQuietTimeouts.
-func (r *Raft) hidesTerm() bool {
+// ignoresOlderTerms reports whether this member ignores messages of earlier terms. See forkQuietTimeouts.
+func (r *Raft) ignoresOlderTerms() bool {
 	quietTicks := uint64(forkQuietTimeouts * r.config.ElectionTicksMax)
 	return r.park.forked() && r.ticks < r.park.fork.foundAt+quietTicks
 }
@@ -182,10 +182,8 @@ func (r *Raft) ForkBackupDue() bool {
 	if !r.park.forked() || r.park.fork.backupSaved || r.out.install != nil {
 		return false
 	}
-	// log.applying is the last index that was handed to the driver, and log.applied the last that it has
-	// finished.
-	allHandedOut := r.log.applying == r.log.committed || r.park.blocksApply()
-	return allHandedOut && r.log.applied == r.log.applying
+	allHandedOut := r.log.handedOut == r.log.committed || r.park.blocksApply()
+	return allHandedOut && r.log.applied == r.log.handedOut
 }
 
 // ForkBackupSaved records that a forked member's state is saved, so a snapshot may replace it.

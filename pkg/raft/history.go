@@ -1,9 +1,10 @@
 package raft
 
-// Raft assumes that a majority never forgets. Disks that are restored from different moments break
-// that: the older ones may elect a leader and commit, while a newer one holds other committed entries
-// at the same indexes, even of the same terms. So a leader checks each member's history at the start
-// of every replication session (a new session starts when the member restarts):
+// Raft assumes that a majority never forgets. Disks that are restored from different moments break that. For
+// example, A and B are restored to entry 10, and C to entry 20. A and B elect a leader and commit new entries 11
+// to 15, which differ from C's committed ones, perhaps even with equal terms. C is then forked. So a leader
+// checks each member's history at the start of every replication session (a new session starts when the member
+// restarts):
 //
 //  1. The leader's messages say HistoryUnchecked. The member takes nothing from them. It replies with
 //     its commit index, and with its last entry that the leader may share.
@@ -53,8 +54,8 @@ type History struct {
 type historyCheck struct {
 	// result goes into the leader's messages.
 	result History
-	// sharedBefore is set once the member has passed a check in this term, in any session.
-	sharedBefore bool
+	// passedBefore is set once the member has passed a check in this term, in any session.
+	passedBefore bool
 	// repairIndex is the lowest index of a snapshot that can repair the member. It is 0 until the member has
 	// confirmed that it is forked.
 	repairIndex Index
@@ -104,8 +105,8 @@ func (r *Raft) chainDiffers(entry LogPosition, chain uint64) bool {
 	if chain == 0 || !r.hasEntry(entry) {
 		return false
 	}
-	own := r.chainHash(entry.Index)
-	return own != 0 && own != chain
+	localChain := r.chainHash(entry.Index)
+	return localChain != 0 && localChain != chain
 }
 
 // contradictsOffer reports whether the entry that a member offers proves a fork, provided that this leader is
@@ -154,7 +155,7 @@ func (r *Raft) mayBeForked() bool {
 }
 
 // stepHistoryCheck advances a member's history check with one of its replies. It returns true if the reply needs
-// no further handling.
+// no further handling. The first matching case applies.
 func (r *Raft) stepHistoryCheck(p *progress, m *Message) (consumed bool) {
 	switch {
 	case !r.checksHistory():
@@ -169,6 +170,7 @@ func (r *Raft) stepHistoryCheck(p *progress, m *Message) (consumed bool) {
 	case m.History.State == HistoryForked:
 		r.repairFork(p, m)
 	case p.history.result.State != HistoryShared:
+		// The reply offers an entry. A late offer from a member that has passed matches no case, and is dropped.
 		r.compareHistory(p, m)
 	}
 	return true
@@ -176,7 +178,7 @@ func (r *Raft) stepHistoryCheck(p *progress, m *Message) (consumed bool) {
 
 // pass records that the member shares the leader's history.
 func (c *historyCheck) pass() {
-	*c = historyCheck{result: History{State: HistoryShared}, sharedBefore: true}
+	*c = historyCheck{result: History{State: HistoryShared}, passedBefore: true}
 }
 
 // failHistoryCheck records that a member is forked. The state hashes that the member has reported describe
@@ -187,19 +189,20 @@ func (r *Raft) failHistoryCheck(p *progress, proof History) {
 	r.dropHashesOf(p.id)
 }
 
-// compareHistory compares the entry that a member offers with the leader's log.
+// compareHistory compares the entry that a member offers with the leader's log. The order of the cases matters:
+// all after the first rely on the offer proving no fork.
 func (r *Raft) compareHistory(p *progress, m *Message) {
 	entry := m.History.Entry
 	switch {
 	case r.contradictsOffer(m):
 		r.failHistoryCheck(p, m.History)
 	case r.hasEntry(entry):
-		// The terms match, and the first case has compared the chain hashes if both are known. If the leader's
-		// entry isn't durable yet, it has no chain hash, and the check waits for the member's next reply. The
-		// exception is a member that passed before: it got the entry from this leader, and must not wait for a
-		// leader's disk that is full or hangs.
-		compared := m.History.Chain == 0 || r.chainHash(entry.Index) != 0
-		if compared || p.history.sharedBefore {
+		// The terms match, and so do the chain hashes if both are known. If the member sent a chain hash but the
+		// leader's entry isn't durable yet, the leader has none to compare, and waits for the member's next
+		// reply. The exception is a member that passed before: it got the entry from this leader, and must not
+		// wait for a leader's disk that is full or hangs.
+		nothingToAwait := m.History.Chain == 0 || r.chainHash(entry.Index) != 0
+		if nothingToAwait || p.history.passedBefore {
 			r.startReplication(p, entry.Index+1)
 		}
 	case entry.Index <= r.log.base:
@@ -209,9 +212,10 @@ func (r *Raft) compareHistory(p *progress, m *Message) {
 	default:
 		// The leader lacks the entry, which is uncommitted. Ask for an earlier one.
 		index, term := r.log.lastPossibleMatch(entry.Index, entry.Term)
-		next := History{State: HistoryUnchecked, Entry: LogPosition{Index: index, Term: term}}
-		if next != p.history.result {
-			p.history.result = next
+		request := History{State: HistoryUnchecked, Entry: LogPosition{Index: index, Term: term}}
+		// Send a new request at once. The regular heartbeats repeat an unchanged one.
+		if request != p.history.result {
+			p.history.result = request
 			r.send(Message{Kind: KindHeartbeat, To: p.id, Session: p.session})
 		}
 	}
@@ -230,7 +234,7 @@ func (r *Raft) startReplication(p *progress, next Index) {
 }
 
 // repairFork handles the reply of a member that knows of its fork. The member first saves a backup, and then
-// asks for a snapshot (wantedSnapshot is 0 until then). The snapshot must include everything that the leader had
+// asks for a snapshot (minRepairIndex is 0 until then). The snapshot must include everything that the leader had
 // committed at the first such reply.
 func (r *Raft) repairFork(p *progress, m *Message) {
 	r.failHistoryCheck(p, m.History)
@@ -238,8 +242,8 @@ func (r *Raft) repairFork(p *progress, m *Message) {
 		p.history.repairIndex = r.log.committed
 	}
 	p.recordParkStatus(m)
-	if p.wantedSnapshot != 0 {
-		p.wantedSnapshot = max(p.wantedSnapshot, p.history.repairIndex)
+	if p.minRepairIndex != 0 {
+		p.minRepairIndex = max(p.minRepairIndex, p.history.repairIndex)
 	}
 	r.maybeSendRepair(p)
 }

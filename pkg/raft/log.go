@@ -5,7 +5,7 @@ import "slices"
 // raftLog is the core's view of the log. The newest entries are in memory, and older ones are read from the
 // storage. Its indexes always satisfy:
 //
-//	base <= applied <= applying <= committed <= last
+//	base <= applied <= handedOut <= committed <= last
 //	durable <= last, written <= last
 //
 // Entries that are not durable, or that a pending Write may still change, are in memory. Reads from the storage
@@ -25,8 +25,8 @@ type raftLog struct {
 	tail tail
 
 	committed Index
-	// applying is the last index that a Ready has handed out to be applied.
-	applying Index
+	// handedOut is the last index that a Ready has handed out to be applied.
+	handedOut Index
 	// applied is the last index that the driver has reported as applied.
 	applied Index
 
@@ -61,7 +61,7 @@ func newLog(reader LogReader, cacheBytes int, s State) raftLog {
 		// refer to other entries.
 		l.committed = min(max(l.committed, s.HardState.Commit), s.Last)
 	}
-	l.applying, l.applied = s.Snapshot.Index, s.Snapshot.Index
+	l.handedOut, l.applied = s.Snapshot.Index, s.Snapshot.Index
 	return l
 }
 
@@ -165,7 +165,7 @@ func (l *raftLog) reset(index Index, term Term) {
 	l.base, l.last = index, index
 	l.terms = []TermRun{{Term: term, First: index}}
 	l.tail = newTail(index + 1)
-	l.committed, l.applying, l.applied = index, index, index
+	l.committed, l.handedOut, l.applied = index, index, index
 	// Nothing counts as durable until the Write with the snapshot is saved.
 	l.written, l.durable, l.truncateFrom = index, 0, 0
 }
@@ -209,7 +209,7 @@ func (l *raftLog) compact(base Index) {
 func (l *raftLog) shrink(consumed Index) {
 	consumed = min(consumed, l.durable, l.written)
 	// Evict consumed entries early, once they make up half of a tail that exceeds a sixteenth of the cache
-	// limit.
+	// limit. For a tail of entries 100 to 200, that is when consumed reaches 150.
 	if l.tail.bytes > l.cacheBytes/16 && consumed >= l.tail.first && 2*consumed >= l.tail.first+l.last {
 		l.tail.evict(consumed + 1)
 	}

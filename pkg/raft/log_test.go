@@ -54,7 +54,7 @@ func TestLogEqualsASliceWhateverIsInMemory(t *testing.T) {
 				l.durable, l.truncateFrom = l.written, 0
 			case 5:
 				l.committed = max(l.committed, min(l.durable, l.committed+Index(r.IntN(4))))
-				l.applying, l.applied = l.committed, l.committed
+				l.handedOut, l.applied = l.committed, l.committed
 				l.shrink(Index(r.IntN(int(l.applied) + 1)))
 			case 6:
 				if l.applied > l.base {

@@ -101,7 +101,7 @@ func TestSlowStateMachineBoundsTheMemory(t *testing.T) {
 		t.Errorf("while nothing is applied %d bytes of the log are in memory, want at most %d", most, 2*r.config.CacheBytes)
 	}
 	for handed < 500 {
-		r.Applied(r.log.applying)
+		r.Applied(r.log.handedOut)
 		work()
 	}
 }

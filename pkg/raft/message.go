@@ -232,7 +232,7 @@ func (m *Message) wellFormed() bool {
 	}
 	// Term 0 has no leader or candidate. A member that is still in that term can only send a rejection, or a
 	// kind that is exempt from the rules for terms.
-	return m.Term > 0 || isClientKind(m.Kind) || m.Reject
+	return m.Term > 0 || isTermExempt(m.Kind) || m.Reject
 }
 
 // wellFormedEntries reports whether a message's entries are valid and follow its LogIndex without a gap. Their

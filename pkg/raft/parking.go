@@ -12,11 +12,11 @@ import "slices"
 //     not parked, or steps down;
 //   - asks its leader for a repair snapshot if its state differs.
 //
-// Heartbeat replies carry that request, which has two parts. The minimum index is the first index at which the
-// member has seen a majority agree since it parked. The proof is the newest hash that a majority agrees on. A
-// leader whose own hash contradicts the proof ignores the request. Otherwise it sends a snapshot at or after the
-// minimum index, creating one if necessary, while replication continues. The proof's index can't serve as the
-// minimum, because it advances while the snapshot is being written.
+// Heartbeat replies carry that request. For example, a member that parked at index 100, and has since seen a
+// majority agree at 200, asks for a snapshot at 100 or later, and sends the majority's hash at 200. A leader
+// whose own hash contradicts that hash ignores the request. Otherwise it sends such a snapshot, creating one if
+// necessary, while replication continues. The minimum stays at 100, because the newest hash may advance again
+// while the snapshot is being written.
 //
 // If the member's log holds the snapshot's last entry, the member adopts the snapshot: it replaces its own
 // snapshots, keeps its log, and applies the later entries again. It stays parked until it has applied as much as
@@ -32,15 +32,15 @@ import "slices"
 
 // parkState records why a member is parked, and the progress of its repair.
 type parkState struct {
-	// differs is set if the state differs from the majority's.
-	differs bool
+	// stateDiffers is set if the state differs from the majority's.
+	stateDiffers bool
 	// stuck is set if the state machine can't apply the next entry.
 	stuck bool
-	// proof is the newest hash that a majority is known to agree on. It is stored on disk, because after a
-	// restart of all members there may be no new hash until the log has grown.
-	proof StateHash
+	// majorityHash is the newest hash that a majority is known to agree on. It is stored as HardState.Proof,
+	// because after a restart of all members there may be no new hash until the log has grown.
+	majorityHash StateHash
 	// minSnapshotIndex is the lowest index of a snapshot that can repair this member: the index of the first
-	// proof since the member parked or started.
+	// majorityHash since the member parked or started.
 	minSnapshotIndex Index
 	// reapplyUntil, unless 0, is the index that must be applied after a repair snapshot before this member
 	// serves again.
@@ -57,7 +57,7 @@ func loadParkState(hard *HardState) parkState {
 	if hard.Proof.Version == forkProofVersion {
 		return parkState{fork: decodeForkProof(hard.Proof)}
 	}
-	return parkState{differs: true, proof: hard.Proof, minSnapshotIndex: hard.Proof.Index}
+	return parkState{stateDiffers: true, majorityHash: hard.Proof, minSnapshotIndex: hard.Proof.Index}
 }
 
 // stored returns the values of HardState.Parked and HardState.Proof.
@@ -65,13 +65,13 @@ func (p *parkState) stored() (parked bool, proof StateHash) {
 	if p.forked() {
 		return true, p.fork.encodeProof()
 	}
-	return p.differs, p.proof
+	return p.stateDiffers, p.majorityHash
 }
 
 // blocksApply reports whether the member must not apply entries, because its state differs or is stuck. A
 // differing state doesn't stop a forked member: the fork explains the difference, and the backup that the member
 // saves before its repair needs the whole committed log.
-func (p *parkState) blocksApply() bool { return (p.differs && !p.forked()) || p.stuck }
+func (p *parkState) blocksApply() bool { return (p.stateDiffers && !p.forked()) || p.stuck }
 
 // parked reports whether the member must not serve its state.
 func (p *parkState) parked() bool { return p.blocksApply() || p.forked() || p.reapplyUntil != 0 }
@@ -112,10 +112,11 @@ var parkCauseTexts = [...]string{
 
 // Parked returns why this member is parked, or ParkNone. It is cheap.
 func (r *Raft) Parked() ParkCause {
+	// Several causes may hold at once, and the first is reported.
 	switch {
 	case r.park.forked():
 		return ParkForked
-	case r.park.differs:
+	case r.park.stateDiffers:
 		return ParkDiffers
 	case r.park.stuck:
 		return ParkStuck
@@ -137,7 +138,7 @@ func (r *Raft) StateStuck() {
 
 // parkDiverged parks this member because its state contradicts the majority's hash.
 func (r *Raft) parkDiverged(majorityHash StateHash) {
-	r.park.differs, r.park.proof, r.park.minSnapshotIndex = true, majorityHash, majorityHash.Index
+	r.park.stateDiffers, r.park.majorityHash, r.park.minSnapshotIndex = true, majorityHash, majorityHash.Index
 	r.resignAfterParking()
 }
 
@@ -171,10 +172,11 @@ func (r *Raft) dropVoteRequests() {
 	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, isVoteRequest)
 }
 
-// wantedSnapshot returns the lowest index of a snapshot that would repair this member. It returns 0 if the
-// member's state doesn't differ, if it has no proof yet, or if a received snapshot already awaits adoption.
-func (r *Raft) wantedSnapshot() Index {
-	if !r.park.differs || r.park.proof.Index == 0 || r.out.adopt != nil {
+// minRepairIndex returns the lowest index of a snapshot that would repair this member. It returns 0 if the
+// member's state doesn't differ, if it doesn't know the majority's hash yet, or if a received snapshot already
+// awaits adoption.
+func (r *Raft) minRepairIndex() Index {
+	if !r.park.stateDiffers || r.park.majorityHash.Index == 0 || r.out.adopt != nil {
 		return 0
 	}
 	// Adoption needs the log after the snapshot, so a snapshot from before the compacted base is of no use.
@@ -184,8 +186,8 @@ func (r *Raft) wantedSnapshot() Index {
 // addParkStatus adds to a heartbeat reply whether this member is parked, and its request for a repair snapshot.
 func (r *Raft) addParkStatus(reply *Message) {
 	reply.Parked = r.park.parked()
-	if wanted := r.wantedSnapshot(); wanted != 0 {
-		reply.LogIndex, reply.State = wanted, r.park.proof
+	if wanted := r.minRepairIndex(); wanted != 0 {
+		reply.LogIndex, reply.State = wanted, r.park.majorityHash
 	}
 }
 
@@ -193,7 +195,7 @@ func (r *Raft) addParkStatus(reply *Message) {
 // snapshot's last entry.
 func (r *Raft) isRepairSnapshot(meta *SnapshotMeta) bool {
 	t, ok := r.log.term(meta.Index)
-	return ok && t == meta.Term && r.wantedSnapshot() != 0 && meta.Index >= r.wantedSnapshot()
+	return ok && t == meta.Term && r.minRepairIndex() != 0 && meta.Index >= r.minRepairIndex()
 }
 
 // scheduleAdoption arranges for a received snapshot to replace this member's own snapshots. The adoption waits
@@ -215,9 +217,9 @@ func (r *Raft) adoptDue() bool {
 func (r *Raft) rewindToSnapshot(meta *SnapshotMeta) {
 	// Clients may have seen every entry that was handed out to be applied, also before an earlier repair that is
 	// still unfinished. The member must not serve again until it has reached that point.
-	reapplyUntil := max(r.log.applying, meta.Index, r.park.reapplyUntil)
-	r.log.applying, r.log.applied = meta.Index, meta.Index
-	r.out.applying = nil
+	reapplyUntil := max(r.log.handedOut, meta.Index, r.park.reapplyUntil)
+	r.log.handedOut, r.log.applied = meta.Index, meta.Index
+	r.out.unappliedBatchEnds = nil
 	r.snapshot = *meta
 	r.compactLog(meta.Index)
 	r.beginRestore(reapplyUntil)
@@ -226,8 +228,8 @@ func (r *Raft) rewindToSnapshot(meta *SnapshotMeta) {
 // beginRestore records that a snapshot is replacing the state, which invalidates this member's hashes. A parked
 // member stays parked until it has applied the given index.
 func (r *Raft) beginRestore(until Index) {
-	r.agreement.own = nil
-	r.agreement.replaced++
+	r.agreement.localHashes = nil
+	r.agreement.replacedCount++
 	if r.park.parked() {
 		r.park = parkState{reapplyUntil: until}
 		// The zero hash tells the peers to forget the hashes of the wrong state.
@@ -250,29 +252,29 @@ const repairBackoffTimeouts = 4
 // recordParkStatus records whether a follower's reply says that it is parked, and which snapshot it asks for.
 func (p *progress) recordParkStatus(m *Message) {
 	p.parked = m.Parked
-	p.wantedSnapshot, p.proof = 0, StateHash{}
+	p.minRepairIndex, p.majorityHash = 0, StateHash{}
 	if m.Parked {
-		p.wantedSnapshot, p.proof = m.LogIndex, m.State
+		p.minRepairIndex, p.majorityHash = m.LogIndex, m.State
 	}
 }
 
 // canRepair reports whether a follower asks for a repair snapshot, and this leader's state is recent enough and
-// doesn't contradict the follower's proof.
+// doesn't contradict the majority's hash in that request.
 func (r *Raft) canRepair(p *progress) bool {
-	if p.wantedSnapshot == 0 || r.park.parked() || r.log.applied < max(p.wantedSnapshot, p.proof.Index) {
+	if p.minRepairIndex == 0 || r.park.parked() || r.log.applied < max(p.minRepairIndex, p.majorityHash.Index) {
 		return false
 	}
-	own, known := r.reportedHash(r.id, p.proof.key())
-	// The leader may lack a hash at the proof's index, for example if it started from a later snapshot. It then
-	// repairs the follower anyway. If the leader's state is wrong, its next hash shows that.
-	return !known || !own.contradicts(p.proof)
+	localHash, known := r.reportedHash(r.id, p.majorityHash.key())
+	// The leader may lack a hash at that index, for example if it started from a later snapshot. It then repairs
+	// the follower anyway. If the leader's state is wrong, its next hash shows that.
+	return !known || !localHash.contradicts(p.majorityHash)
 }
 
 // maybeSendRepair sends the newest snapshot to a parked follower if it satisfies the follower's request.
 // Replication to the follower continues meanwhile.
 func (r *Raft) maybeSendRepair(p *progress) {
 	if p.repairInFlight || p.repairBackoffTicks > 0 || p.state == stateSnapshot ||
-		!r.canRepair(p) || r.snapshot.Index < p.wantedSnapshot {
+		!r.canRepair(p) || r.snapshot.Index < p.minRepairIndex {
 		return
 	}
 	meta := r.snapshot
@@ -284,7 +286,7 @@ func (r *Raft) maybeSendRepair(p *progress) {
 // has.
 func (r *Raft) SnapshotWanted() bool {
 	for i := range r.followers {
-		if p := &r.followers[i]; r.role == Leader && r.canRepair(p) && p.wantedSnapshot > r.snapshot.Index {
+		if p := &r.followers[i]; r.role == Leader && r.canRepair(p) && p.minRepairIndex > r.snapshot.Index {
 			return true
 		}
 	}

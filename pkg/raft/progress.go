@@ -66,10 +66,10 @@ type progress struct {
 
 	// parked is set if the member last reported that it is quarantined. See parking.go.
 	parked bool
-	// wantedSnapshot is the lowest index of a snapshot that would repair the member, or 0 if it asks for none.
-	wantedSnapshot Index
-	// proof is the majority's state hash, as the parked member reported it.
-	proof StateHash
+	// minRepairIndex is the lowest index of a snapshot that would repair the member, or 0 if it asks for none.
+	minRepairIndex Index
+	// majorityHash is the majority's state hash, as the parked member reported it.
+	majorityHash StateHash
 	// repairInFlight is set while a repair snapshot is being sent.
 	repairInFlight bool
 	// repairBackoffTicks counts down until another repair snapshot may be sent.

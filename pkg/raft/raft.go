@@ -124,7 +124,7 @@ func New(config Config, state State) (*Raft, error) {
 		park:        loadParkState(&state.HardState),
 		memberships: slices.Clone(state.Memberships),
 	}
-	r.out.saved = state.HardState
+	r.out.lastHardState = state.HardState
 	if r.log.base == 0 && r.log.last > 0 && r.log.committed == 0 {
 		// The first configuration is entry 1 of term 0, the same on every
 		// member that ever had one, so it is committed from the start.
@@ -166,8 +166,8 @@ func (r *Raft) Step(m Message) {
 		return
 	}
 	r.detectFork(&m)
-	if isClientKind(m.Kind) {
-		r.stepClient(&m)
+	if isTermExempt(m.Kind) {
+		r.stepTermExempt(&m)
 		return
 	}
 	if m.Term < r.term {
@@ -193,10 +193,10 @@ func (r *Raft) Step(m Message) {
 	}
 }
 
-// isClientKind reports whether messages of a kind carry a client's request, its reply, or a state hash. These
-// are exempt from the rules for terms: the request handlers check leadership themselves, and replies and hashes
+// isTermExempt reports whether messages of a kind are exempt from the rules for terms. They carry a client's
+// request, its reply, or a state hash. The request handlers check leadership themselves, and replies and hashes
 // stay valid in any term.
-func isClientKind(k MessageKind) bool {
+func isTermExempt(k MessageKind) bool {
 	switch k {
 	case KindPropose, KindProposeReply, KindReadIndex, KindReadIndexReply, KindStateHash:
 		return true
@@ -205,8 +205,8 @@ func isClientKind(k MessageKind) bool {
 	}
 }
 
-// stepClient dispatches the messages that isClientKind selects.
-func (r *Raft) stepClient(m *Message) {
+// stepTermExempt dispatches the messages that isTermExempt selects.
+func (r *Raft) stepTermExempt(m *Message) {
 	switch m.Kind {
 	case KindPropose:
 		r.handlePropose(m)
@@ -227,7 +227,7 @@ func (r *Raft) stepClient(m *Message) {
 // rejectOldTerm replies to a request from an earlier term with the current term (section 5.1). This also frees a
 // candidate whose term ran ahead of a leader that it can't depose: the reply makes that leader step down.
 func (r *Raft) rejectOldTerm(m *Message) {
-	if r.hidesTerm() {
+	if r.ignoresOlderTerms() {
 		// This member has just found that it is forked. Its term must not depose the leader yet.
 		return
 	}
@@ -255,6 +255,7 @@ func (r *Raft) rejectOldTerm(m *Message) {
 // (section 5.1). It reports whether Step should continue with the message.
 func (r *Raft) handleNewerTerm(m *Message) bool {
 	if r.isLateVoteReply(m) {
+		// The election is over. The sender may be forked, so its term must not depose the new leader unchecked.
 		return false
 	}
 	switch m.Kind {
@@ -278,6 +279,7 @@ func (r *Raft) handleNewerTerm(m *Message) bool {
 	case KindAppendEntries, KindHeartbeat, KindInstallSnapshot:
 		r.becomeFollower(m.Term, m.From)
 	default:
+		// A leader doesn't step down for a sender that seems forked, which could then win the election.
 		if r.stepSuspectedFork(m) {
 			return false
 		}

@@ -50,17 +50,17 @@ type outbox struct {
 	// announceCommit is set if followers may lack the new commit index.
 	announceCommit bool
 
-	// saved is the hard state of the last Write that needed the disk.
-	saved HardState
+	// lastHardState is the hard state of the last Write that needed the disk. That Write may not be durable yet.
+	lastHardState HardState
 	// writeID is the ID of the last Write.
 	writeID WriteID
-	// unsavedCommitTicks is how long the commit index has been ahead of saved.
+	// unsavedCommitTicks is how long the commit index has been ahead of lastHardState.
 	unsavedCommitTicks int
 	// pending holds the Writes that are not known to be durable.
 	pending []pendingWrite
-	// applying holds the last index of each batch that was handed out to be
+	// unappliedBatchEnds holds the last index of each batch that was handed out to be
 	// applied and not reported back.
-	applying []Index
+	unappliedBatchEnds []Index
 }
 
 // pendingWrite records the log index, term and vote that become durable with a Write.
@@ -115,7 +115,7 @@ func (r *Raft) HasReady(write bool) bool {
 	}
 	return len(o.messages) > 0 || len(o.reads) > 0 || len(o.results) > 0 ||
 		o.announceEntries || o.announceCommit || len(r.reads.unassigned) > 0 || len(r.reads.forward) > 0 ||
-		(o.install == nil && r.log.applying < r.log.committed && !r.applyPaused()) || r.failure != nil
+		(o.install == nil && r.log.handedOut < r.log.committed && !r.applyPaused()) || r.failure != nil
 }
 
 // writeDue reports whether nextWrite would return a Write.
@@ -137,15 +137,16 @@ func (r *Raft) InstallPending() bool { return r.out.install != nil || r.adoptDue
 // applyPaused reports whether Ready must withhold committed entries: either the state machine is maxApplyBatches
 // behind, or the member is parked (quarantined) and must not apply.
 func (r *Raft) applyPaused() bool {
-	return len(r.out.applying) >= maxApplyBatches || r.park.blocksApply()
+	return len(r.out.unappliedBatchEnds) >= maxApplyBatches || r.park.blocksApply()
 }
 
 // hardStateChanged reports whether the hard state needs saving. A new commit index alone counts only after
 // commitSaveTicks.
 func (r *Raft) hardStateChanged() bool {
 	parked, proof := r.park.stored()
-	return r.term != r.out.saved.Term || r.vote != r.out.saved.Vote || parked != r.out.saved.Parked ||
-		proof != r.out.saved.Proof || r.commitSaveDue()
+	return r.term != r.out.lastHardState.Term || r.vote != r.out.lastHardState.Vote ||
+		parked != r.out.lastHardState.Parked ||
+		proof != r.out.lastHardState.Proof || r.commitSaveDue()
 }
 
 // commitSaveTicks is how long the commit index waits for another Write to carry it: 1 s at 10 ms. A
@@ -153,7 +154,7 @@ func (r *Raft) hardStateChanged() bool {
 const commitSaveTicks = 100
 
 func (r *Raft) tickUnsavedCommit() {
-	if min(r.log.committed, r.log.written) > r.out.saved.Commit {
+	if min(r.log.committed, r.log.written) > r.out.lastHardState.Commit {
 		r.out.unsavedCommitTicks++
 	}
 }
@@ -170,11 +171,13 @@ func (r *Raft) HardState(last Index) HardState {
 	return HardState{Term: r.term, Vote: r.vote, Commit: min(r.log.committed, last), Parked: parked, Proof: proof}
 }
 
-// nextWrite returns the next batch for the storage, or nil if there is none. A Write may hold only messages,
-// which then wait for the earlier Writes.
+// nextWrite returns the next batch for the storage, or nil if there is none, and records it as pending. A Write
+// may hold only messages, which then wait for the earlier Writes.
 func (r *Raft) nextWrite() *Write {
 	adopt := r.adoptDue()
 	if adopt {
+		// This Write replaces a wrong state by a snapshot, so the entries after it must be applied again. Do
+		// this before the hard state is read below, because it clears HardState.Parked.
 		r.rewindToSnapshot(r.out.adopt)
 	}
 	w := &Write{
@@ -208,7 +211,7 @@ func (r *Raft) nextWrite() *Write {
 	w.ID = r.out.writeID
 	w.HardState = r.HardState(r.log.written)
 	if w.NeedsDisk() {
-		r.out.saved = w.HardState
+		r.out.lastHardState = w.HardState
 		r.out.unsavedCommitTicks = 0
 	}
 	r.out.pending = append(r.out.pending, pendingWrite{
@@ -223,16 +226,16 @@ const maxApplyBatches = 4
 
 // nextCommitted hands out committed entries that were not handed out yet.
 func (r *Raft) nextCommitted() []Entry {
-	if r.applyPaused() || r.log.applying == r.log.committed {
+	if r.applyPaused() || r.log.handedOut == r.log.committed {
 		return nil
 	}
-	entries, err := r.log.slice(r.log.applying+1, r.log.committed+1, r.config.MaxApplyBytes)
+	entries, err := r.log.slice(r.log.handedOut+1, r.log.committed+1, r.config.MaxApplyBytes)
 	if err != nil {
 		r.fail(err)
 		return nil
 	}
-	r.log.applying += Index(len(entries))
-	r.out.applying = append(r.out.applying, r.log.applying)
+	r.log.handedOut += Index(len(entries))
+	r.out.unappliedBatchEnds = append(r.out.unappliedBatchEnds, r.log.handedOut)
 	return entries
 }
 
@@ -259,10 +262,10 @@ func (r *Raft) Saved(id WriteID) {
 
 // Applied records that the state machine has applied all entries up to an index.
 func (r *Raft) Applied(index Index) {
-	assert(index <= r.log.applying, "index %d applied, only %d handed out", index, r.log.applying)
+	assert(index <= r.log.handedOut, "index %d applied, only %d handed out", index, r.log.handedOut)
 	r.log.applied = max(r.log.applied, index)
-	for len(r.out.applying) > 0 && r.out.applying[0] <= index {
-		r.out.applying = r.out.applying[1:]
+	for len(r.out.unappliedBatchEnds) > 0 && r.out.unappliedBatchEnds[0] <= index {
+		r.out.unappliedBatchEnds = r.out.unappliedBatchEnds[1:]
 	}
 	r.maybeUnpark(index)
 	r.log.shrink(r.consumedIndex())

@@ -109,7 +109,8 @@ func (r *Raft) newSession(p *progress, boot uint64) {
 	p.session, p.boot = r.sessions, boot
 	p.match, p.ackedRound, p.sentCommit = 0, 0, 0
 	p.diskFull = false
-	p.history = historyCheck{sharedBefore: p.history.sharedBefore}
+	// The member may have come back with another disk, so its log must be checked for a fork again.
+	p.history = historyCheck{passedBefore: p.history.passedBefore}
 	// An empty reply clears the member's quarantine status and its request for a repair.
 	p.recordParkStatus(&Message{})
 	p.becomeProbe()
@@ -166,6 +167,7 @@ func (r *Raft) sendAppend(p *progress) bool {
 		return false
 	}
 	if p.diskFull && len(entries) > 0 {
+		// A full disk accepts only the no-op entries that start a term.
 		entries = leadingNoOps(entries)
 		if len(entries) == 0 {
 			return false
@@ -346,7 +348,7 @@ func (r *Raft) installSnapshot(m *Message) {
 	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool {
 		return m.promisedIndex() > 0
 	})
-	r.out.install, r.out.adopt, r.out.applying = meta, nil, nil
+	r.out.install, r.out.adopt, r.out.unappliedBatchEnds = meta, nil, nil
 	r.acknowledge(m, meta.Index)
 }
 
@@ -366,6 +368,7 @@ func (r *Raft) stepFromFollower(m *Message) {
 	p.boot = m.Boot
 	p.recordDelivery(m)
 	if r.stepHistoryCheck(p, m) {
+		// The reply belongs to the check that both logs have the same history (history.go), not to replication.
 		return
 	}
 	switch {
@@ -387,6 +390,7 @@ func (r *Raft) stepFromFollower(m *Message) {
 // handleHeartbeatReply confirms reads, records the follower's status, and resumes replication if the follower is
 // behind.
 func (r *Raft) handleHeartbeatReply(p *progress, m *Message) {
+	// A round that this leader hasn't started yet would confirm future reads, so it is ignored.
 	if m.Round <= r.reads.round {
 		p.ackedRound = max(p.ackedRound, m.Round)
 	}

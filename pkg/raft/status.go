@@ -100,10 +100,10 @@ func (r *Raft) Durable() Index { return r.log.durable }
 func (r *Raft) SnapshotIndex() Index { return r.snapshot.Index }
 
 // SavedCommit returns the commit index that the last Write carried to the disk.
-func (r *Raft) SavedCommit() Index { return r.out.saved.Commit }
+func (r *Raft) SavedCommit() Index { return r.out.lastHardState.Commit }
 
 // SavedParked reports whether the last Write to the disk had HardState.Parked set.
-func (r *Raft) SavedParked() bool { return r.out.saved.Parked }
+func (r *Raft) SavedParked() bool { return r.out.lastHardState.Parked }
 
 // Status returns the member's view of itself.
 func (r *Raft) Status() Status {
@@ -114,7 +114,7 @@ func (r *Raft) Status() Status {
 		SnapshotIndex: r.snapshot.Index,
 		Faulty:        r.faulty, Watermark: r.watermark,
 		Space: r.space, Stalled: r.stalled(), WriteTicks: r.writeTicks(),
-		Parked: r.Parked(), Disagreement: r.agreement.disagreement,
+		Parked: r.Parked(), Disagreement: r.agreement.disagreementIndex,
 		TimeoutTicks: r.timeoutTicks, ElapsedTicks: r.electionTicks, Counts: r.counts,
 	}
 	at := r.ActiveMembership()

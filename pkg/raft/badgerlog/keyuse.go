@@ -60,26 +60,28 @@ func (l *Log) KeyUse() (KeyUse, error) {
 			l.syncedFingerprints = slices.Clone(use.Fingerprints)
 		}
 	}
-	first := Plain
+	currentFingerprint := Plain
 	if keys := l.keyring(); len(keys) > 0 {
-		first = keys[0].Fingerprint()
+		currentFingerprint = keys[0].Fingerprint()
 	}
+	// Find the leftovers: corrupt logs that were set aside, and data directories from before a recovery, which
+	// may contain set-aside logs of their own.
 	for _, name := range scan.list(l.dir) {
-		var aside keyScan
+		var leftover keyScan
 		path := filepath.Join(l.dir, name)
 		switch {
 		case strings.HasPrefix(name, asidePrefix):
-			aside.scanSegments(path)
+			leftover.scanSegments(path)
 		case strings.HasPrefix(name, preRecoveryPrefix):
-			aside.scanDataDirectory(path)
-			for _, inner := range aside.list(path) {
+			leftover.scanDataDirectory(path)
+			for _, inner := range leftover.list(path) {
 				if strings.HasPrefix(inner, asidePrefix) {
-					aside.scanSegments(filepath.Join(path, inner))
+					leftover.scanSegments(filepath.Join(path, inner))
 				}
 			}
 		}
-		delete(aside.found, first)
-		if len(aside.found) > 0 || aside.err != nil {
+		delete(leftover.found, currentFingerprint)
+		if len(leftover.found) > 0 || leftover.err != nil {
 			use.Leftovers = append(use.Leftovers, name)
 		}
 	}
@@ -151,7 +153,8 @@ func (s *keyScan) scanWatermark(path string) {
 	}
 }
 
-// scanSegments records the key of each segment in dir. A segment with data but no label counts as Plain.
+// scanSegments records the key of each segment in dir. A segment without a label counts as Plain, unless it is
+// still being created: it is then empty, or holds only its unfinished label.
 func (s *keyScan) scanSegments(dir string) {
 	for _, name := range s.list(dir) {
 		if _, ok := parseSegmentNumber(name); !ok {

@@ -8,22 +8,19 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// This file reads the log during Open. The log is split into segments, each a Badger database. The newest holds
-// the base record (where the log starts) and the head record (where it ends). Each entry stores a chain hash of
-// all earlier entries. The watermark is a separate file that records what the member has acknowledged, so it
-// reveals a log that has lost its end.
+// This file reads and verifies the log during Open. The log is split into segments, each a Badger database.
 
-// load reads the records and snapshot files, verifies them against each other and against the watermark, and
-// fills in l.state. ErrDamaged means that the whole log is unusable.
+// load reads the log and its snapshots, verifies them, and fills in l.state. A log that is corrupt only in part
+// keeps its intact entries. ErrDamaged means that the whole log is unusable.
 func (l *Log) load() error {
-	found, err := l.readNewestBounds()
-	if err == nil && found {
-		err = l.scanValidPrefix()
+	hasRecords, err := l.readNewestBounds()
+	if err == nil && hasRecords {
+		err = l.loadIntactEntries()
 	}
 	if err != nil {
 		return err
 	}
-	if !found {
+	if !hasRecords {
 		if err := l.beginEmpty(); err != nil {
 			return err
 		}
@@ -31,11 +28,12 @@ func (l *Log) load() error {
 	if err := l.loadSnapshots(); err != nil {
 		return err
 	}
-	skipped, err := l.skipCorruptPrefix()
+	baseMoved, err := l.skipCorruptPrefix()
 	if err != nil {
 		return err
 	}
-	if err := l.recoverState(found, skipped); err != nil {
+	// Compare the intact log with what the member had acknowledged, to detect lost entries and votes.
+	if err := l.recoverState(hasRecords, baseMoved); err != nil {
 		return err
 	}
 	v := l.view.Load()
@@ -45,30 +43,31 @@ func (l *Log) load() error {
 	return nil
 }
 
-// readNewestBounds loads the head and base records from the newest segment, and reports whether they exist. A
-// crash during rotation can leave the newest segment empty. It is then removed, and the previous segment is
-// read.
+// readNewestBounds calls readBounds on the newest segment. A crash right after a segment was created leaves it
+// empty. It is then removed, and the previous segment is read. found is false if the only remaining segment is
+// empty.
 func (l *Log) readNewestBounds() (found bool, err error) {
 	for {
 		err = l.db.View(func(txn *badger.Txn) error {
 			found, err = l.readBounds(txn)
 			return err
 		})
-		older := len(l.segments) - 1
-		if found || err != nil || older == 0 {
+		olderCount := len(l.segments) - 1
+		if found || err != nil || olderCount == 0 {
 			return found, err
 		}
-		unused := l.segment
-		l.segment, l.segments = l.segments[older-1], l.segments[:older]
-		// The previous segment receives the writes again, so it must not stay read-only.
-		if err := errors.Join(unused.remove(), l.reopen(false)); err != nil {
+		empty := l.segment
+		l.segment, l.segments = l.segments[olderCount-1], l.segments[:olderCount]
+		// The previous segment receives the writes again, so reopen it with readOnly set to false.
+		if err := errors.Join(empty.remove(), l.reopen(false)); err != nil {
 			return false, err
 		}
 	}
 }
 
-// readBounds loads the head and base records. found is false if the segment is empty. A segment with records but
-// no head is corrupt.
+// readBounds loads the log's start from the base record into l.base, and its end from the head record into
+// l.head and l.recordedEnd. found is false if the segment is empty. Every transaction writes the head, so a
+// segment with records but no head is corrupt.
 func (l *Log) readBounds(txn *badger.Txn) (found bool, err error) {
 	h, b, err := readHeadAndBase(txn, l.sealer)
 	if errors.Is(err, badger.ErrKeyNotFound) {
@@ -95,39 +94,42 @@ func readRecord(txn *badger.Txn, key []byte) ([]byte, error) {
 	return item.ValueCopy(nil)
 }
 
-// scanValidPrefix loads the log. If it finds corruption, it loads only the verified entries before it.
-func (l *Log) scanValidPrefix() error {
-	lastVerified, err := l.scan(l.recordedEnd.index)
+// loadIntactEntries loads the entries up to the recorded end, or up to the first corruption.
+func (l *Log) loadIntactEntries() error {
+	lastVerified, err := l.loadEntries(l.recordedEnd.index)
 	if errors.Is(err, ErrDamaged) {
 		l.options.Logger.Error("the log is damaged; keeping the entries before the damage",
 			"kept", lastVerified, "error", err)
-		_, err = l.scan(lastVerified)
+		// The failed pass has published nothing. Repeat it, and stop before the corruption.
+		_, err = l.loadEntries(lastVerified)
 	}
 	return err
 }
 
-// skipCorruptPrefix moves the log's base to the newest snapshot if the log is corrupt before that snapshot, and
-// reports whether it did. The snapshot replaces the lost entries, and the entries after it may be intact.
+// skipCorruptPrefix moves the log's start to the newest snapshot if an earlier entry is corrupt, and reports
+// whether it did. For example, if entry 40 of 100 is corrupt and the snapshot covers entries 1 to 60, it loads
+// entries 61 to 100.
 func (l *Log) skipCorruptPrefix() (skipped bool, err error) {
-	newest, last := l.base.newest(), l.view.Load().last
-	// Skipping helps only if the verified log ends before both the snapshot and the end in the head record.
-	if newest.Index <= last || l.recordedEnd.index <= last {
+	snapshot, lastIntact := l.base.newest(), l.view.Load().last
+	// There is nothing to skip if the intact entries reach the snapshot, or if all entries are intact.
+	if snapshot.Index <= lastIntact || l.recordedEnd.index <= lastIntact {
 		return false, nil
 	}
-	l.base = base{at: newest, snapshots: []raft.SnapshotMeta{newest}}
-	return true, l.scanValidPrefix()
+	l.base = base{at: snapshot, snapshots: []raft.SnapshotMeta{snapshot}}
+	return true, l.loadIntactEntries()
 }
 
-// scan verifies the entries from the base to last, and publishes them as the log's view. It checks checksums,
-// indexes and chain hashes, and that terms never decrease. It marks records outside that range as obsolete
-// without reading their values. It returns the last verified index, also with an error.
-func (l *Log) scan(last raft.Index) (lastVerified raft.Index, err error) {
+// loadEntries verifies the entries from the log's start to last: checksums, indexes, that terms never decrease,
+// and each entry's chain hash, which covers all earlier entries. It marks other entries as obsolete without
+// reading them, and rebuilds l.state.Memberships. On success, it sets l.head.end and publishes the entries to
+// readers. It returns the last verified index, also with an error.
+func (l *Log) loadEntries(last raft.Index) (lastVerified raft.Index, err error) {
 	ranges, err := l.readRanges()
 	if err != nil {
 		return 0, err
 	}
 	at := l.base.at
-	s := scanner{log: l, reader: entryReader{reuseBuffer: true}, next: at.Index + 1, end: l.base.position()}
+	s := scanner{log: l, reader: entryReader{reuseBuffer: true}, next: at.Index + 1, lastRead: l.base.position()}
 	s.view = view{base: at.Index, last: at.Index, snapshots: l.base.snapshots, chains: []uint64{at.ChainHash},
 		terms: []raft.TermRun{{Term: at.Term, First: at.Index}}}
 	l.state.Memberships = nil
@@ -138,6 +140,7 @@ func (l *Log) scan(last raft.Index) (lastVerified raft.Index, err error) {
 		span.obsolete, s.sealer = newObsoleteRanges(), span.sealer
 		s.obsolete, s.first, s.until = span.obsolete, max(span.first, at.Index+1), last
 		if n+1 < len(ranges) {
+			// A newer segment overrides this one from its first index on, as after a truncation.
 			s.until = min(last, ranges[n+1].first-1)
 		}
 		if err := span.db.View(s.read); err != nil {
@@ -150,24 +153,25 @@ func (l *Log) scan(last raft.Index) (lastVerified raft.Index, err error) {
 	}
 	// The head record has the term and chain hash only of the log's end, so a shorter scan can't be compared
 	// with it.
-	if s.end != l.recordedEnd && last == l.recordedEnd.index {
+	if s.lastRead != l.recordedEnd && last == l.recordedEnd.index {
 		return s.lastVerified(), corruptf("the log up to entry %d is not the one that was written: its chain hash or its term differs", last)
 	}
-	l.head.end = s.end
+	l.head.end = s.lastRead
+	// Entry last+1 will be written to the newest segment, even if corruption has cut the log in an older one.
 	s.view.ranges = liveRangesFrom(last+1, ranges, at.Index)
 	l.publish(&s.view)
 	return last, nil
 }
 
-// scanner holds the progress of Log.scan.
+// scanner holds the progress of Log.loadEntries.
 type scanner struct {
 	log    *Log
 	reader entryReader
 	// next is the index of the next expected entry.
 	next raft.Index
-	// end is the position of the entry before next.
-	end  position
-	view view
+	// lastRead is the position of the entry before next.
+	lastRead position
+	view     view
 	// The remaining fields describe the current segment, which covers the entries from first to until.
 	first    raft.Index
 	until    raft.Index
@@ -221,12 +225,13 @@ func (s *scanner) add(item *badger.Item) error {
 // finishEntry checks that the entry just read continues the log, and appends it to the view.
 func (s *scanner) finishEntry() error {
 	e := s.reader.entry
-	if s.reader.chain != s.end.chain {
+	if s.reader.chain != s.lastRead.chain {
 		return corruptf("entry %d follows another log: the chain hash before it differs", e.Index)
 	}
-	if e.Term < s.end.term {
-		return corruptf("entry %d of term %d follows one of term %d", e.Index, e.Term, s.end.term)
+	if e.Term < s.lastRead.term {
+		return corruptf("entry %d of term %d follows one of term %d", e.Index, e.Term, s.lastRead.term)
 	}
+	// This entry is live, but deleting or overwriting it later needs its number of records.
 	if s.reader.parts > 1 {
 		s.obsolete.parts[e.Index] = s.reader.parts
 	}
@@ -234,8 +239,8 @@ func (s *scanner) finishEntry() error {
 		s.log.state.Memberships = append(s.log.state.Memberships,
 			raft.MembershipAt{Index: e.Index, Membership: *e.Membership})
 	}
-	s.end = position{index: e.Index, term: e.Term, chain: s.log.hasher.extend(s.end.chain, &e, s.reader.data)}
-	s.view = *s.view.withEntries(s.view.last, []raft.Entry{e}, []uint64{s.end.chain})
+	s.lastRead = position{index: e.Index, term: e.Term, chain: s.log.hasher.extend(s.lastRead.chain, &e, s.reader.data)}
+	s.view = *s.view.withEntries(s.view.last, []raft.Entry{e}, []uint64{s.lastRead.chain})
 	s.next++
 	return nil
 }

@@ -86,12 +86,12 @@ type Log struct {
 
 	// space is the last result of Space.
 	space atomic.Uint32
-	// snapshotBytes is the size of the newest snapshot.
-	snapshotBytes atomic.Int64
-	// olderBytes is the size of the snapshot before the newest, 0 if unknown.
-	olderBytes atomic.Int64
-	// writtenBytes is the amount of data in unfinished snapshot files.
-	writtenBytes atomic.Int64
+	// newestSnapshotBytes is the size of the newest snapshot.
+	newestSnapshotBytes atomic.Int64
+	// olderSnapshotBytes is the size of the snapshot before the newest, 0 if unknown.
+	olderSnapshotBytes atomic.Int64
+	// partialSnapshotBytes is the amount of data in unfinished snapshot files.
+	partialSnapshotBytes atomic.Int64
 	// headroom is the byte count that Headroom returns.
 	headroom atomic.Int64
 

@@ -53,9 +53,9 @@ func Recover(
 			dir, old.Member, old.ClusterID)
 	}
 	// The swap renames a directory to this name. Check it now, because a swap that fails there can't be undone.
-	before := filepath.Join(dir, preRecoveryPrefix+old.ClusterID)
-	if _, err := os.Lstat(before); err == nil {
-		return fmt.Errorf("%s is in the way: it is from an earlier recovery; move it elsewhere", before)
+	oldFilesDir := filepath.Join(dir, preRecoveryPrefix+old.ClusterID)
+	if _, err := os.Lstat(oldFilesDir); err == nil {
+		return fmt.Errorf("%s is in the way: it is from an earlier recovery; move it elsewhere", oldFilesDir)
 	}
 	options.ForRecovery = true
 	from, err := Open(dir, options)
@@ -142,9 +142,9 @@ func (l *Log) copyFrom(ctx context.Context, from *Log) error {
 }
 
 // lockAndSwap locks dir and replaces the old files with the recovered ones. It fails if the start count differs
-// from starts, because another process has then opened the log since it was copied. A zero old identity resumes
-// an interrupted swap, without that check.
-func lockAndSwap(dir string, old Identity, starts uint64) error {
+// from startsAtCopy, because another process has then opened the log since it was copied. A zero old identity
+// resumes an interrupted swap. That needs no check, because a directory without an identity can't be opened.
+func lockAndSwap(dir string, old Identity, startsAtCopy uint64) error {
 	lock, err := lockDirectory(dir)
 	if err != nil {
 		return err
@@ -156,7 +156,7 @@ func lockAndSwap(dir string, old Identity, starts uint64) error {
 		if err != nil && !errors.Is(err, ErrDamaged) {
 			return err
 		}
-		if current != starts {
+		if current != startsAtCopy {
 			return fmt.Errorf("data directory %s was used by another process meanwhile: recover it again", dir)
 		}
 	}
@@ -171,33 +171,33 @@ func lockAndSwap(dir string, old Identity, starts uint64) error {
 // skips the finished steps.
 func swap(dir, oldCluster string) error {
 	ready := filepath.Join(dir, recoveryReady)
-	moving, err := globNames(dir, preRecoveryPrefix+"*"+movingSuffix)
+	unfinishedDirs, err := globNames(dir, preRecoveryPrefix+"*"+movingSuffix)
 	if err != nil {
 		return err
 	}
 	if oldCluster != "" {
 		name := preRecoveryPrefix + oldCluster + movingSuffix
-		if len(moving) > 1 || (len(moving) == 1 && moving[0] != name) {
-			return fmt.Errorf("%s is in the way: it is from another recovery", moving[0])
+		if len(unfinishedDirs) > 1 || (len(unfinishedDirs) == 1 && unfinishedDirs[0] != name) {
+			return fmt.Errorf("%s is in the way: it is from another recovery", unfinishedDirs[0])
 		}
-		aside := filepath.Join(dir, name)
-		if err := makeDirectory(aside); err != nil {
+		oldFilesDir := filepath.Join(dir, name)
+		if err := makeDirectory(oldFilesDir); err != nil {
 			return err
 		}
-		if err := moveAcross(dir, aside, identityFile); err != nil {
+		if err := moveAcross(dir, oldFilesDir, identityFile); err != nil {
 			return err
 		}
-		moving = []string{name}
+		unfinishedDirs = []string{name}
 	}
 	// Dropping movingSuffix records that all old files are out. A resumed swap then skips this loop, and can't
 	// mistake new files for old ones.
-	for _, name := range moving {
-		aside := filepath.Join(dir, name)
+	for _, name := range unfinishedDirs {
+		oldFilesDir := filepath.Join(dir, name)
 		// The empty name exempts no file.
-		if err := moveDataFiles(dir, aside, ""); err != nil {
+		if err := moveDataFiles(dir, oldFilesDir, ""); err != nil {
 			return err
 		}
-		if err := moveFile(aside, strings.TrimSuffix(aside, movingSuffix)); err != nil {
+		if err := moveFile(oldFilesDir, strings.TrimSuffix(oldFilesDir, movingSuffix)); err != nil {
 			return err
 		}
 	}

@@ -31,28 +31,29 @@ func (l *Log) recoverState(hasRecords, baseMoved bool) error {
 	if hasRecords && l.recordedEnd.isUpToDate(acknowledged) {
 		acknowledged = l.recordedEnd
 	}
-	end := l.head.end
-	l.faulty = conflictingVotes || !end.isUpToDate(acknowledged)
-	next := watermark{end: end, term: hard.Term, vote: hard.Vote, parked: hard.Parked}
+	intactEnd := l.head.end
+	l.faulty = conflictingVotes || !intactEnd.isUpToDate(acknowledged)
+	nextWatermark := watermark{end: intactEnd, term: hard.Term, vote: hard.Vote, parked: hard.Parked}
 	if l.faulty {
-		next.end = acknowledged
+		nextWatermark.end = acknowledged
 		l.state.Faulty = true
 		l.state.Watermark = acknowledged.logPosition()
 		l.options.Logger.Error("the log lost acknowledged entries; the member is faulty until a leader resends them",
-			"last", end.index, "last_term", end.term, "watermark", acknowledged.index, "watermark_term", acknowledged.term)
+			"last", intactEnd.index, "last_term", intactEnd.term, "watermark", acknowledged.index,
+			"watermark_term", acknowledged.term)
 	}
 	// Persist the watermark before the head is rewritten below. The old head may be the only evidence of lost
 	// entries.
-	if err := l.watermark.write(next); err != nil {
+	if err := l.watermark.write(nextWatermark); err != nil {
 		return err
 	}
 	if err := l.watermark.sync(); err != nil {
 		return err
 	}
-	recovered := head{hard: hard, end: end}
+	recovered := head{hard: hard, end: intactEnd}
 	// There is nothing to write if the stored records are still right, or if the member is new.
-	if (hasRecords && !baseMoved && recovered == l.head && end == l.recordedEnd) ||
-		(!hasRecords && next == (watermark{})) {
+	if (hasRecords && !baseMoved && recovered == l.head && intactEnd == l.recordedEnd) ||
+		(!hasRecords && nextWatermark == (watermark{})) {
 		return nil
 	}
 	return l.rebase(l.base, recovered)
@@ -76,6 +77,7 @@ func (l *Log) verifyWatermark(mark position) error {
 // terms a vote wins over no vote. conflictingVotes reports two different votes in one term.
 func (l *Log) mergeHardState(w watermark) (hard raft.HardState, conflictingVotes bool) {
 	hard = l.head.hard
+	// The order matters: the last two cases see only equal terms with different votes.
 	switch {
 	case w.term > hard.Term:
 		hard.Term, hard.Vote = w.term, w.vote
@@ -91,6 +93,7 @@ func (l *Log) mergeHardState(w watermark) (hard raft.HardState, conflictingVotes
 	// The member is parked (quarantined) if either source says so, because the head may be stale or missing. At
 	// worst, the member is repaired twice.
 	hard.Parked = hard.Parked || w.parked
+	// The entries that were lost may include committed ones, and the commit index must stay within the log.
 	hard.Commit = min(hard.Commit, l.head.end.index)
 	return hard, conflictingVotes
 }

@@ -28,6 +28,7 @@ func (l *Log) Save(w *raft.Write) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
+	// A large write may need a new segment with larger memtables. That releases mu for a moment.
 	err := l.makeRoomFor(w.Entries)
 	if err == nil {
 		err = l.head.checkHardState(w.HardState)
@@ -51,42 +52,43 @@ func (l *Log) Save(w *raft.Write) error {
 // append saves a write without a snapshot.
 func (l *Log) append(w *raft.Write) error {
 	v := l.view.Load()
-	// keep is the last entry that survives the truncation, if there is one.
-	keep := position{index: v.last}
+	// lastKept is the entry that the new entries follow: the log's last, or the last that survives the
+	// truncation.
+	lastKept := position{index: v.last}
 	if w.TruncateFrom != 0 {
-		keep.index = w.TruncateFrom - 1
+		lastKept.index = w.TruncateFrom - 1
 	}
-	err := v.checkAppend(keep.index, w.Entries)
+	err := v.checkAppend(lastKept.index, w.Entries)
 	if err != nil {
 		return err
 	}
-	keep.term = v.term(keep.index)
-	keep.chain = v.chain(keep.index)
+	lastKept.term = v.term(lastKept.index)
+	lastKept.chain = v.chain(lastKept.index)
 	// Lower the watermark first. Otherwise a crash right after the truncation would look like lost entries.
-	if err := l.lowerWatermark(keep); err != nil {
+	if err := l.lowerWatermark(lastKept); err != nil {
 		return err
 	}
 	b := l.newBatch()
 	defer b.discard()
-	first := v.newest().first
-	if keep.index+1 < first {
+	segmentFirst := v.newest().first
+	if lastKept.index+1 < segmentFirst {
 		// The truncation reaches into older segments, which are never written. Extend the newest segment's range
 		// downwards instead, so that it overrides their entries.
-		if err := b.set(firstKey, encodeFirstIndex(keep.index+1)); err != nil {
+		if err := b.set(firstKey, encodeFirstIndex(lastKept.index+1)); err != nil {
 			return err
 		}
-		v.markObsolete(keep.index+1, first-1)
+		v.markObsolete(lastKept.index+1, segmentFirst-1)
 	}
-	report, chains, err := l.addEntries(b, head{hard: w.HardState, end: keep}, w.Entries)
+	report, chains, err := l.addEntries(b, head{hard: w.HardState, end: lastKept}, w.Entries)
 	if err != nil {
 		return err
 	}
-	next := v.withEntries(keep.index, w.Entries, chains)
-	if keep.index+1 < first {
-		next.ranges = liveRangesFrom(keep.index+1, v.ranges, v.base)
+	next := v.withEntries(lastKept.index, w.Entries, chains)
+	if lastKept.index+1 < segmentFirst {
+		next.ranges = liveRangesFrom(lastKept.index+1, v.ranges, v.base)
 	}
 	// Truncated entries that no new entry has overwritten still have records.
-	l.obsolete.markObsolete(max(next.last+1, first), v.last)
+	l.obsolete.markObsolete(max(next.last+1, segmentFirst), v.last)
 	end := position{index: next.last, term: next.term(next.last), chain: next.chain(next.last)}
 	l.head = head{hard: w.HardState, end: end}
 	if err := b.set(headKey, l.head.encode()); err != nil {
@@ -164,18 +166,18 @@ func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveRep
 		}
 		records = appendRecords(records[:0], e, data, h.end.chain)
 		// If the overwritten entry had more parts, delete the surplus. A record without a value is a deletion.
-		old := l.obsolete.replace(e.Index, len(records))
-		for part := len(records); part < old; part++ {
+		oldParts := l.obsolete.replace(e.Index, len(records))
+		for part := len(records); part < oldParts; part++ {
 			records = append(records, record{key: entryKey(e.Index, part)})
 		}
 		for _, r := range records {
 			// Every transaction ends with the head record, so two records must fit: this one and the head.
 			if !b.fits(2, len(r.key)+len(r.value)+maxHeadRecordBytes) {
-				sync, err := l.commitPartial(b, h)
+				syncTime, err := l.commitPartial(b, h)
 				if err != nil {
 					return report, nil, err
 				}
-				report.Sync += sync
+				report.Sync += syncTime
 			}
 			if err := b.put(r); err != nil {
 				return report, nil, err
@@ -189,14 +191,14 @@ func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveRep
 }
 
 // commitPartial commits the batch with h as its head, and resets b to a new transaction.
-func (l *Log) commitPartial(b *batch, h head) (sync time.Duration, err error) {
+func (l *Log) commitPartial(b *batch, h head) (syncTime time.Duration, err error) {
 	// The commit index must not point to entries that a later transaction has yet to write.
 	h.hard.Commit = min(h.hard.Commit, h.end.index)
 	if err := b.set(headKey, h.encode()); err != nil {
 		return 0, err
 	}
-	if sync, err = l.commit(b); err == nil {
+	if syncTime, err = l.commit(b); err == nil {
 		*b = *l.newBatch()
 	}
-	return sync, err
+	return syncTime, err
 }

@@ -16,9 +16,8 @@ import (
 )
 
 // A snapshot takes effect when the base record, which also says where the log starts, lists its file. The member
-// either takes a snapshot itself (SaveSnapshot) or receives one (ReceiveSnapshot). Save then installs a received
-// snapshot, which replaces the log, or adopts it, which keeps the later entries. The watermark file records the
-// log's acknowledged end, and Open reports lost entries if the log ends before it.
+// either takes a snapshot itself (SaveSnapshot), or receives one (ReceiveSnapshot) that a later Save puts into
+// effect.
 
 // ErrNoSnapshot means that there is no snapshot yet.
 var ErrNoSnapshot = errors.New("there is no snapshot")
@@ -63,7 +62,7 @@ func (l *Log) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) 
 		return 0, err
 	}
 	l.removeReplaced()
-	l.snapshotBytes.Store(size)
+	l.newestSnapshotBytes.Store(size)
 	l.stats.recordSnapshot(time.Since(start), size)
 	return l.view.Load().base + 1, nil
 }
@@ -96,17 +95,17 @@ func (l *Log) writeSnapshot(
 	if err != nil {
 		return 0, err
 	}
-	// olderBytes and writtenBytes tell Space how much disk space the next snapshot still needs.
+	// olderSnapshotBytes and partialSnapshotBytes tell Space how much disk space the next snapshot still needs.
 	defer func() {
 		w.abandon()
 		if err == nil && suffix == snapshotSuffix {
-			l.olderBytes.Store(l.snapshotBytes.Load())
+			l.olderSnapshotBytes.Store(l.newestSnapshotBytes.Load())
 		}
-		l.writtenBytes.Add(-int64(w.bytes))
+		l.partialSnapshotBytes.Add(-int64(w.bytes))
 	}()
 	// While disk space is tight, the writer syncs less often to finish sooner.
 	w.onChunk = func(bytes int) bool {
-		l.writtenBytes.Add(int64(bytes))
+		l.partialSnapshotBytes.Add(int64(bytes))
 		_, tight := l.Headroom()
 		return tight
 	}
@@ -129,21 +128,24 @@ func (l *Log) writeSnapshot(
 // compact adds a snapshot, whose file is durable, to the base record, and moves the log's base to the previous
 // snapshot. It does nothing if Save has installed or adopted a snapshot since beginSnapshot, because the new
 // snapshot then describes a replaced state.
-func (l *Log) compact(meta raft.SnapshotMeta, installs uint64) error {
+func (l *Log) compact(meta raft.SnapshotMeta, installsAtStart uint64) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.failure.get(); err != nil {
 		return err
 	}
-	if l.installs != installs {
+	if l.installs != installsAtStart {
 		return nil
 	}
+	// Keep the previous snapshot and the entries after it, as a fallback if the new file becomes corrupt.
 	next := base{at: l.base.at, snapshots: []raft.SnapshotMeta{meta}}
 	if older := l.base.newest(); older.Index != 0 {
 		next.at = older
 		next.snapshots = []raft.SnapshotMeta{older, meta}
 	}
 	l.view.Load().markObsolete(l.base.at.Index+1, next.at.Index)
+	// Start a new segment early. The entries up to this snapshot become obsolete together, and their segment can
+	// then be removed as a whole.
 	l.needsRotation = l.needsRotation || l.bytes >= l.options.segmentBytes/snapshotRotationDivisor
 	if err := l.writeBounds(l.view.Load(), next, l.head); err != nil {
 		return l.failure.set(fmt.Errorf("compact to %d: %w", next.at.Index, err))
@@ -151,7 +153,8 @@ func (l *Log) compact(meta raft.SnapshotMeta, installs uint64) error {
 	return nil
 }
 
-// install saves a write that replaces the log by a received snapshot.
+// install saves a write that replaces the log by a received snapshot. Where needed, it first lowers the
+// watermark, which records the log's acknowledged end. Otherwise Open could report lost entries after a crash.
 func (l *Log) install(w *raft.Write) error {
 	meta, err := l.receivedSnapshot(w)
 	if err != nil {
@@ -222,8 +225,8 @@ func (l *Log) receivedSnapshot(w *raft.Write) (raft.SnapshotMeta, error) {
 	if err := errors.Join(err, r.Close()); err != nil {
 		return raft.SnapshotMeta{}, err
 	}
-	l.snapshotBytes.Store(info.Size())
-	l.olderBytes.Store(0)
+	l.newestSnapshotBytes.Store(info.Size())
+	l.olderSnapshotBytes.Store(0)
 	return r.meta, nil
 }
 
@@ -288,7 +291,7 @@ func (l *Log) openNewest() (raft.SnapshotMeta, io.ReadCloser, error) {
 	// Count the reader before opening the file, so that removeReplaced can't truncate it in between.
 	l.snapshotReaders.Add(1)
 	release := sync.OnceFunc(func() { l.snapshotReaders.Add(-1) })
-	r, err := l.findNewest()
+	r, err := l.openNewestFile()
 	if err != nil {
 		release()
 		return raft.SnapshotMeta{}, nil, err
@@ -308,7 +311,8 @@ func (s pinnedSnapshot) Close() error {
 	return s.snapshotReader.Close()
 }
 
-func (l *Log) findNewest() (r *snapshotReader, err error) {
+// openNewestFile opens the newest snapshot's file, without protecting it from truncation.
+func (l *Log) openNewestFile() (r *snapshotReader, err error) {
 	// A concurrent snapshot may replace the file before it is opened. A retry finds the newer file.
 	for range 3 {
 		snapshots := l.view.Load().snapshots
@@ -390,7 +394,7 @@ func (l *Log) loadSnapshots() error {
 	for len(l.base.snapshots) > 0 {
 		newest := l.base.newest()
 		meta, size, err := verifySnapshot(l.snapshotPath(newest, snapshotSuffix), l.identity.ClusterID, l.keyring())
-		l.snapshotBytes.Store(size)
+		l.newestSnapshotBytes.Store(size)
 		if err == nil && meta.ChainHash != newest.ChainHash {
 			err = corruptf("it is not the one that was written")
 		}
@@ -442,8 +446,8 @@ func (l *Log) unreferencedSnapshots(suffixes ...string) (paths []string, err err
 	return paths, err
 }
 
-// removeReplaced removes superseded snapshots. It only renames them under mu, and deletes them afterwards. The
-// kernel takes 60 ms to free 128 MiB, and writes shouldn't wait for that.
+// removeReplaced removes superseded snapshots. Unlike removeSnapshots, it renames them under mu and deletes them
+// afterwards. The kernel takes 60 ms to free 128 MiB, and writes shouldn't wait for that.
 func (l *Log) removeReplaced() {
 	l.mu.Lock()
 	paths, err := l.unreferencedSnapshots(snapshotSuffix)

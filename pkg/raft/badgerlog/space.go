@@ -42,11 +42,11 @@ func (l *Log) Space() raft.Space {
 	}
 	fullBelow := l.options.SpaceReserveBytes
 	// Assume that the next snapshot is as large as the newest, and subtract the part that is already written.
-	nextSnapshotBytes := max(l.snapshotBytes.Load()-l.writtenBytes.Load(), 0)
+	nextSnapshotBytes := max(l.newestSnapshotBytes.Load()-l.partialSnapshotBytes.Load(), 0)
 	lowBelow := fullBelow + l.options.SpaceMarginBytes + nextSnapshotBytes
 	l.headroom.Store(free - lowBelow)
 	// Trim can delete the older snapshot to make room for the next, so count its size as available.
-	lowBelow -= min(nextSnapshotBytes, l.olderBytes.Load())
+	lowBelow -= min(nextSnapshotBytes, l.olderSnapshotBytes.Load())
 	last := raft.Space(l.space.Load())
 	if last == raft.SpaceFull {
 		fullBelow += fullBelow / hysteresisDivisor
@@ -75,7 +75,7 @@ func (l *Log) Space() raft.Space {
 // written.
 func (l *Log) Headroom() (bytes int64, tight bool) {
 	bytes = l.headroom.Load()
-	return bytes, bytes < l.snapshotBytes.Load()+l.options.SpaceMarginBytes
+	return bytes, bytes < l.newestSnapshotBytes.Load()+l.options.SpaceMarginBytes
 }
 
 // checkReserve returns ErrDiskFull if there is no disk space even for work that frees space.

@@ -57,31 +57,31 @@ func verifyTables(options badger.Options) error {
 //	|        |       | 4      |          | 4      |
 //	+--------+-------+--------+----------+--------+
 func verifyTable(f io.ReaderAt, size int64) error {
-	checksum, rest, err := readTail(f, 0, size)
+	checksum, checksumOffset, err := readTail(f, 0, size)
 	if err != nil {
 		return err
 	}
-	encoded, _, err := readTail(f, 0, rest)
+	encodedIndex, _, err := readTail(f, 0, checksumOffset)
 	if err != nil {
 		return err
 	}
-	if !checksumMatches(checksum, encoded) {
+	if !checksumMatches(checksum, encodedIndex) {
 		return corruptf("the index has a wrong checksum")
 	}
-	if len(encoded) == 0 { // An empty index can have a valid checksum.
+	if len(encodedIndex) == 0 { // An empty index can have a valid checksum.
 		return corruptf("there is no index")
 	}
-	index := fb.GetRootAsTableIndex(encoded, 0)
+	index := fb.GetRootAsTableIndex(encodedIndex, 0)
 	var block fb.BlockOffset
 	var data []byte
 	for n := range index.OffsetsLength() {
 		index.Offsets(&block, n)
 		begin := int64(block.Offset())
-		checksum, rest, err := readTail(f, begin, begin+int64(block.Len()))
+		checksum, checksumOffset, err := readTail(f, begin, begin+int64(block.Len()))
 		if err != nil {
 			return err
 		}
-		data = slices.Grow(data[:0], int(rest-begin))[:rest-begin]
+		data = slices.Grow(data[:0], int(checksumOffset-begin))[:checksumOffset-begin]
 		if _, err := f.ReadAt(data, begin); err != nil {
 			return err
 		}

@@ -15,7 +15,7 @@ import (
 // also if there is an error.
 func (l *Log) Trim() (raft.Index, error) {
 	err := l.trim()
-	l.olderBytes.Store(0)
+	l.olderSnapshotBytes.Store(0)
 	return l.view.Load().base, err
 }
 

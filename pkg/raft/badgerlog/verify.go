@@ -49,27 +49,29 @@ func (l *Log) Verify(ctx context.Context) (Verification, error) {
 	}()
 	pinned, release := l.pinView()
 	defer release()
-	v := Verification{Last: pinned.last}
-	if err := pinned.newest().viewRecords(func(txn *badger.Txn) error { return pinned.verify(ctx, txn, &v) }); err != nil {
-		return v, fmt.Errorf("verify the log: %w", err)
+	result := Verification{Last: pinned.last}
+	if err := pinned.newest().
+		viewRecords(func(txn *badger.Txn) error { return pinned.verify(ctx, txn, &result) }); err != nil {
+		return result, fmt.Errorf("verify the log: %w", err)
 	}
 	meta, snapshot, err := l.openNewest()
 	if errors.Is(err, ErrNoSnapshot) {
-		return v, nil
+		return result, nil
 	}
 	if err != nil {
-		return v, fmt.Errorf("verify: %w", err)
+		return result, fmt.Errorf("verify: %w", err)
 	}
-	v.SnapshotBytes, err = io.CopyBuffer(io.Discard, contextReader{ctx, snapshot}, make([]byte, chunkBytes))
+	result.SnapshotBytes, err = io.CopyBuffer(io.Discard, contextReader{ctx, snapshot}, make([]byte, chunkBytes))
 	if err = errors.Join(err, snapshot.Close()); err != nil {
-		return v, fmt.Errorf("verify the snapshot at %d: %w", meta.Index, err)
+		return result, fmt.Errorf("verify the snapshot at %d: %w", meta.Index, err)
 	}
-	v.SnapshotIndex = meta.Index
-	return v, nil
+	result.SnapshotIndex = meta.Index
+	return result, nil
 }
 
-// verify checks all entries and fills in result. It takes the log's bounds from txn, a transaction on the newest
-// segment. That gives a consistent picture, because older segments never change.
+// verify checks all entries and fills in result, whose Last must be v.last on entry. It takes the log's bounds
+// from txn, a transaction on the newest segment. That gives a consistent picture, because older segments never
+// change.
 func (v *view) verify(ctx context.Context, txn *badger.Txn, result *Verification) error {
 	h, b, err := readHeadAndBase(txn, v.newest().sealer)
 	if errors.Is(err, badger.ErrKeyNotFound) {
@@ -82,6 +84,8 @@ func (v *view) verify(ctx context.Context, txn *badger.Txn, result *Verification
 	if err != nil {
 		return err
 	}
+	// txn may be newer than v, so derive the segments' ranges again: a truncation or compaction may have changed
+	// them.
 	ranges := slices.Clone(v.ranges)
 	newest := &ranges[len(ranges)-1]
 	if newest.first, err = readFirstIndex(txn, newest.segment); err != nil {

@@ -90,21 +90,21 @@ func walkStorage(k *storageKit, seed uint64, steps int) {
 		case n < 60:
 			w.write()
 		case n < 72:
-			w.check()
+			w.checkRandomRange()
 		case n < 82:
 			w.takeSnapshot()
 		case n < 85:
 			w.installSnapshot()
 		case n < 93:
 			k.reopen()
-			w.compare()
+			w.checkAfterOpen()
 		default:
 			k.crash()
-			w.compare()
+			w.checkAfterOpen()
 		}
 	}
 	k.reopen()
-	w.compare()
+	w.checkAfterOpen()
 }
 
 // newModel returns a model that matches the storage. It first resets a non-empty storage by installing a
@@ -162,6 +162,7 @@ func (w *storageWalk) write() {
 		write.Entries = append(write.Entries, e)
 	}
 	m.hard.Commit = min(m.last, m.hard.Commit+raft.Index(w.rand.IntN(10)))
+	// w.save stores w.hard with the write.
 	w.hard = m.hard
 	if !write.NeedsDisk() {
 		// The storage must ignore this write, including its commit index.
@@ -191,8 +192,8 @@ func (w *storageWalk) entry(i raft.Index) raft.Entry {
 	return e
 }
 
-// check reads a random part of the log.
-func (w *storageWalk) check() {
+// checkRandomRange reads a random part of the log.
+func (w *storageWalk) checkRandomRange() {
 	w.t.Helper()
 	m := w.model
 	if m.last == m.base.Index {
@@ -213,6 +214,8 @@ func (w *storageWalk) check() {
 	}
 }
 
+// takeSnapshot saves a snapshot at a random index after the newest one. The storage must keep the previous
+// snapshot, and compact the log up to it.
 func (w *storageWalk) takeSnapshot() {
 	w.t.Helper()
 	m := w.model
@@ -234,6 +237,7 @@ func (w *storageWalk) takeSnapshot() {
 	}
 }
 
+// installSnapshot replaces the whole log by a snapshot from the leader of a new term.
 func (w *storageWalk) installSnapshot() {
 	w.t.Helper()
 	m := w.model
@@ -248,8 +252,8 @@ func (w *storageWalk) installSnapshot() {
 	m.base, m.last, m.snapshots = meta, at, []raft.SnapshotMeta{meta}
 }
 
-// compare checks everything that the storage holds, right after opening it.
-func (w *storageWalk) compare() {
+// checkAfterOpen checks everything that the storage holds, right after opening it.
+func (w *storageWalk) checkAfterOpen() {
 	w.t.Helper()
 	m := w.model
 	w.wantState(m.state())

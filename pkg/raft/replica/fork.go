@@ -19,7 +19,7 @@ func (l *Loop) planForkBackup() {
 	if !l.core.ForkBackupDue() || l.forkBackup.saving || l.forkBackup.backoffTicks > 0 {
 		return
 	}
-	if l.snapshots.busy || l.restoring != nil || l.restoreInFlight {
+	if l.snapshots.inProgress || l.queuedRestore != nil || l.restoreInFlight {
 		return
 	}
 	l.forkBackup.saving = true

@@ -26,14 +26,14 @@ type Loop struct {
 	applied raft.Index
 	// writing is the Write in flight, or nil if the storage is idle.
 	writing *raft.Write
-	// restoring is a received snapshot that the state machine must restore. It waits here until the
+	// queuedRestore is a received snapshot that the state machine must restore. It waits here until the
 	// Write that installs it is durable.
-	restoring *raft.SnapshotMeta
+	queuedRestore *raft.SnapshotMeta
 	// restoreInFlight is true from when a restore goes to the state machine until its Applied event.
 	restoreInFlight bool
-	// applying holds committed entries that have not gone to the state machine yet. They go after
-	// restoring, in order.
-	applying []ApplyWork
+	// queuedApplies holds committed entries that have not gone to the state machine yet. They go after
+	// queuedRestore, in order.
+	queuedApplies []ApplyWork
 	// parked is set if the member was quarantined (see raft.ParkCause) at the last call of failRequestsIfParked.
 	// While it is set, new proposals, reads and snapshot requests fail at once.
 	parked bool
@@ -61,7 +61,7 @@ func NewLoop(o LoopOptions) (*Loop, error) {
 		proposals:       newProposals(&o),
 		readers:         newReaders(&o),
 		adminRequests:   adminRequests{byID: map[raft.RequestID]*adminRequest{}},
-		snapshots:       snapshots{index: o.State.Snapshot.Index, replayEnd: o.State.Last},
+		snapshots:       snapshots{newestIndex: o.State.Snapshot.Index, replayEnd: o.State.Last},
 		applied:         o.State.Snapshot.Index,
 		parked:          core.Parked() != raft.ParkNone,
 	}, nil
@@ -76,7 +76,7 @@ func (l *Loop) Handle(event Event) {
 		l.tickReads()
 		l.snapshots.tick()
 		l.forkBackup.tick()
-		l.reclaim.tick(l.snapshots.busy)
+		l.reclaim.tick(l.snapshots.inProgress)
 	case TimeIs:
 		l.core.SetTime(e.WallMillis, e.MonotonicMillis)
 	case Received:
@@ -106,7 +106,7 @@ func (l *Loop) Handle(event Event) {
 	case Applied:
 		l.handleApplied(e)
 	case Restored:
-		l.snapshots.sizeBytes = e.SizeBytes
+		l.snapshots.newestSizeBytes = e.SizeBytes
 	case Viewed:
 		l.snapshots.view = &e
 	case SnapshotSaved:
@@ -145,7 +145,7 @@ func (l *Loop) handleApplied(e Applied) {
 		l.retryAfterRestore(e.Work.Restore)
 		l.resolveRestoredChange(e.Work.Restore)
 	} else if n := len(e.Work.Entries); n > 0 {
-		restoreFollows := l.restoring != nil || l.restoreInFlight
+		restoreFollows := l.queuedRestore != nil || l.restoreInFlight
 		if !restoreFollows {
 			l.forwardSelfCheck(e)
 		}

@@ -57,7 +57,7 @@ const maxHeldSnapshots = 2
 // its storage trims the log or writes a local snapshot. The local snapshot may hold the wrong state. If it were
 // finished after the leader's was installed, it would count as the newer one.
 func (l *Loop) receive(m raft.Message) {
-	if m.Kind == raft.KindInstallSnapshot && l.snapshots.saving && l.core.Parked() != raft.ParkNone {
+	if m.Kind == raft.KindInstallSnapshot && l.snapshots.storageBusy && l.core.Parked() != raft.ParkNone {
 		if len(l.snapshots.held) == maxHeldSnapshots {
 			l.snapshots.held = slices.Delete(l.snapshots.held, 0, 1)
 		}

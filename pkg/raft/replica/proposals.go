@@ -23,10 +23,10 @@ type proposals struct {
 	queued []*proposal
 	// refused holds the proposals that a leader refused, until their backoff ends.
 	refused []*proposal
-	// open holds the proposals that have a sequence number, in order: open[i] has the number
-	// answered+1+i. All proposals with numbers up to answered are done.
-	open     []*proposal
-	answered uint64
+	// numbered holds the proposals that have a sequence number, in order, from the oldest that isn't done. All
+	// numbers up to answeredUpTo are done. For example, if answeredUpTo is 7, numbered[0] has the number 8.
+	numbered     []*proposal
+	answeredUpTo uint64
 	// bytes is the size of the commands in byID.
 	bytes int
 
@@ -138,16 +138,16 @@ func (p *proposals) queue(prop *proposal) {
 	p.queued = append(p.queued, prop)
 }
 
-// requeue puts retries at the front of the queue. A retry already has a sequence number, and must
-// not wait behind a new proposal that can't get one while open is full.
+// requeue puts retries at the front of the queue. A retry already has a sequence number, and must not wait
+// behind a new proposal that can't get one while p.numbered is full.
 func (p *proposals) requeue(retries []*proposal) {
 	if len(retries) > 0 {
 		p.queued = append(retries, p.queued...)
 	}
 }
 
-// flushProposals passes the queued proposals to the core if a leader is known. At most
-// raft.MaxUnanswered proposals are open at a time.
+// flushProposals passes the queued proposals to the core if a leader is known. A proposal gets its sequence
+// number at its first attempt, and waits while p.numbered holds raft.MaxUnanswered others.
 func (l *Loop) flushProposals() {
 	p := &l.proposals
 	leader, term := l.core.Leader()
@@ -162,17 +162,17 @@ func (l *Loop) flushProposals() {
 			continue
 		}
 		if prop.sequence == 0 {
-			if len(p.open) == raft.MaxUnanswered {
+			if len(p.numbered) == raft.MaxUnanswered {
 				break
 			}
-			p.open = append(p.open, prop)
-			prop.sequence = p.answered + uint64(len(p.open))
+			p.numbered = append(p.numbered, prop)
+			prop.sequence = p.answeredUpTo + uint64(len(p.numbered))
 		}
 		prop.state, prop.term, prop.attemptTick, prop.attempt = proposalSent, term, p.ticks, l.newID()
 		p.byAttempt[prop.attempt] = prop
 		batch = append(batch, raft.Proposal{
 			ID: prop.attempt, Data: prop.data, FreesSpace: prop.freesSpace,
-			Origin: raft.Origin{Member: p.member, Boot: p.boot, Sequence: prop.sequence, Answered: p.answered},
+			Origin: raft.Origin{Member: p.member, Boot: p.boot, Sequence: prop.sequence, Answered: p.answeredUpTo},
 		})
 	}
 	p.queued = p.queued[n:]
@@ -200,21 +200,21 @@ func (l *Loop) tickProposals() {
 	}
 	_, term := l.core.Leader()
 	var retries []*proposal
-	paused := p.refused[:0]
+	backingOff := p.refused[:0]
 	for _, prop := range p.refused {
 		switch {
 		case prop.state == proposalDone:
 		case prop.term != term || p.ticks-prop.attemptTick >= prop.backoffTicks:
 			retries = append(retries, prop)
 		default:
-			paused = append(paused, prop)
+			backingOff = append(backingOff, prop)
 		}
 	}
-	clear(p.refused[len(paused):])
-	p.refused = paused
-	// Scan the open proposals only ten times per resendTicks, not at every tick.
+	clear(p.refused[len(backingOff):])
+	p.refused = backingOff
+	// Scan for missing replies only ten times per resendTicks, not at every tick.
 	if p.ticks%(resendTicks/10) == 0 {
-		for _, prop := range p.open {
+		for _, prop := range p.numbered {
 			if prop.state == proposalSent && p.ticks-prop.attemptTick >= resendTicks {
 				// Perhaps only the reply was lost, so this attempt may be in the log.
 				prop.uncertainTerm = prop.term
@@ -297,10 +297,12 @@ func (l *Loop) resolveAppliedProposals(entries []raft.Entry, results []any) {
 		if e.Origin.Member != p.member || e.Origin.Boot != p.boot {
 			continue
 		}
-		// at is the proposal's position in open. A duplicate of a proposal that has left open has a sequence
-		// number of at most answered, so the unsigned subtraction wraps around and fails the bounds check.
-		if at := e.Origin.Sequence - p.answered - 1; at < uint64(len(p.open)) && p.open[at].state != proposalDone {
-			l.finishProposal(p.open[at], Answer{Index: e.Index, Result: results[i], errIfParked: ErrOutcomeUnknown})
+		// at is the proposal's position in p.numbered. A duplicate of a proposal that has left that list has a
+		// sequence number of at most answeredUpTo, so the unsigned subtraction wraps around and fails the bounds
+		// check.
+		if at := e.Origin.Sequence - p.answeredUpTo - 1; at < uint64(len(p.numbered)) &&
+			p.numbered[at].state != proposalDone {
+			l.finishProposal(p.numbered[at], Answer{Index: e.Index, Result: results[i], errIfParked: ErrOutcomeUnknown})
 		}
 	}
 	term := entries[len(entries)-1].Term
@@ -309,7 +311,7 @@ func (l *Loop) resolveAppliedProposals(entries []raft.Entry, results []any) {
 	}
 	p.appliedTerm = term
 	var retries []*proposal
-	for _, prop := range p.open {
+	for _, prop := range p.numbered {
 		if prop.state == proposalDone {
 			continue
 		}
@@ -336,7 +338,7 @@ func (l *Loop) retryAfterRestore(meta *raft.SnapshotMeta) {
 	p := &l.proposals
 	p.appliedTerm = meta.Term
 	var retries []*proposal
-	for _, prop := range p.open {
+	for _, prop := range p.numbered {
 		switch {
 		case prop.state == proposalDone:
 		case prop.state == proposalAppended && prop.index > meta.Index && !prop.mayBeInLog():
@@ -373,10 +375,10 @@ func (l *Loop) finishProposal(prop *proposal, a Answer) {
 	prop.state = proposalDone
 	p.bytes -= len(prop.data)
 	prop.data = nil
-	for len(p.open) > 0 && p.open[0].state == proposalDone {
-		p.open[0] = nil
-		p.open = p.open[1:]
-		p.answered++
+	for len(p.numbered) > 0 && p.numbered[0].state == proposalDone {
+		p.numbered[0] = nil
+		p.numbered = p.numbered[1:]
+		p.answeredUpTo++
 	}
 	a.ID = prop.id
 	l.answer(a)

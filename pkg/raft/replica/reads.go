@@ -15,11 +15,10 @@ type readers struct {
 	queued []*reader
 	// refused holds the callers whose request the core refused, until the next tick.
 	refused []*reader
-	// groups are the ReadIndex requests that the core has not answered, oldest first.
-	groups []readGroup
-	// waiting are the groups that have their read index and wait until it is applied, sorted by
-	// index.
-	waiting []readGroup
+	// awaitingIndex holds the ReadIndex requests that the core has not answered, oldest first.
+	awaitingIndex []readGroup
+	// awaitingApply holds the groups that have their read index and wait until it is applied, sorted by index.
+	awaitingApply []readGroup
 	// retryTicks is how long a ReadIndex request may stay unanswered before it is repeated.
 	retryTicks int
 }
@@ -71,12 +70,12 @@ func (l *Loop) flushReads() {
 	if leader == raft.NoMember || len(l.readers.queued) == 0 {
 		return
 	}
-	if n := len(l.readers.groups); n > 0 && l.readers.groups[n-1].ticks == 0 {
+	if n := len(l.readers.awaitingIndex); n > 0 && l.readers.awaitingIndex[n-1].ticks == 0 {
 		return
 	}
 	group := readGroup{id: l.newID(), readers: l.readers.queued}
 	l.readers.queued = nil
-	l.readers.groups = append(l.readers.groups, group)
+	l.readers.awaitingIndex = append(l.readers.awaitingIndex, group)
 	l.core.ReadIndex(group.id)
 }
 
@@ -95,18 +94,18 @@ func (l *Loop) tickReads() {
 	}
 	r.queued = append(r.queued, r.refused...)
 	r.refused = nil
-	for i := range r.groups {
-		r.groups[i].ticks++
+	for i := range r.awaitingIndex {
+		r.awaitingIndex[i].ticks++
 	}
-	for len(r.groups) > 0 && r.groups[0].ticks > r.retryTicks {
-		r.queued = append(r.queued, r.groups[0].readers...)
-		r.groups = r.groups[1:]
+	for len(r.awaitingIndex) > 0 && r.awaitingIndex[0].ticks > r.retryTicks {
+		r.queued = append(r.queued, r.awaitingIndex[0].readers...)
+		r.awaitingIndex = r.awaitingIndex[1:]
 	}
 	r.queued = withoutDone(r.queued)
-	for i := range r.waiting {
-		r.waiting[i].readers = withoutDone(r.waiting[i].readers)
+	for i := range r.awaitingApply {
+		r.awaitingApply[i].readers = withoutDone(r.awaitingApply[i].readers)
 	}
-	r.waiting = slices.DeleteFunc(r.waiting, func(g readGroup) bool { return len(g.readers) == 0 })
+	r.awaitingApply = slices.DeleteFunc(r.awaitingApply, func(g readGroup) bool { return len(g.readers) == 0 })
 }
 
 // withoutDone removes the callers that were answered.
@@ -117,13 +116,13 @@ func withoutDone(readers []*reader) []*reader {
 // resolveRead handles the core's answer to a ReadIndex request.
 func (l *Loop) resolveRead(result raft.ReadResult) {
 	r := &l.readers
-	i := slices.IndexFunc(r.groups, func(g readGroup) bool { return g.id == result.ID })
+	i := slices.IndexFunc(r.awaitingIndex, func(g readGroup) bool { return g.id == result.ID })
 	if i < 0 {
 		// The request has timed out, and tickReads has queued its callers again.
 		return
 	}
-	group := r.groups[i]
-	r.groups = slices.Delete(r.groups, i, i+1)
+	group := r.awaitingIndex[i]
+	r.awaitingIndex = slices.Delete(r.awaitingIndex, i, i+1)
 	if result.Reason == raft.ReasonNotMember {
 		// This member was removed, so it won't get the entries up to any read index.
 		for _, caller := range group.readers {
@@ -140,26 +139,26 @@ func (l *Loop) resolveRead(result raft.ReadResult) {
 		caller.confirmed = true
 	}
 	// The comparison never returns 0, so the group goes after all groups with the same index.
-	at, _ := slices.BinarySearchFunc(r.waiting, group.index, func(g readGroup, index raft.Index) int {
+	at, _ := slices.BinarySearchFunc(r.awaitingApply, group.index, func(g readGroup, index raft.Index) int {
 		if g.index <= index {
 			return -1
 		}
 		return 1
 	})
-	r.waiting = slices.Insert(r.waiting, at, group)
+	r.awaitingApply = slices.Insert(r.awaitingApply, at, group)
 }
 
 // releaseReads answers the callers whose index has been applied.
 func (l *Loop) releaseReads() {
 	r := &l.readers
 	n := 0
-	for n < len(r.waiting) && r.waiting[n].index <= l.applied {
-		for _, caller := range r.waiting[n].readers {
+	for n < len(r.awaitingApply) && r.awaitingApply[n].index <= l.applied {
+		for _, caller := range r.awaitingApply[n].readers {
 			l.finishRead(caller, Answer{Index: l.applied, errIfParked: ErrParked})
 		}
 		n++
 	}
-	r.waiting = slices.Delete(r.waiting, 0, n)
+	r.awaitingApply = slices.Delete(r.awaitingApply, 0, n)
 }
 
 // cancelRead answers a caller that has stopped waiting. The error says what it was waiting for: the entries up

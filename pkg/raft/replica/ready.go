@@ -58,10 +58,10 @@ func (l *Loop) handleReady(ready raft.Ready) {
 	if ready.Restore != nil {
 		// The snapshot replaces the log, so drop the committed entries that still wait here. The
 		// state machine finishes the work that it already has before it restores.
-		l.restoring, l.applying = ready.Restore, nil
+		l.queuedRestore, l.queuedApplies = ready.Restore, nil
 	}
 	if len(ready.Committed) > 0 {
-		l.applying = append(l.applying, ApplyWork{Entries: ready.Committed})
+		l.queuedApplies = append(l.queuedApplies, ApplyWork{Entries: ready.Committed})
 	}
 	for _, result := range ready.Results {
 		if !l.resolveAdminRequest(result) {
@@ -100,15 +100,15 @@ func (l *Loop) handleSaved(id raft.WriteID) {
 // releaseWork passes waiting work to the state machine. A restore waits until the Write that
 // installs its snapshot is durable, and later entries wait behind the restore.
 func (l *Loop) releaseWork() {
-	if l.restoring != nil {
+	if l.queuedRestore != nil {
 		if l.writing != nil && l.writing.Snapshot != nil {
 			return
 		}
-		l.effects.Apply = append(l.effects.Apply, ApplyWork{Restore: l.restoring})
-		l.restoring, l.restoreInFlight = nil, true
+		l.effects.Apply = append(l.effects.Apply, ApplyWork{Restore: l.queuedRestore})
+		l.queuedRestore, l.restoreInFlight = nil, true
 	}
-	l.effects.Apply = append(l.effects.Apply, l.applying...)
-	l.applying = nil
+	l.effects.Apply = append(l.effects.Apply, l.queuedApplies...)
+	l.queuedApplies = nil
 }
 
 // Abandon answers all pending requests when the replica stops. Requests that never reached

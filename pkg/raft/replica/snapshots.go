@@ -13,24 +13,24 @@ import (
 //  2. The view waits until the log is durable up to its index.
 //  3. The storage writes the view.
 type snapshots struct {
-	// index and sizeBytes describe the last snapshot.
-	index     raft.Index
-	sizeBytes int64
+	// newestIndex and newestSizeBytes describe the newest snapshot.
+	newestIndex     raft.Index
+	newestSizeBytes int64
 	// replayEnd is the log's last index at startup. A routine snapshot waits until that index is
 	// applied, because it would slow down the replay that clients are waiting for.
 	replayEnd raft.Index
-	// entries and bytes measure the log that was applied since the last snapshot reached step 3.
-	// savingEntries and savingBytes hold their values at that moment, and are added back if the
-	// snapshot fails.
-	entries       int
-	bytes         int64
+	// logEntries and logBytes measure the log that was applied since the last view went to the storage.
+	// savingEntries and savingBytes hold their values at that moment, and are added back if the snapshot fails.
+	logEntries    int
+	logBytes      int64
 	savingEntries int
 	savingBytes   int64
-	// busy is true during all three steps, and during a trim, which removes the log up to the newest snapshot.
-	busy bool
-	// saving is true during step 3, and during a trim.
-	saving bool
-	// view is the frozen view in step 2.
+	// inProgress is true from the request for a view until the snapshot ends. It is also true during a trim,
+	// which removes the log up to the newest snapshot.
+	inProgress bool
+	// storageBusy is true for the part of that time in which the storage writes the view, or trims.
+	storageBusy bool
+	// view is the frozen view while it waits for the log to become durable.
 	view *Viewed
 	// backoffTicks counts down the backoff after a failed snapshot.
 	backoffTicks int
@@ -61,13 +61,13 @@ func (s *snapshots) tick() {
 
 // countApplied counts applied entries towards the next snapshot.
 func (s *snapshots) countApplied(entries []raft.Entry, commandBytes func([]byte) int) {
-	s.entries += len(entries)
+	s.logEntries += len(entries)
 	for i := range entries {
 		e := &entries[i]
-		s.bytes += int64(e.SizeBytes())
+		s.logBytes += int64(e.SizeBytes())
 		if commandBytes != nil && e.Kind == raft.EntryCommand {
 			// Count the command with the size that commandBytes gives, instead of its stored size.
-			s.bytes += int64(commandBytes(e.Data) - len(e.Data))
+			s.logBytes += int64(commandBytes(e.Data) - len(e.Data))
 		}
 	}
 }
@@ -75,10 +75,10 @@ func (s *snapshots) countApplied(entries []raft.Entry, commandBytes func([]byte)
 // resetAfterRestore resets the counters after a received snapshot has replaced the state. It drops a view of
 // the old state, and the backoff from a failed snapshot of that state.
 func (s *snapshots) resetAfterRestore(index raft.Index) {
-	s.index, s.entries, s.bytes = index, 0, 0
+	s.newestIndex, s.logEntries, s.logBytes = index, 0, 0
 	s.savingEntries, s.savingBytes, s.backoffTicks = 0, 0, 0
 	if s.view != nil {
-		s.view, s.busy = nil, false
+		s.view, s.inProgress = nil, false
 	}
 }
 
@@ -91,17 +91,17 @@ func (s *snapshots) resetAfterRestore(index raft.Index) {
 // make the follower need one snapshot after another.
 func (s *snapshots) due(o *LoopOptions, core *raft.Raft, applied raft.Index) bool {
 	if len(s.requests) > 0 {
-		return !s.busy
+		return !s.inProgress
 	}
-	if core.SnapshotWanted() && !s.busy && s.backoffTicks == 0 {
+	if core.SnapshotWanted() && !s.inProgress && s.backoffTicks == 0 {
 		return true
 	}
-	minLogBytes := s.sizeBytes / 4
+	minLogBytes := s.newestSizeBytes / 4
 	if core.Space() == raft.SpacePlenty && core.CatchingUp() {
-		minLogBytes = 2 * s.sizeBytes
+		minLogBytes = 2 * s.newestSizeBytes
 	}
-	return !s.busy && s.backoffTicks == 0 && applied >= s.replayEnd && s.bytes >= minLogBytes &&
-		(s.entries >= o.SnapshotEntries || s.bytes >= o.SnapshotBytes)
+	return !s.inProgress && s.backoffTicks == 0 && applied >= s.replayEnd && s.logBytes >= minLogBytes &&
+		(s.logEntries >= o.SnapshotEntries || s.logBytes >= o.SnapshotBytes)
 }
 
 // planSnapshot starts a snapshot or trim that is due, or moves a waiting view to the storage.
@@ -115,7 +115,7 @@ func (l *Loop) planSnapshot() {
 		l.failSnapshotRequests(ErrDiskFull)
 		if !l.reclaim.canTrim || (s.view != nil && s.view.Index > l.core.Durable()) {
 			if s.view != nil {
-				s.view, s.busy, l.reclaim.failed = nil, false, true
+				s.view, s.inProgress, l.reclaim.failed = nil, false, true
 			}
 			return
 		}
@@ -123,11 +123,11 @@ func (l *Loop) planSnapshot() {
 	if l.parked {
 		// The member is quarantined because its state may be wrong, so that state must not be saved.
 		if s.view != nil {
-			s.view, s.busy = nil, false
+			s.view, s.inProgress = nil, false
 		}
 		return
 	}
-	if !s.busy && l.restoring == nil {
+	if !s.inProgress && l.queuedRestore == nil {
 		l.startSnapshotOrTrim()
 	}
 	if s.view == nil {
@@ -135,7 +135,7 @@ func (l *Loop) planSnapshot() {
 	}
 	if s.view.Index <= l.core.SnapshotIndex() {
 		// A snapshot from the leader already covers the view.
-		s.view, s.busy = nil, false
+		s.view, s.inProgress = nil, false
 		l.resolveSnapshotRequests(l.core.SnapshotIndex())
 		return
 	}
@@ -143,28 +143,28 @@ func (l *Loop) planSnapshot() {
 		return
 	}
 	l.effects.SaveSnapshot = &SaveSnapshot{Meta: l.core.SnapshotMeta(s.view.Index), Write: s.view.Write}
-	s.view, s.saving = nil, true
+	s.view, s.storageBusy = nil, true
 	// Entries that are applied from now on count towards the next snapshot. If this one fails, the
 	// earlier entries count again too.
-	s.savingEntries, s.savingBytes = s.entries, s.bytes
-	s.entries, s.bytes = 0, 0
+	s.savingEntries, s.savingBytes = s.logEntries, s.logBytes
+	s.logEntries, s.logBytes = 0, 0
 }
 
 // handleSnapshotSaved handles the result of a SaveSnapshot.
 func (l *Loop) handleSnapshotSaved(e SnapshotSaved) {
 	s := &l.snapshots
-	s.busy, s.saving = false, false
+	s.inProgress, s.storageBusy = false, false
 	l.reclaim.failed = e.Err != nil
 	defer l.releaseHeldSnapshots()
 	if e.Err != nil {
 		s.backoffTicks = retrySnapshotTicks
-		s.entries += s.savingEntries
-		s.bytes += s.savingBytes
+		s.logEntries += s.savingEntries
+		s.logBytes += s.savingBytes
 		l.failSnapshotRequests(e.Err)
 		return
 	}
-	if e.Meta.Index > s.index {
-		s.index, s.sizeBytes = e.Meta.Index, e.SizeBytes
+	if e.Meta.Index > s.newestIndex {
+		s.newestIndex, s.newestSizeBytes = e.Meta.Index, e.SizeBytes
 	}
 	l.core.SnapshotSaved(e.Meta, e.Base)
 	l.resolveSnapshotRequests(e.Meta.Index)
@@ -177,8 +177,8 @@ func (l *Loop) requestSnapshot(e SnapshotAsked) {
 	switch {
 	case l.parked:
 		l.answer(Answer{ID: e.ID, Err: ErrParked})
-	case l.applied <= s.index:
-		l.answer(Answer{ID: e.ID, Index: s.index})
+	case l.applied <= s.newestIndex:
+		l.answer(Answer{ID: e.ID, Index: s.newestIndex})
 	case len(s.requests) >= maxSnapshotRequests:
 		l.answer(Answer{ID: e.ID, Err: ErrOverloaded})
 	default:

@@ -40,7 +40,7 @@ func (t *Transport) acceptLoop() {
 func (t *Transport) handleConn(conn net.Conn) {
 	limit := int64(t.options.MaxConnections)
 	if t.connections.Load() >= limit || t.handshaking.Load() >= limit/2 {
-		t.turnedAway.Add(1)
+		t.closedAtLimit.Add(1)
 		_ = conn.Close()
 		if suppressed, ok := t.refusalLog.allow(); ok {
 			t.logger().Warn("connection refused: too many peer connections",
@@ -67,7 +67,7 @@ func (t *Transport) serve(conn net.Conn) {
 	s, hello, err := t.serverHandshake(conn)
 	t.handshaking.Add(-1)
 	if err != nil {
-		t.refused.Add(1)
+		t.failedHandshakes.Add(1)
 		if suppressed, ok := t.refusalLog.allow(); ok && t.ctx.Err() == nil {
 			t.logger().Warn("connection refused", "from", conn.RemoteAddr(), "error", err, "suppressed", suppressed)
 		}
@@ -75,6 +75,7 @@ func (t *Transport) serve(conn net.Conn) {
 	}
 	defer s.close()
 	if hello.Purpose == wire.PurposeProbe {
+		// A probe consists only of the handshake.
 		return
 	}
 	p, err := t.register(s, &hello)
@@ -232,9 +233,11 @@ func (t *Transport) register(s *session, h *wire.Hello) (*peer, error) {
 	if old != nil {
 		old.close()
 	}
+	// Remember the peer's address, so that this node can reply before its membership lists the peer.
 	if h.Address != "" && h.Name != "" {
 		p.advertised.Store(&raft.Member{ID: h.From, Name: h.Name, Address: h.Address})
 	}
+	// The peer is evidently running, so end the backoff of this node's own dials to it.
 	p.control.notePeerSeen()
 	p.log.notePeerSeen()
 	// Allow twice the idle timeout, so that the dialing side closes an idle connection first.

@@ -38,10 +38,10 @@ type Transport struct {
 	connections atomic.Int64
 	handshaking atomic.Int64
 	// Stats describes these three counters.
-	refused     atomic.Uint64
-	turnedAway  atomic.Uint64
-	undelivered atomic.Uint64
-	refusalLog  logLimiter
+	failedHandshakes atomic.Uint64
+	closedAtLimit    atomic.Uint64
+	undelivered      atomic.Uint64
+	refusalLog       logLimiter
 
 	// mu guards closed, peers and announcing.
 	mu     sync.Mutex
@@ -187,8 +187,8 @@ func (t *Transport) Stats() Stats {
 	t.mu.Unlock()
 	s := Stats{
 		Connections: int(t.connections.Load()),
-		Refused:     t.refused.Load(),
-		TurnedAway:  t.turnedAway.Load(),
+		Refused:     t.failedHandshakes.Load(),
+		TurnedAway:  t.closedAtLimit.Load(),
 		Undelivered: t.undelivered.Load(),
 	}
 	for _, p := range peers {

@@ -95,8 +95,8 @@ type statusPoller struct {
 	onDemand singleflight.Group
 }
 
-// ownReport returns the part of this node's report that the bootstrap needs.
-func (s *statusPoller) ownReport() memberReport {
+// bootstrapReport returns the part of this node's report that forming a cluster needs: its level and limits.
+func (s *statusPoller) bootstrapReport() memberReport {
 	return memberReport{maxLevel: s.options.maxLevel(), limits: s.options.limits()}
 }
 
@@ -147,20 +147,21 @@ func (r *reportCache) merge(
 	return maps.Clone(merged)
 }
 
-// poll asks members for their reports and returns those that arrive in time.
+// poll asks members for their reports, and returns those that arrive in time. It also saves the reports, and
+// which members responded, in s.reports.
 func (s *statusPoller) poll(parent context.Context, members []raft.Member) map[raft.MemberID]memberReport {
 	ctx, cancel := context.WithTimeout(parent, statusPollTimeout)
 	defer cancel()
-	own := s.ownFrame()
+	ownFrame := s.ownFrame()
 	replies := make([]wire.Bootstrap, len(members))
 	var requests sync.WaitGroup
 	for i, m := range members {
 		if m.ID == s.self.ID {
-			replies[i] = own
+			replies[i] = ownFrame
 			continue
 		}
 		// After an error the reply is empty, and the member counts as unreachable.
-		requests.Go(func() { replies[i], _ = s.requestReport(ctx, m, own) })
+		requests.Go(func() { replies[i], _ = s.requestReport(ctx, m, ownFrame) })
 	}
 	requests.Wait()
 	responded := map[raft.MemberID]memberReport{}
@@ -195,8 +196,9 @@ func (s *statusPoller) smallestLimits() sizing.Limits {
 	return limits
 }
 
-// describeUsage adds the node's version and usage to its status frame.
-func (s *statusPoller) describeUsage(b *wire.Bootstrap) {
+// addUsageAndHealth adds the node's version and usage to its frame and, once the replica runs, its progress and
+// health.
+func (s *statusPoller) addUsageAndHealth(b *wire.Bootstrap) {
 	size, free := s.options.volume()
 	b.Version, b.MemoryUsedBytes, b.VolumeUsedBytes = s.options.Version, uint64(memory.Used()), uint64(max(size-free, 0))
 	if running := s.replicator.replica.Load(); running != nil {
@@ -219,9 +221,10 @@ func (s *statusPoller) describeMembers(members []httpapi.ClusterMember) {
 	for i := range members {
 		m := &members[i]
 		r, reachable := s.reports.get(ids[m.MemberID])
+		// This node's own report needs no poll, so use a fresh one.
 		if ids[m.MemberID] == s.self.ID {
-			own, yes := s.ownFrame(), true
-			r, reachable = reportOf(&own), &yes
+			ownFrame, yes := s.ownFrame(), true
+			r, reachable = reportOf(&ownFrame), &yes
 		}
 		m.Reachable, m.Version, m.AppliedIndex = reachable, r.version, r.appliedIndex
 		m.MemoryBytes, m.MemoryLimitBytes = r.memoryUsedBytes, r.limits.MemoryBytes
@@ -234,14 +237,15 @@ func (s *statusPoller) describeMembers(members []httpapi.ClusterMember) {
 	}
 }
 
-// ownFrame returns the frame in which this node reports to its peers. After the bootstrap, the frame lists the
-// current membership, which is empty while the node waits to be added.
+// ownFrame returns this node's full report, as the frame that it sends to peers. While the cluster forms
+// (Initialized is false), the frame's Members are the nodes met so far. Afterwards they are the current
+// membership, which is empty while the node waits to be added.
 func (s *statusPoller) ownFrame() wire.Bootstrap {
 	b := s.bootstrap.announcement()
 	if !b.Initialized {
 		return b
 	}
-	s.describeUsage(&b)
+	s.addUsageAndHealth(&b)
 	b.Members = nil
 	if running := s.replicator.replica.Load(); running != nil {
 		b.Members = running.Membership().Membership.Members

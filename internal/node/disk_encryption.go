@@ -76,22 +76,23 @@ func (e *diskEncryption) refresh() (needsRewrite bool) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	keys, fileErr := readKeys(e.file)
-	if fileErr == nil && !slices.Equal(keys, e.keys) {
-		fileErr = e.log.SetKeys(keys)
+	keysInFile, fileErr := readKeys(e.file)
+	if fileErr == nil && !slices.Equal(keysInFile, e.keys) {
+		fileErr = e.log.SetKeys(keysInFile)
 		if fileErr == nil {
-			e.keys = keys
-			e.logger.Info("the encryption keys changed", "fingerprints", diskkey.Fingerprints(keys))
+			e.keys = keysInFile
+			e.logger.Info("the encryption keys changed", "fingerprints", diskkey.Fingerprints(keysInFile))
 		}
 	}
 	use, useErr := e.log.KeyUse()
 	report := &admin.Encryption{Key: e.keys[0].Fingerprint(), InUse: use.Fingerprints, Leftovers: use.Leftovers}
-	// InUse holds the fingerprint of each key that a file needs. Plain (unencrypted) and Unknown (corrupt label)
-	// name no key, so they can't be missing.
+	// InUse holds the fingerprint of each key that a data file needs. A key is missing if the key file lacks it
+	// now, even if e.keys still has it, because the next start has only the file. Plain (unencrypted) and
+	// Unknown (corrupt label) name no key, so they can't be missing.
 	for _, fingerprint := range report.InUse {
 		needsRewrite = needsRewrite || fingerprint != report.Key
 		if fingerprint != badgerlog.Plain && fingerprint != badgerlog.Unknown &&
-			!slices.Contains(diskkey.Fingerprints(keys), fingerprint) {
+			!slices.Contains(diskkey.Fingerprints(keysInFile), fingerprint) {
 			report.Missing = append(report.Missing, fingerprint)
 		}
 	}
@@ -100,6 +101,7 @@ func (e *diskEncryption) refresh() (needsRewrite bool) {
 	}
 	// Leftovers, such as a corrupt log that was moved aside, stay until the user deletes them.
 	report.Current = !needsRewrite && len(report.Leftovers) == 0 && report.Error == ""
+	// Publish the report. Log the missing keys only when their list changes.
 	if old := e.report.Swap(report); len(report.Missing) > 0 &&
 		(old == nil || !slices.Equal(old.Missing, report.Missing)) {
 		e.logger.Error("the key file lacks keys that this node needs at its next start; put them back",
@@ -131,10 +133,13 @@ func (e *diskEncryption) runRewrites(ctx context.Context, rewrite func(onError f
 			return
 		}
 		e.setFailure(nil)
+		// refresh returns true if a file still isn't encrypted with the first key. If that key changed during
+		// the rewrite, this is expected, and the next rewrite starts without an extra delay.
 		if !e.refresh() {
 			e.logger.Info("the disk is rewritten", "fingerprint", e.report.Load().Key)
 		} else if e.report.Load().Key == report.Key {
-			delay = rewriteBackoffMax // A file that outlasts a rewrite must not cause a snapshot every second.
+			// A file has outlasted the rewrite. Back off, or it would cause a snapshot every second.
+			delay = rewriteBackoffMax
 		}
 	}
 }

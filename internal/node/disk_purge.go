@@ -49,15 +49,16 @@ type diskPurger struct {
 	pollSemaphore chan struct{}
 	// erased is the last purge whose values were verified to be gone from the files.
 	erased atomic.Pointer[purgeID]
-	// inherited is the purge that the state already contained when its generation (see purgeID) was first seen.
-	// Any later purge of the same generation was applied from this member's log.
-	inherited atomic.Pointer[purgeID]
+	// purgeAtLoad is the last purge that the state already contained when runRewrites first saw it, after the
+	// node's start or after a snapshot was loaded. Any later purge was applied from this member's log.
+	purgeAtLoad atomic.Pointer[purgeID]
 	// failure is the last error of the running rewrite, or nil.
 	failure atomic.Pointer[error]
 }
 
 // purgeID identifies a purge within one generation of the state. Loading a snapshot starts a new generation. A
-// peer's snapshot may predate the purge, so each generation needs its own check.
+// peer's snapshot may predate the purge, and bring the values back to this disk, so each generation needs its
+// own check.
 type purgeID struct {
 	config.Purged
 	generation uint64
@@ -71,15 +72,16 @@ func (p *diskPurger) lastPurge() (purge purgeID, isErased bool) {
 }
 
 // needsRewrite reports whether a rewrite would remove purged values. A purge's Index is 0 until the state in
-// memory has dropped those values, and a rewrite before that would only save them again.
+// memory has dropped those values, and a rewrite before that would only save them again. If the values turn out
+// to be gone already, it has the side effects of finishIfErased.
 func (p *diskPurger) needsRewrite() bool {
 	purge, isErased := p.lastPurge()
-	return !isErased && purge.Index != 0 && !p.checkErased(purge)
+	return !isErased && purge.Index != 0 && !p.finishIfErased(purge)
 }
 
-// checkErased reports whether the values of a finished purge are gone from the log and the snapshots. If so, it
-// records that, and deletes older fork backups if this member applied the purge itself.
-func (p *diskPurger) checkErased(purge purgeID) bool {
+// finishIfErased reports whether a purge's values are gone from the log and the snapshots. If so, it sets
+// p.erased, and deletes older fork backups if this member applied the purge itself.
+func (p *diskPurger) finishIfErased(purge purgeID) bool {
 	if purge.Index == 0 || p.log.Forgot(raft.Index(purge.Index)) != nil {
 		return false
 	}
@@ -90,10 +92,10 @@ func (p *diskPurger) checkErased(purge purgeID) bool {
 	return true
 }
 
-// recordGeneration sets p.inherited when it sees a new generation of the state.
-func (p *diskPurger) recordGeneration(purge purgeID) {
-	if inherited := p.inherited.Load(); inherited == nil || inherited.generation != purge.generation {
-		p.inherited.Store(&purge)
+// recordPurgeAtLoad sets p.purgeAtLoad, once for each generation of the state.
+func (p *diskPurger) recordPurgeAtLoad(purge purgeID) {
+	if atLoad := p.purgeAtLoad.Load(); atLoad == nil || atLoad.generation != purge.generation {
+		p.purgeAtLoad.Store(&purge)
 	}
 }
 
@@ -101,8 +103,8 @@ func (p *diskPurger) recordGeneration(purge purgeID) {
 // snapshot. Only such a purge deletes fork backups. A purge in a snapshot may have happened before the backup
 // was saved, so the user would have had no chance to export the backup first.
 func (p *diskPurger) appliedLocally(purge purgeID) bool {
-	inherited := p.inherited.Load()
-	return inherited != nil && inherited.generation == purge.generation && inherited.Revision < purge.Revision
+	atLoad := p.purgeAtLoad.Load()
+	return atLoad != nil && atLoad.generation == purge.generation && atLoad.Revision < purge.Revision
 }
 
 // runRewrites rewrites the disk whenever it may hold purged values, until ctx ends. rewrite replaces the files,
@@ -114,7 +116,7 @@ func (p *diskPurger) runRewrites(ctx context.Context, rewrite func(needed func()
 	}
 	for delay := purgeInterval; bounded.SleepAligned(ctx, purgeInterval); {
 		purge, _ := p.lastPurge()
-		p.recordGeneration(purge)
+		p.recordPurgeAtLoad(purge)
 		if !p.needsRewrite() {
 			delay = purgeInterval
 			continue
@@ -129,7 +131,7 @@ func (p *diskPurger) runRewrites(ctx context.Context, rewrite func(needed func()
 		// that the member doesn't take snapshots constantly.
 		minDelay := 2 * delay
 		// Check the purge that started this rewrite. A newer one is left to the next round.
-		if p.checkErased(purge) {
+		if p.finishIfErased(purge) {
 			p.logger.Info("the disk is rewritten", "revision", purge.Revision)
 			minDelay = purgeInterval
 		}
@@ -140,8 +142,11 @@ func (p *diskPurger) runRewrites(ctx context.Context, rewrite func(needed func()
 	}
 }
 
-// report returns wire.Bootstrap's PurgedRevision and PurgeDetail: the revision of the last purge that is erased
-// from the files, or 0, and an error or the leftovers that the user must delete.
+// report returns this member's progress, which the method disks interprets. The results are:
+//   - a revision and "": the purge at that revision is erased from the files.
+//   - a revision and a text: it is erased, except from the leftover files that the text asks the user to delete.
+//   - 0 and "": the member can't confirm a purge yet.
+//   - 0 and a text: the work has failed with that error.
 func (p *diskPurger) report() (revision uint64, detail string) {
 	erased := p.erased.Load()
 	purge, isErased := p.lastPurge()
@@ -159,8 +164,8 @@ func (p *diskPurger) report() (revision uint64, detail string) {
 	case *erased == purge:
 		return erased.Revision, fmt.Sprintf("delete %.300s from its data directory", strings.Join(names, " and "))
 	}
-	// A newer purge is still being erased. Omit the leftovers, because they would be mistaken for an error of
-	// that rewrite.
+	// There are leftovers, but a newer purge is still being erased. Until that is done, disks shows this member
+	// as rewriting, and the text would be mistaken for an error of that rewrite.
 	return 0, ""
 }
 
@@ -189,6 +194,7 @@ func (p *diskPurger) disks(ctx context.Context, revision uint64) (disks []httpap
 			disk.State = httpapi.DiskUnreachable
 		case r.purgedRevision < revision:
 			disk.State = httpapi.DiskRewriting
+		// Once the purge is erased, a detail can only name leftovers; see report.
 		case r.purgeDetail != "":
 			disk.State = httpapi.DiskLeftovers
 		}

@@ -186,7 +186,7 @@ func (n *node) prepare() (err error) {
 // run starts the node's goroutines and waits for them to end.
 func (n *node) run(ctx context.Context) error {
 	n.poller.bootstrap = n.newBootstrap()
-	n.poller.bootstrap.report = n.poller.ownReport
+	n.poller.bootstrap.report = n.poller.bootstrapReport
 	options := transport.Options{
 		Logger:    slog.New(quietAfter{n.options.Logger.Handler(), ctx.Done()}),
 		ClusterID: n.identity.ClusterID, Boot: n.log.Boot(), Listener: n.ports.PeerListener(),

@@ -214,7 +214,7 @@ func (o operations) Verify(ctx context.Context) (admin.Verification, error) {
 	return admin.Verification{
 		FirstIndex: uint64(v.First), LastIndex: uint64(v.Last), Entries: uint64(v.Last + 1 - v.First), LogBytes: v.Bytes,
 		SnapshotIndex: uint64(v.SnapshotIndex), SnapshotBytes: v.SnapshotBytes,
-		StateHashes: o.hashes.all(o.state.View()), TookMillis: time.Since(begun).Milliseconds(),
+		StateHashes: o.hashes.forStatus(o.state.View()), TookMillis: time.Since(begun).Milliseconds(),
 	}, nil
 }
 

@@ -29,8 +29,10 @@ type readiness struct {
 	// servesLocalReads is set once the node may serve local reads, even without a leader. passedBarrier is set
 	// once it has passed a read barrier.
 	servesLocalReads, passedBarrier atomic.Bool
-	// isolationReason says why a quorum may be working without this member, which keeps it unready. It is nil
-	// before the first probes. An empty string means that the quorum appears lost, which makes the node ready.
+	// isolationReason decides on readiness until passedBarrier is set:
+	//   - nil: not ready, because the peers haven't been probed yet.
+	//   - a text: not ready, because a quorum may be working without this member. The text says why.
+	//   - "": ready, because the quorum appears lost.
 	isolationReason atomic.Pointer[string]
 	stopped         atomic.Bool
 }
@@ -122,29 +124,33 @@ func (n *node) serveWithoutLeader(ctx context.Context, running *replica.Replica)
 }
 
 // isolationReason explains why a quorum may be working without this member. It returns "" if the replies to the
-// member's probes indicate that the quorum is lost.
+// member's probes indicate that the quorum is lost. waited is how long the member has tried to become ready.
 func isolationReason(
 	self raft.MemberID, m *raft.Membership, replies map[raft.MemberID]wire.Gossip, waited time.Duration,
 ) string {
-	var unknown []string
+	var mayHaveLeader []string
 	for _, peer := range m.Members {
 		reply, answered := replies[peer.ID]
+		// The first matching case applies. A silent voter with a fixed IP address matches none, and counts as
+		// down.
 		switch {
 		case reply.HasLeader:
 			return fmt.Sprintf("out of touch: %s has a leader, but that leader doesn't reach this member; check DNS and the peer port", peer.Name)
-		// Skip this member, learners, and voters that have reported that they have no leader. A reply with such
-		// a report always has the peer's random process ID, so Process tells it from a missing or empty reply.
+		// This member and learners can't be part of a quorum that works without this member. Nor can a voter
+		// that says that it has no leader. Process, the peer's random ID, tells such a reply from a missing or
+		// empty one.
 		case peer.ID == self, !slices.Contains(m.Voters, peer.ID), reply.Process != 0:
-		// The voter may have a leader: it runs an older release that doesn't report that, or a stale DNS record
-		// hides it.
+		// This voter's state is unknown. Either it runs an older release, whose reply is empty, or it is silent
+		// and has a host name, which a stale DNS record may send to an old address.
 		case answered, peers.MayHaveMoved(peer.Address):
-			unknown = append(unknown, peer.Name)
+			mayHaveLeader = append(mayHaveLeader, peer.Name)
 		}
 	}
-	// A working quorum is possible only if those voters are a majority.
-	if len(unknown) > len(m.Voters)/2 && waited < staleDNSTimeout {
+	// A working quorum is possible only if those voters are a majority. After staleDNSTimeout, stop waiting for
+	// them.
+	if len(mayHaveLeader) > len(m.Voters)/2 && waited < staleDNSTimeout {
 		return fmt.Sprintf("out of touch: %s may have a leader; waiting up to %v for DNS caches to expire",
-			strings.Join(unknown, ", "), staleDNSTimeout)
+			strings.Join(mayHaveLeader, ", "), staleDNSTimeout)
 	}
 	return ""
 }

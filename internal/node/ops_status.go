@@ -70,7 +70,7 @@ func (o operations) Status() admin.Status {
 		s.Members = append(s.Members, memberStatus(&core, m))
 	}
 	slices.SortFunc(s.Members, byName)
-	s.StateHashes = n.hashes.all(n.state.View())
+	s.StateHashes = n.hashes.forStatus(n.state.View())
 	return s
 }
 

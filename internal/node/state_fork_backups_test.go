@@ -168,8 +168,8 @@ func TestPurgeKeepsLaterForkBackup(t *testing.T) {
 		{"after the repair", 2, 9, true},
 	} {
 		mark := purgeID{config.Purged{Revision: step.revision, Index: step.revision}, step.generation}
-		p.recordGeneration(mark)
-		p.checkErased(mark)
+		p.recordPurgeAtLoad(mark)
+		p.finishIfErased(mark)
 		if deleted != step.want {
 			t.Fatalf("a purge %s: deleted = %t, want %t", step.name, deleted, step.want)
 		}

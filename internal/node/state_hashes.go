@@ -13,19 +13,19 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// Members compare hashes of their states to detect one that has diverged. They can compare only at equal log
-// indexes, and pick the same ones without a message or a log entry:
+// Members compare hashes of their states to detect one that has diverged. There are two kinds. The state updates
+// its chained hash with every entry, so that hash costs nothing extra, and is compared every hashPeriod. The
+// checksum reads the whole state (state_checksum.go), and has the much longer checksumPeriod.
 //
+// Hashes are comparable only at equal log indexes. All members pick the same indexes without a message:
 //   - the first entry of each period, by the time that the leader stamped on the entries;
-//   - the last entry, once the log has been idle for a period.
-//
-// There are two kinds of hash. The state updates its chained hash with every entry, so that hash costs nothing
-// extra, and has a short period. The checksum reads the whole state (state_checksum.go), and has a long one.
+//   - the last entry, once the log has been idle for a period;
+//   - for the chained hash, also each multiple of entriesPerHash.
 
 const (
-	// hashInterval adds a third kind of index: members also compare at each of its multiples. There, the chained
-	// hash also takes in a part of the stored data. Members of 0.5.0 and older compare only there.
-	hashInterval = config.ScrubInterval
+	// Every entriesPerHash entries, the chained hash also takes in a part of the stored data. Members of 0.5.0
+	// and older compare only at those indexes.
+	entriesPerHash = config.ScrubInterval
 	// hashPeriod is the period of the chained hash. A change is compared within three periods.
 	hashPeriod = 10 * time.Second
 	// maxRecentHashes is how many hashes the status shows, and how many may wait for the replica.
@@ -44,9 +44,9 @@ type stateHashes struct {
 	lastEntryMillis uint64
 
 	mu sync.Mutex
-	// last holds the latest chained hashes, oldest first.
-	last []admin.StateHash
-	// unreported holds the chained hashes that the replica hasn't taken yet.
+	// recent holds the latest chained hashes for the node's status, oldest first.
+	recent []admin.StateHash
+	// unreported holds the chained hashes that the replica has yet to take, to compare them with other members'.
 	unreported []raft.StateHash
 	// checksumSnapshot is the snapshot whose checksum is due or being computed, or nil.
 	checksumSnapshot *config.Snapshot
@@ -68,12 +68,13 @@ func isComparable(v *config.View) bool { return v.Index > 0 && v.HashVersion != 
 func (h *stateHashes) afterEntry(state *config.State, e *raft.Entry) {
 	previousMillis := h.lastEntryMillis
 	if previousMillis == 0 {
-		// After a start or restore, estimate the previous entry's time. The result is inexact, because the two
-		// fields come from different clocks.
+		// After a start or restore, the previous entry's time is unknown. Estimate it from ElapsedMillis, the
+		// time between the two entries. The result is inexact, because the two fields come from different
+		// clocks.
 		previousMillis = e.TimeMillis - min(e.ElapsedMillis, e.TimeMillis)
 	}
 	h.lastEntryMillis = e.TimeMillis
-	if e.Index%hashInterval == 0 || !samePeriod(previousMillis, e.TimeMillis, h.hashPeriod) {
+	if e.Index%entriesPerHash == 0 || !samePeriod(previousMillis, e.TimeMillis, h.hashPeriod) {
 		// Publish first, so that View includes this entry.
 		state.Publish()
 		h.add(state.View())
@@ -93,14 +94,14 @@ func samePeriod(aMillis, bMillis uint64, period time.Duration) bool {
 func (h *stateHashes) add(v *config.View) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	recorded := len(h.last) > 0 && h.last[len(h.last)-1].Index == v.Index
+	recorded := len(h.recent) > 0 && h.recent[len(h.recent)-1].Index == v.Index
 	if recorded || !isComparable(v) {
 		return
 	}
-	if len(h.last) == maxRecentHashes {
-		h.last = h.last[1:]
+	if len(h.recent) == maxRecentHashes {
+		h.recent = h.recent[1:]
 	}
-	h.last = append(h.last, hashOf(v))
+	h.recent = append(h.recent, hashOf(v))
 	if len(h.unreported) == maxRecentHashes {
 		h.unreported = h.unreported[1:]
 	}
@@ -125,7 +126,7 @@ func (h *stateHashes) reset() {
 	h.lastEntryMillis = 0
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.last = nil
+	h.recent = nil
 	h.unreported = nil
 	h.checksumSnapshot = nil
 	h.checksum = nil
@@ -162,12 +163,12 @@ func hashOf(v *config.View) admin.StateHash {
 	return admin.StateHash{Index: v.Index, Version: v.HashVersion, Hash: hex.EncodeToString(v.Hash[:])}
 }
 
-// all returns the recent hashes, followed by the hash of the current view if that is newer.
-func (h *stateHashes) all(current *config.View) []admin.StateHash {
+// forStatus returns the recent hashes, followed by the hash of the current view if that is newer.
+func (h *stateHashes) forStatus(current *config.View) []admin.StateHash {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	// Copy h.last, so that the append below can't modify it.
-	all := append(make([]admin.StateHash, 0, maxRecentHashes+1), h.last...)
+	// Copy h.recent, so that the append below can't modify it.
+	all := append(make([]admin.StateHash, 0, maxRecentHashes+1), h.recent...)
 	if now := hashOf(current); now.Version != 0 && (len(all) == 0 || all[len(all)-1].Index < now.Index) {
 		all = append(all, now)
 	}

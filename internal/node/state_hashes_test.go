@@ -11,12 +11,12 @@ import (
 
 func TestHashOfMixedVersionsIsNotReported(t *testing.T) {
 	var h stateHashes
-	h.add(&config.View{Index: hashInterval, Hash: config.Hash{1}})
+	h.add(&config.View{Index: entriesPerHash, Hash: config.Hash{1}})
 	if fresh := h.takeUnreported(); len(fresh) != 0 {
 		t.Errorf("takeUnreported() = %v, want none", fresh)
 	}
-	h.add(&config.View{Index: hashInterval, Hash: config.Hash{1}, HashVersion: config.HashVersion})
-	if fresh, all := h.takeUnreported(), h.all(config.NewState().View()); len(fresh) != 1 ||
+	h.add(&config.View{Index: entriesPerHash, Hash: config.Hash{1}, HashVersion: config.HashVersion})
+	if fresh, all := h.takeUnreported(), h.forStatus(config.NewState().View()); len(fresh) != 1 ||
 		fresh[0].Version != config.HashVersion || len(all) != 1 {
 		t.Errorf("with one hash version, takeUnreported() = %v and all() = %v", fresh, all)
 	}
@@ -26,7 +26,7 @@ func TestHashesPickFirstEntryOfPeriod(t *testing.T) {
 	var h stateHashes
 	h.init(&Options{})
 	state := config.NewState()
-	// One write every 4 s is never idle, and takes over an hour to reach hashInterval.
+	// One write every 4 s is never idle, and takes over an hour to reach entriesPerHash.
 	at := time.Date(2030, 1, 1, 11, 59, 45, 0, time.UTC)
 	for index := raft.Index(1); index <= 9; index++ {
 		e := &raft.Entry{Index: index, TimeMillis: uint64(at.UnixMilli()), ElapsedMillis: 4000}

@@ -23,7 +23,7 @@ func (c *testCluster) fill(through int) {
 	c.t.Helper()
 	var writers errgroup.Group
 	writers.SetLimit(16)
-	for n := range hashInterval + 1 {
+	for n := range entriesPerHash + 1 {
 		writers.Go(func() error {
 			url := fmt.Sprintf("http://%s/v1/kv/test/fill-%d", c.at(through, 0), n%50)
 			code, body := 0, ""

@@ -13,8 +13,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
-// A call's needs are the permissions that it requires. Its decision is, in rising order: unchecked (open mode
-// ignores the rules), allowed, wouldRefuse (report mode serves it despite the rules) or denied.
+// This file counts and audits access decisions. In rising severity, a decision is unchecked (open mode ignores
+// the rules), allowed, wouldRefuse (report mode serves the request despite the rules) or denied. Each permission
+// that a request requires (c.needs) has its own decision, and the request's (c.decision) is the most severe of
+// them.
 
 // Decisions counts requests by their access decision, except for unchecked ones. A watch or long poll counts
 // again when its decision changes.
@@ -94,18 +96,20 @@ func (c *Call) recordDecision(err error) error {
 	}
 	denialAudited := false
 	for _, need := range c.needs {
+		// The request broke no rule, and this permission isn't audited. Skip the lookup in the rules.
 		if c.decision < wouldRefuse && !c.shouldAudit(need) {
 			continue
 		}
-		d := c.policy.DecideFor(c.caller, need)
-		// c.decision is the most severe decision on any permission. A single permission gets a line if:
+		byRules := c.policy.DecideFor(c.caller, need)
+		// A permission gets an audit line if:
 		//   - it is missing in report mode, because rules are suggested from those lines;
 		//   - it is the request's first denied permission; or
 		//   - the request was served, and shouldAudit selects the permission.
-		if decided := c.decisionOf(d); decided == wouldRefuse || (decided == denied && !denialAudited) ||
+		if needDecision := c.decisionOf(byRules); needDecision == wouldRefuse ||
+			(needDecision == denied && !denialAudited) ||
 			(c.decision != denied && c.shouldAudit(need)) {
-			denialAudited = denialAudited || decided == denied
-			c.audit(need, decided, d.Rule(), err)
+			denialAudited = denialAudited || needDecision == denied
+			c.audit(need, needDecision, byRules.Rule(), err)
 		}
 	}
 	if err != nil && c.requestID != "" {
@@ -114,10 +118,12 @@ func (c *Call) recordDecision(err error) error {
 	return err
 }
 
-// shouldAudit reports whether the use of a granted permission goes to the audit log. The read permission is
-// audited if the namespace's rules ask for that, or if the request approves a rollout, which needs no other
-// permission. The others are audited if the request changes the store. Writes of keys are the exception, because
-// history already records their author.
+// shouldAudit reports whether the use of a granted permission goes to the audit log:
+//   - Read is audited if the namespace's rules ask for that. It is also audited for the approval of a rollout,
+//     which needs no other permission, and would otherwise leave no line.
+//   - Write is audited if the request changes a release or a channel. A write of keys isn't, because the keys'
+//     history already records its author.
+//   - Any other permission is audited if the request changes the store.
 func (c *Call) shouldAudit(need access.Need) bool {
 	if need.Right == access.Read {
 		return c.policy.AuditsReads(need.Namespace) || c.request.Method == ActionApprove
@@ -146,6 +152,8 @@ func (c *Call) audit(need access.Need, decided decision, rule string, err error)
 	entry := audit.For(caller, need)
 	entry.RequestID, entry.Decision, entry.Rule, entry.Cause, entry.Outcome =
 		c.requestID, auditDecisions[decided], rule, string(c.authFailureCause()), "ok"
+	// For these requests, the permission doesn't show what was done. For example, a purge needs the same
+	// permission as a change of access rules.
 	if c.request.Release != "" || c.request.Channel != "" || c.request.Method == ActionPurge {
 		entry.Release, entry.Channel, entry.Method = c.request.Release, c.request.Channel, c.request.Method
 	}

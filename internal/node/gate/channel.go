@@ -17,10 +17,8 @@ import (
 )
 
 // A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
-// the readers to a candidate release in steps. A held channel is suspended, and serves no release at all.
-//
-// A reader gets a document, which is rendered from its release's keys. A rendercache.Key describes that
-// document: its format, and its layers, which are the prefixes to merge, such as base/ and prod/.
+// the readers to a candidate release in steps. Each reader asks for the release rendered as one document, such
+// as "the prefixes base/ and prod/, merged, as YAML". A rendercache.Key holds that request.
 
 // Rollouts gives access to the leader's in-memory state of running rollouts. A rollout's ID is its start
 // revision.
@@ -44,7 +42,7 @@ type CheckResult struct {
 // do without the progress.
 const progressTimeout = time.Second
 
-// SetChannel creates, replaces or removes a channel. old is the record that the change replaces, or nil.
+// SetChannel creates, replaces or removes a channel. old is the channel before the change, or nil if it is new.
 //
 // If a channel lists approvers, its rollouts need a second person's approval. A writer must not bypass that, so
 // changing such a channel's policy needs the permission to manage access. The approval checks run again when the
@@ -94,7 +92,7 @@ func (c *Call) reportCheck(ctx context.Context, result CheckResult) error {
 type Served struct {
 	// Choice has the release's name. Its field Rollout is nonzero only if that release is the candidate.
 	rollout.Choice
-	// Channel is the record on which the choice is based.
+	// Channel is the channel as it was when the release was chosen.
 	Channel *config.Channel
 	// Level is the store's feature level.
 	Level uint64
@@ -107,18 +105,19 @@ type Served struct {
 //
 // Served is valid even if the chosen release fails to render, so that the failure can be reported to the leader.
 func (c *Call) RenderChannel(
-	ctx context.Context, key rendercache.Key, readOpts config.ReadOptions, name string, reader *readertable.Report,
+	ctx context.Context, renderKey rendercache.Key, readOpts config.ReadOptions, name string, reader *readertable.Report,
 ) (*rendercache.Document, config.Standing, Served, error) {
 	var served Served
 	for deadline := time.Now().Add(c.gate.options.ReadTimeout); ; {
 		view, meta, err := c.View(ctx, readOpts)
 		if err != nil {
-			return nil, meta, served, fmt.Errorf("render channel %s of %s: %w", name, key.Namespace, err)
+			return nil, meta, served, fmt.Errorf("render channel %s of %s: %w", name, renderKey.Namespace, err)
 		}
-		channel := view.Channel(key.Namespace, name)
+		channel := view.Channel(renderKey.Namespace, name)
 		switch {
-		case channel == nil || !coversLayers(channel, key.Layers):
-			return nil, meta, served, c.noChannelError(key.Namespace, name, channel)
+		case channel == nil || !coversLayers(channel, renderKey.Layers):
+			return nil, meta, served, c.noChannelError(renderKey.Namespace, name, channel)
+		// The channel is suspended, as after a restore from a backup. Held is the reason.
 		case channel.Held != "":
 			return nil, meta, served, problem.ChannelHeld.Because("channel %s is held (%s); %s",
 				name, channel.Held, heldChannelRemedy(channel))
@@ -133,9 +132,9 @@ func (c *Call) RenderChannel(
 		// different.
 		stableETag := ""
 		if served.Rollout != 0 {
-			stableETag, _, _ = c.gate.releaseETag(ctx, deadline, key, view, channel.Stable.Name)
+			stableETag, _, _ = c.gate.releaseETag(ctx, deadline, renderKey, view, channel.Stable.Name)
 		}
-		doc, err := c.gate.renderRelease(ctx, deadline, key, view, served.Release)
+		doc, err := c.gate.renderRelease(ctx, deadline, renderKey, view, served.Release)
 		if errors.Is(err, rendercache.ErrAbandoned) {
 			// Another request was rendering this document, and ended early. Start over.
 			continue
@@ -144,8 +143,8 @@ func (c *Call) RenderChannel(
 			// A render error can name keys, so a caller that has lost its permissions gets a denial instead.
 			return nil, meta, served, c.accessErrorOr(err)
 		}
-		// Absent means that the release has none of the requested files. Plain is the uncompressed body, and its
-		// Tag is a header value whose only element is the ETag.
+		// Plain.Tag[0] is the ETag of the uncompressed document. An Absent document, whose release has none of
+		// the requested files, has no ETag to compare, and counts as different.
 		served.Candidate = served.Rollout != 0 && (doc.Absent || doc.Plain.Tag[0] != stableETag)
 		return doc, meta, served, nil
 	}
@@ -161,9 +160,9 @@ func (c *Call) MatchesReporters(channel *config.Channel) bool {
 // "" if the document is absent or can't be rendered. It returns an error only for a temporary failure, such as
 // overload.
 func (g *Gate) releaseETag(
-	ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string,
+	ctx context.Context, deadline time.Time, renderKey rendercache.Key, view *config.View, release string,
 ) (tag string, breaksSchema bool, err error) {
-	doc, err := g.renderRelease(ctx, deadline, key, view, release)
+	doc, err := g.renderRelease(ctx, deadline, renderKey, view, release)
 	if errors.Is(err, rendercache.ErrAbandoned) || errors.Is(err, config.ErrOverloaded) ||
 		errors.Is(err, config.ErrMemoryFull) {
 		return "", false, err
@@ -177,7 +176,8 @@ func (g *Gate) releaseETag(
 	return doc.Plain.Tag[0], doc.BreaksSchema, nil
 }
 
-// coversLayers reports whether a channel serves all prefixes that a render names.
+// coversLayers reports whether a channel serves all the prefixes in layers, a list that is joined by
+// rendercache.LayerSeparator.
 func coversLayers(channel *config.Channel, layers string) bool {
 	for layer := range strings.SplitSeq(layers, rendercache.LayerSeparator) {
 		if !channel.Policy.Covers(layer) {
@@ -187,18 +187,19 @@ func coversLayers(channel *config.Channel, layers string) bool {
 	return true
 }
 
-// renderRelease renders a document from a release's values. The caller must free it with Document.Release.
+// renderRelease renders a document from the named release. The caller must return the document to the cache with
+// its Release method, which has nothing to do with a channel's releases.
 func (g *Gate) renderRelease(
-	ctx context.Context, deadline time.Time, key rendercache.Key, view *config.View, release string,
+	ctx context.Context, deadline time.Time, renderKey rendercache.Key, view *config.View, release string,
 ) (*rendercache.Document, error) {
-	releaseView, err := view.AtRelease(key.Namespace, release)
+	releaseView, err := view.AtRelease(renderKey.Namespace, release)
 	if err != nil {
 		return nil, err
 	}
-	// The cache identifies old values either by a past revision (At), or by the revision that created their
-	// release (Release). Use the second. Pinned returns the release's record.
-	key.At, key.Release = 0, releaseView.Pinned().CreateRevision
-	return g.renders.Get(ctx, deadline, key, releaseView, releaseView.Revision)
+	// The cache knows a release by the revision that created it, because a deleted release's name can be reused.
+	// Pinned returns that release. At would select a past revision instead, so clear it.
+	renderKey.At, renderKey.Release = 0, releaseView.Pinned().CreateRevision
+	return g.renders.Get(ctx, deadline, renderKey, releaseView, releaseView.Revision)
 }
 
 // Compare reports how a channel's candidate release would change the document that a reader requests. It reveals
@@ -210,14 +211,14 @@ func (g *Gate) Compare(
 		// The channel doesn't serve this request, whichever release is stable.
 		return rollout.Unchanged, nil
 	}
-	key := renderKeyOf(r)
+	renderKey := renderKeyOf(r)
 	// Index 0 is the stable release, and index 1 the candidate.
 	var tags [2]string
 	var breaksSchema [2]bool
 	for i, release := range []string{channel.Stable.Name, channel.Rollout.Release.Name} {
 		var err error
 		if tags[i], breaksSchema[i], err = g.releaseETag(ctx, time.Now().Add(g.options.ReadTimeout),
-			key, view, release); err != nil {
+			renderKey, view, release); err != nil {
 			return rollout.Uncompared, err
 		}
 	}
@@ -244,8 +245,9 @@ func renderKeyOf(r *readertable.Request) rendercache.Key {
 func (g *Gate) RenderFailure(
 	ctx context.Context, view *config.View, channel *config.Channel, r *readertable.Request,
 ) string {
-	key := renderKeyOf(r)
-	doc, err := g.renderRelease(ctx, time.Now().Add(g.options.ReadTimeout), key, view, channel.Rollout.Release.Name)
+	renderKey := renderKeyOf(r)
+	doc, err := g.renderRelease(ctx, time.Now().Add(g.options.ReadTimeout),
+		renderKey, view, channel.Rollout.Release.Name)
 	if failure, ok := errors.AsType[*config.RenderError](err); ok {
 		isSensitive := func(key string) bool {
 			return len(view.Access().Sensitive(access.Need{Right: access.Read, Namespace: r.Namespace, Name: key})) > 0
@@ -261,7 +263,7 @@ func (g *Gate) RenderFailure(
 	defer doc.Release()
 	switch {
 	case doc.Absent:
-		return fmt.Sprintf("it has none of the keys %+q; restore one of them", key.Sources())
+		return fmt.Sprintf("it has none of the keys %+q; restore one of them", renderKey.Sources())
 	case doc.BreaksSchema:
 		// The first warning describes the violation. It is safe to show, because it names only fields that the
 		// schema declares.

@@ -23,9 +23,11 @@ type Readers interface {
 // Report sends a reader's report to the leader under the caller's identity. It drops the report unless the
 // newest rules allow the call.
 //
-// r.Revision is the store's revision at the render, or 0 if the reader's document is outdated. A reader of a
-// release (a named copy of the keys) has older values than that, so the report gets the release's revision
-// instead. If the keys still had the same values at a later revision, stableThrough, the report gets that one.
+// r.Revision tells the leader how recent the reader's values are. It arrives as the store's revision at the
+// render, or 0 if the reader's document is outdated. That is too high for a reader of a release (a named copy of
+// the keys), so Report corrects it. For example, if the store is at 90 and the release copied revision 40, the
+// reader is at 40. If the keys are known to have had the same values at revision 70, stableThrough is 70, and so
+// is the result.
 func (c *Call) Report(r readertable.Report, release string, stableThrough uint64) {
 	if c.gate.options.Readers == nil || c.accessErrorOr(nil) != nil {
 		return
@@ -37,6 +39,7 @@ func (c *Call) Report(r readertable.Report, release string, stableThrough uint64
 		}
 		r.Revision = max(view.Pinned().Revision, stableThrough)
 	}
+	// Only verified credentials give a report an identity and teams.
 	r.Identity = ""
 	r.Teams = ""
 	if c.caller.Name != access.Anonymous && c.authErr == nil {

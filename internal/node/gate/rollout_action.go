@@ -14,17 +14,19 @@ import (
 )
 
 // A channel serves its readers a stable release, which is a named, immutable copy of some keys. A rollout moves
-// the readers to a candidate release in steps. The action promote skips the remaining steps, withdraw moves the
-// readers back, and retry starts a withdrawn release again. undo returns to the previous stable release, and
-// hold makes the channel serve nothing. A check is an external test that must pass in every step.
-//
-// The caller has permissions either on queryPrefix, the prefix in the request's query, or on the channel's
-// layers, the folders that it serves.
+// the readers to a candidate release in steps. This file applies users' actions to a rollout.
 
 // RolloutAction is a request to a channel's rollout.
 type RolloutAction struct {
-	// Action is start, approve, promote, withdraw, retry, undo or hold, or a check's result: pass, pending or
-	// fail.
+	// Action is one of:
+	//   - start: begin to roll out a release.
+	//   - approve: let a rollout proceed that waits for a second person.
+	//   - promote: skip the remaining steps, and make the candidate stable.
+	//   - withdraw: stop the rollout, and move its readers back to the stable release.
+	//   - retry: start the withdrawn release again.
+	//   - undo: make the previous stable release stable again.
+	//   - hold: serve no release at all, as after a restore from a backup that has outdated values.
+	//   - pass, pending or fail: report the result of a check, an external test that must pass in every step.
 	Action string `json:"action"`
 	// Release or Revision selects the content that a start rolls out. The default is the live keys.
 	Release  string `json:"release"`
@@ -44,9 +46,12 @@ type RolloutAction struct {
 	Retry config.RetryKind `json:"retry"`
 }
 
-// Act returns a channel's record after an action, for SetChannel to write. It returns channel itself if there is
-// nothing to write. The channel must come from AuthorizeChannel with the same queryPrefix. A start may create
-// and delete releases, and Act writes those changes itself.
+// Act returns a copy of the channel with an action applied, for SetChannel to write. It returns channel itself
+// if there is nothing to write. queryPrefix is the request's ?prefix=, with which AuthorizeChannel must have
+// returned the channel.
+//
+// Some actions have side effects: start may create and delete releases in the store, and pass and pending notify
+// the leader.
 func (c *Call) Act(
 	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
 ) (*config.Channel, error) {
@@ -55,9 +60,9 @@ func (c *Call) Act(
 		return next, err
 	}
 	level := view.Settings.FeatureLevel
-	// Record the caller if it asked to end the rollout, or changed the cause of its withdrawal. The states after
-	// RolloutRunning are completed, withdrawn and undone. A start or an approval also completes a rollout that
-	// needs no steps, but isn't a request to end it.
+	// EndedBy names the user who asked to end the rollout. The states after RolloutRunning (completed, withdrawn
+	// and undone) are the ended ones. A changed Cause counts too: a user has made an automatic withdrawal final.
+	// A start or an approval may complete a rollout that needs no steps, but its user didn't ask to end one.
 	changesOutcome := next.Rollout.State != channel.Rollout.State || next.Attempt.Cause != channel.Attempt.Cause
 	endsOnRequest := changesOutcome && next.Rollout.State > config.RolloutRunning &&
 		a.Action != "start" && a.Action != ActionApprove
@@ -72,17 +77,21 @@ func (c *Call) Act(
 func (c *Call) applyAction(
 	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
 ) (*config.Channel, error) {
-	r, namespace := &channel.Rollout, c.request.Namespace
+	lastRollout, namespace := &channel.Rollout, c.request.Namespace
+	// The order of the cases matters. start and hold apply whatever the last rollout was. The other actions
+	// refer to that rollout, so its ID is checked next. Then come the actions on an ended rollout, and last
+	// those on a running one.
 	switch {
-	// To resume a held channel, the user must start a release and skip the steps.
+	// A held channel serves no reader until a rollout completes, so no reader could try a candidate in steps.
+	// The user must choose what to serve, with a start that skips the steps.
 	case channel.Held != "" && ((a.Action == "start" && !a.Now) || a.Action == "undo" || a.Action == "retry"):
 		return nil, fmt.Errorf("%w: it is held (%s); %s", rollout.ErrState, channel.Held, heldChannelRemedy(channel))
 	case a.Action == "start":
 		return c.startRollout(ctx, view, queryPrefix, channel, a)
 	case a.Action == "hold":
 		return rollout.Hold(channel, a.Reason), nil
-	case a.Rollout != 0 && a.Rollout != r.Start:
-		return nil, fmt.Errorf("%w: its rollout is %d, not %d", rollout.ErrState, r.Start, a.Rollout)
+	case a.Rollout != 0 && a.Rollout != lastRollout.Start:
+		return nil, fmt.Errorf("%w: its rollout is %d, not %d", rollout.ErrState, lastRollout.Start, a.Rollout)
 	case a.Action == "undo":
 		return rollout.Undo(channel, view.Releases(namespace))
 	case a.Action == "retry":
@@ -91,16 +100,18 @@ func (c *Call) applyAction(
 	// which rules the retry out.
 	case a.Action == "withdraw" && !a.Cause.AllowsRetry() && rollout.AllowsRetry(channel):
 		return rollout.EndRetries(channel), nil
-	case r.State == config.RolloutCompleted && a.Action == "withdraw" && channel.Previous != config.ReleaseRef{}:
+	// It is too late to withdraw. The next case would refuse that too, but this error names the remedy.
+	case lastRollout.State == config.RolloutCompleted && a.Action == "withdraw" &&
+		channel.Previous != config.ReleaseRef{}:
 		return nil, fmt.Errorf("%w: release %s is already stable; undo returns to the previous one",
-			rollout.ErrState, r.Release.Name)
-	case r.State != config.RolloutRunning:
-		return nil, fmt.Errorf("%w: no rollout is running (last state: %v)", rollout.ErrState, r.State)
+			rollout.ErrState, lastRollout.Release.Name)
+	case lastRollout.State != config.RolloutRunning:
+		return nil, fmt.Errorf("%w: no rollout is running (last state: %v)", rollout.ErrState, lastRollout.State)
 	case a.Action == ActionApprove:
 		return c.WithApproval(view, namespace, channel)
 	case a.Action == "promote" && channel.AwaitsApproval():
 		return nil, fmt.Errorf("%w: release %s must first be approved by %s",
-			rollout.ErrState, r.Release.Name, strings.Join(channel.Policy.Approvers, " or "))
+			rollout.ErrState, lastRollout.Release.Name, strings.Join(channel.Policy.Approvers, " or "))
 	case a.Action == "promote":
 		return rollout.Complete(channel, "it was promoted on request"), nil
 	case a.Action == "withdraw":
@@ -109,12 +120,13 @@ func (c *Call) applyAction(
 	case a.Action == "fail":
 		return rollout.Fail(channel, a.Reason, cmp.Or(a.Cause, config.CauseEvidence)), nil
 	// Only the actions pass and pending remain. They must name a known check, and a step that has begun.
-	case !slices.Contains(channel.Policy.Checks, a.Check) || a.Step > r.Step:
-		return nil, fmt.Errorf("%w: it is at step %d and has the checks %q", rollout.ErrState, r.Step, channel.Policy.Checks)
+	case !slices.Contains(channel.Policy.Checks, a.Check) || a.Step > lastRollout.Step:
+		return nil, fmt.Errorf("%w: it is at step %d and has the checks %q",
+			rollout.ErrState, lastRollout.Step, channel.Policy.Checks)
 	}
-	// The result goes to the leader's memory, and the record stays unchanged.
+	// The result goes to the leader's memory, and the stored channel stays unchanged.
 	return channel, c.reportCheck(ctx, CheckResult{
-		Start:   r.Start,
+		Start:   lastRollout.Start,
 		Step:    a.Step,
 		Check:   a.Check,
 		Pending: a.Action == "pending",
@@ -147,8 +159,9 @@ func (c *Call) startRollout(
 	}
 	next := rollout.Start(channel, release, a.Now)
 	next.Rollout.Message = a.Reason
-	// releaseFor reused the stable release, so the keys have its values at the requested revision. Record that
-	// revision, so that the release's readers count as having reached it.
+	// The user asked for the keys at, say, revision 70, and releaseFor found the same values in the stable
+	// release, which copied revision 40. Set StableThrough to 70, so that the release's readers don't appear to
+	// lag at 40.
 	if release == channel.Stable && a.Release == "" && view.Settings.FeatureLevel >= config.FleetLevel {
 		next.StableThrough = max(next.StableThrough, cmp.Or(a.Revision, view.Revision))
 	}
@@ -194,9 +207,12 @@ func (c *Call) releaseFor(
 	return config.ReleaseRef{Name: name, CreateRevision: made.Revision}, err
 }
 
-// NamedRelease returns the release that a start names. The caller must not roll out keys that it may not read.
-// So for a channel without layers, the release must lie under queryPrefix. A channel with layers serves only
-// those, so the release just has to contain them. Any other release counts as missing.
+// NamedRelease returns the release that a start names. The caller must not roll out keys that it may not read,
+// so a release counts as missing unless it fits the channel:
+//   - A channel with layers, such as base/ and prod/, serves only those folders, which the caller may read. The
+//     release just has to contain them.
+//   - For any other channel, the caller's permissions were checked on queryPrefix. The release must lie under
+//     it.
 func NamedRelease(
 	view *config.View, namespace, queryPrefix string, channel *config.Channel, name string,
 ) (*config.Release, error) {
@@ -215,17 +231,19 @@ func NamedRelease(
 }
 
 // deleteSurplus deletes old generated releases to make room for a channel's next one. If the namespace is at its
-// limit, that includes releases of the other channels under queryPrefix. Those are skipped if the caller was
-// admitted only for this channel's layers.
+// limit, rollout.Surplus also offers releases of the other channels under queryPrefix. Deleting those takes the
+// write permission on all of queryPrefix, so they are skipped if the caller was admitted only for this channel's
+// folders.
 func (c *Call) deleteSurplus(
 	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel,
 ) error {
 	namespace := c.request.Namespace
+	// c.needs holds the permissions that AuthorizeChannel has checked.
 	admittedByPrefix := slices.Equal(c.needs, needsOnPrefixes(namespace, access.Write, queryPrefix))
 	limit := config.ReleaseLimit(view.Settings.FeatureLevel)
 	for _, old := range rollout.Surplus(channel, queryPrefix, view.Releases(namespace), view.Channels(namespace), limit) {
-		isOwn := old.Name == rollout.GeneratedName(channel.Name, old.Revision)
-		if !isOwn && !admittedByPrefix {
+		isOfThisChannel := old.Name == rollout.GeneratedName(channel.Name, old.Revision)
+		if !isOfThisChannel && !admittedByPrefix {
 			continue
 		}
 		_, err := c.DeleteRelease(ctx, config.DeleteRelease{Namespace: namespace, Name: old.Name, Within: old.Prefix})

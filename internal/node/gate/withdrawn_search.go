@@ -10,12 +10,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file decides whether a new release repeats a change that was withdrawn or undone (a reversal).
-// Throughout, bad is a key's entry in the reversed release, and good its entry in the release to which readers
-// returned. For example, if good has "pool: 8" and bad has "pool: 0", a new version with that line repeats the
-// change, whatever else was edited.
+// This file decides whether a new release repeats a change that was withdrawn or undone. For example, a release
+// changed "pool: 8" to "pool: 0", and was withdrawn. A new release with the line "pool: 0" repeats that change,
+// whatever else was edited in the file.
 
-// maxSearchBytes limits the text that one search splits. After that, it compares only whole values.
+// maxSearchBytes limits the text that one search splits into tokens. After that, it compares only whole values.
 const maxSearchBytes = 8 << 20
 
 // changeSearch finds a release's change in later versions of a key. Another part of the file may have been
@@ -23,69 +22,75 @@ const maxSearchBytes = 8 << 20
 // for a file that doesn't parse.
 type changeSearch struct {
 	namespace string
-	// bytes counts the text that was split, against maxSearchBytes.
-	bytes int
+	// tokenizedBytes is the total size of the values that the method tokens has split.
+	tokenizedBytes int
 }
 
-func (s *changeSearch) exhausted() bool { return s.bytes > maxSearchBytes }
+func (s *changeSearch) exhausted() bool { return s.tokenizedBytes > maxSearchBytes }
 
-func (s *changeSearch) entry(release *config.View, key string) *config.Entry {
+// entryIn returns a key's entry in a release, or nil if the release lacks the key.
+func (s *changeSearch) entryIn(release *config.View, key string) *config.Entry {
 	entry, _ := release.GetAt(s.namespace, key, release.Revision) // A release is never pruned.
 	return entry
 }
 
-// reintroduces reports whether a new release brings back a change that r reversed in one key. d.Before is the
-// key's entry in the stable release, and d.After its entry in the new release.
+// reintroduces reports whether a new release brings back the change that the withdrawn or undone rollout r made
+// to one key. It compares these versions of the key, each of which is nil if the key is absent:
+//   - original: in the release to which r's readers returned ("pool: 8").
+//   - withdrawn: in r's own release ("pool: 0").
+//   - d.Before: in today's stable release.
+//   - d.After: in the new release.
 func (s *changeSearch) reintroduces(r reversal, d config.Difference) bool {
-	good, bad := s.entry(r.good, d.Key), s.entry(r.bad, d.Key)
-	if sameEntry(good, bad) {
-		// The reversed release didn't change this key.
+	original, withdrawn := s.entryIn(r.good, d.Key), s.entryIn(r.bad, d.Key)
+	if sameEntry(original, withdrawn) {
+		// The withdrawn release didn't change this key.
 		return false
 	}
-	// The change is harmless if the stable release has it, or a release that completed later.
-	knownGood := []*config.Entry{d.Before}
+	// The change has since proved to work if the stable release has it, or any release that completed after r.
+	working := []*config.Entry{d.Before}
 	for _, release := range r.completedSince {
-		knownGood = append(knownGood, s.entry(release, d.Key))
+		working = append(working, s.entryIn(release, d.Key))
 	}
-	for _, entry := range knownGood {
-		if sameEntry(entry, bad) {
+	for _, entry := range working {
+		if sameEntry(entry, withdrawn) {
 			return false
 		}
 	}
-	if sameEntry(d.After, bad) {
+	if sameEntry(d.After, withdrawn) {
 		return true
 	}
-	if s.exhausted() || !isText(bad) || !isText(d.After) {
+	// The whole values differ. Compare their tokens only if both are text, and maxSearchBytes is not used up.
+	if s.exhausted() || !isText(withdrawn) || !isText(d.After) {
 		return false
 	}
-	change := s.changeOf(good, bad)
+	change := s.diffTokens(original, withdrawn)
 	if len(change) == 0 {
-		// good and bad have the same tokens, so the change can only have reordered them.
-		return s.repeatsReordering(bad, d.After, append(knownGood, good))
+		// Both versions have the same tokens, so look for a change of their order.
+		return s.repeatsReordering(withdrawn, d.After, append(working, original))
 	}
-	// Find the parts of the change that the new version has, and no known good version does.
-	returning := s.presentIn(change, d.After)
-	for _, entry := range knownGood {
-		for token := range s.presentIn(returning, entry) {
-			delete(returning, token)
+	// Find the parts of the change that the new version has, and no working version does.
+	repeated := s.partsInEffect(change, d.After)
+	for _, entry := range working {
+		for token := range s.partsInEffect(repeated, entry) {
+			delete(repeated, token)
 		}
 	}
-	return len(returning) > 0
+	return len(repeated) > 0
 }
 
-// repeatsReordering reports whether next repeats a change that only moved tokens, such as two swapped lines. It
-// looks for a pair of adjacent tokens that occurs in bad and in next, but in no harmless version.
-func (s *changeSearch) repeatsReordering(bad, next *config.Entry, harmless []*config.Entry) bool {
+// repeatsReordering reports whether proposed repeats a change that only moved tokens, such as two swapped lines.
+// It looks for a pair of adjacent tokens that occurs in withdrawn and in proposed, but in no working version.
+func (s *changeSearch) repeatsReordering(withdrawn, proposed *config.Entry, working []*config.Entry) bool {
 	suspect := map[[2]string]bool{}
-	for pair := range s.adjacentPairs(bad) {
+	for pair := range s.adjacentPairs(withdrawn) {
 		suspect[pair] = true
 	}
-	for _, entry := range harmless {
+	for _, entry := range working {
 		for pair := range s.adjacentPairs(entry) {
 			delete(suspect, pair)
 		}
 	}
-	for pair := range s.adjacentPairs(next) {
+	for pair := range s.adjacentPairs(proposed) {
 		if suspect[pair] {
 			return true
 		}
@@ -109,33 +114,36 @@ func (s *changeSearch) adjacentPairs(entry *config.Entry) iter.Seq[[2]string] {
 // tokenCounts says how often a token occurred before and after a change.
 type tokenCounts struct{ before, after int }
 
-// changeOf returns the tokens that a change added, and those that it removed without a replacement.
+// diffTokens returns the tokens that withdrawn added to original, and those that it removed without a
+// replacement.
 //
 // If "pool: 8" became "pool: 0", it returns only the added "pool: 0". A corrected version with "pool: 16" lacks
 // "pool: 8" too, so counting that removal would make the correction look like a repeat.
-func (s *changeSearch) changeOf(good, bad *config.Entry) map[string]tokenCounts {
+func (s *changeSearch) diffTokens(original, withdrawn *config.Entry) map[string]tokenCounts {
 	change := map[string]tokenCounts{}
-	for token := range s.tokens(good) {
+	for token := range s.tokens(original) {
 		change[token] = tokenCounts{before: change[token].before + 1}
 	}
-	for token := range s.tokens(bad) {
+	for token := range s.tokens(withdrawn) {
 		change[token] = tokenCounts{change[token].before, change[token].after + 1}
 	}
 	maps.DeleteFunc(change, func(_ string, c tokenCounts) bool { return c.before == c.after })
-	added := map[string]bool{}
+	// Drop each removed token whose field name also has an added token. Tokens without a name, such as list
+	// items, share the name "", so any added one counts as their replacement.
+	addedFields := map[string]bool{}
 	for token, c := range change {
 		if c.after > c.before {
-			added[fieldName(token)] = true
+			addedFields[fieldName(token)] = true
 		}
 	}
 	maps.DeleteFunc(change, func(token string, c tokenCounts) bool {
-		return c.after < c.before && added[fieldName(token)]
+		return c.after < c.before && addedFields[fieldName(token)]
 	})
 	return change
 }
 
-// presentIn returns the additions and removals of a change that are still in effect in an entry.
-func (s *changeSearch) presentIn(change map[string]tokenCounts, entry *config.Entry) map[string]tokenCounts {
+// partsInEffect returns the additions and removals of a change that are still in effect in an entry.
+func (s *changeSearch) partsInEffect(change map[string]tokenCounts, entry *config.Entry) map[string]tokenCounts {
 	if len(change) == 0 || entry == nil {
 		return nil
 	}
@@ -148,7 +156,8 @@ func (s *changeSearch) presentIn(change map[string]tokenCounts, entry *config.En
 	for token, c := range change {
 		name := fieldName(token)
 		stillAdded := c.after > c.before && counts[token] > c.before
-		// A removed field counts as restored if the entry has a field of that name, whatever its value.
+		// A removed "pool: 8" counts as restored if the entry has the field pool, whatever its value. A token
+		// without a field name is restored only by the same token.
 		stillRemoved := c.after < c.before && counts[token] < c.before && (name == "" || !names[name])
 		if stillAdded || stillRemoved {
 			part[token] = c
@@ -157,13 +166,14 @@ func (s *changeSearch) presentIn(change map[string]tokenCounts, entry *config.En
 	return part
 }
 
-// tokens splits a text at line ends, commas and brackets. Indentation stays, because it may be the change.
+// tokens splits a text at line ends, commas and brackets: "ports: [80,443]" yields "ports: ", "80" and "443".
+// Indentation stays, because it may be the change. Each pass adds the text's size to s.tokenizedBytes.
 func (s *changeSearch) tokens(entry *config.Entry) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		if entry == nil {
 			return
 		}
-		s.bytes += len(entry.Value)
+		s.tokenizedBytes += len(entry.Value)
 		text, _ := textfile.Comparable(entry.Value)
 		isSeparator := func(r rune) bool { return strings.ContainsRune("\r\n,[]{}", r) }
 		for token := range strings.FieldsFuncSeq(string(text), isSeparator) {

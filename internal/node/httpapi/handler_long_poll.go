@@ -49,8 +49,9 @@ func (c *detachedConn) release(panicValue any) {
 	c.handler.detached.Done()
 }
 
-// poller is a read that may wait for a change. It must not refer to its http.Request.
-type poller interface {
+// polledRead is the read that a long poll repeats until its result changes, such as the read of one key. It
+// must not refer to its http.Request, so that a waiting poll doesn't keep the request in memory.
+type polledRead interface {
 	// readOnce reads from the store, saves the result, and reports whether the result is new to the client. An
 	// unchanged result may be dropped, so it must hold nothing that needs releasing.
 	readOnce(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (changed bool, err error)
@@ -59,8 +60,13 @@ type poller interface {
 }
 
 // poll serves a long poll: it responds when the read's result is new to the client, or when the wait times out.
-// It returns errDetached if another goroutine will respond.
-func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate.WaitOptions, read poller) error {
+//
+// Normally it reads once, takes the connection over from net/http, and returns errDetached. From then on, sleep
+// and respondOrSleep alternate in other goroutines until the response is sent. The loop below repeats only if
+// the connection can't be taken over.
+func (h *Handler) poll(
+	w http.ResponseWriter, r *http.Request, to target, o gate.WaitOptions, read polledRead,
+) error {
 	wait, err := to.call.Wait(o)
 	if err != nil {
 		return err
@@ -76,7 +82,7 @@ func (h *Handler) poll(w http.ResponseWriter, r *http.Request, to target, o gate
 		}
 	}()
 	for {
-		done, err := p.readOnce(r.Context())
+		done, err := p.readAndCheck(r.Context())
 		// Detach even if the poll is already done. A connection costs more memory while net/http holds it. If
 		// many clients lag, all their polls end at once, and their idle connections would fill the server.
 		p.detachedConn = h.detach(w, r)
@@ -112,7 +118,7 @@ type longPoll struct {
 	*detachedConn
 	call *gate.Call
 	wait *gate.Wait
-	read poller
+	read polledRead
 	// method and path stand in for the http.Request in an error response.
 	method, path string
 	// hedge forwards a slow linearizable read to a peer, which ends the read with gate.ErrForwarded. It is nil
@@ -120,8 +126,9 @@ type longPoll struct {
 	hedge *hedge
 }
 
-// readOnce reads from the store, and reports whether the poll should respond now.
-func (p *longPoll) readOnce(ctx context.Context) (done bool, err error) {
+// readAndCheck reads from the store, and reports whether the poll should respond now: the result has changed,
+// the read has failed, or the wait is over.
+func (p *longPoll) readAndCheck(ctx context.Context) (done bool, err error) {
 	done, err = p.wait.Poll(func(readOpts config.ReadOptions) (bool, error) {
 		return p.read.readOnce(ctx, p.call, readOpts)
 	})
@@ -152,15 +159,17 @@ func (p *longPoll) sleep() {
 	releasePermit := p.Wake()
 	defer releasePermit()
 	p.handler.gate.Rejoin()
-	p.respondOrSleep(p.readOnce)
+	p.respondOrSleep(p.readAndCheck)
 }
 
-// respondOrSleep calls readOnce. It sends the response if the poll is done, and otherwise sleeps again.
-func (p *longPoll) respondOrSleep(readOnce func(context.Context) (done bool, err error)) {
-	again := false
+// respondOrSleep calls readAndCheck. It sends the response if the poll is done, and otherwise sleeps again.
+func (p *longPoll) respondOrSleep(readAndCheck func(context.Context) (done bool, err error)) {
+	sleepsAgain := false
+	// The wait is closed before the response is written, so that a slow client holds no watch slot. The deferred
+	// call covers a panic before that.
 	closeWait := sync.OnceFunc(p.wait.Close)
 	defer func() {
-		if again {
+		if sleepsAgain {
 			go p.sleep()
 			return
 		}
@@ -168,9 +177,9 @@ func (p *longPoll) respondOrSleep(readOnce func(context.Context) (done bool, err
 		p.handler.gate.Leave()
 		p.release(recover())
 	}()
-	done, err := readOnce(p.Context())
-	again = !done
-	if again {
+	done, err := readAndCheck(p.Context())
+	sleepsAgain = !done
+	if sleepsAgain {
 		return
 	}
 	p.delayUnchanged(p.Context(), err)

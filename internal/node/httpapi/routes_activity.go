@@ -35,7 +35,7 @@ type activityBody struct {
 	Event     *client.ActivityEvent `json:"event,omitempty"`
 }
 
-// activityRead is a read of the activity feed, with its latest result. It implements poller.
+// activityRead is a read of the activity feed, with its latest result. It implements polledRead.
 type activityRead struct {
 	options config.ActivityOptions
 	// values adds summaries of the changed values. events adds changes of rollouts, schemas and access rules.
@@ -86,7 +86,7 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 	return h.poll(w, r, to, gate.WaitOptions{Scopes: scopes, Timeout: wait.timeout, ReadOptions: readOpts}, read)
 }
 
-// readOnce implements poller. It reads one page, and reports whether the page is worth sending.
+// readOnce implements polledRead. It reads one page, and reports whether the page is worth sending.
 func (a *activityRead) readOnce(
 	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
 ) (found bool, err error) {

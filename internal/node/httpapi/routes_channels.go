@@ -182,8 +182,8 @@ func stepNames(steps []config.Step) (names []string) {
 
 // findChannel returns the path's channel, if its whole prefix lies within the query's.
 func findChannel(view *config.View, to target) (*config.Channel, error) {
-	within := to.query.Get("prefix")
-	if c := view.Channel(to.namespace, to.name); c != nil && strings.HasPrefix(c.Policy.Prefix, within) {
+	prefixInQuery := to.query.Get("prefix")
+	if c := view.Channel(to.namespace, to.name); c != nil && strings.HasPrefix(c.Policy.Prefix, prefixInQuery) {
 		return c, nil
 	}
 	return nil, noChannel(to)
@@ -222,7 +222,7 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 		return err
 	}
 	body := describeChannel(view, to.namespace, c)
-	if body.Withdrawn, err = readWithdrawn(r, to, view, c); err != nil {
+	if body.Withdrawn, err = findWithdrawnChanges(r, to, view, c); err != nil {
 		return err
 	}
 	if body.Rollout != nil {
@@ -239,17 +239,17 @@ func (h *Handler) getChannel(w http.ResponseWriter, r *http.Request, to target) 
 	return writeJSON(w, meta, body)
 }
 
-// channelChange returns the next record from the current one, which is nil if the channel
-// is absent. It returns the current record to change nothing, and nil to remove it.
+// channelChange returns the new version of a channel. Its argument is the current version, or nil if the
+// channelFinder found none. It returns that same pointer to change nothing, and nil to delete the channel.
 type channelChange func(context.Context, *config.View, *config.Channel) (*config.Channel, error)
 
 // channelFinder returns the channel that a request may change. It fails with config.ErrNoChannel or an access
 // error.
 type channelFinder func(*config.View, target) (*config.Channel, error)
 
-// changeChannel reads a channel's newest record, applies a change, and writes the result on condition that the
-// record is unchanged. After a concurrent update, it starts over, so find and change may run several times. A
-// failed If-Match of the client is not retried.
+// changeChannel reads a channel's newest version, applies a change, and writes the result on condition that the
+// stored channel is still the same. After a concurrent update, it starts over, so find and change may run
+// several times. A failed If-Match of the client is not retried.
 func changeChannel(r *http.Request, to target, find channelFinder, change channelChange) (config.Result, error) {
 	condition, err := readPrecondition(r.Header)
 	if err != nil {
@@ -274,6 +274,7 @@ func changeChannel(r *http.Request, to target, find channelFinder, change channe
 		if !condition.Allows(set.IfRevision) {
 			return config.Result{}, &config.ConflictError{Current: set.IfRevision, Revision: view.Revision}
 		}
+		// Write nothing if the change is refused, or leaves the channel as it is.
 		if set.Channel, err = change(ctx, view, old); err != nil || set.Channel == old {
 			return config.Result{Revision: view.Revision, Current: set.IfRevision}, err
 		}
@@ -285,7 +286,7 @@ func changeChannel(r *http.Request, to target, find channelFinder, change channe
 		config.ErrOverloaded, to.name)
 }
 
-// replyChannel responds to a change with this member's current record of the channel.
+// replyChannel responds to a change with the channel as this member has it now.
 func replyChannel(w http.ResponseWriter, r *http.Request, to target, result config.Result) error {
 	view, _, err := to.call.View(r.Context(), config.ReadOptions{Level: config.Local})
 	var c *config.Channel
@@ -315,22 +316,24 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 	if !to.query.Has("prefix") {
 		to.query = map[string][]string{"prefix": {policy.Prefix}}
 	}
-	within := to.query.Get("prefix")
-	if err := config.CheckPrefix(within); err != nil {
+	prefixInQuery := to.query.Get("prefix")
+	if err := config.CheckPrefix(prefixInQuery); err != nil {
 		return err
 	}
-	if !strings.HasPrefix(policy.Prefix, within) {
+	if !strings.HasPrefix(policy.Prefix, prefixInQuery) {
 		return problem.Malformed.Because("the body's prefix %.200q must start with the query's prefix %.200q",
-			policy.Prefix, within)
+			policy.Prefix, prefixInQuery)
 	}
 	if err := permissionsOn(queryPrefix, access.Write, access.Read).admit(r.Context(), to); err != nil {
 		return err
 	}
+	// replace sets removesLayers, which selects the error message below.
 	removesLayers := false
 	replace := func(_ context.Context, view *config.View, old *config.Channel) (*config.Channel, error) {
+		// findChannel hides a channel outside the query's prefix, but its name is taken all the same.
 		if old == nil && view.Channel(to.namespace, to.name) != nil {
 			return nil, problem.ChannelState.Because("channel %s exists outside the prefix %q; choose another name, or delete that channel first",
-				to.name, within)
+				to.name, prefixInQuery)
 		}
 		next := policy
 		if old != nil && body.Layers == nil {
@@ -361,6 +364,7 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 // deleteChannel serves DELETE of /v1/channels/{namespace}/{channel}.
 func (h *Handler) deleteChannel(w http.ResponseWriter, r *http.Request, to target) error {
 	remove := func(_ context.Context, view *config.View, _ *config.Channel) (*config.Channel, error) {
+		// Look the channel up again only for the error, so that deleting an absent channel fails.
 		_, err := findChannel(view, to)
 		return nil, err
 	}
@@ -376,10 +380,12 @@ func (h *Handler) deleteChannel(w http.ResponseWriter, r *http.Request, to targe
 // channelParameters are the query parameters of a read of one channel.
 var channelParameters = append([]string{"withdrawn", "release", "revision"}, releaseParameters...)
 
-// readWithdrawn serves the parameter withdrawn=1, and returns nil without it. A withdrawal leaves the bad change
-// in the live keys, so a later rollout may ship it again. The result lists such changes for a rollout of the
-// query's release or revision, or else of the live keys.
-func readWithdrawn(r *http.Request, to target, view *config.View, channel *config.Channel) (*gate.Withdrawn, error) {
+// findWithdrawnChanges serves the parameter withdrawn=1, and returns nil without it. A withdrawal leaves the bad
+// change in the live keys, so a later rollout may ship it again. The result lists such changes for a rollout of
+// the query's release or revision, or else of the live keys.
+func findWithdrawnChanges(
+	r *http.Request, to target, view *config.View, channel *config.Channel,
+) (*gate.Withdrawn, error) {
 	asked, err := readFlag(to.query, "withdrawn")
 	if err != nil {
 		return nil, err

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// keyRead is a parsed request to read one key, with its latest result. It implements poller.
+// keyRead is a parsed request to read one key, with its latest result. It implements polledRead.
 type keyRead struct {
 	namespace, key string
 	// wantsEnvelope (?meta=1) and the Accept header choose the representation.
@@ -47,7 +47,7 @@ func (h *Handler) getKey(w http.ResponseWriter, r *http.Request, to target) erro
 	return read.reply(w)
 }
 
-// readOnce implements poller. It reads the key, and reports whether the result is new to the client.
+// readOnce implements polledRead. It reads the key, and reports whether the result is new to the client.
 func (k *keyRead) readOnce(
 	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
 ) (changed bool, err error) {

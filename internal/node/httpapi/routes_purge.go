@@ -45,16 +45,18 @@ func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) er
 	}
 	// The revision is 0 if the namespace was never purged.
 	if body.Revision != 0 && h.Disks != nil {
-		// Since its purge, the namespace may have removed more data, such as a release, which stays in the files
-		// until they are rewritten again. A purge of any namespace rewrites them, and view.Purged is the latest.
-		// So ask about the last removal, or about that purge if it came earlier.
-		removal := view.LastRemoval(to.namespace)
-		body.Revision = max(body.Revision, min(removal, view.Purged.Revision))
+		// Suppose that the namespace was purged at revision 50, and deleted a release at 60 (lastRemoval). The
+		// release stays in the files until the next purge of any namespace rewrites them. view.Purged is the
+		// store's last purge:
+		//   - If it was at 70, it erases the release too, so ask whether the disks are rewritten up to 60.
+		//   - If it is still the one at 50, ask about 50. The loop then marks the rewritten disks as outdated.
+		lastRemoval := view.LastRemoval(to.namespace)
+		body.Revision = max(body.Revision, min(lastRemoval, view.Purged.Revision))
 		var disks []PurgedDisk
 		disks, err = h.Disks(r.Context(), body.Revision)
 		for _, d := range disks {
 			// No purge has followed the last removal, so even rewritten files may hold the removed data.
-			if d.State == DiskRewritten && removal > body.Revision {
+			if d.State == DiskRewritten && lastRemoval > body.Revision {
 				d.State = DiskOutdated
 			}
 			body.Members = append(body.Members, d)

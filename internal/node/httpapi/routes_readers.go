@@ -22,10 +22,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// A reader is a client that names itself in the header Conclave-Reader of its renders. That header is its
-// report: it says whether the reader has accepted or rejected its document. The leader keeps the reports in a
-// table, and decides on rollouts from them. A rollout gives a channel's readers a new release, the candidate, in
-// steps.
+// A reader is a client that names itself in the header Conclave-Reader of its renders. In that header, it also
+// reports its state, such as whether it has accepted or rejected the document that it has. The leader keeps
+// these reports in a table. From them, it decides whether a rollout gives a new release, the candidate, to more
+// readers.
 
 // parseReaderHeaders reads the headers Conclave-Reader and Conclave-Reader-Facts of a render, if it has them.
 func (q *renderRead) parseReaderHeaders(header http.Header) error {
@@ -68,46 +68,56 @@ func (q *renderRead) parseReaderHeaders(header http.Header) error {
 	return nil
 }
 
-// sendReport tells the leader about the reader after a render, which returned result and err.
+// sendReport tells the leader about the reader after a render, which returned result and err. It sets
+// q.reported.
 //
-// After the request's first render, it sends the reader's verdict: whether it accepted the document that it has.
-// A long poll renders again later, when the reader may have died, so those renders don't confirm the verdict.
-// They only tell the leader that the reader was sent a candidate (Report.Sent).
+// After a request's first render, it passes on the state from the reader's header. A long poll renders again
+// later, when the reader may have died, so a later render must not confirm that state. It only tells the leader
+// that the reader was sent the candidate (Report.Sent).
 func (q *renderRead) sendReport(ctx context.Context, call *gate.Call, result *renderResult, err error) {
-	alreadyReported, unrenderable := q.reported, errors.Is(err, config.ErrRender) || errors.Is(err, config.ErrTooLarge)
+	isLaterRender, unrenderable := q.reported, errors.Is(err, config.ErrRender) || errors.Is(err, config.ErrTooLarge)
 	q.reported = true
-	// A request with explain gets no real document. An error such as overload says nothing about the document.
+	// With ?explain, the reader gets no real document. An error such as overload says nothing about the
+	// document.
 	if q.reader == nil || q.Explain || (err != nil && !unrenderable) {
 		return
 	}
-	r, hasCurrentDocument, release, choice := *q.reader, false, q.readOpts.Release, rollout.Choice{}
+	// Work on a copy of the report, because later renders use q.reader again. choice is the release that a
+	// channel chose for this reader, and stays empty without a channel.
+	report, hasCurrentDocument, release, choice := *q.reader, false, q.readOpts.Release, rollout.Choice{}
 	if q.channel != nil {
+		// A caller that may read only a folder that several environments share must not influence this channel.
 		if !call.MayReport(q.channel.served.Channel, q.Layers) {
 			return
 		}
 		choice = q.channel.served.Choice
 		release = choice.Release
 	}
+	// The first matching case applies. The first three cover all later renders, so the last two see only a first
+	// render. If none matches, the reader isn't known to have the current document.
 	switch {
-	case ctx.Err() != nil && (alreadyReported || r.State != readertable.Rejected):
-		return // The reader has disconnected, so its verdict may be outdated. Only a new rejection is still sent.
+	// The reader has disconnected, so its state may be outdated. Only a rejection that is still unsent goes on.
+	case ctx.Err() != nil && (isLaterRender || report.State != readertable.Rejected):
+		return
 	// A later render matters only if the reader gets the candidate (Rollout isn't 0), is sent a new document
 	// (doc isn't nil), and isn't shutting down.
-	case alreadyReported && (choice.Rollout == 0 || result.doc == nil || r.State == readertable.Leaving):
+	case isLaterRender && (choice.Rollout == 0 || result.doc == nil || report.State == readertable.Leaving):
 		return
-	case alreadyReported:
-		r.Sent = true
-	// The reader can't get this document at all, so report a rejection on its behalf.
-	case unrenderable && r.State != readertable.Leaving:
-		r.State, r.Reason, hasCurrentDocument = readertable.Rejected, "check", true
+	case isLaterRender:
+		report.Sent = true
+	// The keys don't render, so the reader never gets a document that it could reject. Reject it on the reader's
+	// behalf, as if it had failed the reader's own check. A reader that is shutting down keeps the state
+	// Leaving.
+	case unrenderable && report.State != readertable.Leaving:
+		report.State, report.Reason, hasCurrentDocument = readertable.Rejected, "check", true
 	case err == nil && result.doc == nil && !result.missing && q.ifNoneMatch != nil && len(q.ifNoneMatch.tags) == 1:
-		// The response is a 304, and the reader sent only one ETag. So its verdict is about the current
-		// document.
+		// The response is a 304, so the reported state is about the current document. With several ETags, it
+		// would be unclear which of those documents the reader means.
 		hasCurrentDocument = true
 	}
-	// A verdict about an outdated document must not count for the current one. So unless hasCurrentDocument is
-	// set, Annotate replaces the verdict with Applying.
-	call.Report(choice.Annotate(r, hasCurrentDocument, result.meta.Revision), release, choice.StableThrough())
+	// Accepting or rejecting an outdated document must not count for the current one. So unless
+	// hasCurrentDocument is set, Annotate replaces such a state with Applying.
+	call.Report(choice.Annotate(report, hasCurrentDocument, result.meta.Revision), release, choice.StableThrough())
 }
 
 // readersParameters are the query parameters of /v1/readers.
@@ -167,6 +177,8 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 	if err == nil {
 		c := view.Channel(to.namespace, query.Channel)
 		if c != nil {
+			// StableSince identifies the current stable release, so that the table can say which readers fail on
+			// it.
 			query.Stable = c.StableSince
 		}
 		if c == nil || !to.call.CanSee(query.Prefix, gate.ChannelExtent(c)) {
@@ -202,6 +214,7 @@ func (h *Handler) listReaders(w http.ResponseWriter, r *http.Request, to target)
 		}
 	}
 	if page.Next != nil {
+		// The cursor names a row: the ID of its request, a dot, and the reader's name and identity in base64.
 		body.Next = fmt.Sprint(page.Next.Request, ".", base64.RawURLEncoding.EncodeToString([]byte(page.Next.Who)))
 	}
 	return writeJSON(w, meta, body)

@@ -27,7 +27,7 @@ var renderParameters = append([]string{
 }, readParameters...)
 
 // renderRead is a parsed request to render a prefix as one document, with its latest result. It implements
-// poller.
+// polledRead.
 type renderRead struct {
 	rendercache.Key
 	readOpts config.ReadOptions
@@ -65,8 +65,8 @@ func (h *Handler) getRender(w http.ResponseWriter, r *http.Request, to target) e
 	return read.reply(w)
 }
 
-// readOnce implements poller. It renders the document, passes on the reader's report, and returns true if a long
-// poll should end.
+// readOnce implements polledRead. It renders the document, passes on the reader's report, and returns
+// true if a long poll should end.
 func (q *renderRead) readOnce(
 	ctx context.Context, call *gate.Call, readOpts config.ReadOptions,
 ) (changed bool, err error) {
@@ -75,7 +75,8 @@ func (q *renderRead) readOnce(
 	return changed || q.channel.endsWait(), err
 }
 
-// reply implements poller. It sends the last result, or returns a 404 error if no layer has the requested files.
+// reply implements polledRead. It sends the last result, or returns a 404 error if no layer has the
+// requested files.
 func (q *renderRead) reply(w http.ResponseWriter) error {
 	if q.result.missing {
 		return &absentError{meta: q.result.meta, etag: absentTag[0], cause: fmt.Errorf(

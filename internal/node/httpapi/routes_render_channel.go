@@ -25,8 +25,8 @@ type channelRead struct {
 	// served is the result of the last render.
 	served gate.Served
 	// sendsChannelHeader is set if the reader described itself in Conclave-Reader-Facts, and so gets the header
-	// Conclave-Channel. uncounted is set if the channel ignores the reader's reports.
-	sendsChannelHeader, uncounted bool
+	// Conclave-Channel. reportsIgnored is set if the reader's reports don't count in the channel's rollouts.
+	sendsChannelHeader, reportsIgnored bool
 	// mustRepoll is set once a named reader must poll again, even if its document is unchanged.
 	mustRepoll bool
 }
@@ -59,8 +59,9 @@ func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	}
 }
 
-// render renders the document, through the channel if the request names one. The caller must free the document
-// with its Release method.
+// render renders the document. If the request names a channel, the channel chooses the release, and render saves
+// the outcome in q.channel for endsWait and setHeaders. The caller must free the document with its Release
+// method.
 func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts config.ReadOptions) (
 	*rendercache.Document, config.Standing, error,
 ) {
@@ -70,18 +71,19 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts confi
 	}
 	doc, meta, served, err := call.RenderChannel(ctx, q.Key, readOpts, c.name, q.reader)
 	// A named reader's poll must sometimes end although its document is unchanged:
-	//   - The channel's choice has changed since the previous render, if there was one. For example, the
-	//     candidate became stable, or the rollout reached its next step. The reader must learn that, and report
-	//     again.
+	//   - The channel's choice differs from c.served, the previous render's, whose Release is empty if there was
+	//     none. For example, the candidate became stable, or the rollout reached its next step. The reader must
+	//     learn that, and report again.
 	//   - The channel's policy now allows only a shorter wait.
 	c.mustRepoll = q.reader != nil &&
 		((c.served.Release != "" && served.Choice != c.served.Choice) || served.MaxWait < q.wait.timeout)
 	c.served = served
 	c.sendsChannelHeader = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
 	if c.sendsChannelHeader {
-		// A report counts only if the caller passes the channel's list of reporters, and belongs to its
-		// environment.
-		c.uncounted = !call.MatchesReporters(served.Channel) || !call.MayReport(served.Channel, q.Layers)
+		// Reports are ignored if the channel has a list of reporters that lacks the caller. They are also
+		// ignored if the caller may read only a shared folder, such as base/, and not the channel's own, such as
+		// prod/.
+		c.reportsIgnored = !call.MatchesReporters(served.Channel) || !call.MayReport(served.Channel, q.Layers)
 	}
 	return doc, meta, err
 }
@@ -132,7 +134,7 @@ func (c *channelRead) channelHeader() string {
 	if s.Candidate && s.NeedsTrial {
 		value = append(value, "; needs-trial"...)
 	}
-	if c.uncounted {
+	if c.reportsIgnored {
 		value = append(value, "; uncounted"...)
 	}
 	return string(value)

@@ -71,7 +71,7 @@ func New(o Options) *Authenticator {
 		o.Now = time.Now
 	}
 	a := &Authenticator{options: o, verifySlots: make(chan struct{}, runtime.GOMAXPROCS(0))}
-	a.trust.Store(&trust{keys: new(keySet), changed: make(chan struct{})})
+	a.trust.Store(&trust{keys: new(loadedFile), changed: make(chan struct{})})
 	a.Reload()
 	return a
 }

@@ -27,25 +27,28 @@ const (
 	defaultLifetimeSeconds = 90_000
 )
 
-// keySet is a validated identity file: the JSON file with the audience, issuers and public keys of
-// ServiceAccount tokens.
-type keySet struct {
+// loadedFile is a parsed and validated identity file: the JSON file with the audience, issuers and public keys
+// of ServiceAccount tokens.
+type loadedFile struct {
+	// raw is the file's text, by which a reload detects a change.
 	raw  []byte
 	file admin.IdentityFile
+	// byID holds the usable public keys by their key ID (kid).
 	byID map[string]publicKey
 	// cache holds the tokens that these keys have verified. A reload may remove a key while a token is being
-	// verified with it. Each keySet has its own cache, so that token lands in the old cache, and is forgotten.
+	// verified with it. Each loadedFile has its own cache, so that token lands in the old cache, and is
+	// forgotten.
 	cache cache
-	// skipped says why each unusable key is not in byID.
-	skipped []string
-	// unknown describes the fields that have no effect.
-	unknown []string
+	// skippedKeys says why each unusable key is not in byID.
+	skippedKeys []string
+	// ignoredFields describes the file's unknown JSON fields.
+	ignoredFields []string
 }
 
 type publicKey interface{ Equal(crypto.PublicKey) bool }
 
 // readKeys loads the identity file. It returns current if there is no path or the file is unchanged.
-func readKeys(path string, current *keySet) (*keySet, error) {
+func readKeys(path string, current *loadedFile) (*loadedFile, error) {
 	if path == "" {
 		return current, nil
 	}
@@ -71,21 +74,21 @@ func readKeys(path string, current *keySet) (*keySet, error) {
 }
 
 // parseKeys parses and validates an identity file. A file without a usable key is valid, and removes all keys.
-func parseKeys(raw []byte) (*keySet, error) {
-	s := &keySet{raw: raw}
+func parseKeys(raw []byte) (*loadedFile, error) {
+	s := &loadedFile{raw: raw}
 	if err := json.Unmarshal(raw, &s.file); err != nil {
 		return nil, describeDecodeError(raw, err)
 	}
-	s.unknown = unknownFields(raw)
+	s.ignoredFields = unknownFields(raw)
 	// An unknown field may be a misspelling that explains the error, so name the first one.
-	if err := checkFile(&s.file); err != nil && len(s.unknown) > 0 {
-		return nil, fmt.Errorf("%w; the field %s", err, s.unknown[0])
+	if err := checkFile(&s.file); err != nil && len(s.ignoredFields) > 0 {
+		return nil, fmt.Errorf("%w; the field %s", err, s.ignoredFields[0])
 	} else if err != nil {
 		return nil, err
 	}
 	s.file.TokenLifetimeMaxSeconds = cmp.Or(s.file.TokenLifetimeMaxSeconds, defaultLifetimeSeconds)
 	var err error
-	if s.byID, s.skipped, err = indexKeys(s.file.Keys); err != nil {
+	if s.byID, s.skippedKeys, err = indexKeys(s.file.Keys); err != nil {
 		return nil, err
 	}
 	return s, nil
@@ -109,22 +112,23 @@ func indexKeys(keys []json.RawMessage) (byID map[string]publicKey, skipped []str
 }
 
 // signsFor reports whether a key may sign for an issuer. An issuer that lists key IDs accepts only those. Any
-// other issuer accepts the keys that no issuer lists.
-func (s *keySet) signsFor(id, issuer string) bool {
-	claimed, takesUnclaimed := false, false
+// other issuer accepts the keys that no issuer lists. For example, with the keys k1 and k2, if issuer A lists k1
+// and B lists none, then k1 signs only for A, and k2 only for B.
+func (s *loadedFile) signsFor(id, issuer string) bool {
+	listedByOther, issuerListsNone := false, false
 	for _, i := range s.file.Issuers {
-		named := slices.Contains(i.KeyIDs, id)
-		if named && i.Name == issuer {
+		listsKey := slices.Contains(i.KeyIDs, id)
+		if listsKey && i.Name == issuer {
 			return true
 		}
-		claimed = claimed || named
-		takesUnclaimed = takesUnclaimed || (i.Name == issuer && len(i.KeyIDs) == 0)
+		listedByOther = listedByOther || listsKey
+		issuerListsNone = issuerListsNone || (i.Name == issuer && len(i.KeyIDs) == 0)
 	}
-	return takesUnclaimed && !claimed
+	return issuerListsNone && !listedByOther
 }
 
 // countIssuersWithoutKeyIDs counts the issuers that list no key IDs, and so all accept the same keys.
-func (s *keySet) countIssuersWithoutKeyIDs() (count int) {
+func (s *loadedFile) countIssuersWithoutKeyIDs() (count int) {
 	for _, i := range s.file.Issuers {
 		if len(i.KeyIDs) == 0 {
 			count++

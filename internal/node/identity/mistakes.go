@@ -80,7 +80,7 @@ func findUnknownFields(value any, t reflect.Type, path string) (found []string) 
 }
 
 // logUnusable logs that the identity file can't be loaded. current is the version that stays in use.
-func logUnusable(logger *slog.Logger, problem string, current *keySet) {
+func logUnusable(logger *slog.Logger, problem string, current *loadedFile) {
 	if current.raw == nil {
 		logger.Warn("the identity file is unusable; nobody can sign in or use a ServiceAccount token until it is fixed", "error", problem)
 	} else {
@@ -89,13 +89,13 @@ func logUnusable(logger *slog.Logger, problem string, current *keySet) {
 }
 
 // logLoaded logs a newly loaded identity file, with a warning for each likely mistake.
-func logLoaded(logger *slog.Logger, keys *keySet) {
+func logLoaded(logger *slog.Logger, keys *loadedFile) {
 	logger.Info("loaded the identity file", "audience", keys.file.Audience, "keys", len(keys.byID),
-		"skipped", len(keys.skipped), "signIn", keys.file.OIDC != nil)
-	for _, reason := range keys.unknown {
+		"skipped", len(keys.skippedKeys), "signIn", keys.file.OIDC != nil)
+	for _, reason := range keys.ignoredFields {
 		logger.Warn("ignored a field of the identity file; correct or remove it", "reason", reason)
 	}
-	for _, reason := range keys.skipped {
+	for _, reason := range keys.skippedKeys {
 		logger.Warn("skipped a key of the identity file; tokens that it signed are refused", "reason", reason)
 	}
 	if count := keys.countIssuersWithoutKeyIDs(); count > 1 {

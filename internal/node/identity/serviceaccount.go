@@ -33,7 +33,7 @@ type object struct {
 
 // identifyServiceAccount verifies and caches a token. The costly signature check comes last.
 func (a *Authenticator) identifyServiceAccount(
-	keys *keySet, token *signedToken, now time.Time,
+	keys *loadedFile, token *signedToken, now time.Time,
 ) (access.Caller, *Error) {
 	if len(keys.byID) == 0 {
 		return anonymous, noAccountKeys()

@@ -21,7 +21,7 @@ type trust struct {
 	// provider is the OpenID Connect provider at which people sign in. It is nil unless keys.file names one.
 	provider *provider
 	// keys is the last valid identity file, with the keys that sign ServiceAccount tokens.
-	keys *keySet
+	keys *loadedFile
 	// admins and operators hold the SHA-256 of each accepted token.
 	admins, operators map[[32]byte]bool
 	// keysError and adminError say why the identity file and the admin token file are unusable, or are empty.

@@ -20,12 +20,13 @@ const (
 	selfProbeBackoffMax = 10 * time.Second
 )
 
-// copyGuard keeps a node that runs on a copy of a data directory away from the
-// original cluster, whose members would mistake it for the real member.
+// copyGuard keeps a node that runs on a copy of a data directory away from the original cluster, whose members
+// would mistake it for the real member.
 //
-// The real member is the process that the membership's address leads to. Comparing
-// addresses isn't enough: the recorded one may be an alias or a proxy of this node,
-// and a copy may run with the original's settings.
+// The real member is the process that the membership's address leads to. Comparing addresses isn't enough: the
+// recorded one may be an alias or a proxy of this node, and a copy may run with the original's settings. So the
+// node dials its own recorded address (a self-probe). It stays out of the cluster if another process answers, or
+// if its address differs and no connection for this member has arrived yet.
 type copyGuard struct {
 	// checked is closed once dials stop waiting: after the first self-probe, after selfProbeWait, or if no probe is
 	// needed.
@@ -34,13 +35,14 @@ type copyGuard struct {
 	mu sync.Mutex
 	// recordedAddress is this member's address in the membership.
 	recordedAddress string
-	// actualAddress is this node's address or host name if it differs from recordedAddress, and otherwise empty.
-	actualAddress string
-	// reached is set once a connection meant for this member has arrived here. Peers dial recordedAddress, so
-	// that shows that the address leads to this node, even if actualAddress differs.
-	reached bool
-	// isDuplicate is set when another process responds at recordedAddress, and cleared when this process does.
-	isDuplicate bool
+	// differingAddress is this node's address or host name if it differs from recordedAddress, and otherwise
+	// empty.
+	differingAddress string
+	// wasDialed is set once a connection meant for this member has arrived here. Peers dial recordedAddress, so
+	// that shows that the address leads to this node, even with a differingAddress.
+	wasDialed bool
+	// otherAnswered is set when another process responds at recordedAddress, and cleared when this process does.
+	otherAnswered bool
 }
 
 // err explains why the node must not connect to peers, or returns nil.
@@ -49,17 +51,17 @@ func (g *copyGuard) err() error {
 	defer g.mu.Unlock()
 	const separate = "set spec.recovery.quorumLoss, or run `node recover --address` on one member"
 	switch {
-	case g.isDuplicate:
+	case g.otherAnswered:
 		return fmt.Errorf("this data directory looks like a copy: another process answers as this member at %s, "+
 			"so the node stays out of the cluster. Stop this node. Or, to make the copy a cluster of its own, %s",
 			g.recordedAddress, separate)
-	case g.actualAddress != "" && !g.reached:
+	case g.differingAddress != "" && !g.wasDialed:
 		return fmt.Errorf("this member has moved, or its data directory looks like a copy: "+
 			"the membership has it at %s, which doesn't lead to this node at %s, so the node stays out of the cluster. "+
 			"If it has moved, point the old address at this node; or, while the others have a quorum, "+
 			"run `conclave members remove` and add the node again with an empty data directory. "+
 			"A recovery would split a running cluster: only for a copy, or if all members have moved, %s",
-			g.recordedAddress, g.actualAddress, separate)
+			g.recordedAddress, g.differingAddress, separate)
 	}
 	return nil
 }
@@ -67,13 +69,14 @@ func (g *copyGuard) err() error {
 // CheckNoCopy explains why the node must not connect to peers, or returns nil.
 func (n *Network) CheckNoCopy() error { return n.guard.err() }
 
-// admit implements transport.Options.Admit. It reports whether to accept an inbound connection. A known copy
-// accepts only probes.
+// admit implements transport.Options.Admit. It reports whether to accept an inbound connection, and sets
+// wasDialed if the handshake asks for a particular member. A known copy still accepts probes, or no self-probe
+// could ever clear otherAnswered.
 func (g *copyGuard) admit(h wire.Hello) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.reached = g.reached || h.To != raft.NoMember
-	return !g.isDuplicate || h.Purpose == wire.PurposeProbe
+	g.wasDialed = g.wasDialed || h.To != raft.NoMember
+	return !g.otherAnswered || h.Purpose == wire.PurposeProbe
 }
 
 // mayDial implements transport.Options.MayDial. It waits for the first self-probe, and fails if the node may be
@@ -97,18 +100,19 @@ func (n *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 	unblockDials := sync.OnceFunc(func() { close(g.checked) })
 	defer unblockDials()
 	self, isMember := n.Resolve(n.Self.ID)
-	// Look the recorded host up in the hosts file. ip is set if the file lists it. Otherwise actualAddress is
-	// set if the file has the same name in another domain, as for a pod in another namespace.
-	ip, actualAddress := findHost(n.gossip.hosts, hostOf(self.Address))
+	// In a pod, the hosts file has the pod's own name. ip is set if that is the recorded host. Otherwise
+	// differingAddress is set if the file has the same name in another domain, as for a copy in another
+	// namespace.
+	ip, differingAddress := findHost(n.gossip.hosts, hostOf(self.Address))
 	if self.Address != n.Self.Address {
-		actualAddress = n.Self.Address
+		differingAddress = n.Self.Address
 	}
-	if !isMember || (ip != "" && actualAddress == "") {
+	if !isMember || (ip != "" && differingAddress == "") {
 		// The membership has no address to check, or the hosts file confirms that the address is this node's.
 		return
 	}
 	g.mu.Lock()
-	g.recordedAddress, g.actualAddress = self.Address, actualAddress
+	g.recordedAddress, g.differingAddress = self.Address, differingAddress
 	g.mu.Unlock()
 	defer time.AfterFunc(selfProbeWait, unblockDials).Stop()
 	logged := ""
@@ -119,8 +123,8 @@ func (n *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 		g.mu.Lock()
 		// A reply from another process proves a duplicate. A failed probe proves nothing, and keeps the last
 		// result.
-		g.isDuplicate = !isSelf && (g.isDuplicate || err == nil)
-		isDuplicate := g.isDuplicate
+		g.otherAnswered = !isSelf && (g.otherAnswered || err == nil)
+		otherAnswered := g.otherAnswered
 		g.mu.Unlock()
 		if isSelf {
 			return
@@ -130,9 +134,9 @@ func (n *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 			logged = err.Error()
 			n.Logger.Warn("not connecting to peers", "error", err)
 		}
-		if !isDuplicate && actualAddress != "" {
+		if !otherAnswered && differingAddress != "" {
 			// Behind NAT, a node may be unable to reach itself, and then waits for a peer's connection to set
-			// reached. If all members wait like that, none dials. So probe the peers, which sets reached on
+			// wasDialed. If all members wait like that, none dials. So probe the peers, which sets wasDialed on
 			// their side.
 			n.Probe(ctx, running.Membership().Membership.Members)
 		}

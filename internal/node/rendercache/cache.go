@@ -142,11 +142,11 @@ func (c *Cache) acquire(key Key, generation, revision uint64) (doc *Document, is
 		strings.Clone(key.Files), strings.Clone(key.Profile), strings.Clone(key.Separator)
 	key.Format = config.RenderFormat(strings.Clone(string(key.Format)))
 	doc = &Document{
-		cache: c, key: key, prefixes: strings.Split(key.Layers, LayerSeparator), sources: key.Sources(),
+		cache: c, key: key, prefixes: strings.Split(key.Layers, LayerSeparator), sourceKeys: key.Sources(),
 		generation: generation, Revision: revision, done: make(chan struct{}), users: 1,
 	}
 	doc.checkedRevision.Store(revision)
-	if !c.reserveLocked(doc, key.emptyBytes(doc.sources)) {
+	if !c.reserveLocked(doc, key.emptyBytes(doc.sourceKeys)) {
 		return nil, false, errFull
 	}
 	c.byKey[key] = doc

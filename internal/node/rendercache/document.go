@@ -29,12 +29,14 @@ type Key struct {
 	// LayerSeparator. Format may then be empty. Profile and Separator are as in document.FileOptions.
 	Files, Profile, Separator string
 	Format                    config.RenderFormat
-	KeepCase, Explain         bool
+	// KeepCase and Explain are as in document.RenderOptions.
+	KeepCase, Explain bool
 	// At is the past revision to render. Release selects a release (a named, frozen set of keys) by the revision
 	// that created it. Both are 0 for the newest keys.
 	At, Release uint64
 
-	// Get sets these from the view.
+	// Get sets these from the view, so that a change of either causes a new render. schemaRevision stays 0 if
+	// the document merges no values, and so needs no validation.
 	featureLevel   uint64
 	schemaRevision uint64
 }
@@ -51,18 +53,21 @@ type Document struct {
 	Plain Encoded
 	// KeyCounts is the header value that lists each layer's number of keys.
 	KeyCounts []string
-	// Type, Sources and Warnings are header values too. Sources is nil without Key.Files.
+	// These are the values of the headers Content-Type, Conclave-Sources and Conclave-Warning. Sources lists
+	// those of sourceKeys that exist, and is nil without Key.Files.
 	Type, Sources, Warnings []string
 	// Absent is set if none of Key.Files exists. Plain is then empty.
 	Absent bool
 	// BreaksSchema is set if a merged value violates the schema of its first layer's key.
 	BreaksSchema bool
 
-	cache    *Cache
-	key      Key
+	cache *Cache
+	key   Key
+	// prefixes is Key.Layers as a list.
 	prefixes []string
-	// sources are the full keys of Key.Files.
-	sources []string
+	// sourceKeys holds each of Key.Files in each layer, whether or not it exists, such as base/app.yaml and
+	// prod/app.yaml. It is nil if the document renders whole prefixes.
+	sourceKeys []string
 	// generation is the view's Generation. It changes when a snapshot replaces the state, which outdates the
 	// document.
 	generation uint64
@@ -74,7 +79,7 @@ type Document struct {
 	outdated bool
 	// layerKeyCounts holds the number of keys in each layer.
 	layerKeyCounts []int
-	// sourceRevisions holds the revision of each source, or 0 for a missing source.
+	// sourceRevisions holds the revision of each of sourceKeys, or 0 for a missing key.
 	sourceRevisions []uint64
 
 	// done is closed when the exported fields and err are final.
@@ -146,7 +151,7 @@ func (c *Cache) build(ctx context.Context, doc *Document, job renderJob) {
 		}
 		close(doc.done)
 	}()
-	if doc.sources != nil {
+	if doc.sourceKeys != nil {
 		doc.err = c.buildFiles(ctx, doc, job)
 		return
 	}
@@ -164,7 +169,8 @@ func (c *Cache) build(ctx context.Context, doc *Document, job renderJob) {
 	doc.err = err
 }
 
-// listEntries lists the entries of each layer, and adds the lists to the document's memory.
+// listEntries lists the entries of each layer, and sets the document's key counts. It reserves listBytes of the
+// cache's memory for the lists, which the caller must free.
 func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.View) (
 	layers [][]config.Reference, listBytes int64, err error,
 ) {
@@ -215,8 +221,8 @@ func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers
 	if c.Schemas != nil && doc.key.schemaRevision != 0 {
 		workspace.Schemas = c.Schemas(job.view, doc.key.Namespace)
 	}
-	found := layers()
-	result, err := doc.key.render(workspace, found)
+	loadedLayers := layers()
+	result, err := doc.key.runRenderer(workspace, loadedLayers)
 	if errors.Is(err, config.ErrTooLarge) {
 		return problem.ReplyTooLarge.Because("%v", err)
 	} else if err != nil {
@@ -224,11 +230,11 @@ func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers
 	}
 	// Warnings that don't fit into the headers are cut from the end, so the order matters. A schema violation
 	// stays first, and the warnings of missing or emptied layers come next.
-	index := 0
+	insertAt := 0
 	if result.BreaksSchema {
-		index = 1
+		insertAt = 1
 	}
-	result.Warnings = slices.Insert(result.Warnings, index, doc.layerWarnings(job.view, found)...)
+	result.Warnings = slices.Insert(result.Warnings, insertAt, doc.layerWarnings(job.view, loadedLayers)...)
 	size := cap(result.Bytes) + len(strings.Join(doc.Sources, "")) + len(strings.Join(result.Warnings, ""))
 	if err := c.reserveOrShed(ctx, doc, int64(size)); err != nil {
 		return err
@@ -266,8 +272,9 @@ func (c *Cache) reserveUntil(canceled <-chan struct{}) document.Reserve {
 	}
 }
 
-// render calls the renderer for the key's kind of document: a tree, the keys under a prefix, or a merged file.
-func (k Key) render(w *document.Workspace, layers []document.Layer) (document.Result, error) {
+// runRenderer calls the renderer for the key's kind of document: a tree, the keys under a prefix, or a merged
+// file.
+func (k Key) runRenderer(w *document.Workspace, layers []document.Layer) (document.Result, error) {
 	if k.Format == document.Tree {
 		return w.RenderTree(layers, k.FileOptions())
 	}
@@ -300,7 +307,8 @@ func (doc *Document) Gzipped() *Encoded {
 		return &doc.Plain
 	}
 	var body []byte
-	// Run reserves temporary memory while the compression runs, apart from the cache's memory for the result.
+	// The reservation above is for the cached result. Run reserves the node's memory for the temporary buffers,
+	// only while the compression runs.
 	err := c.workspace.Run(3*maxBytes, func() error {
 		body = bytes.Clone(c.Compressors.compress(doc.Plain.Body))
 		return nil

@@ -117,12 +117,12 @@ func (k Key) FileOptions() document.FileOptions {
 // earlier one. The caller holds doc.checking.
 func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 	switch {
-	case doc.sources == nil:
+	case doc.sourceKeys == nil:
 		return view.Unchanged(doc.key.Namespace, doc.prefixes, doc.layerKeyCounts, since)
 	case doc.sourceRevisions == nil: // The sources are still being read, so check them as prefixes.
-		return view.Unchanged(doc.key.Namespace, doc.sources, nil, since)
+		return view.Unchanged(doc.key.Namespace, doc.sourceKeys, nil, since)
 	}
-	for i, source := range doc.sources {
+	for i, source := range doc.sourceKeys {
 		entry, err := view.GetAt(doc.key.Namespace, source, revision)
 		// The source was deleted, created or modified. Revision 0 stands for a source that was missing.
 		if err != nil || (entry == nil && doc.sourceRevisions[i] != 0) ||
@@ -135,18 +135,18 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 
 // buildFiles reads the sources and renders those that exist.
 func (c *Cache) buildFiles(ctx context.Context, doc *Document, job renderJob) error {
-	layers, revisions := make([]document.Layer, len(doc.prefixes)), make([]uint64, len(doc.sources))
+	layers, revisions := make([]document.Layer, len(doc.prefixes)), make([]uint64, len(doc.sourceKeys))
 	var found, counts []string
 	size := 0
-	for i, source := range doc.sources {
+	for i, source := range doc.sourceKeys {
 		entry, err := job.view.GetAt(doc.key.Namespace, source, doc.Revision)
 		if err != nil {
 			return err
 		} else if entry == nil {
 			continue
 		}
-		// sources is ordered by layer, and each layer has the same number of them.
-		layer := &layers[i/(len(doc.sources)/len(layers))]
+		// sourceKeys is ordered by layer, and each layer has the same number of them.
+		layer := &layers[i/(len(doc.sourceKeys)/len(layers))]
 		layer.Parts = append(layer.Parts, document.Part{
 			Key: source, MediaType: entry.MediaType, Value: entry.Value, Revision: entry.ModRevision, Author: entry.Author,
 		})

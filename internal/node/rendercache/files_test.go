@@ -29,7 +29,7 @@ func TestARenderStopsWhenItsCallerLeaves(t *testing.T) {
 		return func() {}, nil
 	}}, nil, 0)
 	source := document.Part{Key: "a.json", Value: []byte(`{"a":"` + strings.Repeat("x", 1<<20) + `"}`)}
-	_, err := Key{Files: "a.json"}.render(&document.Workspace{Reserve: c.reserveUntil(left)},
+	_, err := Key{Files: "a.json"}.runRenderer(&document.Workspace{Reserve: c.reserveUntil(left)},
 		[]document.Layer{{Parts: []document.Part{source, source}}})
 	if !errors.Is(err, ErrAbandoned) || steps != 1 {
 		t.Errorf("got %v after %d steps", err, steps)

@@ -11,10 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// A release is a named, immutable copy of the keys under a prefix, and a channel says which release each reader
-// (a client that reads through the channel) gets. A rollout moves a channel's readers, step by step, from its
-// stable release to a new one, the candidate. A document is one render of those keys, and stands for the readers
-// that request it. This file only stores channels; it makes no rollout decisions.
+// This file stores channels; it makes no rollout decisions. A channel says which release, a named copy of the
+// keys under a prefix, each reading client gets. For example, the channel prod gives all readers its stable
+// release v1. A rollout then gives the candidate v2 to one reader, to 10% and so on, until v2 is stable.
 
 // Limits of channels. Every member enforces them when it applies the log, so they must be the same on all.
 const (
@@ -124,8 +123,8 @@ func (s *SetChannel) Encode() ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Byte 1 is the layout's version. Use the oldest layout that holds the record, so that older members can
-	// read it.
+	// Byte 1 is the layout's version. Use the oldest layout that holds the channel, so that older members can
+	// read it. A channel with layers needs the newest layout, which logcmd.Encode has already set.
 	switch channel.RequiredLevel(s.Channel) {
 	case ChannelLevel:
 		command[1] = 1
@@ -203,8 +202,8 @@ const (
 	MaxSparedReaders = channel.MaxSparedReaders // 32
 )
 
-// Fleet is a rollout's progress for each document and for individual readers. A reader is identified by its
-// Rollout.Hash, and 0 means no reader.
+// Fleet is a rollout's progress for each rendered document that readers request, and for individual readers. A
+// reader is identified by its Rollout.Hash, and 0 means no reader.
 //
 // Documents lists the documents that the candidate changes, and Wide is set once the rollout tries each of them.
 // Steps override the policy's steps if the policy was edited during the rollout. Raising Round ends the long

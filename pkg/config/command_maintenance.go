@@ -10,9 +10,7 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// This file holds the commands that maintain history instead of changing keys. A namespace's floor is its oldest
-// readable revision. Its share describes the revisions that history still holds for it: First is the oldest, and
-// Last the newest. A namespace without such revisions has no share.
+// This file holds the commands that maintain history instead of changing keys.
 
 // Purge removes a namespace's history: its replaced and deleted values, and the reasons of
 // its revisions. It takes a revision, and changes no key and no release. It needs FloorLevel.
@@ -44,15 +42,17 @@ type Purged = mvcc.Purged
 // The store records only its last purge of any namespace, in Purged.Revision. That is a valid bound, but every
 // purge of another namespace raises it. So PurgeOf lowers it with what is left of the namespace's history.
 func (v *View) PurgeOf(namespace string) uint64 {
+	// floor is the namespace's oldest readable revision. History still holds its revisions from retained.First
+	// to retained.Last.
 	floor := v.Floor(namespace)
-	switch share, ok := v.shares.Get(namespace); {
+	switch retained, ok := v.historyByNamespace.Get(namespace); {
 	// A purge is itself a revision of its namespace. If history has no such revision left, any purge was pruned,
 	// and so lies at or below the floor. A floor of 0 means that no history was ever removed.
 	case !ok || floor == 0:
 		return min(v.Purged.Revision, floor)
 	// A purge removes all earlier revisions of its namespace, so the oldest remaining one can't precede it.
-	case share.First > floor:
-		return min(v.Purged.Revision, share.First)
+	case retained.First > floor:
+		return min(v.Purged.Revision, retained.First)
 	}
 	// The namespace still has revisions up to its floor, so their removal is in progress.
 	return v.Purged.Revision
@@ -63,13 +63,13 @@ func (v *View) PurgeOf(namespace string) uint64 {
 // that text until a purge at or after that revision.
 func (v *View) LastRemoval(namespace string) uint64 {
 	last := v.Floor(namespace)
-	share, ok := v.shares.Get(namespace)
+	retained, ok := v.historyByNamespace.Get(namespace)
 	if !ok {
 		return last
 	}
 	releases := v.namespace(namespace).AllReleases()
-	for r := range v.journal.From(share.First) {
-		if r.Number > share.Last {
+	for r := range v.journal.From(retained.First) {
+		if r.Number > retained.Last {
 			break
 		}
 		// Changes of releases, schemas, access rules and channels are revisions that change no key. So assume

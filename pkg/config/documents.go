@@ -97,8 +97,8 @@ const emptyVersionsMax = 100
 // was neither empty nor deleted. It is false once history has lost that version.
 func (v *View) HadFields(namespace, key string, revision uint64) bool {
 	// A view of a release has no history, so ask the view that it was made from.
-	if v.unpinned != nil {
-		return v.unpinned.HadFields(namespace, key, revision)
+	if v.fullView != nil {
+		return v.fullView.HadFields(namespace, key, revision)
 	}
 	visited := 0
 	for entry := range v.History(namespace, key, revision) {

@@ -72,7 +72,7 @@ const (
 
 // Oldest returns the oldest revision at which every namespace can be read. History after
 // it is complete. Floor may be lower.
-func (v *View) Oldest() uint64 { return max(v.oldest, v.highestFloor) }
+func (v *View) Oldest() uint64 { return max(v.storeFloor, v.highestFloor) }
 
 // CheckRevision returns nil when every namespace can be read at a revision, and
 // otherwise a PrunedError or an ErrFutureRevision.
@@ -84,13 +84,13 @@ func (v *View) CheckRevisionIn(namespace string, revision uint64) error {
 }
 
 func (v *View) checkFrom(floor, revision uint64) error {
-	return v.journal.CheckReadable(v.oldest, v.Revision, floor, revision)
+	return v.journal.CheckReadable(v.storeFloor, v.Revision, floor, revision)
 }
 
 // GetAt returns the entry that a key had at a revision, or nil when it was
 // absent. It returns the errors of CheckRevisionIn.
 func (v *View) GetAt(namespace, key string, revision uint64) (*Entry, error) {
-	if err := mvcc.CheckReleaseKey(v.pinned, namespace, key); err != nil {
+	if err := mvcc.CheckReleaseKey(v.pinnedRelease, namespace, key); err != nil {
 		return nil, err
 	}
 	if err := v.CheckRevisionIn(namespace, revision); err != nil {
@@ -133,7 +133,7 @@ func (r Reference) Same(other Reference) bool {
 
 // References is like Scan, but yields references.
 func (v *View) References(namespace, prefix string, revision uint64) (iter.Seq[Reference], error) {
-	if err := mvcc.CheckReleasePrefix(v.pinned, namespace, prefix); err != nil {
+	if err := mvcc.CheckReleasePrefix(v.pinnedRelease, namespace, prefix); err != nil {
 		return nil, err
 	}
 	if err := v.CheckRevisionIn(namespace, revision); err != nil {
@@ -231,22 +231,22 @@ func (v *View) ascend(namespace, from string, revision uint64, visit func(key st
 // after that revision is complete.
 func (v *View) Floor(namespace string) uint64 {
 	if v.floors == nil {
-		return v.oldest
+		return v.storeFloor
 	}
 	floor, _ := v.floors.Get(namespace)
-	return max(v.oldest, floor)
+	return max(v.storeFloor, floor)
 }
 
 // HistoryBytesOf returns a namespace's part of HistoryBytes.
 func (v *View) HistoryBytesOf(namespace string) int64 {
-	share, _ := v.shares.Get(namespace)
+	share, _ := v.historyByNamespace.Get(namespace)
 	return share.Bytes
 }
 
 // HistoryShares yields each namespace that has history with its HistoryBytesOf, sorted by name.
 func (v *View) HistoryShares() iter.Seq2[string, int64] {
 	return func(yield func(string, int64) bool) {
-		v.shares.Scan(func(namespace string, share mvcc.HistoryShare) bool {
+		v.historyByNamespace.Scan(func(namespace string, share mvcc.HistoryShare) bool {
 			// Skip the empty name, which holds the revisions that belong to no namespace.
 			return namespace == "" || yield(namespace, share.Bytes)
 		})

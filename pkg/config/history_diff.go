@@ -121,14 +121,14 @@ const (
 )
 
 // Unchanged reports whether the prefixes have the same entries as at revision since, which must belong to the
-// view's Generation. keys[i] is the number of keys that prefixes[i] had at that revision.
+// view's Generation. keyCounts[i] is the number of keys that prefixes[i] had at that revision.
 //
 // It first looks for a change in the journal, the list of past revisions. If that part of the journal is pruned
-// or too long, it visits the live keys instead. That needs the counts, so if keys is nil, the result may be
-// false although nothing changed.
-func (v *View) Unchanged(namespace string, prefixes []string, keys []int, since uint64) bool {
+// or too long, it visits the live keys instead. If keyCounts is nil it can't, and the result may be false
+// although nothing changed.
+func (v *View) Unchanged(namespace string, prefixes []string, keyCounts []int, since uint64) bool {
 	steps := minJournalSteps
-	for _, n := range keys {
+	for _, n := range keyCounts {
 		steps += journalStepsPerKey * n
 	}
 	if changed, known := v.journalChanges(namespace, prefixes, since, steps); known {
@@ -136,12 +136,12 @@ func (v *View) Unchanged(namespace string, prefixes []string, keys []int, since 
 	}
 	// The journal couldn't tell. A key that was put and still exists has an entry newer than since. Without such
 	// an entry, keys can only have been deleted, which lowers their number.
-	for i, n := range keys {
+	for i, n := range keyCounts {
 		if !v.hasOnlyOlder(namespace, prefixes[i], n, since) {
 			return false
 		}
 	}
-	return keys != nil
+	return keyCounts != nil
 }
 
 // journalChanges reports whether a key under the prefixes changed after revision since. known is false if those

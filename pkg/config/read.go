@@ -10,9 +10,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// This file serves reads at each consistency level. A read barrier is a call that returns once this member has
-// applied every write that was acknowledged before the call. A Standing is a read's metadata: its revision,
-// consistency level and staleness. A parked member is quarantined, and serves nothing.
+// This file serves reads. Every read uses this member's state, and the consistency levels differ in what it
+// waits for first:
+//
+//   - Linear waits for a new read barrier, which returns once this member has applied every write that was
+//     acknowledged before the barrier began.
+//   - Bounded needs a barrier that began within MaxStaleness.
+//   - Session waits until the state has reached MinRevision.
+//   - Local doesn't wait.
 
 // Get reads one key. An absent key gives a nil entry and no error.
 //
@@ -29,19 +34,18 @@ func (s *Store) Get(ctx context.Context, namespace, key string, o ReadOptions) (
 	}
 	// Despite its name, ReleaseNamespace also says whose history must reach o.At.
 	o.ReleaseNamespace = namespace
-	view, meta, err := s.View(ctx, o)
+	view, standing, err := s.View(ctx, o)
 	if err == nil {
-		// pinned is the release that o.Release names, or nil. A release can answer only for the keys that it
-		// covers.
-		err = mvcc.CheckReleaseKey(view.pinned, namespace, key)
+		// If o.Release names a release, the view can answer only for the keys that the release covers.
+		err = mvcc.CheckReleaseKey(view.pinnedRelease, namespace, key)
 	}
 	if err != nil {
 		return nil, Standing{}, fmt.Errorf("get %s/%s: %w", namespace, key, err)
 	}
 	if o.At == 0 {
-		return view.Get(namespace, key), meta, nil
+		return view.Get(namespace, key), standing, nil
 	}
-	return view.namespace(namespace).At(&view.journal, key, o.At), meta, nil
+	return view.namespace(namespace).At(&view.journal, key, o.At), standing, nil
 }
 
 // List reads one page of a namespace's keys. It returns the errors of Get.
@@ -64,18 +68,18 @@ func (s *Store) List(ctx context.Context, namespace string, list ListOptions, o 
 		}
 		from, o.At = model.NextKey(cursor.Last), cursor.Revision
 	}
-	page, meta, err := s.listPage(ctx, namespace, list, from, o)
+	page, standing, err := s.listPage(ctx, namespace, list, from, o)
 	if err != nil {
 		return Page{}, Standing{}, fmt.Errorf("list %s/%s: %w", namespace, list.Prefix, err)
 	}
-	return page, meta, nil
+	return page, standing, nil
 }
 
 // listPage reads the page of a listing that begins at the key from.
 func (s *Store) listPage(
 	ctx context.Context, namespace string, list ListOptions, from string, o ReadOptions,
 ) (Page, Standing, error) {
-	view, meta, err := s.consistentView(ctx, o)
+	view, standing, err := s.consistentView(ctx, o)
 	if err == nil && list.Cursor != "" && view.Revision < o.At {
 		// The previous page came from a member that is ahead of this one.
 		waiting, cancel := o.withTimeout(ctx)
@@ -90,63 +94,63 @@ func (s *Store) listPage(
 		view, err = view.forRead(o)
 	}
 	if err == nil {
-		err = mvcc.CheckReleasePrefix(view.pinned, namespace, list.Prefix)
+		err = mvcc.CheckReleasePrefix(view.pinnedRelease, namespace, list.Prefix)
 	}
 	if err == nil {
-		meta, err = resolveRevision(view, meta, o)
+		standing, err = resolveRevision(view, standing, o)
 	}
 	if err != nil {
 		return Page{}, Standing{}, err
 	}
-	page, last := view.list(namespace, list, from, meta.Revision)
+	page, last := view.list(namespace, list, from, standing.Revision)
 	if last != "" {
 		next := cursorFields{
 			Namespace: namespace,
 			Prefix:    list.Prefix,
 			Delimiter: list.Delimiter,
 			Last:      last,
-			Revision:  meta.Revision,
+			Revision:  standing.Revision,
 		}
 		if page.Next, err = next.encode(); err != nil {
 			return Page{}, Standing{}, err
 		}
 	}
-	return page, meta, nil
+	return page, standing, nil
 }
 
-// Standing returns the metadata that a local read would have now.
+// Standing returns the revision and staleness that a local read would have now.
 func (s *Store) Standing() Standing {
-	_, meta := s.viewWithMeta(Local)
-	return meta
+	_, standing := s.viewWithStanding(Local)
+	return standing
 }
 
 // View returns a view that is as fresh as o requires, and that can be read at o.At. Standing.Revision is o.At,
 // or the view's revision if o.At is 0. With o.Release, the view comes from View.AtRelease. It returns the same
 // errors as Get.
 func (s *Store) View(ctx context.Context, o ReadOptions) (*View, Standing, error) {
-	view, meta, err := s.consistentView(ctx, o)
+	view, standing, err := s.consistentView(ctx, o)
 	if err == nil {
 		view, err = view.forRead(o)
 	}
 	if err != nil {
 		return nil, Standing{}, err
 	}
-	meta, err = resolveRevision(view, meta, o)
-	return view, meta, err
+	standing, err = resolveRevision(view, standing, o)
+	return view, standing, err
 }
 
-// resolveRevision sets meta.Revision to o.At, or to the view's revision if o.At is 0. It returns an error if the
-// view isn't readable at o.At.
-func resolveRevision(view *View, meta Standing, o ReadOptions) (Standing, error) {
-	meta.Revision = view.Revision
+// resolveRevision sets standing.Revision to o.At, or to the view's revision if o.At is 0. It returns an error if
+// the view isn't readable at o.At.
+func resolveRevision(view *View, standing Standing, o ReadOptions) (Standing, error) {
+	standing.Revision = view.Revision
 	if o.At == 0 {
-		return meta, nil
+		return standing, nil
 	}
-	meta.Revision = o.At
+	standing.Revision = o.At
 	if o.ReleaseNamespace == "" {
-		return meta, view.CheckRevision(o.At)
+		return standing, view.CheckRevision(o.At)
 	}
-	return meta, view.CheckRevisionIn(o.ReleaseNamespace, o.At)
+	return standing, view.CheckRevisionIn(o.ReleaseNamespace, o.At)
 }
 
 // consistentView waits until the local state meets o's consistency level, and returns the newest view. It
@@ -162,7 +166,7 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 	if err != nil {
 		return nil, Standing{}, err
 	}
-	// A linear read gets its timeout from joinBarrier, and a local read never waits.
+	// A linear read gets its timeout from awaitNextBarrier, and a local read never waits.
 	if o.Level != Linear && o.Level != Local {
 		var cancel context.CancelFunc
 		ctx, cancel = o.withTimeout(ctx)
@@ -170,7 +174,7 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 	}
 	switch o.Level {
 	case Linear:
-		err = s.joinBarrier(ctx, o.Timeout, o.Hedge)
+		err = s.awaitNextBarrier(ctx, o.Timeout, o.Hedge)
 	case Session:
 		err = s.awaitRevision(ctx, o.MinRevision)
 		if err == nil {
@@ -188,7 +192,7 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 	if err != nil {
 		return nil, Standing{}, err
 	}
-	view, meta := s.viewWithMeta(o.Level)
+	view, standing := s.viewWithStanding(o.Level)
 	if err := s.checkServing(view); err != nil {
 		return nil, Standing{}, err
 	}
@@ -198,11 +202,13 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 		return nil, Standing{}, fmt.Errorf("%w: a snapshot replaced the state during the read", ErrParked)
 	}
 	if o.Level == Session {
+		// The restore of a backup makes the revision jump ahead, so the state may have passed MinRevision
+		// without having that write.
 		if err := view.checkSession(o.MinRevision); err != nil {
 			return nil, Standing{}, err
 		}
 	}
-	return view, meta, nil
+	return view, standing, nil
 }
 
 // awaitReplay returns nil at once on a member that is ready. Any other member may still be replaying its log,
@@ -223,9 +229,9 @@ func (s *Store) awaitReplay(ctx context.Context) error {
 // there is a leader. It returns the errors of a linear read.
 func (s *Store) Refresh(ctx context.Context) error { return s.barrier(ctx) }
 
-// joinBarrier waits for a read barrier, in a batch with other reads that have the same timeout. A timer costs as
+// awaitNextBarrier waits for a read barrier, in a batch with other reads that have the same timeout. A timer costs as
 // much as the rest of a read, so the batch shares one timer too. A read without a timeout runs its own barrier.
-func (s *Store) joinBarrier(ctx context.Context, timeout time.Duration, hedge Hedge) error {
+func (s *Store) awaitNextBarrier(ctx context.Context, timeout time.Duration, hedge Hedge) error {
 	if timeout == 0 {
 		return s.barrier(ctx)
 	}
@@ -313,20 +319,20 @@ func (s *Store) awaitChange(ctx context.Context, revision uint64) (reached bool,
 	}
 }
 
-// viewWithMeta returns the current view, and the metadata of a read from it.
-func (s *Store) viewWithMeta(level Level) (*View, Standing) {
+// viewWithStanding returns the current view, and the revision and staleness of a read from it.
+func (s *Store) viewWithStanding(level Level) (*View, Standing) {
 	// Load this before the view: a barrier that ended after the view was loaded would make the view look fresher
 	// than it is.
 	barrierNanos := s.lastBarrierNanos.Load()
 	view := s.state.View()
-	meta := Standing{Revision: view.Revision, Level: level, LeaderKnown: s.LeaderKnown(), Staleness: NeverFresh}
+	standing := Standing{Revision: view.Revision, Level: level, LeaderKnown: s.LeaderKnown(), Staleness: NeverFresh}
 	// A linear read is fresh by definition and needs no clock.
 	if level == Linear {
-		meta.Staleness = 0
+		standing.Staleness = 0
 	} else if barrierNanos >= 0 {
-		meta.Staleness = s.now().Sub(s.createdAt) - time.Duration(barrierNanos)
+		standing.Staleness = s.now().Sub(s.createdAt) - time.Duration(barrierNanos)
 	}
-	return view, meta
+	return view, standing
 }
 
 // wrapReadTimeout wraps a context's error in ErrNotCaughtUp, and returns other errors unchanged.
@@ -346,11 +352,11 @@ func wrapReadTimeout(err error) error {
 // Otherwise the read joins the barrier in flight, or starts one. A joined barrier may have started too early, or
 // the read that ran it may have given up, so the check repeats. The error is an ErrTooStale.
 func (s *Store) awaitFreshness(ctx context.Context, bound time.Duration) error {
-	oldest := int64(s.now().Sub(s.createdAt) - bound)
-	for !s.freshSince(oldest) {
+	earliestStartNanos := int64(s.now().Sub(s.createdAt) - bound)
+	for !s.freshSince(earliestStartNanos) {
 		err := context.Cause(ctx)
 		if err == nil {
-			err = s.shareBarrier(ctx)
+			err = s.joinOrRunBarrier(ctx)
 		}
 		if err != nil {
 			return fmt.Errorf("%w: max-staleness is %v, and the leader did not confirm a newer state: %w",
@@ -366,8 +372,8 @@ func (s *Store) freshSince(nanos int64) bool {
 	return barrierNanos >= 0 && barrierNanos >= nanos
 }
 
-// shareBarrier runs a read barrier, or waits for the barrier in flight.
-func (s *Store) shareBarrier(ctx context.Context) error {
+// joinOrRunBarrier runs a read barrier, or waits for the barrier in flight.
+func (s *Store) joinOrRunBarrier(ctx context.Context) error {
 	p, first := s.boundedReads.Join()
 	if !first {
 		select {

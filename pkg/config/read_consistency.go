@@ -124,7 +124,7 @@ const NeverFresh time.Duration = -1
 // checkSkipped returns a PrunedError for a revision that State.Reopen skipped when a backup was restored. The
 // old cluster may have issued it for a write that the backup lacks.
 func (v *View) checkSkipped(revision uint64) error {
-	return v.journal.CheckSkipped(v.oldest, v.Revision, revision)
+	return v.journal.CheckSkipped(v.storeFloor, v.Revision, revision)
 }
 
 // ErrSessionLost accompanies the PrunedError of a session's minimum revision.
@@ -135,11 +135,11 @@ var ErrSessionLost = errors.New("the store was restored or recovered")
 // store has passed seen even if it lacks that write.
 //
 // A restore keeps history, which shows the skipped revisions. A recovery starts history again after the jump. So
-// seen also counts as lost if it lies at least half a jump before v.oldest, the start of history.
+// seen also counts as lost if it lies at least half a jump before v.storeFloor, the start of history.
 func (v *View) checkSession(seen uint64) error {
 	err := v.checkSkipped(seen)
-	if seen != 0 && seen+mvcc.RevisionGap/2 <= v.oldest {
-		err = &PrunedError{Revision: seen, Oldest: v.oldest}
+	if seen != 0 && seen+mvcc.RevisionGap/2 <= v.storeFloor {
+		err = &PrunedError{Revision: seen, Oldest: v.storeFloor}
 	}
 	if err != nil {
 		return fmt.Errorf("%w and may have lost revision %d; start a new session without a minimum revision: %w",

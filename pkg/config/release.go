@@ -183,8 +183,8 @@ func (v *View) AtRelease(namespace, name string) (*View, error) {
 	// The copy can be read only at the release's revision. It has no history, and the release is its only
 	// namespace.
 	pinned := *v
-	pinned.unpinned = v
-	pinned.pinned, pinned.Revision, pinned.oldest = r, r.Revision, r.Revision
+	pinned.fullView = v
+	pinned.pinnedRelease, pinned.Revision, pinned.storeFloor = r, r.Revision, r.Revision
 	pinned.floors, pinned.highestFloor = nil, 0
 	pinned.journal = mvcc.Journal{Authors: v.journal.Authors}
 	pinned.namespaces = new(btree.Map[string, *mvcc.Namespace])
@@ -193,7 +193,7 @@ func (v *View) AtRelease(namespace, name string) (*View, error) {
 }
 
 // Pinned returns the release of a view from AtRelease, and otherwise nil.
-func (v *View) Pinned() *Release { return v.pinned }
+func (v *View) Pinned() *Release { return v.pinnedRelease }
 
 // forRead returns the view of the release that o names, or v if o names none.
 func (v *View) forRead(o ReadOptions) (*View, error) {
@@ -204,7 +204,7 @@ func (v *View) forRead(o ReadOptions) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
-	return v, checkReleaseRevision(v.pinned, o.At)
+	return v, checkReleaseRevision(v.pinnedRelease, o.At)
 }
 
 // checkReleaseRevision returns an error unless expected is 0 or the release's revision. They differ if the

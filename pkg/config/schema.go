@@ -250,8 +250,8 @@ func (s *Store) validate(ctx context.Context, v *View, namespace string, entries
 				continue
 			}
 			// s.schemas caches compiled schemas. After a diverged state was replaced, the same revision may hold
-			// another schema, so the ID includes corrections, the number of such replacements.
-			schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.corrections}, a.Document)
+			// another schema, so the ID includes the number of such replacements.
+			schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.divergenceRepairs}, a.Document)
 			if err != nil {
 				// The member that attached the schema could compile it, so it ran another version of the
 				// program.
@@ -319,16 +319,16 @@ func (r *Rollback) values(v *View) iter.Seq[*Entry] {
 // SchemaRevision returns the revision at which a namespace's schemas last changed, or 0 if there are none. A
 // view from AtRelease reports the schemas of the view that it came from.
 func (v *View) SchemaRevision(namespace string) uint64 {
-	// A view from AtRelease holds only keys, and unpinned is the view that it came from. Otherwise unpinned is
-	// nil.
-	return mvcc.SchemaRevisionOf(cmp.Or(v.unpinned, v).namespace(namespace))
+	// A view from AtRelease holds only keys, so ask the fullView that it came from. In any other view, fullView
+	// is nil.
+	return mvcc.SchemaRevisionOf(cmp.Or(v.fullView, v).namespace(namespace))
 }
 
 // SchemasOf returns a function that lists the compiled schemas of a key, or nil if the namespace has no schemas.
 // A render, which merges several values into one file, validates its result with them. The function skips a
 // schema that this member can't compile.
 func (s *Store) SchemasOf(v *View, namespace string) document.SchemasOf {
-	ns := cmp.Or(v.unpinned, v).namespace(namespace)
+	ns := cmp.Or(v.fullView, v).namespace(namespace)
 	if ns == nil || len(ns.Schemas) == 0 {
 		return nil
 	}
@@ -337,7 +337,8 @@ func (s *Store) SchemasOf(v *View, namespace string) document.SchemasOf {
 			if !strings.HasPrefix(key, a.Prefix) {
 				continue
 			}
-			if schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.corrections}, a.Document); err == nil {
+			if schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.divergenceRepairs},
+				a.Document); err == nil {
 				schemas = append(schemas, schema)
 			}
 		}
@@ -360,7 +361,7 @@ func (s *Store) inspectOverlay(v *View, namespace string, e *Entry, in *Inspecti
 		if base == nil {
 			continue
 		}
-		schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.corrections}, a.Document)
+		schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.divergenceRepairs}, a.Document)
 		if err != nil {
 			continue
 		}

@@ -52,18 +52,18 @@ type View struct {
 	namespaces *btree.Map[string, *mvcc.Namespace]
 	// journal lists the revisions in history, with the entries that they replaced.
 	journal mvcc.Journal
-	// oldest is the floor (oldest readable revision) that applies to all namespaces. floors holds the higher
+	// storeFloor is the floor (oldest readable revision) that applies to all namespaces. floors holds the higher
 	// floors of single namespaces, and may be nil. highestFloor is the maximum of them all.
-	oldest, highestFloor uint64
-	floors               *btree.Map[string, uint64]
-	// shares is each namespace's part of history.
-	shares *btree.Map[string, mvcc.HistoryShare]
+	storeFloor, highestFloor uint64
+	floors                   *btree.Map[string, uint64]
+	// historyByNamespace holds the size and the range of each namespace's revisions in history.
+	historyByNamespace *btree.Map[string, mvcc.HistoryShare]
 	// idempotencyShares is each namespace's part of KeptBytes.
 	idempotencyShares *btree.Map[string, int64]
-	// pinned is the release of a view from AtRelease.
-	pinned *Release
-	// unpinned is the view from which AtRelease made this one. It has the schemas and the history.
-	unpinned *View
+	// pinnedRelease is the release of a view from AtRelease.
+	pinnedRelease *Release
+	// fullView is the view from which AtRelease made this one. It has the schemas and the history.
+	fullView *View
 	// cleanupMillis is the idle time after which a Cleanup frees memory.
 	cleanupMillis uint64
 	// fault is the error that has stopped the state machine, or nil.
@@ -72,41 +72,41 @@ type View struct {
 	rewinds uint64
 	// restores counts the snapshots that replaced the state.
 	restores uint64
-	// corrections counts the restores that replaced a diverged state.
-	corrections uint64
+	// divergenceRepairs counts the restores that replaced a diverged state.
+	divergenceRepairs uint64
 }
 
 func newView(f *machine.Frozen) *View {
 	return &View{
-		Index:             f.Index,
-		Revision:          f.Revision,
-		Hash:              f.Hash,
-		HashVersion:       f.HashVersion,
-		LiveBytes:         f.LiveBytes,
-		Keys:              f.Keys,
-		HistoryBytes:      f.HistoryBytes,
-		Settings:          f.Settings,
-		SettingsRevision:  f.SettingsRevision,
-		KeptResults:       f.KeptResults,
-		KeptBytes:         f.KeptBytes,
-		SchemaBytes:       f.SchemaBytes,
-		AccessRevision:    f.AccessRevision,
-		AccessBytes:       f.AccessBytes,
-		AuthorBytes:       f.AuthorBytes,
-		Purged:            f.Purged,
-		access:            f.Access,
-		namespaces:        f.Namespaces,
-		journal:           f.Journal,
-		oldest:            f.Oldest,
-		highestFloor:      f.HighestFloor,
-		floors:            f.Floors,
-		shares:            f.HistoryShares,
-		idempotencyShares: f.IdempotencyShares,
-		cleanupMillis:     f.CleanupMillis,
-		fault:             f.Fault,
-		rewinds:           f.Rewinds,
-		restores:          f.Restores,
-		corrections:       f.Corrections,
+		Index:              f.Index,
+		Revision:           f.Revision,
+		Hash:               f.Hash,
+		HashVersion:        f.HashVersion,
+		LiveBytes:          f.LiveBytes,
+		Keys:               f.Keys,
+		HistoryBytes:       f.HistoryBytes,
+		Settings:           f.Settings,
+		SettingsRevision:   f.SettingsRevision,
+		KeptResults:        f.KeptResults,
+		KeptBytes:          f.KeptBytes,
+		SchemaBytes:        f.SchemaBytes,
+		AccessRevision:     f.AccessRevision,
+		AccessBytes:        f.AccessBytes,
+		AuthorBytes:        f.AuthorBytes,
+		Purged:             f.Purged,
+		access:             f.Access,
+		namespaces:         f.Namespaces,
+		journal:            f.Journal,
+		storeFloor:         f.Oldest,
+		highestFloor:       f.HighestFloor,
+		floors:             f.Floors,
+		historyByNamespace: f.HistoryShares,
+		idempotencyShares:  f.IdempotencyShares,
+		cleanupMillis:      f.CleanupMillis,
+		fault:              f.Fault,
+		rewinds:            f.Rewinds,
+		restores:           f.Restores,
+		divergenceRepairs:  f.Corrections,
 	}
 }
 

@@ -25,9 +25,9 @@ type Follower struct {
 	scope Scope
 	// cursor is the last revision that Next has returned or skipped.
 	cursor uint64
-	// corrections counts how often a diverged state had been replaced when the follower was created. After
+	// divergenceRepairs counts how often a diverged state had been replaced when the follower was created. After
 	// another replacement Next fails, because the follower may have returned wrong data.
-	corrections uint64
+	divergenceRepairs uint64
 	// topic is the follower's subscription at the hub, which announces changes to all watches. It fires once, at
 	// the next change in scope, and must then be renewed. It is nil before the first Next.
 	topic *notify.Topic
@@ -66,7 +66,7 @@ func (s *Store) newFollower(namespace, prefix string, from uint64) (*Follower, e
 		return nil, model.Invalidf("revision", "%d is above the highest possible revision", from)
 	}
 	return &Follower{store: s, scope: WatchPrefix(namespace, prefix), cursor: from,
-		corrections: s.state.View().corrections}, nil
+		divergenceRepairs: s.state.View().divergenceRepairs}, nil
 }
 
 // Cursor returns the revision from which a new follower continues this one without loss.
@@ -75,11 +75,11 @@ func (f *Follower) Cursor() uint64 { return f.cursor }
 
 // Corrections counts the calls of State.Correct before the follower was made. Followers
 // with the same count see the same content for a revision.
-func (f *Follower) Corrections() uint64 { return f.corrections }
+func (f *Follower) Corrections() uint64 { return f.divergenceRepairs }
 
 // Continues reports whether the follower continues a view that was taken before it was
 // made. It is false if State.Correct replaced the state in between.
-func (f *Follower) Continues(view *View) bool { return f.corrections == view.corrections }
+func (f *Follower) Continues(view *View) bool { return f.divergenceRepairs == view.divergenceRepairs }
 
 // Verify checks a cursor that came from a client, who may have got it from a store that was since deleted. If
 // the cursor isn't of this store, Next returns a PrunedError. Call Verify before Next.

@@ -12,10 +12,10 @@ import (
 // StoreOptions.MaxWatches slots. Unlike a plain Watch, a Place can be evicted in favor of another namespace.
 type Place struct {
 	store *Store
-	share *namespaceSlots
+	owner *namespaceSlots
 	slots int64
 	lost  chan struct{}
-	// element is the entry in share.places, or nil after an eviction. slotTable.mu guards it.
+	// element is the entry in owner.places, or nil after an eviction. slotTable.mu guards it.
 	element *list.Element
 }
 
@@ -28,8 +28,8 @@ type namespaceSlots struct {
 
 // slotTable holds all reservations of watch slots in a store.
 type slotTable struct {
-	mu     sync.Mutex
-	shares map[string]*namespaceSlots
+	mu          sync.Mutex
+	byNamespace map[string]*namespaceSlots
 	// used counts the slots of all namespaces. evicted counts the slots that were evicted, but that their
 	// clients haven't released yet.
 	used, evicted int64
@@ -45,41 +45,42 @@ func (s *Store) TakePlace(namespace string, scopes int) (*Place, error) {
 	table, slots := &s.slots, watchesFor(scopes)
 	table.mu.Lock()
 	defer table.mu.Unlock()
-	share := table.shares[namespace]
-	if share == nil {
-		share = &namespaceSlots{namespace: strings.Clone(namespace)}
+	owner := table.byNamespace[namespace]
+	if owner == nil {
+		owner = &namespaceSlots{namespace: strings.Clone(namespace)}
 	}
-	if !table.makeRoom(s.maxWatches, slots, share.slots+slots) {
+	if !table.makeRoom(s.maxWatches, slots, owner.slots+slots) {
 		return nil, fmt.Errorf("%w: %d are open, %d of them in namespace %s",
-			ErrTooManyWatches, table.used, share.slots, namespace)
+			ErrTooManyWatches, table.used, owner.slots, namespace)
 	}
-	p := &Place{store: s, share: share, slots: slots, lost: make(chan struct{})}
-	p.element = share.places.PushBack(p)
-	table.addSlots(share, slots)
+	p := &Place{store: s, owner: owner, slots: slots, lost: make(chan struct{})}
+	p.element = owner.places.PushBack(p)
+	table.addSlots(owner, slots)
 	return p, nil
 }
 
 // makeRoom evicts reservations until the given number of slots fits within limit, and reports whether it
-// succeeded. It evicts only from namespaces with more than threshold slots. It changes nothing if it fails.
-func (table *slotTable) makeRoom(limit, slots, threshold int64) bool {
-	var displaced []*Place
+// succeeded. It evicts only from namespaces with more slots than callerTotal, the number that the caller's
+// namespace will then have. It changes nothing if it fails.
+func (table *slotTable) makeRoom(limit, slots, callerTotal int64) bool {
+	var evicted []*Place
 	for table.used+slots > limit {
 		largest := table.largest()
 		// An evicted client that is stalled keeps its connection, although its slots are given away. To bound
 		// such connections, evictions stop while more than a tenth of the limit is evicted but not yet released.
-		if largest == nil || largest.slots <= threshold || table.evicted > limit/10 {
+		if largest == nil || largest.slots <= callerTotal || table.evicted > limit/10 {
 			// Undo the evictions. Their clients haven't been notified yet.
-			for _, p := range slices.Backward(displaced) {
-				p.element = p.share.places.PushFront(p)
-				table.addSlots(p.share, p.slots)
+			for _, p := range slices.Backward(evicted) {
+				p.element = p.owner.places.PushFront(p)
+				table.addSlots(p.owner, p.slots)
 			}
 			return false
 		}
 		oldest := largest.places.Front().Value.(*Place)
 		table.remove(oldest)
-		displaced = append(displaced, oldest)
+		evicted = append(evicted, oldest)
 	}
-	for _, p := range displaced {
+	for _, p := range evicted {
 		table.evicted += p.slots
 		close(p.lost)
 	}
@@ -87,31 +88,31 @@ func (table *slotTable) makeRoom(limit, slots, threshold int64) bool {
 }
 
 func (table *slotTable) largest() (largest *namespaceSlots) {
-	for _, share := range table.shares {
-		if largest == nil || share.slots > largest.slots {
-			largest = share
+	for _, owner := range table.byNamespace {
+		if largest == nil || owner.slots > largest.slots {
+			largest = owner
 		}
 	}
 	return largest
 }
 
 func (table *slotTable) remove(p *Place) {
-	p.share.places.Remove(p.element)
+	p.owner.places.Remove(p.element)
 	p.element = nil
-	table.addSlots(p.share, -p.slots)
+	table.addSlots(p.owner, -p.slots)
 }
 
-// addSlots adds slots, which may be negative, to a share. Only shares with slots are listed.
-func (table *slotTable) addSlots(share *namespaceSlots, slots int64) {
-	if table.shares == nil {
-		table.shares = map[string]*namespaceSlots{}
+// addSlots adds slots, which may be negative, to a namespace. The table lists only namespaces that have slots.
+func (table *slotTable) addSlots(owner *namespaceSlots, slots int64) {
+	if table.byNamespace == nil {
+		table.byNamespace = map[string]*namespaceSlots{}
 	}
 	table.used += slots
-	share.slots += slots
-	if share.slots == 0 {
-		delete(table.shares, share.namespace)
+	owner.slots += slots
+	if owner.slots == 0 {
+		delete(table.byNamespace, owner.namespace)
 	} else {
-		table.shares[share.namespace] = share
+		table.byNamespace[owner.namespace] = owner
 	}
 }
 

@@ -41,9 +41,9 @@ func (s *Store) submit(
 		// From AccessLevel on, the stored result of an idempotency key is bound to the write's author. A member
 		// that hasn't applied that level yet sends no author, so a true retry looks like another write with the
 		// same key. If the member has reached the level meanwhile, try again with the author.
-		lagged := result.Outcome == OutcomeIdempotencyReused && level < AccessLevel &&
+		lackedAuthor := result.Outcome == OutcomeIdempotencyReused && level < AccessLevel &&
 			s.state.View().Settings.FeatureLevel >= AccessLevel
-		if (result.Outcome != OutcomeAccessRace && !lagged) || attempt == accessAttempts || ctx.Err() != nil {
+		if (result.Outcome != OutcomeAccessRace && !lackedAuthor) || attempt == accessAttempts || ctx.Err() != nil {
 			return result, err
 		}
 	}
@@ -63,10 +63,10 @@ func (s *Store) submit(
 func (s *Store) submitOnce(
 	ctx context.Context, meta logcmd.WriteMeta, command []byte, effect spaceEffect, validate func(*View) (uint64, error),
 ) (Result, error) {
-	var reserved, recordBytes int64
+	var dataBytes, resultBytes int64
 	defer func() {
-		s.memory.release(reserved)
-		s.memory.releaseRecord(meta.Namespace, recordBytes)
+		s.memory.release(dataBytes)
+		s.memory.releaseResult(meta.Namespace, resultBytes)
 	}()
 	for attempt := 1; ; attempt++ {
 		// A further attempt follows a read barrier or an applied proposal. Either brings this member up to date.
@@ -78,11 +78,11 @@ func (s *Store) submitOnce(
 			return Result{}, err
 		}
 
-		// 2. Reserve memory: for the stored result (record) of an idempotency key, and for the data.
-		// reserveRecord returns 0 if there is no room.
+		// 2. Reserve memory: for the stored result of an idempotency key, and for the data. reserveResult
+		// returns 0 if there is no room.
 		if attempt == 1 && meta.Idempotency != "" {
-			recordBytes = s.memory.reserveRecord(view, meta, command)
-			if recordBytes == 0 {
+			resultBytes = s.memory.reserveResult(view, meta, command)
+			if resultBytes == 0 {
 				return s.lookUpStoredResult(ctx, permit, meta, command, effect)
 			}
 		}
@@ -91,7 +91,7 @@ func (s *Store) submitOnce(
 			if err := s.memory.admit(view, growth); err != nil {
 				return Result{}, err
 			}
-			reserved = growth
+			dataBytes = growth
 		}
 
 		// 3. Validate.
@@ -105,6 +105,7 @@ func (s *Store) submitOnce(
 		// key. Any other error is final, and so is a violation when neither is possible.
 		case !errors.Is(validationErr, ErrSchema), caughtUp && meta.Idempotency == "":
 			return Result{}, validationErr
+		// The write violates a schema that may be outdated on this member. Catch up, and validate again.
 		case meta.Idempotency == "":
 			if err := s.catchUp(ctx); err != nil {
 				return Result{}, err
@@ -130,8 +131,8 @@ func (s *Store) submitOnce(
 	}
 }
 
-// lookUpStoredResult handles a write with an idempotency key when there is no memory for a new record. A retry
-// gets its stored result, and a new write fails with ErrIdempotencyFull.
+// lookUpStoredResult handles a write with an idempotency key when there is no memory to store another result. A
+// retry gets its stored result, and a new write fails with ErrIdempotencyFull.
 func (s *Store) lookUpStoredResult(
 	ctx context.Context, permit logcmd.Permit, meta logcmd.WriteMeta, command []byte, effect spaceEffect,
 ) (Result, error) {
@@ -139,7 +140,7 @@ func (s *Store) lookUpStoredResult(
 	meta.Validated = logcmd.NeverValidated
 	result, err := s.propose(ctx, permit, meta, command, effect)
 	if errors.Is(err, ErrSchemaRace) {
-		return Result{}, s.memory.refuseKey(s.state.View(), meta.Namespace)
+		return Result{}, s.memory.refuseIdempotencyKey(s.state.View(), meta.Namespace)
 	}
 	return result, err
 }

@@ -11,9 +11,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// This file refuses writes that this member's memory can't hold, before they are proposed. An idempotency record
-// is the stored result of a write with an idempotency key, which a retry gets instead of running again. Names
-// with "Kept" refer to these records.
+// This file refuses writes that this member's memory can't hold, before they are proposed. A write needs memory
+// for its data. With an idempotency key, it also needs memory for its result, which the store keeps for retries.
 
 // MemoryOptions fit a Store to its member's memory. They are local: a Store
 // checks them before it proposes a write, and Apply never does. The zero value
@@ -22,8 +21,8 @@ type MemoryOptions struct {
 	// MaxStateBytes bounds View.StateBytes. A write that could exceed it fails
 	// with ErrMemoryFull. Deletes, settings and access changes are never refused for it.
 	MaxStateBytes int64
-	// MaxKeptBytes bounds View.KeptBytes. At the limit, a write with a new idempotency key
-	// fails with ErrIdempotencyFull. From feature level 5, a namespace may fill only three
+	// MaxKeptBytes bounds View.KeptBytes, the size of the kept results. At the limit, a write with a new
+	// idempotency key fails with ErrIdempotencyFull. From feature level 5, a namespace may fill only three
 	// quarters of what the others leave of it, or of Apply's 256 MiB if that is less.
 	MaxKeptBytes int64
 	// MaxCachedSchemaBytes bounds the documents of compiled schemas in the cache.
@@ -33,8 +32,8 @@ type MemoryOptions struct {
 	Reserve Reserve
 }
 
-// StateBytes returns the bytes of keys, releases, history, schemas, idempotency records, access documents and
-// authors, as their limits count them.
+// StateBytes returns the bytes of keys, releases, history, schemas, kept results, access documents and authors,
+// as their limits count them.
 func (v *View) StateBytes() int64 {
 	return v.LiveBytes + v.HistoryBytes + v.SchemaBytes + v.KeptBytes + v.AccessBytes + v.AuthorBytes
 }
@@ -42,10 +41,10 @@ func (v *View) StateBytes() int64 {
 // admission refuses writes that the member's memory can't hold.
 type admission struct {
 	MemoryOptions
-	// pending is the growth of admitted writes that have not returned yet.
-	pending  atomic.Int64
-	refusals atomic.Uint64
-	records  pendingRecords
+	// pendingGrowth is the growth of admitted writes that have not returned yet.
+	pendingGrowth   atomic.Int64
+	refusals        atomic.Uint64
+	reservedResults resultReservations
 }
 
 // MemoryRefusals counts the writes that MemoryOptions have refused.
@@ -54,7 +53,7 @@ func (s *Store) MemoryRefusals() uint64 { return s.memory.refusals.Load() }
 // admit reserves growth bytes, if they fit in addition to the other writes in flight. After a nil error the
 // caller must call release.
 func (a *admission) admit(v *View, growth int64) error {
-	if a.check(v, a.pending.Add(growth)) == nil {
+	if a.check(v, a.pendingGrowth.Add(growth)) == nil {
 		return nil
 	}
 	a.release(growth)
@@ -79,73 +78,73 @@ func (a *admission) check(v *View, growth int64) error {
 		ErrMemoryFull, v.StateBytes()>>20, v.LiveBytes>>20, v.HistoryBytes>>20, a.MaxStateBytes>>20)
 }
 
-func (a *admission) release(growth int64) { a.pending.Add(-growth) }
+func (a *admission) release(growth int64) { a.pendingGrowth.Add(-growth) }
 
-// recordBytesPerFreeByte is how many bytes of idempotency records a namespace may hold for each byte that is
-// still free. If the other namespaces leave 100 MiB, it may fill 75 MiB, and 25 MiB stay free for them.
-const recordBytesPerFreeByte = 3
+// keptBytesPerFreeByte is how many bytes of kept results a namespace may hold for each byte that is still free.
+// If the other namespaces leave 100 MiB, it may fill 75 MiB, and 25 MiB stay free for them.
+const keptBytesPerFreeByte = 3
 
-// pendingRecords counts the bytes that are reserved for the idempotency records of writes in flight. Without it,
-// a burst of writes would pass the check together, and exceed their namespace's share.
-type pendingRecords struct {
+// resultReservations counts the bytes that are reserved for the results of writes in flight. Without it, a burst
+// of writes would pass the check together, and exceed their namespace's share.
+type resultReservations struct {
 	mu          sync.Mutex
 	bytes       int64
 	byNamespace map[string]int64
 }
 
-// idempotencyLimit returns the byte limit for idempotency records: the member's or Apply's, whichever is lower.
-func (a *admission) idempotencyLimit() int64 {
+// keptBytesLimit returns the limit for all kept results: the member's or Apply's, whichever is lower.
+func (a *admission) keptBytesLimit() int64 {
 	return min(cmp.Or(a.MaxKeptBytes, machine.MaxIdempotencyBytes), machine.MaxIdempotencyBytes)
 }
 
-// reserveRecord reserves memory for a write's idempotency record, and returns the bytes to pass to
-// releaseRecord. It returns 0 if the namespace has used its share.
-func (a *admission) reserveRecord(v *View, meta logcmd.WriteMeta, command []byte) int64 {
+// reserveResult reserves memory to keep a write's result, and returns the bytes to pass to releaseResult. It
+// returns 0 if the namespace has used its share.
+func (a *admission) reserveResult(v *View, meta logcmd.WriteMeta, command []byte) int64 {
 	bytes := machine.IdempotencyOverheadBytes + int64(len(meta.Namespace)+len(meta.Idempotency))
-	// A transaction's record grows with its operations. Each takes at least a byte of the command, so the
+	// A transaction's result grows with its operations. Each takes at least a byte of the command, so the
 	// command's length bounds their number without decoding it.
 	if logcmd.Kind(command[0]) == logcmd.KindTxn {
 		bytes += machine.IdempotencyOperationBytes * int64(min(len(command), MaxLargeTxnOperations))
 	}
 	used, _ := v.idempotencyShares.Get(meta.Namespace)
-	pending := &a.records
-	pending.mu.Lock()
-	defer pending.mu.Unlock()
+	reserved := &a.reservedResults
+	reserved.mu.Lock()
+	defer reserved.mu.Unlock()
 	// Below IdempotencyShareLevel, namespaces have no shares, and only the total counts.
 	full := a.MaxKeptBytes != 0 && v.KeptBytes >= a.MaxKeptBytes
 	if v.Settings.FeatureLevel >= model.IdempotencyShareLevel {
-		// The namespace is full once its records, stored and pending, take three times the memory that is still
+		// The namespace is full once its results, kept and reserved, take three times the memory that is still
 		// free.
 		full = used+
-			pending.byNamespace[meta.Namespace] >= recordBytesPerFreeByte*(a.idempotencyLimit()-v.KeptBytes-pending.bytes)
+			reserved.byNamespace[meta.Namespace] >= keptBytesPerFreeByte*(a.keptBytesLimit()-v.KeptBytes-reserved.bytes)
 	}
 	if full {
 		return 0
 	}
-	if pending.byNamespace == nil {
-		pending.byNamespace = map[string]int64{}
+	if reserved.byNamespace == nil {
+		reserved.byNamespace = map[string]int64{}
 	}
-	pending.bytes += bytes
-	pending.byNamespace[meta.Namespace] += bytes
+	reserved.bytes += bytes
+	reserved.byNamespace[meta.Namespace] += bytes
 	return bytes
 }
 
-func (a *admission) releaseRecord(namespace string, bytes int64) {
+func (a *admission) releaseResult(namespace string, bytes int64) {
 	if bytes == 0 {
 		return
 	}
-	pending := &a.records
-	pending.mu.Lock()
-	defer pending.mu.Unlock()
-	pending.bytes -= bytes
-	pending.byNamespace[namespace] -= bytes
-	if pending.byNamespace[namespace] == 0 {
-		delete(pending.byNamespace, namespace)
+	reserved := &a.reservedResults
+	reserved.mu.Lock()
+	defer reserved.mu.Unlock()
+	reserved.bytes -= bytes
+	reserved.byNamespace[namespace] -= bytes
+	if reserved.byNamespace[namespace] == 0 {
+		delete(reserved.byNamespace, namespace)
 	}
 }
 
-// refuseKey counts a rejected idempotency key, and returns the ErrIdempotencyFull for it.
-func (a *admission) refuseKey(v *View, namespace string) error {
+// refuseIdempotencyKey counts a rejected idempotency key, and returns the ErrIdempotencyFull for it.
+func (a *admission) refuseIdempotencyKey(v *View, namespace string) error {
 	a.refusals.Add(1)
 	if v.Settings.FeatureLevel < model.IdempotencyShareLevel {
 		return fmt.Errorf("%w: this member's memory limit allows %d MiB of kept answers; "+
@@ -154,17 +153,17 @@ func (a *admission) refuseKey(v *View, namespace string) error {
 	}
 	used, _ := v.idempotencyShares.Get(namespace)
 	remedy := "wait until older ones expire, or send the write without a key"
-	if a.idempotencyLimit() < machine.MaxIdempotencyBytes {
+	if a.keptBytesLimit() < machine.MaxIdempotencyBytes {
 		remedy = "wait until older ones expire, send the write without a key, or raise the memory limit"
 	}
 	return fmt.Errorf("%w: namespace %s has used its share of this member's %d MiB for kept answers, with %d KiB and its writes in progress; %s",
-		ErrIdempotencyFull, namespace, a.idempotencyLimit()>>20, used>>10, remedy)
+		ErrIdempotencyFull, namespace, a.keptBytesLimit()>>20, used>>10, remedy)
 }
 
 const (
 	// MaxIdempotencyKeyBytes is the length of the longest idempotency key.
 	MaxIdempotencyKeyBytes = model.MaxIdempotencyKeyBytes // 255
-	// MaxKeptResults limits the idempotency records (stored results of writes) in one namespace.
+	// MaxKeptResults limits the results that one namespace keeps for idempotency keys.
 	MaxKeptResults = machine.MaxKeptResults // 65536
 )
 

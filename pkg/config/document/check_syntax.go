@@ -15,9 +15,12 @@ import (
 	"unicode/utf8"
 )
 
-// This file checks the syntax of a value. The checks differ because there are two parsers. Render embeds many keys
-// in one document, and accepts only strict JSON and the YAML that JSON can represent. RenderFile merges whole files.
-// It also accepts comments in JSON, YAML tags, TOML, properties and dotenv.
+// The syntax checks differ in which parser a value must satisfy:
+//
+//   - CheckSyntax reads JSON and YAML as Render does: strict JSON, and only the YAML that JSON can represent.
+//   - CheckFile and Mistake read as RenderFile does, which also accepts comments in JSON and YAML tags.
+//     CheckFile returns a render's error, and Mistake only the syntax error.
+//   - CheckWrite chooses one of the two parsers by the key's name and media type.
 
 // columnSearchBytes limits the YAML text that is parsed again to find an error's column.
 const columnSearchBytes = 32 << 10
@@ -60,8 +63,8 @@ func (w *Workspace) CheckFile(source Part) error {
 	return asRenderError(&source, w.checkAsFile(source))
 }
 
-// newFileParser returns a fileMerge that only parses. Its parse method appends each document of a value to its
-// sections. Its warnings are discarded.
+// newFileParser returns a fileMerge that only parses: call its parse method, and then read its documents. Its
+// warnings are discarded.
 func (w *Workspace) newFileParser() *fileMerge {
 	return &fileMerge{workspace: w, warnings: new(warnings)}
 }
@@ -114,11 +117,11 @@ var pointerUnescapes = strings.NewReplacer("~1", "/", "~0", "~")
 // Lines returns the line of each violation in a value, or zeros if the value doesn't parse.
 func (w *Workspace) Lines(p Part, violations []Violation) []int {
 	lines, file := make([]int, len(violations)), w.newFileParser()
-	if syntaxOf(p.MediaType) == syntaxOther || file.parse(&p) != nil || len(file.sections) != 1 {
+	if syntaxOf(p.MediaType) == syntaxOther || file.parse(&p) != nil || len(file.documents) != 1 {
 		return lines
 	}
 	for i, v := range violations {
-		at := file.sections[0].root
+		at := file.documents[0].root
 		for _, token := range strings.Split(v.InstancePointer, "/")[1:] {
 			child := at.child(pointerUnescapes.Replace(token))
 			if child == nil { // A long pointer is truncated, so use the line of the deepest field found.
@@ -238,7 +241,7 @@ func (n *node) findPastedName() *node {
 	for _, child := range n.children {
 		visible := strings.Trim(child.name, pastedSpaces)
 		// Quotes around a YAML name show that the space is intended.
-		isQuoted := child.extra != nil && child.extra.key != nil && child.extra.key.Style != 0
+		isQuoted := child.formatting != nil && child.formatting.key != nil && child.formatting.key.Style != 0
 		if visible != "" && visible != child.name && !isQuoted {
 			return child
 		}
@@ -251,8 +254,8 @@ func (n *node) findPastedName() *node {
 
 // findPastedName returns the first field of any source whose name starts or ends with a pasted space, or nil.
 func (f *fileMerge) findPastedName() *node {
-	for _, s := range f.sections {
-		if found := s.root.findPastedName(); found != nil {
+	for _, doc := range f.documents {
+		if found := doc.root.findPastedName(); found != nil {
 			return found
 		}
 	}

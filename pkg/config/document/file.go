@@ -14,13 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
-// This file merges several files into one. A source is one input file, and a section is one document in it.
-// Later sections override earlier ones. A flat format, such as properties or dotenv, has one assignment per
-// field. Workspace.Run reserves the estimated memory of a step while the step runs.
-//
-// A value such as fixEncrypted is a correction that changes the output. All servers must render the same bytes
-// during an upgrade, so a correction applies only from its feature level on. Below that level, correctsOrWarns
-// warns and returns false.
+// This file merges several source files into one, such as base/app.yaml and prod/app.yaml. A file may hold
+// several documents, as YAML does with "---". Later documents override earlier ones.
 
 // MaxFileKeys is the number of keys that one render may name.
 const MaxFileKeys = 8
@@ -39,8 +34,9 @@ type FileOptions struct {
 	Explain bool
 	// Corrected is the same as a FeatureLevel of at least 6.
 	Corrected bool
-	// FeatureLevel enables the corrections (fixes that change a render's bytes) up to that level. Below 6, a
-	// render has the bytes of 0.3.0. A render warns where a correction of a higher level would apply.
+	// FeatureLevel enables the fixes that change a render's bytes, up to that level. They wait for a level so
+	// that old and new servers render the same bytes during an upgrade. Below 6, a render has the bytes of
+	// 0.3.0. A render warns where a fix of a higher level would apply.
 	FeatureLevel uint64
 }
 
@@ -89,9 +85,9 @@ type fileMerge struct {
 	workspace *Workspace
 	options   FileOptions
 	warnings  *warnings
-	// sections are the parsed documents of all sources. Their nodes count against one budget.
-	sections []*section
-	budget   nodeBudget
+	// documents holds the parsed documents of all sources, in order. Their nodes count against one budget.
+	documents []*sourceDocument
+	budget    nodeBudget
 	// indexedNodes counts the nodes that were indexed to resolve the names in flat sources (properties and
 	// dotenv).
 	indexedNodes int
@@ -136,42 +132,44 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 	// A merge of encrypted files couldn't be decrypted. If all sources are encrypted, the last one replaces the
 	// others too. The node only gives the warning a position.
 	if lastReplacesEncrypted(sources, o.Format) &&
-		f.correctsOrWarns(&node{from: &section{part: last}, line: 1}, fixEncrypted) {
+		f.fixEnabledElseWarn(&node{from: &sourceDocument{source: last}, line: 1}, fixEncrypted) {
 		f.warnings.add(last.Key, warnEncryptedWhole)
 		return f.storedResult(last)
 	}
 	sourceFormat := formatOf(sources[0])
-	// asStored means that a single source needs no conversion. JSON must also be strictly valid, because a
-	// reader that asks for JSON can't take comments or a byte order mark.
-	asStored := len(sources) == 1 && !o.Explain &&
+	// needsNoConversion is true for a single source that already has the output format. If JSON was asked for,
+	// the source must also be strictly valid, because that reader can't take comments or a byte order mark.
+	needsNoConversion := len(sources) == 1 && !o.Explain &&
 		(o.Format == "" ||
 			(o.Format == sourceFormat && (sourceFormat != JSON || (json.Valid(last.Value) && utf8.Valid(last.Value)))))
 	// A profile may drop documents from YAML or properties, which requires parsing. In all other cases, the
 	// stored bytes are already the result.
-	if asStored && (o.Profile == "" || (sourceFormat != YAML && sourceFormat != Properties)) {
+	if needsNoConversion && (o.Profile == "" || (sourceFormat != YAML && sourceFormat != Properties)) {
 		return f.storedResult(last)
 	}
 	if o.Format == "" {
 		o.Format = sourceFormat
 	}
 	for i := range sources {
-		if err := f.read(&sources[i]); err != nil {
+		if err := f.parseForRender(&sources[i]); err != nil {
 			return Result{}, err
 		}
 	}
 	f.chooseConditionRules()
-	// If no document has a profile condition, the profile drops nothing. The stored bytes are then still the
-	// result, unless several documents must become one. In an archive, a file keeps its separate documents.
-	if asStored && !slices.ContainsFunc(f.sections, isConditional) &&
-		(len(f.sections) <= 1 || (f.inArchive && f.correctsOrWarns(f.sections[1].root, fixDocuments))) {
+	// If no document has a profile condition, the profile drops nothing, and a file with one document is
+	// returned as stored. Several documents are merged into one. From the feature level of fixDocuments on, an
+	// archive keeps them apart: all its files get the same profile, even those that have nothing to do with
+	// Spring Boot.
+	if needsNoConversion && !slices.ContainsFunc(f.documents, isConditional) &&
+		(len(f.documents) <= 1 || (f.inArchive && f.fixEnabledElseWarn(f.documents[1].root, fixDocuments))) {
 		return f.storedResult(last)
 	}
-	body, err := f.combine(sources)
+	body, err := f.mergeAndEncode(sources)
 	return newResult(body, o.Format, o.Explain, f.warnings), err
 }
 
-// combine merges the sections, warns of likely mistakes in the result, and encodes it.
-func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
+// mergeAndEncode merges the parsed documents, warns of likely mistakes in the result, and encodes it.
+func (f *fileMerge) mergeAndEncode(sources []Part) (_ []byte, err error) {
 	o := f.options
 	for _, source := range sources {
 		f.warnings.checkEncrypted(source)
@@ -188,7 +186,7 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	// the result are .env files, orderVariables checks whether an override must move to the end. It returns nil
 	// if none must, and then the ordinary merge applies.
 	if o.Format == Dotenv && o.Separator == "" && !o.Explain &&
-		!slices.ContainsFunc(f.sections, func(s *section) bool { return s.format != Dotenv }) {
+		!slices.ContainsFunc(f.documents, func(doc *sourceDocument) bool { return doc.format != Dotenv }) {
 		if lines := f.orderVariables(); lines != nil {
 			return f.writeVariables(lines)
 		}
@@ -198,9 +196,9 @@ func (f *fileMerge) combine(sources []Part) (_ []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// Two sections may spell one setting differently, as maxPool and max-pool. Spring Boot's values need
-	// checking even in a single section, because a change of format can alter them.
-	if len(f.sections) > 1 || f.framework == spring {
+	// Two documents may spell one setting differently, as maxPool and max-pool. Spring Boot's values need
+	// checking even in a single document, because a change of format can alter them.
+	if len(f.documents) > 1 || f.framework == spring {
 		err = f.withLeaves(root, func(fields []flatField) error {
 			err := f.reconcileSpellings(fields)
 			for i := 0; err == nil && f.framework == spring && i < len(fields); i++ {
@@ -233,8 +231,8 @@ func (f *fileMerge) storedResult(source *Part) (Result, error) {
 	return newResult(body, JSON, true, f.warnings), err
 }
 
-// read parses a source and appends its documents to the sections.
-func (f *fileMerge) read(source *Part) error {
+// parseForRender is like parse, but returns a syntax error as a *RenderError, which names the key.
+func (f *fileMerge) parseForRender(source *Part) error {
 	return asRenderError(source, f.parse(source))
 }
 
@@ -251,13 +249,14 @@ func asRenderError(source *Part, err error) error {
 	return err
 }
 
-// parse is like read, but returns a *DecodeError for a syntax error.
+// parse appends the documents of a source to f.documents. It returns a *DecodeError for a syntax error.
 func (f *fileMerge) parse(source *Part) error {
 	format := formatOf(*source)
 	text, err := f.workspace.toUTF8(source.Value, source.MediaType)
 	if err != nil {
 		return err
 	}
+	// Run reserves the estimated memory while it calls the function.
 	err = f.workspace.Run(memoryToParse(text, format), func() error {
 		// Spring Boot reads properties as Latin-1. Note any multi-byte characters for a later warning, before
 		// the conversion from Latin-1 adds more.
@@ -281,47 +280,48 @@ func (f *fileMerge) parse(source *Part) error {
 	return err
 }
 
-// merge merges the sections that the profile selects into one tree. If there are none, it returns an empty
+// merge merges the documents that the profile selects into one tree. If there are none, it returns an empty
 // object that is attributed to first.
 func (f *fileMerge) merge(first *Part) (root *node, err error) {
-	active, err := f.activeSections()
+	active, err := f.selectDocuments()
 	if err != nil {
 		return nil, err
 	}
-	for i, s := range active {
+	for i, doc := range active {
 		// In Spring Boot, an imported file overrides the document that imports it, but not later documents or
 		// environment variables. That precedence changes if later documents are merged in, or if the fields
 		// become variables.
-		if imports := s.root.property("spring.config.import"); len(imports) > 0 &&
+		if imports := doc.root.property("spring.config.import"); len(imports) > 0 &&
 			(i < len(active)-1 || f.options.Format.HasVariables()) {
 			f.warn(imports[0], warnImport)
 		}
 		// Properties and dotenv have flat names, such as a.b, which must become a tree first.
-		if flatFormats[s.format] != nil {
-			err = f.nest(s, root)
+		if flatFormats[doc.format] != nil {
+			err = f.nest(doc, root)
 		}
 		if err == nil {
-			err = f.recordValues(s)
+			err = f.recordValues(doc)
 		}
 		switch {
 		case err != nil:
 		case root == nil:
-			root = s.root
-		case (root.kind == kindObject) != (s.root.kind == kindObject):
+			root = doc.root
+		case (root.kind == kindObject) != (doc.root.kind == kindObject):
 			return nil, &RenderError{
-				[]string{root.from.part.Key, s.part.Key},
+				[]string{root.from.source.Key, doc.source.Key},
 				"can't be merged, because only one is an object; give both fields at the top",
 			}
 		default:
-			f.resolveNulls(root, s.root)
-			err = f.workspace.Run(s.root.count()*nodeBytes, func() error { return mergeNodes(root, s.root) })
+			// First decide which nulls of the later document delete a field, and which stay as values.
+			f.resolveNulls(root, doc.root)
+			err = f.workspace.Run(doc.root.count()*nodeBytes, func() error { return mergeNodes(root, doc.root) })
 		}
 		if err != nil {
 			return nil, err
 		}
 	}
 	if root == nil {
-		root = &node{kind: kindObject, line: 1, from: &section{part: first, format: formatOf(*first)}}
+		root = &node{kind: kindObject, line: 1, from: &sourceDocument{source: first, format: formatOf(*first)}}
 	}
 	return root, nil
 }
@@ -370,7 +370,7 @@ func (b *limitedBuffer) add(texts ...string) {
 // fields yields each scalar, list, empty object and deletion under its JSON pointer.
 func (n *node) fields(pointer []byte, yield func(explainedField) bool) bool {
 	if n.kind != kindObject || (n.isEmpty() && pointer != nil) {
-		if !yield(fieldOf(string(pointer), n.from.part, n.kind == kindDeleted)) {
+		if !yield(fieldOf(string(pointer), n.from.source, n.kind == kindDeleted)) {
 			return false
 		}
 	}

@@ -24,8 +24,8 @@ var (
 
 	fixBanner = correction{7, "a #--- that is indented or next to a comment will start no document, as in Spring Boot; " +
 		"remove it if it is decoration, or else unindent it and move the comment"}
-	fixOwnProfiles = correction{7, "the profile default will select the profiles that this field names, as in Spring Boot; name them in profile"}
-	fixEncrypted   = correction{7, "this encrypted file will replace the earlier ones whole; put all that it needs into it"}
+	fixDeclaredProfiles = correction{7, "the profile default will select the profiles that this field names, as in Spring Boot; name them in profile"}
+	fixEncrypted        = correction{7, "this encrypted file will replace the earlier ones whole; put all that it needs into it"}
 )
 
 // level returns the feature level whose corrections apply.
@@ -36,8 +36,8 @@ func (o FileOptions) level() uint64 {
 	return o.FeatureLevel
 }
 
-// correctsOrWarns reports whether a correction applies. If not, it warns of the coming change.
-func (f *fileMerge) correctsOrWarns(at *node, fix correction) bool {
+// fixEnabledElseWarn reports whether a correction applies. If not, it warns of the coming change.
+func (f *fileMerge) fixEnabledElseWarn(at *node, fix correction) bool {
 	if f.options.level() >= fix.level {
 		return true
 	}
@@ -47,5 +47,5 @@ func (f *fileMerge) correctsOrWarns(at *node, fix correction) bool {
 
 // warn adds a warning with the key and line of a node.
 func (f *fileMerge) warn(at *node, cause string) {
-	f.warnings.addAt(at.from.part.Key, int(at.line), cause)
+	f.warnings.addAt(at.from.source.Key, int(at.line), cause)
 }

@@ -9,9 +9,8 @@ import (
 )
 
 // This file handles what is special about .env files in a merge: variables can refer to each other, and parsers
-// disagree on quoting. A node's text is its parsed value, and its spelling is the raw text after "=". A section
-// is one input file. A value such as fixReference is a correction that changes the output, so it applies only
-// from its feature level on; below that level, correctsOrWarns warns and returns false.
+// disagree on quoting. The line A="x y" is a node with the name A, the text x y, and the spelling "x y" with its
+// quotes.
 
 const (
 	warnEarlyUse = "this uses a variable that a later line overrides, and gets the new value; repeat this line in the later source"
@@ -47,9 +46,9 @@ func (f *fileMerge) checkVariables(n *node) {
 		}
 	}
 	for child := range n.liveChildren() {
-		// A name such as HOSTS__1 is an indexed child. Its parent is still an object if the indexes don't form a
-		// whole list. Only a nested format shows the difference.
-		if child.indexed && n.kind == kindObject && child.from.format == Dotenv && flatFormats[f.options.Format] == nil {
+		// HOSTS__1 without HOSTS__0 forms no list, so HOSTS stays an object with a member named [1]. Only a
+		// nested format shows the difference.
+		if child.isSubscript && n.kind == kindObject && child.from.format == Dotenv && flatFormats[f.options.Format] == nil {
 			f.warn(child, "this item belongs to no whole list, so its index becomes a name; write every item from 0")
 		}
 		f.checkVariables(child)
@@ -84,21 +83,23 @@ func (n *node) references(matches func(name string) bool) bool {
 func (f *fileMerge) orderVariables() (lines []*node) {
 	// positions has the latest line of each name, counted from 1. An unassigned name therefore has 0.
 	positions, moved := map[string]int{}, false
-	for _, s := range f.sections {
+	for _, doc := range f.documents {
 		// Every line of this source starts with export, which the merge drops.
-		if s.exported && !f.notForShell && len(f.sections) > 1 {
-			f.warn(s.root, warnExport)
+		if doc.exported && !f.notForShell && len(f.documents) > 1 {
+			f.warn(doc.root, warnExport)
 		}
-		for _, a := range s.root.children {
-			at, known := positions[a.name]
-			if known && lines[at-1].spelling == a.spelling && !strings.Contains(a.spelling, "$") {
+		for _, a := range doc.root.children {
+			at, replacesLine := positions[a.name]
+			if replacesLine && lines[at-1].spelling == a.spelling && !strings.Contains(a.spelling, "$") {
 				continue // The same value again changes nothing for the lines that use it.
 			}
-			if known && a.references(func(name string) bool { return positions[name] >= at }) &&
-				f.correctsOrWarns(a, fixReference) {
-				known, moved = false, true
+			// The override uses a variable that is assigned at or below the line that it would replace, so
+			// append it. That changes the output of older releases, and therefore waits for a feature level.
+			if replacesLine && a.references(func(name string) bool { return positions[name] >= at }) &&
+				f.fixEnabledElseWarn(a, fixReference) {
+				replacesLine, moved = false, true
 			}
-			if !known {
+			if !replacesLine {
 				lines = append(lines, nil)
 				at = len(lines)
 			}
@@ -130,7 +131,7 @@ func (f *fileMerge) writeVariables(lines []*node) ([]byte, error) {
 	out := &limitedBuffer{}
 	for _, line := range lines {
 		out.add(line.name, "=", line.spelling, "\n")
-		f.warnings.checkVariable(line.from.part.Key, line.name, Dotenv)
+		f.warnings.checkVariable(line.from.source.Key, line.name, Dotenv)
 	}
 	if out.overflowed {
 		return nil, errRenderTooLarge

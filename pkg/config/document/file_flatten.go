@@ -8,9 +8,8 @@ import (
 	"strings"
 )
 
-// This file writes a merged tree as properties or variables, with one line for each scalar. A node's from is the
-// input document that it came from, and a later document has a higher rank. An object's ownValue is the value of
-// the property a, if a.b exists too.
+// This file writes a merged tree as properties or variables, with one line for each scalar. For example, {db:
+// {hosts: [a]}} becomes db.hosts[0]=a or DB_HOSTS_0=a.
 
 // flatNames builds flat names: a field's whole path as one property (a.b[0]) or variable (A_B_0).
 type flatNames struct {
@@ -27,14 +26,15 @@ func (o FileOptions) flatNames(format Format) flatNames {
 func (s flatNames) member(parent string, n *node) string {
 	name := n.name
 	switch {
-	// An indexed name, such as [0], follows its parent without a dot.
-	case !s.variables && (parent == "" || n.indexed):
+	// A subscript, such as [0], follows its parent without a dot.
+	case !s.variables && (parent == "" || n.isSubscript):
 		return parent + name
 	case !s.variables:
 		return parent + "." + name
 	// A name from a .env file keeps its spelling.
-	case n.variable:
+	case n.isDotenvName:
 	case name != "":
+		// A map key in brackets, as in routes[api], loses its brackets.
 		if len(name) > 2 && name[0] == '[' && name[len(name)-1] == ']' {
 			name = name[1 : len(name)-1]
 		}
@@ -69,21 +69,22 @@ type flattener struct {
 	nameBytes int
 }
 
-// add lists the scalars and deletions under a node. It lists a list as one field, unless expand is set.
-func (f *flattener) add(name string, n *node, expand bool) {
+// add lists the scalars and deletions under a node. It lists a list as one field, unless expandLists is set.
+func (f *flattener) add(name string, n *node, expandLists bool) {
 	f.nameBytes += len(name)
 	if f.nameBytes > MaxRenderBytes {
 		return
 	}
 	switch {
 	case n.kind == kindObject:
+		// Properties can set both a=1 and a.b=2. The object a then has a value of its own.
 		if n.ownValue != nil {
 			f.fields = append(f.fields, flatField{name, n.ownValue})
 		}
 		for i := 0; i < len(n.children) && f.nameBytes <= MaxRenderBytes; i++ {
-			f.add(f.names.member(name, n.children[i]), n.children[i], expand)
+			f.add(f.names.member(name, n.children[i]), n.children[i], expandLists)
 		}
-	case n.kind == kindList && expand && len(n.children) > 0:
+	case n.kind == kindList && expandLists && len(n.children) > 0:
 		for i := 0; i < len(n.children) && f.nameBytes <= MaxRenderBytes; i++ {
 			f.add(f.names.item(name, i), n.children[i], true)
 		}
@@ -113,9 +114,10 @@ func overrideFields(fields []flatField, noun string) ([]flatField, error) {
 		switch {
 		case !known:
 			indexes[f.name], kept = len(kept), append(kept, f)
-		case f.from.rank > kept[at].from.rank, f.from.rank == kept[at].from.rank && kept[at].kind == kindDeleted:
+		case f.from.precedence > kept[at].from.precedence,
+			f.from.precedence == kept[at].from.precedence && kept[at].kind == kindDeleted:
 			kept[at] = f
-		case f.from.rank == kept[at].from.rank && f.kind != kindDeleted:
+		case f.from.precedence == kept[at].from.precedence && f.kind != kindDeleted:
 			return nil, f.errorf("this field and the one at line %d are both the %s %s; rename one",
 				kept[at].line, noun, clip(f.name))
 		}
@@ -133,25 +135,25 @@ func (f *fileMerge) flatten(root *node) ([]flatField, error) {
 		return nil, root.errorf("%s needs fields with names; use the format json or yaml", format)
 	}
 	fields := []flatField{{"", root}}
-	for _, expand := range []bool{false, true} {
+	for _, expandLists := range []bool{false, true} {
 		list := flattener{names: f.options.flatNames(format)}
 		for _, field := range fields {
-			list.add(field.name, field.node, expand)
+			list.add(field.name, field.node, expandLists)
 		}
 		if list.nameBytes > MaxRenderBytes {
 			return nil, errRenderTooLarge
 		}
 		for i, field := range list.fields {
-			// Make the whole name a valid variable: always for a shell, and otherwise if it starts with a digit
-			// and doesn't come from a .env file.
-			if expand && format.HasVariables() && field.name != "" &&
-				(format == Env || (field.name[0] <= '9' && !field.variable)) {
+			// The names are complete in the second pass, so make them valid variables: 1ST becomes _1ST. A name
+			// from a .env file keeps its spelling, unless a shell (the format Env) must read it.
+			if expandLists && format.HasVariables() && field.name != "" &&
+				(format == Env || (field.name[0] <= '9' && !field.isDotenvName)) {
 				list.fields[i].name = variableName(field.name, true)
 			}
 		}
 		// If the first source is flat, building the tree grouped its lines by prefix: a.x, b, a.y became a.x,
 		// a.y, b. Restore the order in which they were parsed.
-		if !expand && len(f.sections) > 0 && flatFormats[f.sections[0].format] != nil {
+		if !expandLists && len(f.documents) > 0 && flatFormats[f.documents[0].format] != nil {
 			slices.SortStableFunc(list.fields, func(a, b flatField) int { return cmp.Compare(a.order, b.order) })
 		}
 		var err error
@@ -199,7 +201,7 @@ func (f *fileMerge) writeFlat(root *node, size documentSize) ([]byte, error) {
 			if out.overflowed {
 				break
 			} else if line != "" {
-				f.warnings.checkVariable(field.from.part.Key, field.name, format)
+				f.warnings.checkVariable(field.from.source.Key, field.name, format)
 			}
 		}
 		return nil
@@ -214,7 +216,7 @@ func (f *fileMerge) writeFlat(root *node, size documentSize) ([]byte, error) {
 	}
 	return f.workspace.explain(func(yield func(explainedField) bool) {
 		for _, one := range fields {
-			if !yield(fieldOf(one.name, one.from.part, one.kind == kindDeleted)) {
+			if !yield(fieldOf(one.name, one.from.source, one.kind == kindDeleted)) {
 				return
 			}
 		}
@@ -245,7 +247,7 @@ func (f *fileMerge) checkExactNames(parent *node) {
 	for n := range parent.liveChildren() {
 		// The name has a character that a variable can't have, or it has "__", which .NET reads as another
 		// level.
-		if !n.indexed && !n.variable &&
+		if !n.isSubscript && !n.isDotenvName &&
 			(variableName("_"+n.name, true)[1:] != n.name || (f.framework == dotnet && strings.Contains(n.name, "__"))) {
 			f.warn(n, warnRenamed)
 		} else if n.kind == kindNull && f.framework == dotnet {

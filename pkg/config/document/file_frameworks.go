@@ -10,10 +10,8 @@ import (
 )
 
 // Frameworks such as Spring Boot merge configuration files by their own rules. This file finds the places where
-// a program would read the merged file differently from its sources, the separate input files. A node's from is
-// the document that it came from, and a later document has a higher rank. A value such as fixSpelling is a
-// correction that changes the output, so it applies only from its feature level on; below that level,
-// correctsOrWarns warns and returns false.
+// a program would read the merged file differently from the separate source files. For example, merging hosts:
+// [c] over hosts: [a, b] gives [c], but .NET merges lists by index and would see [c, b].
 
 // These warnings say that a framework would read the merged file differently from the separate sources.
 // test/frameworks checks them against the real frameworks.
@@ -58,8 +56,8 @@ func (f *fileMerge) guessFramework(first *Part) framework {
 	case format != YAML && format != Properties:
 		return unknownFramework
 	}
-	for _, s := range f.sections {
-		if slices.ContainsFunc(s.root.children, func(n *node) bool {
+	for _, doc := range f.documents {
+		if slices.ContainsFunc(doc.root.children, func(n *node) bool {
 			return n.name == "quarkus" || strings.HasPrefix(n.name, "quarkus.") || strings.HasPrefix(n.name, "%")
 		}) {
 			return quarkus
@@ -85,7 +83,7 @@ func (f *fileMerge) withLeaves(root *node, use func([]flatField) error) error {
 		var list flattener
 		list.add("", root, f.framework == quarkus || f.framework == dotnet)
 		if list.nameBytes > MaxRenderBytes {
-			f.warnings.add(root.from.part.Key, "has names that are too long to compare across sources; shorten them")
+			f.warnings.add(root.from.source.Key, "has names that are too long to compare across sources; shorten them")
 			return nil
 		}
 		return use(list.fields)
@@ -95,19 +93,21 @@ func (f *fileMerge) withLeaves(root *node, use func([]flatField) error) error {
 // recordValues adds a document's values to sourceValues, before the merge can overwrite them. Spring Boot,
 // Quarkus and .NET look each name up in all files, so they keep values that a merge drops, such as the fields of
 // an object that a later null deletes. checkLostValues warns of those values afterwards.
-func (f *fileMerge) recordValues(s *section) error {
+func (f *fileMerge) recordValues(doc *sourceDocument) error {
 	if f.framework == unknownFramework || f.framework == helm {
 		return nil
 	}
-	return f.withLeaves(s.root, func(fields []flatField) error {
+	return f.withLeaves(doc.root, func(fields []flatField) error {
 		for _, field := range fields {
 			f.sourceNameBytes += len(field.name)
 			name := relaxedName(field.name)
 			switch {
+			// The map has used up its memory, or the field has no value that could be lost.
 			case f.sourceNameBytes > MaxRenderBytes, field.kind == kindDeleted:
 			// In .NET, a null hides the earlier value too, so the merge loses nothing.
 			case field.kind == kindNull && f.framework == dotnet:
 				delete(f.sourceValues, name)
+			// Record every real value. A null or an empty list has nothing to lose.
 			case field.kind != kindNull && (field.kind != kindList || len(field.children) > 0):
 				f.sourceValues[name] = sourcePosition{field.from, field.line, field.order}
 			}
@@ -118,7 +118,7 @@ func (f *fileMerge) recordValues(s *section) error {
 
 // sourcePosition is the position of a value in its source.
 type sourcePosition struct {
-	from        *section
+	from        *sourceDocument
 	line, order int32
 }
 
@@ -140,11 +140,12 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 			field.name = listItem.ReplaceAllString(field.name, "")
 		}
 		settings[i] = relaxedName(field.name)
-		if old := latest[settings[i]]; old.node == nil || old.from.rank < field.from.rank {
+		if old := latest[settings[i]]; old.node == nil || old.from.precedence < field.from.precedence {
 			latest[settings[i]] = fields[i]
 		}
 	}
 	for i, field := range fields {
+		// The first case that matches decides, so only a Spring Boot setting without an index reaches the last.
 		switch last := latest[settings[i]]; {
 		// No later source overrides this field, the field is deleted, or the latest name is too long to handle.
 		case last.from == field.from, field.kind == kindDeleted, len(last.name) > maxFlatNameBytes:
@@ -154,20 +155,21 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 		case f.spellingIsHarmless(field, last):
 		case f.framework != spring:
 			f.warn(last.node, warnSpellings)
-		// The values differ, or they are lists, which aren't compared.
+		// The values differ, or they are lists, which aren't compared. Copying the value changes the output of
+		// older releases, so it waits for a feature level.
 		case (field.kind != last.kind || field.kind == kindList || field.text != last.text) &&
-			f.correctsOrWarns(last.node, fixSpelling):
+			f.fixEnabledElseWarn(last.node, fixSpelling):
 			f.budget.nodes += int(last.count())
 			if f.budget.nodes > maxRenderNodes {
 				return errRenderTooLarge
 			}
 			// Copy the latest value to the earlier spelling. Both spellings stay, because a placeholder or a map
-			// key needs the exact spelling. The field is attributed to the later source, but keeps its own rank
-			// and its comments (extra).
-			from, extra := *last.from, field.extra
-			from.rank = field.from.rank
+			// key needs the exact spelling. The field is attributed to the later source, but keeps its own
+			// precedence and comments.
+			from, formatting := *last.from, field.formatting
+			from.precedence = field.from.precedence
 			field.replace(last.node)
-			field.from, field.extra = &from, extra
+			field.from, field.formatting = &from, formatting
 		}
 		// The setting is in the result, so its value isn't lost.
 		if latest[settings[i]].kind != kindDeleted {
@@ -182,15 +184,18 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 	return nil
 }
 
-// spellingIsHarmless reports whether two spellings need no warning: either the output format gives them the same
-// name, or both are variables, for which http_proxy and HTTP_PROXY are distinct.
+// spellingIsHarmless reports whether two spellings of a setting need no warning, because they are meant to be
+// distinct, or because the output format gives them one name, so that the later value wins.
 func (f *fileMerge) spellingIsHarmless(a, b flatField) bool {
 	switch o := f.options; {
-	case a.variable && b.variable && o.Separator == "":
+	// In .env files, http_proxy and HTTP_PROXY are distinct variables.
+	case a.isDotenvName && b.isDotenvName && o.Separator == "":
 		return true
 	case o.Format.HasVariables() && o.Separator == "":
-		// The "_" only ensures that neither name is empty or starts with a digit.
+		// db.max-pool and db.max_pool both become DB_MAX_POOL. The "_" only ensures that neither name is empty
+		// or starts with a digit.
 		return variableName("_"+a.name, o.KeepCase) == variableName("_"+b.name, o.KeepCase)
+	// With the separator "__", Db.Pool and db.pool both become DB__POOL.
 	case o.Format.HasVariables() && !o.KeepCase:
 		return strings.EqualFold(a.name, b.name)
 	}
@@ -225,12 +230,12 @@ func (f *fileMerge) checkProfileLines(fields []flatField) {
 		}
 		return nil, name
 	}
-	// general holds the latest of the less specific fields: those without a profile, and those with several.
-	// active lists the requested profiles. If it is nil, any profile may be active.
-	general, active := map[string]*node{}, listedNames(&node{text: f.options.Profile})
+	// lessSpecific holds, by name, the latest field that has no profile or several. requested lists the profiles
+	// in the options. If it is nil, any profile may be active.
+	lessSpecific, requested := map[string]*node{}, listedNames(&node{text: f.options.Profile})
 	keepLatest := func(name string, n *node) {
-		if general[name] == nil || general[name].from.rank < n.from.rank {
-			general[name] = n
+		if lessSpecific[name] == nil || lessSpecific[name].from.precedence < n.from.precedence {
+			lessSpecific[name] = n
 		}
 	}
 	for _, field := range fields {
@@ -245,10 +250,12 @@ func (f *fileMerge) checkProfileLines(fields []flatField) {
 	for _, field := range fields {
 		profiles, rest := splitProfiles(field.name)
 		for _, profile := range profiles {
-			for _, later := range []*node{general[rest], general["%"+profile+"."+rest]} {
-				if later != nil && later.from.rank > field.from.rank &&
+			for _, later := range []*node{lessSpecific[rest], lessSpecific["%"+profile+"."+rest]} {
+				// Warn if a later document overrides the field, the values may differ (lists aren't compared),
+				// and the profile may be active.
+				if later != nil && later.from.precedence > field.from.precedence &&
 					(later.text != field.text || listItem.MatchString(field.name)) &&
-					(active == nil || slices.Contains(active, profile)) {
+					(requested == nil || slices.Contains(requested, profile)) {
 					f.warn(field.node, warnProfileLine)
 				}
 			}
@@ -283,9 +290,9 @@ func (f *fileMerge) checkSpringValues(name string, n *node) {
 	format := f.options.Format
 	switch text := cmp.Or(n.spelling, n.text); {
 	case n.kind == kindDeleted:
-	// The name doesn't survive the conversion. Lists aren't flattened here, so an object is within a list's
-	// item.
-	case format.HasVariables() && !n.variable &&
+	// The name doesn't survive the conversion to a variable. An object here is inside a list's item, and also
+	// counts if its path has - or _. A name such as hosts[] survives only as a property.
+	case format.HasVariables() && !n.isDotenvName &&
 		(isUnbindable(name) || (n.kind == kindObject && strings.ContainsAny(name, "-_"))),
 		format != Properties && strings.HasSuffix(name, "[]"):
 		f.warn(n, warnUnbound)

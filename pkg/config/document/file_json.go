@@ -84,7 +84,7 @@ func (p *parser) parseJSON() error {
 	if _, err := tokens.Token(); !errors.Is(err, io.EOF) {
 		return badLine(p.lineAt(int(tokens.InputOffset())), "more text follows the document; remove it")
 	}
-	p.endSection(root)
+	p.endDocument(root)
 	return nil
 }
 

@@ -12,8 +12,7 @@ import (
 )
 
 // This file turns the flat names of properties and dotenv files into a tree, so that they can merge with other
-// files: a.b[0]=x becomes {a: {b: [x]}}. A source is one input file, and a section is one document in it. A step
-// of a path is indexed if it is written like [0], and a variable if it comes from a .env file.
+// files: a.b[0]=x becomes {a: {b: [x]}}.
 
 const (
 	// maxFlatNameBytes limits the name of a property or variable in a source.
@@ -29,7 +28,7 @@ func (p *parser) parseFlat() error {
 	reader := flatfile.Reader{
 		NextDocument: func(s flatfile.Separator) {
 			if root != nil && p.splitsAt(s) {
-				p.endSection(root)
+				p.endDocument(root)
 				root = nil
 			}
 		},
@@ -42,11 +41,11 @@ func (p *parser) parseFlat() error {
 				return err
 			}
 			if root == nil {
-				root, p.section.exported = &node{kind: kindObject, line: n.line, from: p.section}, true
+				root, p.document.exported = &node{kind: kindObject, line: n.line, from: p.document}, true
 			}
 			// Record what later warnings about shells need: whether every line has export, whether a shell could
 			// read the file at all, and whether the last assignment of a name has ambiguous white space.
-			p.section.exported = p.section.exported && a.Exported
+			p.document.exported = p.document.exported && a.Exported
 			p.file.notForShell = p.file.notForShell || a.SpaceBeforeEquals
 			delete(p.file.ambiguousSpace, a.Name)
 			if a.AmbiguousSpace {
@@ -60,38 +59,40 @@ func (p *parser) parseFlat() error {
 	if p.file.ambiguousSpace == nil {
 		p.file.ambiguousSpace = map[string]*node{}
 	}
-	p.file.notForShell = p.file.notForShell || (p.format == Dotenv && bytes.Contains(p.section.part.Value, []byte("\r\n")))
+	p.file.notForShell = p.file.notForShell ||
+		(p.format == Dotenv && bytes.Contains(p.document.source.Value, []byte("\r\n")))
 	read := reader.Dotenv
 	if p.format == Properties {
 		read = reader.Properties
 	}
 	err := read(p.text)
-	p.endSection(root)
+	p.endDocument(root)
 	return err
 }
 
 // splitsAt reports whether a "#---" line starts a document. Older releases differed from Spring Boot in two
-// ways. Correcting them changes the output, so each fix applies only from its feature level on. Below that
-// level, correctsOrWarns warns and returns false.
+// ways. Each fix changes the output, so it waits for a feature level, and the old behavior applies until then.
 func (p *parser) splitsAt(s flatfile.Separator) bool {
-	at := &node{from: p.section, line: int32(s.Line)} // The line fits, because a value has at most 2 MiB.
+	at := &node{from: p.document, line: int32(s.Line)} // The line fits, because a value has at most 2 MiB.
 	switch {
 	// Spring Boot ignores this separator, because it is indented or next to a comment. Older releases split
 	// here.
 	case !s.Spring:
-		return !p.file.correctsOrWarns(at, fixBanner)
+		return !p.file.fixEnabledElseWarn(at, fixBanner)
 	// The separator has trailing white space. Spring Boot splits here, but older releases didn't. A render
 	// without a profile refuses a file with several documents, so the fix needs a profile.
 	case !s.Exact:
-		return p.file.options.Profile != "" && p.file.correctsOrWarns(at, fixSeparator)
+		return p.file.options.Profile != "" && p.file.fixEnabledElseWarn(at, fixSeparator)
 	}
 	return true
 }
 
-// pathStep is one level of a field's path.
+// pathStep is one level of a field's path. a.b[0] has the steps a, b and [0].
 type pathStep struct {
-	name              string
-	indexed, variable bool
+	name string
+	// isSubscript marks a step such as [0], which follows its parent without a dot. isDotenvName marks a step
+	// from a .env file.
+	isSubscript, isDotenvName bool
 }
 
 // locatedNode is a node of the earlier sources, with its path.
@@ -120,16 +121,17 @@ type nester struct {
 	nameBytes  int
 }
 
-// nest replaces a flat section's assignments with a tree. If base, the merge of the earlier sources, has a field
-// with the same flat name, the assignment takes that field's path: DB_POOL overrides db.pool. base may be nil.
-func (f *fileMerge) nest(s *section, base *node) error {
+// nest replaces a flat document's assignments with a tree. If base, the merge of the earlier sources, has a
+// field with the same flat name, the assignment takes that field's path: DB_POOL overrides db.pool. base may be
+// nil.
+func (f *fileMerge) nest(doc *sourceDocument, base *node) error {
 	t := &nester{
 		file:       f,
-		names:      FileOptions{Separator: f.options.Separator}.flatNames(s.format),
+		names:      FileOptions{Separator: f.options.Separator}.flatNames(doc.format),
 		byFlatName: map[string]*locatedNode{},
 	}
 	// Estimate the memory that Run must reserve: one node for each level of each name, and the index of base.
-	size, assignments := int64(0), s.root.children
+	size, assignments := int64(0), doc.root.children
 	for _, a := range assignments {
 		size += nodeBytes * int64(1+strings.Count(a.name, ".")+strings.Count(a.name,
 			"[")+strings.Count(a.name, t.names.separator))
@@ -144,14 +146,14 @@ func (f *fileMerge) nest(s *section, base *node) error {
 		}
 		if f.indexedNodes > maxIndexedNodes || t.nameBytes > MaxRenderBytes {
 			return fmt.Errorf("%w: %q and the other flat sources override too many fields; use fewer sources",
-				ErrTooLarge, s.part.Key)
+				ErrTooLarge, doc.source.Key)
 		}
-		root := &node{kind: kindObject, line: s.root.line, from: s}
+		root := &node{kind: kindObject, line: doc.root.line, from: doc}
 		for _, a := range assignments {
 			path, old := t.resolve(a.name)
 			if old != nil {
 				f.keepType(a, old)
-			} else if base != nil && path[0].variable && len(path) == 1 &&
+			} else if base != nil && path[0].isDotenvName && len(path) == 1 &&
 				base.isStructured() && !f.options.Format.HasVariables() {
 				// The variable overrides nothing, and lands at the top of a structured file.
 				f.warn(a, warnNoField)
@@ -163,14 +165,14 @@ func (f *fileMerge) nest(s *section, base *node) error {
 		for _, member := range root.children {
 			member.makeLists()
 		}
-		s.root = root
+		doc.root = root
 		return nil
 	})
 }
 
 // isStructured reports whether an object has fields like a JSON or YAML file, rather than the variables of a
 // .env file. It judges by the first member.
-func (n *node) isStructured() bool { return len(n.children) > 0 && !n.children[0].variable }
+func (n *node) isStructured() bool { return len(n.children) > 0 && !n.children[0].isDotenvName }
 
 // index adds a node and its descendants to byFlatName. If two have the same flat name, the later source wins.
 func (t *nester) index(name string, at *locatedNode) {
@@ -179,8 +181,8 @@ func (t *nester) index(name string, at *locatedNode) {
 	if t.nameBytes > MaxRenderBytes {
 		return
 	}
-	if key := t.key(name); at.parent != nil &&
-		(t.byFlatName[key] == nil || t.byFlatName[key].node.from.rank <= at.node.from.rank) {
+	if key := t.normalizeName(name); at.parent != nil &&
+		(t.byFlatName[key] == nil || t.byFlatName[key].node.from.precedence <= at.node.from.precedence) {
 		t.byFlatName[key] = at
 	}
 	for i, child := range at.node.children {
@@ -189,24 +191,28 @@ func (t *nester) index(name string, at *locatedNode) {
 		} else if at.node.kind == kindList {
 			t.index(t.names.item(name, i), &locatedNode{indexStep(strconv.Itoa(i)), at, child})
 		} else {
-			t.index(t.names.member(name, child), &locatedNode{pathStep{child.name, child.indexed, child.variable}, at, child})
+			t.index(t.names.member(name, child), &locatedNode{
+				pathStep{child.name, child.isSubscript, child.isDotenvName},
+				at,
+				child,
+			})
 		}
 	}
 }
 
-func indexStep(digits string) pathStep { return pathStep{name: "[" + digits + "]", indexed: true} }
+func indexStep(digits string) pathStep { return pathStep{name: "[" + digits + "]", isSubscript: true} }
 
-// key normalizes a name for byFlatName, so that a.[b] and a[b] are the same property, as in Spring.
-func (t *nester) key(name string) string { return strings.ReplaceAll(name, ".[", "[") }
+// normalizeName normalizes a name for byFlatName, so that a.[b] and a[b] are the same property, as in Spring.
+func (t *nester) normalizeName(name string) string { return strings.ReplaceAll(name, ".[", "[") }
 
 // find returns the earlier node with a flat name, or nil. For a variable it ignores letter case, unless the
 // earlier node is a variable from a .env file too.
 func (t *nester) find(name string) *locatedNode {
-	at := t.byFlatName[t.key(name)]
+	at := t.byFlatName[t.normalizeName(name)]
 	if at == nil && t.names.variables {
 		// Try the name in upper case. The temporary "_" keeps variableName from prefixing a leading digit.
 		at = t.byFlatName[variableName("_"+name, false)[1:]]
-		if at != nil && at.variable {
+		if at != nil && at.isDotenvName {
 			return nil
 		}
 	}
@@ -291,7 +297,7 @@ func (t *nester) splitVariable(name string) (path []pathStep) {
 		if i > 0 && isIndex(part) {
 			path = append(path, indexStep(part))
 		} else {
-			path = append(path, pathStep{name: part, variable: true})
+			path = append(path, pathStep{name: part, isDotenvName: true})
 		}
 	}
 	return path
@@ -309,11 +315,11 @@ func splitProperty(name string, attached bool) (path []pathStep) {
 			end = len(rest)
 		}
 		if end == 0 || (end < len(rest) && rest[end] != '.' && rest[end] != '[') {
-			// The name is malformed, as in a..b or a[0]b. Its single step is indexed if the caller set attached.
-			// The loop overwrites attached, but path[0] has the original value.
-			return []pathStep{{name: name, indexed: (len(path) == 0 && attached) || (len(path) > 0 && path[0].indexed)}}
+			// The name is malformed, as in a..b or a[0]b. Its single step is a subscript if the caller set
+			// attached. The loop overwrites attached, but path[0] has the original value.
+			return []pathStep{{name: name, isSubscript: (len(path) == 0 && attached) || (len(path) > 0 && path[0].isSubscript)}}
 		}
-		path = append(path, pathStep{name: rest[:end], indexed: attached})
+		path = append(path, pathStep{name: rest[:end], isSubscript: attached})
 		if end == len(rest) {
 			return path
 		}
@@ -356,19 +362,19 @@ func (t *nester) insert(at *node, path []pathStep, value *node) error {
 		next := at.member(s.name)
 		switch last := i == len(path)-1; {
 		case next == nil && last:
-			value.indexed, value.variable = s.indexed, s.variable
+			value.isSubscript, value.isDotenvName = s.isSubscript, s.isDotenvName
 			at.add(s.name, value)
 		case next == nil:
 			if err := t.file.budget.addNode(0); err != nil {
 				return value.errorf("%v, with the other sources; split the file", err)
 			}
 			next = &node{
-				kind:     kindObject,
-				indexed:  s.indexed,
-				variable: s.variable,
-				line:     value.line,
-				order:    value.order,
-				from:     value.from,
+				kind:         kindObject,
+				isSubscript:  s.isSubscript,
+				isDotenvName: s.isDotenvName,
+				line:         value.line,
+				order:        value.order,
+				from:         value.from,
 			}
 			at.add(s.name, next)
 		case last && next.kind == kindObject:
@@ -378,8 +384,8 @@ func (t *nester) insert(at *node, path []pathStep, value *node) error {
 			next.replace(value)
 		case next.kind != kindObject:
 			// a.b=2 follows a=1, so the scalar a becomes an object that keeps its value.
-			own := *next
-			next.replace(&node{kind: kindObject, line: own.line, from: own.from, ownValue: &own})
+			scalar := *next
+			next.replace(&node{kind: kindObject, line: scalar.line, from: scalar.from, ownValue: &scalar})
 		}
 		at = next
 	}
@@ -391,7 +397,7 @@ func (n *node) makeLists() {
 	for _, child := range n.children {
 		child.makeLists()
 	}
-	if n.ownValue != nil || len(n.children) == 0 || !n.children[0].indexed {
+	if n.ownValue != nil || len(n.children) == 0 || !n.children[0].isSubscript {
 		return
 	}
 	items := make([]*node, len(n.children))

@@ -2,13 +2,13 @@ package document
 
 import "bytes"
 
-// parser parses one source, and appends a section for each of its documents to file.
+// parser parses one source file, and appends its documents to file.documents.
 type parser struct {
 	file   *fileMerge
 	source *Part
 	format Format
-	// section is the document that is being parsed.
-	section *section
+	// document is the document that is being parsed.
+	document *sourceDocument
 	// rawUTF8 is set for properties with unescaped characters beyond ASCII.
 	rawUTF8 bool
 	// line is the number of the line at offset in text.
@@ -18,7 +18,7 @@ type parser struct {
 
 func (p *parser) parse(text []byte) error {
 	p.text, p.line = text, 1
-	p.beginSection()
+	p.beginDocument()
 	switch p.format {
 	case JSON:
 		return p.parseJSON()
@@ -30,18 +30,18 @@ func (p *parser) parse(text []byte) error {
 	return p.parseFlat()
 }
 
-// beginSection starts a document.
-func (p *parser) beginSection() {
-	p.section = &section{part: p.source, format: p.format, rank: len(p.file.sections), rawUTF8: p.rawUTF8}
+// beginDocument starts a document.
+func (p *parser) beginDocument() {
+	p.document = &sourceDocument{source: p.source, format: p.format, precedence: len(p.file.documents), rawUTF8: p.rawUTF8}
 }
 
-// endSection appends the current document to the file, unless root is nil or null, and starts the next document.
-func (p *parser) endSection(root *node) {
+// endDocument appends the current document to the file, unless root is nil or null, and starts the next document.
+func (p *parser) endDocument(root *node) {
 	if root != nil && root.kind != kindNull {
-		p.section.root = root
-		p.file.sections = append(p.file.sections, p.section)
+		p.document.root = root
+		p.file.documents = append(p.file.documents, p.document)
 	}
-	p.beginSection()
+	p.beginDocument()
 }
 
 // newNode returns a new node, or an error if it exceeds MaxNodes or MaxDepth. depth counts the enclosing objects
@@ -53,7 +53,7 @@ func (p *parser) newNode(kind nodeKind, line, depth int) (*node, error) {
 	if err := p.file.budget.addNode(depth); err != nil {
 		return nil, badLine(line, "%v, with the earlier sources; split the file", err)
 	}
-	return &node{kind: kind, line: int32(line), order: int32(p.file.budget.nodes), from: p.section}, nil
+	return &node{kind: kind, line: int32(line), order: int32(p.file.budget.nodes), from: p.document}, nil
 }
 
 // lineAt advances to an offset and returns its line. It never moves back: for an earlier offset, it returns the

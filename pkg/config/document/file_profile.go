@@ -7,21 +7,25 @@ import (
 	"strings"
 )
 
-// This file selects documents by Spring profile, as Spring Boot does. A source is one input file, and a section
-// is one document in it. A condition is a field such as spring.config.activate.on-profile: prod, which limits
-// its document to some profiles. A value such as fixCondition is a correction that changes the output, so it
-// applies only from its feature level on; below that level, correctsOrWarns warns and returns false.
+// This file selects documents by Spring profile, as Spring Boot does. In this source file, the second document
+// has a condition, so pool is 32 with the profile prod, and 8 with any other:
+//
+//	pool: 8
+//	---
+//	spring.config.activate.on-profile: prod
+//	pool: 32
 
-// The properties with which Spring Boot selects documents. Versions before 2.4 use oldOnProfile.
+// The properties with which Spring Boot selects documents. Versions before 2.4 use legacyOnProfile.
 const (
-	activate     = "spring.config.activate."
-	onProfile    = activate + "on-profile"
-	oldOnProfile = "spring.profiles"
-	onPlatform   = activate + "on-cloud-platform"
+	activatePrefix  = "spring.config.activate."
+	onProfile       = activatePrefix + "on-profile"
+	legacyOnProfile = "spring.profiles"
+	onPlatform      = activatePrefix + "on-cloud-platform"
 )
 
-// visitProperty visits the scalars and lists whose flat name starts with a prefix, in any
-// mix of dots and nesting. It passes the rest of the name.
+// visitProperty visits the scalars and lists whose flat name starts with a prefix, in any mix of dots and
+// nesting. It passes the rest of the name. With the prefix "a.b.", both {a: {b: {c: 1}}} and {a.b.c: 1} give the
+// rest "c".
 func (n *node) visitProperty(prefix string, visit func(rest string, value *node)) {
 	if n.kind != kindObject {
 		return
@@ -45,79 +49,87 @@ func (n *node) property(name string) (values []*node) {
 	return values
 }
 
-// conditions returns the fields that tie a document to profiles.
-func (s *section) conditions() []*node {
-	if s.format != YAML && s.format != Properties {
+// allConditions returns every field that ties the document to profiles, even one that a later line repeats. Only
+// YAML and properties, the formats of Spring Boot, have conditions.
+func (doc *sourceDocument) allConditions() []*node {
+	if doc.format != YAML && doc.format != Properties {
 		return nil
 	}
-	return slices.Concat(s.activation(onProfile), s.root.property(oldOnProfile))
+	return slices.Concat(doc.activationValues(onProfile), doc.root.property(legacyOnProfile))
 }
 
-// activation returns the values of the property onProfile or onPlatform. It normally needs the exact name. If
-// the section has springRules (see chooseConditionRules), it accepts every spelling that Spring Boot does, such
-// as onProfile for on-profile.
-func (s *section) activation(name string) (values []*node) {
-	if !s.springRules {
-		return s.root.property(name)
+// activationValues returns the values of the property onProfile or onPlatform. With usesSpringRules, it accepts
+// every spelling that Spring Boot does, such as "onProfile" for "on-profile". Otherwise it needs the exact name.
+func (doc *sourceDocument) activationValues(name string) (values []*node) {
+	if !doc.usesSpringRules {
+		return doc.root.property(name)
 	}
-	s.root.visitProperty(activate, func(rest string, value *node) {
+	doc.root.visitProperty(activatePrefix, func(rest string, value *node) {
 		rest, _, _ = strings.Cut(rest, "[")
-		if relaxedName(activate+rest) == relaxedName(name) {
+		if relaxedName(activatePrefix+rest) == relaxedName(name) {
 			values = append(values, value)
 		}
 	})
 	return values
 }
 
-// effectiveConditions returns the conditions that apply. With springRules, only the last of a repeated property
-// applies.
-func (s *section) effectiveConditions() []*node {
-	conditions, last := s.conditions(), map[string]*node{}
+// effectiveConditions returns the conditions that decide whether the document is active. A properties file may
+// repeat a line, as in on-profile=dev and then on-profile=prod. With usesSpringRules only prod counts, and
+// otherwise both do.
+func (doc *sourceDocument) effectiveConditions() []*node {
+	conditions, last := doc.allConditions(), map[string]*node{}
 	for _, c := range conditions {
 		last[c.name] = c
 	}
 	return slices.DeleteFunc(conditions, func(c *node) bool {
-		return s.springRules && s.format == Properties && last[c.name] != c
+		return doc.usesSpringRules && doc.format == Properties && last[c.name] != c
 	})
 }
 
-// chooseConditionRules decides how each section's conditions are read. Release 0.3.0 recognized only the exact
-// name on-profile, and used every repetition of it. Spring Boot accepts other spellings, and uses only the last
-// repetition. Where that makes a difference, the section gets springRules if fixCondition applies, and otherwise
-// a warning.
+// chooseConditionRules sets usesSpringRules for each document. Call it before selecting documents. There are two
+// ways to read conditions:
+//
+//   - The old rules, of release 0.3.0, recognize only the exact name on-profile, and use every repetition of it.
+//   - Spring Boot's rules accept other spellings, and use only the last repetition.
+//
+// Old and new servers must render the same bytes during an upgrade. So where the rules differ, a document keeps
+// the old rules, with a warning, until the store reaches the feature level of fixCondition.
 func (f *fileMerge) chooseConditionRules() {
-	for _, s := range f.sections {
-		if s.format != YAML && s.format != Properties {
+	for _, doc := range f.documents {
+		if doc.format != YAML && doc.format != Properties {
 			continue
 		}
-		// Read the conditions under both sets of rules, and compare.
-		before, platforms := s.effectiveConditions(), len(s.activation(onPlatform))
-		s.springRules = true
-		found := slices.Concat(s.conditions(), s.activation(onPlatform))
+		// Read the conditions twice: under the old rules, and then with the flag set, under Spring Boot's. Each
+		// case below gives the flag its final value.
+		oldConditions, oldPlatformCount := doc.effectiveConditions(), len(doc.activationValues(onPlatform))
+		doc.usesSpringRules = true
+		springConditions := slices.Concat(doc.allConditions(), doc.activationValues(onPlatform))
 		switch {
 		// Both sets of rules agree.
-		case len(found) == 0, slices.Equal(before, s.effectiveConditions()) && platforms == len(s.activation(onPlatform)):
-			s.springRules = false
-		// Without a profile, a recognized condition is an error. Keep the old rules, so that a render that
-		// worked still works.
+		case len(springConditions) == 0,
+			slices.Equal(oldConditions, doc.effectiveConditions()) && oldPlatformCount == len(doc.activationValues(onPlatform)):
+			doc.usesSpringRules = false
+		// Without a profile, selectDocuments refuses a document with a condition. Spring Boot's rules may find
+		// one that the old rules missed, so keep the old rules: a render that worked must still work.
 		case f.options.Profile == "":
-			s.springRules = false
-			f.warn(found[0], "the document depends on a profile, but the result has its fields; set profile, such as prod or default")
+			doc.usesSpringRules = false
+			f.warn(springConditions[0], "the document depends on a profile, but the result has its fields; set profile, such as prod or default")
 		default:
-			s.springRules = f.correctsOrWarns(found[0], fixCondition)
-			// The document spells its condition in two ways. The items of a list, such as on-profile[1], don't
-			// count.
-			if own := s.activation(onProfile); slices.ContainsFunc(own,
-				func(c *node) bool { return c.name != own[0].name && !strings.Contains(c.name, "[") }) {
-				f.warn(own[0], "the document has two conditions, and Spring Boot would use only one; check the #--- between them")
+			doc.usesSpringRules = f.fixEnabledElseWarn(springConditions[0], fixCondition)
+			// Warn if the document spells its condition in two ways, which suggests two documents without a
+			// valid separator. The items of a list, such as on-profile[1], don't count.
+			if spellings := doc.activationValues(onProfile); slices.ContainsFunc(spellings,
+				func(c *node) bool { return c.name != spellings[0].name && !strings.Contains(c.name, "[") }) {
+				f.warn(spellings[0], "the document has two conditions, and Spring Boot would use only one; check the #--- between them")
 			}
 		}
 	}
 }
 
-func isConditional(s *section) bool { return len(s.conditions()) > 0 }
+func isConditional(doc *sourceDocument) bool { return len(doc.allConditions()) > 0 }
 
-// listedNames returns the items of lists and of comma-separated scalars, trimmed and without empty items.
+// listedNames returns the items of lists and of comma-separated scalars, trimmed and without empty items. Both
+// [prod, eu] and "prod, eu" give prod and eu.
 func listedNames(values ...*node) (list []string) {
 	for _, value := range values {
 		for word := range strings.SplitSeq(value.text, ",") {
@@ -131,24 +143,24 @@ func listedNames(values ...*node) (list []string) {
 	return list
 }
 
-// activeSections returns the documents that the profile selects, and removes their conditions. Without a
-// profile, nothing can select among documents. Each source must then have at most one document, without a
+// selectDocuments returns the documents that the profile selects, and removes their conditions. Without a
+// profile, nothing can select among documents. Each source file must then have at most one document, without a
 // condition.
-func (f *fileMerge) activeSections() (active []*section, err error) {
-	second := f.secondPlainDocument()
+func (f *fileMerge) selectDocuments() (active []*sourceDocument, err error) {
+	second := f.secondUnconditionalDocument()
 	if f.options.Profile == "" {
 		if second != nil {
 			return nil, second.errorf("another document starts here; read the file from one layer without a format, or split it. " +
 				"The profile default would merge its documents into one, as Spring Boot does")
 		}
-		for i, s := range f.sections {
-			if i > 0 && s.part == f.sections[i-1].part {
-				return nil, s.root.errorf("another document starts here; select among them with profile, such as prod or default")
-			} else if conditions := s.conditions(); len(conditions) > 0 {
+		for i, doc := range f.documents {
+			if i > 0 && doc.source == f.documents[i-1].source {
+				return nil, doc.root.errorf("another document starts here; select among them with profile, such as prod or default")
+			} else if conditions := doc.allConditions(); len(conditions) > 0 {
 				return nil, conditions[0].errorf("the document depends on a profile; set profile, such as prod or default")
 			}
 		}
-		return f.sections, nil
+		return f.documents, nil
 	}
 	if err := f.checkProfileBytes(); err != nil {
 		return nil, err
@@ -157,11 +169,11 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 		f.warn(second, warnOneDocument)
 	}
 	f.warnOfConditionalDefault()
-	profiles, added := f.activeProfiles()
-	f.checkProfiles(profiles, added)
-	for _, s := range f.sections {
-		conditions := s.conditions()
-		expressions := listedNames(s.effectiveConditions()...)
+	profiles, addingFields := f.activeProfiles()
+	f.checkProfiles(profiles, addingFields)
+	for _, doc := range f.documents {
+		conditions := doc.allConditions()
+		expressions := listedNames(doc.effectiveConditions()...)
 		// A document is active if it has no condition, or if any of its expressions matches.
 		matches := len(expressions) == 0
 		for _, expression := range expressions {
@@ -174,25 +186,26 @@ func (f *fileMerge) activeSections() (active []*section, err error) {
 		if !matches {
 			continue
 		}
-		if platform := s.activation(onPlatform); len(platform) > 0 {
+		if platform := doc.activationValues(onPlatform); len(platform) > 0 {
 			return nil, platform[0].errorf("only the program knows its cloud platform; use on-profile instead")
 		}
-		s.root.remove(conditions)
-		active = append(active, s)
+		// A condition that stayed in the merged file would apply to all of its fields.
+		doc.root.remove(conditions)
+		active = append(active, doc)
 	}
 	return active, nil
 }
 
-// secondPlainDocument returns the second document of the first YAML source that has several and
-// no condition, or nil. Such a file is usually a list of manifests, which a merge would destroy.
-func (f *fileMerge) secondPlainDocument() *node {
+// secondUnconditionalDocument looks for a YAML file with several documents and no condition, and returns the
+// root of its second document, or nil. Such a file is usually a list of manifests, which a merge would destroy.
+func (f *fileMerge) secondUnconditionalDocument() *node {
 	conditional := map[*Part]bool{}
-	for _, s := range f.sections {
-		conditional[s.part] = conditional[s.part] || isConditional(s)
+	for _, doc := range f.documents {
+		conditional[doc.source] = conditional[doc.source] || isConditional(doc)
 	}
-	for i, s := range f.sections {
-		if i > 0 && s.part == f.sections[i-1].part && s.format == YAML && !conditional[s.part] {
-			return s.root
+	for i, doc := range f.documents {
+		if i > 0 && doc.source == f.documents[i-1].source && doc.format == YAML && !conditional[doc.source] {
+			return doc.root
 		}
 	}
 	return nil
@@ -204,11 +217,11 @@ const maxConditionBytes = 64 << 10
 // checkProfileBytes returns an error if the profile properties of all sources exceed maxConditionBytes.
 func (f *fileMerge) checkProfileBytes() (err error) {
 	var size documentSize
-	for _, s := range f.sections {
+	for _, doc := range f.documents {
 		// visitProperty doesn't descend below its prefix, so each level of nesting needs its own prefix. measure
 		// adds the length of the value to size.
-		for _, prefix := range []string{activate, oldOnProfile, oldOnProfile + ".", oldOnProfile + ".group."} {
-			s.root.visitProperty(prefix, func(_ string, value *node) {
+		for _, prefix := range []string{activatePrefix, legacyOnProfile, legacyOnProfile + ".", legacyOnProfile + ".group."} {
+			doc.root.visitProperty(prefix, func(_ string, value *node) {
 				if err == nil && (value.measure(YAML, &size, 0) != nil || size.textBytes > maxConditionBytes) {
 					err = value.errorf("the names of profiles exceed %d bytes together; use fewer", maxConditionBytes)
 				}
@@ -219,41 +232,47 @@ func (f *fileMerge) checkProfileBytes() (err error) {
 }
 
 // activeProfiles returns the profiles in the options, plus the profiles that spring.profiles.include and
-// spring.profiles.group add in unconditional documents. added holds the fields that add profiles.
-func (f *fileMerge) activeProfiles() (active map[string]bool, added []*node) {
+// spring.profiles.group add in unconditional documents. For example, spring.profiles.group.prod: [db, mq] makes
+// prod activate db and mq too. addingFields holds the fields that add profiles, for warnings.
+func (f *fileMerge) activeProfiles() (active map[string]bool, addingFields []*node) {
 	groups := map[string][]*node{}
-	for _, s := range f.sections {
-		if isConditional(s) {
+	for _, doc := range f.documents {
+		if isConditional(doc) {
 			continue
 		}
-		added = append(added, s.root.property("spring.profiles.include")...)
-		// A later document's definition of a group replaces an earlier one.
-		own := map[string][]*node{}
-		s.root.visitProperty("spring.profiles.group.", func(rest string, value *node) {
+		addingFields = append(addingFields, doc.root.property("spring.profiles.include")...)
+		// Within a document, the items prod[0] and prod[1] add up to one group. A later document's definition of
+		// the group replaces an earlier one.
+		groupsInDocument := map[string][]*node{}
+		doc.root.visitProperty("spring.profiles.group.", func(rest string, value *node) {
 			name, _, _ := strings.Cut(rest, "[")
-			own[name] = append(own[name], value)
-			groups[name] = own[name]
+			groupsInDocument[name] = append(groupsInDocument[name], value)
+			groups[name] = groupsInDocument[name]
 		})
 	}
 	requested := listedNames(&node{text: f.options.Profile})
-	// With the profile "default", the profiles that the files declare replace the requested one.
-	if own := f.declaredProfiles(added); len(own) > 0 && f.correctsOrWarns(own[0], fixOwnProfiles) {
+	// With the profile "default", the profiles that the files declare replace the requested one. That changes
+	// the output of older releases, so it waits for a feature level.
+	if declared := f.declaredProfiles(addingFields); len(declared) > 0 &&
+		f.fixEnabledElseWarn(declared[0], fixDeclaredProfiles) {
 		requested = nil
-		added = own
+		addingFields = declared
 	}
 	active = map[string]bool{}
 	// Activate each profile, and queue the members of the group with its name.
-	for pending := append(requested, listedNames(added...)...); len(pending) > 0; pending = pending[1:] {
+	for pending := append(requested, listedNames(addingFields...)...); len(pending) > 0; pending = pending[1:] {
 		if name := pending[0]; !active[name] {
-			active[name], pending, added = true, append(pending, listedNames(groups[name]...)...), append(added, groups[name]...)
+			active[name], pending, addingFields =
+				true, append(pending, listedNames(groups[name]...)...), append(addingFields, groups[name]...)
 		}
 	}
-	return active, added
+	return active, addingFields
 }
 
-// declaredProfiles returns the fields with which the files choose their own profiles. The option Profile
-// "default" stands for a program that starts without profiles. Spring Boot then uses spring.profiles.active and
-// included, the values of spring.profiles.include. If they name no profile, it uses spring.profiles.default.
+// declaredProfiles returns the fields with which the files choose their profiles. The option Profile "default"
+// stands for a program that starts without profiles. Spring Boot then uses spring.profiles.active and
+// spring.profiles.include, whose values the caller passes as included. If they name no profile, it uses
+// spring.profiles.default.
 //
 // The result is empty for any other Profile, and if a name is a placeholder that only the program can resolve.
 func (f *fileMerge) declaredProfiles(included []*node) []*node {
@@ -281,9 +300,9 @@ func (f *fileMerge) warnOfConditionalDefault() {
 	if f.options.Profile != "default" {
 		return
 	}
-	for _, s := range f.sections {
-		values := s.root.property("spring.profiles.default")
-		if len(values) > 0 && isConditional(s) {
+	for _, doc := range f.documents {
+		values := doc.root.property("spring.profiles.default")
+		if len(values) > 0 && isConditional(doc) {
 			f.warn(values[0], "the render ignores a default profile in a document with a condition, unlike Spring Boot; set profile to that name")
 		}
 	}
@@ -296,9 +315,9 @@ func isPlaceholder(name string) bool {
 
 // lastUnconditional returns a property's values in the last document that has it and no condition.
 func (f *fileMerge) lastUnconditional(name string) []*node {
-	for _, s := range slices.Backward(f.sections) {
-		values := s.root.property(name)
-		if len(values) == 0 || isConditional(s) {
+	for _, doc := range slices.Backward(f.documents) {
+		values := doc.root.property(name)
+		if len(values) == 0 || isConditional(doc) {
 			continue
 		}
 		// Several values are either the items of a list, as in name[0], or a repeated property, of which the
@@ -323,9 +342,9 @@ func (n *node) remove(nodes []*node) {
 // removeSet implements remove, and reports whether it deleted anything under n.
 func (n *node) removeSet(set map[*node]bool) (removed bool) {
 	n.children = slices.DeleteFunc(n.children, func(member *node) bool {
-		inner := member.kind == kindObject && member.removeSet(set)
-		gone := set[member] || (inner && member.isEmpty())
-		removed = removed || inner || gone
+		removedBelow := member.kind == kindObject && member.removeSet(set)
+		gone := set[member] || (removedBelow && member.isEmpty())
+		removed = removed || removedBelow || gone
 		if gone {
 			delete(n.byName, member.name)
 		}
@@ -364,10 +383,11 @@ func (e *profileExpression) next() (token string) {
 // Spring does.
 func (e *profileExpression) combination() bool {
 	match := e.operand()
-	for first := ""; len(e.tokens) > 0 && e.tokens[0] != ")"; {
+	for previousOperator := ""; len(e.tokens) > 0 && e.tokens[0] != ")"; {
 		operator := e.next()
-		e.invalid = e.invalid || (operator != "&" && operator != "|") || (first != "" && operator != first)
-		first = operator
+		e.invalid = e.invalid || (operator != "&" && operator != "|") ||
+			(previousOperator != "" && operator != previousOperator)
+		previousOperator = operator
 		// operand comes first, because it must consume its tokens even if the result is already known.
 		if operator == "&" {
 			match = e.operand() && match

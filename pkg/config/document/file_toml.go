@@ -64,7 +64,7 @@ func (p *parser) parseTOML() error {
 		}
 		return decodeErr
 	}
-	p.endSection(root)
+	p.endDocument(root)
 	return nil
 }
 

@@ -7,8 +7,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// This file defines the tree into which files of all formats are parsed, and merges two such trees. A source is
-// one input file. It is flat if it is properties or dotenv; flatFormats lists such formats.
+// This file defines the tree into which source files of all formats are parsed, and merges two such trees.
 
 // nodeKind is the type of a node.
 type nodeKind uint8
@@ -31,21 +30,22 @@ const (
 // node is a value in a file. Unlike the result of Decode, it keeps order, spelling and origin.
 type node struct {
 	kind nodeKind
-	// indexed marks a name such as [0] that a flat source wrote without a dot before it.
-	indexed bool
-	// variable marks a name from a .env file, which keeps its spelling as a variable.
-	variable bool
+	// isSubscript marks a name such as [0], which follows its parent without a dot, as in the property hosts[0].
+	isSubscript bool
+	// isDotenvName marks a name from a .env file, which keeps its spelling when it is written as a variable.
+	isDotenvName bool
 	// keepsNull marks a null that stays in the result instead of deleting the field.
 	keepsNull bool
 	// openedBy is set for a TOML table or list of tables.
 	openedBy tableOrigin
-	style    yaml.Style
+	// style is the quoting or block style of a value from YAML. It is 0 for an unquoted scalar.
+	style yaml.Style
 	// line is the node's line in its source. order numbers the nodes of all sources as they are parsed.
 	line, order int32
 	// name is set if the node is a member of an object.
 	name string
-	// text is a scalar's value, with numbers in JSON's grammar. spelling is how a source
-	// wrote it. tag is a YAML tag that the source wrote.
+	// text is a scalar's value, with numbers in JSON's grammar, and spelling is how the source wrote it: 0x10
+	// has the text 16. tag is a YAML tag that the source wrote.
 	text, spelling, tag string
 	children            []*node
 	// byName finds the members of a large object.
@@ -54,30 +54,32 @@ type node struct {
 	// exists too.
 	ownValue *node
 	// from is the document that the value came from.
-	from  *section
-	extra *yamlExtra
+	from       *sourceDocument
+	formatting *yamlFormatting
 }
 
 // nodeBytes is the memory of a node and its entry in a parent.
 const nodeBytes = 240
 
-// section is one document of a source.
-type section struct {
-	part   *Part
+// sourceDocument is one document of a source file. YAML separates documents with "---", and properties with
+// "#---".
+type sourceDocument struct {
+	source *Part
 	format Format
-	// rank is higher for later documents.
-	rank int
-	root *node
+	// precedence is higher for later documents.
+	precedence int
+	root       *node
 	// rawUTF8 marks properties with unescaped characters beyond ASCII. exported marks a .env file with export on
 	// every line.
 	rawUTF8, exported bool
-	// springRules is set if profile conditions are read as Spring Boot reads them; see fixCondition.
-	springRules bool
+	// usesSpringRules is set if profile conditions are read as Spring Boot reads them, instead of as release
+	// 0.3.0 did; see chooseConditionRules.
+	usesSpringRules bool
 }
 
-// yamlExtra holds the comments above, next to and below a node, and the style of its key. Only YAML output keeps
+// yamlFormatting holds the comments above, next to and below a node, and the style of its key. Only YAML output keeps
 // them.
-type yamlExtra struct {
+type yamlFormatting struct {
 	head, line, foot string
 	// key is how the source wrote the name.
 	key *yaml.Node
@@ -143,13 +145,13 @@ func (n *node) isEmpty() bool {
 func (n *node) replace(by *node) {
 	old := *n
 	*n = *by
-	n.name, n.indexed, n.variable, n.order = old.name, old.indexed, old.variable, old.order
-	n.extra = mergeExtras(old.extra, by.extra)
+	n.name, n.isSubscript, n.isDotenvName, n.order = old.name, old.isSubscript, old.isDotenvName, old.order
+	n.formatting = mergeFormatting(old.formatting, by.formatting)
 }
 
 // errorf returns an error that names the node's key and line.
 func (n *node) errorf(reason string, args ...any) error {
-	return &RenderError{[]string{n.from.part.Key}, fmt.Sprintf("line %d: ", n.line) + fmt.Sprintf(reason, args...)}
+	return &RenderError{[]string{n.from.source.Key}, fmt.Sprintf("line %d: ", n.line) + fmt.Sprintf(reason, args...)}
 }
 
 // checkFormat refuses a node that a format can't carry.
@@ -182,8 +184,8 @@ func (n *node) measure(format Format, size *documentSize, depth int) error {
 	size.addText(n.name)
 	size.addText(n.text)
 	size.escapedBytes += int64(2 * depth) // indentation
-	if n.extra != nil {
-		size.escapedBytes += int64(len(n.extra.head) + len(n.extra.line) + len(n.extra.foot))
+	if n.formatting != nil {
+		size.escapedBytes += int64(len(n.formatting.head) + len(n.formatting.line) + len(n.formatting.foot))
 	}
 	if size.textBytes > MaxRenderBytes {
 		return errRenderTooLarge
@@ -199,6 +201,7 @@ func (n *node) measure(format Format, size *documentSize, depth int) error {
 // mergeNodes merges the later value over into base, in place. Objects merge, null deletes, and other values
 // replace.
 func mergeNodes(base, over *node) error {
+	// The flat formats are properties and dotenv, which have one line for each field.
 	flat := flatFormats[over.from.format] != nil
 	switch {
 	// A null over a null stays, so that a later source that repeats the base changes nothing. So does a null
@@ -215,7 +218,7 @@ func mergeNodes(base, over *node) error {
 		base.replace(over)
 	// A flat source's items become a list only if their indexes run from 0 without a gap. over is still an
 	// object, so it has only some items, such as a[1] without a[0].
-	case base.kind == kindList && len(over.children) > 0 && over.children[0].indexed:
+	case base.kind == kindList && len(over.children) > 0 && over.children[0].isSubscript:
 		return over.errorf("the items of %q have a gap; a list replaces the whole list, so write every item from 0", clip(over.name))
 	default:
 		return mergeObject(base, over, flat)
@@ -232,7 +235,7 @@ func mergeObject(base, over *node, flat bool) error {
 			base.ownValue = &old
 		}
 	}
-	base.from, base.extra = over.from, mergeExtras(base.extra, over.extra)
+	base.from, base.formatting = over.from, mergeFormatting(base.formatting, over.formatting)
 	if over.ownValue != nil {
 		base.ownValue = over.ownValue
 	}
@@ -244,7 +247,12 @@ func mergeObject(base, over *node, flat bool) error {
 		if old == nil {
 			// A new member may contain nulls, which must become deletions. So merge it into a placeholder
 			// instead of adding it directly.
-			old = &node{kind: kindDeleted, indexed: member.indexed, variable: member.variable, order: member.order}
+			old = &node{
+				kind:         kindDeleted,
+				isSubscript:  member.isSubscript,
+				isDotenvName: member.isDotenvName,
+				order:        member.order,
+			}
 			base.add(member.name, old)
 		}
 		if err := mergeNodes(old, member); err != nil {

@@ -12,11 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
-// This file finds likely mistakes in the sources (input files) of a merge. A node's spelling is its text as
-// written, and style 0 means unquoted YAML. A value such as fixEmpty is a correction that changes the output, so
-// it applies only from its feature level on; below that level, correctsOrWarns warns and returns false.
+// This file warns of source files that are valid, but probably don't say what their author meant. It also names
+// the likely cause of a YAML syntax error.
 
-// Warnings of files that are valid, but probably don't say what their author meant.
 const (
 	warnEmptyValue      = `a name without a value deletes the earlier field and all in it; remove the name, or write null to delete or "" for an empty text`
 	warnDropped         = "this null has no earlier field to delete, so the result lacks it; remove it, or put it into the first source"
@@ -48,6 +46,7 @@ var onlyYAML11 = regexp.MustCompile(`^([yYnN]|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]f
 // checkAmbiguousScalars warns of YAML scalars whose type or value depends on the parser. A conversion to JSON or
 // TOML has to pick one interpretation.
 func (f *fileMerge) checkAmbiguousScalars(n *node) {
+	// Style 0 means that the scalar has no quotes and no tag.
 	isPlainYAML := n.from.format == YAML && n.style == 0
 	// A number's text is its normalized form: the spelling 0755 has the text 493.
 	isRespelled := n.kind == kindNumber && n.spelling != n.text && textfile.IsAmbiguous(n.spelling)
@@ -76,7 +75,9 @@ func (f *fileMerge) resolveNulls(base, over *node) {
 		}
 		// Spring Boot's rules keep nulls in the result, which TOML can't represent.
 		bare, followsSpring := member.spelling == "" && member.tag == "", f.framework == spring && format != TOML
+		// The first case that matches decides. From the third case on, member is a null.
 		switch {
+		// An unquoted text such as pool:32 replaces an object.
 		case old != nil && old.kind == kindObject && member.style == 0 && missingSpace.MatchString(member.text):
 			f.warn(member, warnMissingSpace)
 		case member.kind != kindNull:
@@ -85,9 +86,10 @@ func (f *fileMerge) resolveNulls(base, over *node) {
 		// a deleted field goes on to the cases below.
 		case old != nil && (old.kind == kindNull || (old.kind == kindDeleted && !followsSpring)):
 		// The name is new, so there is nothing to delete. The null stays for Spring Boot. A bare null also stays
-		// in a format that has nulls.
+		// in a format that has nulls. Older releases dropped it, so this waits for the feature level of
+		// fixNewName.
 		case old == nil && (followsSpring || (bare && (format == YAML || format == JSON))):
-			member.keepsNull = f.correctsOrWarns(member, fixNewName)
+			member.keepsNull = f.fixEnabledElseWarn(member, fixNewName)
 		// Any other new null is dropped. That deserves a warning if it may be an accident, or if the format
 		// could have kept it.
 		case old == nil && (bare || format == YAML || format == JSON):
@@ -97,11 +99,12 @@ func (f *fileMerge) resolveNulls(base, over *node) {
 			f.warn(member, warnChartDefault)
 		// An explicit null deletes the field, as intended.
 		case !bare:
+		// A bare null deletes the field too, but that may be an accident.
 		case !followsSpring:
 			f.warn(member, warnEmptyValue)
 		// In Spring Boot a bare null deletes nothing: it leaves an object alone, and empties any other value.
 		// Below the feature level of fixEmpty, it still deletes.
-		case !f.correctsOrWarns(member, fixEmpty):
+		case !f.fixEnabledElseWarn(member, fixEmpty):
 		case old.kind == kindObject:
 			member.kind = kindDeleted // The merge skips it.
 		default:
@@ -118,29 +121,29 @@ func (f *fileMerge) resolveNulls(base, over *node) {
 //   - One of the fields in added, such as spring.profiles.include, activates a profile that is neither mentioned
 //     nor requested. That profile's file is probably missing from the render.
 func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
-	mentioned, similar, starts := map[string]bool{}, false, map[string]bool{}
-	start := func(name string) string { return strings.ToLower(name[:min(2, len(name))]) }
+	mentioned, hasSimilarName, activeInitials := map[string]bool{}, false, map[string]bool{}
+	initials := func(name string) string { return strings.ToLower(name[:min(2, len(name))]) }
 	for name := range active {
-		starts[start(name)] = true
+		activeInitials[initials(name)] = true
 	}
-	for i, s := range f.sections {
-		name := path.Base(s.part.Key)
+	for i, doc := range f.documents {
+		name := path.Base(doc.source.Key)
 		// A file's name mentions each suffix after a dash: application-prod-eu.yml mentions prod-eu and eu. The
-		// loop runs only for the first section (document) of each file.
-		for rest, more := strings.TrimSuffix(name, path.Ext(name)), i == 0 || s.part != f.sections[i-1].part; more; {
+		// loop runs only for the first document of each file.
+		for rest, more := strings.TrimSuffix(name, path.Ext(name)), i == 0 || doc.source != f.documents[i-1].source; more; {
 			_, rest, more = strings.Cut(rest, "-")
 			mentioned[rest] = true
 		}
-		for _, expression := range listedNames(s.conditions()...) {
+		for _, expression := range listedNames(doc.allConditions()...) {
 			for _, token := range profileToken.FindAllString(expression, -1) {
-				mentioned[token], similar = true, similar || starts[start(token)]
+				mentioned[token], hasSimilarName = true, hasSimilarName || activeInitials[initials(token)]
 			}
 		}
 	}
-	if similar && !active["default"] &&
+	if hasSimilarName && !active["default"] &&
 		!slices.ContainsFunc(slices.Collect(maps.Keys(active)), func(name string) bool { return mentioned[name] }) {
-		first := slices.IndexFunc(f.sections, isConditional)
-		f.warnings.add(f.sections[first].part.Key, warnNoProfile)
+		first := slices.IndexFunc(f.documents, isConditional)
+		f.warnings.add(f.documents[first].source.Key, warnNoProfile)
 	}
 	requested := listedNames(&node{text: f.options.Profile})
 	for _, value := range added {

@@ -13,22 +13,22 @@ import (
 )
 
 // This file converts between the YAML library's nodes and the tree of nodes in which files are merged. It keeps
-// order, quoting and comments. A node's extra holds its comments and its key as written.
+// order, quoting and comments.
 
 func (p *parser) parseYAML() error {
 	return eachYAMLDocument(p.text, func(document *yaml.Node) error {
 		root, err := p.yamlValue(document.Content[0], 0, true)
 		if err == nil {
-			root.extra = mergeExtras(extraOf(document), root.extra)
-			p.endSection(root)
+			root.formatting = mergeFormatting(commentsOf(document), root.formatting)
+			p.endDocument(root)
 		}
 		return err
 	})
 }
 
-// yamlValue converts a node of the YAML library, and expands aliases and merge keys. It keeps comments if
-// comments is set, but doesn't copy an anchor's comments to its aliases.
-func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error) {
+// yamlValue converts a node of the YAML library, and expands aliases and merge keys. depth counts the enclosing
+// objects and lists.
+func (p *parser) yamlValue(y *yaml.Node, depth int, keepComments bool) (*node, error) {
 	// The revert of a revision may ask to compare aliases by name, instead of by their targets. The alias then
 	// becomes a string with a special tag.
 	if y.Kind == yaml.AliasNode && p.file.keepsAliases {
@@ -56,16 +56,17 @@ func (p *parser) yamlValue(y *yaml.Node, depth int, comments bool) (*node, error
 	if y.Style&yaml.TaggedStyle != 0 {
 		n.tag = y.ShortTag()
 	}
-	if comments {
-		n.extra = extraOf(written)
+	if keepComments {
+		n.formatting = commentsOf(written)
 	}
-	comments = comments && written == y
+	// Inside an alias, drop the comments. They belong to the anchor, and would otherwise repeat at each use.
+	keepComments = keepComments && written == y
 	switch kind {
 	case kindObject:
-		return n, p.yamlMembers(n, y, depth+1, comments)
+		return n, p.yamlMembers(n, y, depth+1, keepComments)
 	case kindList:
 		for _, item := range y.Content {
-			child, err := p.yamlValue(item, depth+1, comments)
+			child, err := p.yamlValue(item, depth+1, keepComments)
 			if err != nil {
 				return nil, err
 			}
@@ -108,7 +109,7 @@ func isSpecialNumber(text string) bool {
 
 // yamlMembers adds the members of a mapping to object, and expands each merge key (<<) where it appears. The
 // mapping's own members override merged members, and the first merged mapping overrides later ones.
-func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, comments bool) error {
+func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, keepComments bool) error {
 	// merged has the names that came from a merge key. An own member may override such a name once, and isn't a
 	// duplicate.
 	var merged map[string]bool
@@ -116,7 +117,7 @@ func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, comments boo
 		key := resolveAlias(y.Content[i])
 		p.file.yamlBytes += len(key.Value)
 		isMerge := key.ShortTag() == "!!merge" && !p.file.keepsAliases
-		child, err := p.yamlValue(y.Content[i+1], depth, comments && !isMerge)
+		child, err := p.yamlValue(y.Content[i+1], depth, keepComments && !isMerge)
 		if err != nil {
 			return err
 		}
@@ -132,13 +133,13 @@ func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, comments boo
 		if key.Kind != yaml.ScalarNode {
 			return badLine(key.Line, "a field's name is a list or an object; quote it")
 		}
-		extra := &yamlExtra{key: key}
-		if comments {
+		formatting := &yamlFormatting{key: key}
+		if keepComments {
 			written := y.Content[i]
-			extra.head, extra.line, extra.foot = written.HeadComment, written.LineComment, written.FootComment
+			formatting.head, formatting.line, formatting.foot = written.HeadComment, written.LineComment, written.FootComment
 		}
 		// The line fits, because YAML has at most 1 MiB.
-		child.extra, child.line = mergeExtras(extra, child.extra), int32(y.Content[i].Line)
+		child.formatting, child.line = mergeFormatting(formatting, child.formatting), int32(y.Content[i].Line)
 		switch old := object.member(key.Value); {
 		case old == nil:
 			object.add(key.Value, child)
@@ -172,19 +173,19 @@ func (n *node) inherit(from *node, names map[string]bool) error {
 	return nil
 }
 
-func extraOf(y *yaml.Node) *yamlExtra {
+func commentsOf(y *yaml.Node) *yamlFormatting {
 	if y.HeadComment == "" && y.LineComment == "" && y.FootComment == "" {
 		return nil
 	}
-	return &yamlExtra{head: y.HeadComment, line: y.LineComment, foot: y.FootComment}
+	return &yamlFormatting{head: y.HeadComment, line: y.LineComment, foot: y.FootComment}
 }
 
 // maxCommentBytes stops the joining of comments, which many documents could make quadratic.
 const maxCommentBytes = 16 << 10
 
-// mergeExtras combines the comments of an earlier and a later node. It joins their head comments, and their foot
+// mergeFormatting combines the comments of an earlier and a later node. It joins their head comments, and their foot
 // comments. The later line comment replaces the earlier one.
-func mergeExtras(a, b *yamlExtra) *yamlExtra {
+func mergeFormatting(a, b *yamlFormatting) *yamlFormatting {
 	if a == nil || b == nil {
 		return cmp.Or(a, b)
 	}
@@ -194,7 +195,7 @@ func mergeExtras(a, b *yamlExtra) *yamlExtra {
 		}
 		return strings.TrimRight(a, "\n") + "\n" + b
 	}
-	return &yamlExtra{join(a.head, b.head), cmp.Or(b.line, a.line), join(a.foot, b.foot), cmp.Or(a.key, b.key)}
+	return &yamlFormatting{join(a.head, b.head), cmp.Or(b.line, a.line), join(a.foot, b.foot), cmp.Or(a.key, b.key)}
 }
 
 // writeYAML writes root with its comments and styles. The library encodes a few combinations of them wrongly, so
@@ -202,8 +203,8 @@ func mergeExtras(a, b *yamlExtra) *yamlExtra {
 func writeYAML(out *limitedBuffer, root *node) error {
 	for _, styled := range []bool{true, false} {
 		document := &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{root.toYAML(styled)}}
-		if styled && root.extra != nil {
-			document.HeadComment, document.FootComment = root.extra.head, root.extra.foot
+		if styled && root.formatting != nil {
+			document.HeadComment, document.FootComment = root.formatting.head, root.formatting.foot
 		}
 		out.Reset()
 		e := yaml.NewEncoder(out)
@@ -250,15 +251,15 @@ func (n *node) toYAML(styled bool) *yaml.Node {
 			y.Content = append(y.Content, commented)
 		}
 		y.Content = append(y.Content, value)
-		flow = flow && value.Kind == yaml.ScalarNode && child.kind != kindNull && child.extra == nil
-		if !styled || child.extra == nil {
+		flow = flow && value.Kind == yaml.ScalarNode && child.kind != kindNull && child.formatting == nil
+		if !styled || child.formatting == nil {
 			continue
 		}
-		commented.HeadComment, commented.FootComment = child.extra.head, child.extra.foot
+		commented.HeadComment, commented.FootComment = child.formatting.head, child.formatting.foot
 		if (value.Kind == yaml.ScalarNode && value.Value != "") || value.Style&yaml.FlowStyle != 0 {
 			commented = value
 		}
-		commented.LineComment = child.extra.line
+		commented.LineComment = child.formatting.line
 	}
 	if flow || len(y.Content) == 0 {
 		y.Style |= yaml.FlowStyle
@@ -268,10 +269,10 @@ func (n *node) toYAML(styled bool) *yaml.Node {
 
 // toYAMLKey converts a member's name. A name from YAML keeps its type, so that the key 80 stays a number.
 func (n *node) toYAMLKey(styled bool) *yaml.Node {
-	if n.extra == nil || n.extra.key == nil {
+	if n.formatting == nil || n.formatting.key == nil {
 		return yamlString(n.name)
 	}
-	key := n.extra.key
+	key := n.formatting.key
 	if !styled && key.ShortTag() == "!!str" {
 		return yamlString(n.name)
 	}

@@ -105,24 +105,24 @@ var slashInBrackets = regexp.MustCompile(`\[[^\]]*/`)
 // checkLayers adds the warnings that need no parsing of the values. A layer is the keys under one prefix. The
 // first layer is the base, and the others are overlays, which override keys with the same name.
 func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
-	// files holds the names in earlier layers that look like files.
-	files := map[string]bool{}
+	// earlierFiles holds the names in earlier layers that look like files.
+	earlierFiles := map[string]bool{}
 	for layer, parts := range layers {
 		for _, part := range parts {
-			byName := formatByName(part.name)
+			fileFormat := formatByName(part.name)
 			// A plain key may only look like a file: spring.env with the value prod.
 			if !bytes.ContainsAny(part.Value, "=:") {
-				byName = ""
+				fileFormat = ""
 			}
 			// Only values with a JSON or YAML media type merge, so this file replaces the earlier one.
-			if byName != "" && files[part.name] && syntaxOf(part.MediaType) == syntaxOther {
+			if fileFormat != "" && earlierFiles[part.name] && syntaxOf(part.MediaType) == syntaxOther {
 				w.add(part.Key, warnUnmerged)
 			}
-			if byName != "" && layer < len(layers)-1 {
-				files[part.name] = true
+			if fileFormat != "" && layer < len(layers)-1 {
+				earlierFiles[part.name] = true
 			}
 			if flatFormats[format] != nil {
-				w.checkAssignment(part, format, byName, layer)
+				w.checkAssignment(part, format, fileFormat, layer)
 			} else if syntaxOf(part.MediaType) != syntaxOther {
 				w.checkEncrypted(part.Part)
 			}
@@ -149,13 +149,13 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, war
 	}
 	// Run reserves size bytes of memory for the two maps.
 	return w.Run(size, func() error {
-		// Go from the last layer to the base. later holds the later layers' keys by normalized name, and lists
-		// holds the lists whose item [0] a later layer sets.
-		later, lists := map[string]*namedPart{}, map[string]bool{}
+		// Go from the last layer to the base. laterKeys holds the later layers' keys by normalized name, and
+		// restartedLists holds the lists whose item [0] a later layer sets.
+		laterKeys, restartedLists := map[string]*namedPart{}, map[string]bool{}
 		for layer, parts := range slices.Backward(layers) {
 			for _, part := range parts {
 				list, _, isItem := strings.Cut(part.name, "[")
-				if over := later[lookalikeKey(part.name)]; over == nil && isItem && lists[list] {
+				if over := laterKeys[lookalikeKey(part.name)]; over == nil && isItem && restartedLists[list] {
 					warns.add(part.Key, warnListTail)
 				} else if over != nil && over.name != part.name && rename(over.name) != rename(part.name) {
 					warns.add(over.Key, warnOtherName)
@@ -163,23 +163,23 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, war
 			}
 			for i := 0; layer > 0 && i < len(parts); i++ {
 				if list, _, isFirst := strings.Cut(parts[i].name, "[0]"); isFirst {
-					lists[list] = true
+					restartedLists[list] = true
 				}
-				later[lookalikeKey(parts[i].name)] = &parts[i]
+				laterKeys[lookalikeKey(parts[i].name)] = &parts[i]
 			}
 		}
 		return nil
 	})
 }
 
-// checkAssignment warns of a key that loses its meaning as one variable or property. byName is the format that
-// the key's name implies, or "".
-func (w *warnings) checkAssignment(part namedPart, format, byName Format, layer int) {
+// checkAssignment warns of a key that loses its meaning as one variable or property. fileFormat is the format
+// that the key's name implies, or "".
+func (w *warnings) checkAssignment(part namedPart, format, fileFormat Format, layer int) {
 	if format == Properties && slashInBrackets.MatchString(part.name) {
 		w.add(part.Key, warnSlash)
 	}
 	switch value := bytes.TrimSpace(part.Value); {
-	case byName != "" && byName != JSON: // Programs commonly read JSON from a variable.
+	case fileFormat != "" && fileFormat != JSON: // Programs commonly read JSON from a variable.
 		w.add(part.Key, warnWholeFile)
 	case format == Properties && bytes.HasPrefix(value, []byte("[")) && syntaxOf(part.MediaType) != syntaxOther:
 		w.add(part.Key, warnList)

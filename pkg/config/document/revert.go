@@ -157,8 +157,8 @@ func (r *fileRevert) parse(text []byte) (*node, error) {
 		return nil, err
 	}
 	list := &node{kind: kindList}
-	for _, s := range file.sections {
-		list.children = append(list.children, s.root)
+	for _, doc := range file.documents {
+		list.children = append(list.children, doc.root)
 	}
 	return list, nil
 }

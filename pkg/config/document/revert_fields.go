@@ -171,7 +171,7 @@ func mapLines(lineMap threeway.LineMap, after, current *node) {
 			}
 		}
 	case after.kind == kindList:
-		for i, j := range pairItems(after.children, current.children).toUpdated {
+		for i, j := range pairItems(after.children, current.children).toRight {
 			if j != threeway.NoMatch {
 				mapLines(lineMap, after.children[i], current.children[j])
 			}

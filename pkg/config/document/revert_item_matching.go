@@ -12,109 +12,108 @@ import (
 )
 
 // To undo one revision of a list, a revert must find the revision's items in the current list. Their positions
-// may have changed, so this file matches items by what they contain. i indexes the old list, and j the updated
-// one.
+// may have changed, so this file matches items by what they contain. It compares two versions, left and right. i
+// indexes the left list, and j the right one.
 
 // pairing says which items of two versions of a list are the same item.
 type pairing struct {
-	old, updated []*node
-	// toUpdated maps the index of each old item to its index in updated, and toOld is the reverse. An item
-	// without a partner has threeway.NoMatch.
-	toUpdated, toOld []int
-	// ambiguous marks an old item that has duplicates, and whose partner is therefore uncertain.
+	left, right []*node
+	// toRight maps the index of each left item to its index in right, and toLeft is the reverse. An item without
+	// a partner has threeway.NoMatch.
+	toRight, toLeft []int
+	// ambiguous marks a left item that has duplicates, and whose partner is therefore uncertain.
 	ambiguous []bool
 }
 
 // pairItems pairs items by their content, then by their name, and then by field values that no other item has.
 // An item without a partner was added or removed, or changed beyond recognition.
-func pairItems(old, updated []*node) *pairing {
+func pairItems(left, right []*node) *pairing {
 	p := &pairing{
-		old:       old,
-		updated:   updated,
-		toUpdated: slices.Repeat([]int{threeway.NoMatch}, len(old)),
-		toOld:     slices.Repeat([]int{threeway.NoMatch}, len(updated)),
-		ambiguous: make([]bool, len(old)),
+		left:      left,
+		right:     right,
+		toRight:   slices.Repeat([]int{threeway.NoMatch}, len(left)),
+		toLeft:    slices.Repeat([]int{threeway.NoMatch}, len(right)),
+		ambiguous: make([]bool, len(left)),
 	}
 	p.pairByContent()
-	if slices.Contains(p.toUpdated, threeway.NoMatch) && slices.Contains(p.toOld, threeway.NoMatch) {
-		names, updatedNames := describeEach(old, nameOf), describeEach(updated, nameOf)
-		p.pairByName(names, updatedNames)
-		p.pairByUniqueValues(names, updatedNames)
+	if slices.Contains(p.toRight, threeway.NoMatch) && slices.Contains(p.toLeft, threeway.NoMatch) {
+		names, rightNames := describeEach(left, nameOf), describeEach(right, nameOf)
+		p.pairByName(names, rightNames)
+		p.pairByUniqueValues(names, rightNames)
 	}
 	return p
 }
 
 // pair pairs two items, unless one of them has a partner.
 func (p *pairing) pair(i, j int) {
-	if p.toUpdated[i] == threeway.NoMatch && p.toOld[j] == threeway.NoMatch {
-		p.toUpdated[i] = j
-		p.toOld[j] = i
+	if p.toRight[i] == threeway.NoMatch && p.toLeft[j] == threeway.NoMatch {
+		p.toRight[i] = j
+		p.toLeft[j] = i
 	}
 }
 
 // pairByContent pairs equal items: first the items that kept their order, and then the items that moved.
 func (p *pairing) pairByContent() {
-	old, updated := describeEach(p.old, digestOf), describeEach(p.updated, digestOf)
-	for i, j := range threeway.Align(old, updated) {
+	left, right := describeEach(p.left, digestOf), describeEach(p.right, digestOf)
+	for i, j := range threeway.Align(left, right) {
 		if j != threeway.NoMatch {
 			p.pair(i, j)
 		}
 	}
-	// free lists, by digest, the updated items that still have no partner.
+	// free lists, by digest, the right items that still have no partner.
 	free := map[string][]int{}
-	for _, j := range unpaired(p.toOld) {
-		free[updated[j]] = append(free[updated[j]], j)
+	for _, j := range unpaired(p.toLeft) {
+		free[right[j]] = append(free[right[j]], j)
 	}
-	for _, i := range unpaired(p.toUpdated) {
-		if moved := free[old[i]]; len(moved) > 0 {
+	for _, i := range unpaired(p.toRight) {
+		if moved := free[left[i]]; len(moved) > 0 {
 			p.pair(i, moved[0])
-			free[old[i]] = moved[1:]
+			free[left[i]] = moved[1:]
 		}
 	}
 	// Only their neighbours tell equal items apart, such as the two 2s in [--min, 2, --max, 2]. The partner of
 	// such an item is therefore certain only if the number of equal items is unchanged, and the item still
 	// follows the same neighbour.
-	before, after := threeway.PositionsOf(old), threeway.PositionsOf(updated)
-	for i, digest := range old {
-		copies, copiesNow := len(before[digest]), len(after[digest])
-		hasDuplicate := copies > 1 || copiesNow > 1
-		p.ambiguous[i] = hasDuplicate && (copies != copiesNow || !p.followsSameItem(i))
+	inLeft, inRight := threeway.PositionsOf(left), threeway.PositionsOf(right)
+	for i, digest := range left {
+		leftCopies, rightCopies := len(inLeft[digest]), len(inRight[digest])
+		hasDuplicate := leftCopies > 1 || rightCopies > 1
+		p.ambiguous[i] = hasDuplicate && (leftCopies != rightCopies || !p.followsSameItem(i))
 	}
 }
 
-// followsSameItem reports whether an old item and its partner both come first, or have predecessors that are
+// followsSameItem reports whether a left item and its partner both come first, or have predecessors that are
 // unambiguously paired.
 func (p *pairing) followsSameItem(i int) bool {
 	if i == 0 {
-		return p.toUpdated[i] == 0
+		return p.toRight[i] == 0
 	}
-	return p.toUpdated[i-1] != threeway.NoMatch && !p.ambiguous[i-1] && p.toUpdated[i] == p.toUpdated[i-1]+1
+	return p.toRight[i-1] != threeway.NoMatch && !p.ambiguous[i-1] && p.toRight[i] == p.toRight[i-1]+1
 }
 
 // pairByName pairs the items whose name occurs exactly once in each version.
-func (p *pairing) pairByName(names, updatedNames []string) {
-	before, after := threeway.PositionsOf(names), threeway.PositionsOf(updatedNames)
+func (p *pairing) pairByName(names, rightNames []string) {
+	inLeft, inRight := threeway.PositionsOf(names), threeway.PositionsOf(rightNames)
 	for i, name := range names {
-		if name != "" && len(before[name]) == 1 && len(after[name]) == 1 {
-			p.pair(i, after[name][0])
+		if name != "" && len(inLeft[name]) == 1 && len(inRight[name]) == 1 {
+			p.pair(i, inRight[name][0])
 		}
 	}
 }
 
-// pairByUniqueValues pairs each remaining old item with the updated item that has its unique values, unless
-// their names differ. For example, {host: a, port: 1} pairs with {host: a, port: 2} if no other item has the
-// host a.
-func (p *pairing) pairByUniqueValues(names, updatedNames []string) {
-	before, after := indexValues(p.old), indexValues(p.updated)
-	for _, i := range unpaired(p.toUpdated) {
-		unique := before.uniqueValues(p.old[i])
-		// The candidate is found through the first of these values that exactly one updated item has.
-		at := slices.IndexFunc(unique, func(value fieldValue) bool { return len(after[value]) == 1 })
+// pairByUniqueValues pairs each remaining left item with the right item that has its unique values, unless their
+// names differ. For example, {host: a, port: 1} pairs with {host: a, port: 2} if no other item has the host a.
+func (p *pairing) pairByUniqueValues(names, rightNames []string) {
+	inLeft, inRight := indexValues(p.left), indexValues(p.right)
+	for _, i := range unpaired(p.toRight) {
+		unique := inLeft.uniqueValues(p.left[i])
+		// The candidate is found through the first of these values that exactly one right item has.
+		at := slices.IndexFunc(unique, func(value fieldValue) bool { return len(inRight[value]) == 1 })
 		if at < 0 {
 			continue
 		}
-		j := after[unique[at]][0]
-		if after.matches(j, unique) && names[i] == updatedNames[j] {
+		j := inRight[unique[at]][0]
+		if inRight.matches(j, unique) && names[i] == rightNames[j] {
 			p.pair(i, j)
 		}
 	}
@@ -122,7 +121,7 @@ func (p *pairing) pairByUniqueValues(names, updatedNames []string) {
 
 // reorders reports whether two paired items have changed their order.
 func (p *pairing) reorders() bool {
-	return !slices.IsSorted(slices.DeleteFunc(slices.Clone(p.toUpdated), func(j int) bool {
+	return !slices.IsSorted(slices.DeleteFunc(slices.Clone(p.toRight), func(j int) bool {
 		return j == threeway.NoMatch
 	}))
 }
@@ -186,7 +185,7 @@ func nameOf(item *node) string {
 	}
 	// The item is a whole document of its file.
 	if item.from != nil && item.from.root == item {
-		profiles := slices.DeleteFunc(item.from.conditions(), func(n *node) bool { return n.kind == kindObject })
+		profiles := slices.DeleteFunc(item.from.allConditions(), func(n *node) bool { return n.kind == kindObject })
 		names = append(names, fmt.Sprintf("profiles=%q", describeEach(profiles, digestOf)))
 	}
 	if len(names) == 0 {

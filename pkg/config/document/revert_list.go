@@ -19,10 +19,9 @@ type listRevert struct {
 	fields fieldRevert
 	path   string
 	items  threeway.Versions[[]*node]
-	// withBefore and withCurrent pair the items of After with the same items in Before and in Current. Both
-	// start from After: toUpdated maps an index of After to the other version, and toOld maps it back. An item
-	// without a partner has threeway.NoMatch.
-	withBefore, withCurrent *pairing
+	// afterVsBefore and afterVsCurrent pair the same items in two versions. After is the left side of both, so
+	// afterVsCurrent.toRight[i] is the index in Current of After's item i, or threeway.NoMatch.
+	afterVsBefore, afterVsCurrent *pairing
 	// unmoved marks the items of After that the revision neither added nor moved.
 	unmoved []bool
 	// kept has the reverted form of each item of Current, or nil if the revert removes or moves the item.
@@ -35,19 +34,19 @@ type listRevert struct {
 func (f fieldRevert) revertList(path string, v threeway.Versions[*node]) (*node, error) {
 	before, after, current := v.Before.children, v.After.children, v.Current.children
 	l := &listRevert{
-		fields:      f,
-		path:        path,
-		items:       threeway.Versions[[]*node]{Before: before, After: after, Current: current},
-		withBefore:  pairItems(after, before),
-		withCurrent: pairItems(after, current),
-		kept:        slices.Clone(current),
-		restored:    make([]*node, len(before)),
+		fields:         f,
+		path:           path,
+		items:          threeway.Versions[[]*node]{Before: before, After: after, Current: current},
+		afterVsBefore:  pairItems(after, before),
+		afterVsCurrent: pairItems(after, current),
+		kept:           slices.Clone(current),
+		restored:       make([]*node, len(before)),
 	}
-	if l.withBefore.reorders() && l.withCurrent.reorders() {
+	if l.afterVsBefore.reorders() && l.afterVsCurrent.reorders() {
 		return nil, fmt.Errorf("the order of %s changed again", describeField(path))
 	}
 	// The longest sequence of items that kept their order counts as unmoved.
-	l.unmoved = threeway.InOrder(l.withBefore.toUpdated)
+	l.unmoved = threeway.InOrder(l.afterVsBefore.toRight)
 	hasNewItems, err := l.restoreRemoved()
 	if err != nil {
 		return nil, err
@@ -64,22 +63,22 @@ func (f fieldRevert) revertList(path string, v threeway.Versions[*node]) (*node,
 // reports whether Current has new items, which neither Before nor After has.
 func (l *listRevert) restoreRemoved() (hasNewItems bool, err error) {
 	// removed has indexes of Before, and added has indexes of Current. An item in both was added again.
-	removed, added := unpaired(l.withBefore.toOld), unpaired(l.withCurrent.toOld)
+	removed, added := unpaired(l.afterVsBefore.toLeft), unpaired(l.afterVsCurrent.toLeft)
 	readded := pairItems(pick(l.items.Before, removed), pick(l.items.Current, added))
 	for i, at := range removed {
-		item, again := l.items.Before[at], readded.toUpdated[i]
+		item, again := l.items.Before[at], readded.toRight[i]
 		if again == threeway.NoMatch {
 			l.restored[at] = item
 		} else if !sameValue(item, l.items.Current[added[again]]) {
 			return false, changedSince(l.itemPath(added[again]))
 		}
 	}
-	return slices.Contains(readded.toOld, threeway.NoMatch), nil
+	return slices.Contains(readded.toLeft, threeway.NoMatch), nil
 }
 
 // revertItem undoes the revision's change to item i of After, and records the result in kept or restored.
 func (l *listRevert) revertItem(i int, hasNewItems bool) error {
-	beforeIndex, currentIndex := l.withBefore.toUpdated[i], l.withCurrent.toUpdated[i]
+	beforeIndex, currentIndex := l.afterVsBefore.toRight[i], l.afterVsCurrent.toRight[i]
 	item := threeway.Versions[*node]{After: l.items.After[i]}
 	if beforeIndex != threeway.NoMatch {
 		item.Before = l.items.Before[beforeIndex]
@@ -90,7 +89,7 @@ func (l *listRevert) revertItem(i int, hasNewItems bool) error {
 		return nil
 	// The item can't be told from its duplicates. Or it seems to be gone, but one of Current's new items might
 	// be its edited form.
-	case l.withCurrent.ambiguous[i], currentIndex == threeway.NoMatch && hasNewItems:
+	case l.afterVsCurrent.ambiguous[i], currentIndex == threeway.NoMatch && hasNewItems:
 		return ambiguousItem(l.path)
 	case currentIndex == threeway.NoMatch && beforeIndex == threeway.NoMatch && !l.removedAny():
 		return nil // A later change removed what the revision added.
@@ -115,29 +114,31 @@ func (l *listRevert) revertItem(i int, hasNewItems bool) error {
 
 // removedAny reports whether the revision removed an item. An item that it seems to have added may then be an
 // edited form of the removed item.
-func (l *listRevert) removedAny() bool { return slices.Contains(l.withBefore.toOld, threeway.NoMatch) }
+func (l *listRevert) removedAny() bool {
+	return slices.Contains(l.afterVsBefore.toLeft, threeway.NoMatch)
+}
 
 // arrange returns the kept items in their current order, with each restored item next to its former neighbour.
 func (l *listRevert) arrange() (items []*node) {
-	behind, ahead := l.gaps()
+	firstGap, lastGap := l.gaps()
 	// inGap[i] holds the restored items that go before item i of Current.
 	inGap := make([][]*node, len(l.kept)+1)
 	passed := 0 // This counts the items of After that precede the position being restored.
 	for beforeIndex, item := range l.restored {
-		if afterIndex := l.withBefore.toOld[beforeIndex]; afterIndex != threeway.NoMatch && l.unmoved[afterIndex] {
+		if afterIndex := l.afterVsBefore.toLeft[beforeIndex]; afterIndex != threeway.NoMatch && l.unmoved[afterIndex] {
 			passed = afterIndex + 1
 		}
 		if item == nil {
 			continue
 		}
-		gap := behind[passed]
+		gap := firstGap[passed]
 		// If the revision put another item at this position, the restored item takes that item's place.
 		// Otherwise, laterFirst decides whether it goes after or before any items that were added here since.
 		if passed < len(l.unmoved) && !l.unmoved[passed] {
 			passed++
-			gap = behind[passed]
+			gap = firstGap[passed]
 		} else if l.fields.laterFirst {
-			gap = ahead[passed]
+			gap = lastGap[passed]
 		}
 		inGap[gap] = append(inGap[gap], item)
 	}
@@ -151,26 +152,26 @@ func (l *listRevert) arrange() (items []*node) {
 }
 
 // gaps maps each gap between the items of After to a range of gaps in Current. Gap i is the position before item
-// i. If After is [a, b] and Current is [a, x, b], the gap between a and b has become two gaps: behind[1] is
-// directly behind a, and ahead[1] is directly ahead of b. If a neighbour is gone, the nearest surviving item
-// takes its role.
-func (l *listRevert) gaps() (behind, ahead []int) {
+// i. If After is [a, b] and Current is [a, x, b], the gap between a and b has become two gaps: firstGap[1] is
+// between a and x, and lastGap[1] between x and b. If a neighbour is gone, the nearest surviving item takes its
+// role.
+func (l *listRevert) gaps() (firstGap, lastGap []int) {
 	count := len(l.items.After)
-	behind, ahead = make([]int, count+1), make([]int, count+1)
-	for i, currentIndex := range l.withCurrent.toUpdated {
-		behind[i+1] = behind[i]
+	firstGap, lastGap = make([]int, count+1), make([]int, count+1)
+	for i, currentIndex := range l.afterVsCurrent.toRight {
+		firstGap[i+1] = firstGap[i]
 		if currentIndex != threeway.NoMatch {
-			behind[i+1] = currentIndex + 1
+			firstGap[i+1] = currentIndex + 1
 		}
 	}
-	ahead[count] = len(l.items.Current)
-	for i, currentIndex := range slices.Backward(l.withCurrent.toUpdated) {
-		ahead[i] = ahead[i+1]
+	lastGap[count] = len(l.items.Current)
+	for i, currentIndex := range slices.Backward(l.afterVsCurrent.toRight) {
+		lastGap[i] = lastGap[i+1]
 		if currentIndex != threeway.NoMatch {
-			ahead[i] = currentIndex
+			lastGap[i] = currentIndex
 		}
 	}
-	return behind, ahead
+	return firstGap, lastGap
 }
 
 func (l *listRevert) itemPath(currentIndex int) string {

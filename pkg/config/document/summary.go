@@ -159,7 +159,7 @@ func describeEncoding(data []byte) string {
 func lineName(index int) string { return fmt.Sprintf("line %d", index+1) }
 
 // documents returns a file's parsed documents, or nil if it has no format, doesn't parse or exceeds the budget.
-func (s *Summarizer) documents(p *Part) []*section {
+func (s *Summarizer) documents(p *Part) []*sourceDocument {
 	if formatOf(*p) == "" || len(p.Value) > MaxSummaryValueBytes ||
 		s.bytes+len(p.Value) > summaryBytes || s.nodes >= summaryNodes {
 		return nil
@@ -172,7 +172,7 @@ func (s *Summarizer) documents(p *Part) []*section {
 	if err != nil {
 		return nil
 	}
-	return file.sections
+	return file.documents
 }
 
 // add counts a changed field, and lists it if it is among the first.

@@ -2,10 +2,10 @@ package channel
 
 import "slices"
 
-// A rollout moves a channel's readers, step by step, from its stable release to a new one, the candidate. This
-// file holds the part of its progress that is stored, and so survives a change of leader. A document is one
-// render of the keys, and stands for the readers that request it. A bake is the time for which a step lasts
-// after its readers have accepted. A withdrawal returns all readers to the stable release.
+// This file holds the part of a rollout's progress that is stored, and so survives a change of leader. A rollout
+// moves a channel's readers from its stable release to a candidate. Readers may render different documents from
+// one release, such as api.yaml and worker.env, and a candidate may break only one of them. So progress is
+// recorded for each document.
 
 // Limits of a Fleet. Every member enforces them when it applies the log, so they must be the same on all.
 const (
@@ -22,8 +22,8 @@ const (
 type Fleet struct {
 	// Steps replace the policy's steps, if the policy's steps were edited during the rollout.
 	Steps []Step
-	// Wide is set once the rollout tries each document, and no longer just one reader. That starts with the
-	// second half of step "1".
+	// Wide is set once the rollout tries the candidate on each document, and no longer on just one reader. That
+	// starts with the second half of StepOne.
 	Wide bool
 	// Round is raised to end the long polls of the candidate's readers, so that they report again.
 	Round uint64
@@ -34,7 +34,8 @@ type Fleet struct {
 	// EndedBy is who ended the rollout by a request.
 	EndedBy string
 	// Suspects and Retries are readers that failed on the candidate, and get the stable release to show whether
-	// they work there. For Suspects, that is unknown so far. Retries failed on the stable release before.
+	// they work there. A reader in Retries has failed on the stable release before. For a reader in Suspects,
+	// the result there is still unknown.
 	Suspects, Retries []uint64
 	Documents         []RolloutDocument
 }
@@ -51,7 +52,7 @@ type RolloutDocument struct {
 	Exits uint64
 	// Several is set once the document had two readers.
 	Several bool
-	// Passed is set once a reader has accepted the candidate for a whole bake.
+	// Passed is set once a reader has accepted the candidate for the whole time of Policy.Bake.
 	Passed bool
 	// Ended is set once a reader has exited on the candidate. The document is then never dropped.
 	Ended bool
@@ -80,7 +81,8 @@ func (f *Fleet) Equal(other *Fleet) bool {
 		slices.Equal(f.Retries, other.Retries) && slices.Equal(f.Documents, other.Documents)
 }
 
-// WithdrawalCause says what a withdrawal shows about the change. The words are stored.
+// WithdrawalCause says why all readers were returned to the stable release, and so what that shows about the
+// change. The words are stored.
 type WithdrawalCause string
 
 // The causes of a withdrawal. No cause is recorded below RetryLevel.
@@ -124,7 +126,8 @@ type Attempt struct {
 	ScheduledRetries uint64
 	// Accepted is set once a reader has worked on the candidate of a retry.
 	Accepted bool
-	// Reverts is set if the candidate has the values of the previous release, and gets short bakes.
+	// Reverts is set if the candidate has the values of the previous release. Its steps then have a short bake
+	// time.
 	Reverts bool
 	// Shared is set while a ConfigExport's workloads have the candidate, and no update is blocked.
 	Shared bool

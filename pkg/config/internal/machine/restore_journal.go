@@ -11,9 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// This file restores the journal, the list of past revisions. A snapshot stores a change with only the entry
-// that it replaced (Before). The entry that it wrote (After) is stored as a live entry, or as the Before of the
-// key's next change. Linking finds each After again, and so checks that history is consistent.
+// This file restores the journal, the list of past revisions. A snapshot stores each entry once. If revision 5
+// put a=1 and revision 8 put a=2, then a=2 is stored as a live entry, and a=1 as the Before of revision 8's
+// change. Linking makes each of them the After of the change that wrote it, and so checks that history is
+// consistent.
 
 // readRevision reads a revision of the journal with its changes.
 func (r *frameReader) readRevision(c *contents, fields []byte) error {
@@ -39,6 +40,8 @@ func (r *frameReader) readRevision(c *contents, fields []byte) error {
 	if n := len(r.revisions); n > 0 {
 		last = r.revisions[n-1].Number
 	}
+	// Revisions must ascend, be no newer than the store, and fit their limits. A stored reason may end with an
+	// event, which has its own limit.
 	if in.Malformed || len(in.Rest) > 0 || number <= last || number > c.revision || ageMillis > c.history.AgeMillis ||
 		len(DecodeReason(reason)) > model.MaxReasonBytes || len(reason) > model.MaxReasonBytes+maxEventBytes ||
 		changes > model.MaxRevisionChanges || !validNamespace {
@@ -118,8 +121,8 @@ func (r *frameReader) previous(p mvcc.PackedEntry) mvcc.Version {
 type linker struct {
 	*contents
 	revisions []*mvcc.PackedRevision
-	// replaced holds the changes whose tombstones a later change replaced.
-	replaced map[*mvcc.PackedChange]struct{}
+	// supersededDeletes holds the deletes whose keys were written again later. Their tombstones aren't restored.
+	supersededDeletes map[*mvcc.PackedChange]struct{}
 }
 
 // link sets After in each change, and moves the revisions into the journal.
@@ -128,7 +131,7 @@ type linker struct {
 // entries, and then goes from the newest revision to the oldest. When it reaches a change, After must already be
 // set.
 func (r *frameReader) link(c *contents) error {
-	l := linker{contents: c, revisions: r.revisions, replaced: map[*mvcc.PackedChange]struct{}{}}
+	l := linker{contents: c, revisions: r.revisions, supersededDeletes: map[*mvcc.PackedChange]struct{}{}}
 	var err error
 	c.namespaces.Scan(func(_ string, ns *mvcc.Namespace) bool {
 		ns.Entries.Scan(func(key string, p mvcc.PackedEntry) bool {
@@ -180,16 +183,16 @@ func (l *linker) linkEntry(ns *mvcc.Namespace, key string, p mvcc.PackedEntry) e
 			u.ModRevision, key)
 	}
 	change := &l.revisions[at].Changes[u.ChangeIndex]
-	_, replaced := l.replaced[change]
+	_, superseded := l.supersededDeletes[change]
 	switch {
 	// The change must have p's key, and no other entry may have been linked to it. A tombstone (version 0) must
 	// equal the one that readChange rebuilt.
-	case change.Key != key, replaced, u.Version > 0 && change.After != nil, u.Version == 0 &&
+	case change.Key != key, superseded, u.Version > 0 && change.After != nil, u.Version == 0 &&
 		!bytes.Equal(change.After, p):
 		return fmt.Errorf("%w: change %d of revision %d, of key %q, didn't make an entry of key %q",
 			model.ErrBadSnapshot, u.ChangeIndex, u.ModRevision, change.Key, key)
 	case u.Version == 0:
-		l.replaced[change] = struct{}{}
+		l.supersededDeletes[change] = struct{}{}
 	}
 	change.Key, change.After = key, p // One copy of a key is enough.
 	return nil
@@ -214,7 +217,7 @@ func (l *linker) finishChange(ns *mvcc.Namespace, change *mvcc.PackedChange) err
 	if change.After == nil {
 		return fmt.Errorf("%w: nothing is left of a put of key %q", model.ErrBadSnapshot, change.Key)
 	}
-	if _, replaced := l.replaced[change]; replaced || !change.After.Deleted() {
+	if _, superseded := l.supersededDeletes[change]; superseded || !change.After.Deleted() {
 		return nil
 	}
 	_, live := ns.Entries.Get(change.Key)

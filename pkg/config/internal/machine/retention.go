@@ -6,11 +6,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// This file prunes history after each log entry. A floor is the oldest readable revision: History.Oldest for all
-// namespaces, and History.Floors for single ones. A share is a namespace's part of history. A purge is a user's
-// request to remove all history of one namespace.
+// This file prunes history after each log entry. Pruning raises a floor, the oldest readable revision:
+// History.Oldest for all namespaces, or History.Floors for a single one.
 
-// PurgeSteps replaces mvcc.PruneSteps during a purge. It is larger, because a user is waiting.
+// PurgeSteps replaces mvcc.PruneSteps during a purge, in which a user removes all history of one namespace. It
+// is larger, because the user is waiting.
 const PurgeSteps = 4096
 
 // prune removes revisions that are purged or exceed the retention limits.
@@ -25,7 +25,7 @@ func (m *Machine) prune() {
 	if h.Purge.Pending() {
 		stepLimit = PurgeSteps
 	}
-	for steps, target := 0, h.Bytes-m.current.added; steps < stepLimit || h.Bytes > target; {
+	for steps, bytesBeforeEntry := 0, h.Bytes-m.current.added; steps < stepLimit || h.Bytes > bytesBeforeEntry; {
 		r, namespaceOnly, ok := m.nextToPrune()
 		if !ok {
 			break
@@ -51,50 +51,50 @@ func (m *Machine) prune() {
 // that only this namespace's floor (its oldest readable revision) rises.
 func (m *Machine) nextToPrune() (r mvcc.Revision, namespaceOnly, ok bool) {
 	h, settings := &m.history, &m.settings
-	first, ok := h.Journal.First()
+	oldest, ok := h.Journal.First()
 	if !ok {
-		return first, false, false
+		return oldest, false, false
 	}
-	full := h.Bytes > settings.HistoryBytes
-	aged := uint64(h.Journal.Length) > settings.HistoryRevisions &&
-		h.AgeMillis-first.AgeMillis > settings.HistoryAgeMillis
-	var share mvcc.HistoryShare
+	tooLarge := h.Bytes > settings.HistoryBytes
+	tooOld := uint64(h.Journal.Length) > settings.HistoryRevisions &&
+		h.AgeMillis-oldest.AgeMillis > settings.HistoryAgeMillis
+	var namespaceHistory mvcc.HistoryShare
 	switch namespace, purging := h.Purge.Namespaces.Min(); {
 	// A purge goes first.
 	case purging:
-		share, _ = h.Shares.ByName.Get(namespace)
+		namespaceHistory, _ = h.Shares.ByName.Get(namespace)
 	// The store's oldest revision goes if it is already unreadable, or too old. Below FloorLevel, namespaces
 	// have no floors of their own, so it also goes if history is too large.
-	case first.Number <= h.Oldest, aged, full && settings.FeatureLevel < model.FloorLevel:
-		return first, false, true
+	case oldest.Number <= h.Oldest, tooOld, tooLarge && settings.FeatureLevel < model.FloorLevel:
+		return oldest, false, true
 	// The namespace with the most history pays, so that a busy namespace can't push out the history of quiet
 	// ones.
-	case full:
-		share, _ = h.Shares.BySize.Max()
+	case tooLarge:
+		namespaceHistory, _ = h.Shares.BySize.Max()
 	default:
-		return first, false, false
+		return oldest, false, false
 	}
-	r, ok = h.Journal.Get(share.First)
+	r, ok = h.Journal.Get(namespaceHistory.First)
 	return r, true, ok
 }
 
 // dropRevision removes the oldest revision of a namespace, and the entries that it replaced.
-func (m *Machine) dropRevision(first mvcc.Revision) {
-	m.authors.ReleaseRevision(first)
-	if first.Deletes {
-		m.dropTombstones(first)
+func (m *Machine) dropRevision(oldest mvcc.Revision) {
+	m.authors.ReleaseRevision(oldest)
+	if oldest.Deletes {
+		m.dropTombstones(oldest)
 	}
-	m.history.Remove(first)
+	m.history.Remove(oldest)
 }
 
 // dropTombstones removes the tombstones that a revision created.
-func (m *Machine) dropTombstones(first mvcc.Revision) {
-	ns := m.namespace(first.Namespace())
+func (m *Machine) dropTombstones(oldest mvcc.Revision) {
+	ns := m.namespace(oldest.Namespace())
 	m.dirty[ns.Name] = struct{}{}
-	for changeIndex := range first.Changes {
-		key := first.Key(changeIndex)
+	for changeIndex := range oldest.Changes {
+		key := oldest.Key(changeIndex)
 		// The key may have been recreated and deleted again by later revisions.
-		if tombstone, found := ns.Tombstones.Get(key); found && tombstone.ModRevision() == first.Number {
+		if tombstone, found := ns.Tombstones.Get(key); found && tombstone.ModRevision() == oldest.Number {
 			m.removeTombstone(ns, key)
 		}
 	}
@@ -106,8 +106,8 @@ func (m *Machine) dropTombstones(first mvcc.Revision) {
 // than the store's, and a watcher that has seen all of the namespace's changes can continue.
 func (m *Machine) applyPurge(f *logcmd.Purge) model.Result {
 	h := &m.history
-	if share, ok := h.Shares.ByName.Get(f.Namespace); ok {
-		h.Floors.Raise(f.Namespace, share.Last)
+	if namespaceHistory, ok := h.Shares.ByName.Get(f.Namespace); ok {
+		h.Floors.Raise(f.Namespace, namespaceHistory.Last)
 		h.Purge.Namespaces.Insert(f.Namespace)
 	}
 	m.commitEmptyRevision()

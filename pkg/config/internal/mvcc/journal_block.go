@@ -37,10 +37,10 @@ type block struct {
 	// also either the key's current entry, or the before of its next change. So a sealed block drops after, and
 	// finds those entries through next.
 	after, before []PackedEntry
-	// replaced holds the concatenated entries of before, once joinBefore has set before to nil.
-	replaced []byte
-	// ends holds the end offset of each entry in replaced.
-	ends []uint32
+	// joinedBefore holds the concatenated entries of before, once joinBefore has set before to nil.
+	joinedBefore []byte
+	// joinedEnds holds the end offset of each entry in joinedBefore.
+	joinedEnds []uint32
 	// deltas holds the large replaced values that are stored as edits of an earlier version. The replaced entry
 	// of such a change lacks its value. Other changes have nil, and the slice ends with the last delta.
 	deltas []*Delta
@@ -135,13 +135,13 @@ func (b *block) holds(at int) bool { return b.removed&(1<<at) == 0 }
 // exceed a quarter of the bytes, which gives a removal a constant average cost.
 func (b *block) without(number uint64) *block {
 	at, _ := b.find(number)
-	rest := *b
-	rest.removed |= 1 << at
-	rest.removedBytes += b.revisions[at].bytes
-	if 4*rest.removedBytes > rest.bytes {
-		rest = rest.compact()
+	remaining := *b
+	remaining.removed |= 1 << at
+	remaining.removedBytes += b.revisions[at].bytes
+	if 4*remaining.removedBytes > remaining.bytes {
+		remaining = remaining.compact()
 	}
-	return &rest
+	return &remaining
 }
 
 // compact returns a copy that shares no memory with the removed revisions.
@@ -152,20 +152,20 @@ func (b *block) compact() block {
 			revisions, changes = revisions+1, changes+b.revisions[at].Changes
 		}
 	}
-	rest := newBlock(revisions, changes)
+	remaining := newBlock(revisions, changes)
 	for at := range b.revisions {
 		if b.holds(at) {
-			rest.copyRevision(b.revisionAt(at))
+			remaining.copyRevision(b.revisionAt(at))
 		}
 	}
 	// Keep the form of b: a sealed block has no after, and may have joined its before.
 	if b.after == nil {
-		rest.after = nil
+		remaining.after = nil
 	}
 	if b.before == nil {
-		rest.joinBefore()
+		remaining.joinBefore()
 	}
-	return rest
+	return remaining
 }
 
 // copyRevision adds a revision of another block.
@@ -191,15 +191,15 @@ func (b *block) copyRevision(r Revision) {
 // sealedCopy returns the compact form of a full block. It drops after and, if the replaced entries are small,
 // joins them into one buffer.
 func (b *block) sealedCopy() *block {
-	full := *b
-	full.after = nil
+	sealed := *b
+	sealed.after = nil
 	// Deltas point to the memory of a large entry, their base. If that entry were joined, existing deltas would
 	// keep the original alive as a duplicate, and new deltas would keep the whole buffer alive.
 	hasLarge := slices.ContainsFunc(b.before, func(p PackedEntry) bool { return len(p) >= deltaFromBytes })
-	if !hasLarge && full.beforeBytes() <= maxJoinedBytes {
-		full.joinBefore()
+	if !hasLarge && sealed.beforeBytes() <= maxJoinedBytes {
+		sealed.joinBefore()
 	}
-	return &full
+	return &sealed
 }
 
 func (b *block) beforeBytes() (size int) {
@@ -209,12 +209,12 @@ func (b *block) beforeBytes() (size int) {
 	return size
 }
 
-// joinBefore moves the entries of before into replaced.
+// joinBefore moves the entries of before into joinedBefore.
 func (b *block) joinBefore() {
-	b.replaced, b.ends = make([]byte, 0, b.beforeBytes()), make([]uint32, len(b.before))
+	b.joinedBefore, b.joinedEnds = make([]byte, 0, b.beforeBytes()), make([]uint32, len(b.before))
 	for i, p := range b.before {
-		b.replaced = append(b.replaced, p...)
-		b.ends[i] = uint32(len(b.replaced)) // at most maxJoinedBytes
+		b.joinedBefore = append(b.joinedBefore, p...)
+		b.joinedEnds[i] = uint32(len(b.joinedBefore)) // at most maxJoinedBytes
 	}
 	b.before = nil
 }
@@ -277,12 +277,12 @@ func (r Revision) beforeHead(changeIndex int) PackedEntry {
 	if r.block.before != nil {
 		return r.block.before[at]
 	}
-	begin, end := uint32(0), r.block.ends[at]
+	begin, end := uint32(0), r.block.joinedEnds[at]
 	if at > 0 {
-		begin = r.block.ends[at-1]
+		begin = r.block.joinedEnds[at-1]
 	}
 	if begin == end {
 		return nil
 	}
-	return r.block.replaced[begin:end:end]
+	return r.block.joinedBefore[begin:end:end]
 }

@@ -60,6 +60,7 @@ func (l *lineRevert) checkEdits(undo, later []edit) (pending []edit, err error) 
 		}
 		touches := len(later) > 0 && later[0].start <= e.end
 		switch {
+		// A later change has made this very edit, so nothing is left to undo here.
 		case touches && later[0].equal(e):
 		case touches:
 			return nil, fmt.Errorf("the text changed again at or near line %d", l.currentLineNumber(e.start))
@@ -110,6 +111,7 @@ func (l *lineRevert) isAmbiguous(e edit) bool {
 	last := max(e.end-1, 0) // For an insertion, this is the line above.
 	anchor := l.anchors[e.start]
 	switch {
+	// No unique line precedes the edit, so there is no anchor to check its position against.
 	case anchor == NoMatch:
 		return false
 	case l.inCurrent[anchor] == NoMatch && len(l.positions.Current[l.after[anchor]]) > 0:

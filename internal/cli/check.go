@@ -20,8 +20,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// This file is the check command. Its input has sets and consumers. A set is the keys of one ConfigSet or
-// directory. A consumer is a ConfigChannel or ConfigExport, which reads keys and names the folders to merge.
+// This file is the check command. It validates the keys that ConfigSets or a directory declare, and writes
+// nothing.
 
 // manifestBytesMax limits the manifests that check reads.
 const manifestBytesMax = 64 << 20
@@ -98,7 +98,8 @@ func (r checkResult) String() string {
 	return fmt.Sprintf("%s: valid; keys: %d, %s", r.Source, r.Keys, schemas)
 }
 
-// checkInput holds the resources found in manifests. A directory is represented as a single ConfigSet.
+// checkInput holds the resources to check. Sets has the keys of each ConfigSet, or of the one directory.
+// Consumers has the ConfigChannels and ConfigExports, which declare no keys, but name the folders to merge.
 type checkInput struct {
 	exchange.Resources
 	isDirectory bool
@@ -113,7 +114,7 @@ type checkRun struct {
 	client *client.Client
 	// checkers holds the schemas of each namespace.
 	checkers map[string]*schemacheck.Checker
-	// results[i] is the result of input.Sets[i]. The results of invalid consumers follow.
+	// results[i] is the result of input.Sets[i]. The results of invalid ConfigChannels and ConfigExports follow.
 	results []checkResult
 }
 
@@ -171,8 +172,8 @@ func (r *checkRun) checkAll(ctx context.Context) error {
 	return nil
 }
 
-// readCheckInput reads the directory or the manifests at opts.path. It fails unless it finds a set of keys or an
-// invalid resource to report, so that an empty pipe never passes the check.
+// readCheckInput reads the directory or the manifests at opts.path. It fails unless it finds files, a ConfigSet
+// or an invalid resource to report, so that an empty pipe never passes the check.
 func readCheckInput(env *command.Env, opts *checkOptions) (*checkInput, error) {
 	if info, err := os.Stat(opts.path); err == nil && info.IsDir() && opts.path != "-" {
 		sets, err := readCheckDirectory(env, opts)
@@ -193,8 +194,8 @@ func readCheckInput(env *command.Env, opts *checkOptions) (*checkInput, error) {
 	if err != nil {
 		return nil, err
 	}
-	hasMistake := slices.ContainsFunc(found.Consumers, func(c exchange.Consumer) bool { return c.Err != nil })
-	if len(found.Sets) == 0 && !hasMistake {
+	hasInvalidResource := slices.ContainsFunc(found.Consumers, func(c exchange.Consumer) bool { return c.Err != nil })
+	if len(found.Sets) == 0 && !hasInvalidResource {
 		return nil, fmt.Errorf("%s has no ConfigSet; check the command that produced it, or name a directory of files", in.Name)
 	}
 	for i, set := range found.Sets {
@@ -236,8 +237,8 @@ func readCheckDirectory(env *command.Env, opts *checkOptions) ([]exchange.Declar
 	return []exchange.DeclaredSet{{Name: opts.path, Prefix: opts.prefix, Items: source.Items}}, nil
 }
 
-// checkSet checks the syntax of each key. Unless --syntax-only is set, it also validates the key against its
-// schemas.
+// checkSet checks the syntax of each key of one ConfigSet or directory. Unless --syntax-only is set, it also
+// validates the key against its schemas, and keeps the namespace's schemas in r.checkers for checkMerged.
 func (r *checkRun) checkSet(ctx context.Context, set exchange.DeclaredSet) (result checkResult, err error) {
 	env := r.env
 	result = checkResult{Source: set.Name, Namespace: set.Namespace, Keys: len(set.Items), Problems: []string{}}

@@ -10,12 +10,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// This file is the part of check that validates merged documents. Readers merge a stack of layers (folders),
-// such as prod/ over base/. Each file may be valid alone, while the result breaks a schema. A set is the keys of
-// one ConfigSet or directory, and a consumer is a ConfigChannel or ConfigExport that names a stack.
+// This file is the part of check that validates merged files, such as prod/app.yaml over base/app.yaml. Each
+// file may be valid alone, while the result breaks a schema.
 
-// checkMerged validates the merged documents of one namespace. With --strict, a violation is a
-// problem of the set that causes it. Otherwise it is a warning.
+// checkMerged validates the merged files of one namespace. With --strict, it adds each violation to the problems
+// of the ConfigSet or directory whose prefix covers the violating key. Otherwise it only warns.
 func (r *checkRun) checkMerged(ctx context.Context, namespace string) error {
 	violations, err := r.checkers[namespace].CheckMerged(ctx, r.mergeInput(namespace))
 	if err != nil {
@@ -39,8 +38,8 @@ func (r *checkRun) checkMerged(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// warnOfGaps reports empty layers and keys that no schema covers. Both may be intended, so they don't fail the
-// check.
+// warnOfGaps warns of folders to merge that have no keys, and of keys that no schema covers. Both may be
+// intended, so they don't fail the check.
 func (r *checkRun) warnOfGaps(ctx context.Context, namespace string) error {
 	warnings, err := r.checkers[namespace].Gaps(ctx, r.mergeInput(namespace))
 	if err != nil {
@@ -52,7 +51,7 @@ func (r *checkRun) warnOfGaps(ctx context.Context, namespace string) error {
 	return nil
 }
 
-// mergeInput returns the whole input's changes to a namespace.
+// mergeInput collects the keys that all ConfigSets, or the directory, would write and delete in a namespace.
 func (r *checkRun) mergeInput(namespace string) schemacheck.Input {
 	in := schemacheck.Input{Parts: map[string]document.Part{}}
 	for i, set := range r.input.Sets {
@@ -67,6 +66,7 @@ func (r *checkRun) mergeInput(namespace string) schemacheck.Input {
 			in.Parts[key] = document.Part{Key: key, MediaType: item.Type, Value: item.Value}
 		}
 	}
+	// Each ConfigChannel and ConfigExport names a list of folders to merge, such as base/ and prod/.
 	for _, consumer := range r.input.Consumers {
 		if cmp.Or(consumer.Namespace, r.opts.namespace) == namespace {
 			in.Stacks = append(in.Stacks, consumer.Layers)

@@ -111,17 +111,18 @@ func (r *sideReader) read(ctx context.Context, side *diffSide) error {
 	for i, layer := range side.layers {
 		side.layers[i] = strings.TrimSuffix(layer, "/") + "/"
 	}
-	// named has only the user's layers, whereas resolveChannel may set side.layers to the channel's.
-	named := side.layers
+	// Save the user's layers now, because resolveChannel fills an empty side.layers with the channel's.
+	userLayers := side.layers
 	if side.channel != "" {
 		if err := r.resolveChannel(ctx, side); err != nil {
 			return err
 		}
 	}
 	layers := side.layers
-	// For the single layer app/prod/, read app/base/ first. It joins side.layers only for messages.
-	if len(named) == 1 && path.Base(named[0]) != "base" {
-		parent, _ := path.Split(strings.TrimSuffix(named[0], "/"))
+	// For the single layer app/prod/, read app/base/ here, before the loop below reads app/prod/. Adding it to
+	// side.layers only changes the side's name in messages.
+	if len(userLayers) == 1 && path.Base(userLayers[0]) != "base" {
+		parent, _ := path.Split(strings.TrimSuffix(userLayers[0], "/"))
 		found, err := r.readLayer(ctx, side, parent+"base/")
 		// A release may not cover base/. The node then rejects the read, and the side has no base layer.
 		isOutsideRelease := side.release != "" && errors.Is(err, client.CodeInvalid)
@@ -129,7 +130,7 @@ func (r *sideReader) read(ctx context.Context, side *diffSide) error {
 			return err
 		}
 		if found {
-			side.layers = []string{parent + "base/", named[0]}
+			side.layers = []string{parent + "base/", userLayers[0]}
 		}
 	}
 	for _, layer := range layers {
@@ -137,7 +138,8 @@ func (r *sideReader) read(ctx context.Context, side *diffSide) error {
 		if err != nil {
 			return err
 		}
-		if !found && len(named) > 0 {
+		// An empty layer that the user typed may be misspelled.
+		if !found && len(userLayers) > 0 {
 			r.env.Warnf("layer %q has no keys; list the keys with: %s list %s", layer, r.env.ProgramName(), r.namespace)
 		}
 	}

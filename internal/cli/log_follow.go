@@ -17,10 +17,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file is log --follow. It long-polls the store's history, and delivers each revision at least once. The
-// position (log_position.go) is the revision up to which all were delivered; its checkpoint is the last
-// delivered revision with its time. A gap event tells the receivers that revisions may be missing, because
-// history was pruned or the store was replaced.
+// This file is log --follow. It long-polls the store's history, and delivers each revision at least once. If
+// revisions may be missing, because history was pruned or the store was replaced, it says so in an event of the
+// kind "gap".
 
 const (
 	// followWait is the duration of one long poll.
@@ -37,6 +36,8 @@ type logTailer struct {
 	*command.Env
 	*logOptions
 	client *client.Client
+	// position is the progress that --state saves. It has the revision up to which all were delivered
+	// (deliveredTo), the last delivered revision with its time (checkpoint), and the cluster's ID and members.
 	position
 	// reportedFloor is the floor (the revision up to which history was pruned) of the last reported gap.
 	reportedFloor uint64
@@ -117,17 +118,17 @@ func (t *logTailer) resume(text string) error {
 		return fmt.Errorf("--state %s holds no revision; name another file, or remove it to start from now", t.stateFile)
 	}
 	// A time in --from (t.Since) only says where the first run starts. Drop it once a run has advanced.
-	if saved.after != 0 {
+	if saved.deliveredTo != 0 {
 		t.Since = time.Time{}
 	}
 	saved.clusterID = cmp.Or(saved.clusterID, t.clusterID)
 	t.position = saved
-	return t.advance(saved.after)
+	return t.advance(saved.deliveredTo)
 }
 
 // advance moves the position to revision, and saves it in the --state file if there is one.
 func (t *logTailer) advance(revision uint64) error {
-	t.after = revision
+	t.deliveredTo = revision
 	if t.stateFile == "" {
 		return nil
 	}
@@ -142,11 +143,11 @@ func (t *logTailer) readCluster(ctx context.Context) (cluster *client.Cluster, e
 	return cluster, err
 }
 
-// catchUp waits for new revisions, and delivers them oldest first. The node returns pages newest first. So
-// catchUp pages back to the oldest, keeping only a stack of cursors, and then reads the newer pages again as it
-// pops them.
+// catchUp waits for new revisions, and delivers them oldest first, although the node returns pages newest first.
+// It keeps only a stack of cursors in memory. With the pages A (oldest), B and C, it reads C, B and A, delivers
+// A, and then reads B and C again to deliver them.
 func (t *logTailer) catchUp(ctx context.Context, wait time.Duration) error {
-	page, err := t.read(ctx, t.after, 0, wait)
+	page, err := t.read(ctx, t.deliveredTo, 0, wait)
 	if err != nil {
 		return err
 	}
@@ -164,16 +165,16 @@ func (t *logTailer) catchUp(ctx context.Context, wait time.Duration) error {
 	}
 	// A cursor is the exclusive upper bound of a page. page.Next is the cursor of the next older page, or 0 if
 	// this page has the oldest undelivered revisions.
-	for cursors := []uint64{page.Revision + 1}; err == nil; page, err = t.read(ctx, t.after, cursors[len(cursors)-1], 0) {
+	for stack := []uint64{page.Revision + 1}; err == nil; page, err = t.read(ctx, t.deliveredTo, stack[len(stack)-1], 0) {
 		if page.Next != 0 {
-			cursors = append(cursors, page.Next)
+			stack = append(stack, page.Next)
 			continue
 		}
-		end := cursors[len(cursors)-1] - 1
-		if err := t.deliverPage(ctx, page, end); err != nil || len(cursors) == 1 {
+		end := stack[len(stack)-1] - 1
+		if err := t.deliverPage(ctx, page, end); err != nil || len(stack) == 1 {
 			return err
 		}
-		cursors = cursors[:len(cursors)-1]
+		stack = stack[:len(stack)-1]
 	}
 	return err
 }
@@ -184,7 +185,7 @@ func (t *logTailer) catchUp(ctx context.Context, wait time.Duration) error {
 // isn't available, the store counts as replaced when none of its earlier members remains.
 func (t *logTailer) storeWasReplaced(ctx context.Context, cluster *client.Cluster, revision uint64) (bool, error) {
 	otherID := cluster.ClusterID != "" && cluster.ClusterID != t.clusterID
-	if otherID || revision < t.after {
+	if otherID || revision < t.deliveredTo {
 		return true, nil
 	}
 	if t.checkpoint.revision == 0 {
@@ -213,14 +214,15 @@ func (t *logTailer) storeWasReplaced(ctx context.Context, cluster *client.Cluste
 // startOver delivers a gap event for a replaced store, which is now at revision. It moves the position to just
 // before that store's first undelivered event.
 func (t *logTailer) startOver(ctx context.Context, revision uint64) error {
-	next := t.after // A restored store shares the history that was already delivered.
+	resumeAfter := t.deliveredTo // A restored store shares the history that was already delivered.
 	// A recreated store, or one that is behind the position, is delivered from its start.
-	if revision < max(t.after, restoredRevisionMin) {
-		next = 0
+	if revision < max(t.deliveredTo, restoredRevisionMin) {
+		resumeAfter = 0
 		t.reportedFloor = 0
 	}
 	t.checkpoint = checkpoint{}
-	return t.deliverGap(ctx, next, fmt.Sprintf("the store was replaced after revision %d; its last events may be missing, and those of the new store follow", t.after))
+	return t.deliverGap(ctx, resumeAfter, fmt.Sprintf("the store was replaced after revision %d; its last events may be missing, and those of the new store follow",
+		t.deliveredTo))
 }
 
 // deliverPage delivers a page's revisions oldest first, and advances the position to end. If history was pruned
@@ -229,8 +231,8 @@ func (t *logTailer) deliverPage(ctx context.Context, page *client.ActivityPage, 
 	if page.Floor > t.reportedFloor {
 		t.reportedFloor = page.Floor
 		text := fmt.Sprintf("history no longer has changes of %s up to revision %d; some after revision %d may be missing",
-			cmp.Or(t.Namespace, "some namespaces"), page.Floor, t.after)
-		if err := t.deliverGap(ctx, t.after, text); err != nil {
+			cmp.Or(t.Namespace, "some namespaces"), page.Floor, t.deliveredTo)
+		if err := t.deliverGap(ctx, t.deliveredTo, text); err != nil {
 			return err
 		}
 	}
@@ -240,7 +242,7 @@ func (t *logTailer) deliverPage(ctx context.Context, page *client.ActivityPage, 
 			return err
 		}
 	}
-	if end == t.after {
+	if end == t.deliveredTo {
 		return nil
 	}
 	return t.advance(end)

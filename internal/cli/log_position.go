@@ -15,8 +15,8 @@ const positionBytesMax = 4 << 10
 
 // position records how far log --follow has delivered a store's history, and identifies that store.
 type position struct {
-	// after is the revision up to which everything was delivered.
-	after uint64
+	// deliveredTo is the revision up to which everything was delivered.
+	deliveredTo uint64
 	// clusterID identifies the cluster whose revisions were delivered. It may be empty.
 	clusterID string
 	// members holds the IDs of that cluster's members. A member gets a new ID when its disk is wiped.
@@ -59,7 +59,7 @@ func (p *position) allMembersReplaced(cluster *client.Cluster) bool {
 // encode returns the content of the --state file. The first line is enough to resume.
 func (p *position) encode() []byte {
 	return fmt.Appendf(nil, "%d %s\nmembers %s\nwitness %d %d\n",
-		p.after, p.clusterID, strings.Join(p.members, " "), p.checkpoint.revision, p.checkpoint.millis)
+		p.deliveredTo, p.clusterID, strings.Join(p.members, " "), p.checkpoint.revision, p.checkpoint.millis)
 }
 
 // parsePosition parses the output of encode. ok is false if the text is malformed.
@@ -70,7 +70,7 @@ func parsePosition(text string) (p position, ok bool) {
 	if err != nil {
 		return position{}, false
 	}
-	p = position{after: after, clusterID: clusterID}
+	p = position{deliveredTo: after, clusterID: clusterID}
 	for _, line := range lines[1:] {
 		name, rest, _ := strings.Cut(line, " ")
 		switch name {

@@ -105,9 +105,9 @@ func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 	return unfinishedPurge(status)
 }
 
-// purge checks the releases, asks for confirmation, and purges the namespace.
+// purge checks for mistakes, asks for confirmation, and purges the namespace.
 func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
-	if err := checkReleases(ctx, env, c, opts); err != nil {
+	if err := checkBeforePurge(ctx, env, c, opts); err != nil {
 		return fmt.Errorf("nothing was purged: %w", err)
 	}
 	if !opts.yes {
@@ -131,7 +131,7 @@ func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeO
 		return nil
 	}
 	// Check again, because a release may have been created during the confirmation.
-	return refuseOlderVersions(ctx, env, c, opts)
+	return refuseIfReleaseHoldsOldValue(ctx, env, c, opts)
 }
 
 // awaitDisks polls the purge status until no member is still rewriting its disk, or --wait has passed.

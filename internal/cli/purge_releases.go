@@ -16,13 +16,14 @@ import (
 // a leaked value can survive in a release. This file finds such releases and says how to remove them. If a
 // channel serves the release to readers, a newer release must be rolled out first.
 
-// checkReleases reports the values that would survive a purge. With --key, it fails if a release holds an older
-// version of the key or, without --force, if the key is unknown.
-func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
+// checkBeforePurge catches a purge that would miss the leaked value. It fails if a release holds an older
+// version of --key or, without --force, if the key is unknown and so probably misspelled. Without --key, it
+// checks the whole namespace instead.
+func checkBeforePurge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
 	if opts.key == "" {
-		return checkNamespace(ctx, env, c, opts)
+		return checkWholeNamespace(ctx, env, c, opts)
 	}
-	if err := refuseOlderVersions(ctx, env, c, opts); err != nil {
+	if err := refuseIfReleaseHoldsOldValue(ctx, env, c, opts); err != nil {
 		return err
 	}
 	readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
@@ -44,11 +45,11 @@ func checkReleases(ctx context.Context, env *command.Env, c *client.Client, opts
 		opts.namespace, opts.key)
 }
 
-// checkNamespace runs before the confirmation of a purge without --key. It warns of releases with past values,
-// and of a namespace without keys or history. Such a namespace may be a typo, but purging it can make sense,
-// because the disks can still hold its pruned history. With --yes, the user has no chance to react to that
-// warning, so it becomes an error. --force skips the test for an empty namespace.
-func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
+// checkWholeNamespace is checkBeforePurge for a purge without --key. It warns of releases with past values, and
+// of a namespace whose name may be misspelled.
+func checkWholeNamespace(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
+	// This warning informs the user's answer to the prompt. With --yes there is no prompt, and the same warning
+	// from reportRetainedData after the purge is enough.
 	if !opts.yes {
 		if err := warnOfReleases(ctx, env, c, opts.namespace); err != nil {
 			return err
@@ -56,10 +57,12 @@ func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opt
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	// Errors are ignored here, because the purge itself reports an unavailable node.
+	// A namespace without keys or history may be a typo. --force purges it anyway, because the disks can still
+	// hold its pruned history. Errors are ignored here, because the purge itself reports an unavailable node.
 	if usage, err := c.NamespaceUsage(ctx, opts.namespace, client.ReadOptions{}); err == nil &&
 		usage.Bytes == 0 && !opts.force {
 		if history, err := c.HistoryShare(ctx, opts.namespace, client.ReadOptions{}); err == nil && history.Bytes == 0 {
+			// Without a prompt, the user couldn't react to a warning.
 			if opts.yes {
 				return fmt.Errorf("namespace %s has no keys and no history; check the spelling, or add --force to rewrite the disks anyway", opts.namespace)
 			}
@@ -71,7 +74,7 @@ func checkNamespace(ctx context.Context, env *command.Env, c *client.Client, opt
 
 // warnOfReleases names the releases that keep past values of any key.
 func warnOfReleases(ctx context.Context, env *command.Env, c *client.Client, namespace string) error {
-	names, err := olderReleases(ctx, env, c, &purgeOptions{namespace: namespace})
+	names, err := releasesWithOldValues(ctx, env, c, &purgeOptions{namespace: namespace})
 	if command.Denied(err) {
 		env.Warnf("releases keep their values, and you may not read the releases of %s", namespace)
 		return nil
@@ -97,6 +100,8 @@ func reportRetainedData(ctx context.Context, env *command.Env, c *client.Client,
 		return nil
 	}
 	for _, ch := range channels {
+		// A channel stores free text in two places: in its last rollout, and in Held, the reason why it serves
+		// nothing.
 		if ch.Rollout != nil || ch.Held != "" {
 			env.Notef("channel %s keeps its last message, reasons and names, which may quote a value; "+
 				"read them with: %s channel get %s %[1]s --output json%[4]s", ch.Name,
@@ -106,9 +111,10 @@ func reportRetainedData(ctx context.Context, env *command.Env, c *client.Client,
 	return err
 }
 
-// refuseOlderVersions returns an error if a release holds an older version of --key.
-func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
-	names, err := olderReleases(ctx, env, c, opts)
+// refuseIfReleaseHoldsOldValue returns an error if a release holds an older version of --key. It then also sets
+// env.Advise to the commands that get rid of those releases.
+func refuseIfReleaseHoldsOldValue(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
+	names, err := releasesWithOldValues(ctx, env, c, opts)
 	if err != nil || len(names) == 0 {
 		return err
 	}
@@ -118,7 +124,7 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 	if err != nil {
 		return err
 	}
-	steps := rolloutSteps(env, c, opts.namespace, channels, names)
+	steps := suggestRollouts(env, c, opts.namespace, channels, names)
 	flags := command.ConnectionFlags(env)
 	for _, name := range names {
 		steps = append(steps, fmt.Sprintf("Delete the release: {conclave} release delete %s %s%s",
@@ -129,8 +135,9 @@ func refuseOlderVersions(ctx context.Context, env *command.Env, c *client.Client
 	return fmt.Errorf("these releases hold an older version of %q: %s", opts.key, strings.Join(names, ", "))
 }
 
-// rolloutSteps suggests one rollout for each channel that serves any of the releases.
-func rolloutSteps(
+// suggestRollouts returns lines of advice, with a rollout command for each channel that serves any of the
+// releases. A release can't be deleted while a channel serves it.
+func suggestRollouts(
 	env *command.Env, c *client.Client, namespace string, channels []client.Channel, releases []string,
 ) (steps []string) {
 	hasChecks := false
@@ -140,10 +147,13 @@ func rolloutSteps(
 		if len(served) == 0 {
 			continue
 		}
+		// Print a warning now if the suggested rollout would also bring back a change that was withdrawn.
 		rollouts.WarnOfWithdrawn(env, c, command.Pending{Namespace: namespace, Channel: ch.Name})
 		var step strings.Builder
 		fmt.Fprintf(&step, "Channel %s serves %s. Roll out the new value first: ", ch.Name, strings.Join(served, " and "))
 		fmt.Fprintf(&step, "{conclave} rollout start %s %s%s", namespace, ch.Name, command.ConnectionFlags(env))
+		// Add a flag such as "--check smoke=" for each health check that the channel requires. CheckAdvice below
+		// tells the user to fill in the commands.
 		step.WriteString(rollouts.BlankCheckFlags(ch))
 		hasChecks = hasChecks || len(ch.Policy.Checks) > 0
 		steps = append(steps, step.String())
@@ -168,9 +178,9 @@ func servedReleases(ch *client.Channel, releases []string) (served []string) {
 	return served
 }
 
-// olderReleases returns the names of the releases that hold an outdated value of --key or, without that flag, of
-// any key.
-func olderReleases(
+// releasesWithOldValues returns the names of the releases that hold an outdated value of --key or, without
+// that flag, of any key.
+func releasesWithOldValues(
 	ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions,
 ) (names []string, err error) {
 	listCtx, cancel := context.WithTimeout(ctx, env.Timeout)
@@ -180,20 +190,22 @@ func olderReleases(
 		return nil, err
 	}
 	if slices.ContainsFunc(releases, func(r client.Release) bool { return r.Layers != "" }) {
-		// A release with layers holds only some folders. A user who may read only some folders gets a partial
-		// list, which could miss a release with the leaked value. Reading the usage needs permission on the
-		// whole namespace, so this call serves only to fail for such a user.
+		// A release with Layers holds only some folders, and a user who may read only some folders gets a
+		// partial list of releases. That list could miss the leaked value, so fail for such a user.
+		// NamespaceUsage is called only because it needs permission on the whole namespace.
 		if _, err := c.NamespaceUsage(listCtx, opts.namespace, client.ReadOptions{}); err != nil {
 			return nil, err
 		}
 	}
 	for _, r := range releases {
 		for _, prefix := range r.Prefixes() {
-			older, err := holdsOlder(ctx, env, c, opts, client.DiffOptions{Prefix: prefix, FromRelease: r.Name})
+			holdsOldValue, err := releaseHoldsOldValue(ctx, env, c, opts,
+				client.DiffOptions{Prefix: prefix, FromRelease: r.Name})
+			// CodeNoRelease means that the release was deleted after the listing, so it holds nothing.
 			if err != nil && !errors.Is(err, client.CodeNoRelease) {
 				return nil, err
 			}
-			if older {
+			if holdsOldValue {
 				names = append(names, r.Name)
 				break
 			}
@@ -202,20 +214,20 @@ func olderReleases(
 	return names, nil
 }
 
-// holdsOlder reports whether the release in o has a key that has since changed or been deleted. With --key, only
-// that key counts.
-func holdsOlder(
-	ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions, o client.DiffOptions,
+// releaseHoldsOldValue reports whether the release diff.FromRelease has a key under diff.Prefix that has since
+// changed or been deleted. With --key, only that key counts.
+func releaseHoldsOldValue(
+	ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions, diff client.DiffOptions,
 ) (bool, error) {
 	if opts.key != "" {
-		if !strings.HasPrefix(opts.key, o.Prefix) {
+		if !strings.HasPrefix(opts.key, diff.Prefix) {
 			return false, nil
 		}
-		o.Prefix = opts.key
+		diff.Prefix = opts.key
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	for d, err := range c.Diff(ctx, opts.namespace, o) {
+	for d, err := range c.Diff(ctx, opts.namespace, diff) {
 		// With --key db/url, the diff also covers keys such as db/url_replica. The key itself sorts first, so a
 		// difference in any other key means that there is nothing more to find.
 		if err != nil || (opts.key != "" && d.Key != opts.key) {

@@ -32,7 +32,8 @@ type putter struct {
 	*command.Env
 	*putOptions
 	source command.Input
-	// checkedType is the media type for which the value was last checked.
+	// checkedType is the media type for which the value was last checked. It keeps a retry from repeating the
+	// warnings.
 	checkedType string
 }
 
@@ -89,7 +90,8 @@ func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error)
 		env.Warnf("key %q starts or ends with white space", p.key)
 	}
 	p.IfRevision, p.IfExists = opts.ifMatch.Revision, opts.ifMatch.Exists
-	switch byName, known := exchange.TypeByExtension(p.source.Name); {
+	// The first source of a media type wins: --type, --value, the file's extension, and the key's current type.
+	switch byName, hasKnownExtension := exchange.TypeByExtension(p.source.Name); {
 	case p.Type != "":
 	case env.Changed("value"):
 		p.Type = textType
@@ -98,9 +100,10 @@ func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error)
 		if p.strict {
 			return env.Write(ctx, p.sendStrictValue)
 		}
-	case known:
+	case hasKnownExtension:
 		p.Type = byName
 	case p.IfAbsent:
+		// Only a new key can be written, so there is no current type to keep.
 		p.Type = binaryType
 	default:
 		return env.Write(ctx, p.sendWithCurrentType)
@@ -151,6 +154,8 @@ func (p *putter) sendStrictValue(w command.Conn) (uint64, error) {
 		}
 		// The value was checked above, so send needn't check it again as text.
 		p.checkedType = o.Type
+	// If the key is new or the user may not read it, there is no known type to check against, and the write goes
+	// ahead.
 	case err != nil && !errors.Is(err, client.ErrNotFound) && !command.Denied(err):
 		return 0, err
 	}
@@ -191,7 +196,7 @@ func (p *putter) sendWithCurrentType(w command.Conn) (uint64, error) {
 		p.RepeatFlags = " --type '" + strings.ReplaceAll(o.Type, "'", `'\''`) + "'"
 		switch {
 		case o.IdempotencyKey != "":
-			return p.sendRepeatable(w, o)
+			return p.sendWithUserKey(w, o)
 		// Add no condition if the user gave a revision, if --if-match '*' found no key, or on the last attempt.
 		case o.IfRevision != 0, o.IfExists && entry == nil, races == typeRacesMax:
 			return p.send(w, o)
@@ -208,14 +213,16 @@ func (p *putter) sendWithCurrentType(w command.Conn) (uint64, error) {
 	}
 }
 
-// sendRepeatable writes with the user's idempotency key. Nodes recognize a repeated command
-// only if it sends the same request, so it gets no added condition. If the media type has
-// changed since the first run, the key's earlier types are tried to get that run's result.
-func (p *putter) sendRepeatable(w command.Conn, o client.PutOptions) (uint64, error) {
+// sendWithUserKey writes with the user's --idempotency-key. Nodes recognize a repeated command only if it sends
+// the same request, so the write gets no added condition.
+func (p *putter) sendWithUserKey(w command.Conn, o client.PutOptions) (uint64, error) {
 	revision, err := p.send(w, o)
 	if !errors.Is(err, client.CodeIdempotencyKeyReused) {
 		return revision, err
 	}
+	// An earlier run sent a different request with this idempotency key, perhaps because the stored key had
+	// another media type then. Try each type that the run could have chosen. The matching request gets that
+	// run's result.
 	types, seen := []string{binaryType}, 0
 	for version, err := range w.History(w.Ctx, p.namespace, p.key, client.ReadOptions{}) {
 		seen++

@@ -16,10 +16,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file is the revert command, which undoes one revision. In the node's preview, a key's Before is its
-// current entry, and After is the entry to restore, or nil to delete the key. A conflict is a key that has
-// changed again since the revision. The preview tries to merge each conflict: Merged is then the current value
-// with only the revision's fields undone, and otherwise Refusal says why that failed.
+// This file is the revert command, which undoes one revision. A key that has changed again since then is a
+// conflict, which the node's preview tries to merge. If revision 71 changed the field pool of app.yaml, and
+// revision 72 the field url, the merged file has the old pool and the new url.
 
 // namedConflictsMax limits the keys in the error of a revert.
 const namedConflictsMax = 10
@@ -30,13 +29,14 @@ type revertOptions struct {
 	yes, dryRun         bool
 }
 
-// revertConflictError names the keys that changed after a revision and don't merge.
-type revertConflictError struct{ preview *client.RevertPreview }
+// previewConflictError ends a revert whose preview already shows conflicts that don't merge. It names those
+// keys.
+type previewConflictError struct{ preview *client.RevertPreview }
 
-func (e *revertConflictError) Error() string {
+func (e *previewConflictError) Error() string {
 	p := e.preview
 	var keys []string
-	// unnamed ends up counting the conflicts that are neither known to merge nor named in keys.
+	// unnamed is the N of the final "N more": all conflicts, minus those that merge and those that keys names.
 	unnamed := p.Conflicts
 	// Changes lists the conflicts first, and may be truncated.
 	for _, c := range p.Changes[:min(p.Conflicts, len(p.Changes))] {
@@ -58,6 +58,8 @@ func (e *revertConflictError) Error() string {
 		p.Reverts, strings.Join(keys, ", "))
 }
 
+// describeConflict names a key with its current revision and, if the node gave it, the reason why it doesn't
+// merge. c.Before is the entry before the revert, and so the current one.
 func describeConflict(c client.RevertChange) string {
 	switch {
 	case c.Before == nil:
@@ -69,7 +71,7 @@ func describeConflict(c client.RevertChange) string {
 }
 
 // Is gives the error the exit status of a failed condition.
-func (e *revertConflictError) Is(target error) bool { return target == client.ErrChanged }
+func (e *previewConflictError) Is(target error) bool { return target == client.ErrChanged }
 
 const revertAdvice = "Revert the later change first, unless it already undid this one. Find it with: {conclave} log NAMESPACE"
 
@@ -137,7 +139,7 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	if canMergeConflicts(preview) {
 		result, err = writeMerged(ctx, env, c, preview)
 	} else if preview != nil && preview.Conflicts > 0 {
-		err = &explainedConflict{preview, err}
+		err = &rejectedRevertError{preview, err}
 	}
 	if err != nil {
 		return err
@@ -149,14 +151,14 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	return env.ShowLine(result, result.Revision)
 }
 
-// explainedConflict wraps the node's error for a conflicting revert. It adds the first key that can't be merged,
-// and the reason.
-type explainedConflict struct {
+// rejectedRevertError wraps the node's rejection of a revert that --yes sent without a preview. It adds the
+// first key that can't be merged, and the reason.
+type rejectedRevertError struct {
 	preview *client.RevertPreview
 	cause   error
 }
 
-func (e *explainedConflict) Error() string {
+func (e *rejectedRevertError) Error() string {
 	for _, c := range e.preview.Changes {
 		if c.Refusal != "" {
 			return fmt.Sprintf("%v; %q doesn't merge: %s", e.cause, c.Key, c.Refusal)
@@ -165,7 +167,7 @@ func (e *explainedConflict) Error() string {
 	return e.cause.Error()
 }
 
-func (e *explainedConflict) Unwrap() error { return e.cause }
+func (e *rejectedRevertError) Unwrap() error { return e.cause }
 
 // canMergeConflicts reports whether a preview lists every key, has conflicts, and has a merged value for each
 // conflict.
@@ -180,6 +182,8 @@ func writeMerged(
 ) (*client.RevertResult, error) {
 	txn := client.Txn{Namespace: p.Namespace}
 	for _, change := range p.Changes {
+		// Require the key's current entry (Before), or its absence. Write the merged value, or else the value to
+		// restore (After). Without either, the reverted revision created the key, so delete it.
 		unchanged, op := client.Condition{Key: change.Key, Exists: new(false)},
 			client.Operation{Op: client.OpDelete, Key: change.Key}
 		if change.Before != nil {
@@ -214,7 +218,7 @@ func previewRevert(
 		return nil, err
 	case p.Conflicts > 0 && !canMergeConflicts(p):
 		env.Advise = func(error) string { return revertAdvice }
-		return nil, &revertConflictError{p}
+		return nil, &previewConflictError{p}
 	case opts.dryRun && env.Output != command.OutputText:
 		return p, env.Encode(p)
 	case p.Changed == 0:

@@ -27,9 +27,11 @@ type Cache struct {
 	// entries at its EventSync. loading is nil at other times.
 	entries, loading map[string]*Entry
 	revision         uint64
-	// confirmedAt is when a node last confirmed that entries are complete up to revision. Age counts from it.
+	// confirmedAt is when the watched node last confirmed that entries have all that the node has, up to
+	// revision. Age counts from it. It advances even if that node is cut off from its cluster.
 	confirmedAt time.Time
-	// currentAt is a time up to which entries have every acknowledged write, or zero. Staleness counts from it.
+	// currentAt is a time up to which entries have every write that the cluster acknowledged, or zero. Staleness
+	// counts from it. It stands still while the watched node is cut off.
 	currentAt time.Time
 	// changed is closed at the next change of entries, and ready when they are first loaded.
 	changed, ready chan struct{}
@@ -68,6 +70,8 @@ func (c *Cache) Run(ctx context.Context) error {
 func (c *Cache) apply(event *Event, currentAt time.Time) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	// A watch sends the initial keys as EventChanges, then EventSync, and then later changes and periodic
+	// bookmarks. EventResync starts that sequence again.
 	switch event.Kind {
 	case EventResync:
 		c.loading = map[string]*Entry{}
@@ -77,6 +81,7 @@ func (c *Cache) apply(event *Event, currentAt time.Time) {
 		if c.restored {
 			return
 		}
+		// While a new state is loading, the old entries get no changes, and so don't become more current.
 		if c.loading == nil && currentAt.After(c.currentAt) {
 			c.currentAt = currentAt
 		}

@@ -49,8 +49,8 @@ type failover[T any] struct {
 	running []int
 	// next is the index of the next endpoint to try, and started counts the attempts so far.
 	next, started int
-	// delay is how long the attempts may receive nothing before another attempt starts.
-	delay time.Duration
+	// hedgeAfter is how long the attempts may receive nothing before another attempt starts.
+	hedgeAfter time.Duration
 	// failure is the error that the call returns unless an attempt succeeds.
 	failure *Error
 	// lastNodeError is the last error that a node sent, or nil.
@@ -77,10 +77,10 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 		copies = copiesMax
 	}
 	f.permits, f.results = make(chan struct{}, copies), make(chan attempt[T], 1)
-	f.next, f.delay = int(f.client.preferred.Load()), hedgeDelay(ctx, len(f.call.body))
+	f.next, f.hedgeAfter = int(f.client.preferred.Load()), hedgeDelay(ctx, len(f.call.body))
 	// A node without a quorum soon answers such a read with old data. Ask another node before that happens.
 	if f.call.staleIfError > 0 {
-		f.delay = min(f.delay, fallbackHedgeDelay)
+		f.hedgeAfter = min(f.hedgeAfter, fallbackHedgeDelay)
 	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -91,7 +91,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	index, ping := f.chooseEndpoint()
 	var coordinator sync.WaitGroup
 	coordinator.Add(1)
-	hedgeTimer := time.AfterFunc(f.delay, func() {
+	hedgeTimer := time.AfterFunc(f.hedgeAfter, func() {
 		defer coordinator.Done()
 		// The hedge delay has already passed, so the first check is due at once.
 		value, err = f.finish(ctx, cancel, 0)
@@ -107,7 +107,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 		return first.value, nil
 	}
 	f.results <- first
-	return f.finish(ctx, cancel, f.delay)
+	return f.finish(ctx, cancel, f.hedgeAfter)
 }
 
 // finish calls race, then cancels the remaining attempts and waits for their results. A cancelled attempt may
@@ -148,6 +148,7 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 	for backingOff := false; ; {
 		select {
 		case <-ctx.Done():
+			// During a backoff, there may be no running attempt to wait for.
 			if f.failure != nil && backingOff {
 				return value, false // The last failure is more informative than the context's error.
 			}
@@ -159,7 +160,7 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 				f.start(ctx)
 			}
 			backingOff = false
-			timer.Reset(f.delay)
+			timer.Reset(f.hedgeAfter)
 		case result := <-f.results:
 			if f.record(result) {
 				return result.value, true
@@ -251,7 +252,8 @@ func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] 
 	return result
 }
 
-// record notes the end of an attempt, and reports whether it succeeded.
+// record removes an ended attempt from f.running, and reports whether it succeeded. It updates the client's
+// preferred endpoint, and the error that the call would return.
 func (f *failover[T]) record(result attempt[T]) bool {
 	i := slices.Index(f.running, result.endpoint)
 	f.running = slices.Delete(f.running, i, i+1)
@@ -283,6 +285,8 @@ func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff
 	// A proxy's refusal won't go away, so it ends the call once there was an attempt for every endpoint.
 	f.noMoreAttempts = f.noMoreAttempts || !failure.mayRetry(f.call) ||
 		(failure.refusedByProxy() && f.started >= len(o.Endpoints))
+	// A non-repeatable write keeps its permit once retries are ruled out. It may have been applied, so an
+	// attempt that still waits for the permit must never send it.
 	if result.sent && (f.call.repeatable() || !f.noMoreAttempts) {
 		<-f.permits
 	}

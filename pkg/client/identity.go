@@ -39,18 +39,19 @@ type clusterIdentity struct {
 func (i *clusterIdentity) observe(endpoint, id string, revision uint64) (warning string, err error) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	// If the cluster changes at one of its own endpoints, an admin has replaced it there.
-	isOwnEndpoint := slices.Contains(i.endpoints, endpoint)
+	// If another cluster appears at an endpoint that served the client's cluster, an admin has replaced the
+	// cluster there. The client then follows, even to a lower revision.
+	servedKnownCluster := slices.Contains(i.endpoints, endpoint)
 	switch {
 	case id == i.id:
 		i.revision = max(i.revision, revision)
-		if !isOwnEndpoint {
+		if !servedKnownCluster {
 			i.endpoints = append(i.endpoints, endpoint)
 		}
 		return "", nil
 	// The response is from another cluster, which is so far behind that the client's cluster must have replaced
 	// it.
-	case !isOwnEndpoint && revision+recoveryGap < i.revision:
+	case !servedKnownCluster && revision+recoveryGap < i.revision:
 		err = fmt.Errorf("%w: %s has cluster %.32s, but %s has the recovered or restored cluster %.32s; "+
 			"stop the old cluster's nodes, or correct the endpoints and restart this program",
 			errAbandonedCluster, endpoint, id, i.endpoints[0], i.id)
@@ -59,6 +60,7 @@ func (i *clusterIdentity) observe(endpoint, id string, revision uint64) (warning
 		}
 		i.refusedID = id
 		return warning, err
+	// Any other change of cluster is accepted with a warning. The client's first cluster needs no warning.
 	case i.id != "":
 		warning = fmt.Sprintf("the cluster changed from %.32s at revision %d to %.32s at revision %d, served by %s; "+
 			"unless it was recovered, restored or re-created, correct the endpoints",
@@ -75,6 +77,7 @@ func (i *clusterIdentity) observe(endpoint, id string, revision uint64) (warning
 func (i *clusterIdentity) mayBeAbandoned(endpoint string) bool {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	// A revision above recoveryGap is taken as the sign of a recovery or restore.
 	return i.revision > recoveryGap && !slices.Contains(i.endpoints, endpoint)
 }
 

@@ -204,18 +204,22 @@ func (c *Client) WaitReaders(ctx context.Context, namespace string, o WaitReader
 		return 0, errors.New("client: WaitReaders needs a revision")
 	}
 	for lastErr := error(nil); ; {
-		status, err := c.readersStatus(ctx, namespace, o)
+		// progress is a *ReadersError, so that it can be returned as the error if the wait fails. err means that
+		// the listing itself failed.
+		progress, err := c.readersProgress(ctx, namespace, o)
 		switch failure, ok := errors.AsType[*Error](err); {
-		case err == nil && status.Rejected:
-			return status.Accepted, status
+		case err == nil && progress.Rejected:
+			return progress.Accepted, progress
 		// No reader is behind or may be missing, and enough have accepted.
-		case err == nil && status.Count == 0 && status.Incomplete == "" && status.Accepted >= status.AtLeast:
-			return status.Accepted, nil
+		case err == nil && progress.Count == 0 && progress.Incomplete == "" && progress.Accepted >= progress.AtLeast:
+			return progress.Accepted, nil
 		case err == nil:
-			accepted, lastErr = status.Accepted, status
+			accepted, lastErr = progress.Accepted, progress
+		// The listing failed permanently.
 		case ctx.Err() == nil && (!ok || !failure.Retryable):
 			return accepted, err
-		// Keep the newest error, unless it only says that ctx has ended and an earlier one says more.
+		// The listing failed temporarily, or ctx has ended. Keep this error, unless it only says that ctx has
+		// ended: an earlier error, or a node's error (with a Code), says more.
 		case ctx.Err() == nil, lastErr == nil, ok && failure.Code != "":
 			lastErr = err
 		}
@@ -225,39 +229,39 @@ func (c *Client) WaitReaders(ctx context.Context, namespace string, o WaitReader
 	}
 }
 
-// readersStatus lists the readers, and returns their progress in the form of a ReadersError, even if all have
+// readersProgress lists the readers, and returns their progress in the form of a ReadersError, even if all have
 // accepted.
-func (c *Client) readersStatus(ctx context.Context, namespace string, o WaitReadersOptions) (*ReadersError, error) {
+func (c *Client) readersProgress(ctx context.Context, namespace string, o WaitReadersOptions) (*ReadersError, error) {
 	list := ReadersOptions{Prefix: o.Prefix, Channel: o.Channel, Behind: o.Revision, Limit: maxNamedReaders}
 	page, err := c.Readers(ctx, namespace, list)
 	if err != nil {
 		return nil, err
 	}
 	// The accepted readers are all readers that haven't left, minus the page.Matching readers that are behind.
-	status := &ReadersError{
+	progress := &ReadersError{
 		Revision: o.Revision,
 		Count:    page.Matching,
 		AtLeast:  max(o.AtLeast, 1),
 		Accepted: -page.Matching,
 	}
 	if !page.Complete {
-		status.Incomplete = cmp.Or(page.Incomplete, "the node gave no reason")
+		progress.Incomplete = cmp.Or(page.Incomplete, "the node gave no reason")
 	}
 	for state, count := range page.Counts {
 		if state != ReaderLeaving {
-			status.Accepted += count
+			progress.Accepted += count
 		}
 	}
 	if o.IgnoreSilent {
-		status.Count -= page.Counts[ReaderSilent]
+		progress.Count -= page.Counts[ReaderSilent]
 	}
 	for _, r := range page.Readers {
 		if r.State != ReaderSilent || !o.IgnoreSilent {
-			status.Readers = append(status.Readers, r)
+			progress.Readers = append(progress.Readers, r)
 		}
 	}
 	if page.Counts[ReaderRejected] == 0 {
-		return status, nil
+		return progress, nil
 	}
 	// The first page may lack the rejecting readers, so list them separately, with the default page size.
 	list.State, list.Limit = ReaderRejected, 0
@@ -267,7 +271,8 @@ func (c *Client) readersStatus(ctx context.Context, namespace string, o WaitRead
 	// Ignore rejections of earlier revisions, because this revision may be their fix.
 	if rejected := slices.DeleteFunc(page.Readers,
 		func(r Reader) bool { return r.Revision < o.Revision }); len(rejected) > 0 {
-		status.Rejected, status.Count, status.Readers = true, len(rejected), rejected[:min(len(rejected), maxNamedReaders)]
+		progress.Rejected, progress.Count, progress.Readers =
+			true, len(rejected), rejected[:min(len(rejected), maxNamedReaders)]
 	}
-	return status, nil
+	return progress, nil
 }

@@ -92,7 +92,7 @@ func (w *watch) events(ctx context.Context) iter.Seq2[*Event, error] {
 		w.yield = yield
 		err := w.validate()
 		for err == nil {
-			err = w.run(ctx)
+			err = w.runConnection(ctx)
 		}
 		if !errors.Is(err, errStop) {
 			yield(nil, err)
@@ -124,9 +124,9 @@ type watch struct {
 	// cursorTime is the time of the cursor's revision, if known. A node uses it to recognize a cursor that
 	// belongs to another store.
 	cursorTime string
-	// incomplete is set while the caller lacks a complete set of the initial keys. If the connection ends then,
-	// the caller gets EventResync.
-	incomplete bool
+	// initialKeysIncomplete is set while the caller has only a part of the initial keys, or needs them again. If
+	// the connection ends then, the caller gets EventResync.
+	initialKeysIncomplete bool
 	// reconnectDelay is the delay before the next connection.
 	reconnectDelay time.Duration
 	// everConnected is set once any node has accepted the watch.
@@ -154,10 +154,10 @@ func (w *watch) validate() error {
 	return nil
 }
 
-// run opens one connection and delivers its events. After a nil result, the watch reconnects.
-func (w *watch) run(ctx context.Context) error {
-	if w.incomplete {
-		w.incomplete = false
+// runConnection opens one connection and delivers its events. After a nil result, the watch reconnects.
+func (w *watch) runConnection(ctx context.Context) error {
+	if w.initialKeysIncomplete {
+		w.initialKeysIncomplete = false
 		if err := w.deliver(&Event{Kind: EventResync}); err != nil {
 			return err
 		}
@@ -179,6 +179,7 @@ func (w *watch) run(ctx context.Context) error {
 		}
 	}
 	var failure *Error
+	// The first three cases end the watch. The others prepare the next connection.
 	switch {
 	case errors.Is(err, errStop):
 		return err
@@ -198,6 +199,7 @@ func (w *watch) run(ctx context.Context) error {
 	case err != nil, w.staleDisconnects > 0:
 		w.client.leaveMember(lines.endpoint)
 	default:
+		// The node closed the watch in an orderly way.
 		w.client.avoid(lines.endpoint)
 	}
 	if err != nil && w.client.options.OnRetry != nil {
@@ -294,7 +296,7 @@ func (w *watch) handleEvent(event *serverEvent, lines *stream) (done bool, err e
 	case EventChange:
 		return false, w.handleChange(event, changes, lines)
 	case EventSync, EventBookmark:
-		if w.incomplete && event.kind == string(EventBookmark) {
+		if w.initialKeysIncomplete && event.kind == string(EventBookmark) {
 			return false, nil // A watch can't resume in the middle of the initial keys.
 		}
 		if body.StalenessMillis != nil {
@@ -305,7 +307,7 @@ func (w *watch) handleEvent(event *serverEvent, lines *stream) (done bool, err e
 		if body.Revision > w.cursor || (body.Revision == w.cursor && event.time != "") {
 			w.cursorTime = event.time
 		}
-		w.incomplete, w.hasCursor, w.cursor = false, true, max(w.cursor, body.Revision)
+		w.initialKeysIncomplete, w.hasCursor, w.cursor = false, true, max(w.cursor, body.Revision)
 		return false, w.deliver(&Event{Kind: EventKind(event.kind), Revision: w.cursor})
 	case EventResync:
 		// The node can't continue from the cursor. Only a caller that asked for the initial keys can start over.
@@ -319,8 +321,8 @@ func (w *watch) handleEvent(event *serverEvent, lines *stream) (done bool, err e
 			return true, &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Code: CodePruned, Outcome: Rejected,
 				Title: title, OldestRevision: body.OldestRevision}
 		}
-		// Start again without a cursor. incomplete makes the next run deliver EventResync.
-		w.hasCursor, w.cursor, w.cursorTime, w.incomplete = false, 0, "", true
+		// Start again without a cursor. initialKeysIncomplete makes the next connection deliver EventResync.
+		w.hasCursor, w.cursor, w.cursorTime, w.initialKeysIncomplete = false, 0, "", true
 		return true, nil
 	case "bye":
 		return true, w.handleBye(body.Reason, time.Duration(body.ReconnectAfterMs)*time.Millisecond, lines)
@@ -363,7 +365,7 @@ func (w *watch) handleChange(event *serverEvent, changes []Change, lines *stream
 		w.hasCursor, w.cursor, w.cursorTime = true, revision, event.time
 	} else {
 		// An event without an ID is a part of the initial keys.
-		w.incomplete = true
+		w.initialKeysIncomplete = true
 	}
 	for i := range changes {
 		changes[i].Entry.Namespace = w.namespace

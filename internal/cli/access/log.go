@@ -25,12 +25,12 @@ const (
 
 // denial is a request that the rules didn't allow.
 type denial struct {
-	// who is the caller. cause says why its credential wasn't accepted, such as "missing", or is "".
-	who, cause string
+	// who is the caller. credentialProblem says why its credential wasn't accepted, such as "missing", or is "".
+	who, credentialProblem string
 	// need is the permission that the request required.
 	need access.Need
-	// enforced is set if the node refused the request, and didn't only report it.
-	enforced bool
+	// wasRefused is set if the node refused the request, and didn't only report it.
+	wasRefused bool
 }
 
 // auditLog collects the denials in an audit log that concern one namespace or the whole store.

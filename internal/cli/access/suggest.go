@@ -17,10 +17,6 @@ import (
 
 // This file is the command access suggest. In mode report, a node serves the requests that no rule allows, and
 // logs them. The command reads these denials, and proposes the rules that would allow them in mode enforced.
-//
-// A denial's need is the permission that the request lacked. Its cause is empty for a valid credential,
-// "missing" without one, and otherwise says why the credential is invalid. Rules are stored in an access
-// document for each namespace, and in one for the whole store, whose namespace is "".
 
 // skippedShownMax bounds the warnings about requests that get no rule.
 const skippedShownMax = 50
@@ -96,7 +92,8 @@ func readAudit(env *command.Env, namespace string, files []string) (*auditLog, e
 	return log, nil
 }
 
-// readPolicy reads a namespace's access document, and also the store's document if the caller may read it.
+// readPolicy reads a namespace's access rules. If the caller may, it also reads the rules for the whole store,
+// which are kept under the namespace "".
 func readPolicy(ctx context.Context, env *command.Env, namespace string) (*access.Policy, error) {
 	ctx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
@@ -131,7 +128,7 @@ func suggest(env *command.Env, log *auditLog, policy *access.Policy, widen bool)
 	grants, skipped, widened := map[grant]bool{}, map[string]bool{}, map[string]bool{}
 	for denied := range log.denials {
 		// Skip a request with a valid credential if the current rules already allow it.
-		if denied.cause == "" && policy.Decide(denied.who, denied.need).Allowed {
+		if denied.credentialProblem == "" && policy.Decide(denied.who, denied.need).Allowed {
 			continue
 		}
 		key := ruleKey(denied.need, widen)
@@ -169,6 +166,8 @@ func suggest(env *command.Env, log *auditLog, policy *access.Policy, widen bool)
 // enclosing folder, if the key has one.
 func ruleKey(need access.Need, widen bool) string {
 	folder := need.Name[:strings.LastIndexByte(need.Name, '/')+1]
+	// A prefix in a rule must end in a slash, so a listing of "db/u" needs "db/". A rule can't name a key that
+	// ends in "*", so that key needs its folder too.
 	if need.Prefix || strings.HasSuffix(need.Name, "*") || (widen && folder != "") {
 		return folder
 	}
@@ -179,18 +178,22 @@ func ruleKey(need access.Need, widen bool) string {
 func whyNoRule(denied denial, key string, widen bool) string {
 	request := fmt.Sprintf("%.300q, %s", denied.who, denied.need)
 	rule := access.Rule{Who: []string{denied.who}, May: []access.Right{denied.need.Right}, Keys: []string{key}}
+	// The first matching reason wins. A bad or missing credential comes first, because the caller must fix that
+	// whatever the request was.
 	switch {
-	case denied.cause != "" && denied.cause != "missing":
-		return fmt.Sprintf("callers with invalid credentials (cause %.40q); fix them before you enforce", denied.cause)
+	case denied.credentialProblem != "" && denied.credentialProblem != "missing":
+		return fmt.Sprintf("callers with invalid credentials (cause %.40q); fix them before you enforce",
+			denied.credentialProblem)
 	case denied.who == access.Anonymous:
 		return "anonymous callers; give them tokens before you enforce"
 	case (&access.Document{Rules: []access.Rule{rule}}).Check("") != nil:
 		return "lines with an invalid identity, right or key"
 	// Suggest rules only for requests that work today. These were refused, or tried to manage the rules.
-	case denied.enforced, denied.need.Right == access.Access:
+	case denied.wasRefused, denied.need.Right == access.Access:
 		return "the refused request of " + request
 	case denied.need.Namespace == "":
 		return "the request of " + request + ": it needs a rule in the store's document"
+	// The Settings permission covers a whole namespace, so its requests rightly name no key.
 	case denied.need.Name == "" && !denied.need.Prefix && denied.need.Right != access.Settings:
 		return "the request of " + request + ": the line names no key or prefix"
 	case key != denied.need.Name && !widen:

@@ -33,11 +33,12 @@ type job struct {
 	retryFor   time.Duration
 }
 
-// newJob declares a job's flags on cmd, and makes run its action. role is "backup" or "restore".
+// newJob declares a job's flags on cmd, and makes run its action. kind is "backup" or "restore". It names the
+// accepted token in the help, and selects the verb of the result.
 func newJob[O any](
 	b *backupEnv,
 	cmd *cobra.Command,
-	role string,
+	kind string,
 	opts *O,
 	run func(context.Context, *job, *O) (admin.BackupResult, error),
 ) *cobra.Command {
@@ -46,7 +47,7 @@ func newJob[O any](
 	flags.StringSliceVar(&j.nodes.Ops, "ops", nil,
 		"comma-separated operations URLs; env CONCLAVE_OPS (default "+members.DefaultOps+")")
 	flags.StringVar(&j.nodes.TokenFile, "token-file", "",
-		"file with an admin token or a "+role+" token; env CONCLAVE_ADMIN_TOKEN_FILE")
+		"file with an admin token or a "+kind+" token; env CONCLAVE_ADMIN_TOKEN_FILE")
 	flags.StringVar(&j.resultFile, "result-file", "", "also write the result or the error to this file, as JSON")
 	flags.DurationVar(&j.retryFor, "retry-for", time.Minute, "how long to retry nodes that are unreachable or not ready")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -59,7 +60,7 @@ func newJob[O any](
 			j.Warnf("%s", result.Warning)
 		}
 		return errors.Join(j.writeResult(result), j.Show(result, func() error {
-			verb := map[string]string{"backup": "saved", "restore": "restored"}[role]
+			verb := map[string]string{"backup": "saved", "restore": "restored"}[kind]
 			_, err := fmt.Fprintf(j.Stdout, "%s %s: revision %d, %s\n",
 				verb, j.repository.Locate(result.Name), result.Revision, roundedSize(result.SizeBytes))
 			return err
@@ -149,15 +150,16 @@ func (j *job) onAnyNode(ctx context.Context, attempt func(*admin.Client) error) 
 			}
 			failedPermanently[i] = failure.isPermanent()
 		}
-		first, err := deadline.IsZero(), errors.Join(failures...)
-		if first {
+		isFirstRound, err := deadline.IsZero(), errors.Join(failures...)
+		if isFirstRound {
 			deadline = time.Now().Add(j.retryFor)
 		}
+		// Give up if every node has failed permanently, or if there is no time for another round.
 		if !slices.Contains(failedPermanently, false) || time.Until(deadline) < nodeRetryDelay {
 			return err
 		}
 		j.meter.clear()
-		if first {
+		if isFirstRound {
 			j.Notef("%v; retrying for %v", err, j.retryFor)
 		}
 		select {

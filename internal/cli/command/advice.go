@@ -15,8 +15,7 @@ import (
 )
 
 // This file chooses the advice that is printed below an error. In its texts, {conclave} stands for the program's
-// name and {command} for the failed command. A failure's outcome is Rejected if the request certainly had no
-// effect, and Unknown if a write may have been applied.
+// name and {command} for the failed command.
 
 // Hints are a command's own advice for its errors. A key is a constant below, or a client.Code
 // whose general remedy the text replaces.
@@ -72,15 +71,18 @@ func placeholders(called *cobra.Command) (pairs []string) {
 	// words is the usage line, such as "get NAMESPACE KEY", so the word after the name belongs to args[0].
 	words, args := strings.Fields(called.Use), called.Flags().Args()
 	for i, word := range words[min(1, len(words)):] {
-		switch given := i < len(args) && !strings.HasPrefix(args[i], "-"); {
+		// An argument that starts with a dash keeps its placeholder, because it would be pasted as a flag.
+		switch canPaste := i < len(args) && !strings.HasPrefix(args[i], "-"); {
 		case word == "[NAMESPACE]" && len(args) < len(words)-1:
 			// The user omitted the optional namespace, so the advice omits it too.
 			return append(pairs, " [NAMESPACE]", "")
-		case word == "[NAMESPACE]" && given:
+		case word == "[NAMESPACE]" && canPaste:
 			pairs = append(pairs, " [NAMESPACE]", " "+ShellWord(args[i]), " NAMESPACE", " "+ShellWord(args[i]))
-		case word == "NAMESPACE" && given:
+		case word == "NAMESPACE" && canPaste:
+			// KEY is replaced only as a part of " NAMESPACE KEY". That pair comes first, because the Replacer
+			// tries the pairs in order. It leaves KEY in place until the next case fills it in.
 			pairs = append(pairs, " NAMESPACE KEY", " "+ShellWord(args[i])+" KEY", " NAMESPACE", " "+ShellWord(args[i]))
-		case word == "KEY" && given && i == 1 && len(pairs) > 0:
+		case word == "KEY" && canPaste && i == 1 && len(pairs) > 0:
 			// pairs[1] is the replacement for " NAMESPACE KEY" from the case above.
 			pairs[1] = " " + ShellWord(args[0]) + " " + ShellWord(args[1])
 		}
@@ -88,26 +90,29 @@ func placeholders(called *cobra.Command) (pairs []string) {
 	return pairs
 }
 
-// failureAdvice is advice for a failed request to the client port.
+// failureAdvice returns the advice for a failed request to the client port. The first matching case wins. In
+// particular, a write that may have been applied (client.Unknown) must get advice on how to settle it, and not
+// the later advice on connecting or trying again.
 func failureAdvice(env *Env, called *cobra.Command, failure *client.Error) string {
-	changed, keyFlag := errors.Is(failure, client.ErrChanged), called.Flag("idempotency-key")
+	conditionFailed, idempotencyFlag := errors.Is(failure, client.ErrChanged), called.Flag("idempotency-key")
 	switch {
 	case Denied(failure) && failure.Outcome == client.Rejected:
 		return deniedAdvice(env, failure)
-	case changed && hint(called, OnConflict) != "":
+	case conditionFailed && hint(called, OnConflict) != "":
 		return hint(called, OnConflict)
-	case changed && (failure.CurrentRevision == 0 || called.Flag("if-match") == nil):
+	// --if-match can't be suggested without a current revision, or for a command that lacks the flag.
+	case conditionFailed && (failure.CurrentRevision == 0 || called.Flag("if-match") == nil):
 		return "The condition failed. " + readBeforeRetryAdvice(called)
-	case changed:
+	case conditionFailed:
 		return fmt.Sprintf("The current revision is %d. Read it, then retry with --if-match %[1]d", failure.CurrentRevision)
 	case failure.Outcome == client.Unknown && env.Resumable:
 		return "" // The error already says to run the command again.
-	case failure.Outcome == client.Unknown && keyFlag == nil:
+	case failure.Outcome == client.Unknown && idempotencyFlag == nil:
 		return readBeforeRetryAdvice(called)
 	case failure.Outcome == client.Unknown:
 		// A generated key is stored in the flag's variable too, so compare the two to see if the user gave the
 		// key.
-		return unknownOutcomeAdvice(env, keyFlag.Changed && keyFlag.Value.String() != env.generatedKey)
+		return unknownOutcomeAdvice(env, idempotencyFlag.Changed && idempotencyFlag.Value.String() != env.generatedKey)
 	// This precedes the cases below, because the error may come from a watch's event, which has no status.
 	case failure.Code == client.CodePruned:
 		return rejectionAdvice(called, failure)
@@ -127,12 +132,15 @@ func failureAdvice(env *Env, called *cobra.Command, failure *client.Error) strin
 	return rejectionAdvice(called, failure)
 }
 
-// rejectionAdvice is advice for a request that certainly had no effect.
+// rejectionAdvice returns the advice for a request that certainly had no effect. The first matching case wins,
+// and the general remedy for the error's code comes last.
 func rejectionAdvice(called *cobra.Command, failure *client.Error) string {
 	remedy := remedies[failure.Code]
 	switch {
 	case failure.Code == client.CodeSchema:
 		return violationLines(failure.Violations) + cmp.Or(typeHint(called), remedy)
+	// A restore or recovery may have lost the revision in --min-revision. The command's hint for pruned history,
+	// in the next case, wouldn't help with that.
 	case failure.Code == client.CodePruned && failure.Cause == client.CauseSessionLost:
 		return "Run the command without --min-revision."
 	case hint(called, failure.Code) != "":

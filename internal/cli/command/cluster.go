@@ -43,6 +43,7 @@ func withoutUser(address string) string {
 // to another cluster. The command's urls come from the named flag, such as "endpoint", the named environment
 // variable, or the default. usesKube is set if it connects through kubectl instead.
 func (env *Env) warnOfUnusedContext(flag, variable string, urls []string, usesKube bool) {
+	// The context is in use.
 	if env.contextName != "" {
 		return
 	}
@@ -52,13 +53,15 @@ func (env *Env) warnOfUnusedContext(flag, variable string, urls []string, usesKu
 	}
 	nameFromEnv := env.Getenv("CONCLAVE_CONTEXT")
 	name := cmp.Or(nameFromEnv, saved.Current)
-	// The current context is only a default. A flag, or running as the kubectl plugin, overrides it without a
-	// warning.
-	chosenNow := usesKube || env.Changed(flag)
-	if name == "" || (nameFromEnv == "" && chosenNow) {
+	// A context from "context use" is only a default, which a flag or the kubectl plugin overrides without a
+	// warning. A context from CONCLAVE_CONTEXT gets the warning in that case too.
+	overridesDefault := usesKube || env.Changed(flag)
+	if name == "" || (nameFromEnv == "" && overridesDefault) {
 		return
 	}
 	at, err := saved.Find(name)
+	// Don't warn if the command reaches the context's cluster anyway. A context holds client ports, so for the
+	// operations ports in --ops, only the hosts are compared.
 	if err == nil && !usesKube && shareNode(saved.Contexts[at].Endpoints, urls, flag == "ops") {
 		return
 	}

@@ -70,18 +70,20 @@ func (k *KubeTarget) Advice() string {
 func (env *Env) kubeRequested() bool { return len(env.GivenFlags(kubeFlags...)) > 0 }
 
 // UsesKube reports whether the command should reach a RaftCluster through kubectl instead of connecting to urls.
-// The urls come from the named flag, the named variable or the default.
+// The urls come from the named flag, such as "endpoint", the named variable, such as CONCLAVE_ENDPOINT, or the
+// default.
 func UsesKube(env *Env, flag, variable string, urls []string) (bool, error) {
-	kube, direct := env.GivenFlags(kubeFlags...), len(env.GivenFlags(flag)) > 0
+	givenKubeFlags, hasURLFlag := env.GivenFlags(kubeFlags...), len(env.GivenFlags(flag)) > 0
 	switch {
-	case len(kube) > 0 && direct:
-		return false, fmt.Errorf("use either --%s or --%s, not both", kube[0].Name, flag)
-	case len(kube) > 0:
+	case len(givenKubeFlags) > 0 && hasURLFlag:
+		return false, fmt.Errorf("use either --%s or --%s, not both", givenKubeFlags[0].Name, flag)
+	case len(givenKubeFlags) > 0:
 		if env.Changed("namespace") && !env.Changed("cluster") && env.Getenv(variable) != "" {
 			env.WarnOnce(variable + " is ignored, because -n selects a RaftCluster in that Kubernetes namespace through kubectl")
 		}
-		return true, RefuseEmpty(kube)
-	case direct, !strings.HasPrefix(env.Name, "kubectl-"), env.Getenv(variable) != "", len(urls) == 0:
+		return true, RefuseEmpty(givenKubeFlags)
+	// Without Kubernetes flags, only the kubectl plugin uses kubectl, and only in place of the default address.
+	case hasURLFlag, !strings.HasPrefix(env.Name, "kubectl-"), env.Getenv(variable) != "", len(urls) == 0:
 		return false, nil
 	}
 	// This is the kubectl plugin, and nothing names a target. Prefer a server at the default address, if there
@@ -100,6 +102,8 @@ func NamespaceHint(env *Env, called *cobra.Command, err error) string {
 	if !flags.Changed("namespace") || !strings.Contains(called.Use, "NAMESPACE") {
 		return ""
 	}
+	// env.Connected is set once the arguments have proved valid. "list -n pay" is valid, and then finds no
+	// RaftCluster. "get -n pay db/url" fails earlier, because it lacks an argument.
 	noCluster := env.Connected && env.Kube.Cluster == nil && flags.NArg() == 0
 	lacksArgument := !env.Connected && errors.Is(err, ErrArgumentMissing)
 	if !noCluster && !lacksArgument {

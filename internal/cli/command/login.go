@@ -52,9 +52,9 @@ func MergeAdminTokenFlags(env *Env) error {
 	return errors.Join(RefuseEmpty(given), env.Cmd.Flags().Set("token-file", given[0].Value.String()))
 }
 
-// logIn chooses the token. It prefers flags, then environment variables, the saved context, the session of
-// conclave login, and last the cluster's admin Secret in Kubernetes. CONCLAVE_ADMIN_TOKEN is meant for the
-// operations ports, so it is used here only with --admin or for the access commands (env.AdminByDefault).
+// logIn sets env.Login.Token from the first source that applies: flags, environment variables, the saved
+// context, the session of conclave login, and last the cluster's admin Secret in Kubernetes. Without any, the
+// caller stays anonymous. --admin skips the user's own token variable, certificate and session.
 func (env *Env) logIn() error {
 	creds := &env.Login
 	if err := checkLoginFlags(env); err != nil {
@@ -74,6 +74,9 @@ func (env *Env) logIn() error {
 	case !creds.admin && env.TLS.Certificate != "":
 		// The client certificate identifies the caller, so no token is needed.
 		return nil
+	// CONCLAVE_ADMIN_TOKEN is meant for the operations ports, so it is used here only with --admin or for the
+	// access commands (env.AdminByDefault). A RaftCluster's admin token comes from its own Secret instead,
+	// below.
 	case env.Kube.Cluster == nil && (creds.admin || env.AdminByDefault) && hasTokenVariable(env, "CONCLAVE_ADMIN_TOKEN"):
 		return useTokenVariable(env, "CONCLAVE_ADMIN_TOKEN")
 	case creds.contextFile != "":
@@ -159,12 +162,12 @@ func (creds *Credentials) newClient(o client.Options) (*client.Client, error) {
 		o.Token = creds.Token
 		return client.New(o)
 	}
-	started := false
+	usedInitialToken := false
 	o.TokenFunc = func(ctx context.Context) (string, error) {
-		if started {
+		if usedInitialToken {
 			return creds.renew(ctx)
 		}
-		started = true
+		usedInitialToken = true
 		return creds.Token, nil
 	}
 	return client.New(o)
@@ -176,9 +179,9 @@ func Denied(err error) bool {
 		errors.Is(err, client.CodeForbidden)
 }
 
-// needsPrefix reports whether a command on channels or readers ran without --prefix. It may then have been
+// mayNeedPrefix reports whether a command on channels or readers ran without --prefix. It may then have been
 // denied only because the user's permissions don't cover the whole namespace.
-func needsPrefix(env *Env) bool {
+func mayNeedPrefix(env *Env) bool {
 	if env.Cmd == nil || !env.Cmd.HasParent() || env.Changed("prefix") {
 		return false
 	}
@@ -200,7 +203,8 @@ func prefixAdvice(env *Env) string {
 		"If it has none, and your permissions cover its whole prefix, pass it with --prefix.\n"
 }
 
-// deniedAdvice is advice for a 401 or 403.
+// deniedAdvice returns the advice for a 403 (CodeForbidden) or a 401. The Cause of a 401 is "missing" if the
+// request had no credential, and otherwise says what is wrong with the credential.
 func deniedAdvice(env *Env, failure *client.Error) string {
 	switch {
 	case failure.Code == client.CodeForbidden && failure.Detail == "": // the end of a watch names no cause
@@ -208,14 +212,16 @@ func deniedAdvice(env *Env, failure *client.Error) string {
 			"Then ask an admin for a new credential or a rule."
 	case failure.Code == client.CodeForbidden:
 		const rules = "Show your rights with: {conclave} whoami NAMESPACE\nAn admin can add a rule with: {conclave} access edit NAMESPACE"
-		if needsPrefix(env) {
+		if mayNeedPrefix(env) {
 			return prefixAdvice(env) + rules
 		}
 		return rules
 	case failure.Code == client.CodeUnknownKey:
 		return "A new signing key reaches the nodes within minutes. Wait longer with --timeout, or check that the token is from this Kubernetes cluster."
+	// The nodes have no public keys with which to verify the token of --service-account.
 	case failure.Cause == "no_keys" && env.Kube.Account != "":
 		return "ServiceAccount tokens need spec.access in the RaftCluster. An empty one is enough: access: {}"
+	// The command ran anonymously, because the user may not read the admin Secret.
 	case env.Kube.secretErr != nil:
 		return fmt.Sprintf("Pass --service-account or --client-token-file. The admin token is unavailable: %v",
 			env.Kube.secretErr)

@@ -39,8 +39,8 @@ func ApplyReason(env *Env) error {
 	return nil
 }
 
-// foldReasonFlag turns a --reason of several lines, such as a commit message, into the one line
-// that the store takes. It also covers the commands that have a --reason of their own.
+// foldReasonFlag turns a --reason of several lines, such as a commit message, into the one line that the store
+// takes. "Fix pool\n\nIt was\ntoo small" becomes "Fix pool; It was too small".
 func foldReasonFlag(env *Env) error {
 	flag := env.Cmd.Flag("reason")
 	if flag == nil || !strings.ContainsAny(flag.Value.String(), "\t\r\n") {
@@ -55,7 +55,9 @@ func foldReasonFlag(env *Env) error {
 	}
 	line := strings.Join(paragraphs, "; ")
 	limit := client.MaxReasonBytes
-	if env.reason == "" { // The command has its own --reason. A channel stores shorter reasons than history does.
+	// The flag has text, so an empty env.reason means that the flag isn't the one of ReasonFlag. rollout start,
+	// rollout withdraw and rollback declare their own, and all get the lower limit that a rollout needs.
+	if env.reason == "" {
 		limit = rolloutReasonBytesMax
 	}
 	if len(line) > limit {

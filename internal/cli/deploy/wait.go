@@ -18,8 +18,7 @@ import (
 )
 
 // This file is the wait command. It polls a ConfigSet, the Kubernetes resource that declares keys, until the
-// operator reports the result of their rollout. A copy is the ConfigMap through which a ConfigExport gives the
-// rolled-out keys to pods.
+// operator reports the result of their rollout.
 
 // The interval between two reads of the ConfigSet doubles from pollIntervalMin up to pollIntervalMax.
 const (
@@ -27,8 +26,9 @@ const (
 	pollIntervalMax = 2 * time.Second
 )
 
-// unusedGrace is how long an exported copy of a ConfigMap may stay unused before the wait fails. A deploy tool
-// may update the workloads after the ConfigSet.
+// unusedGrace is how long the exported copy of a ConfigMap, such as web-live for web, may stay unused before the
+// wait fails. Pods get the rolled-out keys only through that copy, but a deploy tool may update the workloads
+// after the ConfigSet.
 const unusedGrace = 20 * time.Second
 
 // These condition reasons end the wait. They are copied from api/v1, which the command line doesn't link.
@@ -165,6 +165,9 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 	if err != nil {
 		return rolloutStatus{}, err
 	}
+	// The condition Ready says whether the keys are in the store, Stalled reports a failure, and Reconciling the
+	// rollout's progress. A ConfigSet that another ConfigSet has replaced writes nothing more, and says so only
+	// in Ready.
 	ready := set.condition("Ready")
 	if ready.Reason == reasonReplaced {
 		return ready, nil
@@ -186,6 +189,7 @@ func (w *waiter) poll(ctx context.Context) (rolloutStatus, error) {
 	}
 	w.awaited = current // Only the generation or digest can differ, such as after a Secret got a new label.
 	progress := "The operator hasn't read these keys yet."
+	// Any reason but Synced may explain the delay.
 	if ready.Reason != "" && ready.Reason != "Synced" {
 		progress += " Its last report: " + ready.Message
 	}

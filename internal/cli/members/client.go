@@ -59,6 +59,7 @@ func (c *AdminClient) Prepare(ctx context.Context) (context.Context, context.Can
 	if err := c.reachOps(); err != nil {
 		return nil, nil, err
 	}
+	// "members add --node URL" skips this check of the default address.
 	if byDefault && c.Kube.Tunnel == nil && !c.Changed("node") {
 		if err := c.checkDefaultOps(); err != nil {
 			return nil, nil, err
@@ -69,6 +70,7 @@ func (c *AdminClient) Prepare(ctx context.Context) (context.Context, context.Can
 			return nil, nil, fmt.Errorf("--ops %s: %w", url, err)
 		}
 	}
+	// The URL in "members add --node" may need the TLS flags, even if no URL in --ops does.
 	if !c.Changed("node") {
 		command.WarnUnusedTLS(c.Env, c.Ops)
 	}
@@ -178,6 +180,8 @@ func (c *AdminClient) statuses(ctx context.Context) (all []nodeStatus, leader *n
 			client := c.Node(url)
 			status, err := client.Status(ctx)
 			all[i] = nodeStatus{client, status, err}
+			// Polling ends once every node has responded or failed. Until then, each goroutine that has a status
+			// polls its node to see whether it becomes the leader.
 			if answered.Add(1) == int64(len(all)) {
 				cancel()
 			} else if err == nil && all[i].awaitLeading(ctx) {
@@ -244,6 +248,8 @@ func (c *AdminClient) leader(ctx context.Context) (*admin.Client, *admin.Status,
 		if previousErr != nil && ctx.Err() != nil {
 			return nil, nil, previousErr // ctx cut this round short, so the previous error is more useful.
 		}
+		// No node claims to lead. Find out whom the nodes name as their leader, and whether any request failed.
+		// A permanent error, such as a wrong token, ends the wait.
 		leaderName, err := "", error(nil)
 		for _, node := range all {
 			switch {

@@ -26,7 +26,7 @@ func (p *Plan) Check(dir string) (drift Drift, _ error) {
 	files, err := p.files(dir, ResourcesFile, componentFile)
 	for _, f := range files {
 		if !f.isCurrent() {
-			drift.Diff += udiff.Unified(f.path, f.path, f.found, f.wanted)
+			drift.Diff += udiff.Unified(f.path, f.path, f.onDisk, f.generated)
 		} else if f.isEdited() {
 			drift.Edited = append(drift.Edited, f.path)
 		}

@@ -42,27 +42,30 @@ var sealLine = regexp.MustCompile(`(?m)^[ \t]*` + regexp.QuoteMeta(sealPrefix) +
 // policyBlock matches the generated ConfigChannel in three parts: up to its prefix, its policy, and the separator.
 var policyBlock = regexp.MustCompile(`(?s)(\nkind: ConfigChannel\n.*?\n  prefix: [^\n]*\n)(.*?)(\n---\n)`)
 
-// sealOf hashes a file's text. The channel's policy belongs to the user, so it doesn't count.
+// sealOf hashes a file's text. It puts the default policy in place of the ConfigChannel's, so that a user's
+// change of the policy doesn't count as an edit.
 func sealOf(text string) string {
 	text = policyBlock.ReplaceAllString(text, "${1}"+defaultPolicy+"${3}")
 	return fmt.Sprintf("%.8x", sha256.Sum256([]byte(text)))
 }
 
-// file is one file of a generated folder. wanted is the text generated now, and found is the text on disk, both
-// without the seal line. seal is the hash recorded on disk.
+// file is one file of a generated folder.
 type file struct {
-	path          string
-	wanted, found string
-	seal          string
+	path string
+	// generated is the text for the current plan, and onDisk is the existing text, or "". Both lack the seal
+	// line.
+	generated, onDisk string
+	// seal is the hash in the existing file's seal line, or "".
+	seal string
 	// hasNewPolicy is set if the flags change the policy in this file.
 	hasNewPolicy bool
 }
 
 // isCurrent reports whether the file on disk was generated from the current plan. It may have been edited since.
-func (f file) isCurrent() bool { return f.seal == sealOf(f.wanted) && !f.hasNewPolicy }
+func (f file) isCurrent() bool { return f.seal == sealOf(f.generated) && !f.hasNewPolicy }
 
 // isEdited reports whether the file on disk no longer matches its seal.
-func (f file) isEdited() bool { return f.found != "" && f.seal != sealOf(f.found) }
+func (f file) isEdited() bool { return f.onDisk != "" && f.seal != sealOf(f.onDisk) }
 
 // files generates the text of the named files, and reads their existing versions from dir.
 func (p *Plan) files(dir string, names ...string) (files []file, _ error) {
@@ -82,7 +85,7 @@ func (p *Plan) files(dir string, names ...string) (files []file, _ error) {
 			}
 			f.hasNewPolicy = data.Policy != policy
 		}
-		if f.wanted, err = render(name, data); err != nil {
+		if f.generated, err = render(name, data); err != nil {
 			return nil, err
 		}
 		files = append(files, f)
@@ -96,7 +99,7 @@ func readFile(path string) (file, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return file{}, err
 	}
-	f := file{path: path, found: string(sealLine.ReplaceAll(text, nil))}
+	f := file{path: path, onDisk: string(sealLine.ReplaceAll(text, nil))}
 	if match := sealLine.FindSubmatch(text); match != nil {
 		f.seal = string(match[1])
 	}
@@ -112,8 +115,8 @@ func (p *Plan) PluginName(dir string) string {
 	text, pluginErr := readText(filepath.Join(dir, pluginFile))
 	match := pluginNameLine.FindSubmatch(text)
 	exists := settingsErr == nil && pluginErr == nil && match != nil
-	isSameRelease := old.Name == p.Settings.Name && (old.Namespace == "" || old.Namespace == p.Namespace)
-	if exists && isSameRelease {
+	isSameHelmRelease := old.Name == p.Settings.Name && (old.Namespace == "" || old.Namespace == p.Namespace)
+	if exists && isSameHelmRelease {
 		return string(match[1])
 	}
 	return strings.TrimSuffix("conclave-"+p.Settings.Name+"-"+p.Namespace, "-")
@@ -162,7 +165,7 @@ func (p *Plan) Write(dir string, force bool) error {
 		if filepath.Base(f.path) == ScriptFile {
 			mode = 0o755
 		}
-		if err := os.WriteFile(f.path, []byte(f.wanted+sealPrefix+sealOf(f.wanted)+"\n"), mode); err != nil {
+		if err := os.WriteFile(f.path, []byte(f.generated+sealPrefix+sealOf(f.generated)+"\n"), mode); err != nil {
 			return err
 		}
 	}

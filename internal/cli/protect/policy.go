@@ -112,11 +112,11 @@ func formatPolicy(spec *yaml.Node) (string, error) {
 
 // findPolicy returns the policy of the ConfigChannel in a resources file, or the default if it has no channel.
 func findPolicy(f file) (string, error) {
-	documents, err := parseDocuments(f.path, []byte(f.found))
+	documents, err := parseDocuments(f.path, []byte(f.onDisk))
 	if err != nil {
 		return "", err
 	}
-	if match := policyBlock.FindStringSubmatch(f.found); match != nil && !f.isEdited() {
+	if match := policyBlock.FindStringSubmatch(f.onDisk); match != nil && !f.isEdited() {
 		return match[2], nil // The layout is as generated, so the text can stay, with its comments.
 	}
 	for _, d := range documents {

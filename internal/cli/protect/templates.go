@@ -38,8 +38,8 @@ func render(name string, data templateData) (string, error) {
 		"exactly":           regexp.QuoteMeta,
 		"annotationPointer": annotationPointer,
 		"folderFormat":      func() int { return folderFormat },
-		"ownKey":            func() string { return ownKey },
-		"ownValue":          func() string { return ownValue },
+		"ownKey":            func() string { return placeholderKey },
+		"ownValue":          func() string { return placeholderValue },
 	}
 	parsed, err := template.New("").Funcs(functions).ParseFS(templates, "templates/*")
 	if err != nil {

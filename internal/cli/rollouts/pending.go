@@ -99,8 +99,9 @@ func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p com
 		}
 		return true
 	}
-	// The empty cases lead to the ordinary rollout below.
+	// The first match wins, and the two empty cases lead to the ordinary rollout below.
 	switch {
+	// The channel can't be read, or has never had a rollout, so there is no known release to return to.
 	case err != nil || channel.Rollout == nil:
 	case channel.Held != "":
 		// A held channel serves nothing until a rollout with --now.
@@ -108,10 +109,12 @@ func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p com
 		return "The channel is held. To serve the live keys, run: " + rolloutLine(env, p, "start") + " --now"
 	case channel.Rollout.State == client.RolloutRunning && equalsLive(channel.Stable):
 		return "The stable release has these values. To return to it, run: " + rolloutLine(env, p, "withdraw")
+	// The two cases after this one need the previous release to equal the live keys.
 	case !equalsLive(channel.Previous):
 	case channel.Rollout.State == client.RolloutCompleted:
 		return "The previous release has these values. To return to it, run: " + rolloutLine(env, p, "undo")
 	default:
+		// "rollout undo" works only directly after a completed rollout, so name the release instead.
 		return "The previous release has these values. To return to it, run: " + rolloutLine(env,
 			p, "start") + " --now --release " + channel.Previous
 	}

@@ -44,22 +44,22 @@ func (i *importer) writeAtomically(ctx context.Context, items []exchange.Item) e
 		return err
 	}
 	i.warnOfCollisions(ctx, neededWrites(changes))
-	// commit sends nothing in a dry run, so have the node check each put by itself.
+	// sendWithDeletes sends nothing in a dry run, so have the node check each put by itself.
 	for _, c := range changes {
 		if i.dryRun && !c.unchanged {
-			if _, err := i.put(ctx, []change{c}); err != nil {
+			if _, err := i.writeAndConfirm(ctx, []change{c}); err != nil {
 				return fmt.Errorf("%s: %w", c.origin, err)
 			}
 		}
 	}
-	if err = i.commit(ctx, i.transaction(changes), changes); err != nil {
+	if err = i.sendWithDeletes(ctx, i.transaction(changes), changes); err != nil {
 		i.summary.Same = len(changes) - len(neededWrites(changes))
 	}
 	return err
 }
 
-// commit adds the deletes of --prune to the transaction of the changes, sends it and records the result.
-func (i *importer) commit(ctx context.Context, txn client.Txn, changes []change) error {
+// sendWithDeletes adds the deletes of --prune to the transaction of the changes, sends it and records the result.
+func (i *importer) sendWithDeletes(ctx context.Context, txn client.Txn, changes []change) error {
 	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
 	command.AddDeletes(&txn, i.pruner.Listed)

@@ -27,11 +27,17 @@ const (
 	singleKeysMax = 8
 )
 
-// writeBatches makes all changes as one revision if they fit one transaction, so that no reader sees half of
-// them. Otherwise it writes the keys in order, and prunes only if all succeed. If a key can't be read, it still
-// writes the keys before it.
+// writeBatches writes the items, and deletes the keys that --prune has listed. So that readers don't see half of
+// an import, it takes the first of these ways that fits the limits of a transaction:
+//   - One transaction with the writes and the deletes.
+//   - One transaction with the writes, and then the deletes.
+//   - Several transactions with the writes in order, and then the deletes.
+//
+// It deletes only if all writes succeed. If a key can't be read, it still writes the keys before it.
 func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) error {
 	i.progress = command.NewProgress(i.Env, len(items))
+	// changes has an element for each key that was read, even for a key that already has its value. writes has
+	// only the keys that differ.
 	changes, readErr := i.compare(ctx, items)
 	writes := neededWrites(changes)
 	// i.pruner.Listed has the keys that --prune will delete. limit is the most keys that a transaction may have.
@@ -40,23 +46,25 @@ func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) erro
 		fitsTransaction(writes, i.pruner.Listed, limit) {
 		// Try the writes and deletes as one transaction. If it is rejected, the batches below find the key that
 		// fails.
-		err := i.commit(ctx, i.transaction(writes), changes)
+		err := i.sendWithDeletes(ctx, i.transaction(writes), changes)
 		// Go on only after a rejection that certainly wrote nothing.
 		if (!command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged)) ||
 			errors.Is(err, client.ErrOutcomeUnknown) {
 			return err
 		}
 	}
-	fitsOneTxn := fitsTransaction(writes, nil, limit)
+	writesFitOneTxn := fitsTransaction(writes, nil, limit)
+	// The check for collisions is one request, so it too must fit a transaction.
 	if err == nil && fitsTransaction(writes, i.pruner.Listed, limit) {
 		i.warnOfCollisions(ctx, writes)
 	}
+	// writeOrBisect counts each finished key in i.summary, so done() is the index of the next change.
 	for err == nil && i.summary.done() < len(changes) {
 		batch := changes[i.summary.done():]
-		if !fitsOneTxn {
+		if !writesFitOneTxn {
 			batch = nextBatch(batch, limit)
 		}
-		err = i.write(ctx, batch)
+		err = i.writeOrBisect(ctx, batch)
 	}
 	if err = cmp.Or(err, readErr); err != nil {
 		i.Notef("stopped at key %d of %d; %s", i.summary.done()+1, len(items), i.stopAdvice(err))
@@ -147,17 +155,18 @@ func (i *importer) stopAdvice(err error) string {
 	return "run it again to go on"
 }
 
-// write applies changes in one request if it can. If the node rejects a transaction, write calls itself for each
-// half. So it writes all keys before the first one that fails, and can name that key.
-func (i *importer) write(ctx context.Context, changes []change) error {
+// writeOrBisect applies changes in one request if it can. If the node rejects a transaction, it calls itself for
+// each half. So it writes all keys before the first one that fails, and can name that key.
+func (i *importer) writeOrBisect(ctx context.Context, changes []change) error {
 	writes := neededWrites(changes)
 	if len(writes) == 0 {
 		return i.recordFinished(changes, 0)
 	}
-	// Two cases skip the request and are halved until one change is left: a dry run, which only a put supports,
-	// and a single write among unchanged keys.
+	// Send the request, except in two cases that are halved until one change is left. A dry run works only for a
+	// single put. And if a single write among unchanged keys fails, the keys before it must already count as
+	// finished.
 	if single := len(changes) == 1; single || (len(writes) > 1 && !i.dryRun) {
-		revision, err := i.put(ctx, writes)
+		revision, err := i.writeAndConfirm(ctx, writes)
 		switch {
 		case err == nil:
 			return i.recordFinished(changes, revision)
@@ -168,10 +177,10 @@ func (i *importer) write(ctx context.Context, changes []change) error {
 		}
 	}
 	half := len(changes) / 2
-	if err := i.write(ctx, changes[:half]); err != nil {
+	if err := i.writeOrBisect(ctx, changes[:half]); err != nil {
 		return err
 	}
-	return i.write(ctx, changes[half:])
+	return i.writeOrBisect(ctx, changes[half:])
 }
 
 // recordFinished counts and prints finished keys. The revision is 0 if none needed a write.

@@ -17,8 +17,7 @@ import (
 )
 
 // This file holds the checks that "import --strict" makes before its first write, and a warning about media
-// types. A merged document is an overlay, such as prod/app.yaml, merged over its base, base/app.yaml. It must
-// satisfy the base's schema.
+// types.
 
 // checkAll checks every value before the first write, under the media type that it will get.
 // It then checks the merged documents.
@@ -35,7 +34,9 @@ func (i *importer) checkAll(ctx context.Context) error {
 	return err
 }
 
-// checkMerged returns ErrStrict if a merged document would break its schema after the import.
+// checkMerged returns ErrStrict if, after the import, an overlay such as prod/app.yaml merged over base/app.yaml
+// would break the schema of that base. It needs to read the whole namespace, and otherwise returns
+// CodeForbidden.
 func (i *importer) checkMerged(ctx context.Context, changes []change) error {
 	probeCtx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
@@ -66,10 +67,10 @@ func (i *importer) checkMerged(ctx context.Context, changes []change) error {
 // checkOverlaysOnNode replaces checkMerged for a caller that may not list the schemas. A node's
 // dry run merges each overlay with its stored base, so it can't validate a new base.
 func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (strictErr error) {
-	newBases := map[string]bool{}
+	importedBases := map[string]bool{}
 	for _, c := range writes {
 		if strings.Contains("/"+c.key, "/base/") {
-			newBases[c.key] = true
+			importedBases[c.key] = true
 			i.WarnOnce("keys in base/ were not checked with their overlays, which needs the permission to list the namespace's schemas")
 		}
 	}
@@ -86,7 +87,9 @@ func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (st
 			return err
 		}
 		for _, finding := range result.Findings {
-			if strings.HasPrefix(finding.Message, schemacheck.OverlayFinding) && !newBases[finding.OtherKey] {
+			// OtherKey is the overlay's base. If the import replaces that base, the node has merged with an
+			// outdated value, so its finding doesn't count.
+			if strings.HasPrefix(finding.Message, schemacheck.OverlayFinding) && !importedBases[finding.OtherKey] {
 				i.WarnOnce(finding.String())
 				strictErr = command.ErrStrict
 			}
@@ -95,15 +98,19 @@ func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (st
 	return strictErr
 }
 
-// warnOfMediaType warns if a key keeps a stored media type that contradicts its name.
+// warnOfMediaType warns if a key keeps a stored media type that contradicts its name, such as text/plain for
+// app.yaml.
 func (i *importer) warnOfMediaType(item exchange.Item, stored *client.Entry) {
 	key := i.prefix + item.Key
+	// There is nothing to warn of if the source sets the type, the name implies no syntax, or --skip-syntax
+	// covers the key.
 	if item.Type != "" || !exchange.HasSyntax(key, "") || i.skip.Matches(i.prefix, item) {
 		return
 	}
 	implied := exchange.GuessType(key, item.Value)
 	byName := document.FileFormat(document.Part{Key: key})
-	// The two differ for .jsonc.
+	// Accept both the type that import would give a new key, and the format that the extension stands for. The
+	// two differ for .jsonc.
 	acceptable := []textfile.Syntax{textfile.SyntaxOf(implied), textfile.SyntaxOf(byName.MediaType())}
 	if slices.Contains(acceptable, textfile.SyntaxOf(stored.Type)) {
 		return

@@ -19,18 +19,18 @@ import (
 // resendDelay is the delay before a write with an unknown outcome is sent again.
 const resendDelay = 100 * time.Millisecond
 
-// put applies changes as one revision. If a response may have been lost, it reads the keys to learn the outcome,
-// and succeeds if they all hold the imported values.
-func (i *importer) put(ctx context.Context, changes []change) (revision uint64, err error) {
+// writeAndConfirm applies changes as one revision. If a response may have been lost, it reads the keys to
+// learn the outcome, and succeeds if they all hold the imported values.
+func (i *importer) writeAndConfirm(ctx context.Context, changes []change) (revision uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
 	defer cancel()
-	// Use create only for a real write in which all keys are new.
-	send := i.create
+	// A write that only creates keys needs an idempotency key to be resent safely. A dry run needs none.
+	send := i.sendCreates
 	if i.dryRun || slices.ContainsFunc(changes, func(c change) bool { return !c.options.IfAbsent }) {
-		send = i.update
+		send = i.sendUpdates
 	}
-	revision, lost, err := send(ctx, changes)
-	if !lost {
+	revision, responseMayBeLost, err := send(ctx, changes)
+	if !responseMayBeLost {
 		return revision, err
 	}
 	// Find the first key that lacks the imported value, and the oldest revision among those that have it.
@@ -52,8 +52,8 @@ func (i *importer) put(ctx context.Context, changes []change) (revision uint64, 
 	return revision, err
 }
 
-// send makes one request: a put for one change, or a transaction.
-func (i *importer) send(ctx context.Context, changes []change, idempotencyKey string) (uint64, error) {
+// sendRequest makes one request: a put for one change, or a transaction.
+func (i *importer) sendRequest(ctx context.Context, changes []change, idempotencyKey string) (uint64, error) {
 	if len(changes) == 1 {
 		c := changes[0]
 		c.options.IdempotencyKey = idempotencyKey
@@ -68,10 +68,11 @@ func (i *importer) send(ctx context.Context, changes []change, idempotencyKey st
 	return result.Revision, nil
 }
 
-// create writes keys that don't exist yet. If another client deletes them, their conditions are true again, and
-// a resent request would create them twice. So the request is resent only with an idempotency key. lost reports
-// whether a response may have been lost.
-func (i *importer) create(ctx context.Context, changes []change) (revision uint64, lost bool, err error) {
+// sendCreates writes keys that don't exist yet. If another client deletes them, their conditions are true again,
+// and a resent request would create them twice. So the request is resent only with an idempotency key.
+func (i *importer) sendCreates(ctx context.Context, changes []change) (
+	revision uint64, responseMayBeLost bool, err error,
+) {
 	// net/http silently resends a request that has an idempotency key, so count the copies on the wire. More
 	// than one means that a response may have been lost.
 	var copies atomic.Int32
@@ -81,7 +82,8 @@ func (i *importer) create(ctx context.Context, changes []change) (revision uint6
 		}
 	}})
 	var key string
-	put := func(ctx context.Context) (uint64, error) { return i.send(ctx, changes, key) }
+	put := func(ctx context.Context) (uint64, error) { return i.sendRequest(ctx, changes, key) }
+	// Members keep each idempotency key in memory, so one import uses a limited number.
 	if i.idempotencyKeys < command.IdempotencyKeysMax {
 		i.idempotencyKeys++
 		revision, err = command.WithIdempotencyKey(ctx, i.Env, &key, put)
@@ -91,13 +93,15 @@ func (i *importer) create(ctx context.Context, changes []change) (revision uint6
 	return revision, copies.Load() > 1 || errors.Is(err, client.ErrOutcomeUnknown), err
 }
 
-// update writes keys of which at least one exists. That key's revision condition can succeed only once, so the
-// request is safely resent without an idempotency key. lost reports whether the write may have been applied
-// despite the error.
-func (i *importer) update(ctx context.Context, changes []change) (revision uint64, lost bool, err error) {
+// sendUpdates writes keys of which at least one exists, or makes a dry run. An existing key's revision condition
+// can succeed only once, so the request is safely resent without an idempotency key. responseMayBeLost is set if
+// the write may have been applied despite the error.
+func (i *importer) sendUpdates(ctx context.Context, changes []change) (
+	revision uint64, responseMayBeLost bool, err error,
+) {
 	var unknownErr error
 	for {
-		revision, err = i.send(ctx, changes, "")
+		revision, err = i.sendRequest(ctx, changes, "")
 		switch {
 		case errors.Is(err, client.ErrOutcomeUnknown):
 			unknownErr = err

@@ -69,7 +69,7 @@ func TestCreateNoticesAResendOverHTTP2(t *testing.T) {
 
 	i := &importer{Env: env, client: c, importOptions: new(importOptions)}
 	i.namespace = "pay"
-	revision, lost, err := i.create(t.Context(), []change{{key: "k"}})
+	revision, lost, err := i.sendCreates(t.Context(), []change{{key: "k"}})
 	if revision != 7 || !lost || err != nil {
 		t.Errorf("create() = %d, %t, %v, want revision 7 and a lost response", revision, lost, err)
 	}

@@ -14,17 +14,15 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file has the agent's main loop. The agent reads a document (the configuration that the store has rendered),
-// and delivers it to a program as files or environment variables. It can save a copy on disk, to start from while
-// the store is down. With --channel, the document may be a candidate: a new release that a rollout tries out on
-// some readers, and withdraws if they reject it.
+// This file has the agent's main loop. With --to app.json --on-change signal:HUP, for example, it waits for the
+// store to render a new configuration document, writes that to app.json, signals the program, and reports to the
+// store whether the program still works.
 
 // ErrUnavailable means that neither the store nor a copy gave a document at the start.
 var ErrUnavailable = errors.New("the store is unavailable and there is no usable copy")
 
-// errCrashed means that the agent rejects a rollout's candidate, because a marker file shows that the last run
-// crashed with it.
-var errCrashed = errors.New("the last run crashed with the channel's candidate, so the agent rejects it")
+// errCandidateCrashed means that a rollout offers a new release (its candidate) with which the last run crashed.
+var errCandidateCrashed = errors.New("the last run crashed with the channel's candidate, so the agent rejects it")
 
 // settleRoundsMax limits the debounce delay to this multiple of --settle, so that constant changes can't
 // postpone an update forever.
@@ -38,12 +36,14 @@ type Agent struct {
 	// template is nil without --template.
 	template *templateFile
 	// check is the command of --check, split into words, or nil.
-	check  []string
+	check []string
+	// action is the parsed --on-change.
 	action action
 	// destination is nil if the document becomes the program's variables.
 	destination destination
-	copies      copies
-	status      status
+	// copies are the documents on disk from which the agent can start while the store is down.
+	copies copies
+	status status
 	// warned has the warnings that Warn has logged.
 	warned struct {
 		sync.Mutex
@@ -58,17 +58,17 @@ type Agent struct {
 	// program is the supervised program, or nil if none has been started.
 	program atomic.Pointer[process]
 
-	// current is the accepted content, or nil before the first document.
+	// currentContent is what the agent last delivered, or nil before the first document.
 	// startedWith is the content with which the program was last started.
-	current, startedWith *content
-	// accepted is the document of current.
-	accepted version
-	// lastLayers describes the last accepted document that wasn't a rollout's candidate. Before the first
-	// document, it describes the newest copy. prepare rejects a document that has lost one of these layers (the
-	// keys under --prefix, or under an --overlay).
+	currentContent, startedWith *content
+	// currentDocument is the document from which currentContent was made.
+	currentDocument receivedDocument
+	// lastLayers records which of --prefix and the --overlay flags had keys in the last accepted document, so
+	// that the agent can reject a document after their accidental deletion. A rollout's candidate doesn't count,
+	// because it may be withdrawn. Before the first document, the newest saved copy counts.
 	lastLayers layerSummary
-	// pending is the newest document, until it is applied and saved.
-	pending version
+	// pendingDocument is the newest document, until it is applied and saved.
+	pendingDocument receivedDocument
 	// settleBy is when --settle stops waiting. It is zero outside a burst of changes.
 	settleBy time.Time
 	// nextApply schedules applyPending, and nextNotify schedules --on-change.
@@ -123,13 +123,14 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 	return a, nil
 }
 
-// open loads the marker files that the last run left next to the copy, and starts the verdict tracker.
-func (a *Agent) open() error {
+// startTracker loads the marker files that the last run left next to the copy, and starts the verdict tracker.
+func (a *Agent) startTracker() error {
 	if err := a.copies.open(); err != nil {
 		return fmt.Errorf("--copy: %w", err)
 	}
 	setup := verdict.Setup{
 		Channel: a.options.Render.Channel != "", Supervises: len(a.options.Program) > 0,
+		// The agent writes a file without telling the program, and so can't know that the program has read it.
 		Unverified: a.destination != nil && !a.action.restart && a.action.signal == nil && a.action.command == nil,
 	}
 	if setup.Channel && setup.Unverified && !a.options.Once {
@@ -145,7 +146,7 @@ func (a *Agent) open() error {
 // Options.Once, it returns after the first document.
 // It returns the program's exit code, or 0 without a program. Subscribe signals to Signals.
 func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Signal) (int, error) {
-	if err := a.open(); err != nil {
+	if err := a.startTracker(); err != nil {
 		return 0, err
 	}
 	if a.destination != nil {
@@ -199,7 +200,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 // loop handles events until ctx ends or the program exits, and returns the exit code.
 func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 	for ctx.Err() == nil {
-		a.observe()
+		a.updateVerdict()
 		a.announceReady()
 		// observationDue and exited stay nil, and so never fire, while there is nothing to wait for.
 		var observationDue <-chan time.Time
@@ -247,9 +248,9 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 // receive handles one result of reading the store. It applies a new document at once, or schedules that for
 // after --settle. It returns the error of the read, or why the document was rejected.
 func (a *Agent) receive(ctx context.Context, r readResult) error {
-	// After a 401 or 403, drop the pending document, and forbid a start from a copy.
+	// After a 401 or 403, drop the pending document, and forbid a start from a saved copy.
 	if isDenial(r.err) {
-		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
+		a.pendingDocument, a.nextApply, a.settleBy = receivedDocument{}, schedule{}, time.Time{}
 		a.status.report("copy", a.copies.recordDenial(r.err))
 	}
 	origin := fromStore
@@ -264,16 +265,16 @@ func (a *Agent) receive(ctx context.Context, r readResult) error {
 	}
 	a.copies.clearDenial()
 	a.warnOfOtherCluster(r.document)
-	document := version{r.document, origin, r.etag, r.candidate}
+	document := receivedDocument{r.document, origin, r.etag, r.candidate}
 	if !a.tracker.Offer(document.verdictDocument()) {
-		a.pending, a.nextApply, a.settleBy = version{}, schedule{}, time.Time{}
+		a.pendingDocument, a.nextApply, a.settleBy = receivedDocument{}, schedule{}, time.Time{}
 		a.publishVerdict()
-		a.status.report("document", errCrashed)
-		return errCrashed
+		a.status.report("document", errCandidateCrashed)
+		return errCandidateCrashed
 	}
-	a.pending, a.nextApply = document, schedule{}
+	a.pendingDocument, a.nextApply = document, schedule{}
 	// --settle waits for a pause in a burst of changes. The first document is never delayed.
-	if a.options.Settle == 0 || a.current == nil {
+	if a.options.Settle == 0 || a.currentContent == nil {
 		return a.applyPending(ctx)
 	}
 	if a.settleBy.IsZero() {
@@ -288,20 +289,21 @@ func (a *Agent) receive(ctx context.Context, r readResult) error {
 func (a *Agent) applyPending(ctx context.Context) error {
 	a.settleBy = time.Time{}
 	var saveErr error
-	err := a.apply(ctx, a.pending, func() {
-		saveErr = a.saveDocument(a.pending)
+	err := a.apply(ctx, a.pendingDocument, func() {
+		saveErr = a.saveDocument(a.pendingDocument)
 		a.status.report("copy", saveErr)
 	})
 	a.status.report("document", err)
-	// Report the document as rejected, unless the agent's shutdown caused the failure. A copy gets no verdict.
-	fromMember := a.pending.origin == fromStore || a.pending.origin == fromLocal
+	// Tell the store that its document was rejected, unless the agent's shutdown caused the failure. The store
+	// gets no report about a saved copy.
+	fromMember := a.pendingDocument.origin == fromStore || a.pendingDocument.origin == fromLocal
 	if err != nil && ctx.Err() == nil && fromMember {
-		a.tracker.Refuse(a.pending.etag)
+		a.tracker.Refuse(a.pendingDocument.etag)
 		a.publishVerdict()
 	}
 	a.nextApply.retryIf(err != nil || saveErr != nil)
 	if a.nextApply.due == nil {
-		a.pending = version{}
+		a.pendingDocument = receivedDocument{}
 	}
 	return err
 }

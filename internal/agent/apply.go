@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A version is a document (the rendered configuration), and where it came from.
-type version struct {
+// A receivedDocument is a rendered configuration, and where it came from.
+type receivedDocument struct {
 	// Copy holds the document's bytes and metadata, whatever its origin.
 	*client.Copy
 	// origin is fromStore or fromLocal for a read of the store, and "copy" or "fallback" for a file on disk.
@@ -28,8 +28,8 @@ type version struct {
 // save writes the copy from which the next run can start without the store. It is called after --check has
 // passed, and before the program can see the document. If it were called later, a crash could leave the copy
 // older than the delivered file, and the next run would undo the change.
-func (a *Agent) apply(ctx context.Context, document version, save func()) error {
-	next, err := a.prepare(document)
+func (a *Agent) apply(ctx context.Context, document receivedDocument, save func()) error {
+	next, err := a.toContent(document)
 	changed := false
 	if err == nil {
 		changed, err = a.deliver(ctx, next, save)
@@ -38,7 +38,7 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 		return fmt.Errorf("revision %d was not applied: %w", document.Revision, err)
 	}
 	syntaxWarnings := a.syntaxWarnings(document.Source, next)
-	if changed || a.current == nil {
+	if changed || a.currentContent == nil {
 		a.log.Info("applied", "revision", document.Revision, "from", document.origin)
 		for _, warning := range syntaxWarnings {
 			a.log.Warn(warning, "revision", document.Revision)
@@ -54,10 +54,10 @@ func (a *Agent) apply(ctx context.Context, document version, save func()) error 
 	}
 	// From now on, the agent's reports to the store describe the program's health with this document.
 	a.tracker.Use(document.verdictDocument())
-	a.current = next
-	a.accepted = document
-	// prepare rejects a document that has lost one of lastLayers. A candidate may be withdrawn, so later
-	// documents need not keep the layers that it added.
+	a.currentContent = next
+	a.currentDocument = document
+	// toContent rejects a document in which an overlay or file of lastLayers is gone. A candidate may be
+	// withdrawn, so later documents need not keep the overlays and files that it added.
 	if !document.candidate {
 		a.lastLayers = layersOf(document.Copy)
 	}
@@ -97,7 +97,7 @@ func (a *Agent) logWarnings(document *client.Copy) {
 // deliver runs --check on the content, calls save if it passes, and then writes the content to the destination,
 // if there is one. It reports whether the program has something new to read.
 func (a *Agent) deliver(ctx context.Context, next *content, save func()) (changed bool, err error) {
-	isNew := a.current == nil || !bytes.Equal(a.current.data, next.data)
+	isNew := a.currentContent == nil || !bytes.Equal(a.currentContent.data, next.data)
 	var check func(path string) error
 	if a.check != nil {
 		check = func(path string) error {
@@ -110,7 +110,7 @@ func (a *Agent) deliver(ctx context.Context, next *content, save func()) (change
 	if a.destination != nil && !a.destination.hasContent(next) {
 		return true, a.destination.replace(next, check, func() error {
 			save()
-			return a.markChange()
+			return a.markNotifyPending()
 		})
 	}
 	// There is nothing to write: the content becomes environment variables (the destination is nil), or the
@@ -129,11 +129,11 @@ func (a *Agent) deliver(ctx context.Context, next *content, save func()) (change
 		return isNew, nil
 	}
 	// If the agent's first document is already in the destination, nothing has changed for the program.
-	return isNew && a.current != nil, a.destination.ensureMode(next)
+	return isNew && a.currentContent != nil, a.destination.ensureMode(next)
 }
 
-// markChange creates the marker file for a pending --on-change, if the notified program outlives the agent.
-func (a *Agent) markChange() error {
+// markNotifyPending creates the marker file for a pending --on-change, if the notified program outlives the agent.
+func (a *Agent) markNotifyPending() error {
 	if !a.notifiesExternalProgram() {
 		return nil
 	}

@@ -12,20 +12,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// This file validates a document (the configuration that the store has rendered), and converts it for the
-// program.
+// This file validates the configuration that the store has rendered, and converts it for the program.
 //
-// The store merges a document from layers: the keys under --prefix, such as base/, and then those under each
-// --overlay, such as prod/. With --key app.yaml, it merges only base/app.yaml and prod/app.yaml. Those of them
-// that exist are the document's sources. If a layer or source is deleted by accident, the rest still renders,
-// but with wrong values. So the agent compares each document with the last accepted one, and rejects such a
-// loss.
-//
-// A document arrives as a client.Copy, which has several fields with similar names:
-//
-//   - Source holds the request's options, and Source.Keys the values of --key.
-//   - Keys holds the number of keys in each layer, starting with --prefix. Older nodes leave it empty.
-//   - Sources lists the document's sources.
+// With --prefix base/ --overlay prod/, the store merges two layers of keys. If prod/ is deleted by accident,
+// base/ still renders, but with wrong values. So the agent compares each document with the last accepted one,
+// and rejects such a loss.
 
 // The kernel refuses to start a program whose environment is too large. In a restart, that would show only after
 // the old program has stopped. So the agent rejects a document above these limits beforehand.
@@ -47,12 +38,12 @@ type content struct {
 	files []client.TreeFile
 }
 
-// prepare validates a document and converts it to content.
-func (a *Agent) prepare(v version) (*content, error) {
+// toContent validates a document and converts it to content.
+func (a *Agent) toContent(v receivedDocument) (*content, error) {
 	doc, previous := v.Copy, a.lastLayers
-	// A channel serves a stable release, and tries out a new one as a candidate. If a release adds a source and
-	// is then rolled back, the stable release lacks that source again. The agent must follow the rollback, so on
-	// a channel it compares only candidates.
+	// Suppose that a channel's new release adds prod/app.yaml, and is later rolled back. The stable release then
+	// lacks that file again, and the agent must follow it. So on a channel, only a release that is still being
+	// rolled out (a candidate) is checked for losses.
 	if a.options.Render.Channel != "" && !v.candidate {
 		previous = layerSummary{} // An empty summary has nothing that could be lost.
 	}
@@ -77,7 +68,7 @@ func (a *Agent) prepare(v version) (*content, error) {
 	case format == client.FormatDotenv, format == client.FormatEnvFile:
 		err = checkReservedNames(format, doc.Document)
 	}
-	// With --key, the sources may all still exist but have been emptied, which checkNothingLost doesn't detect.
+	// The files of --key may all still exist but have been emptied, which checkNothingLost doesn't detect.
 	if err == nil && previous.hasVariables && len(doc.Source.Keys) > 0 && !hasVariables(doc) {
 		err = errors.New("the files of --key no longer have any field; restore them, or restart the agent without its copies to go on without variables")
 	}
@@ -90,10 +81,11 @@ func (a *Agent) prepare(v version) (*content, error) {
 // layerSummary describes the inputs of an accepted document, so that the agent can detect their loss in the
 // next.
 type layerSummary struct {
-	// keyCounts counts the keys in each layer.
+	// keyCounts counts the keys under --prefix, and then under each --overlay. Older nodes send no counts.
 	keyCounts []int
-	// sources lists the document's sources. It is empty without --key.
-	sources []string
+	// mergedFiles lists the stored files that --key matched, such as base/app.yaml and prod/app.yaml for --key
+	// app.yaml.
+	mergedFiles []string
 	// hasVariables is set if the document had any variables.
 	hasVariables bool
 }
@@ -123,19 +115,21 @@ func (a *Agent) warnOfUnusedNames(doc *client.Copy) {
 	}
 }
 
-// checkNothingLost compares a document with the previous one. With --key, it returns an error if a previous
-// source is gone. Without --key, it returns an error if --prefix has no keys, or if an overlay has lost all its
-// keys.
+// checkNothingLost compares a document with the previous one. With --key, it returns an error if one of the
+// merged files is gone. Without --key, it returns an error if --prefix has no keys, or if an overlay has lost
+// all its keys.
 func (previous layerSummary) checkNothingLost(doc *client.Copy) error {
+	// doc.Source.Keys holds the values of --key, and doc.Sources the stored files that they matched.
 	if len(doc.Source.Keys) > 0 {
-		for _, source := range previous.sources {
+		for _, source := range previous.mergedFiles {
 			if !slices.Contains(doc.Sources, source) {
 				return fmt.Errorf("the source %q was deleted; restore it, or restart the agent without its copies to go on without it", source)
 			}
 		}
 		return nil
 	}
-	text := bytes.TrimSpace(doc.Document) // Older nodes send no key counts, so test the text too.
+	// doc.Keys counts each layer's keys. Older nodes omit it, so test the text too.
+	text := bytes.TrimSpace(doc.Document)
 	if len(text) == 0 || string(text) == "{}" || (len(doc.Keys) > 0 && doc.Keys[0] == 0) {
 		return fmt.Errorf("prefix %q is empty; write a key, or correct --prefix", doc.Source.Prefix)
 	}

@@ -44,7 +44,7 @@ type copies struct {
 }
 
 type loadedCopy struct {
-	version
+	receivedDocument
 	path string
 }
 
@@ -80,8 +80,8 @@ func (c *copies) open() error {
 // load returns the usable copies, newest first, and an error for each of the others.
 func (c *copies) load() (usable []loadedCopy, problems []error) {
 	for _, loaded := range []loadedCopy{
-		{version{origin: "copy"}, c.ownPath},
-		{version{origin: "fallback"}, c.fallbackPath},
+		{receivedDocument{origin: "copy"}, c.ownPath},
+		{receivedDocument{origin: "fallback"}, c.fallbackPath},
 	} {
 		if loaded.path == "" {
 			continue
@@ -171,7 +171,7 @@ func (c *copies) clearDenial() {
 // warnOfOtherCluster warns if the store's first document is from another cluster than the newest copy.
 // The client reports later changes of the cluster.
 func (a *Agent) warnOfOtherCluster(document *client.Copy) {
-	if a.accepted.origin == fromStore || document.ClusterID == "" {
+	if a.currentDocument.origin == fromStore || document.ClusterID == "" {
 		return
 	}
 	saved, _ := a.copies.load() // applyCopy logs the unusable ones.

@@ -13,9 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file long-polls the store for the document. Each poll also carries the agent's verdict on the last
-// document, such as accepted or rejected. A channel serves a stable release, and during a rollout gives some
-// readers a candidate release, which the leader withdraws if they reject it.
+// This file long-polls the store for the rendered configuration. Each poll also reports whether the agent has
+// accepted or rejected the last document. By these verdicts, the leader continues or withdraws the rollout of a
+// new release, the candidate.
 
 const (
 	readBackoffMin   = 200 * time.Millisecond
@@ -56,16 +56,16 @@ func (q request) source() client.CopySource {
 // poll reports a verdict, and returns the document. With wait, it long-polls for a change. An unchanged document
 // may lack its bytes.
 //
-// With q.withFiles, it takes two reads: it polls the stored files, and fetches the JSON document when they
-// change. Otherwise the first response is already the document.
+// Normally the polled response is the document. With q.withFiles, it is the archive of stored files, and a
+// second read fetches the JSON document when they change.
 func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, wait bool) (*client.Document, error) {
 	read := c.Report
 	if wait {
 		read = c.Poll
 	}
-	files, err := read(ctx, q.namespace, q.polledOptions(), v)
-	if err != nil || !q.withFiles || files.ETag == v.ETag {
-		return files, err
+	polled, err := read(ctx, q.namespace, q.polledOptions(), v)
+	if err != nil || !q.withFiles || polled.ETag == v.ETag {
+		return polled, err
 	}
 	// The files have changed. The reports below concern the new files, which the agent has yet to apply.
 	v.Reason = ""
@@ -73,24 +73,24 @@ func (q request) poll(ctx context.Context, c *client.Client, v client.Verdict, w
 		v.State = client.ReaderApplying
 	}
 	for {
-		document, err := q.withDocument(ctx, c, files)
+		document, err := q.withDocument(ctx, c, polled)
 		if err != nil || q.render.Channel == "" {
 			return document, err
 		}
 		// withDocument read the release by name. If the channel has moved on, that name may now hold unapproved
 		// content. So confirm that the channel still serves the release, and otherwise read again.
-		v.ETag = files.ETag
+		v.ETag = polled.ETag
 		again, err := c.Report(ctx, q.namespace, q.polledOptions(), v)
 		switch {
 		case err != nil:
 			return nil, err
-		case again.ETag != files.ETag: // The channel serves other files now.
-		case again.Release == files.Release:
+		case again.ETag != polled.ETag: // The channel serves other files now.
+		case again.Release == polled.Release:
 			return document, nil
 		default: // Another release has the same files, and the response may omit them.
-			again.Bytes = files.Bytes
+			again.Bytes = polled.Bytes
 		}
-		files = again
+		polled = again
 	}
 }
 
@@ -145,12 +145,10 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 	var backoff time.Duration
 	var interrupted bool
 	var unconfirmed bool // last comes from a local read
-	defer func() { q.leave(ctx, c, verdicts.get(nil), last.ETag, backoff > 0) }()
+	defer func() { q.sendLastReport(ctx, c, verdicts.get(nil), last.ETag, backoff > 0) }()
 	for ctx.Err() == nil {
 		pollCtx, interrupt := context.WithCancel(ctx)
-		// A change of the verdict interrupts the running poll. A node may still record that poll's old verdict
-		// after the next poll's new one. So the next poll returns without waiting, and the poll after it repeats
-		// the new verdict.
+		// A change of the verdict calls interrupt, so that the store learns of it at once.
 		tracker := verdicts.get(interrupt)
 		var got *client.Document
 		var meta client.Standing
@@ -158,11 +156,14 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 		if last.ETag == "" {
 			got, meta, err = q.readFirst(pollCtx, c, tracker.VerdictOn(""))
 		} else {
+			// Don't wait for a change after a failure or a local read, because even an unchanged document is
+			// news then. Nor after an interrupt: a node may record the interrupted poll's old verdict after this
+			// poll's new one, so another poll must soon repeat the new one.
 			wait := backoff == 0 && !interrupted && !unconfirmed
 			got, err = q.poll(pollCtx, c, tracker.VerdictOn(last.ETag), wait)
 		}
 		if err == nil && last.ETag == "" {
-			got = q.awaitRescue(pollCtx, c, tracker, got)
+			got = q.awaitEarlyCandidate(pollCtx, c, tracker, got)
 		}
 		interrupted = err != nil && pollCtx.Err() != nil
 		interrupt()
@@ -175,7 +176,8 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 			backoff = min(max(2*backoff, readBackoffMin), readBackoffMax)
 		case got.ETag != last.ETag:
 			last = *got
-		case got.Release != "" && got.Candidate != last.Candidate: // The same content has changed its role.
+		// The same content became, or ceased to be, a candidate.
+		case got.Release != "" && got.Candidate != last.Candidate:
 			last.Candidate, last.Revision = got.Candidate, got.Revision
 		case backoff > 0, unconfirmed: // Send the unchanged document again.
 			last.Revision = cmp.Or(got.Revision, last.Revision)
@@ -199,10 +201,10 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 	}
 }
 
-// awaitRescue delays the start if the last run's program failed on the stable document first, and a rollout is
-// running. The leader can give such a reader the candidate early (a rescue), which may fix the failure. It
+// awaitEarlyCandidate delays the start if the last run's program failed on first, the channel's stable document,
+// and a rollout is running. The leader can give such an agent the candidate early, which may fix the failure. It
 // returns the new document, or first if none arrives in time.
-func (q request) awaitRescue(
+func (q request) awaitEarlyCandidate(
 	ctx context.Context, c *client.Client, tracker *verdict.Tracker, first *client.Document,
 ) *client.Document {
 	if first.Channel.Rollout == 0 ||
@@ -222,20 +224,23 @@ func (q request) awaitRescue(
 	}
 }
 
-// leave sends the agent's last report: the rejection that made the agent exit, or else the state leaving. outage
-// says that the last read failed. An agent without a channel then skips a report of leaving.
-func (q request) leave(ctx context.Context, c *client.Client, tracker *verdict.Tracker, etag string, outage bool) {
+// sendLastReport reports the rejection that made the agent exit, or else that it is leaving. The caller sets
+// skipLeaving if the last read failed, so that an unreachable store doesn't delay the exit.
+func (q request) sendLastReport(
+	ctx context.Context, c *client.Client, tracker *verdict.Tracker, etag string, skipLeaving bool,
+) {
 	// Keep a rejection, unless it was a signal (stopError) that ended the agent.
 	if _, stopped := errors.AsType[stopError](context.Cause(ctx)); stopped ||
 		tracker.VerdictOn(etag).State != client.ReaderRejected {
 		tracker.Leave()
 	}
 	v, timeout := tracker.VerdictOn(etag), lastReportTimeout
+	// On a channel, always try, because vanishing without a report can withdraw a rollout.
 	if q.render.Channel != "" {
-		timeout, outage = lastChannelReportTimeout, false
+		timeout, skipLeaving = lastChannelReportTimeout, false
 	}
 	// An agent without a reader name, or without any document from the store, has nothing to report.
-	if q.render.Reader == "" || etag == "" || (outage && v.State == client.ReaderLeaving) {
+	if q.render.Reader == "" || etag == "" || (skipLeaving && v.State == client.ReaderLeaving) {
 		return
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)

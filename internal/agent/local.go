@@ -52,8 +52,8 @@ func (a *Agent) checkLocal(document *client.Copy) error {
 		return a.copies.denial
 	}
 	saved, _ := a.copies.load() // applyCopy logs the unusable ones.
-	if a.accepted.Copy != nil {
-		saved = append(saved, loadedCopy{version: a.accepted})
+	if a.currentDocument.Copy != nil {
+		saved = append(saved, loadedCopy{receivedDocument: a.currentDocument})
 	}
 	for _, loaded := range saved {
 		otherCluster := loaded.ClusterID != "" && document.ClusterID != "" && loaded.ClusterID != document.ClusterID

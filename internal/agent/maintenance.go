@@ -20,10 +20,10 @@ func (a *Agent) maintain(ctx context.Context) {
 	a.rereadTemplate(ctx)
 	a.detectProgramStart()
 	started := time.Now()
-	intact := a.destination.hasContent(a.current)
+	intact := a.destination.hasContent(a.currentContent)
 	interval := min(max(maintenanceIntervalRatio*time.Since(started), maintenanceIntervalMin), maintenanceIntervalMax)
 	if intact {
-		a.status.report("destination", a.destination.ensureMode(a.current))
+		a.status.report("destination", a.destination.ensureMode(a.currentContent))
 	} else {
 		a.status.report("destination", a.repair())
 	}
@@ -33,7 +33,7 @@ func (a *Agent) maintain(ctx context.Context) {
 // repair writes the current content again, and schedules --on-change. The content has already passed --check, so
 // it passes nil for the check.
 func (a *Agent) repair() error {
-	if err := a.destination.replace(a.current, nil, a.markChange); err != nil {
+	if err := a.destination.replace(a.currentContent, nil, a.markNotifyPending); err != nil {
 		return err
 	}
 	a.log.Warn("restored the destination, which another program had changed or removed", "path", a.destination.path())
@@ -54,8 +54,8 @@ func (a *Agent) rereadTemplate(ctx context.Context) {
 	}
 	a.log.Info("the template has changed", "file", a.options.Template)
 	// If no newer document is waiting, render the accepted one again.
-	if a.pending.Copy == nil {
-		a.pending = a.accepted
+	if a.pendingDocument.Copy == nil {
+		a.pendingDocument = a.currentDocument
 	}
 	// While --settle delays the pending document, the new template takes effect with it later.
 	if a.settleBy.IsZero() {

@@ -55,7 +55,7 @@ func (a *Agent) startProgram() error {
 	if len(a.options.Program) == 0 {
 		return nil
 	}
-	cmd := newCommand(a.options.Program, a.current.variables)
+	cmd := newCommand(a.options.Program, a.currentContent.variables)
 	cmd.Stdout, cmd.Stderr = os.Stdout, os.Stderr
 	// A background process that reads the terminal is suspended. So the program inherits standard input only if
 	// it gets the terminal's foreground, or if the input is a file or pipe.
@@ -69,7 +69,7 @@ func (a *Agent) startProgram() error {
 	if err != nil {
 		return fmt.Errorf("start the program: %w", err)
 	}
-	a.startedWith = a.current
+	a.startedWith = a.currentContent
 	a.program.Store(program)
 	// The agent resumes a suspended program on SIGCHLD, but that signal may have come before the Store above.
 	a.terminal.resume(program)
@@ -79,7 +79,7 @@ func (a *Agent) startProgram() error {
 
 // restartProgram stops the program, and starts it with the current content, unless it already has that content.
 func (a *Agent) restartProgram(ctx context.Context) error {
-	if bytes.Equal(a.startedWith.data, a.current.data) { // The change was undone during --spread.
+	if bytes.Equal(a.startedWith.data, a.currentContent.data) { // The change was undone during --spread.
 		return nil
 	}
 	a.stopProgram(ctx)

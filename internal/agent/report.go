@@ -66,8 +66,8 @@ func (v *sharedVerdict) isDraining() bool {
 	return v.draining
 }
 
-// observe passes the program's condition to the tracker, and publishes the result.
-func (a *Agent) observe() {
+// updateVerdict passes the program's condition to the tracker, and publishes the result.
+func (a *Agent) updateVerdict() {
 	if a.verdicts.isDraining() {
 		a.tracker.Leave()
 	}
@@ -81,7 +81,7 @@ func (a *Agent) publishVerdict() {
 	if state := a.tracker.SavedState(); state != a.copies.savedState {
 		// Saving the state and saving a document share the status entry "copy". A document stays pending while
 		// its save fails, so a success here clears the entry only if no document is pending.
-		if err := a.copies.saveState(state); err != nil || a.pending.Copy == nil {
+		if err := a.copies.saveState(state); err != nil || a.pendingDocument.Copy == nil {
 			a.status.report("copy", err)
 		}
 	}
@@ -108,7 +108,7 @@ func (a *Agent) condition() verdict.Condition {
 // only by a restart. That applies to environment variables (a nil destination), and to --on-change restart.
 func (a *Agent) programIsBehind() bool {
 	return (a.destination == nil || a.action.restart) && a.startedWith != nil &&
-		!bytes.Equal(a.startedWith.data, a.current.data)
+		!bytes.Equal(a.startedWith.data, a.currentContent.data)
 }
 
 // programEnded records the exit of a program that the agent didn't stop.
@@ -132,7 +132,7 @@ func (a *Agent) reportStartFailure() {
 // saveDocument saves a document before it takes effect, as the copy from which the next run can start. A
 // rollout's candidate may still be withdrawn, so it must not replace that copy. Only its ETag is saved, with the
 // tracker's state, so that the next run can tell if this one crashed with it.
-func (a *Agent) saveDocument(document version) error {
+func (a *Agent) saveDocument(document receivedDocument) error {
 	if !document.candidate {
 		if err := a.copies.save(document.Copy); err != nil {
 			return err
@@ -144,6 +144,6 @@ func (a *Agent) saveDocument(document version) error {
 	return a.copies.saveState(next.SavedState())
 }
 
-func (v version) verdictDocument() verdict.Document {
+func (v receivedDocument) verdictDocument() verdict.Document {
 	return verdict.Document{ETag: v.etag, Candidate: v.candidate}
 }

@@ -25,7 +25,7 @@ func onChannel(t *testing.T, o Options) *Agent {
 	o.Render = client.RenderOptions{Channel: "live", Reader: "a"}
 	a, err := build(o)
 	must(t, err)
-	must(t, a.open())
+	must(t, a.startTracker())
 	return a
 }
 
@@ -37,7 +37,7 @@ func offerTagged(t *testing.T, a *Agent, value string, candidate bool) error {
 
 func expectVerdict(t *testing.T, a *Agent, etag string, state client.ReaderState, reason client.RejectReason) {
 	t.Helper()
-	a.observe()
+	a.updateVerdict()
 	got := a.verdicts.get(nil).Verdict()
 	if want := (client.Verdict{ETag: etag, State: state, Reason: reason, Facts: got.Facts}); got != want {
 		t.Errorf("verdict %+v, want %+v", got, want)
@@ -64,7 +64,7 @@ func TestACandidateIsSavedOnlyOnceItIsStable(t *testing.T) {
 	must(t, offerTagged(t, a, "new", true))
 
 	a = onChannel(t, o) // A crash.
-	if err := offerTagged(t, a, "new", true); !errors.Is(err, errCrashed) || !a.applyCopy(t.Context()) {
+	if err := offerTagged(t, a, "new", true); !errors.Is(err, errCandidateCrashed) || !a.applyCopy(t.Context()) {
 		t.Fatalf("after a crash: %v", err)
 	}
 	expectVerdict(t, a, "new", client.ReaderRejected, client.ReasonCrash)
@@ -230,7 +230,7 @@ func TestOnChangeNothingIsUnverified(t *testing.T) {
 	var log strings.Builder
 	a := onChannel(t, Options{To: filepath.Join(t.TempDir(), "out")})
 	a.log = slog.New(slog.NewTextHandler(&log, nil))
-	must(t, a.open())
+	must(t, a.startTracker())
 	if !a.tracker.Verdict().Facts.Unverified || !strings.Contains(log.String(), "can't know that the program read") {
 		t.Errorf("verdict %+v, log %q", a.tracker.Verdict(), log.String())
 	}

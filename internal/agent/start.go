@@ -25,7 +25,7 @@ func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error
 	deadline := time.After(a.options.Wait)
 	// failure is why the last attempt gave no usable document. It is returned only at the deadline.
 	var failure error
-	for a.current == nil {
+	for a.currentContent == nil {
 		select {
 		case <-ctx.Done():
 			return nil
@@ -35,9 +35,9 @@ func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error
 				failure = fmt.Errorf("%w: %w", ErrUnavailable, failure)
 			}
 			// Try a copy before the deadline if the store offers a rollout's candidate with which the last run
-			// crashed (errCrashed), or if a node without a quorum offers an older revision than the copy
+			// crashed (errCandidateCrashed), or if a node without a quorum offers an older revision than the copy
 			// (errBehindCopy).
-			prefersCopy := errors.Is(failure, errCrashed) || errors.Is(failure, errBehindCopy)
+			prefersCopy := errors.Is(failure, errCandidateCrashed) || errors.Is(failure, errBehindCopy)
 			if prefersCopy && a.applyCopy(ctx) {
 				return nil
 			}
@@ -72,7 +72,7 @@ func (a *Agent) timeoutError() error {
 
 // finishOnce completes --once, whose success means that the destination is written and --on-change is done.
 func (a *Agent) finishOnce(ctx context.Context) error {
-	if a.current == nil {
+	if a.currentContent == nil {
 		return fmt.Errorf("stopped before the first document: %w", context.Cause(ctx))
 	}
 	if a.nextNotify.due == nil { // No --on-change is scheduled.
@@ -103,7 +103,9 @@ func (a *Agent) applyCopy(ctx context.Context) bool {
 		a.lastLayers = layersOf(loaded.Copy)
 		// apply calls the function just before the document takes effect. A failed save only shows in the
 		// status.
-		err := a.apply(ctx, loaded.version, func() { a.status.report("copy", a.saveDocument(loaded.version)) })
+		err := a.apply(ctx, loaded.receivedDocument, func() {
+			a.status.report("copy", a.saveDocument(loaded.receivedDocument))
+		})
 		if err == nil {
 			a.log.Warn("starting from a copy", "file", loaded.path, "age", time.Since(loaded.Time).Round(time.Second))
 			return true

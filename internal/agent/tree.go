@@ -13,17 +13,16 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file implements --to-dir, which writes each key as a file. A version is a hidden directory with one
-// complete set of these files. A preview is a temporary version for the command of --check. tree_links.go makes
-// a version visible (publish), and removes the others (prune).
+// This file implements --to-dir, which writes each key as a file.
 
 // currentLink names the link to the current version, as in a Kubernetes volume.
 const currentLink = "..data"
 
-// temporaryName matches the versions, previews and staged links in a tree's directory.
+// temporaryName matches the hidden directories and staged links that the agent creates in --to-dir.
 var temporaryName = regexp.MustCompile(`^\.\.conclave-[0-9a-f]{8}$`)
 
-// tree is the destination of --to-dir. One rename of ..data changes all its files:
+// tree is the destination of --to-dir. Each version of its files is written into a new hidden directory, and one
+// rename of ..data then changes all visible files:
 //
 //	..conclave-1f3a9c07/conf.d/app.conf                  a version
 //	..data -> ..conclave-1f3a9c07
@@ -59,8 +58,8 @@ func (t *tree) path() string { return resolve(t.dir, new(linksMax)) }
 // pendingMarker returns the path of a file that exists while a change awaits its --on-change.
 func (t *tree) pendingMarker() string { return filepath.Join(t.path(), "..conclave-pending") }
 
-// open resolves the directory's path for one operation, and locks the directory against concurrent agents.
-func (t *tree) open() (r root, unlock func()) {
+// resolveAndLock resolves the directory's path for one operation, and locks the directory against concurrent agents.
+func (t *tree) resolveAndLock() (r root, unlock func()) {
 	r = root{t.path(), t.testHook}
 	return r, lockDirectory(r.dir)
 }
@@ -83,14 +82,14 @@ func (t *tree) replace(c *content, check func(string) error, beforePublish func(
 	if err := makeDirectories(t.path()); err != nil {
 		return withRemedy(t.dir, err)
 	}
-	r, unlock := t.open()
+	r, unlock := t.resolveAndLock()
 	defer unlock()
 	if err := r.checkConflicts(c.files); err != nil {
 		return err
 	}
-	defer r.prune() // Remove the preview, and the new version if it wasn't published.
+	defer r.removeOtherVersions() // Remove the preview, and the new version if it wasn't published.
 	if check != nil {
-		preview, err := r.preview(c.files, t.mode)
+		preview, err := r.writePreview(c.files, t.mode)
 		if err != nil {
 			return withRemedy(r.join(currentLink), err)
 		}
@@ -120,9 +119,9 @@ func (t *tree) ensureMode(c *content) error {
 
 // removeStaged removes the unpublished versions and previews that a killed agent left.
 func (t *tree) removeStaged() {
-	r, unlock := t.open()
+	r, unlock := t.resolveAndLock()
 	defer unlock()
-	r.prune()
+	r.removeOtherVersions()
 }
 
 // root is a tree's directory, with its symlinks resolved once for one operation. Its methods take paths relative
@@ -182,9 +181,9 @@ func (r root) syncDirectories(top string, files []client.TreeFile) {
 	}
 }
 
-// preview builds a hidden directory for --check that looks like the tree after the change, and returns its name.
+// writePreview builds a hidden directory for --check that looks like the tree after the change, and returns its name.
 // It has the new files, and links to the foreign files, which the new files may include.
-func (r root) preview(files []client.TreeFile, mode fs.FileMode) (string, error) {
+func (r root) writePreview(files []client.TreeFile, mode fs.FileMode) (string, error) {
 	preview, err := r.writeVersion(files, mode)
 	if err != nil {
 		return "", err

@@ -65,7 +65,7 @@ func (r root) publish(version string, files []client.TreeFile) error {
 		return withRemedy(r.join(currentLink), err)
 	}
 	syncDirectoryOf(r.join(currentLink))
-	r.prune()
+	r.removeOtherVersions()
 	for _, path := range linkAfterSwitch {
 		if err := r.link(path); err != nil {
 			return withRemedy(r.join(path), err)
@@ -143,10 +143,10 @@ func (r root) setLink(path, text string) error {
 	return os.Rename(staged, r.join(path))
 }
 
-// prune removes all versions but the current one, and the links of files that only they had. A version's
+// removeOtherVersions removes all versions but the current one, and the links of files that only they had. A version's
 // directory is the only record of those links. So the links go first, and after a crash the next run can still
-// find the rest. prune ignores errors, which leave only hidden files and dangling links.
-func (r root) prune() {
+// find the rest. It ignores errors, which leave only hidden files and dangling links.
+func (r root) removeOtherVersions() {
 	current, _ := os.Readlink(r.join(currentLink))
 	entries, _ := os.ReadDir(r.dir)
 	for _, entry := range entries {

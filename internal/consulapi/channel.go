@@ -11,9 +11,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file serves reads with --channel. A channel names a stable release, an immutable copy of a prefix's keys.
-// The channel moves to another release when a rollout completes or is undone. Its Consul index is StableSince,
-// the revision of that move, plus one.
+// This file serves reads with --channel. They return the channel's stable release, an immutable copy of a
+// prefix's keys. If a rollout or its undo makes another release stable at revision 41, the channel's StableSince
+// is 41, and clients get the Consul index 42.
 
 const (
 	// channelPoll is how often a blocking query reads its channel, which has no long poll.
@@ -43,7 +43,7 @@ func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 	channel, err := find()
 	// Block while the client already has the stable release.
 	for err == nil && channel.StableSince+1 == q.index && time.Now().Before(q.deadline) {
-		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitStable(ctx, q, channel) })
+		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitChannelMove(ctx, q, channel) })
 		// Only an *httpError ends the request. After a change, a timeout or another error, read the channel
 		// again.
 		if _, refused := errors.AsType[*httpError](waitErr); refused {
@@ -56,6 +56,7 @@ func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 	}
 	q.release, q.stableIndex = channel.Stable, channel.StableSince+1
 	found, err := a.read(ctx, q, client.ReadOptions{MinRevision: channel.StableSince})
+	// If the release is gone, the channel must have moved to another since it was read.
 	moved := errors.Is(err, client.CodeNoRelease)
 	if err == nil && len(channel.Policy.Approvers) > 0 {
 		// The release was read by its name, and names can be reused. If the channel has moved on meanwhile, the
@@ -85,14 +86,15 @@ func (a *Adapter) findChannel(ctx context.Context, q *request, readOpts client.R
 	if q.isList && !q.isFolder() && !strings.HasSuffix(folder, ".") {
 		folder += "/"
 	}
-	// mayRead is set once the caller was allowed to read a deeper folder.
-	for mayRead := false; ; mayRead = true {
+	// A denial of the first folder concerns the requested path, and is passed on. A later denial means that no
+	// folder which the caller may read has the channel.
+	for triedDeeper := false; ; triedDeeper = true {
 		folder = folder[:strings.LastIndexByte(folder, '/')+1]
 		channel, err := a.readChannel(ctx, q, folder, readOpts)
 		switch {
 		case errors.Is(err, client.CodeNoEndpoint):
 			return nil, errNoChannels
-		case mayRead && errors.Is(err, client.CodeForbidden):
+		case triedDeeper && errors.Is(err, client.CodeForbidden):
 			return nil, refuse(http.StatusForbidden, "Permission denied: namespace %s has no channel %s with a prefix that the caller may read; "+
 				"run conclave channel set, or allow read on the channel's whole prefix", q.namespace, a.options.Channel)
 		case err != nil:
@@ -119,15 +121,16 @@ func (a *Adapter) readChannel(
 	return nil, err
 }
 
-// awaitStable returns nil when the channel has another stable release, or is gone.
-func (a *Adapter) awaitStable(ctx context.Context, q *request, lastSeen *client.Channel) error {
-	return q.poll(ctx, lastSeen.Revision, func(ctx context.Context, o client.ReadOptions) error {
-		return a.pollStable(ctx, q, lastSeen, o)
+// awaitChannelMove returns nil when the channel has another stable release, or is gone. It runs pollChannel at
+// the consistency that the request needs.
+func (a *Adapter) awaitChannelMove(ctx context.Context, q *request, lastSeen *client.Channel) error {
+	return q.pollWithFallback(ctx, lastSeen.Revision, func(ctx context.Context, o client.ReadOptions) error {
+		return a.pollChannel(ctx, q, lastSeen, o)
 	})
 }
 
-// pollStable polls the channel with the given read options until its stable release changes or it is gone.
-func (a *Adapter) pollStable(ctx context.Context, q *request, lastSeen *client.Channel, o client.ReadOptions) error {
+// pollChannel polls the channel with the given read options until its stable release changes or it is gone.
+func (a *Adapter) pollChannel(ctx context.Context, q *request, lastSeen *client.Channel, o client.ReadOptions) error {
 	for {
 		select {
 		case <-ctx.Done():

@@ -47,7 +47,7 @@ type request struct {
 	firstReadFailed bool
 	// stableIndex replaces the entries' indexes in a read of a channel.
 	stableIndex uint64
-	// failedPolls counts the linearizable polls that have failed; see poll.
+	// failedPolls counts the linearizable polls that have failed; see pollWithFallback.
 	failedPolls int
 }
 

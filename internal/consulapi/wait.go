@@ -51,7 +51,7 @@ func (a *Adapter) get(ctx context.Context, q *request) (*reply, error) {
 	if q.index == 0 {
 		return found.reply(q, found.index(q)), nil
 	}
-	return a.block(ctx, q, found)
+	return a.serveBlockingQuery(ctx, q, found)
 }
 
 // readAtLeast reads at the request's consistency. It repeats a stale read as a linearizable read if the member
@@ -76,29 +76,29 @@ func (s *snapshot) index(q *request) uint64 {
 	return s.standing.Revision + 1
 }
 
-// block serves a blocking query. It responds when the keys differ from their state at revision seen, which is
-// the client's index minus one. found shows a later write as a newer key, but only history shows a later
-// deletion. The first rule that applies decides:
-//
-//  1. The store is behind seen, or a key is newer: answer now.
-//  2. The result can't change, or the single key was written at seen: wait from now.
-//  3. seen is recent: wait from seen, which also finds deletions.
-//  4. Otherwise, as after a restore: wait briefly, then answer with the store's index.
-func (a *Adapter) block(ctx context.Context, q *request, found *snapshot) (*reply, error) {
-	// verified is cleared under rule 4, when history can't show whether a key was deleted after seen.
-	seen, verified := q.index-1, true
-	for seen <= found.standing.Revision && found.newestRevision <= seen {
-		before, since := found, seen
-		if found.immutable || (!q.isList && found.newestRevision == seen && seen != 0) {
-			since = found.standing.Revision
-		} else if !verified || found.standing.Revision-seen > replayMax {
-			since, verified = found.standing.Revision, false
+// serveBlockingQuery responds when the keys differ from their state at the client's revision. found is a fresh
+// read of them. It shows a later write as a newer key, but only the store's history shows a later deletion.
+func (a *Adapter) serveBlockingQuery(ctx context.Context, q *request, found *snapshot) (*reply, error) {
+	// canFindDeletions is cleared if the history since clientRevision is too long or has been pruned.
+	clientRevision, canFindDeletions := q.index-1, true
+	// Answer at once if a key is newer than the client's revision, or if the store is behind that revision.
+	for clientRevision <= found.standing.Revision && found.newestRevision <= clientRevision {
+		before, waitFrom := found, clientRevision
+		// Normally the wait starts at the client's revision, so that it also finds the deletions since then.
+		if found.immutable || (!q.isList && found.newestRevision == clientRevision && clientRevision != 0) {
+			// No deletion can have been missed: the result can't change, or the client has this very version of
+			// the key.
+			waitFrom = found.standing.Revision
+		} else if !canFindDeletions || found.standing.Revision-clientRevision > replayMax {
+			// A deletion can't be ruled out. Wait briefly for a new change, and then answer with the store's
+			// index, so that the client takes the reply as new.
+			waitFrom, canFindDeletions = found.standing.Revision, false
 			if soon := time.Now().Add(unverifiedWait); soon.Before(q.deadline) {
 				q.deadline = soon
 			}
 		}
 		before.body = nil // Don't hold the values during the wait.
-		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitChange(ctx, q, before, since) })
+		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitChange(ctx, q, before, waitFrom) })
 		if _, refused := errors.AsType[*httpError](waitErr); refused {
 			return nil, waitErr
 		}
@@ -116,14 +116,15 @@ func (a *Adapter) block(ctx context.Context, q *request, found *snapshot) (*repl
 		}
 		timedOut := errors.Is(waitErr, errTimeout)
 		// Nothing has changed, so the client keeps its index.
-		if timedOut && verified && found.newestRevision <= seen && seen <= found.standing.Revision {
+		if timedOut && canFindDeletions && found.newestRevision <= clientRevision &&
+			clientRevision <= found.standing.Revision {
 			return found.reply(q, q.index), nil
 		}
 		if timedOut || waitErr == nil {
 			break
 		}
-		// The wait failed, so wait again for the same revisions. If history no longer has them, rule 4 applies.
-		verified = verified && !errors.Is(waitErr, client.CodePruned)
+		// The wait failed, so try again, without history if that has been pruned.
+		canFindDeletions = canFindDeletions && !errors.Is(waitErr, client.CodePruned)
 	}
 	return found.reply(q, found.index(q)), nil
 }
@@ -186,7 +187,7 @@ func (a *Adapter) awaitChange(ctx context.Context, q *request, found *snapshot, 
 		}
 	}
 	// Use a long poll, because a watch would need the read permission on a whole prefix.
-	return q.poll(ctx, found.standing.Revision, func(ctx context.Context, o client.ReadOptions) error {
+	return q.pollWithFallback(ctx, found.standing.Revision, func(ctx context.Context, o client.ReadOptions) error {
 		return a.store.WaitKey(ctx, q.namespace, q.key, found.newestRevision, o)
 	})
 }
@@ -216,13 +217,13 @@ func (a *Adapter) awaitPrefix(ctx context.Context, q *request, since uint64) err
 	return errWatchEnded
 }
 
-// poll runs await once, and chooses its consistency. It is normally linearizable, because a member that is cut
-// off from the leader would otherwise wait without ever seeing a change.
+// pollWithFallback runs await once, and chooses its consistency. It is normally linearizable, because a
+// member that is cut off from the leader would otherwise wait without ever seeing a change.
 //
 // A request with ?stale must also work without a quorum, where every linearizable poll fails. After
 // failedPollsMax failures, it therefore waits for watchMax at any member that has the revision, instead of
 // loading the cluster with retries.
-func (q *request) poll(
+func (q *request) pollWithFallback(
 	ctx context.Context, revision uint64, await func(context.Context, client.ReadOptions) error,
 ) error {
 	if !q.stale || q.failedPolls < failedPollsMax {

@@ -27,7 +27,7 @@ func TestPollConsistencyWithoutQuorum(t *testing.T) {
 			}
 			q := &request{stale: stale}
 			for range want {
-				err := q.poll(t.Context(), 5, await)
+				err := q.pollWithFallback(t.Context(), 5, await)
 				if !errors.Is(err, client.CodeNoLeader) && !errors.Is(err, errWatchEnded) {
 					t.Errorf("poll = %v, want an error after which the request waits again", err)
 				}

@@ -52,18 +52,18 @@ func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 	ctx, cancel := context.WithTimeout(ctx, bundlesTimeout)
 	defer cancel()
 	key, uid := client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID
-	// last holds the results that earlier reconciles stored for this RaftCluster. checks replaces them at the
-	// end.
-	last, checks := r.state.bundleChecks.retain(key, slices.Values([]types.UID{uid}))[uid], map[string]bundleCheck{}
-	recheck, checksLeft := max(bundleRecheckMin, time.Duration(len(namespaces))*time.Second), bundleChecksMax
+	// Load the results of earlier reconciles. retain drops those of a deleted RaftCluster with the same name.
+	// checks collects the results for the next reconcile.
+	lastChecks, checks := r.state.bundleChecks.retain(key, slices.Values([]types.UID{uid}))[uid], map[string]bundleCheck{}
+	recheckAfter, checksLeft := max(bundleRecheckMin, time.Duration(len(namespaces))*time.Second), bundleChecksMax
 	o.Bundles.Problems = map[string]string{}
 	for _, namespace := range namespaces {
 		if r.hasCachedBundle(ctx, o, namespace) {
 			continue
 		}
-		check := last[namespace]
+		check := lastChecks[namespace]
 		// Check live if the last result is for another bundle or too old, as long as checks and time remain.
-		if (check.bundle != bundle || o.Now.Sub(check.at) >= recheck) && checksLeft > 0 && ctx.Err() == nil {
+		if (check.bundle != bundle || o.Now.Sub(check.at) >= recheckAfter) && checksLeft > 0 && ctx.Err() == nil {
 			checksLeft--
 			// After a temporary error the check stays zero, so the namespace counts as pending below.
 			check = bundleCheck{}
@@ -100,10 +100,10 @@ func (r *Reconciler) hasCachedBundle(ctx context.Context, o *plan.Observed, name
 // copyBundle writes one copy. It creates only where nothing exists and patches only the version that it read, so
 // it never overwrites another owner's ConfigMap.
 //
-// problem describes a failure that a user must fix. pending is not nil if a later reconcile should try again.
+// problem describes a failure that a user must fix. After temporaryErr, a later reconcile should try again.
 func (r *Reconciler) copyBundle(
 	ctx context.Context, o *plan.Observed, namespace string,
-) (problem string, pending error) {
+) (problem string, temporaryErr error) {
 	live := &corev1.ConfigMap{}
 	err := r.Live.Get(ctx, bundleKey(o, namespace), live)
 	switch {

@@ -98,7 +98,7 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 	if err != nil {
 		return fmt.Errorf("make the client for signing keys: %w", err)
 	}
-	r.signingKeys.api, r.signingKeys.jwksURL = api.RESTClient(), options.JWKSURL
+	r.signingKeys.apiServer, r.signingKeys.jwksURL = api.RESTClient(), options.JWKSURL
 	r.signingKeys.token, r.signingKeys.tokenFile = mgr.GetConfig().BearerToken, mgr.GetConfig().BearerTokenFile
 	if err := r.setUpService(mgr, options); err != nil {
 		return fmt.Errorf("set up the controller of the client Service: %w", err)

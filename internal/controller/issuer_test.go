@@ -48,7 +48,7 @@ func (p *tokenPath) sync() {
 	eventually(p.t, func() string {
 		r := p.reconciler()
 		r.Now = func() time.Time { return time.Now().Add(p.ahead) }
-		r.signingKeys.api = discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient()
+		r.signingKeys.apiServer = discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient()
 		if _, err := r.Reconcile(p.t.Context(),
 			ctrl.Request{NamespacedName: client.ObjectKey{Namespace: p.namespace, Name: p.name}}); err != nil {
 			return err.Error()
@@ -130,8 +130,8 @@ func TestTokensOfARealAPIServer(t *testing.T) {
 	p.expect("a year's lifetime", p.token(spec{Audiences: ours, ExpirationSeconds: &year}), identity.Lifetime)
 
 	source := keySource{
-		api:   discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient(),
-		token: p.token(spec{}),
+		apiServer: discovery.NewDiscoveryClientForConfigOrDie(p.operatorConfig(operatorAccount)).RESTClient(),
+		token:     p.token(spec{}),
 	}
 	read := source.current(t.Context(), &plan.Observed{Cluster: &v1.RaftCluster{}, Now: time.Now()})
 	if read.ReadError != "" || read.Keys[source.ownToken().keyID] == nil || len(read.APIAudiences) == 0 {
@@ -174,7 +174,7 @@ func TestClustersShareOneKeySetReadAndABadReplyKeepsTheLast(t *testing.T) {
 		}
 	}))
 	defer server.Close()
-	source := keySource{api: discovery.NewDiscoveryClientForConfigOrDie(&rest.Config{Host: server.URL}).RESTClient()}
+	source := keySource{apiServer: discovery.NewDiscoveryClientForConfigOrDie(&rest.Config{Host: server.URL}).RESTClient()}
 	now := time.Now()
 	for i, keys := range []string{
 		`{"keys":[{"kid":"a","use":"sig"}]}`, `{"keys":[]}`, `{"keys":[{"kid":"b","use":"enc"}]}`, "<html>",

@@ -33,7 +33,7 @@ const discoveryPath = "/.well-known/openid-configuration"
 
 // keySource reads the token issuer and its signing keys, once for all clusters.
 type keySource struct {
-	api rest.Interface
+	apiServer rest.Interface
 	// token or tokenFile holds the operator's own token. Both may be empty.
 	token, tokenFile string
 	// jwksURL, if set, replaces the API server's key set.
@@ -66,9 +66,9 @@ func (s *keySource) current(ctx context.Context, o *plan.Observed) plan.KeySetRe
 	if !plan.KeySetDue(o, s.last) {
 		return s.last
 	}
-	own := s.ownToken()
-	s.last.Tried, s.last.ReadError, s.last.APIAudiences = o.Now, "", own.audiences
-	if set, err := s.read(ctx, own, o.Now); err != nil {
+	sample := s.ownToken()
+	s.last.Tried, s.last.ReadError, s.last.APIAudiences = o.Now, "", sample.audiences
+	if set, err := s.read(ctx, sample, o.Now); err != nil {
 		s.last.ReadError = err.Error()
 	} else {
 		s.last.KeySet = set
@@ -106,19 +106,19 @@ func (s *keySource) ownToken() ownToken {
 //
 // If jwksURL is set, the keys come from there. Otherwise read asks the API server. It asks the issuer only if
 // the API server's set fails the test, because pods often can't reach the issuer.
-func (s *keySource) read(ctx context.Context, own ownToken, now time.Time) (plan.KeySet, error) {
+func (s *keySource) read(ctx context.Context, sample ownToken, now time.Time) (plan.KeySet, error) {
 	ctx, cancel := context.WithTimeout(ctx, keySetTimeout)
 	defer cancel()
 	if s.jwksURL != "" {
-		issuer := issuerDocument{Issuer: own.issuer}
-		if own.issuer == "" {
+		issuer := issuerDocument{Issuer: sample.issuer}
+		if sample.issuer == "" {
 			if err := s.getFromAPI(ctx, discoveryPath, &issuer); err != nil {
 				return plan.KeySet{}, err
 			}
 		}
-		return s.readURL(ctx, s.jwksURL, issuer.Issuer, own, now)
+		return s.fetchKeySet(ctx, s.jwksURL, issuer.Issuer, sample, now)
 	}
-	// Both documents decode into api: the first gives the issuer, and the second the keys.
+	// Both responses decode into one value: the first gives the issuer, and the second the keys.
 	var api issuerDocument
 	for _, path := range []string{discoveryPath, "/openid/v1/jwks"} {
 		if err := s.getFromAPI(ctx, path, &api); err != nil {
@@ -126,37 +126,40 @@ func (s *keySource) read(ctx context.Context, own ownToken, now time.Time) (plan
 		}
 	}
 	set, err := plan.NewKeySet(api.Issuer, api.Keys, now)
-	if own.keyID == "" || set.Keys[own.keyID] != nil {
+	// Use the API server's set if it passes the test, or if there is no token to test it with.
+	if sample.keyID == "" || set.Keys[sample.keyID] != nil {
 		return set, err
 	}
-	if set, err = s.discover(ctx, own, now); err != nil {
-		return set, fmt.Errorf("the API server doesn't list key %q of the operator's own token. Let the operator reach the issuer, or set the chart value jwksURL: %w", own.keyID, err)
+	if set, err = s.discover(ctx, sample, now); err != nil {
+		return set, fmt.Errorf("the API server doesn't list key %q of the operator's own token. Let the operator reach the issuer, or set the chart value jwksURL: %w", sample.keyID, err)
 	}
 	return set, nil
 }
 
 // discover fetches the key set from the issuer of the operator's own token, by OIDC discovery.
-func (s *keySource) discover(ctx context.Context, own ownToken, now time.Time) (plan.KeySet, error) {
+func (s *keySource) discover(ctx context.Context, sample ownToken, now time.Time) (plan.KeySet, error) {
 	var document issuerDocument
-	if err := s.getURL(ctx, strings.TrimSuffix(own.issuer, "/")+discoveryPath, &document); err != nil {
+	if err := s.getJSON(ctx, strings.TrimSuffix(sample.issuer, "/")+discoveryPath, &document); err != nil {
 		return plan.KeySet{}, err
 	}
-	if document.Issuer != own.issuer {
+	if document.Issuer != sample.issuer {
 		return plan.KeySet{}, fmt.Errorf("the discovery document of %s names another issuer, %.200q",
-			own.issuer, document.Issuer)
+			sample.issuer, document.Issuer)
 	}
-	return s.readURL(ctx, document.JWKSURI, own.issuer, own, now)
+	return s.fetchKeySet(ctx, document.JWKSURI, sample.issuer, sample, now)
 }
 
-// readURL fetches the key set at url. If the operator has a token, the set must include that token's key.
-func (s *keySource) readURL(ctx context.Context, url, issuer string, own ownToken, now time.Time) (plan.KeySet, error) {
+// fetchKeySet fetches the key set at url. If the operator has a token, the set must include that token's key.
+func (s *keySource) fetchKeySet(
+	ctx context.Context, url, issuer string, sample ownToken, now time.Time,
+) (plan.KeySet, error) {
 	var document issuerDocument
-	if err := s.getURL(ctx, url, &document); err != nil {
+	if err := s.getJSON(ctx, url, &document); err != nil {
 		return plan.KeySet{}, err
 	}
 	set, err := plan.NewKeySet(issuer, document.Keys, now)
-	if err == nil && own.keyID != "" && set.Keys[own.keyID] == nil {
-		err = fmt.Errorf("key %q of the operator's own token is missing", own.keyID)
+	if err == nil && sample.keyID != "" && set.Keys[sample.keyID] == nil {
+		err = fmt.Errorf("key %q of the operator's own token is missing", sample.keyID)
 	}
 	if err != nil {
 		return plan.KeySet{}, fmt.Errorf("%s: %w", url, err)
@@ -165,7 +168,7 @@ func (s *keySource) readURL(ctx context.Context, url, issuer string, own ownToke
 }
 
 func (s *keySource) getFromAPI(ctx context.Context, path string, into *issuerDocument) error {
-	body, err := s.api.Get().AbsPath(path).Stream(ctx)
+	body, err := s.apiServer.Get().AbsPath(path).Stream(ctx)
 	if err == nil {
 		defer body.Close()
 		err = json.NewDecoder(io.LimitReader(body, keySetBytesMax)).Decode(into)
@@ -176,9 +179,9 @@ func (s *keySource) getFromAPI(ctx context.Context, path string, into *issuerDoc
 	return nil
 }
 
-// getURL fetches and decodes a JSON document. It accepts only HTTPS, because anyone who can alter the keys can
+// getJSON fetches and decodes a JSON document. It accepts only HTTPS, because anyone who can alter the keys can
 // forge tokens.
-func (s *keySource) getURL(ctx context.Context, url string, into *issuerDocument) error {
+func (s *keySource) getJSON(ctx context.Context, url string, into *issuerDocument) error {
 	checkRequest := func(request *http.Request, via []*http.Request) error {
 		if request.URL.Scheme != "https" || len(via) > keySetRedirectsMax {
 			return errors.New("signing keys need an https URL and at most 3 redirects")

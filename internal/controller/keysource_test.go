@@ -59,8 +59,8 @@ func TestKeySetMustHoldTheKeyOfTheOperatorsToken(t *testing.T) {
 		token := encode(fmt.Appendf(nil, `{"kid":%q}`, c.kid)) + "." +
 			encode(fmt.Appendf(nil, `{"iss":%q,"sub":%q,"aud":["api-audience"]}`, issuer.URL+c.iss, c.sub)) + ".signature"
 		source := keySource{
-			api:   discovery.NewDiscoveryClientForConfigOrDie(&rest.Config{Host: api.URL, BearerToken: token}).RESTClient(),
-			token: "expired", tokenFile: filepath.Join(t.TempDir(), "token"),
+			apiServer: discovery.NewDiscoveryClientForConfigOrDie(&rest.Config{Host: api.URL, BearerToken: token}).RESTClient(),
+			token:     "expired", tokenFile: filepath.Join(t.TempDir(), "token"),
 			jwksURL: c.jwksURL, transport: issuer.Client().Transport,
 		}
 		noError(t, os.WriteFile(source.tokenFile, []byte(token), 0o600))

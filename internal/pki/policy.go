@@ -93,26 +93,28 @@ func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (Sta
 	if err != nil {
 		return State{}, err
 	}
-	// Stop trusting a CA that has expired, or that isn't valid yet although a renewal was just requested.
+	// Stop trusting an expired CA. Also drop a CA that isn't valid yet, but only if a recent renewal request
+	// proves that the local clock is right.
 	trusted := slices.DeleteFunc(cas, func(a *CA) bool {
 		return now.After(a.NotAfter()) || p.isForcedBeforeValid(now, a.certificate, p.RenewCAsBefore)
 	})
-	// Any other CA that isn't valid yet stays in the bundle. If it is postdated (see isPostdated), it doesn't
-	// sign.
-	usable := slices.DeleteFunc(slices.Clone(trusted), func(a *CA) bool {
+	// Without that proof, a CA from the future stays trusted, since the local clock may be the wrong one. It
+	// doesn't sign, though, unless a new CA would have expired before it begins.
+	possibleSigners := slices.DeleteFunc(slices.Clone(trusted), func(a *CA) bool {
 		return isPostdated(now, a.certificate, p.CALifetime)
 	})
 	// Step 1 of a rotation: add a new CA to the bundle.
-	if len(usable) == 0 || p.needsRenewal(now, usable[len(usable)-1].certificate, p.RenewCAsBefore) {
+	if len(possibleSigners) == 0 ||
+		p.needsRenewal(now, possibleSigners[len(possibleSigners)-1].certificate, p.RenewCAsBefore) {
 		newCA, err := NewCA("conclave", now.Add(-p.Skew), now.Add(p.CALifetime))
 		if err != nil {
 			return State{}, err
 		}
-		trusted, usable = sortByAge(append(trusted, newCA)), append(usable, newCA)
+		trusted, possibleSigners = sortByAge(append(trusted, newCA)), append(possibleSigners, newCA)
 	}
 	// Step 2: once the new CA has been trusted for Overlap, it becomes the signer, and the loop reissues all
 	// leaves.
-	signer := p.signer(now, usable)
+	signer := p.signer(now, possibleSigners)
 	leaves := map[string]Pair{}
 	lastIssued := now // When the newest leaf was issued.
 	for _, name := range slices.Sorted(maps.Keys(wanted)) {

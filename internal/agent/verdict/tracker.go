@@ -7,9 +7,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A channel serves its readers a stable release. During a rollout, some readers get a candidate release instead,
-// and their verdicts decide whether it becomes stable. A reader whose program fails on the stable release can
-// get the candidate early, which is called a rescue.
+// During a rollout, some agents get a candidate release instead of their channel's stable one, and report
+// whether their program works with it. A crash of the program may end the agent too, so two cases need saved
+// state:
+//
+//   - The program crashes with the candidate. The next run rejects that candidate, and uses the stable release.
+//   - The program fails on the stable release. The next run reports that, and the leader may rescue it by giving
+//     it the candidate early.
 
 // RescueWait is how long a starting agent waits for a rollout's candidate if its program has failed on the
 // stable release; see Tracker.AwaitsRescue.
@@ -59,8 +63,9 @@ const (
 	crashed
 )
 
-// reasons has the reason that is reported for each failing condition. It is "" for the other conditions.
-var reasons = [...]client.RejectReason{
+// rejectReasons has the reason that is reported for each failing condition. It is "" for Starting and Works, and
+// so also tells whether a condition is a failure.
+var rejectReasons = [...]client.RejectReason{
 	ActionFails: client.ReasonAction,
 	ProbeFails:  client.ReasonProbe,
 	crashed:     client.ReasonCrash,
@@ -74,15 +79,16 @@ type Tracker struct {
 	newest Document
 	// rejection says why newest isn't in use, or is empty.
 	rejection client.RejectReason
-	// used is the document that the program has, once inUse is set.
-	used      Document
-	inUse     bool
-	condition Condition
-	// proven is set once the program has stayed healthy with used for client.RescueHold. Only that clears an
+	// delivered is the document that the program has, once hasDelivered is set. condition is the program's
+	// health with it.
+	delivered    Document
+	hasDelivered bool
+	condition    Condition
+	// stayedHealthy is set once the program has worked with delivered for client.RescueHold. Only that clears an
 	// earlier failure on it, as a program may crash soon after its start. worksSince is when the healthy period
 	// began.
-	proven     bool
-	worksSince time.Time
+	stayedHealthy bool
+	worksSince    time.Time
 	// stableETag is the ETag of the last document from the store that wasn't a candidate.
 	stableETag string
 	// workedOnStable is set if the program has worked on that document, and hasn't failed on it since.
@@ -111,7 +117,7 @@ func Start(saved SavedState, s Setup) Tracker {
 // document on which the program has failed. Starting with d would probably fail again, and the candidate would
 // then have to wait out the restart backoff.
 func (t *Tracker) AwaitsRescue(d Document) bool {
-	return !t.inUse && !d.Candidate && d.ETag == t.failures.FailedETag
+	return !t.hasDelivered && !d.Candidate && d.ETag == t.failures.FailedETag
 }
 
 // Offer records the store's newest document. It returns false for a candidate with which the last run crashed.
@@ -124,6 +130,7 @@ func (t *Tracker) Offer(d Document) (usable bool) {
 		t.rejection = client.ReasonCrash
 		return false
 	}
+	// The store no longer offers a candidate that crashed, so forget it.
 	t.failures.CandidateETag = ""
 	// What is known about the previous stable document doesn't apply to a new one.
 	if !d.Candidate && d.ETag != t.stableETag {
@@ -149,11 +156,11 @@ func (t *Tracker) Refuse(etag string) {
 
 // Use records that a document takes effect. Write SavedState to disk before the program gets the document.
 func (t *Tracker) Use(d Document) {
-	if d.ETag != t.used.ETag {
-		t.condition, t.proven, t.worksSince = Starting, false, time.Time{}
+	if d.ETag != t.delivered.ETag {
+		t.condition, t.stayedHealthy, t.worksSince = Starting, false, time.Time{}
 	}
-	t.used = d
-	t.inUse = true
+	t.delivered = d
+	t.hasDelivered = true
 	if d == t.newest {
 		t.rejection = ""
 	}
@@ -170,13 +177,13 @@ func (t *Tracker) Observe(c Condition, now time.Time) {
 	} else if t.worksSince.IsZero() {
 		t.worksSince = now
 	}
-	t.proven = t.proven || (c == Works && now.Sub(t.worksSince) >= client.RescueHold)
+	t.stayedHealthy = t.stayedHealthy || (c == Works && now.Sub(t.worksSince) >= client.RescueHold)
 	// Remember how the program fares on the stable document. Verdicts keep reporting that during a candidate.
 	switch {
 	case !t.onStable():
-	case reasons[c] != "":
+	case rejectReasons[c] != "":
 		t.failOnStable()
-	case c == Works && t.proven:
+	case c == Works && t.stayedHealthy:
 		t.workedOnStable, t.failures.FailedETag = true, ""
 	case c == Works:
 		t.workedOnStable = true
@@ -185,7 +192,7 @@ func (t *Tracker) Observe(c Condition, now time.Time) {
 
 // NextObservation returns when Observe must be called even if the condition hasn't changed, or the zero time.
 func (t *Tracker) NextObservation() time.Time {
-	if t.proven || t.leaving || t.worksSince.IsZero() {
+	if t.stayedHealthy || t.leaving || t.worksSince.IsZero() {
 		return time.Time{}
 	}
 	return t.worksSince.Add(client.RescueHold)
@@ -207,28 +214,33 @@ func (t *Tracker) Exit(code int) {
 func (t *Tracker) Leave() { t.leaving = true }
 
 // onStable reports whether the program has the newest stable document.
-func (t *Tracker) onStable() bool { return t.inUse && !t.used.Candidate && t.used.ETag == t.stableETag }
+func (t *Tracker) onStable() bool {
+	return t.hasDelivered && !t.delivered.Candidate && t.delivered.ETag == t.stableETag
+}
 
 // failOnStable records that the stable document was refused, or that the program failed with it. Only a channel
 // has rescues, so only there is the failure remembered.
 func (t *Tracker) failOnStable() {
 	if t.setup.Channel {
+		// stableETag is empty if the agent runs on its saved copy. Keep the last run's ETag then, if there is
+		// one.
 		t.failures.FailedETag = cmp.Or(t.stableETag, t.failures.FailedETag, unknownETag)
 	}
-	t.workedOnStable, t.proven, t.worksSince = false, false, time.Time{}
+	t.workedOnStable, t.stayedHealthy, t.worksSince = false, false, time.Time{}
 }
 
 // SavedState returns the state that the next run needs if this run ends now.
 func (t *Tracker) SavedState() SavedState {
 	saved := t.failures
 	// A candidate in use counts as crashed, unless the agent is shutting down and the program isn't failing.
-	if t.used.Candidate && (!t.leaving || reasons[t.condition] != "") {
-		saved.CandidateETag = t.used.ETag
+	if t.delivered.Candidate && (!t.leaving || rejectReasons[t.condition] != "") {
+		saved.CandidateETag = t.delivered.ETag
 	}
 	// An agent that is killed along with its program can't record the failure. So the stable document counts as
-	// failed in advance, until the program is proven, exits with status 0, or is stopped after it has worked.
-	unproven := t.onStable() && !t.proven && !t.exitedCleanly && (!t.leaving || !t.workedOnStable)
-	if unproven && t.setup.Channel && t.setup.Supervises {
+	// failed in advance, until the program has stayed healthy, exits with status 0, or is stopped after it has
+	// worked.
+	presumedFailed := t.onStable() && !t.stayedHealthy && !t.exitedCleanly && (!t.leaving || !t.workedOnStable)
+	if presumedFailed && t.setup.Channel && t.setup.Supervises {
 		saved.FailedETag = cmp.Or(saved.FailedETag, t.stableETag, unknownETag)
 	}
 	return saved
@@ -247,6 +259,7 @@ func (t *Tracker) VerdictOn(etag string) client.Verdict {
 	} else if t.workedOnStable && t.setup.Channel {
 		v.Facts.Stable = client.StableWorked
 	}
+	// The first matching case decides. An empty case, or no match, leaves the state at applying.
 	switch {
 	case t.leaving:
 		v.State = client.ReaderLeaving
@@ -257,12 +270,12 @@ func (t *Tracker) VerdictOn(etag string) client.Verdict {
 	case etag == "" || etag != t.newest.ETag: // The document hasn't been offered yet.
 	case t.rejection != "":
 		v.State, v.Reason = client.ReaderRejected, t.rejection
-	case etag != t.used.ETag: // The program doesn't have the document yet.
+	case etag != t.delivered.ETag: // The program doesn't have the document yet.
 	case t.condition == crashed:
 		v.State, v.Reason = client.ReaderRejected, client.ReasonCrash
 		v.Facts.ExitStatus = t.exitStatus
-	case reasons[t.condition] != "":
-		v.State, v.Reason = client.ReaderRejected, reasons[t.condition]
+	case rejectReasons[t.condition] != "":
+		v.State, v.Reason = client.ReaderRejected, rejectReasons[t.condition]
 	case t.condition == Works:
 		v.State = client.ReaderAccepted
 	}

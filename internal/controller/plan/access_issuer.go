@@ -16,9 +16,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file decides the content of the identity Secret, with which members verify ServiceAccount tokens. The key
-// set is the public signing keys that the issuer lists now. The keyring is the keys that members trust: it also
-// keeps withdrawn keys, which the issuer no longer lists, for a grace period.
+// This file decides the content of the identity Secret, which holds the public keys with which members verify
+// ServiceAccount tokens. For example, when the token issuer replaces key A with B, the operator adds B to the
+// Secret at once, and removes the withdrawn key A after a grace period.
 
 const (
 	// The operator reads the key set every keySetInterval. It reads sooner on demand, but never
@@ -42,7 +42,8 @@ type Issuer struct {
 	ProviderCA, CAProblem string
 }
 
-// KeySetRead is the last good key set, and the time and error of the last attempt.
+// KeySetRead holds the signing keys that the issuer published at the last successful read, and the time and
+// error of the last attempt.
 type KeySetRead struct {
 	KeySet
 	Tried     time.Time
@@ -73,9 +74,9 @@ func KeySetDue(o *Observed, last KeySetRead) bool {
 	return age >= keySetInterval || last.ReadError != "" || !pendingKeyDropTime(o, readKeyring(o.Issuer.Secret)).IsZero()
 }
 
-// pendingKeyDropTime returns the time of an admin's open request to drop the withdrawn keys at once, or the zero
-// time. The request is spec.access.withdrawnKeysDroppedTime. It is open once that time has passed, until the
-// keyring records the same time in Dropped.
+// pendingKeyDropTime returns spec.access.withdrawnKeysDroppedTime, by which an admin ends the grace period of
+// withdrawn keys early. It returns the zero time if the field is unset, lies in the future, or was already
+// applied (ring.Dropped).
 func pendingKeyDropTime(o *Observed, ring keyring) time.Time {
 	if at := accessSpec(o).WithdrawnKeysDroppedTime; at != nil && !at.After(o.Now) && !ring.Dropped.Equal(at.Time) {
 		return at.UTC()
@@ -94,7 +95,9 @@ func audience(o *Observed) string {
 
 func defaultAudience(o *Observed) string { return o.Cluster.Name + "." + o.Cluster.Namespace + ".svc" }
 
-// wantedKeyring returns the stored keyring, updated with the latest key set.
+// wantedKeyring returns the issuers and keys that members should trust: those that the issuer publishes now, and
+// those in the Secret whose grace period still runs. Until a read of the issuer succeeds, the Secret's keys stay
+// as they are.
 func wantedKeyring(o *Observed) keyring {
 	ring, set := readKeyring(o.Issuer.Secret), o.Issuer.KeySet
 	if len(set.Keys) == 0 {
@@ -121,17 +124,20 @@ func isAudienceUnsafe(o *Observed, ring keyring) bool {
 // IdentityUpdate returns the next change that brings the wanted keys to the members. There are two stages:
 //
 //   - If the identity Secret needs a write, it returns only that Secret.
-//   - Otherwise it returns the pods whose member hasn't loaded the Secret's content, and the Secret's hash as
-//     version. The caller puts version in their AnnotationIdentity, because a kubelet refreshes a changed pod's
-//     volumes at once.
-func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []string, version string) {
+//   - Otherwise it returns the pods whose member hasn't loaded the Secret's content. The caller puts secretHash
+//     in their AnnotationIdentity, because a kubelet refreshes a changed pod's volumes at once.
+//
+// It returns nothing while the cluster is paused or its spec is invalid.
+func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []string, secretHash string) {
 	ring, live := wantedKeyring(o), o.Issuer.Secret
-	// foreign means that a Secret with this name exists, but isn't this RaftCluster's.
-	foreign := live == nil && o.Owned[OwnedKey(&corev1.Secret{}, resources.IdentitySecretName(o.Cluster.Name))] != nil
+	// live is also nil if the Secret exists, but isn't this RaftCluster's. The operator must not overwrite it
+	// then.
+	hasOtherOwner := live == nil &&
+		o.Owned[OwnedKey(&corev1.Secret{}, resources.IdentitySecretName(o.Cluster.Name))] != nil
 	// provider is the OIDC provider at which people sign in, and ring.provider the one in the Secret now. With
 	// neither of them and no keys, there is nothing to write or remove.
 	provider, _ := wantedProvider(o, ring)
-	if !o.UsesIdentity() || foreign || (len(ring.keys) == 0 && provider == nil && ring.provider == nil) ||
+	if !o.UsesIdentity() || hasOtherOwner || (len(ring.keys) == 0 && provider == nil && ring.provider == nil) ||
 		o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused || len(o.Cluster.Validate()) > 0 {
 		return nil, nil, ""
 	}
@@ -139,6 +145,7 @@ func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []
 		Audience: audience(o), Issuers: ring.issuers, TokenLifetimeMaxSeconds: tokenLifetimeSeconds(o),
 		PlaintextTokens: string(ptr.Deref(accessSpec(o).PlaintextTokens, "")), OIDC: provider,
 	}
+	// Ignore an unsafe spec.access.audience, so that new keys still arrive. IdentityReady reports the problem.
 	if isAudienceUnsafe(o, ring) {
 		file.Audience = defaultAudience(o)
 	}
@@ -153,15 +160,15 @@ func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []
 	if live == nil || (!IsUpToDate(secret, live) && !o.isLastApplyResult(secret, live)) {
 		return secret, nil, ""
 	}
-	version = AppliedHash(secret)
+	secretHash = AppliedHash(secret)
 	for _, member := range runningMembers(o, plan) {
 		pod := o.Pods[member.Name]
 		if pod != nil && member.Access != nil && (!ring.isLoadedBy(member.Access) || lacksProvider(member, provider)) &&
-			pod.Annotations[v1.AnnotationIdentity] != version {
+			pod.Annotations[v1.AnnotationIdentity] != secretHash {
 			stalePods = append(stalePods, pod.Name)
 		}
 	}
-	return nil, stalePods, version
+	return nil, stalePods, secretHash
 }
 
 func mustMarshal(value any) []byte {
@@ -175,7 +182,7 @@ func mustMarshal(value any) []byte {
 // identityReady derives [v1.ConditionIdentityReady].
 func identityReady(o *Observed, plan Plan) metav1.Condition {
 	why := explainIdentity(o, plan)
-	ready := condition(v1.ConditionIdentityReady, why, v1.ReasonKeysCurrent)
+	ready := trueIfReason(v1.ConditionIdentityReady, why, v1.ReasonKeysCurrent)
 	switch {
 	case why.Reason == v1.ReasonIdentityUnknown:
 		ready.Status = metav1.ConditionUnknown

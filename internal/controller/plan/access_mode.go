@@ -41,7 +41,7 @@ func initialAccessMode(o *Observed, id identity) string {
 	mode := wantedMode(o)
 	// A new RaftCluster on an earlier cluster's PVCs is bootstrapped too. It doesn't count as running, because
 	// it has no ConfigMap, StatefulSet or recorded member yet.
-	if running := id.bootstrapped && len(clusterIDHolders(o))+len(o.Cluster.Status.Members) > 0; running {
+	if running := id.bootstrapped && len(ownedConfigMapAndSet(o))+len(o.Cluster.Status.Members) > 0; running {
 		before := recordedAnnotation(o, v1.AnnotationInitialAccessMode)
 		if before == "" {
 			return ""
@@ -139,7 +139,7 @@ func (p Plan) configureAccess(o *Observed) Plan {
 // accessGuarded derives [v1.ConditionAccessGuarded].
 func accessGuarded(o *Observed, plan Plan) metav1.Condition {
 	_, why := planAccess(o, plan)
-	guarded := condition(v1.ConditionAccessGuarded, why, v1.ReasonAccessEnforced)
+	guarded := trueIfReason(v1.ConditionAccessGuarded, why, v1.ReasonAccessEnforced)
 	switch {
 	case why.Reason == v1.ReasonAccessUnknown:
 		guarded.Status = metav1.ConditionUnknown

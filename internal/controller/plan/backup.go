@@ -75,7 +75,7 @@ func backupsCurrent(o *Observed, plan Plan) metav1.Condition {
 	if why.Reason == v1.ReasonNoBackupYet {
 		return withStatus(v1.ConditionBackupsCurrent, why, metav1.ConditionUnknown)
 	}
-	return condition(v1.ConditionBackupsCurrent, why, v1.ReasonBackupSucceeded)
+	return trueIfReason(v1.ConditionBackupsCurrent, why, v1.ReasonBackupSucceeded)
 }
 
 // backupBlocker explains why no CronJob takes the backups that the spec asks for, or returns the zero value.

@@ -30,10 +30,10 @@ type identity struct {
 	// bootstrapped is true once the cluster has had a leader. Nothing makes it
 	// false again.
 	bootstrapped bool
-	// members is the number of pods that the StatefulSet must run. It comes from an annotation, not
-	// from spec.replicas: it starts at the initial size, and an operation changes it by one. Decide
-	// raises it if a voter would otherwise have no pod.
-	members int32
+	// podCount is the number of pods that the StatefulSet must run now. It starts at the initial size, and
+	// follows spec.replicas one pod at a time. AnnotationMembers records it. Decide raises it if a voter would
+	// otherwise have no pod.
+	podCount int32
 }
 
 // blocker ends a reconcile early. The operator waits, executes the remedy or, if stalled is set, needs a person
@@ -72,10 +72,10 @@ func checkOwners(o *Observed) *blocker {
 		case controller != nil && controller.UID == o.Cluster.UID && object.GetDeletionTimestamp() == nil:
 		case isOrphan(o.Cluster, object) && object.GetDeletionTimestamp() == nil:
 			orphans = append(orphans, object)
-		// The object is about to disappear: it is being deleted, or its owner is a deleted RaftCluster of the
-		// same name.
+		// The object is about to disappear. After the two cases above, an owned or orphaned object is being
+		// deleted. An owner with this name but another UID is a deleted RaftCluster.
 		case controller != nil && controller.UID == o.Cluster.UID,
-			isEarlierCluster(controller, o.Cluster), isOrphan(o.Cluster, object):
+			refersToClusterName(controller, o.Cluster), isOrphan(o.Cluster, object):
 			leaving = append(leaving, Describe(object))
 		default:
 			foreign = append(foreign, Describe(object))
@@ -94,10 +94,9 @@ func checkOwners(o *Observed) *blocker {
 	return nil
 }
 
-// isEarlierCluster reports whether an owner reference names a RaftCluster with this one's name. If
-// its UID differs, that RaftCluster was deleted, and the garbage collector is about to delete its
-// objects.
-func isEarlierCluster(owner *metav1.OwnerReference, cluster *v1.RaftCluster) bool {
+// refersToClusterName reports whether an owner reference is to a RaftCluster with this one's name. It doesn't
+// compare UIDs, so it also matches a deleted predecessor.
+func refersToClusterName(owner *metav1.OwnerReference, cluster *v1.RaftCluster) bool {
 	return owner != nil && owner.Kind == v1.KindRaftCluster && owner.Name == cluster.Name &&
 		strings.HasPrefix(owner.APIVersion, v1.GroupVersion.Group+"/")
 }
@@ -114,7 +113,7 @@ func Describe(object Object) string {
 // A new ID is the resource's UID, so two reconciles that race to create the cluster choose the same one.
 func identify(o *Observed) (identity, *blocker) {
 	// Without the ConfigMap and the StatefulSet, any PVCs may be left from an earlier cluster.
-	if len(clusterIDHolders(o)) == 0 {
+	if len(ownedConfigMapAndSet(o)) == 0 {
 		if blocked := checkExistingClaims(o); blocked != nil {
 			return identity{}, blocked
 		}
@@ -130,7 +129,7 @@ func identify(o *Observed) (identity, *blocker) {
 		return identity{}, stalled(v1.ReasonClusterIDConflict,
 			"objects carry different cluster IDs: %s. %s", describeIDs(idSources), conflictAdvice)
 	}
-	id := identity{clusterID: strings.ReplaceAll(string(o.Cluster.UID), "-", ""), members: impliedMembers(o)}
+	id := identity{clusterID: strings.ReplaceAll(string(o.Cluster.UID), "-", ""), podCount: impliedPodCount(o)}
 	// At most one ID is left.
 	for known := range idSources {
 		id.clusterID = known
@@ -139,12 +138,12 @@ func identify(o *Observed) (identity, *blocker) {
 		id.clusterID = o.Cluster.Status.ClusterID
 	}
 	id.bootstrapped = wasBootstrapped(o)
-	if members, ok := recordedMembers(o); ok {
-		id.members = members
+	if members, ok := recordedPodCount(o); ok {
+		id.podCount = members
 	}
 	if o.AwaitsRestore() {
 		// A restore starts with one member, and scales out once that member leads.
-		id.members = 1
+		id.podCount = 1
 	}
 	return id, nil
 }
@@ -162,13 +161,13 @@ func collectIDs(o *Observed) map[string][]string {
 			idSources[id] = append(idSources[id], Describe(object))
 		}
 	}
-	for _, object := range clusterIDHolders(o) {
+	for _, object := range ownedConfigMapAndSet(o) {
 		note(object)
 	}
 	for _, name := range sortedNames(o.Claims) {
-		// A PVC that is being deleted can't come back, so its ID doesn't count if the ConfigMap or
-		// the StatefulSet exists.
-		deleting := o.Claims[name].DeletionTimestamp != nil && len(clusterIDHolders(o)) > 0
+		// A running cluster shouldn't stall over the ID of a PVC that is about to disappear. Without the
+		// ConfigMap and the StatefulSet, however, that PVC may be the only object with the ID.
+		deleting := o.Claims[name].DeletionTimestamp != nil && len(ownedConfigMapAndSet(o)) > 0
 		if !isRetained(o.Claims[name]) && !deleting {
 			note(o.Claims[name])
 		}
@@ -184,9 +183,9 @@ func describeIDs(idSources map[string][]string) string {
 	return strings.Join(parts, "; ")
 }
 
-// clusterIDHolders returns the objects whose annotations record the cluster's identity: the ConfigMap
-// and the StatefulSet, each if it exists and this RaftCluster controls it.
-func clusterIDHolders(o *Observed) []Object {
+// ownedConfigMapAndSet returns the ConfigMap and the StatefulSet, in that order, each if it exists and this
+// RaftCluster controls it. Their annotations record the cluster's identity.
+func ownedConfigMapAndSet(o *Observed) []Object {
 	var objects []Object
 	if config := o.ConfigMap(); config != nil && metav1.IsControlledBy(config, o.Cluster) {
 		objects = append(objects, config)
@@ -199,7 +198,7 @@ func clusterIDHolders(o *Observed) []Object {
 
 // recordedAnnotation returns an annotation of the ConfigMap or, failing that, of the StatefulSet.
 func recordedAnnotation(o *Observed, annotation string) (value string) {
-	for _, object := range clusterIDHolders(o) {
+	for _, object := range ownedConfigMapAndSet(o) {
 		value = cmp.Or(value, object.GetAnnotations()[annotation])
 	}
 	return value
@@ -209,7 +208,7 @@ func recordedAnnotation(o *Observed, annotation string) (value string) {
 // annotation, a cluster ID on a PVC and members in the status prove it, because the operator
 // writes both only after the first leader.
 func wasBootstrapped(o *Observed) bool {
-	for _, object := range clusterIDHolders(o) {
+	for _, object := range ownedConfigMapAndSet(o) {
 		// A pending restore sets AnnotationBootstrapped before there is a leader, so that an older operator
 		// forms no empty cluster. The annotation proves nothing in that case.
 		annotations := object.GetAnnotations()
@@ -226,10 +225,10 @@ func wasBootstrapped(o *Observed) bool {
 	return len(o.Cluster.Status.Members) > 0
 }
 
-// recordedMembers returns the number of pods from the members annotation. The StatefulSet's value
+// recordedPodCount returns the number of pods from the members annotation. The StatefulSet's value
 // wins, because a resize changes it first.
-func recordedMembers(o *Observed) (int32, bool) {
-	objects := clusterIDHolders(o)
+func recordedPodCount(o *Observed) (int32, bool) {
+	objects := ownedConfigMapAndSet(o)
 	slices.Reverse(objects)
 	for _, object := range objects {
 		members, err := strconv.ParseInt(object.GetAnnotations()[v1.AnnotationMembers], 10, 32)
@@ -240,9 +239,9 @@ func recordedMembers(o *Observed) (int32, bool) {
 	return 0, false
 }
 
-// impliedMembers returns the number of pods if no annotation records it: enough for every PVC with
+// impliedPodCount returns the number of pods if no annotation records it: enough for every PVC with
 // a cluster ID, and for every member in the status. Without either, it is spec.replicas.
-func impliedMembers(o *Observed) int32 {
+func impliedPodCount(o *Observed) int32 {
 	var members int32
 	for name, claim := range o.Claims {
 		if ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, name); ok &&
@@ -346,10 +345,10 @@ func adoptionProblem(o *Observed) string {
 	return ""
 }
 
-// blockCopiedCluster stops all membership changes in a cluster whose volumes were copied from
-// another namespace. Its log still holds the original's addresses, so any member
-// that it adds would dial the original. A recovery that the spec asks for goes
-// ahead: it gives the copy a cluster ID and addresses of its own.
+// blockCopiedCluster stops all membership changes in a cluster whose volumes were copied from another namespace,
+// such as from prod to staging. Its log still holds the addresses in prod, so any member that it adds would dial
+// the original. A recovery that the spec asks for goes ahead: it gives the copy a cluster ID and addresses of
+// its own.
 func (p Plan) blockCopiedCluster(o *Observed) Plan {
 	origin := copiedFrom(o, p.identity.clusterID)
 	recovering := ActiveRecovery(o.Cluster) != nil || p.membership.Reason == v1.ReasonRecoveringQuorum ||

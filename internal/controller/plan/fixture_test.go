@@ -366,8 +366,8 @@ func (w *world) setStates(id identity) (running []string) {
 func (w *world) elect() {
 	id, _ := identify(w.Observed)
 	running := w.setStates(id)
-	if w.membership == nil && int32(len(running)) >= resources.Quorum(id.members) {
-		for ordinal := range id.members {
+	if w.membership == nil && int32(len(running)) >= resources.Quorum(id.podCount) {
+		for ordinal := range id.podCount {
 			name := resources.PodName("cfg", ordinal)
 			w.membership = append(w.membership, admin.Member{Name: name, MemberID: fixture.MemberID(name), Role: "Voter"})
 		}

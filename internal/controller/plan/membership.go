@@ -11,10 +11,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file chooses the next change of the Raft membership. An operation (scale-out, scale-in or replacement)
-// takes several steps, one per reconcile. A member's name is its pod's name, but its ID belongs to its volume,
-// so a pod with a new volume runs another member under the same name. A member is lost if it must be replaced. A
-// node here is the Conclave process in a pod.
+// This file chooses the next step of a scale-out, a scale-in or a member's replacement.
+//
+// A member's name is its pod's, but its ID belongs to its volume. So if pod demo-1 gets an empty volume, its
+// Conclave node starts with a new ID. The old member demo-1 is lost: the operator removes it, adds the new ID as
+// a learner, and promotes that to a voter.
 
 // memberAction is the next action on the membership: an operation to record in the status, and at most one step.
 type memberAction struct {
@@ -44,18 +45,18 @@ func (m memberAction) nextStep(recordedOp *v1.Operation) Step {
 	return m.step
 }
 
-// membershipPlanner chooses the next action. It may abandon an operation between any two steps,
-// because begin can continue from every state that a step leaves behind.
+// membershipPlanner chooses the next action. It may abandon an operation between any two steps, because
+// chooseOperation can continue from every state that a step leaves behind.
 type membershipPlanner struct {
 	o *Observed
-	// id.members is the StatefulSet's current number of pods.
+	// id holds the cluster ID and the StatefulSet's current number of pods.
 	id identity
 	// view holds the leader's membership, and which members are healthy.
 	view raftView
-	// replicas is spec.replicas.
-	replicas int32
-	// overdueCleanups names the removed members whose pod or PVC takes too long to disappear. begin ignores
-	// their PVCs, so that it finds other work. See awaitCleanup.
+	// wantedPods is spec.replicas.
+	wantedPods int32
+	// overdueCleanups names the removed members whose pod or PVC takes too long to disappear. chooseOperation
+	// ignores their PVCs, so that it finds other work. See awaitCleanup.
 	overdueCleanups []string
 }
 
@@ -66,35 +67,35 @@ func planMembership(o *Observed, id identity, v raftView) memberAction {
 	if next, ok := planRecovery(o, id, v); ok {
 		return next
 	}
-	p := membershipPlanner{o: o, id: id, view: v, replicas: o.Cluster.Spec.Replicas}
+	p := membershipPlanner{o: o, id: id, view: v, wantedPods: o.Cluster.Spec.Replicas}
 	operation := o.Cluster.Status.Operation
 	if why := v.changeBlockedReason(); why != "" {
 		return memberAction{explanation: explainf(v1.ReasonMembershipUnknown, "%s", why), operation: operation}
 	}
-	next := p.next(operation)
+	next := p.continueOperation(operation)
 	if change, ok := next.step.(ChangeMembership); ok && change.Kind == admin.Remove && v.isVoter(change.Member.MemberID) {
 		next.removedVoters = 1
 	}
 	return next
 }
 
-// next continues the operation in status.operation, or begins a new one.
-func (p membershipPlanner) next(operation *v1.Operation) memberAction {
+// continueOperation continues the operation in status.operation, or begins a new one.
+func (p membershipPlanner) continueOperation(operation *v1.Operation) memberAction {
 	// A RollOut operation is a rolling update's leadership transfer. It changes no membership, so there is
 	// nothing to continue.
 	if operation == nil || operation.Type == v1.OperationRollOut {
-		return p.begin()
+		return p.chooseOperation()
 	}
 	op := *operation
 	ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, op.Target)
 	switch {
-	case !ok || (op.Type != v1.OperationScaleIn && ordinal >= p.replicas):
-		return p.begin() // The spec no longer wants this member.
-	case op.Type == v1.OperationReplace && op.Step != v1.StepRemoveMember && ordinal >= p.id.members:
-		return p.begin() // The pod is gone, so there is nothing to replace.
+	case !ok || (op.Type != v1.OperationScaleIn && ordinal >= p.wantedPods):
+		return p.chooseOperation() // The spec no longer wants this member.
+	case op.Type == v1.OperationReplace && op.Step != v1.StepRemoveMember && ordinal >= p.id.podCount:
+		return p.chooseOperation() // The old member is removed, and the StatefulSet no longer includes its pod.
 	}
 	if _, _, lost := p.firstLost(); lost && p.yieldsToLost(op) {
-		return p.begin()
+		return p.chooseOperation()
 	}
 	switch op.Step {
 	case v1.StepAddPod:
@@ -142,13 +143,13 @@ func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 	}
 }
 
-// begin starts the most urgent operation, in this order:
+// chooseOperation starts the most urgent operation, in this order:
 //
 //  1. Replace a lost member, because it counts against every quorum.
 //  2. Remove a member that is beyond spec.replicas.
 //  3. Make a voter of an existing pod that isn't one.
 //  4. Add a pod.
-func (p membershipPlanner) begin() memberAction {
+func (p membershipPlanner) chooseOperation() memberAction {
 	if lost, ordinal, ok := p.firstLost(); ok {
 		op := p.newOperation(v1.OperationReplace, lost.Name)
 		op.TargetMemberID = lost.MemberID
@@ -163,25 +164,27 @@ func (p membershipPlanner) begin() memberAction {
 		}
 		return p.removeMember(op, ordinal)
 	}
-	if top := p.highestOrdinal(); top >= p.replicas {
+	if top := p.highestOrdinal(); top >= p.wantedPods {
 		name := resources.PodName(p.o.Cluster.Name, top)
 		return p.removeMember(p.newOperation(v1.OperationScaleIn, name), top)
 	}
 	if next, ok := p.joinNextPod(); ok {
 		return next
 	}
-	if p.id.members < p.replicas {
-		return p.addPod(p.newOperation(v1.OperationScaleOut, resources.PodName(p.o.Cluster.Name, p.id.members)), p.id.members)
+	if p.id.podCount < p.wantedPods {
+		return p.addPod(p.newOperation(v1.OperationScaleOut, resources.PodName(p.o.Cluster.Name, p.id.podCount)),
+			p.id.podCount)
 	}
 	return memberAction{
 		stable:      true,
-		explanation: explainf(v1.ReasonMembershipComplete, "all %d members are voters", p.replicas),
+		explanation: explainf(v1.ReasonMembershipComplete, "all %d members are voters", p.wantedPods),
 	}
 }
 
-// joinNextPod returns the action that joins the first wanted pod whose member isn't a voter.
+// joinNextPod returns the action that joins the first wanted pod whose member isn't a voter, as after an
+// abandoned operation. The pod already exists, so this is recorded as the last part of a replacement.
 func (p membershipPlanner) joinNextPod() (memberAction, bool) {
-	for ordinal := range min(p.id.members, p.replicas) {
+	for ordinal := range min(p.id.podCount, p.wantedPods) {
 		name := resources.PodName(p.o.Cluster.Name, ordinal)
 		if member, ok := p.member(name); !ok || member.Role != roleVoter {
 			op := p.newOperation(v1.OperationReplace, name)
@@ -194,7 +197,7 @@ func (p membershipPlanner) joinNextPod() (memberAction, bool) {
 
 // highestOrdinal returns the highest ordinal of any pod, member, or PVC with member data.
 func (p membershipPlanner) highestOrdinal() int32 {
-	top := p.id.members - 1
+	top := p.id.podCount - 1
 	for _, member := range p.view.leader.Members {
 		if ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, member.Name); ok {
 			top = max(top, ordinal)
@@ -275,14 +278,15 @@ func (p membershipPlanner) awaitsAdd(name string) (*admin.Status, bool) {
 	return status, readyToAdd
 }
 
-// lostMember returns the member with this name if it must be replaced.
+// lostMember returns the member with this name if it must be replaced. That is always so once its pod runs
+// another member, because its volume is then gone. Otherwise:
 //
-// A voter is lost if its pod runs another member, if it has been silent for too long, or if its data
-// is bad. A learner is lost if its pod runs another member. A learner that can't be promoted is also
-// lost if it is silent, has bad data or is overdue, as long as retries remain.
+//   - A voter is lost if it has been silent for too long, or its data is bad.
+//   - A learner is lost for the same reasons, or if it takes too long to join. But it stays if it is ready for
+//     promotion, or has used up its retries.
 //
-// A forked member, whose history differs from the leader's, is never lost: its volume holds the only copy of
-// some writes.
+// The exception to all this is a forked member, whose history differs from the leader's. Its volume holds the
+// only copy of some writes.
 func (p membershipPlanner) lostMember(name string) (admin.Member, bool) {
 	for _, member := range p.view.leader.Members {
 		if member.Name != name || p.o.isForked(name, member.MemberID) {
@@ -346,8 +350,8 @@ func (p membershipPlanner) do(op v1.Operation, step Step, format string, args ..
 	return next
 }
 
-// blocked returns an action that stalls until a person acts.
-func (p membershipPlanner) blocked(op v1.Operation, reason, format string, args ...any) memberAction {
+// stall returns an action that stalls until a person acts.
+func (p membershipPlanner) stall(op v1.Operation, reason, format string, args ...any) memberAction {
 	return memberAction{operation: &op, explanation: explainf(reason, format, args...), stalled: true}
 }
 
@@ -383,7 +387,7 @@ func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
 	best, found := admin.Member{}, false
 	better := func(a, b admin.Member) bool {
 		stays := func(m admin.Member) int {
-			if ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, m.Name); ok && ordinal < p.replicas {
+			if ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, m.Name); ok && ordinal < p.wantedPods {
 				return 1
 			}
 			return 0

@@ -75,15 +75,17 @@ func (p membershipPlanner) replacementTimeout() time.Duration {
 	return time.Duration(p.o.Cluster.Spec.Recovery.MemberReplacement.AfterSeconds) * time.Second
 }
 
-// hasBadData reports whether automatic replacement is on and a member's data is unusable. Either its
-// node reports corruption at each start, or it has lost entries and has stayed unready for
-// replacementTimeout while fetching them.
+// hasBadData reports whether automatic replacement is on and a follower's data is unusable. Either its node
+// reports corruption at each start, or it has lost entries and has stayed unready for replacementTimeout while
+// fetching them.
 func (p membershipPlanner) hasBadData(member admin.Member) bool {
 	pod, status := p.o.Pods[member.Name], p.reportOf(member.Name)
 	if pod == nil || pod.DeletionTimestamp != nil || member.MemberID == p.view.leader.MemberID ||
 		p.o.Cluster.Spec.Recovery.MemberReplacement.Mode != v1.ReplacementAutomatic {
 		return false
 	}
+	// A node that exits on corrupt data gives no status. Don't believe its exit code if it runs a new image that
+	// the leader doesn't have yet, because that image may misread valid data.
 	if status == nil {
 		return hasCorruptData(pod) && !p.hasUnprovenImage(pod)
 	}
@@ -117,14 +119,14 @@ func (p membershipPlanner) otherLearner(name string) (admin.Member, bool) {
 	return admin.Member{}, false
 }
 
-// clearOtherLearner returns the action when op's new node waits to be added while another learner exists.
+// finishOrRemoveLearner returns the action when op's new node waits to be added while another learner exists.
 // Members join one at a time, so the other learner normally finishes first.
 //
 // The other learner is removed instead if it is beyond spec.replicas or the StatefulSet's size. It is also
 // removed if it can't be promoted yet and op is a replacement, because restoring the lost vote is more urgent.
-func (p membershipPlanner) clearOtherLearner(op v1.Operation, other admin.Member) memberAction {
+func (p membershipPlanner) finishOrRemoveLearner(op v1.Operation, other admin.Member) memberAction {
 	ordinal, _ := resources.PodOrdinal(p.o.Cluster.Name, other.Name)
-	if ordinal < min(p.replicas, p.id.members) && (other.Promotable || op.Type != v1.OperationReplace) {
+	if ordinal < min(p.wantedPods, p.id.podCount) && (other.Promotable || op.Type != v1.OperationReplace) {
 		return p.join(p.newOperation(v1.OperationReplace, other.Name))
 	}
 	return p.do(op, p.membershipChange(admin.Remove, admin.NewMember{MemberID: other.MemberID}),

@@ -203,7 +203,7 @@ func TestRetainedVolumeIsMarkedAndNeverUsedAgain(t *testing.T) {
 	w.Cluster.Spec.Replicas = 1
 	w.run()
 	w.forget()
-	if id, obstacle := identify(w.Observed); obstacle != nil || id.members != 1 || id.clusterID != fixture.ClusterID {
+	if id, obstacle := identify(w.Observed); obstacle != nil || id.podCount != 1 || id.clusterID != fixture.ClusterID {
 		t.Errorf("the claims make %+v, %+v", id, obstacle)
 	}
 }

@@ -19,8 +19,7 @@ import (
 //	replacement  removeMember, deleteClaim, deletePod, join, promote
 //
 // Each function returns the action for its step. If that step's effect is already there, it calls the next
-// step's function. p.begin() ends or abandons the operation, and chooses the next one. p.id.members is the
-// StatefulSet's current number of pods, and p.replicas the wanted number.
+// step's function. A call of chooseOperation ends or abandons the current operation.
 
 // addPod grows the StatefulSet by one pod. If the pod's PVC already exists:
 //
@@ -30,11 +29,11 @@ import (
 //   - Any other PVC blocks the operation, because a member must not overwrite its data.
 func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 	op.Step = v1.StepAddPod
-	if p.id.members > ordinal {
+	if p.id.podCount > ordinal {
 		return p.join(op)
 	}
-	if p.id.members != ordinal {
-		return p.begin() // Lower ordinals are added first.
+	if p.id.podCount != ordinal {
+		return p.chooseOperation() // Lower ordinals are added first.
 	}
 	claim := p.o.claimOf(op.Target)
 	_, isMember := p.member(op.Target)
@@ -46,13 +45,13 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 	case heldMemberData(claim): // A scale-in was abandoned before it deleted the PVC.
 		return p.deleteClaim(p.newOperation(v1.OperationScaleIn, op.Target))
 	case isRetained(claim):
-		blocked := p.blocked(op, v1.ReasonVolumeRetained, "the retained volume claim %s of a removed member blocks adding %s. Save its data if you need it, then delete the claim",
+		blocked := p.stall(op, v1.ReasonVolumeRetained, "the retained volume claim %s of a removed member blocks adding %s. Save its data if you need it, then delete the claim",
 			claim.Name, op.Target)
 		// The scale-out can't start, so record no operation, here and in the next case.
 		blocked.operation = nil
 		return blocked
 	case !hasClusterLabel(p.o.Cluster, claim):
-		blocked := p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "the operator can't add %s: %s",
+		blocked := p.stall(op, v1.ReasonVolumeOwnershipUnknown, "the operator can't add %s: %s",
 			op.Target, foreignClaimMessage(p.o.Cluster, claim))
 		blocked.operation = nil
 		return blocked
@@ -62,16 +61,17 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 
 // join adds a pod's node to the cluster: first as a learner, and as a voter once it has caught up.
 func (p membershipPlanner) join(op v1.Operation) memberAction {
-	// If the new member has itself failed, begin replaces it.
+	// If the new member has itself failed, chooseOperation replaces it.
 	if _, ok := p.lostMember(op.Target); ok {
-		return p.begin()
+		return p.chooseOperation()
 	}
 	// readyToAdd means that the pod's node runs with an empty volume, and isn't a member yet.
 	status, readyToAdd := p.awaitsAdd(op.Target)
 	member, isMember := p.member(op.Target)
+	// The first matching case decides. From the third on, the target isn't a member, so no quorum needs its PVC.
 	switch {
 	case isMember && member.Role == roleVoter:
-		return p.begin() // The operation is complete.
+		return p.chooseOperation() // The operation is complete.
 	case isMember:
 		return p.promote(op, member)
 	case readyToAdd && isMissingOrDeleting(p.o.claimOf(op.Target)):
@@ -80,7 +80,7 @@ func (p membershipPlanner) join(op v1.Operation) memberAction {
 		op = p.withUIDs(op)
 		op.Step, op.TargetMemberID = v1.StepAddLearner, status.MemberID
 		if other, ok := p.otherLearner(op.Target); ok {
-			return p.clearOtherLearner(op, other)
+			return p.finishOrRemoveLearner(op, other)
 		}
 		newMember := admin.NewMember{MemberID: status.MemberID, Name: status.Name, Address: status.Address}
 		return p.do(op, p.membershipChange(admin.AddLearner, newMember), "adding %s as a learner", op.Target)
@@ -139,16 +139,17 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAc
 		}
 		return p.afterRemoval(op, ordinal)
 	}
-	if op.Type == v1.OperationScaleIn && ordinal < p.replicas {
-		return p.begin() // The spec wants this member again.
+	if op.Type == v1.OperationScaleIn && ordinal < p.wantedPods {
+		return p.chooseOperation() // The spec wants this member again.
 	}
 	// The member may have recovered since its replacement began. If it no longer counts as lost, keep it,
 	// provided that it is a voter, has caught up, or is forked (it holds writes that the leader lacks). Any
-	// other learner is removed regardless.
+	// other learner is removed regardless: recording this attempt has extended its deadline or used up its
+	// retries, so it may only seem to have recovered.
 	worthKeeping := leaving.Role == roleVoter || leaving.Promotable || p.o.isForked(leaving.Name, leaving.MemberID)
 	if lost, ok := p.lostMember(op.Target); op.Type == v1.OperationReplace &&
 		worthKeeping && (!ok || lost.MemberID != leaving.MemberID) {
-		return p.begin()
+		return p.chooseOperation()
 	}
 	op.TargetMemberID = leaving.MemberID
 	if leaving.MemberID == p.view.leader.MemberID {
@@ -181,16 +182,16 @@ func (p membershipPlanner) transferLeadership(op v1.Operation) memberAction {
 }
 
 // removePod shrinks the StatefulSet, which deletes the removed member's pod. A StatefulSet can drop only its
-// last pod, which is the target's if p.id.members is ordinal+1.
+// last pod. For example, demo-3 must wait while podCount is 5, is removed at 4, and at 3 only has to stop.
 func (p membershipPlanner) removePod(op v1.Operation, ordinal int32) memberAction {
 	op.Step = v1.StepRemovePod
 	switch set := p.o.StatefulSet(); {
-	case p.id.members == ordinal+1 && ordinal < p.replicas:
-		return p.begin() // The spec wants the pod again, but it needs a new volume.
-	case p.id.members == ordinal+1:
+	case p.id.podCount == ordinal+1 && ordinal < p.wantedPods:
+		return p.chooseOperation() // The spec wants the pod again, but it needs a new volume.
+	case p.id.podCount == ordinal+1:
 		return p.do(op, Resize{ordinal}, "removing the pod of %s", op.Target)
-	case p.id.members > ordinal:
-		return p.begin() // Higher ordinals are removed first.
+	case p.id.podCount > ordinal:
+		return p.chooseOperation() // Higher ordinals are removed first.
 	case set == nil || set.Status.ObservedGeneration != set.Generation:
 		return p.wait(op, "waiting for the StatefulSet controller to stop the pod of %s", op.Target)
 	case p.o.Pods[op.Target] != nil:
@@ -206,16 +207,16 @@ const cleanupTimeout = time.Minute
 // awaitCleanup returns the action while a removed member's pod or PVC is being deleted. After
 // cleanupTimeout, its Kubernetes node may be gone permanently. The remaining members don't need the
 // object, so any other operation then goes first.
-func (p membershipPlanner) awaitCleanup(wait memberAction, remains Object) memberAction {
+func (p membershipPlanner) awaitCleanup(wait memberAction, podOrClaim Object) memberAction {
 	ordinal, _ := resources.PodOrdinal(p.o.Cluster.Name, wait.operation.Target)
-	since := remains.GetDeletionTimestamp()
-	if ordinal < p.replicas || since == nil || p.o.Now.Sub(since.Time) < cleanupTimeout {
+	since := podOrClaim.GetDeletionTimestamp()
+	if ordinal < p.wantedPods || since == nil || p.o.Now.Sub(since.Time) < cleanupTimeout {
 		return wait // It isn't overdue, or a new member needs this ordinal.
 	}
 	wait.waitsForCleanup = true
-	// Ask begin what it would do without this member. p is a copy, so the caller's list stays unchanged.
+	// Look for other work, ignoring this member. p is a copy, so the caller's list stays unchanged.
 	p.overdueCleanups = append(slices.Clone(p.overdueCleanups), wait.operation.Target)
-	if next := p.begin(); next.operation != nil && !next.waitsForCleanup {
+	if next := p.chooseOperation(); next.operation != nil && !next.waitsForCleanup {
 		return next
 	}
 	return wait
@@ -229,8 +230,8 @@ func isMissingOrDeleting(claim *corev1.PersistentVolumeClaim) bool {
 // afterRemoval continues a replacement once the old member is removed. The pod joins if it already
 // has an empty volume. Otherwise its PVC is deleted first.
 func (p membershipPlanner) afterRemoval(op v1.Operation, ordinal int32) memberAction {
-	if ordinal >= p.id.members {
-		return p.begin()
+	if ordinal >= p.id.podCount {
+		return p.chooseOperation()
 	}
 	if _, readyToAdd := p.awaitsAdd(op.Target); readyToAdd {
 		return p.join(op)
@@ -246,7 +247,7 @@ func (p membershipPlanner) afterRemoval(op v1.Operation, ordinal int32) memberAc
 func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 	op.Step = v1.StepDeleteClaim
 	if _, isMember := p.member(op.Target); isMember {
-		return p.begin() // A member has this name again, and the PVC may be its own.
+		return p.chooseOperation() // A member has this name again, and the PVC may be its own.
 	}
 	claim := p.o.claimOf(op.Target)
 	// A PVC with another UID is a new one, so the PVC to delete is gone.
@@ -259,14 +260,14 @@ func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 	case op.Type == v1.OperationReplace && (gone || isMissingOrDeleting(claim)):
 		return p.deletePod(op)
 	case gone, retain && claim.Annotations[v1.AnnotationRemovedMember] != "":
-		return p.begin() // The scale-in is complete.
+		return p.chooseOperation() // The scale-in is complete.
 	case claim.DeletionTimestamp != nil:
 		return p.awaitCleanup(p.wait(op, "waiting for volume claim %s to be deleted", claim.Name), claim)
 	case retain:
 		return p.do(op, MarkClaim{claim.Name, op.PVCUID, cmp.Or(op.TargetMemberID, "unknown")},
 			"retaining volume claim %s of a removed member", claim.Name)
 	case !ours:
-		return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s",
+		return p.stall(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s",
 			op.Target, foreignClaimMessage(p.o.Cluster, claim))
 	}
 	return p.do(op, DeleteClaim{claim.Name, op.PVCUID}, "deleting volume claim %s", claim.Name)

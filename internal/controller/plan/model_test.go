@@ -317,8 +317,8 @@ func (m *model) status(i int) *admin.Status {
 // membership changes and pod restarts.
 func (m *model) next() Step {
 	o := m.observe()
-	id := identity{clusterID: fixture.ClusterID, bootstrapped: true, members: int32(m.recorded)}
-	in := resources.Input{Cluster: o.Cluster, InitialState: resources.StateExisting, Members: id.members}
+	id := identity{clusterID: fixture.ClusterID, bootstrapped: true, podCount: int32(m.recorded)}
+	in := resources.Input{Cluster: o.Cluster, InitialState: resources.StateExisting, Members: id.podCount}
 	if unstamped := claimsWithoutID(o, in); len(unstamped) > 0 {
 		return AnnotateClusterID{Names: unstamped}
 	}

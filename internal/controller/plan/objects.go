@@ -45,9 +45,9 @@ func staticObjects(in resources.Input) []Object {
 // from the leader or, without one, from the status. Before the first leader, every member counts as
 // a voter.
 //
-// Around a membership change, the count looks ahead: a voter that is about to be removed no longer counts. But a
-// single voter gets no PDB, while two voters both need protection. So a second voter counts from just before its
-// promotion until it is actually removed.
+// The PDB must be safe both before and after the next membership change. So going from three voters to two, it
+// is sized for two, which allows no eviction, before the removal. A single voter gets no PDB. So going from one
+// to two, it is sized for two before the promotion, and going back, it stays until the removal is done.
 func votersToProtect(o *Observed, plan Plan) int32 {
 	if plan.view.leader != nil {
 		voters := int32(len(plan.view.voters()))
@@ -67,7 +67,7 @@ func votersToProtect(o *Observed, plan Plan) int32 {
 		}
 	}
 	if voters == 0 {
-		return plan.identity.members
+		return plan.identity.podCount
 	}
 	return voters
 }
@@ -244,6 +244,7 @@ func missingSecrets(o *Observed) []string {
 // annotation means that the volume may hold acknowledged writes, so no PVC gets it before the
 // first leader.
 func claimsWithoutID(o *Observed, in resources.Input) []string {
+	// A pending restore has StateExisting too, although it has had no leader yet.
 	if in.InitialState != resources.StateExisting || in.Restore == resources.RestorePending ||
 		in.Recovery != (resources.Recovery{}) {
 		return nil // A recovery annotates the survivor's PVC itself, and deletes the rest.

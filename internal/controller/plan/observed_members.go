@@ -31,7 +31,8 @@ type raftView struct {
 	// isolatedLeader is the name of a member that reports itself as leader, but hasn't heard from a
 	// quorum.
 	isolatedLeader string
-	// followedLeader is the leader that members name, in the highest term that has one.
+	// followedLeader is the leader that the responding members name, in the highest term that has one. It can
+	// reveal a leader that the operator itself can't reach.
 	followedLeader string
 	// responding counts the nodes that responded with this cluster's ID. unresponsive counts the other running
 	// pods.
@@ -63,6 +64,7 @@ func deriveView(o *Observed, clusterID string) raftView {
 			v.leader = status
 		}
 	}
+	// Count all running pods, and then subtract those that responded.
 	for _, pod := range o.Pods {
 		if ContainerRuns(pod) {
 			v.unresponsive++
@@ -276,9 +278,9 @@ func (v raftView) unhealthyVoters() []string {
 	return names
 }
 
-// members returns status.members: the leader's membership or, without a leader, the previous list. A member that
+// memberStatuses returns status.members: the leader's membership or, without a leader, the previous list. A member that
 // doesn't respond keeps its last known version, and counts as ready only if its pod is Ready and mayServe holds.
-func (v raftView) members(o *Observed) []v1.MemberStatus {
+func (v raftView) memberStatuses(o *Observed) []v1.MemberStatus {
 	previous := o.Cluster.Status.Members
 	members := slices.Clone(previous)
 	if v.leader != nil {

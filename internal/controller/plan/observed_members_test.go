@@ -113,7 +113,7 @@ func TestMemberWhoseVolumeWasLostIsNotReadyUnderItsOldID(t *testing.T) {
 	w.Reports["cfg-2"] = Report{Status: &admin.Status{
 		Name: "cfg-2", ClusterID: fixture.ClusterID, MemberID: "ffff", Version: "2.0.0", State: admin.StateAwaitingAdd,
 	}}
-	members := deriveView(w.Observed, fixture.ClusterID).members(w.Observed)
+	members := deriveView(w.Observed, fixture.ClusterID).memberStatuses(w.Observed)
 	if got := members[2]; got.MemberID != fixture.MemberID("cfg-2") || got.Ready || got.Version != "1.0.0" {
 		t.Errorf("cfg-2 is reported as %+v", got)
 	}
@@ -138,11 +138,11 @@ func TestUnresponsiveMembersKeepLastStatus(t *testing.T) {
 func TestUnreachableMemberIsNotReady(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.silence("cfg-2", 600_000)
-	if got := deriveView(w.Observed, fixture.ClusterID).members(w.Observed)[2]; got.Ready {
+	if got := deriveView(w.Observed, fixture.ClusterID).memberStatuses(w.Observed)[2]; got.Ready {
 		t.Errorf("cfg-2 is reported as %+v", got)
 	}
 	w.silence("cfg-2", 40)
-	if got := deriveView(w.Observed, fixture.ClusterID).members(w.Observed)[2]; !got.Ready {
+	if got := deriveView(w.Observed, fixture.ClusterID).memberStatuses(w.Observed)[2]; !got.Ready {
 		t.Errorf("cfg-2, which the leader hears, is reported as %+v", got)
 	}
 }

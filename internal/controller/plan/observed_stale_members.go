@@ -31,9 +31,9 @@ func (o *Observed) isForked(name, memberID string) bool {
 	})
 }
 
-// slowVoters returns the names of the voters that are stale but still help to commit: the leader
+// staleCommittingVoters returns the names of the voters that are stale but still help to commit: the leader
 // hears from them, and they hold every committed entry.
-func (v raftView) slowVoters(o *Observed) []string {
+func (v raftView) staleCommittingVoters(o *Observed) []string {
 	var names []string
 	for _, voter := range v.voters() {
 		holdsLog := voter.MatchIndex >= v.leader.CommitIndex

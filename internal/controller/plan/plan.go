@@ -13,7 +13,8 @@ import (
 )
 
 // These delays schedule the next reconcile. The operator must poll, because a change in the
-// members, such as a new leader, causes no Kubernetes event.
+// members, such as a new leader, causes no Kubernetes event. It polls often while it expects progress, as
+// when a member starts, and rarely when nothing is left to do (settled) or a person must act (stalled).
 const (
 	RequeueAfterStep  = 100 * time.Millisecond
 	RequeueStarting   = time.Second
@@ -65,9 +66,10 @@ type Plan struct {
 // Decide returns the single next step. It is pure: the same observation gives the
 // same plan.
 func Decide(o *Observed, defaultImage string) Plan {
-	// First work out all proposals, because the status needs them even if no step may be taken. blocked is set
-	// if the existing objects can't be used now, such as when they have another owner or cluster ID.
-	plan := Plan{identity: identity{members: o.Cluster.Spec.Replicas}}
+	// First plan the membership, the rolling update and the image, because the status describes them even if no
+	// step may be taken. blocked is set if the existing objects can't be used now, such as when they have
+	// another owner or cluster ID.
+	plan := Plan{identity: identity{podCount: o.Cluster.Spec.Replicas}}
 	blocked := checkOwners(o)
 	if id, identityBlocker := identify(o); identityBlocker == nil {
 		plan.view = deriveView(o, id.clusterID)
@@ -76,7 +78,7 @@ func Decide(o *Observed, defaultImage string) Plan {
 		// form the cluster again.
 		id.bootstrapped = id.bootstrapped || plan.view.leader != nil ||
 			plan.view.followedLeader != "" || ActiveRecovery(o.Cluster) != nil
-		id.members = max(id.members, podsOfVoters(o, plan.view))
+		id.podCount = max(id.podCount, podsOfVoters(o, plan.view))
 		plan.identity = id
 		plan.membership = planMembership(o, id, plan.view)
 		plan.update = planRollingUpdate(o, id, plan.view)
@@ -88,11 +90,11 @@ func Decide(o *Observed, defaultImage string) Plan {
 	plan.image = planImage(o, plan, defaultImage)
 	plan.keysWithheldReason = encryptionBlocker(o, plan, defaultImage)
 	paused := o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused
-	freeClaimStep, why := freeClaim(o)
-	// In these two cases Decide returns before decideOnObjects compares the pod template. Compare it here, or
-	// MembersUpdated would stay True after a change of the spec.
-	if blocked == nil && (paused || freeClaimStep != nil) {
-		plan, _ = plan.compareTemplate(o, inputOf(o, plan))
+	removeOwnerStep, why := removeWrongClaimOwner(o)
+	// A pause or a PVC with a wrong owner makes Decide return before decideOnObjects compares the StatefulSet
+	// with the spec. Compare it here, or MembersUpdated would stay True after a change of the spec.
+	if blocked == nil && (paused || removeOwnerStep != nil) {
+		plan, _ = plan.planStatefulSetChange(o, inputOf(o, plan))
 	}
 	if paused {
 		plan.Why = explainf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused, so the operator changes nothing")
@@ -104,8 +106,8 @@ func Decide(o *Observed, defaultImage string) Plan {
 	}
 	// Removing a wrong owner from a PVC comes first, even with an invalid spec, because deleting that owner
 	// would delete the data.
-	if freeClaimStep != nil {
-		return plan.do(freeClaimStep, why)
+	if removeOwnerStep != nil {
+		return plan.do(removeOwnerStep, why)
 	}
 	if problems := o.Cluster.Validate(); len(problems) > 0 {
 		return plan.stall(explainf(v1.ReasonInvalidSpec, "%v", problems.ToAggregate()))
@@ -125,13 +127,13 @@ func Decide(o *Observed, defaultImage string) Plan {
 // lastKnown returns the identity and view that the status uses when identify fails. It assumes the
 // cluster ID in the status, because that cluster may still be serving.
 func lastKnown(o *Observed) (identity, raftView) {
-	id := identity{clusterID: o.Cluster.Status.ClusterID, members: o.Cluster.Spec.Replicas}
+	id := identity{clusterID: o.Cluster.Status.ClusterID, podCount: o.Cluster.Spec.Replicas}
 	if id.clusterID == "" {
 		return id, raftView{}
 	}
 	id.bootstrapped = wasBootstrapped(o)
-	if members, ok := recordedMembers(o); ok {
-		id.members = members
+	if members, ok := recordedPodCount(o); ok {
+		id.podCount = members
 	}
 	return id, deriveView(o, id.clusterID)
 }
@@ -142,7 +144,7 @@ func inputOf(o *Observed, plan Plan) resources.Input {
 		Cluster:       withImage(o.Cluster, plan.image.current),
 		ClusterID:     plan.identity.clusterID,
 		InitialState:  resources.StateInitial,
-		Members:       plan.identity.members,
+		Members:       plan.identity.podCount,
 		Voters:        votersToProtect(o, plan),
 		Guard:         resources.GuardOf(o.disruptionBudget()),
 		DefaultImage:  plan.image.current,
@@ -166,10 +168,10 @@ func inputOf(o *Observed, plan Plan) resources.Input {
 	return in
 }
 
-// compareTemplate returns a list with the wanted StatefulSet if the live one differs from it, and otherwise an
-// empty list. In the first case, the returned plan's rolling update is no longer done: the pods match a template
-// that is about to change.
-func (p Plan) compareTemplate(o *Observed, in resources.Input) (Plan, []Object) {
+// planStatefulSetChange returns the wanted StatefulSet, as a list of one, if the live one differs from it. It
+// then also marks the returned plan's rolling update as not done, because the pods match a template that may be
+// about to change.
+func (p Plan) planStatefulSetChange(o *Observed, in resources.Input) (Plan, []Object) {
 	set := changedObjects(o, []Object{p.image.statefulSet(in)})
 	if len(set) > 0 && p.update.done {
 		reason := v1.ReasonNotObserved
@@ -186,7 +188,7 @@ func (p Plan) compareTemplate(o *Observed, in resources.Input) (Plan, []Object) 
 func decideOnObjects(o *Observed, plan Plan) Plan {
 	in := inputOf(o, plan)
 	plan.input = in
-	plan, changedSet := plan.compareTemplate(o, in)
+	plan, changedSet := plan.planStatefulSetChange(o, in)
 	if missing := missingSecrets(o); len(missing) > 0 {
 		return plan.do(CreateSecrets{Names: missing, Input: in},
 			explainf(v1.ReasonCreatingSecrets, "creating the admin token Secrets"))
@@ -231,48 +233,47 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 		takeUpgradeSlot(o)
 }
 
-// decideOnMembers chooses between a membership change and a pod restart. The owned objects are up to
-// date at this point.
+// decideOnMembers chooses between a membership change and a pod restart. The owned objects are up to date at
+// this point.
 //
-// An outdated pod is idle if neither clients nor the quorum depend on it. It restarts at any time, because an
-// operation may be waiting for it. Any other pod restarts only while the membership has no step to take, and one
-// of these holds:
+// An outdated pod on which neither clients nor the quorum depend, such as one that crash-loops, restarts first.
+// Otherwise a membership operation finishes before any pod restarts. The exceptions are an operation that
+// needs a person's action, and these waits, which might never end:
 //
-//   - no operation is in progress,
-//   - a new pod can't start (see isBlockedNewPod),
-//   - a removal waits for more healthy voters, or
-//   - the operation only waits for a removed member's pod or PVC to disappear.
+//   - A new pod can't start, perhaps because the outdated pods hold the quota that it needs.
+//   - A removal needs more healthy voters, which the update may bring.
+//   - A removed member's pod or PVC doesn't disappear, as when its Kubernetes node is gone.
 func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 	restart := plan.update.restart()
-	if restart != nil && plan.update.idle {
+	if restart != nil && plan.update.nextIsUnused {
 		return plan.do(restart, plan.update.explanation)
 	}
-	next := plan.membership
-	waitsForUpdate := next.Reason == v1.ReasonRemovalUnsafe || plan.waitsForBlockedPod(o, next.operation)
-	allowsRestart := next.step == nil && (next.operation == nil || next.waitsForCleanup || waitsForUpdate)
+	action := plan.membership
+	waitsForUpdate := action.Reason == v1.ReasonRemovalUnsafe || plan.waitsForBlockedPod(o, action.operation)
+	allowsRestart := action.step == nil && (action.operation == nil || action.waitsForCleanup || waitsForUpdate)
 	// The leader's pod restarts only after a leadership transfer. That transfer is recorded in status.operation
 	// too, so it takes the place of the membership's action.
 	if allowsRestart && plan.update.leaderTransfer.operation != nil {
-		next = plan.update.leaderTransfer
+		action = plan.update.leaderTransfer
 	}
-	if step := next.nextStep(o.Cluster.Status.Operation); step != nil {
-		return plan.do(step, next.explanation)
+	if step := action.nextStep(o.Cluster.Status.Operation); step != nil {
+		return plan.do(step, action.explanation)
 	}
 	// Wait for the operation in progress, unless it lets a due restart go first.
-	if next.operation != nil && !next.stalled && (restart == nil || !allowsRestart) {
-		return plan.wait(next.explanation, RequeueStarting)
+	if action.operation != nil && !action.stalled && (restart == nil || !allowsRestart) {
+		return plan.wait(action.explanation, RequeueStarting)
 	}
 	if restart != nil {
 		return plan.do(restart, plan.update.explanation)
 	}
-	if next.stalled {
-		return plan.stall(next.explanation)
+	if action.stalled {
+		return plan.stall(action.explanation)
 	}
 	return decideToWait(o, plan, in)
 }
 
-// decideToWait finishes a plan that has no step. It names what the operator waits for, or marks the
-// plan as settled.
+// decideToWait finishes a plan that has no step. It names the first thing that the operator waits for, in the
+// order of the cases, or marks the plan as settled.
 func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
 	switch ready := explainMembersReady(o, plan.identity); {
 	case plan.update.Reason == v1.ReasonNotObserved:

@@ -54,7 +54,7 @@ func newClusterID(from, claimUID string) string {
 // cluster ID, so a request that stays in the spec can't start a second recovery.
 func planRecovery(o *Observed, id identity, v raftView) (memberAction, bool) {
 	if op := ActiveRecovery(o.Cluster); op != nil {
-		p := membershipPlanner{o: o, id: id, view: v, replicas: o.Cluster.Spec.Replicas}
+		p := membershipPlanner{o: o, id: id, view: v, wantedPods: o.Cluster.Spec.Replicas}
 		return p.resumeRecovery(*op), true
 	}
 	request := o.Cluster.Spec.Recovery.QuorumLoss
@@ -66,10 +66,11 @@ func planRecovery(o *Observed, id identity, v raftView) (memberAction, bool) {
 			explanation: explainf(v1.ReasonRecoveryBlocked, "the operator can't recover from %s: %s",
 				request.Survivor, why)}, true
 	}
-	p := membershipPlanner{o: o, id: id, view: v, replicas: o.Cluster.Spec.Replicas}
+	p := membershipPlanner{o: o, id: id, view: v, wantedPods: o.Cluster.Spec.Replicas}
 	op := p.newOperation(v1.OperationRecoverQuorum, request.Survivor)
 	op.Step, op.FromClusterID = v1.StepRecoverSurvivor, id.clusterID
 	op.ClusterID = newClusterID(id.clusterID, op.PVCUID)
+	// The recovery restarts the survivor's pod, so op identifies the survivor only by its member ID and PVC.
 	op.TargetMemberID, op.PodUID = o.Reports[request.Survivor].Status.MemberID, ""
 	// The action needs no step of its own: the caller records op in status.operation, which is step 1.
 	return p.wait(op, "recovering from the data on %s: cluster %s becomes cluster %s",
@@ -85,10 +86,10 @@ func (p membershipPlanner) resumeRecovery(op v1.Operation) memberAction {
 	leads := p.view.leader != nil && p.view.leader.Name == op.Target
 	switch {
 	case !leads && !claimExists:
-		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery can't continue because the volume claim of survivor %s is gone",
+		return p.stall(op, v1.ReasonRecoveryBlocked, "the recovery can't continue because the volume claim of survivor %s is gone",
 			op.Target)
 	case !leads && isMissingOrDeleting(claim):
-		return p.blocked(op, v1.ReasonRecoveryBlocked, "the volume claim of survivor %s is being deleted. "+
+		return p.stall(op, v1.ReasonRecoveryBlocked, "the volume claim of survivor %s is being deleted. "+
 			"Its data is lost when the pod stops, so copy the data now", op.Target)
 	case set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "":
 		return p.wait(op, "waiting for the StatefulSet controller to see the new cluster ID")
@@ -114,7 +115,7 @@ func (p membershipPlanner) recoverSurvivor(op v1.Operation) memberAction {
 			op.Target, op.ClusterID, cmp.Or(memberProblem(p.o, op.Target).Message, "it is ready"))
 	// The Secret lacks an encryption key of the volume. The running process may hold the last copy of that key.
 	case keyProblem.Reason != "" && ContainerRuns(pod):
-		return p.blocked(op, v1.ReasonRecoveryBlocked, "the recovery must restart %s, but %s",
+		return p.stall(op, v1.ReasonRecoveryBlocked, "the recovery must restart %s, but %s",
 			op.Target, keyProblem.Message)
 	}
 	return p.do(op, DeletePod{pod.Name, string(pod.UID)}, "restarting pod %s to recover its volume", op.Target)
@@ -141,7 +142,7 @@ func (p membershipPlanner) deleteOthers(op v1.Operation) memberAction {
 		if clusterID := claim.Annotations[v1.AnnotationClusterID]; clusterID == op.FromClusterID ||
 			(clusterID == "" && outdated[member]) {
 			if !hasClusterLabel(p.o.Cluster, claim) {
-				return p.blocked(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s",
+				return p.stall(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s",
 					member, foreignClaimMessage(p.o.Cluster, claim))
 			}
 			return p.do(op, DeleteClaim{name, string(claim.UID)}, "deleting volume claim %s of the old cluster", name)
@@ -168,9 +169,9 @@ func recoveryBlocker(o *Observed, id identity, v raftView) string {
 	ordinal, ok := resources.PodOrdinal(o.Cluster.Name, name)
 	status, claim := o.Reports[name].Status, o.claimOf(name)
 	switch {
-	case !ok || ordinal >= id.members:
+	case !ok || ordinal >= id.podCount:
 		return fmt.Sprintf("no pod of the cluster has that name; the %d pods start at %s",
-			id.members, resources.PodName(o.Cluster.Name, 0))
+			id.podCount, resources.PodName(o.Cluster.Name, 0))
 	// Members name a leader, and it isn't the one that is known to have lost its quorum.
 	case v.followedLeader != "" && v.followedLeader != v.isolatedLeader:
 		return "members follow " + v.followedLeader + ", which may have a quorum"
@@ -182,6 +183,7 @@ func recoveryBlocker(o *Observed, id identity, v raftView) string {
 		return "it isn't a member of the cluster: its volume is empty, or it was removed"
 	case status.Faulty:
 		return "its disk has lost entries that it had acknowledged"
+	// A parked member has quarantined itself, and serves nothing.
 	case status.Parked != "":
 		return "it is parked, and its data may be wrong: " + status.Parked
 	case !reportsLastTerm(status):
@@ -204,9 +206,9 @@ func recoveryBlocker(o *Observed, id identity, v raftView) string {
 	return oldVotersBlocker(o, id, status)
 }
 
-// oldVotersBlocker explains why old voters block a recovery, or returns "". They block it if enough may
-// return to form a quorum, or if one that may return hasn't reported its log. It checks two
-// memberships: the last one in the survivor's log, and the one in the status.
+// oldVotersBlocker explains why old voters block a recovery, or returns "". They block it if enough may return
+// to form a quorum, or if one that may return hasn't reported its log. It checks the membership in the
+// survivor's log and the one in the status, because either may have missed the last change.
 func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 	var logVoters, statusVoters []admin.Member
 	for _, member := range survivor.Members {

@@ -120,7 +120,7 @@ func TestRecoveryBlockers(t *testing.T) {
 // valid for them anyway.
 func TestClusterThatWasNeverSeenWithALeaderIsRecovered(t *testing.T) {
 	r := lostQuorum(t, 3)
-	for _, object := range clusterIDHolders(r.Observed) {
+	for _, object := range ownedConfigMapAndSet(r.Observed) {
 		annotations := object.GetAnnotations()
 		delete(annotations, v1.AnnotationBootstrapped)
 		object.SetAnnotations(annotations)

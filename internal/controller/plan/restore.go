@@ -22,7 +22,7 @@ func (o *Observed) FromBackup() bool {
 	if recordedAnnotation(o, v1.AnnotationRestore) != "" || o.Cluster.Status.Restore != nil {
 		return true
 	}
-	return o.Cluster.Spec.Bootstrap.Restore != nil && len(clusterIDHolders(o)) == 0 && !wasBootstrapped(o)
+	return o.Cluster.Spec.Bootstrap.Restore != nil && len(ownedConfigMapAndSet(o)) == 0 && !wasBootstrapped(o)
 }
 
 // AwaitsRestore reports whether the cluster starts from a backup and hasn't recorded a leader yet.
@@ -35,7 +35,7 @@ func restorePhase(o *Observed, plan Plan) resources.RestorePhase {
 		return ""
 	case !plan.identity.bootstrapped:
 		return resources.RestorePending
-	case catchingUp(o, plan):
+	case readersMustWait(o, plan):
 		return resources.RestoreCatchingUp
 	}
 	return resources.RestoreDone
@@ -80,10 +80,10 @@ func explainRestore(o *Observed, plan Plan) explanation {
 		return explainf(v1.ReasonRestoreFailed, "%s can't start without the keys of spec.encryption. A new key will do, because it doesn't encrypt the backup. %s",
 			member, checkEncryptionKeys(o).Message)
 	// An image without restores exits with an error that names the unknown setting restore-member.
-	case alarmingReasons[problem.Reason] && strings.Contains(problem.Message, "restore-member"):
+	case lastingProblems[problem.Reason] && strings.Contains(problem.Message, "restore-member"):
 		return explainf(v1.ReasonRestoreFailed, "%s can't accept a backup; check that spec.image supports restores: %s",
 			member, problem.Message)
-	case alarmingReasons[problem.Reason]:
+	case lastingProblems[problem.Reason]:
 		return explainf(v1.ReasonRestoreFailed, "%s can't start, so it can't accept a backup: %s", member, problem.Message)
 	case len(o.Restore.Jobs) == 0 || RestoreChange(o, plan).Delete != nil:
 		return explainf(v1.ReasonRestoring, "the operator starts Job %s once %s waits for the backup", name, member)

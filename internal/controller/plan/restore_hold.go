@@ -14,12 +14,12 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// A backup may hold values that have since been replaced in the ConfigSets, which users apply from git. So until
-// the restore is done, the ConfigMap tells each member to refuse readers from its start. This is the hold.
+// A backup may hold values that users have since changed in their ConfigSets. So the members of a restored
+// cluster hold back readers from their start, while the ConfigSets write their values again.
 //
-// The restore is done once every ConfigSet has caught up, or once any member has stopped holding:
-// after its one-minute limit, or because its version has no hold. The operator then ends the hold on
-// each member.
+// The restore is done once every ConfigSet has caught up, or once any member serves readers anyway: after its
+// one-minute limit, or because its version can't hold them back. The operator then tells the other members to
+// serve readers too.
 
 // maxNamedConfigSets bounds the ConfigSets that a message names.
 const maxNamedConfigSets = 5
@@ -47,8 +47,8 @@ func restoreUnfinished(o *Observed) bool {
 	return phase == resources.RestorePending || phase == resources.RestoreCatchingUp
 }
 
-// configSetsBehind names, in order, the ConfigSets that readers wait for.
-func configSetsBehind(o *Observed, clusterID string) (names []string) {
+// resourcesBehind returns the sorted names of the ConfigSets and ConfigChannels that readers wait for.
+func resourcesBehind(o *Observed, clusterID string) (names []string) {
 	for i := range o.ConfigSets.Items {
 		if set := &o.ConfigSets.Items[i]; isBehind(set, clusterID) {
 			names = append(names, set.Namespace+"/"+set.Name)
@@ -82,13 +82,13 @@ func isBehind(set *v1.ConfigSet, clusterID string) bool {
 		ready.Reason == v1.ReasonConfigMapMissing || ready.Reason == v1.ReasonSecretMissing
 }
 
-// catchingUp reports whether the readers of a restored cluster must still wait.
-func catchingUp(o *Observed, plan Plan) bool {
+// readersMustWait reports whether the readers of a restored cluster must still wait.
+func readersMustWait(o *Observed, plan Plan) bool {
 	stoppedHolding := func(member *admin.Status) bool { return !member.HoldsReaders }
 	if !restoreUnfinished(o) || slices.ContainsFunc(runningMembers(o, plan), stoppedHolding) {
 		return false
 	}
-	return !o.ConfigSets.Listed || len(configSetsBehind(o, plan.identity.clusterID)) > 0
+	return !o.ConfigSets.Listed || len(resourcesBehind(o, plan.identity.clusterID)) > 0
 }
 
 func holdingMembers(o *Observed, plan Plan) []*admin.Status {
@@ -119,9 +119,9 @@ func explainReaderHold(o *Observed, plan Plan) explanation {
 		return explanation{}
 	}
 	awaited := "the operator to release them"
-	if catchingUp(o, plan) {
+	if readersMustWait(o, plan) {
 		awaited = "the operator to list the ConfigSets"
-		if behind := configSetsBehind(o, plan.identity.clusterID); len(behind) > 0 {
+		if behind := resourcesBehind(o, plan.identity.clusterID); len(behind) > 0 {
 			awaited = "these ConfigSets to catch up: " + nameConfigSets(behind)
 		}
 	}
@@ -130,7 +130,7 @@ func explainReaderHold(o *Observed, plan Plan) explanation {
 
 // readersServed is the part of Ready that is False while readers wait. The empty reason makes it True.
 func readersServed(o *Observed, plan Plan) metav1.Condition {
-	return condition(v1.ConditionReady, explainReaderHold(o, plan), "")
+	return trueIfReason(v1.ConditionReady, explainReaderHold(o, plan), "")
 }
 
 // describeWaitingReaders returns a suffix for the message of Available while readers wait.
@@ -143,7 +143,7 @@ func describeWaitingReaders(o *Observed, plan Plan) string {
 
 // HoldEvents returns a warning if the plan finishes the restore while ConfigSets are behind.
 func (p Plan) HoldEvents(o *Observed) []Event {
-	behind := configSetsBehind(o, p.identity.clusterID)
+	behind := resourcesBehind(o, p.identity.clusterID)
 	if p.input.Restore != resources.RestoreDone || !restoreUnfinished(o) || len(behind) == 0 {
 		return nil
 	}

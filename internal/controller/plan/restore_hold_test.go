@@ -103,7 +103,7 @@ func TestReadersWaitForAConfigChannelThatRecordedARollout(t *testing.T) {
 	paused, caughtUp := recorded, recorded
 	paused.Name, paused.Spec.ReconcilePolicy, caughtUp.Status.CaughtUpClusterID = "paused", v1.ReconcilePaused, "restored"
 	o := &Observed{ConfigSets: ConfigSets{Listed: true, Channels: []v1.ConfigChannel{channel, recorded, paused, caughtUp}}}
-	if got := configSetsBehind(o, "restored"); !slices.Equal(got,
+	if got := resourcesBehind(o, "restored"); !slices.Equal(got,
 		[]string{"pay/live (a ConfigChannel)", "pay/paused (a ConfigChannel)"}) {
 		t.Errorf("readers wait for %q", got)
 	}

@@ -24,8 +24,9 @@ type rollingUpdate struct {
 	done bool
 	// next is the pod to restart now, or nil if none may restart.
 	next *corev1.Pod
-	// idle means that nothing depends on next, so it may restart even during an operation.
-	idle bool
+	// nextIsUnused means that neither clients nor the quorum depend on next. It may then restart even during a
+	// membership operation.
+	nextIsUnused bool
 	// leaderTransfer transfers leadership before the leader's pod restarts. Its operation is nil until it
 	// is the leader's turn.
 	leaderTransfer memberAction
@@ -41,15 +42,12 @@ func (r rollingUpdate) restart() Step {
 
 // planRollingUpdate picks the next outdated pod to restart.
 //
-// Idle pods, on which neither clients nor the quorum depend, restart first and without waiting. Otherwise a pod
-// that crashes on a bad image would block the update that corrects the image.
+// Pods on which neither clients nor the quorum depend restart first and without waiting. Otherwise a pod that
+// crashes on a bad image would block the update that corrects the image.
 //
 // The others restart one at a time: unhealthy members, then followers, and last the leader, after a leadership
-// transfer. A pod restarts only if every updated pod is Ready and healthy, and the other voters have a quorum
-// without it.
-//
-// A slow voter is stale (it can't confirm that its state is current), but holds every committed entry. It still
-// helps to commit, so it counts towards that quorum. updateBlockers makes one more exception for it.
+// transfer. A pod restarts only if the updated pods have recovered (updateBlockers), and the other voters have a
+// quorum without it.
 func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
 	set := o.StatefulSet()
 	if set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "" {
@@ -80,37 +78,37 @@ func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
 		if keyProblem.Reason != "" && ContainerRuns(pod) {
 			continue
 		}
-		// A pod whose PVC is being deleted loses its data when it restarts. So even if it is idle, it must pass
-		// the quorum check below.
-		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isIdle(o, id, v, pod) &&
+		// A pod whose PVC is being deleted loses its data when it restarts. So even if it is unused, it must
+		// pass the quorum check below.
+		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isUnused(o, id, v, pod) &&
 			!awaitsKubeletRestart(o, id, pod, outdated) {
 			next := restartNext(pod, outdated)
-			next.idle = true
+			next.nextIsUnused = true
 			return next
 		}
 	}
-	progress := explainf(v1.ReasonRolloutBlocked, "%d of %d pods are outdated", len(outdated), id.members)
+	blocked := explainf(v1.ReasonRolloutBlocked, "%d of %d pods are outdated", len(outdated), id.podCount)
 	if keyProblem.Reason != "" {
-		progress.Message += "; the rollout is waiting because " + keyProblem.Message
-		return rollingUpdate{explanation: progress}
+		blocked.Message += "; the rollout is waiting because " + keyProblem.Message
+		return rollingUpdate{explanation: blocked}
 	}
 	if blockers := updateBlockers(o, id, v, outdated); len(blockers) > 0 {
-		return rollingUpdate{explanation: describeBlockers(o, blockers, progress)}
+		return rollingUpdate{explanation: describeBlockers(o, blockers, blocked)}
 	}
-	if id.members == 1 && !o.losesVolume(outdated[0].Name) {
+	if id.podCount == 1 && !o.losesVolume(outdated[0].Name) {
 		// A single member has no quorum to preserve, so its update always means downtime.
 		return restartNext(outdated[0], outdated)
 	}
 	if why := v.changeBlockedReason(); why != "" {
-		progress.Message += "; the rollout is waiting because " + why
-		return rollingUpdate{explanation: progress}
+		blocked.Message += "; the rollout is waiting because " + why
+		return rollingUpdate{explanation: blocked}
 	}
 	for _, pod := range restartOrder(o, v, outdated) {
 		if !keepsQuorumWithout(o, v, pod.Name) {
 			continue
 		}
 		if pod.Name == v.leader.Name && len(v.voters()) > 1 {
-			return planLeaderTransfer(o, v, pod, progress)
+			return planLeaderTransfer(o, v, pod, blocked)
 		}
 		next := restartNext(pod, outdated)
 		if o.losesVolume(pod.Name) {
@@ -118,8 +116,8 @@ func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
 		}
 		return next
 	}
-	progress.Message += describeMissingQuorum(o, v, outdated)
-	return rollingUpdate{explanation: progress}
+	blocked.Message += describeMissingQuorum(o, v, outdated)
+	return rollingUpdate{explanation: blocked}
 }
 
 // describeMissingQuorum returns a message suffix for an update that can't restart any outdated pod safely.
@@ -139,11 +137,13 @@ func describeMissingQuorum(o *Observed, v raftView, outdated []*corev1.Pod) stri
 	return text
 }
 
-// keepsQuorumWithout reports whether the healthy and the slow voters are a quorum without a member.
+// keepsQuorumWithout reports whether the other voters can commit while a member is down. Besides the healthy
+// voters, it counts those that are stale (they can't confirm that their state is current), but still
+// acknowledge entries and hold all committed ones.
 func keepsQuorumWithout(o *Observed, v raftView, name string) bool {
 	remaining := v.countHealthyVotersExcept(name)
-	for _, slow := range v.slowVoters(o) {
-		if slow != name {
+	for _, stale := range v.staleCommittingVoters(o) {
+		if stale != name {
 			remaining++
 		}
 	}
@@ -158,12 +158,12 @@ func restartNext(next *corev1.Pod, outdated []*corev1.Pod) rollingUpdate {
 	}
 }
 
-// isIdle reports whether neither clients nor the quorum depend on a pod. That is so if its container
+// isUnused reports whether neither clients nor the quorum depend on a pod. That is so if its container
 // isn't running. A running pod must be unready, and also either:
 //
 //   - there is a leader, and it doesn't hear from the pod, or
 //   - there is no leader, and nothing suggests one that the operator can't reach.
-func isIdle(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
+func isUnused(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
 	switch {
 	case !ContainerRuns(pod):
 		return true
@@ -173,7 +173,7 @@ func isIdle(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
 		// Three things suggest a leader: members follow one that isn't known to lack a quorum, the pods that
 		// don't respond could form a quorum, or a recent reconcile saw one.
 		return (v.followedLeader == "" || v.followedLeader == v.isolatedLeader) &&
-			!v.couldHaveLeader(id.members) && !o.LeaderSeenLately
+			!v.couldHaveLeader(id.podCount) && !o.LeaderSeenLately
 	}
 	limit := contactLimit(o, v.leader)
 	return !slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool {
@@ -191,7 +191,7 @@ func awaitsKubeletRestart(o *Observed, id identity, pod *corev1.Pod, outdated []
 		podProblem(pod).Reason != v1.ReasonMemberNotReady {
 		return false
 	}
-	for ordinal := range id.members {
+	for ordinal := range id.podCount {
 		updated := o.Pods[resources.PodName(o.Cluster.Name, ordinal)]
 		if updated != nil && !slices.Contains(outdated, updated) && !ContainerRuns(updated) {
 			return true
@@ -216,7 +216,7 @@ func describeBlockers(o *Observed, blockers []string, progress explanation) expl
 		}
 	}
 	progress.Message += "; the rollout is waiting for " + strings.Join(blockers, ", ") + " to become healthy"
-	isStuck := func(name string) bool { return cannotStart(o, name) || alarmingReasons[memberProblem(o, name).Reason] }
+	isStuck := func(name string) bool { return cannotStart(o, name) || lastingProblems[memberProblem(o, name).Reason] }
 	switch {
 	case len(late) > 0:
 		progress.Reason = v1.ReasonUpdatedMemberNotReady
@@ -247,7 +247,7 @@ func problemSince(pod *corev1.Pod) time.Time {
 // skips pods beyond the member count, which the StatefulSet deletes itself.
 func outdatedPods(o *Observed, id identity, set *appsv1.StatefulSet) []*corev1.Pod {
 	var pods []*corev1.Pod
-	for ordinal := range id.members {
+	for ordinal := range id.podCount {
 		pod := o.Pods[resources.PodName(o.Cluster.Name, ordinal)]
 		if pod != nil && metav1.IsControlledBy(pod, set) && (hasOldTemplate(pod, set) || o.losesVolume(pod.Name)) {
 			pods = append(pods, pod)
@@ -262,7 +262,7 @@ func hasOldTemplate(pod *corev1.Pod, set *appsv1.StatefulSet) bool {
 
 func missingPods(o *Observed, id identity) []string {
 	var names []string
-	for ordinal := range id.members {
+	for ordinal := range id.podCount {
 		if name := resources.PodName(o.Cluster.Name, ordinal); o.Pods[name] == nil {
 			names = append(names, name)
 		}
@@ -275,22 +275,23 @@ func missingPods(o *Observed, id identity) []string {
 // start, because the outdated pods may hold the quota or capacity that it needs.
 func updateBlockers(o *Observed, id identity, v raftView, outdated []*corev1.Pod) []string {
 	var names []string
-	for ordinal := range id.members {
+	for ordinal := range id.podCount {
 		name := resources.PodName(o.Cluster.Name, ordinal)
 		if isBlockedNewPod(o, v, name) {
 			continue
 		}
 		pod := o.Pods[name]
 		replaced := pod != nil && !slices.Contains(outdated, pod)
-		awaited := replaced && !v.isReadyAndHealthy(o, name)
-		if pod == nil || pod.DeletionTimestamp != nil || awaited {
+		recovering := replaced && !v.isReadyAndHealthy(o, name)
+		if pod == nil || pod.DeletionTimestamp != nil || recovering {
 			names = append(names, name)
 		}
 	}
-	// A slow voter may recover only once the other members are updated too, so waiting for it might never end.
-	// The update goes on if that voter is the only blocker, and was already stale before its own update. Two
-	// blockers, or a member that became stale with its update, suggest a bad template instead.
-	if len(names) == 1 && o.wasStaleBeforeUpdate(names[0]) && slices.Contains(v.slowVoters(o), names[0]) {
+	// A voter that is stale but still helps to commit may recover only once the other members are updated too,
+	// so waiting for it might never end. The update goes on if that voter is the only blocker, and was already
+	// stale before its own update. Two blockers, or a member that became stale with its update, suggest a bad
+	// template instead.
+	if len(names) == 1 && o.wasStaleBeforeUpdate(names[0]) && slices.Contains(v.staleCommittingVoters(o), names[0]) {
 		return nil
 	}
 	return names

@@ -12,8 +12,9 @@ import (
 // This file recognizes pods that can't start, such as for lack of quota, capacity or an image. The rolling
 // update uses it to avoid waiting for a new pod that the outdated pods may be blocking.
 
-// cannotStart reports whether something is known to keep a member's pod from running. It is false
-// for a pod that is only starting or stopping.
+// cannotStart reports whether something is known to keep a member's pod from running: its status names a cause,
+// such as a failed image pull, or a warning event does, such as an exceeded quota. It is false for a pod that is
+// only starting or stopping.
 func cannotStart(o *Observed, name string) bool {
 	pod := o.Pods[name]
 	switch {
@@ -22,6 +23,7 @@ func cannotStart(o *Observed, name string) bool {
 	case pod.DeletionTimestamp != nil || ContainerRuns(pod):
 		return false
 	}
+	// podProblem falls back on MemberNotReady if the pod's status names no cause.
 	return podProblem(pod).Reason != v1.ReasonMemberNotReady || o.Warnings[name] != ""
 }
 
@@ -40,17 +42,18 @@ func isBlockedNewPod(o *Observed, v raftView, name string) bool {
 // The outdated pods aren't the cause then, and updating one would only take a voter down.
 func failsOnNewImage(o *Observed, v raftView, name string) bool {
 	pod, leader := o.Pods[name], o.Pods[v.leader.Name]
-	return pod != nil && leader != nil && podImage(pod) != podImage(leader) && alarmingReasons[podProblem(pod).Reason]
+	return pod != nil && leader != nil && podImage(pod) != podImage(leader) && lastingProblems[podProblem(pod).Reason]
 }
 
-// waitsForBlockedPod reports whether an operation, which may be nil, lets the rolling update go first.
+// waitsForBlockedPod reports whether an operation, which may be nil, waits to add a member whose pod can't
+// start. The rolling update then goes first.
 func (p Plan) waitsForBlockedPod(o *Observed, op *v1.Operation) bool {
 	return op != nil && op.Step == v1.StepAddLearner && isBlockedNewPod(o, p.view, op.Target)
 }
 
 // withBlockingCause extends a message with the reason why the first blocked pod can't start.
 func withBlockingCause(o *Observed, id identity, message string) string {
-	for ordinal := range id.members {
+	for ordinal := range id.podCount {
 		name := resources.PodName(o.Cluster.Name, ordinal)
 		if !cannotStart(o, name) {
 			continue

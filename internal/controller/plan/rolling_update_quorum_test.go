@@ -112,7 +112,7 @@ func TestFaultyMemberIsNotReportedAsNew(t *testing.T) {
 		Faulty: true, NotReadyReason: "the disk lost the log",
 	}}
 	w.expectCondition(v1.ConditionMembersReady, metav1.ConditionFalse, v1.ReasonMemberNotReady)
-	if told := explainMembersReady(w.Observed, identity{members: 3}); !strings.Contains(told.Message,
+	if told := explainMembersReady(w.Observed, identity{podCount: 3}); !strings.Contains(told.Message,
 		"the disk lost the log") {
 		t.Errorf("people are told: %s", told.Message)
 	}
@@ -130,7 +130,7 @@ func TestUnusualMemberStatesAreReported(t *testing.T) {
 				Name: "cfg-2", ClusterID: fixture.ClusterID, MemberID: fixture.MemberID("cfg-2"), State: state,
 			},
 		}
-		told := explainMembersReady(w.Observed, identity{members: 3})
+		told := explainMembersReady(w.Observed, identity{podCount: 3})
 		if told.Reason != want.reason || !strings.Contains(told.Message, want.text) {
 			t.Errorf("state %s is reported as %s: %s", state, told.Reason, told.Message)
 		}

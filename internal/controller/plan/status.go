@@ -40,7 +40,7 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 	if status.Leader == "" && isBrieflyUnreachable(o, plan) {
 		status.Leader = cluster.Status.Leader
 	}
-	status.Members = plan.view.members(o)
+	status.Members = plan.view.memberStatuses(o)
 	recordStaleBeforeUpdate(o, plan.identity, status.Members)
 	status.CurrentVersion, status.TargetVersion = currentVersion(status.Members), targetVersion(o, plan.identity)
 	status.Store = storeStatus(o, plan)

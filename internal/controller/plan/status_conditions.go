@@ -15,8 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file derives the RaftCluster's conditions. An explanation is a condition's reason and message. A reason
-// is alarming if it won't go away by itself, and the operator is stalled if a person must act.
+// This file derives the RaftCluster's conditions, such as Available, and the Ready condition that sums them up.
 
 // messageBytesMax bounds a condition's message. An API server's refusal can quote
 // a whole object.
@@ -24,50 +23,51 @@ const messageBytesMax = 1024
 
 // conditionsOf derives all conditions from an observation and its plan.
 func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
-	// While the leader is briefly unreachable, keep preserves a condition's previous value instead of Unknown.
-	keep := func(current metav1.Condition) metav1.Condition { return current }
+	// While the leader is briefly unreachable, a condition keeps its previous value instead of turning Unknown.
+	debounce := func(current metav1.Condition) metav1.Condition { return current }
 	if isBrieflyUnreachable(o, plan) {
-		keep = func(current metav1.Condition) metav1.Condition { return keepPrevious(o, current) }
+		debounce = func(current metav1.Condition) metav1.Condition { return keepPrevious(o, current) }
 	}
-	available := keep(available(o, plan))
-	ready := condition(v1.ConditionMembersReady, explainMembersReady(o, plan.identity), v1.ReasonAllMembersReady)
-	ready.Message += describeForkBackups(o)
+	available := debounce(available(o, plan))
+	membersReady := trueIfReason(v1.ConditionMembersReady, explainMembersReady(o, plan.identity), v1.ReasonAllMembersReady)
+	membersReady.Message += describeForkBackups(o)
 	updated := membersUpdated(plan)
-	stalled, stable := stalledCondition(plan), keep(membershipStable(plan))
+	stalled, stable := stalledCondition(plan), debounce(membershipStable(plan))
 	if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
 		updated, stable = whilePaused(updated, v1.ReasonRolloutPaused), whilePaused(stable, v1.ReasonMembershipPaused)
 	}
 	secured := tlsReady(o, plan.identity)
-	// Ready summarizes these parts. The first that isn't True gives its reason.
-	parts := []metav1.Condition{available, keysPresent(o), readersServed(o, plan), ready, updated, stable}
-	if !alarmingReasons[ready.Reason] { // Unready pods are normal during a change, so name the change first.
-		parts = []metav1.Condition{available, keysPresent(o), readersServed(o, plan), updated, stable, ready}
+	// Ready summarizes these parts, and takes the reason of the first that isn't True. So a lasting problem of a
+	// pod, such as a crash loop, is named before the update or membership change that it blocks.
+	parts := []metav1.Condition{available, keysPresent(o), readersServed(o, plan), membersReady, updated, stable}
+	if !lastingProblems[membersReady.Reason] { // Unready pods are normal during a change, so name the change first.
+		parts = []metav1.Condition{available, keysPresent(o), readersServed(o, plan), updated, stable, membersReady}
 	}
 	if o.UsesTLS() {
 		parts = append(parts, secured)
 	}
-	configured := keep(storeConfigured(o, plan))
+	configured := debounce(storeConfigured(o, plan))
 	parts = append(parts, configured)
 	volumes := explainVolumesReady(o, plan.identity)
 	volumes.Message += describeOwnedClaims(o)
 	conditions := []metav1.Condition{
 		readyCondition(stalled, parts...),
 		available,
-		ready,
+		membersReady,
 		updated,
 		stable,
 		secured,
-		condition(v1.ConditionVolumesReady, volumes, v1.ReasonAllVolumesBound),
-		keep(quorumAtRisk(o, plan)),
+		trueIfReason(v1.ConditionVolumesReady, volumes, v1.ReasonAllVolumesBound),
+		debounce(quorumAtRisk(o, plan)),
 		configured,
-		keep(capacityAtRisk(o, plan)),
-		keep(reconcilingCondition(plan)),
+		debounce(capacityAtRisk(o, plan)),
+		debounce(reconcilingCondition(plan)),
 		stalled,
 		pausedCondition(o),
-		keep(accessGuarded(o, plan)),
+		debounce(accessGuarded(o, plan)),
 	}
 	if o.UsesIdentity() {
-		conditions = append(conditions, keep(identityReady(o, plan)))
+		conditions = append(conditions, debounce(identityReady(o, plan)))
 	}
 	if o.Cluster.Spec.Backup != nil {
 		conditions = append(conditions, backupsCurrent(o, plan))
@@ -101,7 +101,7 @@ func membersUpdated(plan Plan) metav1.Condition {
 	if why.Reason == v1.ReasonNotObserved {
 		return withStatus(v1.ConditionMembersUpdated, why, metav1.ConditionUnknown)
 	}
-	return condition(v1.ConditionMembersUpdated, why, v1.ReasonAllMembersUpdated)
+	return trueIfReason(v1.ConditionMembersUpdated, why, v1.ReasonAllMembersUpdated)
 }
 
 // explainReady adds the blocking cause to Ready or, if it is True, what still needs attention.
@@ -131,8 +131,8 @@ func remainingWarnings(conditions []metav1.Condition) (text string) {
 	return text
 }
 
-// condition returns a condition that is True if the explanation's reason equals good.
-func condition(kind string, why explanation, good string) metav1.Condition {
+// trueIfReason returns a condition that is True if the explanation's reason equals good.
+func trueIfReason(kind string, why explanation, good string) metav1.Condition {
 	return withStatus(kind, why, conditionStatus(why.Reason == good))
 }
 
@@ -172,8 +172,9 @@ func readyCondition(stalled metav1.Condition, parts ...metav1.Condition) metav1.
 	return withStatus(v1.ConditionReady, explainf(v1.ReasonAllGood, "the members match the spec"), metav1.ConditionTrue)
 }
 
-// available derives [v1.ConditionAvailable] from the members' own reports. Without a leader that has a quorum,
-// it is Unknown if one may exist out of the operator's reach, and otherwise False.
+// available derives [v1.ConditionAvailable] from the members' own reports. The order of the cases matters. A
+// leader with a quorum makes it True. A cluster that hasn't formed, runs no pod or is being recovered makes it
+// False. Otherwise it is Unknown if a leader may exist out of the operator's reach, and False if not.
 func available(o *Observed, plan Plan) metav1.Condition {
 	conditionf := func(status metav1.ConditionStatus, reason, format string, args ...any) metav1.Condition {
 		return withStatus(v1.ConditionAvailable, explainf(reason, format, args...), status)
@@ -190,7 +191,7 @@ func available(o *Observed, plan Plan) metav1.Condition {
 			checkEncryptionKeys(o).Message)
 	case !plan.identity.bootstrapped:
 		return conditionf(metav1.ConditionFalse, v1.ReasonBootstrapping, "the operator hasn't seen a leader yet%s%s",
-			describeMissingInitialMembers(o, plan.identity.members), describePollError(o))
+			describeMissingInitialMembers(o, plan.identity.podCount), describePollError(o))
 	case !running && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
 		return conditionf(metav1.ConditionFalse, v1.ReasonNoMemberRuns,
 			"no pod is running, and the operator is paused; set spec.reconcilePolicy to Managed to start the cluster")
@@ -204,7 +205,7 @@ func available(o *Observed, plan Plan) metav1.Condition {
 		return conditionf(metav1.ConditionUnknown, v1.ReasonLeaderUnreachable,
 			"members follow %s, but the operator gets no leader status from it on port %d%s",
 			v.followedLeader, resources.PortOps, describePollError(o))
-	case v.couldHaveLeader(plan.identity.members):
+	case v.couldHaveLeader(plan.identity.podCount):
 		return conditionf(metav1.ConditionUnknown, v1.ReasonMembersUnreachable,
 			"%d pods are running but don't answer the operator on port %d; they may have a leader%s",
 			v.unresponsive, resources.PortOps, describePollError(o))
@@ -261,7 +262,7 @@ var problemOrder = []string{
 func explainMembersReady(o *Observed, id identity) explanation {
 	var worst string
 	var messages []string
-	for ordinal := range id.members {
+	for ordinal := range id.podCount {
 		name := resources.PodName(o.Cluster.Name, ordinal)
 		problem := withForkAdvice(o, name, memberProblem(o, name))
 		if problem.Reason == "" {
@@ -273,7 +274,7 @@ func explainMembersReady(o *Observed, id identity) explanation {
 		}
 	}
 	if worst == "" {
-		return explainf(v1.ReasonAllMembersReady, "the pods of all %d members are ready", id.members)
+		return explainf(v1.ReasonAllMembersReady, "the pods of all %d members are ready", id.podCount)
 	}
 	if advice := oomAdvice(o); advice != "" {
 		messages = slices.Insert(messages, 0, advice) // first, because a long message is cut
@@ -331,7 +332,7 @@ var knownStates = []admin.State{
 // explainVolumesReady returns the reason and message of VolumesReady.
 func explainVolumesReady(o *Observed, id identity) explanation {
 	var pending, missing, lost, deleting []string
-	for ordinal := range id.members {
+	for ordinal := range id.podCount {
 		name := resources.ClaimName(o.Cluster.Name, ordinal)
 		switch claim := o.Claims[name]; {
 		case claim == nil:
@@ -360,10 +361,10 @@ func explainVolumesReady(o *Observed, id identity) explanation {
 		return explainf(v1.ReasonVolumePending, "claim %s is waiting for a volume%s%s",
 			strings.Join(pending, ", "), ofClass(o.Cluster.Spec.Storage.StorageClassName), describeWarnings(o, pending))
 	}
-	if growing := explainExpansion(o, id.members); growing.Reason != "" {
+	if growing := explainExpansion(o, id.podCount); growing.Reason != "" {
 		return growing
 	}
-	return explainf(v1.ReasonAllVolumesBound, "all %d volume claims are bound", id.members)
+	return explainf(v1.ReasonAllVolumesBound, "all %d volume claims are bound", id.podCount)
 }
 
 // describeWarnings returns the warning events of the named PVCs or pods, as a message suffix.
@@ -388,7 +389,7 @@ func membershipStable(plan Plan) metav1.Condition {
 	if why.Reason == "" { // Decide returned before it checked the members.
 		why = notChecked(v1.ReasonMembershipUnknown, "members")
 	}
-	stable := condition(v1.ConditionMembershipStable, why, v1.ReasonMembershipComplete)
+	stable := trueIfReason(v1.ConditionMembershipStable, why, v1.ReasonMembershipComplete)
 	if why.Reason == v1.ReasonMembershipUnknown {
 		stable.Status = metav1.ConditionUnknown
 	}

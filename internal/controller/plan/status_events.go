@@ -51,10 +51,10 @@ var goodStatus = map[string]metav1.ConditionStatus{
 	v1.ConditionStalled:           metav1.ConditionFalse,
 }
 
-// alarmingReasons holds the reasons that won't go away by themselves, and so cause an event. Every reason
+// lastingProblems holds the reasons that won't go away by themselves, and so cause an event. Every reason
 // of Stalled counts too. A missing or unready pod is part of every start and restart, so it shows
 // only in the conditions.
-var alarmingReasons = map[string]bool{
+var lastingProblems = map[string]bool{
 	v1.ReasonNoLeader:                 true,
 	v1.ReasonQuorumLost:               true,
 	v1.ReasonNoMemberRuns:             true,
@@ -211,9 +211,9 @@ func deservesEvent(before *metav1.Condition, current metav1.Condition) bool {
 // isAlarming reports whether a condition shows a problem that needs attention.
 func isAlarming(condition metav1.Condition) bool {
 	if condition.Type == v1.ConditionMembersUpdated && condition.Reason == v1.ReasonUpdatedMemberNotReady {
-		// This reason has the text of ReasonMemberNotReady, which is normal, so alarmingReasons can't list it.
+		// This reason has the text of ReasonMemberNotReady, which is normal, so lastingProblems can't list it.
 		return true
 	}
-	return alarmingReasons[condition.Reason] ||
+	return lastingProblems[condition.Reason] ||
 		(condition.Type == v1.ConditionStalled && condition.Status == metav1.ConditionTrue)
 }

@@ -56,7 +56,7 @@ func encryptionBlocker(o *Observed, plan Plan, defaultImage string) string {
 	case !plan.update.done || !matchesImage(nodeImage(&o.StatefulSet().Spec.Template.Spec), image):
 		return "not every pod matches the spec yet. Wait for MembersUpdated"
 	}
-	for ordinal := range plan.identity.members {
+	for ordinal := range plan.identity.podCount {
 		switch name := resources.PodName(o.Cluster.Name, ordinal); {
 		case o.Reports[name].Status == nil:
 			return name + " doesn't answer. Repair it"
@@ -101,14 +101,14 @@ func checkEncryptionKeys(o *Observed, members ...string) explanation {
 // keysPresent is the part of Ready that is False while a member couldn't start again for lack of a key. The
 // empty reason makes it True.
 func keysPresent(o *Observed) metav1.Condition {
-	return condition(v1.ConditionReady, checkEncryptionKeys(o, sortedNames(o.Reports)...), "")
+	return trueIfReason(v1.ConditionReady, checkEncryptionKeys(o, sortedNames(o.Reports)...), "")
 }
 
 // encryptionCurrent derives EncryptionCurrent. It is True only if every member reports that the Secret's first
 // key encrypts all its files. Users rely on that to delete the other keys.
 func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 	conditionFor := func(why explanation) metav1.Condition {
-		return condition(v1.ConditionEncryptionCurrent, why, v1.ReasonVolumesEncrypted)
+		return trueIfReason(v1.ConditionEncryptionCurrent, why, v1.ReasonVolumesEncrypted)
 	}
 	if plan.keysWithheldReason != "" {
 		return conditionFor(explainf(v1.ReasonEncryptionNotStarted,
@@ -125,7 +125,7 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 		name := resources.PodName(o.Cluster.Name, ordinal)
 		switch status := o.Reports[name].Status; {
 		// The first case skips an ordinal that has neither a member nor a pod.
-		case ordinal >= max(plan.identity.members, 1) && o.Pods[name] == nil:
+		case ordinal >= max(plan.identity.podCount, 1) && o.Pods[name] == nil:
 		case status == nil || status.Name != name:
 			silent = append(silent, name)
 		case status.Encryption == nil:

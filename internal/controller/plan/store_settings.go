@@ -157,7 +157,7 @@ func storeConfigured(o *Observed, plan Plan) metav1.Condition {
 	if why.Reason == v1.ReasonSettingsUnknown {
 		return withStatus(v1.ConditionStoreConfigured, why, metav1.ConditionUnknown)
 	}
-	configured := condition(v1.ConditionStoreConfigured, why, v1.ReasonSettingsApplied)
+	configured := trueIfReason(v1.ConditionStoreConfigured, why, v1.ReasonSettingsApplied)
 	if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
 		return whilePaused(configured, why.Reason)
 	}

@@ -70,5 +70,5 @@ func bundlesCurrent(o *Observed) metav1.Condition {
 	if len(problems) > 0 {
 		why = explanation{v1.ReasonBundleNotWritten, strings.Join(problems, "; ")}
 	}
-	return condition(v1.ConditionCABundlesCurrent, why, v1.ReasonBundlesCurrent)
+	return trueIfReason(v1.ConditionCABundlesCurrent, why, v1.ReasonBundlesCurrent)
 }

@@ -65,10 +65,8 @@ func policyOf(cluster *v1.RaftCluster) pki.Policy {
 	return policy
 }
 
-// nextCertificates returns the CAs and certificates that the cluster should have now. Follow issues from a CA
-// that the user supplies, and Next from the operator's own CA. Resume rotates from the former back to the
-// latter. current.Trust is the state of a user's CA, and its Since is zero while only the operator's CA is in
-// use.
+// nextCertificates returns the CAs and certificates that the cluster should have now. They come from the user's
+// CA if spec.tls.caSecretName is set, and otherwise from the operator's own.
 func nextCertificates(o *Observed, in resources.Input) (pki.State, error) {
 	policy, current, requests := policyOf(o.Cluster), o.Certificates.state(), resources.CertificateRequests(in)
 	switch usesSuppliedCA, secret := o.Cluster.Spec.TLS.CASecretName != "", o.Certificates.Supplied; {
@@ -79,7 +77,8 @@ func nextCertificates(o *Observed, in resources.Input) (pki.State, error) {
 		current.Trust.Bundle = o.Certificates.Bundle()
 		return policy.Follow(o.Now, pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]},
 			current, requests)
-	case !current.Trust.Since.IsZero(): // The cluster is returning from the user's CA to the operator's.
+	case !current.Trust.Since.IsZero(): // The spec no longer names the user's CA, but members still trust it.
+		// Rotate back to the operator's CA. That clears Trust.Since once it is complete.
 		return policy.Resume(o.Now, current, requests)
 	}
 	return policy.Next(o.Now, current, requests)
@@ -101,6 +100,7 @@ func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, dif
 		wanted[1].Data[resources.TrustedSinceKey] = []byte{}
 	}
 	for i, live := range []*corev1.Secret{o.Certificates.Authorities, o.Certificates.Leaves} {
+		// For a missing Secret, the || below never evaluates live.Data.
 		differs[i] = live == nil
 		for key, value := range wanted[i].Data {
 			differs[i] = differs[i] || !bytes.Equal(live.Data[key], value)

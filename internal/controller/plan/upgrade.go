@@ -14,9 +14,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// This file chooses the members' image. Two things can delay the wanted image. A new default image needs one of
-// a limited number of upgrade slots, so that not all clusters restart at once. And a downgrade is held back if
-// the image doesn't support the store's feature level, the version of its replicated features.
+// This file chooses the members' image. Two things can delay the wanted image:
+//
+//   - A new default image needs one of a few upgrade slots, so that not all clusters restart at once.
+//   - An image that is too old for the store is held back. For example, 0.2.0 supports feature levels up to 4,
+//     and can't serve a store at level 5.
 //
 // The choice is recorded on the StatefulSet, so it changes atomically with the pod template, and an older
 // operator's first apply removes it.
@@ -113,12 +115,14 @@ func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
 	if state.current == "" {
 		return imagePlan{imageState: imageState{current: imageForNewStatefulSet(o, wanted)}}
 	}
+	// Forget a rejected image once the spec asks for another.
 	if state.rejected != wanted {
 		state.rejected = ""
 	}
 	level := storeLevel(o, plan)
 	currentLacksLevel := updatedMemberLacksLevel(o, plan, level)
 	healthy := plan.isUpdatedAndHealthy(o)
+	// The first case is an exception to the second, and so must precede it.
 	switch {
 	case currentLacksLevel && state.current == wanted && state.previous != "" && state.previous != wanted:
 		// The update in progress has turned out to be a downgrade: a member on the new image lacks the
@@ -133,8 +137,9 @@ func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
 	}
 
 	// The image is to change. Only a healthy cluster gets a slot, so a change that may repair a bad update must
-	// not wait for one. state.previous shows an unfinished update. An older operator doesn't record it, so the
-	// members and pods are checked for signs of one too.
+	// not wait for one. state.previous shows an unfinished update, but an older operator doesn't record it. So
+	// three other signs count too: an updated member can't serve the store, the change goes back to an image
+	// that a pod still has, or all pods fail.
 	mayRepair := state.previous != "" || currentLacksLevel || anyPodHasImage(o, wanted) || allPodsFail(o)
 	needsSlot := o.UpgradeSlots.Limit > 0 && o.HasNewDefaultImage(defaultImage)
 	if needsSlot && !state.hasSlot && !mayRepair {
@@ -180,7 +185,7 @@ func (p Plan) isUpdatedAndHealthy(o *Observed) bool {
 	if !p.update.done || !p.membership.stable {
 		return false
 	}
-	for ordinal := range p.identity.members {
+	for ordinal := range p.identity.podCount {
 		if !p.view.isReadyAndHealthy(o, resources.PodName(o.Cluster.Name, ordinal)) {
 			return false
 		}

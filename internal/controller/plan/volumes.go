@@ -14,7 +14,7 @@ import (
 // cover the recorded members, spec.replicas, and the target of the operation.
 func ClaimCount(observed *Observed) int32 {
 	count := observed.Cluster.Spec.Replicas
-	if members, ok := recordedMembers(observed); ok {
+	if members, ok := recordedPodCount(observed); ok {
 		count = max(count, members)
 	}
 	if op := observed.Cluster.Status.Operation; op != nil {
@@ -46,15 +46,15 @@ const adoptionAdvice = "To use their data, annotate each claim with " + v1.Annot
 
 // existingClaims holds the names of PVCs, by what is known of their data.
 type existingClaims struct {
-	// leaving PVCs are being deleted, or soon will be.
-	leaving []string
+	// disappearing PVCs are being deleted, or soon will be.
+	disappearing []string
 	// retained PVCs belong to removed members.
 	retained []string
-	// unknown PVCs may hold data, but have no cluster ID.
-	unknown []string
-	// identified PVCs have a cluster ID.
-	identified []string
-	// byID describes the identified PVCs, by cluster ID.
+	// withoutID PVCs may hold data, but have no cluster ID.
+	withoutID []string
+	// withID PVCs have a cluster ID.
+	withID []string
+	// byID describes the PVCs of withID, by cluster ID.
 	byID map[string][]string
 }
 
@@ -71,18 +71,18 @@ func classifyClaims(o *Observed) existingClaims {
 		inUse := o.Cluster.Status.ClusterID != "" && o.isInUse(claim)
 		switch {
 		case awaitsGarbageCollection(o.Cluster, claim):
-			claims.leaving = append(claims.leaving, name)
+			claims.disappearing = append(claims.disappearing, name)
 		case isRetained(claim):
 			claims.retained = append(claims.retained, name)
 		case claim.DeletionTimestamp != nil && !inUse:
-			claims.leaving = append(claims.leaving, name)
+			claims.disappearing = append(claims.disappearing, name)
 		case hasOrdinal && id != "":
-			claims.identified = append(claims.identified, name)
+			claims.withID = append(claims.withID, name)
 			claims.byID[id] = append(claims.byID[id], Describe(claim))
 		case hasOrdinal && wasNeverBound(o.Cluster, claim):
 			// A failed install left it. correctStorageClass replaces it if its class or size is wrong.
 		default:
-			claims.unknown = append(claims.unknown, name)
+			claims.withoutID = append(claims.withoutID, name)
 		}
 	}
 	return claims
@@ -95,12 +95,13 @@ func wasNeverBound(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim)
 	return fromTemplate && claim.Status.Phase == corev1.ClaimPending && claim.Spec.VolumeName == ""
 }
 
-// checkExistingClaims returns a blocker unless the RaftCluster may start on the existing PVCs. None may be
-// leaving, and their cluster IDs must agree. Then one of these must hold:
+// checkExistingClaims returns a blocker unless the RaftCluster may start on the existing PVCs. None may be about
+// to disappear, and their cluster IDs must agree. Then one of these must hold:
 //
 //   - The status has a cluster ID, so this RaftCluster has only lost its objects.
-//   - A majority of the members has an identified PVC.
-//   - Some PVCs are identified and none is unknown, and no lower ordinal's PVC is missing or retained.
+//   - Most members have a PVC with the ID, such as ordinals 0 and 2 of three.
+//   - The PVCs look like a complete smaller cluster, such as ordinal 0 alone: no lower ordinal's PVC is missing
+//     or retained, and none may hold data without an ID.
 //   - No PVC can hold data.
 //
 // Starting on a part of the PVCs is safe: a member with an empty volume has no vote until a quorum of the old
@@ -108,23 +109,23 @@ func wasNeverBound(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim)
 func checkExistingClaims(o *Observed) *blocker {
 	claims := classifyClaims(o)
 	switch {
-	case len(claims.leaving) > 0:
+	case len(claims.disappearing) > 0:
 		return waiting(v1.ReasonWaitingForDeletion,
-			"volume claims of an earlier cluster are being deleted: %s", strings.Join(claims.leaving, ", "))
+			"volume claims of an earlier cluster are being deleted: %s", strings.Join(claims.disappearing, ", "))
 	case len(claims.byID) > 1:
 		return stalled(v1.ReasonVolumeOwnershipUnknown,
 			"the existing volume claims belong to different clusters: %s. %s", describeIDs(claims.byID), conflictAdvice)
 	case o.Cluster.Status.ClusterID != "" || claims.haveMajority(o):
 		return nil
-	case len(claims.unknown) > 0:
+	case len(claims.withoutID) > 0:
 		return stalled(v1.ReasonVolumeOwnershipUnknown,
 			"these existing volume claims may hold data, but have no cluster ID: %s. %s. To start empty instead, give this RaftCluster another name",
-			strings.Join(claims.unknown, ", "), adoptionAdvice)
-	case len(claims.identified) > 0 && !hasAllClaims(o):
+			strings.Join(claims.withoutID, ", "), adoptionAdvice)
+	case len(claims.withID) > 0 && !hasAllClaims(o):
 		return stalled(v1.ReasonVolumeOwnershipUnknown,
 			"an earlier cluster of this name left too few usable volume claims: %s. Restore the missing claims, or recover the data from these; see docs/operate/volumes.md",
-			strings.Join(claims.identified, ", "))
-	case len(claims.identified) == 0 && len(claims.retained) > 0:
+			strings.Join(claims.withID, ", "))
+	case len(claims.withID) == 0 && len(claims.retained) > 0:
 		return stalled(v1.ReasonVolumeOwnershipUnknown,
 			"only the volume claims of removed members are left of an earlier cluster: %s. Restore its other claims, or give this RaftCluster another name",
 			strings.Join(claims.retained, ", "))
@@ -135,14 +136,14 @@ func checkExistingClaims(o *Observed) *blocker {
 // haveMajority reports whether most of the members have a PVC with a cluster ID, and none has a retained PVC.
 // The old cluster's size is unknown, so it assumes the larger of spec.replicas and what the ordinals imply.
 func (c existingClaims) haveMajority(o *Observed) bool {
-	members := impliedMembers(o)
+	members := impliedPodCount(o)
 	for _, name := range c.retained {
 		if ordinal, ok := resources.ClaimOrdinal(o.Cluster.Name, name); ok && ordinal < members {
 			// A pod would start as the removed member, and replacing it would delete the retained data.
 			return false
 		}
 	}
-	return int32(len(c.identified)) >= resources.Quorum(max(members, o.Cluster.Spec.Replicas))
+	return int32(len(c.withID)) >= resources.Quorum(max(members, o.Cluster.Spec.Replicas))
 }
 
 // isInUse reports whether a PVC's pod exists and isn't terminating. Without a StatefulSet nothing
@@ -155,7 +156,7 @@ func (o *Observed) isInUse(claim *corev1.PersistentVolumeClaim) bool {
 
 // hasAllClaims reports whether every ordinal up to the highest known member's has a PVC that isn't retained.
 func hasAllClaims(o *Observed) bool {
-	for ordinal := range impliedMembers(o) {
+	for ordinal := range impliedPodCount(o) {
 		if claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]; claim == nil || isRetained(claim) {
 			return false
 		}

@@ -150,7 +150,7 @@ func TestRecoveryWarnsOfTerminatingSurvivorPVC(t *testing.T) {
 func TestStatefulSetComesBackThoughAClaimOfAPodThatRunsIsBeingDeleted(t *testing.T) {
 	w := settledWorld(t, 3)
 	w.deleteClaim("data-cfg-2")
-	for _, object := range clusterIDHolders(w.Observed) {
+	for _, object := range ownedConfigMapAndSet(w.Observed) {
 		delete(w.Owned, OwnedKey(object, object.GetName()))
 	}
 	for _, pod := range w.Pods {

@@ -114,7 +114,7 @@ func (p Plan) expandNextClaim(o *Observed) Plan {
 	if p.Step != nil {
 		return p
 	}
-	e := planExpansion(o, p.identity.members)
+	e := planExpansion(o, p.identity.podCount)
 	if p.Settled && len(e.small)+len(e.growing) > 0 {
 		p.Settled = false
 		p = p.wait(explainf(v1.ReasonExpandingVolumes, "expanding the volumes to %s", e.size.String()), RequeueDegraded)

@@ -143,7 +143,7 @@ func (m growth) next() Step {
 		}
 		o.Claims[claim.Name] = claim
 	}
-	return Plan{identity: identity{members: int32(m.count)}}.expandNextClaim(o).Step
+	return Plan{identity: identity{podCount: int32(m.count)}}.expandNextClaim(o).Step
 }
 
 func (growth) of(step Step) (ordinal, size uint8) {

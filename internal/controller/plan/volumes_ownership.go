@@ -49,7 +49,7 @@ func isOwnedByCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeCla
 // The garbage collector deletes it, unless it has another owner.
 func belongsToEarlierCluster(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim) bool {
 	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
-		return owner.UID != cluster.UID && isEarlierCluster(&owner, cluster)
+		return owner.UID != cluster.UID && refersToClusterName(&owner, cluster)
 	})
 }
 
@@ -59,10 +59,10 @@ func awaitsGarbageCollection(cluster *v1.RaftCluster, claim *corev1.PersistentVo
 	return !isOwnedByCluster(cluster, claim) && (ownedByStatefulSet(claim) || belongsToEarlierCluster(cluster, claim))
 }
 
-// hasStaleSetOwner reports whether the StatefulSet still owns a PVC although its retention policy is now Retain.
-// An older operator set up that ownership. The StatefulSet controller removes it only from PVCs that have a pod,
-// so the operator must free the rest.
-func hasStaleSetOwner(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
+// hasObsoleteStatefulSetOwner reports whether the StatefulSet still owns a PVC although its retention
+// policy is now Retain. An older operator set up that ownership. The StatefulSet controller removes it only
+// from PVCs that have a pod, so the operator must free the rest.
+func hasObsoleteStatefulSetOwner(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
 	set := o.StatefulSet()
 	if set == nil || !metav1.IsControlledBy(set, o.Cluster) {
 		return false
@@ -70,11 +70,11 @@ func hasStaleSetOwner(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
 	policy := set.Spec.PersistentVolumeClaimRetentionPolicy
 	return policy != nil && policy.WhenDeleted == appsv1.RetainPersistentVolumeClaimRetentionPolicyType &&
 		slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
-			return isSetOf(o.Cluster, &owner)
+			return isStatefulSetOf(o.Cluster, &owner)
 		})
 }
 
-func isSetOf(cluster *v1.RaftCluster, owner *metav1.OwnerReference) bool {
+func isStatefulSetOf(cluster *v1.RaftCluster, owner *metav1.OwnerReference) bool {
 	return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String() &&
 		owner.Name == cluster.Name
 }
@@ -88,14 +88,14 @@ func memberClaims(o *Observed) []string {
 	})
 }
 
-// freeClaim returns the step that frees the next PVC from a wrong owner: this RaftCluster although the PVC
+// removeWrongClaimOwner returns the step that frees the next PVC from a wrong owner: this RaftCluster although the PVC
 // should stay, an earlier RaftCluster of the same name, or the StatefulSet. It comes before all other work,
 // because the owner's deletion could destroy the data at any moment.
 //
 // PVCs are freed from the highest ordinal down, and owned from the lowest up. So if the RaftCluster is deleted
 // halfway, the PVC of ordinal 0 goes with it, and a later RaftCluster sees the gap. If only that PVC remained
 // instead, it would look like a complete cluster of one member.
-func freeClaim(o *Observed) (Step, explanation) {
+func removeWrongClaimOwner(o *Observed) (Step, explanation) {
 	for _, name := range slices.Backward(memberClaims(o)) {
 		claim := o.Claims[name]
 		announcedOwner := claim.Annotations[v1.AnnotationGoesWith]
@@ -103,10 +103,12 @@ func freeClaim(o *Observed) (Step, explanation) {
 		switch {
 		// Leave an earlier RaftCluster's PVC to the garbage collector while this one has no ConfigMap or
 		// StatefulSet, and so doesn't use it.
-		case belongsToEarlierCluster(o.Cluster, claim) && len(clusterIDHolders(o)) == 0:
+		case belongsToEarlierCluster(o.Cluster, claim) && len(ownedConfigMapAndSet(o)) == 0:
+		// Free a PVC that should outlive this RaftCluster, that is annotated for or owned by another
+		// RaftCluster, or that the StatefulSet still owns.
 		case ownedOrAnnounced && !shouldDeleteWithCluster(o.Cluster, claim),
 			announcedOwner != "" && announcedOwner != string(o.Cluster.UID),
-			belongsToEarlierCluster(o.Cluster, claim), hasStaleSetOwner(o, claim):
+			belongsToEarlierCluster(o.Cluster, claim), hasObsoleteStatefulSetOwner(o, claim):
 			step := OwnClaim{name, string(claim.UID), ClaimFree}
 			return step, step.info(o).why
 		}
@@ -158,7 +160,7 @@ func WithOwnership(
 ) *corev1.PersistentVolumeClaim {
 	claim = claim.DeepCopy()
 	claim.OwnerReferences = slices.DeleteFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
-		return owner.UID == cluster.UID || isEarlierCluster(&owner, cluster) || isSetOf(cluster, &owner)
+		return owner.UID == cluster.UID || refersToClusterName(&owner, cluster) || isStatefulSetOf(cluster, &owner)
 	})
 	delete(claim.Annotations, v1.AnnotationGoesWith)
 	if to != ClaimFree {

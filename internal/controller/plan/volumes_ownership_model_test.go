@@ -92,7 +92,7 @@ func (m retention) observe() *Observed {
 
 func (m retention) next() Step {
 	o := m.observe()
-	if step, _ := freeClaim(o); step != nil {
+	if step, _ := removeWrongClaimOwner(o); step != nil {
 		return step
 	}
 	if !m.made {

@@ -109,7 +109,7 @@ func classUnchangeable(o *Observed, id identity) explanation {
 		return explanation{}
 	}
 	var unbound []string
-	for ordinal := range id.members {
+	for ordinal := range id.podCount {
 		name := resources.ClaimName(o.Cluster.Name, ordinal)
 		if claim := o.Claims[name]; claim != nil && claim.Status.Phase == corev1.ClaimPending {
 			unbound = append(unbound, name)

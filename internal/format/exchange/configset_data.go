@@ -32,13 +32,14 @@ func (c ConfigData) Items() (items []Item) {
 // SecretOrigin is the origin of the keys of spec.secretData.
 const SecretOrigin = "spec.secretData"
 
-// MergeConfigData returns the keys that a ConfigSet declares, relative to its prefix and with
-// their media types. The first origin is the spec, and the others are ConfigMaps or SecretOrigin.
+// MergeConfigData returns the keys that a ConfigSet declares, relative to its prefix and with their media types.
+// origins[0] must be the spec's inline data, which alone may be empty. The others are its ConfigMaps and
+// spec.secretData. types is spec.mediaTypes. A key that is declared twice is an error.
 func MergeConfigData(origins []ConfigData, types map[string]string) (items []Item, err error) {
 	declaredIn := map[string]string{}
 	for n, origin := range origins {
-		// A generator's file pattern that matches nothing yields an empty ConfigMap. Accepting it would delete
-		// its keys.
+		// A generator's file pattern that matches nothing can yield an empty ConfigMap. Accepting it would
+		// make the operator delete the keys that the ConfigMap had before.
 		if n > 0 && len(origin.Data)+len(origin.BinaryData) == 0 {
 			return nil, fmt.Errorf("%s is empty; add its files, or remove it from spec.dataFrom", origin.Origin)
 		}

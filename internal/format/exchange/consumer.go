@@ -11,7 +11,8 @@ type Consumer struct {
 	Kind, Name string
 	// Namespace is the store namespace. It is empty if the manifest names no namespace.
 	Namespace string
-	// Layers are the folders that it merges, the base first.
+	// Layers are the folders that it merges, the base first, such as base/ and prod/. A resource that reads only
+	// one prefix has none.
 	Layers []string
 	// Err is the first mistake in the manifest.
 	Err error

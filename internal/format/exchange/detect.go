@@ -52,6 +52,7 @@ func detect(text []byte, name string) (Format, error) {
 	start := skipComments(text)
 	format := Auto
 	switch {
+	// A file with only comments and blank lines is a valid dotenv file without keys.
 	case len(start) == 0, envAssignment.Match(start):
 		format = Dotenv
 	case jsonStart.Match(start):
@@ -105,7 +106,8 @@ func (p *fieldPresent) UnmarshalJSON([]byte) error {
 }
 
 // detectJSON returns the format of a JSON file, based on the fields of its first object, or Auto if it is
-// unknown.
+// unknown. The order of the cases matters: both Conclave's and Consul's entries have a key, and only Consul's
+// have flags.
 func detectJSON(text []byte) Format {
 	var has struct{ Key, Text, Base64, Flags, Header, KVs, APIVersion fieldPresent }
 	err := json.NewDecoder(bytes.NewReader(bytes.TrimPrefix(text, []byte("[")))).Decode(&has)

@@ -86,6 +86,7 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 	}
 	s := newSource(prefix)
 	s.profiles = profiles
+	// Convert Java's traditional encoding first, because textfile.Decode would refuse it.
 	if format == Properties || (format == Auto && formatByName(name, data) == Properties) {
 		if text, converted := flatfile.FromLatin1(data); converted {
 			data = text
@@ -96,6 +97,7 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 	if err != nil {
 		return nil, err
 	}
+	// Nested JSON may have comments. Remove them before checkStart, which refuses a leading one.
 	if format == Nested {
 		text = withoutJSONComments(text, name)
 	}

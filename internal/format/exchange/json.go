@@ -18,8 +18,9 @@ import (
 // with its "name:line". jsontext refuses duplicate names and unpaired surrogates, which
 // encoding/json accepts silently. It limits the depth to 10,000.
 func eachRecord(text []byte, name string, visit func(record []byte, origin string) error) error {
-	// line is the line number at the offset counted.
-	line, counted := 1, 0
+	// line is the line number at the offset countedTo. Keeping both avoids counting from the start for each
+	// record.
+	line, countedTo := 1, 0
 	var decoder jsontext.Decoder
 	for start := 0; ; start += int(decoder.InputOffset()) {
 		start = len(text) - len(bytes.TrimLeftFunc(text[start:], flatfile.IsBlank))
@@ -40,7 +41,7 @@ func eachRecord(text []byte, name string, visit func(record []byte, origin strin
 				return syntaxError(text, name, start, err)
 			}
 			offset := start + int(decoder.InputOffset()) - len(record)
-			line, counted = line+bytes.Count(text[counted:offset], []byte("\n")), offset
+			line, countedTo = line+bytes.Count(text[countedTo:offset], []byte("\n")), offset
 			if err := visit(record, fmt.Sprintf("%s:%d", name, line)); err != nil {
 				return err
 			}

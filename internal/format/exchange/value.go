@@ -11,13 +11,17 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// CheckKey returns the mistakes in the value of a key. Unless the media type is JSON or YAML, the key's name
-// decides the format. It skips problems that arise only in a conversion, because the render warns of them. No
-// warning names a field: the check runs before a node has said whether the key is sensitive.
+// CheckKey returns the mistakes in the value of a key, such as a syntax error in app.yaml. Unless the media type
+// is JSON or YAML, the key's name decides the format. It skips problems that arise only when the value is
+// converted to another format, because that conversion warns of them.
+//
+// No warning names a field: the check runs before a node has said whether the key is sensitive.
 func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.Warning) {
 	file := document.Part{Key: key, MediaType: mediaType, Value: value}
+	// textfile.Check gives the most precise causes, so it runs first. But it would refuse the comments that some
+	// JSON files may have.
 	if !document.AllowsComments(file) {
-		warnings = textfile.Check(value, mediaType) // This check gives the most precise causes, so it runs first.
+		warnings = textfile.Check(value, mediaType)
 	}
 	if len(warnings) > 0 {
 		return warnings
@@ -29,7 +33,9 @@ func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.W
 	if !found {
 		return warnings
 	}
-	// A key that is named like a file is read in that format. Any other key is read by a render of its folder.
+	// Say what the mistake would break. A key named like a file, such as app.yaml, is read in that format.
+	// Another key, such as db/pool with a JSON media type, is parsed when its folder is rendered as one
+	// document.
 	effect := "render as JSON or YAML will refuse this value"
 	if HasSyntax(key, "") {
 		effect = fmt.Sprintf("can't be read as %s", document.FileFormat(file))
@@ -53,6 +59,7 @@ func SkipNote(key string, value []byte, mediaType string) string {
 	file := document.Part{Key: key, MediaType: mediaType, Value: value}
 	isJSON := textfile.SyntaxOf(mediaType) == textfile.JSON
 	switch {
+	// The text becomes valid JSON once StrictJSON has removed its comments and trailing commas.
 	case isJSON && !document.AllowsComments(file) && !json.Valid(text) && json.Valid(document.StrictJSON(text)):
 		return "may keep its comments and trailing commas if its program accepts them; name it in --skip-syntax, and read it with --key or --to-dir"
 	case templateMark.Match(text) && new(document.Workspace).Mistake(file) != nil:

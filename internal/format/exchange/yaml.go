@@ -17,7 +17,7 @@ func JSONToYAML(text []byte) ([]byte, error) {
 	if err := yaml.Unmarshal(escapeForYAML(text), &document); err != nil {
 		return nil, fmt.Errorf("write YAML: %w", err)
 	}
-	restyle(&document)
+	useBlockStyle(&document)
 	var out bytes.Buffer
 	encoder := yaml.NewEncoder(&out)
 	encoder.SetIndent(2)
@@ -48,8 +48,10 @@ var plainLines = regexp.MustCompile(`^[!-~]([ -~]*[!-~])?\n([ -~]*[!-~]\n)+$`)
 // yaml11Bool matches the booleans that only YAML 1.1 has. Kubernetes reads YAML 1.1.
 var yaml11Bool = regexp.MustCompile(`(?i)^(y|n|yes|no|on|off)$`)
 
-// restyle turns flow style into block style. Ambiguous strings keep their quotes.
-func restyle(node *yaml.Node) {
+// useBlockStyle changes a tree that was parsed from JSON so that it encodes as ordinary, indented YAML. Style 0
+// lets the encoder choose, which drops the brackets and needless quotes. Empty collections stay {} and [].
+// Strings keep their quotes if YAML 1.1 would read a boolean, or if they aren't printable ASCII.
+func useBlockStyle(node *yaml.Node) {
 	switch {
 	case node.Kind != yaml.ScalarNode:
 		if len(node.Content) > 0 {
@@ -62,7 +64,7 @@ func restyle(node *yaml.Node) {
 		node.Style = 0 // the encoder quotes numbers and the like
 	}
 	for _, child := range node.Content {
-		restyle(child)
+		useBlockStyle(child)
 	}
 }
 
@@ -91,8 +93,9 @@ func prepareMappings(node *yaml.Node) error {
 	if node.Kind != yaml.MappingNode {
 		return nil
 	}
-	// own holds the mapping's keys and values, alternating. inherited holds the mappings of its merge key (<<).
-	var own, inherited []*yaml.Node
+	// pairs holds the mapping's keys and values, alternating. inherited holds the mappings of its merge key
+	// (<<).
+	var pairs, inherited []*yaml.Node
 	seen := map[string]bool{}
 	for pair := range slices.Chunk(node.Content, 2) {
 		key, value := pair[0], pair[1]
@@ -109,10 +112,10 @@ func prepareMappings(node *yaml.Node) error {
 			key.Tag = "!!str"
 			fallthrough
 		default:
-			own = append(own, pair...)
+			pairs = append(pairs, pair...)
 		}
 	}
-	if len(own) <= 2*mappingChunk {
+	if len(pairs) <= 2*mappingChunk {
 		return nil
 	}
 	// A quoted "<<" is an ordinary key, and would collide with the merge key that is added below.
@@ -120,7 +123,7 @@ func prepareMappings(node *yaml.Node) error {
 		return fmt.Errorf(`line %d: "<<" is not a valid ConfigMap key; rename it`, node.Line)
 	}
 	var chunks []*yaml.Node
-	for chunk := range slices.Chunk(own, 2*mappingChunk) {
+	for chunk := range slices.Chunk(pairs, 2*mappingChunk) {
 		chunks = append(chunks, &yaml.Node{Kind: yaml.MappingNode, Content: chunk})
 	}
 	node.Content = []*yaml.Node{

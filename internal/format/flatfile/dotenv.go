@@ -76,18 +76,20 @@ func (r Reader) readVariables(
 			return &Error{number, err}
 		}
 		raw := strings.TrimRight(text[len(left)+1:len(text)-len(rest)], " \t\n")
-		spaced := strings.HasSuffix(left, " ")
-		// Readers disagree on the white space of an unquoted value in two cases:
+		spaceBeforeEquals := strings.HasSuffix(left, " ")
+		// Programs disagree on the white space of an unquoted value in three cases:
 		//
-		//   - The line is meant for a shell: it has export, and no space before "=". A shell ends the value at a
-		//     space, as in "export A=b c" and "export A= b".
+		//   - "export A=b c": a shell ends the value at the space.
+		//   - "export A= b": a shell reads an empty value.
 		//   - The line ends in a tab, which Node.js keeps.
 		//
-		// raw still has any quotes, so comparing it with value shows that the value is unquoted.
-		ambiguousSpace := (exported && !spaced &&
+		// The first two count only in a line meant for a shell, which has export and no space before "=". raw
+		// still has any quotes, so comparing it with value shows that the value is unquoted.
+		ambiguousSpace := (exported && !spaceBeforeEquals &&
 			((strings.HasPrefix(raw, value) && shellWords.MatchString(value)) || raw == " "+value)) ||
 			(strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t"))
-		if err := r.Assign(Assignment{words[0], value, raw, number, exported, ambiguousSpace, spaced}); err != nil {
+		if err := r.Assign(Assignment{words[0], value, raw, number, exported,
+			ambiguousSpace, spaceBeforeEquals}); err != nil {
 			return err
 		}
 		text, number = rest, number+strings.Count(text[:len(text)-len(rest)], "\n")

@@ -17,7 +17,7 @@ func (r Reader) Properties(text []byte) error {
 	var startLine int
 	// separator describes any "#---" since the last assignment, with which Spring Boot starts a document.
 	var separator Separator
-	var comment byte // This is the # or ! that starts the previous line, or 0.
+	var previousMarker byte // previousMarker is the # or ! that starts the previous line, or 0.
 	number := 0
 	for rawLine := range bytes.SplitSeq(bytes.ReplaceAll(text, []byte("\r"), []byte("\n")), []byte("\n")) {
 		number++
@@ -25,10 +25,10 @@ func (r Reader) Properties(text []byte) error {
 		if len(logical) == 0 {
 			startLine = number
 			if len(line) > 0 && (line[0] == '#' || line[0] == '!') {
-				comment = separator.observeComment(rawLine, line, number, comment)
+				previousMarker = separator.observeComment(rawLine, line, number, previousMarker)
 				continue
 			}
-			comment = 0
+			previousMarker = 0
 			if len(line) == 0 {
 				continue
 			}
@@ -55,22 +55,25 @@ func (r Reader) Properties(text []byte) error {
 	return r.addProperty(logical, startLine)
 }
 
-// observeComment updates the separator for a comment line. line is rawLine without its indentation. previous is
-// the comment character (# or !) of the line before, or 0, and the result is that argument for the next line.
+// observeComment updates the separator for a comment line. line is rawLine without its indentation.
+// previousMarker is the # or ! that starts the line before, or 0. The result is the next line's previousMarker.
 //
-// It tracks two rules. Spring is set if Spring Boot starts a document: "#---" isn't indented, doesn't directly
-// follow a comment with the same character, and is the last comment before the assignment. Exact is set if any
-// "#---" has no trailing white space, which is where renders at older feature levels start a document.
-func (s *Separator) observeComment(rawLine, line []byte, number int, previous byte) byte {
+// Two rules decide whether "#---" starts a new document, and the caller gets the result of both:
+//
+//   - s.Spring is Spring Boot's rule. The line isn't indented, doesn't directly follow a comment with the same
+//     marker, and is the last comment before the assignment. So the dashes that underline "# Title" don't count.
+//   - s.Exact is the rule of older Conclave releases, which renders at older feature levels still follow. Any
+//     "#---" without trailing white space counts.
+func (s *Separator) observeComment(rawLine, line []byte, number int, previousMarker byte) byte {
 	dashes := string(bytes.TrimRight(line[1:], " \t\f")) == "---"
-	s.Spring = dashes && len(rawLine) == len(line) && previous != line[0]
+	s.Spring = dashes && len(rawLine) == len(line) && previousMarker != line[0]
 	// A line of four bytes is exactly "#---" or "!---", without trailing white space.
 	if s.Spring || (dashes && len(line) == 4) {
 		s.Line, s.Exact = number, s.Exact || len(line) == 4
 	}
 	// A separator doesn't count as a comment for the next line.
 	if s.Spring {
-		return previous
+		return previousMarker
 	}
 	return line[0]
 }

@@ -21,8 +21,9 @@ type Assignment struct {
 // Separator is a "#---" or "!---" between two assignments of a properties file.
 type Separator struct {
 	Line int
-	// Spring is set if Spring Boot starts another document there. It ignores a separator that
-	// is indented or next to a comment. Exact is set if no white space follows.
+	// Spring is set if Spring Boot starts another document there. It ignores a separator that is indented or
+	// next to a comment. Exact is set if no white space follows the dashes, which is where older Conclave
+	// releases start another document.
 	Spring, Exact bool
 }
 

@@ -1,4 +1,5 @@
-// Reads, compares and writes access documents. The namespace '' stands for the whole store (the cluster).
+// Reads, compares and writes access documents, which say who may do what. Each namespace has one. The namespace ''
+// selects the cluster-wide document (the store's), which also holds the groups and tokens.
 import { Problem, get, post, request } from './http.js';
 import { covers } from './rights.js';
 import { base64url } from './value.js';
@@ -10,7 +11,8 @@ import { base64url } from './value.js';
  */
 /** @typedef {{name: string, sha256: string, issued: string, expires: string}} Token */
 /**
- * An access document. Every list is present, because a write that omits a list may leave the stored list unchanged.
+ * A whole access document, of which `rules` is one part. Every list is present, because a write that omits a list may
+ * leave the stored list unchanged.
  * @typedef {{mode?: string, minimumMode?: string, auditReads?: boolean, rules: Rule[], sensitive: string[],
  *   groups: Record<string, string[]>,
  *   tokens: Token[], revocations: {who?: string, issuedBefore?: string, podUID?: string}[]}} Rules
@@ -91,7 +93,8 @@ export async function keepsAccess(namespace, policy) {
 export const sameJSON = (a, b) => JSON.stringify(a) === JSON.stringify(b);
 
 /**
- * Adds, replaces or removes a rule. It finds `old` by content, because a concurrent change may have moved it.
+ * Adds a rule (no `old`), removes one (no `next`), or replaces `old` with `next`, in place. It finds `old` by
+ * content, because a concurrent change may have moved it.
  * @param {Rules} document
  * @param {Rule | undefined} old
  * @param {Rule | undefined} next
@@ -160,33 +163,33 @@ export function formatRules({ mode, minimumMode, auditReads, rules, sensitive, g
  */
 
 /**
- * Lists the subjects whose rules let them read a key or prefix. `own` is the namespace's document. `store` is the
- * cluster's, or null if the caller may not read it.
+ * Lists the subjects whose rules let them read a key or prefix. `clusterRules` is null if the caller may not read the
+ * cluster-wide document.
  * @param {string} namespace
  * @param {string} path
- * @param {Rules} own
- * @param {Rules | null} store
+ * @param {Rules} namespaceRules
+ * @param {Rules | null} clusterRules
  * @returns {Reader[]}
  */
-export function readersOf(namespace, path, own, store) {
+export function readersOf(namespace, path, namespaceRules, clusterRules) {
   /** @param {Rules | null} document @param {string} owner */
-  const from = (document, owner) => (document?.rules ?? []).flatMap(({ who, may, keys }, index) => {
-    const whole = keys.some((key) => covers(key, path));
-    const only = whole ? [] : keys.filter((key) => covers(path, key));
-    if (!may.includes('read') || !(whole || only.length)) return [];
+  const readersIn = (document, owner) => (document?.rules ?? []).flatMap(({ who, may, keys }, index) => {
+    const coversPath = keys.some((key) => covers(key, path));
+    const only = coversPath ? [] : keys.filter((key) => covers(path, key));
+    if (!may.includes('read') || !(coversPath || only.length)) return [];
     return who.map((subject) => ({
-      who: subject, source: `Rule ${index + 1} of ${owner}`, only, members: membersOf(subject, store)
+      who: subject, source: `Rule ${index + 1} of ${owner}`, only, members: membersOf(subject, clusterRules)
     }));
   });
-  return [...from(own, namespace), ...from(store, 'the cluster')];
+  return [...readersIn(namespaceRules, namespace), ...readersIn(clusterRules, 'the cluster')];
 }
 
 /**
- * Returns a group's members, or undefined if the subject is no group or `store` is null.
+ * Returns a group's members, or undefined if the subject is no group or `clusterRules` is null.
  * @param {string} subject
- * @param {Rules | null} store
+ * @param {Rules | null} clusterRules
  */
-function membersOf(subject, store) {
-  if (!store || !subject.startsWith('group:')) return undefined;
-  return Object.entries(store.groups).find(([name]) => `group:${name}` === subject)?.[1] ?? [];
+function membersOf(subject, clusterRules) {
+  if (!clusterRules || !subject.startsWith('group:')) return undefined;
+  return Object.entries(clusterRules.groups).find(([name]) => `group:${name}` === subject)?.[1] ?? [];
 }

@@ -37,7 +37,11 @@ export const visibleChannels = (viewScope) =>
 /** Returns the running rollout, if there is one. @param {Channel} channel */
 export const runningRollout = ({ rollout }) => (rollout?.state === 'running' ? rollout : undefined);
 
-/** Returns the releases that a channel's readers get. A held channel serves none. @param {Channel} channel */
+/**
+ * Returns the releases that a channel's readers get: the stable release, and a running rollout's candidate unless it
+ * still awaits approval. A channel with `held` set serves none.
+ * @param {Channel} channel
+ */
 export function servedReleases(channel) {
   if (channel.held) return [];
   const rollout = runningRollout(channel);
@@ -84,15 +88,15 @@ export async function diffFromRelease({ namespace, signal }, { policy }, release
 export const ifUnchanged = ({ revision }) => ({ 'If-Match': `"${revision}"` });
 
 /**
- * Sends a rollout action, such as start or approve. `prefix` must cover the channel, and a release that the action
- * names.
+ * Sends a rollout action, such as {action: 'approve'}. `extraHeaders` may hold a condition from ifUnchanged, or a
+ * message. `prefix` must cover the channel's keys, and those of any release that the action names.
  * @param {string} namespace
  * @param {Channel} channel
  * @param {object} action
- * @param {Record<string, string>} [condition]
+ * @param {Record<string, string>} [extraHeaders]
  */
-export function sendRolloutAction(namespace, channel, action, condition, prefix = channel.policy.prefix) {
-  const headers = { 'Content-Type': 'application/json', ...condition };
+export function sendRolloutAction(namespace, channel, action, extraHeaders, prefix = channel.policy.prefix) {
+  const headers = { 'Content-Type': 'application/json', ...extraHeaders };
   return request(`rollouts/${namespace}/${channel.name}`,
     { method: 'POST', query: { prefix }, headers, body: JSON.stringify(action) });
 }

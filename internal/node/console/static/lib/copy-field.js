@@ -3,13 +3,15 @@ import { lineEnd, lineStart, namesOf, outline, parentOf } from './outline.js';
 import { fromEditor, toEditor } from './value.js';
 /** @import {Outline, Span, Syntax} from './outline.js' */
 
-// A field is named by a JSON pointer such as /db/host, or in properties and dotenv files by a name such as db.host.
-// Its span has offsets in the text: `start` for its name, and `from` and `to` for its value. A span's `last` is the
-// value's last member, and `flow` means that the field stands between brackets. In TOML, `tables` marks an array of
-// tables, and `table` is the pointer of the header above a "name = value" line. A function that edits the target
-// returns its new text, or undefined if it can't copy safely.
+// The copy edits text, so that comments and formatting survive. copyField picks a copyInto function by the syntax.
+// Each of those returns the target's new text, or undefined if it can't copy safely.
 
-/** @typedef {{text: string, spans: Outline}} File */
+/**
+ * A text, and the position (span) of each of its fields. In {"db": {"port": 5432}}, the span of /db/port has `start`
+ * at "port", and `from` and `to` around 5432. Its `flow` is set, because it stands between brackets. It is also the
+ * `last` member of /db. In properties and dotenv files, `spans` has plain names such as db.port.
+ * @typedef {{text: string, spans: Outline}} File
+ */
 
 /**
  * Matches a document separator. In a file with several documents, the user must decide where a field belongs.
@@ -43,42 +45,44 @@ const columnOf = (text, { start }) => start - lineStart(text, start);
  * Returns target with the field copied from source, in the source's formatting. Returns undefined if the copy would
  * be ambiguous or unsafe.
  * @param {string} pointer
- * @param {string} source
- * @param {string} target empty for a new file
+ * @param {string} sourceText
+ * @param {string} targetText empty for a new file
  * @param {Syntax} syntax
  */
-export function copyField(pointer, source, target, syntax) {
-  // toEditor removes the BOM and converts line endings to LF. At the end, fromEditor restores those of the target.
-  const [from, into] = [source, target.trim() || syntax !== 'json' ? target : '{}\n']
+export function copyField(pointer, sourceText, targetText, syntax) {
+  // toEditor removes the BOM and converts line endings to LF. At the end, fromEditor restores those of the target. An
+  // empty JSON target starts as {}, so that it can take a member.
+  const [source, target] = [sourceText, targetText.trim() || syntax !== 'json' ? targetText : '{}\n']
     .map(toEditor).map((text) => ({ text, spans: outline(text, syntax) }));
-  const flat = syntax === 'properties' || syntax === 'dotenv';
-  const field = flat ? namesOf(pointer).join('.') : pointer;
+  const isFlat = syntax === 'properties' || syntax === 'dotenv';
+  const field = isFlat ? namesOf(pointer).join('.') : pointer;
   // The copy includes everything inside the field: /db/host for /db, or hosts[0] for hosts.
-  const isCopied = (/** @type {string} */ name) => name === field || name.startsWith(field + (flat ? '[' : '/'));
+  const isCopied = (/** @type {string} */ name) => name === field || name.startsWith(field + (isFlat ? '[' : '/'));
   // Give up if the source lacks the field.
-  if (![...from.spans.keys()].some(flat ? isCopied : (name) => name === field)) return undefined;
+  if (![...source.spans.keys()].some(isFlat ? isCopied : (name) => name === field)) return undefined;
   // The test for several documents ignores comments and YAML directives.
-  if ([from, into].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, '')))) {
+  if ([source, target].some(({ text }) => SEPARATORS[syntax]?.test(text.replace(/^(#(?!---)|%).*/gm, '')))) {
     return undefined;
   }
-  const isAncestor = (/** @type {string} */ name) => !flat && field.startsWith(`${name}/`);
+  const isAncestor = (/** @type {string} */ name) => !isFlat && field.startsWith(`${name}/`);
   // If a file defines the field or an ancestor twice, it is unclear which definition to read or replace.
-  const repeats = [from, into]
+  const repeats = [source, target]
     .some(({ spans }) => [...spans].some(([name, { repeated }]) => repeated && (name === field || isAncestor(name))));
-  // A list is copied whole. In a pointer, a number is a member's name and never an item's position.
-  const entersList = [...into.spans]
+  // Refuse a field whose ancestor is a list in the target: a TOML array of tables, or a value whose members have no
+  // names. Lists are only copied whole, so the 0 in /hosts/0 is a member's name and never an item's position.
+  const entersList = [...target.spans]
     .some(([name, { tables, last }]) => isAncestor(name) && (tables || last?.name === ''));
-  if (repeats || entersList || (syntax === 'yaml' && involvesAnchors(from, into, isCopied, isAncestor))) {
+  if (repeats || entersList || (syntax === 'yaml' && involvesAnchors(source, target, isCopied, isAncestor))) {
     return undefined;
   }
   const text =
-    ((flat && copyIntoLines) || (syntax === 'toml' && copyIntoTOML) || copyIntoTree)(field, from, into, syntax);
+    ((isFlat && copyIntoLines) || (syntax === 'toml' && copyIntoTOML) || copyIntoTree)(field, source, target, syntax);
   if (text === undefined) return undefined;
   // Verify the result: the copied field equals the source's, and the target's other fields are unchanged.
   const edited = { text, spans: outline(text, syntax) };
-  const exact = fieldsMatch(from, edited, isCopied) && fieldsMatch(edited, from, isCopied)
-    && fieldsMatch(into, edited, (name) => !isCopied(name) && !isAncestor(name));
-  return exact ? fromEditor(text, target) : undefined;
+  const isVerified = fieldsMatch(source, edited, isCopied) && fieldsMatch(edited, source, isCopied)
+    && fieldsMatch(target, edited, (name) => !isCopied(name) && !isAncestor(name));
+  return isVerified ? fromEditor(text, targetText) : undefined;
 }
 
 /**
@@ -105,7 +109,8 @@ function involvesAnchors(source, target, isCopied, isAncestor) {
 const valueText = ({ text }, { from, to }) => text.slice(from, to);
 
 /**
- * Reports whether every chosen leaf field of a has the same text in b.
+ * Reports whether every chosen field of a has the same text in b. It skips a field with members (`last` is set),
+ * because the members are compared one by one.
  * @param {File} a
  * @param {File} b
  * @param {(field: string) => boolean} chosen
@@ -141,9 +146,9 @@ function commentOf(file, span) {
 function commentsAbove({ text }, { start }) {
   const lines = text.slice(0, lineStart(text, start)).split('\n').slice(0, -1);
   // The nearest line above that isn't a comment with the field's indentation.
-  const first = lines.findLastIndex((line) =>
+  const beforeComments = lines.findLastIndex((line) =>
     !/^[ \t]*#/.test(line) || columnOf(text, { start }) + text.slice(start).search(/\S/) !== line.search(/\S/));
-  return first < 0 ? [] : lines.slice(first + 1).map((line) => line.trim());
+  return beforeComments < 0 ? [] : lines.slice(beforeComments + 1).map((line) => line.trim());
 }
 
 /** @param {string} text @param {string} lines */
@@ -157,25 +162,26 @@ const appendLines = (text, lines) => `${text}${text && !text.endsWith('\n') ? '\
  * @param {Syntax} syntax
  */
 function copyIntoLines(field, source, { text, spans }, syntax) {
-  const [copied, old] = [source.spans, spans]
+  const [sourceSpans, oldSpans] = [source.spans, spans]
     .map((all) => [...all].flatMap(([name, span]) => (name === field || name.startsWith(`${field}[`) ? [span] : []))
       .sort((a, b) => a.start - b.start));
-  let lines = copied.map(({ start, to }) => source.text.slice(start, lineEnd(source.text, to))).join('\n');
+  let lines = sourceSpans.map(({ start, to }) => source.text.slice(start, lineEnd(source.text, to))).join('\n');
   if (syntax === 'dotenv' && mostlyExports({ text, spans }) && !EXPORT.test(lines)) {
     lines = `export ${lines.trimStart()}`;
   }
   // Whether the target has a parent or child of the field, such as db or db.host.port for db.host.
-  const nested = [...spans.keys()]
+  const hasParentOrChild = [...spans.keys()]
     .some((name) => name.startsWith(`${field}.`) || field.startsWith(`${name.split('[')[0]}.`));
-  if (old.length === 0) {
-    return nested && syntax === 'properties'
+  if (oldSpans.length === 0) {
+    return hasParentOrChild && syntax === 'properties'
       ? undefined
-      : appendLines(text, [...commentsAbove(source, copied[0]), lines].join('\n'));
+      : appendLines(text, [...commentsAbove(source, sourceSpans[0]), lines].join('\n'));
   }
-  if (syntax === 'dotenv') return splice(text, old[0].from, old[0].to, valueText(source, copied[0]));
+  // Replace only the value of an existing variable, so that its `export` and its comment stay.
+  if (syntax === 'dotenv') return splice(text, oldSpans[0].from, oldSpans[0].to, valueText(source, sourceSpans[0]));
   // Replace the first old line and delete the others, each with the newline before it. Working backwards keeps the
   // remaining offsets valid.
-  return old.reduceRight((rest, { start, to }, i) =>
+  return oldSpans.reduceRight((rest, { start, to }, i) =>
     (i > 0 ? splice(rest, start - 1, to, '') : splice(rest, start, to, lines)), text);
 }
 
@@ -189,11 +195,16 @@ function mostlyExports({ text, spans }) {
   return exported.length > 0 && 2 * exported.length >= spans.size;
 }
 
-/** Reports whether a span is a table header, such as [db], or the root. @param {Span} span in TOML */
+/**
+ * Reports whether a TOML span is a header, such as [db], or the root. Every other field either stands between
+ * brackets (`flow`), or is a "name = value" line, whose `table` is the pointer of the header above it.
+ * @param {Span} span in TOML
+ */
 const isHeader = ({ flow, table }) => !flow && table === undefined;
 
 /**
- * Copies a field into a TOML file. It handles arrays of tables, and leaves other fields to copyIntoTable.
+ * Copies a field into a TOML file. It handles a field that is an array of tables in either file, which is written as
+ * repeated [[hosts]] sections and has `tables` set in its span. It leaves other fields to copyIntoTable.
  * @param {string} field
  * @param {File} source
  * @param {File} target
@@ -202,7 +213,8 @@ function copyIntoTOML(field, source, target) {
   const span = /** @type {Span} */ (source.spans.get(field));
   const old = target.spans.get(field);
   if (!span.tables && !old?.tables) return copyIntoTable(field, source, target);
-  // The old field is a table, or is inside an inline table.
+  // Give up if the old field is a [table], or is inside an inline table. Only [[sections]] or a whole "name = value"
+  // line are replaced.
   if (old && !old.tables && old.table === undefined) return undefined;
   // Remove the old field first. New tables take the place of old tables, or else go to the end of the file.
   const ranges = linesOfField(field, target);
@@ -221,13 +233,14 @@ function copyIntoTOML(field, source, target) {
  */
 function linesOfField(field, { text, spans }) {
   const ranges = [];
-  let continues = false;
+  let previousBelongs = false;
   for (const [pointer, { start, to, flow, tables }] of spans) {
+    // Visit only headers and assignments. The other spans repeat the text of those.
     if (flow || tables) continue;
     const belongs = pointer === field || pointer.startsWith(`${field}/`);
-    if (belongs && continues) ranges[ranges.length - 1].end = lineEnd(text, to);
+    if (belongs && previousBelongs) ranges[ranges.length - 1].end = lineEnd(text, to);
     else if (belongs) ranges.push({ start, end: lineEnd(text, to) });
-    continues = belongs;
+    previousBelongs = belongs;
   }
   return ranges;
 }
@@ -244,14 +257,19 @@ function copyIntoTable(field, source, { text, spans }) {
   const dotted = (/** @type {string} */ pointer) =>
     namesOf(pointer).map((name) => (/^[\w-]+$/.test(name) ? name : JSON.stringify(name))).join('.');
   const [value, old, parent] = [valueText(source, span), spans.get(field), parentOf(field)];
+  // A [header] has no value of its own to copy or to replace.
   if (isHeader(span)) return undefined;
   if (old) return isHeader(old) ? undefined : splice(text, old.from, old.to, value);
+  // The target already uses the field as a table, as in db.port = 1 for /db. A value would define it twice.
   if ([...spans.keys()].some((other) => other.startsWith(`${field}/`))) return undefined;
   // Find the nearest ancestor that has a span in the target. The root, whose pointer is '', always has one.
-  let above = parent;
-  while (!spans.has(above)) above = parentOf(above);
-  const owner = /** @type {Span} */ (spans.get(above));
-  if (!isHeader(owner)) return addFlowMember(text, owner, `${dotted(field.slice(above.length))} = ${value}`);
+  let ancestor = parent;
+  while (!spans.has(ancestor)) ancestor = parentOf(ancestor);
+  const ancestorSpan = /** @type {Span} */ (spans.get(ancestor));
+  // An ancestor with a value can take the field only if that value is an inline table, such as db = {port = 1}.
+  if (!isHeader(ancestorSpan)) {
+    return addFlowMember(text, ancestorSpan, `${dotted(field.slice(ancestor.length))} = ${value}`);
+  }
   // Returns the new assignment with its comments. Its name is relative to `table`: pool.size for /db/pool/size under
   // [db].
   const lines = (/** @type {string} */ table, indent = '') =>
@@ -263,12 +281,12 @@ function copyIntoTable(field, source, { text, spans }) {
     .findLast(([other, { table }]) =>
       other.startsWith(`${parent}/`) && table !== undefined && table.length <= parent.length) ?? [];
   // The target lacks the parent table altogether, so append it with a new header.
-  if (!sibling && above !== parent) return appendLines(text, `${text && '\n'}[${dotted(parent)}]\n${lines(parent)}`);
+  if (!sibling && ancestor !== parent) return appendLines(text, `${text && '\n'}[${dotted(parent)}]\n${lines(parent)}`);
   // A line below a header belongs to that table, so the first top-level field goes to the start of the file.
   if (!sibling && !parent) return `${lines('')}\n${text}`;
-  const end = lineEnd(text, (sibling ?? owner).to);
+  const end = lineEnd(text, (sibling ?? ancestorSpan).to);
   return splice(text, end, end,
-    `\n${lines(sibling?.table ?? parent, /^[ \t]*/.exec(text.slice((sibling ?? owner).start))?.[0])}`);
+    `\n${lines(sibling?.table ?? parent, /^[ \t]*/.exec(text.slice((sibling ?? ancestorSpan).start))?.[0])}`);
 }
 
 /**
@@ -288,17 +306,18 @@ function copyIntoTree(field, source, target, syntax) {
   let pointer = field;
   for (; !spans.has(pointer); pointer = parentOf(pointer)) missingNames.unshift(source.spans.get(pointer)?.name);
   const targetSpan = /** @type {Span} */ (spans.get(pointer));
-  const old = valueText(target, targetSpan).trim();
+  const oldValue = valueText(target, targetSpan).trim();
   // A new parent object would shadow an object that the merge key (<<) provides.
   if (missingNames.length > 1 && syntax === 'yaml' && spans.has(`${pointer}/<<`)) return undefined;
   // First case: the field goes between braces. Missing parents nest, so the names a and b give `a: {b: value}`.
-  if (targetSpan.flow || (missingNames.length > 0 && old.startsWith('{'))) {
+  if (targetSpan.flow || (missingNames.length > 0 && oldValue.startsWith('{'))) {
     // Between braces, a YAML value must be quoted, bracketed, or one line without special characters.
     if (syntax !== 'json' && !/^["'[{]/.test(value) && !/^[^\n,?[\]{}|>]+$/.test(value)) return undefined;
     if (missingNames.length > 0) {
       return addFlowMember(text, targetSpan,
         `${missingNames.join(': {')}: ${value}${'}'.repeat(missingNames.length - 1)}`);
     }
+    // A member without a colon, such as a in YAML's {a, b}, has no value to replace.
     return text.slice(targetSpan.start, targetSpan.from).includes(':')
       ? splice(text, targetSpan.from, targetSpan.to, value)
       : undefined;
@@ -306,33 +325,34 @@ function copyIntoTree(field, source, target, syntax) {
   // Second case: the field goes into indented YAML. Only an indented object, or a name without a value, can take a
   // new member there. A list or a plain value can't.
   if (missingNames.length > 0
-      && (syntax === 'json' || (targetSpan.last ? !targetSpan.last.name || targetSpan.last.flow : old !== ''))) {
+      && (syntax === 'json' || (targetSpan.last ? !targetSpan.last.name || targetSpan.last.flow : oldValue !== ''))) {
     return undefined;
   }
   // The columns of the existing field's name and of its members. The root counts as column -2, so its members default
   // to 0.
   const nameColumn = pointer ? columnOf(text, targetSpan) : -2;
   const memberColumn = targetSpan.last ? columnOf(text, targetSpan.last) : nameColumn + 2;
-  const step = pointer ? memberColumn - nameColumn : 2;
-  const indent = (/** @type {number} */ depth) => ' '.repeat(memberColumn + step * depth);
+  const indentWidth = pointer ? memberColumn - nameColumn : 2;
+  const indent = (/** @type {number} */ depth) => ' '.repeat(memberColumn + indentWidth * depth);
   // How far the value's later lines move to the right.
-  const shift = (missingNames.length > 0 ? memberColumn + step * (missingNames.length - 1) : nameColumn)
+  const shift = (missingNames.length > 0 ? memberColumn + indentWidth * (missingNames.length - 1) : nameColumn)
     - columnOf(source.text, span);
-  const moved = (/^(\n|$)/.test(value) ? '' : ' ')
+  const reindented = (/^(\n|$)/.test(value) ? '' : ' ')
     + value.replace(/\n( *)(?=.)/g, (_, blanks) => `\n${' '.repeat(Math.max(0, blanks.length + shift))}`);
   // An existing field keeps the target's comment, and a new field gets the source's. A block's comment goes on its
   // first line, because after the block it would become part of the value.
   const comment = missingNames.length > 0 ? commentOf(source, span) : commentOf(target, targetSpan);
-  const commented = HEAD.test(moved) ? moved.replace('\n', () => `${comment}\n`) : moved + comment;
+  const commented = HEAD.test(reindented) ? reindented.replace('\n', () => `${comment}\n`) : reindented + comment;
   const end = lineEnd(text, targetSpan.to);
   const withFinalNewline = (/** @type {string} */ result) =>
     (value.includes('\n') && !result.endsWith('\n') ? `${result}\n` : result);
   if (missingNames.length === 0) return withFinalNewline(splice(text, targetSpan.from, end, commented));
-  const above = span.flow
+  const commentLines = span.flow
     ? []
     : commentsAbove(source, span).map((line) => `${indent(missingNames.length - 1)}${line}\n`);
   const lines = missingNames.map((name, depth) =>
-    `${depth === missingNames.length - 1 ? above.join('') : ''}${indent(depth)}${name}:`).join('\n') + commented;
+    `${depth === missingNames.length - 1 ? commentLines.join('') : ''}${indent(depth)}${name}:`).join('\n') + commented;
+  // The new lines follow the ancestor's value. In a file without any field, they go to the end.
   return pointer || targetSpan.last ? withFinalNewline(splice(text, end, end, `\n${lines}`)) : appendLines(text, lines);
 }
 

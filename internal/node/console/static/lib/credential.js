@@ -23,7 +23,8 @@ export let token = credential.token;
 let onResponse = () => {};
 
 /**
- * Returns local storage's record of the last credential change. `held` means that a token was set.
+ * Returns local storage's record of the last credential change in any tab. `held` is true if that change set a token,
+ * and false if it removed one.
  * @returns {{stamp: number, held?: boolean, signedOut?: boolean}}
  */
 function readLastChange() {
@@ -34,7 +35,11 @@ function readLastChange() {
   }
 }
 
-/** Makes a credential the current one of this tab. @param {Credential} next */
+/**
+ * Makes a credential the current one of this tab. A renewal keeps the identity, so it doesn't emit 'token', which
+ * would restart the views.
+ * @param {Credential} next
+ */
 function adopt(next) {
   const renewed = next.since !== undefined && next.since === credential.since;
   writeStorage('credential', credential = next);
@@ -45,6 +50,7 @@ function adopt(next) {
 
 /** Replaces the credential in every tab. @param {Omit<Credential, 'stamp'>} fields */
 export function shareCredential(fields) {
+  // The highest stamp wins in every tab, so the new one must exceed all earlier ones even if the clock went back.
   const stamp = Math.max(Date.now(), credential.stamp + 1, readLastChange().stamp + 1);
   const next = { since: stamp, ...fields, stamp };
   try {
@@ -64,15 +70,16 @@ export const signOut = () => shareCredential({ token: '', signedOut: true });
 
 /** Catches up with sign-ins and sign-outs that happened while this page wasn't running. */
 export async function joinTabs() {
-  const { stamp, held, signedOut } = readLastChange();
+  const { stamp, held: hasToken, signedOut } = readLastChange();
   if (stamp <= credential.stamp) return;
-  if (held) {
+  if (hasToken) {
     // A negative stamp asks the other tabs for their credential.
     tabs.postMessage({ stamp: -1 });
     await Promise.race([new Promise((resolve) => { onResponse = () => resolve(true); }), sleep(RESPONSE_TIMEOUT_MS)]);
   }
-  // Continue without a token. The lower stamp lets a late response from another tab still win.
-  if (credential.stamp < stamp) adopt({ token: '', stamp: held ? stamp - 1 : stamp, signedOut });
+  // The last change removed the token, or no tab answered in time: continue without a token. In the second case, stay
+  // one stamp behind, so that a late answer still replaces this credential.
+  if (credential.stamp < stamp) adopt({ token: '', stamp: hasToken ? stamp - 1 : stamp, signedOut });
 }
 
 // A message is either another tab's credential, or its request for ours. Answer only if ours is up to date.

@@ -101,7 +101,8 @@ export function renderErrorMessage(error) {
  * @param {Row} row
  */
 export async function mergeWarnings(namespace, stacks, { name, entries }) {
-  // The node warns of each layer that lacks the file, but an environment may inherit a file or add one.
+  // Render each environment that has several layers, but without the layers that lack the file. The node would warn
+  // of those, although it is normal for an environment to inherit a file or to add one.
   const presentLayers = stacks.filter((stack) => stack.length > 1)
     .map((stack) => stack.filter((layer) => entries[layer]))
     .filter((layers) => layers.length > 0);
@@ -111,7 +112,8 @@ export async function mergeWarnings(namespace, stacks, { name, entries }) {
 }
 
 /**
- * Returns the indexes of the columns to compare. Base layers are left out if at least two other columns remain.
+ * Returns the indexes of the columns to compare. For [base/], [base/, dev/] and [base/, prod/], these are 1 and 2.
+ * The base's own column counts only if fewer than two others remain, which would leave nothing to compare.
  * @param {Stack[]} stacks
  */
 export function comparedColumns(stacks) {

@@ -73,24 +73,24 @@ export async function candidateLayers(namespace, root) {
 
 /**
  * Guesses environments from folder names: base/, dev/ and prod/ give [base/], [base/, dev/] and [base/, prod/].
- * Layers that a channel or reader uses (`used`) take precedence.
+ * Layers that a channel or reader uses (`knownStacks`) take precedence.
  * @param {string[]} folders
- * @param {string[][]} [used]
+ * @param {string[][]} [knownStacks]
  * @returns {Stack[]}
  */
-export function guessStacks(folders, used = []) {
+export function guessStacks(folders, knownStacks = []) {
   const base = folders.filter(isBase).slice(0, 1);
-  const inUse = (/** @type {string} */ folder) =>
-    used.find((layers) => layers.length > 1 && ownLayer(layers) === folder);
-  const recognized = folders.filter((folder) => stageOf(folder) >= 0 || inUse(folder))
+  const knownStackOf = (/** @type {string} */ folder) =>
+    knownStacks.find((layers) => layers.length > 1 && ownLayer(layers) === folder);
+  const recognized = folders.filter((folder) => stageOf(folder) >= 0 || knownStackOf(folder))
     .sort((a, b) => stageOf(a) - stageOf(b) || a.length - b.length);
   // If there is a base but no recognized environment, every other folder counts as an environment.
-  const others = recognized.length > 0 || base.length === 0
+  const environments = recognized.length > 0 || base.length === 0
     ? recognized
     : folders.filter((folder) => folder !== base[0]);
-  const stacks = others.map((folder) => inUse(folder) ?? [...base, folder]);
+  const stacks = environments.map((folder) => knownStackOf(folder) ?? [...base, folder]);
   // Each base gets a column of its own, before the environments.
-  const bases = new Set(stacks.filter((stack) => stack.length > 1 && !others.includes(stack[0]))
+  const bases = new Set(stacks.filter((stack) => stack.length > 1 && !environments.includes(stack[0]))
     .map(([first]) => first));
   return [...[...bases].map((first) => [first]), ...stacks].slice(0, MAX_COLUMNS);
 }
@@ -155,19 +155,19 @@ async function firstEntries(namespace, prefix, wanted) {
 }
 
 /**
- * Returns the first rows whose names start with `start`. If one layer's listing is cut off at m.yaml, it is unknown
- * whether that layer has z.yaml. So the rows end at the earliest such cut.
+ * Returns the first rows whose names start with `namePrefix`. If one layer's listing is cut off at m.yaml, it is
+ * unknown whether that layer has z.yaml. So the rows end at the earliest such cut.
  * @param {string} namespace
  * @param {string[]} layers
- * @param {string} start
+ * @param {string} namePrefix
  * @param {number} wanted
  */
-export async function readRows(namespace, layers, start, wanted) {
-  const lists = await Promise.all(layers.map((layer) => firstEntries(namespace, layer + start, wanted)));
+export async function readRows(namespace, layers, namePrefix, wanted) {
+  const lists = await Promise.all(layers.map((layer) => firstEntries(namespace, layer + namePrefix, wanted)));
   /** @type {Map<string, Row>} */
   const rows = new Map();
   // Fills `rows`, and collects the last name of each truncated listing.
-  const ends = lists.flatMap(({ entries, more }, i) => {
+  const cutoffs = lists.flatMap(({ entries, more }, i) => {
     const names = entries.map((entry) => {
       const name = entry.key.slice(layers[i].length);
       rows.set(name, { name, entries: { ...rows.get(name)?.entries, [layers[i]]: entry } });
@@ -175,13 +175,14 @@ export async function readRows(namespace, layers, start, wanted) {
     });
     return more ? names.slice(-1) : [];
   });
-  const completeRows = [...rows.values()].filter(({ name }) => ends.every((end) => byBytes(name, end) <= 0))
+  const completeRows = [...rows.values()].filter(({ name }) => cutoffs.every((end) => byBytes(name, end) <= 0))
     .sort((a, b) => byBytes(a.name, b.name));
-  return { rows: completeRows.slice(0, wanted), more: ends.length > 0 || completeRows.length > wanted };
+  return { rows: completeRows.slice(0, wanted), more: cutoffs.length > 0 || completeRows.length > wanted };
 }
 
 /**
- * Adds a row without entries for each name that the listed range lacks.
+ * Adds an empty row for each of `names` that no layer has, such as a deleted key that a release still holds. It skips
+ * names beyond the end of a truncated listing, because a layer may have those.
  * @param {{rows: Row[], more: boolean}} listing
  * @param {string[]} names
  * @returns {Row[]}

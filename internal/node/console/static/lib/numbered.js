@@ -1,6 +1,5 @@
 // Checks whether a field of a numbered list, such as FLAGS_0_ENABLED or flags.0.enabled, is safe to copy between
-// environments. The same index may hold a different item in the target. So, as in a revert, items are identified by
-// name or content.
+// environments. The same number may belong to a different item in the target, so items are matched by their content.
 import { namesOf } from './outline.js';
 
 // Example: staging has FLAGS_0_NAME=search, and prod has FLAGS_0_NAME=checkout. Copying FLAGS_0_ENABLED from staging
@@ -81,7 +80,8 @@ function targetsSameItem(number, source, target) {
   // is safe unless the source has the target's value at another index.
   const haveOneField = new Set([...item.keys(), ...targetItem.keys()]).size === 1;
   if (haveOneField) return !hasMoved(number, target, source);
-  // A new item is promoted field by field, so the target may have only some of its fields.
+  // A new item is copied one field at a time, so the target may not have its identifying fields yet. It counts as the
+  // same item if all the fields that it has so far equal the source's.
   const isPartOfItem = hasFieldValues(item, [...targetItem]);
   return isPartOfItem || hasFieldValues(targetItem, identityOf(item, source));
 }
@@ -126,7 +126,9 @@ const hasFieldValues = (item, fields) =>
   fields.length > 0 && fields.every(([field, value]) => item.get(field) === value);
 
 /**
- * Returns the fields whose values are unique in the list. It prefers name fields, then strings, then numbers.
+ * Returns the fields that tell an item from the others in its list, such as [['NAME', 'search']]. Of the fields with
+ * a unique value, it takes those called name, id or key. Without any, it takes the strings, and failing that the
+ * numbers.
  * @param {Values} item
  * @param {List} list
  */

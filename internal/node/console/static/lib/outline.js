@@ -178,8 +178,8 @@ function matchAt(sticky, text, at) {
 }
 
 /**
- * Reads the JSON, TOML or flow YAML value at the offset `at`, and returns where it ends. `pointer` and `owner` are
- * the pointer and span of the field that has this value. It updates `owner`, and adds a span for each nested field.
+ * Reads the JSON, TOML or flow YAML value at the offset `at`, and returns where it ends. `pointer` and `outerSpan` are
+ * the pointer and span of the field that has this value. It updates `outerSpan`, and adds a span for each nested field.
  *
  * The loop reads one token at a time. For {"a": [7]} at the root:
  *
@@ -191,10 +191,10 @@ function matchAt(sticky, text, at) {
  * @param {string} text
  * @param {number} at
  * @param {string} pointer
- * @param {Span} owner
+ * @param {Span} outerSpan
  * @param {Outline} spans
  */
-function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
+function readFlow(text, at, pointer, outerSpan, spans, tokens = FLOW_TOKEN) {
   /**
    * The fields whose brackets are still open, outermost first. `items` counts a list's items so far, and is undefined
    * for an object.
@@ -205,15 +205,15 @@ function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
    * The field whose value comes next. It is undefined between members.
    * @type {{pointer: string, span: Span} | undefined}
    */
-  let awaitingValue = { pointer, span: owner };
+  let awaitingValue = { pointer, span: outerSpan };
   for (let match; enclosing.length <= MAX_DEPTH && (match = matchAt(tokens, text, at));) {
-    const [token, blank] = match;
+    const [token, spaceOrComment] = match;
     const start = at;
     const parent = enclosing.at(-1);
     at += token.length;
     // A comma ends a member even if that had no value, as in YAML's {a, b}.
     if (token === ',') awaitingValue = undefined;
-    if (blank || token === ',' || token === (tokens === TOML_TOKEN ? '=' : ':')) continue;
+    if (spaceOrComment || token === ',' || token === (tokens === TOML_TOKEN ? '=' : ':')) continue;
     if (token === '}' || token === ']') {
       if (parent) parent.span.to = at;
       enclosing.pop();
@@ -232,14 +232,14 @@ function readFlow(text, at, pointer, owner, spans, tokens = FLOW_TOKEN) {
         if (name) continue;
       }
       if (!awaitingValue) break;
-      // The token is a value, or a value's opening bracket. Only an owner other than the root keeps the `from` that
-      // the caller set, which in block YAML is right after the colon.
+      // The token is a value, or a value's opening bracket, so the value starts here. The exception is the outermost
+      // value of a named field or item: it keeps the caller's `from`, which in block YAML is right after the colon.
       if (parent || !pointer) awaitingValue.span.from = start;
       awaitingValue.span.to = at;
       if (token === '{' || token === '[') enclosing.push({ ...awaitingValue, items: token === '[' ? 0 : undefined });
       awaitingValue = undefined;
     }
-    // With no bracket left open, the owner's value is complete.
+    // With no bracket left open, the outermost value is complete.
     if (enclosing.length === 0) break;
   }
   return at;
@@ -308,12 +308,12 @@ function readYAML(text, root, spans) {
       // Skip anchors and tags, such as &a or !!str, to find the value's first character.
       const [before, tags = ''] = /^((?:\s*[&!]\S*)*)\s*/.exec(line.slice(column)) ?? [''];
       const at = lineFrom + column + before.length;
-      const first = at < lineTo && text[at] !== '#' ? text[at] : '';
-      innermost().firstValueChar = first;
+      const firstChar = at < lineTo && text[at] !== '#' ? text[at] : '';
+      innermost().firstValueChar = firstChar;
       // A value in brackets ends at its closing bracket, and any other value before its trailing blanks and comment.
       // Without a value, the field ends after its colon or dash and any tags.
-      if (first === '{' || first === '[') to = readFlow(text, at, innermost().pointer, innermost().span, spans);
-      else to = first
+      if (firstChar === '{' || firstChar === '[') to = readFlow(text, at, innermost().pointer, innermost().span, spans);
+      else to = firstChar
         ? at + (matchAt(SCALAR, text, at)?.[0].replace(/(?<![ \t])[ \t]+$/, '').length ?? 0)
         : lineFrom + column + tags.length;
       // A value in brackets or quotes may have run over several lines, so resume after its last line.
@@ -339,11 +339,11 @@ function readTOML(text, root, spans) {
   /** @type {Table} */
   let table = { pointer: '', span: root, arrays: [] };
   for (let match; (match = statement.exec(text));) {
-    const [, doubled, header, name = header] = match;
+    const [, secondBracket, header, name = header] = match;
     /** @type {Span} */
     const span = { name: name.trim(), start: match.index, from: statement.lastIndex, to: statement.lastIndex };
     if (header) {
-      table = openTable(span, Boolean(doubled), lengths, spans);
+      table = openTable(span, Boolean(secondBracket), lengths, spans);
     } else {
       const pointer = dottedPointer(table.pointer, name);
       span.table = table.pointer;

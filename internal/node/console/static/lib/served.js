@@ -10,19 +10,19 @@ import { layersInUse, usedChannels } from './usage.js';
 /** @import {Entry} from './store.js' */
 /** @import {UsedChannel} from './usage.js' */
 
-// A channel serves its readers a release, an immutable copy of some keys, so later writes don't reach them. An
-// environment is a stack of layers (folders), such as ['base/', 'prod/']. A channel's usages say which layers its
-// readers merge.
+// A channel serves its readers a release, an immutable copy of some keys, so later writes don't reach them. For
+// example, after prod/pool is changed from 10 to 20, the stored value is 20, but the served value is still 10.
 
 /**
- * A release that readers get. `entries` has the keys that differ from the store; undefined means that the release
- * lacks the key. `more` says that further keys differ.
+ * How one served release differs from the store. `entries` has the release's entry for each differing key, or
+ * undefined if the release lacks the key. `more` says that further keys differ. `role` is a label such as Stable or
+ * Candidate. The channel's `usages` list the layers (folders) that its readers merge.
  * @typedef {{channel: Pick<UsedChannel, 'name' | 'policy' | 'usages'>, release: string, role: string,
  *   entries: Map<string, Entry | undefined>, more: boolean}} Served
  */
 /**
- * The value of a key that one environment's readers get. `fields` has the JSON of each differing field, or null if
- * the release lacks the field.
+ * The served value of one key in one environment. `entry` is absent if the release lacks the key. `fields` has the
+ * JSON of each differing field, or null if the release lacks the field.
  * @typedef {{channel: Served['channel'], release: string, role: string, entry?: Entry, fields?: Record<string, string
  *   | null>}} Running
  */
@@ -71,7 +71,7 @@ async function readRelease({ namespace, signal }, channel, release, prefixes) {
 }
 
 /**
- * Returns the names, within the layers, of the keys that differ.
+ * Returns the differing keys without their layers: prod/db.yaml gives db.yaml.
  * @param {Served[]} releases
  * @param {string[]} layers
  */
@@ -81,7 +81,8 @@ export function servedNames(releases, layers) {
 }
 
 /**
- * Returns the served values of a row in one environment, one for each release that differs from the store.
+ * Returns the served values of one key name, such as db.yaml, in the environment `stack`, such as ['base/', 'prod/'].
+ * There is one for each release that differs from the store. `reveal` also fetches sensitive values.
  * @param {string} namespace
  * @param {Served[]} releases
  * @param {Stack} stack
@@ -91,20 +92,23 @@ export function servedNames(releases, layers) {
  */
 export async function runningIn(namespace, releases, stack, { name, entries: stored }, { merges, open, reveal }) {
   const found = [];
-  for (const { channel, release, role, entries } of releases) {
+  for (const { channel, release, role, entries: differing } of releases) {
+    // Without layers in use, this channel's readers don't read the key in this environment.
     const layers = layersInUse(channel.usages, stack, name);
     if (layers.length === 0) continue;
-    const current = layers.flatMap((layer) => stored[layer] ?? []);
-    // `entries` has only the keys that differ. For any other key, the stored entry stands for the release's entry.
-    const released = layers.flatMap((layer) =>
-      (entries.has(layer + name) ? entries.get(layer + name) : stored[layer]) ?? []);
-    const last = released.at(-1);
+    const storedEntries = layers.flatMap((layer) => stored[layer] ?? []);
+    // For a key that does not differ, the stored entry stands for the release's entry.
+    const releasedEntries = layers.flatMap((layer) =>
+      (differing.has(layer + name) ? differing.get(layer + name) : stored[layer]) ?? []);
+    const lastReleased = releasedEntries.at(-1);
     // Every layer contributes to a file with fields. For any other key, only the last layer that has it counts.
-    const differs = merges ? layers.some((layer) => entries.has(layer + name)) : last !== current.at(-1);
+    const differs = merges
+      ? layers.some((layer) => differing.has(layer + name))
+      : lastReleased !== storedEntries.at(-1);
     if (!differs) continue;
-    const entry = last && reveal ? await revealEntry(namespace, last.key, last) : last;
+    const entry = lastReleased && reveal ? await revealEntry(namespace, lastReleased.key, lastReleased) : lastReleased;
     // Compare fields only if the user has expanded the file (`open`), and both sides have it.
-    const comparable = open && released.length > 0 && current.length > 0;
+    const comparable = open && releasedEntries.length > 0 && storedEntries.length > 0;
     // If the file can't be rendered, `fields` stays undefined. renderErrorMessage rethrows all other errors.
     const fields = comparable
       ? await differingFields(namespace, layers, name, release).catch((error) => void renderErrorMessage(error))
@@ -124,7 +128,7 @@ export async function runningIn(namespace, releases, stack, { name, entries: sto
  * @param {string} release
  */
 async function differingFields(namespace, layers, name, release) {
-  // A release may hold only a folder within a layer.
+  // Render prod/db/app.yaml as the file app.yaml of prod/db/, because the release may hold only that folder of prod/.
   const folders = layers.map((layer) => layer + folderOf(name));
   const file = name.slice(folderOf(name).length);
   const [released, current] = await Promise.all([

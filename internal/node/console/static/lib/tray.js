@@ -9,9 +9,12 @@ import { sameValue } from './value.js';
 /** @import {Value} from './value.js' */
 
 /**
- * A change to one key. `base` is the entry that the user saw, or null if the key was absent. A null `value` deletes
- * the key. `source` is the stored version that the value was copied from. `overwrites` marks a revert of a key that
- * changed again later, and `refusal` says why the node didn't merge it.
+ * A change to one key.
+ * - `base` is the entry that the user saw, or null if the key was absent.
+ * - `value` is the new value, or null to delete the key.
+ * - The `kind` 'promotion' is a copy from another environment, such as from staging/ to prod/.
+ * - `source` is the stored version that the value was copied from.
+ * - `overwrites` marks a revert that would also undo a later change. `refusal` says why the node couldn't keep it.
  * @typedef {{namespace: string, key: string, base: Entry | null, value: Value | null,
  *   kind: 'edit' | 'delete' | 'promotion' | 'upload' | 'revert' | 'restore', note?: string, source?: {key: string,
  *   revision: number},
@@ -19,9 +22,11 @@ import { sameValue } from './value.js';
  */
 
 /**
- * A change in the tray. `read` means that it is known whether the key is sensitive. A `stripped` item came from
- * storage without its contents: `value` is undefined unless it is a deletion, and `base` has only its revision. A
- * `skipped` item is not ticked.
+ * A change in the tray.
+ * - `read` is set once the key has been read from the node, whose reply says whether the key is sensitive.
+ * - `stripped` is set if a reload has dropped the contents, because they may be sensitive. `value` is then undefined,
+ *   or null for a deletion, and `base` has only its metadata.
+ * - `skipped` is set if the item's checkbox is off, so that Publish leaves it in the tray.
  * @typedef {Omit<Proposal, 'value'> & {value?: Value | null, read?: boolean, stripped?: boolean,
  *   skipped?: boolean}} Item
  */
@@ -54,13 +59,13 @@ export function stage(...proposals) {
   }
   // An upload, a restore and the promotion of a whole value (it has a `source`) would discard a pending edit. The
   // promotion of one field has no `source`. It builds on the pending text, so it is allowed.
-  const edited = proposals.find(({ namespace, key, kind, source }) =>
+  const replacesEdit = proposals.find(({ namespace, key, kind, source }) =>
     staged(namespace, key)?.kind === 'edit'
       && (kind === 'upload' || kind === 'restore' || (kind === 'promotion' && source)));
-  if (edited) {
+  if (replacesEdit) {
     throw new Problem({
       status: 409, title: 'An edit is pending',
-      detail: `This would replace your edit of ${edited.key}. Publish or discard that first.`
+      detail: `This would replace your edit of ${replacesEdit.key}. Publish or discard that first.`
     });
   }
   for (const proposal of proposals) {
@@ -108,10 +113,10 @@ export const reloadLosesValues = () =>
 export async function restoreContents(item) {
   if (!item.stripped) return;
   const { namespace, key, base, source } = item;
-  const read = (/** @type {string} */ name, /** @type {number} */ revision) =>
+  const fetchValue = (/** @type {string} */ name, /** @type {number} */ revision) =>
     valueAt(namespace, name, String(revision));
   const [before, after] = await Promise.all([
-    base && read(key, base.revision), source && read(source.key, source.revision)
+    base && fetchValue(key, base.revision), source && fetchValue(source.key, source.revision)
   ]);
   if (base && before) item.base = { ...base, ...before };
   if (after && item.value === undefined) item.value = { type: after.type, text: after.text, base64: after.base64 };

@@ -82,19 +82,20 @@ function sourcesOf({ layers, keys }, key) {
 }
 
 /**
- * Returns the layers of `stack` from which a channel's readers merge the key `name`. The list is empty if the readers
- * belong to another environment, or merge a layer that `stack` lacks.
+ * Returns the layers of the environment `stack` from which a channel's readers merge the key `name`. For the stack
+ * [base/, prod/], readers of both layers give both, and readers of only prod/ give [prod/]. The longest match wins.
+ * Readers of [base/, dev/] or [other/, prod/] don't match, and give an empty list.
  * @param {Usage[]} usages
  * @param {string[]} stack
  * @param {string} name empty for all keys
  */
 export function layersInUse(usages, stack, name) {
   // The key in the stack's last layer. Only readers that merge this key belong to the environment.
-  const own = ownLayer(stack) + name;
+  const environmentKey = ownLayer(stack) + name;
   /** @type {string[]} */
   let longest = [];
   for (const usage of usages) {
-    const sources = sourcesOf(usage, own);
+    const sources = sourcesOf(usage, environmentKey);
     const layers = stack.filter((layer) => sources.includes(layer + name));
     const isSameMerge = layers.length === sources.length && layers.every((layer, i) => layer + name === sources[i]);
     if (isSameMerge && layers.length > longest.length) longest = layers;
@@ -117,12 +118,14 @@ export const mayUse = ({ usages }, key) =>
  * @param {string} release
  * @param {{key: string, before?: unknown}} change `before` is absent if the release lacks the key
  */
-export async function readersGetReleasedValue({ namespace, signal }, { usages, held }, release, { key, before }) {
+export async function readersGetReleasedValue({ namespace, signal }, { usages, held }, release,
+  { key, before: releasedEntry }) {
   const merges = usages.map((usage) => sourcesOf(usage, key)).filter((sources) => sources.length > 0);
-  // A held channel serves no release at all.
+  // `held` is set while the channel serves no release at all.
   if (held || merges.length === 0) return false;
   // Later layers override a key. If the release lacks the key, an earlier layer can also supply it.
-  const otherSources = new Set(merges.flatMap((sources) => (before ? sources.slice(sources.indexOf(key)) : sources)));
+  const otherSources = new Set(merges.flatMap((sources) =>
+    (releasedEntry ? sources.slice(sources.indexOf(key)) : sources)));
   otherSources.delete(key);
   for (const otherSource of otherSources) {
     // A key sorts before all others that start with it, so one entry shows whether the release has the key.

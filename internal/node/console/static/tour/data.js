@@ -1,7 +1,11 @@
 // Fetches the tour's recordings. The node runs Raft; the page only draws the result.
 
-// A recording is a list of moments. Each is one step of a simulated cluster, with its caption in `text`. A member's
-// `side` is its side of a network partition. `detail` marks what only the Details switch shows.
+// A recording is a list of moments. Each is one step of a simulated cluster, with its caption in `text`.
+// - A moment's `actors` are the members that its caption is about. `dropped` has writes removed from their logs.
+// - Members with the same `side` are on the same side of a network partition.
+// - A member's `leftMillis` is the time until its election timeout.
+// - An entry has a `command` if a client wrote it, and is `saved` once it is on disk.
+// - `detail` and `hidden` mark what the page shows only while its Details switch is on.
 
 /**
  * @typedef {{index: number, term: number, command?: string, saved?: boolean, committed?: boolean,

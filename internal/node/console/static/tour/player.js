@@ -21,16 +21,22 @@ export class Player {
   /** @type {Moment[]} */
   #recorded = [];
   /**
-   * The moments that are shown under the Details switch. `place` is each moment's index in the recording.
+   * The moments to play: all of #recorded if the Details switch is on, and otherwise only the main ones. `place` is
+   * each moment's index in #recorded.
    * @type {(Moment & {place: number})[]}
    */
   #moments = [];
-  /** @type {Moment | undefined} */
+  /**
+   * The moment that the log table and the clock show. They aren't redrawn on every animation frame.
+   * @type {Moment | undefined}
+   */
   #drawn;
+  // The current position in #moments.
   #index = 0;
   // The index in the recording where playback starts.
   #start = 0;
   #playing = false;
+  // The ID of the requested animation frame, which stop cancels.
   #frame = 0;
 
   #stage = createStage();
@@ -84,6 +90,7 @@ export class Player {
   /** Pauses and moves by a number of moments. @param {number} distance */
   step(distance) {
     this.#playing = false;
+    // Animate only a single step forward.
     this.#showMoment(this.#index + distance, distance === 1 && this.#index < this.#last);
   }
 
@@ -100,7 +107,8 @@ export class Player {
   }
 
   /**
-   * Filters the moments by the Details switch. Returns the index of the last shown moment at or before `place`.
+   * Rebuilds #moments according to the Details switch. It converts `place`, an index in #recorded, to the index in
+   * #moments of the last moment at or before it.
    * @param {number} place
    */
   #filterMoments(place) {
@@ -144,6 +152,7 @@ export class Player {
     if (moment === this.#drawn) return;
     this.#drawn = moment;
     fill(this.#logs, logTable(moment));
+    // The first chapter hasn't introduced Raft's roles, and calls every member a Replica.
     this.element.toggleAttribute('data-replicas', moment.members[0].role === 'Replica');
     fill(this.#clock, h('strong', {}, `${moment.millis.toLocaleString('en')} ms`), ' simulated',
       moment.quietHeartbeats && ' · heartbeats not drawn');

@@ -7,6 +7,7 @@ import { tally, termColour } from './details.js';
 
 /** ORBIT is the radius of the circle of members, BODY of one member, and RING of its election timer. */
 const WIDTH = 540, HEIGHT = 480, ORBIT = 160, BODY = 32, RING = 40;
+// The positions of clients: the top right and top left corners.
 const CLIENT_SEATS = [{ x: WIDTH - 62, y: 24 }, { x: 62, y: 24 }];
 
 // lerp returns the point at the share t of the way from a to b. ease makes a progress from 0 to 1 start and end
@@ -14,6 +15,7 @@ const CLIENT_SEATS = [{ x: WIDTH - 62, y: 24 }, { x: 62, y: 24 }];
 const lerp = (/** @type {number} */ a, /** @type {number} */ b, /** @type {number} */ t) => a + (b - a) * t;
 const ease = (/** @type {number} */ t) => (1 - Math.cos(Math.PI * Math.min(Math.max(t, 0), 1))) / 2;
 const translate = (/** @type {Point} */ { x, y }) => `translate(${x} ${y})`;
+// Reports whether the network is partitioned. Otherwise every member is on side 0.
 const isSplit = (/** @type {Moment} */ moment) => moment.members.some((member) => member.side);
 
 export const roleName = (/** @type {Member} */ { role }) => role.replace('PreCandidate', 'Pre-candidate');
@@ -45,11 +47,11 @@ function onCircle(seat, seats, radius = ORBIT) {
  */
 function computePositions(moments, index) {
   const { members } = moments.slice(0, index + 1).reverse().find(isSplit) ?? moments.find(isSplit) ?? moments[index];
-  const seats = new Map([...members].sort((a, b) => a.side - b.side)
+  const positions = new Map([...members].sort((a, b) => a.side - b.side)
     .map(({ name }, i) => [name, onCircle(i, members.length)]));
   const corners = members.length === 2 ? [...CLIENT_SEATS].reverse() : CLIENT_SEATS;
-  moments[index].clients?.forEach(({ name }, i) => seats.set(name, corners[i % corners.length]));
-  return seats;
+  moments[index].clients?.forEach(({ name }, i) => positions.set(name, corners[i % corners.length]));
+  return positions;
 }
 
 /**
@@ -62,31 +64,35 @@ function computePositions(moments, index) {
  */
 export function drawStage(stage, moments, index, progress) {
   const now = moments[index], before = moments[index - 1] ?? now;
-  const has = (/** @type {Moment} */ moment, /** @type {Message} */ { id }) =>
+  const isInFlight = (/** @type {Moment} */ moment, /** @type {Message} */ { id }) =>
     moment.messages?.some((m) => m.id === id);
   // The share of the transition in which old messages arrive, if any do.
-  const arrivalEnd = before.messages?.some((message) => !has(now, message)) ? .4 : 0;
+  const arrivalEnd = before.messages?.some((message) => !isInFlight(now, message)) ? .4 : 0;
   const arriving = progress < arrivalEnd, shown = arriving ? before : now;
+  // The progress of the rest of the transition, in which new messages leave.
   const t = ease((progress - arrivalEnd) / (1 - arrivalEnd));
-  const seats = computePositions(moments, index);
-  const seat = (/** @type {string} */ name) => /** @type {Point} */ (seats.get(name));
-  // Returns how far along its path a message is, from 0 to 1. Between moments, messages rest halfway.
+  const positions = computePositions(moments, index);
+  const positionOf = (/** @type {string} */ name) => /** @type {Point} */ (positions.get(name));
+  // Returns how far along its path a message is, from 0 to 1. A new message travels to the middle, and rests there
+  // between moments. It travels the second half when it is delivered, which a lost message never is.
   const travelled = (/** @type {Message} */ message) => {
-    if (!has(before, message)) return t / 2;
-    return has(now, message) || message.lost ? .5 : .5 + ease(progress / arrivalEnd) / 2;
+    if (!isInFlight(before, message)) return t / 2;
+    return isInFlight(now, message) || message.lost ? .5 : .5 + ease(progress / arrivalEnd) / 2;
   };
   const messages = (shown.messages ?? []).map((message, _, all) => {
     // Messages between the same two members get lanes around 0: three messages get -1, 0 and 1.
     const sameLink = all.filter(({ from, to }) => [from, to].includes(message.from) && [from, to].includes(message.to));
     const lane = sameLink.indexOf(message) - (sameLink.length - 1) / 2;
-    return drawMessage(message, seat(message.from), seat(message.to), travelled(message), lane);
+    return drawMessage(message, positionOf(message.from), positionOf(message.to), travelled(message), lane);
   });
   // The share of a member's election timeout that remains, or 0 without a timer.
   const timeoutShare = (/** @type {Member} */ member) => member.leftMillis / member.timeoutMillis || 0;
-  fill(stage, drawPartition(shown, seat), messages.map(({ trail }) => trail),
+  fill(stage, drawPartition(shown, positionOf), messages.map(({ trail }) => trail),
     shown.members.map((member, i) =>
-      drawMember(member, seat(member.name), lerp(timeoutShare(before.members[i]), timeoutShare(member), t), shown)),
-    visibleClients(shown).map((client) => drawClient(client, seat(client.name))), messages.map(({ packet }) => packet));
+      drawMember(member, positionOf(member.name),
+        lerp(timeoutShare(before.members[i]), timeoutShare(member), t), shown)),
+    visibleClients(shown).map((client) => drawClient(client, positionOf(client.name))),
+    messages.map(({ packet }) => packet));
   stage.setAttribute('aria-label',
     shown.members.map((member) =>
       `${member.name}: ${roleName(member)}, term ${member.term}, value ${member.value ?? 'none'}`).join('. '));
@@ -108,17 +114,17 @@ function visibleClients({ clients = [], messages = [] }) {
  * Draws a member with its labels, and a ring for its election timer.
  * @param {Member} member
  * @param {Point} at
- * @param {number} left the share of the timeout that remains
+ * @param {number} timeLeft the share of the timeout that remains
  * @param {Moment} moment
  */
-function drawMember(member, at, left, moment) {
+function drawMember(member, at, timeLeft, moment) {
   const count = tally(member, moment);
   const details = [
     member.role !== 'Replica' && `term ${member.term}`, member.timeoutMillis > 0 && `${member.leftMillis} ms`,
     member.slowDisk && 'slow disk'
   ];
   const above = at.y < HEIGHT / 2 - 1, labelY = above ? -RING - 27 : RING + 19;
-  const urgent = left < .2 ? ' tour-urgent' : '';
+  const urgent = timeLeft < .2 ? ' tour-urgent' : '';
   return svg('g', {
     class: 'tour-member', 'data-name': member.name, 'data-role': member.role, 'data-term': termColour(member.term),
     transform: translate(at)
@@ -127,7 +133,7 @@ function drawMember(member, at, left, moment) {
     member.timeoutMillis > 0 && [
       svg('circle', { class: 'tour-track', r: RING }),
       svg('circle', {
-        class: `tour-timeout${urgent}`, r: RING, pathLength: 1, 'stroke-dasharray': `${left} 1`,
+        class: `tour-timeout${urgent}`, r: RING, pathLength: 1, 'stroke-dasharray': `${timeLeft} 1`,
         transform: 'rotate(-90)'
       }),
     ],
@@ -150,12 +156,12 @@ function drawClient(client, at) {
 /**
  * Shades each side of a partition. A wide, round stroke makes the outline.
  * @param {Moment} moment
- * @param {(name: string) => Point} seat
+ * @param {(name: string) => Point} positionOf
  */
-function drawPartition(moment, seat) {
+function drawPartition(moment, positionOf) {
   const sides = isSplit(moment) ? [...new Set(moment.members.map(({ side }) => side))] : [];
   return sides.map((side) => {
-    const points = moment.members.filter((member) => member.side === side).map(({ name }) => seat(name));
+    const points = moment.members.filter((member) => member.side === side).map(({ name }) => positionOf(name));
     return svg('path', { class: 'tour-island', d: `M${points.map(({ x, y }) => `${x} ${y}`).join('L')}Z` });
   });
 }
@@ -174,6 +180,7 @@ function drawMessage(message, from, to, share, lane) {
   const along = diagonal ? share ** 1.4 : share;
   const at = { x: lerp(from.x, to.x, along), y: lerp(from.y, to.y, along) + 26 * lane * Math.sin(Math.PI * share) };
   const lost = message.lost && share >= .5;
+  // Estimate the label's width from its length. The opacity fades in and out over a sixth of the way.
   const width = 34 + 7.4 * message.label.length;
   const attributes = { 'data-kind': lost ? 'lost' : message.kind, opacity: Math.min(1, 6 * share, 6 * (1 - share)) };
   const heading = lost ? 0 : Math.atan2(to.y - from.y, to.x - from.x) * 180 / Math.PI;

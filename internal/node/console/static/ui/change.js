@@ -74,13 +74,14 @@ function labelOf(value, fallback) {
 function drawDiff(before, after, labels) {
   const values = [before, after];
   // An absent value counts as empty text. decodeText returns nothing for a binary value.
-  const [old, now] = values.map((value) => (value ? decodeText(value) : { encoding: '', text: '' }));
-  const encodingChanged = old && now && before && after && old.encoding !== now.encoding;
+  const [oldSide, newSide] = values.map((value) => (value ? decodeText(value) : { encoding: '', text: '' }));
+  const encodingChanged = oldSide && newSide && before && after && oldSide.encoding !== newSide.encoding;
   // Also use hex if different bytes decode to the same text, which some encodings allow.
-  const binary = !old || !now || (old.text === now.text && !encodingChanged
+  const asHex = !oldSide || !newSide || (oldSide.text === newSide.text && !encodingChanged
     && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
-  const [a, b] = (binary ? values.map((value) => (value ? hexDump(value) : '')) : [old.text, now.text]).map(splitLines);
-  const type = binary ? '' : (after ?? before)?.type ?? '';
+  const [a, b] = (asHex ? values.map((value) => (value ? hexDump(value) : '')) : [oldSide.text, newSide.text])
+    .map(splitLines);
+  const type = asHex ? '' : (after ?? before)?.type ?? '';
   /**
    * Draws one row. `left` and `right` index the old lines (a) and the new lines (b), and are negative for a side
    * without a line.
@@ -88,22 +89,23 @@ function drawDiff(before, after, labels) {
    */
   function draw({ left, right, same }) {
     // Strip line endings, and a byte order mark in the first row. drawSide labels those instead.
-    const [line, other] = [a[left], b[right]]
+    const [oldLine, newLine] = [a[left], b[right]]
       .map((text) => text && withoutEnding(text).replace(/^\uFEFF/, left > 0 || right > 0 ? BOM : ''));
-    const parts = same || left < 0 || right < 0 ? undefined : compareWords(line, other);
-    const content = (/** @type {number} */ at) =>
-      (parts ? drawChangedWords(parts, at, type) : highlight(escapeInvisible([line, other][at] ?? ''), type));
+    const parts = same || left < 0 || right < 0 ? undefined : compareWords(oldLine, newLine);
+    const content = (/** @type {number} */ side) =>
+      (parts ? drawChangedWords(parts, side, type) : highlight(escapeInvisible([oldLine, newLine][side] ?? ''), type));
     return h('div', { class: 'diff-row' }, drawSide(same ? 'span' : 'del', left, a[left], b[right], content(0)),
       drawSide(same ? 'span' : 'ins', right, b[right], a[left], content(1)));
   }
-  const encoding = now?.encoding || old?.encoding;
+  const encoding = newSide?.encoding || oldSide?.encoding;
   return [
-    binary && h('p', { class: 'card-head row small' },
+    asHex && h('p', { class: 'card-head row small' },
       `Binary value: ${values.map((value) => (value ? size(bytesOf(value).length) : 'absent')).join(' → ')}`),
-    !binary && (encodingChanged || encoding !== 'utf-8')
+    !asHex && (encodingChanged || encoding !== 'utf-8')
       && h('p', { class: 'card-head row small' }, 'Encoding',
-        encodingChanged ? [h('del', {}, old.encoding), '→', h('ins', {}, now.encoding)] : ` ${encoding}`),
-    (!binary || (before && after)) && h('div', { class: before && after ? 'diff split' : 'diff', tabindex: -1 },
+        encodingChanged ? [h('del', {}, oldSide.encoding), '→', h('ins', {}, newSide.encoding)] : ` ${encoding}`),
+    // A binary value that is created or deleted shows only its size.
+    (!asHex || (before && after)) && h('div', { class: before && after ? 'diff split' : 'diff', tabindex: -1 },
       before && after && h('div', { class: 'diff-labels' }, labels.map((label) => h('span', {}, label))),
       drawRows(align(a, b), draw, true)),
   ];
@@ -111,7 +113,7 @@ function drawDiff(before, after, labels) {
 
 /**
  * Draws the first rows, and a button that expands the rest. With `fold`, it also collapses rows far from a change. A
- * button that hides a change has the class `unseen`.
+ * button that hides a change has the class `unseen`, which keeps a rollout's Approve button disabled.
  * @param {Row[]} rows
  * @param {(row: Row) => HTMLElement} draw
  * @param {boolean} fold
@@ -165,16 +167,16 @@ function drawSide(tag, index, line, other, content) {
  * Draws one side of a changed line, with its different words marked. Each part is a pair: the old text (side 0) and
  * the new text (side 1).
  * @param {string[][]} parts
- * @param {number} at the side
+ * @param {number} side
  * @param {string} type
  */
-function drawChangedWords(parts, at, type) {
+function drawChangedWords(parts, side, type) {
   const rest = parts.slice(MAX_PARTS - 1);
   const limitedParts = rest.length > 1
     ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))]
     : parts;
   return limitedParts.flatMap((part, i) => {
-    const text = part[at];
+    const text = part[side];
     // Parts at odd indexes differ. If both sides look alike, spell out white space and all characters beyond ASCII.
     if (i % 2 === 1) {
       return text

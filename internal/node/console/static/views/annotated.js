@@ -12,8 +12,8 @@ import { highlight } from '../ui/syntax.js';
 /** @import {Syntax} from '../lib/outline.js' */
 /** @import {RenderRequest, Source} from '../lib/render.js' */
 
-// The document is merged from layers (folders), such as base/ and then prod/. A source names the key that set or
-// deleted one field.
+// The document is merged from layers (folders), such as base/ and then prod/. A Source says which key set or deleted
+// a field: for example, that /db/host comes from prod/app.yaml.
 
 const MAX_LINES = 2000;
 const MAX_LINE_LENGTH = 2000;
@@ -37,7 +37,8 @@ function indentJSON(json) {
 }
 
 /**
- * Draws a document with its sources. Deleted fields, and fields that can't be located, are listed below it.
+ * Draws a document with its sources. Deleted fields, and fields that can't be located, are listed below it. `keys`
+ * names the merged files, and is empty for a document of all keys. `format` is empty for a file without fields.
  * @param {string} document
  * @param {Source[]} sources
  * @param {RenderRequest} recipe
@@ -67,27 +68,29 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
   const unplaced = [];
   // The range of text that each source set, in order. A source without a field covers the whole document.
   const located = sources.flatMap((source) => {
-    const at = source.deleted
+    const span = source.deleted
       ? undefined
       : spans.get(source.field) ?? (source.field && nested ? nearestSpan(spans, source.field) : undefined);
-    if (at || !source.field) return [{ source, from: at?.start ?? 0, to: at?.to ?? text.length }];
+    if (span || !source.field) return [{ source, from: span?.start ?? 0, to: span?.to ?? text.length }];
     unplaced.push(source);
     return [];
   }).sort((a, b) => a.from - b.from);
 
   const lines = text.split('\n');
-  // The offset of the current line, and the index of the next range in `located`.
-  let [start, next] = [0, 0];
+  let [lineOffset, nextRange] = [0, 0];
   /** @type {typeof located[number] | undefined} */
-  let last;
+  let latest;
   const rows = lines.slice(0, MAX_LINES).map((line, i) => {
     // The sources whose ranges start on this line, by key.
-    const here = new Map();
-    for (; located[next]?.from <= start + line.length; next++) here.set((last = located[next]).source.key, last.source);
+    const starting = new Map();
+    for (; located[nextRange]?.from <= lineOffset + line.length; nextRange++) {
+      starting.set((latest = located[nextRange]).source.key, latest.source);
+    }
     // A line takes the colour of the latest range, if that range starts on the line or extends into it.
-    const lineSource = last && (here.size > 0 || start < last.to) ? last.source : undefined;
-    start += line.length + 1;
+    const lineSource = latest && (starting.size > 0 || lineOffset < latest.to) ? latest.source : undefined;
+    lineOffset += line.length + 1;
     const shown = line.length > MAX_LINE_LENGTH ? `${line.slice(0, MAX_LINE_LENGTH)}…` : line;
+    // A line counts as overridden if any layer but the first has set it.
     return h('div', {
       class: lineSource
         && `${hueOf(lineSource)} ${layerOf(lineSource) === layers[0] ? 'sourced' : 'sourced overridden'}`
@@ -95,7 +98,7 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
     setHangingIndent(h('span', { 'class': 'text', 'data-number': i + 1 },
       highlight(shown, nested ? format : 'properties')),
     line),
-    h('span', { class: 'sources' }, [...here.values()].map(sourceLabel)));
+    h('span', { class: 'sources' }, [...starting.values()].map(sourceLabel)));
   });
   const remarks = unplaced.slice(0, MAX_UNPLACED).map((source) => h('li', { class: 'row' },
     h('code', {}, bidiText(nested ? namesOf(source.field).join('.') : source.field)),

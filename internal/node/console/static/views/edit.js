@@ -28,8 +28,8 @@ import { valueCard } from './value.js';
 /** @import {Finding} from '../ui/editor.js' */
 /** @import {Context} from './workspace.js' */
 
-// A draft is text that exists only in this tab's editor. Adding it stages it in the tray of unpublished changes. A
-// key's owner is the ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes.
+// An edit passes three stages. As a draft, it exists only in this tab. "Add to changes" stages it in the tray of
+// unpublished changes. Publishing the tray stores it on the node.
 
 const CHECK_DELAY_MS = 350;
 /** A draft up to this length is stored at each keystroke. A longer draft is stored when typing pauses. */
@@ -114,6 +114,7 @@ class Editor {
     button('Review', () => this.review(), 'primary'),
   ], () => this.changed());
   conflict = h('div', { tabindex: -1 });
+  // Holds the warning that a ConfigSet, a Kubernetes resource, manages the key and will overwrite the edit.
   owner = h('div');
   reloadWarning = h('p', { class: 'small muted', hidden: true }, 'A reload of this tab would lose this edit.');
   // Aborts at the next edit, which makes a waiting or running check obsolete.
@@ -264,9 +265,10 @@ class Editor {
       ]);
     }
     const { findings = [], more } = result;
-    // An 'owner' finding gets its own notice above the editor, and is left out of the list of findings.
-    const owned = findings.find(({ kind }) => kind === 'owner');
-    const owner = ownerOf(base) ?? (owned && (owned.configSet ?? 'of unknown name'));
+    // An 'owner' finding says that a ConfigSet manages the key. It gets a notice above the editor instead of a line
+    // in the list of findings.
+    const ownerFinding = findings.find(({ kind }) => kind === 'owner');
+    const owner = ownerOf(base) ?? (ownerFinding && (ownerFinding.configSet ?? 'of unknown name'));
     this.showOwner(owner);
     /** @type {Finding[]} */
     const editorFindings = findings.filter(({ kind }) => kind !== 'owner').map(({ kind, severity, message, line }) =>
@@ -282,7 +284,8 @@ class Editor {
         && (owner
           ? notice('warn', 'Valid, but the ConfigSet will revert it.')
           : notice('ok', 'Ready to publish: the node found no problem.')));
-    // The finding already reports the conflict.
+    // Fetch the other write for the conflict panel. Ignore a failure, because the finding already reports the
+    // conflict.
     if (findings.some(({ kind }) => kind === 'conflict')) await this.syncWithStore().catch(() => {});
   }
 
@@ -303,7 +306,7 @@ class Editor {
     if (isMalformed(key) || !may(caller, 'read', key)) return;
     const theirs = await readKey(namespace, key);
     if (signal.aborted || key !== this.key.value) return;
-    const { draft, added } = this;
+    const { draft, added: lastStaged } = this;
     const revision = theirs?.revision ?? 0;
     // A node that lags may return an older entry than the editor has. Ignore such a read, and an entry that is
     // already known.
@@ -311,7 +314,7 @@ class Editor {
     if (stale || sameEntry(theirs, this.theirs === undefined ? draft.base : this.theirs)) return;
     // If the store now has the user's own value, that entry becomes the base. If it has someone else's text and the
     // user has changed nothing, the editor loads that text. Anything else is a conflict.
-    const published = added?.key === key && sameValue(added, theirs);
+    const published = lastStaged?.key === key && sameValue(lastStaged, theirs);
     if (published || sameValue(draft, theirs)) {
       [this.base, this.theirs, this.added] = [theirs, undefined, undefined];
       this.changed();

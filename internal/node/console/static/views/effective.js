@@ -55,10 +55,10 @@ export function effectiveView(context) {
   const root = rootOf(path);
   const opening = childController(signal);
   async function load() {
-    const found = query.has('env') ? stacksOf(query) : (await discoverEnvironments(context, root)).stacks;
+    const knownStacks = query.has('env') ? stacksOf(query) : (await discoverEnvironments(context, root)).stacks;
     // Without environments, show one layer: the path's folder, or the first folder in it that the caller may read.
-    const stacks = found.length > 0
-      ? found
+    const stacks = knownStacks.length > 0
+      ? knownStacks
       : [[scopes(context.caller, 'read', folderOf(path)).find(isPrefix) ?? folderOf(path)]];
     // The environment to show: the one that the URL's `of` names, or else the one with the path, or else the last.
     const layers = stacks.find((stack) => ownLayer(stack) === query.get('of'))
@@ -88,7 +88,8 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   const { namespace, query, signal, actions } = context;
   // `names` are relative to their layers. A file is a key such as app.yaml or ca.pem, unlike a value such as db/url.
   const files = [...names.filter((name) => syntaxOf(name)), ...names.filter(isOpaque)];
-  // By default, show the first file if at least half of the keys are files. Otherwise show all keys as one document.
+  // `keys` names the files to merge, and is empty to merge all keys into one document. Unless the URL chooses, show
+  // the first file if at least half of the keys are files.
   const keys = query.has('key') || query.has('all')
     ? query.getAll('key')
     : files.slice(0, 2 * files.length >= names.length ? 1 : 0);
@@ -98,9 +99,9 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
   const format = formats.find((name) => name === query.get('format')) ?? (keys.length > 0 ? syntaxOf(keys[0]) : 'yaml');
   const profile = (keys.length > 0 && query.get('profile')) || undefined;
   // The render request, which the document, the diffs and the commands below all use.
-  const recipe = { namespace, layers, keys, format, profile };
+  const request = { namespace, layers, keys, format, profile };
   // Returns this page's URL with some parameters changed.
-  const address = (/** @type {Record<string, string | string[] | undefined>} */ change) => {
+  const urlWith = (/** @type {Record<string, string | string[] | undefined>} */ change) => {
     const options = { of: ownLayer(layers), key: keys, format: query.get('format') ?? undefined, profile, ...change };
     return layersLink('effective', namespace, root, stacks,
       { ...options, all: options.key.length === 0 ? '1' : undefined });
@@ -112,16 +113,16 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
     ...files.map((name) => [name])
   ];
   /** @type {HTMLSelectElement} */
-  const chooser = h('select', {
+  const fileSelect = h('select', {
     id: 'effective-file',
-    onchange: () => goTo(address({ key: choices[chooser.selectedIndex], format: undefined }), chooser.id)
+    onchange: () => goTo(urlWith({ key: choices[fileSelect.selectedIndex], format: undefined }), fileSelect.id)
   },
   choices.map((choice) =>
     h('option', { selected: choice.join() === keys.join() }, choice.join(' + ') || 'All keys')));
   /** @type {HTMLInputElement} */
-  const profiles = h('input', {
+  const profileInput = h('input', {
     id: 'effective-profile', value: profile, placeholder: 'None',
-    onchange: () => goTo(address({ profile: profiles.value }), profiles.id)
+    onchange: () => goTo(urlWith({ profile: profileInput.value }), profileInput.id)
   });
   /** @param {string} label @param {[string, string, boolean][]} options the name, address and state of each */
   const switcher = (label, options) => h('div', { class: 'field' }, h('span', {}, label),
@@ -137,34 +138,39 @@ function page(context, root, stacks, layers, { names, emptyLayers }) {
     idToRefocus = '';
   });
   const file = fileName(keys[0] ?? 'config', format);
-  // The sensitive prefixes are known here, because the layers have been listed.
+  // The node names sensitive prefixes in its replies. effectiveView has listed the layers, so theirs are known.
   const needsReveal = layers.some((layer) =>
     (keys.length > 0 ? keys.some((key) => isSensitive(namespace, layer + key)) : touchesSensitive(namespace, layer)));
-  const channelsWithLayers = async () => (await usedChannels({ ...context, path: layers[0] }))
+  // A channel can serve the document if its keys include all the layers. It does serve it if its readers also merge
+  // exactly these layers.
+  const coveringChannels = async () => (await usedChannels({ ...context, path: layers[0] }))
     .filter(({ policy }) => layers.every((layer) => containsPath(policy, layer)));
-  const channels = async () => (await channelsWithLayers()).filter((channel) => readersUseDocument(channel, recipe));
-  // With needsReveal, this runs only after the user has clicked Reveal. So that flag also serves as `revealed`.
-  const documents = () => h('div', { class: 'stack' },
-    servedDocumentDiffs(recipe, signal, channels, needsReveal),
-    documentCard(recipe, signal, { root, stacks, emptyLayers, file, here: address({}) }, needsReveal));
+  const servingChannels = async () => (await coveringChannels())
+    .filter((channel) => readersUseDocument(channel, request));
+  // If the document is sensitive, this runs only after the user has clicked Reveal. So needsReveal is also the right
+  // value for the parameter `revealed` of both calls.
+  const drawDocuments = () => h('div', { class: 'stack' },
+    servedDocumentDiffs(request, signal, servingChannels, needsReveal),
+    documentCard(request, signal, { root, stacks, emptyLayers, file, here: urlWith({}) }, needsReveal));
   watchChanges(signal); // The workspace's watch reports only key changes.
   return [
     h('div', { class: 'row fields recipe' },
       stacks.length > 1 && switcher('Environment',
-        stacks.map((stack) => [layerName(ownLayer(stack), root), address({ of: ownLayer(stack) }), stack === layers])),
-      choices.length > 1 && field('Document', chooser),
-      !opaque && switcher('Format', formats.map((name) => [name, address({ format: name }), name === format])),
-      keys.some((key) => ['yaml', 'properties'].includes(syntaxOf(key) ?? '')) && field('Spring profiles', profiles)),
-    needsReveal ? h('div', { class: 'card' }, revealOnClick('the document', documents)) : documents(),
-    liveView(signal, async () => channelsToOffer(await channelsWithLayers(), recipe, root),
-      (found) => commandsCard({ ...recipe, channel: found[0] }, file, found)),
+        stacks.map((stack) => [layerName(ownLayer(stack), root), urlWith({ of: ownLayer(stack) }), stack === layers])),
+      choices.length > 1 && field('Document', fileSelect),
+      !opaque && switcher('Format', formats.map((name) => [name, urlWith({ format: name }), name === format])),
+      keys.some((key) => ['yaml', 'properties'].includes(syntaxOf(key) ?? ''))
+        && field('Spring profiles', profileInput)),
+    needsReveal ? h('div', { class: 'card' }, revealOnClick('the document', drawDocuments)) : drawDocuments(),
+    liveView(signal, async () => channelsToOffer(await coveringChannels(), request, root),
+      (found) => commandsCard({ ...request, channel: found[0] }, file, found)),
   ];
 }
 
 /**
  * Reports whether a channel's readers merge a document from the same layers.
  * @param {UsedChannel} channel
- * @param {RenderRequest} recipe
+ * @param {RenderRequest} request
  */
 function readersUseDocument({ usages }, { layers, keys }) {
   // For layersInUse, the empty name stands for all keys.
@@ -173,18 +179,22 @@ function readersUseDocument({ usages }, { layers, keys }) {
 }
 
 /**
- * Returns the names of the channels through which a new reader could get a document, best match first.
+ * Returns the names of the channels through which a new reader could get a document. First come those whose readers
+ * already use it, then one named like the environment (prod for prod/), and then the rest.
  * @param {UsedChannel[]} channels that hold its layers
- * @param {RenderRequest} recipe
+ * @param {RenderRequest} request
  * @param {string} root
  */
-function channelsToOffer(channels, recipe, root) {
-  const inUse = channels.filter((channel) => readersUseDocument(channel, recipe));
-  const sameName = channels.filter(({ name }) => name === layerName(ownLayer(recipe.layers), root));
+function channelsToOffer(channels, request, root) {
+  const inUse = channels.filter((channel) => readersUseDocument(channel, request));
+  const sameName = channels.filter(({ name }) => name === layerName(ownLayer(request.layers), root));
   return [...new Set([...inUse, ...sameName, ...channels])].map(({ name }) => name);
 }
 
-/** @param {string} name */
+/**
+ * Reports whether a key is a file that can't be split into fields, such as ca.pem.
+ * @param {string} name
+ */
 const isOpaque = (name) => !syntaxOf(name) && OPAQUE_FILE.test(name);
 
 /**
@@ -208,17 +218,21 @@ function goTo(address, id) {
 
 /**
  * Shows a diff for each served release whose document differs from the stored one.
- * @param {RenderRequest} recipe
+ * @param {RenderRequest} request
  * @param {AbortSignal} signal
  * @param {() => Promise<Channel[]>} channels
  * @param {boolean} revealed
  */
-function servedDocumentDiffs(recipe, signal, channels, revealed) {
+function servedDocumentDiffs(request, signal, channels, revealed) {
   // Whether to mask the diffs: a render had sensitive values, and the user hasn't asked to see them.
-  let needsReveal = false;
-  /** Renders the document. Returns undefined if it can't be rendered. @param {string} [release] */
-  const read = (release) => readDocument({ ...recipe, release }).then(({ bytes, type, sensitive }) => {
-    needsReveal ||= sensitive && !revealed;
+  let maskDiffs = false;
+  /**
+   * Renders the document from a release, or else from the stored keys, and updates maskDiffs. Returns undefined if it
+   * can't be rendered.
+   * @param {string} [release]
+   */
+  const read = (release) => readDocument({ ...request, release }).then(({ bytes, type, sensitive }) => {
+    maskDiffs ||= sensitive && !revealed;
     return { type, ...valueFrom(bytes) };
   }, (error) => void documentProblem(error));
   async function load() {
@@ -228,20 +242,22 @@ function servedDocumentDiffs(recipe, signal, channels, revealed) {
     return Promise.all(releases.map(async (one) => ({ ...one, before: await read(one.release), after })));
   }
   const element = liveView(signal, load, (found) => found.map(({ channel, release, before, after }) =>
-    !sameValue(before, after) && servedDiffCard(recipe.namespace, channel, release, { key: '', before, after },
-      needsReveal)));
+    !sameValue(before, after) && servedDiffCard(request.namespace, channel, release, { key: '', before, after },
+      maskDiffs)));
+  // This class hides the element until it has a diff or an error to show.
   element.classList.add('optional');
   return element;
 }
 
 /**
- * Shows the merged document and keeps it current. `revealed` means that the user asked for sensitive values.
- * @param {RenderRequest} recipe
+ * Shows the merged document and keeps it current. `revealed` means that the user asked for sensitive values. `place`
+ * describes the page: its environments, which give the layers their colours, and the download's file name.
+ * @param {RenderRequest} request
  * @param {AbortSignal} signal
  * @param {{root: string, stacks: Stack[], emptyLayers: string[], file: string, here: string}} place
  * @param {boolean} revealed
  */
-function documentCard(recipe, signal, place, revealed) {
+function documentCard(request, signal, place, revealed) {
   // liveView compares the results of load as JSON, so the bytes and the Problem are kept outside of the result.
   let bytes = new Uint8Array();
   /** @type {Problem | undefined} */
@@ -252,13 +268,14 @@ function documentCard(recipe, signal, place, revealed) {
    */
   async function load() {
     try {
-      const { revision, ...rendered } = await readDocument(recipe);
+      const { revision, ...rendered } = await readDocument(request);
       const fits = rendered.bytes.length <= MAX_SHOWN_BYTES;
-      // A single file is served as stored even if it can't be parsed.
+      // Reading the sources can fail although the render succeeded: a single file is served even if it can't be
+      // parsed.
       const sources = rendered.bytes.length > MAX_EXPLAINED_BYTES
         ? `The document exceeds ${size(MAX_EXPLAINED_BYTES)}. Choose a file or a narrower folder, or add --explain to the first command below.`
-        : await readSources(recipe, revision).catch((error) => documentProblem(error).message);
-      const warnings = await relevantWarnings(recipe, rendered, place.emptyLayers);
+        : await readSources(request, revision).catch((error) => documentProblem(error).message);
+      const warnings = await relevantWarnings(request, rendered, place.emptyLayers);
       ({ bytes } = rendered);
       const text = fits ? new TextDecoder('utf-8', { ignoreBOM: true }).decode(bytes) : undefined;
       return { ...rendered, bytes: undefined, text, sources, warnings };
@@ -281,7 +298,7 @@ function documentCard(recipe, signal, place, revealed) {
         return emptyState('download', 'This document is too large to show',
           'Download it, or choose a file or a narrower folder.');
       }
-      if (readable) return annotatedDocument(text, knownSources, recipe, place);
+      if (readable) return annotatedDocument(text, knownSources, request, place);
       return emptyState('download', 'This document is not UTF-8 text',
         knownSources.length === 1 ? `Readers get the bytes of ${knownSources[0].key}.` : 'Download it.');
     }
@@ -290,7 +307,7 @@ function documentCard(recipe, signal, place, revealed) {
       ...warnings.map((warning) => notice('warn', 'Warning', h('p', {}, warning))),
       h('section', { 'class': 'card effective', 'aria-label': 'Effective document' },
         h('div', { class: 'card-head row spread' },
-          h('p', { class: 'row small muted' }, recipe.layers.flatMap((layer, i) => [i > 0 && '+',
+          h('p', { class: 'row small muted' }, request.layers.flatMap((layer, i) => [i > 0 && '+',
             h('span', { class: `layer hue-${place.stacks.findIndex((stack) => ownLayer(stack) === layer)}` },
               bidiText(layerName(layer, place.root)))]),
           h('span', {},
@@ -313,17 +330,17 @@ function documentProblem(error) {
 
 /**
  * Returns the card with the commands that fetch the document. They use the first channel, if there is one.
- * @param {RenderRequest} recipe
+ * @param {RenderRequest} request
  * @param {string} file
  * @param {string[]} channels that cover its layers
  */
-function commandsCard(recipe, file, [channel, ...others]) {
+function commandsCard(request, file, [channel, ...others]) {
   const endpoint = new URL('..', location.href).href.replace(/\/$/, '');
   return h('section', { 'class': 'card padded stack', 'aria-label': 'Commands' }, h('h2', {}, 'Deliver it'),
     channel && h('p', { class: 'small muted' },
       `These commands get what channel ${channel} serves. Without the channel, a reader gets every write at once.`,
       others.length > 0 && ` Other channels of these keys: ${others.join(', ')}.`),
-    commandsFor(recipe, endpoint, Boolean(token), file).map(([purpose, text]) => h('div', { class: 'delivery' },
+    commandsFor(request, endpoint, Boolean(token), file).map(([purpose, text]) => h('div', { class: 'delivery' },
       h('span', { class: 'small muted' }, purpose), h('pre', { class: 'command' }, text),
       isSecureContext && button([icon('copy'), 'Copy', h('span', { class: 'visually-hidden' }, `: ${purpose}`)],
         () => copyText(text, 'Select the command.'), 'quiet'))),

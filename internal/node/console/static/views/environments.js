@@ -22,9 +22,8 @@ import { Matrix } from './matrix.js';
 /** @import {Running} from '../lib/served.js' */
 /** @import {Context} from './workspace.js' */
 
-// A layer is a folder. An environment is a stack of layers that are merged in order, such as ['base/', 'prod/']. The
-// table has a column for each environment, and a row for each key name. A value is "running" if a channel serves it
-// to readers from a release, whatever is stored now.
+// The table has a row for each key name, and a column for each environment. An environment is a stack of layers
+// (folders) that are merged in order, such as ['base/', 'prod/'].
 
 const PAGE_ROWS = 100;
 const MAX_ROWS = 500;
@@ -82,7 +81,11 @@ class Comparison {
    * @type {Map<string, {id: string, fields: FieldRow[] | string, warnings: string[]}>}
    */
   files = new Map();
-  /** For each row and column, the served values that differ from the stored value. @type {Map<string, Running[][]>} */
+  /**
+   * The values that readers run instead of the stored value, because a channel serves them a release (an immutable
+   * copy of the keys). They are indexed by key name and then by column.
+   * @type {Map<string, Running[][]>}
+   */
   running = new Map();
   // Whether too many served keys differ to mark them all.
   runningIsPartial = false;
@@ -150,10 +153,11 @@ class Comparison {
   // Reads the rows, the fields of expanded files and the served values, and redraws if any have changed.
   async load() {
     const { namespace, signal } = this.context;
-    const { start, wanted } = this.state;
+    const { start: namePrefix, wanted } = this.state;
     const layers = [...new Set(this.stacks.flat())];
     const [listing, releases] = await Promise.all([
-      readRows(namespace, layers, start, wanted), readServed(this.context, layers.map((layer) => layer + start))
+      readRows(namespace, layers, namePrefix, wanted),
+      readServed(this.context, layers.map((layer) => layer + namePrefix))
     ]);
     const { more } = listing;
     const rows = withAbsent(listing, servedNames(releases, layers)); // Readers may still run a deleted key.
@@ -165,12 +169,13 @@ class Comparison {
     }
     // The user's choice to expand or collapse a file overrides the default of OPEN_FILES.
     const expanded = new Map(this.state.open);
-    const small = (/** @type {Row} */ { entries }) => Object.values(entries)
+    const mayAutoExpand = (/** @type {Row} */ { entries }) => Object.values(entries)
       .every(({ key, text = '' }) => text.length <= MAX_OPEN_FILE_LENGTH && !isSensitive(namespace, key));
     /** @type {Comparison['files']} */
     const files = new Map();
+    // Read the fields of each expanded file, unless its entries are the same as at the last load.
     for (const row of rows.filter(hasFields)
-      .filter((file, i) => expanded.get(file.name) ?? (i < OPEN_FILES && small(file)))) {
+      .filter((file, i) => expanded.get(file.name) ?? (i < OPEN_FILES && mayAutoExpand(file)))) {
       const id = JSON.stringify(row.entries);
       const cached = this.files.get(row.name);
       files.set(row.name, cached?.id === id ? cached : { id, ...await this.readFile(row) });
@@ -212,12 +217,12 @@ class Comparison {
       lines.push(
         this.matrix.note('Too many keys differ from what runs to mark them all. Type the start of their names.'));
     }
-    const nothing = rows.length > 0
+    const emptyText = rows.length > 0
       ? `No differences${more ? ' among these keys' : ''}.`
       : `These layers have no keys${start && ' that start like this'}.`;
     this.table.hidden = false;
     refill(this.table, h('table', { class: 'matrix' }, this.matrix.head(), h('tbody', {}, lines)),
-      lines.length === 0 && h('p', { class: 'padded muted' }, nothing));
+      lines.length === 0 && h('p', { class: 'padded muted' }, emptyText));
     // With fewer rows than wanted, the listing hit its size limit, so asking for more rows wouldn't help.
     const canExtend = more && rows.length >= wanted && wanted < MAX_ROWS;
     if (!more) fill(this.end, count(rows.length, 'key'));

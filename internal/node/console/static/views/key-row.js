@@ -34,32 +34,36 @@ export function keyRow(entry, rowOptions) {
   const { namespace, name, search, writable, signal } = rowOptions;
   const { key, by, time, reason } = entry;
   const cell = h('div', { class: 'value-cell' });
-  const last = h('span', { class: 'muted small last-change', title: reason });
+  const lastChange = h('span', { class: 'muted small last-change', title: reason });
   const line = search && !isSensitive(namespace, key) ? lineOfMatch(entry, search) : 0;
   const row = h('div', { class: 'key-row entry' },
     h('a', { class: 'key-name mono', href: link('keys', namespace, key, line > 1 ? { line: String(line) } : {}) },
       keyName(name, search), /\s$/.test(key) && badge('trailing space'),
       ownerOf(entry) && [' ', badge('ConfigSet', 'warn')]),
-    cell, last);
+    cell, lastChange);
 
   // The key's unpublished change in the tray, if any.
-  let item = staged(namespace, key);
+  let pending = staged(namespace, key);
   function draw() {
-    item = staged(namespace, key);
-    row.classList.toggle('pending', Boolean(item));
-    fill(last, item ? badge(item.value === null ? 'deletion pending' : 'change pending', 'accent') : byline(by, time));
-    const revealControl = async () => control(entry = await revealEntry(namespace, key, entry));
-    refill(cell, isSensitive(namespace, key) || (item && hasSensitiveValue(item))
+    pending = staged(namespace, key);
+    row.classList.toggle('pending', Boolean(pending));
+    fill(lastChange,
+      pending ? badge(pending.value === null ? 'deletion pending' : 'change pending', 'accent') : byline(by, time));
+    const revealControl = async () => valueControl(entry = await revealEntry(namespace, key, entry));
+    refill(cell, isSensitive(namespace, key) || (pending && hasSensitiveValue(pending))
       ? revealOnClick(key, revealControl)
-      : control(entry));
+      : valueControl(entry));
   }
   /** Returns the value's preview, as a button if it can be edited in place. @param {Entry} stored */
-  function control(stored) {
-    const value = item?.value ?? stored;
+  function valueControl(stored) {
+    const value = pending?.value ?? stored;
     const previewElement = h('code', { class: 'preview' }, preview(value, search));
+    // A further edit keeps the pending change's `base`, the entry that the user first saw, so that publishing still
+    // detects a write by someone else.
     const edit = () => inlineEditor(cell, value, `Value of ${key}`, signal, (text) => {
       if (text !== undefined && text !== value.text) {
-        stage({ namespace, key, base: item ? item.base : stored, value: { type: value.type, text }, kind: 'edit' });
+        stage({ namespace, key, base: pending ? pending.base : stored,
+          value: { type: value.type, text }, kind: 'edit' });
       }
       draw();
     });
@@ -68,7 +72,7 @@ export function keyRow(entry, rowOptions) {
         h('span', { class: 'visually-hidden' }, `Edit ${key}: `), previewElement, icon('edit'))
       : previewElement;
   }
-  on('tray', () => staged(namespace, key) !== item && draw(), signal);
+  on('tray', () => staged(namespace, key) !== pending && draw(), signal);
   draw();
   return h('li', {}, row);
 }
@@ -93,7 +97,10 @@ function inlineEditor(cell, { text = '' }, label, signal, onFinish) {
     'class': 'mono', 'aria-label': label, 'spellcheck': 'false', 'autocapitalize': 'off', 'value': withoutEnding(text)
   });
   const editing = new AbortController();
-  /** @param {boolean} keep */
+  /**
+   * Ends the edit. If onFinish throws, as when the tray is full, it shows the error and cancels the edit instead.
+   * @param {boolean} keep
+   */
   function finish(keep) {
     editing.abort();
     try {

@@ -28,12 +28,17 @@ import { channelLink } from './rollout-summary.js';
 /** @import {Value} from '../lib/value.js' */
 /** @import {Context} from './workspace.js' */
 
-// Each column is an environment: a stack of layers (folders), such as ['base/', 'prod/']. Its own layer is the last.
-// A pending value is staged in the tray of unpublished changes. A running value is one that a channel serves to
-// readers, and that differs from the stored value.
+// Each column is an environment, which merges a stack of layers (folders):
+//
+//   Key    base/   base/ + staging/   base/ + prod/
+//   pool   10      20                 10 (inherited)
+//
+// Promoting staging's cell adds the write prod/pool = 20 to the tray, where changes are pending until the user
+// publishes them. A file such as app.yaml expands into one more table row for each field.
 
 /**
- * One environment's value of a key or field. `from` is the entry that supplies it. Equal values have the same `id`.
+ * One environment's value of a key or field. `from` is the stored entry that supplies it. `id` is the stored value as
+ * text, by which cells are compared. If `pending` is set, `content` shows the tray's value instead.
  * @typedef {{from: Entry, id: string, content: Child, pending?: boolean}} Cell
  */
 /** A field, and all fields of its file. @typedef {{pointer: string, fields: FieldRow[]}} FieldSelection */
@@ -62,7 +67,8 @@ const masked = () => h('span', { 'role': 'img', 'aria-label': 'Hidden' }, 'â€¢â€
 const displayJSON = (json) => json.replace(/^"(?!(?:true|false|null|-?[\d.]+)")([^\\]+)"$/, '$1');
 
 /**
- * Shows the value that a channel serves for a key or field.
+ * Shows the value of a key, or of its field `pointer`, that readers run instead of the stored value, because a
+ * channel serves them a release (an immutable copy of the keys).
  * @param {Running} running @param {Row} row @param {string} [pointer]
  */
 function runningContent({ entry, fields }, row, pointer) {
@@ -76,9 +82,7 @@ function runningContent({ entry, fields }, row, pointer) {
 
 /**
  * Returns the text of each field of a file.
- * @param {string} key
- * @param {Value} file
- * @param {Map<Value, Map<string, string>>} cache
+ * @param {string} key @param {Value} file @param {Map<Value, Map<string, string>>} cache
  */
 function fieldTexts(key, file, cache) {
   const text = toEditor(file.text ?? '');
@@ -106,6 +110,7 @@ export class Matrix {
     this.root = root;
     this.stacks = stacks;
     this.page = page;
+    // Each column's last layer, such as prod/, to which its edits and promotions are written.
     this.layers = stacks.map(ownLayer);
     this.names = this.layers.map((layer) => layerName(layer, root));
     // The indexes of the columns that are compared and promoted, from left to right. Shared base layers are usually
@@ -128,40 +133,44 @@ export class Matrix {
   }
 
   /**
-   * Returns the table rows of one key. Only an open file has `fields` and `warnings`.
+   * Returns the table rows of one key name. `row.entries` has its stored entry in each layer. Only an expanded file
+   * has `fields` and `warnings`. `running` has, for each column, the served values that differ from the stored one.
    * @param {Row} row
    * @param {{fields?: FieldRow[] | string, warnings?: string[], running: Running[][]}} details
    * @param {boolean} onlyDifferences
    */
   lines(row, { fields, warnings = [], running }, onlyDifferences) {
     const { name, entries } = row;
-    const file = hasFields(row);
+    const isFile = hasFields(row);
     const sensitive = this.stacks.flat().some((layer) => isSensitive(this.context.namespace, layer + name));
-    const hidden = sensitive && !this.revealed.has(name);
+    const isMasked = sensitive && !this.revealed.has(name);
     const cells = this.stacks.map((stack, column) =>
-      this.keyCell(stack.flatMap((layer) => entries[layer] ?? []), this.layers[column] + name, file));
+      this.keyCell(stack.flatMap((layer) => entries[layer] ?? []), this.layers[column] + name, isFile));
     // For an expanded file, `fields` is its fields, or a message that says why they can't be compared.
-    const open = fields !== undefined;
+    const expanded = fields !== undefined;
     const fieldElements = Array.isArray(fields)
-      ? this.fieldLines(row, fields, running, hidden, onlyDifferences)
+      ? this.fieldLines(row, fields, running, isMasked, onlyDifferences)
       : undefined;
     // Sensitive values that haven't been fetched can't be compared.
     const unfetched = Object.values(entries).some((entry) => entry.hidden);
     const differs = fieldElements ? fieldElements.length > 0 : cells.some((_, column) => this.differs(cells, column));
     const notable = unfetched || differs || warnings.length > 0 || running.flat().length > 0;
     if (onlyDifferences && !notable) return [];
-    const opener = file && h('button', {
-      'type': 'button', 'class': 'opener', 'aria-expanded': String(open), 'onclick': () => this.page.toggle(name, !open)
+    const opener = isFile && h('button', {
+      'type': 'button', 'class': 'opener', 'aria-expanded': String(expanded),
+      'onclick': () => this.page.toggle(name, !expanded)
     }, icon('chevron'), bidiText(name));
     const reveal = sensitive && h('button', {
-      'type': 'button', 'class': 'quiet', 'aria-label': `Reveal ${name}`, 'aria-pressed': String(!hidden),
+      'type': 'button', 'class': 'quiet', 'aria-label': `Reveal ${name}`, 'aria-pressed': String(!isMasked),
       'onclick': () => this.reveal(name)
     }, icon('eye'));
     return [
-      h('tr', { class: file && 'file' },
+      h('tr', { class: isFile && 'file' },
         h('th', { scope: 'row' }, h('div', { class: 'cell' }, opener || [icon('file'), bidiText(name)], reveal)),
+        // A file's own row shows only line counts, which need no mask. If its fields are listed, they carry the
+        // highlights.
         cells.map((_, column) => this.cell(row, cells, column,
-          { hidden: hidden && !file, highlight: !fieldElements && !unfetched, running: running[column] }))),
+          { hidden: isMasked && !isFile, highlight: !fieldElements && !unfetched, running: running[column] }))),
       ...warnings.map((warning) => this.note(`Warning: ${warning}`)),
       ...fieldElements ?? [],
       typeof fields === 'string' && this.note(`The fields can't be compared: ${fields}`),
@@ -180,13 +189,13 @@ export class Matrix {
   }
 
   /**
-   * Returns one environment's cell for a whole key.
+   * Returns one environment's cell for a whole key, or undefined if the key is neither stored nor pending there.
    * @param {Entry[]} sources
    * @param {string} key the column's own
-   * @param {boolean} file
+   * @param {boolean} isFile
    * @returns {Cell | undefined}
    */
-  keyCell(sources, key, file) {
+  keyCell(sources, key, isFile) {
     const from = sources.at(-1);
     // null is a pending deletion, and undefined means that no value is pending.
     const pending = staged(this.context.namespace, key)?.value;
@@ -194,9 +203,9 @@ export class Matrix {
     if (!value) return undefined;
     // `sources` has the key's entries in layer order. A file merges them all, but for any other key only the last
     // counts.
-    const id = JSON.stringify((file ? sources : sources.slice(-1))
+    const id = JSON.stringify((isFile ? sources : sources.slice(-1))
       .map(({ type, text, base64 }) => [type, text ?? base64]));
-    const content = file
+    const content = isFile
       ? remark(count(toEditor(value.text ?? '').trimEnd().split('\n').length, 'line'))
       : preview(value);
     // A key that exists only in the tray has no stored entry, so it gets a placeholder with revision 0.
@@ -252,9 +261,7 @@ export class Matrix {
 
   /**
    * Returns a field's text in the tray, if the tray changes it.
-   * @param {string} key
-   * @param {string} pointer
-   * @param {Map<Value, Map<string, string>>} cache
+   * @param {string} key @param {string} pointer @param {Map<Value, Map<string, string>>} cache
    */
   pendingField(key, pointer, cache) {
     const item = staged(this.context.namespace, key);
@@ -270,8 +277,8 @@ export class Matrix {
    * @param {(Cell | undefined)[]} cells @param {number} column
    */
   differs(cells, column) {
-    const before = this.compared[this.compared.indexOf(column) - 1];
-    return before !== undefined && (cells[column]?.id ?? '') !== (cells[before]?.id ?? '');
+    const previous = this.compared[this.compared.indexOf(column) - 1];
+    return previous !== undefined && (cells[column]?.id ?? '') !== (cells[previous]?.id ?? '');
   }
 
   /**
@@ -319,51 +326,47 @@ export class Matrix {
 
   /**
    * Returns the button that copies a value to the next environment, or undefined if that doesn't apply.
-   * @param {Row} row
-   * @param {(Cell | undefined)[]} cells
-   * @param {number} column
-   * @param {string} subject
+   * @param {Row} row @param {(Cell | undefined)[]} cells @param {number} column @param {string} subject
    * @param {FieldSelection} [selection]
    */
   promoteButton(row, cells, column, subject, selection) {
     const pointer = selection?.pointer;
-    const next = this.compared.includes(column) ? this.compared[this.compared.indexOf(column) + 1] : undefined;
+    const toColumn = this.compared.includes(column) ? this.compared[this.compared.indexOf(column) + 1] : undefined;
     const source = row.entries[this.layers[column]];
-    // Offer only a stored value of the column's own layer that differs from the next column, in a row with nothing
-    // hidden.
-    if (next === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden)
-        || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, next)) {
+    // There must be a next column, and its value must differ. The value must be stored in this column's own layer, so
+    // neither inherited nor pending. A `hidden` entry came without its sensitive value, and can't be compared.
+    if (toColumn === undefined || !source || Object.values(row.entries).some(({ hidden }) => hidden)
+        || cells[column]?.from !== source || cells[column].pending || !this.differs(cells, toColumn)) {
       return undefined;
     }
-    const key = this.layers[next] + row.name;
-    const base = row.entries[this.layers[next]] ?? null;
-    // Don't offer a promotion into an environment that inherits from this layer.
-    if (this.stacks[next].includes(this.layers[column]) || !may(this.context.caller, 'write', key)
+    const key = this.layers[toColumn] + row.name;
+    const base = row.entries[this.layers[toColumn]] ?? null;
+    // There is nothing to promote if the target already inherits from this layer, or stores the same whole value.
+    if (this.stacks[toColumn].includes(this.layers[column]) || !may(this.context.caller, 'write', key)
         || (!pointer && sameValue(source, base))) {
       return undefined;
     }
     // Promoting a whole file replaces all of the target's fields, so the user first confirms the diff.
-    const whole = !pointer && hasFields(row);
-    const alreadyStaged = cells[next]?.pending && !whole;
+    const isWholeFile = !pointer && hasFields(row);
+    const alreadyStaged = cells[toColumn]?.pending && !isWholeFile;
     const copy = () =>
-      (selection && pointer ? this.promoteField(row, selection, column, next) : this.promote(source, key, base));
+      (selection && pointer ? this.promoteField(row, selection, column, toColumn) : this.promote(source, key, base));
     const promote = () => {
-      if (whole) this.confirmFilePromotion(source, key, base, [this.names[next], this.names[column]]);
+      if (isWholeFile) this.confirmFilePromotion(source, key, base, [this.names[toColumn], this.names[column]]);
       else this.promotions = this.promotions.then(copy);
     };
-    const label = whole ? `Compare ${subject} with ${this.names[next]}` : `Promote ${subject} to ${this.names[next]}`;
+    const label = isWholeFile
+      ? `Compare ${subject} with ${this.names[toColumn]}`
+      : `Promote ${subject} to ${this.names[toColumn]}`;
     return h('button', {
       'type': 'button', 'class': 'quiet promote', 'aria-label': label, 'title': label,
       'aria-disabled': alreadyStaged && 'true', 'onclick': () => alreadyStaged || promote()
-    }, whole ? 'Compare' : 'Promote', icon(alreadyStaged ? 'check' : 'arrow'));
+    }, isWholeFile ? 'Compare' : 'Promote', icon(alreadyStaged ? 'check' : 'arrow'));
   }
 
   /**
    * Shows the diff of a whole file, and promotes the file on confirmation.
-   * @param {Entry} source
-   * @param {string} key
-   * @param {Entry | null} base
-   * @param {[string, string]} labels
+   * @param {Entry} source @param {string} key @param {Entry | null} base @param {[string, string]} labels
    */
   confirmFilePromotion(source, key, base, labels) {
     const { namespace } = this.context;
@@ -373,7 +376,10 @@ export class Matrix {
       { label: 'Add to changes', run: () => this.promote(source, key, base) });
   }
 
-  /** Stages a whole value. @param {Entry} source @param {string} key @param {Entry | null} base */
+  /**
+   * Stages a copy of the whole value of `source` to `key`. `base` is the entry that it replaces, if any.
+   * @param {Entry} source @param {string} key @param {Entry | null} base
+   */
   promote(source, key, base) {
     if (this.exposesSensitive(source, key)) return refuseExposure(key);
     const { namespace } = this.context;
@@ -385,29 +391,26 @@ export class Matrix {
 
   /**
    * Stages one field, on top of any pending change to the target file.
-   * @param {Row} row
-   * @param {FieldSelection} selection
-   * @param {number} column
-   * @param {number} next
+   * @param {Row} row @param {FieldSelection} selection @param {number} column @param {number} toColumn
    */
-  async promoteField(row, { pointer, fields }, column, next) {
+  async promoteField(row, { pointer, fields }, column, toColumn) {
     const { namespace, signal } = this.context;
     const source = row.entries[this.layers[column]];
-    const key = this.layers[next] + row.name;
+    const key = this.layers[toColumn] + row.name;
     if (this.exposesSensitive(source, key)) return refuseExposure(key);
     const refuse = (/** @type {Child} */ cause) => this.offerEditor(key, pointer, source.key, cause);
     // A numbered field such as FLAGS_0_ENABLED may belong to another item in the target. `list` then names the list,
     // and is '' if the list has no name.
-    const list = findAmbiguousList(pointer, storedValues(fields, column), this.pendingValues(key, fields, next));
+    const list = findAmbiguousList(pointer, storedValues(fields, column), this.pendingValues(key, fields, toColumn));
     if (list !== undefined) {
       return refuse([
         'It is unclear which item of ', h('code', {}, bidiText(list || row.name)),
-        ` this is in ${this.names[next]}, because the lists differ in their items or order.`
+        ` this is in ${this.names[toColumn]}, because the lists differ in their items or order.`
       ]);
     }
-    const earlier = staged(namespace, key);
-    const base = earlier?.value ? earlier.base : row.entries[this.layers[next]] ?? null;
-    const target = earlier?.value ?? base ?? { type: source.type, text: '' };
+    const pending = staged(namespace, key);
+    const base = pending?.value ? pending.base : row.entries[this.layers[toColumn]] ?? null;
+    const target = pending?.value ?? base ?? { type: source.type, text: '' };
     if ([source, target].some((file) => SOPS_MAC.test(file.text ?? ''))) {
       return void openDialog('This file is encrypted',
         h('p', {}, "SOPS can't decrypt a file with a field from another one. Change it with sops, and upload it."));
@@ -452,10 +455,7 @@ export class Matrix {
 
   /**
    * Explains why a field can't be copied automatically, and offers the editor.
-   * @param {string} key
-   * @param {string} field
-   * @param {string} from
-   * @param {Child} cause
+   * @param {string} key @param {string} field @param {string} from @param {Child} cause
    */
   offerEditor(key, field, from, cause) {
     openDialog('Promote this field in the editor', h('p', {}, cause, ' Nothing was changed.'),

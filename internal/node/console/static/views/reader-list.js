@@ -25,7 +25,11 @@ const POLL_MS = 1000;
 const PAGE_SIZE = 100;
 const MAX_ROWS = 1000;
 
-/** The tone of each state, in the order of display. @type {Record<string, string>} */
+/**
+ * The badge colour of each state, in the order of display. A silent reader has stopped reporting, an applying one
+ * hasn't yet accepted or rejected its configuration, and a leaving one was stopped on request.
+ * @type {Record<string, string>}
+ */
 const TONES = { rejected: 'danger', silent: 'warn', applying: 'accent', accepted: 'ok', leaving: '' };
 
 /** @type {Record<string, string>} */
@@ -67,16 +71,16 @@ export function readerList(viewScope, selection) {
       throw error;
     });
     // Compare ages in whole minutes, so that not every poll redraws the list.
-    const current = sentQuery + JSON.stringify(page,
+    const newState = sentQuery + JSON.stringify(page,
       (name, value) => (name === 'ageMillis' ? Math.floor(value / 60_000) : value));
     // Drop the response if the user has changed the filter in the meantime.
-    if (sentQuery !== JSON.stringify(query) || current === drawnState) return;
-    const around = { ...viewScope, path: selection.prefix };
+    if (sentQuery !== JSON.stringify(query) || newState === drawnState) return;
+    const prefixScope = { ...viewScope, path: selection.prefix };
     const [channels, releases] = page.readers.some(({ channel }) => channel)
-      ? await Promise.all([listChannels(around), listReleases(around)])
+      ? await Promise.all([listChannels(prefixScope), listReleases(prefixScope)])
       : [[], []];
     if (sentQuery !== JSON.stringify(query)) return;
-    drawnState = current;
+    drawnState = newState;
     refill(content, draw(page, (reader) => groupHeading(reader, channels, releases, short)));
   });
 
@@ -85,15 +89,15 @@ export function readerList(viewScope, selection) {
 
   /**
    * Draws the state filters and the groups. `matching` counts all readers that match, and `readers` has the first of
-   * them. `incomplete` says why some may be missing. `group` returns a reader's heading.
+   * them. `incomplete` says why some may be missing. `headingOf` returns a reader's heading.
    * @param {Readers} page
-   * @param {(reader: Reader) => string} group
+   * @param {(reader: Reader) => string} headingOf
    */
-  function draw({ incomplete, counts, matching, readers }, group) {
+  function draw({ incomplete, counts, matching, readers }, headingOf) {
     /** @type {Map<string, Reader[]>} */
     const groups = new Map();
     for (const reader of sortByUrgency(readers)) {
-      groups.set(group(reader), [...groups.get(group(reader)) ?? [], reader]);
+      groups.set(headingOf(reader), [...groups.get(headingOf(reader)) ?? [], reader]);
     }
     const states = Object.keys(TONES).filter((state) => counts[state] > 0 || state === query.state);
     return [
@@ -120,8 +124,8 @@ export function readerList(viewScope, selection) {
 }
 
 /**
- * Returns the heading of a reader's group, such as "Running v42". A reader reports only a revision: the revision of
- * its release, or a later one if the stable release has equal content.
+ * Returns the heading of a reader's group, such as "Running v42". A reader's report has a revision but no release
+ * name, so this looks for the release with that revision.
  * @param {Reader} reader
  * @param {Channel[]} channels
  * @param {Release[]} releases
@@ -130,12 +134,14 @@ export function readerList(viewScope, selection) {
 function groupHeading({ channel: name, state, revision, candidate }, channels, releases, short) {
   if (!name) return 'Without a channel: the stored keys, or a named release';
   const { stable, stableSince = Infinity, previous, rollout } = channels.find((channel) => channel.name === name) ?? {};
-  // Several releases can have the same revision, so try the likeliest first.
+  // Several releases can have the same revision, so try the likeliest first. Last come the channel's other releases
+  // with generated names, such as prod-r41.
   const releaseNames = [
     candidate && rollout?.release, stable, rollout?.release, previous,
     ...releases.map((one) => one.name).filter((one) => one.startsWith(`${name}-r`))
   ];
-  // If no release has the revision, but it is no older than `stableSince`, the reader has the stable release.
+  // A reader of the stable release may report a later revision with equal content. So if no release matches, any
+  // revision from `stableSince` on, when the stable release last changed, means that release.
   const release = releaseNames.find((one) =>
     releases.some((other) => other.name === one && other.revision === revision))
     || (revision && (revision >= stableSince ? stable : `revision ${revision}`));

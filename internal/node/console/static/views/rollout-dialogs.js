@@ -27,8 +27,9 @@ import { channelLink } from './rollout-summary.js';
 const splitCommas = (text) => text.split(',').map((word) => word.trim()).filter(Boolean);
 
 /**
- * Returns a notice of the withdrawn or undone changes that a rollout brings back, or false if there are none.
- * `prefix` must cover the channel, and the release.
+ * Warns if a rollout would bring back changes of an earlier rollout that was withdrawn or undone. Those actions leave
+ * the change in the stored keys, so the next release has it again. Returns false if there are no such changes.
+ * `prefix` must cover the keys of both the channel and the release.
  * @param {{namespace: string, signal: AbortSignal}} viewScope
  * @param {Channel} channel
  * @param {{release?: string, revision?: number, prefix?: string}} source
@@ -91,7 +92,7 @@ export function channelDialog(namespace, folder, old) {
 }
 
 /**
- * Previews a rollout of a release or of the live keys, and starts exactly that.
+ * Previews a rollout of the release `source`, or without it of the currently stored keys, and starts exactly that.
  * @param {ViewScope} viewScope
  * @param {Channel} channel
  * @param {Release} [source]
@@ -108,23 +109,23 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   const revision = release || reply instanceof Problem ? undefined : reply.revision;
   const withdrawn = !(reply instanceof Problem)
     && await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
+  // The requests took time. Don't interrupt a user who has since left the page or opened another dialog.
   if (signal.aborted || document.querySelector('dialog[open]')) return undefined;
   if (reply instanceof Problem) return openDialog(title, problemNotice(reply));
   const lifetime = childController(signal);
   const replacedRollout = runningRollout(channel);
   const reason = h('input', { maxlength: 512, placeholder: 'What changes, and why', value: offer.reason });
-  // The checkbox "Skip the steps".
-  const now = h('input', { type: 'checkbox' });
+  const skipSteps = h('input', { type: 'checkbox' });
   const effect = h('p', { class: 'muted' });
   // Says who gets the release when. A channel's first release goes to all readers at once.
-  const describe = () =>
+  const updateEffect = () =>
     fill(effect, policy.approvers.length > 0 && `${policy.approvers.join(' or ')} must approve it first. `,
-      !stable || now.checked
+      !stable || skipSteps.checked
         ? 'Every reader gets it at once.'
         : `Readers get it in steps: ${policy.steps.join(', ')}.`);
-  now.addEventListener('change', describe);
+  skipSteps.addEventListener('change', updateEffect);
   const dialog = openDialog(title, [
-    h('div', { class: 'stack tight' }, offer.lead, describe()),
+    h('div', { class: 'stack tight' }, offer.lead, updateEffect()),
     withdrawn,
     replacedRollout && notice('warn', `This replaces the rollout of ${replacedRollout.release}`),
     stable && policy.checks.length > 0 && notice('warn', "The console doesn't run the channel's checks",
@@ -132,7 +133,7 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
       command(
         `conclave rollout wait ${namespace} ${name} ${policy.checks.map((check) => `--check ${check}=COMMAND`).join(' ')}`)),
     field('Reason', reason),
-    stable && h('label', { class: 'row' }, now, 'Skip the steps'),
+    stable && h('label', { class: 'row' }, skipSteps, 'Skip the steps'),
     releaseChanges({ namespace, signal: lifetime.signal }, { ...keysOf(policy), from: stable, to: release, revision }),
   ], {
     label: 'Start',
@@ -140,7 +141,8 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
       // Send no condition while a rollout runs, because each of its steps changes the channel's revision.
       const condition = replacedRollout ? {} : ifUnchanged(channel);
       await sendRolloutAction(namespace, channel,
-        { action: 'start', release, revision, now: now.checked, reason: reason.value }, condition, source?.prefix);
+        { action: 'start', release, revision, now: skipSteps.checked, reason: reason.value },
+        condition, source?.prefix);
       emit('change');
       location.assign(channelLink(namespace, channel));
     },

@@ -11,8 +11,7 @@ import { withdrawalDetails } from './withdrawal.js';
 /** @import {Child} from '../lib/dom.js' */
 /** @import {ViewScope} from '../lib/releases.js' */
 
-// A rollout gives a release to a growing share of a channel's readers, such as 1, 10% and 100%. `step` counts from 1,
-// and `first` names the first reader. The bake is the time for which a step is observed.
+// A rollout gives a release to a growing share of a channel's readers, in steps such as one reader, 10% and 100%.
 
 /**
  * Returns the card. It warns if the channel is held (it serves no release), or if the rollout is halted (only readers
@@ -74,21 +73,26 @@ function failedOnFirstReader({ first, endedBy, reason = '' }) {
  * @param {Rollout} rollout
  */
 function steps({ policy }, rollout) {
-  const { state, step, steps: shares = policy.steps, first, progress, awaitsApproval, approvedBy } = rollout;
-  // Show a cross only if the first reader failed, because it appears next to that reader's name.
+  const { state, step, steps: shares = policy.steps, first: firstReader, progress, awaitsApproval, approvedBy } =
+    rollout;
+  // Show a cross only if the first reader failed. The cross appears next to that reader's name, and would otherwise
+  // blame it for an unrelated withdrawal.
   const firstReaderFailed = failedOnFirstReader(rollout);
   // The display state of the step that the rollout has reached.
-  const current = (state !== 'withdrawn' && 'current') || (firstReaderFailed ? 'failed' : 'stopped');
+  const reachedState = (state !== 'withdrawn' && 'current') || (firstReaderFailed ? 'failed' : 'stopped');
   // Only a completed rollout can be undone, so both states show the same steps.
   const finished = state === 'completed' || state === 'undone';
   const list = shares.map((share, i) => {
     const label = share === '1' ? 'One reader' : share;
+    // `step` is the step that the rollout has reached, counted from 1.
     if (i + 1 > step) return stepItem(label, 'ahead', finished && 'skipped');
-    if (i + 1 < step || finished) return stepItem(label, 'done', share === '1' && first);
+    if (i + 1 < step || finished) return stepItem(label, 'done', share === '1' && firstReader);
     const counts =
       progress && `${progress.accepted} of ${progress.accepted + progress.pending + progress.failed} accepted`;
+    // The bake is the time for which a step is observed before the next one starts.
     const bakeFraction = progress?.bakeLeftMillis ? 1 - progress.bakeLeftMillis / policy.bakeMillis : 0;
-    return stepItem(label, current, current === 'stopped' ? 'stopped here' : counts || (share === '1' && first),
+    return stepItem(label, reachedState,
+      reachedState === 'stopped' ? 'stopped here' : counts || (share === '1' && firstReader),
       bakeFraction);
   });
   if (approvedBy) return [stepItem('Approval', 'done', author(approvedBy)), ...list];

@@ -72,7 +72,8 @@ export const listWithFailures = async (viewScope) => Promise.all((await listChan
   .map(async (channel) => ({ ...channel, failures: await readFailures(viewScope, channel) })));
 
 /**
- * Formats a value for a row. Returns undefined unless it is absent or one short line of text.
+ * Formats a value for a row: a short line of text as it is, and a missing value as 'absent'. Returns undefined for
+ * any other value.
  * @param {Value} [value]
  */
 const shortValue = (value) => (value
@@ -90,16 +91,17 @@ const shortValue = (value) => (value
 export async function withDrift(viewScope, channel) {
   const { stable } = channel;
   if (!stable) return channel;
-  const { items: all, more } = await diffFromRelease(viewScope, channel, stable);
-  if (all.length === 0 && !more) return channel;
+  const { items: differing, more } = await diffFromRelease(viewScope, channel, stable);
+  if (differing.length === 0 && !more) return channel;
   // The channel's prefix may hold several environments, so keep only the keys that its readers may merge.
-  const used = await withUsages(viewScope, channel);
-  const items = all.filter(({ key }) => mayUse(used, key));
+  const withReaders = await withUsages(viewScope, channel);
+  const items = differing.filter(({ key }) => mayUse(withReaders, key));
   const drift = await Promise.all(items.slice(0, KEYS_SHOWN).map(async (change) => {
     // `before` is the release's value. Another layer may override it, so show it as running only if readers are known
     // to get it.
-    const runs = await readersGetReleasedValue(viewScope, used, stable, change);
-    return { key: change.key, running: runs ? shortValue(change.before) : undefined, stored: shortValue(change.after) };
+    const isServed = await readersGetReleasedValue(viewScope, withReaders, stable, change);
+    return { key: change.key, running: isServed ? shortValue(change.before) : undefined,
+      stored: shortValue(change.after) };
   }));
   return {
     ...channel, drift,
@@ -129,6 +131,7 @@ export function channelRow(namespace, channel, title = channel.name) {
         ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}`
         : [stable, runningRollout(channel)?.release].filter(Boolean).join(' → ') || 'no release',
       comment && [' · ', bidiText(comment)]),
+    // The leader withdraws a failed rollout without an author. Show only the time then, instead of "anonymous".
     h('span', { class: 'muted small' }, time && (by || !rolledBack ? byline(by, time) : relativeTime(time))),
     Boolean(failures) && h('span', { class: 'drift small' }, 'Readers: ', bidiText(failures ?? '')),
     // Unless a rollout is in progress, list the drift, such as "db/pool runs as 10, but is stored as 20".
@@ -142,8 +145,8 @@ export function channelRow(namespace, channel, title = channel.name) {
 }
 
 /**
- * Reports whether readers fail, or a rollout runs or has just ended. A completed rollout counts only if it replaced a
- * release.
+ * Reports whether readers fail, or a rollout runs or has just ended. The completed first rollout of a channel, which
+ * has no `previous` release, doesn't count.
  * @param {Summary} channel
  */
 const needsAttention = ({ rollout, previous, failures }) => Boolean(failures) || rollout?.state === 'running'

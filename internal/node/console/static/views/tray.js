@@ -101,7 +101,8 @@ class Drawer {
       this.previousMessage = savedMessage;
     }
     this.saveMessage();
-    // The tray also notifies when it learns whether a key is sensitive. That must not cancel a Publish.
+    // Redraw when the tray changes. But it also notifies when it merely learns that a key is sensitive, and update
+    // would then cancel a Publish of the same items.
     on('tray', () => this.isPublishingTicked() || this.update(), signal);
     on('token', () => this.update(), signal);
     addEventListener('hashchange', () => this.close(), { signal });
@@ -148,7 +149,8 @@ class Drawer {
     this.checkResult = undefined;
     // A stripped item was saved without its possibly sensitive contents, so fetch them again.
     for (const item of items.filter(({ stripped }) => stripped)) {
-      // Ignore a pruned version, which affects only its own item.
+      // Stop only for an error that a retry or a sign-in can fix. Others, such as a pruned version, affect just one
+      // item.
       const problem = await restoreContents(item).catch(Problem.from);
       if (problem?.retryable || problem?.status === 401) return this.fail(problem);
     }
@@ -163,7 +165,11 @@ class Drawer {
     showTray(name, {});
   }
 
-  /** Checks the ticked items on the node, and shows the result. @param {AbortSignal} signal */
+  /**
+   * Checks the ticked items on the node, and sets and shows checkResult. If the store already has some of the
+   * changes, it removes those from the tray instead, which starts a new check.
+   * @param {AbortSignal} signal
+   */
   async check(signal) {
     const { ticked } = this;
     if (ticked.length === 0) return;
@@ -171,12 +177,13 @@ class Drawer {
       checkItems(ticked, signal),
       affectedChannels(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
     ]);
-    // Read the keys too, because the node reports only the first conflict, and compares only revisions.
-    // An item's `base` is the entry that the user saw, or null for a new key.
-    const compared = findings.some(({ kind }) => kind === 'conflict') ? ticked : ticked.filter(({ base }) => base);
-    const current = await readKeys(this.namespace, compared.map(({ key }) => key));
+    // Find the conflicts by comparing each key with its `base`, the entry that the user saw. The node's check reports
+    // only the first conflict, and compares only revisions, which a re-created cluster reuses. A new key has no base,
+    // and is read only if the node has reported a conflict.
+    const toReread = findings.some(({ kind }) => kind === 'conflict') ? ticked : ticked.filter(({ base }) => base);
+    const current = await readKeys(this.namespace, toReread.map(({ key }) => key));
     const theirs =
-      new Map(current.flatMap((entry, i) => (sameEntry(entry, compared[i].base) ? [] : [[compared[i].key, entry]])));
+      new Map(current.flatMap((entry, i) => (sameEntry(entry, toReread[i].base) ? [] : [[toReread[i].key, entry]])));
     if (signal.aborted) return;
     // An earlier attempt may have been applied without a reply.
     const alreadyStored = ticked.filter(({ key, value }) => theirs.has(key) && sameValue(theirs.get(key), value));
@@ -255,7 +262,7 @@ class Drawer {
    */
   async publish(despiteErrors) {
     const { signal } = this.checking;
-    const seen = JSON.stringify(this.checkResult?.findings ?? []);
+    const shownFindings = JSON.stringify(this.checkResult?.findings ?? []);
     try {
       await this.check(signal);
     } catch (error) {
@@ -263,9 +270,10 @@ class Drawer {
       return;
     }
     const { checkResult, ticked } = this;
-    // The user must have seen each finding.
+    // Stop if the items have changed, the store would refuse them, or there are findings that the user hasn't seen.
+    // The drawer now shows those, so the next press can publish.
     if (signal.aborted || !checkResult?.accepted
-        || (checkResult.findings.length > 0 && JSON.stringify(checkResult.findings) !== seen)) return;
+        || (checkResult.findings.length > 0 && JSON.stringify(checkResult.findings) !== shownFindings)) return;
     if (!despiteErrors && checkResult.findings.some(({ severity }) => severity === 'error')) return;
     fill(this.status, h('p', { class: 'muted' }, 'Publishing…'));
     const result = await publishItems(ticked, this.message.value).catch(Problem.from);

@@ -213,7 +213,7 @@ var testedElsewhere = map[string]string{
 	"channels per namespace":                  "TestTheLimitsOfANamespaceFollowTheLevel",
 	"channels below feature level 7":          "TestChannelLimits",
 	"schemas per namespace":                   "TestStoredDataLimitsAreExact",
-	"idempotency keys per namespace":          "TestANamespaceWithTooManyKeptResultsRefusesMore",
+	"idempotency keys per namespace":          "TestIdempotencyRecordLimitPerNamespace",
 	"keys per revision":                       "TestStoredDataLimitsAreExact",
 	"bytes per revision":                      "TestStoredDataLimitsAreExact",
 	"default store quota":                     "TestAQuotaThatIsFullIs507AndDeletesGoOn",

@@ -108,8 +108,8 @@ func (w *world) isOver() bool {
 	}
 	// In each step, pods may take Timeout to start working, and must then work for Bake. Two extra steps are a
 	// margin, since the first step can run twice.
-	policy := &w.store.channel.Policy
-	longestRollout := (len(w.store.channel.Steps()) + 2) * seconds(policy.Bake+policy.Timeout)
+	policy := &w.channel.Policy
+	longestRollout := (len(w.channel.Steps()) + 2) * seconds(policy.Bake+policy.Timeout)
 	// Each new rollout moves the deadline. Only the first maxAttempts do so, or endless retries would keep the run
 	// going forever.
 	lastStart := w.attempts[min(len(w.attempts), maxAttempts)-1].startedAt
@@ -126,18 +126,18 @@ func (w *world) isOver() bool {
 // have had time to follow the last one.
 func (w *world) hasConverged() bool {
 	// A rollout is running or has yet to start, or the operator has scheduled a retry.
-	if !w.gitRolloutHasEnded() || w.operator.status.Rollout.NextRetryTime != nil {
+	if !w.gitRolloutHasEnded() || w.status.Rollout.NextRetryTime != nil {
 		return false
 	}
 	quietFor := w.now - max(w.lastAttempt().endedAt, w.lastEventAt)
-	withdrawn := w.store.channel.Rollout.State == config.RolloutWithdrawn
+	withdrawn := w.channel.Rollout.State == config.RolloutWithdrawn
 	switch {
 	// Every back-off and update has had time to end, so pods that are still unhealthy will stay so.
 	case quietFor > settlingTime:
 		return true
 	// The operator may yet decide to retry. It needs up to reactionTime to notice any withdrawal. A good change can
 	// also be retried much later, as when pods begin to fail without it, so it gets all of settlingTime.
-	case withdrawn && (quietFor <= reactionTime || !w.scenario.isBad(w.operator.gitVersion)):
+	case withdrawn && (quietFor <= reactionTime || !w.isBad(w.gitVersion)):
 		return false
 	}
 	// An export's pods change their version only by restarting, which can outlast the rollout. Stop early only if
@@ -150,9 +150,9 @@ func (w *world) gitRolloutHasEnded() bool {
 	// Digest is the version that the operator last saw, and Release the version of the last rollout. Held is the
 	// reason for which the channel refuses all readers, as after a restore from an old backup. It takes another
 	// rollout to end such a hold.
-	name := w.operator.gitVersion.String()
-	return !w.rolloutIsRunning() && w.operator.status.Digest == name &&
-		w.store.channel.Rollout.Release.Name == name && w.store.channel.Held == ""
+	name := w.gitVersion.String()
+	return !w.rolloutIsRunning() && w.status.Digest == name &&
+		w.channel.Rollout.Release.Name == name && w.channel.Held == ""
 }
 
 // at schedules an event. The trace shows its name.

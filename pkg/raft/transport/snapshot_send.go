@@ -116,7 +116,7 @@ func (t *Transport) streamChunks(s *session, r io.Reader, result chan error) (wr
 	buffer := make([]byte, chunkBytes)
 	for {
 		n, readErr := fillChunk(r, buffer)
-		if readErr != nil && readErr != io.EOF { //nolint:errorlint // A wrapped EOF is a failure.
+		if readErr != nil && readErr != io.EOF { // A wrapped EOF is a failure.
 			return written, fmt.Errorf("%w: %w", errUnreadable, readErr)
 		}
 		if n > 0 {

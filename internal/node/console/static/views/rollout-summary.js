@@ -72,7 +72,7 @@ export const listWithFailures = async (viewScope) => Promise.all((await listChan
   .map(async (channel) => ({ ...channel, failures: await readFailures(viewScope, channel) })));
 
 /**
- * Formats a value for a row: a short line of text as it is, and a missing value as 'absent'. Returns undefined for
+ * Formats a value for a row: a short line of text inline, and a missing value as 'absent'. Returns undefined for
  * any other value.
  * @param {Value} [value]
  */

@@ -45,7 +45,8 @@ func (l *Loop) resolveAdminRequest(r raft.ProposalResult) bool {
 		// A successful leadership transfer has no log entry.
 		l.finishAdminRequest(req, Answer{})
 	default:
-		req.index, req.term = r.Index, r.Term
+		req.index = r.Index
+		req.term = r.Term
 		if old := l.adminRequests.changing; old != nil {
 			// The core accepted a new change. So the old change's entry was either overwritten or
 			// completed by another leader, and the loop can't tell which.

@@ -19,7 +19,7 @@ func (l *Loop) planForkBackup() {
 	if !l.core.ForkBackupDue() || l.forkBackup.saving || l.forkBackup.backoffTicks > 0 {
 		return
 	}
-	if l.snapshots.inProgress || l.queuedRestore != nil || l.restoreInFlight {
+	if l.snapshots.inProgress || l.hasUnfinishedRestore() {
 		return
 	}
 	l.forkBackup.saving = true

@@ -42,5 +42,5 @@ func (r *Replica) ReportHashes(ctx context.Context, take func() []raft.StateHash
 
 // isReplacingState reports whether the core has accepted a snapshot that the state machine hasn't restored yet.
 func (l *Loop) isReplacingState() bool {
-	return l.core.InstallPending() || l.queuedRestore != nil || l.restoreInFlight
+	return l.core.InstallPending() || l.hasUnfinishedRestore()
 }

@@ -26,14 +26,20 @@ type Loop struct {
 	applied raft.Index
 	// writing is the Write in flight, or nil if the storage is idle.
 	writing *raft.Write
-	// queuedRestore is a received snapshot that the state machine must restore. It waits here until the
-	// Write that installs it is durable.
-	queuedRestore *raft.SnapshotMeta
-	// restoreInFlight is true from when a restore goes to the state machine until its Applied event.
+
+	// A snapshot from the leader reaches the state machine in three stages:
+	//
+	//  1. core.InstallPending(): the core has accepted the snapshot, and its next Write installs it.
+	//  2. queuedRestore: the storage has that Write, and the snapshot waits until the Write is durable.
+	//  3. restoreInFlight: the state machine has been told to restore it. An Applied event ends this stage.
+	//
+	// A second snapshot stays in stage 1 while the first is in stage 3.
+	queuedRestore   *raft.SnapshotMeta
 	restoreInFlight bool
 	// queuedApplies holds committed entries that have not gone to the state machine yet. They go after
 	// queuedRestore, in order.
 	queuedApplies []ApplyWork
+
 	// parked is set if the member was quarantined (see raft.ParkCause) at the last call of failRequestsIfParked.
 	// While it is set, new proposals, reads and snapshot requests fail at once.
 	parked bool
@@ -100,7 +106,8 @@ func (l *Loop) Handle(event Event) {
 	case SpaceMeasured:
 		l.handleSpaceMeasured(e.Space)
 	case HeadroomMeasured:
-		l.reclaim.canTrim, l.reclaim.headroom = true, e
+		l.reclaim.canTrim = true // Only a storage that can trim its log reports headroom.
+		l.reclaim.headroom = e
 	case Trimmed:
 		l.handleTrimmed(e)
 	case Applied:
@@ -120,11 +127,8 @@ func (l *Loop) Handle(event Event) {
 
 // cancel answers the request of a caller that has stopped waiting.
 func (l *Loop) cancel(id raft.RequestID) {
-	// A postponed proposal did reach a leader, which wasn't ready for it, so ErrNoLeader would be wrong.
-	if p := l.proposals.byID[id]; p != nil && p.postponed {
-		p.giveUp(l, ErrOverloaded)
-	} else if p != nil {
-		p.giveUp(l, ErrNoLeader)
+	if prop := l.proposals.byID[id]; prop != nil {
+		l.cancelProposal(prop)
 	}
 	if caller := l.readers.byID[id]; caller != nil {
 		l.cancelRead(caller)
@@ -138,30 +142,50 @@ func (l *Loop) cancel(id raft.RequestID) {
 // handleApplied handles the state machine's report that an ApplyWork is done.
 func (l *Loop) handleApplied(e Applied) {
 	if e.Work.Restore != nil {
-		l.restoreInFlight = false
-		l.applied = e.Work.Restore.Index
-		l.snapshots.resetAfterRestore(l.applied)
-		l.resolveSnapshotRequests(l.applied)
-		l.retryAfterRestore(e.Work.Restore)
-		l.resolveRestoredChange(e.Work.Restore)
-	} else if n := len(e.Work.Entries); n > 0 {
-		restoreFollows := l.queuedRestore != nil || l.restoreInFlight
-		if !restoreFollows {
-			l.forwardSelfCheck(e)
-		}
-		l.applied = e.Work.Entries[n-1].Index
-		l.snapshots.countApplied(e.Work.Entries, l.options.CommandBytes)
-		l.resolveAppliedProposals(e.Work.Entries, e.Results)
-		l.resolveAppliedChange(e.Work.Entries)
-		if restoreFollows {
-			// A snapshot will be restored after these entries. The core has already moved on to that
-			// snapshot, so it must not be given their older index.
+		l.finishRestore(e.Work.Restore)
+	} else if len(e.Work.Entries) > 0 {
+		if l.hasUnfinishedRestore() {
+			// A snapshot will be restored after these entries. The core has already moved on to that snapshot,
+			// so it must not be given their older index or state hashes.
+			l.finishEntries(e.Work.Entries, e.Results)
 			return
 		}
+		l.forwardSelfCheck(e)
+		l.finishEntries(e.Work.Entries, e.Results)
 	}
 	l.core.Applied(l.applied)
 	l.failRequestsIfParked()
 	l.releaseReads()
+}
+
+// finishRestore records that a snapshot has replaced the state. It answers or retries the requests that the
+// snapshot may cover.
+func (l *Loop) finishRestore(snapshot *raft.SnapshotMeta) {
+	l.restoreInFlight = false
+	l.applied = snapshot.Index
+	l.snapshots.resetAfterRestore(l.applied)
+	l.resolveSnapshotRequests(l.applied)
+	l.retryAfterRestore(snapshot)
+	l.resolveRestoredChange(snapshot)
+}
+
+// finishEntries records that one or more entries were applied, and answers the requests that created them.
+func (l *Loop) finishEntries(entries []raft.Entry, results []any) {
+	l.applied = entries[len(entries)-1].Index
+	l.snapshots.countApplied(entries, l.options.CommandBytes)
+	l.resolveAppliedProposals(entries, results)
+	l.resolveAppliedChange(entries)
+}
+
+// hasUnfinishedRestore reports whether the core has handed out a snapshot that the state machine has yet to
+// restore.
+func (l *Loop) hasUnfinishedRestore() bool {
+	return l.queuedRestore != nil || l.restoreInFlight
+}
+
+// isInstallInFlight reports whether the storage is saving a Write that installs a snapshot.
+func (l *Loop) isInstallInFlight() bool {
+	return l.writing != nil && l.writing.Snapshot != nil
 }
 
 // isMember reports whether this member is in the active configuration.
@@ -188,16 +212,31 @@ func (l *Loop) answer(a Answer) {
 // LastWord returns nil if the disk is already up to date, or if a snapshot is waiting to be
 // installed, because the disk then still holds the previous state.
 func (l *Loop) LastWord() *raft.Write {
-	hard := l.core.HardState(l.core.Durable())
-	installing := (l.writing != nil && l.writing.Snapshot != nil) || l.core.InstallPending()
-	parkedUnsaved := hard.Parked && (l.writing != nil || !l.core.SavedParked())
-	// A shutdown may drop the pending Write, and with it the commit index that it carries.
-	commitPending := l.writing != nil && l.writing.HardState.Commit == hard.Commit
-	commitUnsaved := (hard.Commit > l.core.SavedCommit() || commitPending) && l.core.Space() != raft.SpaceFull
-	if installing || (!parkedUnsaved && !commitUnsaved) {
+	if l.isInstallInFlight() || l.core.InstallPending() {
 		return nil
 	}
-	return &raft.Write{HardState: hard, HardStateChanged: true}
+	final := l.core.HardState(l.core.Durable())
+	mustSaveParked := final.Parked && !l.isParkedFlagDurable()
+	mustSaveCommit := !l.isCommitDurable(final.Commit) && l.core.Space() != raft.SpaceFull
+	if mustSaveParked || mustSaveCommit {
+		return &raft.Write{HardState: final, HardStateChanged: true}
+	}
+	return nil
+}
+
+// isParkedFlagDurable reports whether the disk is known to have HardState.Parked set. The core counts a Write as
+// saved once it has handed it out, but a shutdown may drop the Write in flight.
+func (l *Loop) isParkedFlagDurable() bool {
+	return l.writing == nil && l.core.SavedParked()
+}
+
+// isCommitDurable reports whether an earlier Write has taken care of a commit index.
+func (l *Loop) isCommitDurable(commit raft.Index) bool {
+	if l.writing != nil && l.writing.HardState.Commit == commit {
+		// A shutdown may drop this Write, and with it the commit index.
+		return false
+	}
+	return commit <= l.core.SavedCommit()
 }
 
 // Status returns the core's status.

@@ -112,8 +112,8 @@ func (o Options) Validate() error {
 		return errors.New("replica: Boot is missing")
 	case o.TickInterval < 0 || o.MaxReceived < 0:
 		return errors.New("replica: TickInterval and MaxReceived must not be negative")
-	case o.MaxReceivedBytes < 0, o.MaxProposals < 0 || o.MaxProposalBytes < 0 ||
-		o.MaxReads < 0 || o.SnapshotEntries < 0 || o.SnapshotBytes < 0:
+	case o.MaxReceivedBytes < 0, o.MaxProposals < 0, o.MaxProposalBytes < 0,
+		o.MaxReads < 0, o.SnapshotEntries < 0, o.SnapshotBytes < 0:
 		return errors.New("replica: limits must not be negative")
 	}
 	return nil

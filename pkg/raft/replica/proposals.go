@@ -85,6 +85,9 @@ func (prop *proposal) mayBeInLog() bool { return prop.maybeInSnapshot || prop.un
 // help, because a broken connection is not noticed sooner.
 const resendTicks = 100
 
+// resendScanTicks is the interval between scans for missing replies.
+const resendScanTicks = resendTicks / 10
+
 // A leader that is overloaded or out of disk space gets the proposal again after a backoff. The
 // backoff doubles from minBackoffTicks to maxBackoffTicks, because each attempt carries the whole
 // command.
@@ -168,7 +171,10 @@ func (l *Loop) flushProposals() {
 			p.numbered = append(p.numbered, prop)
 			prop.sequence = p.answeredUpTo + uint64(len(p.numbered))
 		}
-		prop.state, prop.term, prop.attemptTick, prop.attempt = proposalSent, term, p.ticks, l.newID()
+		prop.state = proposalSent
+		prop.term = term
+		prop.attemptTick = p.ticks
+		prop.attempt = l.newID()
 		p.byAttempt[prop.attempt] = prop
 		batch = append(batch, raft.Proposal{
 			ID: prop.attempt, Data: prop.data, FreesSpace: prop.freesSpace,
@@ -184,13 +190,12 @@ func (l *Loop) flushProposals() {
 	}
 }
 
-// tickProposals queues two kinds of retries: refused proposals whose backoff or term has ended, and
-// sent proposals that got no reply within resendTicks. A removed member will never have a leader, so
-// it fails its queued proposals.
+// tickProposals queues the retries that are due.
 func (l *Loop) tickProposals() {
 	p := &l.proposals
 	p.ticks++
 	if !l.isMember() {
+		// A removed member will never have a leader.
 		for _, prop := range p.queued {
 			if prop.state != proposalDone {
 				prop.giveUp(l, ErrNoLeader)
@@ -199,30 +204,41 @@ func (l *Loop) tickProposals() {
 		p.queued = nil
 	}
 	_, term := l.core.Leader()
-	var retries []*proposal
+	retries := p.takeRefused(term)
+	if p.ticks%resendScanTicks == 0 {
+		retries = append(retries, p.takeTimedOut()...)
+	}
+	p.requeue(retries)
+}
+
+// takeRefused removes and returns the refused proposals whose backoff or term has ended.
+func (p *proposals) takeRefused(currentTerm raft.Term) (retries []*proposal) {
 	backingOff := p.refused[:0]
 	for _, prop := range p.refused {
-		switch {
-		case prop.state == proposalDone:
-		case prop.term != term || p.ticks-prop.attemptTick >= prop.backoffTicks:
+		if prop.state == proposalDone {
+			continue
+		}
+		if prop.term != currentTerm || p.ticks-prop.attemptTick >= prop.backoffTicks {
 			retries = append(retries, prop)
-		default:
+		} else {
 			backingOff = append(backingOff, prop)
 		}
 	}
 	clear(p.refused[len(backingOff):])
 	p.refused = backingOff
-	// Scan for missing replies only ten times per resendTicks, not at every tick.
-	if p.ticks%(resendTicks/10) == 0 {
-		for _, prop := range p.numbered {
-			if prop.state == proposalSent && p.ticks-prop.attemptTick >= resendTicks {
-				// Perhaps only the reply was lost, so this attempt may be in the log.
-				prop.uncertainTerm = prop.term
-				retries = append(retries, p.endAttempt(prop))
-			}
+	return retries
+}
+
+// takeTimedOut ends the attempts that got no reply within resendTicks, and returns their proposals.
+func (p *proposals) takeTimedOut() (retries []*proposal) {
+	for _, prop := range p.numbered {
+		if prop.state == proposalSent && p.ticks-prop.attemptTick >= resendTicks {
+			// Perhaps only the reply was lost, so this attempt may be in the log.
+			prop.uncertainTerm = prop.term
+			retries = append(retries, p.endAttempt(prop))
 		}
 	}
-	p.requeue(retries)
+	return retries
 }
 
 // endAttempt ends a proposal's current attempt and marks it as queued. The caller adds it to a queue
@@ -245,7 +261,8 @@ func (l *Loop) handleProposalResult(r raft.ProposalResult) {
 	}
 	if r.Reason == raft.ReasonNone {
 		delete(l.proposals.byAttempt, r.ID)
-		prop.state, prop.index = proposalAppended, r.Index
+		prop.state = proposalAppended
+		prop.index = r.Index
 		return
 	}
 	// err stays nil for the refusals that are always retried, such as ReasonNotLeader and ReasonNotReady.
@@ -268,28 +285,21 @@ func (l *Loop) handleProposalResult(r raft.ProposalResult) {
 		l.finishProposal(prop, Answer{Err: err})
 		return
 	}
-	prop.backoffTicks = prop.nextBackoff(err != nil)
 	prop.postponed = r.Reason == raft.ReasonNotReady
-	if prop.postponed {
+	switch {
+	case prop.postponed:
 		prop.backoffTicks = minBackoffTicks
+	case err != nil:
+		// The leader lacks the capacity for the proposal.
+		doubled := max(2*prop.backoffTicks, minBackoffTicks)
+		prop.backoffTicks = min(doubled, maxBackoffTicks)
+	default:
+		prop.backoffTicks = 0
 	}
 	l.proposals.refused = append(l.proposals.refused, l.proposals.endAttempt(prop))
 }
 
-// nextBackoff returns the backoff after a refusal. It is 0 unless the leader lacked the capacity for the
-// proposal.
-func (prop *proposal) nextBackoff(noCapacity bool) uint64 {
-	if !noCapacity {
-		return 0
-	}
-	return min(max(2*prop.backoffTicks, minBackoffTicks), maxBackoffTicks)
-}
-
 // resolveAppliedProposals answers this member's proposals among the applied entries.
-//
-// When the entries reach a new term, it also retries the proposals that were sent in an earlier one.
-// Those can no longer be committed: an attempt is appended in its own term or not at all, and terms
-// never decrease along a log.
 func (l *Loop) resolveAppliedProposals(entries []raft.Entry, results []any) {
 	p := &l.proposals
 	for i := range entries {
@@ -297,19 +307,32 @@ func (l *Loop) resolveAppliedProposals(entries []raft.Entry, results []any) {
 		if e.Origin.Member != p.member || e.Origin.Boot != p.boot {
 			continue
 		}
-		// at is the proposal's position in p.numbered. A duplicate of a proposal that has left that list has a
-		// sequence number of at most answeredUpTo, so the unsigned subtraction wraps around and fails the bounds
-		// check.
-		if at := e.Origin.Sequence - p.answeredUpTo - 1; at < uint64(len(p.numbered)) &&
-			p.numbered[at].state != proposalDone {
-			l.finishProposal(p.numbered[at], Answer{Index: e.Index, Result: results[i], errIfParked: ErrOutcomeUnknown})
+		if prop := p.findUnanswered(e.Origin.Sequence); prop != nil {
+			l.finishProposal(prop, Answer{Index: e.Index, Result: results[i], errIfParked: ErrOutcomeUnknown})
 		}
 	}
-	term := entries[len(entries)-1].Term
-	if term == p.appliedTerm {
-		return
+	if term := entries[len(entries)-1].Term; term != p.appliedTerm {
+		p.appliedTerm = term
+		p.retryOlderTerms(term)
 	}
-	p.appliedTerm = term
+}
+
+// findUnanswered returns the proposal with a sequence number, or nil if no such proposal awaits its answer.
+func (p *proposals) findUnanswered(sequence uint64) *proposal {
+	if sequence <= p.answeredUpTo {
+		return nil
+	}
+	at := sequence - p.answeredUpTo - 1
+	if at >= uint64(len(p.numbered)) || p.numbered[at].state == proposalDone {
+		return nil
+	}
+	return p.numbered[at]
+}
+
+// retryOlderTerms runs when the applied entries reach a new term, and retries the proposals that were sent in an
+// earlier one. Those can no longer be committed: an attempt is appended in its own term or not at all, and terms
+// never decrease along a log.
+func (p *proposals) retryOlderTerms(term raft.Term) {
 	var retries []*proposal
 	for _, prop := range p.numbered {
 		if prop.state == proposalDone {
@@ -356,6 +379,16 @@ func (l *Loop) retryAfterRestore(meta *raft.SnapshotMeta) {
 		}
 	}
 	p.requeue(retries)
+}
+
+// cancelProposal answers a proposal whose caller has stopped waiting.
+func (l *Loop) cancelProposal(prop *proposal) {
+	if prop.postponed {
+		// The proposal did reach a leader, which wasn't ready for it, so ErrNoLeader would be wrong.
+		prop.giveUp(l, ErrOverloaded)
+		return
+	}
+	prop.giveUp(l, ErrNoLeader)
 }
 
 // giveUp stops retrying a proposal. The caller gets err if no attempt is in flight or may be in the log.

@@ -12,12 +12,6 @@ import (
 //
 //	send Messages -> enqueue the Write -> once it is Saved, send its Messages
 //	-> apply Committed (after Restore) -> report Applied -> answer
-//
-// While a Write is in flight, the loop takes no other from the core. Changes collect in the
-// meantime, and form the next batch.
-//
-// The loop also takes no Write that installs a snapshot while the state machine restores an earlier
-// one. The restore opens the storage's newest snapshot, and must find the one that it expects.
 
 // Effects returns the work that follows from the events since the last call. After an error,
 // the replica must stop.
@@ -26,8 +20,7 @@ func (l *Loop) Effects() (Effects, error) {
 	for {
 		l.flushProposals()
 		l.flushReads()
-		// These are the two conditions for taking a Write, from the top of this file.
-		canWrite := l.writing == nil && !(l.restoreInFlight && l.core.InstallPending())
+		canWrite := l.canTakeWrite()
 		if !l.core.HasReady(canWrite) {
 			break
 		}
@@ -48,6 +41,18 @@ func (l *Loop) Effects() (Effects, error) {
 	return effects, nil
 }
 
+// canTakeWrite reports whether the loop may take the next Write from the core.
+func (l *Loop) canTakeWrite() bool {
+	if l.writing != nil {
+		// Changes collect in the meantime, and form the next batch.
+		return false
+	}
+	// A restore opens the storage's newest snapshot, and must find the one that it expects. So no Write may
+	// install another snapshot meanwhile.
+	wouldDisturbRestore := l.restoreInFlight && l.core.InstallPending()
+	return !wouldDisturbRestore
+}
+
 // handleReady turns one raft.Ready into effects.
 func (l *Loop) handleReady(ready raft.Ready) {
 	l.send(ready.Messages)
@@ -58,7 +63,8 @@ func (l *Loop) handleReady(ready raft.Ready) {
 	if ready.Restore != nil {
 		// The snapshot replaces the log, so drop the committed entries that still wait here. The
 		// state machine finishes the work that it already has before it restores.
-		l.queuedRestore, l.queuedApplies = ready.Restore, nil
+		l.queuedRestore = ready.Restore
+		l.queuedApplies = nil
 	}
 	if len(ready.Committed) > 0 {
 		l.queuedApplies = append(l.queuedApplies, ApplyWork{Entries: ready.Committed})
@@ -101,7 +107,7 @@ func (l *Loop) handleSaved(id raft.WriteID) {
 // installs its snapshot is durable, and later entries wait behind the restore.
 func (l *Loop) releaseWork() {
 	if l.queuedRestore != nil {
-		if l.writing != nil && l.writing.Snapshot != nil {
+		if l.isInstallInFlight() {
 			return
 		}
 		l.effects.Apply = append(l.effects.Apply, ApplyWork{Restore: l.queuedRestore})

@@ -65,53 +65,98 @@ func (l *Loop) shortOfSpace() bool {
 
 // shouldDelayWrites reports whether writes should wait for disk space instead of failing.
 func (l *Loop) shouldDelayWrites() bool {
-	r, s := &l.reclaim, &l.snapshots
-	// attempts includes a running snapshot, so writes may still wait when it equals the limit.
-	if !l.shortOfSpace() || l.parked || r.failed || r.attempts > maxDelayingAttempts {
+	r := &l.reclaim
+	if !l.shortOfSpace() || l.parked {
 		return false
 	}
-	// Wait while space may still appear: a snapshot or trim is running or has just ended, the newest snapshot
-	// has had no trim yet, or another attempt is allowed and has new entries to cover.
-	return s.inProgress || r.idleTicks < settleTicks || s.newestIndex > r.trimmedIndex ||
-		(r.attempts < maxDelayingAttempts && l.applied > s.newestIndex)
+	// attempts includes a running snapshot, so writes may still wait when it equals the limit.
+	if r.failed || r.attempts > maxDelayingAttempts {
+		return false
+	}
+	// Wait while space may still appear.
+	justFinished := r.idleTicks < settleTicks
+	canTryAgain := r.attempts < maxDelayingAttempts && l.applied > l.snapshots.newestIndex
+	return l.snapshots.inProgress || justFinished || l.hasUntrimmedSnapshot() || canTryAgain
+}
+
+// hasUntrimmedSnapshot reports whether the newest snapshot has had no trim yet.
+func (l *Loop) hasUntrimmedSnapshot() bool {
+	return l.snapshots.newestIndex > l.reclaim.trimmedIndex
 }
 
 // startSnapshotOrTrim starts a snapshot or a trim if one is due. The caller ensures that neither is
 // running.
 func (l *Loop) startSnapshotOrTrim() {
-	r, s := &l.reclaim, &l.snapshots
-	short := l.shortOfSpace()
-	// After a failure, start over once there is clearly more space, or after a long wait. Resetting the two
-	// indexes allows another trim and snapshot even if no entry was applied since.
-	if r.failed && (r.headroom.Bytes >= r.startHeadroomBytes+2*headroomStep || r.idleTicks >= reclaimRetryTicks) {
-		r.failed, r.trimmedIndex, r.startIndex = false, 0, 0
-	}
-	snapshotDue := s.due(&l.options, l.core, l.applied)
-	// While space is short, a failure suspends routine snapshots, but not those that may free space. A snapshot
-	// that a caller waits for stays due in any case.
-	if short && len(s.requests) == 0 {
-		snapshotDue = (snapshotDue && !r.failed) || l.shouldSnapshotForSpace()
-	}
+	r := &l.reclaim
+	r.maybeForgetFailure()
+	isShort := l.shortOfSpace()
+	isOnlyTight := !isShort && r.headroom.Tight
+	snapshotDue := l.isSnapshotDue()
+
 	// The order matters: a trim goes before a snapshot, because it frees space that the snapshot may need.
 	switch {
 	case r.trimRequested && r.canTrim:
 		r.trimRequested = false
-		r.trimmedIndex, s.storageBusy, l.effects.Trim = s.newestIndex, true, true
-	case (short || r.headroom.Tight) && s.newestIndex > r.trimmedIndex:
-		// Space is needed, and the newest snapshot has had no trim yet.
-		if !short && !snapshotDue && l.core.CatchingUp() {
-			return // Space is only tight, so the trim can wait for a follower that still needs the log.
+		l.startTrim()
+	case (isShort || isOnlyTight) && l.hasUntrimmedSnapshot():
+		if isOnlyTight && !snapshotDue && l.core.CatchingUp() {
+			return // The trim can wait for a follower that still needs the log.
 		}
-		r.trimmedIndex, s.storageBusy, l.effects.Trim = s.newestIndex, true, true
-	case snapshotDue || (!short && l.halfOfHeadroomUsed()):
-		if short {
-			r.attempts++
-		}
-		r.startIndex, r.busyTicks, l.effects.TakeSnapshot = l.applied, 0, true
-	default:
+		l.startTrim()
+	case snapshotDue, isOnlyTight && l.isEarlySnapshotDue():
+		l.startSnapshot()
+	}
+}
+
+// maybeForgetFailure starts over after a failure, once there is clearly more space or a long time has passed.
+func (r *reclaim) maybeForgetFailure() {
+	if !r.failed {
 		return
 	}
-	s.inProgress, r.idleTicks, r.startHeadroomBytes = true, 0, r.headroom.Bytes
+	hasMoreSpace := r.headroom.Bytes >= r.startHeadroomBytes+2*headroomStep
+	if hasMoreSpace || r.idleTicks >= reclaimRetryTicks {
+		r.failed = false
+		// Allow another trim and snapshot even if no entry was applied since.
+		r.trimmedIndex = 0
+		r.startIndex = 0
+	}
+}
+
+// isSnapshotDue adjusts the usual schedule of snapshots to a shortage of disk space.
+func (l *Loop) isSnapshotDue() bool {
+	scheduled := l.snapshots.due(&l.options, l.core, l.applied)
+	callerWaits := len(l.snapshots.requests) > 0
+	if !l.shortOfSpace() || callerWaits {
+		return scheduled
+	}
+	// A failure suspends scheduled snapshots, but not those that may free space.
+	return (scheduled && !l.reclaim.failed) || l.shouldSnapshotForSpace()
+}
+
+// startTrim asks the storage to remove what the newest snapshot replaces.
+func (l *Loop) startTrim() {
+	l.reclaim.trimmedIndex = l.snapshots.newestIndex
+	l.snapshots.storageBusy = true
+	l.effects.Trim = true
+	l.markInProgress()
+}
+
+// startSnapshot asks the state machine for a frozen view, which is the first step of a snapshot.
+func (l *Loop) startSnapshot() {
+	if l.shortOfSpace() {
+		l.reclaim.attempts++
+	}
+	l.reclaim.startIndex = l.applied
+	l.reclaim.busyTicks = 0
+	l.effects.TakeSnapshot = true
+	l.markInProgress()
+}
+
+// markInProgress records the start of a snapshot or trim.
+func (l *Loop) markInProgress() {
+	l.snapshots.inProgress = true
+	l.reclaim.idleTicks = 0
+	l.reclaim.startHeadroomBytes = l.reclaim.headroom.Bytes
 }
 
 // requestTrim schedules a trim. It answers the caller at once, without waiting for the trim.
@@ -120,27 +165,30 @@ func (l *Loop) requestTrim(e TrimAsked) {
 	l.answer(Answer{ID: e.ID})
 }
 
-// halfOfHeadroomUsed reports whether an early snapshot is due while space is tight: the log since the last
+// isEarlySnapshotDue reports whether a snapshot is due while space is tight: the log since the last
 // snapshot is as large as the remaining headroom. For example, of 100 MiB of headroom the log has used 50. The
 // other 50 hold the entries that arrive while the snapshot is written.
-func (l *Loop) halfOfHeadroomUsed() bool {
-	r, s := &l.reclaim, &l.snapshots
-	return r.headroom.Tight && s.backoffTicks == 0 && l.replayed() && s.logBytes >= max(r.headroom.Bytes, headroomStep)
+func (l *Loop) isEarlySnapshotDue() bool {
+	if l.snapshots.backoffTicks != 0 || !l.replayed() {
+		return false
+	}
+	return l.snapshots.logBytes >= max(l.reclaim.headroom.Bytes, headroomStep)
 }
 
 // shouldSnapshotForSpace reports whether a snapshot is due while space is low or full. One new entry is enough,
 // because it may have deleted most of the state.
 func (l *Loop) shouldSnapshotForSpace() bool {
 	r := &l.reclaim
-	// A snapshot is useless without new entries since the last snapshot or failed attempt. It also waits for the
-	// replay at startup.
-	if l.applied <= l.snapshots.newestIndex || (r.failed && l.applied <= r.startIndex) || !l.replayed() {
+	unchangedSinceSnapshot := l.applied <= l.snapshots.newestIndex
+	unchangedSinceFailure := r.failed && l.applied <= r.startIndex
+	if unchangedSinceSnapshot || unchangedSinceFailure || !l.replayed() {
 		return false
 	}
-	// The attempts that writes wait for start at once. Later ones, and a retry after a failure, wait for the
-	// backoff.
-	return (r.attempts < maxDelayingAttempts && !r.failed) ||
-		r.idleTicks >= reclaimPauseTicks+reclaimPauseFactor*r.busyTicks
+	if r.attempts < maxDelayingAttempts && !r.failed {
+		return true // Writes wait for this attempt, so it starts at once.
+	}
+	backoffTicks := reclaimPauseTicks + reclaimPauseFactor*r.busyTicks
+	return r.idleTicks >= backoffTicks
 }
 
 // replayed reports whether the member has applied the committed part of the log that it found at

@@ -166,12 +166,11 @@ func (r *Replica) abandon() {
 			if q.reply != nil {
 				q.reply <- Answer{ID: q.id, Err: ErrStopping}
 			}
-			continue
 		default:
+			r.deliver(r.loop.Abandon())
+			return
 		}
-		break
 	}
-	r.deliver(r.loop.Abandon())
 }
 
 // Propose replicates a command and returns the result of this member's state machine. It returns
@@ -290,8 +289,10 @@ func lastAnswer(reply <-chan Answer) Answer {
 // before it returns.
 func (r *Replica) Receive(m raft.Message) {
 	size := payloadBytes(&m)
+	total := r.receivedBytes.Add(size)
 	// The byte limit doesn't apply to a message without a payload, or to the only queued message that has one.
-	if total := r.receivedBytes.Add(size); size == 0 || total == size || total <= int64(r.options.MaxReceivedBytes) {
+	isExempt := size == 0 || total == size
+	if isExempt || total <= int64(r.options.MaxReceivedBytes) {
 		select {
 		case r.received <- m:
 			r.tryRun()

@@ -91,7 +91,8 @@ func (w *throttledWriter) Write(p []byte) (int, error) {
 		if !w.replica.snapshotWanted.Load() && !w.replica.reported.tight.Load() {
 			time.Sleep(min(pauseFactor*time.Since(w.resumedAt), maxThrottlePause))
 		}
-		w.bytesSincePause, w.resumedAt = 0, time.Now()
+		w.bytesSincePause = 0
+		w.resumedAt = time.Now()
 	}
 	return n, err
 }

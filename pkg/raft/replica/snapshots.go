@@ -75,10 +75,18 @@ func (s *snapshots) countApplied(entries []raft.Entry, commandBytes func([]byte)
 // resetAfterRestore resets the counters after a received snapshot has replaced the state. It drops a view of
 // the old state, and the backoff from a failed snapshot of that state.
 func (s *snapshots) resetAfterRestore(index raft.Index) {
-	s.newestIndex, s.logEntries, s.logBytes = index, 0, 0
-	s.savingEntries, s.savingBytes, s.backoffTicks = 0, 0, 0
+	s.newestIndex = index
+	s.logEntries, s.logBytes = 0, 0
+	s.savingEntries, s.savingBytes = 0, 0
+	s.backoffTicks = 0
+	s.dropView()
+}
+
+// dropView abandons the snapshot whose view is waiting, if there is one.
+func (s *snapshots) dropView() {
 	if s.view != nil {
-		s.view, s.inProgress = nil, false
+		s.view = nil
+		s.inProgress = false
 	}
 }
 
@@ -90,18 +98,24 @@ func (s *snapshots) resetAfterRestore(index raft.Index) {
 // follower catches up, the log may grow to twice the snapshot's size. Otherwise compaction would
 // make the follower need one snapshot after another.
 func (s *snapshots) due(o *LoopOptions, core *raft.Raft, applied raft.Index) bool {
-	if len(s.requests) > 0 {
-		return !s.inProgress
+	if s.inProgress {
+		return false
 	}
-	if core.SnapshotWanted() && !s.inProgress && s.backoffTicks == 0 {
+	if len(s.requests) > 0 {
+		return true
+	}
+	if s.backoffTicks != 0 {
+		return false
+	}
+	if core.SnapshotWanted() {
 		return true
 	}
 	minLogBytes := s.newestSizeBytes / 4
 	if core.Space() == raft.SpacePlenty && core.CatchingUp() {
 		minLogBytes = 2 * s.newestSizeBytes
 	}
-	return !s.inProgress && s.backoffTicks == 0 && applied >= s.replayEnd && s.logBytes >= minLogBytes &&
-		(s.logEntries >= o.SnapshotEntries || s.logBytes >= o.SnapshotBytes)
+	limitReached := s.logEntries >= o.SnapshotEntries || s.logBytes >= o.SnapshotBytes
+	return limitReached && s.logBytes >= minLogBytes && applied >= s.replayEnd
 }
 
 // planSnapshot starts a snapshot or trim that is due, or moves a waiting view to the storage.
@@ -113,29 +127,34 @@ func (l *Loop) planSnapshot() {
 		// Even then, a view that is ahead of the durable log is dropped, because the entries that it waits for
 		// can't be written.
 		l.failSnapshotRequests(ErrDiskFull)
-		if !l.reclaim.canTrim || (s.view != nil && s.view.Index > l.core.Durable()) {
+		viewIsStuck := s.view != nil && s.view.Index > l.core.Durable()
+		if !l.reclaim.canTrim || viewIsStuck {
 			if s.view != nil {
-				s.view, s.inProgress, l.reclaim.failed = nil, false, true
+				s.dropView()
+				l.reclaim.failed = true
 			}
 			return
 		}
 	}
 	if l.parked {
 		// The member is quarantined because its state may be wrong, so that state must not be saved.
-		if s.view != nil {
-			s.view, s.inProgress = nil, false
-		}
+		s.dropView()
 		return
 	}
 	if !s.inProgress && l.queuedRestore == nil {
 		l.startSnapshotOrTrim()
 	}
-	if s.view == nil {
-		return
+	if s.view != nil {
+		l.maybeSaveView()
 	}
+}
+
+// maybeSaveView moves the waiting view to the storage, once the log is durable up to the view's index.
+func (l *Loop) maybeSaveView() {
+	s := &l.snapshots
 	if s.view.Index <= l.core.SnapshotIndex() {
 		// A snapshot from the leader already covers the view.
-		s.view, s.inProgress = nil, false
+		s.dropView()
 		l.resolveSnapshotRequests(l.core.SnapshotIndex())
 		return
 	}
@@ -143,10 +162,12 @@ func (l *Loop) planSnapshot() {
 		return
 	}
 	l.effects.SaveSnapshot = &SaveSnapshot{Meta: l.core.SnapshotMeta(s.view.Index), Write: s.view.Write}
-	s.view, s.storageBusy = nil, true
+	s.view = nil
+	s.storageBusy = true
 	// Entries that are applied from now on count towards the next snapshot. If this one fails, the
 	// earlier entries count again too.
-	s.savingEntries, s.savingBytes = s.logEntries, s.logBytes
+	s.savingEntries = s.logEntries
+	s.savingBytes = s.logBytes
 	s.logEntries, s.logBytes = 0, 0
 }
 
@@ -164,7 +185,8 @@ func (l *Loop) handleSnapshotSaved(e SnapshotSaved) {
 		return
 	}
 	if e.Meta.Index > s.newestIndex {
-		s.newestIndex, s.newestSizeBytes = e.Meta.Index, e.SizeBytes
+		s.newestIndex = e.Meta.Index
+		s.newestSizeBytes = e.SizeBytes
 	}
 	l.core.SnapshotSaved(e.Meta, e.Base)
 	l.resolveSnapshotRequests(e.Meta.Index)

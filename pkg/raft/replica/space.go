@@ -40,9 +40,7 @@ func (r *Replica) measureSpace() {
 	space := gauge.Space()
 	if trimmer, ok := gauge.(Trimmer); ok {
 		bytes, tight := trimmer.Headroom()
-		// Report the first measurement, a change of tight, and a change of at least headroomStep in either
-		// direction.
-		if h := last.headroom; h == nil || h.Tight != tight || max(h.Bytes-bytes, bytes-h.Bytes) >= headroomStep {
+		if last.shouldReportHeadroom(bytes, tight) {
 			last.headroom = &HeadroomMeasured{Bytes: bytes, Tight: tight}
 			last.tight.Store(tight)
 			r.report(*last.headroom)
@@ -53,6 +51,16 @@ func (r *Replica) measureSpace() {
 		r.options.Logger.Warn("the disk space level has changed", "space", space.String())
 		r.report(SpaceMeasured{Space: space})
 	}
+}
+
+// shouldReportHeadroom reports whether a measurement is the first, or differs enough from the last report. The
+// caller holds mu.
+func (s *reportedSpace) shouldReportHeadroom(bytes int64, tight bool) bool {
+	if s.headroom == nil || s.headroom.Tight != tight {
+		return true
+	}
+	change := bytes - s.headroom.Bytes
+	return max(change, -change) >= headroomStep
 }
 
 // nextSpaceInterval returns the time until the next periodic measurement.

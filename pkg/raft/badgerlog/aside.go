@@ -36,16 +36,20 @@ func (l *Log) setAside(reason error) error {
 	}
 	l.options.Logger.Error("the log is unusable; it was set aside and replaced by an empty one",
 		"directory", to, "error", reason)
-	for numbers = append(numbers, number); len(numbers) > maxAsideLogs; numbers = numbers[1:] {
-		err = errors.Join(err, os.RemoveAll(l.asidePath(numbers[0])))
+	numbers = append(numbers, number)
+	surplus := max(len(numbers)-maxAsideLogs, 0)
+	for _, older := range numbers[:surplus] {
+		err = errors.Join(err, os.RemoveAll(l.asidePath(older)))
 	}
 	if err != nil {
 		l.options.Logger.Warn("an older log that was set aside can't be removed", "error", err)
 	}
 	// Reset all state from the old log, including any error that Badger logged about it.
 	l.failure = newFailure()
-	l.head, l.base, l.recordedEnd = head{}, base{}, position{}
-	l.segment, l.segments = nil, nil
+	l.head = head{}
+	l.base = base{}
+	l.recordedEnd = position{}
+	l.active, l.segments = nil, nil
 	l.view.Store(nil)
 	l.state = raft.State{}
 	return nil

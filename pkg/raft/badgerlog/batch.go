@@ -27,19 +27,20 @@ type batch struct {
 
 func (l *Log) newBatch() *batch {
 	return &batch{
-		txn:    l.db.NewTransaction(true),
-		sealer: l.sealer,
+		txn:    l.active.db.NewTransaction(true),
+		sealer: l.active.sealer,
 		// Start with the size that Badger reserves for its end-of-transaction record.
 		bytes:    32,
 		count:    1,
-		maxBytes: l.db.MaxBatchSize(),
-		maxCount: l.db.MaxBatchCount(),
+		maxBytes: l.active.db.MaxBatchSize(),
+		maxCount: l.active.db.MaxBatchCount(),
 	}
 }
 
 // fits reports whether the transaction can take n more records whose keys and values total the given bytes.
 func (b *batch) fits(n int, bytes int) bool {
-	return b.count+int64(n) < b.maxCount && b.bytes+int64(bytes+n*(recordOverhead+b.sealer.overhead())) < b.maxBytes
+	overhead := n * (recordOverhead + b.sealer.overhead())
+	return b.count+int64(n) < b.maxCount && b.bytes+int64(bytes+overhead) < b.maxBytes
 }
 
 // discard drops the uncommitted changes. Defer it instead of txn.Discard if commitPartial may replace txn.
@@ -118,7 +119,7 @@ func (l *Log) commit(b *batch) (time.Duration, error) {
 	if err := l.failure.get(); err != nil {
 		return 0, err
 	}
-	if err := l.wal.sync(); err != nil {
+	if err := l.active.wal.sync(); err != nil {
 		return 0, fmt.Errorf("sync: %w", err)
 	}
 	return time.Since(start), nil

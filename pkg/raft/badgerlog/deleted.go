@@ -26,10 +26,10 @@ func (l *Log) CheckDirectory() error {
 			return fmt.Errorf("%s was deleted", path)
 		}
 	}
-	segmentDir := l.view.Load().newest().dir
+	segmentDir := l.view.Load().newest().segment.dir
 	manifest := filepath.Join(segmentDir, badger.ManifestFilename)
 	// The log itself may have added a segment and removed this one in the meantime.
-	if isMissing(manifest) && l.view.Load().newest().dir == segmentDir {
+	if isMissing(manifest) && l.view.Load().newest().segment.dir == segmentDir {
 		return fmt.Errorf("%s was deleted", manifest)
 	}
 	return nil

@@ -45,8 +45,8 @@ func (l *Log) read(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
 	r := rangeReader{view: v, next: lo, bytesLeft: maxBytes}
 	for r.next < hi && !r.full {
 		span, last := v.rangeAt(r.next)
-		if err := span.viewRecords(func(txn *badger.Txn) error {
-			return r.read(txn, span.sealer, min(hi, last+1))
+		if err := span.segment.viewRecords(func(txn *badger.Txn) error {
+			return r.read(txn, span.segment.sealer, min(hi, last+1))
 		}); err != nil {
 			return r.entries, err
 		}

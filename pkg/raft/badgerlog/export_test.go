@@ -10,7 +10,7 @@ func (o Options) InManySegments() Options {
 // BeginSmallSegment begins a segment that is small, unless a large write comes meanwhile.
 func (l *Log) BeginSmallSegment() error {
 	l.mu.Lock()
-	l.needsRotation, l.hadLargeWrite = true, false
+	l.needsRotation, l.active.hadLargeWrite = true, false
 	l.mu.Unlock()
 	return l.maintainSegments()
 }

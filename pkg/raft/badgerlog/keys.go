@@ -59,7 +59,7 @@ func (l *Log) useFirstKey() error {
 		return l.failure.set(err)
 	}
 	l.mu.Lock()
-	stale := l.sealer.fingerprint() != keys[0].Fingerprint()
+	stale := l.active.sealer.fingerprint() != keys[0].Fingerprint()
 	l.needsRotation = l.needsRotation || stale
 	l.mu.Unlock()
 	if !stale {

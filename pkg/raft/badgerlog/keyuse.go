@@ -39,18 +39,7 @@ func (l *Log) KeyUse() (KeyUse, error) {
 	defer l.endCall()
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()
-	var scan keyScan
-	// A scan misses a file that is renamed meanwhile, so retry if a file has vanished.
-	for range 5 {
-		scan = keyScan{}
-		scan.scanDataDirectory(l.dir)
-		for _, backup := range l.ForkBackups() {
-			scan.scanSnapshot(backup.Path)
-		}
-		if !errors.Is(scan.err, os.ErrNotExist) {
-			break
-		}
-	}
+	scan := l.scanKeys()
 	use := KeyUse{Fingerprints: scan.sorted()}
 	// The user may discard any key that isn't reported. Sync the removals first, so that a power cut can't bring
 	// back a file that needs such a key.
@@ -64,22 +53,8 @@ func (l *Log) KeyUse() (KeyUse, error) {
 	if keys := l.keyring(); len(keys) > 0 {
 		currentFingerprint = keys[0].Fingerprint()
 	}
-	// Find the leftovers: corrupt logs that were set aside, and data directories from before a recovery, which
-	// may contain set-aside logs of their own.
 	for _, name := range scan.list(l.dir) {
-		var leftover keyScan
-		path := filepath.Join(l.dir, name)
-		switch {
-		case strings.HasPrefix(name, asidePrefix):
-			leftover.scanSegments(path)
-		case strings.HasPrefix(name, preRecoveryPrefix):
-			leftover.scanDataDirectory(path)
-			for _, inner := range leftover.list(path) {
-				if strings.HasPrefix(inner, asidePrefix) {
-					leftover.scanSegments(filepath.Join(path, inner))
-				}
-			}
-		}
+		leftover := scanLeftover(l.dir, name)
 		delete(leftover.found, currentFingerprint)
 		if len(leftover.found) > 0 || leftover.err != nil {
 			use.Leftovers = append(use.Leftovers, name)
@@ -89,6 +64,44 @@ func (l *Log) KeyUse() (KeyUse, error) {
 		return use, fmt.Errorf("read the labels in %s: %w", l.dir, scan.err)
 	}
 	return use, nil
+}
+
+// scanKeys scans the data directory and the fork backups. A scan misses a file that is renamed meanwhile, so
+// scanKeys starts over if a file has vanished.
+func (l *Log) scanKeys() keyScan {
+	const maxAttempts = 5
+	var scan keyScan
+	for range maxAttempts {
+		scan = keyScan{}
+		scan.scanDataDirectory(l.dir)
+		for _, backup := range l.ForkBackups() {
+			scan.scanSnapshot(backup.Path)
+		}
+		if !errors.Is(scan.err, os.ErrNotExist) {
+			break
+		}
+	}
+	return scan
+}
+
+// scanLeftover scans an entry of the data directory if it holds an earlier log. Otherwise it finds nothing.
+func scanLeftover(dataDir, name string) keyScan {
+	var scan keyScan
+	path := filepath.Join(dataDir, name)
+	switch {
+	case strings.HasPrefix(name, asidePrefix):
+		// A corrupt log that was set aside.
+		scan.scanSegments(path)
+	case strings.HasPrefix(name, preRecoveryPrefix):
+		// A data directory from before a recovery, which may contain set-aside logs of its own.
+		scan.scanDataDirectory(path)
+		for _, inner := range scan.list(path) {
+			if strings.HasPrefix(inner, asidePrefix) {
+				scan.scanSegments(filepath.Join(path, inner))
+			}
+		}
+	}
+	return scan
 }
 
 // keyScan lists files and collects the fingerprints of their keys. It accumulates errors in err and continues.
@@ -121,9 +134,11 @@ func (s *keyScan) list(dir string) (names []string) {
 	entries, err := os.ReadDir(dir)
 	s.err = errors.Join(s.err, err)
 	for _, e := range entries {
-		if !s.neededOnly || (filepath.Ext(e.Name()) != tempSuffix && filepath.Ext(e.Name()) != receivedSuffix) {
-			names = append(names, e.Name())
+		ext := filepath.Ext(e.Name())
+		if s.neededOnly && (ext == tempSuffix || ext == receivedSuffix) {
+			continue
 		}
+		names = append(names, e.Name())
 	}
 	return names
 }
@@ -163,8 +178,11 @@ func (s *keyScan) scanSegments(dir string) {
 		l, err := readLabel(filepath.Join(dir, name))
 		if !errors.Is(err, os.ErrNotExist) {
 			s.add(l.fingerprint(), err)
-		} else if slices.ContainsFunc(s.list(filepath.Join(dir, name)),
-			func(f string) bool { return f != labelFile+tempSuffix }) {
+			continue
+		}
+		files := s.list(filepath.Join(dir, name))
+		hasData := slices.ContainsFunc(files, func(file string) bool { return file != labelFile+tempSuffix })
+		if hasData {
 			s.add(Plain, nil)
 		}
 	}

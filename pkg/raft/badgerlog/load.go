@@ -14,16 +14,16 @@ import (
 // keeps its intact entries. ErrDamaged means that the whole log is unusable.
 func (l *Log) load() error {
 	hasRecords, err := l.readNewestBounds()
-	if err == nil && hasRecords {
-		err = l.loadIntactEntries()
-	}
 	if err != nil {
 		return err
 	}
-	if !hasRecords {
-		if err := l.beginEmpty(); err != nil {
-			return err
-		}
+	if hasRecords {
+		err = l.loadIntactEntries()
+	} else {
+		err = l.beginEmpty()
+	}
+	if err != nil {
+		return err
 	}
 	if err := l.loadSnapshots(); err != nil {
 		return err
@@ -39,7 +39,9 @@ func (l *Log) load() error {
 	v := l.view.Load()
 	l.state.HardState = l.head.hard
 	l.state.Snapshot = l.base.newest()
-	l.state.Base, l.state.Last, l.state.Terms = v.base, v.last, v.terms
+	l.state.Base = v.base
+	l.state.Last = v.last
+	l.state.Terms = v.terms
 	return nil
 }
 
@@ -48,7 +50,7 @@ func (l *Log) load() error {
 // empty.
 func (l *Log) readNewestBounds() (found bool, err error) {
 	for {
-		err = l.db.View(func(txn *badger.Txn) error {
+		err = l.active.db.View(func(txn *badger.Txn) error {
 			found, err = l.readBounds(txn)
 			return err
 		})
@@ -56,10 +58,12 @@ func (l *Log) readNewestBounds() (found bool, err error) {
 		if found || err != nil || olderCount == 0 {
 			return found, err
 		}
-		empty := l.segment
-		l.segment, l.segments = l.segments[olderCount-1], l.segments[:olderCount]
-		// The previous segment receives the writes again, so reopen it with readOnly set to false.
-		if err := errors.Join(empty.remove(), l.reopen(false)); err != nil {
+		empty := l.active
+		l.active = l.segments[olderCount-1]
+		l.segments = l.segments[:olderCount]
+		// The previous segment receives the writes again.
+		const readOnly = false
+		if err := errors.Join(empty.remove(), l.active.reopen(readOnly)); err != nil {
 			return false, err
 		}
 	}
@@ -69,7 +73,7 @@ func (l *Log) readNewestBounds() (found bool, err error) {
 // l.head and l.recordedEnd. found is false if the segment is empty. Every transaction writes the head, so a
 // segment with records but no head is corrupt.
 func (l *Log) readBounds(txn *badger.Txn) (found bool, err error) {
-	h, b, err := readHeadAndBase(txn, l.sealer)
+	h, b, err := readHeadAndBase(txn, l.active.sealer)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		it := txn.NewIterator(badger.IteratorOptions{})
 		defer it.Close()
@@ -82,7 +86,9 @@ func (l *Log) readBounds(txn *badger.Txn) (found bool, err error) {
 	if err == nil && h.end.index < b.at.Index {
 		err = corruptf("the log ends with entry %d and begins after entry %d", h.end.index, b.at.Index)
 	}
-	l.head, l.base, l.recordedEnd = h, b, h.end
+	l.head = h
+	l.base = b
+	l.recordedEnd = h.end
 	return true, err
 }
 
@@ -110,7 +116,8 @@ func (l *Log) loadIntactEntries() error {
 // whether it did. For example, if entry 40 of 100 is corrupt and the snapshot covers entries 1 to 60, it loads
 // entries 61 to 100.
 func (l *Log) skipCorruptPrefix() (skipped bool, err error) {
-	snapshot, lastIntact := l.base.newest(), l.view.Load().last
+	snapshot := l.base.newest()
+	lastIntact := l.view.Load().last
 	// There is nothing to skip if the intact entries reach the snapshot, or if all entries are intact.
 	if snapshot.Index <= lastIntact || l.recordedEnd.index <= lastIntact {
 		return false, nil
@@ -129,21 +136,28 @@ func (l *Log) loadEntries(last raft.Index) (lastVerified raft.Index, err error) 
 		return 0, err
 	}
 	at := l.base.at
-	s := scanner{log: l, reader: entryReader{reuseBuffer: true}, next: at.Index + 1, lastRead: l.base.position()}
-	s.view = view{base: at.Index, last: at.Index, snapshots: l.base.snapshots, chains: []uint64{at.ChainHash},
-		terms: []raft.TermRun{{Term: at.Term, First: at.Index}}}
+	s := scanner{
+		log:      l,
+		reader:   entryReader{reuseBuffer: true},
+		next:     at.Index + 1,
+		lastRead: l.base.position(),
+		view:     emptyView(l.base),
+	}
 	l.state.Memberships = nil
 	if at.Index > 0 {
 		l.state.Memberships = []raft.MembershipAt{{Index: at.MembershipIndex, Membership: at.Membership}}
 	}
 	for n, span := range ranges {
-		span.obsolete, s.sealer = newObsoleteRanges(), span.sealer
-		s.obsolete, s.first, s.until = span.obsolete, max(span.first, at.Index+1), last
+		span.segment.obsolete = newObsoleteRanges()
+		s.sealer = span.segment.sealer
+		s.obsolete = span.segment.obsolete
+		s.first = max(span.first, at.Index+1)
+		s.until = last
 		if n+1 < len(ranges) {
 			// A newer segment overrides this one from its first index on, as after a truncation.
 			s.until = min(last, ranges[n+1].first-1)
 		}
-		if err := span.db.View(s.read); err != nil {
+		if err := span.segment.db.View(s.read); err != nil {
 			return s.lastVerified(), err
 		}
 	}
@@ -182,7 +196,12 @@ type scanner struct {
 // lastVerified returns the last index that is proven to belong to this log, or the base. An entry is proven by
 // the chain hash that the following entry stores. For example, if next is 10, entry 9 was read and proves entry
 // 8, but nothing proves entry 9. So the result is next-2.
-func (s *scanner) lastVerified() raft.Index { return max(s.next, s.view.base+2) - 2 }
+func (s *scanner) lastVerified() raft.Index {
+	if s.next < s.view.base+2 {
+		return s.view.base
+	}
+	return s.next - 2
+}
 
 // read scans all entry records of one segment.
 func (s *scanner) read(txn *badger.Txn) error {

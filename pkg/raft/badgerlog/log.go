@@ -47,11 +47,11 @@ type Log struct {
 	// forkMu serializes changes to the fork backups.
 	forkMu sync.Mutex
 
-	// mu serializes writes to Badger. It guards the fields from segment to recordedEnd.
+	// mu serializes writes to Badger. It guards the fields from active to recordedEnd.
 	mu sync.Mutex
-	// A segment is one of the Badger databases that the log is split into. The embedded segment is the newest,
-	// which receives all writes.
-	*segment
+	// active is the newest segment, which receives all writes. A segment is one of the Badger databases that the
+	// log is split into.
+	active *segment
 	// segments lists the open segments, newest last. It includes obsolete segments that await removal.
 	segments []*segment
 	// needsRotation is set when a new segment is due.
@@ -123,7 +123,7 @@ func (l *Log) publish(v *view) {
 	l.view.Store(v)
 	var obsolete uint64
 	for _, span := range v.ranges {
-		obsolete += span.obsolete.count()
+		obsolete += span.segment.obsolete.count()
 	}
 	l.obsoleteCount.Store(obsolete)
 	if l.needsRotation || len(v.ranges) < len(l.segments) {

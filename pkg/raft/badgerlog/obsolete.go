@@ -60,7 +60,8 @@ func (o *obsoleteRanges) replace(i raft.Index, parts int) (old int) {
 		if i < s.first || i > s.last {
 			continue
 		}
-		before, after := indexRange{s.first, i - 1}, indexRange{i + 1, s.last}
+		before := indexRange{s.first, i - 1}
+		after := indexRange{i + 1, s.last}
 		rest := slices.DeleteFunc([]indexRange{before, after}, func(s indexRange) bool { return s.first > s.last })
 		o.ranges = slices.Replace(o.ranges, n, n+1, rest...)
 		break

@@ -68,14 +68,7 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 	// Free disk space counts as unlimited until Space has measured it.
 	l.headroom.Store(math.MaxInt64)
 	l.keys.Store(new(keyring(slices.Clone(options.Keys))))
-	l.boot, err = countStart(dir, options.StartTime)
-	// A recovery runs no member on this log, so it tolerates a corrupt start counter.
-	if err == nil || (options.ForRecovery && errors.Is(err, ErrDamaged)) {
-		err = l.removeRecovery()
-	}
-	if err == nil {
-		err = l.markEncrypted()
-	}
+	err = l.prepareDirectory()
 	if err == nil {
 		err = l.start()
 	}
@@ -87,6 +80,20 @@ func open(dir string, options Options, badgerOptions func(string, badger.Logger)
 		return nil, errors.Join(fmt.Errorf("open log %s: %w", dir, err), lock.Close())
 	}
 	return l, nil
+}
+
+// prepareDirectory counts this start, cleans up after a recovery, and marks the directory if it is encrypted.
+func (l *Log) prepareDirectory() (err error) {
+	l.boot, err = countStart(l.dir, l.options.StartTime)
+	// A recovery runs no member on this log, so it tolerates a corrupt start counter.
+	tolerated := l.options.ForRecovery && errors.Is(err, ErrDamaged)
+	if err != nil && !tolerated {
+		return err
+	}
+	if err := l.removeRecovery(); err != nil {
+		return err
+	}
+	return l.markEncrypted()
 }
 
 // start opens the log and the watermark file, which records what the member has acknowledged. It replaces an
@@ -128,30 +135,34 @@ func (l *Log) openBadger() error {
 	if err := makeDirectory(dir); err != nil {
 		return err
 	}
+	if err := l.loadSegments(dir); err != nil {
+		return errors.Join(err, l.closeBadger())
+	}
+	return nil
+}
+
+// loadSegments does the work of openBadger. After an error, the caller must close the segments.
+func (l *Log) loadSegments(dir string) error {
 	numbers, err := segmentNumbers(dir)
+	if err != nil {
+		return err
+	}
 	if len(numbers) == 0 {
 		numbers = []int{1}
 	}
 	for _, number := range numbers {
-		if err == nil {
-			err = l.addSegment(number)
+		if err := l.addSegment(number); err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		// Badger may skip a corrupt table and only log the error.
-		if err = l.failure.get(); err != nil {
-			err = corruptf("%v", err)
-		} else {
-			err = l.load()
-		}
+	// Badger may skip a corrupt table and only log the error.
+	if err := l.failure.get(); err != nil {
+		return corruptf("%v", err)
 	}
-	if err == nil {
-		err = l.failure.setCallback(l.options.OnFailure)
+	if err := l.load(); err != nil {
+		return err
 	}
-	if err != nil {
-		return errors.Join(err, l.closeBadger())
-	}
-	return nil
+	return l.failure.setCallback(l.options.OnFailure)
 }
 
 // openDB calls badger.Open and turns a panic into an error. Badger doesn't validate all that it reads, so

@@ -50,7 +50,8 @@ func (s *segment) reopen(readOnly bool) error {
 	if err != nil {
 		return err
 	}
-	s.db, s.readOnly = db, readOnly
+	s.db = db
+	s.readOnly = readOnly
 	if readOnly {
 		return nil
 	}
@@ -69,14 +70,21 @@ func (l *Log) releaseMemtables() error {
 	}
 	ranges := l.view.Load().ranges
 	for _, span := range ranges[:len(ranges)-1] {
-		// Closing a writable Badger flushes its memtable, which needs disk space.
-		if span.readOnly || span.wasReadRecently() || l.checkReserve() != nil || !span.reopenMu.TryLock() {
+		s := span.segment
+		if s.readOnly || s.wasReadRecently() {
 			continue
 		}
-		err := span.reopen(true)
-		span.reopenMu.Unlock()
+		if l.checkReserve() != nil {
+			continue // Closing a writable Badger flushes its memtable, which needs disk space.
+		}
+		if locked := s.reopenMu.TryLock(); !locked {
+			continue
+		}
+		const readOnly = true
+		err := s.reopen(readOnly)
+		s.reopenMu.Unlock()
 		if err != nil {
-			return l.failure.set(fmt.Errorf("reopen segment %d: %w", span.number, err))
+			return l.failure.set(fmt.Errorf("reopen segment %d: %w", s.number, err))
 		}
 	}
 	return nil
@@ -89,8 +97,8 @@ func (l *Log) releaseTables() error {
 		return nil
 	}
 	for _, span := range l.view.Load().ranges {
-		if !span.wasReadRecently() {
-			pageOutTables(span.dir)
+		if !span.segment.wasReadRecently() {
+			pageOutTables(span.segment.dir)
 		}
 	}
 	return nil

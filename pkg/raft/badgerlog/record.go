@@ -75,10 +75,15 @@ func entryData(e *raft.Entry) ([]byte, error) {
 	return data, nil
 }
 
+// partCount returns the number of records that an entry's data needs. An entry without data has one record.
+func partCount(dataBytes int) int {
+	return max(1, (dataBytes+partBytesMax-1)/partBytesMax)
+}
+
 // appendRecords encodes e as one record for each part, and appends them to records. data is the result of
 // entryData, and chain is the chain hash of the log before e.
 func appendRecords(records []record, e *raft.Entry, data []byte, chain uint64) []record {
-	parts := max(1, (len(data)+partBytesMax-1)/partBytesMax)
+	parts := partCount(len(data))
 	partData := data[:min(len(data), partBytesMax)]
 	v := make([]byte, 4, firstPartHeader+len(partData))
 	v = append(v, byte(e.Kind), 0)
@@ -88,7 +93,7 @@ func appendRecords(records []record, e *raft.Entry, data []byte, chain uint64) [
 	v = binary.BigEndian.AppendUint64(v, chain)
 	v = binary.BigEndian.AppendUint32(v, uint32(len(data)))
 	v = appendEnvelope(v, e)
-	records = append(records, record{entryKey(e.Index, 0), putChecksum(append(v, partData...))})
+	records = append(records, record{key: entryKey(e.Index, 0), value: putChecksum(append(v, partData...))})
 	for part := 1; part < parts; part++ {
 		data = data[partBytesMax:]
 		partData = data[:min(len(data), partBytesMax)]
@@ -97,7 +102,7 @@ func appendRecords(records []record, e *raft.Entry, data []byte, chain uint64) [
 		v = binary.BigEndian.AppendUint16(v, uint16(part))
 		v = binary.BigEndian.AppendUint64(v, uint64(e.Index))
 		v = binary.BigEndian.AppendUint64(v, uint64(e.Term))
-		records = append(records, record{entryKey(e.Index, part), putChecksum(append(v, partData...))})
+		records = append(records, record{key: entryKey(e.Index, part), value: putChecksum(append(v, partData...))})
 	}
 	return records
 }
@@ -214,7 +219,7 @@ func (r *entryReader) addFirstPart(i raft.Index, value []byte) error {
 	if r.entry.Index != i {
 		return corruptf("entry %d is stored in the place of entry %d", r.entry.Index, i)
 	}
-	if r.length > EntryBytesMax || r.parts != max(1, (r.length+partBytesMax-1)/partBytesMax) {
+	if r.length > EntryBytesMax || r.parts != partCount(r.length) {
 		return corruptf("entry %d: %d bytes in %d parts", i, r.length, r.parts)
 	}
 	if r.reuseBuffer {

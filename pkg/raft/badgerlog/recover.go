@@ -75,7 +75,8 @@ func Recover(
 
 // rebuild builds the new data directory in recoveryBuilding, and renames it to recoveryReady.
 func (l *Log) rebuild(ctx context.Context, identity Identity, final func(raft.State, raft.Term) []raft.Entry) error {
-	building, ready := filepath.Join(l.dir, recoveryBuilding), filepath.Join(l.dir, recoveryReady)
+	building := filepath.Join(l.dir, recoveryBuilding)
+	ready := filepath.Join(l.dir, recoveryReady)
 	if err := errors.Join(os.RemoveAll(building), os.RemoveAll(ready)); err != nil {
 		return err
 	}
@@ -83,7 +84,10 @@ func (l *Log) rebuild(ctx context.Context, identity Identity, final func(raft.St
 		return err
 	}
 	options := l.options
-	options.ClusterID, options.OnFailure, options.OnSave = "", nil, nil // These apply only to the old log.
+	// These apply only to the old log.
+	options.ClusterID = ""
+	options.OnFailure = nil
+	options.OnSave = nil
 	to, err := Open(building, options)
 	if err != nil {
 		return err

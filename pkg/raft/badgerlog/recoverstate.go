@@ -51,10 +51,12 @@ func (l *Log) recoverState(hasRecords, baseMoved bool) error {
 		return err
 	}
 	recovered := head{hard: hard, end: intactEnd}
-	// There is nothing to write if the stored records are still right, or if the member is new.
-	if (hasRecords && !baseMoved && recovered == l.head && intactEnd == l.recordedEnd) ||
-		(!hasRecords && nextWatermark == (watermark{})) {
-		return nil
+	if !hasRecords && nextWatermark == (watermark{}) {
+		return nil // The member is new, so there is nothing to write.
+	}
+	headUnchanged := recovered == l.head && intactEnd == l.recordedEnd
+	if hasRecords && headUnchanged && !baseMoved {
+		return nil // The stored records are still right.
 	}
 	return l.rebase(l.base, recovered)
 }
@@ -77,18 +79,16 @@ func (l *Log) verifyWatermark(mark position) error {
 // terms a vote wins over no vote. conflictingVotes reports two different votes in one term.
 func (l *Log) mergeHardState(w watermark) (hard raft.HardState, conflictingVotes bool) {
 	hard = l.head.hard
-	// The order matters: the last two cases see only equal terms with different votes.
-	switch {
-	case w.term > hard.Term:
-		hard.Term, hard.Vote = w.term, w.vote
-	// The watermark adds nothing to the head.
-	case w.term < hard.Term || w.vote == raft.NoMember || w.vote == hard.Vote:
-	// Only the watermark has a vote in this term.
-	case hard.Vote == raft.NoMember:
+	if w.term > hard.Term {
+		hard.Term = w.term
 		hard.Vote = w.vote
-	default:
+	} else if w.term == hard.Term && w.vote != raft.NoMember {
+		conflictingVotes = hard.Vote != raft.NoMember && hard.Vote != w.vote
+		hard.Vote = w.vote
+	}
+	if conflictingVotes {
 		// The real vote is unknown. A vote for itself keeps the member from granting another in this term.
-		hard.Vote, conflictingVotes = l.identity.Member, true
+		hard.Vote = l.identity.Member
 	}
 	// The member is parked (quarantined) if either source says so, because the head may be stale or missing. At
 	// worst, the member is repaired twice.
@@ -125,8 +125,9 @@ func (l *Log) beginEmpty() error {
 	}
 	at := l.base.position()
 	l.head = head{hard: raft.HardState{Commit: at.index}, end: at}
-	l.publish(&view{base: at.index, last: at.index, snapshots: l.base.snapshots, chains: []uint64{at.chain},
-		terms: []raft.TermRun{{Term: at.term, First: at.index}}, ranges: []segmentRange{{first: 1, segment: l.segment}}})
+	v := emptyView(l.base)
+	v.ranges = []segmentRange{{first: 1, segment: l.active}}
+	l.publish(&v)
 	return nil
 }
 

@@ -27,7 +27,7 @@ func (l *Log) BeginRewrite() (Rewrite, error) {
 	}
 	defer l.endCall()
 	l.mu.Lock()
-	r := Rewrite{segment: l.number + 1}
+	r := Rewrite{segment: l.active.number + 1}
 	l.needsRotation = true
 	l.mu.Unlock()
 	if err := l.maintainSegments(); err != nil {
@@ -66,7 +66,7 @@ func (l *Log) Forgot(index raft.Index) error {
 	}
 	defer l.endCall()
 	oldest := l.view.Load().ranges[0]
-	r := Rewrite{segment: oldest.number}
+	r := Rewrite{segment: oldest.segment.number}
 	if oldest.first <= index {
 		// The oldest live segment may hold such an entry, so it must go too.
 		r.segment++

@@ -28,74 +28,72 @@ func (l *Log) Save(w *raft.Write) error {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	// A large write may need a new segment with larger memtables. That releases mu for a moment.
-	err := l.makeRoomFor(w.Entries)
-	if err == nil {
-		err = l.head.checkHardState(w.HardState)
-	}
-	switch {
-	case err != nil:
-	// With KeepLog, the snapshot replaces only the other snapshots. Without it, it also replaces the log.
-	case w.Snapshot != nil && w.KeepLog:
-		err = l.adopt(w)
-	case w.Snapshot != nil:
-		err = l.install(w)
-	default:
-		err = l.append(w)
-	}
-	if err != nil {
+	if err := l.saveLocked(w); err != nil {
 		return l.failure.set(fmt.Errorf("save: %w", err))
 	}
 	return nil
 }
 
+// saveLocked checks a write, and saves it according to its kind. The caller holds mu.
+func (l *Log) saveLocked(w *raft.Write) error {
+	// A large write may need a new segment with larger memtables. That releases mu for a moment.
+	if err := l.makeRoomFor(w.Entries); err != nil {
+		return err
+	}
+	if err := l.head.checkHardState(w.HardState); err != nil {
+		return err
+	}
+	switch {
+	case w.Snapshot == nil:
+		return l.append(w)
+	case w.KeepLog:
+		return l.adopt(w) // The snapshot replaces only the other snapshots.
+	default:
+		return l.install(w) // The snapshot also replaces the log.
+	}
+}
+
 // append saves a write without a snapshot.
 func (l *Log) append(w *raft.Write) error {
 	v := l.view.Load()
-	// lastKept is the entry that the new entries follow: the log's last, or the last that survives the
-	// truncation.
-	lastKept := position{index: v.last}
-	if w.TruncateFrom != 0 {
-		lastKept.index = w.TruncateFrom - 1
-	}
-	err := v.checkAppend(lastKept.index, w.Entries)
+	lastKept, err := v.appendPosition(w)
 	if err != nil {
 		return err
 	}
-	lastKept.term = v.term(lastKept.index)
-	lastKept.chain = v.chain(lastKept.index)
 	// Lower the watermark first. Otherwise a crash right after the truncation would look like lost entries.
 	if err := l.lowerWatermark(lastKept); err != nil {
 		return err
 	}
 	b := l.newBatch()
 	defer b.discard()
+	firstNew := lastKept.index + 1
 	segmentFirst := v.newest().first
-	if lastKept.index+1 < segmentFirst {
-		// The truncation reaches into older segments, which are never written. Extend the newest segment's range
-		// downwards instead, so that it overrides their entries.
-		if err := b.set(firstKey, encodeFirstIndex(lastKept.index+1)); err != nil {
+	truncatesOlderSegment := firstNew < segmentFirst
+	if truncatesOlderSegment {
+		// Older segments are never written. Extend the newest segment's range downwards instead, so that it
+		// overrides their entries.
+		if err := b.set(firstKey, encodeFirstIndex(firstNew)); err != nil {
 			return err
 		}
-		v.markObsolete(lastKept.index+1, segmentFirst-1)
+		v.markObsolete(firstNew, segmentFirst-1)
 	}
 	report, chains, err := l.addEntries(b, head{hard: w.HardState, end: lastKept}, w.Entries)
 	if err != nil {
 		return err
 	}
 	next := v.withEntries(lastKept.index, w.Entries, chains)
-	if lastKept.index+1 < segmentFirst {
-		next.ranges = liveRangesFrom(lastKept.index+1, v.ranges, v.base)
+	if truncatesOlderSegment {
+		next.ranges = liveRangesFrom(firstNew, v.ranges, v.base)
 	}
 	// Truncated entries that no new entry has overwritten still have records.
-	l.obsolete.markObsolete(max(next.last+1, segmentFirst), v.last)
+	l.active.obsolete.markObsolete(max(next.last+1, segmentFirst), v.last)
 	end := position{index: next.last, term: next.term(next.last), chain: next.chain(next.last)}
 	l.head = head{hard: w.HardState, end: end}
 	if err := b.set(headKey, l.head.encode()); err != nil {
 		return err
 	}
 	// Use this transaction to delete some obsolete records too.
-	if err := b.sweep(l.obsolete, int(b.count)); err != nil {
+	if err := b.sweep(l.active.obsolete, int(b.count)); err != nil {
 		return err
 	}
 	sync, err := l.commit(b)
@@ -107,13 +105,14 @@ func (l *Log) append(w *raft.Write) error {
 	if err := l.raiseWatermark(); err != nil {
 		return err
 	}
-	// Ask for a new segment once this one has reached its size limit.
-	l.bytes += int64(report.Bytes)
-	l.needsRotation = l.needsRotation || l.bytes >= l.options.segmentBytes || (l.small && l.bytes >= smallSegmentBytes)
+	l.active.bytes += int64(report.Bytes)
+	if l.isActiveSegmentFull() {
+		l.needsRotation = true
+	}
 	l.publish(next)
 	// The segment's size has just crossed a multiple of the table size. Badger writes a table about this often,
 	// and maintenance may page it out.
-	if l.bytes%l.dbOptions.BaseTableSize < int64(report.Bytes) {
+	if l.active.bytes%l.active.dbOptions.BaseTableSize < int64(report.Bytes) {
 		l.scheduleMaintenance()
 	}
 	l.stats.recordSave(report)
@@ -121,11 +120,33 @@ func (l *Log) append(w *raft.Write) error {
 	return nil
 }
 
+// appendPosition returns the entry that w's entries follow: the log's last, or the last that survives w's
+// truncation. It fails if the entries don't continue from there.
+func (v *view) appendPosition(w *raft.Write) (position, error) {
+	index := v.last
+	if w.TruncateFrom != 0 {
+		index = w.TruncateFrom - 1
+	}
+	if err := v.checkAppend(index, w.Entries); err != nil {
+		return position{}, err
+	}
+	return position{index: index, term: v.term(index), chain: v.chain(index)}, nil
+}
+
+// isActiveSegmentFull reports whether the newest segment has reached its size limit.
+func (l *Log) isActiveSegmentFull() bool {
+	if l.active.small && l.active.bytes >= smallSegmentBytes {
+		return true
+	}
+	return l.active.bytes >= l.options.segmentBytes
+}
+
 // checkHardState returns an error if next lowers the term, or changes a vote within a term (section 5.2 of the
 // Raft paper).
 func (h head) checkHardState(next raft.HardState) error {
 	old := h.hard
-	if next.Term < old.Term || (next.Term == old.Term && old.Vote != raft.NoMember && next.Vote != old.Vote) {
+	changesVote := next.Term == old.Term && old.Vote != raft.NoMember && next.Vote != old.Vote
+	if next.Term < old.Term || changesVote {
 		return fmt.Errorf("term %d with vote %s can't follow term %d with vote %s", next.Term, next.Vote, old.Term, old.Vote)
 	}
 	return nil
@@ -166,7 +187,7 @@ func (l *Log) addEntries(b *batch, h head, entries []raft.Entry) (report SaveRep
 		}
 		records = appendRecords(records[:0], e, data, h.end.chain)
 		// If the overwritten entry had more parts, delete the surplus. A record without a value is a deletion.
-		oldParts := l.obsolete.replace(e.Index, len(records))
+		oldParts := l.active.obsolete.replace(e.Index, len(records))
 		for part := len(records); part < oldParts; part++ {
 			records = append(records, record{key: entryKey(e.Index, part)})
 		}

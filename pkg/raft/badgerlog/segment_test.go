@@ -18,11 +18,11 @@ import (
 func beginSegment(t *testing.T, l *Log) {
 	t.Helper()
 	l.mu.Lock()
-	number := l.number
+	number := l.active.number
 	l.needsRotation = true
 	l.mu.Unlock()
 	l.maintenanceDue <- struct{}{}
-	awaitSegments(t, l, func() bool { return l.number > number })
+	awaitSegments(t, l, func() bool { return l.active.number > number })
 }
 
 // awaitSegments waits until background maintenance has made done true.
@@ -289,8 +289,8 @@ func TestDiskUsageStaysBounded(t *testing.T) {
 		}
 		saveSnapshot(t, l, last)
 		l.mu.Lock()
-		if !slices.Contains(numbers, l.number) {
-			numbers = append(numbers, l.number)
+		if !slices.Contains(numbers, l.active.number) {
+			numbers = append(numbers, l.active.number)
 		}
 		l.mu.Unlock()
 	}

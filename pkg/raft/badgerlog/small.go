@@ -56,7 +56,11 @@ func (l *Log) makeRoomFor(entries []raft.Entry) error {
 	}
 	// A concurrent rotation may add another small segment while mu is released. So flag whichever segment is the
 	// newest, and check again.
-	for l.hadLargeWrite = true; l.small; l.hadLargeWrite = true {
+	for {
+		l.active.hadLargeWrite = true
+		if !l.active.small {
+			return nil
+		}
 		l.mu.Unlock()
 		err := l.leaveSmallSegment()
 		l.mu.Lock()
@@ -64,14 +68,13 @@ func (l *Log) makeRoomFor(entries []raft.Entry) error {
 			return fmt.Errorf("begin a segment for a large write: %w", err)
 		}
 	}
-	return nil
 }
 
 // leaveSmallSegment begins a new segment if the newest is still small.
 func (l *Log) leaveSmallSegment() error {
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()
-	if !l.small { // Safe without mu: replacing the newest segment requires maintenanceMu.
+	if !l.active.small { // Safe without mu: replacing the newest segment requires maintenanceMu.
 		return nil
 	}
 	defer l.scheduleMaintenance()

@@ -15,7 +15,7 @@ import (
 func newestIsSmall(l *Log) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.small
+	return l.active.small
 }
 
 func TestOnlyALargeWriteEndsASmallSegment(t *testing.T) {

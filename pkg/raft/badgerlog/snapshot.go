@@ -146,7 +146,9 @@ func (l *Log) compact(meta raft.SnapshotMeta, installsAtStart uint64) error {
 	l.view.Load().markObsolete(l.base.at.Index+1, next.at.Index)
 	// Start a new segment early. The entries up to this snapshot become obsolete together, and their segment can
 	// then be removed as a whole.
-	l.needsRotation = l.needsRotation || l.bytes >= l.options.segmentBytes/snapshotRotationDivisor
+	if l.active.bytes >= l.options.segmentBytes/snapshotRotationDivisor {
+		l.needsRotation = true
+	}
 	if err := l.writeBounds(l.view.Load(), next, l.head); err != nil {
 		return l.failure.set(fmt.Errorf("compact to %d: %w", next.at.Index, err))
 	}
@@ -264,13 +266,14 @@ func (l *Log) writeBounds(v *view, next base, h head) error {
 	if err := b.set(headKey, h.encode()); err != nil {
 		return err
 	}
-	if err := b.sweep(l.obsolete, int(b.count)); err != nil {
+	if err := b.sweep(l.active.obsolete, int(b.count)); err != nil {
 		return err
 	}
 	if _, err := l.commit(b); err != nil {
 		return err
 	}
-	l.base, l.head = next, h
+	l.base = next
+	l.head = h
 	l.publish(v)
 	return nil
 }

@@ -113,8 +113,11 @@ func (w *snapshotWriter) flush() error {
 	w.chunks++
 	w.bytes += uint64(len(data))
 	w.chunk = w.chunk[:chunkHeader]
-	if w.onChunk != nil && w.onChunk(len(data)) && w.chunks%hurriedSyncChunks != 0 {
-		return nil
+	if w.onChunk != nil {
+		hurry := w.onChunk(len(data))
+		if hurry && w.chunks%hurriedSyncChunks != 0 {
+			return nil
+		}
 	}
 	return syncData(w.file)
 }
@@ -243,7 +246,8 @@ func (r *snapshotReader) next() error {
 	if _, err := io.ReadFull(r.buffer, h[:]); err != nil {
 		return eofAsCorruption("middle", err)
 	}
-	length, sum := binary.BigEndian.Uint32(h[:]), binary.BigEndian.Uint32(h[4:])
+	length := binary.BigEndian.Uint32(h[:])
+	sum := binary.BigEndian.Uint32(h[4:])
 	if length == 0 {
 		return r.readTrailer(sum)
 	}

@@ -42,9 +42,11 @@ func encodeSnapshotHeader(clusterID string, meta raft.SnapshotMeta, s *sealer) (
 	if err != nil {
 		return nil, err
 	}
-	format, body := uint16(snapshotFormat), append([]byte{byte(len(clusterID))}, clusterID...)
+	format := uint16(snapshotFormat)
+	body := append([]byte{byte(len(clusterID))}, clusterID...)
 	if s != nil {
-		format, body = sealedSnapshotFormat, append(body, s.label[:]...)
+		format = sealedSnapshotFormat
+		body = append(body, s.label[:]...)
 	}
 	body = append(body, s.seal(nil, description, descriptionAAD)...)
 	h := binary.BigEndian.AppendUint16([]byte(snapshotMagic), format)
@@ -63,24 +65,32 @@ func readSnapshotHeader(r io.Reader) (header snapshotHeader, err error) {
 	if string(fixed[:8]) != snapshotMagic || length < 1 || length > snapshotHeaderMax {
 		return header, corruptf("it doesn't begin as a snapshot does")
 	}
-	h := make([]byte, length+4)
-	if _, err := io.ReadFull(r, h); err != nil {
+	rest := make([]byte, length+crc32.Size)
+	if _, err := io.ReadFull(r, rest); err != nil {
 		return header, eofAsCorruption("header", err)
 	}
-	h, sum := h[:length], binary.BigEndian.Uint32(h[length:])
-	if crc32.Update(crc32.Checksum(fixed[:], castagnoli), castagnoli, h) != sum || int(h[0]) >= len(h) {
+	body := rest[:length]
+	storedSum := binary.BigEndian.Uint32(rest[length:])
+	actualSum := crc32.Update(crc32.Checksum(fixed[:], castagnoli), castagnoli, body)
+	clusterIDEnd := 1 + int(body[0])
+	if actualSum != storedSum || clusterIDEnd > len(body) {
 		return header, corruptf("the header has a wrong checksum")
 	}
-	end := 1 + int(h[0])
-	header.clusterID, header.description = string(h[1:end]), h[end:]
-	switch format := binary.BigEndian.Uint16(fixed[8:]); {
-	case format == snapshotFormat:
-	case format != sealedSnapshotFormat:
-		return header, newerFormatError("snapshot", format, sealedSnapshotFormat)
-	case len(header.description) < labelBytes:
-		return header, corruptf("the header ends in the label")
+	header.clusterID = string(body[1:clusterIDEnd])
+	header.description = body[clusterIDEnd:]
+
+	switch format := binary.BigEndian.Uint16(fixed[8:]); format {
+	case snapshotFormat:
+		return header, nil
+	case sealedSnapshotFormat:
+		// The label precedes the description.
+		if len(header.description) < labelBytes {
+			return header, corruptf("the header ends in the label")
+		}
+		header.label = new(label(header.description[:labelBytes]))
+		header.description = header.description[labelBytes:]
+		return header, nil
 	default:
-		header.label, header.description = new(label(header.description)), header.description[labelBytes:]
+		return header, newerFormatError("snapshot", format, sealedSnapshotFormat)
 	}
-	return header, nil
 }

@@ -63,7 +63,7 @@ func (l *Log) Space() raft.Space {
 	}
 	l.space.Store(uint32(level))
 	if level != raft.SpaceFull {
-		if err := l.view.Load().newest().wal.preallocate(); err != nil {
+		if err := l.view.Load().newest().segment.wal.preallocate(); err != nil {
 			l.options.Logger.Warn("can't preallocate disk space for a table", "directory", l.dir, "error", err)
 		}
 	}

@@ -21,7 +21,7 @@ func keysOf(t *testing.T, l *Log) (records, headVersions int) {
 	v, release := l.pinView()
 	defer release()
 	for _, p := range v.ranges {
-		err := p.db.View(func(txn *badger.Txn) error {
+		err := p.segment.db.View(func(txn *badger.Txn) error {
 			it := txn.NewIterator(badger.IteratorOptions{Prefix: []byte{entryKeyPrefix}})
 			for it.Rewind(); it.Valid(); it.Next() {
 				records++
@@ -126,7 +126,7 @@ func TestOpenFindsObsoleteEntries(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	dead := l.obsolete.count()
+	dead := l.active.obsolete.count()
 	if dead < 300 {
 		t.Fatalf("%d entries are dead", dead)
 	}
@@ -138,12 +138,12 @@ func TestOpenFindsObsoleteEntries(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer l.Close()
-	if got := l.obsolete.count(); got != dead {
+	if got := l.active.obsolete.count(); got != dead {
 		t.Errorf("%d dead entries are known, expected %d", got, dead)
 	}
 	save(t, l, raft.Write{Entries: commands(0, 1001, 1200, 10)})
-	if records, _ := keysOf(t, l); records != 600 || l.obsolete.count() != 0 {
-		t.Errorf("%d records lie in Badger, %d entries are dead; expected 600 and none", records, l.obsolete.count())
+	if records, _ := keysOf(t, l); records != 600 || l.active.obsolete.count() != 0 {
+		t.Errorf("%d records lie in Badger, %d entries are dead; expected 600 and none", records, l.active.obsolete.count())
 	}
 }
 

@@ -46,13 +46,14 @@ func (l *Log) Stats() (Stats, error) {
 	s := l.stats.read()
 	v, release := l.pinView()
 	defer release()
-	s.First, s.Last = v.base+1, v.last
+	s.First = v.base + 1
+	s.Last = v.last
 	if n := len(v.snapshots); n > 0 {
 		s.SnapshotIndex = v.snapshots[n-1].Index
 	}
 	s.Dead = l.obsoleteCount.Load()
 	for _, span := range v.ranges {
-		bytes, err := diskBytes(span.dir)
+		bytes, err := diskBytes(span.segment.dir)
 		if err != nil {
 			return s, err
 		}

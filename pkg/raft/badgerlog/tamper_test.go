@@ -89,7 +89,7 @@ func TestRecordsThatDoNotFitTogetherMakeAFaultyMember(t *testing.T) {
 		t.Run(c.what, func(t *testing.T) {
 			l := openSmall(t, Options{})
 			save(t, l, raft.Write{HardState: raft.HardState{Term: 3, Vote: 9}, Entries: commands(3, 1, 10, 50)})
-			err := l.db.Update(func(txn *badger.Txn) error { return c.do(l, txn) })
+			err := l.active.db.Update(func(txn *badger.Txn) error { return c.do(l, txn) })
 			if err := errors.Join(err, l.Close()); err != nil {
 				t.Fatal(err)
 			}
@@ -122,7 +122,7 @@ func TestRecordsOfALaterVersionAreNoDamage(t *testing.T) {
 	save(t, l, raft.Write{HardState: raft.HardState{Term: 3}, Entries: commands(3, 1, 10, 50)})
 	later := l.head.encode()
 	binary.BigEndian.PutUint16(later[4:], recordFormat+1)
-	err := l.db.Update(func(txn *badger.Txn) error { return txn.Set(headKey, putChecksum(later)) })
+	err := l.active.db.Update(func(txn *badger.Txn) error { return txn.Set(headKey, putChecksum(later)) })
 	if err := errors.Join(err, l.Close()); err != nil {
 		t.Fatal(err)
 	}
@@ -184,7 +184,7 @@ func TestDamageBeforeTheNewestSnapshotIsPassedOver(t *testing.T) {
 			hard := raft.HardState{Term: 3, Vote: 9, Commit: 35}
 			save(t, l, raft.Write{HardState: hard, HardStateChanged: true, Entries: commands(3, 1, 40, 50)})
 			saveSnapshots(t, l, 10, 20)
-			err := l.db.Update(func(txn *badger.Txn) (err error) {
+			err := l.active.db.Update(func(txn *badger.Txn) (err error) {
 				for _, i := range c.lost {
 					err = errors.Join(err, txn.Delete(entryKey(i, 0)))
 				}
@@ -247,7 +247,7 @@ func replaceEntry(txn *badger.Txn, e raft.Entry, chain uint64) error {
 func TestEntriesRejectsResurrectedEntry(t *testing.T) {
 	l := openSmall(t, Options{})
 	save(t, l, raft.Write{HardState: raft.HardState{Term: 3}, Entries: commands(3, 1, 10, 50)})
-	if err := l.db.Update(func(txn *badger.Txn) error {
+	if err := l.active.db.Update(func(txn *badger.Txn) error {
 		return replaceEntry(txn, raft.Entry{Index: 5, Term: 2, Kind: raft.EntryCommand}, 1234)
 	}); err != nil {
 		t.Fatal(err)

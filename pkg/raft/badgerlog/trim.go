@@ -59,13 +59,19 @@ func (l *Log) trim() error {
 func (l *Log) trimTo(newest raft.SnapshotMeta) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.failure.get(); err != nil || l.base.newest().Index != newest.Index {
+	if err := l.failure.get(); err != nil {
 		return err
+	}
+	if l.base.newest().Index != newest.Index {
+		return nil
 	}
 	v := l.view.Load()
 	// The newest segment can only be removed once it has a successor. So ask for a new segment if this one holds
 	// trimmed entries and has at least a memtable's worth of data.
-	l.needsRotation = l.needsRotation || (v.newest().first <= newest.Index && l.bytes >= memTableBytes)
+	holdsTrimmedEntries := v.newest().first <= newest.Index
+	if holdsTrimmedEntries && l.active.bytes >= memTableBytes {
+		l.needsRotation = true
+	}
 	v.markObsolete(l.base.at.Index+1, newest.Index)
 	if err := l.writeBounds(v, base{at: newest, snapshots: []raft.SnapshotMeta{newest}}, l.head); err != nil {
 		return l.failure.set(fmt.Errorf("trim to %d: %w", newest.Index, err))

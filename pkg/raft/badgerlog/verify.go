@@ -50,8 +50,10 @@ func (l *Log) Verify(ctx context.Context) (Verification, error) {
 	pinned, release := l.pinView()
 	defer release()
 	result := Verification{Last: pinned.last}
-	if err := pinned.newest().
-		viewRecords(func(txn *badger.Txn) error { return pinned.verify(ctx, txn, &result) }); err != nil {
+	err := pinned.newest().segment.viewRecords(func(txn *badger.Txn) error {
+		return pinned.verify(ctx, txn, &result)
+	})
+	if err != nil {
 		return result, fmt.Errorf("verify the log: %w", err)
 	}
 	meta, snapshot, err := l.openNewest()
@@ -73,7 +75,7 @@ func (l *Log) Verify(ctx context.Context) (Verification, error) {
 // from txn, a transaction on the newest segment. That gives a consistent picture, because older segments never
 // change.
 func (v *view) verify(ctx context.Context, txn *badger.Txn, result *Verification) error {
-	h, b, err := readHeadAndBase(txn, v.newest().sealer)
+	h, b, err := readHeadAndBase(txn, v.newest().segment.sealer)
 	if errors.Is(err, badger.ErrKeyNotFound) {
 		if result.Last > 0 {
 			return corruptf("there is no head record")
@@ -92,7 +94,8 @@ func (v *view) verify(ctx context.Context, txn *badger.Txn, result *Verification
 		return err
 	}
 	ranges = liveRanges(ranges, b.at.Index)
-	result.First, result.Last = b.at.Index+1, h.end.index
+	result.First = b.at.Index + 1
+	result.Last = h.end.index
 	c := verifier{
 		reader: entryReader{reuseBuffer: true},
 		next:   result.First,
@@ -101,12 +104,12 @@ func (v *view) verify(ctx context.Context, txn *badger.Txn, result *Verification
 		hasher: newChainHasher(),
 	}
 	for n, span := range ranges {
-		c.sealer = span.sealer
+		c.sealer = span.segment.sealer
 		if n == len(ranges)-1 {
 			err = c.read(ctx, txn, h.end.index)
 		} else {
 			until := min(h.end.index, ranges[n+1].first-1)
-			err = span.viewRecords(func(txn *badger.Txn) error { return c.read(ctx, txn, until) })
+			err = span.segment.viewRecords(func(txn *badger.Txn) error { return c.read(ctx, txn, until) })
 		}
 		if err != nil {
 			return err

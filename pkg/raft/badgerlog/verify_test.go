@@ -86,7 +86,7 @@ func TestVerifyFindsRecordsThatAreNotWhatWasWritten(t *testing.T) {
 		if _, err := l.Verify(t.Context()); err != nil {
 			t.Fatalf("before: %v", err)
 		}
-		if err := l.db.Update(func(txn *badger.Txn) error { return do(l, txn) }); err != nil {
+		if err := l.active.db.Update(func(txn *badger.Txn) error { return do(l, txn) }); err != nil {
 			t.Fatal(err)
 		}
 		if _, err := l.Verify(t.Context()); !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), says) {

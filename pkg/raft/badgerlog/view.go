@@ -24,6 +24,17 @@ type view struct {
 	ranges []segmentRange
 }
 
+// emptyView returns the view of a log that starts at b and has no entries. The caller sets its ranges.
+func emptyView(b base) view {
+	return view{
+		base:      b.at.Index,
+		last:      b.at.Index,
+		terms:     []raft.TermRun{{Term: b.at.Term, First: b.at.Index}},
+		chains:    []uint64{b.at.ChainHash},
+		snapshots: b.snapshots,
+	}
+}
+
 func (v *view) newest() segmentRange { return v.ranges[len(v.ranges)-1] }
 
 // term returns the term of an entry from base to last.
@@ -85,14 +96,9 @@ func (v *view) withEntries(keep raft.Index, entries []raft.Entry, chains []uint6
 // withBase returns a view that starts at b and ends at last. If last is b's index, the view has no entries.
 // Otherwise it keeps v's entries after b.
 func (v *view) withBase(b base, last raft.Index) *view {
-	next := &view{
-		ranges:    liveRangesFrom(last+1, v.ranges, b.at.Index),
-		base:      b.at.Index,
-		last:      last,
-		terms:     []raft.TermRun{{Term: b.at.Term, First: b.at.Index}},
-		chains:    []uint64{b.at.ChainHash},
-		snapshots: b.snapshots,
-	}
+	next := new(emptyView(b))
+	next.last = last
+	next.ranges = liveRangesFrom(last+1, v.ranges, b.at.Index)
 	if last == b.at.Index {
 		return next
 	}

@@ -47,12 +47,13 @@ func openWAL(dir string) (*wal, error) {
 	}
 	slices.Sort(numbers)
 	w := &wal{dir: dir}
-	// The loop assigns each number to w.next, so that advance opens that file.
-	for _, w.next = range numbers {
+	for _, number := range numbers {
+		w.next = number // advance opens this file.
 		found, err := w.advance()
+		// If the file is gone, Badger has flushed it to a table and synced that.
 		if found && err == nil {
 			err = syncData(w.file)
-		} // If the file is gone, Badger has flushed it to a table and synced that.
+		}
 		if err != nil {
 			w.close()
 			return nil, err
@@ -73,7 +74,9 @@ func (w *wal) advance() (found bool, err error) {
 	if w.file != nil {
 		_ = w.file.Close()
 	}
-	w.file, w.next, w.preallocated = f, w.next+1, false
+	w.file = f
+	w.next++
+	w.preallocated = false
 	adviseRandom(f)
 	return true, syncDirectory(w.dir)
 }

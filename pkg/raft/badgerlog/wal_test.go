@@ -29,14 +29,14 @@ func TestWALSyncFollowsNewFiles(t *testing.T) {
 		if err := l.Save(&raft.Write{HardState: raft.HardState{Term: 1}, Entries: []raft.Entry{entry}}); err != nil {
 			t.Fatal(err)
 		}
-		written, err := io.ReadAll(io.NewSectionReader(l.wal.file, 0, 2*memTableBytes))
+		written, err := io.ReadAll(io.NewSectionReader(l.active.wal.file, 0, 2*memTableBytes))
 		if err != nil {
 			t.Fatal(err)
 		}
 		if !bytes.Contains(written, mark) {
-			t.Fatalf("%s was synced, which does not hold %q", l.wal.file.Name(), mark)
+			t.Fatalf("%s was synced, which does not hold %q", l.active.wal.file.Name(), mark)
 		}
-		files[l.wal.file.Name()] = true
+		files[l.active.wal.file.Name()] = true
 	}
 	if len(files) < 3 {
 		t.Errorf("all went into %d files, where at least 3 were to be tried", len(files))

@@ -105,8 +105,10 @@ func (f *watermarkFile) read(from io.ReaderAt) (warning, err error) {
 		case err != nil:
 			return nil, err
 		case sequence > f.sequence:
+			f.current = w
+			f.sequence = sequence
 			// Treat slot n as not yet synced. The sync in openWatermark then flips syncedSlot to n.
-			f.current, f.sequence, f.syncedSlot = w, sequence, 1-n
+			f.syncedSlot = 1 - n
 		}
 	}
 	warning = errors.Join(unusable...)
@@ -150,10 +152,13 @@ func (f *watermarkFile) writeSlot(w watermark) (err error) {
 		}
 	}
 	at := int64(1-f.syncedSlot) * slotSpacing
-	if _, err := f.slots.WriteAt(f.sealer.sealSlot(encodeSlot(f.owner, f.sequence+1, w)), at); err != nil {
+	slot := f.sealer.sealSlot(encodeSlot(f.owner, f.sequence+1, w))
+	if _, err := f.slots.WriteAt(slot, at); err != nil {
 		return fmt.Errorf("write watermark: %w", err)
 	}
-	f.current, f.sequence, f.dirty = w, f.sequence+1, true
+	f.current = w
+	f.sequence++
+	f.dirty = true
 	select {
 	case f.written <- struct{}{}:
 	default:
@@ -173,7 +178,8 @@ func (f *watermarkFile) sync() error {
 func (f *watermarkFile) reseal(keys keyring) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.keys, f.sealer = keys, nil
+	f.keys = keys
+	f.sealer = nil
 	for range 2 {
 		if err := f.writeSlot(f.current); err != nil {
 			return err
@@ -193,7 +199,8 @@ func (f *watermarkFile) syncSlots() error {
 	if err := f.slots.Sync(); err != nil {
 		return fmt.Errorf("sync watermark: %w", err)
 	}
-	f.syncedSlot, f.dirty = 1-f.syncedSlot, false
+	f.syncedSlot = 1 - f.syncedSlot
+	f.dirty = false
 	return nil
 }
 

@@ -126,27 +126,9 @@ func (t *Transport) serverHandshake(conn net.Conn) (*session, wire.Hello, error)
 
 // answerHello reads and checks the peer's Hello, and replies with a Welcome. tlsConn is nil without TLS.
 func (t *Transport) answerHello(s *session, tlsConn *tls.Conn) (wire.Hello, error) {
-	f, err := s.reader.Next()
-	if isClosedByPeer(err) || errors.Is(err, os.ErrDeadlineExceeded) {
-		return wire.Hello{}, fmt.Errorf("the handshake didn't finish: %w", err)
-	}
+	hello, gossip, err := t.readHello(s, tlsConn)
 	if err != nil {
-		if tlsConn != nil {
-			err = explainTLS(err)
-		}
-		return wire.Hello{}, fmt.Errorf("%w: %w", ErrProtocol, err)
-	}
-	hello, gossip, err := f.HelloGossip()
-	if err != nil {
-		return wire.Hello{}, fmt.Errorf("%w: %w", ErrProtocol, err)
-	}
-	if tlsConn != nil {
-		if err := t.authenticate(tlsConn, hello.Name); err != nil {
-			return wire.Hello{}, err
-		}
-		if err := t.checkMemberName(&hello); err != nil {
-			return wire.Hello{}, err
-		}
+		return wire.Hello{}, err
 	}
 	welcome := wire.Welcome{
 		Refusal:   t.checkHello(&hello),
@@ -176,41 +158,72 @@ func (t *Transport) answerHello(s *session, tlsConn *tls.Conn) (wire.Hello, erro
 	return hello, nil
 }
 
+// readHello reads the peer's Hello. With TLS, it also verifies the name and member ID that the peer claims.
+func (t *Transport) readHello(s *session, tlsConn *tls.Conn) (wire.Hello, wire.Gossip, error) {
+	f, err := s.reader.Next()
+	if isClosedByPeer(err) || errors.Is(err, os.ErrDeadlineExceeded) {
+		return wire.Hello{}, wire.Gossip{}, fmt.Errorf("the handshake didn't finish: %w", err)
+	}
+	if err != nil {
+		if tlsConn != nil {
+			err = explainTLS(err)
+		}
+		return wire.Hello{}, wire.Gossip{}, fmt.Errorf("%w: %w", ErrProtocol, err)
+	}
+	hello, gossip, err := f.HelloGossip()
+	if err != nil {
+		return wire.Hello{}, wire.Gossip{}, fmt.Errorf("%w: %w", ErrProtocol, err)
+	}
+	if tlsConn != nil {
+		if err := t.authenticate(tlsConn, hello.Name); err != nil {
+			return wire.Hello{}, wire.Gossip{}, err
+		}
+		if err := t.checkMemberName(&hello); err != nil {
+			return wire.Hello{}, wire.Gossip{}, err
+		}
+	}
+	return hello, gossip, nil
+}
+
 // checkHello returns the reason to refuse a connection, or wire.NotRefused.
 func (t *Transport) checkHello(h *wire.Hello) wire.Refusal {
+	// A bootstrap knows just an address, so it need not name the member that it dials.
+	isBootstrapByAddress := h.Purpose == wire.PurposeBootstrap && h.To == raft.NoMember
 	switch {
 	case h.MinProtocol > wire.MaxProtocol || h.MaxProtocol < wire.MinProtocol:
 		return wire.RefusedVersion
 	case h.ClusterID != t.options.ClusterID:
 		return wire.RefusedCluster
-	case h.From == raft.NoMember || (h.From == t.options.Member && h.Purpose != wire.PurposeProbe):
-		// The sender needs an ID, and only a probe may come from this node's own ID.
+	case h.From == raft.NoMember:
 		return wire.RefusedMember
-	case h.To != t.options.Member && (h.To != raft.NoMember || h.Purpose != wire.PurposeBootstrap):
-		// The sender must name this member. Only a bootstrap, which knows just an address, may name none.
+	case h.From == t.options.Member && h.Purpose != wire.PurposeProbe:
+		// Only a probe may come from this node's own ID.
 		return wire.RefusedMember
-	}
-	switch h.Purpose {
-	case wire.PurposeControl, wire.PurposeLog, wire.PurposeProbe:
+	case h.To != t.options.Member && !isBootstrapByAddress:
+		return wire.RefusedMember
+	case !t.serves(h.Purpose):
+		return wire.RefusedPurpose
+	default:
 		return wire.NotRefused
-	case wire.PurposeSnapshot:
-		if t.options.ReceiveSnapshot != nil {
-			return wire.NotRefused
-		}
-	case wire.PurposeBootstrap:
-		if t.options.Bootstrap != nil {
-			return wire.NotRefused
-		}
-	case wire.PurposeExchange:
-		if t.options.Exchange != nil {
-			return wire.NotRefused
-		}
-	case wire.PurposeForward:
-		if t.options.Forward != nil {
-			return wire.NotRefused
-		}
 	}
-	return wire.RefusedPurpose
+}
+
+// serves reports whether this node handles connections of a purpose.
+func (t *Transport) serves(purpose wire.Purpose) bool {
+	switch purpose {
+	case wire.PurposeControl, wire.PurposeLog, wire.PurposeProbe:
+		return true
+	case wire.PurposeSnapshot:
+		return t.options.ReceiveSnapshot != nil
+	case wire.PurposeBootstrap:
+		return t.options.Bootstrap != nil
+	case wire.PurposeExchange:
+		return t.options.Exchange != nil
+	case wire.PurposeForward:
+		return t.options.Forward != nil
+	default:
+		return false
+	}
 }
 
 // register records an admitted session for its peer, and closes the session that it replaces. A peer only opens

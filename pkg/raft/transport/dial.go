@@ -36,7 +36,8 @@ func (t *Transport) dialAddress(
 	// Abort the handshake if ctx ends. After the handshake, the connection no longer depends on ctx.
 	release := context.AfterFunc(ctx, func() { _ = conn.Close() })
 	s, welcome, err := t.clientHandshake(ctx, conn, to, purpose)
-	if !release() && err == nil {
+	releasedInTime := release()
+	if !releasedInTime && err == nil {
 		// ctx ended just as the handshake succeeded, and is closing the connection.
 		s.close()
 		err = context.Cause(ctx)

@@ -76,24 +76,29 @@ func (l *link) push(item queueItem) {
 	l.joinBudget()
 	dropped, start := l.queue.push(item)
 	l.droppedFull.Add(uint64(dropped))
-	// transport.start fails once the transport is closed, and then no goroutine would drain the queue.
-	if start && !l.transport.start(l.run) {
-		l.abandon()
+	if start {
+		l.startOwner()
 	}
 }
 
 // keepOpen opens the connection if needed, and resets its idle timeout.
 func (l *link) keepOpen() {
-	if l.queue.requestConnection() && !l.transport.start(l.run) {
-		l.abandon()
+	if start := l.queue.requestConnection(); start {
+		l.startOwner()
+	}
+}
+
+// startOwner starts the goroutine that drains the queue.
+func (l *link) startOwner() {
+	if started := l.transport.start(l.run); !started {
+		l.abandon() // The transport is closed.
 	}
 }
 
 // isUnused reports whether the link has neither a connection nor a message.
 func (l *link) isUnused() bool { return !l.queue.isOwned() }
 
-// run sends queued messages until the link has been idle for IdleTimeout. If a dial fails, run drops all queued
-// messages, because they would be stale after the backoff.
+// run sends queued messages until the link has been idle for IdleTimeout.
 func (l *link) run() {
 	ctx := l.transport.ctx
 	lastMessage := time.Now()
@@ -119,14 +124,23 @@ func (l *link) run() {
 			}
 			continue
 		}
-		if err := l.connect(ctx); err != nil {
-			l.droppedUnreachable.Add(uint64(countMessages(batch) + l.queue.clear()))
-			l.logState(linkDown, err)
-		} else if written, err := l.write(batch); err != nil {
-			l.droppedUnreachable.Add(uint64(countMessages(batch) - written))
-			l.disconnect(err)
-		}
+		l.sendBatch(ctx, batch)
 		l.queue.recycle(batch)
+	}
+}
+
+// sendBatch connects if needed, and writes a batch. It counts the messages that it can't send as dropped.
+func (l *link) sendBatch(ctx context.Context, batch []queueItem) {
+	if err := l.connect(ctx); err != nil {
+		// Drop the queued messages too, because they would be stale after the backoff.
+		cleared := l.queue.clear()
+		l.droppedUnreachable.Add(uint64(countMessages(batch) + cleared))
+		l.logState(linkDown, err)
+		return
+	}
+	if written, err := l.write(batch); err != nil {
+		l.droppedUnreachable.Add(uint64(countMessages(batch) - written))
+		l.disconnect(err)
 	}
 }
 

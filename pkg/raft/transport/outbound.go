@@ -36,7 +36,8 @@ func (o *outbound) ping() error {
 	if !o.pingSent.IsZero() || now.Before(o.nextPing) {
 		return nil
 	}
-	o.pingSent, o.nextPing = now, now.Add(pingInterval)
+	o.pingSent = now
+	o.nextPing = now.Add(pingInterval)
 	if err := o.session.stream.SetReadDeadline(now.Add(o.link.transport.options.PeerTimeout)); err != nil {
 		return err
 	}

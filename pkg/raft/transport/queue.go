@@ -77,7 +77,7 @@ func newQueue(maxMessages, maxBytes int, o overflowPolicy, b *budget) *queue {
 func (q *queue) push(item queueItem) (dropped int, start bool) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.full(item.bytes) && q.overflow == dropOldest {
+	if q.overflow == dropOldest {
 		for len(q.items) > 0 && q.full(item.bytes) {
 			q.bytes -= q.items[0].bytes
 			q.bulkWaiting -= q.items[0].bulkBytes()
@@ -96,7 +96,8 @@ func (q *queue) push(item queueItem) (dropped int, start bool) {
 	case q.wake <- struct{}{}:
 	default:
 	}
-	start, q.owned = !q.owned, true
+	start = !q.owned
+	q.owned = true
 	return dropped, start
 }
 
@@ -155,8 +156,11 @@ func (q *queue) swap() []queueItem {
 		return nil
 	}
 	batch := q.items
-	q.items, q.spare, q.bytes = q.spare[:0], nil, 0
-	q.bulkWriting, q.bulkWaiting = q.bulkWaiting, 0
+	q.items = q.spare[:0]
+	q.spare = nil
+	q.bytes = 0
+	q.bulkWriting = q.bulkWaiting
+	q.bulkWaiting = 0
 	return batch
 }
 
@@ -165,7 +169,8 @@ func (q *queue) recycle(batch []queueItem) {
 	clear(batch)
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	q.spare, q.bulkWriting = batch[:0], 0
+	q.spare = batch[:0]
+	q.bulkWriting = 0
 }
 
 // release ends ownership if the queue is empty, and reports whether it did. Otherwise the owner must continue,
@@ -190,7 +195,9 @@ func (q *queue) clear() int {
 	defer q.mu.Unlock()
 	n := countMessages(q.items)
 	clear(q.items)
-	q.items, q.bytes, q.bulkWaiting = q.items[:0], 0, 0
+	q.items = q.items[:0]
+	q.bytes = 0
+	q.bulkWaiting = 0
 	return n
 }
 

@@ -63,6 +63,8 @@ func (l *logLimiter) allow() (suppressed int, ok bool) {
 		l.suppressed++
 		return 0, false
 	}
-	suppressed, l.suppressed, l.last = l.suppressed, 0, now
+	suppressed = l.suppressed
+	l.suppressed = 0
+	l.last = now
 	return suppressed, true
 }

@@ -22,7 +22,8 @@ func (t *Transport) dial(ctx context.Context, to destination, purpose wire.Purpo
 			return nil, wire.Welcome{}, err
 		}
 	}
-	p, location := t.peer(to.member), t.options.Locate(to.address)
+	p := t.peer(to.member)
+	location := t.options.Locate(to.address)
 	if p == nil || location == "" {
 		return t.dialAddress(ctx, to, purpose)
 	}
@@ -37,12 +38,11 @@ func (t *Transport) dial(ctx context.Context, to destination, purpose wire.Purpo
 		}
 	}
 	s, welcome, err := t.dialAddress(ctx, to, purpose)
-	// If only the address worked, skip this location in later dials. If the address failed, try the location
-	// again.
-	if err != nil {
-		location = ""
+	if err == nil {
+		p.wrongLocation.Store(location) // Only the address worked, so later dials skip this location.
+	} else {
+		p.wrongLocation.Store("") // The next dial tries the location again.
 	}
-	p.wrongLocation.Store(location)
 	return s, welcome, err
 }
 

@@ -95,7 +95,8 @@ func (s *session) finishHandshake(t *traffic, limit int, readTimeout, writeTimeo
 	t.in.Add(s.stream.traffic.in.Load())
 	t.out.Add(s.stream.traffic.out.Load())
 	s.stream.traffic = t
-	s.stream.readTimeout, s.stream.writeTimeout = readTimeout, writeTimeout
+	s.stream.readTimeout = readTimeout
+	s.stream.writeTimeout = writeTimeout
 	s.reader.SetLimit(limit)
 	return s.stream.SetDeadline(time.Time{})
 }

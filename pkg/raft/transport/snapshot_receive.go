@@ -137,12 +137,13 @@ func (c *chunkReader) next() ([]byte, error) {
 // expectEnd returns an error unless the whole snapshot was read, so that a partial snapshot never counts as
 // stored.
 func (c *chunkReader) expectEnd() error {
-	if n, err := c.Read(make([]byte, 1)); err != io.EOF {
-		if err == nil {
-			err = fmt.Errorf("stored before its end, at byte %d of at least %d",
-				c.offset-uint64(len(c.rest))-uint64(n), c.offset)
-		}
+	n, err := c.Read(make([]byte, 1))
+	if err == io.EOF {
+		return nil
+	}
+	if err != nil {
 		return err
 	}
-	return nil
+	unread := uint64(len(c.rest) + n)
+	return fmt.Errorf("stored before its end, at byte %d of at least %d", c.offset-unread, c.offset)
 }

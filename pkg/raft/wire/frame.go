@@ -124,7 +124,10 @@ func (w *Writer) write(kind Kind, control []byte, p *payload) error {
 		return fmt.Errorf("write frame: %w: %d bytes, limit %d", ErrTooLarge, size, MaxFrameBytes)
 	}
 	h := w.header[:]
-	h[0], h[1], h[2], h[3] = magic, frameVersion, byte(kind), 0
+	h[0] = magic
+	h[1] = frameVersion
+	h[2] = byte(kind)
+	h[3] = 0 // No feature bit is set.
 	binary.BigEndian.PutUint32(h[4:], uint32(len(control)))
 	binary.BigEndian.PutUint32(h[8:], uint32(p.bytes))
 	crc := crc32.Update(p.crc, castagnoli, control)
@@ -206,28 +209,34 @@ func (r *Reader) readHeader() (control, payload int, err error) {
 		}
 		return 0, 0, readError(err)
 	}
+	version := h[1]
+	kind := Kind(h[2])
+	features := h[3]
 	switch {
 	case h[0] != magic:
 		return 0, 0, notProtocol(h)
-	case h[1] != frameVersion:
-		return 0, 0, fmt.Errorf("read frame: %w %d, this program reads %d", ErrVersion, h[1], frameVersion)
-	case h[2] == 0 || Kind(h[2]) > lastKind:
-		return 0, 0, fmt.Errorf("read frame: %w: kind %d", ErrKind, h[2])
-	case h[3]&^knownFeatures != 0:
-		return 0, 0, fmt.Errorf("read frame: %w: features %#02x, this program knows %#02x", ErrKind, h[3], knownFeatures)
+	case version != frameVersion:
+		return 0, 0, fmt.Errorf("read frame: %w %d, this program reads %d", ErrVersion, version, frameVersion)
+	case kind == 0 || kind > lastKind:
+		return 0, 0, fmt.Errorf("read frame: %w: kind %d", ErrKind, kind)
+	case features&^knownFeatures != 0:
+		return 0, 0, fmt.Errorf("read frame: %w: features %#02x, this program knows %#02x", ErrKind, features, knownFeatures)
 	}
-	c, p := binary.BigEndian.Uint32(h[4:]), binary.BigEndian.Uint32(h[8:])
-	if size := uint64(c) + uint64(p); size > uint64(r.limit) {
-		return 0, 0, fmt.Errorf("read frame of kind %d: %w: %d bytes, limit %d", h[2], ErrTooLarge, size, r.limit)
+	controlBytes := binary.BigEndian.Uint32(h[4:])
+	payloadBytes := binary.BigEndian.Uint32(h[8:])
+	if size := uint64(controlBytes) + uint64(payloadBytes); size > uint64(r.limit) {
+		return 0, 0, fmt.Errorf("read frame of kind %d: %w: %d bytes, limit %d", kind, ErrTooLarge, size, r.limit)
 	}
-	if c > MaxReflectedBytes {
+	if controlBytes > MaxReflectedBytes {
 		return 0, 0, fmt.Errorf("read frame of kind %d: %w: control part of %d bytes, limit %d",
-			h[2], ErrTooLarge, c, MaxReflectedBytes)
+			kind, ErrTooLarge, controlBytes, MaxReflectedBytes)
 	}
-	if empty := Kind(h[2]) == KindPing || Kind(h[2]) == KindPong; empty && c+p > 0 {
-		return 0, 0, fmt.Errorf("read frame of kind %d: %w: %d, it has neither part", h[2], ErrTrailing, c+p)
+	mustBeEmpty := kind == KindPing || kind == KindPong
+	if mustBeEmpty && controlBytes+payloadBytes > 0 {
+		return 0, 0, fmt.Errorf("read frame of kind %d: %w: %d, it has neither part",
+			kind, ErrTrailing, controlBytes+payloadBytes)
 	}
-	return int(c), int(p), nil
+	return int(controlBytes), int(payloadBytes), nil
 }
 
 // readBody reads n bytes into buffer, which grows when it is too small.

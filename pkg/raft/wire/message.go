@@ -211,7 +211,8 @@ func (v *message) raft() raft.Message {
 	if len(v.Proposals) > 0 {
 		m.Proposals = make([]raft.Proposal, len(v.Proposals))
 		for i, p := range v.Proposals {
-			m.Proposals[i].ID, m.Proposals[i].Origin = raft.RequestID(p.ID), raft.Origin(p.Origin)
+			m.Proposals[i].ID = raft.RequestID(p.ID)
+			m.Proposals[i].Origin = raft.Origin(p.Origin)
 			m.Proposals[i].FreesSpace = p.FreesSpace
 		}
 	}

@@ -126,7 +126,8 @@ func (o *memberHashes) update(m *Message) bool {
 	if m.Boot > o.boot || m.Replaced > o.replacedCount {
 		o.hashes = nil
 	}
-	o.boot, o.replacedCount = m.Boot, m.Replaced
+	o.boot = m.Boot
+	o.replacedCount = m.Replaced
 	return true
 }
 
@@ -206,9 +207,11 @@ func (r *Raft) handleStateHash(m *Message) {
 		i = len(a.peers)
 		a.peers = append(a.peers, memberHashes{member: m.From})
 	}
-	// A hash with index 0 is only a retraction, which update has handled.
-	if !a.peers[i].update(m) || m.State.Index == 0 {
+	if isCurrent := a.peers[i].update(m); !isCurrent {
 		return
+	}
+	if m.State.Index == 0 {
+		return // The message is only a retraction, which update has handled.
 	}
 	a.peers[i].hashes.add(m.State)
 	r.compareAt(m.State.key())
@@ -258,8 +261,8 @@ func (r *Raft) compareAt(key hashKey) {
 	if !found {
 		return
 	}
-	if localHash, known := r.reportedHash(r.id, key); known &&
-		localHash.contradicts(majorityHash) && !r.knowsStateIsWrong() {
+	localHash, known := r.reportedHash(r.id, key)
+	if known && localHash.contradicts(majorityHash) && !r.knowsStateIsWrong() {
 		r.parkDiverged(majorityHash)
 	}
 	// A member that is parked because its state differs keeps the majority's newest hash. A leader checks its

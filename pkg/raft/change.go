@@ -55,7 +55,8 @@ func (r *Raft) ChangeMembership(id RequestID, change Change) {
 	result := ProposalResult{ID: id, Reason: reason}
 	if reason == ReasonNone {
 		e := r.appendEntry(Entry{Kind: EntryMembership, Membership: &next})
-		result.Index, result.Term = e.Index, e.Term
+		result.Index = e.Index
+		result.Term = e.Term
 		r.out.announceEntries = true
 	}
 	r.out.results = append(r.out.results, result)
@@ -75,7 +76,8 @@ func (r *Raft) planChange(change Change) (Membership, Reason) {
 		return Membership{}, ReasonNotReady
 	}
 	// Like an entry that frees space, a change is still allowed at SpaceLow.
-	if !r.hasSpace(true) {
+	const freesSpace = true
+	if !r.hasSpace(freesSpace) {
 		return Membership{}, ReasonDiskFull
 	}
 	active := r.memberships[len(r.memberships)-1]

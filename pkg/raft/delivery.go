@@ -42,10 +42,10 @@ func (p *progress) recordDelivery(m *Message) {
 // undelivered entries block commits, and the other members can elect a leader. If they can't, stepping down
 // would only stop reads as well.
 func (r *Raft) tickDelivery() (stepDown bool) {
-	isActive := func(p *progress) bool { return p != nil && p.id != r.id && p.contactTicks < r.config.ElectionTicksMax }
 	for i := range r.followers {
 		p := &r.followers[i]
-		if isActive(p) && p.match < r.log.last && p.state != stateSnapshot {
+		awaitsEntries := p.match < r.log.last && p.state != stateSnapshot
+		if r.isReachablePeer(p) && awaitsEntries {
 			p.undeliveredTicks++
 		} else {
 			p.undeliveredTicks = 0
@@ -54,15 +54,33 @@ func (r *Raft) tickDelivery() (stepDown bool) {
 	if r.log.committed == r.log.last {
 		return false
 	}
-	canCommit := r.isQuorum(func(id MemberID) bool {
+	return !r.quorumReceivesEntries() && r.othersCanElect()
+}
+
+// quorumReceivesEntries reports whether the leader and the followers that its entries reach form a quorum.
+func (r *Raft) quorumReceivesEntries() bool {
+	limitTicks := undeliveredTimeouts * r.config.ElectionTicksMax
+	return r.isQuorum(func(id MemberID) bool {
+		if id == r.id {
+			return true
+		}
 		p := r.follower(id)
-		return id == r.id || (isActive(p) && p.undeliveredTicks < undeliveredTimeouts*r.config.ElectionTicksMax)
+		return r.isReachablePeer(p) && p.undeliveredTicks < limitTicks
 	})
-	// The others can elect a leader if a quorum of them is reachable, has disk space and isn't quarantined.
-	return !canCommit && r.isQuorum(func(id MemberID) bool {
+}
+
+// othersCanElect reports whether a quorum without this leader is reachable, has disk space and isn't quarantined.
+func (r *Raft) othersCanElect() bool {
+	return r.isQuorum(func(id MemberID) bool {
 		p := r.follower(id)
-		return isActive(p) && !p.diskFull && !p.parked
+		return r.isReachablePeer(p) && !p.diskFull && !p.parked
 	})
+}
+
+// isReachablePeer reports whether p is another member that has replied within the maximum election timeout. p
+// may be nil.
+func (r *Raft) isReachablePeer(p *progress) bool {
+	return p != nil && p.id != r.id && p.contactTicks < r.config.ElectionTicksMax
 }
 
 // isQuorum reports whether the selected members form a quorum.

@@ -52,7 +52,8 @@ func (r *Raft) shouldPostpone(entries []Entry) bool {
 // hasSpace reports whether a leader may append an entry: its own disk needs space, and so do enough other disks
 // for a commit. At SpaceLow, only an entry that frees space is allowed.
 func (r *Raft) hasSpace(freesSpace bool) bool {
-	return (r.space == SpacePlenty || (r.space == SpaceLow && freesSpace)) && r.quorumHasSpace()
+	fitsLocally := r.space == SpacePlenty || (r.space == SpaceLow && freesSpace)
+	return fitsLocally && r.quorumHasSpace()
 }
 
 // quorumHasSpace reports whether enough reachable voters have disk space to commit. If no follower's disk is
@@ -68,14 +69,13 @@ func (r *Raft) quorumHasSpace() bool {
 // isQuorumWithSpace reports whether the reachable voters whose disks aren't full form a quorum. This member
 // counts only if includeSelf is set.
 func (r *Raft) isQuorumWithSpace(includeSelf bool) bool {
-	return tally(r.membership(), func(id MemberID) ballot {
-		p := r.follower(id)
-		if (id == r.id && includeSelf) ||
-			(id != r.id && p != nil && !p.diskFull && p.contactTicks < r.config.ElectionTicksMax) {
-			return ballotGranted
+	return r.isQuorum(func(id MemberID) bool {
+		if id == r.id {
+			return includeSelf
 		}
-		return ballotRefused
-	}) == outcomeWon
+		p := r.follower(id)
+		return r.isReachablePeer(p) && !p.diskFull
+	})
 }
 
 // leadingNoOps returns the prefix of entries that consists of empty no-ops, which leaders append to start their
@@ -190,7 +190,8 @@ func (r *Raft) transferIfDiskUnhealthy() {
 	to := r.healthiestSuccessor()
 	// A new leader serves reads only after it has committed an entry. If no quorum can commit without this disk,
 	// a transfer would gain nothing and stop reads.
-	if to == NoMember || !r.isQuorumWithSpace(false) {
+	const includeSelf = false
+	if to == NoMember || !r.isQuorumWithSpace(includeSelf) {
 		return
 	}
 	if full {
@@ -211,9 +212,11 @@ func (r *Raft) healthiestSuccessor() MemberID {
 	best, match := NoMember, Index(0)
 	for i := range r.followers {
 		p := &r.followers[i]
-		eligible := p.id != r.id && r.membership().IsVoter(p.id) && p.contactTicks < r.config.ElectionTicksMin &&
-			!p.diskFull && !p.parked && p.state == stateReplicate && p.match+promoteLagEntries >= r.log.last
-		if eligible && (best == NoMember || p.match > match) {
+		keepsUp := p.state == stateReplicate && p.match+promoteLagEntries >= r.log.last
+		if !r.isEligibleSuccessor(p) || !keepsUp {
+			continue
+		}
+		if best == NoMember || p.match > match {
 			best, match = p.id, p.match
 		}
 	}

@@ -6,7 +6,8 @@ import "slices"
 // 5.2).
 func (r *Raft) resetElectionTimer() {
 	r.electionTicks = 0
-	lo, hi := r.config.ElectionTicksMin, r.config.ElectionTicksMax
+	lo := r.config.ElectionTicksMin
+	hi := r.config.ElectionTicksMax
 	r.timeoutTicks = lo + r.config.Random.IntN(hi-lo+1)
 }
 
@@ -80,12 +81,13 @@ func (r *Raft) startPreVote() {
 	r.counts.PreVotes++
 	r.ballots = make([]ballot, len(r.membership().Members))
 	r.recordVote(r.id, true)
+	const isTransfer = false
 	if r.countVotes() != outcomeWon {
-		r.requestVotes(KindPreVote, r.term+1, false)
+		r.requestVotes(KindPreVote, r.term+1, isTransfer)
 		return
 	}
 	// This member is the only voter.
-	r.startElection(false)
+	r.startElection(isTransfer)
 }
 
 // startElection enters the next term as a candidate (section 5.2). If isTransfer is set, the leader asked for
@@ -145,7 +147,9 @@ func (r *Raft) handlePreVote(m *Message) {
 	// that is behind learns it.
 	reply := Message{Kind: KindPreVoteReply, To: m.From, Term: m.Term}
 	if reason != ReasonNone {
-		reply.Term, reply.Reject, reply.Reason = r.term, true, reason
+		reply.Term = r.term
+		reply.Reject = true
+		reply.Reason = reason
 	}
 	r.send(reply)
 }
@@ -230,7 +234,8 @@ func (r *Raft) advanceElection() {
 		r.becomeFollower(r.term, NoMember)
 	case outcomeWon:
 		if r.role == PreCandidate {
-			r.startElection(false)
+			const isTransfer = false
+			r.startElection(isTransfer)
 		} else {
 			r.becomeLeader()
 		}
@@ -246,11 +251,13 @@ func (r *Raft) becomeLeader() {
 	r.leader = r.id
 	r.heartbeatTicks = 0
 	r.ballots = nil
-	r.refusedStaleLog, r.leaderlessTimeouts = false, 0
+	r.refusedStaleLog = false
+	r.leaderlessTimeouts = 0
 	r.reads = readQueue{round: r.reads.round}
 	r.followers = nil
 	r.trackMembers()
-	r.uncommittedBytes, r.termStart = 0, r.log.last+1
+	r.uncommittedBytes = 0
+	r.termStart = r.log.last + 1
 	r.clock.restart()
 	r.forwarders = nil
 	// Entries of earlier terms can be committed only through an entry of this term (section 8).
@@ -272,7 +279,7 @@ func (r *Raft) tickLeader() {
 		r.becomeFollower(r.term, NoMember)
 		return
 	}
-	if r.tickDelivery() {
+	if stepDown := r.tickDelivery(); stepDown {
 		// Heartbeats reach the followers but entries don't, so let another member lead. See delivery.go.
 		r.abstain()
 		return
@@ -286,11 +293,7 @@ func (r *Raft) tickLeader() {
 
 // quorumActive reports whether the leader has heard from a quorum within the maximum election timeout.
 func (r *Raft) quorumActive() bool {
-	return tally(r.membership(), func(id MemberID) ballot {
-		p := r.follower(id)
-		if id == r.id || (p != nil && p.contactTicks < r.config.ElectionTicksMax) {
-			return ballotGranted
-		}
-		return ballotRefused
-	}) == outcomeWon
+	return r.isQuorum(func(id MemberID) bool {
+		return id == r.id || r.isReachablePeer(r.follower(id))
+	})
 }

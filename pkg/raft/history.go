@@ -155,25 +155,31 @@ func (r *Raft) mayBeForked() bool {
 }
 
 // stepHistoryCheck advances a member's history check with one of its replies. It returns true if the reply needs
-// no further handling. The first matching case applies.
+// no further handling.
 func (r *Raft) stepHistoryCheck(p *progress, m *Message) (consumed bool) {
-	switch {
-	case !r.checksHistory():
+	if !r.checksHistory() {
 		return false
-	case m.Reason == ReasonOldTerm:
+	}
+	if m.Reason == ReasonOldTerm {
 		// The member refused a message of an earlier term, whose session happened to have the same number as the
 		// current one. That reply is no part of this check, so it is ignored.
-	case m.History.State == HistoryNone:
+		return true
+	}
+	switch m.History.State {
+	case HistoryNone:
 		// The member has passed its check, has installed this leader's snapshot, or knows no checks.
 		p.history.pass()
 		return false
-	case m.History.State == HistoryForked:
+	case HistoryForked:
 		r.repairFork(p, m)
-	case p.history.result.State != HistoryShared:
-		// The reply offers an entry. A late offer from a member that has passed matches no case, and is dropped.
-		r.compareHistory(p, m)
+		return true
+	default:
+		// The reply offers an entry. A late offer from a member that has passed is dropped.
+		if p.history.result.State != HistoryShared {
+			r.compareHistory(p, m)
+		}
+		return true
 	}
-	return true
 }
 
 // pass records that the member shares the leader's history.
@@ -210,15 +216,21 @@ func (r *Raft) compareHistory(p *progress, m *Message) {
 		// snapshot, which replaces the member's log.
 		r.startReplication(p, r.log.base)
 	default:
-		// The leader lacks the entry, which is uncommitted. Ask for an earlier one.
-		index, term := r.log.lastPossibleMatch(entry.Index, entry.Term)
-		request := History{State: HistoryUnchecked, Entry: LogPosition{Index: index, Term: term}}
-		// Send a new request at once. The regular heartbeats repeat an unchanged one.
-		if request != p.history.result {
-			p.history.result = request
-			r.send(Message{Kind: KindHeartbeat, To: p.id, Session: p.session})
-		}
+		// The leader lacks the entry, which is uncommitted.
+		r.requestEarlierOffer(p, entry)
 	}
+}
+
+// requestEarlierOffer asks a member to offer an entry from before the one that the leader lacks.
+func (r *Raft) requestEarlierOffer(p *progress, lacking LogPosition) {
+	index, term := r.log.lastPossibleMatch(lacking.Index, lacking.Term)
+	request := History{State: HistoryUnchecked, Entry: LogPosition{Index: index, Term: term}}
+	if request == p.history.result {
+		return // The regular heartbeats repeat an unchanged request.
+	}
+	p.history.result = request
+	// send adds the request to the heartbeat.
+	r.send(Message{Kind: KindHeartbeat, To: p.id, Session: p.session})
 }
 
 // startReplication marks a member's check as passed, and sends it the log from next on, unless the member is
@@ -266,7 +278,11 @@ func (r *Raft) isLateVoteReply(m *Message) bool {
 // entry, so the member is forked. Otherwise the leader has lost its quorum, and steps down for that reason.
 func (r *Raft) stepSuspectedFork(m *Message) (consumed bool) {
 	p := r.follower(m.From)
-	if p == nil || !r.checksHistory() || m.History.State != HistoryUnchecked || !r.contradictsOffer(m) {
+	if p == nil || !r.checksHistory() {
+		return false
+	}
+	offersEntry := m.History.State == HistoryUnchecked
+	if !offersEntry || !r.contradictsOffer(m) {
 		return false
 	}
 	check := &p.history

@@ -165,9 +165,13 @@ func (l *raftLog) reset(index Index, term Term) {
 	l.base, l.last = index, index
 	l.terms = []TermRun{{Term: term, First: index}}
 	l.tail = newTail(index + 1)
-	l.committed, l.handedOut, l.applied = index, index, index
+	l.committed = index
+	l.handedOut = index
+	l.applied = index
+	l.written = index
+	l.truncateFrom = 0
 	// Nothing counts as durable until the Write with the snapshot is saved.
-	l.written, l.durable, l.truncateFrom = index, 0, 0
+	l.durable = 0
 }
 
 // slice returns a prefix of the entries in [lo, hi) that fits into maxBytes, but at least one entry unless the
@@ -184,7 +188,7 @@ func (l *raftLog) slice(lo, hi Index, maxBytes int) ([]Entry, error) {
 	for i := lo; i < hi; i++ {
 		size += l.tail.at(i).SizeBytes()
 		if i > lo && size > maxBytes {
-			hi = i
+			return l.tail.slice(lo, i), nil
 		}
 	}
 	return l.tail.slice(lo, hi), nil
@@ -210,7 +214,9 @@ func (l *raftLog) shrink(consumed Index) {
 	consumed = min(consumed, l.durable, l.written)
 	// Evict consumed entries early, once they make up half of a tail that exceeds a sixteenth of the cache
 	// limit. For a tail of entries 100 to 200, that is when consumed reaches 150.
-	if l.tail.bytes > l.cacheBytes/16 && consumed >= l.tail.first && 2*consumed >= l.tail.first+l.last {
+	worthEvicting := l.tail.bytes > l.cacheBytes/16
+	halfConsumed := consumed >= l.tail.first && 2*consumed >= l.tail.first+l.last
+	if worthEvicting && halfConsumed {
 		l.tail.evict(consumed + 1)
 	}
 	// Evict other entries only when the tail is a quarter over the limit, so that the cost of copying is paid

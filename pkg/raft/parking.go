@@ -138,7 +138,9 @@ func (r *Raft) StateStuck() {
 
 // parkDiverged parks this member because its state contradicts the majority's hash.
 func (r *Raft) parkDiverged(majorityHash StateHash) {
-	r.park.stateDiffers, r.park.majorityHash, r.park.minSnapshotIndex = true, majorityHash, majorityHash.Index
+	r.park.stateDiffers = true
+	r.park.majorityHash = majorityHash
+	r.park.minSnapshotIndex = majorityHash.Index
 	r.resignAfterParking()
 }
 
@@ -187,15 +189,19 @@ func (r *Raft) minRepairIndex() Index {
 func (r *Raft) addParkStatus(reply *Message) {
 	reply.Parked = r.park.parked()
 	if wanted := r.minRepairIndex(); wanted != 0 {
-		reply.LogIndex, reply.State = wanted, r.park.majorityHash
+		reply.LogIndex = wanted
+		reply.State = r.park.majorityHash
 	}
 }
 
 // isRepairSnapshot reports whether a snapshot satisfies this member's repair request, and the log holds the
 // snapshot's last entry.
 func (r *Raft) isRepairSnapshot(meta *SnapshotMeta) bool {
-	t, ok := r.log.term(meta.Index)
-	return ok && t == meta.Term && r.minRepairIndex() != 0 && meta.Index >= r.minRepairIndex()
+	minIndex := r.minRepairIndex()
+	if minIndex == 0 || meta.Index < minIndex {
+		return false
+	}
+	return r.hasEntry(LogPosition{Index: meta.Index, Term: meta.Term})
 }
 
 // scheduleAdoption arranges for a received snapshot to replace this member's own snapshots. The adoption waits
@@ -209,7 +215,11 @@ func (r *Raft) scheduleAdoption(meta *SnapshotMeta) {
 // adoptDue reports whether the next Write adopts a snapshot. The stored log must hold the snapshot's last entry,
 // and no truncation or other snapshot may be waiting.
 func (r *Raft) adoptDue() bool {
-	return r.out.adopt != nil && r.out.install == nil && r.log.truncateFrom == 0 && r.log.durable >= r.out.adopt.Index
+	if r.out.adopt == nil {
+		return false
+	}
+	logWillChange := r.out.install != nil || r.log.truncateFrom != 0
+	return !logWillChange && r.log.durable >= r.out.adopt.Index
 }
 
 // rewindToSnapshot resets the applied index to a snapshot that is about to be adopted, so that the entries after
@@ -252,9 +262,11 @@ const repairBackoffTimeouts = 4
 // recordParkStatus records whether a follower's reply says that it is parked, and which snapshot it asks for.
 func (p *progress) recordParkStatus(m *Message) {
 	p.parked = m.Parked
-	p.minRepairIndex, p.majorityHash = 0, StateHash{}
+	p.minRepairIndex = 0
+	p.majorityHash = StateHash{}
 	if m.Parked {
-		p.minRepairIndex, p.majorityHash = m.LogIndex, m.State
+		p.minRepairIndex = m.LogIndex
+		p.majorityHash = m.State
 	}
 }
 
@@ -273,8 +285,11 @@ func (r *Raft) canRepair(p *progress) bool {
 // maybeSendRepair sends the newest snapshot to a parked follower if it satisfies the follower's request.
 // Replication to the follower continues meanwhile.
 func (r *Raft) maybeSendRepair(p *progress) {
-	if p.repairInFlight || p.repairBackoffTicks > 0 || p.state == stateSnapshot ||
-		!r.canRepair(p) || r.snapshot.Index < p.minRepairIndex {
+	snapshotInFlight := p.repairInFlight || p.state == stateSnapshot
+	if snapshotInFlight || p.repairBackoffTicks > 0 {
+		return
+	}
+	if !r.canRepair(p) || r.snapshot.Index < p.minRepairIndex {
 		return
 	}
 	meta := r.snapshot
@@ -297,7 +312,10 @@ func (r *Raft) SnapshotWanted() bool {
 // a majority, the voters could not agree on a hash for repairing the parked members.
 func (r *Raft) majorityUnparked(voters []MemberID) bool {
 	return majorityTally(voters, func(id MemberID) ballot {
-		if p := r.follower(id); (id == r.id && r.park.parked()) || (p != nil && p.parked) {
+		if id == r.id && r.park.parked() {
+			return ballotRefused
+		}
+		if p := r.follower(id); p != nil && p.parked {
 			return ballotRefused
 		}
 		return ballotGranted

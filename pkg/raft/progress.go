@@ -135,7 +135,7 @@ func (p *progress) recordSent(last Index, bytes int) {
 		}
 		p.next = last + 1
 		p.progressed = p.progressed || len(p.inflight) == 0
-		p.inflight = append(p.inflight, inflightAppend{last, bytes})
+		p.inflight = append(p.inflight, inflightAppend{last: last, bytes: bytes})
 		p.inflightBytes += bytes
 	}
 }
@@ -166,9 +166,11 @@ func (p *progress) detectLostAppends(c *Config) {
 	case p.state == stateReplicate && len(p.inflight) > 0 && !p.progressed:
 		p.becomeProbe()
 	}
-	p.progressed, p.lossCheckTicks = false, 0
+	p.progressed = false
+	p.lossCheckTicks = 0
 }
 
 func (p *progress) clearInflight() {
-	p.inflight, p.inflightBytes = nil, 0
+	p.inflight = nil
+	p.inflightBytes = 0
 }

@@ -14,15 +14,18 @@ func (r *Raft) Propose(proposals ...Proposal) {
 		// A removed leader leads until its removal is committed, and would never learn the outcome of later
 		// entries.
 		r.out.results = append(r.out.results, refuseAll(proposals, ReasonNotMember)...)
-		return
 	case r.role == Leader:
 		r.out.results = append(r.out.results, r.appendProposals(proposals)...)
-		return
 	case r.leader == NoMember:
 		r.out.results = append(r.out.results, refuseAll(proposals, ReasonNoLeader)...)
-		return
+	default:
+		r.forwardProposals(proposals)
 	}
-	// Forward the proposals in batches of up to MaxAppendBytes, each with at least one proposal.
+}
+
+// forwardProposals sends proposals to the leader in batches of up to MaxAppendBytes, each with at least one
+// proposal.
+func (r *Raft) forwardProposals(proposals []Proposal) {
 	for len(proposals) > 0 {
 		n, bytes := 0, 0
 		for n < len(proposals) {
@@ -55,14 +58,16 @@ func (r *Raft) appendProposals(proposals []Proposal) []ProposalResult {
 			results[i].Reason = ReasonNotReady
 		case !r.hasSpace(p.FreesSpace):
 			results[i].Reason = ReasonDiskFull
-		case r.uncommittedBytes > 0 && r.uncommittedBytes+len(p.Data) > r.config.MaxUncommittedBytes,
-			r.log.exceedsCache(r.config.MaxUncommittedBytes):
-			// The second condition covers a slow local disk: followers can commit entries without it, but they
-			// stay in memory until it has written them.
+		case r.uncommittedBytes > 0 && r.uncommittedBytes+len(p.Data) > r.config.MaxUncommittedBytes:
+			results[i].Reason = ReasonOverloaded
+		case r.log.exceedsCache(r.config.MaxUncommittedBytes):
+			// The local disk is slow. Followers can commit entries without it, but they stay in memory until it
+			// has written them.
 			results[i].Reason = ReasonOverloaded
 		default:
 			e := r.appendEntry(Entry{Kind: EntryCommand, Data: p.Data, Origin: p.Origin})
-			results[i].Index, results[i].Term = e.Index, e.Term
+			results[i].Index = e.Index
+			results[i].Term = e.Term
 			r.out.announceEntries = true
 		}
 	}
@@ -86,19 +91,22 @@ const maxForwarders = 4 * maxMembers
 // final. ReasonNotLeader is the exception: it may be the reply to a duplicate of a proposal that this member
 // appended before it stepped down.
 func (r *Raft) handlePropose(m *Message) {
-	var results []ProposalResult
-	switch {
-	case r.role != Leader || r.term != m.Term:
-		results = refuseAll(m.Proposals, ReasonNotLeader)
-	case !r.recordIfNew(m):
+	reply := Message{Kind: KindProposeReply, To: m.From}
+	if r.role != Leader || r.term != m.Term {
+		reply.Results = refuseAll(m.Proposals, ReasonNotLeader)
+		r.send(reply)
 		return
-	case !r.isMember(m.From):
-		// A removed member stops receiving entries, so it might never learn the outcome.
-		results = refuseAll(m.Proposals, ReasonNotMember)
-	default:
-		results = r.appendProposals(m.Proposals)
 	}
-	r.send(Message{Kind: KindProposeReply, To: m.From, Results: results})
+	if isNew := r.recordIfNew(m); !isNew {
+		return
+	}
+	if r.isMember(m.From) {
+		reply.Results = r.appendProposals(m.Proposals)
+	} else {
+		// A removed member stops receiving entries, so it might never learn the outcome.
+		reply.Results = refuseAll(m.Proposals, ReasonNotMember)
+	}
+	r.send(reply)
 }
 
 // refuseAll returns results that refuse all proposals for one reason.
@@ -122,7 +130,8 @@ func (r *Raft) recordIfNew(m *Message) bool {
 	if len(m.Proposals) == 0 {
 		return false
 	}
-	first, last := m.Proposals[0].ID, m.Proposals[len(m.Proposals)-1].ID
+	first := m.Proposals[0].ID
+	last := m.Proposals[len(m.Proposals)-1].ID
 	for i := range r.forwarders {
 		f := &r.forwarders[i]
 		if f.member != m.From {

@@ -162,7 +162,8 @@ func (r *Raft) Tick() {
 // Step handles a message from another member. It drops messages for other members, and
 // messages that no correct member could send.
 func (r *Raft) Step(m Message) {
-	if m.To != r.id || m.From == r.id || m.From == NoMember || !m.wellFormed() {
+	misaddressed := m.To != r.id || m.From == r.id || m.From == NoMember
+	if misaddressed || !m.wellFormed() {
 		return
 	}
 	r.detectFork(&m)
@@ -295,7 +296,9 @@ func (r *Raft) stepFromLeader(m *Message) {
 		assert(r.leader == NoMember || r.leader == m.From, "term %d led by %s and by %s", r.term, r.leader, m.From)
 		r.becomeFollower(m.Term, m.From)
 	}
-	r.electionTicks, r.refusedStaleLog, r.leaderlessTimeouts = 0, false, 0
+	r.electionTicks = 0
+	r.refusedStaleLog = false
+	r.leaderlessTimeouts = 0
 	if r.park.forked() {
 		r.stepForked(m)
 		return

@@ -101,27 +101,41 @@ func (r *Raft) Ready(write bool) (Ready, error) {
 	if r.out.install == nil {
 		ready.Committed = r.nextCommitted()
 	}
-	ready.Messages, r.out.messages = r.out.messages, nil
-	ready.Reads, r.out.reads = r.out.reads, nil
-	ready.Results, r.out.results = r.out.results, nil
+	ready.Messages = r.out.messages
+	r.out.messages = nil
+	ready.Reads = r.out.reads
+	r.out.reads = nil
+	ready.Results = r.out.results
+	r.out.results = nil
 	return ready, r.failure
 }
 
 // HasReady reports whether Ready, called with the same argument, would return anything.
 func (r *Raft) HasReady(write bool) bool {
-	o := &r.out
-	if write && r.writeDue() {
+	out := &r.out
+	switch {
+	case write && r.writeDue():
 		return true
+	case len(out.messages) > 0, len(out.reads) > 0, len(out.results) > 0:
+		return true
+	case out.announceEntries, out.announceCommit:
+		return true // Ready turns these into messages.
+	case len(r.reads.unassigned) > 0, len(r.reads.forward) > 0:
+		return true // Ready starts a round for these reads, or forwards them to the leader.
+	default:
+		return r.applyDue() || r.failure != nil
 	}
-	return len(o.messages) > 0 || len(o.reads) > 0 || len(o.results) > 0 ||
-		o.announceEntries || o.announceCommit || len(r.reads.unassigned) > 0 || len(r.reads.forward) > 0 ||
-		(o.install == nil && r.log.handedOut < r.log.committed && !r.applyPaused()) || r.failure != nil
+}
+
+// applyDue reports whether committed entries can be handed out to the state machine.
+func (r *Raft) applyDue() bool {
+	return r.out.install == nil && r.log.handedOut < r.log.committed && !r.applyPaused()
 }
 
 // writeDue reports whether nextWrite would return a Write.
 func (r *Raft) writeDue() bool {
 	o := &r.out
-	if o.install != nil || r.adoptDue() || r.log.truncateFrom != 0 || r.hardStateChanged() {
+	if r.InstallPending() || r.log.truncateFrom != 0 || r.hardStateChanged() {
 		return true
 	}
 	if r.hasUnwritableEntries() && len(r.writablePrefix(r.log.unwritten())) == 0 {
@@ -144,9 +158,10 @@ func (r *Raft) applyPaused() bool {
 // commitSaveTicks.
 func (r *Raft) hardStateChanged() bool {
 	parked, proof := r.park.stored()
-	return r.term != r.out.lastHardState.Term || r.vote != r.out.lastHardState.Vote ||
-		parked != r.out.lastHardState.Parked ||
-		proof != r.out.lastHardState.Proof || r.commitSaveDue()
+	last := &r.out.lastHardState
+	electionChanged := r.term != last.Term || r.vote != last.Vote
+	parkingChanged := parked != last.Parked || proof != last.Proof
+	return electionChanged || parkingChanged || r.commitSaveDue()
 }
 
 // commitSaveTicks is how long the commit index waits for another Write to carry it: 1 s at 10 ms. A
@@ -186,20 +201,20 @@ func (r *Raft) nextWrite() *Write {
 		Snapshot:         r.out.install,
 	}
 	if adopt {
-		w.Snapshot, w.KeepLog, r.out.adopt = r.out.adopt, true, nil
+		w.Snapshot = r.out.adopt
+		w.KeepLog = true
+		r.out.adopt = nil
 	}
 	r.out.install = nil
 	r.log.truncateFrom = 0
 	if w.Snapshot == nil && r.log.written < r.log.last {
-		// Unwritten entries are in memory, so slice can't fail.
-		entries, _ := r.log.slice(r.log.written+1, r.log.last+1, r.config.MaxWriteBytes)
-		w.Entries = r.writablePrefix(entries)
-		r.log.written += Index(len(w.Entries))
+		w.Entries = r.takeUnwrittenEntries()
 	}
 	switch {
 	case r.log.written == r.log.last:
 		// The messages may refer to any entry, so they go with the Write that completes the log.
-		w.Messages, r.out.messagesAfterSync = r.out.messagesAfterSync, nil
+		w.Messages = r.out.messagesAfterSync
+		r.out.messagesAfterSync = nil
 	case r.hasUnwritableEntries():
 		// A full disk can't complete the log. Release the messages that don't depend on the unwritten entries.
 		w.Messages = r.takeMessagesUpTo(r.log.written)
@@ -218,6 +233,15 @@ func (r *Raft) nextWrite() *Write {
 		id: w.ID, last: r.log.written, term: r.term, vote: r.vote, startTick: r.ticks,
 	})
 	return w
+}
+
+// takeUnwrittenEntries returns the entries for the next Write, and counts them as written.
+func (r *Raft) takeUnwrittenEntries() []Entry {
+	// Unwritten entries are in memory, so slice can't fail.
+	entries, _ := r.log.slice(r.log.written+1, r.log.last+1, r.config.MaxWriteBytes)
+	entries = r.writablePrefix(entries)
+	r.log.written += Index(len(entries))
+	return entries
 }
 
 // maxApplyBatches is how many batches of committed entries, each of at most

@@ -12,7 +12,8 @@ import (
 
 // appendEntry gives a new entry its index, term and timestamps, appends it to the leader's log, and returns it.
 func (r *Raft) appendEntry(e Entry) Entry {
-	e.Index, e.Term = r.log.last+1, r.term
+	e.Index = r.log.last + 1
+	e.Term = r.term
 	e.TimeMillis, e.ElapsedMillis = r.clock.stamp()
 	r.appendToLog(e)
 	r.uncommittedBytes += e.SizeBytes()
@@ -93,7 +94,9 @@ func (r *Raft) dropRemovedFollowers() {
 			return false
 		}
 		// The countdown ends at 1, because 0 means that the member is not leaving.
-		return p.leavingTicks == 1 || (p.match >= removedAt && p.sentCommit >= removedAt)
+		timedOut := p.leavingTicks == 1
+		knowsOfRemoval := p.match >= removedAt && p.sentCommit >= removedAt
+		return timedOut || knowsOfRemoval
 	})
 	for i := range r.followers {
 		if r.followers[i].leavingTicks > 0 {
@@ -106,8 +109,11 @@ func (r *Raft) dropRemovedFollowers() {
 // because its disk may have lost entries.
 func (r *Raft) newSession(p *progress, boot uint64) {
 	r.sessions++
-	p.session, p.boot = r.sessions, boot
-	p.match, p.ackedRound, p.sentCommit = 0, 0, 0
+	p.session = r.sessions
+	p.boot = boot
+	p.match = 0
+	p.ackedRound = 0
+	p.sentCommit = 0
 	p.diskFull = false
 	// The member may have come back with another disk, so its log must be checked for a fork again.
 	p.history = historyCheck{passedBefore: p.history.passedBefore}
@@ -141,7 +147,8 @@ func (r *Raft) sendAppends(p *progress) {
 	for !p.paused(&r.config) && r.needsAppend(p) {
 		// A read from disk blocks the core, so send only one such batch. The follower's reply triggers the next.
 		fromDisk := p.next < r.log.tail.first
-		if !r.sendAppend(p) || fromDisk {
+		mayContinue := r.sendAppend(p)
+		if !mayContinue || fromDisk {
 			return
 		}
 	}
@@ -192,7 +199,11 @@ func (r *Raft) sendAppend(p *progress) bool {
 func (r *Raft) announceCommits() {
 	for i := range r.followers {
 		p := &r.followers[i]
-		if p.id != r.id && p.state == stateReplicate && !p.diskFull && p.next > r.log.last && p.sentCommit < r.log.committed {
+		if p.id == r.id || p.diskFull {
+			continue
+		}
+		sentAllEntries := p.state == stateReplicate && p.next > r.log.last
+		if sentAllEntries && p.sentCommit < r.log.committed {
 			// Told suppresses the reply. The follower has acknowledged these entries, or is about to.
 			r.send(Message{
 				Kind: KindAppendEntries, To: p.id, Session: p.session,
@@ -286,8 +297,9 @@ func (r *Raft) acknowledge(m *Message, match Index) {
 	// can be sent.
 	if n := len(r.out.messagesAfterSync); n > 0 && r.space != SpaceFull {
 		last := &r.out.messagesAfterSync[n-1]
-		if last.Kind == KindAppendEntriesReply && !last.Reject &&
-			last.To == m.From && last.Term == r.term && last.Session == m.Session {
+		isAcknowledgement := last.Kind == KindAppendEntriesReply && !last.Reject
+		sameSession := last.To == m.From && last.Term == r.term && last.Session == m.Session
+		if isAcknowledgement && sameSession {
 			last.LogIndex = max(last.LogIndex, match)
 			return
 		}
@@ -311,47 +323,6 @@ func (r *Raft) handleHeartbeat(m *Message) {
 	r.send(reply)
 }
 
-// handleInstallSnapshot handles a snapshot that has arrived (section 7). The snapshot replaces the log, unless
-// the log already covers it. In that case only a parked (quarantined) member uses it, to repair its state.
-func (r *Raft) handleInstallSnapshot(m *Message) {
-	meta := m.Snapshot
-	if r.isRepairSnapshot(meta) {
-		r.scheduleAdoption(meta)
-		r.acknowledge(m, meta.Index)
-		return
-	}
-	if meta.Index <= r.log.committed {
-		r.acknowledge(m, r.log.committed)
-		return
-	}
-	if t, ok := r.log.term(meta.Index); ok && t == meta.Term {
-		// Keep the log, because its entries after the snapshot may have been acknowledged.
-		r.commitTo(meta.Index)
-		r.acknowledge(m, meta.Index)
-		return
-	}
-	r.installSnapshot(m)
-}
-
-// installSnapshot replaces the log and the state by a received snapshot.
-func (r *Raft) installSnapshot(m *Message) {
-	meta := m.Snapshot
-	r.log.reset(meta.Index, meta.Term)
-	r.beginRestore(meta.Index)
-	r.snapshot = *meta
-	r.memberships = []MembershipAt{{Index: meta.MembershipIndex, Membership: meta.Membership}}
-	for w := range r.out.pending {
-		// Nothing of the old log counts as durable any more.
-		r.out.pending[w].last = 0
-	}
-	// Drop the unsent messages that promise entries of the old log.
-	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool {
-		return m.promisedIndex() > 0
-	})
-	r.out.install, r.out.adopt, r.out.unappliedBatchEnds = meta, nil, nil
-	r.acknowledge(m, meta.Index)
-}
-
 // stepFromFollower handles a follower's replies on the leader.
 func (r *Raft) stepFromFollower(m *Message) {
 	p := r.follower(m.From)
@@ -367,7 +338,7 @@ func (r *Raft) stepFromFollower(m *Message) {
 	}
 	p.boot = m.Boot
 	p.recordDelivery(m)
-	if r.stepHistoryCheck(p, m) {
+	if consumed := r.stepHistoryCheck(p, m); consumed {
 		// The reply belongs to the check that both logs have the same history (history.go), not to replication.
 		return
 	}
@@ -408,10 +379,9 @@ func (r *Raft) handleHeartbeatReply(p *progress, m *Message) {
 // whole terms (end of section 5.3).
 func (r *Raft) handleRejectedAppend(p *progress, m *Message) {
 	// Ignore a rejection that an acknowledgement, a newer probe or a snapshot has superseded.
-	stale := m.RejectedIndex <= p.match ||
-		(p.state == stateProbe && m.RejectedIndex != p.next-1) ||
-		p.state == stateSnapshot
-	if stale {
+	acknowledgedSince := m.RejectedIndex <= p.match
+	probedSince := p.state == stateProbe && m.RejectedIndex != p.next-1
+	if acknowledgedSince || probedSince || p.state == stateSnapshot {
 		return
 	}
 	// If the hint lies in the compacted log, index stays 0 and the leader falls back to match, or to a snapshot.
@@ -421,7 +391,8 @@ func (r *Raft) handleRejectedAppend(p *progress, m *Message) {
 	}
 	p.becomeProbe()
 	// Move back by at least one entry, but never to an entry that is known to match.
-	p.next = max(min(index, m.RejectedIndex-1)+1, p.match+1)
+	index = min(index, m.RejectedIndex-1)
+	p.next = max(index+1, p.match+1)
 	r.sendAppends(p)
 }
 

@@ -23,7 +23,8 @@ func (r *Raft) SnapshotSent(to MemberID, ok bool) {
 	p := r.follower(to)
 	if p != nil && p.repairInFlight {
 		// The snapshot was meant to repair a quarantined member's state. Replication didn't pause for it.
-		p.repairInFlight, p.repairBackoffTicks = false, repairBackoffTimeouts*r.config.ElectionTicksMax
+		p.repairInFlight = false
+		p.repairBackoffTicks = repairBackoffTimeouts * r.config.ElectionTicksMax
 		return
 	}
 	if r.role != Leader || p == nil || p.state != stateSnapshot {
@@ -47,7 +48,49 @@ func (r *Raft) CatchingUp() bool {
 		if p.state == stateSnapshot {
 			lastIndex = p.snapshotIndex
 		}
-		return p.id != r.id && p.leavingTicks == 0 && p.contactTicks < r.config.ElectionTicksMax &&
-			lastIndex < r.snapshot.Index
+		return r.isReachablePeer(&p) && p.leavingTicks == 0 && lastIndex < r.snapshot.Index
 	})
+}
+
+// handleInstallSnapshot handles a snapshot that has arrived (section 7). The snapshot replaces the log, unless
+// the log already covers it. In that case only a parked (quarantined) member uses it, to repair its state.
+func (r *Raft) handleInstallSnapshot(m *Message) {
+	meta := m.Snapshot
+	if r.isRepairSnapshot(meta) {
+		r.scheduleAdoption(meta)
+		r.acknowledge(m, meta.Index)
+		return
+	}
+	if meta.Index <= r.log.committed {
+		r.acknowledge(m, r.log.committed)
+		return
+	}
+	if t, ok := r.log.term(meta.Index); ok && t == meta.Term {
+		// Keep the log, because its entries after the snapshot may have been acknowledged.
+		r.commitTo(meta.Index)
+		r.acknowledge(m, meta.Index)
+		return
+	}
+	r.installSnapshot(m)
+}
+
+// installSnapshot replaces the log and the state by a received snapshot.
+func (r *Raft) installSnapshot(m *Message) {
+	meta := m.Snapshot
+	r.log.reset(meta.Index, meta.Term)
+	r.beginRestore(meta.Index)
+	r.snapshot = *meta
+	r.memberships = []MembershipAt{{Index: meta.MembershipIndex, Membership: meta.Membership}}
+	for w := range r.out.pending {
+		// Nothing of the old log counts as durable any more.
+		r.out.pending[w].last = 0
+	}
+	// Drop the unsent messages that promise entries of the old log.
+	r.out.messagesAfterSync = slices.DeleteFunc(r.out.messagesAfterSync, func(m Message) bool {
+		return m.promisedIndex() > 0
+	})
+	r.out.install = meta
+	r.out.adopt = nil
+	r.out.unappliedBatchEnds = nil
+	r.acknowledge(m, meta.Index)
 }

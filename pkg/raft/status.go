@@ -118,7 +118,8 @@ func (r *Raft) Status() Status {
 		TimeoutTicks: r.timeoutTicks, ElapsedTicks: r.electionTicks, Counts: r.counts,
 	}
 	at := r.ActiveMembership()
-	s.Membership, s.MembershipIndex = at.Membership, at.Index
+	s.Membership = at.Membership
+	s.MembershipIndex = at.Index
 	for i := range r.followers {
 		p := &r.followers[i]
 		if p.id == r.id {

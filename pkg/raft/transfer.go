@@ -58,8 +58,7 @@ func (r *Raft) bestSuccessor() MemberID {
 	best, match := NoMember, Index(0)
 	for i := range r.followers {
 		p := &r.followers[i]
-		if p.id == r.id || !r.membership().IsVoter(p.id) ||
-			p.contactTicks >= r.config.ElectionTicksMin || p.diskFull || p.parked {
+		if !r.isEligibleSuccessor(p) {
 			continue
 		}
 		if best == NoMember || p.match > match {
@@ -67,6 +66,15 @@ func (r *Raft) bestSuccessor() MemberID {
 		}
 	}
 	return best
+}
+
+// isEligibleSuccessor reports whether a follower could take over as leader.
+func (r *Raft) isEligibleSuccessor(p *progress) bool {
+	if p.id == r.id || !r.membership().IsVoter(p.id) {
+		return false
+	}
+	repliedRecently := p.contactTicks < r.config.ElectionTicksMin
+	return repliedRecently && !p.diskFull && !p.parked
 }
 
 // continueTransfer sends TimeoutNow, which makes the target campaign, once the target has the whole log.
@@ -117,7 +125,9 @@ func (r *Raft) endTransfer(succeeded bool) {
 // from earlier terms. A member whose disk has filled up since its last report ignores the request, because it
 // could accept no writes as leader.
 func (r *Raft) handleTimeoutNow(m *Message) {
-	if r.role == Follower && r.leader == m.From && r.mayCampaign() && r.space != SpaceFull {
-		r.startElection(true)
+	fromLeader := r.role == Follower && r.leader == m.From
+	if fromLeader && r.mayCampaign() && r.space != SpaceFull {
+		const isTransfer = true
+		r.startElection(isTransfer)
 	}
 }

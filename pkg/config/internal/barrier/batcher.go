@@ -87,9 +87,12 @@ func (b *Batcher) Join(timeout time.Duration) *Batch {
 
 // run runs one barrier after another until no read is waiting.
 func (b *Batcher) run() {
-	for delay, more := time.Duration(0), true; more; {
+	for {
+		delay, more := b.runNext()
+		if !more {
+			return
+		}
 		time.Sleep(delay)
-		delay, more = b.runNext()
 	}
 }
 
@@ -98,7 +101,8 @@ func (b *Batcher) runNext() (delay time.Duration, more bool) {
 	runtime.Gosched() // Let runnable reads join first.
 	b.mu.Lock()
 	batch := b.next
-	b.next, b.running = nil, batch != nil
+	b.next = nil
+	b.running = batch != nil
 	b.mu.Unlock()
 	if batch == nil {
 		return 0, false

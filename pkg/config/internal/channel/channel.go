@@ -121,7 +121,10 @@ func (r *Rollout) Hash(reader string) uint64 {
 // Selects reports whether First and Cut give a reader the candidate. A reader without a name
 // never gets it. Channel.Fleet adds and removes single readers.
 func (r *Rollout) Selects(reader string) bool {
-	return r.State == RolloutRunning && reader != "" && (reader == r.First || (r.Cut > 0 && r.Hash(reader) < r.Cut))
+	if r.State != RolloutRunning || reader == "" {
+		return false
+	}
+	return reader == r.First || (r.Cut > 0 && r.Hash(reader) < r.Cut)
 }
 
 // Serves reports whether a release is the channel's stable release or candidate.

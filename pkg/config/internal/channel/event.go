@@ -42,39 +42,56 @@ func RolloutEvent(old, next *Channel, revision uint64) Event {
 	if next == nil {
 		return Event{}
 	}
-	old = cmp.Or(old, &Channel{})
-	oldRollout, r := &old.Rollout, &next.Rollout
-	started := r.State != RolloutNone && r.Start == 0
-	// A rollout of the stable release is no event, unless it replaces a running rollout, or the channel was
-	// held, and so served no reader.
-	if started && r.Release == old.Stable && oldRollout.State != RolloutRunning && old.Held == "" {
+	if old == nil {
+		old = &Channel{}
+	}
+	rollout := &next.Rollout
+	started := rollout.State != RolloutNone && rollout.Start == 0
+	// A running rollout may have given readers another release, and a held channel serves no reader.
+	allHadStable := old.Rollout.State != RolloutRunning && old.Held == ""
+	if started && allHadStable && rollout.Release == old.Stable {
 		return Event{} // Every reader has the release already.
 	}
 	e := Event{
 		Prefix:  next.Policy.Prefix,
 		Channel: next.Name,
-		Release: r.Release.Name,
+		Release: rollout.Release.Name,
 		Stable:  next.Stable.Name,
-		Rollout: cmp.Or(r.Start, revision),
+		Rollout: cmp.Or(rollout.Start, revision),
 	}
-	// One change can have several kinds. The event keeps the first cause that isn't empty.
-	add := func(happened bool, kind, cause string) {
-		if happened {
-			e.Kinds, e.Cause = append(e.Kinds, kind), cmp.Or(e.Cause, cause)
+	if started {
+		e.addKind("started", rollout.Message)
+		if next.Attempt.Retry != "" {
+			e.addKind("retried", "")
 		}
+		if next.AwaitsApproval() {
+			e.addKind("waiting", "")
+		}
+	} else if rollout.ApprovedBy != old.Rollout.ApprovedBy {
+		e.addKind("approved", "")
 	}
-	add(started, "started", r.Message)
-	add(started && next.Attempt.Retry != "", "retried", "")
-	add(started && next.AwaitsApproval(), "waiting", "")
-	add(!started && r.ApprovedBy != oldRollout.ApprovedBy, "approved", "")
-	// The states above RolloutRunning are the ends: completed, withdrawn and undone.
-	add(r.State > RolloutRunning && (started || r.State != oldRollout.State), r.State.String(), r.Reason)
-	add(next.Fleet.Halted != "" && old.Fleet.Halted == "", "halted", next.Fleet.Halted)
-	add(next.Held != "" && old.Held == "", "held", next.Held)
-	if r.State == RolloutUndone {
+	hasEnded := rollout.State > RolloutRunning // completed, withdrawn or undone
+	if hasEnded && (started || rollout.State != old.Rollout.State) {
+		e.addKind(rollout.State.String(), rollout.Reason)
+	}
+	if next.Fleet.Halted != "" && old.Fleet.Halted == "" {
+		e.addKind("halted", next.Fleet.Halted)
+	}
+	if next.Held != "" && old.Held == "" {
+		e.addKind("held", next.Held)
+	}
+	if rollout.State == RolloutUndone {
 		e.Release = old.Stable.Name
 	}
 	return e
+}
+
+// addKind adds one of an event's kinds. The event keeps the first cause that isn't empty.
+func (e *Event) addKind(kind, cause string) {
+	e.Kinds = append(e.Kinds, kind)
+	if e.Cause == "" {
+		e.Cause = cause
+	}
 }
 
 const (
@@ -167,14 +184,18 @@ func stepsText(steps []Step) string {
 
 // durationText uses the largest unit that gives a whole number.
 func durationText(d time.Duration) string {
-	unit, name := time.Millisecond, "ms"
+	unit := time.Millisecond
+	name := "ms"
 	switch {
 	case d >= time.Hour && d%time.Hour == 0:
-		unit, name = time.Hour, "h"
+		unit = time.Hour
+		name = "h"
 	case d >= time.Minute && d%time.Minute == 0:
-		unit, name = time.Minute, "m"
+		unit = time.Minute
+		name = "m"
 	case d%time.Second == 0:
-		unit, name = time.Second, "s"
+		unit = time.Second
+		name = "s"
 	}
 	return strconv.FormatInt(int64(d/unit), 10) + name
 }

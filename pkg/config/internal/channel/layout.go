@@ -2,7 +2,6 @@ package channel
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 	"time"
 
@@ -14,89 +13,136 @@ import (
 // order. Later feature levels append groups of fields: the fleet, the attempt, then the layers. A record ends
 // after the last group that it uses, so older members can read any record without newer fields.
 
-func appendSteps(out []byte, steps []Step) []byte {
-	return codec.AppendList(out, steps, func(out []byte, s Step) []byte { return codec.AppendUvarints(out, uint64(s)) })
-}
-
 // Encode returns the stored form of a channel, without its name and revision.
 func Encode(c *Channel) []byte {
-	p, r := &c.Policy, &c.Rollout
-	out := appendSteps(codec.AppendText(nil, p.Prefix), p.Steps)
-	out = codec.AppendUvarints(out, uint64(p.Bake.Milliseconds()), uint64(p.Timeout.Milliseconds()),
-		uint64(p.Silence.Milliseconds()), p.TolerancePercent)
-	out = codec.AppendTexts(codec.AppendTexts(out, p.Checks), p.Reporters)
-	for _, ref := range []ReleaseRef{c.Stable, c.Previous, r.Release} {
-		out = codec.AppendUvarints(codec.AppendText(out, ref.Name), ref.CreateRevision)
-	}
-	out = codec.AppendUvarints(out, c.StableSince, uint64(r.State), r.Start, r.StartMillis, r.EndMillis, r.Step,
-		r.Replaced, r.Cut, r.Expected)
-	out = codec.AppendText(codec.AppendText(codec.AppendText(codec.AppendText(out, r.Starter), r.First), r.Reason),
-		r.Message)
-	out = codec.AppendUvarints(codec.AppendText(codec.AppendTexts(out, p.Approvers), r.ApprovedBy), r.ApprovedMillis,
-		packFlags(&r.Now))
+	out := appendPolicy(nil, &c.Policy)
+	out = appendRollout(out, c)
+	out = appendApproval(out, c)
 	out = appendFleet(out, c)
 	out = appendAttempt(out, c)
-	return appendLayers(out, p.Layers)
-}
-
-// channelReader reads the parts of a record. Its strings share no memory with the input.
-type channelReader struct{ codec.Reader }
-
-func (in *channelReader) text() string { return string(in.Bytes()) }
-
-func (in *channelReader) duration() time.Duration {
-	return time.Duration(in.Uvarint()) * time.Millisecond // checkLimits checks the range.
-}
-
-func (in *channelReader) ref() ReleaseRef { return ReleaseRef{in.text(), in.Uvarint()} }
-
-func (in *channelReader) names() []string { return readList(in, MaxChannelItems, in.text) }
-
-func (in *channelReader) steps() []Step {
-	// Decode detects an overflow by re-encoding.
-	return readList(in, MaxChannelItems, func() Step { return Step(in.Uvarint()) })
-}
-
-// readList reads a list. It stops after one element too many, which the caller refuses.
-func readList[T any](in *channelReader, limit uint64, element func() T) (list []T) {
-	for range min(in.Uvarint(), limit+1) {
-		list = append(list, element())
-	}
-	return list
+	return appendLayers(out, c.Policy.Layers)
 }
 
 // Decode reads and checks a record from Encode.
 func Decode(data []byte) (*Channel, error) {
-	in, c := &channelReader{codec.Reader{Rest: data}}, new(Channel)
-	p, r := &c.Policy, &c.Rollout
-	p.Prefix, p.Steps = in.text(), in.steps()
-	p.Bake, p.Timeout, p.Silence, p.TolerancePercent = in.duration(), in.duration(), in.duration(), in.Uvarint()
-	p.Checks, p.Reporters = in.names(), in.names()
-	c.Stable, c.Previous, r.Release, c.StableSince = in.ref(), in.ref(), in.ref(), in.Uvarint()
-	// Re-encoding detects an overflow.
-	r.State, r.Start, r.StartMillis, r.EndMillis = RolloutState(in.Uvarint()), in.Uvarint(), in.Uvarint(), in.Uvarint()
-	r.Step, r.Replaced, r.Cut, r.Expected = in.Uvarint(), in.Uvarint(), in.Uvarint(), in.Uvarint()
-	r.Starter, r.First, r.Reason, r.Message = in.text(), in.text(), in.text(), in.text()
-	p.Approvers, r.ApprovedBy, r.ApprovedMillis, r.Now = in.names(), in.text(), in.Uvarint(), in.Uvarint() == 1
-	if err := cmp.Or(p.checkLimits(), in.readFleet(c), in.readAttempt(&c.Attempt), in.readLayers(p)); err != nil {
+	in := &channelReader{codec.Reader{Rest: data}}
+	c := new(Channel)
+	in.readPolicy(&c.Policy)
+	in.readRollout(c)
+	in.readApproval(c)
+	if err := c.Policy.checkLimits(); err != nil {
 		return nil, err
 	}
-	switch {
+	if err := in.readFleet(c); err != nil {
+		return nil, err
+	}
+	if err := in.readAttempt(&c.Attempt); err != nil {
+		return nil, err
+	}
+	if err := in.readLayers(&c.Policy); err != nil {
+		return nil, err
+	}
 	// Re-encoding detects truncated input, extra bytes, and numbers that overflowed their fields.
-	case !bytes.Equal(Encode(c), data):
+	if !bytes.Equal(Encode(c), data) {
 		return nil, model.Invalidf("channel", "its %d bytes don't match the stored layout", len(data))
-	case r.State > RolloutUndone || r.Cut > CutAll || (r.State == RolloutNone) != (r.Release.Name == ""):
-		return nil, model.Invalidf("channel", "a rollout can't have state %d, cut %d and release %.80q", r.State, r.Cut,
-			r.Release.Name)
-	case c.AwaitsApproval() && (r.Step != 0 || r.First != "" || r.Cut != 0):
-		return nil, model.Invalidf("channel", "release %.80q can't have readers before its approval", r.Release.Name)
-	case max(len(r.Starter), len(r.ApprovedBy)) > model.MaxAuthorBytes || len(r.First) > MaxReaderNameBytes ||
-		max(len(r.Reason), len(r.Message)) > MaxRolloutReasonBytes ||
-		max(len(c.Stable.Name), len(c.Previous.Name), len(r.Release.Name)) > model.MaxReleaseNameBytes:
-		return nil, model.Invalidf("channel", "a reason may have %d bytes, a starter or approver %d, a reader's name %d and a release's name %d",
-			MaxRolloutReasonBytes, model.MaxAuthorBytes, MaxReaderNameBytes, model.MaxReleaseNameBytes)
+	}
+	if err := checkRollout(c); err != nil {
+		return nil, err
 	}
 	return c, nil
+}
+
+// appendPolicy appends a policy without its approvers and layers, which come later in the record.
+func appendPolicy(out []byte, p *Policy) []byte {
+	out = codec.AppendText(out, p.Prefix)
+	out = appendSteps(out, p.Steps)
+	out = codec.AppendUvarints(out, uint64(p.Bake.Milliseconds()), uint64(p.Timeout.Milliseconds()),
+		uint64(p.Silence.Milliseconds()), p.TolerancePercent)
+	out = codec.AppendTexts(out, p.Checks)
+	return codec.AppendTexts(out, p.Reporters)
+}
+
+func (in *channelReader) readPolicy(p *Policy) {
+	p.Prefix = in.text()
+	p.Steps = in.steps()
+	p.Bake = in.duration()
+	p.Timeout = in.duration()
+	p.Silence = in.duration()
+	p.TolerancePercent = in.Uvarint()
+	p.Checks = in.names()
+	p.Reporters = in.names()
+}
+
+// appendRollout appends the channel's releases, and its rollout without the approval.
+func appendRollout(out []byte, c *Channel) []byte {
+	r := &c.Rollout
+	for _, ref := range []ReleaseRef{c.Stable, c.Previous, r.Release} {
+		out = codec.AppendText(out, ref.Name)
+		out = codec.AppendUvarints(out, ref.CreateRevision)
+	}
+	out = codec.AppendUvarints(out, c.StableSince, uint64(r.State), r.Start, r.StartMillis, r.EndMillis, r.Step,
+		r.Replaced, r.Cut, r.Expected)
+	out = codec.AppendText(out, r.Starter)
+	out = codec.AppendText(out, r.First)
+	out = codec.AppendText(out, r.Reason)
+	return codec.AppendText(out, r.Message)
+}
+
+func (in *channelReader) readRollout(c *Channel) {
+	r := &c.Rollout
+	c.Stable = in.ref()
+	c.Previous = in.ref()
+	r.Release = in.ref()
+	c.StableSince = in.Uvarint()
+	r.State = RolloutState(in.Uvarint())
+	r.Start = in.Uvarint()
+	r.StartMillis = in.Uvarint()
+	r.EndMillis = in.Uvarint()
+	r.Step = in.Uvarint()
+	r.Replaced = in.Uvarint()
+	r.Cut = in.Uvarint()
+	r.Expected = in.Uvarint()
+	r.Starter = in.text()
+	r.First = in.text()
+	r.Reason = in.text()
+	r.Message = in.text()
+}
+
+func appendApproval(out []byte, c *Channel) []byte {
+	out = codec.AppendTexts(out, c.Policy.Approvers)
+	out = codec.AppendText(out, c.Rollout.ApprovedBy)
+	return codec.AppendUvarints(out, c.Rollout.ApprovedMillis, packFlags(&c.Rollout.Now))
+}
+
+func (in *channelReader) readApproval(c *Channel) {
+	c.Policy.Approvers = in.names()
+	c.Rollout.ApprovedBy = in.text()
+	c.Rollout.ApprovedMillis = in.Uvarint()
+	c.Rollout.Now = in.Uvarint() == 1
+}
+
+// checkRollout refuses a decoded rollout that contradicts itself, or whose texts are too long.
+func checkRollout(c *Channel) error {
+	r := &c.Rollout
+	hasRollout := r.State != RolloutNone
+	hasRelease := r.Release.Name != ""
+	if r.State > RolloutUndone || r.Cut > CutAll || hasRollout != hasRelease {
+		return model.Invalidf("channel", "a rollout can't have state %d, cut %d and release %.80q", r.State, r.Cut,
+			r.Release.Name)
+	}
+	hasReaders := r.Step != 0 || r.First != "" || r.Cut != 0
+	if c.AwaitsApproval() && hasReaders {
+		return model.Invalidf("channel", "release %.80q can't have readers before its approval", r.Release.Name)
+	}
+	textsFit := max(len(r.Starter), len(r.ApprovedBy)) <= model.MaxAuthorBytes &&
+		len(r.First) <= MaxReaderNameBytes &&
+		max(len(r.Reason), len(r.Message)) <= MaxRolloutReasonBytes &&
+		max(len(c.Stable.Name), len(c.Previous.Name), len(r.Release.Name)) <= model.MaxReleaseNameBytes
+	if !textsFit {
+		return model.Invalidf("channel", "a reason may have %d bytes, a starter or approver %d, a reader's name %d and a release's name %d",
+			MaxRolloutReasonBytes, model.MaxAuthorBytes, MaxReaderNameBytes, model.MaxReleaseNameBytes)
+	}
+	return nil
 }
 
 // flags lists the booleans in the order of their stored bits.
@@ -125,14 +171,15 @@ func appendFleet(out []byte, c *Channel) []byte {
 	if RequiredLevel(c) < model.FleetLevel {
 		return out
 	}
-	f, number := &c.Fleet, func(out []byte, n uint64) []byte { return codec.AppendUvarints(out, n) }
-	out = codec.AppendText(codec.AppendText(codec.AppendText(out, c.Held), f.Halted), f.EndedBy)
-	out = appendSteps(codec.AppendUvarints(out, c.StableThrough, packFlags(&f.Wide), f.Round, f.HaltedBy), f.Steps)
-	out = codec.AppendList(codec.AppendList(out, f.Suspects, number), f.Retries, number)
-	return codec.AppendList(out, f.Documents, func(out []byte, d RolloutDocument) []byte {
-		return codec.AppendUvarints(codec.AppendText(out, d.Name), d.ID, d.Trier, d.Rescuer, d.Exits,
-			packFlags(d.flags()...))
-	})
+	f := &c.Fleet
+	out = codec.AppendText(out, c.Held)
+	out = codec.AppendText(out, f.Halted)
+	out = codec.AppendText(out, f.EndedBy)
+	out = codec.AppendUvarints(out, c.StableThrough, packFlags(&f.Wide), f.Round, f.HaltedBy)
+	out = appendSteps(out, f.Steps)
+	out = appendNumbers(out, f.Suspects)
+	out = appendNumbers(out, f.Retries)
+	return codec.AppendList(out, f.Documents, appendDocument)
 }
 
 // readFleet reads what appendFleet wrote, and checks its limits.
@@ -141,28 +188,53 @@ func (in *channelReader) readFleet(c *Channel) error {
 		return nil
 	}
 	f := &c.Fleet
-	c.Held, f.Halted, f.EndedBy = in.text(), in.text(), in.text()
-	c.StableThrough, f.Wide, f.Round, f.HaltedBy, f.Steps = in.Uvarint(), in.Uvarint() == 1, in.Uvarint(), in.Uvarint(),
-		in.steps()
-	f.Suspects, f.Retries = readList(in, MaxSparedReaders, in.Uvarint), readList(in, MaxSparedReaders, in.Uvarint)
-	f.Documents = readList(in, MaxRolloutDocuments, func() RolloutDocument {
-		d := RolloutDocument{
-			Name: in.text(), ID: in.Uvarint(), Trier: in.Uvarint(), Rescuer: in.Uvarint(), Exits: in.Uvarint(),
-		}
-		unpackFlags(in.Uvarint(), d.flags()...)
-		return d
-	})
+	c.Held = in.text()
+	f.Halted = in.text()
+	f.EndedBy = in.text()
+	c.StableThrough = in.Uvarint()
+	f.Wide = in.Uvarint() == 1
+	f.Round = in.Uvarint()
+	f.HaltedBy = in.Uvarint()
+	f.Steps = in.steps()
+	f.Suspects = readList(in, MaxSparedReaders, in.Uvarint)
+	f.Retries = readList(in, MaxSparedReaders, in.Uvarint)
+	f.Documents = readList(in, MaxRolloutDocuments, in.document)
 	switch {
-	case max(len(c.Held), len(f.Halted)) > MaxRolloutReasonBytes || len(f.EndedBy) > model.MaxAuthorBytes ||
-		len(f.Steps) > MaxChannelItems ||
-		max(len(f.Suspects), len(f.Retries)) > MaxSparedReaders || len(f.Documents) > MaxRolloutDocuments ||
-		slices.ContainsFunc(f.Documents, func(d RolloutDocument) bool { return len(d.Name) > MaxDocumentNameBytes }):
+	case !fleetFitsLimits(c):
 		return model.Invalidf("channel", "a reason may have %d bytes and a document's name %d; a rollout may record %d documents and spare %d readers",
 			MaxRolloutReasonBytes, MaxDocumentNameBytes, MaxRolloutDocuments, MaxSparedReaders)
 	case c.AwaitsApproval() && (f.Wide || len(f.Documents) > 0):
 		return model.Invalidf("channel", "release %.80q can't have readers before its approval", c.Rollout.Release.Name)
 	}
 	return checkSteps(f.Steps)
+}
+
+// fleetFitsLimits reports whether no text or list that readFleet has read is too long.
+func fleetFitsLimits(c *Channel) bool {
+	f := &c.Fleet
+	for _, d := range f.Documents {
+		if len(d.Name) > MaxDocumentNameBytes {
+			return false
+		}
+	}
+	return max(len(c.Held), len(f.Halted)) <= MaxRolloutReasonBytes &&
+		len(f.EndedBy) <= model.MaxAuthorBytes &&
+		len(f.Steps) <= MaxChannelItems &&
+		max(len(f.Suspects), len(f.Retries)) <= MaxSparedReaders &&
+		len(f.Documents) <= MaxRolloutDocuments
+}
+
+func appendDocument(out []byte, d RolloutDocument) []byte {
+	out = codec.AppendText(out, d.Name)
+	return codec.AppendUvarints(out, d.ID, d.Trier, d.Rescuer, d.Exits, packFlags(d.flags()...))
+}
+
+func (in *channelReader) document() RolloutDocument {
+	d := RolloutDocument{
+		Name: in.text(), ID: in.Uvarint(), Trier: in.Uvarint(), Rescuer: in.Uvarint(), Exits: in.Uvarint(),
+	}
+	unpackFlags(in.Uvarint(), d.flags()...)
+	return d
 }
 
 // RequiredLevel returns the feature level that a record needs. A nil channel is a removal.
@@ -230,4 +302,38 @@ func (in *channelReader) readLayers(p *Policy) error {
 	}
 	p.Layers = readList(in, model.MaxLayers, in.text)
 	return model.CheckLayers("channel", p.Prefix, p.Layers)
+}
+
+func appendSteps(out []byte, steps []Step) []byte {
+	return codec.AppendList(out, steps, func(out []byte, s Step) []byte { return codec.AppendUvarints(out, uint64(s)) })
+}
+
+func appendNumbers(out []byte, numbers []uint64) []byte {
+	return codec.AppendList(out, numbers, func(out []byte, n uint64) []byte { return codec.AppendUvarints(out, n) })
+}
+
+// channelReader reads the parts of a record. Its strings share no memory with the input.
+type channelReader struct{ codec.Reader }
+
+func (in *channelReader) text() string { return string(in.Bytes()) }
+
+func (in *channelReader) duration() time.Duration {
+	return time.Duration(in.Uvarint()) * time.Millisecond // checkLimits checks the range.
+}
+
+func (in *channelReader) ref() ReleaseRef { return ReleaseRef{in.text(), in.Uvarint()} }
+
+func (in *channelReader) names() []string { return readList(in, MaxChannelItems, in.text) }
+
+func (in *channelReader) steps() []Step {
+	// Decode detects an overflow by re-encoding.
+	return readList(in, MaxChannelItems, func() Step { return Step(in.Uvarint()) })
+}
+
+// readList reads a list. It stops after one element too many, which the caller refuses.
+func readList[T any](in *channelReader, limit uint64, element func() T) (list []T) {
+	for range min(in.Uvarint(), limit+1) {
+		list = append(list, element())
+	}
+	return list
 }

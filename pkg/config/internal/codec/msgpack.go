@@ -106,9 +106,11 @@ func DecodeList[T any](data []byte, maxLength, fields int) (list []T, rest []byt
 	case data[0] == encodedNil:
 		return nil, data[1:], nil
 	case data[0]&^fixArrayMax == fixArray:
-		n, data = int(data[0]&fixArrayMax), data[1:]
+		n = int(data[0] & fixArrayMax)
+		data = data[1:]
 	case data[0] == array16 && len(data) >= 3:
-		n, data = int(binary.BigEndian.Uint16(data[1:])), data[3:]
+		n = int(binary.BigEndian.Uint16(data[1:]))
+		data = data[3:]
 	default:
 		return nil, nil, fmt.Errorf("decode %T: it begins with 0x%02x", list, data[0])
 	}

@@ -40,16 +40,24 @@ func EncodeAccess(d *access.Document) []byte {
 		out[2] = 1
 	}
 	out = codec.AppendList(out, d.Rules, func(out []byte, r access.Rule) []byte {
-		return codec.AppendTexts(codec.AppendTexts(codec.AppendTexts(out, r.Who), r.May), r.Keys)
+		out = codec.AppendTexts(out, r.Who)
+		out = codec.AppendTexts(out, r.May)
+		return codec.AppendTexts(out, r.Keys)
 	})
 	out = codec.AppendList(out, slices.Sorted(maps.Keys(d.Groups)), func(out []byte, name string) []byte {
-		return codec.AppendTexts(codec.AppendText(out, name), d.Groups[name])
+		out = codec.AppendText(out, name)
+		return codec.AppendTexts(out, d.Groups[name])
 	})
 	out = codec.AppendList(out, d.Tokens, func(out []byte, t access.Token) []byte {
-		return appendTime(appendTime(codec.AppendText(codec.AppendText(out, t.Name), t.SHA256), t.Issued), t.Expires)
+		out = codec.AppendText(out, t.Name)
+		out = codec.AppendText(out, t.SHA256)
+		out = appendTime(out, t.Issued)
+		return appendTime(out, t.Expires)
 	})
 	out = codec.AppendList(out, d.Revocations, func(out []byte, r access.Revocation) []byte {
-		return codec.AppendText(appendTime(codec.AppendText(out, r.Who), r.IssuedBefore), r.PodUID)
+		out = codec.AppendText(out, r.Who)
+		out = appendTime(out, r.IssuedBefore)
+		return codec.AppendText(out, r.PodUID)
 	})
 	if len(d.Sensitive) > 0 { // Without any, the encoding is the same as at AccessLevel.
 		out = codec.AppendTexts(out, d.Sensitive)
@@ -80,9 +88,11 @@ func DecodeAccess(data []byte, level uint64) (*StoredAccess, error) {
 			maxEncodedAccessBytes)
 	}
 	// The allocator rounds the text up by as much as a quarter.
-	in := &accessReader{codec.Reader{Rest: data}, string(data), accessDocumentBytes + int64(len(data)+len(data)/4)}
-	// 3 is the last index of storedModes.
-	mode, minimum := in.upTo(3), in.upTo(3)
+	textBytes := int64(len(data) + len(data)/4)
+	in := &accessReader{Reader: codec.Reader{Rest: data}, input: string(data), charge: accessDocumentBytes + textBytes}
+	const lastMode = 3 // the last index of storedModes
+	mode := in.upTo(lastMode)
+	minimum := in.upTo(lastMode)
 	d := &access.Document{Mode: storedModes[mode], MinimumMode: storedModes[minimum], AuditReads: in.upTo(1) == 1}
 	d.Rules = readList(in, accessRuleBytes, func() access.Rule {
 		return access.Rule{
@@ -100,7 +110,9 @@ func DecodeAccess(data []byte, level uint64) (*StoredAccess, error) {
 	})
 	if len(in.Rest) > 0 && level >= model.SensitiveLevel {
 		d.Sensitive = readList(in, accessNameBytes, in.text)
-		in.Malformed = in.Malformed || len(d.Sensitive) == 0 || len(d.Sensitive) > access.MaxSensitive
+		if len(d.Sensitive) == 0 || len(d.Sensitive) > access.MaxSensitive {
+			in.Malformed = true
+		}
 	}
 	if in.Malformed || len(in.Rest) > 0 {
 		return nil, model.Invalidf("access document", "its %d bytes don't match the stored layout", len(data))

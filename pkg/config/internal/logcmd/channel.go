@@ -40,7 +40,8 @@ func (f *SetChannel) Channel() (*channel.Channel, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.Name, c.Revision = f.Name, f.IfRevision
+	c.Name = f.Name
+	c.Revision = f.IfRevision
 	return c, nil
 }
 

@@ -37,14 +37,27 @@ func Compress(command []byte, level uint64) ([]byte, error) {
 // PlainBytes returns the size of a command after decompression. Use it to limit the work or
 // memory of applying a log.
 func PlainBytes(command []byte) int {
-	// The block follows the command's header, the marker of an array, and a msgpack marker for binary data:
-	// bin8, bin8+1 or bin8+2, followed by a length of 1, 2 or 4 bytes. bin is the offset of that marker.
-	const bin, bin8 = commandHeaderBytes + 1, 0xc4
-	if len(command) <= bin || Kind(command[0]) != KindCompressed || command[bin]-bin8 > 2 {
+	// To avoid decoding the command, skip to its block:
+	//
+	//	header | msgpack array marker | msgpack binary marker | length | block
+	const (
+		markerAt = commandHeaderBytes + 1
+		// The binary markers bin8, bin16 and bin32 are consecutive. Their lengths take 1, 2 and 4 bytes.
+		bin8  = 0xc4
+		bin32 = 0xc6
+	)
+	if len(command) <= markerAt || Kind(command[0]) != KindCompressed {
 		return len(command)
 	}
-	size, _ := s2.DecodedLen(command[min(bin+1+1<<(command[bin]-bin8), len(command)):]) // 0 if it is malformed
-	return max(min(size, model.MaxCommandBytes), len(command))
+	marker := command[markerAt]
+	if marker < bin8 || marker > bin32 {
+		return len(command)
+	}
+	lengthBytes := 1 << (marker - bin8)
+	blockAt := min(markerAt+1+lengthBytes, len(command))
+	size, _ := s2.DecodedLen(command[blockAt:]) // 0 if it is malformed
+	size = min(size, model.MaxCommandBytes)
+	return max(size, len(command))
 }
 
 // Check implements Command.

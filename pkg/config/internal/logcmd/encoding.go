@@ -16,7 +16,8 @@ import (
 func Encode(kind Kind, fields any, sizeHint int) ([]byte, error) {
 	const fixed = 128 // headers, namespace and numbers
 	buf := make([]byte, commandHeaderBytes, fixed+sizeHint)
-	buf[0], buf[1] = byte(kind), byte(len(Table[kind].Layouts))
+	buf[0] = byte(kind)
+	buf[1] = byte(len(Table[kind].Layouts))
 	buf, err := codec.AppendMsgpack(buf, fields)
 	if err != nil {
 		return nil, err
@@ -41,15 +42,15 @@ func Decode(data, valueBuffer []byte, level, maxLevel uint64) (Command, error) {
 	if len(data) < commandHeaderBytes || len(data) > model.MaxCommandBytes {
 		return nil, fmt.Errorf("%w: it has %d bytes", model.ErrMalformedCommand, len(data))
 	}
-	kind, version := Kind(data[0]), int(data[1])
-	row := &Table[kind]
-	// KindFirstLevel raises the level of a new store, so Table must allow it at level 1. But programs that knew
-	// only level 1 didn't have it, so it is unknown to a member with that maxLevel.
-	if version == 0 || version > len(row.Layouts) || (kind == KindFirstLevel && maxLevel == model.FirstFeatureLevel) ||
-		row.Layouts[version-1].Level > level {
+	kind := Kind(data[0])
+	version := int(data[1])
+	if !isKnown(kind, version, level, maxLevel) {
 		return nil, fmt.Errorf("%w: kind %d, version %d", model.ErrUnknownCommand, kind, version)
 	}
-	fields, layout, array := row.New(), row.Layouts[version-1], data[commandHeaderBytes:]
+	row := &Table[kind]
+	fields := row.New()
+	layout := row.Layouts[version-1]
+	array := data[commandHeaderBytes:]
 	if put, ok := fields.(*Put); ok {
 		put.Value = valueBuffer[:0]
 	}
@@ -70,4 +71,18 @@ func Decode(data, valueBuffer []byte, level, maxLevel uint64) (Command, error) {
 		return nil, fmt.Errorf("%w: %w", model.ErrMalformedCommand, err)
 	}
 	return fields, nil
+}
+
+// isKnown reports whether a member that accepts levels up to maxLevel knows a layout, in a store at level.
+func isKnown(kind Kind, version int, level, maxLevel uint64) bool {
+	layouts := Table[kind].Layouts
+	if version == 0 || version > len(layouts) {
+		return false
+	}
+	// KindFirstLevel raises the level of a new store, so Table must allow it at level 1. But programs that knew
+	// only level 1 didn't have it, so it is unknown to a member with that maxLevel.
+	if kind == KindFirstLevel && maxLevel == model.FirstFeatureLevel {
+		return false
+	}
+	return layouts[version-1].Level <= level
 }

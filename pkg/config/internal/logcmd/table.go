@@ -64,55 +64,120 @@ type Layout struct {
 	growth int64
 }
 
-// Table has a row for each kind of command. A layout is written as {array length, feature level, growth}. A new
-// command needs a kind, a row, and the methods of Command.
+// Table has a row for each kind of command. A new command needs a kind, a row, and the methods of Command.
 var Table = [256]Row{
-	KindPut:     {New: empty[Put], Layouts: []Layout{{6, 1, 0}}},
-	KindDelete:  {New: empty[Delete], Layouts: []Layout{{4, 1, 0}}},
-	KindRecover: {New: empty[Recover], Layouts: []Layout{{1, 1, 0}}},
+	KindPut: {
+		New:     empty[Put],
+		Layouts: []Layout{{length: 6, Level: 1}},
+	},
+	KindDelete: {
+		New:     empty[Delete],
+		Layouts: []Layout{{length: 4, Level: 1}},
+	},
+	KindRecover: {
+		New:     empty[Recover],
+		Layouts: []Layout{{length: 1, Level: 1}},
+	},
 	KindTxn: {
-		New: empty[Txn], Layouts: []Layout{
-			{4, 1, 0}, {4, model.ReleaseLevel, (model.MaxLargeTxnOperations - 1) * model.WriteOverheadBytes},
+		New: empty[Txn],
+		Layouts: []Layout{
+			{length: 4, Level: 1},
+			{length: 4, Level: model.ReleaseLevel, growth: (model.MaxLargeTxnOperations - 1) * model.WriteOverheadBytes},
 		},
 	},
 	KindRollback: {
-		New: empty[Rollback], Layouts: []Layout{
-			{4, 1, model.MaxRevisionBytes}, {5, 1, model.MaxRevisionBytes},
-		}, Bulk: true,
+		New: empty[Rollback],
+		Layouts: []Layout{
+			{length: 4, Level: 1, growth: model.MaxRevisionBytes},
+			{length: 5, Level: 1, growth: model.MaxRevisionBytes},
+		},
+		Bulk: true,
 	},
-	KindPutSettings:          {New: empty[PutSettings], Layouts: []Layout{{8, 1, 0}}},
-	KindPutNamespaceSettings: {New: empty[PutNamespaceSettings], Layouts: []Layout{{4, 1, 0}}},
-	KindWithMeta:             {New: empty[WithMeta], Layouts: []Layout{{5, 1, 0}}},
-	KindAttachSchema:         {New: empty[AttachSchema], Layouts: []Layout{{5, 1, 0}}},
-	KindDetachSchema:         {New: empty[DetachSchema], Layouts: []Layout{{4, 1, 0}}},
-	KindFirstLevel:           {New: empty[FirstLevel], Layouts: []Layout{{1, 1, 0}}},
-	KindWithPermit:           {New: empty[WithPermit], Layouts: []Layout{{5, model.AccessLevel, 0}}},
+	KindPutSettings: {
+		New:     empty[PutSettings],
+		Layouts: []Layout{{length: 8, Level: 1}},
+	},
+	KindPutNamespaceSettings: {
+		New:     empty[PutNamespaceSettings],
+		Layouts: []Layout{{length: 4, Level: 1}},
+	},
+	KindWithMeta: {
+		New:     empty[WithMeta],
+		Layouts: []Layout{{length: 5, Level: 1}},
+	},
+	KindAttachSchema: {
+		New:     empty[AttachSchema],
+		Layouts: []Layout{{length: 5, Level: 1}},
+	},
+	KindDetachSchema: {
+		New:     empty[DetachSchema],
+		Layouts: []Layout{{length: 4, Level: 1}},
+	},
+	KindFirstLevel: {
+		New:     empty[FirstLevel],
+		Layouts: []Layout{{length: 1, Level: 1}},
+	},
+	KindWithPermit: {
+		New:     empty[WithPermit],
+		Layouts: []Layout{{length: 5, Level: model.AccessLevel}},
+	},
 	// Version 2 has the same fields, but its document may have sensitive prefixes.
-	KindSetAccess:     {New: empty[SetAccess], Layouts: []Layout{{4, model.AccessLevel, 0}, {4, model.SensitiveLevel, 0}}},
-	KindMakeRelease:   {New: empty[MakeRelease], Layouts: makeReleaseLayouts, Bulk: true},
-	KindDeleteRelease: {New: empty[DeleteRelease], Layouts: []Layout{{3, model.ReleaseLevel, 0}}},
+	KindSetAccess: {
+		New: empty[SetAccess],
+		Layouts: []Layout{
+			{length: 4, Level: model.AccessLevel},
+			{length: 4, Level: model.SensitiveLevel},
+		},
+	},
+	KindMakeRelease: {
+		New:     empty[MakeRelease],
+		Layouts: makeReleaseLayouts,
+		Bulk:    true,
+	},
+	KindDeleteRelease: {
+		New:     empty[DeleteRelease],
+		Layouts: []Layout{{length: 3, Level: model.ReleaseLevel}},
+	},
 	KindReleaseRollback: {
-		New: empty[ReleaseRollback], Layouts: []Layout{{6, model.ReleaseLevel, model.MaxRevisionBytes}}, Bulk: true,
+		New:     empty[ReleaseRollback],
+		Layouts: []Layout{{length: 6, Level: model.ReleaseLevel, growth: model.MaxRevisionBytes}},
+		Bulk:    true,
 	},
-	KindSetChannel: {New: empty[SetChannel], Layouts: setChannelLayouts},
-	KindPurge:      {New: empty[Purge], Layouts: []Layout{{1, model.FloorLevel, 0}}},
-	KindWithReason: {New: empty[WithReason], Layouts: []Layout{{2, model.ReasonLevel, 0}}},
+	KindSetChannel: {
+		New:     empty[SetChannel],
+		Layouts: setChannelLayouts,
+	},
+	KindPurge: {
+		New:     empty[Purge],
+		Layouts: []Layout{{length: 1, Level: model.FloorLevel}},
+	},
+	KindWithReason: {
+		New:     empty[WithReason],
+		Layouts: []Layout{{length: 2, Level: model.ReasonLevel}},
+	},
 	KindRevert: {
-		New: empty[Revert], Layouts: []Layout{{2, model.ReasonLevel, model.MaxRevisionBytes}}, Bulk: true,
+		New:     empty[Revert],
+		Layouts: []Layout{{length: 2, Level: model.ReasonLevel, growth: model.MaxRevisionBytes}},
+		Bulk:    true,
 	},
-	KindCompressed: {New: empty[Compressed], Layouts: []Layout{{1, model.CompressionLevel, 0}}},
+	KindCompressed: {
+		New:     empty[Compressed],
+		Layouts: []Layout{{length: 1, Level: model.CompressionLevel}},
+	},
 }
 
+const maxReleaseGrowth = model.MaxRevisionBytes + model.ReleaseOverheadBytes + model.MaxAuthorBytes
+
 var makeReleaseLayouts = []Layout{
-	{4, model.ReleaseLevel, model.MaxRevisionBytes + model.ReleaseOverheadBytes + model.MaxAuthorBytes},
-	{5, model.LayersLevel, model.MaxRevisionBytes + model.ReleaseOverheadBytes + model.MaxAuthorBytes},
+	{length: 4, Level: model.ReleaseLevel, growth: maxReleaseGrowth},
+	{length: 5, Level: model.LayersLevel, growth: maxReleaseGrowth},
 }
 
 var setChannelLayouts = []Layout{
-	{4, model.ChannelLevel, channel.OverheadBytes},
-	{4, model.FleetLevel, channel.OverheadBytes},
-	{4, model.RetryLevel, channel.OverheadBytes},
-	{4, model.LayersLevel, channel.OverheadBytes},
+	{length: 4, Level: model.ChannelLevel, growth: channel.OverheadBytes},
+	{length: 4, Level: model.FleetLevel, growth: channel.OverheadBytes},
+	{length: 4, Level: model.RetryLevel, growth: channel.OverheadBytes},
+	{length: 4, Level: model.LayersLevel, growth: channel.OverheadBytes},
 }
 
 // Command is a decoded command.

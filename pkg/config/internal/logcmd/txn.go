@@ -53,14 +53,15 @@ func (f *Txn) decode(data []byte, fields int, level uint64) error {
 	if err != nil {
 		return err
 	}
-	// 3 and 4 are the numbers of fields in Condition and Operation.
-	if f.If, rest, err = codec.DecodeList[Condition](rest, model.TxnLimit(level), 3); err != nil {
+	const conditionFields, operationFields = 3, 4
+	limit := model.TxnLimit(level)
+	if f.If, rest, err = codec.DecodeList[Condition](rest, limit, conditionFields); err != nil {
 		return err
 	}
-	if f.Then, rest, err = codec.DecodeList[Operation](rest, model.TxnLimit(level), 4); err != nil {
+	if f.Then, rest, err = codec.DecodeList[Operation](rest, limit, operationFields); err != nil {
 		return err
 	}
-	if f.Else, rest, err = codec.DecodeList[Operation](rest, model.TxnLimit(level), 4); err != nil {
+	if f.Else, rest, err = codec.DecodeList[Operation](rest, limit, operationFields); err != nil {
 		return err
 	}
 	if len(rest) != 0 {
@@ -144,7 +145,8 @@ func (f *Txn) Layout() byte {
 
 // CheckSize applies the limit of a feature level.
 func (f *Txn) CheckSize(level uint64) error {
-	limit, remedy := model.TxnLimit(level), ""
+	limit := model.TxnLimit(level)
+	remedy := ""
 	if level < model.ReleaseLevel && f.Layout() == LargeTxnLayout {
 		remedy = "; feature level 4 allows 1000 (upgrade all members, then run conclave settings set --feature-level 4)"
 	}

@@ -141,7 +141,13 @@ func (p Permit) Wrap(command []byte) ([]byte, error) {
 	if p == (Permit{}) {
 		return command, nil
 	}
-	fields := WithPermit{p.Author, p.Basis.Store, p.Basis.Scope, p.Exempt, command}
+	fields := WithPermit{
+		Author:  p.Author,
+		Store:   p.Basis.Store,
+		Scope:   p.Basis.Scope,
+		Exempt:  p.Exempt,
+		Command: command,
+	}
 	if err := fields.Check(); err != nil {
 		return nil, err
 	}

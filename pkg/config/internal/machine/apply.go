@@ -108,7 +108,8 @@ func (m *Machine) applyWithReason(index uint64, f *logcmd.WithReason) model.Resu
 		// The command is nested inside another WithReason.
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
-	m.current.reason, m.current.wrapped = f.Reason, true
+	m.current.reason = f.Reason
+	m.current.wrapped = true
 	return m.execute(index, f.Command)
 }
 
@@ -117,8 +118,11 @@ func (m *Machine) applyWithPermit(index uint64, f *logcmd.WithPermit) model.Resu
 	if m.current.wrapped {
 		return model.Result{Outcome: model.OutcomeMalformed, Revision: m.revision}
 	}
-	m.current.wrapped, m.current.Permit = true, logcmd.Permit{
-		Author: f.Author, Basis: logcmd.AccessBasis{Store: f.Store, Scope: f.Scope}, Exempt: f.Exempt,
+	m.current.wrapped = true
+	m.current.Permit = logcmd.Permit{
+		Author: f.Author,
+		Basis:  logcmd.AccessBasis{Store: f.Store, Scope: f.Scope},
+		Exempt: f.Exempt,
 	}
 	return m.execute(index, f.Command)
 }

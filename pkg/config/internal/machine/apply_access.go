@@ -48,10 +48,12 @@ func (a *AccessSet) fits(namespace string, d *logcmd.StoredAccess) bool {
 		return true
 	}
 	// Leave out the store's document, which no limit counts, and the document that d replaces.
-	others, bytes := a.Documents.Len(), a.bytes
+	others := a.Documents.Len()
+	bytes := a.bytes
 	for _, excluded := range [...]logcmd.StoredAccess{a.Get(""), a.Get(namespace)} {
 		if excluded.Revision != 0 {
-			others, bytes = others-1, bytes-excluded.Bytes
+			others = others - 1
+			bytes = bytes - excluded.Bytes
 		}
 	}
 	return others < model.MaxAccessDocuments && bytes+d.Bytes <= model.MaxAccessBytes
@@ -92,7 +94,8 @@ func (m *Machine) applySetAccess(f *logcmd.SetAccess) model.Result {
 	}
 	m.access.set(f.Namespace, next)
 	// Clearing frozenAccess makes the next Freeze compile a new policy.
-	m.access.revision, m.frozenAccess = m.revision, nil
+	m.access.revision = m.revision
+	m.frozenAccess = nil
 	result.Revision = m.revision
 	return result
 }
@@ -104,7 +107,10 @@ func (a *AccessSet) freeze() *AccessView {
 		documents[namespace] = d.Document
 		return true
 	})
-	return &AccessView{AccessSet{*a.Documents.Copy(), a.revision, a.bytes}, access.NewPolicy(documents)}
+	return &AccessView{
+		AccessSet: AccessSet{Documents: *a.Documents.Copy(), revision: a.revision, bytes: a.bytes},
+		Policy:    access.NewPolicy(documents),
+	}
 }
 
 // Basis returns the current version of the access rules that cover a kind of write in a namespace. A write

@@ -9,16 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// hasReleases reports whether the releases that a channel serves exist, and hold all keys of its policy. Those
-// are its stable release, if it has one, and the release of a running rollout.
-func hasReleases(c *channel.Channel, releases []*mvcc.Release) bool {
-	covers := func(ref channel.ReleaseRef) bool {
-		r := mvcc.FindRelease(releases, ref.Name)
-		return r != nil && r.Ref() == ref && r.CanServe(&c.Policy)
-	}
-	return (c.Stable == channel.ReleaseRef{} || covers(c.Stable)) &&
-		(c.Rollout.State != channel.RolloutRunning || covers(c.Rollout.Release))
-}
+// A channel names the release that the readers of a prefix get. A rollout moves them, step by step, from
+// the stable release to another. Each step arrives here as one SetChannel command.
 
 // applySetChannel creates, replaces or removes a channel, as a revision that changes no key. It decides nothing
 // about the rollout: the proposer sends the whole new record.
@@ -26,10 +18,11 @@ func (m *Machine) applySetChannel(f *logcmd.SetChannel) model.Result {
 	next, _ := f.Channel() // logcmd.Decode has checked it.
 	ns := m.namespace(f.Namespace)
 	at, old := ns.Channel(f.Name)
-	// rest holds the channels that sort after this one.
-	result, rest := model.Result{Revision: m.revision}, ns.AllChannels()[at:]
+	result := model.Result{Revision: m.revision}
+	following := ns.AllChannels()[at:] // the channels that sort after this one
 	if old != nil {
-		result.Current, rest = old.Revision, rest[1:]
+		result.Current = old.Revision
+		following = following[1:]
 	}
 	growth := channel.QuotaBytes(next) - channel.QuotaBytes(old)
 	switch {
@@ -53,7 +46,7 @@ func (m *Machine) applySetChannel(f *logcmd.SetChannel) model.Result {
 	m.changes.Add(channel.WatchNamespace(f.Namespace), f.Name)
 	ns = m.mutableNamespace(f.Namespace)
 	// Build a new slice, because published views share the old one.
-	ns.Channels = slices.Concat(ns.Channels[:at], rest)
+	ns.Channels = slices.Concat(ns.Channels[:at], following)
 	if next != nil {
 		m.stampChannel(next, old)
 		ns.Channels = slices.Insert(ns.Channels, at, next)
@@ -65,27 +58,45 @@ func (m *Machine) applySetChannel(f *logcmd.SetChannel) model.Result {
 	return result
 }
 
-// stampChannel sets the revisions, times and starter of c, which only Apply knows. old may be nil.
-func (m *Machine) stampChannel(c, old *channel.Channel) {
-	c.Revision, c.StableSince = m.revision, 0
-	if old != nil && old.Stable == c.Stable {
-		c.StableSince = old.StableSince
-	} else if c.Stable.Name != "" {
-		c.StableSince = m.revision
+// hasReleases reports whether the releases that a channel serves exist, and hold all keys of its policy. Those
+// are its stable release, if it has one, and the release of a running rollout.
+func hasReleases(c *channel.Channel, releases []*mvcc.Release) bool {
+	covers := func(ref channel.ReleaseRef) bool {
+		r := mvcc.FindRelease(releases, ref.Name)
+		return r != nil && r.Ref() == ref && r.CanServe(&c.Policy)
 	}
-	r := &c.Rollout
-	// A Start of 0 marks a new rollout.
-	if r.State != channel.RolloutNone && r.Start == 0 {
-		r.Start, r.StartMillis, r.Starter = m.revision, m.current.stamp.TimeMillis, m.current.Author
+	if hasStable := c.Stable != (channel.ReleaseRef{}); hasStable && !covers(c.Stable) {
+		return false
 	}
-	// Record when the wait for approval ended: the same rollout waited in old, and no longer does in c. A
-	// withdrawal also ends the wait, but is no approval.
-	if old.AwaitsApproval() && old.Rollout.Start == r.Start && !c.AwaitsApproval() &&
-		r.State != channel.RolloutWithdrawn {
-		r.ApprovedMillis = m.current.stamp.TimeMillis
+	return c.Rollout.State != channel.RolloutRunning || covers(c.Rollout.Release)
+}
+
+// stampChannel sets the revisions, times and starter of next, which only Apply knows. old may be nil.
+func (m *Machine) stampChannel(next, old *channel.Channel) {
+	next.Revision = m.revision
+	switch {
+	case old != nil && old.Stable == next.Stable:
+		next.StableSince = old.StableSince
+	case next.Stable.Name != "":
+		next.StableSince = m.revision
+	default:
+		next.StableSince = 0
 	}
-	// The states above RolloutRunning are the ends: completed, withdrawn and undone.
-	if r.State > channel.RolloutRunning && r.EndMillis == 0 {
-		r.EndMillis = m.current.stamp.TimeMillis
+
+	rollout := &next.Rollout
+	nowMillis := m.current.stamp.TimeMillis
+	if isNew := rollout.State != channel.RolloutNone && rollout.Start == 0; isNew {
+		rollout.Start = m.revision
+		rollout.StartMillis = nowMillis
+		rollout.Starter = m.current.Author
+	}
+	// A withdrawal also ends the wait for approval, but is no approval.
+	wasWaiting := old.AwaitsApproval() && old.Rollout.Start == rollout.Start
+	if wasWaiting && !next.AwaitsApproval() && rollout.State != channel.RolloutWithdrawn {
+		rollout.ApprovedMillis = nowMillis
+	}
+	hasEnded := rollout.State > channel.RolloutRunning // completed, withdrawn or undone
+	if hasEnded && rollout.EndMillis == 0 {
+		rollout.EndMillis = nowMillis
 	}
 }

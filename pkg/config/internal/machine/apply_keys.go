@@ -56,7 +56,8 @@ func (m *Machine) applyTxn(f *logcmd.Txn) model.Result {
 		if model.Holds(model.NewPrecondition(c.Kind, c.Number), e) {
 			continue
 		}
-		txnResult.Succeeded, txnResult.Failed = false, i
+		txnResult.Succeeded = false
+		txnResult.Failed = i
 		operations = f.Else
 		if len(operations) == 0 {
 			result.Outcome, result.Current = model.OutcomeConflict, model.ModRevisionOf(e)

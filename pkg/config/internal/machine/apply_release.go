@@ -38,6 +38,7 @@ func (m *Machine) applyMakeRelease(f *logcmd.MakeRelease) model.Result {
 	case mvcc.FindRelease(ns.AllReleases(), f.Name) != nil:
 		return model.Result{Outcome: model.OutcomeReleaseExists, Revision: m.revision}
 	case result.Outcome != model.OutcomeApplied:
+		return result
 	case len(ns.AllReleases()) >= model.ReleaseLimit(m.settings.FeatureLevel):
 		result.Outcome = model.OutcomeTooMany
 	case ns != nil && !m.fillRelease(r, ns):
@@ -71,9 +72,13 @@ func (m *Machine) fillRelease(r *mvcc.Release, ns *mvcc.Namespace) bool {
 	for key := range mvcc.CoveredKeys(r, trees) {
 		// Walk back from the key's newest version to the one at r.Revision. later is the version that replaced
 		// p.
-		p, later := ns.LastVersion(&m.history.Journal, key, m.revision), mvcc.PackedEntry(nil)
-		for steps++; p != nil && p.ModRevision() > r.Revision && steps <= model.MaxChangeSteps; steps++ {
-			p, later = m.history.Journal.BeforeHead(p), p
+		p := ns.LastVersion(&m.history.Journal, key, m.revision)
+		var later mvcc.PackedEntry
+		steps++
+		for p != nil && p.ModRevision() > r.Revision && steps <= model.MaxChangeSteps {
+			later = p
+			p = m.history.Journal.BeforeHead(later)
+			steps++
 		}
 		if steps > model.MaxChangeSteps {
 			return false
@@ -84,7 +89,10 @@ func (m *Machine) fillRelease(r *mvcc.Release, ns *mvcc.Namespace) bool {
 			// buffer in memory.
 			p = bytes.Clone(m.history.Journal.Before(later))
 		}
-		if p != nil && !p.Deleted() && !mvcc.AddToRelease(r, key, p) {
+		if p == nil || p.Deleted() {
+			continue // The key was absent at r.Revision.
+		}
+		if fits := mvcc.AddToRelease(r, key, p); !fits {
 			return false
 		}
 	}

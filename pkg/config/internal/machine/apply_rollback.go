@@ -34,13 +34,7 @@ func (m *Machine) writeBack(f *logcmd.Rollback, release *mvcc.Release) model.Res
 	if result.Outcome != model.OutcomeApplied {
 		return result
 	}
-	writes, ok := RollbackWrites(ns, f, release, &m.history.Journal, m.revision,
-		func(now, then *model.Entry) *model.Entry {
-			if then == nil {
-				return m.tombstone(now)
-			}
-			return m.nextEntry(now, then.Key, then.Value, then.MediaType)
-		})
+	writes, ok := RollbackWrites(ns, f, release, &m.history.Journal, m.revision, m.restoredEntry)
 	if !ok {
 		result.Outcome = model.OutcomeTooLarge
 		return result
@@ -50,6 +44,15 @@ func (m *Machine) writeBack(f *logcmd.Rollback, release *mvcc.Release) model.Res
 		result.Revision, result.Changes = m.revision, uint32(len(writes))
 	}
 	return result
+}
+
+// restoredEntry returns the entry that gives a key its past content at the next revision. If past is nil,
+// the key was absent, and the entry is a tombstone.
+func (m *Machine) restoredEntry(live, past *model.Entry) *model.Entry {
+	if past == nil {
+		return m.tombstone(live)
+	}
+	return m.nextEntry(live, past.Key, past.Value, past.MediaType)
 }
 
 // CheckRollbackBase checks that a rollback overwrites no change that its caller hasn't seen. f.From is the
@@ -87,20 +90,24 @@ func RollbackWrites(
 	// For a revision, the journal can tell which keys have changed since. A release may be older than the
 	// journal, so all of its keys and all live keys under the prefix are compared.
 	var keys iter.Seq[string]
-	source, to := ns, f.To
+	source := ns
+	to := f.To
 	if release == nil {
 		keys = ns.DiffCandidates(j, f.Prefix, f.Prefix, to, revision, model.MaxChangeSteps)
 	} else {
-		source, to = mvcc.ReleaseContent(release), release.Revision
+		source = mvcc.ReleaseContent(release)
+		to = release.Revision
 		keys = mvcc.UnionOfKeys(f.Prefix, "", &ns.Entries, &source.Entries)
 	}
-	steps, size := 0, int64(0)
+	steps := 0
+	size := int64(0)
 	for key := range keys {
 		steps++
 		if steps > model.MaxChangeSteps {
 			return nil, false
 		}
-		now, then := ns.Get(key), source.At(j, key, to)
+		now := ns.Get(key)
+		then := source.At(j, key, to)
 		if model.SameContent(now, then) {
 			continue
 		}

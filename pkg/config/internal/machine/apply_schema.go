@@ -38,11 +38,13 @@ func (m *Machine) applyAttachSchema(f *logcmd.AttachSchema) model.Result {
 		result.Current = old.Revision
 		growth -= schemaQuotaBytes(old)
 	}
+	exceedsCount := old == nil && ns != nil && len(ns.Schemas) >= model.MaxSchemas
+	exceedsBytes := m.schemaBytes+growth > maxAllSchemaBytes
 	switch {
 	case !model.NewPrecondition(f.IfKind, f.IfRevision).Allows(result.Current):
 		result.Outcome = model.OutcomeConflict
 		return result
-	case old == nil && ns != nil && len(ns.Schemas) >= model.MaxSchemas, m.schemaBytes+growth > maxAllSchemaBytes:
+	case exceedsCount || exceedsBytes:
 		result.Outcome = model.OutcomeTooMany
 		return result
 	case !m.noPutsSince(f.Namespace, f.Prefix, m.current.validated):

@@ -49,7 +49,8 @@ func (m *Machine) applyPutNamespaceSettings(f *logcmd.PutNamespaceSettings) mode
 		result.Current = ns.SettingsRevision
 	}
 	next := model.NamespaceSettings{QuotaBytes: f.QuotaBytes}
-	remove, hadSettings := next == model.NamespaceSettings{}, result.Current != 0
+	remove := next == model.NamespaceSettings{}
+	hadSettings := result.Current != 0
 	switch {
 	case !model.NewPrecondition(f.IfKind, f.IfRevision).Allows(result.Current):
 		result.Outcome = model.OutcomeConflict
@@ -63,7 +64,8 @@ func (m *Machine) applyPutNamespaceSettings(f *logcmd.PutNamespaceSettings) mode
 	}
 	m.commitEmptyRevision()
 	ns := m.mutableNamespace(f.Namespace)
-	ns.Settings, ns.SettingsRevision = next, m.revision
+	ns.Settings = next
+	ns.SettingsRevision = m.revision
 	switch {
 	case remove:
 		ns.SettingsRevision = 0

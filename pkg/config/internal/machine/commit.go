@@ -19,7 +19,9 @@ func (m *Machine) nextEntry(old *model.Entry, key string, value []byte, mediaTyp
 		TimeMillis: m.current.stamp.TimeMillis,
 	}
 	if old != nil {
-		next.Key, next.CreateRevision, next.Version = old.Key, old.CreateRevision, old.Version+1
+		next.Key = old.Key
+		next.CreateRevision = old.CreateRevision
+		next.Version = old.Version + 1
 	}
 	return next
 }
@@ -62,7 +64,8 @@ func (m *Machine) commit(namespace, reason string, growth int64, writes ...mvcc.
 	author := m.authorID()
 	for i, w := range writes {
 		c := &revision.Changes[i]
-		c.Key, c.After = w.Next.Key, mvcc.Pack(w.Next, i, author)
+		c.Key = w.Next.Key
+		c.After = mvcc.Pack(w.Next, i, author)
 		if w.Next.Deleted() {
 			c.Before, _ = ns.Entries.Delete(c.Key)
 			m.addTombstone(ns, c.Key, c.After)
@@ -80,7 +83,8 @@ func (m *Machine) commit(namespace, reason string, growth int64, writes ...mvcc.
 		// To save memory, history may keep a large replaced value as a delta: edits of an earlier version.
 		// Limits must not depend on that form, so the change was charged at its full size above.
 		version := m.history.Compact(ns.Name, c.Before)
-		c.Before, c.Delta = version.Head, version.Delta
+		c.Before = version.Head
+		c.Delta = version.Delta
 	}
 	m.keys += ns.Entries.Len()
 	m.recordRevision(revision)
@@ -107,7 +111,9 @@ func (m *Machine) deleteIfEmpty(ns *mvcc.Namespace) {
 // recordRevision completes r from the current command, and appends it to history. r.Bytes must already count r's
 // changes.
 func (m *Machine) recordRevision(r *mvcc.PackedRevision) {
-	r.Number, r.TimeMillis, r.AgeMillis = m.revision, m.current.stamp.TimeMillis, m.history.AgeMillis
+	r.Number = m.revision
+	r.TimeMillis = m.current.stamp.TimeMillis
+	r.AgeMillis = m.history.AgeMillis
 	// From FloorLevel on, a revision without keys belongs to its command's namespace, and is pruned with it.
 	if len(r.Changes) == 0 && m.settings.FeatureLevel >= model.FloorLevel {
 		r.Namespace = m.current.namespace

@@ -54,16 +54,33 @@ func DecodeReason(stored string) string {
 
 // DecodeEvent returns the event of a stored reason.
 func DecodeEvent(stored string) channel.Event {
-	// The fields are in attachEvent's order, and f[0] is the reason. f[7] holds the cause and any policy text.
-	f := strings.SplitN(stored, eventSeparator, 8)
-	if len(f) < 8 {
+	// The positions of the fields, in attachEvent's order.
+	const (
+		_ = iota // the reason
+		kindsAt
+		prefixAndLayersAt
+		channelAt
+		releaseAt
+		stableAt
+		rolloutAt
+		causeAndPolicyAt
+		fieldCount
+	)
+	fields := strings.SplitN(stored, eventSeparator, fieldCount)
+	if len(fields) < fieldCount {
 		return channel.Event{}
 	}
-	rollout, _ := strconv.ParseUint(f[6], 10, 64) // attachEvent wrote a valid number.
-	prefix, layers, _ := strings.Cut(f[2], model.LayerSeparator)
+	rollout, _ := strconv.ParseUint(fields[rolloutAt], 10, 64) // attachEvent wrote a valid number.
+	prefix, layers, _ := strings.Cut(fields[prefixAndLayersAt], model.LayerSeparator)
 	e := channel.Event{
-		Kinds: strings.Fields(f[1]), Prefix: prefix, Layers: model.LayerList(layers).List(), Channel: f[3],
-		Release: f[4], Stable: f[5], Rollout: rollout, Cause: f[7],
+		Kinds:   strings.Fields(fields[kindsAt]),
+		Prefix:  prefix,
+		Layers:  model.LayerList(layers).List(),
+		Channel: fields[channelAt],
+		Release: fields[releaseAt],
+		Stable:  fields[stableAt],
+		Rollout: rollout,
+		Cause:   fields[causeAndPolicyAt],
 	}
 	if slices.Contains(e.Kinds, channel.PolicyEventKind) {
 		e.Cause, e.Policy, _ = strings.Cut(e.Cause, eventSeparator)

@@ -56,23 +56,44 @@ func (m *Machine) Freeze() Frozen {
 	}
 	clear(m.dirty)
 	view := Frozen{
-		Index: m.index, Revision: m.revision, Hash: m.hash, HashVersion: m.hashVersion, LiveBytes: m.bytes,
-		Keys:         m.keys,
-		HistoryBytes: m.history.Bytes, Settings: m.settings, SettingsRevision: m.settingsRevision,
-		KeptResults: m.idempotency.byIndex.Len(), Oldest: m.history.Oldest,
-		KeptBytes: m.idempotency.bytes, IdempotencyShares: m.idempotency.freezeShares(), SchemaBytes: m.schemaBytes,
-		Namespaces: m.frozen.Copy(), Journal: m.history.Journal.Freeze(), Fault: m.fault, Rewinds: m.rewinds,
+		Index:       m.index,
+		Revision:    m.revision,
+		Hash:        m.hash,
+		HashVersion: m.hashVersion,
+
+		LiveBytes:        m.bytes,
+		Keys:             m.keys,
+		SchemaBytes:      m.schemaBytes,
+		Settings:         m.settings,
+		SettingsRevision: m.settingsRevision,
+
+		KeptResults:       m.idempotency.byIndex.Len(),
+		KeptBytes:         m.idempotency.bytes,
+		IdempotencyShares: m.idempotency.freezeShares(),
+
+		Namespaces:    m.frozen.Copy(),
+		Journal:       m.history.Journal.Freeze(),
+		HistoryBytes:  m.history.Bytes,
+		Oldest:        m.history.Oldest,
+		Floors:        m.history.Floors.ByName.Copy(),
+		HighestFloor:  m.history.HighestFloor(),
+		HistoryShares: m.history.Shares.ByName.Copy(),
+		Purged:        m.history.Purge.Purged,
+		CleanupMillis: m.cleanupMillis(),
+
+		Fault:       m.fault,
+		Rewinds:     m.rewinds,
+		Restores:    m.restores,
 		Corrections: m.corrections,
 	}
-	view.Restores = m.restores
-	view.Floors, view.HighestFloor = m.history.Floors.ByName.Copy(), m.history.HighestFloor()
-	view.HistoryShares, view.Purged = m.history.Shares.ByName.Copy(), m.history.Purge.Purged
-	view.CleanupMillis = m.cleanupMillis()
-	view.Journal.Authors, view.AuthorBytes = m.authors.Freeze(), m.authors.Bytes
+	view.Journal.Authors = m.authors.Freeze()
+	view.AuthorBytes = m.authors.Bytes
 	if m.frozenAccess == nil {
 		m.frozenAccess = m.access.freeze()
 	}
-	view.Access, view.AccessRevision, view.AccessBytes = m.frozenAccess, m.access.revision, m.access.bytes
+	view.Access = m.frozenAccess
+	view.AccessRevision = m.access.revision
+	view.AccessBytes = m.access.bytes
 	return view
 }
 

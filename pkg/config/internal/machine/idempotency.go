@@ -118,11 +118,13 @@ func (t *idempotencyTable) expire(ageMillis, windowMillis uint64) {
 // applyWithMeta applies the command inside f, at most once for each idempotency key. A retry gets the recorded
 // result.
 func (m *Machine) applyWithMeta(index uint64, f *logcmd.WithMeta) model.Result {
-	m.current.validated, m.current.wrapped = f.Validated, true
+	m.current.validated = f.Validated
+	m.current.wrapped = true
 	if f.Idempotency == "" {
 		return m.execute(index, f.Command)
 	}
-	name, fingerprint := idempotencyKey{f.Namespace, f.Idempotency}, [sha256.Size]byte(f.Fingerprint)
+	name := idempotencyKey{namespace: f.Namespace, key: f.Idempotency}
+	fingerprint := [sha256.Size]byte(f.Fingerprint)
 	withAuthor := logcmd.FingerprintWithAuthor(fingerprint, m.current.Author)
 	if first := m.idempotency.byName[name]; first != nil {
 		// A record's fingerprint includes the author, so that no other caller gets its result. But records from

@@ -92,35 +92,42 @@ func (r *frameReader) readContents() (*contents, error) {
 	if err := r.readSections(c); err != nil {
 		return nil, err
 	}
-	// Each iteration consumes a frame, so the loop ends. The cases enforce the order of the frames: sessions,
-	// idempotency records, namespaces, revisions. Sessions and namespaces must each be sorted.
-	for lastNamespace, lastMember := "", uint64(0); ; {
+	if err := r.readBody(c); err != nil {
+		return nil, err
+	}
+	return c, nil
+}
+
+// readBody reads all frames after the sections, and enforces their order: sessions, idempotency records,
+// namespaces, revisions, and the end frame. Sessions and namespaces must each be sorted.
+func (r *frameReader) readBody(c *contents) error {
+	var lastMember uint64
+	var lastNamespace string
+	for { // Each iteration consumes a frame, so the loop ends.
 		checksumBefore := r.checksum
 		kind, fields, err := r.readFrame()
 		if err != nil {
-			return nil, err
+			return err
 		}
-		switch revisions := len(r.revisions); {
-		case kind == frameSession && lastNamespace == "" && revisions == 0 && c.idempotency.byIndex.Len() == 0:
-			if lastMember, err = r.readSession(c, lastMember, fields); err != nil {
-				return nil, err
-			}
-		case kind == frameIdempotency && lastNamespace == "" && revisions == 0:
-			if err := r.readIdempotencyRecord(c, fields); err != nil {
-				return nil, err
-			}
-		case kind == frameNamespace && revisions == 0:
-			if lastNamespace, err = r.readNamespace(c, lastNamespace, fields); err != nil {
-				return nil, err
-			}
+		beforeRevisions := len(r.revisions) == 0
+		beforeNamespaces := beforeRevisions && lastNamespace == ""
+		beforeIdempotency := beforeNamespaces && c.idempotency.byIndex.Len() == 0
+		switch {
+		case kind == frameSession && beforeIdempotency:
+			lastMember, err = r.readSession(c, lastMember, fields)
+		case kind == frameIdempotency && beforeNamespaces:
+			err = r.readIdempotencyRecord(c, fields)
+		case kind == frameNamespace && beforeRevisions:
+			lastNamespace, err = r.readNamespace(c, lastNamespace, fields)
 		case kind == frameRevision:
-			if err := r.readRevision(c, fields); err != nil {
-				return nil, err
-			}
+			err = r.readRevision(c, fields)
 		case kind == frameEnd:
-			return c, r.readEnd(c, checksumBefore, fields)
+			return r.readEnd(c, checksumBefore, fields)
 		default:
-			return nil, fmt.Errorf("%w: a frame of kind %q where another belongs", model.ErrBadSnapshot, kind)
+			return fmt.Errorf("%w: a frame of kind %q where another belongs", model.ErrBadSnapshot, kind)
+		}
+		if err != nil {
+			return err
 		}
 	}
 }
@@ -131,10 +138,7 @@ func (r *frameReader) readHeader(c *contents) error {
 	if err := r.expect(frameHeader, &header); err != nil {
 		return err
 	}
-	if len(header.Hash) != len(c.hash) || header.Revision > model.MaxRevision || header.Oldest > header.Revision ||
-		header.FeatureLevel < model.FirstFeatureLevel ||
-		(header.ScrubPart >= scrubPartsAt(header.FeatureLevel) && header.FeatureLevel <= r.maxLevel) ||
-		len(header.ScrubNamespace) > model.MaxNamespaceBytes || len(header.ScrubKey) > model.MaxKeyBytes {
+	if !r.isValidHeader(&header) {
 		return fmt.Errorf("%w: header of index %d, revisions %d to %d, feature level %d and a hash of %d bytes",
 			model.ErrBadSnapshot, header.Index, header.Oldest, header.Revision, header.FeatureLevel, len(header.Hash))
 	}
@@ -142,15 +146,39 @@ func (r *frameReader) readHeader(c *contents) error {
 		return fmt.Errorf("%w: it is of feature level %d, and %d is the newest that is known here; run a newer program",
 			model.ErrBadSnapshot, header.FeatureLevel, r.maxLevel)
 	}
-	c.index, c.revision = header.Index, header.Revision
-	c.history.AgeMillis, c.history.Oldest = header.AgeMillis, header.Oldest
-	c.scrub = scrubCursor{header.ScrubPart, header.ScrubNamespace, header.ScrubKey, header.ScrubAt}
+	c.index = header.Index
+	c.revision = header.Revision
+	c.history.AgeMillis = header.AgeMillis
+	c.history.Oldest = header.Oldest
+	c.scrub = scrubCursor{
+		part:      header.ScrubPart,
+		namespace: header.ScrubNamespace,
+		key:       header.ScrubKey,
+		at:        header.ScrubAt,
+	}
 	copy(c.hash[:], header.Hash)
 	// The hash of another version can't be compared with other members' hashes, so hashVersion then stays 0.
 	if header.HashVersion == HashVersion {
 		c.hashVersion = HashVersion
 	}
 	return r.readSettings(c, header.FeatureLevel)
+}
+
+// isValidHeader reports whether each field of a header is within its range.
+func (r *frameReader) isValidHeader(header *headerFields) bool {
+	if len(header.Hash) != len(Hash{}) || header.FeatureLevel < model.FirstFeatureLevel {
+		return false
+	}
+	if header.Revision > model.MaxRevision || header.Oldest > header.Revision {
+		return false
+	}
+	// The Scrub fields say where the periodic hashing of the state resumes. A newer level may have parts that
+	// this program doesn't know, and readHeader has a better error for it.
+	isKnownLevel := header.FeatureLevel <= r.maxLevel
+	if isKnownLevel && header.ScrubPart >= scrubPartsAt(header.FeatureLevel) {
+		return false
+	}
+	return len(header.ScrubNamespace) <= model.MaxNamespaceBytes && len(header.ScrubKey) <= model.MaxKeyBytes
 }
 
 // readSettings reads the settings of a store of a feature level.
@@ -178,7 +206,8 @@ func (r *frameReader) readSession(c *contents, previous uint64, fields []byte) (
 	if err := decodeFrame(frameSession, fields, &f); err != nil {
 		return 0, err
 	}
-	if f.Member <= previous || f.Used == 0 || f.Used > c.index || len(c.sessions) == MaxSessions {
+	validLastUse := f.Used > 0 && f.Used <= c.index
+	if f.Member <= previous || !validLastUse || len(c.sessions) == MaxSessions {
 		return 0, fmt.Errorf("%w: session %d of member %016x, used last at index %d of %d",
 			model.ErrBadSnapshot, len(c.sessions)+1, f.Member, f.Used, c.index)
 	}

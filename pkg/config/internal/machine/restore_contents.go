@@ -26,14 +26,15 @@ func (r *frameReader) readNamespace(c *contents, previous string, fields []byte)
 		return "", fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 	}
 	hasSettings := announced.SettingsRevision != 0
-	if announced.Name <= previous || announced.SettingsRevision > c.revision ||
-		hasSettings != (announced.QuotaBytes > 0) {
+	hasQuota := announced.QuotaBytes > 0 // The quota is a namespace's only setting.
+	validSettings := hasSettings == hasQuota && announced.SettingsRevision <= c.revision
+	if announced.Name <= previous || !validSettings {
 		return "", fmt.Errorf("%w: namespace %q with %d keys and settings of revision %d follows %q",
 			model.ErrBadSnapshot, announced.Name, announced.Keys, announced.SettingsRevision, previous)
 	}
 	ns := mvcc.NewNamespace(announced.Name)
-	ns.Settings, ns.SettingsRevision =
-		model.NamespaceSettings{QuotaBytes: announced.QuotaBytes}, announced.SettingsRevision
+	ns.Settings = model.NamespaceSettings{QuotaBytes: announced.QuotaBytes}
+	ns.SettingsRevision = announced.SettingsRevision
 	if hasSettings {
 		c.configured++
 	}
@@ -75,7 +76,8 @@ func (r *frameReader) readEntries(c *contents, keys, revision uint64, add func(s
 		if err != nil {
 			return err
 		}
-		if kind != frameEntry || key <= last || entry == nil || entry.Deleted() {
+		isLiveEntry := kind == frameEntry && entry != nil && !entry.Deleted()
+		if !isLiveEntry || key <= last {
 			return fmt.Errorf("%w: a frame of kind %q and key %q follows key %q", model.ErrBadSnapshot, kind, key, last)
 		}
 		if err := c.authors.RestoreUse(entry.Author()); err != nil {
@@ -102,20 +104,30 @@ func readEntry(fields []byte, revision uint64) (key string, entry mvcc.PackedEnt
 	}
 	entry = in.Rest
 	u, ok := entry.Unpack()
-	switch {
-	case !ok:
-	// Version 0 is a tombstone, which has no content.
-	case u.Version == 0:
-		ok = u.CreateRevision == 0 && u.ModRevision > 0 && len(u.Value) == 0 && len(u.MediaType) == 0
-	default:
-		ok = u.CreateRevision > 0 && u.CreateRevision <= u.ModRevision && model.CheckValueSize(u.Value) == nil &&
-			(len(u.MediaType) == 0 || model.CheckMediaTypeBytes(string(u.MediaType)) == nil)
-	}
-	if !ok || u.ModRevision > revision || u.ChangeIndex >= model.MaxRevisionChanges {
+	if !ok || !isValidEntry(&u) || u.ModRevision > revision {
 		return "", nil, fmt.Errorf("%w: key %q is created at %d, written at %d, version %d, with %d bytes in a store of revision %d",
 			model.ErrBadSnapshot, key, u.CreateRevision, u.ModRevision, u.Version, len(u.Value), revision)
 	}
 	return key, entry, nil
+}
+
+// isValidEntry reports whether a put or a delete could have written the entry.
+func isValidEntry(u *mvcc.Unpacked) bool {
+	if u.ChangeIndex >= model.MaxRevisionChanges {
+		return false
+	}
+	if isTombstone := u.Version == 0; isTombstone {
+		hasContent := len(u.Value) > 0 || len(u.MediaType) > 0
+		return !hasContent && u.CreateRevision == 0 && u.ModRevision > 0
+	}
+	if u.CreateRevision == 0 || u.CreateRevision > u.ModRevision {
+		return false
+	}
+	if model.CheckValueSize(u.Value) != nil {
+		return false
+	}
+	hasDefaultType := len(u.MediaType) == 0
+	return hasDefaultType || model.CheckMediaTypeBytes(string(u.MediaType)) == nil
 }
 
 // readEnd completes the restored state, and compares its totals with the end frame. checksum covers all bytes
@@ -140,19 +152,19 @@ func (r *frameReader) readEnd(c *contents, checksum uint32, fields []byte) error
 		Namespaces: uint64(c.namespaces.Len()), Keys: uint64(c.keys), Bytes: c.bytes,
 		Revisions: uint64(c.history.Journal.Length), HistoryBytes: c.history.Bytes, Checksum: checksum,
 	}
-	var unused string
-	c.namespaces.Scan(func(name string, ns *mvcc.Namespace) bool {
+	for name, ns := range c.namespaces.Scan {
 		if ns.Empty() {
-			unused = name
+			return fmt.Errorf("%w: namespace %q has nothing", model.ErrBadSnapshot, name)
 		}
-		return unused == ""
-	})
-	if unused != "" {
-		return fmt.Errorf("%w: namespace %q has nothing", model.ErrBadSnapshot, unused)
 	}
 	if read != end {
 		return fmt.Errorf("%w: it sums up to %+v and says %+v", model.ErrBadSnapshot, read, end)
 	}
+	return r.expectEOF()
+}
+
+// expectEOF returns an error if any input is left.
+func (r *frameReader) expectEOF() error {
 	switch _, err := r.from.ReadByte(); {
 	case err == nil:
 		return fmt.Errorf("%w: more follows its end", model.ErrBadSnapshot)

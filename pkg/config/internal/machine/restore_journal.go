@@ -18,41 +18,21 @@ import (
 
 // readRevision reads a revision of the journal with its changes.
 func (r *frameReader) readRevision(c *contents, fields []byte) error {
-	in := codec.Reader{Rest: fields}
-	number, timeMillis, ageMillis, reason := in.Uvarint(), in.Uvarint(), in.Uvarint(), string(in.Bytes())
-	namespace := string(in.Bytes())
-	ns, changes := c.namespace(namespace), in.Uvarint()
-	if ns != nil {
-		namespace = ns.Name // One copy of a name is enough.
+	revision, changes, ok := decodeRevision(fields)
+	if ns := c.namespace(revision.Namespace); ns != nil {
+		revision.Namespace = ns.Name // One copy of a name is enough.
 	}
-	// A revision that changes keys needs an existing namespace. Any other may name one only from FloorLevel on.
-	validNamespace := ns != nil
-	if changes == 0 {
-		validNamespace = namespace == "" || (c.settings.FeatureLevel >= model.FloorLevel &&
-			model.CheckNamespace(namespace) == nil)
-	}
-	var author, last uint64
-	// The author's ID is optional, and is never written as 0.
-	if len(in.Rest) > 0 {
-		author = in.Uvarint()
-		in.Malformed = in.Malformed || author == 0
-	}
+	var last uint64
 	if n := len(r.revisions); n > 0 {
 		last = r.revisions[n-1].Number
 	}
-	// Revisions must ascend, be no newer than the store, and fit their limits. A stored reason may end with an
-	// event, which has its own limit.
-	if in.Malformed || len(in.Rest) > 0 || number <= last || number > c.revision || ageMillis > c.history.AgeMillis ||
-		len(DecodeReason(reason)) > model.MaxReasonBytes || len(reason) > model.MaxReasonBytes+maxEventBytes ||
-		changes > model.MaxRevisionChanges || !validNamespace {
+	if !ok || revision.Number <= last || !c.isValidRevision(revision, changes) {
 		return fmt.Errorf("%w: revision %d of age %d with %d changes follows revision %d in a store of revision %d and age %d",
-			model.ErrBadSnapshot, number, ageMillis, changes, last, c.revision, c.history.AgeMillis)
+			model.ErrBadSnapshot, revision.Number, revision.AgeMillis, changes, last, c.revision, c.history.AgeMillis)
 	}
-	revision := &mvcc.PackedRevision{
-		Number: number, TimeMillis: timeMillis, AgeMillis: ageMillis, Reason: reason, Author: author,
-		Namespace: namespace,
-		Changes:   make([]mvcc.PackedChange, changes), Bytes: model.RevisionOverheadBytes + int64(len(reason)),
-	}
+
+	revision.Changes = make([]mvcc.PackedChange, changes)
+	revision.Bytes = model.RevisionOverheadBytes + int64(len(revision.Reason))
 	for changeIndex := range revision.Changes {
 		if err := r.readChange(c, revision, changeIndex); err != nil {
 			return err
@@ -62,7 +42,49 @@ func (r *frameReader) readRevision(c *contents, fields []byte) error {
 		}
 	}
 	r.revisions = append(r.revisions, revision)
-	return c.authors.RestoreUse(author)
+	return c.authors.RestoreUse(revision.Author)
+}
+
+// decodeRevision decodes the output of appendRevision: a revision, and the number of changes that follow
+// it. If the input is malformed, ok is false, and revision holds the fields that could be read.
+func decodeRevision(fields []byte) (revision *mvcc.PackedRevision, changes uint64, ok bool) {
+	in := codec.Reader{Rest: fields}
+	revision = &mvcc.PackedRevision{
+		Number:     in.Uvarint(),
+		TimeMillis: in.Uvarint(),
+		AgeMillis:  in.Uvarint(),
+		Reason:     string(in.Bytes()),
+		Namespace:  string(in.Bytes()),
+	}
+	changes = in.Uvarint()
+	// The author's ID is optional, and is never written as 0.
+	if len(in.Rest) > 0 {
+		revision.Author = in.Uvarint()
+		if revision.Author == 0 {
+			in.Malformed = true
+		}
+	}
+	return revision, changes, !in.Malformed && len(in.Rest) == 0
+}
+
+// isValidRevision reports whether the store could have made a revision with that many changes.
+func (c *contents) isValidRevision(revision *mvcc.PackedRevision, changes uint64) bool {
+	if revision.Number > c.revision || revision.AgeMillis > c.history.AgeMillis {
+		return false // It is newer than the store.
+	}
+	// A stored reason is the writer's comment, and may end with an event, which has its own limit.
+	comment := DecodeReason(revision.Reason)
+	if len(comment) > model.MaxReasonBytes || len(revision.Reason) > model.MaxReasonBytes+maxEventBytes {
+		return false
+	}
+	if changes > 0 {
+		return changes <= model.MaxRevisionChanges && c.namespace(revision.Namespace) != nil
+	}
+	// A revision without changes may name a namespace only from FloorLevel on. That namespace needn't exist.
+	if revision.Namespace == "" {
+		return true
+	}
+	return c.settings.FeatureLevel >= model.FloorLevel && model.CheckNamespace(revision.Namespace) == nil
 }
 
 // readChange reads one change of a revision. The frame holds only the replaced entry. readChange rebuilds the
@@ -77,12 +99,14 @@ func (r *frameReader) readChange(c *contents, revision *mvcc.PackedRevision, cha
 		return err
 	}
 	change := &revision.Changes[changeIndex]
-	change.Key, change.Before = key, before
+	change.Key = key
+	change.Before = before
 	switch {
 	case kind == framePut:
+	// link sets change.After.
 	case kind == frameDelete && before != nil && !before.Deleted():
-		change.After = mvcc.Pack(&model.Entry{ModRevision: revision.Number, TimeMillis: revision.TimeMillis}, changeIndex,
-			revision.Author)
+		tombstone := &model.Entry{ModRevision: revision.Number, TimeMillis: revision.TimeMillis}
+		change.After = mvcc.Pack(tombstone, changeIndex, revision.Author)
 		revision.Deletes = true
 	default:
 		return fmt.Errorf("%w: a frame of kind %q and key %q where a change of revision %d belongs",
@@ -90,7 +114,8 @@ func (r *frameReader) readChange(c *contents, revision *mvcc.PackedRevision, cha
 	}
 	revision.Bytes += change.QuotaBytes()
 	version := r.compactEntry(c, revision.Namespace, before)
-	change.Before, change.Delta = version.Head, version.Delta
+	change.Before = version.Head
+	change.Delta = version.Delta
 	return nil
 }
 
@@ -119,7 +144,7 @@ func (r *frameReader) previous(p mvcc.PackedEntry) mvcc.Version {
 // linker finds the entry that each change in a snapshot wrote. Every entry, live or replaced, holds its revision
 // and the index of its change.
 type linker struct {
-	*contents
+	state     *contents
 	revisions []*mvcc.PackedRevision
 	// supersededDeletes holds the deletes whose keys were written again later. Their tombstones aren't restored.
 	supersededDeletes map[*mvcc.PackedChange]struct{}
@@ -131,28 +156,13 @@ type linker struct {
 // entries, and then goes from the newest revision to the oldest. When it reaches a change, After must already be
 // set.
 func (r *frameReader) link(c *contents) error {
-	l := linker{contents: c, revisions: r.revisions, supersededDeletes: map[*mvcc.PackedChange]struct{}{}}
-	var err error
-	c.namespaces.Scan(func(_ string, ns *mvcc.Namespace) bool {
-		ns.Entries.Scan(func(key string, p mvcc.PackedEntry) bool {
-			err = l.linkEntry(ns, key, p)
-			return err == nil
-		})
-		return err == nil
-	})
-	if err != nil {
+	l := linker{state: c, revisions: r.revisions, supersededDeletes: map[*mvcc.PackedChange]struct{}{}}
+	if err := l.linkLiveEntries(); err != nil {
 		return err
 	}
 	for _, revision := range slices.Backward(r.revisions) {
-		ns := c.namespace(revision.Namespace)
-		for at := range revision.Changes {
-			change := &revision.Changes[at]
-			if err = l.finishChange(ns, change); err == nil {
-				err = l.linkEntry(ns, change.Key, change.Before)
-			}
-			if err != nil {
-				return fmt.Errorf("%w, before revision %d", err, revision.Number)
-			}
+		if err := l.linkReplacedEntries(revision); err != nil {
+			return fmt.Errorf("%w, before revision %d", err, revision.Number)
 		}
 	}
 	for i, revision := range r.revisions {
@@ -165,6 +175,33 @@ func (r *frameReader) link(c *contents) error {
 	return c.history.ResumePurges()
 }
 
+func (l *linker) linkLiveEntries() error {
+	for _, ns := range l.state.namespaces.Scan {
+		for key, entry := range ns.Entries.Scan {
+			if err := l.linkEntry(ns, key, entry); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// linkReplacedEntries finishes a revision's changes, and links the entries that they replaced. All later
+// revisions must be done.
+func (l *linker) linkReplacedEntries(revision *mvcc.PackedRevision) error {
+	ns := l.state.namespace(revision.Namespace)
+	for at := range revision.Changes {
+		change := &revision.Changes[at]
+		if err := l.finishChange(ns, change); err != nil {
+			return err
+		}
+		if err := l.linkEntry(ns, change.Key, change.Before); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // linkEntry sets p as the After of the change that wrote it. It does nothing if p is nil, or if that change was
 // pruned.
 func (l *linker) linkEntry(ns *mvcc.Namespace, key string, p mvcc.PackedEntry) error {
@@ -174,28 +211,41 @@ func (l *linker) linkEntry(ns *mvcc.Namespace, key string, p mvcc.PackedEntry) e
 	u, _ := p.Unpack()
 	at, found := findRevision(l.revisions, u.ModRevision)
 	// A revision up to the namespace's floor (its oldest readable revision) may have been pruned.
-	if !found && u.ModRevision <= l.history.Floors.Get(ns.Name) {
+	if !found && u.ModRevision <= l.state.history.Floors.Get(ns.Name) {
 		return nil
 	}
-	if !found || u.ChangeIndex >= uint64(len(l.revisions[at].Changes)) || l.revisions[at].Namespace != ns.Name ||
-		l.revisions[at].Author != u.Author {
+	if !found || !couldHaveWritten(l.revisions[at], ns.Name, &u) {
 		return fmt.Errorf("%w: no change %d of revision %d made key %q", model.ErrBadSnapshot, u.ChangeIndex,
 			u.ModRevision, key)
 	}
 	change := &l.revisions[at].Changes[u.ChangeIndex]
-	_, superseded := l.supersededDeletes[change]
-	switch {
-	// The change must have p's key, and no other entry may have been linked to it. A tombstone (version 0) must
-	// equal the one that readChange rebuilt.
-	case change.Key != key, superseded, u.Version > 0 && change.After != nil, u.Version == 0 &&
-		!bytes.Equal(change.After, p):
+	isTombstone := u.Version == 0
+	if change.Key != key || !l.canLink(change, p, isTombstone) {
 		return fmt.Errorf("%w: change %d of revision %d, of key %q, didn't make an entry of key %q",
 			model.ErrBadSnapshot, u.ChangeIndex, u.ModRevision, change.Key, key)
-	case u.Version == 0:
+	}
+	if isTombstone {
 		l.supersededDeletes[change] = struct{}{}
 	}
 	change.Key, change.After = key, p // One copy of a key is enough.
 	return nil
+}
+
+// couldHaveWritten reports whether a revision has an entry's namespace and author, and a change at its index.
+func couldHaveWritten(revision *mvcc.PackedRevision, namespace string, entry *mvcc.Unpacked) bool {
+	return revision.Namespace == namespace && revision.Author == entry.Author &&
+		entry.ChangeIndex < uint64(len(revision.Changes))
+}
+
+// canLink reports whether p can be the entry that a change wrote. Only one entry may be linked to each change.
+func (l *linker) canLink(change *mvcc.PackedChange, p mvcc.PackedEntry, isTombstone bool) bool {
+	if _, linked := l.supersededDeletes[change]; linked {
+		return false
+	}
+	if isTombstone {
+		return bytes.Equal(change.After, p) // readChange has rebuilt the tombstone of each delete.
+	}
+	return change.After == nil
 }
 
 // findRevision returns the index of a revision. Numbers are nearly always consecutive, so it tries the direct
@@ -225,6 +275,6 @@ func (l *linker) finishChange(ns *mvcc.Namespace, change *mvcc.PackedChange) err
 	if live || deleted {
 		return fmt.Errorf("%w: key %q was deleted, and later changes don't know", model.ErrBadSnapshot, change.Key)
 	}
-	l.addTombstone(ns, change.Key, change.After)
+	l.state.addTombstone(ns, change.Key, change.After)
 	return nil
 }

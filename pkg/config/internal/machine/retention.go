@@ -25,7 +25,9 @@ func (m *Machine) prune() {
 	if h.Purge.Pending() {
 		stepLimit = PurgeSteps
 	}
-	for steps, bytesBeforeEntry := 0, h.Bytes-m.current.added; steps < stepLimit || h.Bytes > bytesBeforeEntry; {
+	bytesBeforeEntry := h.Bytes - m.current.added
+	steps := 0
+	for steps < stepLimit || h.Bytes > bytesBeforeEntry {
 		r, namespaceOnly, ok := m.nextToPrune()
 		if !ok {
 			break
@@ -50,31 +52,37 @@ func (m *Machine) prune() {
 // nextToPrune returns the revision to prune next, which is the oldest of its namespace. namespaceOnly reports
 // that only this namespace's floor (its oldest readable revision) rises.
 func (m *Machine) nextToPrune() (r mvcc.Revision, namespaceOnly, ok bool) {
-	h, settings := &m.history, &m.settings
+	h := &m.history
+	settings := &m.settings
 	oldest, ok := h.Journal.First()
 	if !ok {
 		return oldest, false, false
 	}
-	tooLarge := h.Bytes > settings.HistoryBytes
+	// A purge goes first.
+	if namespace, purging := h.Purge.Namespaces.Min(); purging {
+		purged, _ := h.Shares.ByName.Get(namespace)
+		r, ok = h.Journal.Get(purged.First)
+		return r, true, ok
+	}
+
+	unreadable := oldest.Number <= h.Oldest
 	tooOld := uint64(h.Journal.Length) > settings.HistoryRevisions &&
 		h.AgeMillis-oldest.AgeMillis > settings.HistoryAgeMillis
-	var namespaceHistory mvcc.HistoryShare
-	switch namespace, purging := h.Purge.Namespaces.Min(); {
-	// A purge goes first.
-	case purging:
-		namespaceHistory, _ = h.Shares.ByName.Get(namespace)
-	// The store's oldest revision goes if it is already unreadable, or too old. Below FloorLevel, namespaces
-	// have no floors of their own, so it also goes if history is too large.
-	case oldest.Number <= h.Oldest, tooOld, tooLarge && settings.FeatureLevel < model.FloorLevel:
+	if unreadable || tooOld {
 		return oldest, false, true
+	}
+	if h.Bytes <= settings.HistoryBytes {
+		return oldest, false, false // History is within all limits.
+	}
+
+	// History is too large. Below FloorLevel, namespaces have no floors of their own.
+	if settings.FeatureLevel < model.FloorLevel {
+		return oldest, false, true
+	}
 	// The namespace with the most history pays, so that a busy namespace can't push out the history of quiet
 	// ones.
-	case tooLarge:
-		namespaceHistory, _ = h.Shares.BySize.Max()
-	default:
-		return oldest, false, false
-	}
-	r, ok = h.Journal.Get(namespaceHistory.First)
+	largest, _ := h.Shares.BySize.Max()
+	r, ok = h.Journal.Get(largest.First)
 	return r, true, ok
 }
 

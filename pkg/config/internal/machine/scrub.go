@@ -58,7 +58,7 @@ type scrubCursor struct {
 
 // scrubber hashes one slice of the state, and counts its items and bytes.
 type scrubber struct {
-	*Machine
+	machine     *Machine
 	items, size int
 }
 
@@ -68,7 +68,7 @@ type scrubber struct {
 // A full store of 256 MiB takes 256 slices, or 512 with the smallest entries. History of that size takes as many
 // again. Sessions are skipped: their results were already hashed, and are soon replaced.
 func (m *Machine) scrubSlice() {
-	s := scrubber{Machine: m}
+	s := scrubber{machine: m}
 	m.scratch = m.scratch[:0]
 	for {
 		switch m.scrub.part {
@@ -102,8 +102,8 @@ func (s *scrubber) hasBudget() bool { return s.items < scrubItems && s.size < sc
 // advance counts a hashed item and moves the cursor to it. It reports whether the slice may continue.
 func (s *scrubber) advance(to scrubCursor, bytes int) bool {
 	s.flush()
-	to.part = s.scrub.part
-	s.scrub = to
+	to.part = s.machine.scrub.part
+	s.machine.scrub = to
 	s.items++
 	s.size += bytes
 	return s.hasBudget()
@@ -111,8 +111,8 @@ func (s *scrubber) advance(to scrubCursor, bytes int) bool {
 
 // hashLive hashes the live entries after the cursor.
 func (s *scrubber) hashLive() {
-	from := s.scrub
-	s.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
+	from := s.machine.scrub
+	s.machine.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
 		if ns.Entries.Len() == 0 {
 			// An empty namespace counts as an item too, so that a slice can't visit any number of them.
 			return s.advance(scrubCursor{namespace: name}, 0)
@@ -133,14 +133,14 @@ func (s *scrubber) hashLive() {
 
 // hashRules hashes settings and schemas. The store's settings come first, while the cursor names no namespace.
 func (s *scrubber) hashRules() {
-	from := s.scrub
+	from := s.machine.scrub
 	if from.namespace == "" {
-		settings := &s.settings
+		settings := &s.machine.settings
 		s.addNumbers(uint64(settings.QuotaBytes), settings.HistoryAgeMillis,
 			settings.HistoryRevisions, uint64(settings.HistoryBytes),
-			settings.IdempotencyWindowMillis, settings.FeatureLevel, s.settingsRevision)
+			settings.IdempotencyWindowMillis, settings.FeatureLevel, s.machine.settingsRevision)
 	}
-	s.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
+	s.machine.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
 		// done counts the namespace's hashed items: its settings, and then each schema.
 		done := uint64(0)
 		if name == from.namespace {
@@ -166,8 +166,8 @@ func (s *scrubber) hashRules() {
 
 // hashJournal hashes the revisions in history. A slice may end within a revision.
 func (s *scrubber) hashJournal() {
-	from := s.scrub
-	for r := range s.history.Journal.From(from.at) {
+	from := s.machine.scrub
+	for r := range s.machine.history.Journal.From(from.at) {
 		// done counts r's hashed changes. If the last slice ended within r, it has hashed r's own fields too.
 		done := 0
 		if r.Number == from.at && from.key != "" {
@@ -181,7 +181,8 @@ func (s *scrubber) hashJournal() {
 		}
 		// The last change is hashed after the loop, because it moves the cursor to the next revision.
 		for ; done < r.Changes-1; done++ {
-			if !s.advance(scrubCursor{at: r.Number, key: r.Key(done)}, s.hashChange(r, done)) {
+			size := s.hashChange(r, done)
+			if !s.advance(scrubCursor{at: r.Number, key: r.Key(done)}, size) {
 				return
 			}
 		}
@@ -201,7 +202,7 @@ func (s *scrubber) hashChange(r mvcc.Revision, changeIndex int) int {
 	s.addTexts(r.Key(changeIndex))
 	s.addBytes(before)
 	if r.Deleted(changeIndex) {
-		s.addBytes(s.namespace(r.Namespace()).Written(&s.history.Journal, r, changeIndex))
+		s.addBytes(s.machine.namespace(r.Namespace()).Written(&s.machine.history.Journal, r, changeIndex))
 	} else {
 		s.addNumbers(r.Number) // The written entry is hashed as a live entry, or with the change that replaced it.
 	}
@@ -209,7 +210,7 @@ func (s *scrubber) hashChange(r mvcc.Revision, changeIndex int) int {
 }
 
 func (s *scrubber) hashIdempotencyRecords() {
-	s.idempotency.byIndex.Ascend(s.scrub.at+1, func(index uint64, k *idempotencyRecord) bool {
+	s.machine.idempotency.byIndex.Ascend(s.machine.scrub.at+1, func(index uint64, k *idempotencyRecord) bool {
 		r := &k.result
 		s.addNumbers(k.index, k.ageMillis, packOutcome(*r), r.Revision, r.Current, r.CreateRevision, r.Version)
 		s.addTexts(k.name.namespace, k.name.key)
@@ -224,7 +225,7 @@ func (s *scrubber) hashIdempotencyRecords() {
 // addNumbers adds numbers to the hash.
 func (s *scrubber) addNumbers(numbers ...uint64) {
 	for _, n := range numbers {
-		s.scratch = binary.BigEndian.AppendUint64(s.scratch, n)
+		s.machine.scratch = binary.BigEndian.AppendUint64(s.machine.scratch, n)
 	}
 }
 
@@ -232,7 +233,7 @@ func (s *scrubber) addNumbers(numbers ...uint64) {
 func (s *scrubber) addTexts(texts ...string) {
 	for _, t := range texts {
 		s.addNumbers(uint64(len(t)))
-		s.scratch = append(s.scratch, t...)
+		s.machine.scratch = append(s.machine.scratch, t...)
 	}
 }
 
@@ -241,12 +242,12 @@ func (s *scrubber) addBytes(bytes []byte) {
 	s.addNumbers(uint64(len(bytes)))
 	s.flush()
 	if len(bytes) > 0 {
-		s.hasher.Write(bytes)
+		s.machine.hasher.Write(bytes)
 	}
 }
 
 // flush writes the buffered bytes to the hasher.
 func (s *scrubber) flush() {
-	s.hasher.Write(s.scratch)
-	s.scratch = s.scratch[:0]
+	s.machine.hasher.Write(s.machine.scratch)
+	s.machine.scratch = s.machine.scratch[:0]
 }

@@ -281,7 +281,9 @@ func appendRevision(out []byte, r mvcc.Revision) []byte {
 	for _, n := range [...]uint64{r.Number, r.TimeMillis, r.AgeMillis} {
 		out = binary.AppendUvarint(out, n)
 	}
-	out = binary.AppendUvarint(codec.AppendText(codec.AppendText(out, r.Reason()), r.Namespace()), uint64(r.Changes))
+	out = codec.AppendText(out, r.Reason())
+	out = codec.AppendText(out, r.Namespace())
+	out = binary.AppendUvarint(out, uint64(r.Changes))
 	if r.Author != 0 {
 		out = binary.AppendUvarint(out, r.Author)
 	}

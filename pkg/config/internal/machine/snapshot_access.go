@@ -24,7 +24,8 @@ func (s *Snapshot) writeAccess(out *frameWriter) error {
 		return err
 	}
 	a.Documents.Scan(func(namespace string, d *logcmd.StoredAccess) bool {
-		err = out.writeFrame(frameAccess, &accessFrameFields{namespace, d.Revision, []byte(d.Encoded)})
+		fields := accessFrameFields{Namespace: namespace, Revision: d.Revision, Document: []byte(d.Encoded)}
+		err = out.writeFrame(frameAccess, &fields)
 		return err == nil
 	})
 	return err
@@ -45,8 +46,9 @@ func (r *frameReader) readAccess(c *contents, section sectionFields) error {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
 		last, _, hasPrevious := c.access.Documents.Max()
-		if (hasPrevious && f.Namespace <= last) || f.Revision == 0 ||
-			f.Revision > section.Revision || !c.access.fits(f.Namespace, d) {
+		ordered := !hasPrevious || f.Namespace > last
+		validRevision := f.Revision > 0 && f.Revision <= section.Revision
+		if !ordered || !validRevision || !c.access.fits(f.Namespace, d) {
 			return fmt.Errorf("%w: the access document of %q, revision %d of %d, is out of order or over the limits",
 				model.ErrBadSnapshot, f.Namespace, f.Revision, section.Revision)
 		}
@@ -59,12 +61,12 @@ func (r *frameReader) readAccess(c *contents, section sectionFields) error {
 // hashAccessDocuments hashes the documents after the cursor. The store's document has the empty name, so the
 // cursor's at tells "not started" (0) from "resume after this name" (1).
 func (s *scrubber) hashAccessDocuments() {
-	from := s.scrub.namespace
-	if s.scrub.at != 0 {
+	from := s.machine.scrub.namespace
+	if s.machine.scrub.at != 0 {
 		from += "\x00"
 	}
-	s.addNumbers(s.access.revision, uint64(s.access.bytes))
-	s.access.Documents.Ascend(from, func(namespace string, d *logcmd.StoredAccess) bool {
+	s.addNumbers(s.machine.access.revision, uint64(s.machine.access.bytes))
+	s.machine.access.Documents.Ascend(from, func(namespace string, d *logcmd.StoredAccess) bool {
 		s.addNumbers(d.Revision)
 		s.addTexts(namespace, d.Encoded)
 		return s.advance(scrubCursor{namespace: namespace, at: 1}, len(d.Encoded))

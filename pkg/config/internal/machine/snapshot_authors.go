@@ -42,10 +42,11 @@ func (r *frameReader) readAuthors(c *contents, section sectionFields) error {
 		if err := r.expect(frameAuthor, &f); err != nil {
 			return err
 		}
-		// IDs must ascend, and names must be unique.
 		last, _, _ := c.authors.Names.Max()
-		if f.ID <= last || f.ID > mvcc.MaxAuthorID || f.Name == "" || len(f.Name) > model.MaxAuthorBytes ||
-			c.authors.Ids[f.Name] != 0 {
+		validID := f.ID > last && f.ID <= mvcc.MaxAuthorID
+		validName := f.Name != "" && len(f.Name) <= model.MaxAuthorBytes
+		duplicate := c.authors.Ids[f.Name] != 0
+		if !validID || !validName || duplicate {
 			return fmt.Errorf("%w: author %d, %.80q, follows author %d", model.ErrBadSnapshot, f.ID, f.Name, last)
 		}
 		c.authors.Add(f.ID, f.Name)
@@ -54,7 +55,7 @@ func (r *frameReader) readAuthors(c *contents, section sectionFields) error {
 }
 
 func (s *scrubber) hashAuthorNames() {
-	s.authors.Names.Ascend(s.scrub.at+1, func(id uint64, a *mvcc.Author) bool {
+	s.machine.authors.Names.Ascend(s.machine.scrub.at+1, func(id uint64, a *mvcc.Author) bool {
 		s.addNumbers(id, a.Uses)
 		s.addTexts(a.Name)
 		return s.advance(scrubCursor{at: id}, len(a.Name))

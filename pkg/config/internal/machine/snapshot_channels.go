@@ -9,9 +9,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
-// This file writes and reads the channels in a snapshot. It also hashes them for the scrub, which adds the state
-// to the state hash slice by slice, to detect corrupt memory. Each slice resumes at a cursor.
+// This file writes and reads the channels in a snapshot. A channel names the releases that the readers of a
+// prefix get. Each channel is one frame, in the layout of the command logcmd.SetChannel.
 
+// writeChannels writes the number of channels, and then each channel, sorted by namespace and name.
 func (s *Snapshot) writeChannels(out *frameWriter) error {
 	count := uint64(0)
 	for range s.view.allChannels {
@@ -21,7 +22,7 @@ func (s *Snapshot) writeChannels(out *frameWriter) error {
 		return err
 	}
 	for namespace, c := range s.view.allChannels {
-		// The frame reuses the command's layout. IfRevision holds the channel's own revision.
+		// In a snapshot, IfRevision is no precondition: it holds the channel's own revision.
 		if err := out.writeFrame(frameChannel, &logcmd.SetChannel{
 			Namespace: namespace, Name: c.Name, IfRevision: c.Revision, Record: channel.Encode(c),
 		}); err != nil {
@@ -31,8 +32,8 @@ func (s *Snapshot) writeChannels(out *frameWriter) error {
 	return nil
 }
 
-// readChannels reads the channels' section, which follows the releases. attachChannels later moves them into
-// their namespaces.
+// readChannels reads what writeChannels wrote. The namespaces come later in the snapshot, so the channels
+// wait in r.pendingChannels until attachChannels.
 func (r *frameReader) readChannels(c *contents, section sectionFields) error {
 	if section.Revision != 0 {
 		return fmt.Errorf("%w: the channels have revision %d instead of 0", model.ErrBadSnapshot, section.Revision)
@@ -48,17 +49,32 @@ func (r *frameReader) readChannels(c *contents, section sectionFields) error {
 		if err != nil {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
-		others := r.pendingChannels[f.Namespace]
 		ordered := f.Namespace > last.Namespace || (f.Namespace == last.Namespace && f.Name > last.Name)
-		if record == nil || !ordered || f.IfRevision == 0 || f.IfRevision > c.revision ||
-			len(others) == model.ChannelLimit(c.settings.FeatureLevel) ||
-			!hasReleases(record, r.pendingReleases[f.Namespace]) || c.settings.FeatureLevel < channel.RequiredLevel(record) {
+		if !ordered || !r.canRestoreChannel(c, f.Namespace, record) {
 			return fmt.Errorf("%w: channel %s of %s, changed at revision %d of %d, is out of order, over the limits or without its releases",
 				model.ErrBadSnapshot, f.Name, f.Namespace, f.IfRevision, c.revision)
 		}
-		r.pendingChannels[f.Namespace], last = append(others, record), f
+		r.pendingChannels[f.Namespace] = append(r.pendingChannels[f.Namespace], record)
+		last = f
 	}
 	return nil
+}
+
+// canRestoreChannel reports whether a namespace can hold record, in addition to the channels read so far.
+func (r *frameReader) canRestoreChannel(c *contents, namespace string, record *channel.Channel) bool {
+	level := c.settings.FeatureLevel
+	switch {
+	case record == nil:
+		return false // The frame describes a removal, which is valid only in the log.
+	case record.Revision == 0 || record.Revision > c.revision:
+		return false // The store has made no such revision.
+	case len(r.pendingChannels[namespace]) == model.ChannelLimit(level):
+		return false // The namespace is full.
+	case level < channel.RequiredLevel(record):
+		return false // The record has fields that the store doesn't allow yet.
+	}
+	// The releases precede the channels in a snapshot, so all of them have been read.
+	return hasReleases(record, r.pendingReleases[namespace])
 }
 
 // attachChannels moves a namespace's pending channels into it, and charges them to its quota.
@@ -70,9 +86,11 @@ func (r *frameReader) attachChannels(ns *mvcc.Namespace) {
 	}
 }
 
-// hashChannels hashes the channels, a whole namespace at a time.
+// hashChannels hashes the channels for the scrub, which adds the state to the state hash slice by slice, to
+// detect corrupt memory. It resumes after the last hashed namespace, and hashes whole namespaces until the
+// slice is full.
 func (s *scrubber) hashChannels() {
-	s.namespaces.Ascend(model.NextKey(s.scrub.namespace), func(name string, ns *mvcc.Namespace) bool {
+	s.machine.namespaces.Ascend(model.NextKey(s.machine.scrub.namespace), func(name string, ns *mvcc.Namespace) bool {
 		size := 0
 		for _, c := range ns.Channels {
 			record := channel.Encode(c)

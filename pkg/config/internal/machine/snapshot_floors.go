@@ -47,7 +47,9 @@ func (r *frameReader) readFloors(c *contents, section sectionFields) error {
 	if err := r.expect(framePurge, &purge); err != nil {
 		return err
 	}
-	if section.Frames == 0 || purge.Index > c.index || (purge.Index != 0 && section.Revision == 0) {
+	endedWithoutStart := purge.Index != 0 && section.Revision == 0
+	// section.Frames counts the purge's frame too.
+	if section.Frames == 0 || purge.Index > c.index || endedWithoutStart {
 		return fmt.Errorf("%w: the purge of revision %d ended at index %d of %d", model.ErrBadSnapshot,
 			section.Revision, purge.Index, c.index)
 	}
@@ -58,11 +60,9 @@ func (r *frameReader) readFloors(c *contents, section sectionFields) error {
 		if err := r.expect(frameFloor, &f); err != nil {
 			return err
 		}
-		// Names must ascend. Each floor is a revision of its own namespace, so no two floors are equal.
 		last, _, hasPrevious := h.Floors.ByName.Max()
-		_, taken := h.Floors.ByRevision.Get(f.Revision)
-		if (hasPrevious && f.Namespace <= last) || (f.Namespace != "" && model.CheckNamespace(f.Namespace) != nil) ||
-			taken || f.Revision == 0 || f.Revision > c.revision {
+		ordered := !hasPrevious || f.Namespace > last
+		if !ordered || !c.canRestoreFloor(f) {
 			return fmt.Errorf("%w: floor %d of %.80q follows that of %q in a store of revision %d",
 				model.ErrBadSnapshot, f.Revision, f.Namespace, last, c.revision)
 		}
@@ -71,14 +71,27 @@ func (r *frameReader) readFloors(c *contents, section sectionFields) error {
 	return nil
 }
 
+// canRestoreFloor reports whether a floor has a valid name, and a revision that no floor read so far has.
+func (c *contents) canRestoreFloor(f floorFields) bool {
+	// The empty name stands for the revisions that belong to no namespace.
+	if f.Namespace != "" && model.CheckNamespace(f.Namespace) != nil {
+		return false
+	}
+	// Each floor is a revision of its own namespace, so no two floors are equal.
+	if _, taken := c.history.Floors.ByRevision.Get(f.Revision); taken {
+		return false
+	}
+	return f.Revision > 0 && f.Revision <= c.revision
+}
+
 // hashFloors hashes the last purge, and then the floors in ascending order. The cursor's at is the last hashed
 // floor.
 func (s *scrubber) hashFloors() {
-	h := &s.history
-	if s.scrub.at == 0 {
+	h := &s.machine.history
+	if s.machine.scrub.at == 0 {
 		s.addNumbers(h.Purge.Revision, h.Purge.Index)
 	}
-	h.Floors.ByRevision.Ascend(s.scrub.at+1, func(floor uint64, namespace string) bool {
+	h.Floors.ByRevision.Ascend(s.machine.scrub.at+1, func(floor uint64, namespace string) bool {
 		s.addNumbers(floor, h.Floors.Get(namespace))
 		s.addTexts(namespace)
 		return s.advance(scrubCursor{at: floor}, len(namespace))

@@ -41,8 +41,14 @@ func (s *Snapshot) writeReleases(out *frameWriter) error {
 			}
 		}
 		fields := releaseFrameFields{
-			mvcc.ReleaseContent(r).Name, r.Name, r.Prefix, r.Revision, r.CreateRevision, r.TimeMillis, r.Author,
-			uint64(r.Keys()),
+			Namespace:      mvcc.ReleaseContent(r).Name,
+			Name:           r.Name,
+			Prefix:         r.Prefix,
+			Revision:       r.Revision,
+			CreateRevision: r.CreateRevision,
+			TimeMillis:     r.TimeMillis,
+			Author:         r.Author,
+			Keys:           uint64(r.Keys()),
 		}
 		if err := out.writeFrame(frameRelease, &fields); err != nil {
 			return err
@@ -76,9 +82,7 @@ func (r *frameReader) readReleases(c *contents, section sectionFields) error {
 		}
 		others := r.pendingReleases[f.Namespace]
 		ordered := f.Namespace > last.Namespace || (f.Namespace == last.Namespace && f.CreateRevision > last.CreateRevision)
-		if !ordered || f.Revision >= f.CreateRevision || f.CreateRevision > c.revision || f.Keys == 0 ||
-			len(f.Author) > model.MaxAuthorBytes || len(others) == model.ReleaseLimit(c.settings.FeatureLevel) ||
-			mvcc.FindRelease(others, f.Name) != nil {
+		if !ordered || !c.canRestoreRelease(&f, others) {
 			return fmt.Errorf("%w: release %s of %s, made at revision %d of %d, is out of order or over the limits",
 				model.ErrBadSnapshot, f.Name, f.Namespace, f.CreateRevision, c.revision)
 		}
@@ -89,9 +93,24 @@ func (r *frameReader) readReleases(c *contents, section sectionFields) error {
 		if err := r.readReleaseEntries(c, release, f.Keys); err != nil {
 			return fmt.Errorf("release %s of %s: %w", f.Name, f.Namespace, err)
 		}
-		r.pendingReleases[f.Namespace], last = append(others, release), f
+		r.pendingReleases[f.Namespace] = append(others, release)
+		last = f
 	}
 	return nil
+}
+
+// canRestoreRelease reports whether the store could have made the release f in a namespace that holds others.
+func (c *contents) canRestoreRelease(f *releaseFrameFields, others []*mvcc.Release) bool {
+	// A release copies an earlier revision than the one that creates it.
+	if f.Revision >= f.CreateRevision || f.CreateRevision > c.revision {
+		return false
+	}
+	if f.Keys == 0 || len(f.Author) > model.MaxAuthorBytes {
+		return false
+	}
+	namespaceFull := len(others) == model.ReleaseLimit(c.settings.FeatureLevel)
+	nameTaken := mvcc.FindRelease(others, f.Name) != nil
+	return !namespaceFull && !nameTaken
 }
 
 // readReleaseFrames reads a release's frame into f, and returns the layers that precede it.
@@ -136,18 +155,18 @@ func (r *frameReader) attachReleases(ns *mvcc.Namespace) {
 // hashReleases hashes the releases after the cursor. The cursor's at is the CreateRevision of the release in
 // progress, and its key is the last hashed key. After a whole namespace, at is MaxUint64.
 func (s *scrubber) hashReleases() {
-	from := s.scrub
-	s.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
+	from := s.machine.scrub
+	s.machine.namespaces.Ascend(from.namespace, func(name string, ns *mvcc.Namespace) bool {
 		for _, r := range ns.Releases {
 			switch {
-			case name != from.namespace || r.CreateRevision > from.at:
+			case name != from.namespace || r.CreateRevision > from.at: // The release lies after the cursor.
 				s.addNumbers(r.Revision, r.CreateRevision, r.TimeMillis, uint64(r.Bytes()))
 				s.addTexts(name, r.Name, r.Prefix, r.Author)
 				if r.Layers != "" {
 					s.addTexts(string(r.Layers))
 				}
 				s.hashReleaseEntries(r, "")
-			case r.CreateRevision == from.at:
+			case r.CreateRevision == from.at: // The last slice ended within the release.
 				s.hashReleaseEntries(r, model.NextKey(from.key))
 			}
 			if !s.hasBudget() {

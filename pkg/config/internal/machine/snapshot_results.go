@@ -44,20 +44,25 @@ func (s *session) decodeResults(data []byte) error {
 	}
 	last := s.answered
 	for ; len(data) > 0; data = data[sessionResultBytes:] {
-		// n[0] is the sequence, and n[1] is the output of packOutcome.
-		var n [6]uint64
-		for i := range n {
-			n[i] = binary.BigEndian.Uint64(data[8*i:])
-		}
+		sequence := binary.BigEndian.Uint64(data)
+		packedOutcome := binary.BigEndian.Uint64(data[8:])
 		r := model.Result{
-			Outcome: model.Outcome(n[1]), Changes: uint32(n[1] >> 8), Revision: n[2], Current: n[3],
-			CreateRevision: n[4], Version: n[5],
+			Outcome:        model.Outcome(packedOutcome),
+			Changes:        uint32(packedOutcome >> outcomeBits),
+			Revision:       binary.BigEndian.Uint64(data[16:]),
+			Current:        binary.BigEndian.Uint64(data[24:]),
+			CreateRevision: binary.BigEndian.Uint64(data[32:]),
+			Version:        binary.BigEndian.Uint64(data[40:]),
 		}
-		if n[0] <= last || n[0]-s.answered > MaxUnanswered || packOutcome(r) != n[1] || !isStorable(r.Outcome) {
-			return fmt.Errorf("%w: a result %d of sequence %d after %d", model.ErrBadSnapshot, n[1], n[0], last)
+		validSequence := sequence > last && sequence-s.answered <= MaxUnanswered
+		// Packing again detects bits that the conversions have dropped.
+		validOutcome := packOutcome(r) == packedOutcome && isStorable(r.Outcome)
+		if !validSequence || !validOutcome {
+			return fmt.Errorf("%w: a result %d of sequence %d after %d",
+				model.ErrBadSnapshot, packedOutcome, sequence, last)
 		}
-		last = n[0]
-		s.storeResult(n[0], r)
+		last = sequence
+		s.storeResult(sequence, r)
 	}
 	return nil
 }
@@ -87,8 +92,9 @@ func encodeTxnResult(t *model.TxnResult, out []byte) []byte {
 
 // decodeTxnResult decodes the output of encodeTxnResult, and rejects any other input.
 func decodeTxnResult(data []byte, level uint64) (*model.TxnResult, error) {
-	const head, each = 2, 24
-	if len(data) < head || (len(data)-head)%each != 0 || len(data) > head+each*model.TxnLimit(level) {
+	const headerBytes, operationBytes = 2, 24
+	bodyBytes := len(data) - headerBytes
+	if bodyBytes < 0 || bodyBytes%operationBytes != 0 || bodyBytes > operationBytes*model.TxnLimit(level) {
 		return nil, fmt.Errorf("%w: a transaction's result of %d bytes", model.ErrBadSnapshot, len(data))
 	}
 	t := &model.TxnResult{Succeeded: data[0]&1 == 1, Failed: int(data[0]>>1)<<8 | int(data[1])}
@@ -96,8 +102,8 @@ func decodeTxnResult(data []byte, level uint64) (*model.TxnResult, error) {
 		return nil, fmt.Errorf("%w: a transaction's result names condition %d", model.ErrBadSnapshot, t.Failed)
 	}
 	// Allocate once: repeated appends would leave spare capacity that no limit counts.
-	t.Operations = slices.Grow(t.Operations, len(data)/each)
-	for data = data[head:]; len(data) > 0; data = data[each:] {
+	t.Operations = slices.Grow(t.Operations, bodyBytes/operationBytes)
+	for data = data[headerBytes:]; len(data) > 0; data = data[operationBytes:] {
 		t.Operations = append(t.Operations, model.OperationResult{
 			Revision: binary.BigEndian.Uint64(data), CreateRevision: binary.BigEndian.Uint64(data[8:]),
 			Version: binary.BigEndian.Uint64(data[16:]),
@@ -128,8 +134,11 @@ func (r *frameReader) readTxnResults(sess *session, count, level uint64) error {
 	return nil
 }
 
+// outcomeBits is the width of a model.Outcome.
+const outcomeBits = 8
+
 // packOutcome packs a result's outcome and number of changes into one number, for the hash and for snapshots.
-func packOutcome(r model.Result) uint64 { return uint64(r.Outcome) | uint64(r.Changes)<<8 }
+func packOutcome(r model.Result) uint64 { return uint64(r.Outcome) | uint64(r.Changes)<<outcomeBits }
 
 // idempotencyFrameFields is the frame of an idempotency record.
 type idempotencyFrameFields struct {
@@ -181,7 +190,7 @@ func (r *frameReader) readIdempotencyRecord(c *contents, fields []byte) error {
 		ageMillis: f.AgeMillis,
 		name:      idempotencyKey{f.Namespace, f.Key},
 		result: model.Result{
-			Outcome: model.Outcome(f.Verdict), Changes: uint32(f.Verdict >> 8),
+			Outcome: model.Outcome(f.Verdict), Changes: uint32(f.Verdict >> outcomeBits),
 			Revision: f.Revision, Current: f.Current, CreateRevision: f.CreateRevision, Version: f.Version,
 		},
 	}
@@ -189,12 +198,9 @@ func (r *frameReader) readIdempotencyRecord(c *contents, fields []byte) error {
 	if _, before, ok := c.idempotency.byIndex.Max(); ok {
 		last = *before
 	}
-	// Records must ascend by index and age, have unique keys, and fit the table's limits.
-	if f.Index <= last.index || f.Index > c.index || f.AgeMillis < last.ageMillis ||
-		f.AgeMillis > c.history.AgeMillis ||
-		len(f.Fingerprint) != sha256.Size || packOutcome(record.result) != f.Verdict ||
-		!isFinal(record.result.Outcome) ||
-		c.idempotency.byName[record.name] != nil || c.idempotency.isFull(f.Namespace) {
+	ordered := f.Index > last.index && f.AgeMillis >= last.ageMillis
+	wellFormed := len(f.Fingerprint) == sha256.Size && packOutcome(record.result) == f.Verdict
+	if !ordered || !wellFormed || !c.canRestoreIdempotencyRecord(record) {
 		return fmt.Errorf("%w: a result %d of index %d and age %d, kept for a key of %q, follows index %d and age %d",
 			model.ErrBadSnapshot, f.Verdict, f.Index, f.AgeMillis, f.Namespace, last.index, last.ageMillis)
 	}
@@ -207,4 +213,16 @@ func (r *frameReader) readIdempotencyRecord(c *contents, fields []byte) error {
 	}
 	c.idempotency.add(record)
 	return nil
+}
+
+// canRestoreIdempotencyRecord reports whether the store could have added record to those read so far.
+func (c *contents) canRestoreIdempotencyRecord(record *idempotencyRecord) bool {
+	if record.index > c.index || record.ageMillis > c.history.AgeMillis {
+		return false // It is newer than the store.
+	}
+	if !isFinal(record.result.Outcome) {
+		return false // Such an outcome is never recorded.
+	}
+	keyTaken := c.idempotency.byName[record.name] != nil
+	return !keyTaken && !c.idempotency.isFull(record.name.namespace)
 }

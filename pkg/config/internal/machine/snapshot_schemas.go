@@ -29,6 +29,7 @@ func (w *frameWriter) writeSchemas(ns *mvcc.Namespace) error {
 
 // readSchemas reads a namespace's schemas. announced and revision come from the namespace's frame.
 func (r *frameReader) readSchemas(c *contents, ns *mvcc.Namespace, announced, revision uint64) error {
+	// revision is the schemas' last change, and is 0 exactly if there are none.
 	if announced > model.MaxSchemas || (announced == 0) != (revision == 0) || revision > c.revision {
 		return fmt.Errorf("%w: namespace %q has %d schemas of revision %d", model.ErrBadSnapshot, ns.Name, announced,
 			revision)
@@ -45,8 +46,10 @@ func (r *frameReader) readSchemas(c *contents, ns *mvcc.Namespace, announced, re
 		if err := logcmd.CheckSchemaBytes(f.Document); err != nil {
 			return fmt.Errorf("%w: %w", model.ErrBadSnapshot, err)
 		}
-		if n := len(ns.Schemas); (n > 0 && f.Prefix <= ns.Schemas[n-1].Prefix) || f.Revision == 0 ||
-			f.Revision > revision {
+		n := len(ns.Schemas)
+		ordered := n == 0 || f.Prefix > ns.Schemas[n-1].Prefix
+		validRevision := f.Revision > 0 && f.Revision <= revision
+		if !ordered || !validRevision {
 			return fmt.Errorf("%w: schema %d of namespace %q and its revision %d: prefix %q of revision %d",
 				model.ErrBadSnapshot, n+1, ns.Name, revision, f.Prefix, f.Revision)
 		}

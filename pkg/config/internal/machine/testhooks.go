@@ -50,11 +50,13 @@ func CountersForTest(m *Machine) Counters {
 		NamespaceBytes: map[string]int64{},
 	}
 	m.namespaces.Scan(func(name string, ns *mvcc.Namespace) bool {
-		c.NamespaceKeys[name], c.NamespaceOlder[name], c.NamespaceBytes[name] =
-			ns.Entries.Len(), ns.Tombstones.Len(), ns.Bytes
+		c.NamespaceKeys[name] = ns.Entries.Len()
+		c.NamespaceOlder[name] = ns.Tombstones.Len()
+		c.NamespaceBytes[name] = ns.Bytes
 		return true
 	})
-	c.AccessBytes, c.AuthorBytes = m.access.bytes, m.authors.Bytes
+	c.AccessBytes = m.access.bytes
+	c.AuthorBytes = m.authors.Bytes
 	for _, a := range m.authors.Names.Values() {
 		c.AuthorUses = append(c.AuthorUses, a.Uses)
 	}

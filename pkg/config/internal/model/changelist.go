@@ -45,5 +45,6 @@ func (l *ChangeList) MoveTo(other *ChangeList) {
 // Reset empties the list and keeps its capacity.
 func (l *ChangeList) Reset() {
 	clear(l.Keys) // Let the garbage collector free the strings.
-	l.Keys, l.Overflowed = l.Keys[:0], false
+	l.Keys = l.Keys[:0]
+	l.Overflowed = false
 }

@@ -20,8 +20,9 @@ func CheckNamespace(s string) error {
 	}
 	for i := range len(s) {
 		c := s[i]
-		inner := c == '-' && i > 0 && i < len(s)-1
-		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && !inner {
+		alphanumeric := (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')
+		innerHyphen := c == '-' && i > 0 && i < len(s)-1
+		if !alphanumeric && !innerHyphen {
 			return Invalidf("namespace", "%q at byte %d: use a DNS label (a-z, 0-9 and inner '-')", c, i)
 		}
 	}
@@ -102,7 +103,8 @@ func CheckReleaseName(s string) error {
 	}
 	for i, c := range s {
 		alphanumeric := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')
-		if !alphanumeric && (i == 0 || (c != '.' && c != '_' && c != '-')) {
+		laterPunctuation := i > 0 && (c == '.' || c == '_' || c == '-')
+		if !alphanumeric && !laterPunctuation {
 			return Invalidf("release", "%q at byte %d of its name: use letters and digits, and after the first also '.', '_' and '-'", c, i)
 		}
 	}

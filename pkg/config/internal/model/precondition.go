@@ -48,7 +48,10 @@ func Holds(p Precondition, current *Entry) bool {
 	case conditionExists:
 		return current != nil
 	case ConditionAtVersion:
-		return (current == nil && p.number == 0) || (current != nil && current.Version == p.number)
+		if current == nil {
+			return p.number == 0
+		}
+		return current.Version == p.number
 	default:
 		return true
 	}

@@ -28,7 +28,7 @@ type Version struct {
 //
 // Only this process's memory depends on deltas: snapshots, hashes and limits see whole entries.
 type Delta struct {
-	deltaRun
+	run        deltaRun
 	edits      []byte
 	valueBytes int
 
@@ -48,7 +48,7 @@ type deltaRun struct {
 // run returns the run that the key's next version can join. It has no base if the version is small.
 func (v Version) run() deltaRun {
 	if v.Delta != nil {
-		return v.Delta.deltaRun
+		return v.Delta.run
 	}
 	if len(v.Head) < deltaFromBytes {
 		return deltaRun{}
@@ -73,14 +73,16 @@ func (p PackedEntry) AsDelta(previous Version) (Version, bool) {
 	}
 	// Later versions tend to differ more from the base, so their edits grow. Once the edits would exceed the
 	// run's average bytes per version, it is cheaper to keep this version whole, as the base of a new run.
-	edits, ok := findEdits(r.base, u.Value, min(maxDeltaBytes, r.bytes/r.versions))
+	averageBytes := r.bytes / r.versions
+	edits, ok := findEdits(r.base, u.Value, min(maxDeltaBytes, averageBytes))
 	if !ok {
 		return Version{}, false
 	}
 	r.versions++
 	r.bytes += len(edits)
 	head := bytes.Clone(p[:len(p)-len(u.Value)])
-	return Version{head, &Delta{deltaRun: r, edits: edits, valueBytes: len(u.Value)}}, true
+	delta := &Delta{run: r, edits: edits, valueBytes: len(u.Value)}
+	return Version{Head: head, Delta: delta}, true
 }
 
 // MayHaveDelta reports whether an entry is large, and was written after the namespace's floor (its oldest
@@ -133,5 +135,5 @@ func (v Version) AppendTo(out []byte) []byte {
 	if v.Delta == nil {
 		return out
 	}
-	return appendEdited(out, v.Delta.base, v.Delta.edits)
+	return appendEdited(out, v.Delta.run.base, v.Delta.edits)
 }

@@ -30,8 +30,9 @@ func appendEdited(out, base, edits []byte) []byte {
 		out = append(out, in.Bytes()...)
 		// Clamp the numbers, so that corrupt memory causes no panic, but a wrong value that the state hash
 		// reveals.
-		part := base[min(in.Uvarint(), uint64(len(base))):]
-		out = append(out, part[:min(in.Uvarint(), uint64(len(part)))]...)
+		offset := min(in.Uvarint(), uint64(len(base)))
+		length := min(in.Uvarint(), uint64(len(base))-offset)
+		out = append(out, base[offset:offset+length]...)
 	}
 	return out
 }

@@ -17,7 +17,8 @@ type EntryTree = btree.Map[string, PackedEntry]
 // starting at from.
 func UnionOfKeys(prefix, from string, trees ...*EntryTree) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		cursors, valid := make([]btree.MapIter[string, PackedEntry], len(trees)), make([]bool, len(trees))
+		cursors := make([]btree.MapIter[string, PackedEntry], len(trees))
+		valid := make([]bool, len(trees)) // false once a cursor has passed its tree's last key
 		for i, tree := range trees {
 			cursors[i] = tree.Iter()
 			valid[i] = cursors[i].Seek(max(prefix, from))
@@ -44,14 +45,18 @@ func UnionOfKeys(prefix, from string, trees ...*EntryTree) iter.Seq[string] {
 // Keys yields the live keys and the keys with tombstones in byte order, starting at from.
 func (s *Namespace) Keys(from string) iter.Seq[string] {
 	return func(yield func(string) bool) {
-		live, deleted := s.Entries.Iter(), s.Tombstones.Iter()
-		isLive, isDeleted := live.Seek(from), deleted.Seek(from)
-		for isLive || isDeleted {
+		live := s.Entries.Iter()
+		deleted := s.Tombstones.Iter()
+		moreLive := live.Seek(from)
+		moreDeleted := deleted.Seek(from)
+		for moreLive || moreDeleted {
 			var key string
-			if isLive && (!isDeleted || live.Key() < deleted.Key()) {
-				key, isLive = live.Key(), live.Next()
+			if moreLive && (!moreDeleted || live.Key() < deleted.Key()) {
+				key = live.Key()
+				moreLive = live.Next()
 			} else {
-				key, isDeleted = deleted.Key(), deleted.Next()
+				key = deleted.Key()
+				moreDeleted = deleted.Next()
 			}
 			if !yield(key) {
 				return

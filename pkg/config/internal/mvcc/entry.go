@@ -34,7 +34,9 @@ func Pack(e *model.Entry, changeIndex int, author uint64) PackedEntry {
 		head = binary.AppendUvarint(head, n)
 	}
 	p := make(PackedEntry, 0, len(head)+len(mediaType)+len(e.Value))
-	return append(append(append(p, head...), mediaType...), e.Value...)
+	p = append(p, head...)
+	p = append(p, mediaType...)
+	return append(p, e.Value...)
 }
 
 // Unpacked holds the fields of a PackedEntry, and shares its memory.
@@ -52,7 +54,8 @@ func (p PackedEntry) Unpack() (u Unpacked, ok bool) {
 	u.Version = in.Uvarint()
 	u.timeMillis = in.Uvarint()
 	position := in.Uvarint()
-	u.ChangeIndex, u.Author = position&(1<<changeIndexBits-1), position>>changeIndexBits
+	u.ChangeIndex = position & (1<<changeIndexBits - 1)
+	u.Author = position >> changeIndexBits
 	u.MediaType = in.Bytes()
 	u.Value = in.Rest[:len(in.Rest):len(in.Rest)]
 	return u, !in.Malformed

@@ -70,8 +70,10 @@ func smallerShare(a, b HistoryShare) bool {
 // add counts a new revision, and returns its namespace's previous one, or 0.
 func (t *ShareTable) add(r *PackedRevision) (previous uint64) {
 	old, _ := t.ByName.Get(r.Namespace)
-	next := HistoryShare{r.Namespace, old.Bytes + r.Bytes, old.First, r.Number}
-	model.SetDefault(&next.First, r.Number)
+	next := HistoryShare{namespace: r.Namespace, Bytes: old.Bytes + r.Bytes, First: old.First, Last: r.Number}
+	if next.First == 0 {
+		next.First = r.Number
+	}
 	t.replace(old, next)
 	return old.Last
 }
@@ -79,7 +81,10 @@ func (t *ShareTable) add(r *PackedRevision) (previous uint64) {
 // remove stops counting the first revision of a namespace.
 func (t *ShareTable) remove(r Revision) {
 	old, _ := t.ByName.Get(r.Namespace())
-	t.replace(old, HistoryShare{old.namespace, old.Bytes - r.bytes, r.nextInNamespace, old.Last})
+	next := old
+	next.Bytes -= r.bytes
+	next.First = r.nextInNamespace
+	t.replace(old, next)
 }
 
 // replace updates a share in both indexes, and drops it if it has no revision left.

@@ -40,7 +40,8 @@ func (j *Journal) Freeze() Journal {
 // copy-on-write clone, so that they don't see the change.
 func (j *Journal) mutableBlocks() *btree.Map[uint64, *block] {
 	if j.shared {
-		j.sealed, j.shared = *j.sealed.Copy(), false
+		j.sealed = *j.sealed.Copy()
+		j.shared = false
 	}
 	return &j.sealed
 }
@@ -97,7 +98,8 @@ func (j *Journal) remove(r Revision) {
 	}
 	// The tree's key is the block's first revision. If without has compacted the block, it may be empty or start
 	// at a later revision, and the old key must go.
-	sealed, first := j.mutableBlocks(), r.block.revisions[0].Number
+	sealed := j.mutableBlocks()
+	first := r.block.revisions[0].Number
 	if len(rest.revisions) == 0 || rest.revisions[0].Number != first {
 		sealed.Delete(first)
 	}
@@ -167,7 +169,8 @@ func (j *Journal) From(number uint64) iter.Seq[Revision] {
 			return
 		}
 		// number may lie in the middle of a block, so first find the key at which that block begins.
-		begin, more := number, true
+		begin := number
+		more := true
 		j.sealed.Descend(number, func(first uint64, _ *block) bool {
 			begin = first
 			return false
@@ -196,18 +199,29 @@ func (b *block) visit(number uint64, yield func(Revision) bool) bool {
 // Between walks over the revisions between two numbers, both excluded, newest first.
 func (j *Journal) Between(after, before uint64) iter.Seq[Revision] {
 	return func(yield func(Revision) bool) {
-		// visit is also the tree's callback. It ignores the tree's key, so the call for the tail passes 0.
-		visit := func(_ uint64, b *block) bool {
-			end, _ := b.find(before)
-			for at := end - 1; at >= 0; at-- {
-				if r := b.revisionAt(at); r.Number <= after || (b.holds(at) && !yield(r)) {
-					return false
-				}
-			}
-			return true
+		if j.Length == 0 {
+			return
 		}
-		if j.Length > 0 && visit(0, &j.tail) {
-			j.sealed.Descend(before, visit)
+		if more := j.tail.visitBackward(after, before, yield); !more {
+			return
+		}
+		j.sealed.Descend(before, func(_ uint64, b *block) bool {
+			return b.visitBackward(after, before, yield)
+		})
+	}
+}
+
+// visitBackward is Between for one block. It reports whether the walk continues with the previous block.
+func (b *block) visitBackward(after, before uint64, yield func(Revision) bool) bool {
+	end, _ := b.find(before)
+	for at := end - 1; at >= 0; at-- {
+		r := b.revisionAt(at)
+		if r.Number <= after {
+			return false
+		}
+		if b.holds(at) && !yield(r) {
+			return false
 		}
 	}
+	return true
 }

@@ -99,9 +99,11 @@ func (b *block) add(r *PackedRevision) {
 	b.bytes += r.Bytes
 	for i := range r.Changes {
 		c := &r.Changes[i]
-		b.keys, b.deleted, b.next = append(b.keys, c.Key), append(b.deleted, r.Deletes && c.After.Deleted()),
-			append(b.next, nextChange{})
-		b.after, b.before = append(b.after, c.After), append(b.before, c.Before)
+		b.keys = append(b.keys, c.Key)
+		b.deleted = append(b.deleted, r.Deletes && c.After.Deleted())
+		b.next = append(b.next, nextChange{})
+		b.after = append(b.after, c.After)
+		b.before = append(b.before, c.Before)
 		b.addDelta(c.Delta)
 	}
 }
@@ -149,7 +151,8 @@ func (b *block) compact() block {
 	revisions, changes := 0, 0
 	for at := range b.revisions {
 		if b.holds(at) {
-			revisions, changes = revisions+1, changes+b.revisions[at].Changes
+			revisions++
+			changes += b.revisions[at].Changes
 		}
 	}
 	remaining := newBlock(revisions, changes)
@@ -171,13 +174,15 @@ func (b *block) compact() block {
 // copyRevision adds a revision of another block.
 func (b *block) copyRevision(r Revision) {
 	copied := *r.blockRevision
-	copied.firstChange, copied.namespaceAt, copied.reasonAt =
-		len(b.keys), b.internName(r.Namespace()), b.internName(r.Reason())
+	copied.firstChange = len(b.keys)
+	copied.namespaceAt = b.internName(r.Namespace())
+	copied.reasonAt = b.internName(r.Reason())
 	b.revisions = append(b.revisions, copied)
 	b.bytes += r.bytes
 	for changeIndex := range r.Changes {
-		b.keys, b.deleted, b.before = append(b.keys, r.Key(changeIndex)), append(b.deleted, r.Deleted(changeIndex)),
-			append(b.before, r.beforeHead(changeIndex))
+		b.keys = append(b.keys, r.Key(changeIndex))
+		b.deleted = append(b.deleted, r.Deleted(changeIndex))
+		b.before = append(b.before, r.beforeHead(changeIndex))
 		b.addDelta(r.Replaced(changeIndex).Delta)
 		if r.block.after != nil {
 			b.after = append(b.after, r.block.after[r.firstChange+changeIndex])
@@ -211,7 +216,8 @@ func (b *block) beforeBytes() (size int) {
 
 // joinBefore moves the entries of before into joinedBefore.
 func (b *block) joinBefore() {
-	b.joinedBefore, b.joinedEnds = make([]byte, 0, b.beforeBytes()), make([]uint32, len(b.before))
+	b.joinedBefore = make([]byte, 0, b.beforeBytes())
+	b.joinedEnds = make([]uint32, len(b.before))
 	for i, p := range b.before {
 		b.joinedBefore = append(b.joinedBefore, p...)
 		b.joinedEnds[i] = uint32(len(b.joinedBefore)) // at most maxJoinedBytes
@@ -277,7 +283,8 @@ func (r Revision) beforeHead(changeIndex int) PackedEntry {
 	if r.block.before != nil {
 		return r.block.before[at]
 	}
-	begin, end := uint32(0), r.block.joinedEnds[at]
+	begin := uint32(0)
+	end := r.block.joinedEnds[at]
 	if at > 0 {
 		begin = r.block.joinedEnds[at-1]
 	}

@@ -81,10 +81,7 @@ func (s *Namespace) LastVersion(j *Journal, key string, revision uint64) PackedE
 	if s == nil {
 		return nil
 	}
-	p, live := s.Entries.Get(key)
-	if !live {
-		p, _ = s.Tombstones.Get(key)
-	}
+	p := s.newestVersion(key)
 	if p == nil || p.ModRevision() <= revision {
 		return p
 	}
@@ -129,11 +126,16 @@ func (s *Namespace) WrittenVersion(j *Journal, r Revision, changeIndex int) Vers
 	if later, ok := j.Get(next.revision.Load()); ok {
 		return later.Replaced(int(next.changeIndex.Load()))
 	}
-	p, live := s.Entries.Get(r.Key(changeIndex))
+	return Version{Head: s.newestVersion(r.Key(changeIndex))}
+}
+
+// newestVersion returns a key's live entry, or else its tombstone, or nil.
+func (s *Namespace) newestVersion(key string) PackedEntry {
+	p, live := s.Entries.Get(key)
 	if !live {
-		p, _ = s.Tombstones.Get(r.Key(changeIndex))
+		p, _ = s.Tombstones.Get(key)
 	}
-	return Version{Head: p}
+	return p
 }
 
 // Empty reports whether the namespace has no entries, tombstones, settings, schemas, releases or channels.

@@ -9,4 +9,4 @@ func CorruptNamespaceForTest(r Revision, namespace string) {
 func CorruptKeyForTest(r Revision) { r.block.keys[r.firstChange] += "x" }
 
 // DeltaBuffersForTest returns the memory that d retains.
-func DeltaBuffersForTest(d *Delta) (base, edits []byte) { return d.base, d.edits }
+func DeltaBuffersForTest(d *Delta) (base, edits []byte) { return d.run.base, d.edits }

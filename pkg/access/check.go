@@ -131,12 +131,17 @@ func (d *Document) CheckWildcards(current *Document) error {
 	}
 	for i, rule := range d.Rules {
 		for j, key := range rule.Keys {
-			if !stored[key] && (strings.Contains(key, "*") || strings.Contains("/"+key+"/", "/+/")) {
+			if !stored[key] && hasWildcard(key) {
 				return fmt.Errorf(`rules[%d]: keys[%d]: %q: rules have no wildcards; list each key, or each prefix with a final "/"`, i, j, key)
 			}
 		}
 	}
 	return nil
+}
+
+// hasWildcard reports whether a key has a "*" anywhere, or a "+" as a whole segment.
+func hasWildcard(key string) bool {
+	return strings.Contains(key, "*") || strings.Contains("/"+key+"/", "/+/")
 }
 
 func checkName(name string) error {

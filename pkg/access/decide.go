@@ -37,6 +37,11 @@ func (n Need) coveredBy(key string) bool {
 	return !n.Prefix && n.Name == key
 }
 
+// grantedBy reports whether a rule gives its subjects the permission n.
+func (n Need) grantedBy(rule *Rule) bool {
+	return slices.Contains(rule.May, n.Right) && slices.ContainsFunc(rule.Keys, n.coveredBy)
+}
+
 // Decision is the result of authorizing one Need.
 type Decision struct {
 	// Allowed says whether the rules allow the need, whatever the mode.
@@ -86,8 +91,8 @@ func (p *Policy) DecideFor(caller Caller, need Need) Decision {
 	namespaces := [...]string{need.Namespace, ""}
 	for at, rules := range p.rulesFor(need.Namespace) {
 		for i := range rules {
-			if rule := &rules[i]; slices.Contains(rule.May, need.Right) &&
-				slices.ContainsFunc(rule.Keys, need.coveredBy) && p.matches(rule.Who, &caller) {
+			rule := &rules[i]
+			if need.grantedBy(rule) && p.matches(rule.Who, &caller) {
 				return Decision{Allowed: true, Mode: decision.Mode, namespace: namespaces[at], rule: i + 1}
 			}
 		}

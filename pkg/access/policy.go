@@ -96,17 +96,31 @@ func (p *Policy) Token(sum [32]byte) (Caller, bool) {
 // Revoked reports whether a revocation matches the caller's credential. It ignores the
 // letter case of people and teams, because an admin may not know the provider's spelling.
 func (p *Policy) Revoked(c Caller) bool {
-	person := strings.HasPrefix(c.Name, PersonPrefix)
 	for i := range p.store.Revocations {
-		r := &p.store.Revocations[i]
-		// An unset field of a revocation matches every credential.
-		if (r.Who == "" || subjectMatches(r.Who, &c) || (person && subjectMatchesFold(r.Who, &c))) &&
-			(r.PodUID == "" || r.PodUID == c.PodUID) &&
-			(r.IssuedBefore.IsZero() || c.Issued.Before(r.IssuedBefore)) {
+		if p.store.Revocations[i].matches(&c) {
 			return true
 		}
 	}
 	return false
+}
+
+// matches reports whether r revokes the caller's credential. An unset field matches every credential.
+func (r *Revocation) matches(c *Caller) bool {
+	if r.Who != "" && !r.namesCaller(c) {
+		return false
+	}
+	if r.PodUID != "" && r.PodUID != c.PodUID {
+		return false
+	}
+	return r.IssuedBefore.IsZero() || c.Issued.Before(r.IssuedBefore)
+}
+
+func (r *Revocation) namesCaller(c *Caller) bool {
+	if subjectMatches(r.Who, c) {
+		return true
+	}
+	isPerson := strings.HasPrefix(c.Name, PersonPrefix)
+	return isPerson && subjectMatchesFold(r.Who, c)
 }
 
 // Groups is GroupsOf with a caller that has no teams.
@@ -122,12 +136,14 @@ func (p *Policy) GroupsOf(caller Caller) []string {
 // inGroup reports whether a group lists the caller itself, all ServiceAccounts of its namespace, or one of its
 // teams.
 func (p *Policy) inGroup(group string, caller *Caller) bool {
-	if p.members[membership{group, caller.Name, false}] ||
-		p.members[membership{group, accountNamespace(caller.Name), true}] {
+	if p.members[membership{group: group, name: caller.Name}] {
+		return true
+	}
+	if p.members[membership{group: group, name: accountNamespace(caller.Name), allAccounts: true}] {
 		return true
 	}
 	for subject := range caller.Teams.subjects() {
-		if p.members[membership{group, subject, false}] {
+		if p.members[membership{group: group, name: subject}] {
 			return true
 		}
 	}
@@ -145,7 +161,7 @@ func indexGroups(groups map[string][]string) map[membership]bool {
 	for group, members := range groups {
 		for _, member := range members {
 			name, all := strings.CutPrefix(member, "serviceaccounts:")
-			index[membership{group, name, all}] = true
+			index[membership{group: group, name: name, allAccounts: all}] = true
 		}
 	}
 	return index

@@ -30,10 +30,10 @@ func (p *Policy) Sensitive(need Need) (prefixes []string) {
 	if d == nil || need.Right == Settings || need.Right == Access {
 		return nil
 	}
+	needsPrefix := need.Prefix || need.Name == ""
 	for _, prefix := range d.Sensitive {
 		// Either the need lies inside the sensitive prefix, or it is a wider prefix that contains it.
-		if strings.HasPrefix(need.Name, prefix) ||
-			((need.Prefix || need.Name == "") && strings.HasPrefix(prefix, need.Name)) {
+		if strings.HasPrefix(need.Name, prefix) || (needsPrefix && strings.HasPrefix(prefix, need.Name)) {
 			prefixes = append(prefixes, prefix)
 		}
 	}
@@ -65,7 +65,8 @@ func (p *Policy) FormatSensitive(needs []Need) string {
 func percentEncode(text string) string {
 	var out []byte
 	for _, c := range []byte(text) {
-		if ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || strings.IndexByte("-._~/", c) >= 0 {
+		alphanumeric := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9')
+		if alphanumeric || strings.IndexByte("-._~/", c) >= 0 {
 			out = append(out, c)
 		} else {
 			out = fmt.Appendf(out, "%%%02X", c)
@@ -78,8 +79,12 @@ func percentEncode(text string) string {
 func percentDecode(text string) (decoded string, ok bool) {
 	parts := strings.Split(text, "%")
 	for i := 1; i < len(parts); i++ {
-		c, err := hex.DecodeString(parts[i][:min(2, len(parts[i]))])
-		if err != nil || len(c) == 0 {
+		// Each part follows a "%", and so must start with two hexadecimal digits.
+		if len(parts[i]) < 2 {
+			return "", false
+		}
+		c, err := hex.DecodeString(parts[i][:2])
+		if err != nil {
 			return "", false
 		}
 		parts[i] = string(c) + parts[i][2:]
@@ -113,7 +118,7 @@ func checkSensitive(namespace string, prefixes []string) error {
 		switch {
 		case seen[prefix]:
 			return fmt.Errorf("%.80q is listed twice; remove one", prefix)
-		case strings.Contains(prefix, "*") || strings.Contains("/"+prefix+"/", "/+/"):
+		case hasWildcard(prefix):
 			return fmt.Errorf(`%.80q: a sensitive prefix has no wildcards; give the start of the keys, such as "secrets/"`, prefix)
 		case prefix != strings.TrimSpace(prefix):
 			return fmt.Errorf("%.80q starts or ends with a space; remove it", prefix)

@@ -1,9 +1,6 @@
 package access
 
-import (
-	"slices"
-	"strings"
-)
+import "strings"
 
 // Misspelled helps to explain a denied request. It returns a subject, from a rule or one of its groups, that
 // would give the caller the permission if letter case were ignored. It returns "" if there is none.
@@ -12,13 +9,14 @@ func (p *Policy) Misspelled(caller Caller, need Need) string {
 	expanded := map[string]bool{}
 	for _, rules := range p.rulesFor(need.Namespace) {
 		for _, rule := range rules {
-			if !slices.Contains(rule.May, need.Right) || !slices.ContainsFunc(rule.Keys, need.coveredBy) {
+			if !need.grantedBy(&rule) {
 				continue
 			}
 			subjects = append(subjects, rule.Who...)
 			for _, who := range rule.Who {
 				if group, ok := strings.CutPrefix(who, "group:"); ok && !expanded[group] {
-					subjects, expanded[group] = append(subjects, p.store.Groups[group]...), true
+					subjects = append(subjects, p.store.Groups[group]...)
+					expanded[group] = true
 				}
 			}
 		}

@@ -92,19 +92,23 @@ func (s *Store) TrySetAccess(ctx context.Context, a SetAccess) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	view, _, err := s.allowedView(ctx)
-	if err == nil {
-		err = logcmd.CheckLevel(command, view.Settings.FeatureLevel)
-	}
-	var result Result
-	if err == nil {
-		result, _ = view.access.Evaluate(fields, view.Revision, view.Settings.FeatureLevel)
-		err = result.Err()
-	}
+	result, err := s.trySetAccess(ctx, command, fields)
 	if err != nil {
 		return result, fmt.Errorf("dry run of set access of %s: %w", a.subject(), err)
 	}
 	return result, nil
+}
+
+func (s *Store) trySetAccess(ctx context.Context, command []byte, fields *logcmd.SetAccess) (Result, error) {
+	view, _, err := s.allowedView(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	if err := logcmd.CheckLevel(command, view.Settings.FeatureLevel); err != nil {
+		return Result{}, err
+	}
+	result, _ := view.access.Evaluate(fields, view.Revision, view.Settings.FeatureLevel)
+	return result, result.Err()
 }
 
 func (a *SetAccess) subject() string {

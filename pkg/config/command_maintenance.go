@@ -45,13 +45,14 @@ func (v *View) PurgeOf(namespace string) uint64 {
 	// floor is the namespace's oldest readable revision. History still holds its revisions from retained.First
 	// to retained.Last.
 	floor := v.Floor(namespace)
-	switch retained, ok := v.historyByNamespace.Get(namespace); {
+	retained, hasHistory := v.historyByNamespace.Get(namespace)
 	// A purge is itself a revision of its namespace. If history has no such revision left, any purge was pruned,
 	// and so lies at or below the floor. A floor of 0 means that no history was ever removed.
-	case !ok || floor == 0:
+	if !hasHistory || floor == 0 {
 		return min(v.Purged.Revision, floor)
+	}
 	// A purge removes all earlier revisions of its namespace, so the oldest remaining one can't precede it.
-	case retained.First > floor:
+	if retained.First > floor {
 		return min(v.Purged.Revision, retained.First)
 	}
 	// The namespace still has revisions up to its floor, so their removal is in progress.
@@ -95,21 +96,31 @@ func (s *Store) Purge(ctx context.Context, p Purge) (Result, error) {
 	if err != nil {
 		return result, fmt.Errorf("purge %s: %w", p.Namespace, err)
 	}
-	// The purge has begun, but each log entry prunes only a bounded amount of history. Instead of waiting for
-	// other entries, propose no-ops until the purge is complete.
-	cleanup, err := Cleanup{}.Encode()
-	for err == nil && s.state.View().Purged.Pending() {
-		// true marks the command as freeing space, so that it is accepted when disks are low.
-		if _, err = s.replicator.Propose(ctx, cleanup, true); err == nil {
-			err = s.state.Fault()
-		}
-	}
-	if err != nil {
+	if err := s.finishPurge(ctx); err != nil {
 		//nolint:errorlint // The cause would say that nothing was applied.
 		return Result{}, fmt.Errorf("purge %s: %w: revision %d began it, and it continues in the background; repeat it to see its end: %v",
 			p.Namespace, ErrOutcomeUnknown, result.Revision, err)
 	}
 	return result, nil
+}
+
+// finishPurge proposes no-ops until a purge that has begun is complete. Each log entry prunes only a
+// bounded amount of history, so the purge would otherwise have to wait for other entries.
+func (s *Store) finishPurge(ctx context.Context) error {
+	cleanup, err := Cleanup{}.Encode()
+	if err != nil {
+		return err
+	}
+	for s.state.View().Purged.Pending() {
+		// A command that frees space is accepted when disks are low.
+		if _, err := s.replicator.Propose(ctx, cleanup, bool(freesSpace)); err != nil {
+			return err
+		}
+		if err := s.state.Fault(); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // Cleanup is a command that changes no key and takes no revision. Like every log

@@ -93,7 +93,8 @@ func (v *View) PlanRevert(revert Revert) (RevertPlan, error) {
 			clean = append(clean, u)
 		}
 	}
-	plan.Conflicts, plan.Undos = len(plan.Undos), append(plan.Undos, clean...)
+	plan.Conflicts = len(plan.Undos)
+	plan.Undos = append(plan.Undos, clean...)
 	return plan, nil
 }
 
@@ -116,27 +117,13 @@ func (s *Store) Revert(ctx context.Context, r Revert) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	// submit calls the function before each proposal, to validate the values that the revert restores.
-	result, err := s.submit(ctx, meta, command, addsData, func(v *View) (uint64, error) {
-		if v.Revision < r.Revision { // This member may not have applied the revision yet.
-			if err := s.catchUp(ctx); err != nil {
-				return 0, err
-			}
-			v = s.Current()
-		}
-		plan, err := v.PlanRevert(r)
-		// This may be the retry of a revert that succeeded before its revision was pruned. Only Apply can return
-		// the stored result for its idempotency key, so propose the revert despite ErrPruned.
-		if err != nil && !errors.Is(err, ErrPruned) {
-			return 0, err
-		}
-		return s.validate(ctx, v, r.Namespace, plan.values())
-	})
+	validate := func(v *View) (uint64, error) { return s.validateRevert(ctx, v, r) }
+	result, err := s.submit(ctx, meta, command, addsData, validate)
 	switch result.Outcome {
 	case OutcomeConflict:
 		// The result names no keys, so plan the revert again to find the conflicting ones.
 		plan, _ := s.Current().PlanRevert(r) // Without a plan, the error names no key.
-		err = &revertConflict{plan.describeConflicts(), err}
+		err = &revertConflict{description: plan.describeConflicts(), cause: err}
 	case OutcomePruned:
 		// With this outcome, result.Current is the oldest readable revision.
 		err = &PrunedError{Revision: r.Revision - 1, Oldest: result.Current}
@@ -148,6 +135,24 @@ func (s *Store) Revert(ctx context.Context, r Revert) (Result, error) {
 		return result, fmt.Errorf("revert revision %d of %s: %w", r.Revision, r.Namespace, err)
 	}
 	return result, nil
+}
+
+// validateRevert checks the values that a revert restores against the schemas, and returns the schemas'
+// revision. submit calls it before each proposal.
+func (s *Store) validateRevert(ctx context.Context, v *View, r Revert) (uint64, error) {
+	if v.Revision < r.Revision { // This member may not have applied the revision yet.
+		if err := s.catchUp(ctx); err != nil {
+			return 0, err
+		}
+		v = s.Current()
+	}
+	plan, err := v.PlanRevert(r)
+	// This may be the retry of a revert that succeeded before its revision was pruned. Only Apply can return
+	// the stored result for its idempotency key, so propose the revert despite ErrPruned.
+	if err != nil && !errors.Is(err, ErrPruned) {
+		return 0, err
+	}
+	return s.validate(ctx, v, r.Namespace, plan.values())
 }
 
 // CheckRevert returns the error that the size, the schemas or the quotas of a view would
@@ -262,7 +267,8 @@ func (s *Store) mergeConflict(ctx context.Context, v *View, revert Revert, u Und
 		return nil, err
 	}
 	merged := *u.Now
-	merged.Value, merged.MediaType = part.Value, part.MediaType
+	merged.Value = part.Value
+	merged.MediaType = part.MediaType
 	if _, err := s.validate(ctx, v, revert.Namespace, slices.Values([]*Entry{&merged})); err != nil {
 		return nil, fmt.Errorf("the merged value is refused: %w", err)
 	}

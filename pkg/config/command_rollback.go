@@ -82,9 +82,14 @@ func valuesToRestore(r *Release, v *View, prefix string) iter.Seq[*Entry] {
 			return
 		}
 		// A release's content is a namespace, with the same name as the live one.
-		live := v.namespace(mvcc.ReleaseContent(r).Name)
-		for key := range mvcc.UnionOfKeys(prefix, "", &mvcc.ReleaseContent(r).Entries) {
-			if e := mvcc.ReleaseContent(r).Get(key); !model.SameContent(e, live.Get(key)) && !yield(e) {
+		released := mvcc.ReleaseContent(r)
+		live := v.namespace(released.Name)
+		for key := range mvcc.UnionOfKeys(prefix, "", &released.Entries) {
+			e := released.Get(key)
+			if model.SameContent(e, live.Get(key)) {
+				continue
+			}
+			if !yield(e) {
 				return
 			}
 		}
@@ -102,7 +107,8 @@ func (s *Store) rollbackToRelease(ctx context.Context, r Rollback) (Result, erro
 	}
 	// This may be the retry of a rollback that succeeded before its release was deleted. Only Apply can return
 	// the stored result for its idempotency key, so propose the command even if release is nil.
-	fields, release := r.releaseFields(), mvcc.FindRelease(view.Releases(r.Namespace), r.ToRelease)
+	fields := r.releaseFields()
+	release := mvcc.FindRelease(view.Releases(r.Namespace), r.ToRelease)
 	if release != nil {
 		// A name can be reused. This ties the command to the release whose values are validated below.
 		fields.CreateRevision = release.CreateRevision

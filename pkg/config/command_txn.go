@@ -79,20 +79,9 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 			Key: c.Key, Kind: model.KindOf(c.Is), Number: model.OperandOf(c.Is),
 		})
 	}
-	payloadBytes := 0
-	for _, branch := range []struct {
-		from []Operation
-		to   *[]logcmd.Operation
-	}{{t.Then, &fields.Then}, {t.Else, &fields.Else}} {
-		for _, o := range branch.from {
-			f := logcmd.Operation(o)
-			if f.Kind == OperationPut && f.MediaType == "" {
-				f.MediaType = DefaultMediaType
-			}
-			*branch.to = append(*branch.to, f)
-			payloadBytes += len(f.Key) + len(f.Value) + len(f.MediaType)
-		}
-	}
+	fields.Then = logOperations(t.Then)
+	fields.Else = logOperations(t.Else)
+	payloadBytes := operationsBytes(fields.Then) + operationsBytes(fields.Else)
 	if err := fields.CheckSize(level); err != nil {
 		return nil, logcmd.WriteMeta{}, err
 	}
@@ -110,15 +99,33 @@ func (t *Txn) command(level uint64) ([]byte, logcmd.WriteMeta, error) {
 			return nil, logcmd.WriteMeta{}, err
 		}
 	}
-	// The size is only a hint for the buffer: 64 bytes for a condition, and 16 for an operation's framing.
-	command, err := logcmd.Encode(logcmd.KindTxn, &fields,
-		payloadBytes+len(fields.If)*64+(len(fields.Then)+len(fields.Else))*16)
+	const conditionBytes, operationFramingBytes = 64, 16 // estimates, only to size the buffer
+	sizeHint := payloadBytes + len(t.If)*conditionBytes + (len(t.Then)+len(t.Else))*operationFramingBytes
+	command, err := logcmd.Encode(logcmd.KindTxn, &fields, sizeHint)
 	if err != nil {
 		return nil, logcmd.WriteMeta{}, err
 	}
 	// Byte 1 is the layout's version. A small transaction uses the first, which older members can read.
 	command[1] = fields.Layout()
 	return command, logcmd.NewWriteMeta(t.Namespace, t.Idempotency, logcmd.KindTxn, &fields), nil
+}
+
+// logOperations returns a branch in its log format, in which every put has a media type. An empty branch is nil.
+func logOperations(branch []Operation) (operations []logcmd.Operation) {
+	for _, o := range branch {
+		if o.Kind == OperationPut {
+			o.MediaType = mediaTypeOrDefault(o.MediaType)
+		}
+		operations = append(operations, logcmd.Operation(o))
+	}
+	return operations
+}
+
+func operationsBytes(operations []logcmd.Operation) (size int) {
+	for _, o := range operations {
+		size += len(o.Key) + len(o.Value) + len(o.MediaType)
+	}
+	return size
 }
 
 // freesSpace reports whether the transaction has no puts, and so can add no bytes.

@@ -46,7 +46,8 @@ func (v *View) tryPut(f *logcmd.Put) Result {
 	next := &Entry{Key: f.Key, Value: f.Value, MediaType: f.MediaType, CreateRevision: v.Revision + 1, Version: 1}
 	if old != nil {
 		result.Current = old.ModRevision
-		next.CreateRevision, next.Version = old.CreateRevision, old.Version+1
+		next.CreateRevision = old.CreateRevision
+		next.Version = old.Version + 1
 	}
 	if !model.Holds(model.NewPrecondition(f.IfKind, f.IfRevision), old) {
 		result.Outcome = OutcomeConflict
@@ -65,39 +66,47 @@ func (v *View) tryPut(f *logcmd.Put) Result {
 // still fail. It returns ErrNotCaughtUp and the errors of Rollback, except
 // ErrOutcomeUnknown and ErrDiskFull.
 func (s *Store) TryRollback(ctx context.Context, r Rollback) (*View, Standing, Result, error) {
-	fields := r.fields()
 	if err := r.Check(); err != nil {
 		return nil, Standing{}, Result{}, err
 	}
-	view, meta, err := s.allowedView(ctx)
+	view, standing, err := s.allowedView(ctx)
+	var result Result
 	if err == nil {
 		if !s.bulkWrites.acquire(ctx) {
 			return nil, Standing{}, Result{}, errBulkWritesBusy
 		}
 		defer s.bulkWrites.release()
-		// Only the error matters: it says whether the target revision or release can be read.
-		_, _, err = view.diffSide(r.Namespace, r.Prefix, r.ToRelease, r.To)
-	}
-	if err == nil && r.From != 0 {
-		err = view.CheckRevisionIn(r.Namespace, r.From)
-	}
-	if err == nil {
-		_, err = s.validate(ctx, view, r.Namespace, r.values(view))
-	}
-	if err == nil {
-		// Like the real write, assume that the rollback adds as much as one revision can.
-		err = s.memory.check(view, MaxRevisionBytes)
-	}
-	var result Result
-	if err == nil {
-		result = view.tryRollback(&fields, mvcc.FindRelease(view.Releases(r.Namespace), r.ToRelease))
-		err = result.Err()
+		result, err = s.checkRollback(ctx, view, r)
 	}
 	if err != nil {
 		return nil, Standing{}, result, fmt.Errorf("dry run of rollback of %s/%s to %s: %w",
 			r.Namespace, r.Prefix, r.target(), err)
 	}
-	return view, meta, result, nil
+	return view, standing, result, nil
+}
+
+// checkRollback runs all checks of a rollback against a view, and returns the result that it would have.
+func (s *Store) checkRollback(ctx context.Context, view *View, r Rollback) (Result, error) {
+	// Only the error matters: it says whether the target revision or release can be read.
+	if _, _, err := view.diffSide(r.Namespace, r.Prefix, r.ToRelease, r.To); err != nil {
+		return Result{}, err
+	}
+	if r.From != 0 {
+		if err := view.CheckRevisionIn(r.Namespace, r.From); err != nil {
+			return Result{}, err
+		}
+	}
+	if _, err := s.validate(ctx, view, r.Namespace, r.values(view)); err != nil {
+		return Result{}, err
+	}
+	// Like the real write, assume that the rollback adds as much as one revision can.
+	if err := s.memory.check(view, MaxRevisionBytes); err != nil {
+		return Result{}, err
+	}
+	fields := r.fields()
+	release := mvcc.FindRelease(view.Releases(r.Namespace), r.ToRelease)
+	result := view.tryRollback(&fields, release)
+	return result, result.Err()
 }
 
 // tryRollback returns the result that applying a rollback would have, and changes nothing. Without a release,

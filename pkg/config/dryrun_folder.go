@@ -45,19 +45,22 @@ func (s *Store) inspectFolders(v *View, namespace string, writes []mvcc.Write, i
 	// Each folder is checked only once, and its variable names only if the check is for a new key. So visit the
 	// new keys in a first pass, and the changed keys in a second.
 	checked := map[string]bool{}
-	for _, created := range []bool{true, false} {
-		for _, w := range writes {
-			if w.Next.Deleted() || (w.Old == nil) != created {
-				continue
-			}
-			key := w.Next.Key
-			if created {
-				f.checkNesting(key, in)
-			}
-			if folder := folderOf(key); !checked[folder] {
-				checked[folder] = true
-				f.checkFolder(key, created, in)
-			}
+	checkFolderOnce := func(w mvcc.Write) {
+		if folder := folderOf(w.Next.Key); !checked[folder] {
+			checked[folder] = true
+			created := w.Old == nil
+			f.checkFolder(w.Next.Key, created, in)
+		}
+	}
+	for _, w := range writes {
+		if w.Old == nil && !w.Next.Deleted() {
+			f.checkNesting(w.Next.Key, in)
+			checkFolderOnce(w)
+		}
+	}
+	for _, w := range writes {
+		if w.Old != nil && !w.Next.Deleted() {
+			checkFolderOnce(w)
 		}
 	}
 }
@@ -110,8 +113,21 @@ func (f *folderInspection) checkFolder(key string, created bool, in *Inspection)
 		}
 		return
 	}
-	// after lists the folder's keys after the writes: the untouched keys, and then those that the loop adds.
-	after, growth := slices.DeleteFunc(slices.Clone(before), func(p document.Part) bool { return f.next[p.Key] != nil }), 0
+	after, growth := f.namesAfterWrites(folder, before)
+	if size <= MaxRenderBytes && size+growth > MaxRenderBytes {
+		in.Add(Finding{Kind: FindingRender, Key: key, Message: fmt.Sprintf(
+			"the values of %s would exceed %d bytes; move some to another folder (all its renders would fail)",
+			describeFolder(folder), MaxRenderBytes)})
+	}
+	if created {
+		f.checkVariableNames(folder, before, after, in)
+	}
+}
+
+// namesAfterWrites returns a folder's keys after the writes, and the bytes by which its values grow.
+func (f *folderInspection) namesAfterWrites(folder string, before []document.Part) (after []document.Part, growth int) {
+	isWritten := func(p document.Part) bool { return f.next[p.Key] != nil }
+	after = slices.DeleteFunc(slices.Clone(before), isWritten)
 	for _, w := range f.writes {
 		if !strings.HasPrefix(w.Next.Key, folder) {
 			continue
@@ -121,28 +137,30 @@ func (f *folderInspection) checkFolder(key string, created bool, in *Inspection)
 			after = append(after, document.Part{Key: w.Next.Key})
 		}
 	}
-	if size <= MaxRenderBytes && size+growth > MaxRenderBytes {
-		in.Add(Finding{Kind: FindingRender, Key: key, Message: fmt.Sprintf(
-			"the values of %s would exceed %d bytes; move some to another folder (all its renders would fail)",
-			describeFolder(folder), MaxRenderBytes)})
-	}
-	if !created {
+	return after, growth
+}
+
+// checkVariableNames adds a warning if a folder's keys render as variables before the writes, but not after.
+func (f *folderInspection) checkVariableNames(folder string, before, after []document.Part, in *Inspection) {
+	failure := f.renderNames(after, folder)
+	if failure == nil {
 		return
 	}
-	if failure := f.renderNames(after, folder); failure != nil && f.renderNames(before, folder) == nil {
-		keys := slices.Clone(failure.Keys)
-		// Of two colliding keys, the finding belongs to the written one.
-		if f.next[keys[0]] == nil {
-			slices.Reverse(keys)
-		}
-		finding := Finding{Kind: FindingRender, Warning: true, Key: keys[0], Message: fmt.Sprintf(
-			"%s (env renders of %s would fail)",
-			strings.TrimPrefix(failure.Error(), ErrRender.Error()+": "), describeFolder(folder))}
-		if len(keys) > 1 {
-			finding.OtherKey = keys[1]
-		}
-		in.Add(finding)
+	if failedBefore := f.renderNames(before, folder) != nil; failedBefore {
+		return
 	}
+	keys := slices.Clone(failure.Keys)
+	// Of two colliding keys, the finding belongs to the written one.
+	if f.next[keys[0]] == nil {
+		slices.Reverse(keys)
+	}
+	finding := Finding{Kind: FindingRender, Warning: true, Key: keys[0], Message: fmt.Sprintf(
+		"%s (env renders of %s would fail)",
+		strings.TrimPrefix(failure.Error(), ErrRender.Error()+": "), describeFolder(folder))}
+	if len(keys) > 1 {
+		finding.OtherKey = keys[1]
+	}
+	in.Add(finding)
 }
 
 // storedNames returns a folder's keys without values, and the size of the values. complete is false if the dry
@@ -156,7 +174,8 @@ func (f *folderInspection) storedNames(folder string) (parts []document.Part, si
 		f.visited++
 		complete = f.visited <= maxInspectedKeys
 		stored, _ := p.Unpack()
-		parts, size = append(parts, document.Part{Key: key}), size+len(stored.Value)
+		parts = append(parts, document.Part{Key: key})
+		size = size + len(stored.Value)
 		return complete
 	})
 	return parts, size, complete

@@ -68,7 +68,8 @@ func (in *Inspection) Add(f Finding) {
 	}
 	in.Findings = slices.Insert(in.Findings, at, f)
 	if len(in.Findings) > MaxFindings {
-		in.Findings, in.More = in.Findings[:MaxFindings], true
+		in.Findings = in.Findings[:MaxFindings]
+		in.More = true
 	}
 }
 
@@ -89,27 +90,23 @@ func (s *Store) Inspect(ctx context.Context, v *View, t Txn, sensitive func(key 
 	if err != nil {
 		return Inspection{}, err
 	}
-	in, ns := Inspection{Accepted: true}, v.namespace(t.Namespace)
-	// Choose the branch that would run. If a condition fails and there is no Else, the store would refuse the
-	// transaction. Then is inspected anyway, so that the caller also learns of its problems.
-	operations, other := t.Then, t.Else
-	if at := slices.IndexFunc(t.If, func(c Condition) bool { return !model.Holds(c.Is, ns.Get(c.Key)) }); at >= 0 &&
-		len(t.Else) > 0 {
-		operations, other = t.Else, t.Then
-	} else if at >= 0 {
-		in.refuse(conflictFinding(t.If[at].Key, ns.Get(t.If[at].Key)))
-	}
+	in := Inspection{Accepted: true}
+	ns := v.namespace(t.Namespace)
+	operations, other := in.chooseBranch(&t, ns)
 	writes := writesOf(ns, operations)
+
 	limitErr := Result{Outcome: mvcc.CheckQuota(&v.Settings, ns, v.LiveBytes, ns.Growth(writes...))}.Err()
 	if limitErr == nil && !t.freesSpace() {
 		limitErr = s.memory.check(v, logcmd.MaxGrowth(command))
 	}
-	// checkLevel fails if the write has a reason that the store's feature level can't record.
-	for _, err := range []error{limitErr, authorityOf(ctx).checkLevel(v)} {
-		if err != nil {
-			in.refuse(Finding{Kind: FindingStore, Message: err.Error()})
-		}
+	if limitErr != nil {
+		in.refuse(Finding{Kind: FindingStore, Message: limitErr.Error()})
 	}
+	// checkLevel fails if the write has a reason that the store's feature level can't record.
+	if err := authorityOf(ctx).checkLevel(v); err != nil {
+		in.refuse(Finding{Kind: FindingStore, Message: err.Error()})
+	}
+
 	// Like a write, a dry run validates the values of both branches.
 	for i, o := range slices.Concat(operations, other) {
 		if o.Kind != OperationPut {
@@ -126,6 +123,24 @@ func (s *Store) Inspect(ctx context.Context, v *View, t Txn, sensitive func(key 
 	}
 	s.inspectFolders(v, t.Namespace, writes, &in)
 	return in, nil
+}
+
+// chooseBranch returns the branch of t that would run, and the other one. If a condition fails and there is
+// no Else, it records that the store would refuse t. It still chooses Then, so that the caller also learns
+// of that branch's problems.
+func (in *Inspection) chooseBranch(t *Txn, ns *mvcc.Namespace) (chosen, other []Operation) {
+	for _, condition := range t.If {
+		live := ns.Get(condition.Key)
+		if model.Holds(condition.Is, live) {
+			continue
+		}
+		if len(t.Else) > 0 {
+			return t.Else, t.Then
+		}
+		in.refuse(conflictFinding(condition.Key, live))
+		break
+	}
+	return t.Then, t.Else
 }
 
 func conflictFinding(key string, now *Entry) Finding {
@@ -169,14 +184,15 @@ func (s *Store) inspectValue(
 	}
 	var syntax *document.DecodeError
 	if value.written {
-		if err := s.Workspace().CheckWrite(partOf(e)); errors.As(err, &syntax) {
+		err := s.Workspace().CheckWrite(partOf(e))
+		switch {
+		case err == nil:
+			s.inspectOverlay(v, namespace, e, in)
+		case errors.As(err, &syntax):
 			in.Add(syntaxFinding(value, syntax))
-		} else if err != nil {
+		default:
 			return err
 		}
-	}
-	if value.written && syntax == nil {
-		s.inspectOverlay(v, namespace, e, in)
 	}
 	_, err := s.validate(ctx, v, namespace, slices.Values([]*Entry{e}))
 	if !errors.Is(err, ErrSchema) {

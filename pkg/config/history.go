@@ -55,7 +55,8 @@ func (v *View) revision(r mvcc.Revision, prefix string) *Revision {
 	ns := v.namespace(result.namespace)
 	for changeIndex := range r.Changes {
 		if key := r.Key(changeIndex); strings.HasPrefix(key, prefix) {
-			result.changes = append(result.changes, Reference{key, ns.Written(&v.journal, r, changeIndex), v.journal.Authors})
+			written := ns.Written(&v.journal, r, changeIndex)
+			result.changes = append(result.changes, Reference{key: key, entry: written, authors: v.journal.Authors})
 		}
 	}
 	return result
@@ -141,8 +142,13 @@ func (v *View) References(namespace, prefix string, revision uint64) (iter.Seq[R
 	}
 	return func(yield func(Reference) bool) {
 		v.ascend(namespace, prefix, revision, func(key string, p mvcc.PackedEntry) bool {
-			// p is nil for a key that was absent at the revision. Skip it, and stop at the end of the prefix.
-			return strings.HasPrefix(key, prefix) && (p == nil || yield(Reference{key, p, v.journal.Authors}))
+			if !strings.HasPrefix(key, prefix) {
+				return false
+			}
+			if p == nil {
+				return true // The key was absent at the revision.
+			}
+			return yield(Reference{key: key, entry: p, authors: v.journal.Authors})
 		})
 	}, nil
 }
@@ -199,10 +205,17 @@ func (v *View) History(namespace, key string, upTo uint64) iter.Seq[*Entry] {
 		floor := v.Floor(namespace)
 		for p := ns.LastVersion(&v.journal, key, max(upTo, floor)); p != nil; p = v.journal.Before(p) {
 			e := p.Entry(key, v.journal.Authors)
-			// An entry at or below the floor is the key's state at the start of history, so the walk ends with
-			// it. If it is a tombstone, the key was simply absent then, and it isn't yielded. An entry is newer
-			// than upTo only if upTo is below the floor, and nothing is yielded then.
-			if e.ModRevision > upTo || (e.Deleted() && e.ModRevision <= floor) || !yield(e) || e.ModRevision <= floor {
+			if e.ModRevision > upTo {
+				return // This happens only if upTo is below the floor.
+			}
+			if e.ModRevision <= floor {
+				// This is the key's state at the start of history. A tombstone only means that it was absent then.
+				if !e.Deleted() {
+					yield(e)
+				}
+				return
+			}
+			if !yield(e) {
 				return
 			}
 		}

@@ -1,5 +1,8 @@
 package config
 
+// This file builds the activity log: who changed what and why, across namespaces. It walks backwards
+// through the journal, the list of past revisions, and leaves out what the caller may not see.
+
 import (
 	"cmp"
 	"fmt"
@@ -73,24 +76,10 @@ type ActiveRevision struct {
 // appears only if it has a reason (the writer's comment), and only to its author and to readers of its whole
 // namespace.
 func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
-	if o.Namespace != "" {
-		err = CheckNamespace(o.Namespace)
-	}
-	if err := cmp.Or(err, CheckPrefix(o.Prefix)); err != nil {
+	if err := o.check(); err != nil {
 		return page, err
 	}
-	if o.Limit < 0 || o.Limit > MaxTimelineLimit {
-		return page, model.Invalidf("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
-	}
-	// Turn the bounds on time into bounds on revisions. after is excluded, so it is the last revision strictly
-	// before Since.
-	after, before := o.After, cmp.Or(o.Before, v.Revision+1)
-	if !o.Since.IsZero() {
-		after = max(after, v.lastRevisionBy(o.Since.Add(-time.Nanosecond)))
-	}
-	if !o.Until.IsZero() {
-		before = min(before, v.lastRevisionBy(o.Until)+1)
-	}
+	after, before := v.activityBounds(&o)
 	floor := v.Oldest()
 	if o.Namespace != "" {
 		floor = v.Floor(o.Namespace)
@@ -98,8 +87,9 @@ func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
 	if after < floor {
 		page.Floor = floor
 	}
-	scan := activityScan{view: v, ActivityOptions: o, canReadAll: map[string]bool{}}
-	size := 0
+	scan := activityScan{view: v, options: o, wholeReadable: map[string]bool{}}
+	limit := cmp.Or(o.Limit, defaultTimelineLimit)
+	keyBytes := 0
 	for r := range v.journal.Between(after, before) {
 		if scan.steps >= timelineSteps {
 			// Before is excluded, so the next page starts with r.
@@ -110,73 +100,123 @@ func (v *View) Activity(o ActivityOptions) (page Activity, err error) {
 		if !selected {
 			continue
 		}
-		if len(page.Revisions) == cmp.Or(o.Limit, defaultTimelineLimit) || size >= timelineBytes {
+		if len(page.Revisions) == limit || keyBytes >= timelineBytes {
 			page.Next = r.Number + 1
 			break
 		}
 		page.Revisions = append(page.Revisions, active)
 		for _, c := range active.Changes {
-			size += len(c.Key)
+			keyBytes += len(c.Key)
 		}
 	}
 	return page, nil
 }
 
+func (o *ActivityOptions) check() error {
+	if o.Namespace != "" {
+		if err := CheckNamespace(o.Namespace); err != nil {
+			return err
+		}
+	}
+	if err := CheckPrefix(o.Prefix); err != nil {
+		return err
+	}
+	if o.Limit < 0 || o.Limit > MaxTimelineLimit {
+		return model.Invalidf("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
+	}
+	return nil
+}
+
+// activityBounds combines o's bounds on numbers and on times into two revisions, both excluded.
+func (v *View) activityBounds(o *ActivityOptions) (after, before uint64) {
+	after = o.After
+	before = cmp.Or(o.Before, v.Revision+1)
+	if !o.Since.IsZero() {
+		// Since is included, so exclude only the revisions strictly before it.
+		after = max(after, v.lastRevisionBy(o.Since.Add(-time.Nanosecond)))
+	}
+	if !o.Until.IsZero() {
+		before = min(before, v.lastRevisionBy(o.Until)+1)
+	}
+	return after, before
+}
+
 // activityScan is the state of one page.
 type activityScan struct {
-	ActivityOptions
-	view *View
+	options ActivityOptions
+	view    *View
 	// steps counts the work so far. The page ends at timelineSteps.
 	steps int
-	// canReadAll records for each namespace whether the caller may read all of it.
-	canReadAll map[string]bool
+	// wholeReadable caches for each namespace whether the caller may read all of it.
+	wholeReadable map[string]bool
 }
 
 // visit returns the part of r that the options select, and whether r appears on the page.
 func (s *activityScan) visit(r mvcc.Revision) (active ActiveRevision, selected bool) {
 	s.steps++
 	namespace := r.Namespace()
-	if (s.Namespace != "" && namespace != s.Namespace) || r.Number <= s.view.Floor(namespace) {
+	if s.options.Namespace != "" && namespace != s.options.Namespace {
 		return active, false
+	}
+	if r.Number <= s.view.Floor(namespace) {
+		return active, false // The revision only awaits pruning.
 	}
 	active = ActiveRevision{
 		Number: r.Number, TimeMillis: r.TimeMillis, Namespace: namespace,
 		Author: mvcc.AuthorName(s.view.journal.Authors, r.Author), Reason: machine.DecodeReason(r.Reason()),
 	}
-	if s.Author != "" && active.Author != s.Author {
+	if s.options.Author != "" && active.Author != s.options.Author {
 		return active, false
 	}
-	canReadAll, cached := s.canReadAll[namespace]
+	canReadAll, cached := s.wholeReadable[namespace]
 	if !cached {
 		canReadAll = s.readable(namespace, "")
-		s.canReadAll[namespace] = canReadAll
+		s.wholeReadable[namespace] = canReadAll
 	}
-	if r.Changes == 0 {
-		// The stored reason holds both the writer's comment and the event.
-		if e := machine.DecodeEvent(r.Reason()); s.selectsEvent(namespace, e) {
-			active.Event = e
-			return active, true
+
+	if r.Changes > 0 {
+		if s.wantsKind("keys") {
+			s.addChanges(&active, r, canReadAll)
 		}
-		// Without keys or an event, only the reason is left to show. No filter by prefix or kind selects it, and
-		// only its author and readers of the whole namespace may see it.
-		return active, active.Reason != "" && s.Prefix == "" && len(s.Kinds) == 0 &&
-			(canReadAll || (s.Caller != "" && active.Author == s.Caller))
+		return active, active.Changed > 0
 	}
-	if !s.wantsKind("keys") {
-		return active, false
+	// The stored reason holds both the writer's comment and the event.
+	if e := machine.DecodeEvent(r.Reason()); s.selectsEvent(namespace, e) {
+		active.Event = e
+		return active, true
 	}
+	return active, s.selectsReason(&active, canReadAll)
+}
+
+// addChanges adds to active the changes of r that lie under the prefix, and that the caller may read.
+func (s *activityScan) addChanges(active *ActiveRevision, r mvcc.Revision, canReadAll bool) {
 	s.steps += r.Changes
 	for changeIndex := range r.Changes {
 		key := r.Key(changeIndex)
-		if !strings.HasPrefix(key, s.Prefix) || (!canReadAll && !s.readable(namespace, key)) {
+		if !strings.HasPrefix(key, s.options.Prefix) {
+			continue
+		}
+		if !canReadAll && !s.readable(active.Namespace, key) {
 			continue
 		}
 		active.Changed++
 		if active.Changed <= MaxActivityKeys {
-			active.Changes = append(active.Changes, s.view.change(r, changeIndex, !s.WithoutValues))
+			active.Changes = append(active.Changes, s.view.change(r, changeIndex, !s.options.WithoutValues))
 		}
 	}
-	return active, active.Changed > 0
+}
+
+// selectsReason reports whether a revision belongs on the page if it has no keys or event to show, but at
+// most its writer's comment.
+func (s *activityScan) selectsReason(active *ActiveRevision, canReadAll bool) bool {
+	if active.Reason == "" {
+		return false
+	}
+	if s.options.Prefix != "" || len(s.options.Kinds) > 0 {
+		return false // A comment has no prefix or kind that a filter could match.
+	}
+	isOwnWrite := s.options.Caller != "" && active.Author == s.options.Caller
+	return canReadAll || isOwnWrite
 }
 
 // change returns the entries before and after a change, with or without their values.
@@ -199,21 +239,23 @@ func (v *View) change(r mvcc.Revision, changeIndex int, values bool) Difference 
 }
 
 func (s *activityScan) wantsKind(kind string) bool {
-	return len(s.Kinds) == 0 || slices.Contains(s.Kinds, kind)
+	return len(s.options.Kinds) == 0 || slices.Contains(s.options.Kinds, kind)
 }
 
 // selectsEvent reports whether an event belongs on the page: it has a wanted kind, one of its prefixes overlaps
 // Prefix, and the caller may see it.
 func (s *activityScan) selectsEvent(namespace string, e Event) bool {
 	s.steps += accessSteps
-	overlaps := func(prefix string) bool { return model.PrefixesOverlap(prefix, s.Prefix) }
-	return s.Visible != nil && slices.ContainsFunc(e.Kinds, s.wantsKind) &&
-		slices.ContainsFunc(e.Prefixes(), overlaps) && s.Visible(namespace, e)
+	if s.options.Visible == nil || !slices.ContainsFunc(e.Kinds, s.wantsKind) {
+		return false
+	}
+	overlaps := func(prefix string) bool { return model.PrefixesOverlap(prefix, s.options.Prefix) }
+	return slices.ContainsFunc(e.Prefixes(), overlaps) && s.options.Visible(namespace, e)
 }
 
 func (s *activityScan) readable(namespace, key string) bool {
 	s.steps += accessSteps
-	return s.Readable == nil || s.Readable(namespace, key)
+	return s.options.Readable == nil || s.options.Readable(namespace, key)
 }
 
 // Summarizer returns a function that describes differences. Its calls share one budget.
@@ -249,7 +291,8 @@ func (s *Store) ActivitySummarizer(v *View) func(revision uint64, d Difference) 
 		if large && !retyped {
 			return Summary{}
 		}
-		return summarize(v.change(r, changeIndex, true))
+		const withValues = true
+		return summarize(v.change(r, changeIndex, withValues))
 	}
 }
 

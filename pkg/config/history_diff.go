@@ -62,8 +62,9 @@ func (v *View) Diff(namespace string, o DiffOptions) (DiffPage, error) {
 		o.Limit = DefaultListLimit
 	}
 	page := DiffPage{From: from, To: to}
-	// Count the page's value bytes and the keys that didn't differ. last is the last key that was compared.
-	size, equalKeys, last := 0, 0, o.After
+	size := 0       // the bytes of the page's values
+	equalKeys := 0  // the keys that didn't differ
+	last := o.After // the last key that was compared
 	// Between two revisions, the journal can tell which keys changed. A release may be older than the journal,
 	// so a diff with a release compares all keys of both sides.
 	var keys iter.Seq[string]

@@ -61,7 +61,9 @@ func (v *View) Timeline(namespace string, o TimelineOptions) (Timeline, error) {
 		return Timeline{}, model.Invalidf("limit", "it is %d and must be 1 to %d", o.Limit, MaxTimelineLimit)
 	}
 	var page Timeline
-	limit, steps, size := cmp.Or(o.Limit, defaultTimelineLimit), 0, 0
+	limit := cmp.Or(o.Limit, defaultTimelineLimit)
+	steps := 0
+	size := 0
 	for r := range v.journal.Between(v.Floor(namespace), cmp.Or(o.Before, v.Revision+1)) {
 		var summary RevisionSummary
 		steps++
@@ -70,7 +72,8 @@ func (v *View) Timeline(namespace string, o TimelineOptions) (Timeline, error) {
 			steps += r.Changes
 		}
 		// A full page ends only at the next matching revision, so the last page usually has no Next.
-		if steps > timelineSteps || (summary.Changed > 0 && (len(page.Revisions) == limit || size >= timelineBytes)) {
+		pageFull := len(page.Revisions) == limit || size >= timelineBytes
+		if steps > timelineSteps || (pageFull && summary.Changed > 0) {
 			page.Next = r.Number + 1
 			break
 		}

@@ -66,7 +66,8 @@ func (s *Store) List(ctx context.Context, namespace string, list ListOptions, o 
 			return Page{}, Standing{}, model.Invalidf("cursor", "it belongs to a listing at revision %d, not %d",
 				cursor.Revision, o.At)
 		}
-		from, o.At = model.NextKey(cursor.Last), cursor.Revision
+		from = model.NextKey(cursor.Last)
+		o.At = cursor.Revision
 	}
 	page, standing, err := s.listPage(ctx, namespace, list, from, o)
 	if err != nil {
@@ -80,25 +81,32 @@ func (s *Store) listPage(
 	ctx context.Context, namespace string, list ListOptions, from string, o ReadOptions,
 ) (Page, Standing, error) {
 	view, standing, err := s.consistentView(ctx, o)
-	if err == nil && list.Cursor != "" && view.Revision < o.At {
+	if err != nil {
+		return Page{}, Standing{}, err
+	}
+	if list.Cursor != "" && view.Revision < o.At {
 		// The previous page came from a member that is ahead of this one.
 		waiting, cancel := o.withTimeout(ctx)
 		defer cancel()
-		if err = s.awaitRevision(waiting, o.At); err == nil {
-			view = s.state.View()
-			err = s.checkServing(view)
+		if err := s.awaitRevision(waiting, o.At); err != nil {
+			return Page{}, Standing{}, err
+		}
+		view = s.state.View()
+		if err := s.checkServing(view); err != nil {
+			return Page{}, Standing{}, err
 		}
 	}
-	if err == nil {
-		o.ReleaseNamespace = namespace
-		view, err = view.forRead(o)
+
+	// If o names a release, list its keys instead of the namespace's. It must cover the prefix.
+	o.ReleaseNamespace = namespace
+	view, err = view.forRead(o)
+	if err != nil {
+		return Page{}, Standing{}, err
 	}
-	if err == nil {
-		err = mvcc.CheckReleasePrefix(view.pinnedRelease, namespace, list.Prefix)
+	if err := mvcc.CheckReleasePrefix(view.pinnedRelease, namespace, list.Prefix); err != nil {
+		return Page{}, Standing{}, err
 	}
-	if err == nil {
-		standing, err = resolveRevision(view, standing, o)
-	}
+	standing, err = resolveRevision(view, standing, o)
 	if err != nil {
 		return Page{}, Standing{}, err
 	}
@@ -162,8 +170,8 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 	before := s.state.View()
 	// Keep only the number of rewinds, which are restores of an older snapshot. Holding the whole view during
 	// the wait below could keep a replaced state in memory.
-	rewinds, err := before.rewinds, s.checkServing(before)
-	if err != nil {
+	rewinds := before.rewinds
+	if err := s.checkServing(before); err != nil {
 		return nil, Standing{}, err
 	}
 	// A linear read gets its timeout from awaitNextBarrier, and a local read never waits.
@@ -172,24 +180,7 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 		ctx, cancel = o.withTimeout(ctx)
 		defer cancel()
 	}
-	switch o.Level {
-	case Linear:
-		err = s.awaitNextBarrier(ctx, o.Timeout, o.Hedge)
-	case Session:
-		err = s.awaitRevision(ctx, o.MinRevision)
-		if err == nil {
-			err = s.awaitReplay(ctx)
-		}
-	case Bounded:
-		err = s.awaitFreshness(ctx, o.MaxStaleness)
-	case Local:
-		// Any state will do, unless the member isn't ready: its state may then be older than a state that it has
-		// already served.
-		if s.ready != nil {
-			err = s.ready()
-		}
-	}
-	if err != nil {
+	if err := s.awaitConsistency(ctx, o); err != nil {
 		return nil, Standing{}, err
 	}
 	view, standing := s.viewWithStanding(o.Level)
@@ -211,6 +202,28 @@ func (s *Store) consistentView(ctx context.Context, o ReadOptions) (*View, Stand
 	return view, standing, nil
 }
 
+// awaitConsistency waits for what o's level requires.
+func (s *Store) awaitConsistency(ctx context.Context, o ReadOptions) error {
+	switch o.Level {
+	case Linear:
+		return s.awaitNextBarrier(ctx, o.Timeout, o.Hedge)
+	case Session:
+		if err := s.awaitRevision(ctx, o.MinRevision); err != nil {
+			return err
+		}
+		return s.awaitReplay(ctx)
+	case Bounded:
+		return s.awaitFreshness(ctx, o.MaxStaleness)
+	case Local:
+		// Any state will do, unless the member isn't ready: its state may then be older than a state that it has
+		// already served.
+		if s.ready != nil {
+			return s.ready()
+		}
+	}
+	return nil
+}
+
 // awaitReplay returns nil at once on a member that is ready. Any other member may still be replaying its log,
 // and so hold access rules that were withdrawn long ago, even if it has reached the session's revision. It may
 // serve the read only after a read barrier. If that fails, the error says why the member isn't ready.
@@ -218,8 +231,12 @@ func (s *Store) awaitReplay(ctx context.Context) error {
 	if s.ready == nil {
 		return nil
 	}
-	if err := s.ready(); err != nil && !s.catchUpBriefly(ctx) {
-		return err
+	notReady := s.ready()
+	if notReady == nil {
+		return nil
+	}
+	if caughtUp := s.catchUpBriefly(ctx); !caughtUp {
+		return notReady
 	}
 	return nil
 }

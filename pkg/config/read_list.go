@@ -72,22 +72,22 @@ func (v *View) list(namespace string, o ListOptions, from string, revision uint6
 	if o.Limit == 0 {
 		o.Limit = DefaultListLimit
 	}
-	c := lister{options: o, page: Page{Revision: revision}}
+	l := lister{options: o, page: Page{Revision: revision}}
 	// The scan restarts after each common prefix, so o.Limit bounds the iterations.
-	for restart := true; restart; {
-		restart = false
+	for {
 		v.ascend(namespace, from, revision, func(key string, p mvcc.PackedEntry) bool {
-			more := c.visit(key, p.Entry(key, v.journal.Authors))
-			if c.skipTo != "" {
-				from, c.skipTo, restart = c.skipTo, "", true
-			}
-			return more && !restart
+			return l.visit(key, p.Entry(key, v.journal.Authors))
 		})
+		if l.skipTo == "" {
+			break
+		}
+		from = l.skipTo
+		l.skipTo = ""
 	}
-	if !c.full {
-		c.last = ""
+	if !l.full {
+		return l.page, ""
 	}
-	return c.page, c.last
+	return l.page, l.last
 }
 
 // lister fills a page from keys that come in order.
@@ -124,7 +124,8 @@ func (l *lister) visit(key string, e *Entry) bool {
 		if i := strings.IndexByte(rest, model.Delimiter[0]); i >= 0 {
 			common := key[:len(l.options.Prefix)+i+1]
 			l.page.Prefixes = append(l.page.Prefixes, common)
-			l.last, l.skipTo = common, model.NextKey(common)
+			l.last = common
+			l.skipTo = model.NextKey(common)
 			return false
 		}
 	}

@@ -35,7 +35,8 @@ func (s *Store) Search(
 	}
 	// Before acquiring the semaphore, list one key to pass the read barrier and fix the revision.
 	limit := cmp.Or(list.Limit, DefaultListLimit)
-	list.Values, list.Limit = true, 1
+	list.Values = true
+	list.Limit = 1
 	_, meta, err := s.List(ctx, namespace, list, o)
 	if err != nil {
 		return Page{}, Standing{}, err
@@ -80,7 +81,8 @@ func (s *Store) searchPages(
 		policy := s.Current().Access()
 		for i, e := range page.Entries {
 			sensitive := len(policy.Sensitive(access.Need{Right: access.Read, Namespace: namespace, Name: e.Key})) > 0
-			if !m.contains([]byte(e.Key)) && (sensitive || !m.contains(e.Value)) {
+			isMatch := m.contains([]byte(e.Key)) || (!sensitive && m.contains(e.Value))
+			if !isMatch {
 				continue
 			}
 			if len(matches) == limit {
@@ -114,24 +116,38 @@ func (m *matcher) contains(value []byte) bool {
 	if !utf8.Valid(value) {
 		return false
 	}
-	for window := m.window[:0]; ; {
-		for len(value) > 0 && len(window) < foldWindowBytes {
-			if c := value[0]; c < utf8.RuneSelf {
-				if 'A' <= c && c <= 'Z' {
-					c += 'a' - 'A'
-				}
-				window, value = append(window, c), value[1:]
-				continue
-			}
-			r, size := utf8.DecodeRune(value)
-			window, value = utf8.AppendRune(window, foldRune(r)), value[size:]
+	window := m.window[:0]
+	for {
+		window, value = fillWindow(window, value)
+		if bytes.Contains(window, m.wanted) {
+			return true
 		}
-		if found := bytes.Contains(window, m.wanted); found || len(value) == 0 {
-			return found
+		if len(value) == 0 {
+			return false
 		}
 		// A match may start in this window and end in the next.
-		window = append(window[:0], window[len(window)-len(m.wanted):]...)
+		overlap := window[len(window)-len(m.wanted):]
+		window = append(window[:0], overlap...)
 	}
+}
+
+// fillWindow appends the case-folded start of value to window, until that has foldWindowBytes. rest is what
+// is left of value.
+func fillWindow(window, value []byte) (filled, rest []byte) {
+	for len(value) > 0 && len(window) < foldWindowBytes {
+		if c := value[0]; c < utf8.RuneSelf {
+			if 'A' <= c && c <= 'Z' {
+				c += 'a' - 'A'
+			}
+			window = append(window, c)
+			value = value[1:]
+			continue
+		}
+		r, size := utf8.DecodeRune(value)
+		window = utf8.AppendRune(window, foldRune(r))
+		value = value[size:]
+	}
+	return window, value
 }
 
 // foldRune returns the case-folded form of r. It converts to upper case first, because some letters have two

@@ -184,7 +184,9 @@ func (v *View) AtRelease(namespace, name string) (*View, error) {
 	// namespace.
 	pinned := *v
 	pinned.fullView = v
-	pinned.pinnedRelease, pinned.Revision, pinned.storeFloor = r, r.Revision, r.Revision
+	pinned.pinnedRelease = r
+	pinned.Revision = r.Revision
+	pinned.storeFloor = r.Revision
 	pinned.floors, pinned.highestFloor = nil, 0
 	pinned.journal = mvcc.Journal{Authors: v.journal.Authors}
 	pinned.namespaces = new(btree.Map[string, *mvcc.Namespace])

@@ -249,9 +249,7 @@ func (s *Store) validate(ctx context.Context, v *View, namespace string, entries
 			if !strings.HasPrefix(e.Key, a.Prefix) {
 				continue
 			}
-			// s.schemas caches compiled schemas. After a diverged state was replaced, the same revision may hold
-			// another schema, so the ID includes the number of such replacements.
-			schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.divergenceRepairs}, a.Document)
+			schema, err := s.compiledSchema(v, namespace, a)
 			if err != nil {
 				// The member that attached the schema could compile it, so it ran another version of the
 				// program.
@@ -264,6 +262,14 @@ func (s *Store) validate(ctx context.Context, v *View, namespace string, entries
 		}
 	}
 	return ns.SchemaRevision, nil
+}
+
+// compiledSchema returns an attached schema in compiled form, from the cache if possible. After a diverged
+// state was replaced, the same revision may hold another schema, so the ID includes the number of such
+// replacements.
+func (s *Store) compiledSchema(v *View, namespace string, a *AttachedSchema) (*Schema, error) {
+	id := SchemaID{Namespace: namespace, Prefix: a.Prefix, Revision: a.Revision, Corrections: v.divergenceRepairs}
+	return s.schemas.Get(id, a.Document)
 }
 
 // validatorFor returns the callback with which submit validates a write before each proposal. It suits puts and
@@ -286,8 +292,10 @@ func (t *Txn) values() iter.Seq[*Entry] {
 	return func(yield func(*Entry) bool) {
 		for _, branch := range [][]Operation{t.Then, t.Else} {
 			for _, o := range branch {
-				if o.Kind == OperationPut &&
-					!yield(&Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOrDefault(o.MediaType)}) {
+				if o.Kind != OperationPut {
+					continue
+				}
+				if !yield(&Entry{Key: o.Key, Value: o.Value, MediaType: mediaTypeOrDefault(o.MediaType)}) {
 					return
 				}
 			}
@@ -308,8 +316,11 @@ func (r *Rollback) values(v *View) iter.Seq[*Entry] {
 		}
 		ns := v.namespace(r.Namespace)
 		for key := range ns.DiffCandidates(&v.journal, r.Prefix, r.Prefix, r.To, v.Revision, model.MaxChangeSteps) {
-			if e := ns.At(&v.journal, key, r.To); e != nil && e.ModRevision != model.ModRevisionOf(ns.Get(key)) &&
-				!yield(e) {
+			past := ns.At(&v.journal, key, r.To)
+			if past == nil || past.ModRevision == model.ModRevisionOf(ns.Get(key)) {
+				continue
+			}
+			if !yield(past) {
 				return
 			}
 		}
@@ -319,16 +330,18 @@ func (r *Rollback) values(v *View) iter.Seq[*Entry] {
 // SchemaRevision returns the revision at which a namespace's schemas last changed, or 0 if there are none. A
 // view from AtRelease reports the schemas of the view that it came from.
 func (v *View) SchemaRevision(namespace string) uint64 {
-	// A view from AtRelease holds only keys, so ask the fullView that it came from. In any other view, fullView
-	// is nil.
-	return mvcc.SchemaRevisionOf(cmp.Or(v.fullView, v).namespace(namespace))
+	return mvcc.SchemaRevisionOf(v.withSchemas().namespace(namespace))
 }
+
+// withSchemas returns v, unless it is a view from AtRelease. Such a view holds only keys, so withSchemas
+// returns the view that it came from.
+func (v *View) withSchemas() *View { return cmp.Or(v.fullView, v) }
 
 // SchemasOf returns a function that lists the compiled schemas of a key, or nil if the namespace has no schemas.
 // A render, which merges several values into one file, validates its result with them. The function skips a
 // schema that this member can't compile.
 func (s *Store) SchemasOf(v *View, namespace string) document.SchemasOf {
-	ns := cmp.Or(v.fullView, v).namespace(namespace)
+	ns := v.withSchemas().namespace(namespace)
 	if ns == nil || len(ns.Schemas) == 0 {
 		return nil
 	}
@@ -337,8 +350,7 @@ func (s *Store) SchemasOf(v *View, namespace string) document.SchemasOf {
 			if !strings.HasPrefix(key, a.Prefix) {
 				continue
 			}
-			if schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.divergenceRepairs},
-				a.Document); err == nil {
+			if schema, err := s.compiledSchema(v, namespace, a); err == nil {
 				schemas = append(schemas, schema)
 			}
 		}
@@ -361,7 +373,7 @@ func (s *Store) inspectOverlay(v *View, namespace string, e *Entry, in *Inspecti
 		if base == nil {
 			continue
 		}
-		schema, err := s.schemas.Get(SchemaID{namespace, a.Prefix, a.Revision, v.divergenceRepairs}, a.Document)
+		schema, err := s.compiledSchema(v, namespace, a)
 		if err != nil {
 			continue
 		}

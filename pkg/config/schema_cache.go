@@ -97,7 +97,8 @@ func (c *SchemaCache) oldest() (id SchemaID) {
 	var used uint64
 	for candidate, cached := range c.schemas {
 		if used == 0 || cached.lastUsed < used {
-			id, used = candidate, cached.lastUsed
+			id = candidate
+			used = cached.lastUsed
 		}
 	}
 	return id

@@ -97,9 +97,11 @@ func NewStore(state *State, replicator Replicator, o StoreOptions) (*Store, erro
 		s.now = time.Now
 	}
 	s.beforeFirstWrite = o.BeforeFirstWrite
-	s.memory.MemoryOptions, s.schemas.maxBytes = o.Memory, int(o.Memory.MaxCachedSchemaBytes)
+	s.memory.MemoryOptions = o.Memory
+	s.schemas.maxBytes = int(o.Memory.MaxCachedSchemaBytes)
 	s.linearReads.Barrier = s.barrier
-	s.searches, s.bulkWrites = make(semaphore, MaxSearches), make(semaphore, MaxBulkWrites)
+	s.searches = make(semaphore, MaxSearches)
+	s.bulkWrites = make(semaphore, MaxBulkWrites)
 	s.createdAt = s.now()
 	s.lastBarrierNanos.Store(int64(NeverFresh))
 	return s, nil
@@ -173,26 +175,31 @@ func (s *Store) Txn(ctx context.Context, t Txn) (Result, []*Entry, error) {
 	if err != nil {
 		return result, nil, fmt.Errorf("transaction in %s: %w", t.Namespace, err)
 	}
+	return result, s.state.View().txnEntries(&t, result.Txn), nil
+}
+
+// txnEntries looks up the entry of each executed operation, because the result identifies the entries but
+// lacks their values.
+func (v *View) txnEntries(t *Txn, result *TxnResult) []*Entry {
 	operations := t.Then
-	if !result.Txn.Succeeded {
+	if !result.Succeeded {
 		operations = t.Else
 	}
-	// The result identifies each operation's entry but lacks its value, so look the entries up.
-	view := s.state.View()
 	entries := make([]*Entry, len(operations))
-	for i, done := range result.Txn.Operations {
-		entry := view.Get(t.Namespace, operations[i].Key)
+	for i, done := range result.Operations {
+		key := operations[i].Key
+		entry := v.Get(t.Namespace, key)
 		if model.ModRevisionOf(entry) != done.Revision {
 			// The key has changed since the transaction, so read it from history. A get may have found an entry
 			// that is older than the floor, the oldest readable revision. That entry is then read at the floor.
-			entry = view.namespace(t.Namespace).At(&view.journal, operations[i].Key,
-				max(done.Revision, view.Floor(t.Namespace)))
+			readAt := max(done.Revision, v.Floor(t.Namespace))
+			entry = v.namespace(t.Namespace).At(&v.journal, key, readAt)
 		}
 		if model.ModRevisionOf(entry) == done.Revision {
 			entries[i] = entry
 		}
 	}
-	return result, entries, nil
+	return entries
 }
 
 // Rollback restores keys to an earlier revision or a release. It validates the restored
@@ -215,7 +222,7 @@ func (s *Store) Rollback(ctx context.Context, r Rollback) (Result, error) {
 		return s.validate(ctx, v, r.Namespace, r.values(v))
 	})
 	// A PrunedError from Apply lacks the requested revision, so fill it in.
-	if pruned := (*PrunedError)(nil); errors.As(err, &pruned) {
+	if pruned, ok := errors.AsType[*PrunedError](err); ok {
 		err = &PrunedError{Revision: cmp.Or(pruned.Revision, r.To), Oldest: pruned.Oldest}
 	}
 	if errors.Is(err, ErrConflict) {

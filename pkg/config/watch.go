@@ -56,7 +56,8 @@ func (s *Store) WatchAny(scope Scope, others ...Scope) (*Watch, error) {
 
 // openWatch subscribes to the scopes. The caller has counted the watch against the limit.
 func (s *Store) openWatch(scope Scope, others []Scope) *Watch {
-	hub, w := &s.state.hub, &Watch{store: s}
+	hub := &s.state.hub
+	w := &Watch{store: s}
 	hub.Watches.Add(watchesFor(1 + len(others)))
 	if len(others) == 0 {
 		w.first = notify.Subscription{Scope: scope, Topic: hub.Subscribe(scope)}
@@ -67,7 +68,8 @@ func (s *Store) openWatch(scope Scope, others []Scope) *Watch {
 	w.first = hub.Listen(scope, w.changed)
 	for _, other := range others {
 		sub := hub.Listen(other, w.changed)
-		sub.Next, w.first.Next = w.first.Next, &sub
+		sub.Next = w.first.Next
+		w.first.Next = &sub
 	}
 	return w
 }
@@ -95,7 +97,8 @@ func (w *Watch) Also(scope Scope) (changed <-chan struct{}, stop func()) {
 
 // Close releases the watch. Call it exactly once.
 func (w *Watch) Close() {
-	hub, scopes := &w.store.state.hub, 0
+	hub := &w.store.state.hub
+	scopes := 0
 	for sub := &w.first; sub != nil; sub = sub.Next {
 		scopes++
 		if w.first.Next == nil {

@@ -89,7 +89,8 @@ func (f *Follower) Continues(view *View) bool { return f.divergenceRepairs == vi
 // View.TimeMillisAt that the client got with the cursor; 0 skips this comparison.
 func (f *Follower) Verify(view *View, timeMillis uint64) {
 	here := view.TimeMillisAt(f.cursor)
-	f.foreign = f.cursor > view.Revision || (timeMillis != 0 && here != 0 && here != timeMillis)
+	bothTimesKnown := timeMillis != 0 && here != 0
+	f.foreign = f.cursor > view.Revision || (bothTimesKnown && here != timeMillis)
 }
 
 // Next returns the next revision with its changes in scope, and never waits. whole reports
@@ -99,13 +100,31 @@ func (f *Follower) Verify(view *View, timeMillis uint64) {
 // state was found to be wrong, or if Verify rejected the cursor. It returns ErrParked if
 // the state can't follow the log.
 func (f *Follower) Next() (r *Revision, whole bool, err error) {
+	f.renewSubscription()
+	f.atEnd = false
+	view := f.store.state.View()
+	err = f.store.checkServing(view)
+	if view.fault != nil {
+		// The state has stopped applying the log. The earlier revisions were correct, so the cursor stays valid.
+		return nil, false, err
+	}
+	quarantined := err != nil
+	stateReplaced := !f.Continues(view)
+	if quarantined || stateReplaced || f.foreign {
+		// What the client has seen may be wrong, and a PrunedError makes it read the state again.
+		return nil, false, &PrunedError{Oldest: view.Floor(notify.NamespaceOf(f.scope))}
+	}
+	return f.read(view)
+}
+
+// renewSubscription subscribes at the hub, or replaces a topic that has fired. If the follower was at the
+// end, the topic also tells how far nothing changed in scope: to UnchangedUpTo if it has fired, and
+// otherwise to the hub's last delivery. The cursor skips those revisions without reading them.
+func (f *Follower) renewSubscription() {
 	hub := &f.store.state.hub
 	// Load Delivered before checking the topic. The hub fires topics before it advances Delivered, so a topic
 	// that hasn't fired has no change up to this revision.
 	delivered := hub.Delivered.Load()
-	// Subscribe, or renew a subscription that has fired. If the follower was at the end, the topic also tells
-	// how far nothing changed in scope: to UnchangedUpTo if it has fired, and otherwise to delivered. The cursor
-	// skips those revisions without reading them.
 	switch {
 	case f.topic == nil:
 		f.topic = hub.Subscribe(f.scope)
@@ -117,18 +136,6 @@ func (f *Follower) Next() (r *Revision, whole bool, err error) {
 	case f.atEnd:
 		f.cursor = max(f.cursor, delivered)
 	}
-	f.atEnd = false
-	view := f.store.state.View()
-	switch err := f.store.checkServing(view); {
-	// The state has stopped applying the log.
-	case view.fault != nil:
-		return nil, false, err // The earlier revisions were correct, so the cursor stays valid.
-	// The member is quarantined, its diverged state was replaced, or the cursor is another store's. What the
-	// client has seen may be wrong, and a PrunedError makes it read the state again.
-	case err != nil, !f.Continues(view), f.foreign:
-		return nil, false, &PrunedError{Oldest: view.Floor(notify.NamespaceOf(f.scope))}
-	}
-	return f.read(view)
 }
 
 // read scans the journal for the next revision in scope. view must have been loaded after subscribing, so that

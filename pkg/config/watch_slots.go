@@ -42,7 +42,8 @@ type slotTable struct {
 // can't lock the others out. That namespace must have more slots than the caller's namespace would with the new
 // reservation. Otherwise TakePlace evicts nothing and returns ErrTooManyWatches.
 func (s *Store) TakePlace(namespace string, scopes int) (*Place, error) {
-	table, slots := &s.slots, watchesFor(scopes)
+	table := &s.slots
+	slots := watchesFor(scopes)
 	table.mu.Lock()
 	defer table.mu.Unlock()
 	owner := table.byNamespace[namespace]
@@ -68,7 +69,8 @@ func (table *slotTable) makeRoom(limit, slots, callerTotal int64) bool {
 		largest := table.largest()
 		// An evicted client that is stalled keeps its connection, although its slots are given away. To bound
 		// such connections, evictions stop while more than a tenth of the limit is evicted but not yet released.
-		if largest == nil || largest.slots <= callerTotal || table.evicted > limit/10 {
+		tooManyUnreleased := table.evicted > limit/10
+		if largest == nil || largest.slots <= callerTotal || tooManyUnreleased {
 			// Undo the evictions. Their clients haven't been notified yet.
 			for _, p := range slices.Backward(evicted) {
 				p.element = p.owner.places.PushFront(p)

@@ -43,7 +43,8 @@ func (s *Store) submit(
 		// same key. If the member has reached the level meanwhile, try again with the author.
 		lackedAuthor := result.Outcome == OutcomeIdempotencyReused && level < AccessLevel &&
 			s.state.View().Settings.FeatureLevel >= AccessLevel
-		if (result.Outcome != OutcomeAccessRace && !lackedAuthor) || attempt == accessAttempts || ctx.Err() != nil {
+		retry := result.Outcome == OutcomeAccessRace || lackedAuthor
+		if !retry || attempt == accessAttempts || ctx.Err() != nil {
 			return result, err
 		}
 	}
@@ -68,6 +69,7 @@ func (s *Store) submitOnce(
 		s.memory.release(dataBytes)
 		s.memory.releaseResult(meta.Namespace, resultBytes)
 	}()
+	hasIdempotencyKey := meta.Idempotency != ""
 	for attempt := 1; ; attempt++ {
 		// A further attempt follows a read barrier or an applied proposal. Either brings this member up to date.
 		caughtUp := attempt > 1
@@ -80,7 +82,7 @@ func (s *Store) submitOnce(
 
 		// 2. Reserve memory: for the stored result of an idempotency key, and for the data. reserveResult
 		// returns 0 if there is no room.
-		if attempt == 1 && meta.Idempotency != "" {
+		if attempt == 1 && hasIdempotencyKey {
 			resultBytes = s.memory.reserveResult(view, meta, command)
 			if resultBytes == 0 {
 				return s.lookUpStoredResult(ctx, permit, meta, command, effect)
@@ -99,33 +101,38 @@ func (s *Store) submitOnce(
 		if validate != nil {
 			meta.Validated, validationErr = validate(view)
 		}
-		switch {
-		case validationErr == nil:
-		// Only a schema violation can be overturned: by newer schemas, or by the stored result of an idempotency
-		// key. Any other error is final, and so is a violation when neither is possible.
-		case !errors.Is(validationErr, ErrSchema), caughtUp && meta.Idempotency == "":
+		violatesSchema := errors.Is(validationErr, ErrSchema)
+		if validationErr != nil && !violatesSchema {
 			return Result{}, validationErr
-		// The write violates a schema that may be outdated on this member. Catch up, and validate again.
-		case meta.Idempotency == "":
-			if err := s.catchUp(ctx); err != nil {
-				return Result{}, err
+		}
+		if violatesSchema {
+			switch {
+			case hasIdempotencyKey:
+				// This may be the retry of a write that passed earlier schemas, and must then get that result. With
+				// NeverValidated, Apply writes nothing: it returns the stored result, or reports a schema race if there
+				// is none.
+				meta.Validated = logcmd.NeverValidated
+			case caughtUp:
+				return Result{}, validationErr
+			default:
+				// The schema may be outdated on this member. Catch up, and validate again.
+				if err := s.catchUp(ctx); err != nil {
+					return Result{}, err
+				}
+				continue
 			}
-			continue
-		default:
-			// The write violates a schema, but has an idempotency key. It may be the retry of a write that
-			// passed earlier schemas, and must then get that result. With NeverValidated, Apply writes nothing:
-			// it returns the stored result, or reports a schema race if there is none.
-			meta.Validated = logcmd.NeverValidated
 		}
 
 		// 4. Propose. After a schema race, the local state has the new schemas for the next attempt.
 		result, err := s.propose(ctx, permit, meta, command, effect)
-		// Apply found no stored result for the invalid write, and the schemas were up to date. The violation is
-		// final.
-		if errors.Is(err, ErrSchemaRace) && validationErr != nil && caughtUp {
+		if !errors.Is(err, ErrSchemaRace) {
+			return result, err
+		}
+		if violatesSchema && caughtUp {
+			// Apply found no stored result, and the schemas were up to date. The violation is final.
 			return Result{}, validationErr
 		}
-		if !errors.Is(err, ErrSchemaRace) || attempt >= validationAttempts || ctx.Err() != nil {
+		if attempt >= validationAttempts || ctx.Err() != nil {
 			return result, err
 		}
 	}
@@ -158,43 +165,59 @@ func (s *Store) catchUp(ctx context.Context) error {
 // notApplied lists the errors of a Replicator which guarantee that the command is never applied.
 var notApplied = []error{ErrNoLeader, ErrOverloaded, ErrStopping, ErrTooLarge, ErrDiskFull, ErrMemoryFull, ErrParked}
 
-// propose wraps a command with its metadata, reason and permit, compresses it and replicates it.
+// propose wraps a command and replicates it. If the command may have been applied without a result, the
+// error is an ErrOutcomeUnknown.
 func (s *Store) propose(
 	ctx context.Context, permit logcmd.Permit, meta logcmd.WriteMeta, command []byte, effect spaceEffect,
 ) (Result, error) {
 	if err := s.state.Fault(); err != nil {
 		return Result{}, fmt.Errorf("%w: %w", ErrParked, err)
 	}
-	command, err := meta.Wrap(command)
-	if err == nil {
-		command, err = Because(authorityOf(ctx).Reason, command)
-	}
-	if err == nil {
-		command, err = permit.Wrap(command)
-	}
-	if err == nil {
-		command, err = logcmd.Compress(command, s.state.View().Settings.FeatureLevel)
-	}
+	command, err := s.wrapCommand(command, meta, authorityOf(ctx).Reason, permit)
 	if err != nil {
 		return Result{}, err
 	}
 	result, err := s.replicator.Propose(ctx, command, effect == freesSpace)
-	if err == nil && result.Outcome == OutcomeUnknownCommand {
+	if err != nil {
+		return Result{}, proposalError(err)
+	}
+	if result.Outcome == OutcomeUnknownCommand {
 		// The command is in the log, and newer members may have applied it.
 		return Result{}, fmt.Errorf("%w: %v", ErrOutcomeUnknown, result.Err()) //nolint:errorlint // ErrParked would say that it wasn't applied
 	}
-	if err == nil {
-		return result, result.Err()
+	return result, result.Err()
+}
+
+// wrapCommand wraps a command with its metadata, reason and permit, from the inside out, and compresses it.
+func (s *Store) wrapCommand(
+	command []byte, meta logcmd.WriteMeta, reason string, permit logcmd.Permit,
+) ([]byte, error) {
+	command, err := meta.Wrap(command)
+	if err != nil {
+		return nil, err
 	}
+	command, err = Because(reason, command)
+	if err != nil {
+		return nil, err
+	}
+	command, err = permit.Wrap(command)
+	if err != nil {
+		return nil, err
+	}
+	return logcmd.Compress(command, s.state.View().Settings.FeatureLevel)
+}
+
+// proposalError turns an error of Replicator.Propose into one of notApplied, or an ErrOutcomeUnknown.
+func proposalError(err error) error {
 	for _, certain := range notApplied {
 		if errors.Is(err, certain) {
-			return Result{}, err
+			return err
 		}
 	}
-	if !errors.Is(err, ErrOutcomeUnknown) {
-		// Any other error leaves the outcome unknown. Don't wrap it, or callers could take it to mean that
-		// nothing was applied.
-		err = fmt.Errorf("%w: %v", ErrOutcomeUnknown, err) //nolint:errorlint // see above
+	if errors.Is(err, ErrOutcomeUnknown) {
+		return err
 	}
-	return Result{}, err
+	// Any other error leaves the outcome unknown. Don't wrap it, or callers could take it to mean that
+	// nothing was applied.
+	return fmt.Errorf("%w: %v", ErrOutcomeUnknown, err) //nolint:errorlint // see above
 }

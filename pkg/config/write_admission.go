@@ -1,7 +1,6 @@
 package config
 
 import (
-	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -53,7 +52,8 @@ func (s *Store) MemoryRefusals() uint64 { return s.memory.refusals.Load() }
 // admit reserves growth bytes, if they fit in addition to the other writes in flight. After a nil error the
 // caller must call release.
 func (a *admission) admit(v *View, growth int64) error {
-	if a.check(v, a.pendingGrowth.Add(growth)) == nil {
+	allGrowth := a.pendingGrowth.Add(growth)
+	if a.check(v, allGrowth) == nil {
 		return nil
 	}
 	a.release(growth)
@@ -94,7 +94,10 @@ type resultReservations struct {
 
 // keptBytesLimit returns the limit for all kept results: the member's or Apply's, whichever is lower.
 func (a *admission) keptBytesLimit() int64 {
-	return min(cmp.Or(a.MaxKeptBytes, machine.MaxIdempotencyBytes), machine.MaxIdempotencyBytes)
+	if a.MaxKeptBytes == 0 {
+		return machine.MaxIdempotencyBytes
+	}
+	return min(a.MaxKeptBytes, machine.MaxIdempotencyBytes)
 }
 
 // reserveResult reserves memory to keep a write's result, and returns the bytes to pass to releaseResult. It
@@ -115,8 +118,9 @@ func (a *admission) reserveResult(v *View, meta logcmd.WriteMeta, command []byte
 	if v.Settings.FeatureLevel >= model.IdempotencyShareLevel {
 		// The namespace is full once its results, kept and reserved, take three times the memory that is still
 		// free.
-		full = used+
-			reserved.byNamespace[meta.Namespace] >= keptBytesPerFreeByte*(a.keptBytesLimit()-v.KeptBytes-reserved.bytes)
+		namespaceBytes := used + reserved.byNamespace[meta.Namespace]
+		freeBytes := a.keptBytesLimit() - v.KeptBytes - reserved.bytes
+		full = namespaceBytes >= keptBytesPerFreeByte*freeBytes
 	}
 	if full {
 		return 0

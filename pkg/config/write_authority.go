@@ -61,7 +61,8 @@ func (s *Store) authorize(ctx context.Context, namespace string, command []byte)
 		return nil, logcmd.Permit{}, err
 	}
 	a := authorityOf(ctx)
-	for final := false; ; final = true {
+	caughtUp := false
+	for {
 		view := s.state.View()
 		if view.fault != nil {
 			return nil, logcmd.Permit{}, s.checkServing(view)
@@ -73,7 +74,11 @@ func (s *Store) authorize(ctx context.Context, namespace string, command []byte)
 		if err == nil {
 			return view, a.permit(view, logcmd.Kind(command[0]), namespace), nil
 		}
-		if final || !s.catchUpBriefly(ctx) {
+		if caughtUp {
+			return nil, logcmd.Permit{}, err // The newest rules deny it too.
+		}
+		caughtUp = s.catchUpBriefly(ctx)
+		if !caughtUp {
 			return nil, logcmd.Permit{}, err
 		}
 	}

@@ -25,7 +25,7 @@ func TestWithdrawnCredentialsBlockTheCopyAfterARestart(t *testing.T) {
 		})
 		second, err := build(o)
 		must(t, err)
-		must(t, second.copies.open())
+		must(t, second.copies.loadMarkers())
 		if got := second.copies.denial != nil; got != blocked {
 			t.Errorf("%s: blocked = %v", cause, got)
 		}

@@ -21,13 +21,6 @@ import (
 // ErrUnavailable means that neither the store nor a copy gave a document at the start.
 var ErrUnavailable = errors.New("the store is unavailable and there is no usable copy")
 
-// errCandidateCrashed means that a rollout offers a new release (its candidate) with which the last run crashed.
-var errCandidateCrashed = errors.New("the last run crashed with the channel's candidate, so the agent rejects it")
-
-// settleRoundsMax limits the debounce delay to this multiple of --settle, so that constant changes can't
-// postpone an update forever.
-const settleRoundsMax = 10
-
 // Agent delivers one rendered document, and keeps it up to date. Call Run only once.
 type Agent struct {
 	options Options
@@ -69,8 +62,8 @@ type Agent struct {
 	lastLayers layerSummary
 	// pendingDocument is the newest document, until it is applied and saved.
 	pendingDocument receivedDocument
-	// settleBy is when --settle stops waiting. It is zero outside a burst of changes.
-	settleBy time.Time
+	// settleDeadline is when --settle stops waiting. It is zero outside a burst of changes.
+	settleDeadline time.Time
 	// nextApply schedules applyPending, and nextNotify schedules --on-change.
 	nextApply, nextNotify schedule
 	nextMaintenance       <-chan time.Time
@@ -113,7 +106,12 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 			return nil, fmt.Errorf("--template: %w", err)
 		}
 	}
-	a.request = request{o.Namespace, o.Render, a.template != nil && a.template.readsFiles, o.FirstRead}
+	a.request = request{
+		namespace: o.Namespace,
+		render:    o.Render,
+		withFiles: a.template != nil && a.template.readsFiles,
+		firstRead: o.FirstRead,
+	}
 	a.copies = newCopies(o, a.request.source(), log)
 	if a.destination, err = newDestination(o); err != nil {
 		return nil, err
@@ -121,25 +119,6 @@ func New(o Options, log *slog.Logger) (*Agent, error) {
 	a.warnOfShellSyntax()
 	a.status.leave = a.verdicts.leave
 	return a, nil
-}
-
-// startTracker loads the marker files that the last run left next to the copy, and starts the verdict tracker.
-func (a *Agent) startTracker() error {
-	if err := a.copies.open(); err != nil {
-		return fmt.Errorf("--copy: %w", err)
-	}
-	setup := verdict.Setup{
-		Channel: a.options.Render.Channel != "", Supervises: len(a.options.Program) > 0,
-		// The agent writes a file without telling the program, and so can't know that the program has read it.
-		Unverified: a.destination != nil && !a.action.restart && a.action.signal == nil && a.action.command == nil,
-	}
-	if setup.Channel && setup.Unverified && !a.options.Once {
-		a.log.Warn("with --on-change nothing, the agent can't know that the program read a change, and rollouts will say so; " +
-			"if the program reads only at its start, run it with --on-change restart, or use a ConfigExport with rollout")
-	}
-	a.tracker = verdict.Start(a.copies.savedState, setup)
-	a.verdicts.set(a.tracker)
-	return nil
 }
 
 // Run follows the store until ctx ends, a stop signal arrives or the program exits. With
@@ -157,44 +136,74 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 		return 0, fmt.Errorf("--status: %w", err)
 	}
 	defer closeStatus()
-	// As PID 1, the agent must reap orphaned processes. Reaping starts now, and stops on return.
-	defer a.processes.reapOrphans()()
+	// As PID 1, the agent must reap orphaned processes.
+	stopReaping := a.processes.reapOrphans()
+	defer stopReaping()
 
 	var tasks sync.WaitGroup
 	defer tasks.Wait()
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	results, done := make(chan readResult), make(chan struct{})
+	results := make(chan readResult)
+	done := make(chan struct{})
 	defer close(done)
 	tasks.Go(func() { follow(ctx, c, a.request, &a.verdicts, results) })
 	tasks.Go(func() { a.forwardSignals(signals, cancel, done) })
 
-	switch err := a.awaitFirst(ctx, results); {
-	case err != nil:
+	if err := a.awaitFirst(ctx, results); err != nil {
 		return 0, err
-	case a.options.Once:
+	}
+	if a.options.Once {
 		return 0, a.finishOnce(ctx)
-	case ctx.Err() != nil:
+	}
+	if ctx.Err() != nil {
 		return 0, nil
 	}
+
 	if len(a.options.Program) > 0 {
 		// Let the program take the terminal's foreground until Run returns.
-		defer a.terminal.lend(a.program.Load)()
+		takeTerminalBack := a.terminal.lend(a.program.Load)
+		defer takeTerminalBack()
 	}
 	if err := a.startProgram(); err != nil {
 		a.reportStartFailure()
 		return 0, err
 	}
+	a.startMonitoring()
+	return a.loop(ctx, results), nil
+}
+
+// startTracker loads the marker files that the last run left next to the copy, and starts the verdict tracker.
+func (a *Agent) startTracker() error {
+	if err := a.copies.loadMarkers(); err != nil {
+		return fmt.Errorf("--copy: %w", err)
+	}
+	setup := verdict.Setup{
+		Channel:    a.options.Render.Channel != "",
+		Supervises: len(a.options.Program) > 0,
+		// The agent writes a file without telling the program, and so can't know that the program has read it.
+		Unverified: a.destination != nil && a.action.doesNothing(),
+	}
+	if setup.Channel && setup.Unverified && !a.options.Once {
+		a.log.Warn("with --on-change nothing, the agent can't know that the program read a change, and rollouts will say so; " +
+			"if the program reads only at its start, run it with --on-change restart, or use a ConfigExport with rollout")
+	}
+	a.tracker = verdict.Start(a.copies.savedState, setup)
+	a.verdicts.set(a.tracker)
+	return nil
+}
+
+// startMonitoring schedules the first checks of the program's health and of the destination's content.
+func (a *Agent) startMonitoring() {
 	a.resetHealth()
 	// With --pid-file, a document counts as accepted only once that file names a process. A scheduled
 	// --on-change will check that. Otherwise check it now, because the last run may have found no process to
 	// signal.
-	a.awaitsProcess = a.options.PIDFile != "" && a.nextNotify.due == nil
+	a.awaitsProcess = a.options.PIDFile != "" && !a.nextNotify.isSet()
 	a.detectProgramStart()
 	if a.destination != nil {
 		a.nextMaintenance = time.After(maintenanceIntervalMin)
 	}
-	return a.loop(ctx, results), nil
 }
 
 // loop handles events until ctx ends or the program exits, and returns the exit code.
@@ -214,7 +223,7 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 		}
 		select {
 		case <-ctx.Done():
-		case <-observationDue:
+		case <-observationDue: // The next updateVerdict may find that the program has stayed healthy long enough.
 		case <-exited:
 			a.programEnded(ctx, program.code)
 			return a.stopProgram(ctx)
@@ -245,75 +254,17 @@ func (a *Agent) loop(ctx context.Context, results <-chan readResult) int {
 	return a.stopProgram(ctx)
 }
 
-// receive handles one result of reading the store. It applies a new document at once, or schedules that for
-// after --settle. It returns the error of the read, or why the document was rejected.
-func (a *Agent) receive(ctx context.Context, r readResult) error {
-	// After a 401 or 403, drop the pending document, and forbid a start from a saved copy.
-	if isDenial(r.err) {
-		a.pendingDocument, a.nextApply, a.settleBy = receivedDocument{}, schedule{}, time.Time{}
-		a.status.report("copy", a.copies.recordDenial(r.err))
-	}
-	origin := fromStore
-	// A local read comes from one member without a quorum, and may be older than the agent's copy.
-	if r.local {
-		origin = fromLocal
-		r.err = a.checkLocal(r.document)
-	}
-	a.status.report("store", r.err)
-	if r.err != nil {
-		return r.err
-	}
-	a.copies.clearDenial()
-	a.warnOfOtherCluster(r.document)
-	document := receivedDocument{r.document, origin, r.etag, r.candidate}
-	if !a.tracker.Offer(document.verdictDocument()) {
-		a.pendingDocument, a.nextApply, a.settleBy = receivedDocument{}, schedule{}, time.Time{}
-		a.publishVerdict()
-		a.status.report("document", errCandidateCrashed)
-		return errCandidateCrashed
-	}
-	a.pendingDocument, a.nextApply = document, schedule{}
-	// --settle waits for a pause in a burst of changes. The first document is never delayed.
-	if a.options.Settle == 0 || a.currentContent == nil {
-		return a.applyPending(ctx)
-	}
-	if a.settleBy.IsZero() {
-		a.settleBy = time.Now().Add(settleRoundsMax * a.options.Settle)
-	}
-	a.nextApply.due = time.After(min(a.options.Settle, time.Until(a.settleBy)))
-	return nil
-}
-
-// applyPending applies and saves the pending document. It schedules a retry after any failure, because a full
-// disk or a check can recover without a new revision.
-func (a *Agent) applyPending(ctx context.Context) error {
-	a.settleBy = time.Time{}
-	var saveErr error
-	err := a.apply(ctx, a.pendingDocument, func() {
-		saveErr = a.saveDocument(a.pendingDocument)
-		a.status.report("copy", saveErr)
-	})
-	a.status.report("document", err)
-	// Tell the store that its document was rejected, unless the agent's shutdown caused the failure. The store
-	// gets no report about a saved copy.
-	fromMember := a.pendingDocument.origin == fromStore || a.pendingDocument.origin == fromLocal
-	if err != nil && ctx.Err() == nil && fromMember {
-		a.tracker.Refuse(a.pendingDocument.etag)
-		a.publishVerdict()
-	}
-	a.nextApply.retryIf(err != nil || saveErr != nil)
-	if a.nextApply.due == nil {
-		a.pendingDocument = receivedDocument{}
-	}
-	return err
-}
-
 // A schedule says when a step runs next. The zero value means never.
 type schedule struct {
 	due <-chan time.Time
 	// backoff is the last retry delay. It is 0 unless the last attempt failed.
 	backoff time.Duration
 }
+
+func (s *schedule) isSet() bool { return s.due != nil }
+
+// isRetry reports whether the step has failed, and awaits another attempt.
+func (s *schedule) isRetry() bool { return s.backoff > 0 }
 
 // retryIf schedules a retry with exponential backoff if failed is set, and otherwise clears the schedule.
 func (s *schedule) retryIf(failed bool) {

@@ -45,8 +45,7 @@ func (a *Agent) apply(ctx context.Context, document receivedDocument, save func(
 		}
 	}
 	a.logWarnings(document.Copy)
-	// The marker file means that an earlier change, perhaps of the last run, still awaits its --on-change.
-	if changed || (a.notifiesExternalProgram() && exists(a.destination.pendingMarker())) {
+	if changed || a.hasUnnotifiedChange() {
 		a.scheduleNotify()
 	}
 	if changed {
@@ -63,11 +62,89 @@ func (a *Agent) apply(ctx context.Context, document receivedDocument, save func(
 	}
 	a.status.report("destination", nil)
 	a.status.update(func() {
-		a.status.From, a.status.Revision, a.status.ReadAt = document.origin, document.Revision, document.Time
+		a.status.From = document.origin
+		a.status.Revision = document.Revision
+		a.status.ReadAt = document.Time
 		a.status.Candidate = document.candidate
-		a.status.Sources, a.status.Warnings = document.Sources, slices.Concat(document.Warnings, syntaxWarnings)
+		a.status.Sources = document.Sources
+		a.status.Warnings = slices.Concat(document.Warnings, syntaxWarnings)
 	})
 	return nil
+}
+
+// deliver runs --check on the content, calls save if it passes, and then writes the content to the destination,
+// if there is one. It reports whether the program has something new to read.
+func (a *Agent) deliver(ctx context.Context, next *content, save func()) (changed bool, err error) {
+	isFirst := a.currentContent == nil
+	isNew := isFirst || !bytes.Equal(a.currentContent.data, next.data)
+	check := a.checkFunc(ctx, next)
+
+	switch {
+	case a.destination == nil:
+		// The content becomes environment variables, so there is no file to write or to pass to --check.
+		if isNew && check != nil {
+			if err := check(""); err != nil {
+				return false, err
+			}
+		}
+		save()
+		return isNew, nil
+
+	case a.destination.hasContent(next):
+		// There is nothing to write. But another process may have put the content there, so it is still checked.
+		if isNew && check != nil {
+			if err := check(a.destination.path()); err != nil {
+				return false, err
+			}
+		}
+		save()
+		// If the agent's first document is already in the destination, nothing has changed for the program.
+		changed = isNew && !isFirst
+		return changed, a.destination.ensureMode(next)
+
+	default:
+		beforePublish := func() error {
+			save()
+			return a.markNotifyPending()
+		}
+		return true, a.destination.replace(next, check, beforePublish)
+	}
+}
+
+// checkFunc returns a function that runs --check on the content at a path. It returns nil without --check.
+func (a *Agent) checkFunc(ctx context.Context, next *content) func(path string) error {
+	if a.check == nil {
+		return nil
+	}
+	return func(path string) error {
+		if err := a.runCommand(ctx, withPath(a.check, path), next.variables); err != nil {
+			return fmt.Errorf("--check: %w", err)
+		}
+		return nil
+	}
+}
+
+// markNotifyPending creates the marker file for a pending --on-change, if the notified program outlives the agent.
+func (a *Agent) markNotifyPending() error {
+	if !a.notifiesExternalProgram() {
+		return nil
+	}
+	return createMarker(a.destination.pendingMarker())
+}
+
+// hasUnnotifiedChange reports whether the marker file says that an earlier change, perhaps of the last run, still
+// awaits its --on-change.
+func (a *Agent) hasUnnotifiedChange() bool {
+	return a.notifiesExternalProgram() && exists(a.destination.pendingMarker())
+}
+
+// withPath returns the command with each {} replaced by path.
+func withPath(command []string, path string) []string {
+	words := make([]string, len(command))
+	for i, word := range command {
+		words[i] = strings.ReplaceAll(word, "{}", path)
+	}
+	return words
 }
 
 // warningsMax limits how many warnings Warn remembers.
@@ -92,59 +169,4 @@ func (a *Agent) logWarnings(document *client.Copy) {
 	for _, warning := range document.Warnings {
 		a.Warn(warning)
 	}
-}
-
-// deliver runs --check on the content, calls save if it passes, and then writes the content to the destination,
-// if there is one. It reports whether the program has something new to read.
-func (a *Agent) deliver(ctx context.Context, next *content, save func()) (changed bool, err error) {
-	isNew := a.currentContent == nil || !bytes.Equal(a.currentContent.data, next.data)
-	var check func(path string) error
-	if a.check != nil {
-		check = func(path string) error {
-			if err := a.runCommand(ctx, withPath(a.check, path), next.variables); err != nil {
-				return fmt.Errorf("--check: %w", err)
-			}
-			return nil
-		}
-	}
-	if a.destination != nil && !a.destination.hasContent(next) {
-		return true, a.destination.replace(next, check, func() error {
-			save()
-			return a.markNotifyPending()
-		})
-	}
-	// There is nothing to write: the content becomes environment variables (the destination is nil), or the
-	// destination already has it. Another process may have written it there, so new content is still checked.
-	path := ""
-	if a.destination != nil {
-		path = a.destination.path()
-	}
-	if isNew && check != nil {
-		if err := check(path); err != nil {
-			return false, err
-		}
-	}
-	save()
-	if a.destination == nil {
-		return isNew, nil
-	}
-	// If the agent's first document is already in the destination, nothing has changed for the program.
-	return isNew && a.currentContent != nil, a.destination.ensureMode(next)
-}
-
-// markNotifyPending creates the marker file for a pending --on-change, if the notified program outlives the agent.
-func (a *Agent) markNotifyPending() error {
-	if !a.notifiesExternalProgram() {
-		return nil
-	}
-	return createMarker(a.destination.pendingMarker())
-}
-
-// withPath returns the command with each {} replaced by path.
-func withPath(command []string, path string) []string {
-	words := make([]string, len(command))
-	for i, word := range command {
-		words[i] = strings.ReplaceAll(word, "{}", path)
-	}
-	return words
 }

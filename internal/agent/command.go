@@ -85,7 +85,8 @@ func shellSyntax(line string, words []string) string {
 	if found := expansion.FindString(expanded); found != "" {
 		return found[:1]
 	}
-	return strings.TrimLeft(unquotedSyntax.FindString(quoted.ReplaceAllString(strings.TrimSpace(line), "_")), " \t")
+	unquoted := quoted.ReplaceAllString(strings.TrimSpace(line), "_")
+	return strings.TrimLeft(unquotedSyntax.FindString(unquoted), " \t")
 }
 
 // warnOfShellSyntax logs a warning for shell syntax in a command that runs without a shell. That isn't an error,

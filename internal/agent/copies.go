@@ -25,9 +25,12 @@ const maxClockSkew = time.Minute
 const deniedSuffix = ".denied"
 
 // These suffixes name the two marker files that tell the next run how the program fared (verdict.SavedState).
-// The first holds the ETag of the candidate, a release that is still being rolled out, while the program runs
-// it. The second holds the ETag of a stable (fully rolled out) document on which the program failed.
-const candidateSuffix, failedSuffix = ".trial", ".failed"
+const (
+	// This file holds the ETag of the candidate, a release that is still being rolled out, while the program runs it.
+	candidateSuffix = ".trial"
+	// This file holds the ETag of a stable (fully rolled out) document on which the program failed.
+	failedSuffix = ".failed"
+)
 
 // copies manages the saved documents from which the agent can start without the store: its own copy (--copy) and
 // the fallback (--fallback). Either path may be empty.
@@ -50,8 +53,9 @@ type loadedCopy struct {
 
 func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
 	c := copies{log: log, source: source, fallbackPath: o.Fallback}
-	if o.Copy != "" { // Several agents may share the directory.
-		// So the file's name is a hash of what the agent reads, and of the path or program that receives it.
+	if o.Copy != "" {
+		// Several agents may share the directory. So the file's name is a hash of what the agent reads, and of the
+		// path or program that receives it.
 		consumer := o.destination()
 		if consumer == "" {
 			consumer = filepath.Base(o.Program[0])
@@ -62,8 +66,8 @@ func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
 	return c
 }
 
-// open reads the marker files, and creates the copy's directory.
-func (c *copies) open() error {
+// loadMarkers reads the marker files, and creates the copy's directory.
+func (c *copies) loadMarkers() error {
 	if c.ownPath == "" {
 		return nil
 	}
@@ -99,15 +103,19 @@ func (c *copies) load() (usable []loadedCopy, problems []error) {
 		}
 		usable = append(usable, loaded)
 	}
-	slices.SortStableFunc(usable, func(a, b loadedCopy) int {
-		// Within one cluster, a higher revision is normally newer. But a re-created cluster may keep its ID and
-		// count from 1 again. So the times decide, unless they are so close that clock skew could reverse them.
-		if a.ClusterID != "" && a.ClusterID == b.ClusterID && a.Time.Sub(b.Time).Abs() < maxClockSkew {
-			return cmp.Compare(b.Revision, a.Revision)
-		}
-		return b.Time.Compare(a.Time)
-	})
+	slices.SortStableFunc(usable, newestFirst)
 	return usable, problems
+}
+
+// newestFirst orders copies. Within one cluster, a higher revision is normally newer. But a re-created cluster may
+// keep its ID and count from 1 again. So the times decide, unless they are so close that clock skew could reverse
+// them.
+func newestFirst(a, b loadedCopy) int {
+	sameCluster := a.ClusterID != "" && a.ClusterID == b.ClusterID
+	if sameCluster && a.Time.Sub(b.Time).Abs() < maxClockSkew {
+		return cmp.Compare(b.Revision, a.Revision)
+	}
+	return b.Time.Compare(a.Time)
 }
 
 // save replaces the agent's own copy. It does nothing without --copy.
@@ -122,26 +130,31 @@ func (c *copies) save(document *client.Copy) error {
 // set. In the other order, a kill between the two writes could leave an outdated FailedETag next to the new
 // CandidateETag, and so hide a crash with the candidate.
 func (c *copies) saveState(state verdict.SavedState) error {
-	return cmp.Or(c.writeMarker(failedSuffix, &c.savedState.FailedETag, state.FailedETag),
-		c.writeMarker(candidateSuffix, &c.savedState.CandidateETag, state.CandidateETag))
+	failedErr := c.writeMarker(failedSuffix, &c.savedState.FailedETag, state.FailedETag)
+	candidateErr := c.writeMarker(candidateSuffix, &c.savedState.CandidateETag, state.CandidateETag)
+	return cmp.Or(failedErr, candidateErr)
 }
 
 // writeMarker writes text to a marker file, or removes the file if text is empty. cached holds the file's
 // current content, and is updated on success.
-func (c *copies) writeMarker(suffix string, cached *string, text string) (err error) {
-	switch {
-	case c.ownPath == "" || *cached == text:
-	case text != "":
-		err = atomicfile.Write(c.ownPath+suffix, []byte(text))
-	default:
-		if err = os.Remove(c.ownPath + suffix); errors.Is(err, fs.ErrNotExist) {
-			err = nil
+func (c *copies) writeMarker(suffix string, cached *string, text string) error {
+	if c.ownPath != "" && *cached != text {
+		if err := writeOrRemove(c.ownPath+suffix, text); err != nil {
+			return err
 		}
 	}
-	if err == nil {
-		*cached = text
+	*cached = text
+	return nil
+}
+
+func writeOrRemove(path, text string) error {
+	if text != "" {
+		return atomicfile.Write(path, []byte(text))
 	}
-	return err
+	if err := os.Remove(path); !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // recordDenial records a 401 or 403, so that this run starts from no copy. If a permission is missing, or the
@@ -150,8 +163,12 @@ func (c *copies) writeMarker(suffix string, cached *string, text string) (err er
 func (c *copies) recordDenial(denial error) error {
 	c.denial = denial
 	failure, ok := errors.AsType[*client.Error](denial)
-	if c.ownPath == "" || !ok ||
-		(failure.Code != client.CodeForbidden && failure.Cause != "revoked" && failure.Cause != "unknown_token") {
+	if c.ownPath == "" || !ok {
+		return nil
+	}
+	bansLaterRuns := failure.Code == client.CodeForbidden ||
+		failure.Cause == "revoked" || failure.Cause == "unknown_token"
+	if !bansLaterRuns {
 		return nil
 	}
 	defer syncDirectoryOf(c.ownPath)

@@ -6,9 +6,11 @@
 // A rejected document changes nothing. Errors and logs never contain values.
 //
 //	options.go, command.go    flags, and commands that run without a shell
-//	follow.go, transport.go   reading the store
+//	follow.go, request.go     reading the store; transport.go has the connections
 //	agent.go, start.go        the loop, and the first document
+//	receive.go                when a new document is applied or retried
 //	content.go, template*.go  validating a document and turning it into content
+//	variables.go              the limits and reserved names of environment variables
 //	apply.go                  the steps from content to a destination
 //	destination.go            what file.go (--to) and tree*.go (--to-dir) have in common
 //	maintenance.go            repairing the destination and rereading the template

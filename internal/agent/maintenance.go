@@ -58,7 +58,7 @@ func (a *Agent) rereadTemplate(ctx context.Context) {
 		a.pendingDocument = a.currentDocument
 	}
 	// While --settle delays the pending document, the new template takes effect with it later.
-	if a.settleBy.IsZero() {
+	if a.settleDeadline.IsZero() {
 		_ = a.applyPending(ctx) // The status has the error.
 	}
 }

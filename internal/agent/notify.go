@@ -27,6 +27,8 @@ type action struct {
 	command []string
 }
 
+func (a action) doesNothing() bool { return !a.restart && a.signal == nil && a.command == nil }
+
 // parseAction parses --on-change, and checks it against the other options.
 func parseAction(o Options) (a action, err error) {
 	kind, argument, hasArgument := strings.Cut(strings.TrimSpace(o.OnChange), ":")
@@ -54,7 +56,8 @@ func parseAction(o Options) (a action, err error) {
 	case (len(o.Program) == 0) == (o.PIDFile == ""): // A signal needs exactly one recipient.
 		err = errors.New("pass either a program after --, or --pid-file")
 	default:
-		a.signal = signalsByName[strings.TrimPrefix(strings.ToUpper(strings.TrimSpace(argument)), "SIG")]
+		name := strings.ToUpper(strings.TrimSpace(argument))
+		a.signal = signalsByName[strings.TrimPrefix(name, "SIG")]
 		if a.signal == nil {
 			err = fmt.Errorf("this system has the signals %v; use one of them, or run:COMMAND",
 				slices.Sorted(maps.Keys(signalsByName)))
@@ -75,8 +78,10 @@ func (a *Agent) notifiesExternalProgram() bool {
 // only a scheduled retry is replaced.
 func (a *Agent) scheduleNotify() {
 	program := a.program.Load()
-	// Do nothing if there is no program to notify, or if a first attempt (one without backoff) is scheduled.
-	if (program == nil && !a.notifiesExternalProgram()) || (a.nextNotify.due != nil && a.nextNotify.backoff == 0) {
+	if program == nil && !a.notifiesExternalProgram() { // There is no program to notify.
+		return
+	}
+	if a.nextNotify.isSet() && !a.nextNotify.isRetry() {
 		return
 	}
 	delay := rand.N(max(a.options.Spread, 1))
@@ -149,6 +154,8 @@ func (a *Agent) detectProgramStart() {
 		return
 	}
 	err := a.signalPIDFile(syscall.Signal(0)) // It only checks that the process exists.
-	a.awaitsProcess = a.awaitsProcess || err != nil
+	if err != nil {
+		a.awaitsProcess = true
+	}
 	a.reportAction(err)
 }

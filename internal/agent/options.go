@@ -62,9 +62,11 @@ func (o *Options) complete() error {
 	if err := cmp.Or(o.checkDestination(), o.checkFirstRead(), o.completeFormat()); err != nil {
 		return err
 	}
-	if err := cmp.Or(o.checkRender(), o.checkTiming(), o.checkProbe(), o.completeReader()); err != nil ||
-		len(o.Program) == 0 {
+	if err := cmp.Or(o.checkRender(), o.checkTiming(), o.checkProbe(), o.completeReader()); err != nil {
 		return err
+	}
+	if len(o.Program) == 0 {
+		return nil
 	}
 	_, err := exec.LookPath(o.Program[0])
 	return err

@@ -58,17 +58,20 @@ func (a *Agent) startProbe(ctx context.Context) {
 		return
 	}
 	result := make(chan error, 1)
-	a.health.due, a.health.result = nil, result
+	a.health.due = nil
+	a.health.result = result
 	go func() { result <- probe(ctx, a.options.Probe, a.options.Timeout) }()
 }
 
 // finishProbe records a probe's result. Until a probe has passed, failures within --probe-grace don't count.
 func (a *Agent) finishProbe(err error) {
 	h := &a.health
-	h.due, h.result = time.After(a.options.ProbeInterval), nil
+	h.due = time.After(a.options.ProbeInterval)
+	h.result = nil
 	switch {
 	case err == nil:
-		h.passed, h.failures = true, 0
+		h.passed = true
+		h.failures = 0
 	case h.passed || time.Since(h.since) >= a.options.ProbeGrace:
 		h.failures++
 	}
@@ -101,12 +104,20 @@ func (o *Options) checkProbe() error {
 	if o.Probe == "" {
 		return nil
 	}
-	if u, err := url.Parse(o.Probe); err != nil || (u.Scheme != "http" && u.Scheme != "https") ||
-		u.Host == "" || u.User != nil {
+	if !isProbeURL(o.Probe) {
 		return errors.New("--probe must be an http:// or https:// URL without a password, such as http://127.0.0.1:8080/healthz")
 	}
 	if o.ProbeInterval <= 0 || o.ProbeGrace < 0 {
 		return errors.New("--probe-interval must be positive, and --probe-grace can't be negative")
 	}
 	return nil
+}
+
+func isProbeURL(address string) bool {
+	u, err := url.Parse(address)
+	if err != nil {
+		return false
+	}
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.Host != "" && u.User == nil
 }

@@ -64,18 +64,22 @@ func (s *processes) start(cmd *exec.Cmd) (*process, error) {
 // newCommand returns a command whose environment is the agent's, without its tokens, plus variables.
 func newCommand(words, variables []string) *exec.Cmd {
 	cmd := exec.Command(words[0], words[1:]...)
-	cmd.Env = append(slices.DeleteFunc(os.Environ(), func(pair string) bool {
+	cmd.Env = slices.DeleteFunc(os.Environ(), func(pair string) bool {
 		return strings.HasPrefix(pair, "CONCLAVE_CLIENT_TOKEN=") || strings.HasPrefix(pair, "CONCLAVE_ADMIN_TOKEN=")
-	}), variables...)
+	})
+	cmd.Env = append(cmd.Env, variables...)
 	cmd.SysProcAttr = childAttributes()
 	return cmd
 }
 
 // runCommand runs a check or an action. Their output tends to quote values, so it is discarded by default.
 func (a *Agent) runCommand(ctx context.Context, words, variables []string) error {
-	cmd, hint := newCommand(words, variables), "; --show-output shows its messages"
+	cmd := newCommand(words, variables)
+	hint := "; --show-output shows its messages"
 	if a.options.ShowOutput {
-		cmd.Stdout, cmd.Stderr, hint = os.Stderr, os.Stderr, ""
+		cmd.Stdout = os.Stderr
+		cmd.Stderr = os.Stderr
+		hint = ""
 	}
 	p, err := a.processes.start(cmd)
 	if err != nil {

@@ -31,16 +31,19 @@ func (e stopError) Error() string { return e.signal.String() }
 // the main loop stops the program. Later stop signals go straight to the program's process group. Other signals
 // go to the program alone, because a SIGHUP that reloads a server would kill its workers.
 func (a *Agent) forwardSignals(signals <-chan os.Signal, stop context.CancelCauseFunc, done <-chan struct{}) {
-	for stopping := false; ; {
+	stopping := false
+	for {
 		select {
 		case <-done:
 			return
 		case s := <-signals:
-			switch program, isStop := a.program.Load(), slices.Contains(stopSignals, s); {
+			program := a.program.Load()
+			isStop := slices.Contains(stopSignals, s)
+			switch {
 			case isStop && !stopping:
 				stopping = true
 				stop(stopError{s})
-			case program == nil:
+			case program == nil: // There is no program to signal.
 			case isStop:
 				program.signalGroup(s)
 			default:
@@ -100,7 +103,7 @@ func (a *Agent) stopProgram(ctx context.Context) int {
 	// Send the signal that stopped the agent, if there was one, and otherwise SIGTERM.
 	stop := stopError{syscall.SIGTERM}
 	errors.As(context.Cause(ctx), &stop)
-	if program.signalGroup(stop.signal) {
+	if signaled := program.signalGroup(stop.signal); signaled {
 		a.awaitGroup(ctx, program)
 	}
 	program.killGroup()
@@ -112,7 +115,8 @@ func (a *Agent) stopProgram(ctx context.Context) int {
 // agent, its sender (such as the kubelet) decides when to kill. So the wait then has no limit, unless the user
 // gave --grace explicitly.
 func (a *Agent) awaitGroup(ctx context.Context, program *process) {
-	grace, exited := time.After(a.options.Grace), program.exited
+	grace := time.After(a.options.Grace)
+	exited := program.exited
 	var poll <-chan time.Time
 	for {
 		select {

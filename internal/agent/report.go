@@ -91,10 +91,10 @@ func (a *Agent) publishVerdict() {
 // condition returns the program's health with the current document.
 func (a *Agent) condition() verdict.Condition {
 	switch {
-	// A backoff means that the last --on-change failed, and awaits its retry.
-	case a.nextNotify.backoff > 0:
+	case a.nextNotify.isRetry(): // The last --on-change failed.
 		return verdict.ActionFails
-	case a.nextNotify.due != nil, a.programIsBehind(): // The program doesn't have the document yet.
+	case a.nextNotify.isSet(), a.programIsBehind(): // The program doesn't have the document yet.
+		return verdict.Starting
 	case a.health.failures >= probeFailuresMax:
 		return verdict.ProbeFails
 	// awaitsProcess means that --pid-file names no process yet, so no program has read the document.
@@ -107,8 +107,11 @@ func (a *Agent) condition() verdict.Condition {
 // programIsBehind reports whether the program was started with other content, and can get the current content
 // only by a restart. That applies to environment variables (a nil destination), and to --on-change restart.
 func (a *Agent) programIsBehind() bool {
-	return (a.destination == nil || a.action.restart) && a.startedWith != nil &&
-		!bytes.Equal(a.startedWith.data, a.currentContent.data)
+	if a.startedWith == nil { // The agent has started no program.
+		return false
+	}
+	readsOnlyAtStart := a.destination == nil || a.action.restart
+	return readsOnlyAtStart && !bytes.Equal(a.startedWith.data, a.currentContent.data)
 }
 
 // programEnded records the exit of a program that the agent didn't stop.

@@ -38,7 +38,10 @@ func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error
 			// crashed (errCandidateCrashed), or if a node without a quorum offers an older revision than the copy
 			// (errBehindCopy).
 			prefersCopy := errors.Is(failure, errCandidateCrashed) || errors.Is(failure, errBehindCopy)
-			if prefersCopy && a.applyCopy(ctx) {
+			if !prefersCopy {
+				continue
+			}
+			if applied := a.applyCopy(ctx); applied {
 				return nil
 			}
 		case <-a.nextApply.due: // Retry a document that failed, for example in --check.
@@ -47,7 +50,8 @@ func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error
 			if a.copies.denial != nil { // A copy must not bypass the store's 401 or 403.
 				return a.copies.denial
 			}
-			if !a.applyCopy(ctx) && !errors.Is(ctx.Err(), context.Canceled) {
+			applied := a.applyCopy(ctx)
+			if !applied && !errors.Is(ctx.Err(), context.Canceled) {
 				return cmp.Or(failure, a.timeoutError())
 			}
 		}
@@ -75,7 +79,7 @@ func (a *Agent) finishOnce(ctx context.Context) error {
 	if a.currentContent == nil {
 		return fmt.Errorf("stopped before the first document: %w", context.Cause(ctx))
 	}
-	if a.nextNotify.due == nil { // No --on-change is scheduled.
+	if !a.nextNotify.isSet() { // No --on-change is scheduled.
 		return nil
 	}
 	select {

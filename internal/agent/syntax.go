@@ -27,29 +27,31 @@ func (a *Agent) syntaxWarnings(source client.CopySource, c *content) (warnings [
 	return warnings
 }
 
-// unparsedFiles returns the files in c that no node has parsed: all files of --to-dir, a template's output, or a
-// file of --key that is delivered in its stored format. The extension of each result's Key selects the parser.
-// source holds the values of --key and --format.
-func (a *Agent) unparsedFiles(source client.CopySource, c *content) (files []document.Part) {
-	for _, file := range c.files {
-		files = append(files, document.Part{Key: file.Path, Value: file.Bytes})
-	}
-	namedByDestination := document.Part{Key: a.options.To, Value: c.data}
-	switch {
-	case a.options.To == "": // --to-dir, or variables.
+// unparsedFiles returns the files in c that no node has parsed. The extension of each result's Key selects the
+// parser. source holds the values of --key and --format.
+func (a *Agent) unparsedFiles(source client.CopySource, c *content) []document.Part {
+	if a.options.To == "" { // Return all files of --to-dir. Environment variables have none.
+		var files []document.Part
+		for _, file := range c.files {
+			files = append(files, document.Part{Key: file.Path, Value: file.Bytes})
+		}
 		return files
-	case a.template != nil:
-		return []document.Part{namedByDestination}
-	case len(source.Keys) == 0: // Without --key, the node generated the document.
+	}
+	if a.template != nil { // The agent made the file itself.
+		return []document.Part{{Key: a.options.To, Value: c.data}}
+	}
+	if len(source.Keys) == 0 { // Without --key, the node generated the document.
 		return nil
 	}
-	namedByKey := document.Part{Key: source.Keys[0], Value: c.data}
-	format := document.FileFormat(namedByKey)
-	switch {
-	case format == "" && source.Format == "": // The key's name implies no format, but the name of --to may.
-		return []document.Part{namedByDestination}
-	case source.Format == "" || document.Format(source.Format) == format:
-		return []document.Part{namedByKey}
+
+	file := document.Part{Key: source.Keys[0], Value: c.data}
+	storedFormat := document.FileFormat(file)
+	requestedFormat := document.Format(source.Format)
+	if requestedFormat != "" && requestedFormat != storedFormat {
+		return nil // The node parsed the file to convert it, as for --key app.yaml --format json.
 	}
-	return nil // The node parsed the file to convert it, as for --key app.yaml --format json.
+	if storedFormat == "" { // The key's name implies no format, but the name of --to may.
+		file.Key = a.options.To
+	}
+	return []document.Part{file}
 }

@@ -26,7 +26,9 @@ func (p *process) signalGroup(s os.Signal) bool {
 	number := s.(syscall.Signal)
 	sent := syscall.Kill(-p.Pid, number) == nil
 	if group, err := syscall.Getpgid(p.Pid); err == nil && group != p.Pid { // The program has left its group.
-		sent = p.Signal(s) == nil || sent
+		if err := p.Signal(s); err == nil {
+			sent = true
+		}
 	}
 	return sent
 }
@@ -54,11 +56,15 @@ func (s *processes) reapOrphans() (stop func()) {
 	signal.Notify(exits, syscall.SIGCHLD)
 	go func() {
 		// Reap once now, and then after each SIGCHLD until stop closes the channel.
-		for open := true; open; _, open = <-exits {
+		s.reap()
+		for range exits {
 			s.reap()
 		}
 	}()
-	return func() { signal.Stop(exits); close(exits) }
+	return func() {
+		signal.Stop(exits)
+		close(exits)
+	}
 }
 
 func (s *processes) reap() {
@@ -79,7 +85,11 @@ func (s *processes) reap() {
 
 // copyOwner keeps as much of the old owner and group as this user may.
 func copyOwner(file *os.File, old fs.FileInfo) {
-	if stat, ok := old.Sys().(*syscall.Stat_t); ok && file.Chown(int(stat.Uid), int(stat.Gid)) != nil {
+	stat, ok := old.Sys().(*syscall.Stat_t)
+	if !ok {
+		return
+	}
+	if err := file.Chown(int(stat.Uid), int(stat.Gid)); err != nil {
 		_ = file.Chown(-1, int(stat.Gid))
 	}
 }

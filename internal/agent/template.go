@@ -115,7 +115,7 @@ func parseTemplate(name string, text []byte) (parsed *template.Template, readsFi
 	}
 	var r rewriter
 	for _, one := range parsed.Templates() {
-		r.list(one.Root)
+		r.rewriteList(one.Root)
 	}
 	return parsed, r.readsFiles, nil
 }

@@ -43,17 +43,16 @@ func helmFunctions() template.FuncMap {
 		// Sprig's keys would return the names in random order.
 		"keys": func(object map[string]any) []any { return toList(slices.Sorted(maps.Keys(object))) },
 	}
-	for names, convert := range map[string]func(any) (any, error){
-		helmValueFunctions:  func(value any) (any, error) { return value, nil },
-		helmNumberFunctions: toNumber,
-		helmTextFunctions:   func(value any) (any, error) { return scalarText(value) },
-	} {
+	adapt := func(names string, convert func(any) (any, error)) {
 		for name := range strings.FieldsSeq(names) {
 			adapted[name] = func(arguments ...any) (any, error) {
 				return callHelm(name, reflect.ValueOf(library[name]), convert, arguments)
 			}
 		}
 	}
+	adapt(helmValueFunctions, func(value any) (any, error) { return value, nil })
+	adapt(helmNumberFunctions, toNumber)
+	adapt(helmTextFunctions, func(value any) (any, error) { return scalarText(value) })
 	return adapted
 }
 
@@ -63,7 +62,8 @@ func helmFunctions() template.FuncMap {
 // It doesn't check the number or types of the arguments. A mismatch panics, and text/template turns that panic
 // into an error.
 func callHelm(name string, function reflect.Value, convert func(any) (any, error), arguments []any) (_ any, err error) {
-	in, signature := make([]reflect.Value, len(arguments)), function.Type()
+	signature := function.Type()
+	in := make([]reflect.Value, len(arguments))
 	for i, argument := range arguments {
 		// Find the parameter's type. All variadic arguments belong to the last parameter, which is a slice.
 		parameterType := signature.In(min(i, signature.NumIn()-1))
@@ -128,12 +128,17 @@ func resultTooLarge(name string, in []reflect.Value) bool {
 // toNumber converts a scalar to a number, and passes booleans through. It returns an error for other text, which
 // Sprig would silently treat as 0.
 func toNumber(value any) (any, error) {
-	s, err := scalarText(value)
-	if _, isBool := value.(bool); isBool || err != nil {
+	text, err := scalarText(value)
+	if err != nil {
 		return value, err
-	} else if integer, err := strconv.ParseInt(s, 10, 64); err == nil {
+	}
+	if _, isBool := value.(bool); isBool {
+		return value, nil
+	}
+	if integer, err := strconv.ParseInt(text, 10, 64); err == nil {
 		return integer, nil
-	} else if number, err := strconv.ParseFloat(s, 64); err == nil {
+	}
+	if number, err := strconv.ParseFloat(text, 64); err == nil {
 		return number, nil
 	}
 	return nil, safeError("the value is not a number; correct it, or use default")

@@ -23,39 +23,39 @@ type rewriter struct {
 	readsFiles bool
 }
 
-// list rewrites a sequence of nodes in place, recursively.
-func (r *rewriter) list(list *parse.ListNode) {
+// rewriteList rewrites a sequence of nodes in place, recursively.
+func (r *rewriter) rewriteList(list *parse.ListNode) {
 	if list == nil {
 		return
 	}
 	for _, node := range list.Nodes {
 		switch n := node.(type) {
 		case *parse.ActionNode:
-			r.pipe(n.Pipe)
+			r.rewritePipe(n.Pipe)
 			if len(n.Pipe.Decl) == 0 { // An assignment, such as {{$x := .a}}, prints nothing.
 				n.Pipe.Cmds = append(n.Pipe.Cmds, newCall(printFunction, n.Pos))
 			}
 		case *parse.IfNode:
-			r.branch(&n.BranchNode)
+			r.rewriteBranch(&n.BranchNode)
 		case *parse.RangeNode:
-			r.branch(&n.BranchNode)
+			r.rewriteBranch(&n.BranchNode)
 		case *parse.WithNode:
-			r.branch(&n.BranchNode)
+			r.rewriteBranch(&n.BranchNode)
 		case *parse.TemplateNode:
-			r.pipe(n.Pipe)
+			r.rewritePipe(n.Pipe)
 		}
 	}
 }
 
-func (r *rewriter) branch(n *parse.BranchNode) {
-	r.pipe(n.Pipe)
-	r.list(n.List)
-	r.list(n.ElseList)
+func (r *rewriter) rewriteBranch(n *parse.BranchNode) {
+	r.rewritePipe(n.Pipe)
+	r.rewriteList(n.List)
+	r.rewriteList(n.ElseList)
 }
 
-// pipe rewrites the calls of .Files.Get and of the functions that allow a missing key, in a pipeline and in the
+// rewritePipe rewrites the calls of .Files.Get and of the functions that allow a missing key, in a pipeline and in the
 // pipelines nested in it.
-func (r *rewriter) pipe(pipe *parse.PipeNode) {
+func (r *rewriter) rewritePipe(pipe *parse.PipeNode) {
 	if pipe == nil {
 		return
 	}
@@ -66,26 +66,41 @@ func (r *rewriter) pipe(pipe *parse.PipeNode) {
 				argument = chain.Node
 			}
 			if inner, ok := argument.(*parse.PipeNode); ok {
-				r.pipe(inner)
+				r.rewritePipe(inner)
 			}
 		}
-		_, path := fieldPath(command.Args[0])
-		switch last := len(command.Args) - 1; {
-		// .Files.Get is a call only if it has an argument, piped in (i > 0) or written after it (last > 0).
-		// Otherwise it reads the key Files/Get.
-		case slices.Equal(path, []string{"Files", "Get"}) && (i > 0 || last > 0):
-			command.Args[0], r.readsFiles = parse.NewIdentifier(fileFunction).SetPos(command.Pos), true
-		// Any argument of these two functions may be missing, including one that is piped in.
-		case isCallOf(command, "coalesce"), isCallOf(command, "empty"):
-			allowMissingIn(command.Args[1:])
-			if i > 0 {
-				allowMissing(pipe.Cmds[i-1])
-			}
-		case !isCallOf(command, "default") && !isCallOf(command, "required"): // Other commands stay as they are.
-		case i > 0: // .a | default 1
-			allowMissing(pipe.Cmds[i-1])
-		case last == 2: // default 1 .a
-			allowMissingIn(command.Args[last:])
+		var pipedIn *parse.CommandNode
+		if i > 0 {
+			pipedIn = pipe.Cmds[i-1]
+		}
+		r.rewriteCommand(command, pipedIn)
+	}
+}
+
+// rewriteCommand rewrites one command of a pipeline. pipedIn is the command before it, whose result becomes its last
+// argument, or nil.
+func (r *rewriter) rewriteCommand(command, pipedIn *parse.CommandNode) {
+	_, path := fieldPath(command.Args[0])
+	arguments := command.Args[1:]
+	switch {
+	case slices.Equal(path, []string{"Files", "Get"}):
+		// Without an argument, .Files.Get is no call, but reads the key Files/Get.
+		if pipedIn != nil || len(arguments) > 0 {
+			command.Args[0] = parse.NewIdentifier(fileFunction).SetPos(command.Pos)
+			r.readsFiles = true
+		}
+	case isCallOf(command, "coalesce"), isCallOf(command, "empty"):
+		// Any argument may be missing.
+		allowMissingIn(arguments)
+		if pipedIn != nil {
+			allowMissing(pipedIn)
+		}
+	case isCallOf(command, "default"), isCallOf(command, "required"):
+		// Only the last argument may be missing.
+		if pipedIn != nil { // .a | default 1
+			allowMissing(pipedIn)
+		} else if len(arguments) == 2 { // default 1 .a
+			allowMissingIn(arguments[1:])
 		}
 	}
 }

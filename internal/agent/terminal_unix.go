@@ -66,6 +66,8 @@ func (t *terminal) resume(program *process) {
 // whether it did.
 func (t *terminal) setForeground(cmd *exec.Cmd, previous *process) bool {
 	group := foreground()
-	cmd.SysProcAttr.Foreground = t.lent && (group == syscall.Getpgrp() || (previous != nil && group == previous.Pid))
+	heldByAgent := group == syscall.Getpgrp()
+	heldByPrevious := previous != nil && group == previous.Pid
+	cmd.SysProcAttr.Foreground = t.lent && (heldByAgent || heldByPrevious)
 	return cmd.SysProcAttr.Foreground
 }

@@ -59,14 +59,14 @@ func (t *tree) path() string { return resolve(t.dir, new(linksMax)) }
 func (t *tree) pendingMarker() string { return filepath.Join(t.path(), "..conclave-pending") }
 
 // resolveAndLock resolves the directory's path for one operation, and locks the directory against concurrent agents.
-func (t *tree) resolveAndLock() (r root, unlock func()) {
-	r = root{t.path(), t.testHook}
+func (t *tree) resolveAndLock() (r resolvedTree, unlock func()) {
+	r = resolvedTree{dir: t.path(), testHook: t.testHook}
 	return r, lockDirectory(r.dir)
 }
 
 // hasContent reports whether the current version has exactly the files of c, each with its link.
 func (t *tree) hasContent(c *content) bool {
-	r := root{dir: t.path()}
+	r := resolvedTree{dir: t.path()}
 	for _, f := range c.files {
 		if !r.hasLink(f.Path) || !fileHasContent(r.join(currentLink, f.Path), f.Bytes) {
 			return false
@@ -124,21 +124,21 @@ func (t *tree) removeStaged() {
 	r.removeOtherVersions()
 }
 
-// root is a tree's directory, with its symlinks resolved once for one operation. Its methods take paths relative
-// to it.
-type root struct {
+// resolvedTree is a tree's directory, with its symlinks resolved once for one operation. Its methods take
+// paths relative to it.
+type resolvedTree struct {
 	dir      string
 	testHook func()
 }
 
-func (r root) join(paths ...string) string {
+func (r resolvedTree) join(paths ...string) string {
 	return filepath.Join(append([]string{r.dir}, paths...)...)
 }
 
 func newTemporaryName() string { return fmt.Sprintf("..conclave-%08x", rand.Uint32()) }
 
 // filesOf lists the files of a version.
-func (r root) filesOf(version string) (paths []string) {
+func (r resolvedTree) filesOf(version string) (paths []string) {
 	_ = fs.WalkDir(os.DirFS(r.join(version)), ".", func(path string, entry fs.DirEntry, err error) error {
 		if err == nil && !entry.IsDir() {
 			paths = append(paths, path)
@@ -149,7 +149,7 @@ func (r root) filesOf(version string) (paths []string) {
 }
 
 // writeVersion writes the files durably into a new hidden directory, and returns its name.
-func (r root) writeVersion(files []client.TreeFile, mode fs.FileMode) (string, error) {
+func (r resolvedTree) writeVersion(files []client.TreeFile, mode fs.FileMode) (string, error) {
 	version := newTemporaryName()
 	if err := makeDirectories(r.join(version)); err != nil {
 		return "", err
@@ -171,7 +171,7 @@ func (r root) writeVersion(files []client.TreeFile, mode fs.FileMode) (string, e
 }
 
 // syncDirectories syncs top and each directory below it that leads to one of the files.
-func (r root) syncDirectories(top string, files []client.TreeFile) {
+func (r resolvedTree) syncDirectories(top string, files []client.TreeFile) {
 	synced := map[string]bool{}
 	for _, f := range files {
 		for path := f.Path; path != "." && !synced[filepath.Dir(path)]; path = filepath.Dir(path) {
@@ -183,7 +183,7 @@ func (r root) syncDirectories(top string, files []client.TreeFile) {
 
 // writePreview builds a hidden directory for --check that looks like the tree after the change, and returns its name.
 // It has the new files, and links to the foreign files, which the new files may include.
-func (r root) writePreview(files []client.TreeFile, mode fs.FileMode) (string, error) {
+func (r resolvedTree) writePreview(files []client.TreeFile, mode fs.FileMode) (string, error) {
 	preview, err := r.writeVersion(files, mode)
 	if err != nil {
 		return "", err
@@ -192,7 +192,7 @@ func (r root) writePreview(files []client.TreeFile, mode fs.FileMode) (string, e
 }
 
 // linkForeign links the foreign files under dir into the preview, recursively.
-func (r root) linkForeign(preview, dir string) error {
+func (r resolvedTree) linkForeign(preview, dir string) error {
 	entries, err := os.ReadDir(r.join(dir))
 	if err != nil {
 		return err

@@ -20,15 +20,16 @@ func linkTarget(path string) string {
 }
 
 // hasLink reports whether path is one of the agent's symlinks into ..data.
-func (r root) hasLink(path string) bool {
+func (r resolvedTree) hasLink(path string) bool {
 	text, _ := os.Readlink(r.join(path))
 	return text == linkTarget(path)
 }
 
 // checkConflicts returns an error if another program owns ..data, or has a file where the new files need a
 // directory, or a directory where they need a file.
-func (r root) checkConflicts(files []client.TreeFile) error {
-	if version, _ := os.Readlink(r.join(currentLink)); exists(r.join(currentLink)) && !temporaryName.MatchString(version) {
+func (r resolvedTree) checkConflicts(files []client.TreeFile) error {
+	version, _ := os.Readlink(r.join(currentLink))
+	if exists(r.join(currentLink)) && !temporaryName.MatchString(version) {
 		return fmt.Errorf("%s belongs to another program, such as the kubelet; choose another --to-dir", r.join(currentLink))
 	}
 	for _, f := range files {
@@ -43,7 +44,8 @@ func (r root) checkConflicts(files []client.TreeFile) error {
 		}
 		// A directory may become a file only if it holds the agent's links and nothing else.
 		below := r.filesOf(f.Path)
-		if len(below) == 0 || slices.ContainsFunc(below, func(name string) bool { return !r.hasLink(f.Path + "/" + name) }) {
+		isForeign := func(name string) bool { return !r.hasLink(f.Path + "/" + name) }
+		if len(below) == 0 || slices.ContainsFunc(below, isForeign) {
 			return fmt.Errorf("%s is a directory, but the key of that name needs a file there; remove it, or rename the key", r.join(f.Path))
 		}
 	}
@@ -51,7 +53,7 @@ func (r root) checkConflicts(files []client.TreeFile) error {
 }
 
 // publish links a version's files, switches ..data to that version, and removes the other versions.
-func (r root) publish(version string, files []client.TreeFile) error {
+func (r resolvedTree) publish(version string, files []client.TreeFile) error {
 	var linkAfterSwitch []string
 	for _, f := range files {
 		if r.changesKind(f.Path) {
@@ -76,7 +78,7 @@ func (r root) publish(version string, files []client.TreeFile) error {
 
 // changesKind reports whether a path's link must wait until the old version's links are gone,
 // because a directory becomes a file or a file becomes a directory.
-func (r root) changesKind(path string) bool {
+func (r resolvedTree) changesKind(path string) bool {
 	for dir := filepath.Dir(path); dir != "."; dir = filepath.Dir(dir) {
 		if r.hasLink(dir) {
 			return true
@@ -87,7 +89,7 @@ func (r root) changesKind(path string) bool {
 
 // link creates a file's symlink into ..data. If a regular file is already at that path, link first copies it
 // into the current version, so that a program reads the same content until ..data is switched.
-func (r root) link(path string) error {
+func (r resolvedTree) link(path string) error {
 	if r.hasLink(path) {
 		return nil
 	}
@@ -104,7 +106,7 @@ func (r root) link(path string) error {
 
 // adopt copies a file that the agent didn't write into the current version. Its content
 // then changes together with the other files.
-func (r root) adopt(path string) error {
+func (r resolvedTree) adopt(path string) error {
 	if _, err := os.Stat(r.join(currentLink)); err != nil { // There is no current version yet, so create an empty one.
 		version, err := r.writeVersion(nil, 0)
 		if err != nil {
@@ -128,7 +130,7 @@ func (r root) adopt(path string) error {
 }
 
 // setLink creates or replaces a symlink atomically.
-func (r root) setLink(path, text string) error {
+func (r resolvedTree) setLink(path, text string) error {
 	r.testHook()
 	// Create a new link in place. The rename below starts in the top directory, and would fail if path is in a
 	// subdirectory on another volume.
@@ -146,7 +148,7 @@ func (r root) setLink(path, text string) error {
 // removeOtherVersions removes all versions but the current one, and the links of files that only they had. A version's
 // directory is the only record of those links. So the links go first, and after a crash the next run can still
 // find the rest. It ignores errors, which leave only hidden files and dangling links.
-func (r root) removeOtherVersions() {
+func (r resolvedTree) removeOtherVersions() {
 	current, _ := os.Readlink(r.join(currentLink))
 	entries, _ := os.ReadDir(r.dir)
 	for _, entry := range entries {
@@ -164,16 +166,18 @@ func (r root) removeOtherVersions() {
 }
 
 // unlinkIfDead removes the link of a file that the current version lacks, and the directories that this empties.
-func (r root) unlinkIfDead(path string) {
-	// Keep a path that isn't the agent's link, and a link that still leads to a file.
-	if info, err := os.Stat(r.join(path)); !r.hasLink(path) || (err == nil && !info.IsDir()) {
+func (r resolvedTree) unlinkIfDead(path string) {
+	info, err := os.Stat(r.join(path))
+	leadsToFile := err == nil && !info.IsDir()
+	if !r.hasLink(path) || leadsToFile {
 		return
 	}
 	r.testHook()
-	// Remove the link, and then each parent directory, until os.Remove fails on one that isn't empty.
-	for err := os.Remove(r.join(path)); err == nil && filepath.Dir(path) != "."; err = os.Remove(r.join(path)) {
-		path = filepath.Dir(path)
-		if !isDirectory(r.join(path)) {
+	if err := os.Remove(r.join(path)); err != nil {
+		return
+	}
+	for dir := filepath.Dir(path); dir != "." && isDirectory(r.join(dir)); dir = filepath.Dir(dir) {
+		if err := os.Remove(r.join(dir)); err != nil { // It fails on a directory that isn't empty.
 			return
 		}
 	}

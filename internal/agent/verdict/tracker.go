@@ -63,8 +63,10 @@ const (
 	crashed
 )
 
-// rejectReasons has the reason that is reported for each failing condition. It is "" for Starting and Works, and
-// so also tells whether a condition is a failure.
+// isFailure reports whether the condition makes the agent reject the document.
+func (c Condition) isFailure() bool { return rejectReasons[c] != "" }
+
+// rejectReasons has the reason that is reported for each failing condition.
 var rejectReasons = [...]client.RejectReason{
 	ActionFails: client.ReasonAction,
 	ProbeFails:  client.ReasonProbe,
@@ -73,6 +75,9 @@ var rejectReasons = [...]client.RejectReason{
 
 // Tracker derives the agent's verdict, such as accepted or rejected, from the events of one run. A copy of a
 // Tracker is independent of the original.
+//
+// For each document, the agent calls Offer when it arrives, and then either Refuse or Use. After Use, Observe and
+// Exit record how the program fares with it.
 type Tracker struct {
 	setup Setup
 	// newest is the last document from the store.
@@ -124,7 +129,8 @@ func (t *Tracker) AwaitsRescue(d Document) bool {
 // The agent then uses its copy.
 func (t *Tracker) Offer(d Document) (usable bool) {
 	if d != t.newest {
-		t.newest, t.rejection = d, ""
+		t.newest = d
+		t.rejection = ""
 	}
 	if d.Candidate && d.ETag == t.failures.CandidateETag {
 		t.rejection = client.ReasonCrash
@@ -157,7 +163,8 @@ func (t *Tracker) Refuse(etag string) {
 // Use records that a document takes effect. Write SavedState to disk before the program gets the document.
 func (t *Tracker) Use(d Document) {
 	if d.ETag != t.delivered.ETag {
-		t.condition, t.stayedHealthy, t.worksSince = Starting, false, time.Time{}
+		t.condition = Starting
+		t.resetHealthyPeriod()
 	}
 	t.delivered = d
 	t.hasDelivered = true
@@ -168,26 +175,47 @@ func (t *Tracker) Use(d Document) {
 
 // Observe records the program's condition. Call it after each event, and at NextObservation.
 func (t *Tracker) Observe(c Condition, now time.Time) {
-	if t.leaving || t.condition == crashed { // A program that drains may fail its probe.
+	if t.leaving { // A program that drains may fail its probe.
+		return
+	}
+	if t.condition == crashed { // A crash is final for this document.
 		return
 	}
 	t.condition = c
-	if c != Works {
+	if c == Works {
+		t.extendHealthyPeriod(now)
+	} else {
 		t.worksSince = time.Time{}
-	} else if t.worksSince.IsZero() {
-		t.worksSince = now
 	}
-	t.stayedHealthy = t.stayedHealthy || (c == Works && now.Sub(t.worksSince) >= client.RescueHold)
+
 	// Remember how the program fares on the stable document. Verdicts keep reporting that during a candidate.
+	if !t.onStable() {
+		return
+	}
 	switch {
-	case !t.onStable():
-	case rejectReasons[c] != "":
+	case c.isFailure():
 		t.failOnStable()
-	case c == Works && t.stayedHealthy:
-		t.workedOnStable, t.failures.FailedETag = true, ""
 	case c == Works:
 		t.workedOnStable = true
+		if t.stayedHealthy {
+			t.failures.FailedETag = ""
+		}
 	}
+}
+
+// extendHealthyPeriod records that the program works now, and sets stayedHealthy once it has worked long enough.
+func (t *Tracker) extendHealthyPeriod(now time.Time) {
+	if t.worksSince.IsZero() {
+		t.worksSince = now
+	}
+	if now.Sub(t.worksSince) >= client.RescueHold {
+		t.stayedHealthy = true
+	}
+}
+
+func (t *Tracker) resetHealthyPeriod() {
+	t.stayedHealthy = false
+	t.worksSince = time.Time{}
 }
 
 // NextObservation returns when Observe must be called even if the condition hasn't changed, or the zero time.
@@ -201,9 +229,10 @@ func (t *Tracker) NextObservation() time.Time {
 // Exit records that the program ended by itself with the document in use.
 func (t *Tracker) Exit(code int) {
 	switch {
-	case t.leaving:
+	case t.leaving: // An exit during a shutdown or drain says nothing about the document.
 	case code == 0:
-		t.leaving, t.exitedCleanly = true, true
+		t.leaving = true
+		t.exitedCleanly = true
 	default:
 		t.exitStatus = code
 		t.Observe(crashed, time.Time{})
@@ -221,29 +250,47 @@ func (t *Tracker) onStable() bool {
 // failOnStable records that the stable document was refused, or that the program failed with it. Only a channel
 // has rescues, so only there is the failure remembered.
 func (t *Tracker) failOnStable() {
-	if t.setup.Channel {
-		// stableETag is empty if the agent runs on its saved copy. Keep the last run's ETag then, if there is
-		// one.
-		t.failures.FailedETag = cmp.Or(t.stableETag, t.failures.FailedETag, unknownETag)
+	t.workedOnStable = false
+	t.resetHealthyPeriod()
+	if !t.setup.Channel {
+		return
 	}
-	t.workedOnStable, t.stayedHealthy, t.worksSince = false, false, time.Time{}
+	// stableETag is empty if the agent runs on its saved copy. Keep the last run's ETag then, if there is one.
+	if t.stableETag != "" {
+		t.failures.FailedETag = t.stableETag
+	} else if t.failures.FailedETag == "" {
+		t.failures.FailedETag = unknownETag
+	}
 }
 
-// SavedState returns the state that the next run needs if this run ends now.
+// SavedState returns the state that the next run needs if this run ends now. An agent that is killed along with
+// its program can't record the failure. So the state presumes a failure until there is evidence against one.
 func (t *Tracker) SavedState() SavedState {
 	saved := t.failures
-	// A candidate in use counts as crashed, unless the agent is shutting down and the program isn't failing.
-	if t.delivered.Candidate && (!t.leaving || rejectReasons[t.condition] != "") {
+	if t.presumesCandidateCrashed() {
 		saved.CandidateETag = t.delivered.ETag
 	}
-	// An agent that is killed along with its program can't record the failure. So the stable document counts as
-	// failed in advance, until the program has stayed healthy, exits with status 0, or is stopped after it has
-	// worked.
-	presumedFailed := t.onStable() && !t.stayedHealthy && !t.exitedCleanly && (!t.leaving || !t.workedOnStable)
-	if presumedFailed && t.setup.Channel && t.setup.Supervises {
-		saved.FailedETag = cmp.Or(saved.FailedETag, t.stableETag, unknownETag)
+	if saved.FailedETag == "" && t.presumesStableFailed() {
+		saved.FailedETag = cmp.Or(t.stableETag, unknownETag)
 	}
 	return saved
+}
+
+// presumesCandidateCrashed reports whether the next run must assume that the program crashed with a candidate.
+func (t *Tracker) presumesCandidateCrashed() bool {
+	cleanShutdown := t.leaving && !t.condition.isFailure()
+	return t.delivered.Candidate && !cleanShutdown
+}
+
+// presumesStableFailed reports whether the next run must assume that the program failed on the stable document.
+func (t *Tracker) presumesStableFailed() bool {
+	// Only a channel has rescues, and only an agent that runs the program dies with it.
+	if !t.setup.Channel || !t.setup.Supervises {
+		return false
+	}
+	stoppedAfterWorking := t.leaving && t.workedOnStable
+	succeeded := t.stayedHealthy || t.exitedCleanly || stoppedAfterWorking
+	return t.onStable() && !succeeded
 }
 
 // Verdict returns the verdict on the newest document.
@@ -252,32 +299,43 @@ func (t *Tracker) Verdict() client.Verdict { return t.VerdictOn(t.newest.ETag) }
 // VerdictOn returns the verdict to send in a request for the document with this ETag. etag is empty in the first
 // request.
 func (t *Tracker) VerdictOn(etag string) client.Verdict {
-	v := client.Verdict{ETag: etag, State: client.ReaderApplying}
-	v.Facts = client.ReaderFacts{Kind: client.KindAgent, Unverified: t.setup.Unverified, Exited: t.exitedCleanly}
-	if t.failures.FailedETag != "" {
-		v.Facts.Stable = client.StableFailed
-	} else if t.workedOnStable && t.setup.Channel {
-		v.Facts.Stable = client.StableWorked
-	}
-	// The first matching case decides. An empty case, or no match, leaves the state at applying.
+	v := client.Verdict{ETag: etag, Facts: t.facts()}
+	isFirstRequest := etag == ""
 	switch {
 	case t.leaving:
 		v.State = client.ReaderLeaving
-	// The last run crashed with a candidate. The state applying would tell the leader only that the reader has
-	// restarted. So send no state now, and the rejection with its reason once the candidate is offered.
-	case etag == "" && t.failures.CandidateETag != "":
+	case isFirstRequest && t.failures.CandidateETag != "":
+		// The last run crashed with a candidate. The state applying would tell the leader only that the reader has
+		// restarted. So send no state now, and the rejection with its reason once the candidate is offered.
 		v.State = ""
-	case etag == "" || etag != t.newest.ETag: // The document hasn't been offered yet.
-	case t.rejection != "":
-		v.State, v.Reason = client.ReaderRejected, t.rejection
+	case isFirstRequest || etag != t.newest.ETag: // The document hasn't reached Offer yet.
+		v.State = client.ReaderApplying
+	case t.rejection != "": // The agent has kept the document from the program.
+		v.State = client.ReaderRejected
+		v.Reason = t.rejection
 	case etag != t.delivered.ETag: // The program doesn't have the document yet.
-	case t.condition == crashed:
-		v.State, v.Reason = client.ReaderRejected, client.ReasonCrash
-		v.Facts.ExitStatus = t.exitStatus
-	case rejectReasons[t.condition] != "":
-		v.State, v.Reason = client.ReaderRejected, rejectReasons[t.condition]
+		v.State = client.ReaderApplying
+	case t.condition.isFailure():
+		v.State = client.ReaderRejected
+		v.Reason = rejectReasons[t.condition]
+		if t.condition == crashed {
+			v.Facts.ExitStatus = t.exitStatus
+		}
 	case t.condition == Works:
 		v.State = client.ReaderAccepted
+	default: // The program is starting.
+		v.State = client.ReaderApplying
 	}
 	return v
+}
+
+// facts returns the details that accompany every verdict, whichever document it concerns.
+func (t *Tracker) facts() client.ReaderFacts {
+	facts := client.ReaderFacts{Kind: client.KindAgent, Unverified: t.setup.Unverified, Exited: t.exitedCleanly}
+	if t.failures.FailedETag != "" {
+		facts.Stable = client.StableFailed
+	} else if t.workedOnStable && t.setup.Channel {
+		facts.Stable = client.StableWorked
+	}
+	return facts
 }

@@ -25,8 +25,8 @@ type reply struct {
 	body      []byte
 	// index is the X-Consul-Index of a read, and 0 in other replies.
 	index uint64
-	// standing holds a read's staleness, and whether a leader was known.
-	standing client.Standing
+	// meta holds a read's staleness, and whether a leader was known.
+	meta client.Standing
 }
 
 func jsonReply(value any) *reply {
@@ -66,8 +66,8 @@ func (r *reply) send(w http.ResponseWriter) {
 	header.Set("Content-Security-Policy", "sandbox")
 	if r.index != 0 {
 		header.Set("X-Consul-Index", strconv.FormatUint(r.index, 10))
-		header.Set("X-Consul-KnownLeader", strconv.FormatBool(r.standing.LeaderKnown))
-		header.Set("X-Consul-LastContact", strconv.FormatInt(r.standing.Staleness.Milliseconds(), 10))
+		header.Set("X-Consul-KnownLeader", strconv.FormatBool(r.meta.LeaderKnown))
+		header.Set("X-Consul-LastContact", strconv.FormatInt(r.meta.Staleness.Milliseconds(), 10))
 	}
 	w.WriteHeader(r.status)
 	_, _ = w.Write(r.body) // The client may be gone.
@@ -108,8 +108,9 @@ func (a *Adapter) route(ctx context.Context, from *caller, r *http.Request) (*re
 func (a *Adapter) checkOrigin(r *http.Request) error {
 	host := strings.TrimSuffix((&url.URL{Host: r.Host}).Hostname(), ".")
 	isHost := func(name string) bool { return strings.EqualFold(strings.TrimSuffix(name, "."), host) }
-	if _, err := netip.ParseAddr(host); err != nil && !isHost("localhost") &&
-		!slices.ContainsFunc(a.options.Hosts, isHost) {
+	_, err := netip.ParseAddr(host)
+	isIP := err == nil
+	if !isIP && !isHost("localhost") && !slices.ContainsFunc(a.options.Hosts, isHost) {
 		return refuse(http.StatusMisdirectedRequest, "unknown host %.100q; use an IP address, or add the name to --hosts", host)
 	}
 	if a.originCheck.Check(r) != nil {

@@ -30,49 +30,75 @@ var errNoChannels = refuse(http.StatusServiceUnavailable, "--channel needs featu
 func (a *Adapter) getStable(ctx context.Context, q *request) (*reply, error) {
 	// meta receives the staleness and leader status of the channel's read, which the reply's headers report.
 	var meta client.Standing
-	// With ?stale, find uses the member's local state, unless that is older than the client's index.
-	find := func() (*client.Channel, error) {
-		if q.stale {
-			channel, err := a.findChannel(ctx, q, client.ReadOptions{Consistency: client.Local, Standing: &meta})
-			if err == nil && channel.StableSince+1 >= q.index {
-				return channel, nil
-			}
-		}
-		return a.findChannel(ctx, q, client.ReadOptions{Standing: &meta})
+	channel, err := a.currentChannel(ctx, q, &meta)
+	if err != nil {
+		return nil, err
 	}
-	channel, err := find()
 	// Block while the client already has the stable release.
-	for err == nil && channel.StableSince+1 == q.index && time.Now().Before(q.deadline) {
-		waitErr := a.wait(ctx, q, func(ctx context.Context) error { return a.awaitChannelMove(ctx, q, channel) })
-		// Only an *httpError ends the request. After a change, a timeout or another error, read the channel
-		// again.
-		if _, refused := errors.AsType[*httpError](waitErr); refused {
+	for consulIndexOf(channel) == q.index && time.Now().Before(q.deadline) {
+		waitErr := a.waitWithinLimits(ctx, q, func(ctx context.Context) error { return a.awaitChannelMove(ctx, q, channel) })
+		if endsRequest(waitErr) {
 			return nil, waitErr
 		}
-		channel, err = find()
+		// After a change, a timeout or a temporary error, read the channel again.
+		channel, err = a.currentChannel(ctx, q, &meta)
+		if err != nil {
+			return nil, err
+		}
 	}
+
+	q.release = channel.Stable
+	q.stableIndex = consulIndexOf(channel)
+	found, err := a.readStableRelease(ctx, q, channel)
 	if err != nil {
 		return nil, err
 	}
-	q.release, q.stableIndex = channel.Stable, channel.StableSince+1
-	found, err := a.read(ctx, q, client.ReadOptions{MinRevision: channel.StableSince})
-	// If the release is gone, the channel must have moved to another since it was read.
-	moved := errors.Is(err, client.CodeNoRelease)
-	if err == nil && len(channel.Policy.Approvers) > 0 {
-		// The release was read by its name, and names can be reused. If the channel has moved on meanwhile, the
-		// name may now belong to content that nobody approved. So check that the channel hasn't moved.
-		var latest *client.Channel
-		latest, err = a.findChannel(ctx, q, client.ReadOptions{MinRevision: channel.Revision})
-		moved = err == nil && latest.StableSince != channel.StableSince
-	}
-	if moved {
-		return nil, refuse(http.StatusServiceUnavailable, "channel %s has just moved; retry", channel.Name)
-	}
-	if err != nil {
-		return nil, err
-	}
-	found.standing = meta
+	found.meta = meta
 	return found.reply(q, q.stableIndex), nil
+}
+
+// consulIndexOf returns the index of a channel's stable release. An index is a revision plus one.
+func consulIndexOf(channel *client.Channel) uint64 { return channel.StableSince + 1 }
+
+// currentChannel reads the channel at the request's consistency, and fills meta. With ?stale, it uses the member's
+// local state, unless that is older than the client's index.
+func (a *Adapter) currentChannel(ctx context.Context, q *request, meta *client.Standing) (*client.Channel, error) {
+	if q.stale {
+		channel, err := a.findChannel(ctx, q, client.ReadOptions{Consistency: client.Local, Standing: meta})
+		if err == nil && consulIndexOf(channel) >= q.index {
+			return channel, nil
+		}
+	}
+	return a.findChannel(ctx, q, client.ReadOptions{Standing: meta})
+}
+
+// readStableRelease reads the request's keys from q.release, which was stable when channel was read.
+func (a *Adapter) readStableRelease(ctx context.Context, q *request, channel *client.Channel) (*snapshot, error) {
+	found, err := a.read(ctx, q, client.ReadOptions{MinRevision: channel.StableSince})
+	if errors.Is(err, client.CodeNoRelease) { // The release is gone, so another must be stable by now.
+		return nil, channelMovedError(channel)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if len(channel.Policy.Approvers) == 0 {
+		return found, nil
+	}
+
+	// The release was read by its name, and names can be reused. If another release has become stable meanwhile,
+	// the name may now belong to content that nobody approved.
+	latest, err := a.findChannel(ctx, q, client.ReadOptions{MinRevision: channel.Revision})
+	if err != nil {
+		return nil, err
+	}
+	if latest.StableSince != channel.StableSince {
+		return nil, channelMovedError(channel)
+	}
+	return found, nil
+}
+
+func channelMovedError(channel *client.Channel) error {
+	return refuse(http.StatusServiceUnavailable, "channel %s has just moved; retry", channel.Name)
 }
 
 // findChannel returns the channel that --channel names. Listing channels needs the read permission on a prefix,
@@ -88,13 +114,14 @@ func (a *Adapter) findChannel(ctx context.Context, q *request, readOpts client.R
 	}
 	// A denial of the first folder concerns the requested path, and is passed on. A later denial means that no
 	// folder which the caller may read has the channel.
-	for triedDeeper := false; ; triedDeeper = true {
+	isFirstFolder := true
+	for {
 		folder = folder[:strings.LastIndexByte(folder, '/')+1]
 		channel, err := a.readChannel(ctx, q, folder, readOpts)
 		switch {
 		case errors.Is(err, client.CodeNoEndpoint):
 			return nil, errNoChannels
-		case triedDeeper && errors.Is(err, client.CodeForbidden):
+		case !isFirstFolder && errors.Is(err, client.CodeForbidden):
 			return nil, refuse(http.StatusForbidden, "Permission denied: namespace %s has no channel %s with a prefix that the caller may read; "+
 				"run conclave channel set, or allow read on the channel's whole prefix", q.namespace, a.options.Channel)
 		case err != nil:
@@ -105,7 +132,8 @@ func (a *Adapter) findChannel(ctx context.Context, q *request, readOpts client.R
 			return nil, refuse(http.StatusServiceUnavailable, "namespace %s has no channel %s with a stable release; "+
 				"run conclave channel set and conclave rollout start", q.namespace, a.options.Channel)
 		}
-		folder = strings.TrimSuffix(folder, "/")
+		folder = strings.TrimSuffix(folder, "/") // The next round cuts it back to its parent.
+		isFirstFolder = false
 	}
 }
 
@@ -138,8 +166,11 @@ func (a *Adapter) pollChannel(ctx context.Context, q *request, lastSeen *client.
 		case <-time.After(channelPoll):
 		}
 		channel, err := a.readChannel(ctx, q, lastSeen.Policy.Prefix, o)
-		if err != nil || channel == nil || channel.StableSince != lastSeen.StableSince {
+		if err != nil {
 			return err
+		}
+		if channel == nil || channel.StableSince != lastSeen.StableSince {
+			return nil
 		}
 		// Release the memory that this poll's response was charged for.
 		if err := q.setBufferedBytes(0); err != nil {

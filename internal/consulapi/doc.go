@@ -10,14 +10,15 @@
 // What it never does: it stores nothing, checks no permissions, and fakes no session or lock.
 // It reaches the store only through pkg/client.
 //
-//	serve.go      options, listeners and shutdown
-//	adapter.go    routes, and the checks of Host and Origin
-//	request.go    paths and parameters
-//	read.go       one read of a key or prefix, and its reply
-//	wait.go       blocking queries
-//	channel.go    reads of a channel's stable release
-//	write.go      PUT and DELETE
-//	errors.go     errors as Consul's statuses
-//	transport.go  forwarded tokens and the memory budget
-//	status.go     probes and metrics
+//	serve.go           options, listeners and shutdown
+//	adapter.go         routes, and the checks of Host and Origin
+//	request.go         paths and parameters
+//	read.go            one read of a key or prefix, and its reply
+//	blocking_query.go  when a read blocks, and which index its reply gets
+//	wait.go            waiting for a change in the store
+//	channel.go         reads of a channel's stable release
+//	write.go           PUT and DELETE
+//	errors.go          errors as Consul's statuses
+//	transport.go       forwarded tokens and the memory budget
+//	status.go          probes and metrics
 package consulapi

@@ -26,10 +26,10 @@ type pair struct {
 
 // snapshot is a key or prefix at one revision.
 type snapshot struct {
-	// standing has the read's metadata: the store's revision, the staleness, and whether a leader was known.
-	standing client.Standing
-	// newestRevision is the highest revision of the keys, or 0 without any.
-	newestRevision uint64
+	// meta has the read's metadata: the store's revision, the staleness, and whether a leader was known.
+	meta client.Standing
+	// newestKeyRevision is the highest revision of the keys, or 0 without any.
+	newestKeyRevision uint64
 	// immutable is set if no write can change the result.
 	immutable bool
 	// body is nil if no key matches.
@@ -43,9 +43,9 @@ func (s *snapshot) reply(q *request, index uint64) *reply {
 		mediaType: "application/json",
 		body:      s.body,
 		index:     index,
-		standing:  s.standing,
+		meta:      s.meta,
 	}
-	if s.newestRevision == 0 {
+	if s.newestKeyRevision == 0 {
 		result.status = http.StatusNotFound
 	} else if !q.isList && q.query.Has("raw") {
 		result.mediaType = "text/plain"
@@ -58,7 +58,8 @@ func (a *Adapter) read(ctx context.Context, q *request, o client.ReadOptions) (*
 	ctx, cancel := context.WithTimeout(ctx, a.options.Timeout)
 	defer cancel()
 	found, err := a.readKeys(ctx, q, o)
-	if q.narrowToFolder(err) {
+	// The caller may have rights on db/, but not on the prefix db. Read again with the slash.
+	if narrowed := q.narrowToFolder(err); narrowed {
 		found, err = a.readKeys(ctx, q, o)
 	}
 	if err != nil {
@@ -74,7 +75,8 @@ func (a *Adapter) read(ctx context.Context, q *request, o client.ReadOptions) (*
 // (?raw), or as pairs.
 func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions) (*snapshot, error) {
 	found := &snapshot{immutable: q.release != ""}
-	o.Release, o.Standing = q.release, &found.standing
+	o.Release = q.release
+	o.Standing = &found.meta
 	switch {
 	case q.namesOnly:
 		return found, a.readNames(ctx, q, o, found)
@@ -84,7 +86,7 @@ func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions
 		if err != nil {
 			return nil, err
 		}
-		return &snapshot{immutable: true, standing: client.Standing{
+		return &snapshot{immutable: true, meta: client.Standing{
 			Revision:    cluster.Revision,
 			LeaderKnown: cluster.Leader != "",
 		}}, nil
@@ -95,7 +97,7 @@ func (a *Adapter) readKeys(ctx context.Context, q *request, o client.ReadOptions
 	}
 	pairs := make([]pair, len(entries))
 	for i, entry := range entries {
-		found.newestRevision = max(found.newestRevision, entry.Revision)
+		found.newestKeyRevision = max(found.newestKeyRevision, entry.Revision)
 		// A Consul index is a revision plus one, because clients don't block on index 0.
 		pairs[i] = pair{Key: q.nameOf(entry.Key), CreateIndex: entry.CreateRevision + 1, ModifyIndex: entry.Revision + 1}
 		// In a read of a channel, all keys get the index at which their release became stable.
@@ -135,18 +137,20 @@ func (a *Adapter) readEntries(ctx context.Context, q *request, o client.ReadOpti
 // separator /, the keys pay/db/url and pay/db/user give the single name pay/db/.
 func (a *Adapter) readNames(ctx context.Context, q *request, o client.ReadOptions, found *snapshot) (err error) {
 	var names []string
-	size, separator := 0, q.query.Get("separator")
+	size := 0
+	separator := q.query.Get("separator")
 	for entry, err := range a.store.Entries(ctx, q.namespace, client.ListOptions{ReadOptions: o, Prefix: q.key}) {
 		if err != nil {
 			return err
 		}
-		found.newestRevision = max(found.newestRevision, entry.Revision)
+		found.newestKeyRevision = max(found.newestKeyRevision, entry.Revision)
 		name := q.nameOf(entry.Key)
 		if at := strings.Index(strings.TrimPrefix(name, q.path), separator); separator != "" && at >= 0 {
 			name = name[:len(q.path)+at+len(separator)]
 		}
 		if len(names) == 0 || names[len(names)-1] != name {
-			names, size = append(names, name), size+len(name)+len(`"",`)
+			names = append(names, name)
+			size += len(name) + len(`"",`)
 		}
 		if size > replyBytesMax {
 			return errReplyTooLarge

@@ -132,21 +132,38 @@ func (q *request) setPath(path string) error {
 	q.namespace, q.release, dotted = strings.Cut(q.segment, ".")
 	// Some clients test their connection by reading an arbitrary name without a slash, and expect 404. So such a
 	// path needn't be a valid namespace.
-	isProbe := q.namespace != "" && q.root == "" && path == q.segment && !q.isList
-	if (!isProbe && !namespaceName.MatchString(q.namespace)) || (dotted && q.release == "") {
+	isBareName := q.root == "" && path == q.segment
+	isProbe := isBareName && q.namespace != "" && !q.isList
+	validNamespace := isProbe || namespaceName.MatchString(q.namespace)
+	emptyRelease := dotted && q.release == "" // as in pay./db/url
+	if !validNamespace || emptyRelease {
 		return invalid("path %.100q doesn't start with a namespace, which is a DNS label in lower case; "+
 			"give the client a prefix, as in pay/db/url. %s", path, useRoot)
 	}
+	if !q.hasValidKey() {
+		return invalid(`path %.100q: a key is UTF-8, and has no empty, "." or ".." segment`, path)
+	}
+	return nil
+}
+
+func (q *request) hasValidKey() bool {
 	segments := strings.Split(q.key, "/")
 	for i, segment := range segments {
 		last := i == len(segments)-1
-		// The last segment may be empty, as in db/. In a list, it may also be "." or "..", the start of a name.
-		if (segment == "" && !last) || ((segment == "." || segment == "..") && (!last || !q.isList)) ||
-			!utf8.ValidString(segment) {
-			return invalid(`path %.100q: a key is UTF-8, and has no empty, "." or ".." segment`, path)
+		var valid bool
+		switch segment {
+		case "":
+			valid = last // A folder ends in a slash, as in db/.
+		case ".", "..":
+			valid = last && q.isList // In a prefix, this may be the start of a name, such as .env.
+		default:
+			valid = utf8.ValidString(segment)
+		}
+		if !valid {
+			return false
 		}
 	}
-	return nil
+	return true
 }
 
 // isFolder reports whether the path is a namespace or ends in a slash. No key has such a name.
@@ -161,9 +178,12 @@ func (q *request) nameOf(key string) string { return strings.TrimPrefix(q.segmen
 // Clients list pay/db when they mean the folder db/. But the prefix db also matches db-secrets/, so an access
 // rule or a release that covers only db/ makes the store refuse it.
 func (q *request) narrowToFolder(err error) bool {
+	if !q.isList || q.isFolder() {
+		return false
+	}
 	denied := errors.Is(err, client.CodeForbidden) || errors.Is(err, client.CodeUnauthenticated)
-	// An access rule refuses the prefix with a denial, and a release with CodeInvalid. No other error qualifies.
-	if !q.isList || q.isFolder() || (!denied && (q.release == "" || !errors.Is(err, client.CodeInvalid))) {
+	outsideRelease := q.release != "" && errors.Is(err, client.CodeInvalid)
+	if !denied && !outsideRelease {
 		return false
 	}
 	q.key += "/"

@@ -31,7 +31,8 @@ type callerKey struct{}
 // setBufferedBytes sets the number of bytes that the request buffers. It cancels the request if that exceeds the limit
 // for all requests.
 func (c *caller) setBufferedBytes(bytes int) error {
-	return c.charge(int64(bytes) - c.reserved.Swap(int64(bytes)))
+	previous := c.reserved.Swap(int64(bytes))
+	return c.charge(int64(bytes) - previous)
 }
 
 func (c *caller) releaseBuffered() { c.buffered.Add(-c.reserved.Swap(0)) }
@@ -39,7 +40,8 @@ func (c *caller) releaseBuffered() { c.buffered.Add(-c.reserved.Swap(0)) }
 // charge adds bytes, which may be negative, to the total. It cancels the request if an increase exceeds
 // bufferedBytesMax.
 func (c *caller) charge(bytes int64) error {
-	if c.buffered.Add(bytes) <= bufferedBytesMax || bytes <= 0 {
+	total := c.buffered.Add(bytes)
+	if total <= bufferedBytesMax || bytes <= 0 {
 		return nil
 	}
 	c.releaseBuffered() // Release at once, so that the other requests can finish.

@@ -88,7 +88,8 @@ func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64)
 		o.Type = old.Type
 		if bytes.Equal(old.Value, value) && (o.IfRevision == 0 || o.IfRevision == old.Revision) {
 			// A dry run writes nothing, but still checks the caller's permissions and cas.
-			o.DryRun, o.IdempotencyKey = true, ""
+			o.DryRun = true
+			o.IdempotencyKey = ""
 		}
 	} else if !errors.Is(err, client.ErrNotFound) && !errors.Is(err, client.CodeForbidden) {
 		return err
@@ -99,10 +100,12 @@ func (a *Adapter) put(ctx context.Context, q *request, value []byte, cas uint64)
 
 // deleteKey deletes one key. It succeeds for a missing key, even with cas.
 func (a *Adapter) deleteKey(ctx context.Context, q *request, cas uint64) error {
-	// Try the deletion unless cas is 0 or 1, which match no existing key. Without cas, IfRevision is 0, which
-	// sets no condition.
+	// Try the deletion unless cas is 0 or 1, which match no existing key.
 	if !q.query.Has("cas") || cas > 1 {
-		o := client.DeleteOptions{IfRevision: max(cas, 1) - 1, IdempotencyKey: client.NewIdempotencyKey()}
+		o := client.DeleteOptions{IdempotencyKey: client.NewIdempotencyKey()}
+		if cas > 1 {
+			o.IfRevision = cas - 1
+		}
 		_, err := a.store.Delete(ctx, q.namespace, q.key, o)
 		if errors.Is(err, client.ErrNotFound) {
 			return nil
@@ -114,8 +117,10 @@ func (a *Adapter) deleteKey(ctx context.Context, q *request, cas uint64) error {
 	// cas doesn't match, which is a failure only if the key exists. This transaction deletes the key only if it
 	// is absent. So it changes nothing, and returns ErrChanged if the key exists.
 	_, err := a.store.Txn(ctx, client.Txn{
-		Namespace: q.namespace, IdempotencyKey: client.NewIdempotencyKey(),
-		If: []client.Condition{{Key: q.key, Exists: new(false)}}, Then: []client.Operation{{Op: client.OpDelete, Key: q.key}},
+		Namespace:      q.namespace,
+		IdempotencyKey: client.NewIdempotencyKey(),
+		If:             []client.Condition{{Key: q.key, Exists: new(false)}},
+		Then:           []client.Operation{{Op: client.OpDelete, Key: q.key}},
 	})
 	// A caller without the read permission learns only that cas failed.
 	if cas > 1 && errors.Is(err, client.CodeForbidden) {
@@ -130,7 +135,7 @@ func (a *Adapter) deletePrefix(ctx context.Context, q *request) error {
 		txn := client.Txn{Namespace: q.namespace, IdempotencyKey: client.NewIdempotencyKey()}
 		for entry, err := range a.store.Entries(ctx, q.namespace, client.ListOptions{Prefix: q.key}) {
 			// The caller may have rights on db/, but not on the prefix db. Start again with the slash.
-			if q.narrowToFolder(err) {
+			if narrowed := q.narrowToFolder(err); narrowed {
 				return a.deletePrefix(ctx, q)
 			}
 			if err != nil {

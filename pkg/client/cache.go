@@ -56,7 +56,10 @@ func (c *Cache) Run(ctx context.Context) error {
 	for event, err := range watch.events(ctx) {
 		if err != nil {
 			if errors.Is(err, CodeForbidden) || errors.Is(err, CodeUnauthenticated) {
-				c.becomeReady.Do(func() { c.accessErr = err; close(c.ready) })
+				c.becomeReady.Do(func() {
+					c.accessErr = err
+					close(c.ready)
+				})
 			}
 			return err
 		}
@@ -87,9 +90,11 @@ func (c *Cache) apply(event *Event, currentAt time.Time) {
 		}
 	case EventSync:
 		c.currentAt = currentAt
-		c.revision, c.restored = 0, false // Reset the revision, because a re-created store may have a lower one.
+		c.restored = false
+		c.revision = 0 // Reset the revision, because a re-created store may have a lower one.
 		if c.loading != nil {
-			c.entries, c.loading = c.loading, nil
+			c.entries = c.loading
+			c.loading = nil
 		}
 		c.becomeReady.Do(func() { close(c.ready) })
 	case EventChange:

@@ -19,7 +19,8 @@ func (c *Cache) source() CopySource {
 func (c *Cache) Copy() (*Copy, error) {
 	c.mu.RLock()
 	saved := &Copy{Source: c.source(), Revision: c.revision, Time: c.confirmedAt.UTC()}
-	entries, ready := slices.Collect(maps.Values(c.entries)), c.entries != nil
+	entries := slices.Collect(maps.Values(c.entries))
+	ready := c.entries != nil
 	c.mu.RUnlock()
 	if !ready {
 		return nil, errors.New("client: the cache has nothing to copy; wait for Ready")
@@ -51,7 +52,9 @@ func (c *Cache) Restore(saved *Copy) error {
 		for _, entry := range entries {
 			c.entries[entry.Key] = &entry
 		}
-		c.revision, c.confirmedAt, c.restored = saved.Revision, saved.Time, true
+		c.revision = saved.Revision
+		c.confirmedAt = saved.Time
+		c.restored = true
 		close(c.ready)
 		close(c.changed)
 		c.changed = make(chan struct{})

@@ -62,7 +62,15 @@ func toWireChange(op string, e Entry) wireChange {
 // entry returns the key as it was after the change.
 func (w *wireChange) entry() (Entry, error) {
 	value, err := decodeValue(w.Text, w.Base64)
-	return Entry{"", w.Key, w.Revision, w.CreateRevision, w.Version, w.Type, value, w.Author}, err
+	return Entry{
+		Key:            w.Key,
+		Revision:       w.Revision,
+		CreateRevision: w.CreateRevision,
+		Version:        w.Version,
+		Type:           w.Type,
+		Value:          value,
+		Author:         w.Author,
+	}, err
 }
 
 // MarshalJSON encodes the change as the API does.

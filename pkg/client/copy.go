@@ -79,7 +79,16 @@ type Copy struct {
 
 // NewCopy returns a copy of a document that was read just now.
 func NewCopy(source CopySource, clusterID string, d *Document) *Copy {
-	return &Copy{source, clusterID, d.Revision, time.Now().UTC(), d.Keys, d.Sources, d.Warnings, d.Bytes}
+	return &Copy{
+		Source:    source,
+		ClusterID: clusterID,
+		Revision:  d.Revision,
+		Time:      time.Now().UTC(),
+		Keys:      d.Keys,
+		Sources:   d.Sources,
+		Warnings:  d.Warnings,
+		Document:  d.Bytes,
+	}
 }
 
 // CheckSource returns an error if the copy was made from another source.

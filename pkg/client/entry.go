@@ -47,7 +47,15 @@ type wireEntry struct {
 
 // MarshalJSON encodes the entry as the API does.
 func (e Entry) MarshalJSON() ([]byte, error) {
-	wire := wireEntry{e.Namespace, e.Key, e.Revision, e.CreateRevision, e.Version, e.Type, nil, nil, e.Author}
+	wire := wireEntry{
+		Namespace:      e.Namespace,
+		Key:            e.Key,
+		Revision:       e.Revision,
+		CreateRevision: e.CreateRevision,
+		Version:        e.Version,
+		Type:           e.Type,
+		Author:         e.Author,
+	}
 	wire.Text, wire.Base64 = encodeValue(e.Value)
 	return json.Marshal(wire)
 }
@@ -58,7 +66,15 @@ func (e *Entry) UnmarshalJSON(data []byte) error {
 	if err := json.Unmarshal(data, &wire); err != nil {
 		return err
 	}
-	*e = Entry{wire.Namespace, wire.Key, wire.Revision, wire.CreateRevision, wire.Version, wire.Type, nil, wire.Author}
+	*e = Entry{
+		Namespace:      wire.Namespace,
+		Key:            wire.Key,
+		Revision:       wire.Revision,
+		CreateRevision: wire.CreateRevision,
+		Version:        wire.Version,
+		Type:           wire.Type,
+		Author:         wire.Author,
+	}
 	var err error
 	e.Value, err = decodeValue(wire.Text, wire.Base64)
 	return err
@@ -133,13 +149,17 @@ func escapeSegment(s string) string {
 	var b strings.Builder
 	for i := range len(s) {
 		c := s[i]
-		if ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9') || strings.IndexByte("-._~", c) >= 0 {
+		if isASCIIAlphanumeric(rune(c)) || strings.IndexByte("-._~", c) >= 0 {
 			b.WriteByte(c)
 			continue
 		}
 		fmt.Fprintf(&b, "%%%02X", c)
 	}
 	return b.String()
+}
+
+func isASCIIAlphanumeric(c rune) bool {
+	return ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z') || ('0' <= c && c <= '9')
 }
 
 // formatETag returns the ETag of a value with the given revision.

@@ -140,21 +140,7 @@ func (e *Error) parseResponse(header http.Header, body []byte) {
 	e.RetryAfter = retryAfter(header)
 	mediaType, _, _ := mime.ParseMediaType(header.Get("Content-Type"))
 	if mediaType != "application/problem+json" {
-		// The outcome is Rejected here only for a read, which is safe to repeat after a gateway's error.
-		e.Retryable = e.Outcome == Rejected && (e.Status == http.StatusBadGateway ||
-			e.Status == http.StatusServiceUnavailable || e.Status == http.StatusGatewayTimeout)
-		if wantsTLS(e.Status, body) {
-			e.Outcome, e.Err = Rejected, errors.New("the endpoint uses TLS; use https://")
-			return
-		}
-		if target := header.Get("Location"); e.Status/100 == 3 && target != "" {
-			e.Err = redirectError(target)
-			return
-		}
-		if e.Status == http.StatusRequestEntityTooLarge { // No node got the whole body.
-			e.Outcome = Rejected
-		}
-		e.Err = fmt.Errorf("the reply (%q) is not a Conclave error; %s", mediaType, proxyErrorHint(e.Status))
+		e.describeForeignResponse(header, mediaType, body)
 		return
 	}
 	var problem struct {
@@ -170,13 +156,39 @@ func (e *Error) parseResponse(header http.Header, body []byte) {
 		e.Err = fmt.Errorf("decode the error response: %w", err)
 		return
 	}
-	e.Code, e.Title, e.Detail, e.RequestID = problem.Code, problem.Title, problem.Detail, problem.RequestID
-	e.Retryable, e.OldestRevision, e.Violations = problem.Retryable, problem.OldestRevision, problem.Errors
+	e.Code = problem.Code
+	e.Title = problem.Title
+	e.Detail = problem.Detail
+	e.RequestID = problem.RequestID
+	e.Retryable = problem.Retryable
+	e.OldestRevision = problem.OldestRevision
+	e.Violations = problem.Errors
 	e.Cause = problem.Cause
 	e.CurrentRevision, _ = parseETag(problem.CurrentETag) // The revision stays 0 for an absent key.
 	if problem.Outcome == Rejected {
 		e.Outcome = Rejected
 	}
+}
+
+// describeForeignResponse fills the error from a response that isn't in the API's format, such as a proxy's page.
+func (e *Error) describeForeignResponse(header http.Header, mediaType string, body []byte) {
+	gatewayFailed := e.Status == http.StatusBadGateway || e.Status == http.StatusServiceUnavailable ||
+		e.Status == http.StatusGatewayTimeout
+	// The outcome is Rejected here only for a read, which is safe to repeat after a gateway's error.
+	e.Retryable = e.Outcome == Rejected && gatewayFailed
+	if wantsTLS(e.Status, body) {
+		e.Outcome = Rejected
+		e.Err = errors.New("the endpoint uses TLS; use https://")
+		return
+	}
+	if target := header.Get("Location"); e.Status/100 == 3 && target != "" {
+		e.Err = redirectError(target)
+		return
+	}
+	if e.Status == http.StatusRequestEntityTooLarge { // No node got the whole body.
+		e.Outcome = Rejected
+	}
+	e.Err = fmt.Errorf("the reply (%q) is not a Conclave error; %s", mediaType, proxyErrorHint(e.Status))
 }
 
 // retryAfter parses the header Retry-After as seconds. It ignores a date.

@@ -38,9 +38,14 @@ func (c *Client) openWithETag(ctx context.Context, endpoint string, call call) (
 		call.header = header
 	}
 	response, _, err := c.open(ctx, endpoint, call)
-	// Go on only if a node's successful response lacks a needed ETag.
-	if err != nil || !call.needsETag || response.Header.Get("ETag") != "" || checkOrigin(response.Header) != nil {
+	if err != nil || !call.needsETag {
 		return response, err
+	}
+	if response.Header.Get("ETag") != "" {
+		return response, nil
+	}
+	if fromNode := checkOrigin(response.Header) == nil; !fromNode { // Only a node's response must have an ETag.
+		return response, nil
 	}
 	if response.Uncompressed && !avoidCompression { // Uncompressed means that the transport decompressed the body.
 		_ = response.Body.Close()

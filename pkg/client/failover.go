@@ -76,8 +76,10 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	if f.call.repeatable() {
 		copies = copiesMax
 	}
-	f.permits, f.results = make(chan struct{}, copies), make(chan attempt[T], 1)
-	f.next, f.hedgeAfter = int(f.client.preferred.Load()), hedgeDelay(ctx, len(f.call.body))
+	f.permits = make(chan struct{}, copies)
+	f.results = make(chan attempt[T], 1)
+	f.next = int(f.client.preferred.Load())
+	f.hedgeAfter = hedgeDelay(ctx, len(f.call.body))
 	// A node without a quorum soon answers such a read with old data. Ask another node before that happens.
 	if f.call.staleIfError > 0 {
 		f.hedgeAfter = min(f.hedgeAfter, fallbackHedgeDelay)
@@ -97,7 +99,8 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 		value, err = f.finish(ctx, cancel, 0)
 	})
 	first := f.try(ctx, index, ping)
-	if !hedgeTimer.Stop() {
+	hedgeStarted := !hedgeTimer.Stop()
+	if hedgeStarted {
 		f.results <- first
 		coordinator.Wait()
 		return value, err
@@ -119,9 +122,12 @@ func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time
 	for range f.running {
 		switch late := <-f.results; {
 		case late.failure != nil:
-			f.mayBeApplied = f.mayBeApplied || late.failure.Outcome == Unknown
+			if late.failure.Outcome == Unknown {
+				f.mayBeApplied = true
+			}
 		case !won:
-			value, won = late.value, true
+			value = late.value
+			won = true
 		case f.discard != nil:
 			f.discard(late.value)
 		}
@@ -145,7 +151,8 @@ func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time
 func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value T, won bool) {
 	timer := time.NewTimer(firstCheck)
 	defer timer.Stop()
-	for backingOff := false; ; {
+	backingOff := false // set while the timer measures a backoff, and not the hedge delay
+	for {
 		select {
 		case <-ctx.Done():
 			// During a backoff, there may be no running attempt to wait for.
@@ -154,15 +161,19 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 			}
 			// The running attempts end with ctx. Wait for one, to have a result to return.
 			result := <-f.results
-			return result.value, f.record(result)
+			f.record(result)
+			return result.value, result.failure == nil
 		case <-timer.C:
-			if backingOff || f.shouldHedge() {
+			if backingOff {
 				f.start(ctx)
+			} else {
+				f.hedgeIfSilent(ctx)
 			}
 			backingOff = false
 			timer.Reset(f.hedgeAfter)
 		case result := <-f.results:
-			if f.record(result) {
+			f.record(result)
+			if result.failure == nil {
 				return result.value, true
 			}
 			var backoff time.Duration
@@ -185,22 +196,34 @@ func hedgeDelay(ctx context.Context, bodyBytes int) time.Duration {
 		left = time.Until(deadline)
 	}
 	upload := time.Duration(bodyBytes) * time.Second / uploadBytesPerSecond
-	return max(min(left/runningMax, hedgeDelayMax)+min(upload, left/4), hedgeDelayMin)
+	upload = min(upload, left/4)
+	response := min(left/runningMax, hedgeDelayMax)
+	return max(upload+response, hedgeDelayMin)
 }
 
-// shouldHedge reports whether the running attempts have received nothing since the last check, and a permit is
-// free for another. It also steers later calls away from the unresponsive endpoint.
-func (f *failover[T]) shouldHedge() bool {
-	if f.receiving.Swap(false) {
-		return false
+// hedgeIfSilent starts a parallel attempt if the running attempts have received nothing since the last check, and
+// a permit is free. It also steers later calls away from the unresponsive endpoint.
+func (f *failover[T]) hedgeIfSilent(ctx context.Context) {
+	receivedData := f.receiving.Swap(false)
+	if receivedData {
+		return
 	}
-	f.client.avoid(f.client.options.Endpoints[f.running[len(f.running)-1]])
-	return len(f.permits) < cap(f.permits)
+	newest := f.running[len(f.running)-1]
+	f.client.avoid(f.client.options.Endpoints[newest])
+	if f.hasFreePermit() {
+		f.start(ctx)
+	}
+}
+
+func (f *failover[T]) hasFreePermit() bool { return len(f.permits) < cap(f.permits) }
+
+func (f *failover[T]) hasAttemptsLeft(ctx context.Context) bool {
+	return !f.noMoreAttempts && f.started < f.client.options.Attempts && ctx.Err() == nil
 }
 
 // start begins another attempt if the limits allow it.
 func (f *failover[T]) start(ctx context.Context) {
-	if f.noMoreAttempts || f.started >= f.client.options.Attempts || len(f.running) >= runningMax || ctx.Err() != nil {
+	if !f.hasAttemptsLeft(ctx) || len(f.running) >= runningMax {
 		return
 	}
 	index, ping := f.chooseEndpoint()
@@ -221,14 +244,18 @@ func (f *failover[T]) chooseEndpoint() (index int, ping bool) {
 		// lead to the same silent node. A new connection has a chance to reach another node.
 		c.http.CloseIdleConnections()
 	}
-	ping = c.pings.shouldPing(index, len(f.running) > 0, f.call.writes())
-	f.next, f.started, f.running = (index+1)%endpoints, f.started+1, append(f.running, index)
+	isHedge := len(f.running) > 0
+	ping = c.pings.shouldPing(index, isHedge, f.call.writes())
+	f.next = (index + 1) % endpoints
+	f.started++
+	f.running = append(f.running, index)
 	return index, ping
 }
 
 // try makes one attempt: it pings the endpoint if ping is set, waits for a permit, and sends the request.
 func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] {
-	result, endpoint := attempt[T]{endpoint: index}, f.client.options.Endpoints[index]
+	result := attempt[T]{endpoint: index}
+	endpoint := f.client.options.Endpoints[index]
 	err := ctx.Err()
 	ctxWasLive := err == nil
 	if ctxWasLive && ping {
@@ -252,50 +279,61 @@ func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] 
 	return result
 }
 
-// record removes an ended attempt from f.running, and reports whether it succeeded. It updates the client's
-// preferred endpoint, and the error that the call would return.
-func (f *failover[T]) record(result attempt[T]) bool {
+// record removes an ended attempt from f.running. It updates the client's preferred endpoint, and the error that
+// the call would return.
+func (f *failover[T]) record(result attempt[T]) {
 	i := slices.Index(f.running, result.endpoint)
 	f.running = slices.Delete(f.running, i, i+1)
 	failure := result.failure
-	// A node's permanent rejection shows a working endpoint, just as a success does.
-	if failure == nil || (failure.Code != "" && failure.Outcome == Rejected && !failure.Retryable) {
+	if failure == nil {
+		f.client.preferred.Store(int64(result.endpoint))
+		return
+	}
+
+	fromNode := failure.Code != ""
+	permanentNodeError := fromNode && !failure.Retryable
+	if permanentNodeError && failure.Outcome == Rejected {
+		// Such a rejection shows a working endpoint, just as a success does.
 		f.client.preferred.Store(int64(result.endpoint))
 	} else if !errors.Is(failure, context.Canceled) {
 		f.client.leaveAfterFailure(failure)
 	}
-	if failure == nil {
-		return true
+
+	if failure.Outcome == Unknown {
+		f.mayBeApplied = true
 	}
-	f.mayBeApplied = f.mayBeApplied || failure.Outcome == Unknown
-	if failure.Code != "" && failure.Code != CodeStopping { // "Stopping" is soon outdated, so don't keep it.
+	if fromNode && failure.Code != CodeStopping { // "Stopping" is soon outdated, so don't keep it.
 		f.lastNodeError = failure
 	}
 	// Keep the failure that ruled out retries, unless this one is a node's permanent error.
-	if !f.noMoreAttempts || (failure.Code != "" && !failure.Retryable) {
+	if !f.noMoreAttempts || permanentNodeError {
 		f.failure = failure
 	}
-	return false
 }
 
 // planRetry decides whether to retry after a failed attempt, and returns the backoff. It backs off only after
 // each full round of the endpoints. It releases the attempt's permit if another copy of the request is safe.
 func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff time.Duration, retry bool) {
-	o, failure := &f.client.options, result.failure
+	o := &f.client.options
+	failure := result.failure
 	// A proxy's refusal won't go away, so it ends the call once there was an attempt for every endpoint.
-	f.noMoreAttempts = f.noMoreAttempts || !failure.mayRetry(f.call) ||
-		(failure.refusedByProxy() && f.started >= len(o.Endpoints))
+	blockedByProxy := failure.refusedByProxy() && f.started >= len(o.Endpoints)
+	if blockedByProxy || !failure.mayRetry(f.call) {
+		f.noMoreAttempts = true
+	}
 	// A non-repeatable write keeps its permit once retries are ruled out. It may have been applied, so an
 	// attempt that still waits for the permit must never send it.
-	if result.sent && (f.call.repeatable() || !f.noMoreAttempts) {
+	keepsPermit := !f.call.repeatable() && f.noMoreAttempts
+	if result.sent && !keepsPermit {
 		<-f.permits
 	}
 	// If all permits are taken, another attempt couldn't send its request.
-	if f.noMoreAttempts || f.started >= o.Attempts || ctx.Err() != nil || len(f.permits) == cap(f.permits) {
+	if !f.hasAttemptsLeft(ctx) || !f.hasFreePermit() {
 		return 0, false
 	}
 	if f.started%len(o.Endpoints) == 0 {
-		backoff = f.client.backoff(f.started/len(o.Endpoints)-1, failure.RetryAfter)
+		round := f.started/len(o.Endpoints) - 1
+		backoff = f.client.backoff(round, failure.RetryAfter)
 	}
 	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) <= backoff {
 		return 0, false

@@ -50,19 +50,17 @@ func (c *Client) Follow(
 	defer func() {
 		finalVerdict.ETag = verdict.ETag
 		finalVerdict.Facts = verdict.Facts
-		if finalVerdict.ETag != "" {
-			ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportTimeout)
-			defer cancel()
-			// If this fails, the reader is later listed as silent.
-			_, _ = c.Report(ctx, namespace, o.RenderOptions, finalVerdict)
-		}
+		c.sendLastReport(ctx, namespace, o.RenderOptions, finalVerdict)
 	}()
-	for failures := 0; ctx.Err() == nil; {
+
+	failures := 0
+	for ctx.Err() == nil {
 		document, err := c.Poll(ctx, namespace, o.RenderOptions, verdict)
 		if ctx.Err() != nil {
 			break
 		}
-		if failure, ok := errors.AsType[*Error](err); ok && !failure.Retryable && verdict.ETag == "" {
+		isFirstRead := verdict.ETag == ""
+		if failure, ok := errors.AsType[*Error](err); ok && !failure.Retryable && isFirstRead {
 			return err
 		}
 		if err != nil {
@@ -75,11 +73,14 @@ func (c *Client) Follow(
 		}
 		failures = 0
 		if document.ETag != verdict.ETag {
-			verdict.ETag, verdict.State, verdict.Reason = document.ETag, ReaderApplying, ""
+			verdict.ETag = document.ETag
+			verdict.State = ReaderApplying
+			verdict.Reason = ""
 			err = c.whileReporting(ctx, namespace, o.RenderOptions, verdict, func() error { return apply(ctx, document) })
 			verdict.State = ReaderAccepted
 			if err != nil {
-				verdict.State, verdict.Reason = ReaderRejected, ReasonCheck
+				verdict.State = ReaderRejected
+				verdict.Reason = ReasonCheck
 			}
 		}
 		// Remember how the reader did on the channel's stable release. A rollout needs that to decide whether a
@@ -93,6 +94,16 @@ func (c *Client) Follow(
 	}
 	finalVerdict = Verdict{State: ReaderLeaving}
 	return ctx.Err()
+}
+
+// sendLastReport sends a verdict even if ctx has ended. A reader that never got a document reports nothing.
+func (c *Client) sendLastReport(ctx context.Context, namespace string, o RenderOptions, v Verdict) {
+	if v.ETag == "" {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportTimeout)
+	defer cancel()
+	_, _ = c.Report(ctx, namespace, o, v) // If this fails, the reader is later listed as silent.
 }
 
 // whileReporting runs work, and meanwhile repeats a verdict, so that the reader isn't listed as silent.

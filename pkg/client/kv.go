@@ -64,13 +64,15 @@ func (c *Client) Put(
 	setIdempotencyKey(header, o.IdempotencyKey)
 	put := call{method: http.MethodPut, header: header, body: value}
 	put.setDryRun(o.DryRun)
-	return c.writeKey(ctx, put, namespace, key, precondition{o.IfRevision, o.IfAbsent, o.IfExists})
+	condition := precondition{revision: o.IfRevision, absent: o.IfAbsent, exists: o.IfExists}
+	return c.writeKey(ctx, put, namespace, key, condition)
 }
 
 // setDryRun makes the write a dry run if the caller asked for one.
 func (c *call) setDryRun(dryRun bool) {
 	if dryRun {
-		c.query, c.readOnly = url.Values{"dry-run": {"1"}}, true
+		c.query = url.Values{"dry-run": {"1"}}
+		c.readOnly = true
 	}
 }
 
@@ -91,7 +93,7 @@ func (c *Client) Delete(ctx context.Context, namespace, key string, o DeleteOpti
 	header := http.Header{}
 	setIdempotencyKey(header, o.IdempotencyKey)
 	return c.writeKey(ctx, call{method: http.MethodDelete, header: header}, namespace,
-		key, precondition{o.IfRevision, false, o.IfExists})
+		key, precondition{revision: o.IfRevision, exists: o.IfExists})
 }
 
 // PatchOptions set the condition of a Patch.
@@ -121,7 +123,7 @@ func (c *Client) Patch(
 	setIdempotencyKey(header, o.IdempotencyKey)
 	change := call{method: http.MethodPatch, header: header, body: patch}
 	change.setDryRun(o.DryRun)
-	return c.writeKey(ctx, change, namespace, key, precondition{o.IfRevision, false, o.IfExists})
+	return c.writeKey(ctx, change, namespace, key, precondition{revision: o.IfRevision, exists: o.IfExists})
 }
 
 // writeKey sends a Put, Delete or Patch of one key.
@@ -158,7 +160,7 @@ type precondition struct {
 
 // addToHeader adds the condition to the header of a write.
 func (p precondition) addToHeader(header http.Header) error {
-	if (p.revision != 0 && (p.absent || p.exists)) || (p.absent && p.exists) {
+	if countTrue(p.revision != 0, p.absent, p.exists) > 1 {
 		return errors.New("client: a write takes at most one condition")
 	}
 	switch {

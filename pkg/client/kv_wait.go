@@ -30,20 +30,21 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 		_, err := c.roundTrip(attempt, endpoint, poll, new(atomic.Bool))
 		cancel()
 		failure, failed := errors.AsType[*Error](err)
-		switch {
-		// The node sent a value, so the revision differs. err is nil.
-		case !failed:
+		if !failed { // The node sent a value, so the revision differs. err is nil.
 			return err
-		// The key was deleted.
-		case failure.Code == CodeNotFound && revision != 0:
+		}
+		absent := failure.Code == CodeNotFound
+		if absent && revision != 0 { // The key was deleted.
 			return nil
-		case failure.Code != CodeNotFound && failure.Status != http.StatusNotModified:
+		}
+		unchanged := absent || failure.Status == http.StatusNotModified
+		if !unchanged {
 			if failure.Retryable && ctx.Err() == nil {
 				c.leaveAfterFailure(failure)
 			}
 			return err
-		// The key is unchanged, or still absent. Poll again.
-		case !sleep(ctx, time.Until(next)):
+		}
+		if !sleep(ctx, time.Until(next)) {
 			return &Error{Op: poll.describe(), Outcome: Rejected, Err: ctx.Err()}
 		}
 	}

@@ -128,8 +128,14 @@ func (c *Client) Entries(ctx context.Context, namespace string, o ListOptions) i
 		}
 		for count := 0; ; count++ {
 			entry, err := lines.readEntry(count)
-			// Stop at the end of the listing, when the caller stops, or after yielding an error.
-			if (entry == nil && err == nil) || !yield(entry, err) || err != nil {
+			if err != nil {
+				yield(nil, err)
+				return
+			}
+			if entry == nil { // The listing is complete.
+				return
+			}
+			if !yield(entry, nil) {
 				return
 			}
 		}

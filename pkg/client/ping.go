@@ -37,15 +37,19 @@ func (p *pingLimiter) shouldPing(index int, hedge, writes bool) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	now := time.Now()
-	// This is a token bucket, measured in time: each ping spends one pingInterval.
-	spent := max(p.refilledAt.Sub(now), 0)
-	if p.proxied[index] || (!hedge && spent > (pingBurst-1)*pingInterval) {
+	if p.proxied[index] {
 		return false
 	}
-	if !hedge {
-		p.refilledAt = now.Add(spent + pingInterval)
+	if hedge {
+		return true
 	}
+	// This is a token bucket, measured in time: each ping spends one pingInterval.
+	now := time.Now()
+	spent := max(p.refilledAt.Sub(now), 0)
+	if spent > (pingBurst-1)*pingInterval {
+		return false
+	}
+	p.refilledAt = now.Add(spent + pingInterval)
 	return true
 }
 

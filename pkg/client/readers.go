@@ -203,30 +203,41 @@ func (c *Client) WaitReaders(ctx context.Context, namespace string, o WaitReader
 	if o.Revision == 0 {
 		return 0, errors.New("client: WaitReaders needs a revision")
 	}
-	for lastErr := error(nil); ; {
-		// progress is a *ReadersError, so that it can be returned as the error if the wait fails. err means that
-		// the listing itself failed.
-		progress, err := c.readersProgress(ctx, namespace, o)
-		switch failure, ok := errors.AsType[*Error](err); {
-		case err == nil && progress.Rejected:
-			return progress.Accepted, progress
-		// No reader is behind or may be missing, and enough have accepted.
-		case err == nil && progress.Count == 0 && progress.Incomplete == "" && progress.Accepted >= progress.AtLeast:
-			return progress.Accepted, nil
-		case err == nil:
-			accepted, lastErr = progress.Accepted, progress
-		// The listing failed permanently.
-		case ctx.Err() == nil && (!ok || !failure.Retryable):
-			return accepted, err
-		// The listing failed temporarily, or ctx has ended. Keep this error, unless it only says that ctx has
-		// ended: an earlier error, or a node's error (with a Code), says more.
-		case ctx.Err() == nil, lastErr == nil, ok && failure.Code != "":
-			lastErr = err
+	var lastErr error // says why the wait hasn't succeeded yet
+	for {
+		// progress is a *ReadersError, so that it can be returned as the error if the wait fails.
+		progress, listErr := c.readersProgress(ctx, namespace, o)
+		failure, isRequestError := errors.AsType[*Error](listErr)
+		switch {
+		case listErr == nil:
+			accepted = progress.Accepted
+			if progress.Rejected {
+				return accepted, progress
+			}
+			if progress.allAccepted() {
+				return accepted, nil
+			}
+			lastErr = progress
+		case ctx.Err() != nil:
+			// Unless a node sent it, this error only says that ctx has ended. An earlier error says more.
+			fromNode := isRequestError && failure.Code != ""
+			if fromNode || lastErr == nil {
+				lastErr = listErr
+			}
+		case isRequestError && failure.Retryable:
+			lastErr = listErr
+		default:
+			return accepted, listErr
 		}
 		if !sleep(ctx, readersInterval) {
 			return accepted, fmt.Errorf("%w: %w", ctx.Err(), lastErr)
 		}
 	}
+}
+
+// allAccepted reports whether no reader is behind or may be missing, and enough have accepted.
+func (e *ReadersError) allAccepted() bool {
+	return e.Count == 0 && e.Incomplete == "" && e.Accepted >= e.AtLeast
 }
 
 // readersProgress lists the readers, and returns their progress in the form of a ReadersError, even if all have
@@ -237,21 +248,21 @@ func (c *Client) readersProgress(ctx context.Context, namespace string, o WaitRe
 	if err != nil {
 		return nil, err
 	}
-	// The accepted readers are all readers that haven't left, minus the page.Matching readers that are behind.
 	progress := &ReadersError{
 		Revision: o.Revision,
 		Count:    page.Matching,
 		AtLeast:  max(o.AtLeast, 1),
-		Accepted: -page.Matching,
 	}
 	if !page.Complete {
 		progress.Incomplete = cmp.Or(page.Incomplete, "the node gave no reason")
 	}
+	// The accepted readers are all readers that haven't left, minus the page.Matching readers that are behind.
 	for state, count := range page.Counts {
 		if state != ReaderLeaving {
 			progress.Accepted += count
 		}
 	}
+	progress.Accepted -= page.Matching
 	if o.IgnoreSilent {
 		progress.Count -= page.Counts[ReaderSilent]
 	}
@@ -264,15 +275,17 @@ func (c *Client) readersProgress(ctx context.Context, namespace string, o WaitRe
 		return progress, nil
 	}
 	// The first page may lack the rejecting readers, so list them separately, with the default page size.
-	list.State, list.Limit = ReaderRejected, 0
+	list.State = ReaderRejected
+	list.Limit = 0
 	if page, err = c.Readers(ctx, namespace, list); err != nil {
 		return nil, err
 	}
 	// Ignore rejections of earlier revisions, because this revision may be their fix.
-	if rejected := slices.DeleteFunc(page.Readers,
-		func(r Reader) bool { return r.Revision < o.Revision }); len(rejected) > 0 {
-		progress.Rejected, progress.Count, progress.Readers =
-			true, len(rejected), rejected[:min(len(rejected), maxNamedReaders)]
+	rejected := slices.DeleteFunc(page.Readers, func(r Reader) bool { return r.Revision < o.Revision })
+	if len(rejected) > 0 {
+		progress.Rejected = true
+		progress.Count = len(rejected)
+		progress.Readers = rejected[:min(len(rejected), maxNamedReaders)]
 	}
 	return progress, nil
 }

@@ -226,7 +226,8 @@ func (o RenderOptions) parseDocument(render call, reply *reply) (*Document, erro
 		Revision: revision,
 	}
 	if unchanged {
-		d.ETag, d.Bytes = render.header.Get("If-None-Match"), nil
+		d.ETag = render.header.Get("If-None-Match")
+		d.Bytes = nil
 	} else if d.ETag == "" {
 		d.ETag = contentETag(d.Bytes)
 	}
@@ -254,7 +255,8 @@ func (o RenderOptions) parseDocument(render call, reply *reply) (*Document, erro
 	if o.Channel != "" && release == "" && !unchanged {
 		return nil, reply.decodeError(render, errNoReleaseHeader)
 	}
-	d.Warnings, d.Channel = reply.header.Values("Conclave-Warning"), parseAdvice(reply.header.Get(adviceHeader))
+	d.Warnings = reply.header.Values("Conclave-Warning")
+	d.Channel = parseAdvice(reply.header.Get(adviceHeader))
 	return d, nil
 }
 

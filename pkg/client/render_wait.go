@@ -37,18 +37,10 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 	if o.Reader != "" {
 		poll.header.Set(readerHeader, o.Reader)
 	}
-	// A fixed revision or a release gets no long poll, and is read once per interval.
-	interval := renderWait
-	if !poll.query.Has("revision") && !poll.query.Has("release") {
-		poll.query.Set("wait", renderWait.String())
-		interval = time.Second // Limit the rate, in case a proxy responds without waiting.
-		if strings.HasPrefix(etag, contentETagPrefix) {
-			// A response came without an ETag, so the client computed this one from the content. The node
-			// doesn't know it and responds at once, so poll less often.
-			interval = max(interval, c.options.PauseMax)
-		}
-	}
-	for failures := 0; ; {
+	interval := c.prepareLongPoll(&poll, etag)
+
+	failures := 0
+	for {
 		next := time.Now().Add(interval)
 		document, err := c.pollRender(ctx, poll, o)
 		if errors.Is(err, errNotModified) || err == nil {
@@ -58,7 +50,8 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 			// for a caller that waits for it to exist.
 			pollErr := err
 			document, err = c.Render(ctx, namespace, o)
-			if err != nil && (etag != ETagAbsent || !errors.Is(err, CodeNotFound)) {
+			stillAbsent := etag == ETagAbsent && errors.Is(err, CodeNotFound)
+			if err != nil && !stillAbsent {
 				return nil, explainReread(ctx, pollErr, err)
 			}
 			next = time.Now().Add(c.backoff(failures, 0))
@@ -71,6 +64,22 @@ func (c *Client) WaitRender(ctx context.Context, namespace string, o RenderOptio
 			return nil, &Error{Op: poll.describe(), Outcome: Rejected, Err: ctx.Err()}
 		}
 	}
+}
+
+// prepareLongPoll makes a render request wait for a change, if it can. It returns the minimum time between two
+// such requests. etag names the caller's document.
+func (c *Client) prepareLongPoll(poll *call, etag string) (interval time.Duration) {
+	// A fixed revision or a release gets no long poll, and is read once per interval.
+	if poll.query.Has("revision") || poll.query.Has("release") {
+		return renderWait
+	}
+	poll.query.Set("wait", renderWait.String())
+	if strings.HasPrefix(etag, contentETagPrefix) {
+		// A response came without an ETag, so the client computed this one from the content. The node doesn't know
+		// it and responds at once, so poll less often.
+		return max(time.Second, c.options.PauseMax)
+	}
+	return time.Second // Limit the rate, in case a proxy responds without waiting.
 }
 
 // explainReread returns the error of the read that followed a failed long poll. If ctx ended

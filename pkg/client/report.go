@@ -77,16 +77,7 @@ func (c *Client) Poll(ctx context.Context, namespace string, o RenderOptions, v 
 	if err != nil || v.ETag == "" {
 		return c.Report(ctx, namespace, o, v)
 	}
-	// A fixed revision or a release gets no long poll, and is read once per interval.
-	interval := renderWait
-	if !poll.query.Has("revision") && !poll.query.Has("release") {
-		poll.query.Set("wait", renderWait.String())
-		interval = time.Second // Limit the rate, in case a proxy responds without waiting.
-		if strings.HasPrefix(v.ETag, contentETagPrefix) {
-			// The node can't wait on an ETag that the client computed.
-			interval = max(interval, c.options.PauseMax)
-		}
-	}
+	interval := c.prepareLongPoll(&poll, v.ETag)
 	next := time.Now().Add(interval)
 	document, pollErr := c.pollRender(ctx, poll, o)
 	// The long poll tried only one endpoint. Report fails over to the others.
@@ -135,7 +126,7 @@ const readerHeader = "Conclave-Reader"
 // CheckReaderName returns an error unless a name can identify a reader.
 func CheckReaderName(name string) error {
 	invalid := func(c rune) bool {
-		return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("._-:@/", c)
+		return !isASCIIAlphanumeric(c) && !strings.ContainsRune("._-:@/", c)
 	}
 	if name == "" || len(name) > 253 || strings.ContainsFunc(name, invalid) {
 		return errors.New("a reader's name must have 1 to 253 letters, digits and characters of . _ - : @ /")

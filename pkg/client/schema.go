@@ -62,7 +62,7 @@ func (c *Client) writeSchema(
 		return 0, err
 	}
 	setIdempotencyKey(write.header, o.IdempotencyKey)
-	return c.write(ctx, write, precondition{o.IfRevision, o.IfAbsent, o.IfExists})
+	return c.write(ctx, write, precondition{revision: o.IfRevision, absent: o.IfAbsent, exists: o.IfExists})
 }
 
 // Schema reads the schema of exactly this prefix. It returns ErrNotFound if the prefix has

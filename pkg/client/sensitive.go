@@ -53,8 +53,8 @@ func (s *Sensitive) Covers(namespace, key string) bool {
 	defer s.mu.Unlock()
 	for name := range s.names {
 		prefixNamespace, prefix, _ := strings.Cut(name, "/")
-		if name == access.AllSensitive ||
-			((namespace == "" || namespace == prefixNamespace) && strings.HasPrefix(key, prefix)) {
+		inNamespace := namespace == "" || namespace == prefixNamespace
+		if name == access.AllSensitive || (inNamespace && strings.HasPrefix(key, prefix)) {
 			return true
 		}
 	}

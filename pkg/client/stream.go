@@ -43,25 +43,15 @@ func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Dur
 		// An open stream outlives its attempt, so the attempt's context can cancel it only until this function
 		// returns.
 		s.context, s.cancel = context.WithCancelCause(ctx)
-		defer context.AfterFunc(attempt, func() { s.cancel(context.Cause(attempt)) })()
+		detach := context.AfterFunc(attempt, func() { s.cancel(context.Cause(attempt)) })
+		defer detach()
 		s.idleTimer = time.AfterFunc(idleTimeout, func() { s.cancel(errIdleTimeout) })
-		var err error
-		s.response, s.token, err = c.open(s.context, endpoint, call) //nolint:bodyclose // stream.close closes the body
-		if err == nil {
-			if err = checkStreamOrigin(call, s.response); err == nil {
-				return s, nil
-			}
-			err = &Error{
-				Op:        call.describe(),
-				Endpoint:  endpoint,
-				Status:    s.response.StatusCode,
-				Outcome:   Rejected,
-				Retryable: call.reconnects,
-				Err:       err,
-			}
+		if err := s.connect(c); err != nil {
+			err = s.explainIdleTimeout(err)
+			s.close()
+			return nil, err
 		}
-		defer s.close()
-		return nil, s.explainIdleTimeout(err)
+		return s, nil
 	}
 	s, err := f.run(ctx)
 	if err != nil {
@@ -70,6 +60,25 @@ func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Dur
 	s.idleTimer.Stop()
 	s.lines = bufio.NewReader(s.response.Body)
 	return s, nil
+}
+
+// connect sends the stream's request, and checks that the response comes from a node.
+func (s *stream) connect(c *Client) (err error) {
+	s.response, s.token, err = c.open(s.context, s.endpoint, s.call) //nolint:bodyclose // stream.close closes the body
+	if err != nil {
+		return err
+	}
+	if err := checkStreamOrigin(s.call, s.response); err != nil {
+		return &Error{
+			Op:        s.call.describe(),
+			Endpoint:  s.endpoint,
+			Status:    s.response.StatusCode,
+			Outcome:   Rejected,
+			Retryable: s.call.reconnects,
+			Err:       err,
+		}
+	}
+	return nil
 }
 
 // close ends the stream and releases its connection.
@@ -105,7 +114,7 @@ func (s *stream) readLine() ([]byte, error) {
 		switch {
 		case err == nil:
 			return bytes.TrimRight(line, "\r\n"), nil
-		case errors.Is(err, bufio.ErrBufferFull):
+		case errors.Is(err, bufio.ErrBufferFull): // The line continues.
 		case errors.Is(err, io.EOF) && len(line) == 0:
 			return nil, io.EOF
 		case errors.Is(err, io.EOF):

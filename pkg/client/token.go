@@ -38,7 +38,8 @@ type loadedToken struct {
 }
 
 func (s *tokenSource) init(o Options) (err error) {
-	s.load, s.loading = o.TokenFunc, make(chan struct{}, 1)
+	s.load = o.TokenFunc
+	s.loading = make(chan struct{}, 1)
 	first := new(loadedToken)
 	s.current.Store(first)
 	switch {
@@ -55,7 +56,11 @@ func (s *tokenSource) init(o Options) (err error) {
 // previous token, if there is one, instead of waiting.
 func (s *tokenSource) get(ctx context.Context) (*loadedToken, error) {
 	token := s.current.Load()
-	if s.load == nil || time.Now().Before(token.reloadAt) || (token.text != "" && len(s.loading) > 0) {
+	if s.load == nil || time.Now().Before(token.reloadAt) {
+		return token, nil
+	}
+	anotherCallIsLoading := len(s.loading) > 0
+	if anotherCallIsLoading && token.text != "" {
 		return token, nil
 	}
 	return s.reload(ctx, token)
@@ -89,7 +94,7 @@ func (s *tokenSource) reload(ctx context.Context, stale *loadedToken) (*loadedTo
 			return nil, err
 		}
 	}
-	token := &loadedToken{text, time.Now().Add(tokenReloadInterval)}
+	token := &loadedToken{text: text, reloadAt: time.Now().Add(tokenReloadInterval)}
 	s.current.Store(token)
 	return token, nil
 }
@@ -188,7 +193,8 @@ func (c *Client) handleUnauthenticated(call call, response *http.Response, failu
 	awaitsRenewal := failure.Cause == "expired" && (certificateRejected || c.tokens.load != nil)
 	// call.reconnects marks a watch that has been connected before. Besides an expiry, it waits out two causes
 	// that may pass by themselves: the credential isn't valid yet, or the node has no keys to verify it.
-	if call.reconnects && (awaitsRenewal || failure.Cause == "not_yet_valid" || failure.Cause == "no_keys") {
+	temporary := failure.Cause == "not_yet_valid" || failure.Cause == "no_keys"
+	if call.reconnects && (awaitsRenewal || temporary) {
 		failure.Retryable = true
 	}
 }

@@ -166,31 +166,28 @@ func (w *watch) runConnection(ctx context.Context) error {
 	began := time.Now()
 	lines, err := w.client.openStream(ctx, request, w.options.Patience)
 	if err == nil {
-		w.reconnectDelay, w.everConnected = defaultReconnectDelay, true
-		w.noteStaleness(began, provenStaleness(lines.response.Header))
-		err = w.read(lines)
-		lines.close()
-		w.forbiddenErr = nil
-		// The node ended the watch for lack of permission. Reconnect if there may be a newer credential.
-		if errors.Is(err, CodeForbidden) && w.renewCredential(ctx, lines.token) {
-			w.forbiddenErr = err
-			w.reconnectDelay = w.client.backoff(0, 0)
-			err = nil
-		}
+		err = w.consume(ctx, lines, began)
 	}
-	var failure *Error
-	// The first three cases end the watch. The others prepare the next connection.
-	switch {
-	case errors.Is(err, errStop):
+
+	// Decide whether the watch ends.
+	if errors.Is(err, errStop) {
 		return err
-	case ctx.Err() != nil:
+	}
+	if ctx.Err() != nil {
 		return fmt.Errorf("client: watch %s: %w", w.namespace, ctx.Err())
-	case err != nil && (!errors.As(err, &failure) || !failure.mayRetry(request)):
+	}
+	failure, isRequestError := errors.AsType[*Error](err)
+	retryable := isRequestError && failure.mayRetry(request)
+	if err != nil && !retryable {
 		// The reconnection had no valid credential either, so report why the watch ended.
 		if w.forbiddenErr != nil && errors.Is(err, CodeUnauthenticated) {
 			return w.forbiddenErr
 		}
 		return err
+	}
+
+	// Prepare the next connection.
+	switch {
 	case lines == nil: // No endpoint accepted the watch.
 		w.reconnectDelay = w.client.options.PauseMax
 	// The stream broke, or its member is stale. Both leaveMember and avoid prefer the next endpoint. A single
@@ -206,6 +203,28 @@ func (w *watch) runConnection(ctx context.Context) error {
 		w.client.options.OnRetry(failure, w.reconnectDelay)
 	}
 	sleep(ctx, min(w.reconnectDelay, w.client.options.PauseMax))
+	return nil
+}
+
+// consume delivers the events of a connection that was requested at began, and closes it. It returns nil if the
+// node ended the connection in an orderly way, or if a renewed credential may let the watch continue.
+func (w *watch) consume(ctx context.Context, lines *stream, began time.Time) error {
+	w.reconnectDelay = defaultReconnectDelay
+	w.everConnected = true
+	w.noteStaleness(began, provenStaleness(lines.response.Header))
+	err := w.read(lines)
+	lines.close()
+
+	w.forbiddenErr = nil
+	if !errors.Is(err, CodeForbidden) {
+		return err
+	}
+	// The node ended the watch for lack of permission. Reconnect if there may be a newer credential.
+	if mayBeRenewed := w.renewCredential(ctx, lines.token); !mayBeRenewed {
+		return err
+	}
+	w.forbiddenErr = err
+	w.reconnectDelay = w.client.backoff(0, 0)
 	return nil
 }
 
@@ -296,38 +315,54 @@ func (w *watch) handleEvent(event *serverEvent, lines *stream) (done bool, err e
 	case EventChange:
 		return false, w.handleChange(event, changes, lines)
 	case EventSync, EventBookmark:
-		if w.initialKeysIncomplete && event.kind == string(EventBookmark) {
-			return false, nil // A watch can't resume in the middle of the initial keys.
-		}
-		if body.StalenessMillis != nil {
-			w.noteStaleness(time.Now(), stalenessOf(*body.StalenessMillis))
-		}
-		// cursorTime must describe the cursor's revision. Replace it if the cursor advances, or if the event has
-		// a time for the same revision.
-		if body.Revision > w.cursor || (body.Revision == w.cursor && event.time != "") {
-			w.cursorTime = event.time
-		}
-		w.initialKeysIncomplete, w.hasCursor, w.cursor = false, true, max(w.cursor, body.Revision)
-		return false, w.deliver(&Event{Kind: EventKind(event.kind), Revision: w.cursor})
+		return false, w.handleProgress(event, body.Revision, body.StalenessMillis)
 	case EventResync:
-		// The node can't continue from the cursor. Only a caller that asked for the initial keys can start over.
-		if !w.options.Initial {
-			title := "The next revision is pruned"
-			// If the node's history reaches back to the cursor, pruning isn't the cause: the cursor is of
-			// another store.
-			if body.OldestRevision <= w.cursor {
-				title = "The store was replaced, and the watch can't continue; read the keys again"
-			}
-			return true, &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Code: CodePruned, Outcome: Rejected,
-				Title: title, OldestRevision: body.OldestRevision}
-		}
-		// Start again without a cursor. initialKeysIncomplete makes the next connection deliver EventResync.
-		w.hasCursor, w.cursor, w.cursorTime, w.initialKeysIncomplete = false, 0, "", true
-		return true, nil
+		return true, w.handleResync(body.OldestRevision, lines)
 	case "bye":
 		return true, w.handleBye(body.Reason, time.Duration(body.ReconnectAfterMs)*time.Millisecond, lines)
 	}
 	return false, nil // Ignore unknown kinds of event, which a later version may send.
+}
+
+// handleProgress handles a sync or a bookmark, which both say that the node has sent everything up to revision.
+// stalenessMillis is nil if the node didn't report it.
+func (w *watch) handleProgress(event *serverEvent, revision uint64, stalenessMillis *uint64) error {
+	if w.initialKeysIncomplete && event.kind == string(EventBookmark) {
+		return nil // A watch can't resume in the middle of the initial keys.
+	}
+	if stalenessMillis != nil {
+		w.noteStaleness(time.Now(), stalenessOf(*stalenessMillis))
+	}
+	// cursorTime must describe the cursor's revision. Replace it if the cursor advances, or if the event has
+	// a time for the same revision.
+	if revision > w.cursor || (revision == w.cursor && event.time != "") {
+		w.cursorTime = event.time
+	}
+	w.initialKeysIncomplete = false
+	w.hasCursor = true
+	w.cursor = max(w.cursor, revision)
+	return w.deliver(&Event{Kind: EventKind(event.kind), Revision: w.cursor})
+}
+
+// handleResync handles a node's notice that it can't continue from the cursor. Only a caller that asked for the
+// initial keys can start over. oldestRevision is the start of the node's history.
+func (w *watch) handleResync(oldestRevision uint64, lines *stream) error {
+	if !w.options.Initial {
+		title := "The next revision is pruned"
+		// If the node's history reaches back to the cursor, pruning isn't the cause: the cursor is of
+		// another store.
+		if oldestRevision <= w.cursor {
+			title = "The store was replaced, and the watch can't continue; read the keys again"
+		}
+		return &Error{Op: lines.call.describe(), Endpoint: lines.endpoint, Code: CodePruned, Outcome: Rejected,
+			Title: title, OldestRevision: oldestRevision}
+	}
+	// Start again without a cursor. initialKeysIncomplete makes the next connection deliver EventResync.
+	w.hasCursor = false
+	w.cursor = 0
+	w.cursorTime = ""
+	w.initialKeysIncomplete = true
+	return nil
 }
 
 // handleBye handles the "bye" event, with which a node closes a watch. It sets the delay before the next
@@ -362,7 +397,9 @@ func (w *watch) handleChange(event *serverEvent, changes []Change, lines *stream
 		if w.hasCursor && revision <= w.cursor {
 			return nil // The caller already has this revision.
 		}
-		w.hasCursor, w.cursor, w.cursorTime = true, revision, event.time
+		w.hasCursor = true
+		w.cursor = revision
+		w.cursorTime = event.time
 	} else {
 		// An event without an ID is a part of the initial keys.
 		w.initialKeysIncomplete = true

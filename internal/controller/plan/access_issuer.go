@@ -52,6 +52,77 @@ type KeySetRead struct {
 	APIAudiences []string
 }
 
+// IdentityUpdate returns the next change that brings the wanted keys to the members. There are two stages:
+//
+//   - If the identity Secret needs a write, it returns only that Secret.
+//   - Otherwise it returns the pods whose member hasn't loaded the Secret's content. The caller puts secretHash
+//     in their AnnotationIdentity, because a kubelet refreshes a changed pod's volumes at once.
+//
+// It returns nothing while the cluster is paused or its spec is invalid.
+func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []string, secretHash string) {
+	ring := wantedKeyring(o)
+	provider, _ := wantedProvider(o, ring)
+	// With no keys, and no OIDC provider in the spec or the Secret, there is nothing to write or remove.
+	empty := len(ring.keys) == 0 && provider == nil && ring.provider == nil
+	if empty || !mayWriteIdentitySecret(o) {
+		return nil, nil, ""
+	}
+
+	wanted := wantedIdentitySecret(o, ring, provider)
+	if live := o.Issuer.Secret; live == nil || o.needsApply(wanted, live) {
+		return wanted, nil, ""
+	}
+
+	secretHash = AppliedHash(wanted)
+	for _, member := range runningMembers(o, plan) {
+		pod := o.Pods[member.Name]
+		if pod == nil || member.Access == nil {
+			continue
+		}
+		loaded := ring.isLoadedBy(member.Access) && !lacksProvider(member, provider)
+		annotated := pod.Annotations[v1.AnnotationIdentity] == secretHash
+		if !loaded && !annotated {
+			stalePods = append(stalePods, pod.Name)
+		}
+	}
+	return nil, stalePods, secretHash
+}
+
+// mayWriteIdentitySecret reports whether the cluster needs the identity Secret, and the operator may write it now.
+func mayWriteIdentitySecret(o *Observed) bool {
+	if !o.UsesIdentity() || o.isPaused() {
+		return false
+	}
+	exists := o.Owned[OwnedKey(&corev1.Secret{}, resources.IdentitySecretName(o.Cluster.Name))] != nil
+	ours := o.Issuer.Secret != nil
+	if exists && !ours {
+		return false // Never overwrite another owner's Secret.
+	}
+	return len(o.Cluster.Validate()) == 0
+}
+
+// wantedIdentitySecret builds the identity Secret. provider is the OIDC provider at which people sign in, or nil.
+func wantedIdentitySecret(o *Observed, ring keyring, provider *admin.OIDC) *corev1.Secret {
+	file := admin.IdentityFile{
+		Audience:                audience(o),
+		Issuers:                 ring.issuers,
+		TokenLifetimeMaxSeconds: tokenLifetimeSeconds(o),
+		PlaintextTokens:         string(ptr.Deref(accessSpec(o).PlaintextTokens, "")),
+		OIDC:                    provider,
+	}
+	// Ignore an unsafe spec.access.audience, so that new keys still arrive. IdentityReady reports the problem.
+	if isAudienceUnsafe(o, ring) {
+		file.Audience = defaultAudience(o)
+	}
+	for _, id := range sortedNames(ring.keys) {
+		file.Keys = append(file.Keys, ring.keys[id])
+	}
+	// Members read file. The marshaled ring is the operator's own record of when keys were withdrawn.
+	secret := resources.IdentitySecret(resources.Input{Cluster: o.Cluster}, mustMarshal(file), mustMarshal(ring))
+	setAppliedHash(secret)
+	return secret
+}
+
 // UsesIdentity reports whether members verify ServiceAccount tokens. They start when spec.access is set, and an
 // annotation records that. They continue after spec.access is removed, because the store still enforces its
 // rules, and clients must still prove who they are.
@@ -71,17 +142,25 @@ func KeySetDue(o *Observed, last KeySetRead) bool {
 			return true
 		}
 	}
-	return age >= keySetInterval || last.ReadError != "" || !pendingKeyDropTime(o, readKeyring(o.Issuer.Secret)).IsZero()
+	if age >= keySetInterval || last.ReadError != "" {
+		return true
+	}
+	dropTime := pendingKeyDropTime(o, readKeyring(o.Issuer.Secret))
+	return !dropTime.IsZero()
 }
 
 // pendingKeyDropTime returns spec.access.withdrawnKeysDroppedTime, by which an admin ends the grace period of
 // withdrawn keys early. It returns the zero time if the field is unset, lies in the future, or was already
 // applied (ring.Dropped).
 func pendingKeyDropTime(o *Observed, ring keyring) time.Time {
-	if at := accessSpec(o).WithdrawnKeysDroppedTime; at != nil && !at.After(o.Now) && !ring.Dropped.Equal(at.Time) {
-		return at.UTC()
+	requested := accessSpec(o).WithdrawnKeysDroppedTime
+	if requested == nil || requested.After(o.Now) {
+		return time.Time{}
 	}
-	return time.Time{}
+	if ring.Dropped.Equal(requested.Time) {
+		return time.Time{} // This request was already applied.
+	}
+	return requested.UTC()
 }
 
 func tokenLifetimeSeconds(o *Observed) int64 {
@@ -99,18 +178,25 @@ func defaultAudience(o *Observed) string { return o.Cluster.Name + "." + o.Clust
 // those in the Secret whose grace period still runs. Until a read of the issuer succeeds, the Secret's keys stay
 // as they are.
 func wantedKeyring(o *Observed) keyring {
-	ring, set := readKeyring(o.Issuer.Secret), o.Issuer.KeySet
-	if len(set.Keys) == 0 {
-		return ring
+	stored := readKeyring(o.Issuer.Secret)
+	published := o.Issuer.KeySet
+	if len(published.Keys) == 0 {
+		return stored
 	}
-	grace := withdrawnKeyGrace
-	// Drop the withdrawn keys only on a fresh key set that was read after the request. An older set may still
-	// list the key that the admin wants gone.
-	if at := pendingKeyDropTime(o, ring); !at.IsZero() && !set.At.Before(at) && o.Now.Sub(set.At) < keySetIntervalMin {
-		grace, ring.Dropped = 0, at
+	keyGrace := withdrawnKeyGrace
+	if dropTime := pendingKeyDropTime(o, stored); !dropTime.IsZero() {
+		// Drop the withdrawn keys only on a fresh key set that was read after the request. An older set may still
+		// list the key that the admin wants gone.
+		readAfterRequest := !published.At.Before(dropTime)
+		fresh := o.Now.Sub(published.At) < keySetIntervalMin
+		if readAfterRequest && fresh {
+			keyGrace = 0
+			stored.Dropped = dropTime
+		}
 	}
-	// The last argument keeps a former issuer trusted until all its tokens have expired.
-	return ring.withKeySet(set, grace, time.Duration(tokenLifetimeSeconds(o))*time.Second)
+	// A former issuer stays trusted until all its tokens have expired.
+	issuerGrace := time.Duration(tokenLifetimeSeconds(o)) * time.Second
+	return stored.withKeySet(published, keyGrace, issuerGrace)
 }
 
 // isAudienceUnsafe reports whether members would accept tokens that are meant for the API server.
@@ -119,56 +205,6 @@ func wantedKeyring(o *Observed) keyring {
 func isAudienceUnsafe(o *Observed, ring keyring) bool {
 	return slices.Contains(o.Issuer.APIAudiences, audience(o)) ||
 		slices.ContainsFunc(ring.issuers, func(issuer admin.Issuer) bool { return issuer.Name == audience(o) })
-}
-
-// IdentityUpdate returns the next change that brings the wanted keys to the members. There are two stages:
-//
-//   - If the identity Secret needs a write, it returns only that Secret.
-//   - Otherwise it returns the pods whose member hasn't loaded the Secret's content. The caller puts secretHash
-//     in their AnnotationIdentity, because a kubelet refreshes a changed pod's volumes at once.
-//
-// It returns nothing while the cluster is paused or its spec is invalid.
-func IdentityUpdate(o *Observed, plan Plan) (secret *corev1.Secret, stalePods []string, secretHash string) {
-	ring, live := wantedKeyring(o), o.Issuer.Secret
-	// live is also nil if the Secret exists, but isn't this RaftCluster's. The operator must not overwrite it
-	// then.
-	hasOtherOwner := live == nil &&
-		o.Owned[OwnedKey(&corev1.Secret{}, resources.IdentitySecretName(o.Cluster.Name))] != nil
-	// provider is the OIDC provider at which people sign in, and ring.provider the one in the Secret now. With
-	// neither of them and no keys, there is nothing to write or remove.
-	provider, _ := wantedProvider(o, ring)
-	if !o.UsesIdentity() || hasOtherOwner || (len(ring.keys) == 0 && provider == nil && ring.provider == nil) ||
-		o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused || len(o.Cluster.Validate()) > 0 {
-		return nil, nil, ""
-	}
-	file := admin.IdentityFile{
-		Audience: audience(o), Issuers: ring.issuers, TokenLifetimeMaxSeconds: tokenLifetimeSeconds(o),
-		PlaintextTokens: string(ptr.Deref(accessSpec(o).PlaintextTokens, "")), OIDC: provider,
-	}
-	// Ignore an unsafe spec.access.audience, so that new keys still arrive. IdentityReady reports the problem.
-	if isAudienceUnsafe(o, ring) {
-		file.Audience = defaultAudience(o)
-	}
-	for _, id := range sortedNames(ring.keys) {
-		file.Keys = append(file.Keys, ring.keys[id])
-	}
-	// Members read file. The marshaled ring is the operator's own record of when keys were withdrawn.
-	secret = resources.IdentitySecret(resources.Input{Cluster: o.Cluster}, mustMarshal(file), mustMarshal(ring))
-	setAppliedHash(secret)
-	// An admission webhook may alter the Secret. If live is what the last apply produced, another apply is
-	// futile.
-	if live == nil || (!IsUpToDate(secret, live) && !o.isLastApplyResult(secret, live)) {
-		return secret, nil, ""
-	}
-	secretHash = AppliedHash(secret)
-	for _, member := range runningMembers(o, plan) {
-		pod := o.Pods[member.Name]
-		if pod != nil && member.Access != nil && (!ring.isLoadedBy(member.Access) || lacksProvider(member, provider)) &&
-			pod.Annotations[v1.AnnotationIdentity] != secretHash {
-			stalePods = append(stalePods, pod.Name)
-		}
-	}
-	return nil, stalePods, secretHash
 }
 
 func mustMarshal(value any) []byte {
@@ -186,7 +222,7 @@ func identityReady(o *Observed, plan Plan) metav1.Condition {
 	switch {
 	case why.Reason == v1.ReasonIdentityUnknown:
 		ready.Status = metav1.ConditionUnknown
-	case why.Reason == v1.ReasonKeysPending && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
+	case why.Reason == v1.ReasonKeysPending && o.isPaused():
 		return whilePaused(ready, why.Reason)
 	}
 	return ready
@@ -194,7 +230,9 @@ func identityReady(o *Observed, plan Plan) metav1.Condition {
 
 // explainIdentity returns the reason and message of IdentityReady.
 func explainIdentity(o *Observed, plan Plan) explanation {
-	ring, members, secret := wantedKeyring(o), runningMembers(o, plan), resources.IdentitySecretName(o.Cluster.Name)
+	ring := wantedKeyring(o)
+	members := runningMembers(o, plan)
+	secret := resources.IdentitySecretName(o.Cluster.Name)
 	switch {
 	case o.Issuer.ReadError != "":
 		return explainf(v1.ReasonKeysUnavailable, "the operator can't read the signing keys, so members keep those they have: %s",

@@ -41,7 +41,8 @@ func initialAccessMode(o *Observed, id identity) string {
 	mode := wantedMode(o)
 	// A new RaftCluster on an earlier cluster's PVCs is bootstrapped too. It doesn't count as running, because
 	// it has no ConfigMap, StatefulSet or recorded member yet.
-	if running := id.bootstrapped && len(ownedConfigMapAndSet(o))+len(o.Cluster.Status.Members) > 0; running {
+	existedBefore := len(ownedConfigMapAndSet(o)) > 0 || len(o.Cluster.Status.Members) > 0
+	if id.bootstrapped && existedBefore {
 		before := recordedAnnotation(o, v1.AnnotationInitialAccessMode)
 		if before == "" {
 			return ""
@@ -57,34 +58,42 @@ func initialAccessMode(o *Observed, id identity) string {
 // planAccess returns the step that spec.access.mode needs now, if any, and the
 // reason and message of AccessGuarded.
 func planAccess(o *Observed, plan Plan) (Step, explanation) {
-	leader, mode := plan.view.leader, wantedMode(o)
+	leader := plan.view.leader
+	mode := wantedMode(o)
 	restricts := mode != "" && mode != modeOpen
-	switch {
-	case leader == nil:
+	if leader == nil {
 		return nil, explainf(v1.ReasonAccessUnknown, "no leader reports the access modes")
-	case (leader.Access == nil || leader.Store == nil) && restricts:
-		return nil, explainf(v1.ReasonAccessUnsupported, "the store is open: the leader runs version %q, which has no access control. Upgrade spec.image",
-			leader.Version)
-	case leader.Access == nil || leader.Store == nil:
+	}
+	if leader.Access == nil || leader.Store == nil {
+		if restricts {
+			return nil, explainf(v1.ReasonAccessUnsupported, "the store is open: the leader runs version %q, which has no access control. Upgrade spec.image",
+				leader.Version)
+		}
 		return nil, describeModes(o, &admin.Access{DefaultMode: modeOpen})
 	}
-	// Nothing needs to change if the spec sets no mode, or the mode that is in force. That is the store's own
-	// minimum or, until it has one, the leader's initial mode.
-	if mode == "" || mode == cmp.Or(leader.Access.MinimumMode, leader.Access.InitialMode, modeOpen) {
+	// The leader's initial mode is in force until the store has its own minimum.
+	modeInForce := cmp.Or(leader.Access.MinimumMode, leader.Access.InitialMode, modeOpen)
+	if mode == "" || mode == modeInForce {
 		why := describeModes(o, leader.Access)
 		if restricts && leader.Store.FeatureLevel < accessLevel {
 			why.Message += ". To store rules, set spec.store.featureLevel to 3"
 		}
 		return nil, why
 	}
+	return planModeChange(o, plan, mode)
+}
+
+// planModeChange returns the step that makes the leader set a new minimum access mode, unless that must wait.
+func planModeChange(o *Observed, plan Plan, mode string) (Step, explanation) {
+	leader := plan.view.leader
+	if leader.Store.FeatureLevel < accessLevel {
+		return nil, explainf(v1.ReasonFeatureLevelTooLow, "spec.access.mode has no effect at feature level %d. Set spec.store.featureLevel to %d; older releases then can't run the store",
+			leader.Store.FeatureLevel, accessLevel)
+	}
 	// A member without the signing keys can't verify ServiceAccount tokens. So a mode other than open waits for
 	// the rolling update that delivers the keys.
 	lacksKeys := func(status *admin.Status) bool { return status.Access == nil || len(status.Access.KeyIDs) == 0 }
-	switch {
-	case leader.Store.FeatureLevel < accessLevel:
-		return nil, explainf(v1.ReasonFeatureLevelTooLow, "spec.access.mode has no effect at feature level %d. Set spec.store.featureLevel to %d; older releases then can't run the store",
-			leader.Store.FeatureLevel, accessLevel)
-	case restricts && !plan.update.done && slices.ContainsFunc(runningMembers(o, plan), lacksKeys):
+	if mode != modeOpen && !plan.update.done && slices.ContainsFunc(runningMembers(o, plan), lacksKeys) {
 		return nil, explainf(v1.ReasonAccessPending, "spec.access.mode waits for the rollout that gives every member the signing keys")
 	}
 	change := admin.StoreChange{AccessMode: mode}
@@ -99,7 +108,7 @@ func planAccess(o *Observed, plan Plan) (Step, explanation) {
 			return nil, why
 		}
 	}
-	return ChangeStore{leader.Name, change}, why
+	return ChangeStore{Leader: leader.Name, StoreChange: change}, why
 }
 
 // describeModes reports the weakest mode in the store.
@@ -128,7 +137,8 @@ func (p Plan) configureAccess(o *Observed) Plan {
 		return p
 	}
 	if step, _ := planAccess(o, p); step != nil {
-		p.Step, p.RequeueAfter = step, RequeueAfterStep
+		p.Step = step
+		p.RequeueAfter = RequeueAfterStep
 		if p.Settled {
 			p.Settled, p.Why = false, step.info(o).why
 		}
@@ -143,7 +153,7 @@ func accessGuarded(o *Observed, plan Plan) metav1.Condition {
 	switch {
 	case why.Reason == v1.ReasonAccessUnknown:
 		guarded.Status = metav1.ConditionUnknown
-	case why.Reason == v1.ReasonAccessPending && o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
+	case why.Reason == v1.ReasonAccessPending && o.isPaused():
 		return whilePaused(guarded, why.Reason)
 	}
 	return guarded

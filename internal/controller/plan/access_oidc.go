@@ -58,7 +58,7 @@ func lacksProvider(member *admin.Status, provider *admin.OIDC) bool {
 func signInProblem(o *Observed, ring keyring, members []*admin.Status) explanation {
 	provider, problem := wantedProvider(o, ring)
 	if problem != "" {
-		return explanation{v1.ReasonSignInUnavailable, problem}
+		return explanation{Reason: v1.ReasonSignInUnavailable, Message: problem}
 	}
 	for _, member := range members {
 		switch loaded := member.Access.SignIn; {

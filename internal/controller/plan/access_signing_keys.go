@@ -45,7 +45,11 @@ func keysByID(keys []json.RawMessage) map[string]json.RawMessage {
 	byID := map[string]json.RawMessage{}
 	for _, raw := range keys {
 		var key struct{ Kid, Use string }
-		if json.Unmarshal(raw, &key) == nil && key.Kid != "" && (key.Use == "sig" || key.Use == "") {
+		if err := json.Unmarshal(raw, &key); err != nil {
+			continue
+		}
+		forSigning := key.Use == "sig" || key.Use == ""
+		if key.Kid != "" && forSigning {
 			byID[key.Kid] = raw
 		}
 	}
@@ -77,7 +81,9 @@ func readKeyring(secret *corev1.Secret) keyring {
 	if json.Unmarshal(secret.Data[resources.IdentityStateKey], &ring) != nil {
 		ring = keyring{}
 	}
-	ring.issuers, ring.keys, ring.provider = file.Issuers, keysByID(file.Keys), file.OIDC
+	ring.issuers = file.Issuers
+	ring.keys = keysByID(file.Keys)
+	ring.provider = file.OIDC
 	// A Secret from 0.2.0 doesn't say which key belongs to which issuer, so every key counts for
 	// every issuer.
 	if !slices.ContainsFunc(ring.issuers, func(issuer admin.Issuer) bool { return len(issuer.KeyIDs) > 0 }) {
@@ -115,7 +121,8 @@ func (r keyring) withKeySet(set KeySet, keyGrace, issuerGrace time.Duration) key
 			since = at
 		}
 		if set.Keys[id] == nil && at.Sub(since) < keyGrace && len(next.keys) < keysMax {
-			next.keys[id], next.Withdrawn[id] = r.keys[id], since
+			next.keys[id] = r.keys[id]
+			next.Withdrawn[id] = since
 		}
 	}
 	next.assignKeysToIssuers(r.issuers, set)
@@ -127,11 +134,10 @@ func (r keyring) withKeySet(set KeySet, keyGrace, issuerGrace time.Duration) key
 func (r keyring) assignKeysToIssuers(before []admin.Issuer, set KeySet) {
 	for i, issuer := range r.issuers {
 		oldIndex := slices.IndexFunc(before, func(old admin.Issuer) bool { return old.Name == issuer.Name })
-		// Drop a key if the new set doesn't list it for this issuer, and the issuer didn't have it before
-		// either. oldIndex is negative for a new issuer.
 		r.issuers[i].KeyIDs = slices.DeleteFunc(sortedNames(r.keys), func(id string) bool {
-			return (issuer.Name != set.Issuer || set.Keys[id] == nil) &&
-				(oldIndex < 0 || !slices.Contains(before[oldIndex].KeyIDs, id))
+			publishedNow := issuer.Name == set.Issuer && set.Keys[id] != nil
+			publishedBefore := oldIndex >= 0 && slices.Contains(before[oldIndex].KeyIDs, id)
+			return !publishedNow && !publishedBefore
 		})
 	}
 }

@@ -35,7 +35,7 @@ func (o *Observed) cronJob() (own *batchv1.CronJob, foreign bool) {
 // BackupChange returns the change that the CronJob needs.
 func BackupChange(o *Observed, plan Plan) JobChange {
 	live, foreign := o.cronJob()
-	switch leader := plan.view.leader; {
+	switch {
 	// plan.input is zero while the plan is paused or blocked.
 	case plan.input.Cluster == nil || foreign || o.Backups.Error != "":
 		return JobChange{}
@@ -43,17 +43,25 @@ func BackupChange(o *Observed, plan Plan) JobChange {
 		return JobChange{Delete: live}
 	case o.Cluster.Spec.Backup == nil:
 		return JobChange{}
-	// The CronJob's creation waits for two things. First, the members must accept the Job's token: the leader's
-	// release has backups, which came with access control, and the rolling update that mounts the token is done.
-	// Second, status.backup must be set. If spec.backup is removed later, only that field makes the operator
-	// look for the CronJob and delete it.
-	case live == nil && (leader == nil || leader.Access == nil || !plan.update.done || o.Cluster.Status.Backup == nil):
+	case live == nil && !mayCreateCronJob(o, plan):
 		return JobChange{}
 	}
 	if changed := changedObjects(o, []Object{resources.BackupCronJob(plan.input)}); len(changed) > 0 {
 		return JobChange{Apply: changed[0]}
 	}
 	return JobChange{}
+}
+
+// mayCreateCronJob reports whether the cluster is ready for its first backup.
+func mayCreateCronJob(o *Observed, plan Plan) bool {
+	if leader := plan.view.leader; leader == nil || leader.Access == nil {
+		return false // The leader's release must have backups, which came with access control.
+	}
+	if !plan.update.done {
+		return false // Members accept the Job's token only after the rolling update that mounts it.
+	}
+	// If spec.backup is removed later, only status.backup makes the operator look for the CronJob and delete it.
+	return o.Cluster.Status.Backup != nil
 }
 
 // backupStatus returns status.backup. It keeps the last good backup after that backup's pod is gone. It returns
@@ -81,7 +89,8 @@ func backupsCurrent(o *Observed, plan Plan) metav1.Condition {
 // backupBlocker explains why no CronJob takes the backups that the spec asks for, or returns the zero value.
 func backupBlocker(o *Observed, plan Plan) explanation {
 	live, foreign := o.cronJob()
-	name, schedule := resources.Backup.Name(o.Cluster.Name), o.Cluster.Spec.Backup.Schedule
+	name := resources.Backup.Name(o.Cluster.Name)
+	schedule := o.Cluster.Spec.Backup.Schedule
 	switch leader := plan.view.leader; {
 	case o.Backups.Error != "":
 		return explainf(v1.ReasonBackupNotScheduled, "the operator can't maintain CronJob %s: %s", name, o.Backups.Error)
@@ -102,7 +111,8 @@ func backupBlocker(o *Observed, plan Plan) explanation {
 // explainBackups returns the reason and message of BackupsCurrent, from the runs of an existing CronJob.
 func explainBackups(o *Observed) explanation {
 	live, _ := o.cronJob()
-	last, schedule := backupStatus(o), o.Cluster.Spec.Backup.Schedule
+	last := backupStatus(o)
+	schedule := o.Cluster.Spec.Backup.Schedule
 	// since is the time of the last good backup or, without one, of the CronJob's creation. Earlier failures
 	// don't count.
 	since := last.Time
@@ -111,7 +121,7 @@ func explainBackups(o *Observed) explanation {
 	}
 	for _, job := range slices.Backward(o.Backups.Jobs) {
 		if why := o.Backups.failure(&job); why != "" && !job.CreationTimestamp.Before(&since) {
-			return explanation{v1.ReasonBackupFailed, why}
+			return explanation{Reason: v1.ReasonBackupFailed, Message: why}
 		}
 	}
 	timestamp := since.UTC().Format(time.RFC3339)

@@ -57,10 +57,13 @@ func (j Jobs) newestBackup(o *Observed, known *v1.BackupStatus) *v1.BackupStatus
 	newest := cmp.Or(known.DeepCopy(), &v1.BackupStatus{})
 	for i := range j.Pods {
 		pod := &j.Pods[i]
-		var result admin.BackupResult
 		ended := jobContainer(pod).Terminated
-		if ended == nil || ended.ExitCode != 0 || pod.CreationTimestamp.Before(&o.Cluster.CreationTimestamp) ||
-			json.Unmarshal([]byte(ended.Message), &result) != nil {
+		succeeded := ended != nil && ended.ExitCode == 0
+		if !succeeded || pod.CreationTimestamp.Before(&o.Cluster.CreationTimestamp) {
+			continue
+		}
+		var result admin.BackupResult
+		if err := json.Unmarshal([]byte(ended.Message), &result); err != nil {
 			continue
 		}
 		if at := metav1.NewTime(result.Time).Rfc3339Copy(); result.Name != "" && !at.Before(&newest.Time) {

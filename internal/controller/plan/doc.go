@@ -6,16 +6,16 @@
 // this. Only the new certificates from [NextSecrets] are random. internal/controller
 // observes, calls this package and takes the step.
 //
-//	plan.go, steps.go               the order of all decisions, and the steps that they return
-//	observed*.go                    the input, and what it shows about pods and members
-//	cluster_identity.go             which Raft cluster the objects belong to
-//	objects*.go, tls_*.go           owned objects and certificates
-//	membership*.go, recovery.go     scaling, member replacement and recovery from quorum loss
-//	rolling_update*.go, upgrade.go  pod restarts, and which image the members run
-//	volumes*.go                     PVCs
-//	store_*.go, access_*.go         the store's settings, limits, encryption and access control
-//	backup*.go, restore*.go         backups and restores
-//	status*.go                      what users see
+//	plan.go, steps.go                the order of all decisions, and the steps that they return
+//	observed*.go                     the input, and what it shows about pods and members
+//	cluster_identity*.go             which Raft cluster the objects belong to
+//	objects*.go, tls_*.go            owned objects and certificates
+//	membership*.go, recovery*.go     scaling, member replacement and recovery from quorum loss
+//	rolling_update*.go, upgrade*.go  pod restarts, and which image the members run
+//	volumes*.go                      PVCs
+//	store_*.go, access_*.go          the store's settings, limits, encryption and access control
+//	backup*.go, restore*.go          backups and restores
+//	status*.go                       what users see
 //
 // # Adding a step
 //

@@ -1,10 +1,7 @@
 package plan
 
 import (
-	"cmp"
 	"slices"
-
-	corev1 "k8s.io/api/core/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
@@ -19,8 +16,8 @@ import (
 
 // memberAction is the next action on the membership: an operation to record in the status, and at most one step.
 type memberAction struct {
-	// The embedded reason and message are for MembershipStable, which is True if stable is set.
-	explanation
+	// why is the reason and message of MembershipStable, which is True if stable is set.
+	why    explanation
 	stable bool
 	// stalled means that a person must act first.
 	stalled bool
@@ -40,7 +37,7 @@ type memberAction struct {
 // and the action's own step follows in a later reconcile.
 func (m memberAction) nextStep(recordedOp *v1.Operation) Step {
 	if !SameOperation(m.operation, recordedOp) {
-		return WriteOperation{m.operation}
+		return WriteOperation{Operation: m.operation}
 	}
 	return m.step
 }
@@ -63,17 +60,18 @@ type membershipPlanner struct {
 // planMembership returns the next action towards the membership that the spec asks for. It relies only
 // on the leader's committed membership, the members' own reports, the pods and PVCs, and the
 // recorded operation.
-func planMembership(o *Observed, id identity, v raftView) memberAction {
-	if next, ok := planRecovery(o, id, v); ok {
+func planMembership(o *Observed, id identity, view raftView) memberAction {
+	if next, ok := planRecovery(o, id, view); ok {
 		return next
 	}
-	p := membershipPlanner{o: o, id: id, view: v, wantedPods: o.Cluster.Spec.Replicas}
+	p := membershipPlanner{o: o, id: id, view: view, wantedPods: o.Cluster.Spec.Replicas}
 	operation := o.Cluster.Status.Operation
-	if why := v.changeBlockedReason(); why != "" {
-		return memberAction{explanation: explainf(v1.ReasonMembershipUnknown, "%s", why), operation: operation}
+	if why := view.changeBlockedReason(); why != "" {
+		return memberAction{why: explainf(v1.ReasonMembershipUnknown, "%s", why), operation: operation}
 	}
 	next := p.continueOperation(operation)
-	if change, ok := next.step.(ChangeMembership); ok && change.Kind == admin.Remove && v.isVoter(change.Member.MemberID) {
+	change, isChange := next.step.(ChangeMembership)
+	if isChange && change.Kind == admin.Remove && view.isVoter(change.Member.MemberID) {
 		next.removedVoters = 1
 	}
 	return next
@@ -88,11 +86,8 @@ func (p membershipPlanner) continueOperation(operation *v1.Operation) memberActi
 	}
 	op := *operation
 	ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, op.Target)
-	switch {
-	case !ok || (op.Type != v1.OperationScaleIn && ordinal >= p.wantedPods):
-		return p.chooseOperation() // The spec no longer wants this member.
-	case op.Type == v1.OperationReplace && op.Step != v1.StepRemoveMember && ordinal >= p.id.podCount:
-		return p.chooseOperation() // The old member is removed, and the StatefulSet no longer includes its pod.
+	if !ok || p.isObsolete(op, ordinal) {
+		return p.chooseOperation()
 	}
 	if _, _, lost := p.firstLost(); lost && p.yieldsToLost(op) {
 		return p.chooseOperation()
@@ -112,12 +107,22 @@ func (p membershipPlanner) continueOperation(operation *v1.Operation) memberActi
 		return p.deletePod(op)
 	default:
 		return memberAction{
-			explanation: explainf(v1.ReasonMembershipUnknown, "the operation on %s is at step %q, which this operator doesn't know. Run the operator version that started it",
+			why: explainf(v1.ReasonMembershipUnknown, "the operation on %s is at step %q, which this operator doesn't know. Run the operator version that started it",
 				op.Target, op.Step),
 			operation: operation,
 			stalled:   true,
 		}
 	}
+}
+
+// isObsolete reports whether an operation's target, which has the given ordinal, no longer needs it.
+func (p membershipPlanner) isObsolete(op v1.Operation, ordinal int32) bool {
+	if op.Type != v1.OperationScaleIn && ordinal >= p.wantedPods {
+		return true // The spec no longer wants this member.
+	}
+	// The rest of a replacement needs a pod that the StatefulSet still includes.
+	oldMemberRemoved := op.Type == v1.OperationReplace && op.Step != v1.StepRemoveMember
+	return oldMemberRemoved && ordinal >= p.id.podCount
 }
 
 // yieldsToLost reports whether to abandon an operation so that a lost member is replaced first.
@@ -133,11 +138,14 @@ func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 	case v1.StepDeleteClaim, v1.StepDeletePod:
 		return true
 	case v1.StepAddPod, v1.StepAddLearner, v1.StepPromote:
-		// A scale-out always yields. A replacement yields only while it has no step to take: its new node isn't
-		// waiting to be added, can't be promoted, and isn't a voter yet.
+		if op.Type == v1.OperationScaleOut {
+			return true
+		}
+		// A replacement yields only while it has no step to take.
 		_, readyToAdd := p.awaitsAdd(op.Target)
 		member, _ := p.member(op.Target)
-		return op.Type == v1.OperationScaleOut || (!readyToAdd && !member.Promotable && member.Role != roleVoter)
+		canProceed := readyToAdd || member.Promotable || member.Role == roleVoter
+		return !canProceed
 	default:
 		return false
 	}
@@ -151,18 +159,7 @@ func (p membershipPlanner) yieldsToLost(op v1.Operation) bool {
 //  4. Add a pod.
 func (p membershipPlanner) chooseOperation() memberAction {
 	if lost, ordinal, ok := p.firstLost(); ok {
-		op := p.newOperation(v1.OperationReplace, lost.Name)
-		op.TargetMemberID = lost.MemberID
-		// A lost learner has failed to join, so giving it a new volume uses up one of its attempts. Don't count
-		// one if the pod already has a new volume, or if an earlier reconcile has recorded this same removal.
-		if lost.Role == roleLearner && !p.podRunsOtherMember(lost) && !p.isAtStep(v1.StepRemoveMember, lost.MemberID) {
-			op.Attempts++
-		}
-		if p.podRunsOtherMember(lost) {
-			// The pod and the PVC are already the new member's. Empty UIDs keep later steps from deleting them.
-			op.PodUID, op.PVCUID = "", ""
-		}
-		return p.removeMember(op, ordinal)
+		return p.beginReplacement(lost, ordinal)
 	}
 	if top := p.highestOrdinal(); top >= p.wantedPods {
 		name := resources.PodName(p.o.Cluster.Name, top)
@@ -172,13 +169,30 @@ func (p membershipPlanner) chooseOperation() memberAction {
 		return next
 	}
 	if p.id.podCount < p.wantedPods {
-		return p.addPod(p.newOperation(v1.OperationScaleOut, resources.PodName(p.o.Cluster.Name, p.id.podCount)),
-			p.id.podCount)
+		ordinal := p.id.podCount
+		name := resources.PodName(p.o.Cluster.Name, ordinal)
+		return p.addPod(p.newOperation(v1.OperationScaleOut, name), ordinal)
 	}
 	return memberAction{
-		stable:      true,
-		explanation: explainf(v1.ReasonMembershipComplete, "all %d members are voters", p.wantedPods),
+		stable: true,
+		why:    explainf(v1.ReasonMembershipComplete, "all %d members are voters", p.wantedPods),
 	}
+}
+
+// beginReplacement starts to replace a lost member, by removing it from the Raft membership.
+func (p membershipPlanner) beginReplacement(lost admin.Member, ordinal int32) memberAction {
+	op := p.newOperation(v1.OperationReplace, lost.Name)
+	op.TargetMemberID = lost.MemberID
+	switch {
+	case p.podRunsOtherMember(lost):
+		// The pod and the PVC are already the new member's. Empty UIDs keep later steps from deleting them.
+		op.PodUID, op.PVCUID = "", ""
+	case lost.Role == roleLearner && !p.isAtStep(v1.StepRemoveMember, lost.MemberID):
+		// A lost learner has failed to join, so giving it a new volume uses up one of its attempts. If this
+		// removal is already recorded, an earlier reconcile has counted the attempt.
+		op.Attempts++
+	}
+	return p.removeMember(op, ordinal)
 }
 
 // joinNextPod returns the action that joins the first wanted pod whose member isn't a voter, as after an
@@ -188,7 +202,8 @@ func (p membershipPlanner) joinNextPod() (memberAction, bool) {
 		name := resources.PodName(p.o.Cluster.Name, ordinal)
 		if member, ok := p.member(name); !ok || member.Role != roleVoter {
 			op := p.newOperation(v1.OperationReplace, name)
-			op.Step, op.TargetMemberID = v1.StepAddLearner, member.MemberID
+			op.Step = v1.StepAddLearner
+			op.TargetMemberID = member.MemberID
 			return p.join(op), true
 		}
 	}
@@ -210,12 +225,6 @@ func (p membershipPlanner) highestOrdinal() int32 {
 		}
 	}
 	return top
-}
-
-// heldMemberData reports whether a PVC may hold a member's data, and a scale-in hasn't marked it as retained.
-// The operator annotates the members' PVCs with the cluster ID once the cluster has had a leader.
-func heldMemberData(claim *corev1.PersistentVolumeClaim) bool {
-	return claim.Annotations[v1.AnnotationClusterID] != "" && !isRetained(claim)
 }
 
 // newOperation returns a new operation on a member, with the UIDs of its current pod and PVC.
@@ -270,77 +279,19 @@ func (p membershipPlanner) reportOf(name string) *admin.Status {
 
 // awaitsAdd returns a pod's status, which may be nil, and reports whether its node has an empty
 // volume and waits to be added.
-func (p membershipPlanner) awaitsAdd(name string) (*admin.Status, bool) {
-	status, pod := p.reportOf(name), p.o.Pods[name]
+func (p membershipPlanner) awaitsAdd(name string) (status *admin.Status, readyToAdd bool) {
+	status = p.reportOf(name)
+	if status == nil || isGoneOrTerminating(p.o.Pods[name]) {
+		return status, false
+	}
 	// A faulty node, which has lost entries that it acknowledged, may also wait with an empty log. It isn't new.
-	readyToAdd := status != nil && pod != nil && pod.DeletionTimestamp == nil &&
-		status.State == admin.StateAwaitingAdd && !status.Faulty && !p.view.isMember(status.MemberID)
-	return status, readyToAdd
-}
-
-// lostMember returns the member with this name if it must be replaced. That is always so once its pod runs
-// another member, because its volume is then gone. Otherwise:
-//
-//   - A voter is lost if it has been silent for too long, or its data is bad.
-//   - A learner is lost for the same reasons, or if it takes too long to join. But it stays if it is ready for
-//     promotion, or has used up its retries.
-//
-// The exception to all this is a forked member, whose history differs from the leader's. Its volume holds the
-// only copy of some writes.
-func (p membershipPlanner) lostMember(name string) (admin.Member, bool) {
-	for _, member := range p.view.leader.Members {
-		if member.Name != name || p.o.isForked(name, member.MemberID) {
-			continue
-		}
-		lost := p.podRunsOtherMember(member) || p.isSilentTooLong(member) || p.hasBadData(member)
-		if member.Role == roleLearner {
-			lost = p.podRunsOtherMember(member) ||
-				(!member.Promotable && p.mayRetry(name) &&
-					(p.isSilentTooLong(member) || p.hasBadData(member) || p.isJoinOverdue(name)))
-		}
-		if lost {
-			return member, true
-		}
-	}
-	return admin.Member{}, false
-}
-
-// podRunsOtherMember reports whether a member's pod now runs a node with another member ID, which either
-// waits to be added or is already a member.
-func (p membershipPlanner) podRunsOtherMember(member admin.Member) bool {
-	status, readyToAdd := p.awaitsAdd(member.Name)
-	return status != nil && status.MemberID != member.MemberID && (readyToAdd || p.view.isMember(status.MemberID))
-}
-
-// isSilentTooLong reports whether to replace a member for its silence. All of this must hold: automatic
-// replacement is on, the member doesn't respond to the operator, the leader hasn't heard from it for
-// memberReplacement.afterSeconds, and a new volume may help.
-func (p membershipPlanner) isSilentTooLong(member admin.Member) bool {
-	automatic := p.o.Cluster.Spec.Recovery.MemberReplacement.Mode == v1.ReplacementAutomatic
-	status := p.reportOf(member.Name)
-	responds := member.MemberID == p.view.leader.MemberID || (status != nil && status.MemberID == member.MemberID)
-	timedOut := member.SinceContactMillis != nil && *member.SinceContactMillis >= p.replacementTimeout().Milliseconds()
-	return automatic && !responds && timedOut && p.newVolumeMayHelp(member.Name)
-}
-
-// firstLost returns the lost voter with the lowest ordinal or, if there is none, the first lost
-// learner.
-func (p membershipPlanner) firstLost() (member admin.Member, ordinal int32, ok bool) {
-	for n := range int32(v1.MaxReplicas) {
-		lost, found := p.lostMember(resources.PodName(p.o.Cluster.Name, n))
-		if found && lost.Role == roleVoter {
-			return lost, n, true
-		}
-		if found && !ok {
-			member, ordinal, ok = lost, n, true
-		}
-	}
-	return member, ordinal, ok
+	isNew := status.State == admin.StateAwaitingAdd && !status.Faulty
+	return status, isNew && !p.view.isMember(status.MemberID)
 }
 
 // wait returns an action that keeps the operation and has no step.
 func (p membershipPlanner) wait(op v1.Operation, format string, args ...any) memberAction {
-	return memberAction{operation: &op, explanation: explainf(operationReasons[op.Type], format, args...)}
+	return memberAction{operation: &op, why: explainf(operationReasons[op.Type], format, args...)}
 }
 
 // do returns an action with a step.
@@ -352,7 +303,7 @@ func (p membershipPlanner) do(op v1.Operation, step Step, format string, args ..
 
 // stall returns an action that stalls until a person acts.
 func (p membershipPlanner) stall(op v1.Operation, reason, format string, args ...any) memberAction {
-	return memberAction{operation: &op, explanation: explainf(reason, format, args...), stalled: true}
+	return memberAction{operation: &op, why: explainf(reason, format, args...), stalled: true}
 }
 
 // waitUntilSafe returns an action that postpones a removal until more voters are healthy. A scale-in
@@ -361,7 +312,7 @@ func (p membershipPlanner) waitUntilSafe(op v1.Operation, format string, args ..
 	if next, ok := p.joinNextPod(); ok && op.Type == v1.OperationScaleIn {
 		return next
 	}
-	return memberAction{operation: &op, explanation: explainf(v1.ReasonRemovalUnsafe, format, args...)}
+	return memberAction{operation: &op, why: explainf(v1.ReasonRemovalUnsafe, format, args...)}
 }
 
 // operationReasons are the reasons of MembershipStable during each type of operation.
@@ -377,42 +328,14 @@ var operationReasons = map[v1.OperationType]string{
 // observed one.
 func (p membershipPlanner) membershipChange(kind admin.ChangeKind, member admin.NewMember) ChangeMembership {
 	return ChangeMembership{
-		p.view.leader.Name, admin.Change{Kind: kind, Member: member, IfIndex: p.view.leader.MembershipIndex},
+		Leader: p.view.leader.Name,
+		Change: admin.Change{Kind: kind, Member: member, IfIndex: p.view.leader.MembershipIndex},
 	}
 }
 
-// successor chooses the next leader before the current one is removed. Among the healthy voters, it
-// prefers those within spec.replicas, then the highest match index, then the lowest name.
-func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
-	best, found := admin.Member{}, false
-	better := func(a, b admin.Member) bool {
-		stays := func(m admin.Member) int {
-			if ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, m.Name); ok && ordinal < p.wantedPods {
-				return 1
-			}
-			return 0
-		}
-		return cmp.Or(cmp.Compare(stays(a), stays(b)), cmp.Compare(a.MatchIndex, b.MatchIndex),
-			cmp.Compare(b.Name, a.Name)) > 0
-	}
-	for _, voter := range p.view.voters() {
-		if voter.MemberID != leaving && p.view.healthy[voter.MemberID] && (!found || better(voter, best)) {
-			best, found = voter, true
-		}
-	}
-	return best, found
-}
-
-// hasQuorumWithout reports whether the healthy voters would still be a quorum after one voter is removed.
-func (p membershipPlanner) hasQuorumWithout(leaving string) bool {
-	voters := p.view.voters()
-	var healthy int32
-	for _, voter := range voters {
-		if voter.MemberID != leaving && p.view.healthy[voter.MemberID] {
-			healthy++
-		}
-	}
-	return len(voters) > 1 && healthy >= resources.Quorum(int32(len(voters))-1)
+// removalOf returns the membership change that removes a member.
+func (p membershipPlanner) removalOf(member admin.Member) ChangeMembership {
+	return p.membershipChange(admin.Remove, admin.NewMember{MemberID: member.MemberID})
 }
 
 // SameOperation reports whether two operations are equal apart from their start times.
@@ -421,7 +344,8 @@ func SameOperation(a, b *v1.Operation) bool {
 		return a == b
 	}
 	x, y := *a, *b
-	x.StartedTime, y.StartedTime = v1.Operation{}.StartedTime, v1.Operation{}.StartedTime
+	x.StartedTime = v1.Operation{}.StartedTime
+	y.StartedTime = v1.Operation{}.StartedTime
 	return x == y
 }
 

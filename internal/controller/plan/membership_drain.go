@@ -32,7 +32,8 @@ func (p membershipPlanner) leaveService(op v1.Operation) (next memberAction, ok 
 	op.Step = v1.StepLeaveService
 	since, err := time.Parse(time.RFC3339Nano, pod.Annotations[v1.AnnotationLeftService])
 	if err != nil || since.After(p.o.Now) { // It hasn't left, or a wrong clock set the time.
-		return p.do(op, LeaveService{pod.Name, string(pod.UID)}, "removing %s from the client Service", op.Target), true
+		return p.do(op, LeaveService{Name: pod.Name, UID: string(pod.UID)}, "removing %s from the client Service",
+			op.Target), true
 	}
 	if p.o.Now.Sub(since) < serviceDrainTime {
 		return p.wait(op, "waiting for client traffic to drain from %s", op.Target), true
@@ -43,16 +44,19 @@ func (p membershipPlanner) leaveService(op v1.Operation) (next memberAction, ok 
 // findPodToRejoin finds a pod that left the client Service for a scale-in which the spec has since
 // reverted. It ignores status.operation, because another operation may have started since. It considers
 // only current members: a removed member serves no clients, and its pod gets replaced.
-func findPodToRejoin(o *Observed, v raftView) (RejoinService, bool) {
-	if v.leader == nil || v.changeBlockedReason() != "" {
+func findPodToRejoin(o *Observed, view raftView) (RejoinService, bool) {
+	if view.leader == nil || view.changeBlockedReason() != "" {
 		return RejoinService{}, false
 	}
-	for _, member := range v.leader.Members {
+	for _, member := range view.leader.Members {
 		ordinal, ok := resources.PodOrdinal(o.Cluster.Name, member.Name)
 		pod := o.Pods[member.Name]
-		if ok && ordinal < o.Cluster.Spec.Replicas && pod != nil && pod.DeletionTimestamp == nil &&
-			pod.Annotations[v1.AnnotationLeftService] != "" {
-			return RejoinService{pod.Name, string(pod.UID)}, true
+		wanted := ok && ordinal < o.Cluster.Spec.Replicas
+		if !wanted || isGoneOrTerminating(pod) {
+			continue
+		}
+		if pod.Annotations[v1.AnnotationLeftService] != "" {
+			return RejoinService{Name: pod.Name, UID: string(pod.UID)}, true
 		}
 	}
 	return RejoinService{}, false

@@ -17,7 +17,8 @@ import (
 // newVolumeMayHelp reports whether a new volume could repair a member that the leader no longer hears from. It
 // is false if the remedy lies elsewhere, such as in a corrected image or memory limit.
 func (p membershipPlanner) newVolumeMayHelp(name string) bool {
-	pod, claim := p.o.Pods[name], p.o.claimOf(name)
+	pod := p.o.Pods[name]
+	claim := p.o.claimOf(name)
 	switch {
 	case pod != nil && pod.DeletionTimestamp != nil:
 		return false // The Kubernetes node may be cut off, and the member intact.
@@ -29,7 +30,7 @@ func (p membershipPlanner) newVolumeMayHelp(name string) bool {
 		return p.isPinnedByVolume(pod)
 	case p.lacksResources(pod) || p.hasUnprovenTemplate(pod) || holdsForeignData(pod):
 		return false
-	case checkEncryptionKeys(p.o, sortedNames(p.o.Reports)...).Reason != "":
+	case checkAllEncryptionKeys(p.o).Reason != "":
 		return false // The Secret of the encryption keys is unusable or lacks a key.
 	case p.isRecent(latest(pod.CreationTimestamp.Time, startedAt(pod))):
 		// The pod or its container is new, so the cause may have just been corrected. The leader counts the
@@ -138,7 +139,8 @@ func schedulerRejections(pod *corev1.Pod) []string {
 // UnscheduledVolume returns the name of an unschedulable member's PersistentVolume. It returns ""
 // if the PVC is unbound, and for any other member.
 func (o *Observed) UnscheduledVolume(member string) string {
-	pod, claim := o.Pods[member], o.claimOf(member)
+	pod := o.Pods[member]
+	claim := o.claimOf(member)
 	if pod == nil || claim == nil || !isUnschedulable(pod) {
 		return ""
 	}

@@ -44,8 +44,13 @@ func (p membershipPlanner) mayRetry(name string) bool {
 // isJoinOverdue reports whether a new member has used up its time to become a voter, and an empty volume
 // might help. It would not help a pod that is unscheduled, or lacks its image or memory.
 func (p membershipPlanner) isJoinOverdue(name string) bool {
-	op, pod, claim := p.o.Cluster.Status.Operation, p.o.Pods[name], p.o.claimOf(name)
-	if op == nil || op.Target != name || pod == nil || pod.DeletionTimestamp != nil || isMissingOrDeleting(claim) {
+	if !p.o.isTarget(name) {
+		return false
+	}
+	op := p.o.Cluster.Status.Operation
+	pod := p.o.Pods[name]
+	claim := p.o.claimOf(name)
+	if isGoneOrTerminating(pod) || isMissingOrDeleting(claim) {
 		return false
 	}
 	// Keep a volume whose data may exist nowhere else. A forked member's history differs from the leader's, and
@@ -60,14 +65,14 @@ func (p membershipPlanner) isJoinOverdue(name string) bool {
 	if hasCorruptData(pod) {
 		return true
 	}
-	// Each attempt has a new PVC, so its time counts from that PVC's creation at the earliest.
-	began := op.StartedTime.Time
-	if claim.CreationTimestamp.After(began) {
-		began = claim.CreationTimestamp.Time
+	if !ContainerRuns(pod) && !isCrashing(pod) {
+		return false
 	}
-	return (ContainerRuns(pod) || isCrashing(pod)) &&
-		// The shift doubles the timeout with each attempt.
-		p.o.Now.Sub(latest(began, startedAt(pod))) >= p.replacementTimeout()<<op.Attempts
+	// Each attempt has a new PVC, so its time counts from that PVC's creation at the earliest.
+	attemptBegan := latest(op.StartedTime.Time, claim.CreationTimestamp.Time)
+	waited := p.o.Now.Sub(latest(attemptBegan, startedAt(pod)))
+	timeout := p.replacementTimeout() << op.Attempts // It doubles with each attempt.
+	return waited >= timeout
 }
 
 // replacementTimeout is how long a member may be unusable before the operator replaces it.
@@ -79,9 +84,11 @@ func (p membershipPlanner) replacementTimeout() time.Duration {
 // reports corruption at each start, or it has lost entries and has stayed unready for replacementTimeout while
 // fetching them.
 func (p membershipPlanner) hasBadData(member admin.Member) bool {
-	pod, status := p.o.Pods[member.Name], p.reportOf(member.Name)
-	if pod == nil || pod.DeletionTimestamp != nil || member.MemberID == p.view.leader.MemberID ||
-		p.o.Cluster.Spec.Recovery.MemberReplacement.Mode != v1.ReplacementAutomatic {
+	pod := p.o.Pods[member.Name]
+	status := p.reportOf(member.Name)
+	automatic := p.o.Cluster.Spec.Recovery.MemberReplacement.Mode == v1.ReplacementAutomatic
+	leads := member.MemberID == p.view.leader.MemberID
+	if !automatic || leads || isGoneOrTerminating(pod) {
 		return false
 	}
 	// A node that exits on corrupt data gives no status. Don't believe its exit code if it runs a new image that
@@ -95,7 +102,8 @@ func (p membershipPlanner) hasBadData(member admin.Member) bool {
 	}
 	for _, condition := range pod.Status.Conditions {
 		if condition.Type == corev1.PodReady && condition.Status == corev1.ConditionFalse {
-			return p.o.Now.Sub(latest(condition.LastTransitionTime.Time, startedAt(pod))) >= p.replacementTimeout()
+			unreadySince := latest(condition.LastTransitionTime.Time, startedAt(pod))
+			return p.o.Now.Sub(unreadySince) >= p.replacementTimeout()
 		}
 	}
 	return false
@@ -126,21 +134,22 @@ func (p membershipPlanner) otherLearner(name string) (admin.Member, bool) {
 // removed if it can't be promoted yet and op is a replacement, because restoring the lost vote is more urgent.
 func (p membershipPlanner) finishOrRemoveLearner(op v1.Operation, other admin.Member) memberAction {
 	ordinal, _ := resources.PodOrdinal(p.o.Cluster.Name, other.Name)
-	if ordinal < min(p.wantedPods, p.id.podCount) && (other.Promotable || op.Type != v1.OperationReplace) {
+	wanted := ordinal < p.wantedPods && ordinal < p.id.podCount
+	delaysReplacement := op.Type == v1.OperationReplace && !other.Promotable
+	if wanted && !delaysReplacement {
 		return p.join(p.newOperation(v1.OperationReplace, other.Name))
 	}
-	return p.do(op, p.membershipChange(admin.Remove, admin.NewMember{MemberID: other.MemberID}),
-		"removing learner %s because %s must be added first", other.Name, op.Target)
+	return p.do(op, p.removalOf(other), "removing learner %s because %s must be added first", other.Name, op.Target)
 }
 
 // withAttempts adds the number of retries to a waiting action's message.
 func (p membershipPlanner) withAttempts(next memberAction) memberAction {
 	switch attempts := next.operation.Attempts; {
 	case attempts >= attemptsMax:
-		next.Reason = v1.ReasonJoinFailing
-		next.Message += fmt.Sprintf("; the operator recreated the member %d times and has stopped retrying. Check the pod's log and network", attempts)
+		next.why.Reason = v1.ReasonJoinFailing
+		next.why.Message += fmt.Sprintf("; the operator recreated the member %d times and has stopped retrying. Check the pod's log and network", attempts)
 	case attempts > 0:
-		next.Message += fmt.Sprintf("; retry %d of %d with a new volume", attempts, attemptsMax)
+		next.why.Message += fmt.Sprintf("; retry %d of %d with a new volume", attempts, attemptsMax)
 	}
 	return next
 }

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
-
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
@@ -56,7 +54,7 @@ func (p membershipPlanner) addPod(op v1.Operation, ordinal int32) memberAction {
 		blocked.operation = nil
 		return blocked
 	}
-	return p.do(op, Resize{ordinal + 1}, "adding the pod of %s", op.Target)
+	return p.do(op, Resize{Pods: ordinal + 1}, "adding the pod of %s", op.Target)
 }
 
 // join adds a pod's node to the cluster: first as a learner, and as a voter once it has caught up.
@@ -65,73 +63,80 @@ func (p membershipPlanner) join(op v1.Operation) memberAction {
 	if _, ok := p.lostMember(op.Target); ok {
 		return p.chooseOperation()
 	}
-	// readyToAdd means that the pod's node runs with an empty volume, and isn't a member yet.
-	status, readyToAdd := p.awaitsAdd(op.Target)
 	member, isMember := p.member(op.Target)
-	// The first matching case decides. From the third on, the target isn't a member, so no quorum needs its PVC.
 	switch {
-	case isMember && member.Role == roleVoter:
+	case !isMember:
+		return p.joinNewNode(op)
+	case member.Role == roleVoter:
 		return p.chooseOperation() // The operation is complete.
-	case isMember:
+	default:
 		return p.promote(op, member)
-	case readyToAdd && isMissingOrDeleting(p.o.claimOf(op.Target)):
-		return p.deleteClaim(p.newOperation(v1.OperationReplace, op.Target)) // It is about to lose its volume.
-	case readyToAdd:
-		op = p.withUIDs(op)
-		op.Step, op.TargetMemberID = v1.StepAddLearner, status.MemberID
-		if other, ok := p.otherLearner(op.Target); ok {
-			return p.finishOrRemoveLearner(op, other)
-		}
-		newMember := admin.NewMember{MemberID: status.MemberID, Name: status.Name, Address: status.Address}
-		return p.do(op, p.membershipChange(admin.AddLearner, newMember), "adding %s as a learner", op.Target)
-	case status != nil && status.State == admin.StateRemoved && p.o.Pods[op.Target] != nil:
-		op = p.newOperation(v1.OperationReplace, op.Target)
-		return p.deleteClaim(op) // A removed member ID can't join again.
-	case p.o.Pods[op.Target] != nil && isMissingOrDeleting(p.o.claimOf(op.Target)):
-		// Its PVC is gone or being deleted, and no member uses it.
-		return p.deleteClaim(p.newOperation(v1.OperationReplace, op.Target))
-	// The new node hasn't come up in time. Try again with a new volume.
-	case p.mayRetry(op.Target) && p.isJoinOverdue(op.Target):
-		op = p.newOperation(v1.OperationReplace, op.Target)
-		op.Attempts++
-		return p.deleteClaim(op)
 	}
-	// The node isn't ready to be added, so wait. The IDs in op may describe an earlier pod, so clear them,
-	// unless this step has recorded them for the current pod.
-	if pod := p.o.Pods[op.Target]; op.Step != v1.StepAddLearner || pod == nil || string(pod.UID) != op.PodUID {
-		op.Step, op.TargetMemberID, op.PodUID, op.PVCUID = v1.StepAddLearner, "", "", ""
+}
+
+// joinNewNode continues join for a pod that has no member yet. It adds the pod's node, waits for it to start,
+// or starts over with a new volume. No quorum needs the pod's PVC, so deleting that is safe.
+func (p membershipPlanner) joinNewNode(op v1.Operation) memberAction {
+	pod := p.o.Pods[op.Target]
+	status, readyToAdd := p.awaitsAdd(op.Target)
+	wasRemoved := status != nil && status.State == admin.StateRemoved
+	startOver := p.newOperation(v1.OperationReplace, op.Target)
+	switch {
+	case pod != nil && isMissingOrDeleting(p.o.claimOf(op.Target)):
+		return p.deleteClaim(startOver) // The pod has lost its volume, or is about to.
+	case readyToAdd:
+		return p.addLearner(op, status)
+	case pod != nil && wasRemoved:
+		return p.deleteClaim(startOver) // A removed member ID can't join again.
+	case p.mayRetry(op.Target) && p.isJoinOverdue(op.Target):
+		startOver.Attempts++
+		return p.deleteClaim(startOver) // The node hasn't come up in time.
+	}
+
+	// Wait for the node. The IDs in op may describe an earlier pod, and must then be cleared.
+	describesCurrentPod := op.Step == v1.StepAddLearner && pod != nil && string(pod.UID) == op.PodUID
+	if !describesCurrentPod {
+		op.Step = v1.StepAddLearner
+		op.TargetMemberID = ""
+		op.PodUID = ""
+		op.PVCUID = ""
 	}
 	return p.withAttempts(p.wait(op, "waiting for %s to start with an empty volume", op.Target))
+}
+
+// addLearner adds the node that reported status as a learner, once the cluster has no other.
+func (p membershipPlanner) addLearner(op v1.Operation, status *admin.Status) memberAction {
+	op = p.withUIDs(op)
+	op.Step = v1.StepAddLearner
+	op.TargetMemberID = status.MemberID
+	if other, ok := p.otherLearner(op.Target); ok {
+		return p.finishOrRemoveLearner(op, other)
+	}
+	newMember := admin.NewMember{MemberID: status.MemberID, Name: status.Name, Address: status.Address}
+	return p.do(op, p.membershipChange(admin.AddLearner, newMember), "adding %s as a learner", op.Target)
 }
 
 // promote makes a learner a voter. A voter counts towards the quorum, so a learner whose PVC is
 // being deleted is removed instead. If its pod is missing or terminating, the promotion waits.
 func (p membershipPlanner) promote(op v1.Operation, learner admin.Member) memberAction {
-	op.Step, op.TargetMemberID = v1.StepPromote, learner.MemberID
+	op.Step = v1.StepPromote
+	op.TargetMemberID = learner.MemberID
 	pod := p.o.Pods[op.Target]
 	switch {
 	case p.o.losesVolume(op.Target):
-		return p.do(op, p.membershipChange(admin.Remove, admin.NewMember{MemberID: learner.MemberID}),
-			"removing learner %s, whose volume claim is being deleted", op.Target)
+		return p.do(op, p.removalOf(learner), "removing learner %s, whose volume claim is being deleted", op.Target)
 	case !learner.Promotable:
 		return p.withAttempts(p.wait(op, "learner %s can't vote yet: %s", op.Target, learner.NotPromotableReason))
-	case pod == nil || pod.DeletionTimestamp != nil:
+	case isGoneOrTerminating(pod):
 		return p.wait(op, "learner %s can't vote yet: its pod is terminating", op.Target)
 	}
 	return p.do(op, p.membershipChange(admin.Promote, admin.NewMember{MemberID: learner.MemberID}),
 		"promoting %s to voter", op.Target)
 }
 
-// removeMember removes a member from the Raft membership. A replacement removes the one member ID in
-// status.operation. A scale-in removes every member with the target's name.
+// removeMember removes the operation's target from the Raft membership, once that is safe.
 func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAction {
-	var leaving admin.Member
-	for _, member := range p.view.leader.Members {
-		if member.Name == op.Target && (op.Type == v1.OperationScaleIn || member.MemberID == op.TargetMemberID) {
-			leaving = member
-			break
-		}
-	}
+	leaving := p.memberToRemove(op)
 	// The member is already removed, so go on to the next step.
 	if leaving.MemberID == "" {
 		if op.Type == v1.OperationScaleIn {
@@ -142,13 +147,7 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAc
 	if op.Type == v1.OperationScaleIn && ordinal < p.wantedPods {
 		return p.chooseOperation() // The spec wants this member again.
 	}
-	// The member may have recovered since its replacement began. If it no longer counts as lost, keep it,
-	// provided that it is a voter, has caught up, or is forked (it holds writes that the leader lacks). Any
-	// other learner is removed regardless: recording this attempt has extended its deadline or used up its
-	// retries, so it may only seem to have recovered.
-	worthKeeping := leaving.Role == roleVoter || leaving.Promotable || p.o.isForked(leaving.Name, leaving.MemberID)
-	if lost, ok := p.lostMember(op.Target); op.Type == v1.OperationReplace &&
-		worthKeeping && (!ok || lost.MemberID != leaving.MemberID) {
+	if op.Type == v1.OperationReplace && p.hasRecovered(leaving) {
 		return p.chooseOperation()
 	}
 	op.TargetMemberID = leaving.MemberID
@@ -156,17 +155,53 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAc
 		return p.transferLeadership(op)
 	}
 	op.Step = v1.StepRemoveMember
-	// Remove a voter only if the remaining healthy voters are a quorum. The exception is a voter whose pod runs
-	// another member. Its volume is gone, so it never votes again: the removal costs no healthy voter, and the
-	// quorum can only shrink.
-	if leaving.Role == roleVoter && !p.podRunsOtherMember(leaving) && !p.hasQuorumWithout(leaving.MemberID) {
+	if !p.isSafeToRemove(leaving) {
 		return p.waitUntilSafe(op, "the operator can't remove %s until the other voters have a quorum without it", op.Target)
 	}
 	if next, ok := p.leaveService(op); ok {
 		return next
 	}
-	return p.do(op, p.membershipChange(admin.Remove, admin.NewMember{MemberID: leaving.MemberID}),
-		"removing %s from the cluster", op.Target)
+	return p.do(op, p.removalOf(leaving), "removing %s from the cluster", op.Target)
+}
+
+// memberToRemove returns the next member that an operation removes, or the zero value. A replacement removes the
+// one member ID in status.operation. A scale-in removes every member with the target's name.
+func (p membershipPlanner) memberToRemove(op v1.Operation) admin.Member {
+	for _, member := range p.view.leader.Members {
+		if member.Name != op.Target {
+			continue
+		}
+		if op.Type == v1.OperationScaleIn || member.MemberID == op.TargetMemberID {
+			return member
+		}
+	}
+	return admin.Member{}
+}
+
+// hasRecovered reports whether to keep a member although its replacement has begun.
+func (p membershipPlanner) hasRecovered(member admin.Member) bool {
+	if lost, ok := p.lostMember(member.Name); ok && lost.MemberID == member.MemberID {
+		return false
+	}
+	if p.o.isForked(member.Name, member.MemberID) {
+		return true // It holds writes that the leader lacks.
+	}
+	// A learner must prove its recovery by catching up. Recording its replacement has extended its deadline or
+	// used up its retries, so it may no longer count as lost although nothing has improved.
+	return member.Role == roleVoter || member.Promotable
+}
+
+// isSafeToRemove reports whether the quorum can spare a member.
+func (p membershipPlanner) isSafeToRemove(member admin.Member) bool {
+	if member.Role != roleVoter {
+		return true
+	}
+	if p.podRunsOtherMember(member) {
+		// Its volume is gone, so it never votes again. The removal costs no healthy voter, and the quorum can
+		// only shrink.
+		return true
+	}
+	return p.hasQuorumWithout(member.MemberID)
 }
 
 // transferLeadership moves leadership away from the member that is to be removed. Raft can remove a leader,
@@ -177,20 +212,21 @@ func (p membershipPlanner) transferLeadership(op v1.Operation) memberAction {
 	if !ok {
 		return p.waitUntilSafe(op, "the operator can't remove leader %s until another voter has caught up", op.Target)
 	}
-	return p.do(op, TransferLeadership{p.view.leader.Name, successor.MemberID}, "transferring leadership from %s to %s",
-		op.Target, successor.Name)
+	return p.do(op, TransferLeadership{Leader: p.view.leader.Name, Successor: successor.MemberID},
+		"transferring leadership from %s to %s", op.Target, successor.Name)
 }
 
 // removePod shrinks the StatefulSet, which deletes the removed member's pod. A StatefulSet can drop only its
 // last pod. For example, demo-3 must wait while podCount is 5, is removed at 4, and at 3 only has to stop.
 func (p membershipPlanner) removePod(op v1.Operation, ordinal int32) memberAction {
 	op.Step = v1.StepRemovePod
+	lastOrdinal := p.id.podCount - 1
 	switch set := p.o.StatefulSet(); {
-	case p.id.podCount == ordinal+1 && ordinal < p.wantedPods:
+	case ordinal == lastOrdinal && ordinal < p.wantedPods:
 		return p.chooseOperation() // The spec wants the pod again, but it needs a new volume.
-	case p.id.podCount == ordinal+1:
-		return p.do(op, Resize{ordinal}, "removing the pod of %s", op.Target)
-	case p.id.podCount > ordinal:
+	case ordinal == lastOrdinal:
+		return p.do(op, Resize{Pods: ordinal}, "removing the pod of %s", op.Target)
+	case ordinal < lastOrdinal:
 		return p.chooseOperation() // Higher ordinals are removed first.
 	case set == nil || set.Status.ObservedGeneration != set.Generation:
 		return p.wait(op, "waiting for the StatefulSet controller to stop the pod of %s", op.Target)
@@ -209,9 +245,12 @@ const cleanupTimeout = time.Minute
 // object, so any other operation then goes first.
 func (p membershipPlanner) awaitCleanup(wait memberAction, podOrClaim Object) memberAction {
 	ordinal, _ := resources.PodOrdinal(p.o.Cluster.Name, wait.operation.Target)
+	if ordinal < p.wantedPods {
+		return wait // A new member needs this ordinal.
+	}
 	since := podOrClaim.GetDeletionTimestamp()
-	if ordinal < p.wantedPods || since == nil || p.o.Now.Sub(since.Time) < cleanupTimeout {
-		return wait // It isn't overdue, or a new member needs this ordinal.
+	if since == nil || p.o.Now.Sub(since.Time) < cleanupTimeout {
+		return wait
 	}
 	wait.waitsForCleanup = true
 	// Look for other work, ignoring this member. p is a copy, so the caller's list stays unchanged.
@@ -220,11 +259,6 @@ func (p membershipPlanner) awaitCleanup(wait memberAction, podOrClaim Object) me
 		return next
 	}
 	return wait
-}
-
-// isMissingOrDeleting reports whether a PVC is missing or being deleted.
-func isMissingOrDeleting(claim *corev1.PersistentVolumeClaim) bool {
-	return claim == nil || claim.DeletionTimestamp != nil
 }
 
 // afterRemoval continues a replacement once the old member is removed. The pod joins if it already
@@ -252,25 +286,30 @@ func (p membershipPlanner) deleteClaim(op v1.Operation) memberAction {
 	claim := p.o.claimOf(op.Target)
 	// A PVC with another UID is a new one, so the PVC to delete is gone.
 	gone := claim == nil || string(claim.UID) != op.PVCUID
-	ours := gone || hasClusterLabel(p.o.Cluster, claim)
-	retain := op.Type == v1.OperationScaleIn &&
-		(!ours || p.o.Cluster.Spec.Storage.Retention.WhenScaled == v1.RetentionRetain)
-	switch {
-	// Kubernetes keeps a deleted PVC while a pod uses it, so a replacement goes on to delete the pod.
-	case op.Type == v1.OperationReplace && (gone || isMissingOrDeleting(claim)):
+	if op.Type == v1.OperationReplace && (gone || claim.DeletionTimestamp != nil) {
+		// Kubernetes keeps a deleted PVC while a pod uses it, so a replacement goes on to delete the pod.
 		return p.deletePod(op)
-	case gone, retain && claim.Annotations[v1.AnnotationRemovedMember] != "":
+	}
+	if gone {
+		return p.chooseOperation() // The scale-in is complete.
+	}
+
+	ours := hasClusterLabel(p.o.Cluster, claim)
+	specRetains := p.o.Cluster.Spec.Storage.Retention.WhenScaled == v1.RetentionRetain
+	retain := op.Type == v1.OperationScaleIn && (specRetains || !ours)
+	switch {
+	case retain && isRetained(claim):
 		return p.chooseOperation() // The scale-in is complete.
 	case claim.DeletionTimestamp != nil:
 		return p.awaitCleanup(p.wait(op, "waiting for volume claim %s to be deleted", claim.Name), claim)
 	case retain:
-		return p.do(op, MarkClaim{claim.Name, op.PVCUID, cmp.Or(op.TargetMemberID, "unknown")},
+		return p.do(op, MarkClaim{Name: claim.Name, UID: op.PVCUID, MemberID: cmp.Or(op.TargetMemberID, "unknown")},
 			"retaining volume claim %s of a removed member", claim.Name)
 	case !ours:
 		return p.stall(op, v1.ReasonVolumeOwnershipUnknown, "%s needs a new volume, but %s",
 			op.Target, foreignClaimMessage(p.o.Cluster, claim))
 	}
-	return p.do(op, DeleteClaim{claim.Name, op.PVCUID}, "deleting volume claim %s", claim.Name)
+	return p.do(op, DeleteClaim{Name: claim.Name, UID: op.PVCUID}, "deleting volume claim %s", claim.Name)
 }
 
 // deletePod deletes the pod, so that the StatefulSet recreates it with a new PVC.
@@ -278,12 +317,57 @@ func (p membershipPlanner) deletePod(op v1.Operation) memberAction {
 	op.Step = v1.StepDeletePod
 	_, isMember := p.member(op.Target)
 	pod := p.o.Pods[op.Target]
+	oldPodGone := pod == nil || string(pod.UID) != op.PodUID
 	switch {
-	// The old pod is gone, or a new member has this name and may be running in the pod.
-	case isMember, pod == nil || string(pod.UID) != op.PodUID:
+	case oldPodGone || isMember: // A new member with this name may be running in the pod.
 		return p.join(op)
 	case pod.DeletionTimestamp != nil:
 		return p.wait(op, "waiting for the pod of %s to stop", op.Target)
 	}
-	return p.do(op, DeletePod{pod.Name, op.PodUID}, "deleting pod %s so that it gets a new volume", op.Target)
+	return p.do(op, DeletePod{Name: pod.Name, UID: op.PodUID}, "deleting pod %s so that it gets a new volume", op.Target)
+}
+
+// successor chooses the healthy voter that leads next, before the current leader is removed.
+func (p membershipPlanner) successor(leaving string) (admin.Member, bool) {
+	var best admin.Member
+	found := false
+	for _, voter := range p.view.voters() {
+		if voter.MemberID == leaving || !p.view.healthy[voter.MemberID] {
+			continue
+		}
+		if !found || p.isBetterSuccessor(voter, best) {
+			best, found = voter, true
+		}
+	}
+	return best, found
+}
+
+// isBetterSuccessor reports whether a should lead rather than b. It prefers a voter within spec.replicas, then the
+// higher match index, then the lower name.
+func (p membershipPlanner) isBetterSuccessor(a, b admin.Member) bool {
+	if p.isWanted(a) != p.isWanted(b) {
+		return p.isWanted(a)
+	}
+	if a.MatchIndex != b.MatchIndex {
+		return a.MatchIndex > b.MatchIndex
+	}
+	return a.Name < b.Name
+}
+
+// isWanted reports whether a member's ordinal is within spec.replicas.
+func (p membershipPlanner) isWanted(member admin.Member) bool {
+	ordinal, ok := resources.PodOrdinal(p.o.Cluster.Name, member.Name)
+	return ok && ordinal < p.wantedPods
+}
+
+// hasQuorumWithout reports whether the healthy voters would still be a quorum after one voter is removed.
+func (p membershipPlanner) hasQuorumWithout(leaving string) bool {
+	voters := p.view.voters()
+	var healthy int32
+	for _, voter := range voters {
+		if voter.MemberID != leaving && p.view.healthy[voter.MemberID] {
+			healthy++
+		}
+	}
+	return len(voters) > 1 && healthy >= resources.Quorum(int32(len(voters))-1)
 }

@@ -102,12 +102,18 @@ func changedObjects(o *Observed, wanted []Object) []Object {
 	var changed []Object
 	for _, object := range wanted {
 		setAppliedHash(object)
-		if live := o.Owned[OwnedKey(object, object.GetName())]; !IsUpToDate(object, live) &&
-			!o.isLastApplyResult(object, live) {
+		live := o.Owned[OwnedKey(object, object.GetName())]
+		if o.needsApply(object, live) {
 			changed = append(changed, object)
 		}
 	}
 	return changed
+}
+
+// needsApply reports whether the live object differs from the wanted one in a way that an apply could change.
+// The work of an admission webhook, for example, would only be repeated.
+func (o *Observed) needsApply(wanted, live Object) bool {
+	return !IsUpToDate(wanted, live) && !o.isLastApplyResult(wanted, live)
 }
 
 // getsResizePolicy reports whether the pod template should have the policy that restarts a container when its
@@ -147,7 +153,7 @@ func (o *Observed) isLastApplyResult(wanted, live Object) bool {
 		return false
 	}
 	last, ok := o.ApplyResults[live.GetUID()]
-	return ok && last == ApplyResult{AppliedHash(wanted), live.GetResourceVersion()}
+	return ok && last == ApplyResult{Hash: AppliedHash(wanted), Version: live.GetResourceVersion()}
 }
 
 // AppliedHash returns the hash of the desired state that an object is annotated with.
@@ -245,8 +251,11 @@ func missingSecrets(o *Observed) []string {
 // first leader.
 func claimsWithoutID(o *Observed, in resources.Input) []string {
 	// A pending restore has StateExisting too, although it has had no leader yet.
-	if in.InitialState != resources.StateExisting || in.Restore == resources.RestorePending ||
-		in.Recovery != (resources.Recovery{}) {
+	hasHadLeader := in.InitialState == resources.StateExisting && in.Restore != resources.RestorePending
+	if !hasHadLeader {
+		return nil
+	}
+	if in.Recovery != (resources.Recovery{}) {
 		return nil // A recovery annotates the survivor's PVC itself, and deletes the rest.
 	}
 	var names []string
@@ -265,4 +274,10 @@ func describeAll(objects []Object) string {
 		names[i] = Describe(object)
 	}
 	return strings.Join(names, ", ")
+}
+
+// Describe returns an object's kind and name, for messages.
+func Describe(object Object) string {
+	kind := fmt.Sprintf("%T", object)
+	return kind[strings.LastIndex(kind, ".")+1:] + " " + object.GetName()
 }

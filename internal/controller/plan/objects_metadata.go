@@ -54,7 +54,7 @@ func StatefulSetToRecreate(o *Observed, plan Plan) *appsv1.StatefulSet {
 	if resources.HasInherited(template, o.Cluster.Spec.InheritedMetadata) {
 		return nil
 	}
-	if len(changedObjects(o, []Object{plan.image.statefulSet(plan.input)})) > 0 {
+	if len(changedObjects(o, []Object{plan.image.state.statefulSet(plan.input)})) > 0 {
 		return nil // The new StatefulSet would also change the pods.
 	}
 	for ordinal := range plan.input.Members {

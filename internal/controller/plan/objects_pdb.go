@@ -34,7 +34,7 @@ func (o *Observed) GuardsEvictions() bool {
 // there is nothing to apply.
 func GuardedPDB(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
 	live := o.disruptionBudget()
-	if live == nil || !metav1.IsControlledBy(live, o.Cluster) || o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
+	if live == nil || !metav1.IsControlledBy(live, o.Cluster) || o.isPaused() {
 		return nil
 	}
 	// in has the live PDB's guard. So if current differs from the live PDB, something other than the guard is
@@ -55,15 +55,15 @@ func GuardedPDB(o *Observed, plan Plan) *policyv1.PodDisruptionBudget {
 // evictionGuard returns the guard that allows only the evictions which the quorum survives. The zero guard
 // leaves the PDB to count Ready pods.
 func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
-	v := plan.view
+	view := plan.view
 	switch {
-	case plan.identity.bootstrapped && checkEncryptionKeys(o, sortedNames(o.Reports)...).Reason != "":
+	case plan.identity.bootstrapped && checkAllEncryptionKeys(o).Reason != "":
 		// An encryption key is missing, so an evicted member couldn't restart.
 		return resources.EvictionGuard{Closed: true}
-	case v.leader != nil:
-		return guardOfLeader(v)
+	case view.leader != nil:
+		return guardOfLeader(view)
 	// The cluster hasn't formed yet, or its volumes are a copy whose members dial another namespace.
-	case !plan.identity.bootstrapped || plan.membership.Reason == v1.ReasonCopiedFromNamespace:
+	case !plan.identity.bootstrapped || plan.membership.why.Reason == v1.ReasonCopiedFromNamespace:
 		return resources.EvictionGuard{} // there is no quorum to protect
 	// The quorum is known to be lost, and any member may be needed to regain it. In the later cases, a leader
 	// may exist.
@@ -87,14 +87,20 @@ func evictionGuard(o *Observed, plan Plan) resources.EvictionGuard {
 //
 // An excluded pod can always be evicted, which is safe only if the healthy voters are a quorum. If they aren't,
 // or if a voter is unhealthy while the quorum's size is unknown, the guard is closed instead.
-func guardOfLeader(v raftView) resources.EvictionGuard {
-	unhealthy, healthy := v.unhealthyVoters(), v.countHealthyVotersExcept("")
-	if (len(unhealthy) > 0 && v.quorumUnknownReason() != "") || healthy < resources.Quorum(int32(len(v.voters()))) {
+func guardOfLeader(view raftView) resources.EvictionGuard {
+	unhealthy := view.unhealthyVoters()
+	healthy := view.countHealthyVotersExcept("")
+	if healthy < view.quorum() {
+		return resources.EvictionGuard{Closed: true}
+	}
+	if len(unhealthy) > 0 && view.quorumUnknownReason() != "" {
 		return resources.EvictionGuard{Closed: true}
 	}
 	// During a replacement, a lost voter and its healthy successor may share a name, and so a pod. Don't exclude
 	// that pod. It shows in the count: leaving out its name lowers the number of healthy voters.
-	unhealthy = slices.DeleteFunc(unhealthy, func(name string) bool { return v.countHealthyVotersExcept(name) < healthy })
+	unhealthy = slices.DeleteFunc(unhealthy, func(name string) bool {
+		return view.countHealthyVotersExcept(name) < healthy
+	})
 	slices.Sort(unhealthy)
 	return resources.EvictionGuard{Excluded: slices.Compact(unhealthy)}
 }

@@ -47,7 +47,8 @@ func (p Plan) reportRefusedService() Plan {
 		return p
 	}
 	requeueAfter := p.RequeueAfter
-	p = p.stall(explanation{v1.ReasonRequestRefused, p.serviceError})
-	p.Settled, p.RequeueAfter = false, min(p.RequeueAfter, requeueAfter)
+	p = p.stall(explanation{Reason: v1.ReasonRequestRefused, Message: p.serviceError})
+	p.Settled = false
+	p.RequeueAfter = min(p.RequeueAfter, requeueAfter)
 	return p
 }

@@ -83,6 +83,10 @@ type Report struct {
 	Err    error
 }
 
+func (o *Observed) isPaused() bool {
+	return o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused
+}
+
 // StatefulSet returns the StatefulSet, nil when there is none.
 func (o *Observed) StatefulSet() *appsv1.StatefulSet {
 	set, _ := o.Owned[OwnedKey(&appsv1.StatefulSet{}, o.Cluster.Name)].(*appsv1.StatefulSet)

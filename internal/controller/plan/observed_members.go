@@ -53,7 +53,8 @@ func deriveView(o *Observed, clusterID string) raftView {
 		}
 		v.responding++
 		if status.Leader != "" && status.Term >= followedTerm {
-			v.followedLeader, followedTerm = status.Leader, status.Term
+			v.followedLeader = status.Leader
+			followedTerm = status.Term
 		}
 		if status.Role != roleLeader || status.State != admin.StateRunning {
 			continue
@@ -64,13 +65,13 @@ func deriveView(o *Observed, clusterID string) raftView {
 			v.leader = status
 		}
 	}
-	// Count all running pods, and then subtract those that responded.
+	running := 0
 	for _, pod := range o.Pods {
 		if ContainerRuns(pod) {
-			v.unresponsive++
+			running++
 		}
 	}
-	v.unresponsive = max(0, v.unresponsive-v.responding)
+	v.unresponsive = max(0, running-v.responding)
 	if v.leader != nil {
 		v.healthy = healthyMembers(o, v.leader)
 	}
@@ -94,6 +95,17 @@ func contactLimit(o *Observed, leader *admin.Status) int64 {
 // cluster may then be fine, and only the operator cut off.
 func (v raftView) couldHaveLeader(members int32) bool {
 	return int32(v.unresponsive) >= resources.Quorum(members)
+}
+
+// followedLeaderMayHaveQuorum reports whether members name a leader, and it isn't the one that is known to have
+// lost its quorum.
+func (v raftView) followedLeaderMayHaveQuorum() bool {
+	return v.followedLeader != "" && v.followedLeader != v.isolatedLeader
+}
+
+// quorum returns the smallest majority of the leader's voters.
+func (v raftView) quorum() int32 {
+	return resources.Quorum(int32(len(v.voters())))
 }
 
 // hasQuorum reports whether a leader heard from a quorum of voters in time, itself
@@ -169,24 +181,30 @@ func hasCaughtUp(o *Observed, leader *admin.Status, member admin.Member) bool {
 }
 
 // isImpaired reports whether a member must not count as healthy, even if the leader hears from it.
-// That is so if its pod or PVC is being deleted, or if its own status shows that it:
-//
-//   - has another member ID, or isn't running,
-//   - has lost entries that it acknowledged (faulty),
-//   - can't write (stalled, or its disk is full), or
-//   - is parked (quarantined) or forked (its history diverged), and so never campaigns.
-//
-// For a member that doesn't respond to the operator, only the leader's view counts.
 func isImpaired(o *Observed, member admin.Member) bool {
 	if pod := o.Pods[member.Name]; pod != nil && pod.DeletionTimestamp != nil {
 		return true // It still serves, but is about to stop.
 	}
-	if o.losesVolume(member.Name) || o.isForked(member.Name, member.MemberID) {
-		return true
+	if o.losesVolume(member.Name) {
+		return true // Its PVC is being deleted.
+	}
+	if o.isForked(member.Name, member.MemberID) {
+		return true // Its history has diverged, so it never campaigns.
 	}
 	status := o.Reports[member.Name].Status
-	return status != nil && (status.MemberID != member.MemberID || status.State != admin.StateRunning ||
-		status.Faulty || status.Stalled || status.Parked != "" || status.Space == spaceFull)
+	switch {
+	case status == nil:
+		return false // It doesn't respond to the operator, so only the leader's view counts.
+	case status.MemberID != member.MemberID || status.State != admin.StateRunning:
+		return true // The pod doesn't run this member.
+	case status.Faulty:
+		return true // It has lost entries that it acknowledged.
+	case status.Stalled || status.Space == spaceFull:
+		return true // It can't write.
+	case status.Parked != "":
+		return true // It has quarantined itself, so it never campaigns.
+	}
+	return false
 }
 
 // quorumUnknownReason explains why the operator can't compute a quorum from the leader's membership. It

@@ -14,7 +14,7 @@ import (
 
 // PodReady reports whether a pod is Ready and not terminating.
 func PodReady(pod *corev1.Pod) bool {
-	if pod == nil || pod.DeletionTimestamp != nil {
+	if isGoneOrTerminating(pod) {
 		return false
 	}
 	for _, condition := range pod.Status.Conditions {
@@ -23,6 +23,10 @@ func PodReady(pod *corev1.Pod) bool {
 		}
 	}
 	return false
+}
+
+func isGoneOrTerminating(pod *corev1.Pod) bool {
+	return pod == nil || pod.DeletionTimestamp != nil
 }
 
 // nodeContainerStatus returns the status of the container that runs the Conclave node, or nil if the
@@ -182,8 +186,15 @@ const startingTime = 30 * time.Second
 // IsSlowToStart reports whether a scheduled pod hasn't started its container within startingTime,
 // and its status names no cause. Only its events can then explain the delay.
 func IsSlowToStart(pod *corev1.Pod, now time.Time) bool {
+	if pod.Spec.NodeName == "" || pod.DeletionTimestamp != nil {
+		return false
+	}
+	if now.Sub(pod.CreationTimestamp.Time) <= startingTime {
+		return false
+	}
 	status := nodeContainerStatus(pod)
-	waits := status == nil || (status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == "")
-	return waits && pod.Spec.NodeName != "" && pod.DeletionTimestamp == nil &&
-		now.Sub(pod.CreationTimestamp.Time) > startingTime
+	if status == nil {
+		return true
+	}
+	return status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == ""
 }

@@ -55,7 +55,7 @@ func recordStaleBeforeUpdate(o *Observed, id identity, members []v1.MemberStatus
 	outdated := outdatedPods(o, id, set)
 	for i, member := range members {
 		pod := o.Pods[member.Name]
-		restarting := pod == nil || pod.DeletionTimestamp != nil
+		restarting := isGoneOrTerminating(pod)
 		// A rolling update is in progress, and has already replaced this pod.
 		updated := len(outdated) > 0 && !slices.Contains(outdated, pod)
 		if restarting || updated {

@@ -66,43 +66,16 @@ type Plan struct {
 // Decide returns the single next step. It is pure: the same observation gives the
 // same plan.
 func Decide(o *Observed, defaultImage string) Plan {
-	// First plan the membership, the rolling update and the image, because the status describes them even if no
-	// step may be taken. blocked is set if the existing objects can't be used now, such as when they have
-	// another owner or cluster ID.
-	plan := Plan{identity: identity{podCount: o.Cluster.Spec.Replicas}}
-	blocked := checkOwners(o)
-	if id, identityBlocker := identify(o); identityBlocker == nil {
-		plan.view = deriveView(o, id.clusterID)
-		// A member that follows a leader proves that the cluster has formed, even if that leader
-		// doesn't respond to the operator. A recovery proves it too. In both cases, no empty member may
-		// form the cluster again.
-		id.bootstrapped = id.bootstrapped || plan.view.leader != nil ||
-			plan.view.followedLeader != "" || ActiveRecovery(o.Cluster) != nil
-		id.podCount = max(id.podCount, podsOfVoters(o, plan.view))
-		plan.identity = id
-		plan.membership = planMembership(o, id, plan.view)
-		plan.update = planRollingUpdate(o, id, plan.view)
-		plan = plan.blockCopiedCluster(o)
-	} else {
-		plan.identity, plan.view = lastKnown(o)
-		blocked = cmp.Or(blocked, identityBlocker)
-	}
-	plan.image = planImage(o, plan, defaultImage)
-	plan.keysWithheldReason = encryptionBlocker(o, plan, defaultImage)
-	paused := o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused
+	plan, blocked := assess(o, defaultImage)
+
 	removeOwnerStep, why := removeWrongClaimOwner(o)
 	// A pause or a PVC with a wrong owner makes Decide return before decideOnObjects compares the StatefulSet
 	// with the spec. Compare it here, or MembersUpdated would stay True after a change of the spec.
-	if blocked == nil && (paused || removeOwnerStep != nil) {
+	if blocked == nil && (o.isPaused() || removeOwnerStep != nil) {
 		plan, _ = plan.planStatefulSetChange(o, inputOf(o, plan))
 	}
-	if paused {
-		plan.Why = explainf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused, so the operator changes nothing")
-		if blocked != nil {
-			plan.Why.Message += "; it is also blocked: " + blocked.Message
-		}
-		plan.RequeueAfter = RequeueSettled
-		return plan
+	if o.isPaused() {
+		return plan.pause(blocked)
 	}
 	// Removing a wrong owner from a PVC comes first, even with an invalid spec, because deleting that owner
 	// would delete the data.
@@ -112,16 +85,49 @@ func Decide(o *Observed, defaultImage string) Plan {
 	if problems := o.Cluster.Validate(); len(problems) > 0 {
 		return plan.stall(explainf(v1.ReasonInvalidSpec, "%v", problems.ToAggregate()))
 	}
-	if blocked != nil && blocked.stalled {
-		return plan.stall(blocked.explanation)
-	}
-	if blocked != nil && blocked.remedy != nil {
-		return plan.do(blocked.remedy, blocked.explanation)
-	}
 	if blocked != nil {
-		return plan.wait(blocked.explanation, RequeueInProgress)
+		return plan.stopAt(blocked)
 	}
-	return decideOnObjects(o, plan).reportRefusedService().reportHeldDowngrade()
+
+	plan = decideOnObjects(o, plan)
+	plan = plan.reportRefusedService()
+	return plan.reportHeldDowngrade()
+}
+
+// assess returns a plan without a step, but with the proposals for the membership, the rolling update and the
+// image. The status describes those even if no step may be taken. blocked is set if the existing objects can't
+// be used now, such as when they have another owner or cluster ID.
+func assess(o *Observed, defaultImage string) (plan Plan, blocked *blocker) {
+	blocked = checkOwners(o)
+	if id, identityBlocker := identify(o); identityBlocker == nil {
+		plan = assessMembers(o, id)
+	} else {
+		plan.identity, plan.view = lastKnown(o)
+		blocked = cmp.Or(blocked, identityBlocker)
+	}
+	plan.image = planImage(o, plan, defaultImage)
+	plan.keysWithheldReason = encryptionBlocker(o, plan, defaultImage)
+	return plan, blocked
+}
+
+// assessMembers corrects the recorded identity with the members' reports, and proposes the next membership
+// change and pod restart.
+func assessMembers(o *Observed, id identity) Plan {
+	view := deriveView(o, id.clusterID)
+	// A member that follows a leader proves that the cluster has formed, even if that leader
+	// doesn't respond to the operator. A recovery proves it too. In both cases, no empty member may
+	// form the cluster again.
+	if view.leader != nil || view.followedLeader != "" || ActiveRecovery(o.Cluster) != nil {
+		id.bootstrapped = true
+	}
+	id.podCount = max(id.podCount, podsOfVoters(o, view))
+	plan := Plan{
+		identity:   id,
+		view:       view,
+		membership: planMembership(o, id, view),
+		update:     planRollingUpdate(o, id, view),
+	}
+	return plan.blockCopiedCluster(o)
 }
 
 // lastKnown returns the identity and view that the status uses when identify fails. It assumes the
@@ -132,8 +138,8 @@ func lastKnown(o *Observed) (identity, raftView) {
 		return id, raftView{}
 	}
 	id.bootstrapped = wasBootstrapped(o)
-	if members, ok := recordedPodCount(o); ok {
-		id.podCount = members
+	if count, ok := recordedPodCount(o); ok {
+		id.podCount = count
 	}
 	return id, deriveView(o, id.clusterID)
 }
@@ -141,13 +147,13 @@ func lastKnown(o *Observed) (identity, raftView) {
 // inputOf returns the input from which package resources builds the cluster's objects.
 func inputOf(o *Observed, plan Plan) resources.Input {
 	in := resources.Input{
-		Cluster:       withImage(o.Cluster, plan.image.current),
+		Cluster:       withImage(o.Cluster, plan.image.state.current),
 		ClusterID:     plan.identity.clusterID,
 		InitialState:  resources.StateInitial,
 		Members:       plan.identity.podCount,
 		Voters:        votersToProtect(o, plan),
 		Guard:         resources.GuardOf(o.disruptionBudget()),
-		DefaultImage:  plan.image.current,
+		DefaultImage:  plan.image.state.current,
 		Operator:      o.Operator,
 		Secured:       o.UsesTLS(),
 		Authorities:   o.Certificates.Bundle(),
@@ -172,13 +178,13 @@ func inputOf(o *Observed, plan Plan) resources.Input {
 // then also marks the returned plan's rolling update as not done, because the pods match a template that may be
 // about to change.
 func (p Plan) planStatefulSetChange(o *Observed, in resources.Input) (Plan, []Object) {
-	set := changedObjects(o, []Object{p.image.statefulSet(in)})
+	set := changedObjects(o, []Object{p.image.state.statefulSet(in)})
 	if len(set) > 0 && p.update.done {
 		reason := v1.ReasonNotObserved
-		if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused { // A paused operator won't apply it.
+		if o.isPaused() { // A paused operator won't apply it.
 			reason = v1.ReasonRolloutPaused
 		}
-		p.update = rollingUpdate{explanation: explainf(reason, "the StatefulSet's pod template doesn't match the spec yet")}
+		p.update = rollingUpdate{why: explainf(reason, "the StatefulSet's pod template doesn't match the spec yet")}
 	}
 	return p, set
 }
@@ -194,21 +200,23 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 			explainf(v1.ReasonCreatingSecrets, "creating the admin token Secrets"))
 	}
 	if CertificatesDue(o, in) {
-		return plan.do(StoreCertificates{in},
+		return plan.do(StoreCertificates{Input: in},
 			explainf(v1.ReasonRenewingCertificates, "issuing certificates that are missing or due for renewal"))
 	}
 	if why, waits := awaitsCA(o, in); waits {
 		// Stall, but poll sooner than usual, because the operator doesn't watch Secrets.
-		return plan.stall(why).wait(why, RequeueDegraded)
+		return plan.stallAndPoll(why, RequeueDegraded)
 	}
 	// These objects, such as the ConfigMap and the Services, must exist before the StatefulSet.
 	static := staticObjects(in)
 	plan, changed := plan.skipRefusedService(o, changedObjects(o, static))
 	if len(changed) > 0 {
-		return plan.do(ApplyObjects{changed}, explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(changed)))
+		return plan.do(ApplyObjects{Objects: changed},
+			explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(changed)))
 	}
 	if unwanted := unwantedObjects(o, static); len(unwanted) > 0 {
-		return plan.do(DeleteObjects{unwanted}, explainf(v1.ReasonApplyingObjects, "deleting %s", describeAll(unwanted)))
+		return plan.do(DeleteObjects{Objects: unwanted},
+			explainf(v1.ReasonApplyingObjects, "deleting %s", describeAll(unwanted)))
 	}
 	switch step, why := correctStorageClass(o, plan.identity); {
 	case step != nil:
@@ -217,10 +225,11 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 		return plan.wait(why, RequeueStarting)
 	}
 	if len(changedSet) > 0 {
-		return plan.do(ApplyObjects{changedSet}, explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(changedSet)))
+		return plan.do(ApplyObjects{Objects: changedSet},
+			explainf(v1.ReasonApplyingObjects, "applying %s", describeAll(changedSet)))
 	}
 	if names := claimsWithoutID(o, in); len(names) > 0 {
-		return plan.do(AnnotateClusterID{names, in.ClusterID},
+		return plan.do(AnnotateClusterID{Names: names, ClusterID: in.ClusterID},
 			explainf(v1.ReasonStampingVolumes, "annotating the volume claims with the cluster ID"))
 	}
 	if rejoin, ok := findPodToRejoin(o, plan.view); ok {
@@ -229,55 +238,74 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 				rejoin.Name))
 	}
 	// Each call adds its step only if the plan has none yet, so this is the order of priority.
-	return decideOnMembers(o, plan, in).expandNextClaim(o).ownNextClaim(o).configureStore(o).configureAccess(o).
-		takeUpgradeSlot(o)
+	plan = decideOnMembers(o, plan, in)
+	plan = plan.expandNextClaim(o)
+	plan = plan.ownNextClaim(o)
+	plan = plan.configureStore(o)
+	plan = plan.configureAccess(o)
+	return plan.takeUpgradeSlot(o)
 }
 
 // decideOnMembers chooses between a membership change and a pod restart. The owned objects are up to date at
 // this point.
 //
 // An outdated pod on which neither clients nor the quorum depend, such as one that crash-loops, restarts first.
-// Otherwise a membership operation finishes before any pod restarts. The exceptions are an operation that
-// needs a person's action, and these waits, which might never end:
-//
-//   - A new pod can't start, perhaps because the outdated pods hold the quota that it needs.
-//   - A removal needs more healthy voters, which the update may bring.
-//   - A removed member's pod or PVC doesn't disappear, as when its Kubernetes node is gone.
+// Otherwise a membership operation finishes before any pod restarts, unless it needs a person's action or
+// membershipAllowsRestart.
 func decideOnMembers(o *Observed, plan Plan, in resources.Input) Plan {
 	restart := plan.update.restart()
 	if restart != nil && plan.update.nextIsUnused {
-		return plan.do(restart, plan.update.explanation)
+		return plan.do(restart, plan.update.why)
 	}
 	action := plan.membership
-	waitsForUpdate := action.Reason == v1.ReasonRemovalUnsafe || plan.waitsForBlockedPod(o, action.operation)
-	allowsRestart := action.step == nil && (action.operation == nil || action.waitsForCleanup || waitsForUpdate)
+	allowsRestart := plan.membershipAllowsRestart(o)
 	// The leader's pod restarts only after a leadership transfer. That transfer is recorded in status.operation
 	// too, so it takes the place of the membership's action.
 	if allowsRestart && plan.update.leaderTransfer.operation != nil {
 		action = plan.update.leaderTransfer
 	}
 	if step := action.nextStep(o.Cluster.Status.Operation); step != nil {
-		return plan.do(step, action.explanation)
+		return plan.do(step, action.why)
 	}
-	// Wait for the operation in progress, unless it lets a due restart go first.
-	if action.operation != nil && !action.stalled && (restart == nil || !allowsRestart) {
-		return plan.wait(action.explanation, RequeueStarting)
+	operationInProgress := action.operation != nil && !action.stalled
+	restartGoesFirst := restart != nil && allowsRestart
+	if operationInProgress && !restartGoesFirst {
+		return plan.wait(action.why, RequeueStarting)
 	}
 	if restart != nil {
-		return plan.do(restart, plan.update.explanation)
+		return plan.do(restart, plan.update.why)
 	}
 	if action.stalled {
-		return plan.stall(action.explanation)
+		return plan.stall(action.why)
 	}
 	return decideToWait(o, plan, in)
+}
+
+// membershipAllowsRestart reports whether no membership operation is in progress, or it is in a wait that
+// might never end.
+func (p Plan) membershipAllowsRestart(o *Observed) bool {
+	action := p.membership
+	switch {
+	case action.step != nil:
+		return false
+	case action.operation == nil:
+		return true
+	case action.waitsForCleanup:
+		return true // A removed member's pod or PVC doesn't disappear, as when its Kubernetes node is gone.
+	case action.why.Reason == v1.ReasonRemovalUnsafe:
+		return true // A removal needs more healthy voters, which the update may bring.
+	}
+	// If a new pod can't start, the outdated pods may hold the quota that it needs.
+	return p.waitsForBlockedPod(o, action.operation)
 }
 
 // decideToWait finishes a plan that has no step. It names the first thing that the operator waits for, in the
 // order of the cases, or marks the plan as settled.
 func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
 	switch ready := explainMembersReady(o, plan.identity); {
-	case plan.update.Reason == v1.ReasonNotObserved:
-		return plan.wait(explanation{v1.ReasonWaitingForStatefulSet, plan.update.Message}, RequeueInProgress)
+	case plan.update.why.Reason == v1.ReasonNotObserved:
+		return plan.wait(explanation{Reason: v1.ReasonWaitingForStatefulSet, Message: plan.update.why.Message},
+			RequeueInProgress)
 	case in.Restore == resources.RestorePending:
 		return plan.awaitRestore(o)
 	case plan.view.leader == nil && in.InitialState == resources.StateInitial:
@@ -291,7 +319,7 @@ func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
 	case plan.HoldsReaders(o):
 		return plan.wait(explainReaderHold(o, plan), RequeueStarting)
 	case !plan.update.done:
-		return plan.wait(plan.update.explanation, RequeueInProgress)
+		return plan.wait(plan.update.why, RequeueInProgress)
 	case ready.Reason != v1.ReasonAllMembersReady:
 		return plan.wait(explainf(v1.ReasonWaitingForMembers, "%s", ready.Message), RequeueDegraded)
 	}
@@ -316,7 +344,7 @@ func (p Plan) LeaderContacts() admin.Contacts {
 func (p Plan) Resized(step Resize) *appsv1.StatefulSet {
 	in := p.input
 	in.Members = step.Pods
-	set := p.image.statefulSet(in)
+	set := p.image.state.statefulSet(in)
 	setAppliedHash(set)
 	return set
 }
@@ -331,12 +359,14 @@ func (p Plan) RefusedByLeader(err error) Plan {
 
 // RefusedByAPIServer returns the plan to report after the API server refused its step.
 func (p Plan) RefusedByAPIServer(err error) Plan {
-	return p.stall(explanation{v1.ReasonRequestRefused, err.Error()})
+	return p.stall(explanation{Reason: v1.ReasonRequestRefused, Message: err.Error()})
 }
 
 // do returns the plan with a step to execute.
 func (p Plan) do(step Step, why explanation) Plan {
-	p.Step, p.Why, p.RequeueAfter = step, why, RequeueAfterStep
+	p.Step = step
+	p.Why = why
+	p.RequeueAfter = RequeueAfterStep
 	return p
 }
 
@@ -348,6 +378,36 @@ func (p Plan) wait(why explanation, requeueAfter time.Duration) Plan {
 
 // stall returns the plan marked as needing a person's action.
 func (p Plan) stall(why explanation) Plan {
-	p.Why, p.Stalled, p.RequeueAfter = why, true, RequeueStalled
+	p.Why = why
+	p.Stalled = true
+	p.RequeueAfter = RequeueStalled
 	return p
+}
+
+// stallAndPoll is stall with another delay until the next reconcile.
+func (p Plan) stallAndPoll(why explanation, requeueAfter time.Duration) Plan {
+	p = p.stall(why)
+	p.RequeueAfter = requeueAfter
+	return p
+}
+
+// stopAt returns the plan that reports a blocker, and executes its remedy if it has one.
+func (p Plan) stopAt(blocked *blocker) Plan {
+	switch {
+	case blocked.stalled:
+		return p.stall(blocked.why)
+	case blocked.remedy != nil:
+		return p.do(blocked.remedy, blocked.why)
+	default:
+		return p.wait(blocked.why, RequeueInProgress)
+	}
+}
+
+// pause returns the plan of a paused cluster. blocked may be nil.
+func (p Plan) pause(blocked *blocker) Plan {
+	why := explainf(v1.ReasonPausedBySpec, "spec.reconcilePolicy is Paused, so the operator changes nothing")
+	if blocked != nil {
+		why.Message += "; it is also blocked: " + blocked.why.Message
+	}
+	return p.wait(why, RequeueSettled)
 }

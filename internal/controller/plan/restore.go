@@ -54,14 +54,17 @@ func RestoreChange(o *Observed, plan Plan) JobChange {
 	}
 	if len(o.Restore.Jobs) > 0 {
 		live := &o.Restore.Jobs[0]
-		if metav1.IsControlledBy(live, o.Cluster) && (wanted == nil || AppliedHash(live) != AppliedHash(wanted)) {
+		obsolete := wanted == nil || AppliedHash(live) != AppliedHash(wanted)
+		if obsolete && metav1.IsControlledBy(live, o.Cluster) {
 			return JobChange{Delete: live}
 		}
 		return JobChange{}
 	}
 	// Create the Job only when the objects and the pod are up to date, and the member waits for the backup.
 	member := o.Reports[resources.PodName(o.Cluster.Name, 0)].Status
-	if plan.Step != nil || !plan.update.done || member == nil || member.State != admin.StateAwaitingRestore {
+	upToDate := plan.Step == nil && plan.update.done
+	awaitsBackup := member != nil && member.State == admin.StateAwaitingRestore
+	if !upToDate || !awaitsBackup {
 		return JobChange{}
 	}
 	return JobChange{Apply: wanted}
@@ -69,7 +72,8 @@ func RestoreChange(o *Observed, plan Plan) JobChange {
 
 // explainRestore describes a pending restore.
 func explainRestore(o *Observed, plan Plan) explanation {
-	member, name := resources.PodName(o.Cluster.Name, 0), resources.Restore.Name(o.Cluster.Name)
+	member := resources.PodName(o.Cluster.Name, 0)
+	name := resources.Restore.Name(o.Cluster.Name)
 	switch problem := memberProblem(o, member); {
 	case o.Cluster.Spec.Bootstrap.Restore == nil:
 		return explainf(v1.ReasonRestoreFailed, "spec.bootstrap.restore was removed before the restore finished. Set it again, "+
@@ -102,8 +106,7 @@ func explainRestore(o *Observed, plan Plan) explanation {
 func (p Plan) awaitRestore(o *Observed) Plan {
 	why := explainRestore(o, p)
 	if why.Reason == v1.ReasonRestoreFailed {
-		// wait only shortens the delay. The plan stays stalled.
-		return p.stall(why).wait(why, RequeueDegraded)
+		return p.stallAndPoll(why, RequeueDegraded)
 	}
 	return p.wait(why, RequeueStarting)
 }

@@ -57,9 +57,10 @@ func resourcesBehind(o *Observed, clusterID string) (names []string) {
 	for i := range o.ConfigSets.Channels {
 		// A ConfigChannel can correct the backup only if its status records a rollout. A paused one counts too,
 		// because it may have to stop its channel from serving.
-		if c := &o.ConfigSets.Channels[i]; c.Status.Rollout != nil &&
-			c.Status.CaughtUpClusterID != clusterID && c.DeletionTimestamp == nil {
-			names = append(names, c.Namespace+"/"+c.Name+" (a ConfigChannel)")
+		channel := &o.ConfigSets.Channels[i]
+		canCorrect := channel.Status.Rollout != nil && channel.DeletionTimestamp == nil
+		if canCorrect && channel.Status.CaughtUpClusterID != clusterID {
+			names = append(names, channel.Namespace+"/"+channel.Name+" (a ConfigChannel)")
 		}
 	}
 	slices.Sort(names)
@@ -76,10 +77,19 @@ func isBehind(set *v1.ConfigSet, clusterID string) bool {
 		return false
 	}
 	ready := meta.FindStatusCondition(set.Status.Conditions, v1.ConditionReady)
-	return ready == nil || ready.ObservedGeneration != set.Generation || set.Status.ObservedClusterID != clusterID ||
-		ready.Reason == v1.ReasonSyncing || ready.Reason == v1.ReasonStoreUnavailable ||
-		// The missing ConfigMap or Secret may be about to be applied.
-		ready.Reason == v1.ReasonConfigMapMissing || ready.Reason == v1.ReasonSecretMissing
+	if ready == nil || ready.ObservedGeneration != set.Generation {
+		return true // There is no result for the current spec.
+	}
+	if set.Status.ObservedClusterID != clusterID {
+		return true // The result isn't about the restored store.
+	}
+	switch ready.Reason {
+	case v1.ReasonSyncing, v1.ReasonStoreUnavailable:
+		return true
+	case v1.ReasonConfigMapMissing, v1.ReasonSecretMissing:
+		return true // The missing ConfigMap or Secret may be about to be applied.
+	}
+	return false
 }
 
 // readersMustWait reports whether the readers of a restored cluster must still wait.

@@ -19,8 +19,8 @@ import (
 // rollingUpdate is the state of the rolling update of the cluster's pods. The operator restarts an outdated pod
 // by deleting it, and the StatefulSet recreates it from the current template.
 type rollingUpdate struct {
-	// The embedded reason and message are for MembersUpdated, which is True if done is set.
-	explanation
+	// why is the reason and message of MembersUpdated, which is True if done is set.
+	why  explanation
 	done bool
 	// next is the pod to restart now, or nil if none may restart.
 	next *corev1.Pod
@@ -37,7 +37,7 @@ func (r rollingUpdate) restart() Step {
 	if r.next == nil {
 		return nil
 	}
-	return RestartPod{r.next.Name, string(r.next.UID)}
+	return RestartPod{Name: r.next.Name, UID: string(r.next.UID)}
 }
 
 // planRollingUpdate picks the next outdated pod to restart.
@@ -48,80 +48,102 @@ func (r rollingUpdate) restart() Step {
 // The others restart one at a time: unhealthy members, then followers, and last the leader, after a leadership
 // transfer. A pod restarts only if the updated pods have recovered (updateBlockers), and the other voters have a
 // quorum without it.
-func planRollingUpdate(o *Observed, id identity, v raftView) rollingUpdate {
+func planRollingUpdate(o *Observed, id identity, view raftView) rollingUpdate {
 	set := o.StatefulSet()
-	if set == nil || set.Status.ObservedGeneration != set.Generation || set.Status.UpdateRevision == "" {
+	if !hasObservedTemplate(set) {
 		return rollingUpdate{
-			explanation: explainf(v1.ReasonNotObserved, "the StatefulSet controller hasn't observed the latest pod template yet"),
+			why: explainf(v1.ReasonNotObserved, "the StatefulSet controller hasn't observed the latest pod template yet"),
 		}
 	}
 	outdated := outdatedPods(o, id, set)
 	if len(outdated) == 0 {
 		if missing := missingPods(o, id); len(missing) > 0 {
 			return rollingUpdate{
-				explanation: explainf(v1.ReasonRollingOut, "waiting for the pods of %s", strings.Join(missing, ", ")),
+				why: explainf(v1.ReasonRollingOut, "waiting for the pods of %s", strings.Join(missing, ", ")),
 			}
 		}
-		return rollingUpdate{done: true, explanation: explainf(v1.ReasonAllMembersUpdated, "all pods match the spec")}
+		return rollingUpdate{done: true, why: explainf(v1.ReasonAllMembersUpdated, "all pods match the spec")}
 	}
 	if ActiveRecovery(o.Cluster) != nil {
 		// Leave the outdated pods alone: the recovery uses them to recognize volumes that may have been
 		// initialized for the old cluster.
 		return rollingUpdate{
-			explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; the recovery replaces them", len(outdated)),
+			why: explainf(v1.ReasonRollingOut, "outdated pods: %d; the recovery replaces them", len(outdated)),
 		}
 	}
 	// If the Secret lacks an encryption key, a running member may hold the last copy of it. No running pod
 	// restarts then.
-	keyProblem := checkEncryptionKeys(o, sortedNames(o.Reports)...)
+	keyProblem := checkAllEncryptionKeys(o)
+	keyMissing := keyProblem.Reason != ""
 	for _, pod := range outdated {
-		if keyProblem.Reason != "" && ContainerRuns(pod) {
+		if keyMissing && ContainerRuns(pod) {
 			continue
 		}
-		// A pod whose PVC is being deleted loses its data when it restarts. So even if it is unused, it must
-		// pass the quorum check below.
-		if pod.DeletionTimestamp == nil && !o.losesVolume(pod.Name) && isUnused(o, id, v, pod) &&
-			!awaitsKubeletRestart(o, id, pod, outdated) {
+		if mayRestartAtOnce(o, id, view, pod, outdated) {
 			next := restartNext(pod, outdated)
 			next.nextIsUnused = true
 			return next
 		}
 	}
+
+	// From here on, blocked is the start of the explanation in case no pod may restart.
 	blocked := explainf(v1.ReasonRolloutBlocked, "%d of %d pods are outdated", len(outdated), id.podCount)
-	if keyProblem.Reason != "" {
+	if keyMissing {
 		blocked.Message += "; the rollout is waiting because " + keyProblem.Message
-		return rollingUpdate{explanation: blocked}
+		return rollingUpdate{why: blocked}
 	}
-	if blockers := updateBlockers(o, id, v, outdated); len(blockers) > 0 {
-		return rollingUpdate{explanation: describeBlockers(o, blockers, blocked)}
+	if blockers := updateBlockers(o, id, view, outdated); len(blockers) > 0 {
+		return rollingUpdate{why: describeBlockers(o, blockers, blocked)}
 	}
 	if id.podCount == 1 && !o.losesVolume(outdated[0].Name) {
 		// A single member has no quorum to preserve, so its update always means downtime.
 		return restartNext(outdated[0], outdated)
 	}
-	if why := v.changeBlockedReason(); why != "" {
+	if why := view.changeBlockedReason(); why != "" {
 		blocked.Message += "; the rollout is waiting because " + why
-		return rollingUpdate{explanation: blocked}
+		return rollingUpdate{why: blocked}
 	}
-	for _, pod := range restartOrder(o, v, outdated) {
-		if !keepsQuorumWithout(o, v, pod.Name) {
+	return restartKeepingQuorum(o, view, outdated, blocked)
+}
+
+// hasObservedTemplate reports whether the StatefulSet exists, and its controller has seen the latest pod template.
+func hasObservedTemplate(set *appsv1.StatefulSet) bool {
+	return set != nil && set.Status.ObservedGeneration == set.Generation && set.Status.UpdateRevision != ""
+}
+
+// mayRestartAtOnce reports whether an outdated pod may restart without a check of the quorum.
+func mayRestartAtOnce(o *Observed, id identity, view raftView, pod *corev1.Pod, outdated []*corev1.Pod) bool {
+	if pod.DeletionTimestamp != nil {
+		return false
+	}
+	if o.losesVolume(pod.Name) {
+		return false // Its PVC is being deleted, so a restart destroys its data, even if the pod is unused.
+	}
+	return isUnused(o, id, view, pod) && !awaitsKubeletRestart(o, id, pod, outdated)
+}
+
+// restartKeepingQuorum picks the first pod in restartOrder that the quorum can spare. If there is none, it adds
+// the cause to blocked.
+func restartKeepingQuorum(o *Observed, view raftView, outdated []*corev1.Pod, blocked explanation) rollingUpdate {
+	for _, pod := range restartOrder(o, view, outdated) {
+		if !keepsQuorumWithout(o, view, pod.Name) {
 			continue
 		}
-		if pod.Name == v.leader.Name && len(v.voters()) > 1 {
-			return planLeaderTransfer(o, v, pod, blocked)
+		if pod.Name == view.leader.Name && len(view.voters()) > 1 {
+			return planLeaderTransfer(o, view, pod, blocked)
 		}
 		next := restartNext(pod, outdated)
 		if o.losesVolume(pod.Name) {
-			next.Message += ", whose volume claim was deleted"
+			next.why.Message += ", whose volume claim was deleted"
 		}
 		return next
 	}
-	blocked.Message += describeMissingQuorum(o, v, outdated)
-	return rollingUpdate{explanation: blocked}
+	blocked.Message += describeMissingQuorum(o, view, outdated)
+	return rollingUpdate{why: blocked}
 }
 
 // describeMissingQuorum returns a message suffix for an update that can't restart any outdated pod safely.
-func describeMissingQuorum(o *Observed, v raftView, outdated []*corev1.Pod) string {
+func describeMissingQuorum(o *Observed, view raftView, outdated []*corev1.Pod) string {
 	text := "; restarting any of them would leave no quorum"
 	for _, pod := range outdated {
 		if o.losesVolume(pod.Name) {
@@ -131,7 +153,8 @@ func describeMissingQuorum(o *Observed, v raftView, outdated []*corev1.Pod) stri
 	// A scale-out from one member can get stuck at two voters, and neither can restart without losing the
 	// quorum.
 	op := o.Cluster.Status.Operation
-	if op != nil && op.Type == v1.OperationScaleOut && len(v.voters()) < 3 && isBlockedNewPod(o, v, op.Target) {
+	scalingOut := op != nil && op.Type == v1.OperationScaleOut
+	if scalingOut && len(view.voters()) < 3 && isBlockedNewPod(o, view, op.Target) {
 		text += "; make room for " + op.Target + ", or set spec.replicas back to 1 until the update is done"
 	}
 	return text
@@ -140,21 +163,21 @@ func describeMissingQuorum(o *Observed, v raftView, outdated []*corev1.Pod) stri
 // keepsQuorumWithout reports whether the other voters can commit while a member is down. Besides the healthy
 // voters, it counts those that are stale (they can't confirm that their state is current), but still
 // acknowledge entries and hold all committed ones.
-func keepsQuorumWithout(o *Observed, v raftView, name string) bool {
-	remaining := v.countHealthyVotersExcept(name)
-	for _, stale := range v.staleCommittingVoters(o) {
+func keepsQuorumWithout(o *Observed, view raftView, name string) bool {
+	remaining := view.countHealthyVotersExcept(name)
+	for _, stale := range view.staleCommittingVoters(o) {
 		if stale != name {
 			remaining++
 		}
 	}
-	return remaining >= resources.Quorum(int32(len(v.voters())))
+	return remaining >= view.quorum()
 }
 
 // restartNext returns the rolling update that restarts the given pod now.
 func restartNext(next *corev1.Pod, outdated []*corev1.Pod) rollingUpdate {
 	return rollingUpdate{
-		next:        next,
-		explanation: explainf(v1.ReasonRollingOut, "outdated pods: %d; replacing %s", len(outdated), next.Name),
+		next: next,
+		why:  explainf(v1.ReasonRollingOut, "outdated pods: %d; replacing %s", len(outdated), next.Name),
 	}
 }
 
@@ -163,21 +186,19 @@ func restartNext(next *corev1.Pod, outdated []*corev1.Pod) rollingUpdate {
 //
 //   - there is a leader, and it doesn't hear from the pod, or
 //   - there is no leader, and nothing suggests one that the operator can't reach.
-func isUnused(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
+func isUnused(o *Observed, id identity, view raftView, pod *corev1.Pod) bool {
 	switch {
 	case !ContainerRuns(pod):
 		return true
 	case PodReady(pod):
 		return false
-	case v.leader == nil:
-		// Three things suggest a leader: members follow one that isn't known to lack a quorum, the pods that
-		// don't respond could form a quorum, or a recent reconcile saw one.
-		return (v.followedLeader == "" || v.followedLeader == v.isolatedLeader) &&
-			!v.couldHaveLeader(id.podCount) && !o.LeaderSeenLately
+	case view.leader == nil:
+		leaderMayExist := view.followedLeaderMayHaveQuorum() || view.couldHaveLeader(id.podCount) || o.LeaderSeenLately
+		return !leaderMayExist
 	}
-	limit := contactLimit(o, v.leader)
-	return !slices.ContainsFunc(v.leader.Members, func(member admin.Member) bool {
-		return member.Name == pod.Name && isRecentlyActive(v.leader, member, limit)
+	limit := contactLimit(o, view.leader)
+	return !slices.ContainsFunc(view.leader.Members, func(member admin.Member) bool {
+		return member.Name == pod.Name && isRecentlyActive(view.leader, member, limit)
 	})
 }
 
@@ -186,10 +207,12 @@ func isUnused(o *Observed, id identity, v raftView, pod *corev1.Pod) bool {
 // bad, and giving it to this pod too would take two members down.
 func awaitsKubeletRestart(o *Observed, id identity, pod *corev1.Pod, outdated []*corev1.Pod) bool {
 	status := nodeContainerStatus(pod)
-	// MemberNotReady means that the pod has no lasting problem, such as a crash loop.
-	if status == nil || status.State.Running != nil || lastTermination(status) == nil ||
-		podProblem(pod).Reason != v1.ReasonMemberNotReady {
+	exited := status != nil && status.State.Running == nil && lastTermination(status) != nil
+	if !exited {
 		return false
+	}
+	if podProblem(pod).Reason != v1.ReasonMemberNotReady {
+		return false // The pod has a lasting problem, such as a crash loop.
 	}
 	for ordinal := range id.podCount {
 		updated := o.Pods[resources.PodName(o.Cluster.Name, ordinal)]
@@ -200,31 +223,31 @@ func awaitsKubeletRestart(o *Observed, id identity, pod *corev1.Pod, outdated []
 	return false
 }
 
-// describeBlockers extends progress with the members that the rolling update waits for, and chooses its reason:
+// describeBlockers extends blocked with the members that the rolling update waits for, and chooses its reason:
 //
 //   - UpdatedMemberNotReady if one of them has exceeded memberReadyTimeoutSeconds;
 //   - the caller's RolloutBlocked if one can't start, or has a problem that won't go away by itself;
 //   - otherwise RollingOut, because such a wait is normal.
-func describeBlockers(o *Observed, blockers []string, progress explanation) explanation {
+func describeBlockers(o *Observed, blockers []string, blocked explanation) explanation {
 	var late []string
 	limit := time.Duration(o.Cluster.Spec.Update.MemberReadyTimeoutSeconds) * time.Second
 	for _, name := range blockers {
-		if pod := o.Pods[name]; pod != nil && pod.DeletionTimestamp == nil && o.Now.Sub(problemSince(pod)) > limit {
+		if pod := o.Pods[name]; !isGoneOrTerminating(pod) && o.Now.Sub(problemSince(pod)) > limit {
 			why := cmp.Or(memberProblem(o, name).Message,
 				"pod "+name+" is ready, but its member isn't healthy or hasn't caught up with the leader")
 			late = append(late, why)
 		}
 	}
-	progress.Message += "; the rollout is waiting for " + strings.Join(blockers, ", ") + " to become healthy"
+	blocked.Message += "; the rollout is waiting for " + strings.Join(blockers, ", ") + " to become healthy"
 	isStuck := func(name string) bool { return cannotStart(o, name) || lastingProblems[memberProblem(o, name).Reason] }
 	switch {
 	case len(late) > 0:
-		progress.Reason = v1.ReasonUpdatedMemberNotReady
-		progress.Message += fmt.Sprintf(", which has taken more than %v: %s", limit, strings.Join(late, "; "))
+		blocked.Reason = v1.ReasonUpdatedMemberNotReady
+		blocked.Message += fmt.Sprintf(", which has taken more than %v: %s", limit, strings.Join(late, "; "))
 	case !slices.ContainsFunc(blockers, isStuck):
-		progress.Reason = v1.ReasonRollingOut
+		blocked.Reason = v1.ReasonRollingOut
 	}
-	return progress
+	return blocked
 }
 
 // problemSince returns the earliest time at which a pod's current problem can have begun: its creation,
@@ -249,7 +272,10 @@ func outdatedPods(o *Observed, id identity, set *appsv1.StatefulSet) []*corev1.P
 	var pods []*corev1.Pod
 	for ordinal := range id.podCount {
 		pod := o.Pods[resources.PodName(o.Cluster.Name, ordinal)]
-		if pod != nil && metav1.IsControlledBy(pod, set) && (hasOldTemplate(pod, set) || o.losesVolume(pod.Name)) {
+		if pod == nil || !metav1.IsControlledBy(pod, set) {
+			continue
+		}
+		if hasOldTemplate(pod, set) || o.losesVolume(pod.Name) {
 			pods = append(pods, pod)
 		}
 	}
@@ -273,17 +299,17 @@ func missingPods(o *Observed, id identity) []string {
 // updateBlockers returns the members that the next restart must wait for: those whose pod is missing or
 // terminating, and updated ones that aren't Ready and healthy yet. It skips a pod that hasn't joined and can't
 // start, because the outdated pods may hold the quota or capacity that it needs.
-func updateBlockers(o *Observed, id identity, v raftView, outdated []*corev1.Pod) []string {
+func updateBlockers(o *Observed, id identity, view raftView, outdated []*corev1.Pod) []string {
 	var names []string
 	for ordinal := range id.podCount {
 		name := resources.PodName(o.Cluster.Name, ordinal)
-		if isBlockedNewPod(o, v, name) {
+		if isBlockedNewPod(o, view, name) {
 			continue
 		}
 		pod := o.Pods[name]
 		replaced := pod != nil && !slices.Contains(outdated, pod)
-		recovering := replaced && !v.isReadyAndHealthy(o, name)
-		if pod == nil || pod.DeletionTimestamp != nil || recovering {
+		recovering := replaced && !view.isReadyAndHealthy(o, name)
+		if isGoneOrTerminating(pod) || recovering {
 			names = append(names, name)
 		}
 	}
@@ -291,19 +317,19 @@ func updateBlockers(o *Observed, id identity, v raftView, outdated []*corev1.Pod
 	// so waiting for it might never end. The update goes on if that voter is the only blocker, and was already
 	// stale before its own update. Two blockers, or a member that became stale with its update, suggest a bad
 	// template instead.
-	if len(names) == 1 && o.wasStaleBeforeUpdate(names[0]) && slices.Contains(v.staleCommittingVoters(o), names[0]) {
+	if len(names) == 1 && o.wasStaleBeforeUpdate(names[0]) && slices.Contains(view.staleCommittingVoters(o), names[0]) {
 		return nil
 	}
 	return names
 }
 
 // restartOrder sorts outdated pods: unready or unhealthy members, then followers, then the leader.
-func restartOrder(o *Observed, v raftView, outdated []*corev1.Pod) []*corev1.Pod {
+func restartOrder(o *Observed, view raftView, outdated []*corev1.Pod) []*corev1.Pod {
 	rank := func(pod *corev1.Pod) int {
 		switch {
-		case pod.Name == v.leader.Name:
+		case pod.Name == view.leader.Name:
 			return 2
-		case v.isReadyAndHealthy(o, pod.Name):
+		case view.isReadyAndHealthy(o, pod.Name):
 			return 1
 		default:
 			return 0
@@ -319,38 +345,45 @@ func restartOrder(o *Observed, v raftView, outdated []*corev1.Pod) []*corev1.Pod
 //
 // The pod stays until another member reports that it leads with a quorum. status.operation records when
 // the transfer began, so an operator restart doesn't reset the timeout.
-func planLeaderTransfer(o *Observed, v raftView, pod *corev1.Pod, progress explanation) rollingUpdate {
-	nextLeaders := successors(o, v)
+func planLeaderTransfer(o *Observed, view raftView, pod *corev1.Pod, blocked explanation) rollingUpdate {
+	nextLeaders := rollingUpdateSuccessors(o, view)
 	if len(nextLeaders) == 0 {
-		progress.Message += "; the next pod is the leader " + pod.Name + ", but no other voter is healthy enough to take over"
-		return rollingUpdate{explanation: progress}
+		blocked.Message += "; the next pod is the leader " + pod.Name + ", but no other voter is healthy enough to take over"
+		return rollingUpdate{why: blocked}
 	}
 	op := &v1.Operation{
-		Type: v1.OperationRollOut, Step: v1.StepTransferLeadership,
-		Target: pod.Name, TargetMemberID: v.leader.MemberID, PodUID: string(pod.UID),
+		Type:           v1.OperationRollOut,
+		Step:           v1.StepTransferLeadership,
+		Target:         pod.Name,
+		TargetMemberID: view.leader.MemberID,
+		PodUID:         string(pod.UID),
 	}
 	why := explainf(v1.ReasonRollingOut, "%s is transferring leadership before its pod is replaced", pod.Name)
 	// After each timeout, try the next successor.
 	limit := time.Duration(max(1, o.Cluster.Spec.Update.LeaderTransferTimeoutSeconds)) * time.Second
 	attempt := 0
 	if recordedOp := o.Cluster.Status.Operation; SameOperation(op, recordedOp) {
-		attempt = int(max(0, o.Now.Sub(recordedOp.StartedTime.Time)) / limit)
+		elapsed := max(0, o.Now.Sub(recordedOp.StartedTime.Time))
+		attempt = int(elapsed / limit)
 	}
 	if attempt > 0 {
 		why = explainf(v1.ReasonLeaderTransferFailed, "%s didn't transfer leadership within %v; the operator keeps its pod and retries",
 			pod.Name, limit)
 	}
 	nextLeader := nextLeaders[attempt%len(nextLeaders)]
-	return rollingUpdate{explanation: why, leaderTransfer: memberAction{
-		explanation: why, operation: op, step: TransferLeadership{v.leader.Name, nextLeader.MemberID},
-	}}
+	transfer := memberAction{
+		why:       why,
+		operation: op,
+		step:      TransferLeadership{Leader: view.leader.Name, Successor: nextLeader.MemberID},
+	}
+	return rollingUpdate{why: why, leaderTransfer: transfer}
 }
 
-// successors returns the voters that could take over as leader. It sorts them by match index,
+// rollingUpdateSuccessors returns the voters that could take over as leader. It sorts them by match index,
 // highest first, and then by name.
-func successors(o *Observed, v raftView) []admin.Member {
-	nextLeaders := slices.DeleteFunc(v.voters(), func(voter admin.Member) bool {
-		return voter.MemberID == v.leader.MemberID || !v.healthy[voter.MemberID] || !PodReady(o.Pods[voter.Name])
+func rollingUpdateSuccessors(o *Observed, view raftView) []admin.Member {
+	nextLeaders := slices.DeleteFunc(view.voters(), func(voter admin.Member) bool {
+		return voter.MemberID == view.leader.MemberID || !view.healthy[voter.MemberID] || !PodReady(o.Pods[voter.Name])
 	})
 	slices.SortFunc(nextLeaders, func(a, b admin.Member) int {
 		return cmp.Or(cmp.Compare(b.MatchIndex, a.MatchIndex), cmp.Compare(a.Name, b.Name))

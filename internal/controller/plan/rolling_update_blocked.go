@@ -30,19 +30,23 @@ func cannotStart(o *Observed, name string) bool {
 // isBlockedNewPod reports whether a pod hasn't joined the cluster and can't start. A rolling update
 // must not wait for it, because the outdated pods may be the cause: they hold quota and capacity, and
 // the scheduler obeys their anti-affinity.
-func isBlockedNewPod(o *Observed, v raftView, name string) bool {
+func isBlockedNewPod(o *Observed, view raftView, name string) bool {
 	hasName := func(member admin.Member) bool { return member.Name == name }
-	if v.leader == nil || slices.ContainsFunc(v.leader.Members, hasName) {
+	if view.leader == nil || slices.ContainsFunc(view.leader.Members, hasName) {
 		return false
 	}
-	return cannotStart(o, name) && !failsOnNewImage(o, v, name)
+	return cannotStart(o, name) && !failsOnNewImage(o, view, name)
 }
 
 // failsOnNewImage reports whether a pod can't pull or run an image that the leader doesn't have yet.
 // The outdated pods aren't the cause then, and updating one would only take a voter down.
-func failsOnNewImage(o *Observed, v raftView, name string) bool {
-	pod, leader := o.Pods[name], o.Pods[v.leader.Name]
-	return pod != nil && leader != nil && podImage(pod) != podImage(leader) && lastingProblems[podProblem(pod).Reason]
+func failsOnNewImage(o *Observed, view raftView, name string) bool {
+	pod := o.Pods[name]
+	leader := o.Pods[view.leader.Name]
+	if pod == nil || leader == nil {
+		return false
+	}
+	return podImage(pod) != podImage(leader) && lastingProblems[podProblem(pod).Reason]
 }
 
 // waitsForBlockedPod reports whether an operation, which may be nil, waits to add a member whose pod can't

@@ -119,9 +119,9 @@ func TestLeaderTransferRetriedAfterTimeout(t *testing.T) {
 	if strings.Contains(strings.Join(w.steps, " "), "restart") {
 		t.Errorf("steps taken: %q", w.steps)
 	}
-	if plan := Decide(w.Observed, fixture.Image); !strings.Contains(plan.update.Message,
+	if plan := Decide(w.Observed, fixture.Image); !strings.Contains(plan.update.why.Message,
 		"cfg-0 didn't transfer leadership within 10s") {
-		t.Errorf("the message is %q", plan.update.Message)
+		t.Errorf("the message is %q", plan.update.why.Message)
 	}
 	w.react = true
 	if plan := w.run(); !plan.Settled {
@@ -210,7 +210,7 @@ func TestRollingUpdateReportsMemberReadyTimeout(t *testing.T) {
 				}
 			}
 			w.Now = noon.Add(time.Hour)
-			if told := Decide(w.Observed, fixture.Image).update.Message; !strings.Contains(told, test.naming) ||
+			if told := Decide(w.Observed, fixture.Image).update.why.Message; !strings.Contains(told, test.naming) ||
 				!strings.Contains(told, "more than 5m0s") {
 				t.Errorf("the message is %q", told)
 			}

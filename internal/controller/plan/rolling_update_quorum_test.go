@@ -64,9 +64,9 @@ func TestRollingUpdateWaitsForUnknownQuorum(t *testing.T) {
 			breakIt(w.Reports["cfg-0"].Status)
 			w.react = false
 			plan := w.run() // at most the disruption budget follows
-			if strings.Contains(strings.Join(w.steps, ","), "restart") || plan.update.Reason != v1.ReasonRolloutBlocked ||
-				!strings.Contains(plan.update.Message, naming) {
-				t.Errorf("takes steps %q, %s: %s", w.steps, plan.update.Reason, plan.update.Message)
+			if strings.Contains(strings.Join(w.steps, ","), "restart") || plan.update.why.Reason != v1.ReasonRolloutBlocked ||
+				!strings.Contains(plan.update.why.Message, naming) {
+				t.Errorf("takes steps %q, %s: %s", w.steps, plan.update.why.Reason, plan.update.why.Message)
 			}
 		})
 	}

@@ -102,8 +102,8 @@ func TestRolloutWaits(t *testing.T) {
 				t.Errorf("takes step %T %v", plan.Step, plan.Why)
 			}
 			w.expectCondition(v1.ConditionMembersUpdated, metav1.ConditionFalse, test.reason)
-			if rollout := Decide(w.Observed, fixture.Image).update; !strings.Contains(rollout.Message, test.naming) {
-				t.Errorf("the message doesn't name %s: %s", test.naming, rollout.Message)
+			if rollout := Decide(w.Observed, fixture.Image).update; !strings.Contains(rollout.why.Message, test.naming) {
+				t.Errorf("the message doesn't name %s: %s", test.naming, rollout.why.Message)
 			}
 		})
 	}

@@ -42,21 +42,12 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 	}
 	status.Members = plan.view.memberStatuses(o)
 	recordStaleBeforeUpdate(o, plan.identity, status.Members)
-	status.CurrentVersion, status.TargetVersion = currentVersion(status.Members), targetVersion(o, plan.identity)
+	status.CurrentVersion = currentVersion(status.Members)
+	status.TargetVersion = targetVersion(o, plan.identity)
 	status.Store = storeStatus(o, plan)
-	status.Backup, status.Restore = backupStatus(o), restoreStatus(o, plan)
-	if cluster.Spec.Backup == nil {
-		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionBackupsCurrent)
-	}
-	if cluster.Spec.Encryption == nil {
-		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionEncryptionCurrent)
-	}
-	if len(o.BundleNamespaces()) == 0 {
-		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionCABundlesCurrent)
-	}
-	if !o.UsesIdentity() {
-		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionIdentityReady)
-	}
+	status.Backup = backupStatus(o)
+	status.Restore = restoreStatus(o, plan)
+	removeUnusedConditions(o, &status)
 	status.Voters, status.Learners = 0, 0
 	for _, member := range status.Members {
 		if member.Role == v1.MemberVoter {
@@ -71,6 +62,23 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 	}
 	status.SinglePointOfFailure = singlePointOfFailureStatus(o, plan, &status)
 	return status
+}
+
+// removeUnusedConditions removes the conditions of the optional features that the cluster no longer uses.
+func removeUnusedConditions(o *Observed, status *v1.RaftClusterStatus) {
+	cluster := o.Cluster
+	if cluster.Spec.Backup == nil {
+		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionBackupsCurrent)
+	}
+	if cluster.Spec.Encryption == nil {
+		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionEncryptionCurrent)
+	}
+	if len(o.BundleNamespaces()) == 0 {
+		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionCABundlesCurrent)
+	}
+	if !o.UsesIdentity() {
+		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionIdentityReady)
+	}
 }
 
 // currentVersion returns the oldest version that a member is known to run, or "" if none is known.
@@ -99,7 +107,10 @@ func targetVersion(o *Observed, id identity) string {
 	newest := ""
 	for _, name := range sortedNames(o.Reports) {
 		status := o.Reports[name].Status
-		if status != nil && !outdated[name] && status.Version != "" && (newest == "" || isOlder(newest, status.Version)) {
+		if status == nil || status.Version == "" || outdated[name] {
+			continue
+		}
+		if newest == "" || isOlder(newest, status.Version) {
 			newest = status.Version
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
@@ -59,19 +60,22 @@ func domains(o *Observed, kind v1.SpreadDomain, voters []string) []failureDomain
 	}
 	var groups []failureDomain
 	for _, name := range slices.Sorted(maps.Keys(byName)) {
-		groups = append(groups, failureDomain{kind, name, byName[name]})
+		groups = append(groups, failureDomain{kind: kind, name: name, voters: byName[name]})
 	}
 	slices.SortStableFunc(groups, func(a, b failureDomain) int { return len(b.voters) - len(a.voters) })
 	return groups
 }
 
-// voterNames returns the sorted names of all voters, or only of the healthy ones.
-func (v raftView) voterNames(healthyOnly bool) []string {
+// healthyVoters returns the voters that count towards a quorum.
+func (v raftView) healthyVoters() []admin.Member {
+	return slices.DeleteFunc(v.voters(), func(voter admin.Member) bool { return !v.healthy[voter.MemberID] })
+}
+
+// distinctNames returns the members' sorted names, each once.
+func distinctNames(members []admin.Member) []string {
 	var names []string
-	for _, voter := range v.voters() {
-		if !healthyOnly || v.healthy[voter.MemberID] {
-			names = append(names, voter.Name)
-		}
+	for _, member := range members {
+		names = append(names, member.Name)
 	}
 	slices.Sort(names)
 	return slices.Compact(names)
@@ -80,15 +84,15 @@ func (v raftView) voterNames(healthyOnly bool) []string {
 // singlePointOfFailure returns a node or zone whose loss leaves no quorum, even if all other voters are healthy.
 // With fewer than three zones, some zone always holds too many voters. So it checks zones only if
 // there are three, or if the spec demands spreading across them.
-func singlePointOfFailure(o *Observed, v raftView) (failureDomain, bool) {
+func singlePointOfFailure(o *Observed, view raftView) (failureDomain, bool) {
 	kinds := []v1.SpreadDomain{v1.SpreadNodes}
 	if o.Zones.Count >= resources.ZonesMin || ptr.Deref(o.Cluster.Spec.Pod.SpreadAcross, "") == v1.SpreadZones {
 		kinds = append(kinds, v1.SpreadZones)
 	}
-	voters := int32(len(v.voters()))
+	spareVoters := len(view.voters()) - int(view.quorum())
 	for _, kind := range kinds {
-		if groups := domains(o, kind, v.voterNames(false)); len(groups) > 0 &&
-			int32(len(groups[0].voters)) > voters-resources.Quorum(voters) {
+		groups := domains(o, kind, distinctNames(view.voters()))
+		if len(groups) > 0 && len(groups[0].voters) > spareVoters {
 			return groups[0], true
 		}
 	}
@@ -123,10 +127,11 @@ func quorumAtRisk(o *Observed, plan Plan) metav1.Condition {
 }
 
 // explainQuorum returns the reason and message of QuorumAtRisk for a cluster with a leader.
-func explainQuorum(o *Observed, v raftView) explanation {
-	voters, healthy := int32(len(v.voters())), v.countHealthyVotersExcept("")
+func explainQuorum(o *Observed, view raftView) explanation {
+	voters := int32(len(view.voters()))
+	healthy := view.countHealthyVotersExcept("")
 	health := fmt.Sprintf("%d of %d voters are healthy", healthy, voters)
-	if unhealthy := v.unhealthyVoters(); len(unhealthy) > 0 {
+	if unhealthy := view.unhealthyVoters(); len(unhealthy) > 0 {
 		health += " (unhealthy: " + strings.Join(unhealthy, ", ") + ")"
 	}
 	quorum := resources.Quorum(voters)
@@ -141,26 +146,27 @@ func explainQuorum(o *Observed, v raftView) explanation {
 		return explainf(v1.ReasonOneLossStopsWrites, "%s; one more failure stops writes. See the MembersReady condition",
 			health)
 	}
-	if domain, ok := singlePointOfFailure(o, v); ok {
+	if domain, ok := singlePointOfFailure(o, view); ok {
 		reason := v1.ReasonVotersShareNode
 		if domain.kind == v1.SpreadZones {
 			reason = v1.ReasonVotersShareZone
 		}
 		return explainf(reason, "%s, but %s holds %s, so losing it stops writes. %s",
-			health, domain, strings.Join(domain.voters, ", "), spreadingRemedy(o, v, domain))
+			health, domain, strings.Join(domain.voters, ", "), spreadingRemedy(o, view, domain))
 	}
 	// No single node holds too many of all voters. But some voters may be unhealthy, so count again with the
 	// healthy ones.
-	nodes := domains(o, v1.SpreadNodes, v.voterNames(true))
+	nodes := domains(o, v1.SpreadNodes, distinctNames(view.healthyVoters()))
 	switch losses := tolerableLosses(nodes, spare); {
 	case losses == 0:
 		return explainf(v1.ReasonOneLossStopsWrites, "%s; losing %s stops writes. See the MembersReady condition",
 			health, nodes[0])
 	case losses < spare:
 		return explainf(v1.ReasonLossTolerated, "%s; the cluster can lose %d more, because voters share %s%s",
-			health, losses, nodes[0], zoneCaveat(o, v, spare))
+			health, losses, nodes[0], zoneCaveat(o, view, spare))
 	}
-	return explainf(v1.ReasonLossTolerated, "%s; the cluster can lose %d more%s", health, spare, zoneCaveat(o, v, spare))
+	return explainf(v1.ReasonLossTolerated, "%s; the cluster can lose %d more%s",
+		health, spare, zoneCaveat(o, view, spare))
 }
 
 // tolerableLosses counts the nodes that may fail, the fullest first. For example,
@@ -170,15 +176,16 @@ func tolerableLosses(nodes []failureDomain, spare int) (losses int) {
 		if len(node.voters) > spare {
 			return losses
 		}
-		losses, spare = losses+1, spare-len(node.voters)
+		losses++
+		spare -= len(node.voters)
 	}
 	return losses + spare
 }
 
 // zoneCaveat returns a suffix for a message about tolerated node failures. It warns if a zone's
 // failure isn't tolerated, or couldn't be checked.
-func zoneCaveat(o *Observed, v raftView, spare int) string {
-	switch zones := domains(o, v1.SpreadZones, v.voterNames(true)); {
+func zoneCaveat(o *Observed, view raftView, spare int) string {
+	switch zones := domains(o, v1.SpreadZones, distinctNames(view.healthyVoters())); {
 	case len(zones) > 0 && len(zones[0].voters) > spare:
 		return ", but not all of " + zones[0].String()
 	case len(zones) == 0 && o.Zones.Unknown:
@@ -188,12 +195,14 @@ func zoneCaveat(o *Observed, v raftView, spare int) string {
 }
 
 // spreadingRemedy advises how to move voters out of a node or zone that has too many.
-func spreadingRemedy(o *Observed, v raftView, domain failureDomain) string {
+func spreadingRemedy(o *Observed, view raftView, domain failureDomain) string {
 	const pinned = " If a pod then stays Pending because its volume can't move, delete its claim and the pod to replace that member"
 	switch required := ptr.Deref(o.Cluster.Spec.Pod.SpreadAcross, ""); {
 	// The spec already demands enough spreading, but the scheduler applies that only to new pods.
 	case required == domain.kind || required == v1.SpreadZones:
-		followers := slices.DeleteFunc(slices.Clone(domain.voters), func(name string) bool { return name == v.leader.Name })
+		followers := slices.DeleteFunc(slices.Clone(domain.voters), func(name string) bool {
+			return name == view.leader.Name
+		})
 		return fmt.Sprintf("Once MembersUpdated is True, delete pod %s to move it.", followers[len(followers)-1]) + pinned
 	case domain.kind == v1.SpreadZones:
 		return "Set spec.pod.spreadAcross to Zones, which restarts the pods one by one." + pinned

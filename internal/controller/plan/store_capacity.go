@@ -45,8 +45,9 @@ func capacityAtRisk(o *Observed, plan Plan) metav1.Condition {
 // a store still has the default sizes, no data and no size warning. The defaults may be too large for the
 // members, but that is no risk yet.
 func awaitsAutoSizing(store *admin.Store) bool {
-	return store.SettingsRevision == 0 && store.LiveBytes == 0 && store.Warning == "" &&
-		sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes} == sizing.Default
+	untouched := store.SettingsRevision == 0 && store.LiveBytes == 0 && store.Warning == ""
+	sizes := sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes}
+	return untouched && sizes == sizing.Default
 }
 
 // capacityRisks returns the risks, most urgent first: a member's memory, the quota, and settings that don't fit
@@ -95,7 +96,8 @@ func oomAdvice(o *Observed) string {
 	if len(killed) == 0 {
 		return ""
 	}
-	settings, limit := "quota and history", "the node's free memory"
+	settings := "quota and history"
+	limit := "the node's free memory"
 	if store := o.Cluster.Status.Store; store != nil {
 		settings = "quota (" + sizing.MiB(store.Quota.Value()) + ") and history (" +
 			sizing.MiB(store.History.Size.Value()) + ")"

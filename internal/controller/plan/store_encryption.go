@@ -51,7 +51,7 @@ func encryptionBlocker(o *Observed, plan Plan, defaultImage string) string {
 	}
 	image := resources.Input{Cluster: o.Cluster, DefaultImage: defaultImage}.Image()
 	switch {
-	case o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused:
+	case o.isPaused():
 		return "spec.reconcilePolicy is Paused. Set it to Managed"
 	case !plan.update.done || !matchesImage(nodeImage(&o.StatefulSet().Spec.Template.Spec), image):
 		return "not every pod matches the spec yet. Wait for MembersUpdated"
@@ -98,10 +98,15 @@ func checkEncryptionKeys(o *Observed, members ...string) explanation {
 	return explanation{}
 }
 
+// checkAllEncryptionKeys is checkEncryptionKeys for every member that reports its status.
+func checkAllEncryptionKeys(o *Observed) explanation {
+	return checkEncryptionKeys(o, sortedNames(o.Reports)...)
+}
+
 // keysPresent is the part of Ready that is False while a member couldn't start again for lack of a key. The
 // empty reason makes it True.
 func keysPresent(o *Observed) metav1.Condition {
-	return trueIfReason(v1.ConditionReady, checkEncryptionKeys(o, sortedNames(o.Reports)...), "")
+	return trueIfReason(v1.ConditionReady, checkAllEncryptionKeys(o), "")
 }
 
 // encryptionCurrent derives EncryptionCurrent. It is True only if every member reports that the Secret's first
@@ -116,16 +121,18 @@ func encryptionCurrent(o *Observed, plan Plan) metav1.Condition {
 				`kubectl -n %s patch raftcluster %s --type merge -p '{"spec":{"encryption":null}}'`,
 			plan.keysWithheldReason, o.Cluster.Namespace, o.Cluster.Name))
 	}
-	if why := checkEncryptionKeys(o, sortedNames(o.Reports)...); why.Reason != "" {
+	if why := checkAllEncryptionKeys(o); why.Reason != "" {
 		return conditionFor(why)
 	}
 	first := o.KeySecret.Fingerprints[0]
 	var silent, pending, leftovers []string
 	for ordinal := range int32(v1.MaxReplicas) {
 		name := resources.PodName(o.Cluster.Name, ordinal)
+		expected := ordinal < max(plan.identity.podCount, 1)
+		if !expected && o.Pods[name] == nil {
+			continue
+		}
 		switch status := o.Reports[name].Status; {
-		// The first case skips an ordinal that has neither a member nor a pod.
-		case ordinal >= max(plan.identity.podCount, 1) && o.Pods[name] == nil:
 		case status == nil || status.Name != name:
 			silent = append(silent, name)
 		case status.Encryption == nil:

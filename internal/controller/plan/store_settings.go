@@ -37,7 +37,10 @@ func reportedStore(o *Observed, plan Plan) *admin.Store {
 	var newest *admin.Status
 	for _, status := range runningMembers(o, plan) {
 		// A member that isn't ready may still be replaying older settings.
-		if status.Store != nil && status.Ready && (newest == nil || status.AppliedIndex > newest.AppliedIndex) {
+		if status.Store == nil || !status.Ready {
+			continue
+		}
+		if newest == nil || status.AppliedIndex > newest.AppliedIndex {
 			newest = status
 		}
 	}
@@ -95,7 +98,8 @@ func planStore(o *Observed, plan Plan) (Step, explanation) {
 	if o.Cluster.Spec.Store == (v1.StoreSpec{}) {
 		return nil, explainf(v1.ReasonSettingsApplied, "spec.store sets nothing")
 	}
-	store, leader := reportedStore(o, plan), plan.view.leader
+	store := reportedStore(o, plan)
+	leader := plan.view.leader
 	var change admin.StoreChange
 	if store != nil {
 		change = nextStoreChange(o.Cluster.Spec.Store, store)
@@ -131,7 +135,7 @@ func planStore(o *Observed, plan Plan) (Step, explanation) {
 			return nil, why
 		}
 	}
-	return ChangeStore{leader.Name, change}, why
+	return ChangeStore{Leader: leader.Name, StoreChange: change}, why
 }
 
 // configureStore adds spec.store to a plan that has no other step. It doesn't wait
@@ -143,10 +147,11 @@ func (p Plan) configureStore(o *Observed) Plan {
 	step, why := planStore(o, p)
 	if p.Settled && why.Reason != v1.ReasonSettingsApplied {
 		p.Settled = false
-		p = p.wait(explanation{v1.ReasonConfiguringStore, why.Message}, RequeueDegraded)
+		p = p.wait(explanation{Reason: v1.ReasonConfiguringStore, Message: why.Message}, RequeueDegraded)
 	}
 	if step != nil {
-		p.Step, p.RequeueAfter = step, RequeueAfterStep
+		p.Step = step
+		p.RequeueAfter = RequeueAfterStep
 	}
 	return p
 }
@@ -158,7 +163,7 @@ func storeConfigured(o *Observed, plan Plan) metav1.Condition {
 		return withStatus(v1.ConditionStoreConfigured, why, metav1.ConditionUnknown)
 	}
 	configured := trueIfReason(v1.ConditionStoreConfigured, why, v1.ReasonSettingsApplied)
-	if o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused {
+	if o.isPaused() {
 		return whilePaused(configured, why.Reason)
 	}
 	return configured

@@ -68,7 +68,7 @@ func bundlesCurrent(o *Observed) metav1.Condition {
 		problems = append(problems, "namespace "+namespace+": "+o.Bundles.Problems[namespace])
 	}
 	if len(problems) > 0 {
-		why = explanation{v1.ReasonBundleNotWritten, strings.Join(problems, "; ")}
+		why = explanation{Reason: v1.ReasonBundleNotWritten, Message: strings.Join(problems, "; ")}
 	}
 	return trueIfReason(v1.ConditionCABundlesCurrent, why, v1.ReasonBundlesCurrent)
 }

@@ -68,16 +68,20 @@ func policyOf(cluster *v1.RaftCluster) pki.Policy {
 // nextCertificates returns the CAs and certificates that the cluster should have now. They come from the user's
 // CA if spec.tls.caSecretName is set, and otherwise from the operator's own.
 func nextCertificates(o *Observed, in resources.Input) (pki.State, error) {
-	policy, current, requests := policyOf(o.Cluster), o.Certificates.state(), resources.CertificateRequests(in)
-	switch usesSuppliedCA, secret := o.Cluster.Spec.TLS.CASecretName != "", o.Certificates.Supplied; {
-	case usesSuppliedCA && secret == nil:
-		return pki.State{}, fmt.Errorf("%w: the Secret doesn't exist", pki.ErrCAUnusable)
-	case usesSuppliedCA:
+	policy := policyOf(o.Cluster)
+	current := o.Certificates.state()
+	requests := resources.CertificateRequests(in)
+	if o.Cluster.Spec.TLS.CASecretName != "" {
+		secret := o.Certificates.Supplied
+		if secret == nil {
+			return pki.State{}, fmt.Errorf("%w: the Secret doesn't exist", pki.ErrCAUnusable)
+		}
+		suppliedCA := pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]}
 		// Start from the CAs that members trust now, which may be the operator's.
 		current.Trust.Bundle = o.Certificates.Bundle()
-		return policy.Follow(o.Now, pki.Pair{Certificate: secret.Data[pki.FileCertificate], Key: secret.Data[pki.FileKey]},
-			current, requests)
-	case !current.Trust.Since.IsZero(): // The spec no longer names the user's CA, but members still trust it.
+		return policy.Follow(o.Now, suppliedCA, current, requests)
+	}
+	if !current.Trust.Since.IsZero() { // The spec no longer names the user's CA, but members still trust it.
 		// Rotate back to the operator's CA. That clears Trust.Since once it is complete.
 		return policy.Resume(o.Now, current, requests)
 	}
@@ -93,23 +97,34 @@ func NextSecrets(o *Observed, in resources.Input) (wanted [2]*corev1.Secret, dif
 	if err != nil {
 		return wanted, differs, err
 	}
-	wanted = [2]*corev1.Secret{resources.CASecret(in, next), resources.CertificatesSecret(in, next)}
+	caSecret := resources.CASecret(in, next)
+	certificatesSecret := resources.CertificatesSecret(in, next)
 	// The return to the operator's CA is complete, so the entry for Trust.Since must go. Server-side apply can't
 	// remove an entry that a create request wrote, so empty it instead.
 	if !current.Trust.Since.IsZero() && next.Trust.Since.IsZero() {
-		wanted[1].Data[resources.TrustedSinceKey] = []byte{}
+		certificatesSecret.Data[resources.TrustedSinceKey] = []byte{}
 	}
-	for i, live := range []*corev1.Secret{o.Certificates.Authorities, o.Certificates.Leaves} {
-		// For a missing Secret, the || below never evaluates live.Data.
-		differs[i] = live == nil
-		for key, value := range wanted[i].Data {
-			differs[i] = differs[i] || !bytes.Equal(live.Data[key], value)
+
+	caDiffers := false
+	if o.Cluster.Spec.TLS.CASecretName == "" {
+		// hasEntries misses a CA that was dropped. Comparing the number of CAs catches that.
+		caDiffers = !hasEntries(o.Certificates.Authorities, caSecret.Data) || len(next.CAs) != len(current.CAs)
+	}
+	certificatesDiffer := !hasEntries(o.Certificates.Leaves, certificatesSecret.Data)
+	return [2]*corev1.Secret{caSecret, certificatesSecret}, [2]bool{caDiffers, certificatesDiffer}, nil
+}
+
+// hasEntries reports whether a Secret exists and has all the wanted entries. It may have others too.
+func hasEntries(live *corev1.Secret, wanted map[string][]byte) bool {
+	if live == nil {
+		return false
+	}
+	for key, value := range wanted {
+		if !bytes.Equal(live.Data[key], value) {
+			return false
 		}
 	}
-	// The loop compares only wanted entries, so it misses a CA that was dropped. Comparing the number of CAs
-	// catches that.
-	differs[0] = o.Cluster.Spec.TLS.CASecretName == "" && (differs[0] || len(next.CAs) != len(current.CAs))
-	return wanted, differs, nil
+	return true
 }
 
 func unusableCA(o *Observed, err error) explanation {

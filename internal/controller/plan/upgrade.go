@@ -8,7 +8,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/util/version"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
@@ -60,8 +59,9 @@ type imageState struct {
 
 // imagePlan is the image that the cluster runs next.
 type imagePlan struct {
-	imageState
-	// delay explains why current isn't the wanted image. It is zero if it is.
+	// state is the choice to record on the StatefulSet.
+	state imageState
+	// delay explains why state.current isn't the wanted image. It is zero if it is.
 	delay explanation
 	// mayTakeSlot means that the cluster is ready for its upgrade, and a slot is free.
 	mayTakeSlot bool
@@ -109,11 +109,11 @@ func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
 	wanted := cmp.Or(o.Cluster.Spec.Image.Reference, defaultImage)
 	state := recordedImage(o)
 	if !plan.identity.bootstrapped {
-		return imagePlan{imageState: imageState{current: wanted}}
+		return imagePlan{state: imageState{current: wanted}}
 	}
 	// The StatefulSet was deleted, and the recorded state with it.
 	if state.current == "" {
-		return imagePlan{imageState: imageState{current: imageForNewStatefulSet(o, wanted)}}
+		return imagePlan{state: imageState{current: imageForNewStatefulSet(o, wanted)}}
 	}
 	// Forget a rejected image once the spec asks for another.
 	if state.rejected != wanted {
@@ -122,32 +122,43 @@ func planImage(o *Observed, plan Plan, defaultImage string) imagePlan {
 	level := storeLevel(o, plan)
 	currentLacksLevel := updatedMemberLacksLevel(o, plan, level)
 	healthy := plan.isUpdatedAndHealthy(o)
-	// The first case is an exception to the second, and so must precede it.
-	switch {
-	case currentLacksLevel && state.current == wanted && state.previous != "" && state.previous != wanted:
-		// The update in progress has turned out to be a downgrade: a member on the new image lacks the
-		// level, and serves nothing. Revert the template, or every recreated pod would stop serving too.
-		state.current, state.rejected = state.previous, wanted
-		return imagePlan{imageState: state, delay: downgradeHeld(wanted, state.current, level)}
-	case state.current == wanted:
-		return imagePlan{imageState: state.finishedIf(healthy)}
+
+	if state.current == wanted {
+		canRevert := state.previous != "" && state.previous != wanted
+		if currentLacksLevel && canRevert {
+			// The update in progress has turned out to be a downgrade: a member on the new image lacks the
+			// level, and serves nothing. Revert the template, or every recreated pod would stop serving too.
+			state.current = state.previous
+			state.rejected = wanted
+			return imagePlan{state: state, delay: downgradeHeld(wanted, state.current, level)}
+		}
+		return imagePlan{state: state.finishedIf(healthy)}
+	}
 	// An earlier attempt, or the image's tag, shows that the wanted image lacks the level.
-	case state.rejected == wanted || tagLacksLevel(wanted, state.current, level):
-		return imagePlan{imageState: state.finishedIf(healthy), delay: downgradeHeld(wanted, state.current, level)}
+	if state.rejected == wanted || tagLacksLevel(wanted, state.current, level) {
+		return imagePlan{state: state.finishedIf(healthy), delay: downgradeHeld(wanted, state.current, level)}
 	}
 
 	// The image is to change. Only a healthy cluster gets a slot, so a change that may repair a bad update must
-	// not wait for one. state.previous shows an unfinished update, but an older operator doesn't record it. So
-	// three other signs count too: an updated member can't serve the store, the change goes back to an image
-	// that a pod still has, or all pods fail.
-	mayRepair := state.previous != "" || currentLacksLevel || anyPodHasImage(o, wanted) || allPodsFail(o)
+	// not wait for one.
+	mayRepair := currentLacksLevel || mayRepairUpdate(o, state, wanted)
 	needsSlot := o.UpgradeSlots.Limit > 0 && o.HasNewDefaultImage(defaultImage)
 	if needsSlot && !state.hasSlot && !mayRepair {
 		return awaitSlot(o, state, wanted, healthy)
 	}
 	state.previous = cmp.Or(state.previous, state.current)
 	state.current = wanted
-	return imagePlan{imageState: state}
+	return imagePlan{state: state}
+}
+
+// mayRepairUpdate reports whether a change to the wanted image may be the fix for an update that went wrong.
+func mayRepairUpdate(o *Observed, state imageState, wanted string) bool {
+	if state.previous != "" {
+		return true // The last update hasn't finished.
+	}
+	// An older operator doesn't record the previous image, so look at the pods too.
+	rollsBack := anyPodHasImage(o, wanted)
+	return rollsBack || allPodsFail(o)
 }
 
 // imageForNewStatefulSet returns the image with which to recreate a deleted StatefulSet. It keeps the image of
@@ -211,7 +222,7 @@ func allPodsFail(o *Observed) bool {
 
 // awaitSlot returns the plan of a cluster that keeps its image until it has a slot.
 func awaitSlot(o *Observed, state imageState, wanted string, healthy bool) imagePlan {
-	next := imagePlan{imageState: state}
+	next := imagePlan{state: state}
 	next.delay = explainf(v1.ReasonUpgradePending, "the members keep image %s, and take %s ", state.current, wanted)
 	switch slots := o.UpgradeSlots; {
 	case !healthy:
@@ -229,15 +240,18 @@ func awaitSlot(o *Observed, state imageState, wanted string, healthy bool) image
 // takeUpgradeSlot adds the step that takes a slot, if nothing else is due or blocks a rolling update.
 // The image changes in the next reconcile, so a cluster that loses the race for the slot changes nothing.
 func (p Plan) takeUpgradeSlot(o *Observed) Plan {
-	if !p.image.mayTakeSlot || p.Step != nil || p.Stalled || keysPresent(o).Status != metav1.ConditionTrue {
+	if !p.image.mayTakeSlot || p.Step != nil || p.Stalled {
 		return p
 	}
-	state := p.image.imageState
+	if keysPresent(o).Status != metav1.ConditionTrue {
+		return p // A missing encryption key would block the rolling update.
+	}
+	state := p.image.state
 	state.hasSlot = true
 	set := state.statefulSet(p.input)
 	setAppliedHash(set)
 	p.Settled = false
-	return p.do(TakeUpgradeSlot{set}, p.image.delay)
+	return p.do(TakeUpgradeSlot{Set: set}, p.image.delay)
 }
 
 // withImage returns a cluster from which package resources builds pods with the given image.
@@ -250,73 +264,4 @@ func withImage(cluster *v1.RaftCluster, image string) *v1.RaftCluster {
 	cluster = cluster.DeepCopy()
 	cluster.Spec.Image.Reference = image
 	return cluster
-}
-
-// The rest of this file recognizes an image that lacks the store's feature level. A member on such an image
-// parks: it keeps running, but serves nothing.
-
-// releaseLevels maps the minor version of each earlier 0.x release to its highest feature level.
-var releaseLevels = map[uint]uint64{1: 1, 2: 4, 3: 5, 4: 6, 5: 7}
-
-// storeLevel returns the store's feature level, or 0 if it is unknown.
-func storeLevel(o *Observed, plan Plan) uint64 {
-	var level uint64
-	if store := o.Cluster.Status.Store; store != nil {
-		level = uint64(store.FeatureLevel)
-	}
-	if store := reportedStore(o, plan); store != nil {
-		level = max(level, store.FeatureLevel)
-	}
-	return level
-}
-
-// tagLacksLevel reports whether the wanted image's tag names a release that lacks the store's feature level. For
-// example, the tag 0.2.0 lacks level 5. The current image runs the store, so if its tag seems to lack the level
-// too, the tags follow a custom numbering and prove nothing.
-func tagLacksLevel(wanted, current string, level uint64) bool {
-	return isReleaseBelow(wanted, level) && !isReleaseBelow(current, level)
-}
-
-// isReleaseBelow reports whether an image's tag is exactly the version of a release that lacks a level.
-func isReleaseBelow(image string, level uint64) bool {
-	image, _, _ = strings.Cut(image, "@")
-	tag, err := version.ParseSemantic(image[strings.LastIndex(image, ":")+1:])
-	if err != nil || tag.Major() != 0 || tag.PreRelease() != "" {
-		return false
-	}
-	highest, known := releaseLevels[tag.Minor()]
-	return known && highest < level
-}
-
-// updatedMemberLacksLevel reports whether a member with the live template says that it doesn't support
-// a feature level.
-func updatedMemberLacksLevel(o *Observed, plan Plan, level uint64) bool {
-	set := o.StatefulSet()
-	if set.Status.ObservedGeneration != set.Generation {
-		return false // UpdateRevision may still be the previous template's.
-	}
-	for _, member := range runningMembers(o, plan) {
-		pod := o.Pods[member.Name]
-		updated := pod != nil && !hasOldTemplate(pod, set)
-		if updated && member.Store != nil && member.Store.MaxFeatureLevel < level {
-			return true
-		}
-	}
-	return false
-}
-
-func downgradeHeld(wanted, current string, level uint64) explanation {
-	return explainf(v1.ReasonDowngradeHeld,
-		"image %s doesn't support the store's feature level %d, so the members keep %s. Set spec.image.reference to an image that supports the level",
-		wanted, level, current)
-}
-
-// reportHeldDowngrade stalls a plan that has nothing else to do, if a downgrade is held.
-func (p Plan) reportHeldDowngrade() Plan {
-	if p.image.delay.Reason != v1.ReasonDowngradeHeld || !p.Settled {
-		return p
-	}
-	p.Settled = false
-	// wait only shortens the delay until the next reconcile. The plan stays stalled.
-	return p.stall(p.image.delay).wait(p.image.delay, RequeueSettled)
 }

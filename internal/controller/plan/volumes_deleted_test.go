@@ -178,8 +178,8 @@ func TestClusterWhoseVolumeClaimsWereAllDeletedIsRenewedPodByPod(t *testing.T) {
 	for name := range w.Claims {
 		w.deleteClaim(name)
 	}
-	if plan := w.run(); len(w.steps) > 0 || plan.update.Reason != v1.ReasonRolloutBlocked {
-		t.Fatalf("the steps are %v, then %v", w.steps, plan.update.explanation)
+	if plan := w.run(); len(w.steps) > 0 || plan.update.why.Reason != v1.ReasonRolloutBlocked {
+		t.Fatalf("the steps are %v, then %v", w.steps, plan.update.why)
 	}
 	for _, name := range []string{"cfg-2", "cfg-1"} {
 		w.startPod(name)

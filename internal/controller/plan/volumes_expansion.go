@@ -43,14 +43,11 @@ func planExpansion(o *Observed, members int32) expansion {
 	var requestToLower *corev1.PersistentVolumeClaim
 	for ordinal := range members {
 		claim := o.Claims[resources.ClaimName(o.Cluster.Name, ordinal)]
-		if claim == nil || !hasClusterLabel(o.Cluster, claim) || claim.DeletionTimestamp != nil ||
-			claim.Status.Phase != corev1.ClaimBound {
+		if isMissingOrDeleting(claim) || !hasClusterLabel(o.Cluster, claim) || !isBound(claim) {
 			continue
 		}
 		requested := claim.Spec.Resources.Requests[corev1.ResourceStorage]
-		refusal, ok := o.RefusedExpansions[claim.UID]
-		// A request is due unless the API server has recently refused this same size.
-		due := !ok || refusal.Size != e.size.String() || o.Now.Sub(refusal.At) >= RequeueStalled
+		due := !o.recentlyRefusedExpansion(claim, &e.size)
 		switch {
 		case IsExpanding(claim) && claim.Status.Capacity.Storage().Cmp(e.size) >= 0:
 			// The PVC requests more than it has, but the user has since lowered the spec to a size that the
@@ -80,6 +77,12 @@ func planExpansion(o *Observed, members int32) expansion {
 	return e
 }
 
+// recentlyRefusedExpansion reports whether the API server has recently refused to expand a PVC to this size.
+func (o *Observed) recentlyRefusedExpansion(claim *corev1.PersistentVolumeClaim, size *resource.Quantity) bool {
+	refusal, ok := o.RefusedExpansions[claim.UID]
+	return ok && refusal.Size == size.String() && o.Now.Sub(refusal.At) < RequeueStalled
+}
+
 // resizeFailed reports whether the provisioner has refused a PVC's request.
 func resizeFailed(claim *corev1.PersistentVolumeClaim) bool {
 	for _, condition := range claim.Status.Conditions {
@@ -93,7 +96,8 @@ func resizeFailed(claim *corev1.PersistentVolumeClaim) bool {
 
 // IsExpanding reports whether a bound PVC requests more than its volume's capacity.
 func IsExpanding(claim *corev1.PersistentVolumeClaim) bool {
-	requested, has := claim.Spec.Resources.Requests[corev1.ResourceStorage], claim.Status.Capacity[corev1.ResourceStorage]
+	requested := claim.Spec.Resources.Requests[corev1.ResourceStorage]
+	has := claim.Status.Capacity[corev1.ResourceStorage]
 	return claim.Status.Phase == corev1.ClaimBound && !has.IsZero() && has.Cmp(requested) < 0
 }
 
@@ -120,7 +124,7 @@ func (p Plan) expandNextClaim(o *Observed) Plan {
 		p = p.wait(explainf(v1.ReasonExpandingVolumes, "expanding the volumes to %s", e.size.String()), RequeueDegraded)
 	}
 	if e.next != nil {
-		p.Step = ExpandClaim{e.next.Name, string(e.next.UID), e.size.String()}
+		p.Step = ExpandClaim{Name: e.next.Name, UID: string(e.next.UID), Size: e.size.String()}
 		p.RequeueAfter = RequeueAfterStep
 	}
 	return p
@@ -134,7 +138,8 @@ func explainExpansion(o *Observed, members int32) explanation {
 	messages := map[string]string{}
 	for _, name := range e.small {
 		if refusal, ok := o.RefusedExpansions[o.Claims[name].UID]; ok && refusal.Size == e.size.String() {
-			refused, messages[name] = append(refused, name), refusal.Message
+			refused = append(refused, name)
+			messages[name] = refusal.Message
 		}
 	}
 	switch {

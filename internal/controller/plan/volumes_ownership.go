@@ -68,10 +68,12 @@ func hasObsoleteStatefulSetOwner(o *Observed, claim *corev1.PersistentVolumeClai
 		return false
 	}
 	policy := set.Spec.PersistentVolumeClaimRetentionPolicy
-	return policy != nil && policy.WhenDeleted == appsv1.RetainPersistentVolumeClaimRetentionPolicyType &&
-		slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
-			return isStatefulSetOf(o.Cluster, &owner)
-		})
+	if policy == nil || policy.WhenDeleted != appsv1.RetainPersistentVolumeClaimRetentionPolicyType {
+		return false
+	}
+	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
+		return isStatefulSetOf(o.Cluster, &owner)
+	})
 }
 
 func isStatefulSetOf(cluster *v1.RaftCluster, owner *metav1.OwnerReference) bool {
@@ -98,22 +100,30 @@ func memberClaims(o *Observed) []string {
 func removeWrongClaimOwner(o *Observed) (Step, explanation) {
 	for _, name := range slices.Backward(memberClaims(o)) {
 		claim := o.Claims[name]
-		announcedOwner := claim.Annotations[v1.AnnotationGoesWith]
-		ownedOrAnnounced := isOwnedByCluster(o.Cluster, claim) || announcedOwner != ""
-		switch {
-		// Leave an earlier RaftCluster's PVC to the garbage collector while this one has no ConfigMap or
-		// StatefulSet, and so doesn't use it.
-		case belongsToEarlierCluster(o.Cluster, claim) && len(ownedConfigMapAndSet(o)) == 0:
-		// Free a PVC that should outlive this RaftCluster, that is annotated for or owned by another
-		// RaftCluster, or that the StatefulSet still owns.
-		case ownedOrAnnounced && !shouldDeleteWithCluster(o.Cluster, claim),
-			announcedOwner != "" && announcedOwner != string(o.Cluster.UID),
-			belongsToEarlierCluster(o.Cluster, claim), hasObsoleteStatefulSetOwner(o, claim):
-			step := OwnClaim{name, string(claim.UID), ClaimFree}
+		if hasWrongOwner(o, claim) {
+			step := OwnClaim{Name: name, UID: string(claim.UID), To: ClaimFree}
 			return step, step.info(o).why
 		}
 	}
 	return nil, explanation{}
+}
+
+// hasWrongOwner reports whether a PVC has, or is about to get, an owner with which it must not be deleted.
+func hasWrongOwner(o *Observed, claim *corev1.PersistentVolumeClaim) bool {
+	if belongsToEarlierCluster(o.Cluster, claim) {
+		// Leave an earlier RaftCluster's PVC to the garbage collector while this one has no ConfigMap or
+		// StatefulSet, and so doesn't use it.
+		return len(ownedConfigMapAndSet(o)) > 0
+	}
+	announcedOwner := claim.Annotations[v1.AnnotationGoesWith]
+	if announcedOwner != "" && announcedOwner != string(o.Cluster.UID) {
+		return true // It is annotated for another RaftCluster.
+	}
+	ownedOrAnnounced := isOwnedByCluster(o.Cluster, claim) || announcedOwner != ""
+	if ownedOrAnnounced && !shouldDeleteWithCluster(o.Cluster, claim) {
+		return true // It should outlive this RaftCluster.
+	}
+	return hasObsoleteStatefulSetOwner(o, claim)
 }
 
 // ownNextClaim adds a step that gives the next PVC its annotation or its owner reference, if the plan has no
@@ -127,11 +137,12 @@ func (p Plan) ownNextClaim(o *Observed) Plan {
 		if isOwnedByCluster(o.Cluster, claim) || !shouldDeleteWithCluster(o.Cluster, claim) {
 			continue
 		}
-		step := OwnClaim{name, string(claim.UID), ClaimAnnounced}
+		step := OwnClaim{Name: name, UID: string(claim.UID), To: ClaimAnnounced}
 		if claim.Annotations[v1.AnnotationGoesWith] != "" {
 			step.To = ClaimTied
 		}
-		p.Step, p.RequeueAfter = step, RequeueAfterStep
+		p.Step = step
+		p.RequeueAfter = RequeueAfterStep
 		if p.Settled {
 			p.Settled, p.Why = false, step.info(o).why
 		}
@@ -172,4 +183,12 @@ func WithOwnership(
 		})
 	}
 	return claim
+}
+
+// ownedByStatefulSet reports whether a StatefulSet owns a PVC, which is then deleted with it. A
+// StatefulSet from an older operator may own PVCs until this operator applies it again.
+func ownedByStatefulSet(claim *corev1.PersistentVolumeClaim) bool {
+	return slices.ContainsFunc(claim.OwnerReferences, func(owner metav1.OwnerReference) bool {
+		return owner.Kind == "StatefulSet" && owner.APIVersion == appsv1.SchemeGroupVersion.String()
+	})
 }

@@ -21,13 +21,14 @@ func correctStorageClass(o *Observed, id identity) (Step, explanation) {
 	if id.bootstrapped || !neverStoredData(o) {
 		return nil, explanation{}
 	}
-	set, template := o.StatefulSet(), o.claimTemplate()
+	set := o.StatefulSet()
+	template := o.claimTemplate()
 	if template != nil && !ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) {
-		return DeleteStatefulSet{string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass,
+		return DeleteStatefulSet{UID: string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass,
 			"deleting StatefulSet %s, which requests volumes%s", set.Name, ofClass(template.Spec.StorageClassName))
 	}
 	if template != nil && hasAnotherSize(o, template) {
-		return DeleteStatefulSet{string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass,
+		return DeleteStatefulSet{UID: string(set.UID)}, explainf(v1.ReasonCorrectingStorageClass,
 			"deleting StatefulSet %s, which requests volumes of %s", set.Name, template.Spec.Resources.Requests.Storage())
 	}
 	var deleting []string
@@ -39,10 +40,11 @@ func correctStorageClass(o *Observed, id identity) (Step, explanation) {
 		wrong := hasAnotherClass(o, claim) || (set == nil && hasAnotherSize(o, claim))
 		switch {
 		case isUserProvided(o.Cluster, claim) || !wrong:
+			continue
 		case claim.DeletionTimestamp != nil:
 			deleting = append(deleting, name)
 		default:
-			return DeleteUnboundClaim{name, string(claim.UID)},
+			return DeleteUnboundClaim{Name: name, UID: string(claim.UID)},
 				explainf(v1.ReasonCorrectingStorageClass, "deleting claim %s, which requests %s%s",
 					name, claim.Spec.Resources.Requests.Storage(), ofClass(claim.Spec.StorageClassName))
 		}
@@ -64,8 +66,10 @@ func isUserProvided(cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim
 // user-provided PVC, which would be deleted with it.
 func neverStoredData(o *Observed) bool {
 	for _, claim := range o.Claims {
-		if claim.Status.Phase != corev1.ClaimPending || claim.Spec.VolumeName != "" ||
-			(isUserProvided(o.Cluster, claim) && ownedByStatefulSet(claim)) {
+		if claim.Status.Phase != corev1.ClaimPending || claim.Spec.VolumeName != "" {
+			return false
+		}
+		if isUserProvided(o.Cluster, claim) && ownedByStatefulSet(claim) {
 			return false
 		}
 	}
@@ -104,9 +108,11 @@ func ofClass(class *string) string {
 // for correctStorageClass. Otherwise it returns the zero value.
 func classUnchangeable(o *Observed, id identity) explanation {
 	template := o.claimTemplate()
-	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) ||
-		(!id.bootstrapped && neverStoredData(o)) {
+	if template == nil || ptr.Equal(template.Spec.StorageClassName, o.Cluster.Spec.Storage.StorageClassName) {
 		return explanation{}
+	}
+	if !id.bootstrapped && neverStoredData(o) {
+		return explanation{} // correctStorageClass can still change it.
 	}
 	var unbound []string
 	for ordinal := range id.podCount {

@@ -84,7 +84,9 @@ func ConfigMap(in Input) *corev1.ConfigMap {
 }
 
 func nodeConfigFile(in Input) string {
-	name, namespace, raft := in.Cluster.Name, in.Cluster.Namespace, in.Cluster.Spec.Raft
+	name := in.Cluster.Name
+	namespace := in.Cluster.Namespace
+	raft := in.Cluster.Spec.Raft
 	config := nodeConfig{
 		DataDir:           dataDir,
 		ClusterID:         in.ClusterID,
@@ -111,7 +113,9 @@ func nodeConfigFile(in Input) string {
 		// Each node replaces {name} with its own name.
 		certificateDir := configDir + "/" + certificatesPath + "/{name}"
 		config.HTTPS = fmt.Sprintf(":%d", PortClientTLS)
-		config.PeerTLS, config.ClientTLS, config.OpsTLS = certificateDir, certificateDir, certificateDir
+		config.PeerTLS = certificateDir
+		config.ClientTLS = certificateDir
+		config.OpsTLS = certificateDir
 	}
 	if !in.Plaintext() {
 		config.HTTP = "off"
@@ -130,7 +134,8 @@ func nodeConfigFile(in Input) string {
 func (c *nodeConfig) addFeatures(in Input) {
 	c.InitialAccessMode = in.InitialAccessMode
 	if in.Restore == RestorePending {
-		c.RestoreMember, c.RestoreTokenFile = PodName(in.Cluster.Name, 0), configDir+"/"+Restore.tokenPath()
+		c.RestoreMember = PodName(in.Cluster.Name, 0)
+		c.RestoreTokenFile = configDir + "/" + Restore.tokenPath()
 	}
 	if in.Restore == RestorePending || in.Restore == RestoreCatchingUp {
 		c.HoldReaders = "1m"
@@ -174,7 +179,8 @@ func millis(n int32) string { return fmt.Sprintf("%dms", n) }
 // hosts returns the host names that a node accepts: the client Service's, every possible pod's, and
 // spec.client.hosts. A node reads them only at startup, so they don't depend on the current number of members.
 func hosts(in Input) []string {
-	name, namespace := in.Cluster.Name, in.Cluster.Namespace
+	name := in.Cluster.Name
+	namespace := in.Cluster.Namespace
 	all := serviceHosts(name, namespace)
 	for ordinal := range int32(v1.MaxReplicas) {
 		all = append(all, serviceHosts(PodName(name, ordinal)+"."+PeersServiceName(name), namespace)...)

@@ -54,7 +54,8 @@ func (k JobKind) Selector(cluster string) map[string]string {
 
 func (k JobKind) labels(cluster string) map[string]string {
 	labels := Labels(cluster)
-	labels["app.kubernetes.io/name"], labels[LabelComponent] = "conclave-"+string(k), string(k)
+	labels["app.kubernetes.io/name"] = "conclave-" + string(k)
+	labels[LabelComponent] = string(k)
 	maps.Copy(labels, k.Selector(cluster))
 	return labels
 }
@@ -215,7 +216,9 @@ func (c *jobCommand) fileFlag(name string, file corev1.VolumeProjection) {
 }
 
 func (c *jobCommand) jobSpec(in Input) batchv1.JobSpec {
-	pod, container, volumes := in.Cluster.Spec.Pod, c.container(in), []corev1.Volume{filesVolume(c.files)}
+	pod := in.Cluster.Spec.Pod
+	container := c.container(in)
+	volumes := []corev1.Volume{filesVolume(c.files)}
 	if c.claim != "" {
 		container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{
 			Name:      "backups",

@@ -68,7 +68,9 @@ func podSecurity(ids *v1.PodSecurityContext) *corev1.PodSecurityContext {
 		SeccompProfile:      &corev1.SeccompProfile{Type: corev1.SeccompProfileTypeRuntimeDefault},
 	}
 	if ids != nil {
-		security.RunAsUser, security.RunAsGroup, security.FSGroup = ids.RunAsUser, ids.RunAsGroup, ids.FSGroup
+		security.RunAsUser = ids.RunAsUser
+		security.RunAsGroup = ids.RunAsGroup
+		security.FSGroup = ids.FSGroup
 		// The user ID may change later, and a node's files are private to their owner. OnRootMismatch looks at
 		// the root directory's group, not its user. So the kubelet would skip the volume, and the new user
 		// couldn't read the files.
@@ -92,10 +94,10 @@ func nodeContainer(in Input) corev1.Container {
 		},
 		ResizePolicy: resizePolicy(in),
 		// Allow five minutes, because a node may replay a long log before it responds.
-		StartupProbe: probe(in, "/livez", 1, 5, 300),
+		StartupProbe: probe(in, "/livez", probeTiming{periodSeconds: 1, timeoutSeconds: 5, failures: 300}),
 		// Allow a minute, because killing a node that is only waiting for its disk makes things worse.
-		LivenessProbe:   probe(in, "/livez", 10, 5, 6),
-		ReadinessProbe:  probe(in, "/readyz", 2, 2, 3),
+		LivenessProbe:   probe(in, "/livez", probeTiming{periodSeconds: 10, timeoutSeconds: 5, failures: 6}),
+		ReadinessProbe:  probe(in, "/readyz", probeTiming{periodSeconds: 2, timeoutSeconds: 2, failures: 3}),
 		SecurityContext: containerSecurity(),
 		// A node logs its fatal error last, so this puts the error in the pod's status.
 		TerminationMessagePolicy: corev1.TerminationMessageFallbackToLogsOnError,
@@ -197,9 +199,12 @@ func cliEnv(in Input) []corev1.EnvVar {
 	}
 }
 
+// probeTiming says how often a probe runs, how long it may take, and how many failures in a row count.
+type probeTiming struct{ periodSeconds, timeoutSeconds, failures int32 }
+
 // probe returns a probe of the operations port. With TLS it uses HTTPS, for which the kubelet verifies no
 // certificate.
-func probe(in Input, path string, periodSeconds, timeoutSeconds, failures int32) *corev1.Probe {
+func probe(in Input, path string, timing probeTiming) *corev1.Probe {
 	return &corev1.Probe{
 		ProbeHandler: corev1.ProbeHandler{
 			HTTPGet: &corev1.HTTPGetAction{
@@ -208,10 +213,10 @@ func probe(in Input, path string, periodSeconds, timeoutSeconds, failures int32)
 				Scheme: corev1.URIScheme(strings.ToUpper(scheme(in.Secured))),
 			},
 		},
-		PeriodSeconds:    periodSeconds,
-		TimeoutSeconds:   timeoutSeconds,
+		PeriodSeconds:    timing.periodSeconds,
+		TimeoutSeconds:   timing.timeoutSeconds,
 		SuccessThreshold: 1,
-		FailureThreshold: failures,
+		FailureThreshold: timing.failures,
 	}
 }
 

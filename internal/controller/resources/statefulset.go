@@ -43,11 +43,13 @@ func StatefulSet(in Input) *appsv1.StatefulSet {
 // claimTemplate returns the PVC template. An existing StatefulSet keeps its values, because the template is
 // immutable.
 func claimTemplate(in Input) corev1.PersistentVolumeClaim {
-	class, size := in.Cluster.Spec.Storage.StorageClassName, in.Cluster.Spec.Storage.Size
+	class := in.Cluster.Spec.Storage.StorageClassName
+	size := in.Cluster.Spec.Storage.Size
 	inherited := in.Cluster.Spec.InheritedMetadata
 	if live := in.ClaimTemplate; live != nil {
 		inherited = inheritedBy(live)
-		class, size = live.Spec.StorageClassName, live.Spec.Resources.Requests[corev1.ResourceStorage]
+		class = live.Spec.StorageClassName
+		size = live.Spec.Resources.Requests[corev1.ResourceStorage]
 	}
 	template := corev1.PersistentVolumeClaim{
 		ObjectMeta: metav1.ObjectMeta{

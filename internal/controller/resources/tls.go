@@ -43,7 +43,8 @@ const (
 // so scaling changes no certificate. Each is issued to its member, and is valid for the host names of that
 // member and of the client Service.
 func CertificateRequests(in Input) map[string]pki.Request {
-	name, namespace := in.Cluster.Name, in.Cluster.Namespace
+	name := in.Cluster.Name
+	namespace := in.Cluster.Namespace
 	requests := map[string]pki.Request{}
 	for ordinal := range int32(v1.MaxReplicas) {
 		pod := PodName(name, ordinal)
@@ -168,7 +169,8 @@ func ReadCertificates(authorities, certificates *corev1.Secret) pki.State {
 func caEntryName(i int) string { return fmt.Sprintf("authority-%d", i) }
 
 func putPair(data map[string][]byte, name string, pair pki.Pair) {
-	data[name+certificateSuffix], data[name+keySuffix] = pair.Certificate, pair.Key
+	data[name+certificateSuffix] = pair.Certificate
+	data[name+keySuffix] = pair.Key
 }
 
 // pairOf returns the named certificate and key, and reports whether the key exists. It validates neither.

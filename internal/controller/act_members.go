@@ -88,23 +88,30 @@ func (r *Reconciler) transferLeadership(ctx context.Context, o *plan.Observed, s
 func (r *Reconciler) changeStore(ctx context.Context, o *plan.Observed, step plan.ChangeStore) error {
 	return r.callMember(ctx, o, step.Leader, func(ctx context.Context, baseURL string, access Access) error {
 		err := r.Members.ChangeStore(ctx, baseURL, access, step.StoreChange)
-		// A failure is stored twice: in the observation for this reconcile's status, and in r.state for later
-		// reconciles. A success clears both. Failures of the access mode are kept apart, because another
-		// condition reports them.
-		failure, failures := &o.StoreFailure, &r.state.storeFailures
-		if step.AccessMode != "" {
-			failure, failures = &o.AccessFailure, &r.state.accessFailures
-		}
-		*failure = plan.StoreFailure{}
-		if err != nil {
-			*failure = plan.StoreFailure{Change: step.StoreChange, At: o.Now}
-		}
-		if problem := (*admin.Problem)(nil); errors.As(err, &problem) && problem.Outcome != admin.OutcomeUnknown {
-			failure.Refusal = problem.Error()
-		}
-		failures.set(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, *failure)
+		r.recordStoreOutcome(o, step.StoreChange, err)
 		return err
 	})
+}
+
+// recordStoreOutcome stores a change's failure twice: in the observation for this reconcile's status, and in
+// r.state for later reconciles. A nil err clears both.
+func (r *Reconciler) recordStoreOutcome(o *plan.Observed, change admin.StoreChange, err error) {
+	var failure plan.StoreFailure
+	if err != nil {
+		failure = plan.StoreFailure{Change: change, At: o.Now}
+	}
+	if problem, ok := errors.AsType[*admin.Problem](err); ok && problem.Outcome != admin.OutcomeUnknown {
+		failure.Refusal = problem.Error()
+	}
+	// Failures of the access mode are kept apart, because another condition reports them.
+	key := client.ObjectKeyFromObject(o.Cluster)
+	if change.AccessMode != "" {
+		o.AccessFailure = failure
+		r.state.accessFailures.set(key, o.Cluster.UID, failure)
+	} else {
+		o.StoreFailure = failure
+		r.state.storeFailures.set(key, o.Cluster.UID, failure)
+	}
 }
 
 // memberError is a member's error response. It is reported in the status, and the request is retried later.
@@ -137,8 +144,8 @@ func (r *Reconciler) callMember(
 	ctx, cancel := context.WithTimeout(ctx, changeTimeout)
 	defer cancel()
 	err = ask(ctx, o.OpsURL(member), access.forPod(o.Pods[member]))
-	if problem := (*admin.Problem)(nil); errors.As(err, &problem) {
-		return &memberError{member, problem}
+	if problem, ok := errors.AsType[*admin.Problem](err); ok {
+		return &memberError{name: member, problem: problem}
 	}
 	return err
 }

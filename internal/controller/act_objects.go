@@ -44,7 +44,7 @@ func (r *Reconciler) applyObjects(ctx context.Context, o *plan.Observed, step pl
 	for _, object := range step.Objects {
 		err := r.apply(ctx, o, object, o.Owned[plan.OwnedKey(object, object.GetName())])
 		if isRejected(err) && plan.IsClientService(o.Cluster, object) {
-			err = &serviceApplyError{err, plan.AppliedHash(object)}
+			err = &serviceApplyError{error: err, hash: plan.AppliedHash(object)}
 		}
 		if err != nil {
 			return fmt.Errorf("apply %s: %w", plan.Describe(object), err)
@@ -137,7 +137,8 @@ func (r *Reconciler) updateEvictionGuard(ctx context.Context, o *plan.Observed, 
 
 // deleteUnchanged deletes an object, unless it was changed or replaced since it was observed.
 func (r *Reconciler) deleteUnchanged(ctx context.Context, object client.Object) error {
-	uid, version := object.GetUID(), object.GetResourceVersion()
+	uid := object.GetUID()
+	version := object.GetResourceVersion()
 	if err := r.Client.Delete(ctx, object, client.Preconditions{UID: &uid, ResourceVersion: &version}); err != nil {
 		return fmt.Errorf("delete %s: %w", plan.Describe(object), err)
 	}

@@ -3,12 +3,10 @@ package controller
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/types"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -44,31 +42,32 @@ type bundleCheck struct {
 // copies are still pending. It is independent of the plan's step, so another team's namespace can't block the
 // cluster.
 func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
-	namespaces, bundle := o.BundleNamespaces(), string(o.Certificates.Bundle())
+	namespaces := o.BundleNamespaces()
+	bundle := string(o.Certificates.Bundle())
 	if len(namespaces) == 0 || bundle == "" || len(o.Cluster.Validate()) > 0 {
 		o.Bundles.Pending = namespaces
 		return false
 	}
 	ctx, cancel := context.WithTimeout(ctx, bundlesTimeout)
 	defer cancel()
-	key, uid := client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID
-	// Load the results of earlier reconciles. retain drops those of a deleted RaftCluster with the same name.
-	// checks collects the results for the next reconcile.
-	lastChecks, checks := r.state.bundleChecks.retain(key, slices.Values([]types.UID{uid}))[uid], map[string]bundleCheck{}
-	recheckAfter, checksLeft := max(bundleRecheckMin, time.Duration(len(namespaces))*time.Second), bundleChecksMax
+	lastChecks := r.state.bundleChecks.ofCluster(o.Cluster)
+	checks := map[string]bundleCheck{} // the results for the next reconcile
+	recheckAfter := max(bundleRecheckMin, time.Duration(len(namespaces))*time.Second)
+	checksLeft := bundleChecksMax
 	o.Bundles.Problems = map[string]string{}
 	for _, namespace := range namespaces {
 		if r.hasCachedBundle(ctx, o, namespace) {
 			continue
 		}
 		check := lastChecks[namespace]
-		// Check live if the last result is for another bundle or too old, as long as checks and time remain.
-		if (check.bundle != bundle || o.Now.Sub(check.at) >= recheckAfter) && checksLeft > 0 && ctx.Err() == nil {
+		outdated := check.bundle != bundle || o.Now.Sub(check.at) >= recheckAfter
+		if outdated && checksLeft > 0 && ctx.Err() == nil {
 			checksLeft--
-			// After a temporary error the check stays zero, so the namespace counts as pending below.
-			check = bundleCheck{}
-			if problem, err := r.copyBundle(ctx, o, namespace); err == nil {
-				check = bundleCheck{o.Now, bundle, problem}
+			problem, temporaryErr := r.copyBundle(ctx, o, namespace)
+			if temporaryErr != nil {
+				check = bundleCheck{} // The namespace counts as pending below.
+			} else {
+				check = bundleCheck{at: o.Now, bundle: bundle, problem: problem}
 			}
 		}
 		checks[namespace] = check
@@ -79,7 +78,7 @@ func (r *Reconciler) copyBundles(ctx context.Context, o *plan.Observed) bool {
 			o.Bundles.Problems[namespace] = check.problem
 		}
 	}
-	r.state.bundleChecks.set(key, uid, checks)
+	r.state.bundleChecks.set(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, checks)
 	return len(o.Bundles.Pending) > 0 && o.Cluster.Spec.ReconcilePolicy != v1.ReconcilePaused
 }
 

@@ -98,8 +98,10 @@ func (r *Reconciler) SetupWithManager(mgr ctrl.Manager, options Options) error {
 	if err != nil {
 		return fmt.Errorf("make the client for signing keys: %w", err)
 	}
-	r.signingKeys.apiServer, r.signingKeys.jwksURL = api.RESTClient(), options.JWKSURL
-	r.signingKeys.token, r.signingKeys.tokenFile = mgr.GetConfig().BearerToken, mgr.GetConfig().BearerTokenFile
+	r.signingKeys.apiServer = api.RESTClient()
+	r.signingKeys.jwksURL = options.JWKSURL
+	r.signingKeys.token = mgr.GetConfig().BearerToken
+	r.signingKeys.tokenFile = mgr.GetConfig().BearerTokenFile
 	if err := r.setUpService(mgr, options); err != nil {
 		return fmt.Errorf("set up the controller of the client Service: %w", err)
 	}
@@ -214,8 +216,19 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 		r.state.leaders.markSeen(request.NamespacedName, observed.Now)
 	}
 	r.watchers.setFallback(request.NamespacedName, next.LeaderContacts())
-	// This work is independent of the step, so neither can stall the other. A true result asks for an early
-	// requeue.
+	requeueSoon := r.doIndependentWork(ctx, observed, next)
+	actErr := r.act(ctx, observed, next)
+	r.reportStep(ctx, observed, next, actErr)
+	next, actErr = r.handleRejection(observed, next, actErr)
+	if requeueSoon || next.HoldsReaders(observed) {
+		next.RequeueAfter = min(next.RequeueAfter, plan.RequeueInProgress)
+	}
+	statusErr := r.updateStatus(ctx, observed, next)
+	return requeueResult(next, errors.Join(actErr, statusErr))
+}
+
+// doIndependentWork does the work that is no part of the plan's step, so that neither can stall the other.
+func (r *Reconciler) doIndependentWork(ctx context.Context, observed *plan.Observed, next plan.Plan) (requeue bool) {
 	guardsEvictions := r.updateEvictionGuard(ctx, observed, next)
 	keysChanged := r.deliverKeys(ctx, observed, next)
 	backupChanged := r.changeJob(ctx, observed, plan.BackupChange(observed, next), &observed.Backups)
@@ -223,14 +236,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 	bundlesPending := r.copyBundles(ctx, observed)
 	r.releaseReaders(ctx, observed, next)
 	r.inheritMetadata(ctx, observed, next)
-	actErr := r.act(ctx, observed, next)
-	r.reportStep(ctx, observed, next, actErr)
-	next, actErr = r.handleRejection(observed, next, actErr)
-	if guardsEvictions || bundlesPending || keysChanged || backupChanged || restoreChanged ||
-		next.HoldsReaders(observed) {
-		next.RequeueAfter = min(next.RequeueAfter, plan.RequeueInProgress)
-	}
-	return requeueResult(next, errors.Join(actErr, r.updateStatus(ctx, observed, next)))
+	return guardsEvictions || keysChanged || backupChanged || restoreChanged || bundlesPending
 }
 
 // handleRejection moves a rejection by a member or the API server from the error into the status, because quick

@@ -59,7 +59,7 @@ func (r *Reconciler) readProviderCA(ctx context.Context, key client.ObjectKey) (
 // deliverKeys updates the identity Secret and reports whether it changed something.
 // It is independent of the plan's step, so keys arrive while the operator is stalled.
 func (r *Reconciler) deliverKeys(ctx context.Context, o *plan.Observed, next plan.Plan) bool {
-	secret, stalePods, version := plan.IdentityUpdate(o, next)
+	secret, stalePods, secretHash := plan.IdentityUpdate(o, next)
 	if secret != nil {
 		err := r.apply(ctx, o, secret, o.Owned[plan.OwnedKey(secret, secret.Name)])
 		o.Issuer.WriteError = persistentErrorText(err)
@@ -71,7 +71,7 @@ func (r *Reconciler) deliverKeys(ctx context.Context, o *plan.Observed, next pla
 	// Changing a pod's annotation makes the kubelet refresh the mounted Secret before its periodic sync.
 	for _, name := range stalePods {
 		marked := o.Pods[name].DeepCopy()
-		metav1.SetMetaDataAnnotation(&marked.ObjectMeta, v1.AnnotationIdentity, version)
+		metav1.SetMetaDataAnnotation(&marked.ObjectMeta, v1.AnnotationIdentity, secretHash)
 		if err := r.Client.Patch(ctx, marked, client.MergeFrom(o.Pods[name]), client.FieldOwner(FieldManager)); err != nil {
 			ctrl.LoggerFrom(ctx).V(1).Info("The pod gets its keys at the kubelet's next sync", "pod", name, "error", err.Error())
 			return false

@@ -134,7 +134,7 @@ func TestTokensOfARealAPIServer(t *testing.T) {
 		token:     p.token(spec{}),
 	}
 	read := source.current(t.Context(), &plan.Observed{Cluster: &v1.RaftCluster{}, Now: time.Now()})
-	if read.ReadError != "" || read.Keys[source.ownToken().keyID] == nil || len(read.APIAudiences) == 0 {
+	if read.ReadError != "" || read.Keys[source.readOwnToken().keyID] == nil || len(read.APIAudiences) == 0 {
 		t.Errorf("with a real token of the operator: %+v", read)
 	}
 

@@ -27,12 +27,14 @@ func (r *Reconciler) observeJobs(ctx context.Context, o *plan.Observed) error {
 		}
 	}
 	if o.UsesBackups() {
-		o.Backups.Error = persistentErrorText(cmp.Or(r.observeCronJob(ctx, o),
-			r.observeJobPods(ctx, o, resources.Backup, &o.Backups)))
+		cronJobErr := r.observeCronJob(ctx, o)
+		podsErr := r.observeJobPods(ctx, o, resources.Backup, &o.Backups)
+		o.Backups.Error = persistentErrorText(cmp.Or(cronJobErr, podsErr))
 	}
 	if o.FromBackup() {
-		o.Restore.Error = persistentErrorText(cmp.Or(r.observeRestoreJob(ctx, o),
-			r.observeJobPods(ctx, o, resources.Restore, &o.Restore)))
+		jobErr := r.observeRestoreJob(ctx, o)
+		podsErr := r.observeJobPods(ctx, o, resources.Restore, &o.Restore)
+		o.Restore.Error = persistentErrorText(cmp.Or(jobErr, podsErr))
 	}
 	return nil
 }

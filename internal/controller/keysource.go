@@ -66,8 +66,10 @@ func (s *keySource) current(ctx context.Context, o *plan.Observed) plan.KeySetRe
 	if !plan.KeySetDue(o, s.last) {
 		return s.last
 	}
-	sample := s.ownToken()
-	s.last.Tried, s.last.ReadError, s.last.APIAudiences = o.Now, "", sample.audiences
+	sample := s.readOwnToken()
+	s.last.Tried = o.Now
+	s.last.ReadError = ""
+	s.last.APIAudiences = sample.audiences
 	if set, err := s.read(ctx, sample, o.Now); err != nil {
 		s.last.ReadError = err.Error()
 	} else {
@@ -76,29 +78,42 @@ func (s *keySource) current(ctx context.Context, o *plan.Observed) plan.KeySetRe
 	return s.last
 }
 
-// ownToken parses the operator's token. It rereads the file each time, because the kubelet renews it. It
+// readOwnToken parses the operator's token. It rereads the file each time, because the kubelet renews it. It
 // verifies no signature: the token is the operator's own credential.
-func (s *keySource) ownToken() ownToken {
+func (s *keySource) readOwnToken() ownToken {
 	token := s.token
 	if text, err := os.ReadFile(s.tokenFile); err == nil {
 		token = string(text)
 	}
+	parts := strings.Split(strings.TrimSpace(token), ".")
+	if len(parts) != 3 { // A JWT has a header, claims and a signature.
+		return ownToken{}
+	}
 	var header struct{ Kid string }
+	if err := decodeTokenPart(parts[0], &header); err != nil {
+		return ownToken{}
+	}
 	var claims struct {
 		Iss, Sub string
 		Aud      []string
 	}
-	decode := func(part string, into any) bool {
-		text, err := base64.RawURLEncoding.DecodeString(part)
-		return err == nil && json.Unmarshal(text, into) == nil
-	}
-	parts := strings.Split(strings.TrimSpace(token), ".")
-	// A person's token or a legacy token, which has no audience, says nothing about pods.
-	if len(parts) != 3 || !decode(parts[0], &header) || !decode(parts[1], &claims) ||
-		!strings.HasPrefix(claims.Sub, "system:serviceaccount:") || len(claims.Aud) == 0 {
+	if err := decodeTokenPart(parts[1], &claims); err != nil {
 		return ownToken{}
 	}
-	return ownToken{header.Kid, claims.Iss, claims.Aud}
+	// A person's token or a legacy token, which has no audience, says nothing about pods.
+	if !strings.HasPrefix(claims.Sub, "system:serviceaccount:") || len(claims.Aud) == 0 {
+		return ownToken{}
+	}
+	return ownToken{keyID: header.Kid, issuer: claims.Iss, audiences: claims.Aud}
+}
+
+// decodeTokenPart decodes the header or the claims of a JWT.
+func decodeTokenPart(part string, into any) error {
+	text, err := base64.RawURLEncoding.DecodeString(part)
+	if err != nil {
+		return err
+	}
+	return json.Unmarshal(text, into)
 }
 
 // read fetches the key set. The operator's own token serves as a test: a set that lacks its key wouldn't verify
@@ -139,7 +154,7 @@ func (s *keySource) read(ctx context.Context, sample ownToken, now time.Time) (p
 // discover fetches the key set from the issuer of the operator's own token, by OIDC discovery.
 func (s *keySource) discover(ctx context.Context, sample ownToken, now time.Time) (plan.KeySet, error) {
 	var document issuerDocument
-	if err := s.getJSON(ctx, strings.TrimSuffix(sample.issuer, "/")+discoveryPath, &document); err != nil {
+	if err := s.getFromURL(ctx, strings.TrimSuffix(sample.issuer, "/")+discoveryPath, &document); err != nil {
 		return plan.KeySet{}, err
 	}
 	if document.Issuer != sample.issuer {
@@ -154,7 +169,7 @@ func (s *keySource) fetchKeySet(
 	ctx context.Context, url, issuer string, sample ownToken, now time.Time,
 ) (plan.KeySet, error) {
 	var document issuerDocument
-	if err := s.getJSON(ctx, url, &document); err != nil {
+	if err := s.getFromURL(ctx, url, &document); err != nil {
 		return plan.KeySet{}, err
 	}
 	set, err := plan.NewKeySet(issuer, document.Keys, now)
@@ -179,9 +194,9 @@ func (s *keySource) getFromAPI(ctx context.Context, path string, into *issuerDoc
 	return nil
 }
 
-// getJSON fetches and decodes a JSON document. It accepts only HTTPS, because anyone who can alter the keys can
+// getFromURL fetches and decodes a JSON document. It accepts only HTTPS, because anyone who can alter the keys can
 // forge tokens.
-func (s *keySource) getJSON(ctx context.Context, url string, into *issuerDocument) error {
+func (s *keySource) getFromURL(ctx context.Context, url string, into *issuerDocument) error {
 	checkRequest := func(request *http.Request, via []*http.Request) error {
 		if request.URL.Scheme != "https" || len(via) > keySetRedirectsMax {
 			return errors.New("signing keys need an https URL and at most 3 redirects")
@@ -203,7 +218,8 @@ func (s *keySource) getJSON(ctx context.Context, url string, into *issuerDocumen
 	if response.StatusCode != http.StatusOK {
 		err = fmt.Errorf("status %d", response.StatusCode)
 	}
-	if err = cmp.Or(err, json.NewDecoder(io.LimitReader(response.Body, keySetBytesMax)).Decode(into)); err != nil {
+	decodeErr := json.NewDecoder(io.LimitReader(response.Body, keySetBytesMax)).Decode(into)
+	if err = cmp.Or(err, decodeErr); err != nil {
 		return fmt.Errorf("GET %s: %w", url, err)
 	}
 	return nil

@@ -66,7 +66,7 @@ type conditionCollector struct {
 // RegisterMetrics adds the operator's metrics to the manager's endpoint. The registry is global, so call it once
 // per process.
 func RegisterMetrics(mgr ctrl.Manager) error {
-	return metrics.Registry.Register(conditionCollector{mgr.GetClient(), mgr.Elected()})
+	return metrics.Registry.Register(conditionCollector{reader: mgr.GetClient(), elected: mgr.Elected()})
 }
 
 // Describe implements prometheus.Collector.

@@ -319,7 +319,8 @@ func (r *Reconciler) observeSecret(ctx context.Context, o *plan.Observed, name s
 // A StatefulSet uses any PVC with the expected name, labeled or not. PVCs that the list lacks are therefore read
 // by name: for all current and planned members or, for a new cluster, for all possible members.
 func (r *Reconciler) observeClaims(ctx context.Context, reader client.Reader, observed *plan.Observed) error {
-	cluster, count := observed.Cluster, plan.ClaimCount(observed)
+	cluster := observed.Cluster
+	count := plan.ClaimCount(observed)
 	if observed.ConfigMap() == nil || observed.StatefulSet() == nil {
 		reader, count = r.Live, v1.MaxReplicas
 	}

@@ -38,17 +38,19 @@ func (r *Reconciler) observeConfigSets(ctx context.Context, o *plan.Observed) {
 	}
 	all := plan.ConfigSets{Listed: true}
 	for _, namespace := range namespaces {
-		sets, err := r.listConfigSets(ctx, o.Cluster, namespace)
+		sets, setsErr := r.listConfigSets(ctx, o.Cluster, namespace)
 		var channels v1.ConfigChannelList
-		if err = cmp.Or(ignoreUnmanaged(err),
-			ignoreUnmanaged(r.Live.List(ctx, &channels, client.InNamespace(namespace)))); err != nil {
+		channelsErr := r.Live.List(ctx, &channels, client.InNamespace(namespace))
+		if err := cmp.Or(ignoreUnmanaged(setsErr), ignoreUnmanaged(channelsErr)); err != nil {
 			ctrl.LoggerFrom(ctx).Error(err, "Could not list the ConfigSets and ConfigChannels")
 			return
 		}
 		all.Items = slices.Concat(all.Items, sets)
-		all.Channels = slices.Concat(all.Channels, slices.DeleteFunc(channels.Items, func(c v1.ConfigChannel) bool {
-			return !mayUse(o.Cluster, c.Namespace, c.Spec.Cluster)
-		}))
+		for _, channel := range channels.Items {
+			if mayUse(o.Cluster, channel.Namespace, channel.Spec.Cluster) {
+				all.Channels = append(all.Channels, channel)
+			}
+		}
 	}
 	o.ConfigSets = all
 }

@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
@@ -27,14 +28,13 @@ type reconcileState struct {
 
 // addTo copies the remembered results for the observed objects into the observation.
 func (s *reconcileState) addTo(o *plan.Observed) {
-	key, uid := client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID
-	clusterUID := slices.Values([]types.UID{uid})
+	key := client.ObjectKeyFromObject(o.Cluster)
 	o.LeaderSeenLately = s.leaders.seenRecently(key, o.Now)
 	o.RefusedExpansions = s.refusedExpansions.retain(key, uids(o.Claims))
 	o.ApplyResults = s.applyResults.retain(key, uids(o.Owned))
-	o.RefusedService = s.refusedServices.retain(key, clusterUID)[uid]
-	o.StoreFailure = s.storeFailures.retain(key, clusterUID)[uid]
-	o.AccessFailure = s.accessFailures.retain(key, clusterUID)[uid]
+	o.RefusedService = s.refusedServices.ofCluster(o.Cluster)
+	o.StoreFailure = s.storeFailures.ofCluster(o.Cluster)
+	o.AccessFailure = s.accessFailures.ofCluster(o.Cluster)
 }
 
 // forget drops a deleted cluster.
@@ -82,6 +82,13 @@ func (r *objectResults[T]) retain(cluster types.NamespacedName, existing iter.Se
 	}
 	r.byCluster[cluster] = retained
 	return maps.Clone(retained)
+}
+
+// ofCluster returns the value that is stored under the RaftCluster's own UID, or the zero value. It drops the
+// value of a deleted RaftCluster with the same name.
+func (r *objectResults[T]) ofCluster(cluster *v1.RaftCluster) T {
+	retained := r.retain(client.ObjectKeyFromObject(cluster), slices.Values([]types.UID{cluster.UID}))
+	return retained[cluster.UID]
 }
 
 // forget drops a cluster that is gone.

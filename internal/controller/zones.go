@@ -35,13 +35,7 @@ type zoneSource struct {
 func (s *zoneSource) current(ctx context.Context, reader client.Reader, o *plan.Observed) plan.Zones {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	// Only a cluster with a scheduled pod causes a refresh.
-	due, age := false, o.Now.Sub(s.lastAttempt)
-	for _, pod := range o.Pods {
-		_, known := s.last.OfNode[pod.Spec.NodeName]
-		due = due || (pod.Spec.NodeName != "" && (age >= zonesInterval || (!known && age >= zonesIntervalMin)))
-	}
-	if !due {
+	if !s.isRefreshDue(o) {
 		return s.last
 	}
 	s.lastAttempt = o.Now
@@ -55,11 +49,30 @@ func (s *zoneSource) current(ctx context.Context, reader client.Reader, o *plan.
 	return zones
 }
 
+// isRefreshDue reports whether to list the nodes again. The caller holds s.mu.
+func (s *zoneSource) isRefreshDue(o *plan.Observed) bool {
+	age := o.Now.Sub(s.lastAttempt)
+	for _, pod := range o.Pods {
+		if pod.Spec.NodeName == "" {
+			continue // Only a scheduled pod causes a refresh.
+		}
+		interval := zonesInterval
+		if _, known := s.last.OfNode[pod.Spec.NodeName]; !known {
+			interval = zonesIntervalMin
+		}
+		if age >= interval {
+			return true
+		}
+	}
+	return false
+}
+
 // listZones reads the zone label of every node. It requests only the nodes' metadata.
 func listZones(ctx context.Context, reader client.Reader) (plan.Zones, error) {
 	ctx, cancel := context.WithTimeout(ctx, zonesTimeout)
 	defer cancel()
-	ofNode, names := map[string]string{}, map[string]bool{}
+	ofNode := map[string]string{}
+	names := map[string]bool{}
 	for next := ""; ; {
 		page := &metav1.PartialObjectMetadataList{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: "NodeList"}}
 		if err := reader.List(ctx, page, client.Limit(nodesPerPage), client.Continue(next)); err != nil {
@@ -67,7 +80,8 @@ func listZones(ctx context.Context, reader client.Reader) (plan.Zones, error) {
 		}
 		for i := range page.Items {
 			zone := page.Items[i].Labels[corev1.LabelTopologyZone]
-			ofNode[page.Items[i].Name], names[zone] = zone, true
+			ofNode[page.Items[i].Name] = zone
+			names[zone] = true
 		}
 		next = page.Continue
 		if next == "" {

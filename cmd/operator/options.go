@@ -123,13 +123,11 @@ func (o options) validate() error {
 	if o.maxUpgrades < 0 {
 		errs = append(errs, fmt.Errorf("--max-concurrent-upgrades %d is negative; use 0 for no limit", o.maxUpgrades))
 	}
-	if u, err := url.Parse(o.jwksURL); o.jwksURL != "" &&
-		(err != nil || u.Scheme != "https" || u.Host == "" || u.User != nil) {
+	if o.jwksURL != "" && !isPlainURL(o.jwksURL, "https") {
 		errs = append(errs, errors.New("--jwks-url must be an https URL without credentials"))
 	}
-	if u, err := url.Parse(o.prometheusURL); o.prometheusURL != "" &&
-		(err != nil || (u.Scheme != "http" && u.Scheme != "https") || u.Host == "" ||
-			u.User != nil || strings.ContainsAny(o.prometheusURL, "?#")) {
+	hasQuery := strings.ContainsAny(o.prometheusURL, "?#")
+	if o.prometheusURL != "" && (hasQuery || !isPlainURL(o.prometheusURL, "http", "https")) {
 		errs = append(errs, errors.New("--prometheus-url must be an http or https URL without credentials or query, such as http://prometheus.monitoring:9090"))
 	}
 	if o.prometheusDir != "" && o.prometheusURL == "" {
@@ -139,4 +137,13 @@ func (o options) validate() error {
 		errs = append(errs, fmt.Errorf("--log-format %q is neither json nor text", o.logFormat))
 	}
 	return errors.Join(errs...)
+}
+
+// isPlainURL reports whether text is a URL with one of the schemes, a host and no credentials.
+func isPlainURL(text string, schemes ...string) bool {
+	parsed, err := url.Parse(text)
+	if err != nil {
+		return false
+	}
+	return slices.Contains(schemes, parsed.Scheme) && parsed.Host != "" && parsed.User == nil
 }

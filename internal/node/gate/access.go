@@ -106,7 +106,10 @@ func (c *Call) VisibleNamespaces(view *config.View, from string, count int) []st
 	}
 	// Then, the namespaces with one.
 	for _, name := range c.policy.Namespaces() {
-		if name >= from && (hasStoreWideRule || c.policy.Mode(name) != access.Enforced || hasPermission(name)) {
+		if name < from {
+			continue
+		}
+		if hasStoreWideRule || c.policy.Mode(name) != access.Enforced || hasPermission(name) {
 			names = append(names, name)
 		}
 	}
@@ -131,14 +134,17 @@ func (c *Call) AdmitQuestion(ctx context.Context, namespace string, needs []acce
 		return config.Standing{}, err
 	}
 	_, meta, err := c.View(ctx, config.ReadOptions{Level: config.Local})
+	if err != nil || c.authErr == nil {
+		return meta, err
+	}
+
 	// Admit tolerates invalid credentials in the modes open and report, so deny them here. The exception is a
 	// valid token that was sent without TLS (Plaintext), which those modes accept.
-	if err == nil && c.authErr != nil &&
-		(c.authFailureCause() != identity.Plaintext || c.policy.Mode(namespace) == access.Enforced) {
-		c.decision = denied
-		// In report mode, Admit has set this header to say that the request is served despite a violation.
-		c.request.ReplyHeader.Del("Conclave-Access")
-		err = c.denialError()
+	if c.authFailureCause() == identity.Plaintext && c.policy.Mode(namespace) != access.Enforced {
+		return meta, nil
 	}
-	return meta, err
+	c.decision = denied
+	// In report mode, Admit has set this header to say that the request is served despite a violation.
+	c.request.ReplyHeader.Del("Conclave-Access")
+	return meta, c.denialError()
 }

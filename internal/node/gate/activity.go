@@ -24,17 +24,22 @@ func (c *Call) viewIfAnyReadable(
 		return nil, config.Standing{}, err
 	}
 	view, meta, err := c.View(ctx, readOpts)
-	readAll := access.Need{Right: access.Read, Namespace: namespace, Prefix: true}
-	switch {
-	case err != nil:
-	case namespace == "":
+	if err != nil {
+		return view, meta, err
+	}
+
+	if namespace == "" {
 		// A client that forgot its token would get an empty feed, as if nothing had happened. Deny it instead.
 		if c.caller.Name == access.Anonymous && len(c.VisibleNamespaces(view, "", 1)) == 0 {
 			err = c.RequireIdentity(ctx)
 		}
+		return view, meta, err
+	}
+
 	// A caller that may read everything is admitted for the whole namespace, and one that may read nothing gets
 	// the denial. For any other caller, the keys are checked later.
-	case c.May(readAll) || !c.mayReadPart(namespace):
+	readAll := access.Need{Right: access.Read, Namespace: namespace, Prefix: true}
+	if c.May(readAll) || !c.mayReadPart(namespace) {
 		err = c.Admit(ctx, []access.Need{readAll})
 	}
 	return view, meta, err
@@ -44,9 +49,14 @@ func (c *Call) viewIfAnyReadable(
 // read permission, or the namespace doesn't enforce its rules. For a Confined caller, the rules are always
 // enforced.
 func (c *Call) mayReadPart(namespace string) bool {
-	reads := func(g access.Grant) bool { return slices.Contains(g.May, access.Read) }
-	return (c.policy.Mode(namespace) != access.Enforced && !c.caller.Confined) ||
-		(c.authErr == nil && slices.ContainsFunc(c.policy.GrantsFor(c.caller, namespace), reads))
+	if c.policy.Mode(namespace) != access.Enforced && !c.caller.Confined {
+		return true
+	}
+	if c.authErr != nil {
+		return false
+	}
+	grantsRead := func(g access.Grant) bool { return slices.Contains(g.May, access.Read) }
+	return slices.ContainsFunc(c.policy.GrantsFor(c.caller, namespace), grantsRead)
 }
 
 // ActivityPage is a page of the feed. Its changes carry no values. Summarize looks those up in view, one at a
@@ -66,7 +76,8 @@ func (c *Call) Activity(
 		return ActivityPage{}, meta, err
 	}
 	meta.Revision = view.Revision
-	o.Caller, o.Readable = c.author(), func(namespace, key string) bool {
+	o.Caller = c.author()
+	o.Readable = func(namespace, key string) bool {
 		// The empty key stands for the whole namespace.
 		return c.May(access.Need{Right: access.Read, Namespace: namespace, Name: key, Prefix: key == ""})
 	}
@@ -88,7 +99,7 @@ func (c *Call) Activity(
 		c.recorded = undecided
 		err = c.Admit(ctx, needs)
 	}
-	return ActivityPage{page, view}, meta, err
+	return ActivityPage{Activity: page, view: view}, meta, err
 }
 
 // maySeeEvent reports whether the caller may read the channel, schema or access rules that an event is about. A

@@ -80,12 +80,12 @@ func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 	// A rule's key overlaps the prefix app/db/ if it lies under it (app/db/url), or is a folder above it (app/
 	// or "").
 	overlaps := func(key string) bool {
-		return strings.HasPrefix(key, prefix) ||
-			((key == "" || strings.HasSuffix(key, "/")) && strings.HasPrefix(prefix, key))
+		isFolder := key == "" || strings.HasSuffix(key, "/")
+		return strings.HasPrefix(key, prefix) || (isFolder && strings.HasPrefix(prefix, key))
 	}
 	for _, grant := range c.policy.Grants(access.Anonymous, namespace) {
-		if (slices.Contains(grant.May, access.Write) || slices.Contains(grant.May, access.Rollback)) &&
-			slices.ContainsFunc(grant.Keys, overlaps) {
+		mayChange := slices.Contains(grant.May, access.Write) || slices.Contains(grant.May, access.Rollback)
+		if mayChange && slices.ContainsFunc(grant.Keys, overlaps) {
 			return problem.ChannelState.Because("approval needs named authors, but a rule lets anonymous change keys in %s/%s; remove that rule, or the approvers",
 				namespace, prefix)
 		}
@@ -97,27 +97,36 @@ func (c *Call) checkNoAnonymousWriter(namespace, prefix string) error {
 // or if it deletes a channel with approvers or changes its policy. old is nil for a new channel, and
 // change.Channel is nil for a deletion.
 func (c *Call) admitApprovalPolicyChange(ctx context.Context, old *config.Channel, change *config.SetChannel) error {
-	next, need := change.Channel, access.Need{Right: access.Access, Namespace: change.Namespace, Prefix: true}
-	// Nothing more is needed if neither version has approvers, the policy stays the same, or the call already
-	// requires the permission.
-	if (!old.Guarded() && !next.Guarded()) || (old != nil && next != nil && old.Policy.Equal(&next.Policy)) ||
-		slices.Contains(c.needs, need) {
+	next := change.Channel
+	if !old.Guarded() && !next.Guarded() {
+		return nil // Neither version has approvers.
+	}
+	keepsPolicy := old != nil && next != nil && old.Policy.Equal(&next.Policy)
+	if keepsPolicy {
 		return nil
 	}
-	return c.Admit(ctx, slices.Concat(c.needs, []access.Need{need}))
+	manageAccess := access.Need{Right: access.Access, Namespace: change.Namespace, Prefix: true}
+	if slices.Contains(c.needs, manageAccess) {
+		return nil // The call already requires the permission.
+	}
+	return c.Admit(ctx, slices.Concat(c.needs, []access.Need{manageAccess}))
 }
 
 // recheckApproval repeats the approval checks just before a change is proposed, because the access rules may
 // have changed since the first check. It checks only changes that add approvers, start a rollout or approve one.
 // So a user can withdraw or undo a rollout, or remove the approvers, even while RequireNamedAuthors fails.
 func (c *Call) recheckApproval(old *config.Channel, change *config.SetChannel) error {
-	switch next := change.Channel; {
-	case !next.Guarded():
+	next := change.Channel
+	if !next.Guarded() {
 		return nil
-	case !old.Guarded() || (next.Rollout.State != config.RolloutNone && next.Rollout.Start == 0):
-		// The change adds approvers, or starts a rollout. A new rollout's Start is 0 until the store assigns it.
+	}
+	addsApprovers := !old.Guarded()
+	// A new rollout's Start is 0 until the store assigns it.
+	startsRollout := next.Rollout.State != config.RolloutNone && next.Rollout.Start == 0
+	if addsApprovers || startsRollout {
 		return c.RequireNamedAuthors(change.Namespace, next)
-	case next.Rollout.ApprovedBy != old.Rollout.ApprovedBy:
+	}
+	if next.Rollout.ApprovedBy != old.Rollout.ApprovedBy {
 		return c.checkApprover(change.Namespace, old)
 	}
 	return nil

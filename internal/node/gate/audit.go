@@ -39,7 +39,8 @@ func (g *Gate) Decisions() Decisions {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return Decisions{
-		Allowed: c.decisions[allowed].Load(), Refused: c.decisions[denied].Load(),
+		Allowed:         c.decisions[allowed].Load(),
+		Refused:         c.decisions[denied].Load(),
 		WouldRefuse:     c.decisions[wouldRefuse].Load(),
 		Unauthenticated: maps.Clone(c.causes),
 	}
@@ -90,45 +91,64 @@ func (c *Call) recordDecision(err error) error {
 	}
 	c.recorded = c.decision
 	c.gate.decisions.add(c.decision, c.authFailureCause())
-	// A request that needs no permission can still be refused for its credentials.
-	if len(c.needs) == 0 && c.decision >= wouldRefuse {
-		c.audit(access.Need{}, c.decision, "", err)
-	}
-	denialAudited := false
-	for _, need := range c.needs {
-		// The request broke no rule, and this permission isn't audited. Skip the lookup in the rules.
-		if c.decision < wouldRefuse && !c.shouldAudit(need) {
-			continue
-		}
-		byRules := c.policy.DecideFor(c.caller, need)
-		// A permission gets an audit line if:
-		//   - it is missing in report mode, because rules are suggested from those lines;
-		//   - it is the request's first denied permission; or
-		//   - the request was served, and shouldAudit selects the permission.
-		if needDecision := c.decisionOf(byRules); needDecision == wouldRefuse ||
-			(needDecision == denied && !denialAudited) ||
-			(c.decision != denied && c.shouldAudit(need)) {
-			denialAudited = denialAudited || needDecision == denied
-			c.audit(need, needDecision, byRules.Rule(), err)
-		}
-	}
+	c.auditPermissions(err)
+
 	if err != nil && c.requestID != "" {
-		return &auditedError{err, c.requestID}
+		return &auditedError{error: err, requestID: c.requestID}
 	}
 	return err
 }
 
-// shouldAudit reports whether the use of a granted permission goes to the audit log:
-//   - Read is audited if the namespace's rules ask for that. It is also audited for the approval of a rollout,
-//     which needs no other permission, and would otherwise leave no line.
-//   - Write is audited if the request changes a release or a channel. A write of keys isn't, because the keys'
-//     history already records its author.
-//   - Any other permission is audited if the request changes the store.
-func (c *Call) shouldAudit(need access.Need) bool {
-	if need.Right == access.Read {
-		return c.policy.AuditsReads(need.Namespace) || c.request.Method == ActionApprove
+// auditPermissions writes the request's audit lines, at most one for each permission. err is the request's result.
+func (c *Call) auditPermissions(err error) {
+	brokeRules := c.decision == wouldRefuse || c.decision == denied
+	wasServed := c.decision != denied
+
+	// A request that needs no permission can still be refused for its credentials.
+	if len(c.needs) == 0 && brokeRules {
+		c.audit(access.Need{}, c.decision, "", err)
 	}
-	return c.request.Changes && (need.Right != access.Write || c.request.Release != "" || c.request.Channel != "")
+
+	denialAudited := false
+	for _, need := range c.needs {
+		if !brokeRules && !c.shouldAudit(need) {
+			continue // No line is due, so save the lookup in the rules.
+		}
+		byRules := c.policy.DecideFor(c.caller, need)
+		needDecision := c.decisionOf(byRules)
+
+		switch {
+		case needDecision == wouldRefuse:
+			// In report mode, every missing permission gets a line, because rules are suggested from those lines.
+			c.audit(need, wouldRefuse, byRules.Rule(), err)
+		case needDecision == denied && !denialAudited:
+			// A denial is audited with only its first missing permission.
+			denialAudited = true
+			c.audit(need, denied, byRules.Rule(), err)
+		case wasServed && c.shouldAudit(need):
+			c.audit(need, needDecision, byRules.Rule(), err)
+		}
+	}
+}
+
+// shouldAudit reports whether the use of a granted permission goes to the audit log.
+func (c *Call) shouldAudit(need access.Need) bool {
+	switch need.Right {
+	case access.Read:
+		// The approval of a rollout needs no other permission, and would otherwise leave no line.
+		return c.policy.AuditsReads(need.Namespace) || c.request.Method == ActionApprove
+	case access.Write:
+		// A write of keys needs no line, because the keys' history already records its author.
+		return c.request.Changes && c.targetsReleaseOrChannel()
+	default:
+		return c.request.Changes
+	}
+}
+
+// targetsReleaseOrChannel reports whether the request is about a release (a named copy of some keys), or
+// about a channel, which serves releases to readers.
+func (c *Call) targetsReleaseOrChannel() bool {
+	return c.request.Release != "" || c.request.Channel != ""
 }
 
 var auditDecisions = [...]string{
@@ -150,12 +170,17 @@ func (c *Call) audit(need access.Need, decided decision, rule string, err error)
 		caller = invalid.Caller
 	}
 	entry := audit.For(caller, need)
-	entry.RequestID, entry.Decision, entry.Rule, entry.Cause, entry.Outcome =
-		c.requestID, auditDecisions[decided], rule, string(c.authFailureCause()), "ok"
+	entry.RequestID = c.requestID
+	entry.Decision = auditDecisions[decided]
+	entry.Rule = rule
+	entry.Cause = string(c.authFailureCause())
+	entry.Outcome = "ok"
 	// For these requests, the permission doesn't show what was done. For example, a purge needs the same
 	// permission as a change of access rules.
-	if c.request.Release != "" || c.request.Channel != "" || c.request.Method == ActionPurge {
-		entry.Release, entry.Channel, entry.Method = c.request.Release, c.request.Channel, c.request.Method
+	if c.targetsReleaseOrChannel() || c.request.Method == ActionPurge {
+		entry.Release = c.request.Release
+		entry.Channel = c.request.Channel
+		entry.Method = c.request.Method
 	}
 	if err != nil {
 		entry.Outcome = problem.KindOf(err).Code

@@ -70,15 +70,24 @@ func (g *Gate) Begin(ctx context.Context, r Request) *Call {
 	c := callPool.Get().(*Call)
 	c.gate, c.request = g, r
 	c.identify(g.policy(g.store.Current()))
-	if c.authFailureCause() == identity.UnknownToken && (r.Changes || c.policy.Mode(r.Namespace) != access.Open) &&
-		r.Credentials.HasStoreToken() {
-		// The tokens that the store issues are replicated with the access rules, and this one may be so new that
-		// this member lacks it. So fetch the newest rules. A read in open mode skips that, because that mode
-		// ignores the rules. A write fetches them in every mode, because history must record its author.
+	if c.needsNewestTokens() {
 		c.catchUp(ctx)
 	}
 	c.promptRenewal()
 	return c
+}
+
+// needsNewestTokens reports whether Begin must fetch the newest access rules to identify the caller. The
+// tokens that the store issues are replicated with the rules, so an unknown token may just be too new for
+// this member.
+func (c *Call) needsNewestTokens() bool {
+	if c.authFailureCause() != identity.UnknownToken {
+		return false
+	}
+	// A read in open mode ignores the rules. A write needs the identity in every mode, because history must
+	// record its author.
+	identityMatters := c.request.Changes || c.policy.Mode(c.request.Namespace) != access.Open
+	return identityMatters && c.request.Credentials.HasStoreToken()
 }
 
 // promptRenewal sets the headers that make a client renew its credential.
@@ -116,7 +125,8 @@ func (c *Call) Policy() *access.Policy { return c.policy }
 
 // identify authenticates the request's credentials under a policy.
 func (c *Call) identify(policy *access.Policy) {
-	c.policy, c.caller = policy, access.Caller{Name: access.Anonymous}
+	c.policy = policy
+	c.caller = access.Caller{Name: access.Anonymous}
 	authenticator := c.gate.options.Identity
 	if authenticator != nil {
 		c.trustChanged = authenticator.Changed()

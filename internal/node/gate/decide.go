@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -113,9 +112,14 @@ func (c *Call) checkReadsBlocked() error {
 		return nil
 	}
 	err := hold()
-	if err == nil || c.caller.Name == access.Admin || strings.HasPrefix(c.caller.Name, access.ConfigSets+":") ||
-		strings.HasPrefix(c.caller.Name, access.ConfigChannels+":") ||
-		!slices.ContainsFunc(c.needs, func(n access.Need) bool { return n.Right == access.Read }) {
+	if err == nil {
+		return nil
+	}
+	isExempt := c.caller.Name == access.Admin ||
+		strings.HasPrefix(c.caller.Name, access.ConfigSets+":") ||
+		strings.HasPrefix(c.caller.Name, access.ConfigChannels+":")
+	needsRead := slices.ContainsFunc(c.needs, func(n access.Need) bool { return n.Right == access.Read })
+	if isExempt || !needsRead {
 		return nil
 	}
 	return err
@@ -143,7 +147,10 @@ func (c *Call) checkAccess(view *config.View) error {
 // Call it after a read, with the read's error. The rules are then at least as new as the data, so a caller never
 // sees what was written after it lost its permission, not even in an error.
 func (c *Call) accessErrorOr(err error) error {
-	return cmp.Or(c.checkAccess(c.gate.store.Current()), err)
+	if denial := c.checkAccess(c.gate.store.Current()); denial != nil {
+		return denial
+	}
+	return err
 }
 
 // effectivePolicy is a stored policy with InitialAccessMode applied.
@@ -164,7 +171,7 @@ func (g *Gate) policy(view *config.View) *access.Policy {
 			d = *current
 		}
 		d.MinimumMode = g.options.InitialAccessMode
-		cached = &effectivePolicy{stored, stored.With("", &d)}
+		cached = &effectivePolicy{stored: stored, effective: stored.With("", &d)}
 		g.cachedPolicy.Store(cached)
 	}
 	return cached.effective

@@ -84,15 +84,12 @@ func (c *Call) redact(err error) error {
 	err = c.hideSensitiveFieldNames(err)
 	kind := problem.KindOf(err)
 	for _, need := range c.needs {
-		// A write's error may reveal a schema or a key's revision. A rollback validates stored values, so even
-		// its error for a lack of memory can name their keys.
-		revealing := ((kind == problem.SchemaViolation || kind == problem.RevisionMismatch) &&
-			need.Right == access.Write) ||
-			((kind == problem.SchemaViolation || kind == problem.MemoryFull || kind == problem.Overloaded) &&
-				need.Right == access.Rollback)
+		if !revealsStoredData(kind, need.Right) {
+			continue
+		}
 		// Ask whether the caller may also read the keys that it tried to change.
 		need.Right = access.Read
-		if !revealing || c.May(need) {
+		if c.May(need) {
 			continue
 		}
 		redacted := kind.Because("%s; the details need %s", kind.Title, need)
@@ -103,4 +100,18 @@ func (c *Call) redact(err error) error {
 		return redacted
 	}
 	return err
+}
+
+// revealsStoredData reports whether an error of a write or rollback may tell something about the stored keys.
+func revealsStoredData(kind *problem.Kind, right access.Right) bool {
+	switch right {
+	case access.Write:
+		// The error may show a schema, or a key's revision.
+		return kind == problem.SchemaViolation || kind == problem.RevisionMismatch
+	case access.Rollback:
+		// A rollback validates stored values, so even its error for a lack of memory can name their keys.
+		return kind == problem.SchemaViolation || kind == problem.MemoryFull || kind == problem.Overloaded
+	default:
+		return false
+	}
 }

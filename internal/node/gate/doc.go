@@ -19,27 +19,31 @@
 //
 // The files:
 //
-//	gate.go      Gate, its options, load and draining
-//	limits.go    limits on requests, streams, bodies and replies
-//	call.go      Call: its start and end, and the caller's identity
-//	decide.go    the access decision, and its rechecks
-//	catchup.go   the read barrier before a denial
-//	denial.go    what a denial says, and what an error must hide
-//	sensitive.go sensitive prefixes in headers and errors
-//	audit.go     decision counts, request IDs and audit lines
-//	read.go      View, Get, List and Render
-//	forward.go   what a call needs when a peer serves its read
-//	readers.go   Report and Readers
-//	write.go     Put, Delete, Txn and the other writes
-//	inspect.go   the findings of a dry run
-//	revert.go    Revert, and the permissions that a revision's keys need
-//	activity.go  changes across namespaces, and revisions by time
-//	channel.go   changes of channels, and renders through them
-//	approval.go  who may approve a rollout, or change a channel that has approvers
-//	withdrawn.go the withdrawn changes that a rollout would bring back
-//	syntax.go    the warning for a written file that doesn't parse
-//	owner.go     the warning for a write to a ConfigSet's key
-//	access.go    changes of access rules, and questions about them
-//	wait.go      Wait: a read that waits for a change
-//	follow.go    Follow: every revision under a prefix
+//	gate.go            Gate, its options, load and draining
+//	limits.go          limits on requests, streams, bodies and replies
+//	call.go            Call: its start and end, and the caller's identity
+//	decide.go          the access decision, and its rechecks
+//	catchup.go         the read barrier before a denial
+//	denial.go          what a denial says, and what an error must hide
+//	sensitive.go       sensitive prefixes in headers and errors
+//	audit.go           decision counts, request IDs and audit lines
+//	read.go            View, Get, List and Render
+//	forward.go         what a call needs when a peer serves its read
+//	readers.go         Report and Readers
+//	write.go           Put, Delete, Txn and the other writes
+//	inspect.go         the findings of a dry run
+//	revert.go          Revert, and the permissions that a revision's keys need
+//	activity.go        changes across namespaces, and revisions by time
+//	channel.go         changes of channels, and the progress of their rollouts
+//	channel_render.go  renders through a channel
+//	compare.go         what a candidate release does to a reader's document
+//	rollout_action.go  promote, withdraw and the other actions on a rollout
+//	rollout_start.go   the start of a rollout, and its release
+//	approval.go        who may approve a rollout, or change a channel that has approvers
+//	withdrawn.go       the withdrawn changes that a rollout would bring back
+//	syntax.go          the warning for a written file that doesn't parse
+//	owner.go           the warning for a write to a ConfigSet's key
+//	access.go          changes of access rules, and questions about them
+//	wait.go            Wait: a read that waits for a change
+//	follow.go          Follow: every revision under a prefix
 package gate

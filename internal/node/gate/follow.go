@@ -90,8 +90,9 @@ func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.
 	_ = c.recordDecision(nil) // Audit the watch now, so that the copy below doesn't do so again.
 	// Copy the call, because End recycles the original while the watch still runs.
 	callCopy := *c
-	callCopy.request.ReplyHeader, callCopy.needs = nil, append(callCopy.inlineNeeds[:0], c.needs...)
-	return &Follower{follower, &callCopy, slot, c.sensitivePrefixes}, view, meta, nil
+	callCopy.request.ReplyHeader = nil
+	callCopy.needs = append(callCopy.inlineNeeds[:0], c.needs...)
+	return &Follower{Follower: follower, Call: &callCopy, slot: slot, announced: c.sensitivePrefixes}, view, meta, nil
 }
 
 // Next returns the next revision, or nil if there is none yet. whole is true if the prefix filtered out none of

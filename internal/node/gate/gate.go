@@ -83,10 +83,16 @@ func New(o Options) (*Gate, error) {
 	renders := rendercache.New(store.Workspace(), parsers, o.MaxRenderedBytes)
 	renders.Schemas = store.SchemasOf
 	return &Gate{
-		options: o, store: store, renders: renders,
-		bodies: semaphore.NewWeighted(o.MaxBodyBytes), replies: semaphore.NewWeighted(o.MaxReplyBytes), parsers: parsers,
-		catchUps: catchUps{lock: make(chan struct{}, 1)}, decisions: decisionCounts{causes: map[string]uint64{}},
-		requestIDs: requestIDs{prefix: rand.Uint64()}, draining: make(chan struct{}),
+		options:    o,
+		store:      store,
+		renders:    renders,
+		bodies:     semaphore.NewWeighted(o.MaxBodyBytes),
+		replies:    semaphore.NewWeighted(o.MaxReplyBytes),
+		parsers:    parsers,
+		catchUps:   catchUps{lock: make(chan struct{}, 1)},
+		decisions:  decisionCounts{causes: map[string]uint64{}},
+		requestIDs: requestIDs{prefix: rand.Uint64()},
+		draining:   make(chan struct{}),
 		largeReads: semaphore.NewWeighted(MaxLargeReads),
 		reverts:    semaphore.NewWeighted(MaxReverts),
 	}, nil

@@ -57,17 +57,24 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 	for _, f := range all.Findings {
 		f, isVisible := c.redactFinding(txn.Namespace, f)
 		// Redaction can make consecutive findings equal. Keep only one of them.
-		if n := len(inspection.Findings); isVisible && (n == 0 || inspection.Findings[n-1] != f) {
+		n := len(inspection.Findings)
+		isRepeat := n > 0 && inspection.Findings[n-1] == f
+		if isVisible && !isRepeat {
 			inspection.Add(f)
 		}
 	}
 	c.findEmptied(view, txn, &inspection)
-	if !c.needsOwnerWarnings() {
-		return inspection, nil
+	if c.needsOwnerWarnings() {
+		c.findOwners(view, txn, &inspection)
 	}
-	// A key's owner is the ConfigSet that manages it. The search infers it from the authors of the stored keys.
+	return inspection, nil
+}
+
+// findOwners adds a warning for each changed key that has an owner: a ConfigSet that manages it. The search
+// infers the owner from the authors of the stored keys.
+func (c *Call) findOwners(view *config.View, txn config.Txn, inspection *Inspection) {
 	search := ownerSearch{view: view, before: view.Revision, unowned: map[string]bool{}}
-	for _, key := range all.Changed {
+	for _, key := range inspection.Changed {
 		if name, ok := search.ownerOf(txn.Namespace, key); ok {
 			name = c.visibleOwner(txn.Namespace, key, name)
 			inspection.Owners[key] = name
@@ -79,7 +86,6 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 			break
 		}
 	}
-	return inspection, nil
 }
 
 // redactFinding removes from a finding what the caller may not read: the details of a schema violation, or
@@ -100,7 +106,8 @@ func (c *Call) redactFinding(namespace string, f config.Finding) (_ config.Findi
 	// overlay finding is about the two keys' merged values, so it reveals more, and is always dropped.
 	isVisible = !strings.HasPrefix(f.Message, config.OverlayFinding) &&
 		c.May(access.Need{Right: access.Write, Namespace: namespace, Name: f.OtherKey})
-	f.OtherKey, f.Message = "", "the key collides with one that you may not read; rename it (renders of their folder would fail)"
+	f.OtherKey = ""
+	f.Message = "the key collides with one that you may not read; rename it (renders of their folder would fail)"
 	return f, isVisible
 }
 

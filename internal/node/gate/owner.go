@@ -89,12 +89,15 @@ func (s *ownerSearch) ownerOf(namespace, key string) (name string, ok bool) {
 		}
 	}
 	// Walk up the key's directories: for a/b/c, check a/b/ and then a/. Stop at one that was already searched.
-	for end := strings.LastIndexByte(key, '/'); end >= 0 &&
-		!s.unowned[key[:end+1]]; end = strings.LastIndexByte(key[:end], '/') {
-		if name, ok = s.ownerOfDirectory(namespace, key[:end+1]); ok {
+	for end := strings.LastIndexByte(key, '/'); end >= 0; end = strings.LastIndexByte(key[:end], '/') {
+		directory := key[:end+1]
+		if s.unowned[directory] {
+			break
+		}
+		if name, ok = s.ownerOfDirectory(namespace, directory); ok {
 			return name, true
 		}
-		s.unowned[key[:end+1]] = true
+		s.unowned[directory] = true
 	}
 	return "", false
 }
@@ -109,9 +112,10 @@ func (s *ownerSearch) ownerOfDirectory(namespace, directory string) (name string
 	}
 	seen := 0
 	for entry := range entries {
-		if name, ok = strings.CutPrefix(entry.Author, configSetAuthor); ok &&
-			!strings.Contains(entry.Key[len(directory):], "/") {
-			return name, true
+		configSet, byConfigSet := strings.CutPrefix(entry.Author, configSetAuthor)
+		inSubdirectory := strings.Contains(strings.TrimPrefix(entry.Key, directory), "/")
+		if byConfigSet && !inSubdirectory {
+			return configSet, true
 		}
 		seen++
 		if seen == maxNeighbors {

@@ -1,7 +1,6 @@
 package gate
 
 import (
-	"bytes"
 	"net/url"
 
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -23,10 +22,15 @@ func (c *Call) addPendingHeaders(revisionNumber uint64) {
 	if c.request.ReplyHeader == nil || len(view.Channels(namespace)) == 0 {
 		return
 	}
-	revision, size := view.RevisionAt(revisionNumber), 0
+	revision := view.RevisionAt(revisionNumber)
+	if revision == nil {
+		return
+	}
+
+	size := 0
 	for _, channel := range view.Channels(namespace) {
 		policy := &channel.Policy
-		if revision == nil || !c.mayReadAll(namespace, policy.Prefixes()...) {
+		if !c.mayReadAll(namespace, policy.Prefixes()...) {
 			continue
 		}
 		isRunning := channel.Rollout.State == config.RolloutRunning
@@ -55,10 +59,11 @@ func releaseLacksChange(
 			return true
 		}
 		released, _ := pinned.GetAt(change.Namespace, change.Entry.Key, pinned.Revision) // A release is never pruned.
-		// They differ if the key exists in only one of them, or has another media type or value.
-		if (released == nil) != change.Entry.Deleted() ||
-			(released != nil &&
-				(released.MediaType != change.Entry.MediaType || !bytes.Equal(released.Value, change.Entry.Value))) {
+		written := change.Entry
+		if written.Deleted() {
+			written = nil // GetAt, too, returns nil for an absent key.
+		}
+		if !sameEntry(released, written) {
 			return true
 		}
 	}

@@ -72,7 +72,8 @@ func (c *Call) List(
 func (c *Call) Render(ctx context.Context, key rendercache.Key, readOpts config.ReadOptions) (
 	*rendercache.Document, config.Standing, error,
 ) {
-	for deadline := time.Now().Add(c.gate.options.ReadTimeout); ; {
+	deadline := time.Now().Add(c.gate.options.ReadTimeout)
+	for {
 		view, meta, err := c.View(ctx, readOpts)
 		if err != nil {
 			return nil, meta, fmt.Errorf("render %s/%s: %w",

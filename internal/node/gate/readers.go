@@ -43,7 +43,8 @@ func (c *Call) Report(r readertable.Report, release string, stableThrough uint64
 	r.Identity = ""
 	r.Teams = ""
 	if c.caller.Name != access.Anonymous && c.authErr == nil {
-		r.Identity, r.Teams = c.caller.Name, strings.Join(c.caller.Teams.Names(), "\n")
+		r.Identity = c.caller.Name
+		r.Teams = strings.Join(c.caller.Teams.Names(), "\n")
 	}
 	c.gate.options.Readers.Report(r)
 }

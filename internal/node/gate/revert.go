@@ -73,10 +73,12 @@ func (c *Call) Revert(ctx context.Context, r config.Revert) (config.Result, erro
 		return config.Result{}, err
 	}
 	defer c.gate.reverts.Release(1)
+	_, _, _, err := c.admitRevert(ctx, r)
 	// If the revision is pruned, its keys are unknown, so their permissions can't be checked. A request with an
 	// idempotency key may continue anyway: the store can then only repeat the caller's earlier result, or
 	// refuse.
-	if _, _, _, err := c.admitRevert(ctx, r); err != nil && (r.Idempotency == "" || !errors.Is(err, config.ErrPruned)) {
+	mayBeReplay := r.Idempotency != "" && errors.Is(err, config.ErrPruned)
+	if err != nil && !mayBeReplay {
 		return config.Result{}, problem.NotApplied(err)
 	}
 	return writeValues(ctx, c, r, c.gate.store.Revert)
@@ -91,15 +93,17 @@ func (c *Call) TryRevert(ctx context.Context, r config.Revert) (config.RevertPla
 	}
 	defer c.gate.reverts.Release(1)
 	view, meta, plan, err := c.admitRevert(ctx, r)
-	if err == nil {
-		err = c.gate.EnterParser(ctx)
+	if err != nil {
+		return plan, meta, problem.NotApplied(err)
 	}
-	if err == nil {
-		defer c.gate.LeaveParser()
-		// A conflict is a key that has changed again since the revision. Add a merged value to the plan where
-		// possible.
-		c.gate.store.MergeConflicts(ctx, view, r, plan)
-		err = c.gate.store.CheckRevert(ctx, view, r.Namespace, plan)
+	if err := c.gate.EnterParser(ctx); err != nil {
+		return plan, meta, problem.NotApplied(err)
 	}
+	defer c.gate.LeaveParser()
+
+	// A conflict is a key that has changed again since the revision. Add a merged value to the plan where
+	// possible.
+	c.gate.store.MergeConflicts(ctx, view, r, plan)
+	err = c.gate.store.CheckRevert(ctx, view, r.Namespace, plan)
 	return plan, meta, problem.NotApplied(err)
 }

@@ -31,8 +31,9 @@ func (c *Call) setSensitiveHeader() {
 // sensitive prefix prevents that. Otherwise it returns "".
 func DescribeSensitive(policy *access.Policy, unmet ...access.Need) string {
 	for _, need := range unmet {
-		if prefixes, mode := policy.Sensitive(need), policy.Mode(need.Namespace); len(prefixes) > 0 &&
-			mode != access.Enforced {
+		prefixes := policy.Sensitive(need)
+		mode := policy.Mode(need.Namespace)
+		if len(prefixes) > 0 && mode != access.Enforced {
 			return fmt.Sprintf("; prefix %q is sensitive, so a request that overlaps it needs a rule, also in mode %s; "+
 				"ask for other keys, or use credentials that have a rule", prefixes[0], mode)
 		}
@@ -79,7 +80,10 @@ type replacedError struct {
 }
 
 func replaceCause(err, old, replacement error) error {
-	return &replacedError{strings.Replace(err.Error(), old.Error(), replacement.Error(), 1), []error{replacement, err}}
+	return &replacedError{
+		text:   strings.Replace(err.Error(), old.Error(), replacement.Error(), 1),
+		causes: []error{replacement, err},
+	}
 }
 
 func (e *replacedError) Error() string { return e.text }

@@ -50,8 +50,10 @@ type WithdrawnChange struct {
 // reversal is a rollout that was withdrawn or undone.
 type reversal struct {
 	release, state string
-	// bad is the rollout's release, and good is the release to which readers returned.
-	bad, good *config.View
+	// candidate has the keys of the rollout's release.
+	candidate *config.View
+	// fallback has the keys of the release to which the readers returned.
+	fallback *config.View
 	// completedSince lists the releases whose rollouts completed later, and weren't undone. If one of them has
 	// the same change, the change has since proved to work, and needs no warning.
 	completedSince []*config.View
@@ -87,9 +89,11 @@ func (c *Call) Withdrawn(
 			return found, err
 		}
 		for _, d := range page.Differences {
-			at := slices.IndexFunc(reversals, func(r reversal) bool { return search.reintroduces(r, d) })
-			if at >= 0 {
-				found.Changes = append(found.Changes, WithdrawnChange{d.Key, reversals[at].release, reversals[at].state})
+			for _, r := range reversals {
+				if search.reintroduces(r, d) {
+					found.Changes = append(found.Changes, WithdrawnChange{Key: d.Key, Release: r.release, State: r.state})
+					break
+				}
 			}
 		}
 		if page.Next != "" {
@@ -155,23 +159,34 @@ func reversalsOf(view *config.View, namespace string, channel *config.Channel) (
 	if stable == nil {
 		return nil
 	}
-	// The loop goes from the newest rollout to the oldest. So at each rollout, knownGood holds the releases that
+	// The loop goes from the newest rollout to the oldest. So at each rollout, completed holds the releases that
 	// completed after it. The loop also meets a release's undo before its completion, and so can leave it out.
-	var knownGood []*config.View
+	var completed []*config.View
 	undone := map[string]bool{}
 	for _, end := range rolloutEnds(view, namespace, channel) {
 		release := viewOf(end.Release)
-		state := end.Kinds[0]
-		switch {
-		case release == nil:
-		case state != "completed":
-			// Readers returned to end.Stable. If that release is deleted, compare with today's stable release.
-			reversals = append(reversals,
-				reversal{end.Release, state, release, cmp.Or(viewOf(end.Stable), stable), slices.Clip(knownGood)})
-			undone[end.Release] = undone[end.Release] || state == "undone"
-		case !undone[end.Release]:
-			knownGood = append(knownGood, release)
+		if release == nil {
+			continue
 		}
+		state := end.Kinds[0]
+		if state == "completed" {
+			if !undone[end.Release] {
+				completed = append(completed, release)
+			}
+			continue
+		}
+
+		if state == "undone" {
+			undone[end.Release] = true
+		}
+		reversals = append(reversals, reversal{
+			release:   end.Release,
+			state:     state,
+			candidate: release,
+			// Readers returned to end.Stable. If that release is deleted, compare with today's stable release.
+			fallback:       cmp.Or(viewOf(end.Stable), stable),
+			completedSince: slices.Clip(completed),
+		})
 	}
 	return reversals
 }
@@ -181,8 +196,10 @@ func reversalsOf(view *config.View, namespace string, channel *config.Channel) (
 func rolloutEnds(view *config.View, namespace string, channel *config.Channel) (ends []config.Event) {
 	kinds := []string{"completed", "withdrawn", "undone"}
 	page, _ := view.Activity(config.ActivityOptions{ // The options are valid.
-		Namespace: namespace, Kinds: kinds, Limit: maxRolloutEnds,
-		Visible: func(_ string, e config.Event) bool { return e.Channel == channel.Name },
+		Namespace: namespace,
+		Kinds:     kinds,
+		Limit:     maxRolloutEnds,
+		Visible:   func(_ string, e config.Event) bool { return e.Channel == channel.Name },
 	})
 	for _, revision := range page.Revisions {
 		end := revision.Event

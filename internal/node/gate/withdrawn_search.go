@@ -38,16 +38,18 @@ func (s *changeSearch) entryIn(release *config.View, key string) *config.Entry {
 // to one key. It compares these versions of the key, each of which is nil if the key is absent:
 //   - original: in the release to which r's readers returned ("pool: 8").
 //   - withdrawn: in r's own release ("pool: 0").
-//   - d.Before: in today's stable release.
-//   - d.After: in the new release.
+//   - stable: in today's stable release.
+//   - proposed: in the new release.
 func (s *changeSearch) reintroduces(r reversal, d config.Difference) bool {
-	original, withdrawn := s.entryIn(r.good, d.Key), s.entryIn(r.bad, d.Key)
+	original := s.entryIn(r.fallback, d.Key)
+	withdrawn := s.entryIn(r.candidate, d.Key)
+	stable, proposed := d.Before, d.After
 	if sameEntry(original, withdrawn) {
 		// The withdrawn release didn't change this key.
 		return false
 	}
 	// The change has since proved to work if the stable release has it, or any release that completed after r.
-	working := []*config.Entry{d.Before}
+	working := []*config.Entry{stable}
 	for _, release := range r.completedSince {
 		working = append(working, s.entryIn(release, d.Key))
 	}
@@ -56,20 +58,26 @@ func (s *changeSearch) reintroduces(r reversal, d config.Difference) bool {
 			return false
 		}
 	}
-	if sameEntry(d.After, withdrawn) {
+	if sameEntry(proposed, withdrawn) {
 		return true
 	}
 	// The whole values differ. Compare their tokens only if both are text, and maxSearchBytes is not used up.
-	if s.exhausted() || !isText(withdrawn) || !isText(d.After) {
+	if s.exhausted() || !isText(withdrawn) || !isText(proposed) {
 		return false
 	}
 	change := s.diffTokens(original, withdrawn)
 	if len(change) == 0 {
 		// Both versions have the same tokens, so look for a change of their order.
-		return s.repeatsReordering(withdrawn, d.After, append(working, original))
+		return s.repeatsReordering(withdrawn, proposed, append(working, original))
 	}
-	// Find the parts of the change that the new version has, and no working version does.
-	repeated := s.partsInEffect(change, d.After)
+	return s.repeatsTokenChange(change, proposed, working)
+}
+
+// repeatsTokenChange reports whether proposed has one of a change's additions or removals that no working version has.
+func (s *changeSearch) repeatsTokenChange(
+	change map[string]tokenCounts, proposed *config.Entry, working []*config.Entry,
+) bool {
+	repeated := s.partsInEffect(change, proposed)
 	for _, entry := range working {
 		for token := range s.partsInEffect(repeated, entry) {
 			delete(repeated, token)
@@ -114,6 +122,9 @@ func (s *changeSearch) adjacentPairs(entry *config.Entry) iter.Seq[[2]string] {
 // tokenCounts says how often a token occurred before and after a change.
 type tokenCounts struct{ before, after int }
 
+func (c tokenCounts) added() bool   { return c.after > c.before }
+func (c tokenCounts) removed() bool { return c.after < c.before }
+
 // diffTokens returns the tokens that withdrawn added to original, and those that it removed without a
 // replacement.
 //
@@ -122,22 +133,26 @@ type tokenCounts struct{ before, after int }
 func (s *changeSearch) diffTokens(original, withdrawn *config.Entry) map[string]tokenCounts {
 	change := map[string]tokenCounts{}
 	for token := range s.tokens(original) {
-		change[token] = tokenCounts{before: change[token].before + 1}
+		counts := change[token]
+		counts.before++
+		change[token] = counts
 	}
 	for token := range s.tokens(withdrawn) {
-		change[token] = tokenCounts{change[token].before, change[token].after + 1}
+		counts := change[token]
+		counts.after++
+		change[token] = counts
 	}
 	maps.DeleteFunc(change, func(_ string, c tokenCounts) bool { return c.before == c.after })
 	// Drop each removed token whose field name also has an added token. Tokens without a name, such as list
 	// items, share the name "", so any added one counts as their replacement.
 	addedFields := map[string]bool{}
 	for token, c := range change {
-		if c.after > c.before {
+		if c.added() {
 			addedFields[fieldName(token)] = true
 		}
 	}
 	maps.DeleteFunc(change, func(token string, c tokenCounts) bool {
-		return c.after < c.before && addedFields[fieldName(token)]
+		return c.removed() && addedFields[fieldName(token)]
 	})
 	return change
 }
@@ -147,18 +162,20 @@ func (s *changeSearch) partsInEffect(change map[string]tokenCounts, entry *confi
 	if len(change) == 0 || entry == nil {
 		return nil
 	}
-	counts, names := map[string]int{}, map[string]bool{}
+	occurrences := map[string]int{}
+	hasField := map[string]bool{}
 	for token := range s.tokens(entry) {
-		counts[token]++
-		names[fieldName(token)] = true
+		occurrences[token]++
+		hasField[fieldName(token)] = true
 	}
 	part := map[string]tokenCounts{}
 	for token, c := range change {
 		name := fieldName(token)
-		stillAdded := c.after > c.before && counts[token] > c.before
+		stillAdded := c.added() && occurrences[token] > c.before
 		// A removed "pool: 8" counts as restored if the entry has the field pool, whatever its value. A token
 		// without a field name is restored only by the same token.
-		stillRemoved := c.after < c.before && counts[token] < c.before && (name == "" || !names[name])
+		restored := occurrences[token] >= c.before || (name != "" && hasField[name])
+		stillRemoved := c.removed() && !restored
 		if stillAdded || stillRemoved {
 			part[token] = c
 		}

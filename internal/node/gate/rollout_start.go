@@ -1,0 +1,141 @@
+package gate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// This file implements the action start of Call.Act. A rollout moves a channel's readers from its stable
+// release, a named and immutable copy of some keys, to another one. The user either names that release, or
+// asks for the keys at a revision, which are then copied into one.
+//
+// queryPrefix is the request's ?prefix=, under which the caller was given access to the channel.
+
+// startRollout returns the channel with a rollout of the requested release or keys.
+func (c *Call) startRollout(
+	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
+) (*config.Channel, error) {
+	// A channel with approvers must not allow anonymous writes. SetChannel checks that too, but by then a
+	// refused start would have left a new release behind.
+	if err := c.RequireNamedAuthors(c.request.Namespace, channel); err != nil {
+		return nil, err
+	}
+	release, err := c.releaseFor(ctx, view, queryPrefix, channel, a)
+	if err != nil {
+		return nil, err
+	}
+	alreadyRunning := channel.Rollout.State == config.RolloutRunning && channel.Rollout.Release == release
+	newlySkipsSteps := a.Now && !channel.Rollout.Now
+	if alreadyRunning && !newlySkipsSteps {
+		return channel, nil // A repeated request doesn't restart the rollout.
+	}
+	next := rollout.Start(channel, release, a.Now)
+	next.Rollout.Message = a.Reason
+	// The user asked for the keys at, say, revision 70, and releaseFor found the same values in the stable
+	// release, which copied revision 40. Set StableThrough to 70, so that the release's readers don't appear to
+	// lag at 40.
+	keysMatchStable := a.Release == "" && release == channel.Stable
+	if keysMatchStable && view.Settings.FeatureLevel >= config.FleetLevel {
+		requestedRevision := cmp.Or(a.Revision, view.Revision)
+		next.StableThrough = max(next.StableThrough, requestedRevision)
+	}
+	return next, nil
+}
+
+// releaseFor returns the release that a start rolls out. If the action names none, it needs a release with the
+// keys' values at the requested revision. It reuses one if it can, and otherwise creates one under a generated
+// name.
+func (c *Call) releaseFor(
+	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel, a *RolloutAction,
+) (config.ReleaseRef, error) {
+	namespace := c.request.Namespace
+	if a.Release != "" {
+		release, err := NamedRelease(view, namespace, queryPrefix, channel, a.Release)
+		if err != nil {
+			return config.ReleaseRef{}, err
+		}
+		return release.Ref(), nil
+	}
+	revision := cmp.Or(a.Revision, view.Revision)
+	if err := view.CheckRevisionIn(namespace, revision); err != nil {
+		return config.ReleaseRef{}, err
+	}
+	name := rollout.GeneratedName(channel.Name, revision)
+	policy := &channel.Policy
+	for _, release := range slices.Backward(view.Releases(namespace)) {
+		// Consider the stable release, the candidate, and a release that an earlier attempt made for this
+		// revision.
+		isReusable := release.Prefix == policy.Prefix && (channel.Serves(release.Name) || release.Name == name)
+		diffOptions := config.DiffOptions{FromRelease: release.Name, To: revision}
+		if isReusable && rollout.NoDifference(view, namespace, policy, diffOptions) {
+			return release.Ref(), nil
+		}
+	}
+	if err := c.deleteSurplus(ctx, view, queryPrefix, channel); err != nil {
+		return config.ReleaseRef{}, err
+	}
+	made, err := c.MakeRelease(ctx, config.MakeRelease{
+		Namespace: namespace,
+		Name:      name,
+		Revision:  revision,
+		Prefix:    policy.Prefix,
+		Layers:    config.JoinLayers(policy.Layers),
+	})
+	return config.ReleaseRef{Name: name, CreateRevision: made.Revision}, err
+}
+
+// NamedRelease returns the release that a start names. The caller must not roll out keys that it may not read,
+// so a release counts as missing unless it fits the channel:
+//   - A channel with layers, such as base/ and prod/, serves only those folders, which the caller may read. The
+//     release just has to contain them.
+//   - For any other channel, the caller's permissions were checked on queryPrefix. The release must lie under
+//     it.
+func NamedRelease(
+	view *config.View, namespace, queryPrefix string, channel *config.Channel, name string,
+) (*config.Release, error) {
+	release, err := view.Release(namespace, name)
+	if err != nil && !errors.Is(err, config.ErrNoRelease) {
+		return nil, err
+	}
+	layers := channel.Policy.Layers
+	switch {
+	case len(layers) > 0 && (release == nil || !release.CanServe(&channel.Policy)):
+		return nil, fmt.Errorf("%w: %s in %s that holds the layers %q", config.ErrNoRelease, name, namespace, layers)
+	case len(layers) == 0 && (release == nil || !strings.HasPrefix(release.Prefix, queryPrefix)):
+		return nil, fmt.Errorf("%w: %s in %s/%s", config.ErrNoRelease, name, namespace, queryPrefix)
+	}
+	return release, nil
+}
+
+// deleteSurplus deletes old generated releases to make room for a channel's next one. If the namespace is at its
+// limit, rollout.Surplus also offers releases of the other channels under queryPrefix. Deleting those takes the
+// write permission on all of queryPrefix, so they are skipped if the caller was admitted only for this channel's
+// folders.
+func (c *Call) deleteSurplus(
+	ctx context.Context, view *config.View, queryPrefix string, channel *config.Channel,
+) error {
+	namespace := c.request.Namespace
+	// c.needs holds the permissions that AuthorizeChannel has checked.
+	admittedByPrefix := slices.Equal(c.needs, needsOnPrefixes(namespace, access.Write, queryPrefix))
+	limit := config.ReleaseLimit(view.Settings.FeatureLevel)
+	for _, old := range rollout.Surplus(channel, queryPrefix, view.Releases(namespace), view.Channels(namespace), limit) {
+		isOfThisChannel := old.Name == rollout.GeneratedName(channel.Name, old.Revision)
+		if !isOfThisChannel && !admittedByPrefix {
+			continue
+		}
+		_, err := c.DeleteRelease(ctx, config.DeleteRelease{Namespace: namespace, Name: old.Name, Within: old.Prefix})
+		// Meanwhile, another request may have deleted the release, or begun to serve it.
+		if err != nil && !errors.Is(err, config.ErrNoRelease) && !errors.Is(err, config.ErrReleaseInUse) {
+			return err
+		}
+	}
+	return nil
+}

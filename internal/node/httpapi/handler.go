@@ -50,9 +50,14 @@ func New(o Options) (*Handler, error) {
 	}
 	shutdownCtx, closeDetached := context.WithCancel(context.Background())
 	return &Handler{
-		Options: o, gate: g, hosts: newHostAllowlist(o.Hosts), eventCache: newEventCache(o.MaxEventBytes),
-		forwardedPolls: semaphore.NewWeighted(maxForwardedPolls), shutdownCtx: shutdownCtx, closeDetached: closeDetached,
-		clusterHeader: []string{o.ClusterID},
+		Options:        o,
+		gate:           g,
+		hosts:          newHostAllowlist(o.Hosts),
+		eventCache:     newEventCache(o.MaxEventBytes),
+		forwardedPolls: semaphore.NewWeighted(maxForwardedPolls),
+		shutdownCtx:    shutdownCtx,
+		closeDetached:  closeDetached,
+		clusterHeader:  []string{o.ClusterID},
 	}, nil
 }
 
@@ -95,7 +100,8 @@ func (h *Handler) Drain() { h.gate.Drain() }
 // connections. Call it after the servers have stopped.
 func (h *Handler) End(ctx context.Context) {
 	h.Drain()
-	defer context.AfterFunc(ctx, h.closeDetached)()
+	stop := context.AfterFunc(ctx, h.closeDetached)
+	defer stop()
 	h.detached.Wait()
 }
 

@@ -24,31 +24,13 @@ func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.R
 	if row.needs.scope == public {
 		return h.serveRoute(row, w, r, to)
 	}
-	request := gate.Request{
-		Credentials: identity.CredentialsOf(r), ReplyHeader: w.Header(), Namespace: to.namespace, Method: r.Method,
-		AllowAnonymous: row.needs.scope == anyCaller,
-		Changes:        !slices.Contains(readMethods, r.Method) && !to.query.Has("dry-run"),
-	}
-	// /v1/check is always a dry run.
-	request.Changes = request.Changes && row.path != "/v1/check"
-	if !slices.Contains(readMethods, r.Method) {
-		var err error
-		if request.Reason, err = readReason(r.Header); err != nil {
-			return err
-		}
-	}
-	// Tell the audit log what the request changes.
-	if request.Changes && strings.HasPrefix(row.path, "/v1/releases/") {
-		request.Release = to.name
-	} else if request.Changes && strings.HasSuffix(row.path, "{channel}") {
-		request.Channel = to.name
-	} else if request.Changes && strings.HasPrefix(row.path, "/v1/purge/") {
-		request.Method = gate.ActionPurge
+	request, err := newGateRequest(row, w, r, to)
+	if err != nil {
+		return err
 	}
 	to.call = h.gate.Begin(r.Context(), request)
 	// These two routes use POST, but only read.
 	isWrite := request.Changes && row.path != "/v1/batch" && row.path != "/v1/can-i"
-	var err error
 	switch {
 	// A hedged read may be forwarded to a peer if this member is slow.
 	case row.hedged && isLinearizable(to.query):
@@ -65,11 +47,46 @@ func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.R
 		// A long poll's goroutine now owns the call, and will end it.
 		return err
 	}
-	// Only reads support the parameter consistency, so this tests for a failed read.
-	if err != nil && slices.Contains(row.query, "consistency") && h.isBehindPeer() {
+	isRead := slices.Contains(row.query, "consistency") // Only reads support that parameter.
+	if err != nil && isRead && h.isBehindPeer() {
 		err = explainStaleness(err)
 	}
 	return to.call.End(err)
+}
+
+// newGateRequest describes an HTTP request to the gate: who sends it, and what it changes.
+func newGateRequest(row *route, w http.ResponseWriter, r *http.Request, to target) (gate.Request, error) {
+	request := gate.Request{
+		Credentials:    identity.CredentialsOf(r),
+		ReplyHeader:    w.Header(),
+		Namespace:      to.namespace,
+		Method:         r.Method,
+		AllowAnonymous: row.needs.scope == anyCaller,
+	}
+	if slices.Contains(readMethods, r.Method) {
+		return request, nil
+	}
+
+	var err error
+	if request.Reason, err = readReason(r.Header); err != nil {
+		return request, err
+	}
+	isDryRun := to.query.Has("dry-run") || row.path == "/v1/check"
+	if isDryRun {
+		return request, nil
+	}
+
+	request.Changes = true
+	// Tell the audit log what the request changes.
+	switch {
+	case strings.HasPrefix(row.path, "/v1/releases/"):
+		request.Release = to.name
+	case strings.HasSuffix(row.path, "{channel}"):
+		request.Channel = to.name
+	case strings.HasPrefix(row.path, "/v1/purge/"):
+		request.Method = gate.ActionPurge
+	}
+	return request, nil
 }
 
 // explainStaleness rewrites a read's error to name staleness as the cause. It is used when this member is stale

@@ -5,49 +5,12 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"runtime/debug"
 	"sync"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/httpserver"
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
-
-// errDetached tells a handler's callers that another goroutine now owns the call and the reply.
-var errDetached = errors.New("the request is detached")
-
-// detachedConn is the connection of a long poll or watch that has been hijacked from net/http, so that waiting
-// needs little memory.
-type detachedConn struct {
-	*httpserver.Detached
-	handler *Handler
-	// stopAbort unregisters the callback that closes the connection at shutdown.
-	stopAbort func() bool
-}
-
-// detach takes over a request's connection from net/http. The caller must call release when the request is done.
-// detach returns nil if it can't take the connection, as in tests that have none.
-func (h *Handler) detach(w http.ResponseWriter, r *http.Request) *detachedConn {
-	h.detached.Add(1) // Count it while net/http still tracks the request, so that End can't miss it.
-	conn := httpserver.Detach(w, r)
-	if conn == nil {
-		h.detached.Done()
-		return nil
-	}
-	return &detachedConn{conn, h, context.AfterFunc(h.shutdownCtx, conn.Abort)}
-}
-
-// release ends a detached request. panicValue is the result of recover. After a panic, release closes the
-// connection, as net/http does.
-func (c *detachedConn) release(panicValue any) {
-	if panicValue != nil {
-		c.Abort()
-		c.handler.Logger.Error("a waiting request panicked", "cause", panicValue, "stack", string(debug.Stack()))
-	}
-	c.stopAbort()
-	c.handler.detached.Done()
-}
 
 // polledRead is the read that a long poll repeats until its result changes, such as the read of one key. It
 // must not refer to its http.Request, so that a waiting poll doesn't keep the request in memory.
@@ -76,8 +39,10 @@ func (h *Handler) poll(
 		p.hedge.releaseRequest()
 	}
 	h.extendWriteDeadline(w, o.Timeout)
+
+	mustCloseWait := true
 	defer func() {
-		if wait != nil {
+		if mustCloseWait {
 			wait.Close()
 		}
 	}()
@@ -85,27 +50,20 @@ func (h *Handler) poll(
 		done, err := p.readAndCheck(r.Context())
 		// Detach even if the poll is already done. A connection costs more memory while net/http holds it. If
 		// many clients lag, all their polls end at once, and their idle connections would fill the server.
-		p.detachedConn = h.detach(w, r)
-		if p.detachedConn != nil {
-			// The new goroutine will close the wait, so disarm the deferred Close. Handler.serve stops counting
-			// the request against MaxRequests when it returns, so Rejoin counts it again for that goroutine.
-			wait = nil
-			h.gate.Rejoin()
-			if done {
-				// Respond with the result that was just read, instead of reading again.
-				go p.respondOrSleep(func(context.Context) (bool, error) { return true, err })
-			} else {
-				go p.sleep()
-			}
+		p.conn = h.detach(w, r)
+		if p.conn != nil {
+			mustCloseWait = false // The new goroutine will close it.
+			p.continueDetached(done, err)
 			return errDetached
 		}
 		// The connection can't be detached, so respond or wait in this goroutine.
 		if err != nil {
 			p.delayUnchanged(r.Context(), err)
 			return err
-		} else if done {
+		}
+		if done {
 			wait.Close()
-			wait = nil
+			mustCloseWait = false
 			return read.reply(w)
 		}
 		wait.Sleep(r.Context())
@@ -114,8 +72,8 @@ func (h *Handler) poll(
 
 // longPoll is the state of a waiting read.
 type longPoll struct {
-	// detachedConn is nil while net/http owns the connection.
-	*detachedConn
+	// conn is nil while net/http owns the connection.
+	conn *detachedConn
 	call *gate.Call
 	wait *gate.Wait
 	read polledRead
@@ -124,6 +82,20 @@ type longPoll struct {
 	// hedge forwards a slow linearizable read to a peer, which ends the read with gate.ErrForwarded. It is nil
 	// for reads that can't be forwarded.
 	hedge *hedge
+}
+
+// continueDetached hands the poll to a new goroutine. done and err are the result of its last readAndCheck.
+func (p *longPoll) continueDetached(done bool, err error) {
+	// Handler.serve stops counting the request against MaxRequests when it returns, so count it again for the
+	// new goroutine.
+	p.conn.handler.gate.Rejoin()
+	if !done {
+		go p.sleep()
+		return
+	}
+	// Respond with the result that was just read, instead of reading again.
+	lastResult := func(context.Context) (bool, error) { return true, err }
+	go p.respondOrSleep(lastResult)
 }
 
 // readAndCheck reads from the store, and reports whether the poll should respond now: the result has changed,
@@ -151,14 +123,14 @@ func (p *longPoll) delayUnchanged(ctx context.Context, err error) {
 // sleep waits until the result may have changed, and then reads again. Run it in a new goroutine: a read grows
 // its goroutine's stack, and each sleeping poll would otherwise hold that memory.
 func (p *longPoll) sleep() {
-	p.wait.Sleep(p.Context())
+	p.wait.Sleep(p.conn.Context())
 	// One change can wake thousands of polls, so Wake queues them for a limited number of permits. Queued polls
 	// must not count against MaxRequests, or new requests would fail with 503. Leave and Rejoin suspend the
 	// count.
-	p.handler.gate.Leave()
-	releasePermit := p.Wake()
+	p.conn.handler.gate.Leave()
+	releasePermit := p.conn.Wake()
 	defer releasePermit()
-	p.handler.gate.Rejoin()
+	p.conn.handler.gate.Rejoin()
 	p.respondOrSleep(p.readAndCheck)
 }
 
@@ -174,27 +146,34 @@ func (p *longPoll) respondOrSleep(readAndCheck func(context.Context) (done bool,
 			return
 		}
 		closeWait()
-		p.handler.gate.Leave()
-		p.release(recover())
+		p.conn.handler.gate.Leave()
+		p.conn.release(recover())
 	}()
-	done, err := readAndCheck(p.Context())
-	sleepsAgain = !done
-	if sleepsAgain {
+	done, err := readAndCheck(p.conn.Context())
+	if !done {
+		sleepsAgain = true
 		return
 	}
-	p.delayUnchanged(p.Context(), err)
+	p.delayUnchanged(p.conn.Context(), err)
 	closeWait()
-	_ = p.SetWriteDeadline(time.Now().Add(replyGrace))
-	if p.handler.closesConnections() {
-		p.Header()["Connection"] = closeConnection
+	p.respond(err)
+}
+
+// respond sends the poll's response on its detached connection, and ends the call. err is the last read's error.
+func (p *longPoll) respond(err error) {
+	w := p.conn.Detached
+	_ = w.SetWriteDeadline(time.Now().Add(replyGrace))
+	if p.conn.handler.closesConnections() {
+		w.Header()["Connection"] = closeConnection
 	}
 	if err == nil {
-		err = p.read.reply(p.Detached)
+		err = p.read.reply(w)
 	} else if errors.Is(err, gate.ErrForwarded) {
-		err = p.hedge.relay(p.Detached)
+		err = p.hedge.relay(w)
 	}
 	if err = p.call.End(err); err != nil {
-		p.handler.writeError(p.Detached, &http.Request{Method: p.method, URL: &url.URL{Path: p.path}, Body: http.NoBody}, err)
+		request := &http.Request{Method: p.method, URL: &url.URL{Path: p.path}, Body: http.NoBody}
+		p.conn.handler.writeError(w, request, err)
 	}
-	p.Finish()
+	w.Finish()
 }

@@ -1,6 +1,7 @@
 package httpapi
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -153,51 +154,38 @@ func (o Options) withDefaults() Options {
 	if o.Staleness == nil {
 		o.Staleness = staleness.NewSignal()
 	}
-	for _, d := range []struct {
-		value    *time.Duration
-		standard time.Duration
-	}{
-		{&o.WriteTimeout, 10 * time.Second},
-		{&o.ReadTimeout, 5 * time.Second},
-		{&o.WatchWriteTimeout, 15 * time.Second},
-		{&o.BookmarkInterval, 10 * time.Second},
-	} {
-		if *d.value == 0 {
-			*d.value = d.standard
-		}
-	}
-	if o.MaxRequests == 0 {
-		o.MaxRequests = 4096
-	}
-	if o.MaxStreams == 0 {
-		o.MaxStreams = 256
-	}
-	if o.MaxBodyBytes == 0 {
-		o.MaxBodyBytes = 64 << 20
-	}
-	if o.MaxReplyBytes == 0 {
-		o.MaxReplyBytes = 64 << 20
-	}
-	if o.MaxDocuments == 0 {
-		o.MaxDocuments = 2
-	}
-	if o.MaxRenderedBytes == 0 {
-		o.MaxRenderedBytes = minRenderedBytes
-	}
-	if o.MaxEventBytes == 0 {
-		o.MaxEventBytes = 32 << 20
-	}
+	o.WriteTimeout = cmp.Or(o.WriteTimeout, 10*time.Second)
+	o.ReadTimeout = cmp.Or(o.ReadTimeout, 5*time.Second)
+	o.WatchWriteTimeout = cmp.Or(o.WatchWriteTimeout, 15*time.Second)
+	o.BookmarkInterval = cmp.Or(o.BookmarkInterval, 10*time.Second)
+	o.MaxRequests = cmp.Or(o.MaxRequests, 4096)
+	o.MaxStreams = cmp.Or(o.MaxStreams, 256)
+	o.MaxBodyBytes = cmp.Or(o.MaxBodyBytes, 64<<20)
+	o.MaxReplyBytes = cmp.Or(o.MaxReplyBytes, 64<<20)
+	o.MaxDocuments = cmp.Or(o.MaxDocuments, 2)
+	o.MaxRenderedBytes = cmp.Or(o.MaxRenderedBytes, minRenderedBytes)
+	o.MaxEventBytes = cmp.Or(o.MaxEventBytes, 32<<20)
 	return o
 }
 
 func (o *Options) forGate() gate.Options {
 	g := gate.Options{
-		Store: o.Store, Identity: o.Identity, Audit: o.Audit, InitialAccessMode: o.InitialAccessMode,
-		Hold: o.Hold, Readers: o.Readers,
-		Rollouts: o.Rollouts, Staleness: o.Staleness,
-		ReadTimeout: o.ReadTimeout, WriteTimeout: o.WriteTimeout,
-		MaxRequests: o.MaxRequests, MaxStreams: o.MaxStreams, MaxDocuments: o.MaxDocuments,
-		MaxBodyBytes: o.MaxBodyBytes, MaxReplyBytes: o.MaxReplyBytes, MaxRenderedBytes: o.MaxRenderedBytes,
+		Store:             o.Store,
+		Identity:          o.Identity,
+		Audit:             o.Audit,
+		InitialAccessMode: o.InitialAccessMode,
+		Hold:              o.Hold,
+		Readers:           o.Readers,
+		Rollouts:          o.Rollouts,
+		Staleness:         o.Staleness,
+		ReadTimeout:       o.ReadTimeout,
+		WriteTimeout:      o.WriteTimeout,
+		MaxRequests:       o.MaxRequests,
+		MaxStreams:        o.MaxStreams,
+		MaxDocuments:      o.MaxDocuments,
+		MaxBodyBytes:      o.MaxBodyBytes,
+		MaxReplyBytes:     o.MaxReplyBytes,
+		MaxRenderedBytes:  o.MaxRenderedBytes,
 	}
 	if o.Settings != nil {
 		g.PutSettings = o.Settings.PutSettings

@@ -116,14 +116,17 @@ func jsonError(data []byte, err error) error {
 	if corrupt, ok := errors.AsType[base64.CorruptInputError](err); ok {
 		return fmt.Errorf("field %.200q, near byte %d: %w", jsonErr.JSONPointer, jsonErr.ByteOffset, corrupt)
 	}
-	// A number didn't fit an integer field. The kinds from Int to Uint64 are Go's integer types.
-	if t := jsonErr.GoType; jsonErr.JSONKind == jsontext.KindNumber && t != nil &&
-		t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64 {
+	if jsonErr.JSONKind == jsontext.KindNumber && isInteger(jsonErr.GoType) {
 		return fmt.Errorf("field %.200q, near byte %d: unexpected number; write a whole number in the field's range, without a point or an exponent",
 			jsonErr.JSONPointer, jsonErr.ByteOffset)
 	}
 	return fmt.Errorf("field %.200q, near byte %d: unexpected %s",
 		jsonErr.JSONPointer, jsonErr.ByteOffset, jsonKinds[jsonErr.JSONKind])
+}
+
+// isInteger reports whether t, which may be nil, is one of Go's integer types.
+func isInteger(t reflect.Type) bool {
+	return t != nil && t.Kind() >= reflect.Int && t.Kind() <= reflect.Uint64
 }
 
 // jsonKinds names the JSON types for error messages.
@@ -142,31 +145,42 @@ func checkSurrogates(data []byte) error {
 		}
 		i += next
 		switch half := escapedSurrogate(data[i:]); {
-		case half == 0:
+		case half == noSurrogate:
 			i++ // Skip the escaped character, which may be another backslash.
-		case half == 'h' && escapedSurrogate(data[i+6:]) == 'l':
-			// Skip both escapes of 6 bytes each. The loop's i++ skips the last byte.
-			i += 11
+		case half == highSurrogate && escapedSurrogate(data[i+escapeBytes:]) == lowSurrogate:
+			i += 2*escapeBytes - 1 // Skip both escapes. The loop's i++ skips the last byte.
 		default:
-			return fmt.Errorf("%q at byte %d is an unpaired surrogate", data[i:i+6], i)
+			return fmt.Errorf("%q at byte %d is an unpaired surrogate", data[i:i+escapeBytes], i)
 		}
 	}
 	return nil
 }
 
-// escapedSurrogate returns 'h' if data starts with an escaped high surrogate, 'l' for a low surrogate, and 0
-// otherwise.
-func escapedSurrogate(data []byte) byte {
-	// High surrogates are \uD800 to \uDBFF, and low ones \uDC00 to \uDFFF. |0x20 lowers an ASCII letter's case.
-	if len(data) < 6 || data[1] != 'u' || data[0] != '\\' || data[2]|0x20 != 'd' {
-		return 0
+// escapeBytes is the length of an escape such as \uD800.
+const escapeBytes = 6
+
+// surrogateHalf says which half of a UTF-16 surrogate pair an escape is.
+type surrogateHalf uint8
+
+const (
+	noSurrogate   surrogateHalf = iota
+	highSurrogate               // \uD800 to \uDBFF
+	lowSurrogate                // \uDC00 to \uDFFF
+)
+
+// escapedSurrogate classifies the escape at the start of data.
+func escapedSurrogate(data []byte) surrogateHalf {
+	const lowerCaseBit = 0x20
+	isEscape := len(data) >= escapeBytes && data[0] == '\\' && data[1] == 'u'
+	if !isEscape || data[2]|lowerCaseBit != 'd' {
+		return noSurrogate
 	}
-	switch third := data[3] | 0x20; {
-	case third == '8' || third == '9' || third == 'a' || third == 'b':
-		return 'h'
-	case third >= 'c' && third <= 'f':
-		return 'l'
+	switch data[3] | lowerCaseBit {
+	case '8', '9', 'a', 'b':
+		return highSurrogate
+	case 'c', 'd', 'e', 'f':
+		return lowSurrogate
 	default:
-		return 0
+		return noSurrogate
 	}
 }

@@ -57,13 +57,15 @@ const (
 
 // permissionsOn returns the requirement that the caller has all of rights on the keys of a scope.
 func permissionsOn(s scope, rights ...access.Right) routePermissions {
-	return routePermissions{s, rights}
+	return routePermissions{scope: s, rights: rights}
 }
 
 // isDeclared reports whether a route's permissions are filled in consistently. The scopes from pathKey on name
 // keys, and need at least one right. The earlier scopes must have none.
 func (p routePermissions) isDeclared() bool {
-	return p.scope != 0 && (p.scope >= pathKey) == (len(p.rights) > 0)
+	namesKeys := p.scope >= pathKey
+	hasRights := len(p.rights) > 0
+	return p.scope != 0 && namesKeys == hasRights
 }
 
 // appendTo appends the permissions that a request needs on the keys in its path and query.

@@ -37,12 +37,18 @@ func readQuery(r *http.Request, allowed ...string) (url.Values, error) {
 			return nil, problem.Unsupported.Because("query parameter %.80q is not supported on this %s; supported: %s",
 				name, r.Method, offered)
 		}
-		// Only a render's overlay and key may be repeated.
-		if len(values) > 1 && name != "overlay" && (name != "key" || !slices.Contains(allowed, "overlay")) {
+		if len(values) > 1 && !isRepeatable(name, allowed) {
 			return nil, problem.Malformed.Because("query parameter %s is given %d times", name, len(values))
 		}
 	}
 	return query, nil
+}
+
+// isRepeatable reports whether a parameter may be given several times on a route that supports the
+// parameters in allowed. Only a render's overlay and key may.
+func isRepeatable(name string, allowed []string) bool {
+	isRender := slices.Contains(allowed, "overlay")
+	return isRender && (name == "overlay" || name == "key")
 }
 
 // readFlag parses a boolean parameter, which must be 1 or absent.

@@ -107,7 +107,12 @@ type entryBody struct {
 
 func newEntryBody(namespace string, e *config.Entry) entryBody {
 	return entryBody{
-		Namespace: namespace, Key: e.Key, Revision: e.ModRevision,
-		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType, By: e.Author,
+		Namespace:      namespace,
+		Key:            e.Key,
+		Revision:       e.ModRevision,
+		CreateRevision: e.CreateRevision,
+		Version:        e.Version,
+		Type:           e.MediaType,
+		By:             e.Author,
 	}
 }

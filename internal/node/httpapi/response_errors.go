@@ -21,8 +21,9 @@ import (
 // methodNotAllowed returns a 405 error that lists the allowed methods.
 func methodNotAllowed(r *http.Request, allowed ...string) error {
 	return &problem.Error{
-		Kind: problem.MethodNotAllowed, Detail: fmt.Sprintf("%.20q is not one of %s", r.Method, strings.Join(allowed, ", ")),
-		Allow: strings.Join(allowed, ", "),
+		Kind:   problem.MethodNotAllowed,
+		Detail: fmt.Sprintf("%.20q is not one of %s", r.Method, strings.Join(allowed, ", ")),
+		Allow:  strings.Join(allowed, ", "),
 	}
 }
 
@@ -69,45 +70,72 @@ type problemBody struct {
 // writeError logs a request's error, and sends it as application/problem+json.
 func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) {
 	kind := problem.KindOf(err)
+	header := w.Header()
 	body := problemBody{
-		Title: kind.Title, Status: kind.Status, Detail: err.Error(), Code: kind.Code, Outcome: "rejected",
-		Retryable: kind.Retryable, RequestID: h.gate.RequestID(err), Errors: violations(err),
+		Title:     kind.Title,
+		Status:    kind.Status,
+		Detail:    err.Error(),
+		Code:      kind.Code,
+		Outcome:   outcomeOfFailure(r, kind, err),
+		Retryable: kind.Retryable,
+		RequestID: h.gate.RequestID(err),
+		Errors:    violations(err),
 	}
-	// The outcome "rejected" promises that nothing changed. "unknown" means that the write may have been
-	// applied.
-	if kind.MayBeApplied && r.Method != http.MethodGet && r.Method != http.MethodHead && !problem.IsNotApplied(err) {
-		body.Outcome = "unknown"
-	}
+
 	// Report this member's current revision, unless the error has the revision at which it arose.
 	meta := h.gate.Standing()
-	header := w.Header()
-	if absent := (*absentError)(nil); errors.As(err, &absent) {
+	if absent, ok := errors.AsType[*absentError](err); ok {
 		meta = absent.meta
 		header.Set("ETag", absent.etag)
 	}
-	// The state machine has rejected the write, at the revision in its result.
-	if refused := (*problem.RefusedError)(nil); errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*problem.RefusedError](err); ok {
+		// The state machine has rejected the write, at the revision in its result.
 		meta = metaOfWrite(refused.Result)
 	}
-	if conflict := (*config.ConflictError)(nil); errors.As(err, &conflict) {
-		body.CurrentETag = etag(conflict.Current, formRaw)
-	}
-	body.describeMismatch(r, err)
-	body.addChallenge(header, err)
-	if pruned := (*config.PrunedError)(nil); errors.As(err, &pruned) {
-		body.OldestRevision = pruned.Oldest
-	}
-	if errors.Is(err, config.ErrSessionLost) {
-		body.Cause = "session_lost"
-	}
-	if invalid := (*config.InvalidError)(nil); kind == problem.Invalid && errors.As(err, &invalid) {
-		body.Code = "invalid_" + strings.ReplaceAll(invalid.What, " ", "_")
-	}
-	body.addRemedy(kind, err)
-	body.Type = "/problems/" + strings.ReplaceAll(body.Code, "_", "-")
 	body.Revision = meta.Revision
 	setMetaHeaders(header, meta)
-	if problemErr := (*problem.Error)(nil); errors.As(err, &problemErr) && problemErr.Allow != "" {
+
+	body.addChallenge(header, err)
+	body.addSpecifics(r, kind, err)
+	body.addRemedy(kind, err)
+	body.Type = "/problems/" + strings.ReplaceAll(body.Code, "_", "-")
+	h.setRetryHeaders(header, kind, err)
+
+	h.logError(r, kind, body.RequestID, err)
+	discardBody(r)
+	h.writeProblem(w, &body)
+}
+
+// outcomeOfFailure returns "unknown" if a failed write may have been applied. Otherwise it returns
+// "rejected", which promises that nothing changed.
+func outcomeOfFailure(r *http.Request, kind *problem.Kind, err error) string {
+	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+	if !isRead && kind.MayBeApplied && !problem.IsNotApplied(err) {
+		return "unknown"
+	}
+	return "rejected"
+}
+
+// addSpecifics fills in the fields that only some errors have.
+func (p *problemBody) addSpecifics(r *http.Request, kind *problem.Kind, err error) {
+	if conflict, ok := errors.AsType[*config.ConflictError](err); ok {
+		p.CurrentETag = etag(conflict.Current, formRaw)
+	}
+	p.describeMismatch(r, err)
+	if pruned, ok := errors.AsType[*config.PrunedError](err); ok {
+		p.OldestRevision = pruned.Oldest
+	}
+	if errors.Is(err, config.ErrSessionLost) {
+		p.Cause = "session_lost"
+	}
+	if invalid, ok := errors.AsType[*config.InvalidError](err); ok && kind == problem.Invalid {
+		p.Code = "invalid_" + strings.ReplaceAll(invalid.What, " ", "_")
+	}
+}
+
+// setRetryHeaders tells the client how to try again: with which method, when, and whether on a new connection.
+func (h *Handler) setRetryHeaders(header http.Header, kind *problem.Kind, err error) {
+	if problemErr, ok := errors.AsType[*problem.Error](err); ok && problemErr.Allow != "" {
 		header.Set("Allow", problemErr.Allow)
 	}
 	if kind.Status == http.StatusServiceUnavailable || kind.Status == http.StatusTooManyRequests {
@@ -122,9 +150,6 @@ func (h *Handler) writeError(w http.ResponseWriter, r *http.Request, err error) 
 		// Only a new connection can present a renewed client certificate.
 		header["Connection"] = closeConnection
 	}
-	h.logError(r, kind, body.RequestID, err)
-	discardBody(r)
-	h.writeProblem(w, &body)
 }
 
 // retryAfterSeconds returns a random Retry-After value, so that refused clients don't all retry at once.

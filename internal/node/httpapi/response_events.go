@@ -59,8 +59,13 @@ func marshalLine(value any) ([]byte, error) {
 // writeChange encodes an entry as a change.
 func writeChange(w io.Writer, e *config.Entry) error {
 	head, err := marshalLine(changeBody{
-		Op: operationName(e), Key: e.Key, Revision: e.ModRevision,
-		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType, By: e.Author,
+		Op:             operationName(e),
+		Key:            e.Key,
+		Revision:       e.ModRevision,
+		CreateRevision: e.CreateRevision,
+		Version:        e.Version,
+		Type:           e.MediaType,
+		By:             e.Author,
 	})
 	if err != nil {
 		return err

@@ -19,8 +19,11 @@ var (
 // acceptsGzip reports whether a request ranks gzip above 0 and at least as high as
 // identity (RFC 9110, section 12.5.3).
 func acceptsGzip(r *http.Request) bool {
-	// These are q values. -1 means that the header doesn't name the coding, which then gets the value of "*".
-	gzip, identity, others := -1.0, -1.0, 0.0
+	// These are q values. A coding that the header doesn't name gets the value of "*".
+	const unnamed = -1.0
+	gzip := unnamed
+	identity := unnamed
+	others := 0.0
 	for _, line := range r.Header["Accept-Encoding"] {
 		for coding := range strings.SplitSeq(line, ",") {
 			name, parameters, _ := strings.Cut(coding, ";")
@@ -34,10 +37,10 @@ func acceptsGzip(r *http.Request) bool {
 			}
 		}
 	}
-	if gzip < 0 {
+	if gzip == unnamed {
 		gzip = others
 	}
-	if identity < 0 {
+	if identity == unnamed {
 		identity = others
 	}
 	return gzip > 0 && gzip >= identity

@@ -71,9 +71,11 @@ func (h *Handler) getActivity(w http.ResponseWriter, r *http.Request, to target)
 		return err
 	}
 	// Read once before polling. The read checks permissions, so a denied caller takes no watch slot.
-	if found, err := read.readOnce(r.Context(), to.call, readOpts); err != nil {
+	found, err := read.readOnce(r.Context(), to.call, readOpts)
+	if err != nil {
 		return err
-	} else if found || wait.timeout == 0 {
+	}
+	if found || wait.timeout == 0 {
 		return read.reply(w)
 	}
 	scopes := []config.Scope{config.WatchAll()}
@@ -99,14 +101,18 @@ func (a *activityRead) readOnce(
 		return false, err
 	}
 	a.options.After = max(a.options.After, meta.Revision) // The next read skips what this one saw.
-	a.bodies, a.next, a.floor, a.meta = make([]activityBody, len(page.Revisions)), page.Next, page.Floor, meta
+	a.next = page.Next
+	a.floor = page.Floor
+	a.meta = meta
+	a.bodies = make([]activityBody, len(page.Revisions))
 	for i := range a.bodies {
 		a.bodies[i] = newActivityBody(&page.Revisions[i], summaries[i])
 	}
-	// An empty page is still sent if more pages follow. It is also sent if the client wants events, and part of
-	// the requested history was pruned. The next read would start after that gap, so the client would never
-	// learn of it.
-	return len(a.bodies) > 0 || a.next != 0 || (a.events && a.floor != 0), nil
+	hasMorePages := a.next != 0
+	// A client that wants events must hear of pruned history now, even in an empty page. The next read would
+	// start after that gap.
+	mustReportGap := a.events && a.floor != 0
+	return len(a.bodies) > 0 || hasMorePages || mustReportGap, nil
 }
 
 func (a *activityRead) reply(w http.ResponseWriter) error {
@@ -164,15 +170,24 @@ func readActivity(query url.Values) (o config.ActivityOptions, err error) {
 			return o, err
 		}
 	}
-	if query.Has("wait") && (!query.Has("after") || query.Has("before") || query.Has("until")) {
-		return o, problem.Malformed.Because("wait needs after, the revision of your last reply, and takes neither before nor until")
+	if query.Has("wait") {
+		return o, checkActivityWait(query, o.Limit)
+	}
+	return o, nil
+}
+
+// checkActivityWait refuses the parameters that don't suit a long poll of the feed.
+func checkActivityWait(query url.Values, limit int) error {
+	hasEnd := query.Has("before") || query.Has("until")
+	if !query.Has("after") || hasEnd {
+		return problem.Malformed.Because("wait needs after, the revision of your last reply, and takes neither before nor until")
 	}
 	// A request for a larger page holds one of a few permits while it runs, and must not keep it during a long
 	// wait.
-	if query.Has("wait") && o.Limit > config.DefaultListLimit {
-		return o, problem.Unsupported.Because("with wait, limit must be at most %d", config.DefaultListLimit)
+	if limit > config.DefaultListLimit {
+		return problem.Unsupported.Because("with wait, limit must be at most %d", config.DefaultListLimit)
 	}
-	return o, nil
+	return nil
 }
 
 // readTime parses an RFC 3339 parameter. It returns the zero time if the parameter is absent.
@@ -205,21 +220,35 @@ func changeName(before, after *config.Entry) string {
 
 func newActivityBody(r *config.ActiveRevision, summaries []gate.ChangeSummary) activityBody {
 	body := activityBody{
-		Revision: r.Number, Namespace: r.Namespace, Time: formatMillis(r.TimeMillis), By: r.Author, Reason: r.Reason,
-		Changed: r.Changed, Changes: []client.KeyChange{},
+		Revision:  r.Number,
+		Namespace: r.Namespace,
+		Time:      formatMillis(r.TimeMillis),
+		By:        r.Author,
+		Reason:    r.Reason,
+		Changed:   r.Changed,
+		Changes:   []client.KeyChange{},
 	}
 	if e := r.Event; len(e.Kinds) > 0 {
 		body.Reason = cmp.Or(r.Reason, e.Cause)
 		body.Event = &client.ActivityEvent{
-			Kinds: e.Kinds, Text: describeEvent(e), Prefix: e.Prefix, Channel: e.Channel,
-			Release: e.Release, Stable: e.Stable, Rollout: e.Rollout,
+			Kinds:   e.Kinds,
+			Text:    describeEvent(e),
+			Prefix:  e.Prefix,
+			Channel: e.Channel,
+			Release: e.Release,
+			Stable:  e.Stable,
+			Rollout: e.Rollout,
 		}
 	}
 	for i, c := range r.Changes {
 		s := summaries[i]
 		change := client.KeyChange{
-			Key: c.Key, Change: changeName(c.Before, c.After), Sensitive: s.Sensitive,
-			Before: s.Before, After: s.After, ChangedFields: s.ChangedFields,
+			Key:           c.Key,
+			Change:        changeName(c.Before, c.After),
+			Sensitive:     s.Sensitive,
+			Before:        s.Before,
+			After:         s.After,
+			ChangedFields: s.ChangedFields,
 		}
 		for _, field := range s.Fields {
 			change.Fields = append(change.Fields, client.FieldChange(field))

@@ -4,10 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math"
 	"net/http"
 	"strings"
-	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
@@ -29,156 +27,6 @@ const (
 	// leader's advancing a rollout.
 	channelAttempts = 5
 )
-
-// policyBody is a config.ChannelPolicy. In a request, an omitted field has its default.
-type policyBody struct {
-	Prefix           string   `json:"prefix"`
-	Steps            []string `json:"steps"`
-	BakeMillis       *uint64  `json:"bakeMillis"`
-	TimeoutMillis    *uint64  `json:"timeoutMillis"`
-	SilenceMillis    *uint64  `json:"silenceMillis"`
-	TolerancePercent *uint64  `json:"tolerancePercent"`
-	Checks           []string `json:"checks"`
-	Reporters        []string `json:"reporters"`
-	Approvers        []string `json:"approvers"`
-	// Layers keeps its stored value if a request omits it. Clients of 0.5.0 don't know the field, and would
-	// otherwise remove the layers with every update.
-	Layers []string `json:"layers,omitempty"`
-}
-
-// channelBody is a channel in a response. client.Channel documents the fields.
-type channelBody struct {
-	Name     string     `json:"name"`
-	Revision uint64     `json:"revision"`
-	Policy   policyBody `json:"policy"`
-	// Stable and Previous are names of releases.
-	Stable      string `json:"stable,omitempty"`
-	Previous    string `json:"previous,omitempty"`
-	StableSince uint64 `json:"stableSince,omitempty"`
-	// Held, unless empty, is the reason why the channel serves no release.
-	Held    string       `json:"held,omitempty"`
-	Rollout *rolloutBody `json:"rollout,omitempty"`
-	// Withdrawn is set only if the request has withdrawn=1.
-	Withdrawn *gate.Withdrawn `json:"withdrawn,omitempty"`
-}
-
-// rolloutBody is a channel's running or last rollout. client.Rollout documents the fields.
-type rolloutBody struct {
-	ID      uint64 `json:"id"`
-	State   string `json:"state"`
-	Release string `json:"release"`
-	// ReleaseRevision is omitted once the release is deleted.
-	ReleaseRevision uint64   `json:"releaseRevision,omitempty"`
-	Started         string   `json:"started"`
-	Ended           string   `json:"ended,omitempty"`
-	By              string   `json:"by,omitempty"`
-	Step            uint64   `json:"step"`
-	Steps           []string `json:"steps"`
-	First           string   `json:"first,omitempty"`
-	Expected        uint64   `json:"expected"`
-	Reason          string   `json:"reason,omitempty"`
-	EndedBy         string   `json:"endedBy,omitempty"`
-	Halted          string   `json:"halted,omitempty"`
-	Message         string   `json:"message,omitempty"`
-	Now             bool     `json:"now,omitempty"`
-	AwaitsApproval  bool     `json:"awaitsApproval,omitempty"`
-	ApprovedBy      string   `json:"approvedBy,omitempty"`
-	Approved        string   `json:"approved,omitempty"`
-	// These describe withdrawals and retries. They come from config.Attempt.
-	Cause            config.WithdrawalCause `json:"cause,omitempty"`
-	Retry            config.RetryKind       `json:"retry,omitempty"`
-	ScheduledRetries uint64                 `json:"scheduledRetries,omitempty"`
-	Accepted         bool                   `json:"accepted,omitempty"`
-	Shared           bool                   `json:"shared,omitempty"`
-	// Only getChannel sets these.
-	CannotApprove string            `json:"cannotApprove,omitempty"`
-	Progress      *rollout.Progress `json:"progress,omitempty"`
-}
-
-// policy converts the body to a validated policy, with defaults for the omitted fields.
-func (b *policyBody) policy() (config.ChannelPolicy, error) {
-	p := config.DefaultChannelPolicy(b.Prefix)
-	p.Checks, p.Reporters, p.Approvers = b.Checks, b.Reporters, b.Approvers
-	p.Layers = b.Layers
-	if b.Steps != nil {
-		// The body's steps replace the default steps.
-		p.Steps = nil
-	}
-	for _, text := range b.Steps {
-		step, err := config.ParseStep(text)
-		if err != nil {
-			return p, err
-		}
-		p.Steps = append(p.Steps, step)
-	}
-	for to, millis := range map[*time.Duration]*uint64{
-		&p.Bake:    b.BakeMillis,
-		&p.Timeout: b.TimeoutMillis,
-		&p.Silence: b.SilenceMillis,
-	} {
-		if millis != nil {
-			// Cap the value, so that the conversion to nanoseconds can't overflow.
-			*to = time.Duration(min(*millis, math.MaxInt64/1_000_000)) * time.Millisecond
-		}
-	}
-	if b.TolerancePercent != nil {
-		p.TolerancePercent = *b.TolerancePercent
-	}
-	return p, p.Check()
-}
-
-// describeChannel converts a channel to its response body. It copies lists onto empty slices, so that they are
-// encoded as [] and not as null.
-func describeChannel(view *config.View, namespace string, c *config.Channel) channelBody {
-	p, r := &c.Policy, &c.Rollout
-	millis := func(d time.Duration) *uint64 { return new(uint64(d.Milliseconds())) }
-	formatTime := func(millis uint64) string {
-		return time.UnixMilli(int64(millis)).UTC().Format(time.RFC3339Nano)
-	}
-	body := channelBody{
-		Name:        c.Name,
-		Revision:    c.Revision,
-		Stable:      c.Stable.Name,
-		StableSince: c.StableSince,
-		Previous:    c.Previous.Name,
-		Policy: policyBody{
-			Prefix: p.Prefix, BakeMillis: millis(p.Bake), TimeoutMillis: millis(p.Timeout), SilenceMillis: millis(p.Silence),
-			TolerancePercent: &p.TolerancePercent, Checks: append([]string{}, p.Checks...),
-			Reporters: append([]string{}, p.Reporters...),
-			Approvers: append([]string{}, p.Approvers...), Steps: stepNames(p.Steps), Layers: p.Layers,
-		},
-	}
-	body.Held = c.Held
-	if r.State == config.RolloutNone {
-		return body
-	}
-	body.Rollout = &rolloutBody{
-		ID: r.Start, State: r.State.String(), Release: r.Release.Name, Started: formatTime(r.StartMillis), By: r.Starter,
-		Step: r.Step, First: r.First, Expected: r.Expected, Reason: r.Reason, Message: r.Message, Now: r.Now,
-		AwaitsApproval: c.AwaitsApproval(), ApprovedBy: r.ApprovedBy, Steps: stepNames(c.Steps()),
-		EndedBy: c.Fleet.EndedBy, Halted: c.Fleet.Halted,
-		Cause: c.Attempt.Cause, Retry: c.Attempt.Retry, ScheduledRetries: c.Attempt.ScheduledRetries,
-		Accepted: c.Attempt.Accepted, Shared: c.Attempt.Shared,
-	}
-	if r.ApprovedBy != "" {
-		body.Rollout.Approved = formatTime(r.ApprovedMillis)
-	}
-	if r.State != config.RolloutRunning {
-		body.Rollout.Ended = formatTime(r.EndMillis)
-	}
-	// A deleted release's name can be reused, so compare the whole reference.
-	if release, err := view.Release(namespace, r.Release.Name); err == nil && release.Ref() == r.Release {
-		body.Rollout.ReleaseRevision = release.Revision
-	}
-	return body
-}
-
-func stepNames(steps []config.Step) (names []string) {
-	for _, step := range steps {
-		names = append(names, step.String())
-	}
-	return names
-}
 
 // findChannel returns the path's channel, if its whole prefix lies within the query's.
 func findChannel(view *config.View, to target) (*config.Channel, error) {
@@ -274,11 +122,13 @@ func changeChannel(r *http.Request, to target, find channelFinder, change channe
 		if !condition.Allows(set.IfRevision) {
 			return config.Result{}, &config.ConflictError{Current: set.IfRevision, Revision: view.Revision}
 		}
-		// Write nothing if the change is refused, or leaves the channel as it is.
-		if set.Channel, err = change(ctx, view, old); err != nil || set.Channel == old {
+		set.Channel, err = change(ctx, view, old)
+		if err != nil || set.Channel == old {
+			// The change is refused, or leaves the channel as it is. Write nothing.
 			return config.Result{Revision: view.Revision, Current: set.IfRevision}, err
 		}
-		if result, err := to.call.SetChannel(ctx, old, set); !errors.Is(err, config.ErrConflict) {
+		result, err := to.call.SetChannel(ctx, old, set)
+		if !errors.Is(err, config.ErrConflict) {
 			return result, err
 		}
 	}
@@ -336,29 +186,41 @@ func (h *Handler) putChannel(w http.ResponseWriter, r *http.Request, to target) 
 				to.name, prefixInQuery)
 		}
 		next := policy
-		if old != nil && body.Layers == nil {
-			next.Layers = old.Policy.Layers
+		hadLayers := false
+		if old != nil {
+			hadLayers = len(old.Policy.Layers) > 0
+			if body.Layers == nil {
+				next.Layers = old.Policy.Layers // Omitted layers keep their stored value.
+			}
 		}
-		removesLayers = old != nil && len(old.Policy.Layers) > 0 && len(next.Layers) == 0
+		removesLayers = hadLayers && len(next.Layers) == 0
 		return rollout.SetPolicy(old, next, view.Settings.FeatureLevel)
 	}
 	result, err := changeChannel(r, to, findChannel, replace)
+	if err != nil {
+		return explainPolicyError(err, to.name, policy.Prefix, removesLayers)
+	}
+	return replyChannel(w, r, to, result)
+}
+
+// explainPolicyError rewrites the error of a refused policy for the user. prefix is the policy's, and
+// removesLayers says that the channel has layers, but the policy has none.
+func explainPolicyError(err error, channel, prefix string, removesLayers bool) error {
 	switch {
 	case errors.Is(err, rollout.ErrState):
-		return problem.ChannelState.Because("this policy for channel %s is %v", to.name, err)
+		return problem.ChannelState.Because("this policy for channel %s is %v", channel, err)
 	// The store returns ErrNoRelease if the channel's releases don't cover the keys that the new policy serves.
 	case errors.Is(err, config.ErrNoRelease) && removesLayers:
 		return problem.ChannelState.Because("the stable release of channel %s holds only its layers; "+
 			"either keep them (in a ConfigChannel, restore spec.layers), or first create a release of the prefix %q "+
 			"with conclave release create, and roll it out with conclave rollout start --release",
-			to.name, policy.Prefix)
+			channel, prefix)
 	case errors.Is(err, config.ErrNoRelease):
 		return problem.ChannelState.Because("the releases of channel %s don't hold the prefix %q; delete the channel and create it again",
-			to.name, policy.Prefix)
-	case err != nil:
+			channel, prefix)
+	default:
 		return err
 	}
-	return replyChannel(w, r, to, result)
 }
 
 // deleteChannel serves DELETE of /v1/channels/{namespace}/{channel}.

@@ -28,13 +28,22 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 		return problem.NotApplied(err)
 	}
 	reply := client.CheckResult{
-		Revision: meta.Revision, Accepted: inspection.Accepted, Changed: len(inspection.Changed),
-		Findings: []client.Finding{}, More: inspection.More,
+		Revision: meta.Revision,
+		Accepted: inspection.Accepted,
+		Changed:  len(inspection.Changed),
+		Findings: []client.Finding{},
+		More:     inspection.More,
 	}
 	for _, f := range inspection.Findings {
 		body := client.Finding{
-			Kind: string(f.Kind), Severity: "error", Key: f.Key, OtherKey: f.OtherKey,
-			Line: f.Line, Column: f.Column, Pointer: f.Pointer, Message: f.Message,
+			Kind:     string(f.Kind),
+			Severity: "error",
+			Key:      f.Key,
+			OtherKey: f.OtherKey,
+			Line:     f.Line,
+			Column:   f.Column,
+			Pointer:  f.Pointer,
+			Message:  f.Message,
 		}
 		if f.Warning {
 			body.Severity = "warning"

@@ -82,7 +82,8 @@ func (h *Handler) getDiff(w http.ResponseWriter, r *http.Request, to target) err
 	}
 	// This member must have the later of the two revisions. View fails otherwise.
 	if o.FromRelease == "" && o.ToRelease == "" {
-		readOpts.At, readOpts.ReleaseNamespace = max(o.From, o.To), to.namespace
+		readOpts.At = max(o.From, o.To)
+		readOpts.ReleaseNamespace = to.namespace
 	}
 	view, meta, err := to.call.View(r.Context(), readOpts)
 	if err != nil {
@@ -149,13 +150,18 @@ func readDiffCursor(cursor string, o *config.DiffOptions) error {
 	}
 	from, fromErr := strconv.ParseUint(parts[0], 10, 64)
 	to, toErr := strconv.ParseUint(parts[1], 10, 64)
-	if fromErr != nil || toErr != nil || config.CheckKey(parts[2]) != nil {
+	lastKey := parts[2]
+	if fromErr != nil || toErr != nil || config.CheckKey(lastKey) != nil {
 		return errBadCursor("not a cursor of this store; pass next from the previous page unchanged")
 	}
 	// The cursor must agree with the revisions that the query names, and its key must lie under the prefix.
-	if (o.FromRelease == "" && from != o.From) || (o.To != 0 && to != o.To) || !strings.HasPrefix(parts[2], o.Prefix) {
+	fromDiffers := o.FromRelease == "" && from != o.From
+	toDiffers := o.To != 0 && to != o.To
+	if fromDiffers || toDiffers || !strings.HasPrefix(lastKey, o.Prefix) {
 		return errBadCursor(fmt.Sprintf("it belongs to another diff, from %d to %d", from, to))
 	}
-	o.From, o.To, o.After = from, to, parts[2]
+	o.From = from
+	o.To = to
+	o.After = lastKey
 	return nil
 }

@@ -24,9 +24,14 @@ type historicEntry struct {
 
 func newHistoricEntry(view *config.View, e *config.Entry) historicEntry {
 	return historicEntry{
-		Revision: e.ModRevision, Reason: view.ReasonAt(e.ModRevision), Op: operationName(e),
+		Revision:       e.ModRevision,
+		Reason:         view.ReasonAt(e.ModRevision),
+		Op:             operationName(e),
 		Time:           time.UnixMilli(int64(e.TimeMillis)).UTC().Format(time.RFC3339Nano),
-		CreateRevision: e.CreateRevision, Version: e.Version, Type: e.MediaType, By: e.Author,
+		CreateRevision: e.CreateRevision,
+		Version:        e.Version,
+		Type:           e.MediaType,
+		By:             e.Author,
 	}
 }
 

@@ -117,15 +117,19 @@ func (p *keyPatch) buildPut(ctx context.Context, change []byte) (config.Put, err
 		return config.Put{}, fmt.Errorf("patch %s/%s: %w", p.namespace, p.key, err)
 	}
 	value, err := p.call.MergePatch(ctx, base, change)
-	if invalid := (*config.InvalidError)(nil); errors.As(err, &invalid) && invalid.What == "value" {
+	if invalid, ok := errors.AsType[*config.InvalidError](err); ok && invalid.What == "value" {
 		return config.Put{}, problem.NotPatchable.Because("%s", invalid.Reason)
 	}
 	if err != nil {
 		return config.Put{}, err
 	}
 	return config.Put{
-		Namespace: p.namespace, Key: p.key, Value: value, MediaType: base.MediaType,
-		If: config.IfRevision(base.ModRevision), Idempotency: p.idempotency,
+		Namespace:   p.namespace,
+		Key:         p.key,
+		Value:       value,
+		MediaType:   base.MediaType,
+		If:          config.IfRevision(base.ModRevision),
+		Idempotency: p.idempotency,
 	}, nil
 }
 
@@ -135,7 +139,8 @@ func (p *keyPatch) base(ctx context.Context) (*config.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	current, revision := view.Get(p.namespace, p.key), uint64(0)
+	current := view.Get(p.namespace, p.key)
+	var revision uint64 // It stays 0 for an absent key.
 	if current != nil {
 		revision = current.ModRevision
 	}

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -39,33 +38,42 @@ func (h *Handler) postPurge(w http.ResponseWriter, r *http.Request, to target) e
 // purge.
 func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) error {
 	view, meta, err := viewFor(r, to)
-	body := client.PurgeStatus{Members: []PurgedDisk{}}
-	if err == nil {
-		body.Revision, body.Floor = view.PurgeOf(to.namespace), view.Floor(to.namespace)
-	}
-	// The revision is 0 if the namespace was never purged.
-	if body.Revision != 0 && h.Disks != nil {
-		// Suppose that the namespace was purged at revision 50, and deleted a release at 60 (lastRemoval). The
-		// release stays in the files until the next purge of any namespace rewrites them. view.Purged is the
-		// store's last purge:
-		//   - If it was at 70, it erases the release too, so ask whether the disks are rewritten up to 60.
-		//   - If it is still the one at 50, ask about 50. The loop then marks the rewritten disks as outdated.
-		lastRemoval := view.LastRemoval(to.namespace)
-		body.Revision = max(body.Revision, min(lastRemoval, view.Purged.Revision))
-		var disks []PurgedDisk
-		disks, err = h.Disks(r.Context(), body.Revision)
-		for _, d := range disks {
-			// No purge has followed the last removal, so even rewritten files may hold the removed data.
-			if d.State == DiskRewritten && lastRemoval > body.Revision {
-				d.State = DiskOutdated
-			}
-			body.Members = append(body.Members, d)
-		}
-	}
 	if err != nil {
 		return fmt.Errorf("get the status of the purge: %w", err)
 	}
-	body.Complete = len(body.Members) > 0 &&
-		!slices.ContainsFunc(body.Members, func(d PurgedDisk) bool { return d.State != DiskRewritten })
+	body := client.PurgeStatus{
+		Revision: view.PurgeOf(to.namespace),
+		Floor:    view.Floor(to.namespace),
+		Members:  []PurgedDisk{},
+	}
+	neverPurged := body.Revision == 0
+	if neverPurged || h.Disks == nil {
+		return writeJSON(w, meta, body)
+	}
+
+	// Suppose that the namespace was purged at revision 50, and deleted a release at 60 (lastRemoval). The
+	// release stays in the files until the next purge of any namespace rewrites them.
+	//   - If the store's last purge was at 70, it erases the release too. Ask whether the disks are rewritten up to 60.
+	//   - If it is still the one at 50, ask about 50. Even a rewritten disk may then hold the release.
+	lastRemoval := view.LastRemoval(to.namespace)
+	lastPurgeOfStore := view.Purged.Revision
+	removalsPurgedUpTo := min(lastRemoval, lastPurgeOfStore)
+	body.Revision = max(body.Revision, removalsPurgedUpTo)
+	needsAnotherPurge := lastRemoval > body.Revision
+
+	disks, err := h.Disks(r.Context(), body.Revision)
+	if err != nil {
+		return fmt.Errorf("get the status of the purge: %w", err)
+	}
+	body.Complete = len(disks) > 0
+	for _, disk := range disks {
+		if disk.State == DiskRewritten && needsAnotherPurge {
+			disk.State = DiskOutdated
+		}
+		if disk.State != DiskRewritten {
+			body.Complete = false
+		}
+		body.Members = append(body.Members, disk)
+	}
 	return writeJSON(w, meta, body)
 }

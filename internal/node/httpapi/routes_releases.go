@@ -34,9 +34,15 @@ type releaseBody struct {
 
 func describeRelease(r *config.Release) releaseBody {
 	return releaseBody{
-		Name: r.Name, Prefix: r.Prefix, Revision: r.Revision, CreateRevision: r.CreateRevision,
-		By: r.Author, Keys: r.Keys(), Bytes: r.Bytes(), Layers: r.Layers.List(),
-		Time: time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano),
+		Name:           r.Name,
+		Prefix:         r.Prefix,
+		Revision:       r.Revision,
+		CreateRevision: r.CreateRevision,
+		By:             r.Author,
+		Keys:           r.Keys(),
+		Bytes:          r.Bytes(),
+		Layers:         r.Layers.List(),
+		Time:           time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano),
 	}
 }
 

@@ -29,7 +29,8 @@ var renderParameters = append([]string{
 // renderRead is a parsed request to render a prefix as one document, with its latest result. It implements
 // polledRead.
 type renderRead struct {
-	rendercache.Key
+	// key says which document is requested: its namespace, layers and format.
+	key      rendercache.Key
 	readOpts config.ReadOptions
 	// ifNoneMatch holds the ETags that the client has, or nil.
 	ifNoneMatch *tagList
@@ -81,7 +82,7 @@ func (q *renderRead) reply(w http.ResponseWriter) error {
 	if q.result.missing {
 		return &absentError{meta: q.result.meta, etag: absentTag[0], cause: fmt.Errorf(
 			"%w: no layer has the file (looked for %.1024q); write it, or correct key, prefix and overlay",
-			config.ErrNotFound, clipKeys(q.Sources()))}
+			config.ErrNotFound, clipKeys(q.key.Sources()))}
 	}
 	q.send(w, q.result)
 	return nil
@@ -93,27 +94,8 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 	read := &renderRead{gzip: acceptsGzip(r)}
 	// A peer that forwards a long poll may have sent the report already.
 	read.reported = to.forwarded != nil && to.forwarded.Reported
-	read.Key = renderKey(to)
-	// A prefix defaults to JSON. For files, the renderer chooses the default.
-	if read.Files == "" {
-		read.Format = document.JSON
-	}
-	if query.Has("format") {
-		read.Format = config.RenderFormat(query.Get("format"))
-	}
-	if query.Has("format") && read.Format.MediaType() == "" {
-		return nil, problem.Unsupported.Because("format %.80q is not supported; use json, yaml, env, dotenv, env-file, properties, toml or tree",
-			read.Format)
-	}
-	if err := readFileOptions(&read.Key, query); err != nil {
-		return nil, err
-	}
-	read.Explain = query.Has("explain")
-	if read.Explain && query.Get("explain") != "true" && query.Get("explain") != "1" {
-		return nil, problem.Malformed.Because("query parameter explain is %.80q; use true or omit it", query.Get("explain"))
-	}
 	var err error
-	if read.KeepCase, err = readNames(query, read.Format); err != nil {
+	if read.key, err = readDocumentParameters(to); err != nil {
 		return nil, err
 	}
 	if read.channel, err = readChannel(query); err != nil {
@@ -131,6 +113,31 @@ func readRender(r *http.Request, to target) (*renderRead, error) {
 	}
 	read.wait, err = readWait(r, to, read.ifNoneMatch != nil)
 	return read, err
+}
+
+// readDocumentParameters parses the parameters that decide a document's content, such as its layers and format.
+func readDocumentParameters(to target) (key rendercache.Key, err error) {
+	query := to.query
+	key = renderKey(to)
+	if query.Has("format") {
+		key.Format = config.RenderFormat(query.Get("format"))
+		if key.Format.MediaType() == "" {
+			return key, problem.Unsupported.Because("format %.80q is not supported; use json, yaml, env, dotenv, env-file, properties, toml or tree",
+				key.Format)
+		}
+	} else if key.Files == "" {
+		// A prefix defaults to JSON. For files, the renderer chooses the default.
+		key.Format = document.JSON
+	}
+	if err := readFileOptions(&key, query); err != nil {
+		return key, err
+	}
+	key.Explain = query.Has("explain")
+	if value := query.Get("explain"); key.Explain && value != "true" && value != "1" {
+		return key, problem.Malformed.Because("query parameter explain is %.80q; use true or omit it", value)
+	}
+	key.KeepCase, err = readNames(query, key.Format)
+	return key, err
 }
 
 // renderKey returns the layers and files that a request names.
@@ -247,7 +254,9 @@ func (q *renderRead) renderAndCompare(ctx context.Context, call *gate.Call, read
 func (q *renderRead) send(w http.ResponseWriter, result renderResult) {
 	header := w.Header()
 	setMetaHeaders(header, result.meta)
-	header["Etag"], header["Conclave-Keys"], header["Vary"] = result.tag, result.keyCounts, varyEncoding
+	header["Etag"] = result.tag
+	header["Conclave-Keys"] = result.keyCounts
+	header["Vary"] = varyEncoding
 	q.channel.setHeaders(header)
 	if result.sources != nil {
 		header["Conclave-Sources"] = result.sources
@@ -264,7 +273,9 @@ func (q *renderRead) send(w http.ResponseWriter, result renderResult) {
 	if result.compress {
 		encoded = result.doc.Gzipped()
 	}
-	header["Etag"], header["Content-Type"], header["Content-Length"] = encoded.Tag, result.doc.Type, encoded.Length
+	header["Etag"] = encoded.Tag
+	header["Content-Type"] = result.doc.Type
+	header["Content-Length"] = encoded.Length
 	for _, warning := range result.doc.Warnings {
 		header.Add("Conclave-Warning", warning)
 	}

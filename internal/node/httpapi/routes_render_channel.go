@@ -9,6 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -46,14 +47,14 @@ func readChannel(query url.Values) (*channelRead, error) {
 // reader waits only for the channel.
 func (q *renderRead) waitOptions(call *gate.Call) gate.WaitOptions {
 	if q.channel == nil {
-		return gate.WaitOptions{Scopes: q.Scopes(), Timeout: q.wait.timeout, ReadOptions: q.readOpts}
+		return gate.WaitOptions{Scopes: q.key.Scopes(), Timeout: q.wait.timeout, ReadOptions: q.readOpts}
 	}
 	// A named reader reports only at the start of a poll. Cap its wait, or the leader would take it for dead.
-	if limit := call.MaxReaderWait(q.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {
+	if limit := call.MaxReaderWait(q.key.Namespace, q.channel.name); q.reader != nil && limit < q.wait.timeout {
 		q.wait = waitRequest{timeout: limit}
 	}
 	return gate.WaitOptions{
-		Scopes:      []config.Scope{config.WatchChannel(q.Namespace, q.channel.name)},
+		Scopes:      []config.Scope{config.WatchChannel(q.key.Namespace, q.channel.name)},
 		Timeout:     q.wait.timeout,
 		ReadOptions: q.readOpts,
 	}
@@ -67,25 +68,35 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts confi
 ) {
 	c := q.channel
 	if c == nil {
-		return call.Render(ctx, q.Key, readOpts)
+		return call.Render(ctx, q.key, readOpts)
 	}
-	doc, meta, served, err := call.RenderChannel(ctx, q.Key, readOpts, c.name, q.reader)
-	// A named reader's poll must sometimes end although its document is unchanged:
-	//   - The channel's choice differs from c.served, the previous render's, whose Release is empty if there was
-	//     none. For example, the candidate became stable, or the rollout reached its next step. The reader must
-	//     learn that, and report again.
-	//   - The channel's policy now allows only a shorter wait.
-	c.mustRepoll = q.reader != nil &&
-		((c.served.Release != "" && served.Choice != c.served.Choice) || served.MaxWait < q.wait.timeout)
+	doc, meta, served, err := call.RenderChannel(ctx, q.key, readOpts, c.name, q.reader)
+	c.mustRepoll = q.mustPollAgain(&c.served.Choice, &served.Choice)
 	c.served = served
 	c.sendsChannelHeader = err == nil && q.reader != nil && q.reader.Facts.Kind != ""
 	if c.sendsChannelHeader {
 		// Reports are ignored if the channel has a list of reporters that lacks the caller. They are also
 		// ignored if the caller may read only a shared folder, such as base/, and not the channel's own, such as
 		// prod/.
-		c.reportsIgnored = !call.MatchesReporters(served.Channel) || !call.MayReport(served.Channel, q.Layers)
+		c.reportsIgnored = !call.MatchesReporters(served.Channel) || !call.MayReport(served.Channel, q.key.Layers)
 	}
 	return doc, meta, err
+}
+
+// mustPollAgain reports whether a named reader's long poll must end, even if its document is unchanged.
+// previous and current are the channel's choices at the poll's last two renders. previous is empty at the
+// first render.
+func (q *renderRead) mustPollAgain(previous, current *rollout.Choice) bool {
+	if q.reader == nil {
+		return false
+	}
+	if previous.Release != "" && *current != *previous {
+		// For example, the candidate became stable, or the rollout reached its next step. The reader must learn
+		// that, and report again.
+		return true
+	}
+	// The channel's policy may now allow only a shorter wait.
+	return current.MaxWait < q.wait.timeout
 }
 
 // endsWait reports whether a wait ends without a new document.
@@ -116,22 +127,24 @@ func (c *channelRead) setHeaders(header http.Header) {
 //   - needs-trial: the reader must first try the candidate in a trial (canary) pod.
 //   - uncounted: the channel ignores the reader's reports.
 func (c *channelRead) channelHeader() string {
-	s, p := &c.served, &c.served.Channel.Policy
+	served := &c.served
+	policy := &served.Channel.Policy
 	value := fmt.Appendf(nil, "level=%d; bake-ms=%d; timeout-ms=%d; silence-ms=%d; tolerance=%d",
-		s.Level, p.Bake.Milliseconds(), p.Timeout.Milliseconds(), p.Silence.Milliseconds(), p.TolerancePercent)
-	if r := &s.Channel.Rollout; r.State == config.RolloutRunning {
+		served.Level, policy.Bake.Milliseconds(), policy.Timeout.Milliseconds(),
+		policy.Silence.Milliseconds(), policy.TolerancePercent)
+	if r := &served.Channel.Rollout; r.State == config.RolloutRunning {
 		value = fmt.Appendf(value, "; rollout=%d", r.Start)
 	}
-	if s.Candidate && s.Last {
+	if served.Candidate && served.Last {
 		value = append(value, "; last"...)
 	}
-	if s.Candidate && s.Rescue {
+	if served.Candidate && served.Rescue {
 		value = append(value, "; rescue"...)
 	}
-	if s.Candidate && s.Revert {
+	if served.Candidate && served.Revert {
 		value = append(value, "; revert"...)
 	}
-	if s.Candidate && s.NeedsTrial {
+	if served.Candidate && served.NeedsTrial {
 		value = append(value, "; needs-trial"...)
 	}
 	if c.reportsIgnored {

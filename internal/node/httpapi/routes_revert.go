@@ -102,9 +102,14 @@ func writePreview(w http.ResponseWriter, meta config.Standing, revert config.Rev
 	w.Header()["Conclave-Dry-Run"] = dryRunOn
 	out := newJSONWriter(w, meta, jsonMediaType)
 	out.openObject(previewHead{
-		Namespace: revert.Namespace, Reverts: revert.Revision, Revision: meta.Revision,
-		Time: formatMillis(plan.TimeMillis), By: plan.Author, Reason: plan.Reason,
-		Changed: len(plan.Undos), Conflicts: plan.Conflicts,
+		Namespace: revert.Namespace,
+		Reverts:   revert.Revision,
+		Revision:  meta.Revision,
+		Time:      formatMillis(plan.TimeMillis),
+		By:        plan.Author,
+		Reason:    plan.Reason,
+		Changed:   len(plan.Undos),
+		Conflicts: plan.Conflicts,
 	})
 	out.array("changes", len(listed), func(i int) {
 		u := listed[i]

@@ -62,8 +62,11 @@ func (h *Handler) listRevisions(w http.ResponseWriter, r *http.Request, to targe
 
 func newRevisionBody(r *config.RevisionSummary) revisionBody {
 	body := revisionBody{
-		Revision: r.Number, By: r.Author, Reason: r.Reason, Changed: r.Changed,
-		Time: time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano),
+		Revision: r.Number,
+		By:       r.Author,
+		Reason:   r.Reason,
+		Changed:  r.Changed,
+		Time:     time.UnixMilli(int64(r.TimeMillis)).UTC().Format(time.RFC3339Nano),
 	}
 	for _, change := range r.Changes {
 		body.Changes = append(body.Changes, client.ChangedKey(change))

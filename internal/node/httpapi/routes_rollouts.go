@@ -30,8 +30,8 @@ func (b *actionBody) check() error {
 	fields := "rollout"
 	switch b.Action {
 	case "start":
-		used, fields = actionBody{Action: b.Action, Now: b.Now, Release: b.Release, Reason: b.Reason},
-			"now, reason, and either release or revision"
+		used = actionBody{Action: b.Action, Now: b.Now, Release: b.Release, Reason: b.Reason}
+		fields = "now, reason, and either release or revision"
 		if b.Release == "" {
 			used.Revision = b.Revision
 		}
@@ -90,13 +90,13 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	if err := body.admit(r, to); err != nil {
 		return err
 	}
-	// admit may have used an old state of the channel, so check the permission again on the record that is
+	// admit may have used an old state of the channel, so check the permission again on the version that is
 	// changed.
 	find := func(view *config.View, to target) (*config.Channel, error) {
 		return to.call.AuthorizeChannel(r.Context(), view, to.name, to.query.Get("prefix"), body.permission())
 	}
 	warning := ""
-	// changeChannel calls act with the newest record, and again after each conflicting write.
+	// changeChannel calls act with the newest version of the channel, and again after each conflicting write.
 	act := func(ctx context.Context, view *config.View, c *config.Channel) (*config.Channel, error) {
 		if c == nil {
 			return nil, noChannel(to)
@@ -120,7 +120,8 @@ func (h *Handler) postRollout(w http.ResponseWriter, r *http.Request, to target)
 	result, err := changeChannel(r, to, find, act)
 	if errors.Is(err, rollout.ErrState) {
 		return problem.ChannelState.Because("%s of channel %s: %v", body.Action, to.name, err)
-	} else if err != nil {
+	}
+	if err != nil {
 		return err
 	}
 	if warning != "" {
@@ -141,7 +142,8 @@ func (b *actionBody) permission() access.Right {
 // applies only to the rollout that the approver has reviewed.
 func (b *actionBody) admit(r *http.Request, to target) error {
 	// pass and pending only notify the leader, and write nothing to the store.
-	to.call.SetAction(b.Action, b.Action != "pass" && b.Action != "pending")
+	changesStore := b.Action != "pass" && b.Action != "pending"
+	to.call.SetAction(b.Action, changesStore)
 	err := prefixOrChannel.admitByLayers(r.Context(), to, b.permission())
 	if err != nil || b.Action != gate.ActionApprove {
 		return err
@@ -158,8 +160,9 @@ func (b *actionBody) admit(r *http.Request, to target) error {
 // withdrawn. A user who asks for an undo probably wants to get rid of v3, but would replace the good v2 with v1.
 // A request that names the rollout or has If-Match shows that its sender knows the state, and is allowed.
 func (b *actionBody) checkUndo(c *config.Channel, hasIfMatch bool) error {
-	if b.Action != "undo" || b.Rollout != 0 || hasIfMatch ||
-		c.Rollout.State != config.RolloutWithdrawn || c.Previous.Name == "" {
+	senderKnowsState := b.Rollout != 0 || hasIfMatch
+	wouldReplaceGoodRelease := c.Rollout.State == config.RolloutWithdrawn && c.Previous.Name != ""
+	if b.Action != "undo" || senderKnowsState || !wouldReplaceGoodRelease {
 		return nil
 	}
 	return fmt.Errorf("%w: release %s was withdrawn, so readers already get %s; to go further back, start the release %s and skip the steps",

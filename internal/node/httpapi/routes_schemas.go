@@ -47,8 +47,10 @@ func (h *Handler) listSchemas(w http.ResponseWriter, r *http.Request, to target)
 	body := schemasBody{Namespace: to.namespace, Schemas: []schemaBody{}}
 	for _, s := range view.Schemas(to.namespace) {
 		body.Schemas = append(body.Schemas, schemaBody{
-			Prefix: s.Prefix, Revision: s.Revision, Bytes: len(s.Document),
-			Time: time.UnixMilli(int64(s.TimeMillis)).UTC().Format(time.RFC3339Nano),
+			Prefix:   s.Prefix,
+			Revision: s.Revision,
+			Bytes:    len(s.Document),
+			Time:     time.UnixMilli(int64(s.TimeMillis)).UTC().Format(time.RFC3339Nano),
 		})
 	}
 	return writeJSON(w, meta, body)
@@ -178,14 +180,14 @@ func (h *Handler) deleteSchema(w http.ResponseWriter, r *http.Request, to target
 
 // violations returns the schema violations in an error, or nil.
 func violations(err error) (list []client.Violation) {
-	if schemaErr := (*config.SchemaError)(nil); errors.As(err, &schemaErr) {
+	if schemaErr, ok := errors.AsType[*config.SchemaError](err); ok {
 		for _, v := range schemaErr.Violations {
 			list = append(list, client.Violation{
 				Pointer: v.InstancePointer, SchemaPointer: v.SchemaPointer, Message: v.Message,
 			})
 		}
 	}
-	if offending := (*config.OffendingError)(nil); errors.As(err, &offending) {
+	if offending, ok := errors.AsType[*config.OffendingError](err); ok {
 		for _, k := range offending.Keys {
 			list = append(list, client.Violation{
 				Key: k.Key, Pointer: k.InstancePointer, SchemaPointer: k.SchemaPointer, Message: k.Message,

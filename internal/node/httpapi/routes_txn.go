@@ -106,20 +106,25 @@ func (b *txnBody) txn() (config.Txn, error) {
 		}
 		txn.If = append(txn.If, condition)
 	}
-	for _, branch := range []struct {
-		name string
-		from []txnOperation
-		to   *[]config.Operation
-	}{{"then", b.Then, &txn.Then}, {"else", b.Else, &txn.Else}} {
-		for i := range branch.from {
-			operation, err := branch.from[i].operation()
-			if err != nil {
-				return txn, fmt.Errorf("%s[%d]: %w", branch.name, i, err)
-			}
-			*branch.to = append(*branch.to, operation)
-		}
+	var err error
+	if txn.Then, err = branchOperations("then", b.Then); err != nil {
+		return txn, err
 	}
-	return txn, nil
+	txn.Else, err = branchOperations("else", b.Else)
+	return txn, err
+}
+
+// branchOperations converts one branch of a transaction. Errors mention its name.
+func branchOperations(name string, branch []txnOperation) ([]config.Operation, error) {
+	var operations []config.Operation
+	for i := range branch {
+		operation, err := branch[i].operation()
+		if err != nil {
+			return operations, fmt.Errorf("%s[%d]: %w", name, i, err)
+		}
+		operations = append(operations, operation)
+	}
+	return operations, nil
 }
 
 // admitTxn decodes a transaction, and checks the caller's permissions on its keys.
@@ -169,7 +174,16 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 	for i := range executed {
 		executed[i].Text, executed[i].Base64 = nil, nil
 	}
-	namespace, size := txn.Namespace, 0
+	writeTxnResult(w, txn.Namespace, result, executed, entries)
+	return nil
+}
+
+// writeTxnResult responds to a transaction. executed is the branch that ran, and entries has an item for
+// each of its operations.
+func writeTxnResult(
+	w http.ResponseWriter, namespace string, result config.Result, executed []txnOperation, entries []*config.Entry,
+) {
+	size := 0
 	out := newJSONWriter(w, metaOfWrite(result), jsonMediaType)
 	out.text(`{"succeeded":`)
 	out.value(result.Txn.Succeeded)
@@ -192,5 +206,4 @@ func (h *Handler) postTxn(w http.ResponseWriter, r *http.Request, to target) err
 	})
 	out.text("}")
 	out.end()
-	return nil
 }

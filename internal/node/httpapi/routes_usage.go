@@ -46,8 +46,13 @@ func (h *Handler) getUsage(w http.ResponseWriter, r *http.Request, to target) er
 		return fmt.Errorf("get usage: %w", err)
 	}
 	body := usageBody{
-		Keys: view.Keys, Bytes: view.LiveBytes, QuotaBytes: view.Settings.QuotaBytes, HistoryBytes: view.HistoryBytes,
-		HistoryQuotaBytes: view.Settings.HistoryBytes, OldestRevision: view.Oldest(), IdempotencyKeys: view.KeptResults,
+		Keys:              view.Keys,
+		Bytes:             view.LiveBytes,
+		QuotaBytes:        view.Settings.QuotaBytes,
+		HistoryBytes:      view.HistoryBytes,
+		HistoryQuotaBytes: view.Settings.HistoryBytes,
+		OldestRevision:    view.Oldest(),
+		IdempotencyKeys:   view.KeptResults,
 	}
 	if history {
 		shares := largestShares(view, to)

@@ -59,8 +59,9 @@ type watchRequest struct {
 // readWatch parses a watch request. The header Last-Event-ID overrides the query, because a browser reconnects
 // with its original URL.
 func readWatch(r *http.Request, to target) (q watchRequest, err error) {
-	q.Namespace, q.Prefix, q.ndjson =
-		to.namespace, to.query.Get("prefix"), prefers(r.Header["Accept"], streamMediaType, eventsMediaType)
+	q.Namespace = to.namespace
+	q.Prefix = to.query.Get("prefix")
+	q.ndjson = prefers(r.Header["Accept"], streamMediaType, eventsMediaType)
 	if err := config.CheckPrefix(q.Prefix); err != nil {
 		return q, err
 	}
@@ -85,12 +86,14 @@ func readWatch(r *http.Request, to target) (q watchRequest, err error) {
 		}
 	}
 	if last := r.Header.Get("Last-Event-Id"); last == restartID {
-		q.Resumes, q.initial = false, true
+		q.Resumes = false
+		q.initial = true
 	} else if last != "" {
 		if q.From, err = readCursor("Last-Event-ID", last); err != nil {
 			return q, err
 		}
-		q.Resumes, q.initial = true, false
+		q.Resumes = true
+		q.initial = false
 	}
 	if text := r.Header.Get(cursorTimeHeader); text != "" {
 		if q.FromTime, err = strconv.ParseUint(text, 10, 64); err != nil {
@@ -270,7 +273,8 @@ func (s *watchStream) follow(ctx context.Context) error {
 		}
 		// Set the timer again if it has fired, or if a new check of the credential has changed its expiry.
 		if end := s.follower.Call.Caller().Expires; expiry == nil || !end.Equal(expiresAt) {
-			expiry, expiresAt = s.follower.Call.Expiry(), end
+			expiry = s.follower.Call.Expiry()
+			expiresAt = end
 		}
 		// The first three cases only wake the loop. sendRevisions then checks the caller's access again.
 		select {
@@ -314,7 +318,7 @@ func (s *watchStream) sendRevisions() (ended bool, err error) {
 		if lost, ok := errors.AsType[*gate.AccessLostError](err); ok {
 			return true, s.bye(lost.Reason)
 		}
-		if pruned := (*config.PrunedError)(nil); errors.As(err, &pruned) {
+		if pruned, ok := errors.AsType[*config.PrunedError](err); ok {
 			s.out.resync(pruned.Oldest, s.request.resyncID)
 			return true, s.out.flush()
 		}

@@ -81,12 +81,15 @@ func (s *watchStream) endStale(ctx context.Context) error {
 // Otherwise it returns the error.
 func (h *Handler) refuseWatch(w http.ResponseWriter, r *http.Request, to target, startErr error) error {
 	q, err := readWatch(r, to)
+	if err != nil {
+		return startErr
+	}
 	resumed := q.Resumes || r.Header.Get("Last-Event-Id") == restartID
 	// wantsTimes identifies the Go client. It gets the error status, on which it fails over sooner.
 	mayBeEventSource := r.Method == http.MethodGet && !q.ndjson && !q.wantsTimes
 	kind := problem.KindOf(startErr)
 	tryElsewhere := kind.TryOtherMember || kind == problem.NotCaughtUp
-	if err != nil || !resumed || !mayBeEventSource || !tryElsewhere {
+	if !resumed || !mayBeEventSource || !tryElsewhere {
 		return startErr
 	}
 	reason := problem.TooStale.Code
@@ -94,10 +97,10 @@ func (h *Handler) refuseWatch(w http.ResponseWriter, r *http.Request, to target,
 		reason = kind.Code
 	}
 	setMetaHeaders(w.Header(), h.gate.Standing())
-	setStreamHeaders(w.Header(), false)
+	setStreamHeaders(w.Header(), q.ndjson)
 	w.Header()["Connection"] = closeConnection
 	w.WriteHeader(http.StatusOK)
-	out := newEventWriter(replySink{w, http.NewResponseController(w)}, false, h.WatchWriteTimeout)
+	out := newEventWriter(replySink{w, http.NewResponseController(w)}, q.ndjson, h.WatchWriteTimeout)
 	out.bye(reason, minReconnectDelay+rand.N(reconnectSpread))
 	_ = out.flush() // A write error means that the client has disconnected.
 	out.setFinalDeadline()

@@ -36,8 +36,13 @@ func (h *Handler) getWhoami(w http.ResponseWriter, r *http.Request, to target) e
 		groups = append(groups, access.TeamPrefix+team) // No group's name has a colon.
 	}
 	return writeJSON(w, meta, client.Identity{
-		Who: caller.Name, Groups: groups, Expires: caller.Expires.UTC(), Pod: caller.Pod,
-		TokenID: caller.TokenID, Mode: policy.Mode(namespace), Grants: policy.GrantsFor(caller, namespace),
+		Who:     caller.Name,
+		Groups:  groups,
+		Expires: caller.Expires.UTC(),
+		Pod:     caller.Pod,
+		TokenID: caller.TokenID,
+		Mode:    policy.Mode(namespace),
+		Grants:  policy.GrantsFor(caller, namespace),
 		Warning: identity.Warning(caller),
 	})
 }
@@ -119,7 +124,8 @@ func (h *Handler) postCanI(w http.ResponseWriter, r *http.Request, to target) er
 
 // explainPermission says whether a policy gives a caller a permission, and why.
 func explainPermission(policy *access.Policy, caller access.Caller, need access.Need) client.Permission {
-	d, who := policy.DecideFor(caller, need), caller.Name
+	d := policy.DecideFor(caller, need)
+	who := caller.Name
 	result := client.Permission{
 		Allowed: d.Allowed,
 		Who:     who,

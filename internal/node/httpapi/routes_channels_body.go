@@ -1,0 +1,195 @@
+package httpapi
+
+import (
+	"math"
+	"time"
+
+	"github.com/conclave-dev/conclave/internal/node/gate"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// This file converts channels to and from the JSON of /v1/channels. A channel serves its readers a stable
+// release, a named copy of some keys. Its policy says how a rollout moves the readers to the next release.
+
+// policyBody is a config.ChannelPolicy. In a request, an omitted field has its default.
+type policyBody struct {
+	Prefix           string   `json:"prefix"`
+	Steps            []string `json:"steps"`
+	BakeMillis       *uint64  `json:"bakeMillis"`
+	TimeoutMillis    *uint64  `json:"timeoutMillis"`
+	SilenceMillis    *uint64  `json:"silenceMillis"`
+	TolerancePercent *uint64  `json:"tolerancePercent"`
+	Checks           []string `json:"checks"`
+	Reporters        []string `json:"reporters"`
+	Approvers        []string `json:"approvers"`
+	// Layers keeps its stored value if a request omits it. Clients of 0.5.0 don't know the field, and would
+	// otherwise remove the layers with every update.
+	Layers []string `json:"layers,omitempty"`
+}
+
+// channelBody is a channel in a response. client.Channel documents the fields.
+type channelBody struct {
+	Name     string     `json:"name"`
+	Revision uint64     `json:"revision"`
+	Policy   policyBody `json:"policy"`
+	// Stable and Previous are names of releases.
+	Stable      string `json:"stable,omitempty"`
+	Previous    string `json:"previous,omitempty"`
+	StableSince uint64 `json:"stableSince,omitempty"`
+	// Held, unless empty, is the reason why the channel serves no release.
+	Held    string       `json:"held,omitempty"`
+	Rollout *rolloutBody `json:"rollout,omitempty"`
+	// Withdrawn is set only if the request has withdrawn=1.
+	Withdrawn *gate.Withdrawn `json:"withdrawn,omitempty"`
+}
+
+// rolloutBody is a channel's running or last rollout. client.Rollout documents the fields.
+type rolloutBody struct {
+	ID      uint64 `json:"id"`
+	State   string `json:"state"`
+	Release string `json:"release"`
+	// ReleaseRevision is omitted once the release is deleted.
+	ReleaseRevision uint64   `json:"releaseRevision,omitempty"`
+	Started         string   `json:"started"`
+	Ended           string   `json:"ended,omitempty"`
+	By              string   `json:"by,omitempty"`
+	Step            uint64   `json:"step"`
+	Steps           []string `json:"steps"`
+	First           string   `json:"first,omitempty"`
+	Expected        uint64   `json:"expected"`
+	Reason          string   `json:"reason,omitempty"`
+	EndedBy         string   `json:"endedBy,omitempty"`
+	Halted          string   `json:"halted,omitempty"`
+	Message         string   `json:"message,omitempty"`
+	Now             bool     `json:"now,omitempty"`
+	AwaitsApproval  bool     `json:"awaitsApproval,omitempty"`
+	ApprovedBy      string   `json:"approvedBy,omitempty"`
+	Approved        string   `json:"approved,omitempty"`
+	// These describe withdrawals and retries. They come from config.Attempt.
+	Cause            config.WithdrawalCause `json:"cause,omitempty"`
+	Retry            config.RetryKind       `json:"retry,omitempty"`
+	ScheduledRetries uint64                 `json:"scheduledRetries,omitempty"`
+	Accepted         bool                   `json:"accepted,omitempty"`
+	Shared           bool                   `json:"shared,omitempty"`
+	// Only getChannel sets these.
+	CannotApprove string            `json:"cannotApprove,omitempty"`
+	Progress      *rollout.Progress `json:"progress,omitempty"`
+}
+
+// policy converts the body to a validated policy, with defaults for the omitted fields.
+func (b *policyBody) policy() (config.ChannelPolicy, error) {
+	p := config.DefaultChannelPolicy(b.Prefix)
+	p.Checks = b.Checks
+	p.Reporters = b.Reporters
+	p.Approvers = b.Approvers
+	p.Layers = b.Layers
+	if b.Steps != nil {
+		// The body's steps replace the default steps.
+		p.Steps = nil
+	}
+	for _, text := range b.Steps {
+		step, err := config.ParseStep(text)
+		if err != nil {
+			return p, err
+		}
+		p.Steps = append(p.Steps, step)
+	}
+	p.Bake = millisOr(b.BakeMillis, p.Bake)
+	p.Timeout = millisOr(b.TimeoutMillis, p.Timeout)
+	p.Silence = millisOr(b.SilenceMillis, p.Silence)
+	if b.TolerancePercent != nil {
+		p.TolerancePercent = *b.TolerancePercent
+	}
+	return p, p.Check()
+}
+
+// millisOr converts an optional number of milliseconds to a duration. It returns fallback if millis is nil.
+func millisOr(millis *uint64, fallback time.Duration) time.Duration {
+	if millis == nil {
+		return fallback
+	}
+	const maxMillis = math.MaxInt64 / 1_000_000 // More would overflow as nanoseconds.
+	return time.Duration(min(*millis, maxMillis)) * time.Millisecond
+}
+
+// describeChannel converts a channel to its response body.
+func describeChannel(view *config.View, namespace string, c *config.Channel) channelBody {
+	return channelBody{
+		Name:        c.Name,
+		Revision:    c.Revision,
+		Stable:      c.Stable.Name,
+		StableSince: c.StableSince,
+		Previous:    c.Previous.Name,
+		Held:        c.Held,
+		Policy:      describePolicy(&c.Policy),
+		Rollout:     describeRollout(view, namespace, c),
+	}
+}
+
+// describePolicy converts a policy to its response body. It copies lists onto empty slices, so that they
+// are encoded as [] and not as null.
+func describePolicy(p *config.ChannelPolicy) policyBody {
+	millis := func(d time.Duration) *uint64 { return new(uint64(d.Milliseconds())) }
+	return policyBody{
+		Prefix:           p.Prefix,
+		Layers:           p.Layers,
+		Steps:            stepNames(p.Steps),
+		BakeMillis:       millis(p.Bake),
+		TimeoutMillis:    millis(p.Timeout),
+		SilenceMillis:    millis(p.Silence),
+		TolerancePercent: &p.TolerancePercent,
+		Checks:           append([]string{}, p.Checks...),
+		Reporters:        append([]string{}, p.Reporters...),
+		Approvers:        append([]string{}, p.Approvers...),
+	}
+}
+
+// describeRollout converts a channel's running or last rollout to its response body. It returns nil if there is none.
+func describeRollout(view *config.View, namespace string, c *config.Channel) *rolloutBody {
+	r := &c.Rollout
+	if r.State == config.RolloutNone {
+		return nil
+	}
+	body := &rolloutBody{
+		ID:               r.Start,
+		State:            r.State.String(),
+		Release:          r.Release.Name,
+		Started:          formatMillis(r.StartMillis),
+		By:               r.Starter,
+		Step:             r.Step,
+		First:            r.First,
+		Expected:         r.Expected,
+		Reason:           r.Reason,
+		Message:          r.Message,
+		Now:              r.Now,
+		AwaitsApproval:   c.AwaitsApproval(),
+		ApprovedBy:       r.ApprovedBy,
+		Steps:            stepNames(c.Steps()),
+		EndedBy:          c.Fleet.EndedBy,
+		Halted:           c.Fleet.Halted,
+		Cause:            c.Attempt.Cause,
+		Retry:            c.Attempt.Retry,
+		ScheduledRetries: c.Attempt.ScheduledRetries,
+		Accepted:         c.Attempt.Accepted,
+		Shared:           c.Attempt.Shared,
+	}
+	if r.ApprovedBy != "" {
+		body.Approved = formatMillis(r.ApprovedMillis)
+	}
+	if r.State != config.RolloutRunning {
+		body.Ended = formatMillis(r.EndMillis)
+	}
+	// A deleted release's name can be reused, so compare the whole reference.
+	if release, err := view.Release(namespace, r.Release.Name); err == nil && release.Ref() == r.Release {
+		body.ReleaseRevision = release.Revision
+	}
+	return body
+}
+
+func stepNames(steps []config.Step) (names []string) {
+	for _, step := range steps {
+		names = append(names, step.String())
+	}
+	return names
+}

@@ -26,6 +26,14 @@ type certificateResult struct {
 	validUntil time.Time
 }
 
+// isValid reports whether a cached result still holds: the CAs are the same, and the result hasn't expired.
+func (r *certificateResult) isValid(t *trust, now time.Time) bool {
+	if r.userCAs != t.userCAs || r.adminCAs != t.adminCAs {
+		return false
+	}
+	return r.validUntil.IsZero() || now.Before(r.validUntil)
+}
+
 // identifyCertificate returns the holder of a client certificate. It caches the result in the connection, which
 // may be nil.
 func (a *Authenticator) identifyCertificate(
@@ -35,9 +43,7 @@ func (a *Authenticator) identifyCertificate(
 		return a.verifyCertificate(t, chain, now)
 	}
 	result := c.certificate.Load()
-	// Verify again if there is no cached result, the CAs have changed, or the result has expired.
-	if result == nil || result.userCAs != t.userCAs || result.adminCAs != t.adminCAs ||
-		(!result.validUntil.IsZero() && !now.Before(result.validUntil)) {
+	if result == nil || !result.isValid(t, now) {
 		result = &certificateResult{userCAs: t.userCAs, adminCAs: t.adminCAs}
 		result.caller, result.err = a.verifyCertificate(t, chain, now)
 		result.validUntil = result.caller.Expires
@@ -70,9 +76,12 @@ func (a *Authenticator) verifyCertificate(t *trust, chain []*x509.Certificate, n
 		Issued:  leaf.NotBefore,
 	}
 	// Only the admin CAs may issue an admin's certificate. A user's may come from either set.
-	roots, flag := []*x509.CertPool{t.adminCAs}, "--ops-tls"
+	roots := []*x509.CertPool{t.adminCAs}
+	flag := "--ops-tls"
 	if id.Role == pki.RoleUser {
-		caller.Name, roots, flag = "user:"+id.Name, append(roots, t.userCAs), "--client-tls"
+		caller.Name = "user:" + id.Name
+		roots = append(roots, t.userCAs)
+		flag = "--client-tls"
 		if access.CheckSubject(caller.Name) != nil {
 			return anonymous, fail(Malformed, "a user's name starts with a letter or digit and has at most 253 bytes; reissue the certificate")
 		}
@@ -98,8 +107,10 @@ func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, now time.Time)
 		intermediates.AddCert(c)
 	}
 	verified, err := chain[0].Verify(x509.VerifyOptions{
-		Roots: roots, Intermediates: intermediates, CurrentTime: now,
-		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
+		Roots:         roots,
+		Intermediates: intermediates,
+		CurrentTime:   now,
+		KeyUsages:     []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
 	})
 	if err != nil {
 		return time.Time{}, err

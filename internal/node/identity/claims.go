@@ -63,10 +63,10 @@ func teamsOf(claims map[string]any, claim string) (access.Teams, *Error) {
 	sources, _ := claims["_claim_names"].(map[string]any)
 	value := claimAt(claims, claim)
 	list, isList := value.([]any)
+	// For a person with many groups, a provider may omit the list and only point to it, with _claim_names or hasgroups.
+	pointsElsewhere := sources[claim] != nil || (claim == "groups" && claims["hasgroups"] != nil)
 	switch {
-	// For a person with many groups, a provider may omit the list and only point to it, with _claim_names or
-	// hasgroups.
-	case value == nil && (sources[claim] != nil || (claim == "groups" && claims["hasgroups"] != nil)):
+	case value == nil && pointsElsewhere:
 		return access.Teams{}, fail(Groups, "the ID token names a source instead of listing the claim %s; filter the groups at the provider", claim)
 	case len(list) > maxTeams:
 		return access.Teams{}, fail(Groups, "the ID token lists %d groups and the limit is %d; filter the groups at the provider",

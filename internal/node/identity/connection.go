@@ -43,9 +43,10 @@ func (c *connection) hash(header, token string) [32]byte {
 	if c == nil || len(header) > maxCachedHeaderBytes {
 		return sha256.Sum256([]byte(token))
 	}
-	tag, last := maphash.String(tagSeed, token), c.lastToken.Load()
+	tag := maphash.String(tagSeed, token)
+	last := c.lastToken.Load()
 	if last == nil || last.tag != tag || last.token != token {
-		last = &hashedToken{tag, token, sha256.Sum256([]byte(token))}
+		last = &hashedToken{tag: tag, token: token, sum: sha256.Sum256([]byte(token))}
 		c.lastToken.Store(last)
 	}
 	return last.sum

@@ -80,10 +80,11 @@ func parseKeys(raw []byte) (*loadedFile, error) {
 		return nil, describeDecodeError(raw, err)
 	}
 	s.ignoredFields = unknownFields(raw)
-	// An unknown field may be a misspelling that explains the error, so name the first one.
-	if err := checkFile(&s.file); err != nil && len(s.ignoredFields) > 0 {
-		return nil, fmt.Errorf("%w; the field %s", err, s.ignoredFields[0])
-	} else if err != nil {
+	if err := checkFile(&s.file); err != nil {
+		if len(s.ignoredFields) > 0 {
+			// An unknown field may be a misspelling that explains the error, so name the first one.
+			return nil, fmt.Errorf("%w; the field %s", err, s.ignoredFields[0])
+		}
 		return nil, err
 	}
 	s.file.TokenLifetimeMaxSeconds = cmp.Or(s.file.TokenLifetimeMaxSeconds, defaultLifetimeSeconds)
@@ -115,14 +116,17 @@ func indexKeys(keys []json.RawMessage) (byID map[string]publicKey, skipped []str
 // other issuer accepts the keys that no issuer lists. For example, with the keys k1 and k2, if issuer A lists k1
 // and B lists none, then k1 signs only for A, and k2 only for B.
 func (s *loadedFile) signsFor(id, issuer string) bool {
-	listedByOther, issuerListsNone := false, false
-	for _, i := range s.file.Issuers {
-		listsKey := slices.Contains(i.KeyIDs, id)
-		if listsKey && i.Name == issuer {
+	var listedByOther, issuerListsNone bool
+	for _, entry := range s.file.Issuers {
+		listsKey := slices.Contains(entry.KeyIDs, id)
+		switch {
+		case listsKey && entry.Name == issuer:
 			return true
+		case listsKey:
+			listedByOther = true
+		case entry.Name == issuer && len(entry.KeyIDs) == 0:
+			issuerListsNone = true
 		}
-		listedByOther = listedByOther || listsKey
-		issuerListsNone = issuerListsNone || (i.Name == issuer && len(i.KeyIDs) == 0)
 	}
 	return issuerListsNone && !listedByOther
 }
@@ -144,18 +148,22 @@ func checkFile(f *admin.IdentityFile) error {
 			return fmt.Errorf("oidc: %w", err)
 		}
 	}
+	hasIssuer := func(name string) bool {
+		return slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == name })
+	}
+	hasOnlyOIDC := f.OIDC != nil && len(f.Issuers) == 0
+	keysLackIssuer := len(f.Issuers) == 0 && len(f.Keys) > 0
 	switch {
-	case f.OIDC != nil && slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == f.OIDC.Issuer }):
+	case f.OIDC != nil && hasIssuer(f.OIDC.Issuer):
 		return errors.New("oidc: issuer is also in issuers; people and ServiceAccounts need different issuers")
-	case f.Audience == "" && (f.OIDC == nil || len(f.Issuers) > 0):
+	case f.Audience == "" && !hasOnlyOIDC:
 		return errors.New("audience is required, unless the file has only oidc")
-	case len(f.Issuers) == 0 && len(f.Keys) > 0,
-		slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == "" }):
+	case keysLackIssuer || hasIssuer(""):
 		return errors.New(`issuers needs entries like {"name": "https://kubernetes.default.svc"}`)
 	case len(f.Issuers) > maxIssuers || len(f.Keys) > maxKeys:
 		return fmt.Errorf("%d issuers and %d keys; the limits are %d and %d",
 			len(f.Issuers), len(f.Keys), maxIssuers, maxKeys)
-	case slices.ContainsFunc(f.Issuers, func(i admin.Issuer) bool { return i.Name == f.Audience }):
+	case hasIssuer(f.Audience):
 		return errors.New("audience equals an issuer, which would admit tokens for the API server; use the Service's name")
 	case f.TokenLifetimeMaxSeconds < 0:
 		return errors.New("tokenLifetimeMaxSeconds must be positive")

@@ -3,7 +3,6 @@ package identity
 import (
 	"cmp"
 	"encoding/hex"
-	"slices"
 	"strings"
 	"time"
 
@@ -29,7 +28,8 @@ func (a *Authenticator) identifyPerson(p *provider, token *signedToken, now time
 	if authErr != nil {
 		return anonymous, authErr
 	}
-	state, id := p.state.Load(), token.keyID()
+	state := p.state.Load()
+	id := token.keyID()
 	if state.keys.byID[id] == nil {
 		state = p.fetchOnDemand(now)
 	}
@@ -54,24 +54,30 @@ func checkIDToken(token *signedToken, config *admin.OIDC, now time.Time) (access
 	var allClaims map[string]any
 	err := token.parsed.UnsafeClaimsWithoutVerification(&allClaims)
 	kind, _ := token.parsed.Headers[0].ExtraHeaders[jose.HeaderType].(string)
+
+	// azp names the client to which the token was issued. It is required if there are several audiences.
 	party, hasParty := allClaims["azp"]
+	mustCheckParty := hasParty || len(c.Audience) > 1
+	hasRequiredClaims := c.Subject != "" && c.Expiry != nil && c.IssuedAt != nil
+	// The provider signs other JWTs too: a logout token has the claim events, and an access token may have a
+	// type such as at+jwt.
+	isOtherJWT := allClaims["events"] != nil || strings.HasSuffix(strings.ToLower(kind), "+jwt")
 	switch {
 	case !c.Audience.Contains(config.ClientID):
 		return anonymous, fail(Audience, "the token's audience is %.200q; send an ID token for the client %q",
 			strings.Join(c.Audience, ","), config.ClientID)
-	// azp names the client to which the token was issued. It is required if there are several audiences.
-	case (hasParty || len(c.Audience) > 1) && party != config.ClientID:
+	case mustCheckParty && party != config.ClientID:
 		return anonymous, fail(Audience, "the token's claim azp doesn't name the client %q; %s", config.ClientID, signInAgain)
-	// Refuse the provider's other JWTs: a logout token has the claim events, and an access token may have a type
-	// such as at+jwt.
-	case err != nil || c.Subject == "" || c.Expiry == nil || c.IssuedAt == nil ||
-		allClaims["events"] != nil || strings.HasSuffix(strings.ToLower(kind), "+jwt"):
+	case err != nil || !hasRequiredClaims || isOtherJWT:
 		return anonymous, fail(Malformed, "the token is not an ID token with sub, exp and iat; send the provider's id_token, not its access token")
 	}
 	issued, expires := c.IssuedAt.Time().UTC(), c.Expiry.Time().UTC()
 	// The token is valid from the later of iat (issued at) and nbf (not before). Revocations and the lifetime
 	// limit both go by iat, so a token with a future iat would escape them.
-	start := slices.MaxFunc([]time.Time{issued, c.NotBefore.Time()}, time.Time.Compare)
+	start := issued
+	if notBefore := c.NotBefore.Time(); notBefore.After(start) {
+		start = notBefore
+	}
 	switch {
 	case expires.Sub(issued) > maxIDTokenSeconds*time.Second:
 		return anonymous, fail(Lifetime, "the ID token's lifetime is %.0f seconds and the limit is %d; shorten it at the provider",

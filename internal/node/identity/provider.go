@@ -99,8 +99,9 @@ func (p *provider) fetchOnDemand(now time.Time) *providerState {
 	}
 	fetching := p.fetching
 	p.mu.Unlock()
+	waiters := p.waiters.Add(1)
 	defer p.waiters.Add(-1)
-	if p.waiters.Add(1) <= maxFetchWaiters && fetching != nil {
+	if waiters <= maxFetchWaiters && fetching != nil {
 		select {
 		case <-fetching:
 		case <-time.After(fetchWaitTimeout):
@@ -112,7 +113,8 @@ func (p *provider) fetchOnDemand(now time.Time) *providerState {
 // startFetch runs refresh in the background. The caller must hold mu.
 func (p *provider) startFetch(now time.Time) {
 	done := make(chan struct{})
-	p.fetching, p.lastFetch = done, now
+	p.fetching = done
+	p.lastFetch = now
 	go func() {
 		p.refresh()
 		p.mu.Lock()
@@ -196,11 +198,7 @@ func (a *Authenticator) Login() Login {
 	}
 	scopes := slices.Clone(p.config.Scopes)
 	if len(scopes) == 0 {
-		scopes = slices.DeleteFunc([]string{"email", "profile", "groups", "offline_access"}, func(scope string) bool {
-			// Drop the scopes that the provider doesn't list. If it lists none, drop only groups, which isn't a
-			// standard scope.
-			return !slices.Contains(d.Scopes, scope) && (len(d.Scopes) > 0 || scope == "groups")
-		})
+		scopes = defaultScopes(d.Scopes)
 	}
 	if !slices.Contains(scopes, "openid") {
 		scopes = slices.Insert(scopes, 0, "openid")
@@ -212,6 +210,16 @@ func (a *Authenticator) Login() Login {
 		AuthorizationEndpoint: d.Authorization,
 		TokenEndpoint:         d.Token,
 	}
+}
+
+// defaultScopes returns the scopes that clients request if the identity file names none. supported is the
+// provider's own list.
+func defaultScopes(supported []string) []string {
+	if len(supported) == 0 {
+		return []string{"email", "profile", "offline_access"} // groups isn't a standard scope.
+	}
+	wanted := []string{"email", "profile", "groups", "offline_access"}
+	return slices.DeleteFunc(wanted, func(scope string) bool { return !slices.Contains(supported, scope) })
 }
 
 // TokenOrigin returns the origin at which a browser gets tokens, or "" without a provider. It never waits.

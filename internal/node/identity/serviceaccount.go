@@ -82,12 +82,17 @@ func (c *claims) check(f *admin.IdentityFile, now time.Time) (access.Caller, *Er
 	}
 	k := &c.Kubernetes
 	caller := access.Caller{
-		Name: "serviceaccount:" + k.Namespace + "/" + k.Account.Name, TokenID: c.ID,
-		UID: k.Account.UID, Pod: k.Pod.Name, PodUID: k.Pod.UID,
-		Issued: c.IssuedAt.Time().UTC(), Expires: c.Expiry.Time().Add(leeway).UTC(),
+		Name:    "serviceaccount:" + k.Namespace + "/" + k.Account.Name,
+		TokenID: c.ID,
+		UID:     k.Account.UID,
+		Pod:     k.Pod.Name,
+		PodUID:  k.Pod.UID,
+		Issued:  c.IssuedAt.Time().UTC(),
+		Expires: c.Expiry.Time().Add(leeway).UTC(),
 	}
-	if c.Subject != "system:serviceaccount:"+k.Namespace+":"+k.Account.Name || access.CheckSubject(caller.Name) != nil ||
-		max(len(c.ID), len(caller.UID), len(caller.Pod), len(caller.PodUID)) > maxClaimBytes {
+	subjectMatches := c.Subject == "system:serviceaccount:"+k.Namespace+":"+k.Account.Name
+	longestClaim := max(len(c.ID), len(caller.UID), len(caller.Pod), len(caller.PodUID))
+	if !subjectMatches || access.CheckSubject(caller.Name) != nil || longestClaim > maxClaimBytes {
 		return anonymous, fail(Malformed, "the token's claims don't describe a ServiceAccount; send a projected ServiceAccount token")
 	}
 	if until := f.Issuers[at].Until; !until.IsZero() && until.Before(caller.Expires) {

@@ -61,7 +61,8 @@ func (a *Authenticator) Changed() <-chan struct{} { return a.trust.Load().change
 func (a *Authenticator) Reload() {
 	a.reloadMu.Lock()
 	defer a.reloadMu.Unlock()
-	o, old := &a.options, a.trust.Load()
+	o := &a.options
+	old := a.trust.Load()
 	next := &trust{
 		keys:     old.keys,
 		provider: old.provider,
@@ -75,7 +76,8 @@ func (a *Authenticator) Reload() {
 			logUnusable(o.Logger, next.keysError, old.keys)
 		}
 	} else if keys != old.keys {
-		next.keys, next.provider = keys, a.providerFor(keys.file.OIDC, old.provider)
+		next.keys = keys
+		next.provider = a.providerFor(keys.file.OIDC, old.provider)
 		logLoaded(o.Logger, keys)
 	}
 	var err error
@@ -163,8 +165,10 @@ type Status struct {
 func (a *Authenticator) Status() Status {
 	t := a.trust.Load()
 	s := Status{
-		KeyIDs: slices.Sorted(maps.Keys(t.keys.byID)), FileError: t.keysError,
-		CachedTokens: t.keys.cache.len(), Verifications: a.verifications.Load(),
+		KeyIDs:        slices.Sorted(maps.Keys(t.keys.byID)),
+		FileError:     t.keysError,
+		CachedTokens:  t.keys.cache.len(),
+		Verifications: a.verifications.Load(),
 	}
 	if p := t.provider; p != nil {
 		state := p.state.Load()

@@ -65,11 +65,17 @@ func (p *Provider) Trust(file *admin.IdentityFile) { file.OIDC = &p.Config }
 
 // Token returns a one-hour ID token for a verified address and its groups.
 func (p *Provider) Token(email string, groups []string, edits ...func(claims map[string]any)) string {
-	// Start from a ServiceAccount token. The first edit turns its claims into an ID token's.
-	return p.Signer.Load().Token("", append([]func(map[string]any){func(c map[string]any) {
-		delete(c, "kubernetes.io")
-		delete(c, "nbf")
-		c["iss"], c["aud"], c["sub"], c["email"], c["email_verified"], c["groups"] =
-			p.Config.Issuer, ClientID, "id-"+email, email, true, groups
-	}}, edits...)...)
+	// The signer starts from a ServiceAccount token. This first edit turns its claims into an ID token's.
+	toIDToken := func(claims map[string]any) {
+		delete(claims, "kubernetes.io")
+		delete(claims, "nbf")
+		claims["iss"] = p.Config.Issuer
+		claims["aud"] = ClientID
+		claims["sub"] = "id-" + email
+		claims["email"] = email
+		claims["email_verified"] = true
+		claims["groups"] = groups
+	}
+	allEdits := append([]func(map[string]any){toIDToken}, edits...)
+	return p.Signer.Load().Token("", allEdits...)
 }

@@ -62,9 +62,13 @@ var (
 // New returns a cache of at most limit bytes. Each render holds one unit of parsers.
 func New(workspace *document.Workspace, parsers *semaphore.Weighted, limit int64) *Cache {
 	return &Cache{
-		Compressors: newCompressors(), limit: limit - maxCompressors*compressorBytes,
-		workspace: workspace, parsers: parsers, listings: semaphore.NewWeighted(maxListings), byKey: map[Key]*Document{},
-		senders: map[*sender]struct{}{},
+		Compressors: newCompressors(),
+		limit:       limit - maxCompressors*compressorBytes,
+		workspace:   workspace,
+		parsers:     parsers,
+		listings:    semaphore.NewWeighted(maxListings),
+		byKey:       map[Key]*Document{},
+		senders:     map[*sender]struct{}{},
 	}
 }
 
@@ -97,33 +101,39 @@ func (c *Cache) Get(
 	if err != nil {
 		return nil, err
 	}
-	select {
-	case <-doc.done:
-		err = doc.err
-	default:
-		requestCtx := ctx
-		ctx, cancel := context.WithDeadline(ctx, deadline)
-		defer cancel()
-		if isNew {
-			c.build(ctx, doc, renderJob{view, requestCtx.Done()})
-		} else {
-			select {
-			case <-doc.done:
-			case <-ctx.Done():
-				doc.Release()
-				return nil, ErrBusy
-			}
-		}
-		// ErrAbandoned asks for a retry, but this request has no time left for one.
-		if err = doc.err; errors.Is(err, ErrAbandoned) && ctx.Err() != nil {
-			err = ErrBusy
-		}
-	}
-	if err != nil {
+	if err := c.buildOrWait(ctx, deadline, doc, view, isNew); err != nil {
 		doc.Release()
 		return nil, err
 	}
 	return doc, nil
+}
+
+// buildOrWait builds a new document, or waits until deadline for the request that builds it. It returns the
+// render's error.
+func (c *Cache) buildOrWait(
+	requestCtx context.Context, deadline time.Time, doc *Document, view *config.View, isNew bool,
+) error {
+	select {
+	case <-doc.done:
+		return doc.err // A finished document needs no timer.
+	default:
+	}
+
+	ctx, cancel := context.WithDeadline(requestCtx, deadline)
+	defer cancel()
+	if isNew {
+		c.build(ctx, doc, renderJob{view: view, canceled: requestCtx.Done()})
+	} else {
+		select {
+		case <-doc.done:
+		case <-ctx.Done():
+			return ErrBusy
+		}
+	}
+	if errors.Is(doc.err, ErrAbandoned) && ctx.Err() != nil {
+		return ErrBusy // ErrAbandoned asks for a retry, but this request has no time left for one.
+	}
+	return doc.err
 }
 
 // acquire returns the cached document, or a new one that the caller must build.
@@ -137,13 +147,21 @@ func (c *Cache) acquire(key Key, generation, revision uint64) (doc *Document, is
 		return doc, false, nil
 	}
 	// Copy the strings. As substrings, they would keep the whole request line in memory.
-	key.Namespace, key.Layers = strings.Clone(key.Namespace), strings.Clone(key.Layers)
-	key.Files, key.Profile, key.Separator =
-		strings.Clone(key.Files), strings.Clone(key.Profile), strings.Clone(key.Separator)
+	key.Namespace = strings.Clone(key.Namespace)
+	key.Layers = strings.Clone(key.Layers)
+	key.Files = strings.Clone(key.Files)
+	key.Profile = strings.Clone(key.Profile)
+	key.Separator = strings.Clone(key.Separator)
 	key.Format = config.RenderFormat(strings.Clone(string(key.Format)))
 	doc = &Document{
-		cache: c, key: key, prefixes: strings.Split(key.Layers, LayerSeparator), sourceKeys: key.Sources(),
-		generation: generation, Revision: revision, done: make(chan struct{}), users: 1,
+		cache:      c,
+		key:        key,
+		prefixes:   strings.Split(key.Layers, LayerSeparator),
+		sourceKeys: key.Sources(),
+		generation: generation,
+		Revision:   revision,
+		done:       make(chan struct{}),
+		users:      1,
 	}
 	doc.checkedRevision.Store(revision)
 	if !c.reserveLocked(doc, key.emptyBytes(doc.sourceKeys)) {

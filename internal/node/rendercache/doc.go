@@ -5,7 +5,8 @@
 // It checks no permissions. Package gate calls [Cache.Get] with a view that the caller may read.
 //
 //	cache.go     lookup, memory accounting and eviction
-//	document.go  a document's key, how it is built, and when it is outdated
+//	document.go  a document's key, and when it is outdated
+//	build.go     rendering a document after a cache miss
 //	send.go      sending a document, and aborting stalled readers when memory is needed
 //	files.go     documents that are made of named keys instead of prefixes
 //	gzip.go      the shared compressors, and the ETags of compressed documents

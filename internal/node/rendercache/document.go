@@ -3,20 +3,11 @@ package rendercache
 import (
 	"bytes"
 	"container/list"
-	"context"
-	"crypto/sha256"
-	"errors"
-	"fmt"
-	"slices"
 	"strconv"
-	"strings"
 	"sync"
 	"sync/atomic"
-	"unicode/utf8"
 
-	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // Key identifies a document in the cache.
@@ -105,7 +96,7 @@ type Encoded struct {
 }
 
 func newEncoded(body []byte, tag string, encoding []string) Encoded {
-	return Encoded{body, []string{tag}, []string{strconv.Itoa(len(body))}, encoding}
+	return Encoded{Body: body, Tag: []string{tag}, Length: []string{strconv.Itoa(len(body))}, Encoding: encoding}
 }
 
 // isCurrentAt reports whether the document is current at a revision of the view, or is newer. Accepting a newer
@@ -124,170 +115,12 @@ func (doc *Document) isCurrentAt(view *config.View, revision uint64) bool {
 	if revision <= checked {
 		return true
 	}
-	doc.outdated = doc.outdated || !doc.unchanged(view, checked, revision)
-	if !doc.outdated {
-		doc.checkedRevision.Store(revision)
+	if doc.outdated || !doc.unchanged(view, checked, revision) {
+		doc.outdated = true
+		return false
 	}
-	return !doc.outdated
-}
-
-// renderJob holds the view that a render reads, and a channel that is closed when the render's request ends. A
-// render continues past its deadline, so that a retry finds the result. It stops when its request ends, and
-// another waiting request then starts it again.
-type renderJob struct {
-	view     *config.View
-	canceled <-chan struct{}
-}
-
-// build lists the keys of a new document, renders it and closes doc.done. An error stays cached like a result,
-// unless it is temporary: then the document is dropped, so that the next request tries again.
-func (c *Cache) build(ctx context.Context, doc *Document, job renderJob) {
-	// If the render panics, the waiting requests get this error and retry.
-	doc.err = ErrAbandoned
-	defer func() {
-		if errors.Is(doc.err, ErrAbandoned) || errors.Is(doc.err, config.ErrOverloaded) ||
-			errors.Is(doc.err, config.ErrMemoryFull) {
-			c.drop(doc)
-		}
-		close(doc.done)
-	}()
-	if doc.sourceKeys != nil {
-		doc.err = c.buildFiles(ctx, doc, job)
-		return
-	}
-	references, listBytes, err := c.listEntries(ctx, doc, job.view)
-	if err == nil {
-		err = c.render(ctx, doc, job, func() (layers []document.Layer) {
-			for i, entries := range references {
-				layers = append(layers, config.LayerOf(doc.prefixes[i], entries))
-			}
-			return layers
-		})
-		// Free the memory that listEntries has reserved.
-		c.reserve(doc, -listBytes)
-	}
-	doc.err = err
-}
-
-// listEntries lists the entries of each layer, and sets the document's key counts. It reserves listBytes of the
-// cache's memory for the lists, which the caller must free.
-func (c *Cache) listEntries(ctx context.Context, doc *Document, view *config.View) (
-	layers [][]config.Reference, listBytes int64, err error,
-) {
-	if c.listings.Acquire(ctx, 1) != nil {
-		return nil, 0, ErrAbandoned
-	}
-	defer c.listings.Release(1)
-	var keyCounts []int
-	var countTexts []string
-	count, size := 0, 0
-	for _, prefix := range doc.prefixes {
-		under, err := view.References(doc.key.Namespace, prefix, doc.Revision)
-		if err != nil {
-			return nil, 0, err
-		}
-		var entries []config.Reference
-		for entry := range under {
-			entries = append(entries, entry)
-			count = count + 1
-			size = size + len(entry.Entry().Value)
-			if size > config.MaxRenderBytes || count > maxEntries {
-				return nil, 0, problem.ReplyTooLarge.Because("the prefix holds more than %d bytes or %d keys, with its overlays",
-					config.MaxRenderBytes, maxEntries)
-			}
-		}
-		layers, keyCounts, countTexts =
-			append(layers, entries), append(keyCounts, len(entries)), append(countTexts, strconv.Itoa(len(entries)))
-	}
-	listBytes = entryBytes * int64(count)
-	if err := c.reserveOrShed(ctx, doc, listBytes); err != nil {
-		return nil, 0, err
-	}
-	doc.checking.Lock()
-	defer doc.checking.Unlock()
-	doc.layerKeyCounts, doc.KeyCounts = keyCounts, []string{strings.Join(countTexts, ",")}
-	return layers, listBytes, nil
-}
-
-// render renders the layers, and sets the document's body and headers. The layers may take much memory, so they
-// are passed as a function, which is called only once the semaphore c.parsers has admitted the render.
-func (c *Cache) render(ctx context.Context, doc *Document, job renderJob, layers func() []document.Layer) error {
-	if c.parsers.Acquire(ctx, 1) != nil {
-		return ErrAbandoned
-	}
-	defer c.parsers.Release(1)
-	c.renderCount.Add(1)
-	workspace := &document.Workspace{Reserve: c.reserveUntil(job.canceled)}
-	if c.Schemas != nil && doc.key.schemaRevision != 0 {
-		workspace.Schemas = c.Schemas(job.view, doc.key.Namespace)
-	}
-	loadedLayers := layers()
-	result, err := doc.key.runRenderer(workspace, loadedLayers)
-	if errors.Is(err, config.ErrTooLarge) {
-		return problem.ReplyTooLarge.Because("%v", err)
-	} else if err != nil {
-		return err
-	}
-	// Warnings that don't fit into the headers are cut from the end, so the order matters. A schema violation
-	// stays first, and the warnings of missing or emptied layers come next.
-	insertAt := 0
-	if result.BreaksSchema {
-		insertAt = 1
-	}
-	result.Warnings = slices.Insert(result.Warnings, insertAt, doc.layerWarnings(job.view, loadedLayers)...)
-	size := cap(result.Bytes) + len(strings.Join(doc.Sources, "")) + len(strings.Join(result.Warnings, ""))
-	if err := c.reserveOrShed(ctx, doc, int64(size)); err != nil {
-		return err
-	}
-	doc.Type, doc.BreaksSchema = []string{strings.Clone(result.MediaType)}, result.BreaksSchema
-	doc.Warnings = truncateWarnings(result.Warnings, maxListedBytes-len(strings.Join(doc.Sources, "")))
-	// The ETag is the first 16 bytes of a SHA-256.
-	sum := sha256.New()
-	if doc.Sources != nil { // A reader must learn that a source is gone, even if the bytes stay.
-		_, _ = fmt.Fprintf(sum, "%q%q", doc.Sources, doc.Type) // A hash never fails.
-	}
-	sum.Write(result.Bytes)
-	doc.Plain = newEncoded(result.Bytes, fmt.Sprintf(`"%.16x"`, sum.Sum(nil)), nil)
-	// The format env may hold bytes of any encoding, so declare UTF-8 only if the body is valid UTF-8. The body
-	// alone decides that, so the ETag need not cover it.
-	if result.MediaType == document.Env.MediaType() && doc.key.Format == document.Env && utf8.Valid(result.Bytes) {
-		doc.Type[0] += "; charset=utf-8"
-	}
-	return nil
-}
-
-// reserveUntil returns the function with which a render reserves memory for each step. It fails once canceled is
-// closed, which stops the render at its next step.
-func (c *Cache) reserveUntil(canceled <-chan struct{}) document.Reserve {
-	return func(bytes int64) (func(), error) {
-		select {
-		case <-canceled:
-			return nil, ErrAbandoned
-		default:
-		}
-		if c.workspace.Reserve == nil {
-			return func() {}, nil
-		}
-		return c.workspace.Reserve(bytes)
-	}
-}
-
-// runRenderer calls the renderer for the key's kind of document: a tree, the keys under a prefix, or a merged
-// file.
-func (k Key) runRenderer(w *document.Workspace, layers []document.Layer) (document.Result, error) {
-	if k.Format == document.Tree {
-		return w.RenderTree(layers, k.FileOptions())
-	}
-	if k.Files == "" {
-		return w.RenderKeys(layers[0].Parts, document.RenderOptions{
-			Prefix: layers[0].Prefix, Overlays: layers[1:], Format: k.Format, KeepCase: k.KeepCase, Explain: k.Explain,
-		})
-	}
-	var sources []document.Part
-	for _, layer := range layers {
-		sources = append(sources, layer.Parts...)
-	}
-	return w.RenderFile(sources, k.FileOptions())
+	doc.checkedRevision.Store(revision)
+	return true
 }
 
 // Gzipped returns the compressed body, or Plain if memory is short.

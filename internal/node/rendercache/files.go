@@ -61,7 +61,8 @@ func (doc *Document) layerWarnings(view *config.View, layers []document.Layer) [
 
 // truncateWarnings keeps the warnings that fit into maxBytes of headers, and replaces the rest with their count.
 func truncateWarnings(warnings []string, maxBytes int) []string {
-	const header, summary = len("Conclave-Warning: \r\n"), "%d more warnings don't fit into the headers; render fewer keys, or fix the others"
+	const header = len("Conclave-Warning: \r\n")
+	const summary = "%d more warnings don't fit into the headers; render fewer keys, or fix the others"
 	maxBytes -= header + len(summary)
 	for i, warning := range warnings {
 		maxBytes -= header + len(warning)
@@ -124,9 +125,14 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 	}
 	for i, source := range doc.sourceKeys {
 		entry, err := view.GetAt(doc.key.Namespace, source, revision)
-		// The source was deleted, created or modified. Revision 0 stands for a source that was missing.
-		if err != nil || (entry == nil && doc.sourceRevisions[i] != 0) ||
-			(entry != nil && entry.ModRevision != doc.sourceRevisions[i]) {
+		if err != nil {
+			return false
+		}
+		var modRevision uint64 // It stays 0 for a missing source, as in sourceRevisions.
+		if entry != nil {
+			modRevision = entry.ModRevision
+		}
+		if modRevision != doc.sourceRevisions[i] {
 			return false
 		}
 	}
@@ -135,33 +141,41 @@ func (doc *Document) unchanged(view *config.View, since, revision uint64) bool {
 
 // buildFiles reads the sources and renders those that exist.
 func (c *Cache) buildFiles(ctx context.Context, doc *Document, job renderJob) error {
-	layers, revisions := make([]document.Layer, len(doc.prefixes)), make([]uint64, len(doc.sourceKeys))
+	layers := make([]document.Layer, len(doc.prefixes))
+	revisions := make([]uint64, len(doc.sourceKeys))
+	// sourceKeys is ordered by layer, and each layer has the same number of them.
+	sourcesPerLayer := len(doc.sourceKeys) / len(layers)
 	var found, counts []string
 	size := 0
 	for i, source := range doc.sourceKeys {
 		entry, err := job.view.GetAt(doc.key.Namespace, source, doc.Revision)
 		if err != nil {
 			return err
-		} else if entry == nil {
+		}
+		if entry == nil {
 			continue
 		}
-		// sourceKeys is ordered by layer, and each layer has the same number of them.
-		layer := &layers[i/(len(doc.sourceKeys)/len(layers))]
+		layer := &layers[i/sourcesPerLayer]
 		layer.Parts = append(layer.Parts, document.Part{
 			Key: source, MediaType: entry.MediaType, Value: entry.Value, Revision: entry.ModRevision, Author: entry.Author,
 		})
-		revisions[i], found, size = entry.ModRevision, append(found, escapeSource(source)), size+len(entry.Value)
+		revisions[i] = entry.ModRevision
+		found = append(found, escapeSource(source))
+		size += len(entry.Value)
 	}
 	for i := range layers {
-		layers[i].Prefix, counts = doc.prefixes[i], append(counts, strconv.Itoa(len(layers[i].Parts)))
+		layers[i].Prefix = doc.prefixes[i]
+		counts = append(counts, strconv.Itoa(len(layers[i].Parts)))
 	}
 	doc.checking.Lock()
 	doc.sourceRevisions = revisions
 	doc.checking.Unlock()
-	doc.KeyCounts, doc.Absent = []string{strings.Join(counts, ",")}, found == nil
+	doc.KeyCounts = []string{strings.Join(counts, ",")}
+	doc.Absent = found == nil
 	if doc.Absent {
 		return nil
-	} else if size > config.MaxRenderBytes {
+	}
+	if size > config.MaxRenderBytes {
 		return problem.ReplyTooLarge.Because("the sources hold more than %d bytes; use fewer keys or overlays",
 			config.MaxRenderBytes)
 	}

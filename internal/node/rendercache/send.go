@@ -42,7 +42,8 @@ func (doc *Document) Send(w io.Writer, body []byte, abort func()) {
 		_, _ = w.Write(body) // The client may be gone.
 		return
 	}
-	c, s := doc.cache, &sender{doc: doc, abort: abort}
+	c := doc.cache
+	s := &sender{doc: doc, abort: abort}
 	defer func() {
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -50,7 +51,8 @@ func (doc *Document) Send(w io.Writer, body []byte, abort func()) {
 	}()
 	for chunk := range slices.Chunk(body, sendChunkBytes) {
 		c.mu.Lock()
-		s.since, c.senders[s] = time.Now(), struct{}{}
+		s.since = time.Now()
+		c.senders[s] = struct{}{}
 		c.mu.Unlock()
 		if _, err := w.Write(chunk); err != nil {
 			return
@@ -85,7 +87,11 @@ func (c *Cache) reserveOrShed(ctx context.Context, doc *Document, bytes int64) e
 		return fmt.Errorf("%w: the document needs %d KiB, and this member's memory limit for rendered documents is %d KiB; "+
 			"render a smaller prefix, or give the member more memory", config.ErrOverloaded, total>>10, max(c.limit, 0)>>10)
 	}
-	if try := func() bool { return c.reserve(doc, bytes) }; !try() && !c.shedUntil(ctx, bytes, try) {
+	try := func() bool { return c.reserve(doc, bytes) }
+	if try() {
+		return nil
+	}
+	if reserved := c.shedUntil(ctx, bytes, try); !reserved {
 		return errFull
 	}
 	return nil
@@ -94,14 +100,16 @@ func (c *Cache) reserveOrShed(ctx context.Context, doc *Document, bytes int64) e
 // shedUntil aborts stalled readers to free bytes of memory, and reports whether try then succeeds. It waits up
 // to shedTimeout for readers to stall, and for aborted readers to release their documents.
 func (c *Cache) shedUntil(ctx context.Context, bytes int64, try func() bool) bool {
-	if !c.shed(bytes) {
+	if sending := c.shed(bytes); !sending {
 		return try() // No reader holds the memory, so waiting wouldn't help.
 	}
-	for end := time.Now().Add(shedTimeout); ctx.Err() == nil && time.Now().Before(end); c.shed(bytes) {
+	deadline := time.Now().Add(shedTimeout)
+	for ctx.Err() == nil && time.Now().Before(deadline) {
 		time.Sleep(shedPollInterval)
 		if try() {
 			return true
 		}
+		c.shed(bytes)
 	}
 	return false
 }
@@ -113,19 +121,26 @@ func (c *Cache) shed(bytes int64) (sending bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	var stalled []*sender
-	byDocument, now := map[*Document][]*sender{}, time.Now()
+	byDocument := map[*Document][]*sender{}
+	now := time.Now()
 	for s := range c.senders {
 		// Include the readers that are already aborted. Their memory is about to be freed, and counts toward
 		// bytes.
 		if s.abort == nil || now.Sub(s.since) >= stallAfter {
-			stalled, byDocument[s.doc] = append(stalled, s), append(byDocument[s.doc], s)
+			stalled = append(stalled, s)
+			byDocument[s.doc] = append(byDocument[s.doc], s)
 		}
 	}
 	slices.SortFunc(stalled, func(a, b *sender) int { return a.since.Compare(b.since) })
 	c.evictLocked(c.limit - bytes)
 	missing := c.used + bytes - c.limit
 	for _, s := range stalled {
-		if readers := byDocument[s.doc]; missing > 0 && len(readers) == s.doc.users {
+		if missing <= 0 {
+			break
+		}
+		readers := byDocument[s.doc]
+		allUsersStalled := len(readers) == s.doc.users
+		if allUsersStalled {
 			missing -= s.doc.bytes
 			delete(byDocument, s.doc)
 			for _, reader := range readers {

@@ -23,21 +23,21 @@ func (c *checkRunner) last() *decision.Round {
 	return c.finished
 }
 
-// markPosted records that the store's leader has r's results. It stores a copy, because a finished round is read-only.
-func (c *checkRunner) markPosted(r *decision.Round) {
+// markPosted records that the store's leader has the results. It stores a copy, because a finished round is read-only.
+func (c *checkRunner) markPosted(round *decision.Round) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.finished == r {
-		posted := *r
+	if c.finished == round {
+		posted := *round
 		posted.Posted = true
 		c.finished = &posted
 	}
 }
 
-// start runs the round r in the background, and calls done when it ends, after r.Timeout at the latest. r builds
+// start runs a round in the background, and calls done when it ends, after its Timeout at the latest. It builds
 // on previous, for example to count failures in a row. So start does nothing if a newer round has finished
 // since, or is running.
-func (c *checkRunner) start(ctx context.Context, p *prometheus, r, previous *decision.Round, done func()) {
+func (c *checkRunner) start(ctx context.Context, p *prometheus, round, previous *decision.Round, done func()) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.running || c.finished != previous {
@@ -46,24 +46,30 @@ func (c *checkRunner) start(ctx context.Context, p *prometheus, r, previous *dec
 	c.running = true
 	go func() {
 		// The round outlives the reconcile that started it.
-		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), r.Timeout)
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), round.Timeout)
 		defer cancel()
-		answers := make([]decision.QueryResult, len(r.Checks))
-		var queries sync.WaitGroup
-		for i, check := range r.Checks {
-			queries.Go(func() {
-				answers[i] = p.runQuery(ctx, check.Query, r.Readers, time.Time{})
-				// Repeat a failing query for a time before the rollout, to see whether the failure is new.
-				if len(answers[i].Failing) > 0 && !r.Baseline.IsZero() {
-					answers[i].FailedBefore = p.runQuery(ctx, check.Query, r.Readers, r.Baseline).Failing
-				}
-			})
-		}
-		queries.Wait()
-		r.Finish(answers, previous)
+		round.Finish(p.runRound(ctx, round), previous)
 		c.mu.Lock()
-		c.running, c.finished = false, r
+		c.running = false
+		c.finished = round
 		c.mu.Unlock()
 		done()
 	}()
+}
+
+// runRound runs a round's queries concurrently, and returns a result for each check, in order.
+func (p *prometheus) runRound(ctx context.Context, round *decision.Round) []decision.QueryResult {
+	results := make([]decision.QueryResult, len(round.Checks))
+	var queries sync.WaitGroup
+	for i, check := range round.Checks {
+		queries.Go(func() {
+			results[i] = p.runQuery(ctx, check.Query, round.Readers, time.Time{})
+			// Repeat a failing query for a time before the rollout, to see whether the failure is new.
+			if len(results[i].Failing) > 0 && !round.Baseline.IsZero() {
+				results[i].FailedBefore = p.runQuery(ctx, check.Query, round.Readers, round.Baseline).Failing
+			}
+		})
+	}
+	queries.Wait()
+	return results
 }

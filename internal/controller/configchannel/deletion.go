@@ -41,12 +41,12 @@ func finalize(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChan
 	if !controllerutil.ContainsFinalizer(resource, v1.FinalizerChannel) {
 		return "", nil
 	}
-	r := &deletionReconciler{driver: d, Deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
+	r := &deletionReconciler{driver: d, deletion: decision.Deletion{Resource: resource, Now: time.Now()}}
 	err := r.deleteIfDue(ctx)
-	r.Failure = decision.ConditionReason(configsync.Explain(err))
-	outcome, condition := r.Outcome()
+	r.deletion.Failure = decision.ConditionReason(configsync.Explain(err))
+	outcome, condition := r.deletion.Outcome()
 	if outcome == decision.Undecided {
-		d.Enqueue(client.ObjectKeyFromObject(resource), min(d.Period/2, time.Until(r.Deadline())))
+		d.Enqueue(client.ObjectKeyFromObject(resource), min(d.Period/2, time.Until(r.deletion.Deadline())))
 		after := resource.DeepCopy()
 		return condition.Reason, d.Report(ctx, resource, after, &after.Status.SyncStatus, truncateMessage(condition))
 	}
@@ -60,9 +60,10 @@ func finalize(ctx context.Context, d *configsync.Driver, resource *v1.ConfigChan
 
 // deletionReconciler holds the state of one call of finalize.
 type deletionReconciler struct {
-	decision.Deletion
-	driver *configsync.Driver
-	store  *configsync.Store
+	// deletion is what has been read so far. Its method Outcome decides.
+	deletion decision.Deletion
+	driver   *configsync.Driver
+	store    *configsync.Store
 }
 
 // deleteIfDue reads the current state, and deletes the channel and its releases if the outcome is
@@ -75,40 +76,43 @@ func (r *deletionReconciler) deleteIfDue(ctx context.Context) error {
 		if err := r.observe(ctx, list); err != nil {
 			return err
 		}
-		if outcome, _ := r.Outcome(); outcome != decision.Deleted {
+		if outcome, _ := r.deletion.Outcome(); outcome != decision.Deleted {
 			return nil
 		}
 	}
-	s, prefix := r.store, r.Resource.Spec.Prefix
-	if r.Channel != nil {
-		unchanged := store.ChannelWriteOptions{Prefix: prefix, IfRevision: r.Channel.Revision}
-		if _, err := s.DeleteChannel(ctx, s.Namespace, r.Resource.Name, unchanged); err != nil {
+	s := r.store
+	prefix := r.deletion.Resource.Spec.Prefix
+	if r.deletion.Channel != nil {
+		unchanged := store.ChannelWriteOptions{Prefix: prefix, IfRevision: r.deletion.Channel.Revision}
+		if _, err := s.DeleteChannel(ctx, s.Namespace, r.deletion.Resource.Name, unchanged); err != nil {
 			return err
 		}
 	}
-	releases, err := readReleases(ctx, s, prefix, r.Exports)
+	releases, err := readReleases(ctx, s, prefix, r.deletion.Exports)
 	if err != nil {
 		return err
 	}
-	return deleteReleases(ctx, s, releases.LeftBy(r.Resource))
+	return deleteReleases(ctx, s, releases.LeftBy(r.deletion.Resource))
 }
 
 // observe reads the channel, and the resources and readers that may still use it.
 func (r *deletionReconciler) observe(ctx context.Context, list configsync.Lister) error {
-	s, err := r.driver.Open(ctx, r.Resource, r.Resource.Spec.Namespace)
+	s, err := r.driver.Open(ctx, r.deletion.Resource, r.deletion.Resource.Spec.Namespace)
 	if err != nil {
 		return err
 	}
-	r.store, r.ClusterID = s, s.ClusterID
+	r.store = s
+	r.deletion.ClusterID = s.ClusterID
 	var all v1.ConfigChannelList
 	if err := list(ctx, &all); err != nil {
 		return err
 	}
-	r.Others = all.Items
-	if r.Exports, err = listExports(ctx, list, r.Resource); err != nil {
+	r.deletion.Others = all.Items
+	if r.deletion.Exports, err = listExports(ctx, list, r.deletion.Resource); err != nil {
 		return err
 	}
-	r.Channel, err = s.Channel(ctx, s.Namespace, r.Resource.Name, store.ChannelOptions{Prefix: r.Resource.Spec.Prefix})
+	r.deletion.Channel, err = s.Channel(ctx, s.Namespace, r.deletion.Resource.Name,
+		store.ChannelOptions{Prefix: r.deletion.Resource.Spec.Prefix})
 	if errors.Is(err, store.CodeNoChannel) {
 		return nil
 	}
@@ -120,16 +124,20 @@ func (r *deletionReconciler) observe(ctx context.Context, list configsync.Lister
 
 // findReader lists the channel's readers up to the first that still reports.
 func (r *deletionReconciler) findReader(ctx context.Context) error {
-	options := store.ReadersOptions{Prefix: r.Resource.Spec.Prefix, Channel: r.Resource.Name, Limit: readersPerPage}
+	options := store.ReadersOptions{
+		Prefix:  r.deletion.Resource.Spec.Prefix,
+		Channel: r.deletion.Resource.Name,
+		Limit:   readersPerPage,
+	}
 	for {
 		page, err := r.store.Readers(ctx, r.store.Namespace, options)
 		if err != nil {
 			return err
 		}
-		r.Incomplete = page.Incomplete
+		r.deletion.Incomplete = page.Incomplete
 		for _, reader := range page.Readers {
-			if r.IsActiveReader(&reader) {
-				r.Reader = reader.Name
+			if r.deletion.IsActiveReader(&reader) {
+				r.deletion.Reader = reader.Name
 				return nil
 			}
 		}

@@ -6,6 +6,8 @@
 // or an undo survives the loss of either.
 //
 //	controller.go  one reconcile: observe, decide, act, report
+//	observe.go     reading the decision's input
+//	act.go         executing its action
 //	keys.go        reading the keys, and noting when they last changed
 //	decision/      the decision, without clock or I/O
 //	withdrawn.go   the warning that a rollout brings withdrawn changes back

@@ -29,9 +29,11 @@ var watchedKinds = []configsync.WatchedKind{{Kind: v1.GroupVersion.WithKind(v1.K
 func (c *controller) scheduleNextReconcile(
 	r *reconciler, state *channelState, resource *v1.ConfigChannel, lastDecision decision.Next,
 ) {
-	driver, ready := r.driver, lastDecision.Ready
+	driver := r.driver
+	ready := lastDecision.Ready
+	failed := r.observed.Failure.Reason != ""
 	// If there is nothing to do, reconcile only once the decision would change.
-	if r.Failure.Reason == "" && isIdle(&lastDecision, driver.Period) {
+	if !failed && isIdle(&lastDecision, driver.Period) {
 		// The check keeps the resource in memory, and doesn't need this bulky field.
 		resource.ManagedFields = nil
 		driver.Idle(configsync.IdleCheck{
@@ -42,18 +44,23 @@ func (c *controller) scheduleNextReconcile(
 	}
 	// Something is pending or has failed, so reconcile when the decision asks for it.
 	driver.Enqueue(client.ObjectKeyFromObject(resource), lastDecision.Wait)
-	if r.Failure.Reason != "" || r.Channel == nil || r.Channel.Rollout == nil ||
-		r.Channel.Rollout.State != store.RolloutRunning {
-		return
+	if !failed && hasRunningRollout(r.observed.Channel) {
+		// Each step changes the channel's revision, so poll that too, and reconcile early when it changes.
+		driver.Idle(channelRevisionCheck(r.store, resource, r.observed.Channel.Revision))
 	}
-	// A rollout is running. Each of its steps changes the channel's revision, so poll that too, and reconcile
-	// early when it changes.
-	storeClient, revision := r.store, r.Channel.Revision
-	driver.Idle(configsync.IdleCheck{Every: stepInterval, Unchanged: func(ctx context.Context) bool {
-		current, err := storeClient.Channel(ctx, storeClient.Namespace, resource.Name,
-			store.ChannelOptions{Prefix: resource.Spec.Prefix})
+}
+
+func hasRunningRollout(channel *store.Channel) bool {
+	return channel != nil && channel.Rollout != nil && channel.Rollout.State == store.RolloutRunning
+}
+
+// channelRevisionCheck returns a check that holds while the resource's channel keeps the given revision.
+func channelRevisionCheck(s *configsync.Store, resource *v1.ConfigChannel, revision uint64) configsync.IdleCheck {
+	unchanged := func(ctx context.Context) bool {
+		current, err := s.Channel(ctx, s.Namespace, resource.Name, store.ChannelOptions{Prefix: resource.Spec.Prefix})
 		return err == nil && current.Revision == revision
-	}})
+	}
+	return configsync.IdleCheck{Every: stepInterval, Unchanged: unchanged}
 }
 
 // isIdle reports whether a decision has no action, has no Prometheus checks to run or to report, and needs no
@@ -76,7 +83,7 @@ func (c *controller) staysIdle(
 	if err != nil {
 		return false
 	}
-	next := decision.Decide(&r.Observed)
+	next := decision.Decide(&r.observed)
 	return isIdle(&next, driver.Period) && next.Ready == ready && equality.Semantic.DeepEqual(next.Status, resource.Status)
 }
 
@@ -86,15 +93,15 @@ func (c *controller) staysIdle(
 // deployment may have changed their Secrets, which no watch reports, and those values should be part of the same
 // rollout.
 func (r *reconciler) wakeExportsAndSets(ctx context.Context, state *channelState) {
-	if r.Failure.Reason != "" || r.Channel == nil {
+	if r.observed.Failure.Reason != "" || r.observed.Channel == nil {
 		return
 	}
-	if r.Channel.Revision != state.wokeExportsFor {
-		state.wokeExportsFor = r.Channel.Revision
+	if r.observed.Channel.Revision != state.wokeExportsFor {
+		state.wokeExportsFor = r.observed.Channel.Revision
 		r.driver.Wake(ctx, access.ConfigExports, r.isReadBy)
 	}
-	if r.Keys.FromConfigSets && r.Keys.Newest != state.wokeSetsFor {
-		state.wokeSetsFor = r.Keys.Newest
+	if r.observed.Keys.FromConfigSets && r.observed.Keys.Newest != state.wokeSetsFor {
+		state.wokeSetsFor = r.observed.Keys.Newest
 		r.driver.Wake(ctx, access.ConfigSets, r.isWrittenBy)
 	}
 }
@@ -102,18 +109,18 @@ func (r *reconciler) wakeExportsAndSets(ctx context.Context, state *channelState
 // isReadBy reports whether object is a ConfigExport that reads this channel.
 func (r *reconciler) isReadBy(object client.Object) bool {
 	export, ok := object.(*v1.ConfigExport)
-	return ok && export.Spec.Source.Channel == r.Resource.Name &&
+	return ok && export.Spec.Source.Channel == r.observed.Resource.Name &&
 		r.sharesStore(export, export.Spec.Cluster, export.Spec.Source.Namespace)
 }
 
 // isWrittenBy reports whether object is a ConfigSet that writes keys that this channel rolls out.
 func (r *reconciler) isWrittenBy(object client.Object) bool {
 	set, ok := object.(*v1.ConfigSet)
-	return ok && writesKeysOf(set, r.Resource)
+	return ok && writesKeysOf(set, r.observed.Resource)
 }
 
 // sharesStore reports whether another resource names the channel's cluster and store namespace.
 func (r *reconciler) sharesStore(other client.Object, cluster v1.ClusterReference, namespace string) bool {
-	return locationOf(other, cluster, namespace) == locationOf(r.Resource,
-		r.Resource.Spec.Cluster, r.Resource.Spec.Namespace)
+	own := r.observed.Resource
+	return locationOf(other, cluster, namespace) == locationOf(own, own.Spec.Cluster, own.Spec.Namespace)
 }

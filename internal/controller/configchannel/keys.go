@@ -32,6 +32,28 @@ type keySummary struct {
 // configSetAuthor is the prefix of the author of a ConfigSet's write.
 const configSetAuthor = "configset:"
 
+// readKeys returns a summary of the current keys. It reads their values only if a key was written or deleted
+// since previous.
+func readKeys(
+	ctx context.Context, s *configsync.Store, prefixes []string, previous keySummary, quiet time.Duration,
+) (keySummary, error) {
+	current, err := scanKeys(ctx, s, prefixes, false /* withValues */)
+	if err != nil {
+		return previous, err
+	}
+	if current.revisionsHash == previous.revisionsHash {
+		previous.Revision = current.Revision
+		return previous, nil
+	}
+	current, err = scanKeys(ctx, s, prefixes, true /* withValues */)
+	if err != nil {
+		return previous, err
+	}
+	current.Changed = time.Now()
+	current.FromConfigSets = current.onlyConfigSetsWrote(&previous, quiet)
+	return current, nil
+}
+
 // onlyConfigSetsWrote reports whether only ConfigSets have written since the keys last stayed unchanged for
 // quiet. It is false for a mere deletion, which shows no author. It is also false after a restore or the
 // operator's start, when ConfigSets catch up one by one.
@@ -44,25 +66,38 @@ func (k *keySummary) onlyConfigSetsWrote(previous *keySummary, quiet time.Durati
 	return k.clusterID == previous.clusterID && newWritesAreFromSets && earlierWritesSettled
 }
 
-// readKeys returns a summary of the current keys. It reads their values only if a key was written or deleted
-// since previous.
-func readKeys(
-	ctx context.Context, s *configsync.Store, prefixes []string, previous keySummary, quiet time.Duration,
-) (keySummary, error) {
-	current, err := scanKeys(ctx, s, prefixes, false)
-	if err != nil {
-		return previous, err
+// scanKeys lists and summarizes the keys. The summary's Digest is valid only with withValues.
+func scanKeys(
+	ctx context.Context, s *configsync.Store, prefixes []string, withValues bool,
+) (summary keySummary, _ error) {
+	var readMeta store.Standing
+	var sensitivePrefixes store.Sensitive
+	// writes becomes revisionsHash, and content becomes Digest. Rewriting an ordinary key with the same value
+	// changes only the first.
+	writes, content := sha256.New(), sha256.New()
+	options := store.ListOptions{Values: withValues, ReadOptions: store.ReadOptions{Standing: &readMeta}}
+	for entry, err := range listAtOneRevision(store.WithSensitive(ctx, &sensitivePrefixes), s, prefixes, options) {
+		if err != nil {
+			return summary, err
+		}
+		summary.Count++
+		summary.Newest = max(summary.Newest, entry.Revision)
+		if !strings.HasPrefix(entry.Author, configSetAuthor) {
+			summary.newestByOthers = max(summary.newestByOthers, entry.Revision)
+		}
+		sensitive := sensitivePrefixes.Covers(s.Namespace, entry.Key)
+		_, _ = fmt.Fprintf(writes, "%q %d %t\n", entry.Key, entry.Revision, sensitive)
+		if sensitive {
+			_, _ = fmt.Fprintf(content, "%q at %d\n", entry.Key, entry.Revision)
+		} else {
+			_, _ = fmt.Fprintf(content, "%q %q %d %s\n", entry.Key, entry.Type, len(entry.Value), entry.Value)
+		}
 	}
-	if current.revisionsHash == previous.revisionsHash {
-		previous.Revision = current.Revision
-		return previous, nil
-	}
-	if current, err = scanKeys(ctx, s, prefixes, true); err != nil {
-		return previous, err
-	}
-	current.Changed = time.Now()
-	current.FromConfigSets = current.onlyConfigSetsWrote(&previous, quiet)
-	return current, nil
+	summary.Revision = readMeta.Revision
+	summary.Digest = fmt.Sprintf("%x", content.Sum(nil))
+	summary.clusterID = s.ClusterID
+	summary.revisionsHash = fmt.Sprintf("%s %s %x", s.ClusterID, s.Namespace, writes.Sum(nil))
+	return summary, nil
 }
 
 // listAtOneRevision yields the entries under several prefixes, all at the revision of the first listing.
@@ -74,7 +109,8 @@ func listAtOneRevision(
 		// Standing is a response's metadata. The first listing fills it in, and the later ones read at its
 		// revision.
 		first := o.Standing
-		for _, o.Prefix = range prefixes {
+		for _, prefix := range prefixes {
+			o.Prefix = prefix
 			for entry, err := range s.Entries(ctx, s.Namespace, o) {
 				if !yield(entry, err) {
 					return
@@ -83,34 +119,4 @@ func listAtOneRevision(
 			o.ReadOptions = store.ReadOptions{Revision: first.Revision}
 		}
 	}
-}
-
-// scanKeys lists and summarizes the keys. The summary's Digest is valid only with withValues.
-func scanKeys(ctx context.Context, s *configsync.Store, prefixes []string, withValues bool) (k keySummary, _ error) {
-	var readMeta store.Standing
-	var sensitivePrefixes store.Sensitive
-	// writes becomes revisionsHash, and content becomes Digest. Rewriting an ordinary key with the same value
-	// changes only the first.
-	writes, content := sha256.New(), sha256.New()
-	options := store.ListOptions{Values: withValues, ReadOptions: store.ReadOptions{Standing: &readMeta}}
-	for entry, err := range listAtOneRevision(store.WithSensitive(ctx, &sensitivePrefixes), s, prefixes, options) {
-		if err != nil {
-			return k, err
-		}
-		k.Count, k.Newest = k.Count+1, max(k.Newest, entry.Revision)
-		if !strings.HasPrefix(entry.Author, configSetAuthor) {
-			k.newestByOthers = max(k.newestByOthers, entry.Revision)
-		}
-		sensitive := sensitivePrefixes.Covers(s.Namespace, entry.Key)
-		_, _ = fmt.Fprintf(writes, "%q %d %t\n", entry.Key, entry.Revision, sensitive)
-		if sensitive {
-			_, _ = fmt.Fprintf(content, "%q at %d\n", entry.Key, entry.Revision)
-		} else {
-			_, _ = fmt.Fprintf(content, "%q %q %d %s\n", entry.Key, entry.Type, len(entry.Value), entry.Value)
-		}
-	}
-	k.Revision, k.Digest = readMeta.Revision, fmt.Sprintf("%x", content.Sum(nil))
-	k.clusterID = s.ClusterID
-	k.revisionsHash = fmt.Sprintf("%s %s %x", s.ClusterID, s.Namespace, writes.Sum(nil))
-	return k, nil
 }

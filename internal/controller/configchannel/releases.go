@@ -20,14 +20,14 @@ import (
 // start starts a rollout of the keys. In a full namespace, it first makes room for their release.
 func (r *reconciler) start(ctx context.Context, options store.StartOptions) (*store.Channel, error) {
 	s := r.store
-	channel, err := s.StartRollout(ctx, s.Namespace, r.Resource.Name, options)
+	channel, err := s.StartRollout(ctx, s.Namespace, r.observed.Resource.Name, options)
 	if !errors.Is(err, store.CodeTooMany) {
 		return channel, err
 	}
 	if err := r.makeRoomForRelease(ctx); err != nil {
 		return nil, err
 	}
-	channel, err = s.StartRollout(ctx, s.Namespace, r.Resource.Name, options)
+	channel, err = s.StartRollout(ctx, s.Namespace, r.observed.Resource.Name, options)
 	if errors.Is(err, store.CodeTooMany) {
 		return nil, r.namespaceFull("release", err)
 	}
@@ -45,14 +45,14 @@ func (r *reconciler) namespaceFull(item string, err error) configsync.ConditionR
 func (r *reconciler) makeRoomForRelease(ctx context.Context) error {
 	err := r.makeRoomUnder(ctx, "")
 	if errors.Is(err, store.CodeForbidden) {
-		return r.makeRoomUnder(ctx, r.Resource.Spec.Prefix)
+		return r.makeRoomUnder(ctx, r.observed.Resource.Spec.Prefix)
 	}
 	return err
 }
 
 // makeRoomUnder is like makeRoomForRelease, for the releases under one prefix.
 func (r *reconciler) makeRoomUnder(ctx context.Context, prefix string) error {
-	exports, err := listExports(ctx, r.driver.ListCached, r.Resource)
+	exports, err := listExports(ctx, r.driver.ListCached, r.observed.Resource)
 	if err != nil {
 		return err
 	}
@@ -64,7 +64,7 @@ func (r *reconciler) makeRoomUnder(ctx context.Context, prefix string) error {
 		return nil
 	}
 	// The cache may lack a new export that reads one of these releases.
-	if releases.Exports, err = listExports(ctx, r.driver.ListLive, r.Resource); err != nil {
+	if releases.Exports, err = listExports(ctx, r.driver.ListLive, r.observed.Resource); err != nil {
 		return err
 	}
 	dropped := releases.Droppable()
@@ -78,7 +78,7 @@ func (r *reconciler) makeRoomUnder(ctx context.Context, prefix string) error {
 	for _, release := range dropped {
 		names = append(names, release.Name)
 	}
-	r.driver.Record(r.Resource, nil, corev1.EventTypeNormal, configsync.Reasonf("ReleasesDeleted",
+	r.driver.Record(r.observed.Resource, nil, corev1.EventTypeNormal, configsync.Reasonf("ReleasesDeleted",
 		"The store namespace had its limit of releases, so the operator deleted the unused %s.", configsync.QuoteSome(names)))
 	return nil
 }

@@ -30,7 +30,10 @@ func conditionsWithStalled(channel *v1.ConfigChannel, sets []v1.ConfigSet) []met
 		set := &sets[i]
 		isCurrent := set.Status.ObservedGeneration == set.Generation
 		isStalled := isCurrent && meta.IsStatusConditionTrue(set.Status.Conditions, v1.ConditionStalled)
-		if isStalled && channelStalledBy(set) == channel.Name && (first == nil || set.Name < first.Name) {
+		if !isStalled || channelStalledBy(set) != channel.Name {
+			continue
+		}
+		if first == nil || set.Name < first.Name {
 			first = set
 		}
 	}

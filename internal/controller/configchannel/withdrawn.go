@@ -13,14 +13,14 @@ import (
 // withdrawn or undone. For example, a bad timeout stays in the keys after its withdrawal, so a later change of
 // another key rolls it out again. An error is only logged, since the rollout may be the way out of an outage.
 func (r *reconciler) withdrawnWarnings(ctx context.Context) []decision.ConditionReason {
-	if r.MatchesLastRollout { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
+	if r.observed.MatchesLastRollout { // The last rollout had the same keys, so no withdrawn change returns unnoticed.
 		return nil
 	}
 	options := store.StartOptions{
-		ChannelWriteOptions: store.ChannelWriteOptions{Prefix: r.Resource.Spec.Prefix},
-		Revision:            r.Keys.Revision,
+		ChannelWriteOptions: store.ChannelWriteOptions{Prefix: r.observed.Resource.Spec.Prefix},
+		Revision:            r.observed.Keys.Revision,
 	}
-	found, err := r.store.Withdrawn(ctx, r.store.Namespace, r.Resource.Name, options)
+	found, err := r.store.Withdrawn(ctx, r.store.Namespace, r.observed.Resource.Name, options)
 	if err != nil {
 		log.FromContext(ctx).Info("Could not check the rollout for withdrawn changes", "cause", err.Error())
 		return nil

@@ -23,8 +23,7 @@ func (o *Observed) runChecks(n *Next) {
 	if r == nil || r.AwaitsApproval {
 		return
 	}
-	// Quiet is the usual polling period. Poll five times as often while a rollout runs.
-	n.Wait = min(n.Wait, o.Quiet/5)
+	n.Wait = min(n.Wait, o.fastPollPeriod())
 	if len(o.Resource.Spec.Checks) == 0 || !o.HasPrometheus {
 		return
 	}
@@ -37,7 +36,8 @@ func (o *Observed) runChecks(n *Next) {
 		return
 	}
 	if bakeLeft := time.Duration(r.Progress.BakeLeftMillis) * time.Millisecond; bakeLeft > 0 {
-		n.Wait = min(n.Wait, bakeLeft+o.Quiet/50) // Reconcile again just after the bake ends.
+		margin := o.Quiet / 50
+		n.Wait = min(n.Wait, bakeLeft+margin) // Reconcile again just after the bake ends.
 	}
 	if o.roundIsDue(r, last) {
 		n.Query = o.nextRound(r, last)
@@ -55,7 +55,8 @@ func (o *Observed) reportRound(n *Next, r *store.Rollout, round *Round) {
 			return
 		}
 		// Post a result once, while it is fresh, and only for a check that the store's policy knows.
-		shouldPost := !round.Posted && !o.hasExpired(round) && slices.Contains(o.Channel.Policy.Checks, result.check)
+		isNew := !round.Posted && !o.hasExpired(round)
+		shouldPost := isNew && slices.Contains(o.Channel.Policy.Checks, result.check)
 		switch result.verdict() {
 		case checkFails:
 			n.Ready.Message += fmt.Sprintf(" Check %s failed: %s.", result.check, result.failure)
@@ -119,8 +120,7 @@ func (o *Observed) newRound(readers []string) *Round {
 	}
 }
 
-// nextRound returns the round after last, which may be nil. A reader has a limited time for its first passing
-// sample, counted from when it was first seen with the candidate (its join). So each round inherits those times.
+// nextRound returns the round after last, which may be nil.
 func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 	if last == nil {
 		last = new(Round)
@@ -142,8 +142,15 @@ func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 	if bakeHadBegun {
 		newJoin.inBakeOfStep = r.Step
 	}
-	round.joined = map[string]joinTime{}
-	for _, name := range round.Readers {
+	round.joined = o.joinTimes(round.Readers, last, newJoin)
+	return round
+}
+
+// joinTimes returns when each reader joined the rollout, that is, was first seen with the candidate. From then on, it
+// has a limited time for its first passing sample. A reader keeps its time from the last round, or else gets newJoin.
+func (o *Observed) joinTimes(readers []string, last *Round, newJoin joinTime) map[string]joinTime {
+	times := map[string]joinTime{}
+	for _, name := range readers {
 		joined, known := last.joined[name]
 		if !known {
 			joined = newJoin
@@ -152,11 +159,11 @@ func (o *Observed) nextRound(r *store.Rollout, last *Round) *Round {
 			// Prometheus may have been down, and lack samples, so each reader's time starts again.
 			joined.at = o.Now
 		}
-		round.joined[name] = joined
+		times[name] = joined
 		// A query about all readers together has as much time as the newest of them.
-		if joined.at.After(round.joined[allReaders].at) {
-			round.joined[allReaders] = joinTime{at: joined.at}
+		if joined.at.After(times[allReaders].at) {
+			times[allReaders] = joinTime{at: joined.at}
 		}
 	}
-	return round
+	return times
 }

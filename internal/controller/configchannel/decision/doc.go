@@ -14,7 +14,8 @@
 //	record.go     status.rollout, and which keys need no new rollout
 //	start.go      when keys get a rollout, and what a start waits for
 //	retry.go      when a withdrawn change is tried again
-//	restore.go    what a restored store lacks: the hold, the repairs, and a lost rollout
+//	restore.go    what a restored store lacks: the repairs, and a lost rollout
+//	hold.go       serving no release while a restored store lacks the stable one
 //	preflight.go  trying the checks before a start
 //	checks.go     running the checks of a rollout
 //	round.go      from Prometheus's responses to verdicts

@@ -92,6 +92,9 @@ func (o *Observed) quietTime() time.Duration {
 	return o.Quiet
 }
 
+// fastPollPeriod returns the time between reconciles while a change must be noticed quickly. Quiet is the usual time.
+func (o *Observed) fastPollPeriod() time.Duration { return o.Quiet / 5 }
+
 // untilQuiet returns how much longer the keys must stay unchanged. It is 0 or less once they are quiet.
 func (o *Observed) untilQuiet() time.Duration {
 	return o.Keys.Changed.Add(o.quietTime()).Sub(o.Now)

@@ -10,6 +10,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// The operator copies a ConfigChannel's spec, such as its steps and timeouts, to the policy of the store's channel.
+// ConfigChannels in two Kubernetes namespaces may name the same channel, so this file also decides which one owns it.
+
 // keptStepsLevel is the feature level from which a rollout keeps the steps that it began with.
 const keptStepsLevel = 6
 

@@ -9,6 +9,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// Each rollout of a channel's keys generates a release, a snapshot with a name such as live-r42. A store namespace
+// holds only a limited number of releases. This file chooses which ones the operator may delete.
+
 // maxDropped is the number of releases that one start deletes from a full namespace.
 const maxDropped = 16
 

@@ -7,13 +7,10 @@ import (
 
 // After a restore from a backup, a ConfigChannel's status.rollout can be newer than the store's last rollout.
 // For example, the backup has release A as stable, but the status shows that B replaced it later, so the readers
-// run B. Serving A would roll them back. This file repeats the lost actions where it can, and otherwise holds
-// the channel, which then serves no release.
+// run B. Serving A would roll them back. This file detects such a loss, and repeats the lost actions where
+// it can. Otherwise hold.go holds the channel, which then serves no release.
 //
 // A deleted channel looks like a restore without a backup, except that the cluster ID stays.
-
-// holdLevel is the feature level at which a channel can be held.
-const holdLevel = 6
 
 // storeLacksRollout reports whether the rollout in the status is later than any in the store.
 // It also compares times, because a new, empty cluster counts its revisions from 1.
@@ -135,62 +132,6 @@ func (o *Observed) chooseRepair(n *Next) {
 	n.Ready = progressing("The operator is repeating what happened after the backup.")
 }
 
-// mustHold reports whether the channel must be held now, because readers would otherwise get an older release.
-func (o *Observed) mustHold() bool {
-	switch {
-	case o.Level < holdLevel || !o.hasLostStable():
-		return false
-	case o.readersWereUnblocked():
-		return false // The restored store already serves its readers, so a hold would come too late.
-	}
-	// A repair may bring the stable release back, but a paused resource makes none.
-	repairComesFirst := !o.isPaused() && o.dueRepair().action != None
-	return !repairComesFirst
-}
-
-// chooseHold chooses the action Hold. The channel then serves no release, so its readers keep what they run.
-func (o *Observed) chooseHold(n *Next) {
-	n.Action = Hold
-	n.Reason = "the restored store lacks release " + o.Status.Rollout.Stable + ", which was stable"
-	n.Ready = progressing("The operator is holding the channel.")
-}
-
-// decideWhileHeld is the step for a held channel. The operator ends a hold only if the keys have the content of
-// the lost stable release. Otherwise a person must decide.
-func (o *Observed) decideWhileHeld(n *Next) {
-	o.unblockReaders(n) // The hold now protects this channel's readers.
-	// A rollout that was started since the restore, and awaits approval, leaves the channel held. Show it in the
-	// status.
-	if inStore := o.lastRollout(); inStore != nil && !o.storeIsBehindStatus() {
-		n.Status.Rollout = o.rolloutStatusOf(inStore)
-	}
-	switch {
-	case o.mayEndHold() && o.hasHandledKeys(o.Status.Rollout):
-		// The current keys have the lost release's content, which the readers already run.
-		makeStableAgain(n)
-	case o.mayEndHold() && o.untilQuiet() > 0:
-		// The keys differ from the lost release, but have changed recently. ConfigSets may still be rewriting
-		// them.
-		n.Ready = progressing("The channel is held while the keys catch up with the restore.")
-		n.Wait = o.untilQuiet()
-	default:
-		n.Ready = o.describeHold()
-	}
-}
-
-// mayEndHold reports whether the operator may end a hold by itself, once the current keys have the lost
-// release's content. The status has the digest of that content only if its rollout made its keys stable. The
-// operator also must not act for a paused resource, or bypass approvers that the restore has removed.
-func (o *Observed) mayEndHold() bool {
-	knowsLostKeys := o.storeIsBehindStatus() && madeItsKeysStable(o.Status.Rollout)
-	return knowsLostKeys && !o.isPaused() && !o.hasLostApprovers()
-}
-
-func makeStableAgain(n *Next) {
-	n.Action = StartNow
-	n.Ready = progressing("The operator is making the keys stable again, as they were after the backup.")
-}
-
 // followKeysAfterRestore decides whether the current keys need a rollout, while the store has lost the rollout
 // in the status. Unlike the normal step, followKeys, it doesn't replace status.rollout, which is the only trace
 // of how the lost rollout ended. The next start in the store ends this state.
@@ -205,30 +146,26 @@ func (o *Observed) followKeysAfterRestore(n *Next) {
 	handledByLostRollout := o.hasHandledKeys(inStatus)
 	// MatchesLastRollout means that inStore isn't nil, and that its release has the content of the current keys.
 	stableInBackup := o.MatchesLastRollout && inStore.State == store.RolloutCompleted
-	wasRollingOut := stateOf(inStatus) == store.RolloutRunning && !inStatus.Overrides
+
 	// If the lost rollout made its keys stable, readers run those values, and must wait until the store serves
 	// them again. They needn't wait if it didn't, or if the backup's stable release has the same keys.
-	if !madeItsKeysStable(inStatus) || (handledByLostRollout && stableInBackup) {
+	storeServesLostKeys := handledByLostRollout && stableInBackup
+	if !madeItsKeysStable(inStatus) || storeServesLostKeys {
 		o.unblockReaders(n)
 	}
-	// The first matching case wins. In the examples, the backup's last rollout had the keys A, and the lost
-	// rollout had B.
 	switch {
-	case stableInBackup, o.MatchesLastRollout && !handledByLostRollout:
-		// The current keys are A, so they have had their rollout: report how it ended. If B equals A, the lost
-		// rollout's outcome is newer, and the cases below apply, unless A is stable already.
+	case stableInBackup:
+		// The store already serves the current keys, so only report that.
 		n.Ready = o.describeHandledKeys(o.rolloutStatusOf(inStore))
-	case !handledByLostRollout, wasRollingOut:
-		// The current keys are neither A nor B, and so are a new change. Or they are B, and the restore has
-		// interrupted their rollout.
-		o.startWhenReady(n)
-	case madeItsKeysStable(inStatus):
-		// The current keys are B, which has already passed its rollout, and so needs no steps.
-		makeStableAgain(n)
+	case handledByLostRollout:
+		// Even if the backup's last rollout had these keys too, the lost rollout's outcome is newer.
+		o.repeatLostOutcome(n)
+	case o.MatchesLastRollout:
+		// The backup's last rollout had the current keys, so report how it ended.
+		n.Ready = o.describeHandledKeys(o.rolloutStatusOf(inStore))
 	default:
-		// The current keys are B, which was withdrawn, undone or overridden. The restore must not make it look
-		// new.
-		o.describeOrRetry(n)
+		// Neither rollout had the current keys, so they are a new change.
+		o.startWhenReady(n)
 	}
 
 	// If the restore has removed the approvers, a start would bypass their approval. Only a person can go on
@@ -237,6 +174,23 @@ func (o *Observed) followKeysAfterRestore(n *Next) {
 	if starts && o.hasLostApprovers() {
 		n.cancel(o.describeLostApprovers())
 		o.unblockReaders(n)
+	}
+}
+
+// repeatLostOutcome gives the current keys the outcome that they had in the lost rollout.
+func (o *Observed) repeatLostOutcome(n *Next) {
+	lost := o.Status.Rollout
+	switch {
+	case stateOf(lost) == store.RolloutRunning && !lost.Overrides:
+		// The restore has interrupted the rollout of these keys, so begin it again.
+		o.startWhenReady(n)
+	case madeItsKeysStable(lost):
+		// The keys have already passed their rollout, and so need no steps.
+		makeStableAgain(n)
+	default:
+		// The keys were withdrawn or undone, or a person chose another release. The restore must not make them look
+		// new.
+		o.describeOrRetry(n)
 	}
 }
 
@@ -254,7 +208,8 @@ func (o *Observed) warnOfLoss(n *Next) {
 	}
 	// Emit the event only once, when the operator gives up on the lost release: it starts an ordinary rollout,
 	// or this decision is the first to unblock the readers.
-	acceptsLoss := n.Action == Start || n.Status.CaughtUpClusterID == o.ClusterID
+	unblocksReaders := n.Status.CaughtUpClusterID == o.ClusterID
+	acceptsLoss := n.Action == Start || unblocksReaders
 	if acceptsLoss && !o.readersWereUnblocked() {
 		n.Warnings = append(n.Warnings, loss)
 	}

@@ -22,19 +22,6 @@ import (
 // outage no longer counts as new. Once those readers recover, web/ leaves the list, so their next outage is new
 // again.
 
-func causeOf(inStatus *v1.ChannelRollout) store.WithdrawalCause {
-	return store.WithdrawalCause(inStatus.Cause)
-}
-
-// allowsRetry reports whether the status's rollout was withdrawn by a reader or a check, and the store's current
-// keys still hold its change.
-func (o *Observed) allowsRetry(inStatus *v1.ChannelRollout) bool {
-	// MatchesLastRollout compares the keys with the withdrawn release. If a restore has lost that release, it is
-	// enough that the keys have the digest in the status, which the callers have checked.
-	keysStillHaveChange := !inStatus.Overrides && (o.MatchesLastRollout || o.storeLacksRollout())
-	return stateOf(inStatus) == store.RolloutWithdrawn && retry.Allows(causeOf(inStatus)) && keysStillHaveChange
-}
-
 // describeOrRetry is the step for keys that the status's rollout has already tried or overridden. It sets Ready
 // and status.rollout.nextRetryTime, and retries a withdrawal if the policy allows that.
 func (o *Observed) describeOrRetry(n *Next) {
@@ -45,7 +32,7 @@ func (o *Observed) describeOrRetry(n *Next) {
 		return
 	}
 	if o.outageMayBeStarting() {
-		n.Wait = min(n.Wait, o.Quiet/5) // The workload may be down until the retry, so poll more often.
+		n.Wait = min(n.Wait, o.fastPollPeriod()) // The workload may be down until the retry.
 	}
 	withdrawal := o.lastWithdrawal(&n.Status)
 	switch withdrawal.Next() {
@@ -60,6 +47,19 @@ func (o *Observed) describeOrRetry(n *Next) {
 			"The operator tries it again only if readers begin to fail on the stable release, "+
 				"or a workload that rejected it gets a new pod template.")
 	}
+}
+
+func causeOf(inStatus *v1.ChannelRollout) store.WithdrawalCause {
+	return store.WithdrawalCause(inStatus.Cause)
+}
+
+// allowsRetry reports whether the status's rollout was withdrawn by a reader or a check, and the store's current
+// keys still hold its change.
+func (o *Observed) allowsRetry(inStatus *v1.ChannelRollout) bool {
+	// MatchesLastRollout compares the keys with the withdrawn release. If a restore has lost that release, it is
+	// enough that the keys have the digest in the status, which the callers have checked.
+	keysStillHaveChange := !inStatus.Overrides && (o.MatchesLastRollout || o.storeLacksRollout())
+	return stateOf(inStatus) == store.RolloutWithdrawn && retry.Allows(causeOf(inStatus)) && keysStillHaveChange
 }
 
 // lastWithdrawal describes the recorded withdrawal for the retry policy.
@@ -87,8 +87,10 @@ func (o *Observed) lastWithdrawal(status *v1.ConfigChannelStatus) *retry.Withdra
 func (o *Observed) hasNewTemplate(inStatus *v1.ChannelRollout) bool {
 	return slices.ContainsFunc(o.Exports, func(export v1.ConfigExport) bool {
 		exportStatus := export.Status.Rollout
-		readsChannel := export.Spec.Source.Channel == o.Resource.Name
-		return readsChannel && exportStatus != nil && exportStatus.ID == inStatus.ID && exportStatus.SetupChanged
+		if export.Spec.Source.Channel != o.Resource.Name || exportStatus == nil {
+			return false
+		}
+		return exportStatus.ID == inStatus.ID && exportStatus.SetupChanged
 	})
 }
 
@@ -196,16 +198,16 @@ func (o *Observed) groupsWithOutage() (names []string) {
 // outagesAlreadyTried returns the next status.outages: the reader groups that had an outage when the store's
 // last rollout r began, and haven't recovered. Groups join the list only when the operator first sees r.
 func (o *Observed) outagesAlreadyTried(r *store.Rollout) (names []string) {
-	switch {
-	case r.State == store.RolloutCompleted:
-		// r's release is stable now, so no change is left to retry.
-		return nil
-	case !o.isInStatus(r) && r.State == store.RolloutWithdrawn && r.Retry != store.RetryOutage:
-		// r began and was withdrawn between two reconciles, and no outage had prompted it. A current outage may
-		// have begun after r, and so counts as new.
-		return nil
-	case !o.isInStatus(r):
-		// The operator sees r for the first time, so it takes the current outages as those at r's start.
+	if r.State == store.RolloutCompleted {
+		return nil // r's release is stable now, so no change is left to retry.
+	}
+	if firstSeenNow := !o.isInStatus(r); firstSeenNow {
+		if r.State == store.RolloutWithdrawn && r.Retry != store.RetryOutage {
+			// r began and was withdrawn between two reconciles, and no outage had prompted it. A current outage may
+			// have begun after r, and so counts as new.
+			return nil
+		}
+		// Take the current outages as those at r's start.
 		return o.groupsWithOutage()
 	}
 	// An earlier reconcile has made the list for r. Only drop the groups that have recovered.

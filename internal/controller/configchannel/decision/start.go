@@ -66,10 +66,12 @@ func (o *Observed) keysAreUrgent() bool {
 func (o *Observed) mustWaitForRunningRollout() bool {
 	r := o.runningRollout()
 	switch {
-	case r == nil, r.Halted != "", o.MatchesStable:
-		// No rollout runs, or it has failed and may never end by itself (Halted has the reason), or the keys
-		// match the stable release, and so revert its change.
+	case r == nil:
 		return false
+	case r.Halted != "":
+		return false // The rollout has failed, and may never end by itself.
+	case o.MatchesStable:
+		return false // The keys match the stable release again, and so revert the rollout's change.
 	case o.workloadsHaveCandidate(r):
 		// A new rollout would first return those workloads to the stable content, which may not work any more.
 		// So wait, unless some readers have an outage that this candidate doesn't fix.
@@ -88,7 +90,8 @@ func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
 		return r.Shared
 	}
 	return slices.ContainsFunc(o.Readers.Readers, func(reader store.Reader) bool {
-		return reader.Kind == store.KindExport && reader.Candidate && !reader.Trial && len(reader.Pods) > 0
+		inRegularPods := !reader.Trial && len(reader.Pods) > 0
+		return reader.Kind == store.KindExport && reader.Candidate && inRegularPods
 	})
 }
 

@@ -1,7 +1,6 @@
 package decision
 
 import (
-	"cmp"
 	"fmt"
 
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -10,14 +9,21 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// manyReplacements is the number of replacements in a row that gives a warning.
+// Decide calls these steps to fill in the parts of a ConfigChannel's status that only inform people and other
+// controllers; none chooses an action. They read the status before this decision (o.Status) and the store's channel
+// (o.Channel), and write the next status (n.Status) and its condition Ready (n.Ready).
+
+// manyReplacements is how many rollouts in a row must be replaced before the user is warned. By default, a change of
+// the keys replaces a running rollout, so frequent changes can keep every rollout from ending.
 const manyReplacements = 3
 
-// setKeysStatus records the keys' digest and revision in the status. Writes outside the prefix don't change that
-// revision.
+// setKeysStatus records a digest of the keys under the channel's prefix, and the store revision at which they were
+// read. Every write in the store advances that revision, so it is recorded only if these keys have changed.
 func (o *Observed) setKeysStatus(n *Next) {
-	keysChanged := o.Status.Digest != o.Keys.Digest || o.Status.Revision < int64(o.Keys.Newest)
-	if keysChanged {
+	contentChanged := o.Status.Digest != o.Keys.Digest
+	// Newest is the revision of the last write among the keys. That write may have left the content the same.
+	writtenSinceStatus := int64(o.Keys.Newest) > o.Status.Revision
+	if contentChanged || writtenSinceStatus {
 		n.Status.Digest = o.Keys.Digest
 		n.Status.Revision = int64(o.Keys.Revision)
 	}
@@ -25,16 +31,11 @@ func (o *Observed) setKeysStatus(n *Next) {
 
 // setPrinterColumns sets the status fields that kubectl get prints.
 func (o *Observed) setPrinterColumns(n *Next) {
-	n.Status.Stable, n.Status.Step, n.Status.Readers = "", "", nil
-	if o.Readers.Complete {
-		counts := o.Readers.Counts
-		n.Status.Readers = new(
-			int32(counts[store.ReaderAccepted] + counts[store.ReaderApplying] + counts[store.ReaderRejected]))
-	}
-	// Held is the reason why the channel serves no release, as after a restore. It then shows no release or
-	// step.
+	n.Status.Readers = o.activeReaderCount()
+	n.Status.Stable = ""
+	n.Status.Step = ""
 	if o.Channel.Held != "" {
-		return
+		return // The channel is on hold, as after a restore from a backup, and serves no release.
 	}
 	n.Status.Stable = o.Channel.Stable
 	if r := o.runningRollout(); r != nil {
@@ -42,43 +43,62 @@ func (o *Observed) setPrinterColumns(n *Next) {
 	}
 }
 
-// stepCount returns the number of a rollout's steps. It falls back on the policy, because a store node of 0.3.0
-// omits them.
+// activeReaderCount returns how many readers (clients of the channel) still report to the store. It returns nil if
+// the store's list may lack some.
+func (o *Observed) activeReaderCount() *int32 {
+	if !o.Readers.Complete {
+		return nil
+	}
+	counts := o.Readers.Counts
+	active := counts[store.ReaderAccepted] + counts[store.ReaderApplying] + counts[store.ReaderRejected]
+	return new(int32(active))
+}
+
+// stepCount returns the number of a rollout's steps.
 func (o *Observed) stepCount(r *store.Rollout) int {
-	return cmp.Or(len(r.Steps.List()), len(o.Channel.Policy.Steps))
+	if steps := r.Steps.List(); len(steps) > 0 {
+		return len(steps)
+	}
+	return len(o.Channel.Policy.Steps) // A store node of 0.3.0 omits the rollout's own steps.
 }
 
 // wasReplacedTooOften reports whether so many rollouts were replaced in a row that Ready should advise
-// whileRunning: Wait. record may be nil.
-func (o *Observed) wasReplacedTooOften(record *v1.ChannelRollout) bool {
-	if record == nil || o.Resource.Spec.WhileRunning == v1.WhileRunningWait {
+// whileRunning: Wait. rollout may be nil.
+func (o *Observed) wasReplacedTooOften(rollout *v1.ChannelRollout) bool {
+	if rollout == nil || o.Resource.Spec.WhileRunning == v1.WhileRunningWait {
 		return false
 	}
-	return stateOf(record) == store.RolloutRunning && record.Replaced >= manyReplacements
+	return stateOf(rollout) == store.RolloutRunning && rollout.Replaced >= manyReplacements
 }
 
+// reportReplacements adds that advice to Ready's message, if it applies.
 func (o *Observed) reportReplacements(n *Next) {
 	if o.wasReplacedTooOften(n.Status.Rollout) {
 		n.Ready.Message += " " + replacementsMessage(n.Status.Rollout)
 	}
 }
 
-// reportFailingReaders adds to Ready the reader groups that fail on the stable release and have no working
-// reader. Ready then can't be Synced.
+// reportFailingReaders corrects Ready if the stable release doesn't work for a whole group of readers, such as all
+// readers of web/. The earlier steps choose the reason Synced as soon as the keys are rolled out, and Synced makes
+// Ready true. So this step replaces Synced, and only extends the message of any other reason.
 func (o *Observed) reportFailingReaders(n *Next) {
 	failing := o.failingGroups()
-	synced := n.Ready.Reason == v1.ReasonSynced
-	switch {
-	case len(failing) > 0 && synced:
-		n.Ready = o.describeFailingReaders(failing)
-	case len(failing) > 0:
-		n.Ready.Message = fmt.Sprintf("No reader of %s works with the stable release. %s",
-			quoteSome(failing), n.Ready.Message)
-		if n.Ready.Reason == v1.ReasonProgressing && o.runningRollout() != nil {
-			n.Ready.Message += " If the rollout doesn't fix those readers, correct the keys or their workload."
+	if n.Ready.Reason == v1.ReasonSynced {
+		if len(failing) > 0 {
+			n.Ready = o.describeFailingReaders(failing)
+		} else if o.readersMayStillFail() {
+			n.Ready = o.lastReady()
 		}
-	case synced && o.readersMayStillFail():
-		n.Ready = o.lastReady()
+		return
+	}
+
+	if len(failing) == 0 {
+		return
+	}
+	n.Ready.Message = fmt.Sprintf("No reader of %s works with the stable release. %s",
+		quoteSome(failing), n.Ready.Message)
+	if n.Ready.Reason == v1.ReasonProgressing && o.runningRollout() != nil {
+		n.Ready.Message += " If the rollout doesn't fix those readers, correct the keys or their workload."
 	}
 }
 
@@ -86,8 +106,9 @@ func (o *Observed) reportFailingReaders(n *Next) {
 // only the readers that have reported to it. So until its list is complete, the absence of failures doesn't show
 // a recovery.
 func (o *Observed) readersMayStillFail() bool {
-	failedOnThisRelease := o.lastReady().Reason == v1.ReasonReadersFailing && o.Status.Stable == o.Channel.Stable
-	return failedOnThisRelease && !o.Readers.Complete
+	wereFailing := o.lastReady().Reason == v1.ReasonReadersFailing
+	sameStableRelease := o.Status.Stable == o.Channel.Stable
+	return wereFailing && sameStableRelease && !o.Readers.Complete
 }
 
 // lastReady returns the recorded condition Ready, or the zero value.
@@ -96,5 +117,5 @@ func (o *Observed) lastReady() ConditionReason {
 	if ready == nil {
 		return ConditionReason{}
 	}
-	return ConditionReason{ready.Reason, ready.Message}
+	return ConditionReason{Reason: ready.Reason, Message: ready.Message}
 }

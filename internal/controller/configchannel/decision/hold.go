@@ -1,0 +1,65 @@
+package decision
+
+// A hold keeps a restore from a backup from rolling readers back. Suppose that the backup has release A as stable,
+// but the ConfigChannel's status shows that B replaced it later, so the readers run B. The operator then holds the
+// channel: it serves no release, and the readers keep B. Once ConfigSets have written B's values to the store's keys
+// again, the operator makes those keys stable, which ends the hold.
+
+// holdLevel is the feature level at which a channel can be held.
+const holdLevel = 6
+
+// mustHold reports whether the channel must be held now, because readers would otherwise get an older release.
+func (o *Observed) mustHold() bool {
+	switch {
+	case o.Level < holdLevel || !o.hasLostStable():
+		return false
+	case o.readersWereUnblocked():
+		return false // The restored store already serves its readers, so a hold would come too late.
+	}
+	// A repair may bring the stable release back, but a paused resource makes none.
+	repairComesFirst := !o.isPaused() && o.dueRepair().action != None
+	return !repairComesFirst
+}
+
+// chooseHold chooses the action Hold. The channel then serves no release, so its readers keep what they run.
+func (o *Observed) chooseHold(n *Next) {
+	n.Action = Hold
+	n.Reason = "the restored store lacks release " + o.Status.Rollout.Stable + ", which was stable"
+	n.Ready = progressing("The operator is holding the channel.")
+}
+
+// decideWhileHeld is the step for a held channel. The operator ends a hold only if the keys have the content of
+// the lost stable release. Otherwise a person must decide.
+func (o *Observed) decideWhileHeld(n *Next) {
+	o.unblockReaders(n) // The hold now protects this channel's readers.
+	// A rollout that was started since the restore, and awaits approval, leaves the channel held. Show it in the
+	// status.
+	if inStore := o.lastRollout(); inStore != nil && !o.storeIsBehindStatus() {
+		n.Status.Rollout = o.rolloutStatusOf(inStore)
+	}
+	switch {
+	case o.mayEndHold() && o.hasHandledKeys(o.Status.Rollout):
+		// The current keys have the lost release's content, which the readers already run.
+		makeStableAgain(n)
+	case o.mayEndHold() && o.untilQuiet() > 0:
+		// The keys differ from the lost release, but have changed recently. ConfigSets may still be rewriting
+		// them.
+		n.Ready = progressing("The channel is held while the keys catch up with the restore.")
+		n.Wait = o.untilQuiet()
+	default:
+		n.Ready = o.describeHold()
+	}
+}
+
+// mayEndHold reports whether the operator may end a hold by itself, once the current keys have the lost
+// release's content. The status has the digest of that content only if its rollout made its keys stable. The
+// operator also must not act for a paused resource, or bypass approvers that the restore has removed.
+func (o *Observed) mayEndHold() bool {
+	knowsLostKeys := o.storeIsBehindStatus() && madeItsKeysStable(o.Status.Rollout)
+	return knowsLostKeys && !o.isPaused() && !o.hasLostApprovers()
+}
+
+func makeStableAgain(n *Next) {
+	n.Action = StartNow
+	n.Ready = progressing("The operator is making the keys stable again, as they were after the backup.")
+}

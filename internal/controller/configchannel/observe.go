@@ -1,0 +1,159 @@
+package configchannel
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/log"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// Each reconcile of a ConfigChannel begins here, by gathering the input of its decision. From the store, that is the
+// channel, its readers, and the current keys under its prefix. The keys are compared with the channel's releases
+// (snapshots of keys), to tell whether they hold a new change.
+
+// observe reads the cache and the store. It records an error from the store in Failure, instead of returning it.
+func (c *controller) observe(
+	ctx context.Context, d *configsync.Driver, resource *v1.ConfigChannel, state *channelState,
+) (r *reconciler, err error) {
+	var all v1.ConfigChannelList
+	if err := d.Cache.List(ctx, &all, client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
+	var sets v1.ConfigSetList
+	if err := d.Cache.List(ctx, &sets, client.InNamespace(resource.Namespace), client.UnsafeDisableDeepCopy); err != nil {
+		return nil, err
+	}
+	r = &reconciler{
+		driver: d,
+		observed: decision.Observed{
+			Resource:      resource,
+			Status:        resource.Status,
+			Others:        all.Items,
+			Quiet:         d.Period,
+			HasPrometheus: c.prometheus != nil,
+		},
+	}
+	r.observed.Status.Awaited = isAwaited(resource, sets.Items)
+	r.observed.Status.Conditions = conditionsWithStalled(resource, sets.Items)
+	r.store, err = d.Open(ctx, resource, resource.Spec.Namespace, resource.Spec.Prefix)
+	if err == nil {
+		err = r.read(ctx, state)
+	}
+	r.observed.Failure = decision.ConditionReason(configsync.Explain(err))
+	// Only the decision to retry a withdrawn rollout needs the exports.
+	if record := resource.Status.Rollout; record != nil && record.State == string(store.RolloutWithdrawn) {
+		r.observed.Exports, err = listExports(ctx, d.ListCached, resource)
+		return r, err
+	}
+	return r, nil
+}
+
+// read observes the store. It reads the channel before the keys, so they are never older than its rollout.
+func (r *reconciler) read(ctx context.Context, state *channelState) (err error) {
+	s := r.store
+	prefix := r.observed.Resource.Spec.Prefix
+	r.observed.ClusterID = s.ClusterID
+	r.observed.Level = s.Level
+	r.observed.Round = state.checks.last()
+	r.observed.Channel, err = s.Channel(ctx, s.Namespace, r.observed.Resource.Name, store.ChannelOptions{Prefix: prefix})
+	if err != nil && !errors.Is(err, store.CodeNoChannel) {
+		return err
+	}
+	r.observedPrefixes = r.prefixes()
+	if state.keys, err = readKeys(ctx, s, r.observedPrefixes, state.keys, r.observed.Quiet); err != nil {
+		return err
+	}
+	r.observed.Keys = state.keys.Keys
+	r.observed.Now = time.Now()
+	// There is nothing to compare the keys with before the first rollout, or while the channel has another
+	// prefix.
+	if r.observed.Channel == nil || r.observed.Channel.Rollout == nil || r.observed.Channel.Policy.Prefix != prefix {
+		return nil
+	}
+	r.readReaders(ctx, state)
+	return r.compareKeysWithReleases(ctx)
+}
+
+// prefixes returns the sorted prefixes that the channel rolls out. An existing channel's layers count until the
+// spec's layers have been applied to it.
+func (r *reconciler) prefixes() []string {
+	policy := store.ChannelPolicy{Prefix: r.observed.Resource.Spec.Prefix, Layers: r.observed.Resource.Spec.Layers}
+	if r.observed.Channel != nil {
+		policy.Layers = r.observed.Channel.Policy.Layers
+	}
+	return slices.Sorted(slices.Values(policy.Prefixes()))
+}
+
+// readReaders lists the readers once a period, after each change of the channel, and always after a withdrawal.
+// An error only leaves them unknown, so that it can't stop the checks, or the protection of readers after a
+// restore.
+func (r *reconciler) readReaders(ctx context.Context, state *channelState) {
+	mayNeedRetry := r.observed.Channel.Rollout.State == store.RolloutWithdrawn
+	channelChanged := state.readersRevision != r.observed.Channel.Revision
+	// Quiet is also the polling period. With 9/10 of it, a poll that comes slightly early still lists the
+	// readers.
+	periodHasPassed := r.observed.Now.Sub(state.readersAt) >= r.observed.Quiet*9/10
+	if mayNeedRetry || channelChanged || periodHasPassed {
+		options := store.ReadersOptions{
+			Prefix:  r.observed.Resource.Spec.Prefix,
+			Channel: r.observed.Resource.Name,
+			State:   store.ReaderAccepted,
+			Limit:   decision.MaxReaders,
+		}
+		page, err := r.store.Readers(ctx, r.store.Namespace, options)
+		if err != nil {
+			log.FromContext(ctx).Error(err, "Could not list the channel's readers")
+			page = new(store.ReaderPage)
+		}
+		state.readers = *page
+		state.readersAt = r.observed.Now
+		state.readersRevision = r.observed.Channel.Revision
+	}
+	r.observed.Readers = state.readers
+}
+
+// compareKeysWithReleases sets MatchesLastRollout and MatchesStable, which say whether those two releases have the
+// content of the current keys.
+func (r *reconciler) compareKeysWithReleases(ctx context.Context) (err error) {
+	rollout := r.observed.Channel.Rollout
+	releaseExists := rollout.ReleaseRevision != 0
+	if releaseExists {
+		r.observed.MatchesLastRollout, err = r.releaseMatchesKeys(ctx, rollout.Release)
+		if err != nil {
+			r.observed.MatchesStable = false
+			return err
+		}
+		if rollout.Release == r.observed.Channel.Stable {
+			r.observed.MatchesStable = r.observed.MatchesLastRollout
+			return nil
+		}
+	}
+	if r.observed.Channel.Stable != "" {
+		r.observed.MatchesStable, err = r.releaseMatchesKeys(ctx, r.observed.Channel.Stable)
+	}
+	return err
+}
+
+// releaseMatchesKeys reports whether a release has the content of the current keys.
+func (r *reconciler) releaseMatchesKeys(ctx context.Context, release string) (bool, error) {
+	for _, prefix := range r.observedPrefixes {
+		options := store.DiffOptions{Prefix: prefix, FromRelease: release, To: r.observed.Keys.Revision}
+		// The first difference or error decides.
+		for _, err := range r.store.Diff(ctx, r.store.Namespace, options) {
+			// A release that doesn't cover this prefix differs from the keys.
+			if configsync.IsOutsideRelease(err) {
+				return false, nil
+			}
+			return false, err
+		}
+	}
+	return true, nil
+}

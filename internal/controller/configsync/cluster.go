@@ -58,7 +58,8 @@ func (d *Driver) Open(
 }
 
 func (d *Driver) findCluster(ctx context.Context, resource client.Object) (*v1.RaftCluster, error) {
-	key, cluster := ClusterKey(resource, d.kind.Cluster(resource)), new(v1.RaftCluster)
+	key := ClusterKey(resource, d.kind.Cluster(resource))
+	cluster := new(v1.RaftCluster)
 	if len(d.Namespaces) > 0 && !slices.Contains(d.Namespaces, key.Namespace) {
 		return nil, Reasonf(v1.ReasonClusterMissing, "The operator doesn't watch namespace %s. Add it to watchNamespaces, or restore the operator's Role there.",
 			key.Namespace)
@@ -99,8 +100,10 @@ func (d *Driver) open(ctx context.Context, resource client.Object, namespace str
 		Namespace: namespace,
 		Level:     cluster.Status.Store.FeatureLevel,
 		assertion: access.Assertion{
-			Kind: d.kind.Plural, Namespace: resource.GetNamespace(), Name: resource.GetName(),
-			Local: resource.GetNamespace() == cluster.Namespace,
+			Kind:      d.kind.Plural,
+			Namespace: resource.GetNamespace(),
+			Name:      resource.GetName(),
+			Local:     resource.GetNamespace() == cluster.Namespace,
 		},
 	}
 	s.connection = d.connect(cluster)
@@ -127,10 +130,12 @@ func admit(cluster *v1.RaftCluster, namespace string, level int64) ConditionReas
 var affectsResources = predicate.TypedFuncs[*v1.RaftCluster]{
 	UpdateFunc: func(e event.TypedUpdateEvent[*v1.RaftCluster]) bool {
 		old, updated := e.ObjectOld, e.ObjectNew
-		return old.UID != updated.UID || old.Generation != updated.Generation ||
-			old.Status.ClusterID != updated.Status.ClusterID ||
-			// The cluster's own namespace is always allowed, so this compares only its availability and feature
-			// level.
-			admit(old, old.Namespace, requiredLevel) != admit(updated, updated.Namespace, requiredLevel)
+		replaced := old.UID != updated.UID || old.Status.ClusterID != updated.Status.ClusterID
+		specChanged := old.Generation != updated.Generation
+		if replaced || specChanged {
+			return true
+		}
+		// The cluster's own namespace is always allowed, so this compares only its availability and feature level.
+		return admit(old, old.Namespace, requiredLevel) != admit(updated, updated.Namespace, requiredLevel)
 	},
 }

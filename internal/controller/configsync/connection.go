@@ -41,7 +41,8 @@ type connection struct {
 
 // connect returns the shared connection to a cluster. A re-created cluster gets a new connection.
 func (d *Driver) connect(cluster *v1.RaftCluster) *connection {
-	key, fresh := client.ObjectKeyFromObject(cluster), &connection{driver: d, cluster: cluster}
+	key := client.ObjectKeyFromObject(cluster)
+	fresh := &connection{driver: d, cluster: cluster}
 	fresh.transport = &http.Transport{
 		DialContext:         fresh.dial,
 		DialTLSContext:      fresh.dialTLS,
@@ -66,11 +67,14 @@ func (d *Driver) disconnect(key any) {
 // client returns a store client that acts for the resource in assertion. It uses TLS unless the cluster's
 // endpoint is plain HTTP.
 func (c *connection) client(assertion access.Assertion) (*store.Client, error) {
-	endpoint := resources.ClientURL(c.cluster.Name, c.cluster.Namespace,
-		!strings.HasPrefix(c.cluster.Status.Endpoint, "http:"))
+	useTLS := !strings.HasPrefix(c.cluster.Status.Endpoint, "http:")
+	endpoint := resources.ClientURL(c.cluster.Name, c.cluster.Namespace, useTLS)
 	return store.New(store.Options{
-		Endpoints: []string{endpoint}, HTTPClient: &http.Client{Transport: assertingTransport{c, assertion.String()}},
-		Attempts: 2, AttemptTimeout: requestTimeout, PauseMax: time.Second,
+		Endpoints:      []string{endpoint},
+		HTTPClient:     &http.Client{Transport: assertingTransport{connection: c, assertion: assertion.String()}},
+		Attempts:       2,
+		AttemptTimeout: requestTimeout,
+		PauseMax:       time.Second,
 	})
 }
 
@@ -152,25 +156,25 @@ func (c *connection) readToken(ctx context.Context) (string, error) {
 // assertingTransport adds the operator's token to each request, always together with the identity of the
 // resource for which it acts.
 type assertingTransport struct {
-	*connection
-	assertion string
+	connection *connection
+	assertion  string
 }
 
 // RoundTrip implements http.RoundTripper.
 func (a assertingTransport) RoundTrip(request *http.Request) (*http.Response, error) {
-	token, err := a.readToken(request.Context())
+	token, err := a.connection.readToken(request.Context())
 	if err != nil {
 		return nil, err
 	}
 	request = request.Clone(request.Context())
 	request.Header.Set("Authorization", "Bearer "+token)
 	request.Header.Set(access.AssertionHeader, a.assertion)
-	response, err := a.transport.RoundTrip(request)
+	response, err := a.connection.transport.RoundTrip(request)
 	if err != nil {
 		return nil, err
 	}
 	if response.StatusCode == http.StatusUnauthorized {
-		a.token.Store(nil)
+		a.connection.token.Store(nil) // The next request reads the Secret again.
 	}
 	if strings.HasPrefix(request.URL.Path, "/v1/render/") || request.URL.Path == "/v1/batch" {
 		response.Body = http.MaxBytesReader(nil, response.Body, maxReplyBytes)

@@ -133,12 +133,11 @@ func Setup(mgr manager.Manager, o Options, kind Kind) error {
 	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
 		lastLoggedError := ""
 		wait.UntilWithContext(ctx, func(ctx context.Context) {
-			d := &Driver{
-				Options: o, Client: client.WithFieldOwner(mgr.GetClient(), fieldManager), Live: mgr.GetAPIReader(),
-				Events:      mgr.GetEventRecorder("conclave-operator"),
-				sharedState: &sharedState{kind: kind, idle: idleRunner{semaphore: make(chan struct{}, workers)}},
+			err := newDriver(mgr, o, kind).run(ctx, mgr)
+			if err == nil || ctx.Err() != nil {
+				return
 			}
-			if err := d.run(ctx, mgr); err != nil && ctx.Err() == nil && err.Error() != lastLoggedError {
+			if err.Error() != lastLoggedError {
 				lastLoggedError = err.Error()
 				mgr.GetLogger().Info("Not managing "+kind.Plural+" yet; install the chart's CRDs and roles",
 					"cause", lastLoggedError)
@@ -148,12 +147,26 @@ func Setup(mgr manager.Manager, o Options, kind Kind) error {
 	}))
 }
 
+func newDriver(mgr manager.Manager, o Options, kind Kind) *Driver {
+	return &Driver{
+		Options:     o,
+		Client:      client.WithFieldOwner(mgr.GetClient(), fieldManager),
+		Live:        mgr.GetAPIReader(),
+		Events:      mgr.GetEventRecorder("conclave-operator"),
+		sharedState: &sharedState{kind: kind, idle: idleRunner{semaphore: make(chan struct{}, workers)}},
+	}
+}
+
 // newCache returns the controller's cache, or an error if the kind can't be listed. The cache is separate from
 // the manager's, which must sync before any controller starts.
 func (d *Driver) newCache(ctx context.Context, mgr manager.Manager) (cache.Cache, error) {
 	options := cache.Options{
-		HTTPClient: mgr.GetHTTPClient(), Scheme: mgr.GetScheme(), Mapper: mgr.GetRESTMapper(),
-		ByObject: d.kind.Cached, DefaultTransform: withoutValues, DefaultNamespaces: map[string]cache.Config{},
+		HTTPClient:        mgr.GetHTTPClient(),
+		Scheme:            mgr.GetScheme(),
+		Mapper:            mgr.GetRESTMapper(),
+		ByObject:          d.kind.Cached,
+		DefaultTransform:  withoutValues,
+		DefaultNamespaces: map[string]cache.Config{},
 	}
 	for _, namespace := range d.scopes() {
 		if err := d.Live.List(ctx, d.kind.NewList(), client.InNamespace(namespace), client.Limit(1)); err != nil {
@@ -177,7 +190,9 @@ func DropValues(object client.Object) {
 	object.SetManagedFields(nil)
 	object.SetAnnotations(nil)
 	if set, ok := object.(*v1.ConfigSet); ok {
-		set.Spec.Data, set.Spec.BinaryData, set.Spec.MediaTypes = nil, nil, nil
+		set.Spec.Data = nil
+		set.Spec.BinaryData = nil
+		set.Spec.MediaTypes = nil
 	}
 }
 
@@ -198,17 +213,35 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	d.inputs = newInputIndex(ctx, api, d.Options, d.kind.Watched, d.inputChanged)
-	d.Cache, d.watches = kindCache, newWatches(func(key client.ObjectKey) { d.Enqueue(key, d.kind.Delay) }, d.Period)
+	d.Cache = kindCache
+	d.watches = newWatches(func(key client.ObjectKey) { d.Enqueue(key, d.kind.Delay) }, d.Period)
 	defer d.close()
+	backoff := workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond, d.Period)
 	c, err := controller.NewUnmanaged(d.kind.singular(), controller.Options{
-		Reconciler: reconcile.Func(d.reconcile), MaxConcurrentReconciles: workers, ReconciliationTimeout: reconcileTimeout,
-		RateLimiter: workqueue.NewTypedItemExponentialFailureRateLimiter[reconcile.Request](100*time.Millisecond,
-			d.Period),
-		SkipNameValidation: new(true), Logger: mgr.GetLogger(),
+		Reconciler:              reconcile.Func(d.reconcile),
+		MaxConcurrentReconciles: workers,
+		ReconciliationTimeout:   reconcileTimeout,
+		RateLimiter:             backoff,
+		SkipNameValidation:      new(true),
+		Logger:                  mgr.GetLogger(),
 	})
 	if err != nil {
 		return err
 	}
+	for _, s := range d.eventSources(mgr, kindCache) {
+		if err := c.Watch(s); err != nil {
+			return fmt.Errorf("watch: %w", err)
+		}
+	}
+	stopped := make(chan error, 1)
+	go func() { stopped <- kindCache.Start(ctx) }()
+	err = c.Start(ctx)
+	cancel()
+	return cmp.Or(err, <-stopped)
+}
+
+// eventSources returns the sources of the Kubernetes events that trigger a reconcile.
+func (d *Driver) eventSources(mgr manager.Manager, kindCache cache.Cache) []source.Source {
 	sources := []source.Source{
 		// This source sends no events. It only captures the controller's queue for Enqueue.
 		source.Func(func(_ context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
@@ -229,16 +262,7 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 		awaited := source.Kind(kindCache, object, handler.EnqueueRequestsFromMapFunc(d.requestsForAwaited(nameOf)))
 		sources = append(sources, source.Func(awaited.Start))
 	}
-	for _, s := range sources {
-		if err := c.Watch(s); err != nil {
-			return fmt.Errorf("watch: %w", err)
-		}
-	}
-	stopped := make(chan error, 1)
-	go func() { stopped <- kindCache.Start(ctx) }()
-	err = c.Start(ctx)
-	cancel()
-	return cmp.Or(err, <-stopped)
+	return sources
 }
 
 // requestsForCached maps an object of Kind.Cached to the resource that it triggers.
@@ -328,7 +352,7 @@ func (d *Driver) reconcile(ctx context.Context, request reconcile.Request) (reco
 		return reconcile.Result{}, err
 	case reason == "":
 		// The resource is gone.
-		d.watches.subscribe(key, nil, nil)
+		d.watches.unsubscribe(key)
 		d.inputs.forget(key)
 		d.reconcileTimes.Delete(key)
 		return reconcile.Result{}, nil

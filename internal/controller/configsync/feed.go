@@ -16,6 +16,10 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/log"
 )
 
+// A resource with nothing to do isn't reconciled until a Kubernetes object that it has read changes, such as a
+// ConfigExport's Deployment. A feed notices that in two ways: run watches the objects, and list reads their versions,
+// in case the watch hangs.
+
 const (
 	// watchTime is how long one watch lasts, so also how long one can hang.
 	watchTime = 5 * time.Minute
@@ -156,8 +160,10 @@ func (f *feed) stream(
 	ctx, cancel := context.WithTimeout(ctx, watchTime+confirmTimeout)
 	defer cancel()
 	changes, err := f.api.Watch(ctx, f.emptyList(), &client.ListOptions{Namespace: f.namespace, Raw: &metav1.ListOptions{
-		LabelSelector: f.Label, ResourceVersion: version, AllowWatchBookmarks: true,
-		TimeoutSeconds: new(int64(watchTime / time.Second)),
+		LabelSelector:       f.Label,
+		ResourceVersion:     version,
+		AllowWatchBookmarks: true,
+		TimeoutSeconds:      new(int64(watchTime / time.Second)),
 	}})
 	if err != nil {
 		return "", err

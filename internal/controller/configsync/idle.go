@@ -64,33 +64,40 @@ func (r *idleRunner) end(key any) {
 // idleUntilChange checks an idle resource periodically. It enqueues the resource when a check finds a change or
 // fails, or when the idle time is over.
 func (d *Driver) idleUntilChange(ctx context.Context, key client.ObjectKey) {
-	every := d.idleCheck.Every
-	switch {
-	case every > 0:
-	case d.watches.covers(key):
-		every = watchedStorePeriods * d.Period
-	default:
-		every = d.Period
-	}
+	storeInterval := d.storeCheckInterval(key)
 	end := time.Now().Add(wait.Jitter(idlePeriods*d.Period, 1))
 	storeChecked := time.Now()
 	// Each turn checks the Kubernetes objects, at least once a Period. Unchanged, which asks the store, runs
 	// only when its own interval has passed.
-	for unchanged := true; unchanged && time.Now().Before(end); {
+	for time.Now().Before(end) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(min(every, d.Period)):
+		case <-time.After(min(storeInterval, d.Period)):
 		}
-		withStore := time.Since(storeChecked) >= every
+		withStore := time.Since(storeChecked) >= storeInterval
 		if withStore {
 			storeChecked = time.Now()
 		}
-		unchanged = d.stillIdle(ctx, key, withStore)
+		unchanged := d.stillIdle(ctx, key, withStore)
+		if !unchanged {
+			break
+		}
 	}
 	if ctx.Err() == nil {
 		d.Enqueue(key, 0)
 	}
+}
+
+// storeCheckInterval returns the time between two calls of IdleCheck.Unchanged.
+func (d *Driver) storeCheckInterval(key client.ObjectKey) time.Duration {
+	switch {
+	case d.idleCheck.Every > 0:
+		return d.idleCheck.Every
+	case d.watches.covers(key):
+		return watchedStorePeriods * d.Period
+	}
+	return d.Period
 }
 
 // stillIdle reports whether the Kubernetes objects that a resource has read are unchanged and, with withStore,
@@ -107,8 +114,11 @@ func (d *Driver) stillIdle(ctx context.Context, key client.ObjectKey, withStore 
 	if err != nil && ctx.Err() == nil {
 		d.kind.measure(key, "", err) // Report the failure now, because the next reconcile may hang.
 	}
-	if !same || !withStore {
-		return same
+	if !same {
+		return false
+	}
+	if !withStore {
+		return true
 	}
 	// Don't let a new reconcile cancel the check: an aborted report could reach the store after the reconcile's
 	// newer report.

@@ -13,19 +13,24 @@ import (
 // An idle resource isn't polled. It is reconciled again when one of its inputs changes: the Kubernetes objects
 // that its last reconcile read by name. This file records those inputs, and checks their resource versions.
 
-// A watch can hang unnoticed, so it is trusted only for these multiples of Options.Period. After that, the API
-// server must confirm an object's version. A listing is shared by all resources, whereas a Get costs a request
-// for each object. Workloads are listed: their failure takes three more periods to reach the ConfigChannel, and
-// the total must fit into a minute.
+// A watch can hang unnoticed, so the API server must confirm even a watched object's version from time to time.
+// These intervals are multiples of Options.Period.
 const (
+	// periodsBetweenLists applies if one List confirms the objects of all resources, as it does for workloads. A
+	// workload's failure takes three more periods to reach the ConfigChannel, and the total must fit into a minute.
 	periodsBetweenLists = 2
-	periodsBetweenGets  = 5
+	// periodsBetweenGets applies to the other watched objects, each of which costs a request.
+	periodsBetweenGets = 5
 )
 
 // objectRef names a Kubernetes object. Without a name, it stands for a whole feed (the watch of a kind).
 type objectRef struct {
 	kind schema.GroupVersionKind
 	key  client.ObjectKey
+}
+
+func feedRefOf(kind schema.GroupVersionKind, namespace string) objectRef {
+	return objectRef{kind: kind, key: client.ObjectKey{Namespace: namespace}}
 }
 
 // input is an object that a reconcile has read by name.
@@ -59,30 +64,38 @@ func newInputIndex(
 	ctx context.Context, api client.WithWatch, o Options, watched []WatchedKind, wake func(client.ObjectKey),
 ) *inputIndex {
 	index := &inputIndex{
-		api: api, feeds: map[objectRef]func() *feed{}, period: o.Period, wake: wake,
-		subscribers: map[objectRef]map[client.ObjectKey]bool{}, objectsRead: map[client.ObjectKey][]objectRef{},
+		api:         api,
+		feeds:       map[objectRef]func() *feed{},
+		period:      o.Period,
+		wake:        wake,
+		subscribers: map[objectRef]map[client.ObjectKey]bool{},
+		objectsRead: map[client.ObjectKey][]objectRef{},
 	}
-	for _, objects := range watched {
+	for _, kind := range watched {
 		for _, namespace := range o.scopes() {
-			f := &feed{WatchedKind: objects, namespace: namespace, api: api}
-			feedRef := objectRef{f.Kind, client.ObjectKey{Namespace: namespace}}
-			opened := func() { index.wakeSubscribers(feedRef) }
-			changed := func(key client.ObjectKey) { index.wakeSubscribers(objectRef{f.Kind, key}) }
-			index.feeds[feedRef] = sync.OnceValue(func() *feed {
-				if !f.Cached {
-					go f.run(ctx, o.Period, opened, changed)
-				}
-				return f
-			})
+			index.addFeed(ctx, &feed{WatchedKind: kind, namespace: namespace, api: api})
 		}
 	}
 	return index
 }
 
+// addFeed registers a feed. Its watch starts with the first subscriber, and ends with ctx.
+func (index *inputIndex) addFeed(ctx context.Context, f *feed) {
+	feedRef := feedRefOf(f.Kind, f.namespace)
+	opened := func() { index.wakeSubscribers(feedRef) }
+	changed := func(key client.ObjectKey) { index.wakeSubscribers(objectRef{kind: f.Kind, key: key}) }
+	index.feeds[feedRef] = sync.OnceValue(func() *feed {
+		if !f.Cached { // Otherwise the controller's cache watches the kind already.
+			go f.run(ctx, index.period, opened, changed)
+		}
+		return f
+	})
+}
+
 // subscribe makes an object's changes wake a resource. It returns the object's feed, or nil.
 func (index *inputIndex) subscribe(resource client.ObjectKey, object objectRef) *feed {
 	for _, namespace := range []string{object.key.Namespace, metav1.NamespaceAll} {
-		feedRef := objectRef{object.kind, client.ObjectKey{Namespace: namespace}}
+		feedRef := feedRefOf(object.kind, namespace)
 		if startFeed := index.feeds[feedRef]; startFeed != nil {
 			index.addSubscriber(resource, object)
 			// The feed wakes all its subscribers after a gap in its watch.
@@ -127,23 +140,33 @@ func (index *inputIndex) wakeSubscribers(object objectRef) {
 // several if a watch covers the object, and then asks the API server.
 func (index *inputIndex) confirm(ctx context.Context, object objectRef, tracked *input) (bool, error) {
 	watched := tracked.feed != nil && tracked.feed.isWatching()
-	// A listing can't confirm that an object is still missing, because it may now exist without the feed's
-	// label.
-	listed := watched && tracked.feed.isListable() && tracked.version != ""
-	maxAge := index.period
-	switch {
-	case listed:
-		maxAge *= periodsBetweenLists
-	case watched:
-		maxAge *= periodsBetweenGets
+	if !watched {
+		return index.confirmByGet(ctx, object, tracked, index.period)
 	}
+	// A listing can't confirm that an object is still missing, because it may now exist without the feed's label.
+	existed := tracked.version != ""
+	if existed && tracked.feed.isListable() {
+		return confirmByList(ctx, object, tracked, periodsBetweenLists*index.period)
+	}
+	return index.confirmByGet(ctx, object, tracked, periodsBetweenGets*index.period)
+}
+
+// confirmByList compares an input's version with its feed's listing, unless it was confirmed within maxAge.
+func confirmByList(ctx context.Context, object objectRef, tracked *input, maxAge time.Duration) (bool, error) {
 	if time.Since(tracked.confirmedAt) < maxAge {
 		return true, nil
 	}
-	if listed {
-		current := tracked.feed.list(ctx, maxAge)
-		tracked.confirmedAt = current.readAt
-		return current.versions[object.key] == tracked.version, current.err
+	current := tracked.feed.list(ctx, maxAge)
+	tracked.confirmedAt = current.readAt
+	return current.versions[object.key] == tracked.version, current.err
+}
+
+// confirmByGet is like confirmByList, but requests the single object's metadata.
+func (index *inputIndex) confirmByGet(
+	ctx context.Context, object objectRef, tracked *input, maxAge time.Duration,
+) (bool, error) {
+	if time.Since(tracked.confirmedAt) < maxAge {
+		return true, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, confirmTimeout)
@@ -177,7 +200,7 @@ func (t *trackingReader) Get(
 	if err != nil {
 		return err
 	}
-	object := objectRef{kind, key}
+	object := objectRef{kind: kind, key: key}
 	tracked := &input{confirmedAt: time.Now()}
 	tracked.feed = t.index.subscribe(t.resource, object)
 	// If the reconcile reads an object twice, keep the first version, so that a change in between is noticed.
@@ -198,7 +221,7 @@ func (t *trackingReader) Get(
 // recordWrite records the new version of an input that the reconcile has patched with an optimistic lock.
 func (t *trackingReader) recordWrite(object client.Object) {
 	kind, err := t.index.api.GroupVersionKindFor(object)
-	tracked := t.inputs[objectRef{kind, client.ObjectKeyFromObject(object)}]
+	tracked := t.inputs[objectRef{kind: kind, key: client.ObjectKeyFromObject(object)}]
 	if err == nil && tracked != nil {
 		tracked.version = object.GetResourceVersion()
 		tracked.confirmedAt = time.Now()

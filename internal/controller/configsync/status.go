@@ -59,7 +59,10 @@ func QuoteSome(keys []string) string {
 
 // Explain converts an error of Open or of a Store into a Ready reason. It returns the zero value for nil.
 func Explain(err error) ConditionReason {
-	if condition, ok := errors.AsType[ConditionReason](err); ok || err == nil {
+	if err == nil {
+		return ConditionReason{}
+	}
+	if condition, ok := errors.AsType[ConditionReason](err); ok {
 		return condition
 	}
 	if _, ok := errors.AsType[*http.MaxBytesError](err); ok || errors.Is(err, store.CodeReplyTooLarge) {
@@ -87,7 +90,10 @@ func Explain(err error) ConditionReason {
 func (d *Driver) Report(
 	ctx context.Context, before, after client.Object, status *v1.SyncStatus, condition ConditionReason,
 ) error {
-	old := *cmp.Or(meta.FindStatusCondition(status.Conditions, v1.ConditionReady), &metav1.Condition{})
+	var old metav1.Condition
+	if found := meta.FindStatusCondition(status.Conditions, v1.ConditionReady); found != nil {
+		old = *found
+	}
 	if strings.HasPrefix(old.Message, unreachableAdvice) && strings.HasPrefix(condition.Message, unreachableAdvice) {
 		// The texts of network errors differ in their port numbers. Keep the old text, or each reconcile during
 		// an outage would write the status.
@@ -95,8 +101,11 @@ func (d *Driver) Report(
 	}
 	status.ObservedGeneration = after.GetGeneration()
 	ready := metav1.Condition{
-		Type: v1.ConditionReady, Status: metav1.ConditionFalse, Reason: condition.Reason,
-		Message: condition.Message, ObservedGeneration: status.ObservedGeneration,
+		Type:               v1.ConditionReady,
+		Status:             metav1.ConditionFalse,
+		Reason:             condition.Reason,
+		Message:            condition.Message,
+		ObservedGeneration: status.ObservedGeneration,
 	}
 	if condition.Reason == v1.ReasonSynced {
 		ready.Status = metav1.ConditionTrue

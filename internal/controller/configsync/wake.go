@@ -43,5 +43,6 @@ func (d *Driver) Wake(ctx context.Context, plural string, matches func(client.Ob
 func (d *Driver) inputChanged(key client.ObjectKey) {
 	stored, _ := d.reconcileTimes.Load(key)
 	took, _ := stored.(time.Duration)
-	d.Enqueue(key, min(max(wakeDelayFactor*took, minWakeDelay), d.Period))
+	delay := max(wakeDelayFactor*took, minWakeDelay)
+	d.Enqueue(key, min(delay, d.Period))
 }

@@ -14,6 +14,10 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// This file triggers a resource's reconcile when its keys change in the store. Driver.Open subscribes the resource to
+// its key prefixes. Resources share watches: two ConfigExports in the Kubernetes namespace shop that read web/ and db/
+// of the store namespace shop use one watch, and a write to web/port enqueues only the first.
+
 // Limits of one controller's store watches, in total and for one Kubernetes
 // namespace. A resource beyond them is polled.
 const (
@@ -59,11 +63,13 @@ func newWatches(enqueue func(client.ObjectKey), retryDelay time.Duration) *watch
 // topics returns the topic for each of a resource's prefixes.
 func (s *Store) topics(prefixes []string) (topics []topic) {
 	for _, prefix := range prefixes {
-		t := topic{s.connection, s.assertion, s.Namespace, prefix}
+		t := topic{connection: s.connection, assertion: s.assertion, namespace: s.Namespace, prefix: prefix}
 		// Without the name, the resources of one kind and namespace share the watch.
 		t.assertion.Name = ""
-		if s.Namespace == s.assertion.Namespace {
-			t.prefix = "" // Resources may read all of their own namespace, so one watch serves them.
+		kubernetesNamespace := s.assertion.Namespace
+		if s.Namespace == kubernetesNamespace {
+			// Resources may read the whole store namespace of that name, so one watch serves all their prefixes.
+			t.prefix = ""
 		}
 		topics = append(topics, t)
 	}
@@ -76,12 +82,8 @@ func (w *watches) subscribe(key client.ObjectKey, s *Store, prefixes []string) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	for _, t := range w.wanted[key] {
-		if old := w.byTopic[t]; old != nil && !slices.Contains(topics, t) {
-			delete(old.subscribers, key)
-			if len(old.subscribers) == 0 {
-				old.stop()
-				delete(w.byTopic, t)
-			}
+		if !slices.Contains(topics, t) {
+			w.leave(key, t)
 		}
 	}
 	w.wanted[key] = topics
@@ -89,13 +91,34 @@ func (w *watches) subscribe(key client.ObjectKey, s *Store, prefixes []string) {
 		delete(w.wanted, key)
 	}
 	for _, t := range topics {
-		if w.byTopic[t] == nil {
-			if !w.hasRoom(key.Namespace) {
-				continue
-			}
-			w.byTopic[t] = w.start(t)
+		w.join(key, t, prefixes)
+	}
+}
+
+// unsubscribe removes a resource from all its watches.
+func (w *watches) unsubscribe(key client.ObjectKey) { w.subscribe(key, nil, nil) }
+
+// join adds a resource to a topic's watch. It starts a missing watch if the limits allow that. w.mu must be held.
+func (w *watches) join(key client.ObjectKey, t topic, prefixes []string) {
+	if w.byTopic[t] == nil {
+		if !w.hasRoom(key.Namespace) {
+			return
 		}
-		w.byTopic[t].subscribers[key] = prefixes
+		w.byTopic[t] = w.start(t)
+	}
+	w.byTopic[t].subscribers[key] = prefixes
+}
+
+// leave removes a resource from a topic's watch, and stops a watch that has no subscribers left. w.mu must be held.
+func (w *watches) leave(key client.ObjectKey, t topic) {
+	topicWatch := w.byTopic[t]
+	if topicWatch == nil {
+		return
+	}
+	delete(topicWatch.subscribers, key)
+	if len(topicWatch.subscribers) == 0 {
+		topicWatch.stop()
+		delete(w.byTopic, t)
 	}
 }
 
@@ -113,9 +136,13 @@ func (w *watches) hasRoom(namespace string) bool {
 func (w *watches) covers(key client.ObjectKey) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return !slices.ContainsFunc(w.wanted[key], func(t topic) bool {
-		return w.byTopic[t] == nil || w.byTopic[t].subscribers[key] == nil
-	})
+	for _, t := range w.wanted[key] {
+		topicWatch := w.byTopic[t]
+		if topicWatch == nil || topicWatch.subscribers[key] == nil {
+			return false
+		}
+	}
+	return true
 }
 
 // start runs a watch in the background, and restarts it after errors until it is stopped.
@@ -128,7 +155,8 @@ func (w *watches) start(t topic) *watch {
 	return started
 }
 
-// stream runs a watch until the first final error. The subscribers' own reads report the cause.
+// stream runs a watch until an error that the store's client doesn't retry. It drops that error, because the
+// subscribers' own reads report the cause.
 func (w *watches) stream(ctx context.Context, t topic, topicWatch *watch) {
 	c, err := t.connection.client(t.assertion)
 	if err != nil {
@@ -143,11 +171,8 @@ func (w *watches) stream(ctx context.Context, t topic, topicWatch *watch) {
 	// A subscriber may have read its keys before that revision, and the watch won't report a change in between.
 	// So all subscribers must read again.
 	w.notify(topicWatch, all)
-	for event, err := range c.Watch(ctx, t.namespace, store.WatchOptions{
-		Prefix:  t.prefix,
-		From:    page.Revision,
-		Initial: page.Revision == 0,
-	}) {
+	options := store.WatchOptions{Prefix: t.prefix, From: page.Revision, Initial: page.Revision == 0}
+	for event, err := range c.Watch(ctx, t.namespace, options) {
 		if err != nil || event.Kind == store.EventSync {
 			// It is unknown which keys have changed, so all subscribers read again.
 			w.notify(topicWatch, all)

@@ -91,9 +91,17 @@ var (
 // factValues lists the allowed values of each parameter, except pods and group. [1:] omits the empty word, which
 // stands for an absent parameter.
 var factValues = map[string][]string{
-	"kind": kinds[1:], "stable": {"worked", "failed"}, "waiting": waits[1:],
-	"exit": {"0"}, "acceptance": {"unverified"}, "trial": {"none"}, "scope": {"trial"},
-	"cause": causes[1:], "update": updates[1:], "replicas": {"0"}, "export": {"deleted"},
+	"kind":       kinds[1:],
+	"stable":     {"worked", "failed"},
+	"waiting":    waits[1:],
+	"exit":       {"0"},
+	"acceptance": {"unverified"},
+	"trial":      {"none"},
+	"scope":      {"trial"},
+	"cause":      causes[1:],
+	"update":     updates[1:],
+	"replicas":   {"0"},
+	"export":     {"deleted"},
 }
 
 // ParseFacts parses and validates a Conclave-Reader-Facts header. state is the state in the same report. An
@@ -103,42 +111,65 @@ func ParseFacts(header string, state State) (Facts, error) {
 	given := map[string]string{}
 	for parameter := range strings.SplitSeq(header, ";") {
 		key, value, _ := strings.Cut(strings.TrimSpace(parameter), "=")
-		switch values, known := factValues[key]; {
-		case key == "x-status": // This is the only known x- parameter. Keep it, whatever its value.
-		case key == "" && value == "", strings.HasPrefix(key, "x-"):
+		if key == "x-status" { // This is the only known x- parameter. Keep it, whatever its value.
+			given[key] = value
 			continue
-		case given[key] != "":
+		}
+		isEmpty := key == "" && value == ""
+		if isEmpty || strings.HasPrefix(key, "x-") {
+			continue
+		}
+		if given[key] != "" {
 			return Facts{}, fmt.Errorf("%s appears twice", key)
-		case key == "pods":
-			if names := strings.Split(value, ","); len(names) > maxPods || slices.ContainsFunc(names, invalidName) {
-				return Facts{}, fmt.Errorf("pods must be 1 to %d names of readers with commas between them, not %.80q", maxPods, value)
-			}
-		case key == "group":
-			if invalidName(value) {
-				return Facts{}, fmt.Errorf("group must be the name of a reader, not %.80q", value)
-			}
-		case !known:
-			return Facts{}, fmt.Errorf("parameter %.80q is unknown; use kind, stable, exit, acceptance, trial, scope, waiting, pods, cause, group, replicas, export and update", key)
-		case !slices.Contains(values, value):
-			return Facts{}, fmt.Errorf("%s %.80q is unknown; use %s", key, value, strings.Join(values, " or "))
+		}
+		if err := checkFact(key, value); err != nil {
+			return Facts{}, err
 		}
 		given[key] = value
 	}
 	f := Facts{
 		ExitStatus: exitStatus(given["x-status"]),
-
-		Kind: given["kind"], Stable: given["stable"], Waiting: given["waiting"], Pods: strings.Clone(given["pods"]),
-		Exited: given["exit"] != "", Unverified: given["acceptance"] != "",
-		NoTrial: given["trial"] != "", Trial: given["scope"] != "",
-		Cause: given["cause"], Group: strings.Clone(given["group"]),
-		Update: given["update"], NoReplicas: given["replicas"] != "",
-		Deleted: given["export"] != "",
+		Kind:       given["kind"],
+		Stable:     given["stable"],
+		Waiting:    given["waiting"],
+		Pods:       strings.Clone(given["pods"]),
+		Exited:     given["exit"] != "",
+		Unverified: given["acceptance"] != "",
+		NoTrial:    given["trial"] != "",
+		Trial:      given["scope"] != "",
+		Cause:      given["cause"],
+		Group:      strings.Clone(given["group"]),
+		Update:     given["update"],
+		NoReplicas: given["replicas"] != "",
+		Deleted:    given["export"] != "",
 	}
 	return f, f.validate(state)
 }
 
+// checkFact returns an error if a parameter is unknown, or doesn't allow the value.
+func checkFact(key, value string) error {
+	values, known := factValues[key]
+	switch {
+	case key == "pods":
+		if names := strings.Split(value, ","); len(names) > maxPods || slices.ContainsFunc(names, invalidName) {
+			return fmt.Errorf("pods must be 1 to %d names of readers with commas between them, not %.80q", maxPods, value)
+		}
+	case key == "group":
+		if invalidName(value) {
+			return fmt.Errorf("group must be the name of a reader, not %.80q", value)
+		}
+	case !known:
+		return fmt.Errorf("parameter %.80q is unknown; use kind, stable, exit, acceptance, trial, scope, waiting, pods, cause, group, replicas, export and update", key)
+	case !slices.Contains(values, value):
+		return fmt.Errorf("%s %.80q is unknown; use %s", key, value, strings.Join(values, " or "))
+	}
+	return nil
+}
+
 // validate returns an error if a fact contradicts the reader's kind or state.
 func (f *Facts) validate(state State) error {
+	isExport := f.Kind == kinds[Export]
+	hasExportFact := f.Cause != "" || f.Group != "" || f.NoReplicas || f.Update != ""
 	switch {
 	case f.Kind == "":
 		return fmt.Errorf("kind is missing; use %s", strings.Join(kinds[1:], " or "))
@@ -146,13 +177,13 @@ func (f *Facts) validate(state State) error {
 		return fmt.Errorf("exit needs state=leaving, not %s", state)
 	case f.Waiting != "" && state != Applying:
 		return fmt.Errorf("waiting needs state=applying, not %s", state)
-	case (f.NoTrial || f.Trial) && f.Kind != kinds[Export]:
+	case (f.NoTrial || f.Trial) && !isExport:
 		return fmt.Errorf("trial and scope need kind=export, not %s", f.Kind)
-	case (f.Cause != "" || f.Group != "" || f.NoReplicas || f.Update != "") && f.Kind != kinds[Export]:
+	case hasExportFact && !isExport:
 		return fmt.Errorf("cause, group, replicas and update need kind=export, not %s", f.Kind)
 	case f.Cause != "" && state != Rejected:
 		return fmt.Errorf("cause needs state=rejected, not %s", state)
-	case f.Deleted && (f.Kind != kinds[Export] || state != Leaving):
+	case f.Deleted && (!isExport || state != Leaving):
 		return fmt.Errorf("export needs kind=export and state=leaving, not %s and %s", f.Kind, state)
 	case f.NoReplicas && state != Leaving:
 		return fmt.Errorf("replicas needs state=leaving, not %s", state)
@@ -187,18 +218,32 @@ type PackedFacts struct {
 // value.
 func (f *Facts) Pack() PackedFacts {
 	return PackedFacts{
-		Kind: Kind(indexOrZero(kinds, f.Kind)), Waits: Wait(indexOrZero(waits, f.Waiting)),
-		Update: Update(indexOrZero(updates, f.Update)), NoReplicas: f.NoReplicas,
-		Exited: f.Exited, Unverified: f.Unverified, NoTrial: f.NoTrial, Trial: f.Trial, NeedsRescue: f.Stable == "failed",
-		ExitStatus: f.ExitStatus, Deleted: f.Deleted,
+		Kind:        Kind(indexOrZero(kinds, f.Kind)),
+		Waits:       Wait(indexOrZero(waits, f.Waiting)),
+		Update:      Update(indexOrZero(updates, f.Update)),
+		NoReplicas:  f.NoReplicas,
+		Exited:      f.Exited,
+		Unverified:  f.Unverified,
+		NoTrial:     f.NoTrial,
+		Trial:       f.Trial,
+		NeedsRescue: f.Stable == "failed",
+		ExitStatus:  f.ExitStatus,
+		Deleted:     f.Deleted,
 	}
 }
 
 // unpack returns the facts that a list of readers shows.
 func (p PackedFacts) unpack(texts rowTexts) Facts {
 	return Facts{
-		Kind: kinds[p.Kind], Waiting: waits[p.Waits], Pods: texts.pods, Group: texts.group, NoReplicas: p.NoReplicas,
-		Exited: p.Exited, Unverified: p.Unverified, NoTrial: p.NoTrial, Trial: p.Trial,
+		Kind:       kinds[p.Kind],
+		Waiting:    waits[p.Waits],
+		Pods:       texts.pods,
+		Group:      texts.group,
+		NoReplicas: p.NoReplicas,
+		Exited:     p.Exited,
+		Unverified: p.Unverified,
+		NoTrial:    p.NoTrial,
+		Trial:      p.Trial,
 		ExitStatus: p.ExitStatus,
 	}
 }

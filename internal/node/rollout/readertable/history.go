@@ -89,8 +89,8 @@ func (h *History) HealthOn(stableSince uint64) Health {
 
 func (r *row) hasLeft() bool { return states[r.state] == Leaving }
 
-// record adds the newest report to the row's history. Call it while the row's other fields still describe the
-// previous report.
+// record adds the newest report to the row's history. Call it while the row's other fields, such as r.rollout
+// and r.seen, still describe the previous report. A row embeds its History.
 func (r *row) record(report *Report, seen time.Duration) {
 	facts := report.Facts.Pack()
 	r.resetOutdated(report)
@@ -141,17 +141,19 @@ func (r *row) resetOutdated(report *Report) {
 	}
 }
 
-// recordStableFact records the health on the stable release that the reader itself reports. NeedsRescue means
-// that it reports "failed": facts has the new report's value, and r still has the previous one.
+// recordStableFact records the health on the stable release that the reader itself reports. facts comes from
+// the new report, and r still has the facts of the previous report.
 func (r *row) recordStableFact(report *Report, facts PackedFacts, seen time.Duration) {
+	saysItFails := facts.NeedsRescue
+	saidSoBefore := r.NeedsRescue
 	acceptsNewStable := r.stable == Unknown && report.State == Accepted && report.Rollout == 0
 	switch {
-	case facts.NeedsRescue && r.NeedsRescue && acceptsNewStable:
+	case saysItFails && saidSoBefore && acceptsNewStable:
 		// The candidate that fixed this reader has just become stable. The reader doesn't know that yet, so its
 		// "failed" refers to the previous release.
-	case facts.NeedsRescue:
+	case saysItFails:
 		r.stable = Fails
-		if !r.NeedsRescue {
+		if !saidSoBefore {
 			r.FailedOnStableAt = seen
 		}
 	case report.Facts.Stable == "":
@@ -169,21 +171,29 @@ func (r *row) recordStableFact(report *Report, facts PackedFacts, seen time.Dura
 // recordDocument tracks since when the reader has had its document. A change of document ends an acceptance.
 func (r *row) recordDocument(report *Report, facts PackedFacts, seen time.Duration) {
 	hadDocument := (r.hasDocument || r.switching) && !report.Started
-	if r.rollout != report.Rollout {
+	getsAnotherRelease := r.rollout != report.Rollout
+	if getsAnotherRelease {
 		r.Since = seen
 		r.forgetDocument()
 	}
 	if r.endsAcceptance(report, facts) {
 		r.Accepts = false
 	}
-	// A reader that is being sent the candidate may die before it reports on it. switching lets showsDeath
-	// notice that.
-	outdated := report.Revision == 0
-	r.switching = hadDocument && outdated && report.Rollout != 0
-	if outdated || !r.hasDocument {
-		r.hasDocument = !outdated
-		r.documentSince = seen
+
+	if hasCurrentDocument := report.Revision != 0; hasCurrentDocument {
+		r.switching = false
+		if !r.hasDocument {
+			r.hasDocument = true
+			r.documentSince = seen
+		}
+		return
 	}
+	// The reader has yet to get its document. If that is the candidate, the reader may die before it reports on it.
+	// switching lets showsDeath notice that.
+	getsCandidate := report.Rollout != 0
+	r.switching = hadDocument && getsCandidate
+	r.hasDocument = false
+	r.documentSince = seen
 }
 
 // endsAcceptance reports whether the reader has another document now or, as an export, other pods.
@@ -282,7 +292,8 @@ func (r *row) recordReturn(seen time.Duration) {
 		// The program didn't end by itself, so its pod may have been replaced with another image.
 		r.stable = Unknown
 	}
-	r.JoinedAt, r.Since = seen, seen
+	r.JoinedAt = seen
+	r.Since = seen
 	r.forgetDocument()
 }
 
@@ -313,17 +324,21 @@ func (r *row) recordFailure(f failure, seen time.Duration) {
 	if f.rollout == r.rollout {
 		r.Accepts = false
 	}
-	// r.failed is the ID of the last rollout in which the reader failed. Later rollouts have higher IDs.
-	repeated := f.rollout == r.failed
-	switch {
-	case f.rollout == 0:
+	if onStable := f.rollout == 0; onStable {
 		r.stable = Fails
 		r.FailedOnStableAt = seen
 		if r.StableAtFailure == Unknown {
 			r.StableAtFailure = Fails
 		}
-	// This is the first failure in a newer rollout, or it repeats one that didn't count against the candidate.
-	case f.rollout > r.failed, repeated && r.StableAtFailure != Works:
+		return
+	}
+
+	// r.failed is the ID of the last rollout in which the reader failed. Later rollouts have higher IDs.
+	firstInRollout := f.rollout > r.failed
+	repeated := f.rollout == r.failed
+	earlierFailureCounts := r.StableAtFailure == Works
+	switch {
+	case firstInRollout, repeated && !earlierFailureCounts:
 		r.failed = f.rollout
 		r.failure = indexOrZero(reasons, f.reason)
 		r.cause = indexOrZero(causes, f.cause)

@@ -43,7 +43,7 @@ func (c Cursor) compare(other Cursor) int {
 	return cmp.Or(strings.Compare(c.Who, other.Who), cmp.Compare(c.Request, other.Request))
 }
 
-func (r *row) cursor() Cursor { return Cursor{r.readerID, r.request.id} }
+func (r *row) cursor() Cursor { return Cursor{Who: r.readerID, Request: r.request.id} }
 
 // Page is the result of a Query.
 type Page struct {
@@ -82,6 +82,70 @@ type DocumentReaders struct {
 	FailingExports, Rescued int
 }
 
+// List returns one page of the readers that match a query.
+func (t *Table) List(q *Query, now time.Time) Page {
+	n := t.namespaces[q.Namespace]
+	page := Page{Counts: map[State]int{}, Now: now}
+	if since, cause := t.gapOf(n); now.Sub(since) < RefillTime {
+		page.Incomplete = fmt.Sprintf("%s; all readers will have reported in %v at the earliest",
+			cause, (RefillTime - now.Sub(since)).Round(time.Second))
+	}
+	silentCutoff := now.Sub(t.start) - SilentAfter
+	maxRows := max(q.Limit, 1)
+	// Collect one extra row, which shows whether another page follows.
+	first := firstRows{limit: maxRows + 1}
+	documents := documentCounts{}
+	for r := range n.each {
+		if !q.coversRequest(&r.request.Request) {
+			continue
+		}
+		state := q.stateOf(r, silentCutoff)
+		page.Counts[state]++
+		if q.Channel != "" {
+			mayReturn := now.Sub(t.start)-r.seen < MaxBackOff
+			failing := mayReturn && r.HealthOn(q.Stable) == Fails
+			documents.add(r, state, failing)
+		}
+		if !q.listsRow(r, state) {
+			continue
+		}
+		page.Matching++
+		if r.cursor().compare(q.After) > 0 {
+			first.add(r)
+		}
+	}
+	first.trim()
+	page.Documents = documents.worstDocuments()
+	count := t.rowsThatFit(first.rows, maxRows)
+	for _, r := range first.rows[:count] {
+		listed := Listed{
+			Facts:         r.unpack(t.texts[r]),
+			FailsOnStable: r.request.Channel != "" && r.HealthOn(q.Stable) == Fails,
+		}
+		t.expand(r, &listed.Row)
+		listed.State = q.stateOf(r, silentCutoff)
+		page.Rows = append(page.Rows, listed)
+	}
+	if count < len(first.rows) {
+		page.Next = new(first.rows[count-1].cursor())
+	}
+	return page
+}
+
+// rowsThatFit returns how many of the rows fit on a page, given pageBytes and maxRows. A page always takes its first
+// row, so that paging makes progress.
+func (t *Table) rowsThatFit(rows []*row, maxRows int) int {
+	size := int64(0)
+	for i, r := range rows {
+		size += rowBytes + int64(len(r.readerID)) + t.texts[r].bytes() + r.request.textBytes()
+		tooLarge := i > 0 && size > pageBytes
+		if tooLarge || i == maxRows {
+			return i
+		}
+	}
+	return len(rows)
+}
+
 type documentCounts map[*request]*DocumentReaders
 
 // add counts a row for its document. failing says whether the reader fails on the stable release. A silent
@@ -111,10 +175,19 @@ func (c documentCounts) add(r *row, state State, failing bool) {
 	}
 }
 
+// severity ranks a document by the health of its readers. Higher is worse.
+func severity(d *DocumentReaders) int {
+	switch {
+	case d.Failing > 0 && d.Working == 0:
+		return 1
+	case d.Working > 0 && d.Failing == 0:
+		return -1
+	}
+	return 0
+}
+
 // worstDocuments returns the value of Page.Documents, with at most pageBytes/4 of text.
 func (c documentCounts) worstDocuments() (list []DocumentReaders) {
-	// severity is 1 with only failing readers, -1 with only working ones, and 0 with both or neither.
-	severity := func(d *DocumentReaders) int { return min(d.Failing, 1) - min(d.Working, 1) }
 	worstFirst := func(a, b *DocumentReaders) int {
 		return cmp.Or(severity(b)-severity(a), b.Readers-a.Readers, a.Request.compare(b.Request))
 	}
@@ -127,54 +200,6 @@ func (c documentCounts) worstDocuments() (list []DocumentReaders) {
 		list = append(list, *d)
 	}
 	return list
-}
-
-// List returns one page of the readers that match a query.
-func (t *Table) List(q *Query, now time.Time) Page {
-	n := t.namespaces[q.Namespace]
-	page := Page{Counts: map[State]int{}, Now: now}
-	if since, cause := t.gapOf(n); now.Sub(since) < RefillTime {
-		page.Incomplete = fmt.Sprintf("%s; all readers will have reported in %v at the earliest",
-			cause, (RefillTime - now.Sub(since)).Round(time.Second))
-	}
-	silentCutoff := now.Sub(t.start) - SilentAfter
-	// Collect one extra row, which shows whether another page follows.
-	first, documents := firstRows{limit: max(q.Limit, 1) + 1}, documentCounts{}
-	for r := range n.each {
-		if !q.coversRequest(&r.request.Request) {
-			continue
-		}
-		state := q.stateOf(r, silentCutoff)
-		page.Counts[state]++
-		if q.Channel != "" {
-			mayReturn := now.Sub(t.start)-r.seen < MaxBackOff
-			documents.add(r, state, mayReturn && r.HealthOn(q.Stable) == Fails)
-		}
-		if !q.listsRow(r, state) {
-			continue
-		}
-		page.Matching++
-		if r.cursor().compare(q.After) > 0 {
-			first.add(r)
-		}
-	}
-	first.trim()
-	page.Documents = documents.worstDocuments()
-	size := int64(0)
-	for i, r := range first.rows {
-		size += rowBytes + int64(len(r.readerID)) + t.texts[r].bytes() + r.request.textBytes()
-		// A page always takes its first row, so that paging makes progress. The row at limit-1 is the extra one.
-		tooLarge := i > 0 && size > pageBytes
-		if tooLarge || i == first.limit-1 {
-			page.Next = new(first.rows[i-1].cursor())
-			break
-		}
-		listed := Listed{Facts: r.unpack(t.texts[r]), FailsOnStable: r.request.Channel != "" && r.HealthOn(q.Stable) == Fails}
-		t.expand(r, &listed.Row)
-		listed.State = q.stateOf(r, silentCutoff)
-		page.Rows = append(page.Rows, listed)
-	}
-	return page
 }
 
 // listsRow reports whether a row passes the query's State and Behind, and so belongs on its pages.
@@ -235,6 +260,7 @@ func (f *firstRows) add(r *row) {
 func (f *firstRows) trim() {
 	slices.SortFunc(f.rows, func(a, b *row) int { return a.cursor().compare(b.cursor()) })
 	if len(f.rows) >= f.limit {
-		f.rows, f.last = f.rows[:f.limit], f.rows[f.limit-1]
+		f.rows = f.rows[:f.limit]
+		f.last = f.rows[f.limit-1]
 	}
 }

@@ -57,7 +57,7 @@ func NewOutbox(id uint32, maxBytes int64) *Outbox {
 func (o *Outbox) Add(r Report, now time.Time) {
 	o.added++
 	r.Number = o.added
-	q := queuedReport{r, now}
+	q := queuedReport{Report: r, at: now}
 	o.queue = append(o.queue, q)
 	o.bytes += q.bytes()
 	if o.bytes > o.maxBytes {
@@ -99,25 +99,33 @@ func (o *Outbox) Next(now time.Time) (b Batch, delivered func()) {
 	if !b.LostAll {
 		b.Lost = slices.Sorted(maps.Keys(o.lost))
 	}
-	last, drops := uint64(0), o.drops
-	for i, size := 0, int64(0); i < len(o.queue) && size < batchBytes; i++ {
+	lastNumber := uint64(0)
+	size := int64(0)
+	for i := 0; i < len(o.queue) && size < batchBytes; i++ {
 		q := o.queue[i]
 		q.Age = now.Sub(q.at)
 		b.Reports = append(b.Reports, q.Report)
-		last = q.Number
+		lastNumber = q.Number
 		size += q.bytes()
 	}
+	dropsAtBatch := o.drops
 	return b, func() {
-		n := 0
-		for ; n < len(o.queue) && o.queue[n].Number <= last; n++ {
-			o.bytes -= o.queue[n].bytes()
-		}
-		o.queue = slices.Delete(o.queue, 0, n)
+		o.removeThrough(lastNumber)
 		// After another eviction, lost has losses that this batch didn't report.
-		if drops == o.drops {
+		if o.drops == dropsAtBatch {
 			clear(o.lost)
 		}
 	}
+}
+
+// removeThrough removes the queued reports up to and including the report with the given number.
+func (o *Outbox) removeThrough(number uint64) {
+	count := 0
+	for count < len(o.queue) && o.queue[count].Number <= number {
+		o.bytes -= o.queue[count].bytes()
+		count++
+	}
+	o.queue = slices.Delete(o.queue, 0, count)
 }
 
 // Len returns the number of queued reports.

@@ -73,7 +73,8 @@ func ParseReport(header string) (Report, error) {
 		case seen[key]:
 			return r, fmt.Errorf("%s appears twice", key)
 		case key == "state" && slices.Contains(states, State(value)):
-			r.State, r.Started = State(value), State(value) == Applying
+			r.State = State(value)
+			r.Started = State(value) == Applying
 		case key == "state":
 			return r, fmt.Errorf("state %.80q is unknown; use applying, accepted, rejected or leaving", value)
 		// A reader can give neither the empty reason nor ReasonRestarted, which only the leader infers.
@@ -97,7 +98,9 @@ func invalidName(name string) bool {
 }
 
 func invalidNameRune(c rune) bool {
-	return (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune("._-:@/", c)
+	isLetter := (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z')
+	isDigit := c >= '0' && c <= '9'
+	return !isLetter && !isDigit && !strings.ContainsRune("._-:@/", c)
 }
 
 func (r *Request) textBytes() int64 {

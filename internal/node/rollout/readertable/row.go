@@ -47,7 +47,8 @@ func (r *Request) compare(other *Request) int {
 
 // Name returns a display name for the request's document: its last layer, followed by its files.
 func (r *Request) Name() string {
-	name := r.Layers[strings.LastIndexByte(r.Layers, 0)+1:] + strings.ReplaceAll(r.Keys, "\x00", ",")
+	lastLayer := r.Layers[strings.LastIndexByte(r.Layers, 0)+1:]
+	name := lastLayer + strings.ReplaceAll(r.Keys, "\x00", ",")
 	switch {
 	case name == "":
 		return "/"

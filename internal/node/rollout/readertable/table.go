@@ -73,6 +73,7 @@ type request struct {
 
 type namespace struct {
 	// ring is the sentinel of a circular list of the rows, in the order in which their last reports arrived.
+	// So ring.newer is the oldest row, and ring.older the newest.
 	ring  row
 	bytes int64
 	// lostAt is when the namespace last lost a row or report.
@@ -82,9 +83,14 @@ type namespace struct {
 // NewTable returns an empty table of at most maxBytes.
 func NewTable(maxBytes int64, now time.Time) *Table {
 	return &Table{
-		maxBytes: maxBytes, start: now, since: now, gapCause: "the leader is new",
-		rows: map[rowKey]*row{}, requests: map[Request]*request{},
-		namespaces: map[string]*namespace{}, texts: map[*row]rowTexts{},
+		maxBytes:   maxBytes,
+		start:      now,
+		since:      now,
+		gapCause:   "the leader is new",
+		rows:       map[rowKey]*row{},
+		requests:   map[Request]*request{},
+		namespaces: map[string]*namespace{},
+		texts:      map[*row]rowTexts{},
 	}
 }
 
@@ -92,7 +98,10 @@ func NewTable(maxBytes int64, now time.Time) *Table {
 func (t *Table) Size() (rows int, bytes int64) { return len(t.rows), t.bytes }
 
 // MarkIncomplete records that reports of any namespace may be missing up to now.
-func (t *Table) MarkIncomplete(cause string, now time.Time) { t.since, t.gapCause = now, cause }
+func (t *Table) MarkIncomplete(cause string, now time.Time) {
+	t.since = now
+	t.gapCause = cause
+}
 
 const gapCauseMemory = "reports were dropped for lack of memory; raise the members' memory limit"
 
@@ -106,8 +115,8 @@ func (t *Table) Add(b *Batch, now time.Time) {
 	}
 	lostAll := b.LostAll
 	for _, name := range b.Lost {
-		if n := t.namespaces[name]; n != nil {
-			n.lostAt = now
+		if ns := t.namespaces[name]; ns != nil {
+			ns.lostAt = now
 		} else {
 			// The namespace has no entry in which to note the loss, so note it for the whole table.
 			lostAll = true
@@ -124,13 +133,14 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 		return
 	}
 	seen := now.Sub(t.start) - max(report.Age, 0)
-	r, n, existed := t.findOrCreate(report)
+	r, ns, existed := t.findOrCreate(report)
 	// Order the reports of one node by their numbers, which is exact. Between nodes, only the times can be
 	// compared, and they include the batches' transmission delays.
 	sameNode := from != 0 && from == r.from
 	switch {
 	case !existed:
-		r.JoinedAt, r.Since = seen, seen
+		r.JoinedAt = seen
+		r.Since = seen
 	case sameNode && int32(uint32(report.Number)-r.number) <= 0:
 		return // The node has repeated a batch. The signed difference allows for numbers that wrap around.
 	case !sameNode && seen < r.seen:
@@ -143,58 +153,68 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 		return
 	}
 	r.record(report, seen)
-	r.seen, r.revision, r.rollout = seen, report.Revision, report.Rollout
+	r.seen = seen
+	r.revision = report.Revision
+	r.rollout = report.Rollout
 	// An unknown state or reason, as from a later version, becomes the first of its list.
-	r.state, r.reason = indexOrZero(states, report.State), indexOrZero(reasons, report.Reason)
-	r.from, r.number = from, uint32(report.Number)
-	t.setTexts(n, r, rowTexts{report.Teams, report.Facts.Pods, report.Facts.Group})
+	r.state = indexOrZero(states, report.State)
+	r.reason = indexOrZero(reasons, report.Reason)
+	r.from = from
+	r.number = uint32(report.Number)
+	t.setTexts(ns, r, rowTexts{teams: report.Teams, pods: report.Facts.Pods, group: report.Facts.Group})
 	if existed {
 		r.unlink()
 	}
-	n.linkNewest(r)
+	ns.linkNewest(r)
 }
 
-func (n *namespace) linkNewest(r *row) {
-	r.older, r.newer = n.ring.older, &n.ring
-	r.older.newer, n.ring.older = r, r
+func (ns *namespace) linkNewest(r *row) {
+	r.older = ns.ring.older
+	r.newer = &ns.ring
+	r.older.newer = r
+	ns.ring.older = r
 }
 
-func (r *row) unlink() { r.older.newer, r.newer.older = r.newer, r.older }
+func (r *row) unlink() {
+	r.older.newer = r.newer
+	r.newer.older = r.older
+}
 
 // findOrCreate returns a report's row and namespace, and creates them if needed. The caller must link a new row
 // into the namespace's ring.
-func (t *Table) findOrCreate(report *Report) (r *row, n *namespace, existed bool) {
-	n = t.namespaces[report.Request.Namespace]
-	if n == nil {
-		n = &namespace{}
-		n.ring.older, n.ring.newer = &n.ring, &n.ring
-		t.namespaces[strings.Clone(report.Request.Namespace)] = n
-		t.charge(n, namespaceBytes)
+func (t *Table) findOrCreate(report *Report) (r *row, ns *namespace, existed bool) {
+	ns = t.namespaces[report.Request.Namespace]
+	if ns == nil {
+		ns = &namespace{}
+		ns.ring.older = &ns.ring
+		ns.ring.newer = &ns.ring
+		t.namespaces[strings.Clone(report.Request.Namespace)] = ns
+		t.charge(ns, namespaceBytes)
 	}
-	q := t.requests[report.Request]
-	if q == nil {
+	shared := t.requests[report.Request]
+	if shared == nil {
 		t.lastID++
-		q = &request{Request: report.Request, id: t.lastID}
-		t.requests[q.Request] = q
-		t.charge(n, requestBytes+q.textBytes())
+		shared = &request{Request: report.Request, id: t.lastID}
+		t.requests[shared.Request] = shared
+		t.charge(ns, requestBytes+shared.textBytes())
 	}
-	key := rowKey{q, report.Name + "\x00" + report.Identity}
+	key := rowKey{request: shared, readerID: report.Name + "\x00" + report.Identity}
 	r = t.rows[key]
 	if r != nil {
-		return r, n, true
+		return r, ns, true
 	}
 	r = &row{rowKey: key, nameBytes: uint8(len(report.Name))}
 	t.rows[key] = r
-	q.rows++
-	t.charge(n, rowBytes+int64(len(key.readerID)))
-	return r, n, false
+	shared.rows++
+	t.charge(ns, rowBytes+int64(len(key.readerID)))
+	return r, ns, false
 }
 
-func (t *Table) setTexts(n *namespace, r *row, next rowTexts) {
+func (t *Table) setTexts(ns *namespace, r *row, next rowTexts) {
 	if !r.hasTexts && next == (rowTexts{}) {
 		return
 	}
-	t.charge(n, next.bytes()-t.texts[r].bytes())
+	t.charge(ns, next.bytes()-t.texts[r].bytes())
 	r.hasTexts = next != (rowTexts{})
 	if r.hasTexts {
 		t.texts[r] = next
@@ -204,30 +224,30 @@ func (t *Table) setTexts(n *namespace, r *row, next rowTexts) {
 }
 
 // charge adds bytes, which may be negative, to the memory of a namespace and of the table.
-func (t *Table) charge(n *namespace, bytes int64) {
-	n.bytes += bytes
+func (t *Table) charge(ns *namespace, bytes int64) {
+	ns.bytes += bytes
 	t.bytes += bytes
 }
 
 // dropOldestRows removes a namespace's oldest rows while a condition holds, and the namespace
 // with its last row.
 func (t *Table) dropOldestRows(name string, while func(*row) bool) (gone bool) {
-	n := t.namespaces[name]
-	for r := n.ring.newer; r != &n.ring; r = n.ring.newer {
+	ns := t.namespaces[name]
+	for r := ns.ring.newer; r != &ns.ring; r = ns.ring.newer {
 		if !while(r) {
 			return false
 		}
 		r.unlink()
-		t.setTexts(n, r, rowTexts{})
+		t.setTexts(ns, r, rowTexts{})
 		delete(t.rows, r.rowKey)
-		t.charge(n, -rowBytes-int64(len(r.readerID)))
+		t.charge(ns, -rowBytes-int64(len(r.readerID)))
 		r.request.rows--
 		if r.request.rows == 0 {
 			delete(t.requests, r.request.Request)
-			t.charge(n, -requestBytes-r.request.textBytes())
+			t.charge(ns, -requestBytes-r.request.textBytes())
 		}
 	}
-	t.charge(n, -namespaceBytes)
+	t.charge(ns, -namespaceBytes)
 	delete(t.namespaces, name)
 	return true
 }
@@ -235,17 +255,17 @@ func (t *Table) dropOldestRows(name string, while func(*row) bool) (gone bool) {
 // evict frees 1/32 of the table at once, so that it rarely has to run.
 func (t *Table) evict(now time.Time) {
 	sizes := make([]int64, 0, len(t.namespaces))
-	for _, n := range t.namespaces {
-		sizes = append(sizes, n.bytes)
+	for _, ns := range t.namespaces {
+		sizes = append(sizes, ns.bytes)
 	}
 	// share is the size to which the largest namespaces must shrink. Smaller ones lose nothing.
 	share := fairShare(sizes, t.maxBytes-t.maxBytes/32)
-	for name, n := range t.namespaces {
-		if n.bytes <= share {
+	for name, ns := range t.namespaces {
+		if ns.bytes <= share {
 			continue
 		}
-		n.lostAt = now
-		gone := t.dropOldestRows(name, func(*row) bool { return n.bytes > share })
+		ns.lostAt = now
+		gone := t.dropOldestRows(name, func(*row) bool { return ns.bytes > share })
 		if gone { // The namespace's entry is gone, so record the loss for the whole table.
 			t.MarkIncomplete(gapCauseMemory, now)
 		}
@@ -255,29 +275,32 @@ func (t *Table) evict(now time.Time) {
 // Forget drops the rows that are older than ForgetAfter.
 func (t *Table) Forget(now time.Time) {
 	oldest := now.Sub(t.start) - ForgetAfter
-	for name, n := range t.namespaces {
+	for name, ns := range t.namespaces {
 		gone := t.dropOldestRows(name, func(r *row) bool { return r.seen <= oldest })
 		// A namespace that lost reports counts as incomplete for RefillTime. Its entry, which noted the loss, is
 		// gone, so note the loss for the whole table.
-		if gone && now.Sub(n.lostAt) < RefillTime {
-			t.MarkIncomplete(gapCauseMemory, n.lostAt)
+		if gone && now.Sub(ns.lostAt) < RefillTime {
+			t.MarkIncomplete(gapCauseMemory, ns.lostAt)
 		}
 	}
 }
 
 // each yields the rows of a namespace.
-func (n *namespace) each(yield func(*row) bool) {
-	if n == nil {
+func (ns *namespace) each(yield func(*row) bool) {
+	if ns == nil {
 		return
 	}
-	for r := n.ring.newer; r != &n.ring && yield(r); r = r.newer {
+	for r := ns.ring.newer; r != &ns.ring; r = r.newer {
+		if !yield(r) {
+			return
+		}
 	}
 }
 
 // gapOf returns the last time at which a namespace's reports may have been lost, and why.
-func (t *Table) gapOf(n *namespace) (time.Time, string) {
-	if n != nil && n.lostAt.After(t.since) {
-		return n.lostAt, gapCauseMemory
+func (t *Table) gapOf(ns *namespace) (time.Time, string) {
+	if ns != nil && ns.lostAt.After(t.since) {
+		return ns.lostAt, gapCauseMemory
 	}
 	return t.since, t.gapCause
 }
@@ -285,28 +308,40 @@ func (t *Table) gapOf(n *namespace) (time.Time, string) {
 // expand converts a compact row to a Row.
 func (t *Table) expand(r *row, into *Row) {
 	*into = Row{
-		Name: r.readerID[:r.nameBytes], Identity: r.readerID[int(r.nameBytes)+1:], Request: &r.request.Request,
-		State: states[r.state], Reason: reasons[r.reason], Seen: t.start.Add(r.seen),
-		Revision: r.revision, Rollout: r.rollout, Failed: r.failed, Failure: reasons[r.failure], History: r.History,
-		FailedInTrial: r.failedInTrial, cause: r.cause,
+		Name:          r.readerID[:r.nameBytes],
+		Identity:      r.readerID[int(r.nameBytes)+1:],
+		Request:       &r.request.Request,
+		State:         states[r.state],
+		Reason:        reasons[r.reason],
+		Seen:          t.start.Add(r.seen),
+		Revision:      r.revision,
+		Rollout:       r.rollout,
+		Failed:        r.failed,
+		Failure:       reasons[r.failure],
+		History:       r.History,
+		FailedInTrial: r.failedInTrial,
+		cause:         r.cause,
 	}
 	if r.hasTexts {
 		texts := t.texts[r]
-		into.Teams, into.Pods, into.Group = texts.teams, texts.pods, texts.group
+		into.Teams = texts.teams
+		into.Pods = texts.pods
+		into.Group = texts.group
 	}
 }
 
 // Channel returns a copy of a channel's rows, including silent and leaving readers.
 func (t *Table) Channel(namespace, channel string) Readers {
-	n, count := t.namespaces[namespace], 0
-	for _, q := range t.requests {
-		if q.Channel == channel && q.Namespace == namespace {
-			count += q.rows
+	ns := t.namespaces[namespace]
+	count := 0
+	for _, shared := range t.requests {
+		if shared.Channel == channel && shared.Namespace == namespace {
+			count += shared.rows
 		}
 	}
 	readers := Readers{Rows: make([]Row, 0, count), Start: t.start}
-	readers.Since, _ = t.gapOf(n)
-	for r := range n.each {
+	readers.Since, _ = t.gapOf(ns)
+	for r := range ns.each {
 		if r.request.Channel == channel {
 			readers.Rows = readers.Rows[:len(readers.Rows)+1]
 			t.expand(r, &readers.Rows[len(readers.Rows)-1])

@@ -36,6 +36,7 @@ func Start(c *config.Channel, release config.ReleaseRef, withoutSteps bool) *con
 func skipSteps(c *config.Channel) *config.Channel {
 	switch {
 	case c.Rollout.State != config.RolloutRunning || c.AwaitsApproval():
+		return c
 	case c.Stable == config.ReleaseRef{}:
 		return Complete(c, "it is the channel's first release")
 	case c.Rollout.Now:
@@ -85,10 +86,11 @@ func Withdraw(c *config.Channel, reason string, cause config.WithdrawalCause) *c
 // it. A withdrawal would break that reader, so Fail only halts the rollout. The leader withdraws it later, if no
 // reader needs the candidate.
 func Fail(c *config.Channel, reason string, cause config.WithdrawalCause) *config.Channel {
-	switch {
-	case c.Fleet.Halted != "":
+	if c.Fleet.Halted != "" {
 		return c
-	case !slices.ContainsFunc(c.Fleet.Documents, func(d config.RolloutDocument) bool { return d.Rescuer != 0 }):
+	}
+	hasRescueReader := func(d config.RolloutDocument) bool { return d.Rescuer != 0 }
+	if !slices.ContainsFunc(c.Fleet.Documents, hasRescueReader) {
 		return Withdraw(c, reason, cause)
 	}
 	next := *c

@@ -35,20 +35,23 @@ func SetPolicy(c *config.Channel, policy config.ChannelPolicy, level uint64) (*c
 		// Fleet.Steps overrides the policy's steps for this rollout.
 		next.Fleet.Steps = c.Steps()
 	}
-	switch {
-	// A policy without approvers needs no further check.
-	case !next.Guarded():
-	// In this case and the next, the channel gets its first approvers.
-	case !c.Guarded() && running:
-		return nil, fmt.Errorf("%w: release %s is rolling out without approval; add approvers after it ends, or withdraw it",
-			ErrState, c.Rollout.Release.Name)
-	case !c.Guarded():
+	getsFirstApprovers := !c.Guarded() && next.Guarded()
+	if getsFirstApprovers {
+		if running {
+			return nil, fmt.Errorf("%w: release %s is rolling out without approval; add approvers after it ends, or withdraw it",
+				ErrState, c.Rollout.Release.Name)
+		}
 		next.Previous = config.ReleaseRef{} // It was never approved, so an undo must not return to it.
+	}
+
 	// The prefix may narrow, as from app/ to app/eu/. Any other change could serve keys that no approver has seen.
-	case !strings.HasPrefix(policy.Prefix, c.Policy.Prefix) && (running || c.Stable.Name != ""):
+	staysGuarded := c.Guarded() && next.Guarded()
+	hasRelease := running || c.Stable.Name != ""
+	if staysGuarded && hasRelease && !strings.HasPrefix(policy.Prefix, c.Policy.Prefix) {
 		return nil, fmt.Errorf("%w: its approvals cover only the prefix %q; create another channel for %q",
 			ErrState, c.Policy.Prefix, policy.Prefix)
 	}
+
 	// If the new policy has no approvers, a rollout that only awaited approval may complete now.
 	return skipSteps(&next), nil
 }
@@ -76,12 +79,14 @@ func Involvement(view *config.View, namespace string, c *config.Channel, author 
 		return "made release " + candidate.Name, nil
 	}
 	// Only writes after the stable release belong to this change. Without a stable release, all writes do.
-	since, found := uint64(0), ""
+	since := uint64(0)
 	if stable, err := view.Release(namespace, c.Stable.Name); err == nil {
 		since = stable.Revision
 	}
+	found := ""
 	err = visitChangedKeys(view, namespace, c, func(key string, after *config.Entry) bool {
-		if (after != nil && after.Author == author) || wroteBetween(view, namespace, key, author, since, candidate.Revision) {
+		isLastAuthor := after != nil && after.Author == author
+		if isLastAuthor || wroteBetween(view, namespace, key, author, since, candidate.Revision) {
 			found = "changed " + key
 		}
 		return found == ""
@@ -136,11 +141,12 @@ func visitCandidateKeys(
 
 // wroteBetween reports whether history shows that author wrote or deleted key at a revision in (after, upTo].
 func wroteBetween(view *config.View, namespace, key, author string, after, upTo uint64) bool {
-	// History yields the newest write first. So if the loop reaches after, none of the writes in the range was
-	// by author.
 	for e := range view.History(namespace, key, upTo) {
-		if e.ModRevision <= after || e.Author == author {
-			return e.ModRevision > after
+		if e.ModRevision <= after {
+			return false // History yields the newest write first, so the remaining writes are out of range too.
+		}
+		if e.Author == author {
+			return true
 		}
 	}
 	return false

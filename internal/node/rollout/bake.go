@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"cmp"
 	"fmt"
 	"time"
 
@@ -106,39 +105,25 @@ func (d *decider) bakeStart(needed stepEvidence) time.Duration {
 	return start
 }
 
-// joinCutoff returns the time after which a joining reader counts as new to the step. After an election all
-// readers seem to join, so the cutoff is no earlier than the time at which the reader table is complete.
-func (d *decider) joinCutoff() time.Duration {
-	return max(d.timers.stepSince, d.heardFromAllAt())
-}
-
-// blocksStep reports whether the step must wait for this reader, provided that the reader is selected.
-//
-// The step always waits for a reporting export. It waits for another reader only if that reader doesn't fail on
-// the stable release, and had joined by joinCutoff. If each new pod extended the wait, a fleet that keeps
-// changing would never finish a bake.
-func (r *reader) blocksStep(joinCutoff time.Duration) bool {
-	if r.isExport() && r.isReporting() {
-		return true
-	}
-	return r.stableHealth != fails && r.joinedAt() <= joinCutoff
-}
-
 // awaitedAcceptance describes the acceptance that the bake needs before it can start, or returns "".
 func (d *decider) awaitedAcceptance(needed stepEvidence) string {
 	const action = "accept the candidate"
+	// Before the bake, any acceptance counts that was reported since the reader table was created.
+	const tableCreation time.Duration = 0
 	if needed.missing == "" {
-		// The required acceptances exist, so wait only for more late readers than the policy tolerates. The time
-		// 0 lets any acceptance count that was reported since the reader table was created.
-		return d.beyondTolerance(d.lateReadersAt(0)).describe(action)
+		// The required acceptances exist, so wait only for more late readers than the policy tolerates.
+		return d.beyondTolerance(d.lateReadersAt(tableCreation)).describe(action)
 	}
 	// A required acceptance is missing, so the step waits in any case, and only the status text is left to
 	// choose. Name a reader that may supply the acceptance, even if it has just joined.
 	joinCutoff := d.joinCutoff()
 	late := d.lateReaders(func(r *reader) bool {
-		return r.lacksAcceptanceSince(0) && (r.isReporting() || r.blocksStep(joinCutoff))
+		return r.lacksAcceptanceSince(tableCreation) && (r.isReporting() || r.blocksStep(joinCutoff))
 	})
-	return cmp.Or(late.describe(action), needed.missing)
+	if late.count == 0 {
+		return needed.missing
+	}
+	return late.describe(action)
 }
 
 // awaitedReport describes the readers that must still report after the bake's end, or returns "".
@@ -184,65 +169,4 @@ func (d *decider) waitForCheck(check string, end time.Duration) *config.Channel 
 		})
 	}
 	return d.wait(waitingFor)
-}
-
-// lateReaders summarizes the readers that a step waits for.
-type lateReaders struct {
-	count int
-	// example is the reader that the status names: an export if there is one, and otherwise the first reader.
-	example *reader
-}
-
-// lacksAcceptanceSince reports whether a selected reader hasn't reported an acceptance at or after a time.
-func (r *reader) lacksAcceptanceSince(at time.Duration) bool {
-	return r.isPending() || (r.acceptsCandidate() && r.lastSeen < at)
-}
-
-// lateReadersAt returns the readers that block the step, and haven't reported an acceptance at or after a time.
-func (d *decider) lateReadersAt(at time.Duration) lateReaders {
-	joinCutoff := d.joinCutoff()
-	return d.lateReaders(func(r *reader) bool { return r.lacksAcceptanceSince(at) && r.blocksStep(joinCutoff) })
-}
-
-// lateReaders returns the readers that match isLate, and all suspects. A suspect has failed on the candidate,
-// and has yet to show whether it works on the stable release.
-func (d *decider) lateReaders(isLate func(*reader) bool) (l lateReaders) {
-	for i := range d.readers {
-		r := &d.readers[i]
-		if isLate(r) || r.class == suspect {
-			l.count++
-			if l.example == nil || r.isExport() {
-				l.example = r
-			}
-		}
-	}
-	return l
-}
-
-// beyondTolerance returns l if the step must wait for these readers, and otherwise no readers. For example, if the
-// policy tolerates 3 failures and 1 reader has failed, 2 late readers can't change the result, so the step goes on.
-// It always waits for a late export, which represents many pods.
-func (d *decider) beyondTolerance(l lateReaders) lateReaders {
-	hasExport := l.count > 0 && l.example.isExport()
-	if !hasExport && l.count+d.failures() <= d.tolerated() {
-		return lateReaders{}
-	}
-	return l
-}
-
-// describe returns a text such as "web-0 to accept the candidate", or "" if no reader is late.
-func (l lateReaders) describe(action string) string {
-	r := l.example
-	switch {
-	case l.count == 0:
-		return ""
-	case r.class == suspect:
-		action = "show whether it works on the stable release, after it failed on the candidate"
-	case r.waitsForCapacity():
-		action = "get a pod that can try the candidate"
-	}
-	if l.count > 1 {
-		return fmt.Sprintf("%s to %s, and for %d more", r.name(), action, l.count-1)
-	}
-	return r.name() + " to " + action
 }

@@ -13,24 +13,29 @@ import "cmp"
 // updateCanaries removes the canaries that can no longer test the candidate. If it removes none, it picks the
 // missing canaries. It reports whether it changed the record.
 func (d *decider) updateCanaries() (changed bool) {
-	if first := d.rollout.First; first != "" && d.canaryIsGone(d.rollout.Hash(first)) {
-		d.countExit(d.rollout.Hash(first))
-		d.rollout.First = ""
-		d.rollout.Replaced++
-		changed = true
-	}
-	for _, group := range d.groups {
-		if group.Trier != 0 && d.canaryIsGone(group.Trier) {
-			d.countExit(group.Trier)
-			group.Trier = 0
-			changed = true
-		}
-	}
-	if changed {
+	if removed := d.removeGoneCanaries(); removed {
 		return true // The next decision picks replacements, once the tallies exclude the removed canaries.
 	}
 	picked := d.pickCanaries()
 	return picked > 0
+}
+
+// removeGoneCanaries removes the step's canary and each group's canary, if they can no longer test the candidate.
+func (d *decider) removeGoneCanaries() (removed bool) {
+	if stepCanary := d.rollout.First; stepCanary != "" && d.canaryIsGone(d.rollout.Hash(stepCanary)) {
+		d.countExit(d.rollout.Hash(stepCanary))
+		d.rollout.First = ""
+		d.rollout.Replaced++
+		removed = true
+	}
+	for _, group := range d.groups {
+		if groupCanary := group.Trier; groupCanary != 0 && d.canaryIsGone(groupCanary) {
+			d.countExit(groupCanary)
+			group.Trier = 0
+			removed = true
+		}
+	}
+	return removed
 }
 
 // canaryIsGone reports whether no reader with this hash can still test the candidate.
@@ -100,12 +105,14 @@ func (d *decider) pickCanaries() int {
 // needsCanary reports whether a group needs a canary, and has a reader that can be one.
 func (d *decider) needsCanary(group *readerGroup) bool {
 	switch {
-	case !d.features.tryEachGroup, group.phase(d.scope()) != due:
-		// The feature level has no canaries for groups, or this step doesn't wait for the group.
-		return false
-	// The group has a canary, another of its readers already tests the candidate, or it has no reader to pick.
-	case group.Trier != 0, group.trying > 0, group.available == 0:
-		return false
+	case !d.features.tryEachGroup:
+		return false // The feature level has no canaries for groups.
+	case group.phase(d.scope()) != due:
+		return false // This step doesn't wait for the group.
+	case group.Trier != 0, group.trying > 0:
+		return false // The group has a canary, or another of its readers already tests the candidate.
+	case group.available == 0:
+		return false // It has no reader to pick.
 	}
 	// The group needs no canary of its own if the step's canary belongs to it. group.trying doesn't count that
 	// reader if it was just picked, or has left and may return, so search for it.

@@ -86,11 +86,14 @@ func (c Choice) StableThrough() uint64 {
 // document that the member rendered at revision. If not, the reader's verdict is about an outdated
 // document, and becomes Applying.
 func (c Choice) Annotate(r readertable.Report, hasCurrentDocument bool, revision uint64) readertable.Report {
-	r.Rollout, r.Step, r.Stable = c.Rollout, uint8(c.step), c.stableSince
+	r.Rollout = c.Rollout
+	r.Step = uint8(c.step)
+	r.Stable = c.stableSince
 	if hasCurrentDocument {
 		r.Revision = revision
 	} else if r.State != readertable.Leaving {
-		r.State, r.Reason = readertable.Applying, ""
+		r.State = readertable.Applying
+		r.Reason = ""
 	}
 	return r
 }
@@ -152,14 +155,16 @@ func selectionInputOf(c *config.Channel, report *readertable.Report) selectionIn
 // exportGroupIsRescued reports whether the exports that share a workload should follow a rescue. They request
 // different documents and must all get one release, so the rescue of any reader group counts.
 func exportGroupIsRescued(fleet *config.Fleet, exportGroup string) bool {
-	return exportGroup != "" && slices.ContainsFunc(fleet.Documents, func(entry config.RolloutDocument) bool {
-		return entry.Rescued
-	})
+	if exportGroup == "" {
+		return false
+	}
+	return slices.ContainsFunc(fleet.Documents, func(entry config.RolloutDocument) bool { return entry.Rescued })
 }
 
 // isSelected reports whether a reader gets the candidate of a running rollout. The first case that applies decides.
 func (in *selectionInput) isSelected(c *config.Channel) bool {
-	fleet, isExport := &c.Fleet, in.facts.Kind == readertable.Export
+	fleet := &c.Fleet
+	isExport := in.facts.Kind == readertable.Export
 	switch {
 	case slices.Contains(fleet.Suspects, in.hash), slices.Contains(fleet.Retries, in.hash):
 		// The reader failed on the candidate, and is pinned to the stable release.
@@ -181,9 +186,10 @@ func (in *selectionInput) isSelected(c *config.Channel) bool {
 		// because before the last step only their trial pods get the candidate.
 		return true
 	}
-	// Any other reader is selected as its group's canary, as the rollout's first canary, or by the step's
-	// percentage. The leader sets Cut so that enough hashes for that percentage lie below it.
-	return in.roles.canary || in.name == c.Rollout.First || in.hash < c.Rollout.Cut
+	isCanary := in.roles.canary || in.name == c.Rollout.First // It goes first in its group, or in the whole rollout.
+	// The leader sets Cut so that enough hashes for the step's percentage lie below it.
+	inStepPercentage := in.hash < c.Rollout.Cut
+	return isCanary || inStepPercentage
 }
 
 // entryFor returns the record's entry for a reader group, or else the shared overflow entry, or nil.

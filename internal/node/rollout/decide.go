@@ -112,9 +112,14 @@ type decider struct {
 func newDecider(in Input, timers Timers) *decider {
 	channel := *in.Channel
 	d := &decider{
-		in: in, features: featuresAt(in.Level), nextDecisionIn: decideInterval,
-		channel: &channel, policy: &channel.Policy, rollout: &channel.Rollout,
-		fleet: &channel.Fleet, attempt: &channel.Attempt,
+		in:             in,
+		features:       featuresAt(in.Level),
+		nextDecisionIn: decideInterval,
+		channel:        &channel,
+		policy:         &channel.Policy,
+		rollout:        &channel.Rollout,
+		fleet:          &channel.Fleet,
+		attempt:        &channel.Attempt,
 	}
 	d.now = d.tableTime(in.Now)
 	d.timers = timers.forDecision(d.rollout, &in.Readers, d.now)

@@ -94,7 +94,8 @@ func (group *readerGroup) phase(s evidenceScope) phase {
 // isScaledToZero reports whether the group's recent readers are all exports without replicas. It is false if a
 // reader still owes a verdict, or the candidate may have stopped a reader (Ended).
 func (group *readerGroup) isScaledToZero() bool {
-	return group.withoutReplicas > 0 && group.withoutReplicas == group.recent && group.owingVerdict == 0 && !group.Ended
+	noneHasReplicas := group.withoutReplicas > 0 && group.withoutReplicas == group.recent
+	return noneHasReplicas && group.owingVerdict == 0 && !group.Ended
 }
 
 // awaitedReader returns the status text for a wait on a group without a working reader.
@@ -224,8 +225,10 @@ func (d *decider) updateGroups() {
 //
 // It does nothing at a feature level that can't store the flag, or for the overflow entry, which blocks no step.
 func (d *decider) updateAwaited(group *readerGroup) {
+	if !d.features.recordAttempt || group.ID == overflowGroupID {
+		return
+	}
 	switch {
-	case !d.features.recordAttempt, group.ID == overflowGroupID:
 	case group.owingVerdict > 0:
 		group.Awaited = true
 	case group.readers > 0:

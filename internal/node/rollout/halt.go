@@ -70,15 +70,18 @@ func (d *decider) planHalted() *config.Channel {
 		// Some reader works on neither release, so haltRetryDelay starts again.
 		d.timers.unhealthyAt = d.now
 	}
-	switch {
-	case !d.candidateIsNeeded():
+	if !d.candidateIsNeeded() {
 		return Withdraw(d.channel, d.fleet.Halted, d.attempt.Cause)
-	// The candidate may still fix a failing reader, but hasn't yet, so the rollout stays halted.
-	case d.all.rescued == 0:
+	}
+	if d.all.rescued == 0 {
+		// The candidate may still fix a failing reader, but hasn't yet.
 		return d.wait("a reader that fails on the stable release to accept the candidate; the rollout is halted")
-	// Stay halted while readers need the stable release, unless the failure may have been transient. A new leader
-	// also waits, because such a reader may not have reported to it yet.
-	case d.stableIsNeeded() && !d.causeMayHavePassed(), !d.heardFromAll():
+	}
+	if d.stableIsNeeded() && !d.causeMayHavePassed() {
+		return d.wait(haltWaitText)
+	}
+	if !d.heardFromAll() {
+		// A reader that needs the stable release may not have reported to a new leader yet.
 		return d.wait(haltWaitText)
 	}
 	if check := d.checkWithoutRecentPass(); check != "" {
@@ -137,7 +140,9 @@ func (d *decider) resume() *config.Channel {
 		group.Exits = 0
 		// Ended keeps the rollout waiting for a group whose readers the candidate may have stopped. If the
 		// readers that needed the stable release have left, that wait is no longer needed.
-		group.Ended = group.Ended && triesAgain
+		if !triesAgain {
+			group.Ended = false
+		}
 	}
 	d.timers.resumedAt = d.now
 	d.timers.stepSince = d.now

@@ -60,8 +60,10 @@ func (d *decider) isReporting(row *readertable.Row) bool {
 	return row.State != readertable.Leaving && d.now-d.tableTime(row.Seen) <= d.policy.Silence
 }
 
-// exportSet is a set of ConfigExports, keyed by name and identity.
-type exportSet map[[2]string]bool
+// exportKey identifies a ConfigExport across all its requests.
+type exportKey struct{ name, identity string }
+
+type exportSet map[exportKey]bool
 
 // presentExports returns the exports that haven't left.
 func presentExports(rows []readertable.Row) exportSet {
@@ -69,7 +71,7 @@ func presentExports(rows []readertable.Row) exportSet {
 	for i := range rows {
 		row := &rows[i]
 		if row.History.Kind == readertable.Export && row.State != readertable.Leaving {
-			exports[[2]string{row.Name, row.Identity}] = true
+			exports[exportKey{name: row.Name, identity: row.Identity}] = true
 		}
 	}
 	return exports
@@ -79,7 +81,7 @@ func presentExports(rows []readertable.Row) exportSet {
 // format.
 func (present exportSet) hasMoved(row *readertable.Row) bool {
 	left := row.History.Kind == readertable.Export && row.State == readertable.Leaving
-	return left && present[[2]string{row.Name, row.Identity}]
+	return left && present[exportKey{name: row.Name, identity: row.Identity}]
 }
 
 // observeReader reduces a row to a reader. The order matters: each field may depend on the fields set before it.
@@ -135,18 +137,27 @@ func (d *decider) failureOf(r *reader) failure {
 // failureIsOutdated reports whether the failure in the reader's row should no longer count against the
 // candidate.
 func (d *decider) failureIsOutdated(r *reader) bool {
-	h := &r.row.History
-	beforeHaltEnded := h.FailedAt < d.timers.resumedAt
-	// It failed on both releases, as in an outage, and now works on one of them.
-	worksAgain := r.stableHealth == works || (r.hasCandidate && h.Accepts)
-	recoveredFromOutage := h.StableAtFailure == fails && worksAgain
-	// It left after its failure, and its replacement with the same name fails on the stable release.
-	replacedByAnotherImage := r.stableHealth == fails && h.JoinedAt > h.FailedAt
-	// An outage hit it first on the candidate and then on the stable release. Since then, it has accepted the
-	// candidate for a whole bake.
-	failedOnStableLater := r.stableHealth == fails && h.FailedOnStableAt > h.FailedAt
-	bakedOnCandidate := r.hasCandidate && h.Accepts && r.lastSeen-h.AcceptedAt >= d.policy.Bake
-	return beforeHaltEnded || recoveredFromOutage || replacedByAnotherImage || (failedOnStableLater && bakedOnCandidate)
+	history := &r.row.History
+	if history.FailedAt < d.timers.resumedAt {
+		return true // A halt has ended since, which discards all earlier failures.
+	}
+	acceptsCandidateNow := r.hasCandidate && history.Accepts
+	worksAgain := r.stableHealth == works || acceptsCandidateNow
+	if history.StableAtFailure == fails && worksAgain {
+		return true // It failed on both releases, as in an outage, and now works on one of them.
+	}
+	if r.stableHealth != fails {
+		return false
+	}
+	if history.JoinedAt > history.FailedAt {
+		// It left after its failure, and its replacement with the same name fails on the stable release.
+		return true
+	}
+	// An outage may have hit it first on the candidate and then on the stable release. That clears the candidate
+	// once the reader has accepted it for a whole bake, the time for which a step's readers must work.
+	failedOnStableLater := history.FailedOnStableAt > history.FailedAt
+	bakedOnCandidate := acceptsCandidateNow && r.lastSeen-history.AcceptedAt >= d.policy.Bake
+	return failedOnStableLater && bakedOnCandidate
 }
 
 // mayHaveGotCandidate reports whether a silent reader may have the candidate.
@@ -184,11 +195,11 @@ func (d *decider) healthOnCandidate(r *reader) health {
 // presenceOf returns whether the reader reports, may return, or is gone.
 func (d *decider) presenceOf(r *reader) presence {
 	leaving := r.row.State == readertable.Leaving
+	// At a feature level without pinToStable, the leader can't test a failed reader on the stable release. It keeps
+	// counting that reader even after an announced shutdown, and treats it as silent.
+	countsAfterLeaving := r.failedOnCandidate() && !d.features.pinToStable
 	switch {
-	case leaving && (d.features.pinToStable || !r.failedOnCandidate()):
-		// A reader that announces its shutdown has departed, with one exception. At a feature level without
-		// pinToStable, the leader can't test a failed reader on the stable release. It keeps counting that
-		// reader, which the cases below treat as silent.
+	case leaving && !countsAfterLeaving:
 		return departed
 	case !leaving && !d.isSilent(r):
 		return reporting
@@ -230,7 +241,7 @@ func (d *decider) referenceHealthOf(r *reader) health {
 	case before == fails, r.stableHealth == fails:
 		return fails
 	case !d.features.pinToStable:
-		return unknown
+		return unknown // This feature level can't give the reader the stable release to find out.
 	}
 	return d.healthOfSuspect(r)
 }
@@ -238,11 +249,11 @@ func (d *decider) referenceHealthOf(r *reader) health {
 // healthOfSuspect returns how a reader does on the stable release that it got after its
 // failure on the candidate. One acceptance isn't enough: its image may crash on both releases.
 func (d *decider) healthOfSuspect(r *reader) health {
-	h := &r.row.History
+	history := &r.row.History
 	switch {
 	case r.hasCandidate, r.presence == departed, r.presence == vanished:
 		return unknown
-	case h.Accepts && r.lastSeen-h.AcceptedAt >= d.minHealthyTime():
+	case history.Accepts && r.lastSeen-history.AcceptedAt >= d.minHealthyTime():
 		return works
 	case r.isReporting() && d.isOverdue(r):
 		return fails

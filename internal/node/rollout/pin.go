@@ -24,7 +24,23 @@ func (d *decider) isListedRetry(r *reader) bool { return slices.Contains(d.fleet
 // pinFailedReaders rebuilds both lists. Their length is limited, and readers that are already listed have
 // priority, so that a newcomer doesn't interrupt their test of the stable release.
 func (d *decider) pinFailedReaders() {
-	var listed, added pinnedReaders
+	listed, added := d.readersToPin()
+	if d.all.suspects+d.all.failingOnBoth == 0 {
+		// No reader is a suspect or currently fails on both releases. So added can hold only readers that failed
+		// on both earlier, and are no longer known to fail on the stable release. They need no new test of it.
+		added = pinnedReaders{}
+	}
+	suspects := slices.Concat(listed.suspects, added.suspects)
+	if !d.heardFromAll() { // A listed suspect may not have reported to this leader yet.
+		suspects = slices.Concat(d.missingSuspects(), suspects)
+	}
+	d.fleet.Suspects = limitAndSort(suspects)
+	d.fleet.Retries = limitAndSort(slices.Concat(listed.retries, added.retries))
+}
+
+// readersToPin returns the readers that belong in one of the lists. listed has those that the record already pins,
+// and added the newcomers.
+func (d *decider) readersToPin() (listed, added pinnedReaders) {
 	for i := range d.readers {
 		r := &d.readers[i]
 		if r.candidateHealth != fails || r.class == left {
@@ -41,17 +57,7 @@ func (d *decider) pinFailedReaders() {
 			into.retries = append(into.retries, r.hash)
 		}
 	}
-	if d.all.suspects+d.all.failingOnBoth == 0 {
-		// No reader is a suspect or currently fails on both releases. So added can hold only readers that failed
-		// on both earlier, and are no longer known to fail on the stable release. They need no new test of it.
-		added = pinnedReaders{}
-	}
-	suspects := slices.Concat(listed.suspects, added.suspects)
-	if !d.heardFromAll() { // A listed suspect may not have reported to this leader yet.
-		suspects = slices.Concat(d.missingSuspects(), suspects)
-	}
-	d.fleet.Suspects = limitAndSort(suspects)
-	d.fleet.Retries = limitAndSort(slices.Concat(listed.retries, added.retries))
+	return listed, added
 }
 
 // missingSuspects returns the listed suspects that the table lacks.

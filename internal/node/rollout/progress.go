@@ -50,24 +50,28 @@ func (d *decider) describeProgress() Progress {
 		case r.isPending(), r.class == suspect:
 			p.Pending++
 		}
-		// A ConfigExport is one reader for many pods. Checks query pods, so list those instead, also while the
-		// export is still updating them.
-		namesPods := r.hasCandidate && r.isExport() && r.row.Pods != ""
-		updatesPods := lastStep && r.isPending()
-		switch {
-		case namesPods && (r.acceptsCandidate() || updatesPods):
-			for pod := range strings.SplitSeq(r.row.Pods, ",") {
-				p.addReader(pod)
-			}
-		case r.acceptsCandidate():
-			p.addReader(r.name())
-		}
+		p.nameForChecks(r, lastStep)
 	}
 	higherLevelWouldHelp := len(d.groups) > 1 || d.all.failingOnStable > 0
 	if !d.features.tryEachGroup && higherLevelWouldHelp {
 		p.Notes = append(p.Notes, "feature level 6 would try each document first, and rescue readers that fail on the stable release")
 	}
 	return p
+}
+
+// nameForChecks adds a reader to p.Readers if it has accepted the candidate. A ConfigExport is one reader for many
+// pods. Checks query pods, so it adds those instead, also while the export is still updating them.
+func (p *Progress) nameForChecks(r *reader, lastStep bool) {
+	namesPods := r.hasCandidate && r.isExport() && r.row.Pods != ""
+	updatesPods := lastStep && r.isPending()
+	switch {
+	case namesPods && (r.acceptsCandidate() || updatesPods):
+		for pod := range strings.SplitSeq(r.row.Pods, ",") {
+			p.addReader(pod)
+		}
+	case r.acceptsCandidate():
+		p.addReader(r.name())
+	}
 }
 
 // addReader adds a name to Readers. It keeps the alphabetically first MaxNamedReaders names, so that a check
@@ -94,22 +98,25 @@ func (d *decider) caveats() (notes []string) {
 		notes = append(notes, fmt.Sprintf("the policy tolerated the failure of %d of %d readers, such as %s",
 			d.all.regressed, d.rollout.Expected, d.all.regressedExample.name()))
 	}
-	if names := d.groupNames(func(group *readerGroup) bool {
-		return group.phase(everyGroup) == scaledToZero
-	}); names != "" {
+	lacksReplicas := func(group *readerGroup) bool { return group.phase(everyGroup) == scaledToZero }
+	if names := d.groupNames(lacksReplicas); names != "" {
 		notes = append(notes, "untried for lack of replicas: "+names)
 	}
-	if names := d.groupNames(func(group *readerGroup) bool { return group.Dropped && group.isDeleted() }); names != "" {
+	droppedAsDeleted := func(group *readerGroup) bool { return group.Dropped && group.isDeleted() }
+	if names := d.groupNames(droppedAsDeleted); names != "" {
 		notes = append(notes, "dropped with its deleted export: "+names)
 	}
-	if names := d.groupNames(func(group *readerGroup) bool { return group.Dropped && !group.isDeleted() }); names != "" {
+	droppedAfterTimeout := func(group *readerGroup) bool { return group.Dropped && !group.isDeleted() }
+	if names := d.groupNames(droppedAfterTimeout); names != "" {
 		notes = append(notes, fmt.Sprintf("dropped after %v without a working reader: %s", dropAfter, names))
 	}
 	if d.overflowRequests > 0 && !d.in.Comparing {
 		notes = append(notes, fmt.Sprintf("%d documents beyond the %d most common were not tried first",
 			d.overflowRequests, MaxCompared))
 	}
-	if e := d.all.evidence(); e.baked && !e.verified && len(d.policy.Checks) == 0 {
+	overall := d.all.evidence()
+	bakedUnverified := overall.baked && !overall.verified
+	if bakedUnverified && len(d.policy.Checks) == 0 {
 		notes = append(notes, "no reader could tell whether its program read the change (--on-change nothing)")
 	}
 	return notes

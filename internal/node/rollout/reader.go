@@ -133,10 +133,16 @@ func (r *reader) workloadUpdate() readertable.Update {
 // election. Every export owes a verdict. Another reader does if it has the candidate or is about to get it,
 // unless it fails on the stable release. A reader that announces its shutdown owes none.
 func (r *reader) owesVerdict() bool {
-	if r.presence == departed || (r.stableHealth == fails && !r.isExport()) {
+	switch {
+	case r.presence == departed:
+		return false
+	case r.isExport():
+		return true
+	case r.stableHealth == fails:
 		return false
 	}
-	return r.isExport() || r.hasCandidate || (r.selected && r.isReporting())
+	aboutToGetCandidate := r.selected && r.isReporting()
+	return r.hasCandidate || aboutToGetCandidate
 }
 
 // verifies reports whether the reader's acceptance means that its program read the document.
@@ -172,18 +178,18 @@ func (r *reader) keepsRestarting() bool {
 
 // exitedEarly reports whether the reader's program ended by itself as soon as it had the candidate.
 func (r *reader) exitedEarly() bool {
-	h := &r.row.History
-	exited := r.row.State == readertable.Leaving && h.Exited
+	history := &r.row.History
+	exited := r.row.State == readertable.Leaving && history.Exited
 	switch {
 	case !exited, !r.hasCandidate, r.stableHealth == fails:
 		return false
-	case !h.Accepts:
+	case !history.Accepts:
 		// The program exited without accepting the candidate.
 		return true
 	}
-	// The program accepted the candidate, and then exited at h.Since. Some programs always run briefly, so a
+	// The program accepted the candidate, and then exited at history.Since. Some programs always run briefly, so a
 	// short run is suspicious only if the program is known to work on the stable release.
-	return r.stableHealth == works && h.Since-h.AcceptedAt < earlyExit
+	return r.stableHealth == works && history.Since-history.AcceptedAt < earlyExit
 }
 
 // mayHaveEndedOnCandidate reports whether the candidate may have caused the reader to leave.
@@ -199,10 +205,14 @@ func (r *reader) mayHaveEndedOnCandidate() bool {
 // failed liveness probe. It isn't expected back if its program ended by itself, if its pod is draining, or after
 // policy.Silence.
 func (d *decider) mayReturn(r *reader) bool {
-	h := &r.row.History
-	leftAt := h.Since
+	history := &r.row.History
+	if !r.hasCandidate || history.Exited {
+		return false
+	}
+	leftAt := history.Since
 	drains := r.lastSeen-leftAt >= drainTime
-	return r.hasCandidate && !h.Exited && !drains && d.now-leftAt <= d.policy.Silence
+	leftRecently := d.now-leftAt <= d.policy.Silence
+	return leftRecently && !drains
 }
 
 // failedAt returns the time of a reader's failure on the candidate. It must have one.

@@ -34,33 +34,45 @@ func Surplus(
 	keptPerChannel := min(KeptReleases, limit/max(1, len(channels)))
 	namespaceIsFull := len(releases) >= limit
 	for _, owner := range channels {
-		// Prune c's own releases always, and another channel's only if the namespace is full and the prefix is
-		// allowed.
-		if owner.Name != c.Name && (!namespaceIsFull || !strings.HasPrefix(owner.Policy.Prefix, allowedPrefix)) {
+		isOwn := owner.Name == c.Name
+		mustMakeRoom := namespaceIsFull && strings.HasPrefix(owner.Policy.Prefix, allowedPrefix)
+		if !isOwn && !mustMakeRoom {
 			continue
 		}
-		// Select the releases that owner generated, which are recognized by their name and prefix.
-		generated := slices.DeleteFunc(slices.Clone(releases), func(r *config.Release) bool {
-			return r.Prefix != owner.Policy.Prefix || r.Name != GeneratedName(owner.Name, r.Revision)
-		})
+		generated := generatedBy(owner, releases)
 		total := len(generated)
-		if owner.Name == c.Name {
+		if isOwn {
 			total++ // It is about to generate one.
 		}
 		excess := max(0, total-keptPerChannel)
 		// Suppose that one release must go, but the oldest, live-r1, is in use. If space is short, live-r2 goes in
 		// its place. With enough space, the channel can simply keep one more, so only the oldest are considered.
-		if keptPerChannel == KeptReleases && !namespaceIsFull {
+		hasEnoughSpace := keptPerChannel == KeptReleases && !namespaceIsFull
+		if hasEnoughSpace {
 			generated = generated[:excess]
 		}
-		unused := slices.DeleteFunc(generated, func(r *config.Release) bool {
-			return slices.ContainsFunc(channels, func(c *config.Channel) bool {
-				return c.Serves(r.Name) || c.Previous == r.Ref()
-			})
-		})
+		unused := slices.DeleteFunc(generated, func(r *config.Release) bool { return isInUse(r, channels) })
 		surplus = append(surplus, unused[:min(excess, len(unused))]...)
 	}
 	return surplus
+}
+
+// generatedBy returns the releases that a channel has generated, which are recognized by their prefix and name.
+func generatedBy(c *config.Channel, releases []*config.Release) []*config.Release {
+	generated := make([]*config.Release, 0, len(releases))
+	for _, r := range releases {
+		if r.Prefix == c.Policy.Prefix && r.Name == GeneratedName(c.Name, r.Revision) {
+			generated = append(generated, r)
+		}
+	}
+	return generated
+}
+
+// isInUse reports whether one of the channels serves a release, or can return to it by an undo.
+func isInUse(r *config.Release, channels []*config.Channel) bool {
+	return slices.ContainsFunc(channels, func(c *config.Channel) bool {
+		return c.Serves(r.Name) || c.Previous == r.Ref()
+	})
 }
 
 // NoDifference reports whether the two sides that o names, such as two releases, have the same values for all keys

@@ -36,7 +36,10 @@ func (d *decider) candidateFixesGroup(group *readerGroup) bool {
 	if group.failingOnBoth > 0 && group.rescued == 0 {
 		return false
 	}
-	return group.Rescued || d.anyReader(func(r *reader) bool {
+	if group.Rescued {
+		return true
+	}
+	return d.anyReader(func(r *reader) bool {
 		return r.group == group && r.class == rescued && d.now-r.acceptedAt() >= readertable.MinHealthyTime
 	})
 }
@@ -75,20 +78,27 @@ func (d *decider) rescueReaderOf(group *readerGroup) (found *reader) {
 func (d *decider) keepsRescueReader(current, best *reader) bool {
 	switch {
 	case !current.failsOnStable():
-		return false
-	case current.class != failedOnBoth && current.hasCandidate:
-		// current is trying the candidate, or works on it.
-		return true
-	case current.class != failedOnBoth:
-		// current hasn't fetched the candidate, and may be in a crash back-off. Keep it only if best can't try
-		// the candidate sooner. best can if it already has the candidate, or if it waits briefly at its start to
-		// be picked. Agents do that, except those of 0.3.0, which send no header Conclave-Reader-Facts.
-		return !best.sendsFacts() && !best.hasCandidate
-	// From here on, current has failed on the candidate too.
+		return false // It needs no rescue any more.
+	case current.class == failedOnBoth:
+		return d.keepsFailedRescueReader(current, best)
+	case current.hasCandidate:
+		return true // It is trying the candidate, or works on it.
+	}
+	// current hasn't fetched the candidate, and may be in a crash back-off. Keep it only if best can't try the
+	// candidate sooner. An agent waits briefly at its start to be picked, except an agent of 0.3.0, which sends no
+	// header Conclave-Reader-Facts.
+	waitsToBePicked := best.sendsFacts()
+	bestCanTrySooner := waitsToBePicked || best.hasCandidate
+	return !bestCanTrySooner
+}
+
+// keepsFailedRescueReader is keepsRescueReader for a current reader that has failed on the candidate too.
+func (d *decider) keepsFailedRescueReader(current, best *reader) bool {
+	switch {
 	case best.class == failedOnBoth:
 		return true // Even the best reader has failed on it, so a switch gains nothing.
 	case best.class == rescued:
-		return false
+		return false // best already works on the candidate.
 	case current.failure == fellSilent:
 		return false // It may have been deleted, which says nothing about the candidate.
 	}

@@ -25,7 +25,7 @@ func Retry(c *config.Channel, kind config.RetryKind) (*config.Channel, error) {
 		return nil, fmt.Errorf("%w: a retry needs a release that a reader or check withdrew at feature level %d; use the action start",
 			ErrState, config.RetryLevel)
 	}
-	next := Start(c, c.Rollout.Release, false)
+	next := Start(c, c.Rollout.Release, false /* withoutSteps */)
 	next.Attempt = config.Attempt{Retry: kind, ScheduledRetries: c.Attempt.ScheduledRetries, Failed: c.Attempt.Failed}
 	next.Rollout.Message = "a retry, because readers fail on the stable release"
 	if kind == config.RetryScheduled {

@@ -21,16 +21,26 @@ func (d *decider) beginRollout() *config.Channel {
 		return d.beginStep(1)
 	case d.all.noReaderAllowsTrial():
 		return d.beginLastStep()
-	// From here on, no present reader can try the candidate. d.readers and d.groups have only the readers whose
-	// documents change, and d.unaffected counts the others.
+	}
+	return d.waitOrCompleteUntried()
+}
+
+// waitOrCompleteUntried handles a new rollout whose candidate no present reader can try. It completes the rollout only
+// if the candidate affects nobody. d.readers and d.groups have only the readers whose documents change, and
+// d.unaffected counts the others.
+func (d *decider) waitOrCompleteUntried() *config.Channel {
+	switch {
 	case d.anyReader((*reader).isMissing):
 		return d.wait("a silent reader whose document would change")
 	case d.all.withoutReplicas > 0 && d.isRetry():
 		return d.wait("a workload with replicas to try the candidate again; scale one up, or promote the rollout")
-	case len(d.readers) > 0 && d.readers[0].hasNoReplicas() && !d.isSilent(&d.readers[0]):
-		return d.wait("a reader whose document would change; " + d.readers[0].name() + " last reported no replicas")
-	case len(d.readers) > 0: // The reader may be restarting. Completing now would give it an untested candidate.
-		return d.wait("a reader whose document would change; " + d.readers[0].name() + " has left")
+	case len(d.readers) > 0:
+		example := &d.readers[0]
+		if example.hasNoReplicas() && !d.isSilent(example) {
+			return d.wait("a reader whose document would change; " + example.name() + " last reported no replicas")
+		}
+		// The reader may be restarting. Completing now would give it an untested candidate.
+		return d.wait("a reader whose document would change; " + example.name() + " has left")
 	case len(d.groups) > 0:
 		return d.awaitRecordedGroup()
 	case d.unaffected > 0:
@@ -46,9 +56,13 @@ func (d *decider) changesOnlyDeletedExports() bool {
 	if len(d.groups) == 0 || d.unaffected == 0 || d.isRetry() {
 		return false
 	}
-	// Ended and suspects both mean that the candidate may have broken a reader of the group.
-	needsReader := func(group *readerGroup) bool { return !group.isDeleted() || group.Ended || group.suspects > 0 }
-	return !slices.ContainsFunc(d.groups, needsReader)
+	for _, group := range d.groups {
+		mayBeBrokenByCandidate := group.Ended || group.suspects > 0
+		if !group.isDeleted() || mayBeBrokenByCandidate {
+			return false
+		}
+	}
+	return true
 }
 
 // awaitRecordedGroup waits for reader groups that the channel's record lists, but whose readers this leader
@@ -145,9 +159,12 @@ func (d *decider) needsSecondHalf() bool {
 	}
 	isDue := func(group *readerGroup) bool { return group.phase(secondHalf) == due && !group.evidence().baked }
 	exportNeedsSecondHalf := func(r *reader) bool {
+		if !r.isExport() || !r.isReporting() {
+			return false
+		}
 		awaitsTrial := !r.selected && r.allowsTrial()
 		// An export updates its workloads in the last step, which is then the second half.
-		return r.isExport() && r.isReporting() && (awaitsTrial || onlyStep)
+		return awaitsTrial || onlyStep
 	}
 	return slices.ContainsFunc(d.groups, isDue) || d.anyReader(exportNeedsSecondHalf)
 }
@@ -185,39 +202,4 @@ func (d *decider) beginStep(step int) *config.Channel {
 	// Expected is the number of the step's readers, to which the policy's tolerance for failures applies.
 	d.rollout.Expected = uint64(picked + d.all.trying + d.all.rescued)
 	return d.finishRecord()
-}
-
-// cutFor returns the Rollout.Cut that gives the candidate to a percentage of the readers, rounded up. A reader
-// is selected if the hash of its name is below the cut. Canaries count towards the percentage. The cut never
-// decreases, so no reader loses the candidate. Step "1" is 0 %.
-func (d *decider) cutFor(percent int) uint64 {
-	if percent == 100 {
-		return config.CutAll
-	}
-	var hashes []uint64
-	selectedByName := 0
-	for i := range d.readers {
-		r := &d.readers[i]
-		// A reader that fails on the stable release gets the candidate by a separate rule (rescue.go).
-		leftToRescue := r.stableHealth == fails && d.features.rescue
-		switch {
-		case !r.isReporting(), !r.allowsTrial(), leftToRescue:
-		// The reader has been selected although the cut excludes it, as a canary is.
-		case r.selected && r.hash >= d.rollout.Cut:
-			selectedByName++
-		default:
-			hashes = append(hashes, r.hash)
-		}
-	}
-	slices.Sort(hashes)
-	// A program with two requests has two rows with one hash, and counts once.
-	hashes = slices.Compact(hashes)
-	// For example, 25 % of 10 readers rounds up to 3. If one is a canary, the cut must select 2 more, so it lies
-	// just above the second lowest hash.
-	share := ((len(hashes)+selectedByName)*percent + 99) / 100
-	selectedByHash := share - selectedByName
-	if selectedByHash <= 0 {
-		return d.rollout.Cut
-	}
-	return max(d.rollout.Cut, hashes[selectedByHash-1]+1)
 }

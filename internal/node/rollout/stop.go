@@ -159,34 +159,38 @@ func (d *decider) abandonedCheck() *stopReason {
 // stopReasonFor describes the failure of a regressed or lost reader, and determines its cause.
 func (d *decider) stopReasonFor(r *reader) *stopReason {
 	// The console finds the failed reader by these first words.
-	f := &stopReason{text: "reader " + r.name() + " " + d.describeFailure(r), cause: config.CauseEvidence, group: r.group}
+	stop := &stopReason{
+		text:  "reader " + r.name() + " " + d.describeFailure(r),
+		cause: config.CauseEvidence,
+		group: r.group,
+	}
 	if r.failure == rejected {
 		// An export reports its own cause. CauseNeverWorked always comes from its trial pod.
-		f.cause = cmp.Or(r.row.Cause(), config.CauseEvidence)
-		f.inTrial = r.row.FailedInTrial || f.cause == config.CauseNeverWorked
+		stop.cause = cmp.Or(r.row.Cause(), config.CauseEvidence)
+		stop.inTrial = r.row.FailedInTrial || stop.cause == config.CauseNeverWorked
 	}
 	// A suspect runs the two releases at different times. If it failed on the candidate and works on the stable
 	// release now, an outage may just have ended in between. Likewise, a restart may be an unrelated kill.
 	wasSuspect := d.features.pinToStable && r.wasNewAtFailure() && !r.hasCandidate
-	f.mayBeChance = wasSuspect || r.failure == restarted
+	stop.mayBeChance = wasSuspect || r.failure == restarted
 	// The first matching case completes the text. Where something other than the candidate could explain the
 	// failure, it also makes the cause inconclusive.
 	switch {
-	case f.cause == config.CausePerson:
-		f.text += ", because somebody rolled its workload back"
+	case stop.cause == config.CausePerson:
+		stop.text += ", because somebody rolled its workload back"
 	case r.failure == fellSilent:
-		f.text += "; see whether it or its machine died"
-		f.cause = config.CauseInconclusive
+		stop.text += "; see whether it or its machine died"
+		stop.cause = config.CauseInconclusive
 	case wasSuspect && r.class == regressed:
-		f.text += ", and works on the stable release"
+		stop.text += ", and works on the stable release"
 	case r.stableHealth == unknown && r.wasNewAtFailure():
-		f.text += ", and wasn't seen on the stable release"
-		f.cause = config.CauseInconclusive
+		stop.text += ", and wasn't seen on the stable release"
+		stop.cause = config.CauseInconclusive
 	case r.group.failingOnStable > r.group.rescued:
-		f.text += ", while readers of its document fail on the stable release too"
-		f.cause = config.CauseInconclusive
+		stop.text += ", while readers of its document fail on the stable release too"
+		stop.cause = config.CauseInconclusive
 	}
-	return f
+	return stop
 }
 
 // describeFailure says how a reader failed. The text follows the reader's name.

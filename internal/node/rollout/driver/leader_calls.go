@@ -55,8 +55,9 @@ type leaderCalls struct {
 
 func newLeaderCalls(member Member) *leaderCalls {
 	return &leaderCalls{
-		member: member, semaphore: make(chan struct{}, maxConcurrentCalls),
-		handlers: map[callKind]func(context.Context, []byte) (any, error){},
+		member:    member,
+		semaphore: make(chan struct{}, maxConcurrentCalls),
+		handlers:  map[callKind]func(context.Context, []byte) (any, error){},
 	}
 }
 
@@ -118,11 +119,15 @@ func (c *leaderCalls) call(ctx context.Context, kind callKind, args, result any)
 	var reply []byte
 	if leader := c.member.Leader(); leader == c.member.ID() {
 		reply = c.serve(ctx, leader, request)
-	} else if reply, err = c.member.Exchange(ctx, leader, request); err != nil {
-		return err
+	} else {
+		reply, err = c.member.Exchange(ctx, leader, request)
+		if err != nil {
+			return err
+		}
 	}
 	if len(reply) == 0 || reply[0] != ReplyOK {
-		return fmt.Errorf("the leader answered: %s", reply[min(1, len(reply)):])
+		errorText := reply[min(1, len(reply)):] // An empty reply has no status byte to skip.
+		return fmt.Errorf("the leader answered: %s", errorText)
 	}
 	return json.Unmarshal(reply[1:], result)
 }
@@ -139,7 +144,8 @@ func askLeader[A any](ctx context.Context, c *leaderCalls, kind callKind, args a
 		return result, fmt.Errorf("%w: timed out waiting for other calls to the leader", config.ErrOverloaded)
 	}
 	for {
-		if err = c.call(ctx, kind, args, &result); err == nil || errors.Is(err, transport.ErrNotServed) {
+		err = c.call(ctx, kind, args, &result)
+		if err == nil || errors.Is(err, transport.ErrNotServed) {
 			return result, err
 		}
 		if !bounded.Sleep(ctx, callRetryDelay) {

@@ -66,9 +66,13 @@ func (r *readers) withTable(use func(*readertable.Table, time.Time)) error {
 		r.table = nil
 		return errNotLeader
 	}
-	now, changes := time.Now(), r.calls.member.LeaderChanges()
-	if r.table == nil || changes != r.leaderChanges || now.Sub(r.lastUsed) > stallLimit {
-		r.table, r.leaderChanges = readertable.NewTable(r.maxBytes, now), changes
+	now := time.Now()
+	changes := r.calls.member.LeaderChanges()
+	reelected := changes != r.leaderChanges
+	stalled := now.Sub(r.lastUsed) > stallLimit
+	if r.table == nil || reelected || stalled {
+		r.table = readertable.NewTable(r.maxBytes, now)
+		r.leaderChanges = changes
 	}
 	r.lastUsed = now
 	use(r.table, now)
@@ -107,9 +111,10 @@ func (r *readers) run(ctx context.Context) {
 			_ = r.withTable((*readertable.Table).Forget) // On a follower, this frees the table.
 		}
 	})
-	for delay := reportInterval; bounded.SleepAligned(ctx, delay); {
+	delay := reportInterval
+	for bounded.SleepAligned(ctx, delay) {
 		delay = reportInterval
-		if errors.Is(r.flush(ctx), transport.ErrNotServed) {
+		if err := r.flush(ctx); errors.Is(err, transport.ErrNotServed) {
 			delay = pingInterval
 		}
 	}
@@ -139,20 +144,13 @@ func (r *readers) flush(ctx context.Context) error {
 // keeps the result of its last ping. It doesn't make the table incomplete by itself, because a dead member's
 // readers move to other members.
 func (r *readers) pingMembers(ctx context.Context) {
-	self := r.calls.member
-	for tooOld := map[raft.MemberID]bool{}; bounded.SleepAligned(ctx, pingInterval); {
+	tooOld := map[raft.MemberID]bool{}
+	for bounded.SleepAligned(ctx, pingInterval) {
 		if !r.calls.isLeader() {
 			continue
 		}
-		members := self.Members()
-		errs := make([]error, len(members))
-		var pings sync.WaitGroup
-		for i, m := range members {
-			if m.ID != self.ID() {
-				pings.Go(func() { _, errs[i] = self.Exchange(ctx, m.ID, []byte{byte(callPing)}) })
-			}
-		}
-		pings.Wait()
+		members := r.calls.member.Members()
+		errs := r.pingAll(ctx, members)
 		stillTooOld := map[raft.MemberID]bool{}
 		for i, m := range members {
 			if errors.Is(errs[i], transport.ErrNotServed) || (errs[i] != nil && tooOld[m.ID]) {
@@ -163,4 +161,18 @@ func (r *readers) pingMembers(ctx context.Context) {
 		}
 		tooOld = stillTooOld
 	}
+}
+
+// pingAll pings the other members concurrently. It returns an error or nil for each of members, in order.
+func (r *readers) pingAll(ctx context.Context, members []raft.Member) []error {
+	self := r.calls.member
+	errs := make([]error, len(members))
+	var pings sync.WaitGroup
+	for i, m := range members {
+		if m.ID != self.ID() {
+			pings.Go(func() { _, errs[i] = self.Exchange(ctx, m.ID, []byte{byte(callPing)}) })
+		}
+	}
+	pings.Wait()
+	return errs
 }

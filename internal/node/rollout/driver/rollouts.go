@@ -65,30 +65,17 @@ type runningRollout struct {
 
 func newRollouts(o *Options, calls *leaderCalls, readers *readers) *rollouts {
 	r := &rollouts{
-		store: o.Store, readers: readers, calls: calls, logger: o.Logger, renderer: o.Renderer,
-		writeTimeout: o.WriteTimeout, running: map[uint64]*runningRollout{},
+		store:        o.Store,
+		readers:      readers,
+		calls:        calls,
+		logger:       o.Logger,
+		renderer:     o.Renderer,
+		writeTimeout: o.WriteTimeout,
+		running:      map[uint64]*runningRollout{},
 	}
-	handleCall(calls, callProgress, func(_ context.Context, start uint64) (progress *rollout.Progress, _ error) {
-		r.withRollout(start, func(state *runningRollout) { progress = state.progress })
-		return progress, nil
-	})
-	handleCall(calls, callPass, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
-		r.withRollout(p.Start, func(state *runningRollout) {
-			// A late pass from an earlier step must not replace a newer one.
-			if p.Step >= state.passes[p.Check].Step {
-				state.passes[p.Check] = rollout.Pass{Step: p.Step, At: time.Now()}
-			}
-		})
-		return struct{}{}, nil
-	})
-	handleCall(calls, callPending, func(_ context.Context, p gate.CheckResult) (struct{}, error) {
-		r.withRollout(p.Start, func(state *runningRollout) {
-			pass := state.passes[p.Check]
-			pass.Pending = time.Now()
-			state.passes[p.Check] = pass
-		})
-		return struct{}{}, nil
-	})
+	handleCall(calls, callProgress, r.serveProgress)
+	handleCall(calls, callPass, r.servePass)
+	handleCall(calls, callPending, r.servePending)
 	return r
 }
 
@@ -105,6 +92,33 @@ func (r *rollouts) Pass(ctx context.Context, result gate.CheckResult) error {
 	}
 	_, err := askLeader[struct{}](ctx, r.calls, kind, result)
 	return err
+}
+
+// serveProgress returns the progress of the rollout that began at the revision start, or nil.
+func (r *rollouts) serveProgress(_ context.Context, start uint64) (progress *rollout.Progress, _ error) {
+	r.withRollout(start, func(state *runningRollout) { progress = state.progress })
+	return progress, nil
+}
+
+// servePass records that a check has passed.
+func (r *rollouts) servePass(_ context.Context, p gate.CheckResult) (struct{}, error) {
+	r.withRollout(p.Start, func(state *runningRollout) {
+		// A late pass from an earlier step must not replace a newer one.
+		if p.Step >= state.passes[p.Check].Step {
+			state.passes[p.Check] = rollout.Pass{Step: p.Step, At: time.Now()}
+		}
+	})
+	return struct{}{}, nil
+}
+
+// servePending records that a check has run without a result.
+func (r *rollouts) servePending(_ context.Context, p gate.CheckResult) (struct{}, error) {
+	r.withRollout(p.Start, func(state *runningRollout) {
+		pass := state.passes[p.Check]
+		pass.Pending = time.Now()
+		state.passes[p.Check] = pass
+	})
+	return struct{}{}, nil
 }
 
 // withRollout calls use with a rollout's state under the lock, and returns the state. It creates the state if
@@ -124,7 +138,8 @@ func (r *rollouts) withRollout(start uint64, use func(*runningRollout)) *running
 // run decides on every running rollout whose decision is due, until ctx ends.
 func (r *rollouts) run(ctx context.Context) {
 	for bounded.Sleep(ctx, scanInterval) {
-		view, seen := r.store.Current(), map[uint64]bool{}
+		view := r.store.Current()
+		seen := map[uint64]bool{}
 		if r.calls.isLeader() && view.Settings.FeatureLevel >= config.ChannelLevel {
 			compareCtx, cancel := context.WithTimeout(ctx, compareTimeout)
 			for namespace, c := range view.AllChannels {
@@ -155,14 +170,19 @@ func (r *rollouts) decide(ctx, compareCtx context.Context, view *config.View, na
 	if state.reverts == nil {
 		state.reverts = new(rollout.Reverts(view, namespace, c))
 	}
-	in.Readers, in.Reverts, in.Now = readers, *state.reverts, time.Now()
+	in.Readers = readers
+	in.Reverts = *state.reverts
+	in.Now = time.Now()
 	in.Readers.Rows = filterByReporters(readers.Rows, c.Policy.Reporters, view.Access())
 	state.effects = r.addEffects(compareCtx, view, &in, state.effects)
 	decision := rollout.Decide(in, state.timers)
 	// Decisions happen only during scans. Subtracting half an interval picks the nearest scan, not the next.
 	state.due = in.Now.Add(decision.Again - scanInterval/2)
-	if decision.Next != nil && !r.propose(ctx, namespace, c, decision.Next) {
-		return
+	if decision.Next != nil {
+		applied := r.propose(ctx, namespace, c, decision.Next)
+		if !applied {
+			return // The new timers belong to the record that wasn't written.
+		}
 	}
 	state.timers = decision.Timers
 	r.withRollout(c.Rollout.Start, func(state *runningRollout) {
@@ -209,7 +229,8 @@ func (r *rollouts) addEffects(
 				continue
 			}
 		}
-		nextCache[*request], in.Effects[request] = effect, effect
+		nextCache[*request] = effect
+		in.Effects[request] = effect
 		if effect == rollout.Broken {
 			in.RenderFailures[request] = r.renderer.RenderFailure(ctx, view, in.Channel, request)
 		}

@@ -13,30 +13,36 @@ import (
 
 // planCapacity sets the number of a trial's pods, and records since when they have lacked a node, quota or
 // volume. If that lasts too long, it waives the trial: the update may begin without those pods.
-func (d *decider) planCapacity(r *trackedTrial) {
-	w := r.workload
-	d.plan.Trials[r.name] = TrialPlan{Deployment: w.Name, Pods: d.trialPods}
-	if d.mustYield(r) {
-		d.plan.Trials[r.name] = TrialPlan{Deployment: w.Name}
+func (d *decider) planCapacity(trial *trackedTrial) {
+	w := trial.workload
+	d.plan.Trials[trial.name] = TrialPlan{Deployment: w.Name, Pods: d.trialPods}
+	if d.mustYield(trial) {
+		d.plan.Trials[trial.name] = TrialPlan{Deployment: w.Name, Pods: 0}
 		shortage := w.shortage()
-		r.blocker = Blocker{shortage.Lacks, fmt.Sprintf("the pods of %s go first, and %s", w, shortage.Text)}
+		trial.blocker = Blocker{Lacks: shortage.Lacks, Text: fmt.Sprintf("the pods of %s go first, and %s", w, shortage.Text)}
 	}
+	d.trackShortage(trial)
+}
 
-	// The status keeps the start of each shortage between decisions. Below, Lacks names the
-	// capacity that the trial is missing, and is "" if nothing or something else blocks it.
+// trackShortage records in the status since when a trial has lacked capacity, and waives it once that has lasted
+// too long.
+func (d *decider) trackShortage(trial *trackedTrial) {
 	status := &d.status
+	w := trial.workload
 	i := d.shortageIndex(w)
+	isRecorded := i >= 0
+	lacksCapacity := trial.blocker.Lacks != "" // Other blockers, such as a missing image, don't count.
 	// A pod that was just created may still turn out to have no node. So a shortage ends only once all trial
 	// pods exist, and have started a container.
-	hasCapacity := len(r.pods) >= d.trialPods &&
-		!slices.ContainsFunc(r.pods, func(t trackedPod) bool { return !t.hasRun() })
+	allPodsStarted := len(trial.pods) >= d.trialPods &&
+		!slices.ContainsFunc(trial.pods, func(pod trackedPod) bool { return !pod.hasRun() })
 	switch {
-	case r.blocker.Lacks != "" && i < 0:
+	case lacksCapacity && !isRecorded:
 		// The shortage is new, so start its timer.
 		status.Shortages = append(status.Shortages, v1.ExportShortage{Deployment: w.Name, Time: *statusTime(d.now)})
-	case r.blocker.Lacks != "":
-		r.waived = d.mayWaive(w, &status.Shortages[i])
-	case hasCapacity && i >= 0:
+	case lacksCapacity:
+		trial.waived = d.mayWaive(w, &status.Shortages[i])
+	case allPodsStarted && isRecorded:
 		status.Shortages = slices.Delete(status.Shortages, i, i+1)
 	}
 }
@@ -50,9 +56,10 @@ func (d *decider) shortageIndex(w *Workload) int {
 
 // mustYield reports whether a trial must scale to zero, because the workload's own pods lack capacity. But if a
 // trial pod is ready and none of the workload's pods is, the trial stays, since nothing else can serve.
-func (d *decider) mustYield(r *trackedTrial) bool {
-	servesAlone := !r.workload.hasReadyPod() && slices.ContainsFunc(r.pods, func(t trackedPod) bool { return t.Ready })
-	return r.workload.shortage().exists() && !servesAlone
+func (d *decider) mustYield(trial *trackedTrial) bool {
+	servesAlone := !trial.workload.hasReadyPod() &&
+		slices.ContainsFunc(trial.pods, func(pod trackedPod) bool { return pod.Ready })
+	return trial.workload.shortage().exists() && !servesAlone
 }
 
 // mayWaive reports whether a Deployment may get the candidate without its trial, which lacks capacity.
@@ -71,16 +78,17 @@ func (d *decider) mayWaive(w *Workload, shortage *v1.ExportShortage) bool {
 }
 
 // blockedTrialRemedy returns advice for the user about a trial that can't run.
-func (d *decider) blockedTrialRemedy(r *trackedTrial) string {
+func (d *decider) blockedTrialRemedy(trial *trackedTrial) string {
 	skip := "set spec.rollout.trialPods to 0"
 	if len(d.in.Members) > 1 {
 		skip += " in each export of the group"
 	}
 	switch {
-	case r.blocker.Lacks == "":
+	case trial.blocker.Lacks == "":
 		return "Remove that cause, or " + skip + "."
-	case r.workload.MaxUnavailable == 0:
-		return fmt.Sprintf("An update of %s needs that room too. Make room, or raise its maxUnavailable and %s.", r.workload, skip)
+	case trial.workload.MaxUnavailable == 0:
+		return fmt.Sprintf("An update of %s needs that room too. Make room, or raise its maxUnavailable and %s.",
+			trial.workload, skip)
 	case d.requireTrial:
 		return "spec.rollout.requireTrial keeps it waiting. Make room, or " + skip + "."
 	case d.channel.NeedsTrial:

@@ -39,6 +39,46 @@ type decider struct {
 	plan    Plan
 }
 
+// Decide returns the next step:
+//
+//  1. Without a candidate, or after its rejection, keep the workloads on the stable content.
+//  2. Run a trial of each Deployment that allows one, and compare it with the Deployment's own pods.
+//  3. Once the channel allows it and the trials have passed, record that, and then share the candidate.
+//  4. Watch the workloads' update.
+func Decide(in *Input) Plan {
+	d := newDecider(in)
+	d.readOffer()
+	d.dropOutdatedStatus()
+	// The first matching case wins: a rejection stands while its candidate is offered, even if no workload is
+	// affected any more.
+	switch {
+	case d.hasRejectedCandidate():
+		d.repeatRejection()
+	case len(d.affected) == 0:
+		d.decideWithoutCandidate()
+	case d.invalidContent() != "":
+		d.reject(failure{reason: store.ReasonCheck, text: d.invalidContent()}, store.CauseEvidence)
+	case workloadsGetCandidate(d.status.Phase):
+		d.decideUpdate()
+	default:
+		d.decideTrial()
+	}
+	d.planKeptPods()
+	d.plan.Notes = d.notes()
+	if d.needsFrequentDecisions() {
+		d.plan.Busy = true
+	}
+	for i := range in.Members {
+		m := &in.Members[i]
+		d.plan.Members = append(d.plan.Members, MemberPlan{
+			Memory:  d.nextStatusOf(m),
+			Verdict: d.verdictOf(m),
+			Changed: m.isChanged(),
+		})
+	}
+	return d.plan
+}
+
 func newDecider(in *Input) *decider {
 	d := &decider{
 		in:      in,
@@ -58,57 +98,28 @@ func newDecider(in *Input) *decider {
 	return d
 }
 
-// Decide returns the next step:
-//
-//  1. Without a candidate, or after its rejection, keep the workloads on the stable content.
-//  2. Run a trial of each Deployment that allows one, and compare it with the Deployment's own pods.
-//  3. Once the channel allows it and the trials have passed, record that, and then share the candidate.
-//  4. Watch the workloads' update.
-func Decide(in *Input) Plan {
-	d := newDecider(in)
-	d.readOffer()
-	d.dropOutdatedStatus()
-	// The first matching case wins: a rejection stands while its candidate is offered, even if no workload is
-	// affected any more.
-	switch {
-	case d.offeredRelease != "" && d.status.Phase == v1.ExportRejected:
-		d.repeatRejection()
-	case len(d.affected) == 0:
-		d.decideWithoutCandidate()
-	case d.invalidContent() != "":
-		d.reject(failure{store.ReasonCheck, d.invalidContent()}, store.CauseEvidence)
-	case workloadsGetCandidate(d.status.Phase):
-		d.decideUpdate()
-	default:
-		d.decideTrial()
-	}
-	d.planKeptPods()
-	d.plan.Notes = d.notes()
-	// Busy asks for the next decision within seconds. That is needed in three cases:
-	//   - A workload has begun to fail on the stable content (FailingTime), and 10 s must pass to confirm it.
-	//   - A rollout is running, so its ID isn't 0.
-	//   - The workloads got a candidate (SharedTime) that is neither stable nor fully rolled back yet.
+// needsFrequentDecisions reports whether something is in progress that needs another decision within seconds.
+func (d *decider) needsFrequentDecisions() bool {
+	// A workload has begun to fail on the stable content, and confirmTime must pass to confirm that.
 	failureIsUnconfirmed := d.status.FailingTime != nil && !d.status.FailsOnStable
-	d.plan.Busy = d.plan.Busy || failureIsUnconfirmed || d.channel.Rollout != 0 || d.status.SharedTime != nil
-	for i := range in.Members {
-		m := &in.Members[i]
-		d.plan.Members = append(d.plan.Members, MemberPlan{
-			Memory:  d.nextStatusOf(m),
-			Verdict: d.verdictOf(m),
-			Changed: m.isChanged(),
-		})
-	}
-	return d.plan
+	rolloutIsRunning := d.channel.Rollout != 0
+	return failureIsUnconfirmed || rolloutIsRunning || d.podsMayRunCandidate()
 }
+
+// podsMayRunCandidate reports whether the workloads got a candidate that is neither stable nor fully rolled back yet.
+func (d *decider) podsMayRunCandidate() bool { return d.status.SharedTime != nil }
 
 // readOffer sets d.offeredRelease, d.channel and d.affected from the channel's replies. A candidate that is offered to
 // one member applies to the whole group.
 func (d *decider) readOffer() {
 	members := d.in.Members
 	firstOffered := slices.IndexFunc(members, func(m Member) bool { return m.Document.Candidate })
-	// If no member is offered a candidate (firstOffered is -1), take the policy from the first member's reply.
-	d.channel = members[max(firstOffered, 0)].Document.Channel
-	if firstOffered < 0 || !d.anyMember((*Member).isChanged) {
+	if firstOffered < 0 {
+		d.channel = members[0].Document.Channel // There is no candidate, but the policy is still needed.
+		return
+	}
+	d.channel = members[firstOffered].Document.Channel
+	if !d.anyMember((*Member).isChanged) {
 		return
 	}
 	d.offeredRelease = members[firstOffered].Document.Release
@@ -180,8 +191,8 @@ func (d *decider) decideWithoutCandidate() {
 		d.verdict.State = store.ReaderRejected
 		d.verdict.Reason = failure.reason
 		d.setReady(v1.ReasonWorkloadFailing, "%s. Correct its template or the keys.", failure.text)
-	case d.status.SharedTime != nil:
-		// Some pods may still run a candidate that is no longer offered.
+	case d.podsMayRunCandidate():
+		// That candidate is no longer offered.
 		d.setReady(v1.ReasonProgressing, "The workloads are returning to the stable content.%s", d.rollbackBlockedNote())
 	case d.status.FailsOnStable:
 		// No failure is confirmed right now, but the workloads haven't worked since the last one.
@@ -204,13 +215,18 @@ func (d *decider) decideWithoutCandidate() {
 func (d *decider) recordSetupChange() {
 	status := &d.status
 	setupDiffers := status.RejectedSetup != "" && status.RejectedSetup != d.in.setupHash()
-	justStarted := func(w *Workload) bool { return d.now.Sub(d.healthOnStable[w].workingSince) < confirmTime }
 	accepted := d.verdict.State == store.ReaderAccepted
-	status.SetupChanged = setupDiffers && accepted && !slices.ContainsFunc(d.monitored, justStarted)
-	if setupDiffers && accepted && !status.SetupChanged {
-		// Only the wait for confirmTime is left, and no event marks its end.
-		d.plan.Busy = true
+	status.SetupChanged = false
+	if !setupDiffers || !accepted {
+		return
 	}
+	for _, w := range d.monitored {
+		if d.now.Sub(d.healthOnStable[w].workingSince) < confirmTime {
+			d.plan.Busy = true // No event marks the end of this wait.
+			return
+		}
+	}
+	status.SetupChanged = true
 }
 
 // warnOfNoReadyPod sets Ready's reason if a workload has no ready pod, because its pods are blocked or keep

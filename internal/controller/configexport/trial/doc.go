@@ -16,6 +16,7 @@
 //	history.go         The status counts the failures of each pod that runs the candidate.
 //	stable.go          A workload works or fails on the stable content.
 //	try.go             The trial is compared with the workload. capacity.go handles a lack of capacity.
+//	trial_bake.go      A trial that has worked for long enough begins the update.
 //	update.go          In the update, the first failure restarts the bake, and the second rejects.
 //	keep.go            The last failed trial pod stays, stopped, for its log.
 //	own.go             The group runs its own trial of stable content that no pod has run.

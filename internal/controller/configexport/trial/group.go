@@ -47,7 +47,9 @@ type channelID struct {
 func channelOf(export *v1.ConfigExport) channelID {
 	spec := &export.Spec
 	return channelID{
-		cmp.Or(spec.Cluster.Namespace, export.Namespace), spec.Cluster.Name,
-		cmp.Or(spec.Source.Namespace, export.Namespace), spec.Source.Channel,
+		clusterNamespace: cmp.Or(spec.Cluster.Namespace, export.Namespace),
+		cluster:          spec.Cluster.Name,
+		namespace:        cmp.Or(spec.Source.Namespace, export.Namespace),
+		name:             spec.Source.Channel,
 	}
 }

@@ -35,8 +35,8 @@ type trackedPod struct {
 
 // trackPod returns p with its state and an updated copy of its history. owner names its trial or its workload.
 func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
-	t := trackedPod{Pod: p, history: v1.ExportPod{Name: p.Name, UID: p.UID, Owner: owner}}
-	history := &t.history
+	pod := trackedPod{Pod: p, history: v1.ExportPod{Name: p.Name, UID: p.UID, Owner: owner}}
+	history := &pod.history
 	if i := d.historyIndex(p); i >= 0 {
 		*history = *d.status.Pods[i].DeepCopy()
 	}
@@ -49,79 +49,94 @@ func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
 	if history.StartTime != nil {
 		criteria.notBefore = history.StartTime.Time
 	}
-	t.state, t.failure = p.classify(criteria)
-	history.Blocked = t.state == podBlocked
+	pod.state, pod.failure = p.classify(criteria)
+	history.Blocked = pod.state == podBlocked
 
-	// The order matters: trackDeadline reads the WorkingTime that trackBake sets, and may change t.state to
-	// podFailing, which countFailures then counts.
-	t.trackBake(criteria)
-	t.trackDeadline(criteria, d.channel.Bake)
-	t.countFailures(criteria)
-	return t
-}
-
-// trackBake updates since when the pod has worked, whether it has ever worked, and how often it has lost its
-// readiness. A recurring baseline exit (one that keeps happening on the stable content too) doesn't interrupt
-// the working time.
-func (t *trackedPod) trackBake(criteria podCriteria) {
-	history := &t.history
-	last := t.lastExit()
-	// A pod has worked once it was ready for confirmTime (10 s), even if no decision saw that moment. For
-	// example, it began to work at second 5 (WorkingTime), and turned unready at second 17 (t.Since).
-	workedBeforeUnready := history.WorkingTime != nil && !t.Ready && t.Since.Sub(history.WorkingTime.Time) >= confirmTime
-	if workedBeforeUnready && last != nil && last.Started.After(history.WorkingTime.Time) {
-		workedBeforeUnready = false // WorkingTime spans a baseline exit, so the pod wasn't ready all that time.
+	// The order matters. The first two steps read the last decision's WorkingTime, which trackBake then updates for
+	// trackDeadline. trackDeadline may change pod.state to podFailing, which countFailures then counts.
+	if pod.isSteady(criteria.now) || pod.workedBeforeTurningUnready() {
+		history.Worked = true
 	}
-	history.Worked = history.Worked || workedBeforeUnready || t.isSteady(criteria.now)
-	// A lapse is a loss of readiness: the pod was ready, and counts as starting again. Several decisions may see
-	// the same lapse. Only the first counts it, because the switch below then clears WorkingTime. A pod's first
-	// lapse needs no WorkingTime, since the pod may have had no history until now.
-	justLapsed := t.state == podStarting && t.WasReady && (history.WorkingTime != nil || history.Lapses == 0)
-	if justLapsed && !criteria.baselineExits.isUnreadinessExcused(t.Pod) {
+	if pod.hasNewLapse(criteria) {
 		history.Lapses++
 	}
+	pod.trackBake(criteria)
+	pod.trackDeadline(criteria, d.channel.Bake)
+	pod.countFailures(criteria)
+	return pod
+}
 
-	if t.hasUnwatchedExit(criteria.now) {
+// workedBeforeTurningUnready reports whether an unready pod had been ready for confirmTime (10 s), even if no
+// decision saw that moment. For example, it began to work at second 5, and turned unready at second 17.
+func (pod *trackedPod) workedBeforeTurningUnready() bool {
+	if pod.Ready || pod.history.WorkingTime == nil {
+		return false
+	}
+	beganToWork := pod.history.WorkingTime.Time
+	if last := pod.lastExit(); last != nil && last.Started.After(beganToWork) {
+		return false // The working time spans a baseline exit, so the pod wasn't ready all that time.
+	}
+	turnedUnready := pod.Since
+	return turnedUnready.Sub(beganToWork) >= confirmTime
+}
+
+// hasNewLapse reports whether the pod has a lapse that its history doesn't count yet. A lapse is a loss of
+// readiness: the pod was ready, and counts as starting again.
+func (pod *trackedPod) hasNewLapse(criteria podCriteria) bool {
+	if pod.state != podStarting || !pod.WasReady {
+		return false
+	}
+	// Several decisions may see the same lapse. The first counts it, and clears WorkingTime. A nil WorkingTime alone
+	// proves nothing, since the pod may have had no history until now.
+	alreadyCounted := pod.history.WorkingTime == nil && pod.history.Lapses != 0
+	return !alreadyCounted && !criteria.baselineExits.isUnreadinessExcused(pod.Pod)
+}
+
+// trackBake updates WorkingTime, the start of the pod's bake. A recurring baseline exit (one that keeps happening on
+// the stable content too) doesn't interrupt the bake.
+func (pod *trackedPod) trackBake(criteria podCriteria) {
+	history := &pod.history
+	if pod.hasUnwatchedExit(criteria.now) {
 		history.WorkingTime = nil // Nothing shows whether the pod worked until that exit.
 	}
 	recurring := criteria.baselineExits.recurring()
-	afterRecurringExit := last != nil && recurring.isExcused(t.Pod, last) && last.runTime() >= confirmTime
-	// Update WorkingTime, the start of the pod's bake. The first matching case wins. A pod that is restarting
-	// after a baseline exit has the state podWorking, although it is unready.
+	last := pod.lastExit()
+	afterRecurringExit := last != nil && recurring.isExcused(pod.Pod, last) && last.runTime() >= confirmTime
+	// A pod that is restarting after a baseline exit has the state podWorking, although it is unready.
 	switch {
-	case history.WorkingTime != nil && t.state != podBlocked && recurring.isUnreadinessExcused(t.Pod):
+	case history.WorkingTime != nil && pod.state != podBlocked && recurring.isUnreadinessExcused(pod.Pod):
 		// The pod is restarting after a recurring baseline exit, so WorkingTime stays.
-	case t.state != podWorking:
+	case pod.state != podWorking:
 		history.WorkingTime = nil
-	case !t.Ready:
+	case !pod.Ready:
 		// The pod is restarting after a baseline exit that doesn't recur, so its bake starts again.
 		history.WorkingTime = statusTime(criteria.now)
 	case history.WorkingTime == nil || !afterRecurringExit:
 		// The pod is ready. Count from its last start or readiness, unless it has only come back from a
 		// recurring baseline exit, which keeps the earlier time.
-		history.WorkingTime = statusTime(t.readySince())
+		history.WorkingTime = statusTime(pod.readySince())
 	}
 }
 
 // shouldRestartBake reports whether a pod has just had an excused exit after a run of at least confirmTime, and
 // that baseline exit isn't known to recur. Suppose that a pod on the stable content once crashed after 40 s, and
 // now this pod does. That is no failure, but only a whole bake without another crash rules out a crash loop.
-func (t *trackedPod) shouldRestartBake(criteria podCriteria) bool {
-	last := t.lastExit()
-	if last == nil || last.runTime() < confirmTime || t.state == podBlocked {
+func (pod *trackedPod) shouldRestartBake(criteria podCriteria) bool {
+	last := pod.lastExit()
+	if last == nil || last.runTime() < confirmTime || pod.state == podBlocked {
 		return false
 	}
 	isRecent := last.Down || criteria.now.Sub(last.Finished) < confirmTime
-	return isRecent && criteria.baselineExits.isExcused(t.Pod, last) &&
-		!criteria.baselineExits.recurring().isExcused(t.Pod, last)
+	isExcused := criteria.baselineExits.isExcused(pod.Pod, last)
+	return isRecent && isExcused && !criteria.baselineExits.recurring().isExcused(pod.Pod, last)
 }
 
 // hasUnwatchedExit reports whether a container exited while the operator wasn't watching. A running operator
 // records each exit within seconds. So it wasn't watching if the history lacks several exits, or an exit that is
 // older than confirmTime.
-func (t *trackedPod) hasUnwatchedExit(now time.Time) bool {
-	return slices.ContainsFunc(t.Exits, func(e Exit) bool {
-		unseen := e.Count - t.history.Exits[e.Container]
+func (pod *trackedPod) hasUnwatchedExit(now time.Time) bool {
+	return slices.ContainsFunc(pod.Exits, func(e Exit) bool {
+		unseen := e.Count - pod.history.Exits[e.Container]
 		return unseen > 1 || (unseen == 1 && now.Sub(e.Finished) > confirmTime)
 	})
 }
@@ -129,31 +144,52 @@ func (t *trackedPod) hasUnwatchedExit(now time.Time) bool {
 // trackDeadline fails a pod that keeps getting ready, but never stays ready for a whole bake. The pod has the
 // timeout plus one bake, counted from StartTime. With a timeout of 300 s and a bake of 60 s, a pod that turns
 // unready every 20 s fails when it is next unready after 360 s.
-func (t *trackedPod) trackDeadline(criteria podCriteria, bake time.Duration) {
-	history := &t.history
+func (pod *trackedPod) trackDeadline(criteria podCriteria, bake time.Duration) {
+	history := &pod.history
 	switch {
-	case t.state == podBlocked || t.workingFor(criteria.now) > bake:
+	case pod.state == podBlocked || pod.workingFor(criteria.now) > bake:
 		// No deadline runs for a pod that can't run, or has passed its bake.
 		history.StartTime = nil
 		history.Lapses = 0
 	case history.StartTime == nil:
 		// Start the deadline at the pod's last change of readiness.
-		history.StartTime = statusTime(t.Since)
-	case t.state == podStarting && history.WorkingTime == nil &&
-		criteria.now.Sub(history.StartTime.Time)-bake >= criteria.timeout:
-		t.state = podFailing
-		t.failure = t.newFailure(store.ReasonProbe,
+		history.StartTime = statusTime(pod.Since)
+	case pod.state != podStarting || history.WorkingTime != nil:
+	// The pod already fails, or its bake is running, and may still pass.
+	case criteria.now.Sub(history.StartTime.Time)-bake >= criteria.timeout:
+		pod.state = podFailing
+		pod.failure = pod.newFailure(store.ReasonProbe,
 			fmt.Sprintf("didn't stay ready for %v within %v", bake, criteria.timeout+bake))
 	}
 }
 
 // countFailures adds a failure for each crash since the last decision, and for each failureInterval that the pod
 // keeps failing.
-func (t *trackedPod) countFailures(criteria podCriteria) {
-	history := &t.history
+func (pod *trackedPod) countFailures(criteria podCriteria) {
+	history := &pod.history
 	failuresBefore := history.Failures
-	for i := range t.Exits {
-		e := &t.Exits[i]
+	pod.countNewExits(criteria)
+
+	// CountedTime is when the current spell of failing last added a failure.
+	switch {
+	case pod.state != podFailing:
+		history.CountedTime = nil
+	case history.Failures > failuresBefore:
+		// countNewExits has just counted a crash, so don't count the same failure again.
+		history.CountedTime = statusTime(criteria.now)
+	case history.CountedTime == nil, pod.Ended == "" && criteria.now.Sub(history.CountedTime.Time) >= failureInterval:
+		// The pod has begun to fail without a new crash, or has failed for another interval. A pod that has
+		// ended for good counts only once.
+		pod.addFailures(1, pod.failure)
+		history.CountedTime = statusTime(criteria.now)
+	}
+}
+
+// countNewExits records the exits since the last decision, and adds a failure for each that isn't excused.
+func (pod *trackedPod) countNewExits(criteria podCriteria) {
+	history := &pod.history
+	for i := range pod.Exits {
+		e := &pod.Exits[i]
 		unseen := e.Count - history.Exits[e.Container]
 		if unseen <= 0 {
 			continue
@@ -165,58 +201,45 @@ func (t *trackedPod) countFailures(criteria podCriteria) {
 		if criteria.baselineExits.hasContainer(e.Container) {
 			unseen = 1 // Only the last exit is visible. The earlier ones may have been baseline exits.
 		}
-		// A pod that has stopped for good (Ended) is counted by the switch below instead.
-		if !criteria.baselineExits.isExcused(t.Pod, e) && t.Ended == "" {
-			t.addFailures(unseen, t.exitFailure(e))
+		// A pod that has stopped for good (Ended) is counted by countFailures instead.
+		if !criteria.baselineExits.isExcused(pod.Pod, e) && pod.Ended == "" {
+			pod.addFailures(unseen, pod.exitFailure(e))
 		}
-	}
-	// CountedTime is when the current spell of failing last added a failure.
-	switch {
-	case t.state != podFailing:
-		history.CountedTime = nil
-	case history.Failures > failuresBefore:
-		// The loop above has just counted a crash, so don't count the same failure again.
-		history.CountedTime = statusTime(criteria.now)
-	case history.CountedTime == nil, t.Ended == "" && criteria.now.Sub(history.CountedTime.Time) >= failureInterval:
-		// The pod has begun to fail without a new crash, or has failed for another interval. A pod that has
-		// ended for good counts only once.
-		t.addFailures(1, t.failure)
-		history.CountedTime = statusTime(criteria.now)
 	}
 }
 
-func (t *trackedPod) addFailures(count int32, f failure) {
-	t.history.Failures += count
-	t.history.Failure = f.text
-	t.history.Reason = string(f.reason)
+func (pod *trackedPod) addFailures(count int32, f failure) {
+	pod.history.Failures += count
+	pod.history.Failure = f.text
+	pod.history.Reason = string(f.reason)
 }
 
 // clearFailures drops the pod's failures and its deadline. It is for failures that say nothing about the
 // candidate.
-func (t *trackedPod) clearFailures() {
-	t.history.Failures = 0
-	t.history.Failure = ""
-	t.history.Reason = ""
-	t.history.StartTime = nil
+func (pod *trackedPod) clearFailures() {
+	pod.history.Failures = 0
+	pod.history.Failure = ""
+	pod.history.Reason = ""
+	pod.history.StartTime = nil
 }
 
 // workingFor returns how long the pod has worked without a break. The result is positive for a working pod, and
 // 0 for any other.
-func (t *trackedPod) workingFor(now time.Time) time.Duration {
-	if t.state != podWorking || t.history.WorkingTime == nil {
+func (pod *trackedPod) workingFor(now time.Time) time.Duration {
+	if pod.state != podWorking || pod.history.WorkingTime == nil {
 		return 0
 	}
 	// Kubernetes truncates times to whole seconds, so the pod may have worked for a second less.
-	return max(now.Sub(t.history.WorkingTime.Time)-time.Second, time.Nanosecond)
+	return max(now.Sub(pod.history.WorkingTime.Time)-time.Second, time.Nanosecond)
 }
 
 // needsHistory reports whether the history holds something that the pod's status may not show later.
-func (t *trackedPod) needsHistory() bool {
-	return t.history.Failures > 0 || t.history.Blocked || len(t.Exits) > 0 || t.WasReady
+func (pod *trackedPod) needsHistory() bool {
+	return pod.history.Failures > 0 || pod.history.Blocked || len(pod.Exits) > 0 || pod.WasReady
 }
 
 func lastFailure(history *v1.ExportPod) failure {
-	return failure{store.RejectReason(history.Reason), history.Failure}
+	return failure{reason: store.RejectReason(history.Reason), text: history.Failure}
 }
 
 func (d *decider) historyIndex(p *Pod) int {
@@ -228,14 +251,16 @@ func (d *decider) historyIndex(p *Pod) int {
 // recordHistories replaces the histories of one owner's pods. A history with failures stays after its pod is
 // gone.
 func (d *decider) recordHistories(owner string, pods []trackedPod) {
-	present := map[[2]string]bool{}
+	type podID struct{ name, uid string }
+	present := map[podID]bool{}
 	var next []v1.ExportPod
 	for i := range pods {
-		present[[2]string{pods[i].Name, pods[i].UID}] = true
+		present[podID{name: pods[i].Name, uid: pods[i].UID}] = true
 		next = append(next, pods[i].history)
 	}
 	for _, history := range d.status.Pods {
-		if history.Owner != owner || (history.Failures > 0 && !present[[2]string{history.Name, history.UID}]) {
+		failedAndGone := history.Failures > 0 && !present[podID{name: history.Name, uid: history.UID}]
+		if history.Owner != owner || failedAndGone {
 			next = append(next, history)
 		}
 	}

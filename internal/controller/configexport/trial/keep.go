@@ -120,14 +120,14 @@ func (d *decider) logCommand(p *Pod) string {
 
 // recordFailedPod records a trial's failed pod for planKeptPods, unless the pod has no log. That is the case if
 // it is gone, or a missing key kept it from starting.
-func (d *decider) recordFailedPod(r *trackedTrial, name string) {
-	p := podNamed(d.in.Trials[r.name].Pods, name)
-	if p == nil || d.withMissingKey(r.workload, *p).MissingKeyMessage != "" {
+func (d *decider) recordFailedPod(trial *trackedTrial, name string) {
+	p := podNamed(d.in.Trials[trial.name].Pods, name)
+	if p == nil || d.withMissingKey(trial.workload, *p).MissingKeyMessage != "" {
 		return
 	}
 	d.status.FailedPod = name
 	d.status.FailedContainer = ""
-	if crash := d.criteriaFor(r.workload).baselineExits.lastCrash(p); crash != nil {
+	if crash := d.criteriaFor(trial.workload).baselineExits.lastCrash(p); crash != nil {
 		d.status.FailedContainer = crash.Container
 	}
 }

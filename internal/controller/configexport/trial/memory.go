@@ -37,7 +37,7 @@ func groupStatus(members []Member) v1.ExportRolloutStatus {
 
 // dropOutdatedStatus drops the state of an earlier candidate, or of an attempt that has ended.
 func (d *decider) dropOutdatedStatus() {
-	status, rolloutID := &d.status, int64(d.channel.Rollout)
+	status := &d.status
 	status.SharedTime = d.sharedTime()
 	// SharedTime is when the workloads got the candidate. If it turns nil during the update, the candidate has
 	// become the stable content. A recorded failure of the former stable content then no longer applies.
@@ -49,21 +49,29 @@ func (d *decider) dropOutdatedStatus() {
 		status.FailedPod = ""
 	}
 
-	// The same rollout can yield other content, as after an edit of an export. Earlier results then don't apply.
-	contentChanged := d.offeredRelease != "" && d.anyMember(func(member *Member) bool {
-		return member.Memory.ID == rolloutID && member.Memory.Digest != member.Candidate
-	})
+	d.resetOutdatedPhase()
+	if len(d.affected) > 0 {
+		status.ID = d.rolloutID()
+		status.Release = d.offeredRelease
+	}
+}
+
+// rolloutID returns the ID of the channel's running rollout, or 0.
+func (d *decider) rolloutID() int64 { return int64(d.channel.Rollout) }
+
+// resetOutdatedPhase takes back the recorded phase and its results, as far as they no longer fit the channel's offer.
+func (d *decider) resetOutdatedPhase() {
+	status := &d.status
+	rolloutIsRunning := d.rolloutID() != 0
+	isNewRollout := rolloutIsRunning && d.rolloutID() != status.ID
+	updating := workloadsGetCandidate(status.Phase)
 	// The channel allows the update in the rollout's last step, or earlier for workloads that fail anyway.
 	mayUpdate := d.channel.Last || d.channel.Rescue
-	// The workloads' ConfigMaps and Secrets may change only once each changed member's status records the
-	// update. Otherwise, that member wouldn't know to roll back after a crash of the operator.
-	someMemberLags := d.anyMember(func(member *Member) bool {
-		return member.isChanged() && (member.Memory.ID != rolloutID || !workloadsGetCandidate(member.Memory.Phase))
-	})
+
 	// The first matching case wins. So a rejection is dropped for another candidate or a retry, but outlasts the
 	// end of its rollout.
 	switch {
-	case rolloutID != 0 && rolloutID != status.ID, contentChanged:
+	case isNewRollout, d.candidateContentChanged():
 		// The status is about another candidate.
 		d.forgetRollout()
 	case d.shouldTryAgain():
@@ -71,39 +79,61 @@ func (d *decider) dropOutdatedStatus() {
 		retries := status.Retries
 		d.forgetRollout()
 		status.Retries = retries + 1
-	case status.Phase == v1.ExportRejected: // Ready names the failure until the next rollout.
-		// SetAside records that the rollout goes on, but no longer offers the group its candidate.
-		status.SetAside = rolloutID != 0 && d.offeredRelease == ""
-	case rolloutID == 0:
+	case status.Phase == v1.ExportRejected:
+		// The rejection stays, so that Ready names the failure until the next rollout. SetAside records that the
+		// rollout goes on, but no longer offers the group its candidate.
+		status.SetAside = rolloutIsRunning && d.offeredRelease == ""
+	case !rolloutIsRunning:
 		d.forgetRollout()
-	case len(d.affected) == 0, workloadsGetCandidate(status.Phase) && !mayUpdate:
-		// The rollout goes on, but it changes no workload now, or no longer allows the update.
+	case len(d.affected) == 0:
+		// The rollout goes on, but changes no workload now.
 		if status.Phase == v1.ExportTrial && !status.NoTrial {
 			status.Shortages = nil // No trial waits for capacity until the next offer, so that time doesn't count.
 		}
 		d.forgetAttempt()
-	case workloadsGetCandidate(status.Phase) && someMemberLags:
+	case updating && !mayUpdate:
+		d.forgetAttempt()
+	case updating && d.anyMember(d.lacksRecordOfUpdate):
 		// Go back one phase, so that the update begins again, and every member records it.
 		status.Phase = v1.ExportTrial
 	}
-	if len(d.affected) > 0 {
-		status.ID = rolloutID
-		status.Release = d.offeredRelease
+}
+
+// candidateContentChanged reports whether the same rollout now yields other content than a member has recorded, as
+// after an edit of that export.
+func (d *decider) candidateContentChanged() bool {
+	if d.offeredRelease == "" {
+		return false
 	}
+	return d.anyMember(func(member *Member) bool {
+		return member.Memory.ID == d.rolloutID() && member.Memory.Digest != member.Candidate
+	})
+}
+
+// lacksRecordOfUpdate reports whether the candidate changes a member whose status doesn't record the update. The
+// workloads' ConfigMaps and Secrets must not change until it does, or that member wouldn't know to roll back after
+// a crash of the operator.
+func (d *decider) lacksRecordOfUpdate(member *Member) bool {
+	isRecorded := member.Memory.ID == d.rolloutID() && workloadsGetCandidate(member.Memory.Phase)
+	return member.isChanged() && !isRecorded
 }
 
 // shouldTryAgain reports whether to forget a rejection within the same rollout. A rollout can stop offering a
-// rejected candidate (SetAside), as in a halt, and later offer it again. The group then tries it again if:
-//   - the failure may have been transient, or
-//   - no person rejected it, and either the workloads fail on their current content too, or the pod templates or
-//     trial settings have changed.
+// rejected candidate (SetAside), as in a halt, and later offer it again.
 func (d *decider) shouldTryAgain() bool {
 	status := &d.status
 	if !status.SetAside || d.offeredRelease == "" {
 		return false
 	}
 	cause := store.WithdrawalCause(status.Cause)
-	return retry.IsTransient(cause) || (retry.Allows(cause) && (status.FailsOnStable || status.SetupChanged))
+	if retry.IsTransient(cause) {
+		return true
+	}
+	if !retry.Allows(cause) {
+		return false // For example, a person rejected it.
+	}
+	// Try again if the workloads fail on their current content too, or their templates or trial settings have changed.
+	return status.FailsOnStable || status.SetupChanged
 }
 
 // sharedTime returns the earliest time at which a member gave its workloads a candidate, or nil. It skips a
@@ -113,7 +143,10 @@ func (d *decider) sharedTime() (first *metav1.Time) {
 		member := &d.in.Members[i]
 		shared := member.Memory.SharedTime
 		candidateBecameStable := workloadsGetCandidate(member.Memory.Phase) && member.Memory.Digest == member.Stable
-		if shared != nil && !candidateBecameStable && (first == nil || shared.Before(first)) {
+		if shared == nil || candidateBecameStable {
+			continue
+		}
+		if first == nil || shared.Before(first) {
 			first = shared
 		}
 	}
@@ -125,9 +158,13 @@ func (d *decider) sharedTime() (first *metav1.Time) {
 func (d *decider) forgetRollout() {
 	old := d.status
 	d.status = v1.ExportRolloutStatus{
-		SharedTime: old.SharedTime, FailingTime: old.FailingTime,
-		FailsOnStable: old.FailsOnStable, RescueFailed: old.RescueFailed,
-		FailedPod: old.FailedPod, Habits: old.Habits, StartSeconds: old.StartSeconds,
+		SharedTime:    old.SharedTime,
+		FailingTime:   old.FailingTime,
+		FailsOnStable: old.FailsOnStable,
+		RescueFailed:  old.RescueFailed,
+		FailedPod:     old.FailedPod,
+		Habits:        old.Habits,
+		StartSeconds:  old.StartSeconds,
 	}
 	if old.FailedPod != "" {
 		d.status.Release = old.Release // A retry has the same release, and keeps the pod.

@@ -27,7 +27,8 @@ import (
 func ReplicaSet(
 	name string, deployment *appsv1.Deployment, owner *v1.ConfigExport, changed []*v1.ConfigExport,
 ) *appsv1.ReplicaSet {
-	template, selector := deployment.Spec.Template.DeepCopy(), deployment.Spec.Selector.DeepCopy()
+	template := deployment.Spec.Template.DeepCopy()
+	selector := deployment.Spec.Selector.DeepCopy()
 	for _, export := range changed {
 		for _, r := range references(&template.Spec, export) {
 			*r.name = CopyName(name, owner, export)

@@ -39,13 +39,17 @@ func Observe(exports []*v1.ConfigExport, object metav1.Object, related Objects) 
 	var template *corev1.PodTemplateSpec
 	switch o := object.(type) {
 	case *appsv1.Deployment:
-		w, template = observeDeployment(exports, o, related), &o.Spec.Template
+		w = observeDeployment(exports, o, related)
+		template = &o.Spec.Template
 	case *appsv1.StatefulSet:
-		w, template = observeStatefulSet(o, related.Pods), &o.Spec.Template
+		w = observeStatefulSet(o, related.Pods)
+		template = &o.Spec.Template
 	case *appsv1.DaemonSet:
-		w, template = observeDaemonSet(exports, o, related.Pods), &o.Spec.Template
+		w = observeDaemonSet(exports, o, related.Pods)
+		template = &o.Spec.Template
 	default:
-		w, template = Workload{Kind: "Rollout", NoVerdict: "Argo Rollouts judges its update"}, new(corev1.PodTemplateSpec)
+		w = Workload{Kind: "Rollout", NoVerdict: "Argo Rollouts judges its update"}
+		template = new(corev1.PodTemplateSpec)
 	}
 	w.Name = object.GetName()
 	w.Template = templateHash(template)
@@ -72,6 +76,24 @@ func Observe(exports []*v1.ConfigExport, object metav1.Object, related Objects) 
 
 func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related Objects) Workload {
 	w := Workload{Kind: "Deployment", Replicas: int(ptr.Deref(o.Spec.Replicas, 1))}
+	w.addReplicaSets(o, related)
+
+	// A paused Deployment replaces no pods, so it normally gives no verdict. But users often pause an update
+	// because it is failing. So if pods already run the new configuration, they still count.
+	updating := slices.ContainsFunc(exports, hasSharedCandidate) && w.hasPod(func(p *Pod) bool { return p.Current })
+	switch {
+	case o.Spec.Paused && updating:
+		w.Blocked = Blocker{Text: fmt.Sprintf("Deployment %s is paused", o.Name)}
+	case o.Spec.Paused:
+		w.NoVerdict = "it is paused"
+	}
+
+	w.setUpdateLimits(exports, o, related.Claims)
+	return w
+}
+
+// addReplicaSets adds the pods of a Deployment's ReplicaSets to w, and any blocker of the current ReplicaSet.
+func (w *Workload) addReplicaSets(o *appsv1.Deployment, related Objects) {
 	for i := range related.Sets {
 		set := &related.Sets[i]
 		if !metav1.IsControlledBy(set, o) {
@@ -86,27 +108,22 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 			w.Blocked = replicaSetBlocker(set)
 		}
 	}
+}
 
-	// A paused Deployment replaces no pods, so it normally gives no verdict. But users often pause an update
-	// because it is failing. So if pods already run the new configuration, they still count.
-	updating := slices.ContainsFunc(exports, hasSharedCandidate) && w.hasPod(func(p *Pod) bool { return p.Current })
-	switch {
-	case o.Spec.Paused && updating:
-		w.Blocked = Blocker{Text: fmt.Sprintf("Deployment %s is paused", o.Name)}
-	case o.Spec.Paused:
-		w.NoVerdict = "it is paused"
-	}
-
+// setUpdateLimits sets MaxUnavailable from a Deployment's strategy, and NoTrial if it can't have a trial pod.
+func (w *Workload) setUpdateLimits(
+	exports []*v1.ConfigExport, o *appsv1.Deployment, pvcs []corev1.PersistentVolumeClaim,
+) {
 	update := ptr.Deref(o.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{})
 	// This is Kubernetes' default for maxUnavailable, which rounds down, and for maxSurge, which rounds up.
 	quarter := intstr.FromString("25%")
-	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, quarter), w.Replicas, false)
-	isUsed := func(export *v1.ConfigExport) bool { return len(references(&o.Spec.Template.Spec, export)) > 0 }
+	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, quarter), w.Replicas, roundDown)
+	isUsed := func(export *v1.ConfigExport) bool { return Uses(&o.Spec.Template.Spec, export) }
 	switch {
 	case o.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType:
 		w.NoTrial = "its strategy is Recreate"
 		w.MaxUnavailable = 0
-	case podCount(ptr.Deref(update.MaxSurge, quarter), 1, true) == 0:
+	case podCount(ptr.Deref(update.MaxSurge, quarter), 1, roundUp) == 0:
 		// Any positive percentage rounds up to a pod, so testing with one replica finds exactly 0 and 0%.
 		w.NoTrial = "its maxSurge is 0"
 		// Without a surge, Kubernetes takes one pod away even if maxUnavailable rounds down to 0.
@@ -117,9 +134,8 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 			w.NoTrial += ", or to another object of its group"
 		}
 	default:
-		w.NoTrial = exclusivePVC(&o.Spec.Template.Spec, &w, related.Claims)
+		w.NoTrial = exclusivePVC(&o.Spec.Template.Spec, w, pvcs)
 	}
-	return w
 }
 
 // hasSharedCandidate reports whether an export has given its workloads new configuration whose rollout or
@@ -132,8 +148,11 @@ func hasSharedCandidate(export *v1.ConfigExport) bool {
 func exclusivePVC(pod *corev1.PodSpec, w *Workload, pvcs []corev1.PersistentVolumeClaim) string {
 	for _, volume := range pod.Volumes {
 		source := volume.PersistentVolumeClaim
+		if source == nil {
+			continue
+		}
 		i := slices.IndexFunc(pvcs, func(c corev1.PersistentVolumeClaim) bool {
-			return source != nil && c.Name == source.ClaimName
+			return c.Name == source.ClaimName
 		})
 		if i < 0 {
 			continue
@@ -175,7 +194,7 @@ func observeStatefulSet(o *appsv1.StatefulSet, pods []corev1.Pod) Workload {
 		return !w.Stale && p.Labels[appsv1.ControllerRevisionHashLabelKey] == o.Status.UpdateRevision
 	})
 	update := ptr.Deref(o.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateStatefulSetStrategy{})
-	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, intstr.FromInt32(1)), w.Replicas, true)
+	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, intstr.FromInt32(1)), w.Replicas, roundUp)
 	switch {
 	case o.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType:
 		w.NoVerdict = "its strategy is OnDelete"
@@ -194,16 +213,22 @@ func observeDaemonSet(exports []*v1.ConfigExport, o *appsv1.DaemonSet, pods []co
 		})
 	})
 	update := ptr.Deref(o.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateDaemonSet{})
-	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, intstr.FromInt32(1)), w.Replicas, true)
+	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, intstr.FromInt32(1)), w.Replicas, roundUp)
 	if o.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
 		w.NoVerdict = "its strategy is OnDelete"
 	}
 	return w
 }
 
+// The values of podCount's rounding.
+const (
+	roundUp   = true
+	roundDown = false
+)
+
 // podCount resolves a number or a percentage of the replicas.
-func podCount(value intstr.IntOrString, replicas int, roundUp bool) int {
-	count, _ := intstr.GetScaledValueFromIntOrPercent(&value, replicas, roundUp) // The API server has validated it.
+func podCount(value intstr.IntOrString, replicas int, rounding bool) int {
+	count, _ := intstr.GetScaledValueFromIntOrPercent(&value, replicas, rounding) // The API server has validated it.
 	return count
 }
 

@@ -38,8 +38,12 @@ func hasEnded(pod *corev1.Pod) bool {
 // signs are the condition DisruptionTarget, or status.reason, which the kubelet sets when it evicts or refuses a
 // pod. An eviction for the pod's own storage limit isn't an outside cause.
 func wasDisrupted(pod *corev1.Pod) bool {
+	if !hasEnded(pod) {
+		return false
+	}
 	targeted := condition(pod, corev1.DisruptionTarget).Status == corev1.ConditionTrue
-	return hasEnded(pod) && (targeted || (pod.Status.Reason != "" && !exceededItsStorage(pod)))
+	endedByKubelet := pod.Status.Reason != ""
+	return targeted || (endedByKubelet && !exceededItsStorage(pod))
 }
 
 // exceededItsStorage reports whether a pod was evicted for its own storage limit. It checks the message, because
@@ -62,8 +66,11 @@ func ObservePod(pod *corev1.Pod) Pod {
 	ready := condition(pod, corev1.PodReady)
 	placed := cmp.Or(condition(pod, corev1.PodScheduled).LastTransitionTime, pod.CreationTimestamp)
 	p := Pod{
-		Name: pod.Name, UID: string(pod.UID), Started: placed.Time,
-		Ready: ready.Status == corev1.ConditionTrue, Since: cmp.Or(ready.LastTransitionTime, placed).Time,
+		Name:    pod.Name,
+		UID:     string(pod.UID),
+		Started: placed.Time,
+		Ready:   ready.Status == corev1.ConditionTrue,
+		Since:   cmp.Or(ready.LastTransitionTime, placed).Time,
 	}
 	for i := range pod.Status.InitContainerStatuses {
 		c := &pod.Status.InitContainerStatuses[i]
@@ -74,7 +81,7 @@ func ObservePod(pod *corev1.Pod) Pod {
 		}
 	}
 	for i := range pod.Status.ContainerStatuses {
-		p.addContainer(&pod.Status.ContainerStatuses[i], false)
+		p.addContainer(&pod.Status.ContainerStatuses[i], false /* runsOnce */)
 	}
 	// Kubernetes keeps only the last change of the Ready condition (Since), which is False from the outset. So
 	// if the last container started at second 5 (Started), and Ready turned False at second 40, it was True in
@@ -107,15 +114,7 @@ func isSidecar(pod *corev1.Pod, name string) bool {
 // addContainer adds a container's status to p. runsOnce is set for an init container, which should exit with 0.
 func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	if c.State.Running != nil {
-		p.Running = true
-		p.Started = latest(p.Started, c.State.Running.StartedAt.Time)
-	}
-	if c.State.Running != nil && !c.Ready && !p.Ready {
-		p.Unready = append(p.Unready, c.Name)
-		started := c.State.Running.StartedAt.Time
-		if p.UnreadyStarted.IsZero() || started.Before(p.UnreadyStarted) {
-			p.UnreadyStarted = started
-		}
+		p.addRunningContainer(c)
 	}
 	waiting := c.State.Waiting
 	if waiting != nil && waiting.Reason == "CreateContainerConfigError" &&
@@ -123,22 +122,51 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 		p.MissingKeyMessage = fmt.Sprintf("can't start container %s: %.300s", c.Name, waiting.Message)
 		p.KeySourceKind, p.KeySourceName = parseKeySource(waiting.Message)
 	}
-
-	// Record the container's last exit. For an init container that has succeeded, that is the failed run before.
-	end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
-	completed := runsOnce && end != nil && end.ExitCode == 0
-	if completed {
-		end = c.LastTerminationState.Terminated
+	if exit, ok := lastExitOf(c, runsOnce); ok {
+		p.Started = latest(p.Started, exit.Started)
+		p.Exits = append(p.Exits, exit)
 	}
-	// There is nothing to record if the container never exited, is an init container that only succeeded, or was
-	// ended by a restart of its node, which the kubelet reports as Unknown.
-	if end == nil || (runsOnce && end.ExitCode == 0) || strings.HasSuffix(end.Reason, "Unknown") {
+}
+
+func (p *Pod) addRunningContainer(c *corev1.ContainerStatus) {
+	started := c.State.Running.StartedAt.Time
+	p.Running = true
+	p.Started = latest(p.Started, started)
+	if c.Ready || p.Ready {
 		return
 	}
+	p.Unready = append(p.Unready, c.Name)
+	if p.UnreadyStarted.IsZero() || started.Before(p.UnreadyStarted) {
+		p.UnreadyStarted = started
+	}
+}
+
+// lastExitOf returns a container's last exit, and whether it has one that counts. For an init container (runsOnce)
+// that has succeeded, that is the failed run before.
+func lastExitOf(c *corev1.ContainerStatus, runsOnce bool) (Exit, bool) {
+	end := cmp.Or(c.State.Terminated, c.LastTerminationState.Terminated)
+	if end == nil {
+		return Exit{}, false
+	}
+	completed := runsOnce && end.ExitCode == 0
+	if completed {
+		end = c.LastTerminationState.Terminated
+		if end == nil || end.ExitCode == 0 {
+			return Exit{}, false // The init container has only succeeded.
+		}
+	}
+	if endedByNodeRestart(end) {
+		return Exit{}, false
+	}
+
 	exit := Exit{
-		Container: c.Name, Code: end.ExitCode, Reason: cmp.Or(end.Reason, "no reason"),
-		Started: end.StartedAt.Time, Finished: end.FinishedAt.Time, Count: c.RestartCount,
-		Down: c.State.Running == nil && !completed,
+		Container: c.Name,
+		Code:      end.ExitCode,
+		Reason:    cmp.Or(end.Reason, "no reason"),
+		Started:   end.StartedAt.Time,
+		Finished:  end.FinishedAt.Time,
+		Count:     c.RestartCount,
+		Down:      c.State.Running == nil && !completed,
 	}
 	if c.State.Running != nil {
 		exit.Restarted = c.State.Running.StartedAt.Time
@@ -149,8 +177,12 @@ func (p *Pod) addContainer(c *corev1.ContainerStatus, runsOnce bool) {
 	if exit.Started.Unix() <= 0 {
 		exit.Started = exit.Finished // The runtime couldn't start it.
 	}
-	p.Started = latest(p.Started, exit.Started)
-	p.Exits = append(p.Exits, exit)
+	return exit, true
+}
+
+// endedByNodeRestart reports whether a restart of the node ended a run, for which the kubelet knows no reason.
+func endedByNodeRestart(end *corev1.ContainerStateTerminated) bool {
+	return strings.HasSuffix(end.Reason, "Unknown")
 }
 
 // parseKeySource returns the object in the kubelet's message "couldn't find key KEY in KIND NAMESPACE/NAME".
@@ -163,14 +195,15 @@ func parseKeySource(message string) (kind, name string) {
 // addCompletedInit adds an init container that has exited with 0. Up to Kubernetes 1.35, the kubelet forgets its
 // failed runs, and only the restart count shows them.
 func (p *Pod) addCompletedInit(pod *corev1.Pod, c *corev1.ContainerStatus) {
-	started, finished := c.State.Terminated.StartedAt.Time, c.State.Terminated.FinishedAt.Time
+	started := c.State.Terminated.StartedAt.Time
+	finished := c.State.Terminated.FinishedAt.Time
 	p.Started = latest(p.Started, finished)
 	p.InitTime = max(p.InitTime, finished.Sub(started))
 
 	// After a node's restart, the init containers run again without any failure.
 	ranAgain := slices.ContainsFunc(pod.Status.ContainerStatuses, func(main corev1.ContainerStatus) bool {
 		end := cmp.Or(main.LastTerminationState.Terminated, main.State.Terminated)
-		return end != nil && strings.HasSuffix(end.Reason, "Unknown")
+		return end != nil && endedByNodeRestart(end)
 	})
 	if c.RestartCount > 0 && c.LastTerminationState.Terminated == nil && !ranAgain {
 		exit := Exit{Container: c.Name, Code: unknownCode, Started: started, Finished: started, Count: c.RestartCount}
@@ -207,9 +240,8 @@ func hasClosedGate(pod *corev1.Pod) bool {
 func podBlocker(pod *corev1.Pod) Blocker {
 	scheduled := condition(pod, corev1.PodScheduled)
 	if scheduled.Status == corev1.ConditionFalse {
-		return Blocker{
-			Node, fmt.Sprintf("finds no node: %.300s", strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), ".")),
-		}
+		why := strings.TrimSuffix(cmp.Or(scheduled.Message, scheduled.Reason), ".")
+		return Blocker{Lacks: Node, Text: fmt.Sprintf("finds no node: %.300s", why)}
 	}
 	// When a node stops responding, Kubernetes sets its pods' Ready to False, but leaves ContainersReady.
 	if condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue && !hasClosedGate(pod) {
@@ -224,7 +256,7 @@ func podBlocker(pod *corev1.Pod) Blocker {
 	lacksSandbox := pod.Status.Phase == corev1.PodPending &&
 		condition(pod, corev1.PodReadyToStartContainers).Status == corev1.ConditionFalse
 	if lacksSandbox && slices.ContainsFunc(pod.Spec.Volumes, needsStorage) {
-		return Blocker{Volume, "waits for its volumes"}
+		return Blocker{Lacks: Volume, Text: "waits for its volumes"}
 	}
 	return Blocker{}
 }

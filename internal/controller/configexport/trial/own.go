@@ -44,7 +44,8 @@ func IsShared(status *v1.ExportRolloutStatus) bool { return workloadsGetCandidat
 // wanted content. wanted has an entry for each member.
 func DecideWithOwnTrial(in *Input, wanted []Wanted) Plan {
 	var digests []string
-	anyUntried, allExportable := false, true
+	anyUntried := false
+	allExportable := true
 	for i := range in.Members {
 		digests = append(digests, wanted[i].Digest)
 		if wanted[i].Digest != in.Members[i].Stable {
@@ -119,16 +120,15 @@ type ownTrialDecider struct {
 // decide advances the own trial. A rollout of the channel takes precedence, since its candidate includes the
 // edit. The exception is an own trial that is already updating the workloads, and isn't blocked.
 func (d *ownTrialDecider) decide() Plan {
-	for i := range d.in.Members {
-		d.attempt = cmp.Or(d.attempt, d.in.Members[i].Memory.OwnTrial.DeepCopy())
-	}
+	d.attempt = recordedAttempt(d.in.Members)
 	// An outage is a failure of the workloads on the old content. Each outage gets its own retries.
 	if d.attempt != nil && !d.oldStatus.FailsOnStable {
 		d.attempt.TriedInOutage = false
 		d.attempt.OutageRetries = 0
 	}
 	updating := IsOwn(&d.oldStatus) && workloadsGetCandidate(d.oldStatus.Phase)
-	if !d.canTry() || (d.isInRollout() && !updating) {
+	yieldsToRollout := d.isInRollout() && !updating
+	if !d.canTry() || yieldsToRollout {
 		return d.followChannel()
 	}
 	d.beginDueAttempt()
@@ -143,10 +143,21 @@ func (d *ownTrialDecider) decide() Plan {
 		return d.followChannel()
 	}
 	d.recordAttempt(&plan)
+	d.explainDelayedUpdate(&plan)
 	for i := range plan.Members {
 		plan.Members[i].Verdict = stillApplying(plan.Members[i].Verdict)
 	}
 	return plan
+}
+
+// recordedAttempt returns a copy of the first attempt that a member's status records, or nil.
+func recordedAttempt(members []Member) *v1.ExportOwnTrial {
+	for i := range members {
+		if attempt := members[i].Memory.OwnTrial; attempt != nil {
+			return attempt.DeepCopy()
+		}
+	}
+	return nil
 }
 
 // followChannel suspends the own trial, and decides on the channel's real replies. It clears AcceptedTime, the
@@ -194,8 +205,8 @@ func (d *ownTrialDecider) isInRollout() bool {
 // beginDueAttempt begins the first attempt, or retries a rejected one. A retry is due if the retry policy grants
 // one for an outage or for changed pod templates or trial settings, or if its scheduled time has come.
 func (d *ownTrialDecider) beginDueAttempt() {
-	attempt, id := d.attempt, d.in.Now.UnixMilli()
-	// The ID doubles as the attempt's start time, which mayUpdate reads.
+	attempt := d.attempt
+	id := d.in.Now.UnixMilli() // The ID doubles as the attempt's start time, which mayUpdate reads.
 	if attempt == nil {
 		d.attempt = &v1.ExportOwnTrial{ID: id, Release: d.policyReply().Release}
 		return
@@ -246,7 +257,11 @@ func (d *ownTrialDecider) retryIsDue(withdrawal *retry.Withdrawal) bool {
 // mayUpdate reports whether the workloads may get the content. They wait while a rollout may still bring keys
 // that belong with the edit.
 func (d *ownTrialDecider) mayUpdate() bool {
-	return d.policyReply().Channel.Rollout == 0 && d.in.Now.Sub(time.UnixMilli(d.attempt.ID)) >= rolloutGracePeriod
+	if d.policyReply().Channel.Rollout != 0 {
+		return false
+	}
+	attemptBegan := time.UnixMilli(d.attempt.ID)
+	return d.in.Now.Sub(attemptBegan) >= rolloutGracePeriod
 }
 
 // simulateOffer returns the input as if the channel offered the wanted content.
@@ -284,7 +299,11 @@ func groupVerdict(plan *Plan) store.Verdict {
 
 // recordAttempt records the attempt's rejection, or the progress of its last bake.
 func (d *ownTrialDecider) recordAttempt(plan *Plan) {
-	attempt, status, verdict, now := d.attempt, &plan.Members[0].Memory, groupVerdict(plan), d.in.Now
+	attempt := d.attempt
+	status := &plan.Members[0].Memory
+	verdict := groupVerdict(plan)
+	now := d.in.Now
+
 	attempt.Setup = d.in.setupHash()
 	attempt.TriedInOutage = status.FailsOnStable
 	switch {
@@ -303,13 +322,20 @@ func (d *ownTrialDecider) recordAttempt(plan *Plan) {
 		// it.
 		attempt.AcceptedTime = nil
 	}
-	// If only mayUpdate holds back the update, say so, because Decide's message would speak of the simulated
-	// rollout. That is the case if there is no trial pod to wait for, or the trial pods work while a real
-	// rollout is running.
-	isOtherwiseReady := status.NoTrial || (verdict.State == store.ReaderAccepted && d.policyReply().Channel.Rollout != 0)
-	if status.Phase == v1.ExportTrial && isOtherwiseReady && !d.mayUpdate() {
+}
+
+// explainDelayedUpdate replaces the plan's message if only mayUpdate holds back the update, because Decide's message
+// would speak of the simulated rollout.
+func (d *ownTrialDecider) explainDelayedUpdate(plan *Plan) {
+	status := &plan.Members[0].Memory
+	if status.Phase != v1.ExportTrial || d.mayUpdate() {
+		return
+	}
+	trialPodsWork := groupVerdict(plan).State == store.ReaderAccepted
+	realRolloutRuns := d.policyReply().Channel.Rollout != 0
+	if status.NoTrial || (trialPodsWork && realRolloutRuns) {
 		plan.Message = fmt.Sprintf("The update to release %s waits for %v, and for the end of any rollout of the channel.",
-			attempt.Release, rolloutGracePeriod)
+			d.attempt.Release, rolloutGracePeriod)
 	}
 }
 
@@ -320,17 +346,22 @@ func stillApplying(v store.Verdict) store.Verdict {
 		return v
 	}
 	return store.Verdict{ETag: v.ETag, State: store.ReaderApplying, Facts: store.ReaderFacts{
-		Kind: v.Facts.Kind, Group: v.Facts.Group, NoTrial: v.Facts.NoTrial,
-		Stable: v.Facts.Stable, Waiting: store.WaitProgress,
+		Kind:    v.Facts.Kind,
+		Group:   v.Facts.Group,
+		NoTrial: v.Facts.NoTrial,
+		Stable:  v.Facts.Stable,
+		Waiting: store.WaitProgress,
 	}}
 }
 
 // setUntriedReason sets Ready's reason and message while content is untried. After a rejection, the reason stays
 // ContentRejected until a retry has passed its trial.
 func (d *ownTrialDecider) setUntriedReason(plan *Plan) {
-	attempt, status := d.attempt, &plan.Members[0].Memory
+	attempt := d.attempt
+	status := &plan.Members[0].Memory
+	hasFailed := attempt != nil && attempt.Failure != ""
 	// An attempt's failure is shown unless the workloads are being updated, or a real rollout has taken over.
-	showsFailure := attempt != nil && attempt.Failure != "" && !workloadsGetCandidate(status.Phase) && !d.isInRollout()
+	showsFailure := hasFailed && !workloadsGetCandidate(status.Phase) && !d.isInRollout()
 	switch {
 	case showsFailure && attempt.RejectedTime == nil:
 		// A retry is running: it has cleared RejectedTime, and kept Failure.

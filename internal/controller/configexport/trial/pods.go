@@ -130,6 +130,8 @@ func (p *Pod) classify(criteria podCriteria) (podState, failure) {
 	crash := criteria.baselineExits.lastCrash(p)
 	unreadyFor := criteria.now.Sub(p.Since)
 	startingFor := criteria.now.Sub(latest(p.Started, criteria.notBefore))
+	crashedRecently := crash != nil && criteria.now.Sub(latest(crash.Finished, crash.Restarted)) < confirmTime
+	staysUnready := unreadyFor >= unreadyLimit && startingFor >= unreadyLimit
 	switch {
 	case p.isBlocked(criteria.now):
 		return podBlocked, failure{}
@@ -137,7 +139,7 @@ func (p *Pod) classify(criteria podCriteria) (podState, failure) {
 		return podFailing, p.newFailure(store.ReasonCrash, p.Ended)
 	case crash != nil && crash.Down:
 		return podFailing, p.exitFailure(crash)
-	case p.Ready && crash != nil && criteria.now.Sub(latest(crash.Finished, crash.Restarted)) < confirmTime:
+	case p.Ready && crashedRecently:
 		// Without a readiness probe, a pod in a crash loop is ready after each restart. So readiness after a
 		// crash counts only once it has lasted.
 		return podStarting, p.exitFailure(crash)
@@ -152,7 +154,7 @@ func (p *Pod) classify(criteria podCriteria) (podState, failure) {
 	case criteria.baselineExits.isUnreadinessExcused(p) && (p.isDown() || startingFor < unreadyLimit):
 		// The pod is restarting after a baseline exit, as it would on the stable content.
 		return podWorking, failure{}
-	case p.WasReady && !p.isDown() && min(unreadyFor, startingFor) >= unreadyLimit:
+	case p.WasReady && !p.isDown() && staysUnready:
 		return podFailing, p.newFailure(store.ReasonProbe, fmt.Sprintf("was ready, and then unready for %v", unreadyLimit))
 	case !p.WasReady && startingFor >= criteria.timeout:
 		return podFailing, p.newFailure(store.ReasonProbe, fmt.Sprintf("didn't become ready within %v", criteria.timeout))
@@ -241,8 +243,12 @@ func (p *Pod) hasLostReadiness() bool {
 	return p.WasReady || (last != nil && p.wasReadyUntil(last))
 }
 
+// turnedUnreadyByItself reports whether the pod has lost its readiness since its last start, and no blocker, such as
+// a lost node, explains that.
+func (p *Pod) turnedUnreadyByItself() bool { return p.WasReady && !p.Blocked.exists() }
+
 func (p *Pod) newFailure(reason store.RejectReason, text string) failure {
-	return failure{reason, "pod " + p.Name + " " + text}
+	return failure{reason: reason, text: "pod " + p.Name + " " + text}
 }
 
 // exitFailure describes an exit. It leaves out the termination message, which may quote a sensitive value.
@@ -256,7 +262,7 @@ func (p *Pod) exitFailure(e *Exit) failure {
 
 // blocker returns Blocked with the pod's name in its text.
 func (p *Pod) blocker() Blocker {
-	return Blocker{p.Blocked.Lacks, "pod " + p.Name + " " + p.Blocked.Text}
+	return Blocker{Lacks: p.Blocked.Lacks, Text: "pod " + p.Name + " " + p.Blocked.Text}
 }
 
 func (e *Exit) runTime() time.Duration { return e.Finished.Sub(e.Started) }

@@ -22,13 +22,18 @@ func (p *Pod) startingSince() time.Time { return cmp.Or(p.UnreadyStarted, p.Star
 // pod gets ready in 5 s and stays ready, so w's own pod fails after 35 s.
 func (d *decider) slowerThanTrialFailure(w *Workload) failure {
 	for _, trialPod := range d.in.Trials[d.trialName(w)].Pods {
-		needed := trialPod.startDuration()
+		if !trialPod.isSteady(d.now) {
+			continue
+		}
+		limit := trialPod.startDuration() + unreadyLimit
 		for _, p := range d.stablePods(w) {
-			// A pod that Kubernetes can't run (Blocked) isn't late. For the others, count from their start or
-			// their loss of readiness (Since), whichever is later.
-			isLate := p.Current && !p.Ready && !p.Blocked.exists() &&
-				d.now.Sub(latest(p.Since, p.startingSince())) >= needed+unreadyLimit
-			if isLate && trialPod.isSteady(d.now) {
+			// A pod that Kubernetes can't run (Blocked) isn't late.
+			if !p.Current || p.Ready || p.Blocked.exists() {
+				continue
+			}
+			// Count from the pod's loss of readiness or from its start, whichever is later.
+			unreadyFor := d.now.Sub(latest(p.Since, p.startingSince()))
+			if unreadyFor >= limit {
 				return p.newFailure(store.ReasonProbe, "doesn't get ready, unlike the trial pod")
 			}
 		}
@@ -85,9 +90,11 @@ func (d *decider) slowestStart() (seconds int64) {
 		return d.status.StartSeconds // A scale-up from zero will need it.
 	}
 	for _, w := range d.monitored {
+		if d.allowsTrial(w) {
+			continue
+		}
 		for _, p := range d.stablePods(w) {
 			switch {
-			case d.allowsTrial(w):
 			case len(p.Exits) > 0 && d.status.FailsOnStable:
 				return 0
 			case len(p.Exits) > 0:

@@ -29,63 +29,6 @@ type stableHealth struct {
 	failure failure
 }
 
-// hasStableContent reports whether pods of the current templates start with the stable content. It is false
-// while a workload is stale, meaning that its controller hasn't seen the current template.
-func (d *decider) hasStableContent() bool {
-	return !d.anyMember((*Member).lacksStableContent) &&
-		!slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.Stale })
-}
-
-// lacksStableContent reports whether an export has yet to write its stable content, or to restart its workloads
-// for it. It is false if the stable release can't be exported at all.
-func (m *Member) lacksStableContent() bool { return m.Stable != "" && m.Delivered != m.Stable }
-
-// mayRunCandidate reports whether a pod of an old template may have read a candidate. Suppose that the candidate
-// was written at second 100. A pod may have read it if a container started at second 105. So may an older pod
-// that turned unready at second 105 (Since), because mounted files change in place, unless a blocker such as a
-// lost node explains that.
-func (d *decider) mayRunCandidate(p *Pod) bool {
-	shared := d.status.SharedTime
-	if p.Current || shared == nil {
-		return false
-	}
-	return !p.Started.Before(shared.Time) || (p.WasReady && !p.Blocked.exists() && !p.Since.Before(shared.Time))
-}
-
-// stablePods returns w's pods that run the stable content, without those that have stopped for good.
-func (d *decider) stablePods(w *Workload) (pods []*Pod) {
-	for i := range w.Pods {
-		if p := &w.Pods[i]; p.Ended == "" && !d.mayRunCandidate(p) {
-			pods = append(pods, d.withMissingStableKey(w, p))
-		}
-	}
-	return pods
-}
-
-// provenBaselineExits returns the exits from which w's pods are known to recover on the stable content. A crash
-// whose container is still down counts only if a similar exit is already recorded.
-func (d *decider) provenBaselineExits(w *Workload) (proven baselineExits) {
-	for _, p := range d.stablePods(w) {
-		// With a grace period of 0, a crash doesn't qualify while its container is still down.
-		proven = proven.merge(baselineExitsOf(w, p, d.now, 0))
-	}
-	for _, baseline := range d.likelyBaselineExits(w) {
-		if baselineExits(d.status.Habits).indexOf(baseline) >= 0 { // A pod has recovered from a similar exit before.
-			proven = proven.merge(baselineExits{baseline})
-		}
-	}
-	return proven
-}
-
-// likelyBaselineExits returns the baseline exits of w's pods, including recent crashes from which a pod may be
-// about to recover.
-func (d *decider) likelyBaselineExits(w *Workload) (likely baselineExits) {
-	for _, p := range d.stablePods(w) {
-		likely = likely.merge(baselineExitsOf(w, p, d.now, recoveryTime))
-	}
-	return likely
-}
-
 // evaluateStable fills d.healthOnStable, and records whether the group fails on the stable content. FailingTime marks
 // the start of a failure, and FailsOnStable is set once it has lasted for confirmTime.
 func (d *decider) evaluateStable() {
@@ -93,11 +36,12 @@ func (d *decider) evaluateStable() {
 	if !d.hasStableContent() {
 		status.FailingTime = nil
 		// During the rollback of a candidate, an earlier failure on the stable content still counts.
-		status.FailsOnStable = status.FailsOnStable && status.SharedTime != nil
+		status.FailsOnStable = status.FailsOnStable && d.podsMayRunCandidate()
 		return
 	}
 	d.healthOnStable = map[*Workload]stableHealth{}
-	someFails, allWork := false, true
+	someFails := false
+	allWork := true
 	for _, w := range d.monitored {
 		health := d.stableHealthOf(w)
 		d.healthOnStable[w] = health
@@ -107,7 +51,9 @@ func (d *decider) evaluateStable() {
 	switch {
 	case someFails:
 		status.FailingTime = cmp.Or(status.FailingTime, statusTime(d.now))
-		status.FailsOnStable = status.FailsOnStable || d.now.Sub(status.FailingTime.Time) >= confirmTime
+		if d.now.Sub(status.FailingTime.Time) >= confirmTime {
+			status.FailsOnStable = true
+		}
 	case allWork:
 		if status.RescueFailed {
 			// The workloads got a candidate during this outage, and were rolled back. After that,
@@ -125,6 +71,40 @@ func (d *decider) evaluateStable() {
 	}
 }
 
+// hasStableContent reports whether pods of the current templates start with the stable content. It is false
+// while a workload is stale, meaning that its controller hasn't seen the current template.
+func (d *decider) hasStableContent() bool {
+	return !d.anyMember((*Member).lacksStableContent) &&
+		!slices.ContainsFunc(d.monitored, func(w *Workload) bool { return w.Stale })
+}
+
+// lacksStableContent reports whether an export has yet to write its stable content, or to restart its workloads
+// for it. It is false if the stable release can't be exported at all.
+func (m *Member) lacksStableContent() bool { return m.Stable != "" && m.Delivered != m.Stable }
+
+// mayRunCandidate reports whether a pod of an old template may have read a candidate.
+func (d *decider) mayRunCandidate(p *Pod) bool {
+	shared := d.status.SharedTime
+	if p.Current || shared == nil {
+		return false
+	}
+	if !p.Started.Before(shared.Time) {
+		return true // A container has started since the candidate was written.
+	}
+	// Mounted files change in place. So an older pod may have read the candidate too, if it has turned unready since.
+	return p.turnedUnreadyByItself() && !p.Since.Before(shared.Time)
+}
+
+// stablePods returns w's pods that run the stable content, without those that have stopped for good.
+func (d *decider) stablePods(w *Workload) (pods []*Pod) {
+	for i := range w.Pods {
+		if p := &w.Pods[i]; p.Ended == "" && !d.mayRunCandidate(p) {
+			pods = append(pods, d.withMissingStableKey(w, p))
+		}
+	}
+	return pods
+}
+
 func (d *decider) forgetStableFailure() {
 	d.status.FailingTime = nil
 	d.status.FailsOnStable = false
@@ -137,7 +117,7 @@ func (d *decider) stableFailure(among []*Workload) failure {
 	for _, w := range among {
 		if d.failsOnStable(w) {
 			f := d.healthOnStable[w].failure
-			return failure{f.reason, fmt.Sprintf("%s fails on the stable content: %s", w, f.text)}
+			return failure{reason: f.reason, text: fmt.Sprintf("%s fails on the stable content: %s", w, f.text)}
 		}
 	}
 	return failure{}
@@ -155,13 +135,17 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 	criteria := d.criteriaFor(w)
 	criteria.baselineExits = criteria.baselineExits.merge(d.likelyBaselineExits(w))
 	health := stableHealth{workingSince: d.now}
-	var failing []failure
-	var templateFailure, readinessFailure failure
+	var (
+		failing          []failure // of all failing pods
+		templateFailure  failure   // of the first pod that counts against the current template
+		readinessFailure failure   // of the first pod that has lost its readiness
+	)
 	for _, p := range d.stablePods(w) {
 		state, f := p.classify(criteria)
+		if state == podBlocked {
+			continue // Kubernetes can't run the pod, which says nothing about the content.
+		}
 		switch {
-		case state == podBlocked:
-			// Kubernetes can't run the pod, which says nothing about the content.
 		case state == podWorking:
 			health.addWorking(p)
 		case f.exists():
@@ -174,10 +158,12 @@ func (d *decider) stableHealthOf(w *Workload) stableHealth {
 		case p.hasLostReadiness():
 			health.unhealthy++
 		}
-		if state != podBlocked && p.hasLostReadiness() {
+		if p.hasLostReadiness() {
 			readinessFailure = cmp.Or(readinessFailure, f, p.newFailure(store.ReasonProbe, "was ready, and now no pod is"))
 		}
 	}
+
+	// Decide whether these pods make the workload fail as a whole.
 	switch {
 	case templateFailure.exists() && !health.templateWorks:
 		// The current template has a failing pod and no working one, as after the deployment of a bad image.
@@ -213,7 +199,7 @@ func (health *stableHealth) addWorking(p *Pod) {
 // planRollback follows the workloads' return from a candidate to the stable content, and plans to delete the
 // pods that block it. It clears SharedTime once no pod may run the candidate.
 func (d *decider) planRollback() {
-	if d.status.SharedTime == nil || !d.hasStableContent() {
+	if !d.podsMayRunCandidate() || !d.hasStableContent() {
 		return
 	}
 	pending := false

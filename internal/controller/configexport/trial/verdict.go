@@ -137,8 +137,8 @@ func (d *decider) notes() (notes []string) {
 	if retry.IsTransient(store.WithdrawalCause(status.Cause)) && d.in.Level < store.RetryLevel {
 		add("From feature level %d on, a ConfigChannel retries such a change.", store.RetryLevel)
 	}
-	// The note counts pods on the stable release, so omit it while some may run a candidate (SharedTime).
-	if len(d.monitored) > 0 && status.SharedTime == nil {
+	// The note counts pods on the stable release, so omit it while some may run a candidate.
+	if len(d.monitored) > 0 && !d.podsMayRunCandidate() {
 		add("%s", d.workingPodsNote())
 	}
 	for i := range d.in.Workloads {
@@ -158,7 +158,7 @@ func (d *decider) notes() (notes []string) {
 }
 
 func (d *decider) workingPodsNote() string {
-	working, restarting, wanted := 0, 0, 0
+	var working, restarting, wanted int
 	for _, w := range d.monitored {
 		health := d.stableHealthOf(w)
 		working += min(health.working, w.Replicas)
@@ -181,8 +181,7 @@ func (d *decider) workloadNotes(w *Workload) (notes []string) {
 	case !d.allowsTrial(w):
 		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.",
 			w, cmp.Or(w.NoTrial, "trialPods is 0")))
-	case d.shortageIndex(w) >= 0 && (workloadsGetCandidate(d.status.Phase) || (d.status.NoTrial && d.status.Phase == "")):
-		// The trial lacked capacity, and the update has begun without it, or waits for the rollout's last step.
+	case d.skipsTrialForShortage(w):
 		notes = append(notes, fmt.Sprintf("%s gets this change without a trial, which found no room.", w))
 	}
 	if w.Replicas == 1 && d.allowsTrial(w) && d.status.Cause == string(store.CauseNeverWorked) {
@@ -192,4 +191,14 @@ func (d *decider) workloadNotes(w *Workload) (notes []string) {
 		notes = append(notes, fmt.Sprintf("Warning: %s has no readiness probe, so only a crash rejects a change.", w))
 	}
 	return notes
+}
+
+// skipsTrialForShortage reports whether w's trial lacked capacity, and the update has begun without it, or waits only
+// for the rollout's last step.
+func (d *decider) skipsTrialForShortage(w *Workload) bool {
+	if d.shortageIndex(w) < 0 {
+		return false
+	}
+	awaitsLastStep := d.status.NoTrial && d.status.Phase == ""
+	return workloadsGetCandidate(d.status.Phase) || awaitsLastStep
 }

@@ -1,0 +1,179 @@
+package trial
+
+import (
+	"slices"
+	"time"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+// A baseline exit is a container exit from which pods recover on the stable content (the current configuration), as
+// when a worker exits with code 0 every 60 s. Similar exits don't count against the candidate (the configuration
+// under test). This file learns baseline exits from the pods, records them in d.status.Habits, and expires them. An
+// entry with Recurs can excuse any number of exits, and any other entry at most as many as were seen.
+//
+// A container's run is long once it has lasted confirmTime (10 s). A pod is steady once it has been ready for
+// that time without a restart.
+
+// refreshBaselineExits learns and expires baseline exits while there is no candidate. Learning can't wait for a
+// candidate, because a pod's status has only each container's last exit, which an outage would overwrite.
+func (d *decider) refreshBaselineExits() {
+	// d.healthOnStable is nil while the workloads don't have the stable content.
+	if d.healthOnStable == nil {
+		return
+	}
+	var all baselineExits
+	for _, w := range d.monitored {
+		pods := d.stablePods(w)
+		steady := slices.DeleteFunc(slices.Clone(pods), func(p *Pod) bool { return !p.isSteady(d.now) })
+		recorded := baselineExits(d.status.Habits).forWorkload(w)
+		// Expire entries only while the workload is healthy: all its pods are steady, and there are enough of
+		// them. Only the entries that may still recur stay. The loop below learns any other entry again if a
+		// pod's status still shows its exit.
+		if len(steady) == len(pods) && len(steady) >= w.minAvailable() {
+			recorded = slices.DeleteFunc(recorded, func(baseline v1.ExportHabit) bool {
+				return !mayStillRecur(&baseline, steady, d.now)
+			})
+		}
+		all = all.merge(recorded)
+		for _, p := range steady {
+			all = all.merge(baselineExitsOf(w, p, d.now, 0))
+		}
+	}
+	d.status.Habits = all
+}
+
+// provenBaselineExits returns the exits from which w's pods are known to recover on the stable content. A crash
+// whose container is still down counts only if a similar exit is already recorded.
+func (d *decider) provenBaselineExits(w *Workload) (proven baselineExits) {
+	for _, p := range d.stablePods(w) {
+		// With a grace period of 0, a crash doesn't qualify while its container is still down.
+		proven = proven.merge(baselineExitsOf(w, p, d.now, 0))
+	}
+	for _, baseline := range d.likelyBaselineExits(w) {
+		if baselineExits(d.status.Habits).indexOf(baseline) >= 0 { // A pod has recovered from a similar exit before.
+			proven = proven.merge(baselineExits{baseline})
+		}
+	}
+	return proven
+}
+
+// likelyBaselineExits returns the baseline exits of w's pods, including recent crashes from which a pod may be
+// about to recover.
+func (d *decider) likelyBaselineExits(w *Workload) (likely baselineExits) {
+	for _, p := range d.stablePods(w) {
+		likely = likely.merge(baselineExitsOf(w, p, d.now, recoveryTime))
+	}
+	return likely
+}
+
+// baselineExitsOf returns the exits that can be learned from p. See seemsToRecoverFrom for grace.
+func baselineExitsOf(w *Workload, p *Pod, now time.Time, grace time.Duration) (found baselineExits) {
+	if p.Ended != "" {
+		return nil // The pod has stopped for good, as after an eviction, and won't recover.
+	}
+	for i := range p.Exits {
+		e := &p.Exits[i]
+		if !p.seemsToRecoverFrom(e, now, grace) {
+			continue
+		}
+		found = append(found, v1.ExportHabit{
+			Workload:   w.String(),
+			Container:  e.Container,
+			ExitCode:   e.Code,
+			RunSeconds: int64(e.runTime().Seconds()),
+			Exits:      e.Count,
+			Recurs:     p.seemsToRepeat(e, now),
+		})
+	}
+	return found
+}
+
+// seemsToRecoverFrom reports whether the pod got ready after the exit e, or was ready until it.
+//
+// Readiness before an exit is weak evidence, because an outage also begins with the crash of a ready pod. So it
+// counts only until the crashed container has been down for grace. For example, a container that crashed 5 s ago
+// and is still down qualifies with a grace of 15 s, but not with a grace of 0.
+func (p *Pod) seemsToRecoverFrom(e *Exit, now time.Time, grace time.Duration) bool {
+	// A pod in a crash loop can be ready for a moment, so after a short run the pod must be steady.
+	longRun := e.runTime() >= confirmTime
+	if p.isSteady(now) || (p.Ready && longRun) {
+		return true
+	}
+	staysDown := e.Down && e.Code != 0 && now.Sub(e.Finished) >= grace
+	return p.wasReadyUntil(e) && !staysDown
+}
+
+// seemsToRepeat reports whether the pod's exit e ended a long run, and looks periodic.
+func (p *Pod) seemsToRepeat(e *Exit, now time.Time) bool {
+	if e.runTime() < confirmTime {
+		return false
+	}
+	// An exit after 60 s no longer looks periodic once the next run exceeds 120 s.
+	if !e.Down && now.Sub(p.Started) > 2*e.runTime() {
+		return false
+	}
+	// A crash must have happened twice. Code 0 suggests an exit by design, so once is enough.
+	return e.Code == 0 || e.Count > 1
+}
+
+// expireRecurrences clears Recurs on the baseline exits that w's own pods have stopped repeating while extra
+// pods test a candidate. It does nothing unless all pods on the stable content are steady.
+//
+// Suppose that a database outage crashed the pods every 20 s just before the rollout. If that entry kept Recurs,
+// it would excuse a candidate that crashes every 20 s.
+func (d *decider) expireRecurrences(w *Workload) {
+	pods := d.stablePods(w)
+	// A pod that isn't steady may be in the middle of another such exit.
+	if slices.ContainsFunc(pods, func(p *Pod) bool { return !p.isSteady(d.now) }) {
+		return
+	}
+	for i := range d.status.Habits {
+		if baseline := &d.status.Habits[i]; baseline.Workload == w.String() {
+			baseline.Recurs = mayStillRecur(baseline, pods, d.now)
+		}
+	}
+}
+
+// mayStillRecur reports whether a baseline exit has Recurs set, and no pod has disproved that by running without
+// a restart for over twice the recorded time.
+func mayStillRecur(baseline *v1.ExportHabit, pods []*Pod, now time.Time) bool {
+	longestRun := 2 * time.Duration(baseline.RunSeconds) * time.Second
+	return baseline.Recurs && !slices.ContainsFunc(pods, func(p *Pod) bool { return now.Sub(p.Started) > longestRun })
+}
+
+// learnExitsInRescue learns baseline exits from pods on the candidate during a rescue, in which the candidate
+// goes to a workload that fails on the stable content. No pod on the stable content can show the usual exits
+// then, so a program that always crashes once at startup would otherwise reject its own fix.
+//
+// It learns crashes at startup and exits with code 0. It learns a crash after a long run only if a rescue in
+// this outage was already rolled back (RescueFailed). A pod that works between its crashes is then better than a
+// pod that doesn't work at all.
+func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
+	// FailsOnStable says that a failure on the stable content was confirmed, and FailingTime that it still lasts.
+	inOutage := d.status.FailsOnStable && d.status.FailingTime != nil
+	if !inOutage || d.healthOnStable[w].templateWorks {
+		return
+	}
+	var found baselineExits
+	for _, p := range pods {
+		if p.Ready {
+			// A rescue may begin before the pod is steady. So in this copy, move the time at which the pod got
+			// ready (Since) back to its last container start.
+			p.Since = p.Started
+		}
+		// Only a pod of the current pod template is sure to run the candidate.
+		if p.Current {
+			found = append(found, baselineExitsOf(w, &p, d.now, recoveryTime)...)
+		}
+	}
+	if !d.status.RescueFailed {
+		found = slices.DeleteFunc(found, isLateCrash)
+	}
+	d.status.Habits = baselineExits(d.status.Habits).merge(found)
+}
+
+// isLateCrash reports whether an exit has a nonzero code, and ended a run of at least confirmTime.
+func isLateCrash(exit v1.ExportHabit) bool {
+	return exit.ExitCode != 0 && exit.RunSeconds >= int64(confirmTime.Seconds())
+}

@@ -31,8 +31,8 @@ func (r *reconciler) labelWorkloads(ctx context.Context, g *group, next []decisi
 	for i, o := range g.members {
 		d := &next[i].delivery
 		for _, name := range d.toLabel {
-			if err := o.workloads[name].patch(ctx, r.driver.Client,
-				`{"metadata":{"labels":{`+watchedField+`,`+labelField(o, d)+`}}}`); err != nil {
+			patch := `{"metadata":{"labels":{` + watchedField + `,` + labelField(o, d) + `}}}`
+			if err := o.workloads[name].patch(ctx, r.driver.Client, patch); err != nil {
 				d.ready = o.restartFailedProblem(name, err)
 			}
 		}

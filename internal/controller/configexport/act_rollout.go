@@ -61,14 +61,16 @@ func (r *reconciler) followPlan(
 	if first < 0 {
 		return false, nil
 	}
-	owner, d := g.members[first], &next[first].rollout
+	owner := g.members[first]
+	d := &next[first].rollout
 	err := r.deleteStuck(ctx, owner, g.pods, d.plan.Stuck)
 	if !d.leavesChannel && !outdated {
 		r.link(owner).reader.trialErrors = r.runTrials(ctx, g, &d.plan)
 	}
 	// When the rollout enters a new phase or retries its trials, this reconcile only records that in the status.
 	// The next reconcile acts on it, and so should come soon.
-	before, after := owner.recordedRollout(), d.memberPlan.Memory
+	before := owner.recordedRollout()
+	after := d.memberPlan.Memory
 	return outdated || after.Phase != before.Phase || after.Retries != before.Retries, err
 }
 
@@ -144,7 +146,8 @@ func (r *reconciler) runTrials(ctx context.Context, g *group, plan *trial.Plan) 
 // its copies of the candidate, and then scales it. The ReplicaSet comes first because it owns the copies.
 // The pods come last, because a pod with an optional reference wouldn't wait for its copy.
 func (r *reconciler) createOrScaleTrial(ctx context.Context, g *group, plan *trial.Plan, name string) error {
-	active, wanted := g.active(), plan.Trials[name]
+	active := g.active()
+	wanted := plan.Trials[name]
 	owner := active[0]
 	set, err := r.ensureReplicaSet(ctx, g, plan, name)
 	if err != nil {
@@ -194,8 +197,8 @@ func (r *reconciler) ensureReplicaSet(
 			changed = append(changed, o.export)
 		}
 	}
-	deployment, _ := g.workload(v1.Workload{Kind: "Deployment", Name: plan.Trials[name].Deployment}).
-		object.(*appsv1.Deployment)
+	w := g.workload(v1.Workload{Kind: "Deployment", Name: plan.Trials[name].Deployment})
+	deployment, _ := w.object.(*appsv1.Deployment)
 	set := trial.ReplicaSet(name, deployment, owner.export, changed)
 	owner.takeControl(set)
 	return set, r.driver.Client.Create(ctx, set)
@@ -220,6 +223,6 @@ func (r *reconciler) ensureCopy(
 	object.SetNamespace(set.Namespace)
 	object.SetLabels(o.labelsForCopy(v1.LabelTrial, set.Labels[v1.LabelTrial]))
 	object.SetOwnerReferences(ownedBy(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")))
-	candidate.fill(object, true)
+	candidate.fill(object, true /* immutable */)
 	return r.driver.Client.Create(ctx, object)
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 	"unicode/utf8"
@@ -18,9 +17,6 @@ import (
 // This file reads an export's source from the store, and converts it into the entries of a ConfigMap or Secret.
 // The source consists of layers: a base prefix, and overlay prefixes whose keys override it. A render is the
 // document into which a store node merges those layers.
-
-// maxMergeBytes bounds what the operator allocates to merge one export's files.
-const maxMergeBytes = 32 << 20
 
 // maxVariableBytes is Linux's limit for NAME=VALUE with 4 KiB pages. Beyond it,
 // execve fails, and no container that uses the ConfigMap can start.
@@ -59,11 +55,15 @@ func layersOf(source *v1.ExportSource) []string {
 
 func renderOptions(spec *v1.ConfigExportSpec) store.RenderOptions {
 	options := store.RenderOptions{
-		ReadOptions: store.ReadOptions{Release: spec.Source.Release}, Prefix: spec.Source.Prefix,
-		Overlays: store.Overlay(spec.Source.Overlays...),
-		Format:   documentFormats[spec.Format].format, Names: store.Names(strings.ToLower(spec.Names)),
-		Keys: store.Keys(spec.Source.Keys...), Profile: spec.Source.Profile,
-		Separator: spec.Source.Separator, Channel: spec.Source.Channel,
+		ReadOptions: store.ReadOptions{Release: spec.Source.Release},
+		Prefix:      spec.Source.Prefix,
+		Overlays:    store.Overlay(spec.Source.Overlays...),
+		Format:      documentFormats[spec.Format].format,
+		Names:       store.Names(strings.ToLower(spec.Names)),
+		Keys:        store.Keys(spec.Source.Keys...),
+		Profile:     spec.Source.Profile,
+		Separator:   spec.Source.Separator,
+		Channel:     spec.Source.Channel,
 	}
 	if spec.Fallback && spec.Format == v1.ExportFiles {
 		options.Format = "" // The node then uses the first source file's format, as for an agent without --format.
@@ -125,7 +125,8 @@ func render(ctx context.Context, s *configsync.Store, o store.RenderOptions) (*s
 		// between, so name the release or the revision that the first render used.
 		o.Format = store.FormatEnv
 		if o.Channel != "" {
-			o.Channel, o.Release = "", rendered.Release
+			o.Channel = ""
+			o.Release = rendered.Release
 		} else if o.Release == "" {
 			o.Revision = rendered.Revision
 		}
@@ -169,21 +170,6 @@ func variablesOf(env []byte) (files, error) {
 	return all, nil
 }
 
-// releaseOf returns the release to read, or "" for the live keys. It finds a channel's release by a render,
-// which needs no permission on the rest of the channel's prefix.
-func releaseOf(ctx context.Context, s *configsync.Store, source *v1.ExportSource) (string, error) {
-	if source.Channel == "" {
-		return source.Release, nil
-	}
-	tree, err := s.Render(ctx, s.Namespace, store.RenderOptions{
-		Prefix: source.Prefix, Overlays: store.Overlay(source.Overlays...), Format: store.FormatTree, Channel: source.Channel,
-	})
-	if err != nil {
-		return "", err
-	}
-	return tree.Release, nil
-}
-
 // renderError is a parser's or a merge's error, which may quote a value.
 type renderError struct{ error }
 
@@ -206,77 +192,6 @@ func explainReadError(err error, source *v1.ExportSource, sensitive bool) config
 	return condition
 }
 
-// readFiles reads all keys of the source's layers at one revision, and merges them into files.
-func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource) (content, error) {
-	var items []store.BatchItem
-	for _, prefix := range layersOf(source) {
-		items = append(items, store.BatchItem{Namespace: s.Namespace, Prefix: prefix})
-	}
-	release, err := releaseOf(ctx, s, source)
-	if err != nil {
-		return content{}, err
-	}
-	batch, err := s.Batch(ctx, items, store.ReadOptions{Release: release})
-	if err != nil {
-		return content{}, err
-	}
-	// The read named the release, not the channel. If the channel has left that release meanwhile, someone may
-	// have re-created it with unapproved content. So check that the channel still serves it.
-	if current, err := releaseOf(ctx, s, source); err != nil || current != release {
-		return content{}, cmp.Or[error](err,
-			configsync.Reasonf(v1.ReasonSyncing, "Channel %s moved during the read. The operator reads it again.",
-				source.Channel))
-	}
-	c, layers := content{files: files{}, revision: batch.Revision, keyCounts: make([]int, len(items))},
-		make([]document.Layer, len(items))
-	for i, result := range batch.Results {
-		layers[i].Prefix, c.keyCounts[i] = items[i].Prefix, len(result.Entries)
-		for _, entry := range result.Entries {
-			layers[i].Parts = append(layers[i].Parts, document.Part{Key: entry.Key, MediaType: entry.Type, Value: entry.Value})
-		}
-	}
-	// Reservations are never released, so the limit applies to the sum of the merge's allocations.
-	var reserved int64
-	workspace := document.Workspace{Reserve: func(bytes int64) (func(), error) {
-		reserved += bytes
-		if reserved > maxMergeBytes {
-			return nil, fmt.Errorf("merging the layers needs over %d MiB; use format JSON or YAML, which the nodes merge", maxMergeBytes>>20)
-		}
-		return func() {}, nil
-	}}
-	parts, warnings, err := workspace.MergeWithWarnings(layers)
-	if err != nil {
-		return content{}, renderError{err}
-	}
-	for _, part := range parts {
-		c.files[part.Key] = string(part.Value)
-	}
-	c.warnings = slices.Concat(emptiedFileWarnings(ctx, s, layers, release), warnings, overriddenFileWarnings(layers))
-	return c, nil
-}
-
-// overriddenFileWarnings warns of structured files other than JSON that occur in several layers, such as
-// base/app.yaml and prod/app.yaml. The merge replaces or rewrites such a file, which may lose or reorder fields.
-func overriddenFileWarnings(layers []document.Layer) []string {
-	var keys []string
-	seen := map[string]bool{}
-	for _, layer := range layers {
-		for _, part := range layer.Parts {
-			name := strings.TrimPrefix(part.Key, layer.Prefix)
-			if format := document.FileFormat(document.Part{Key: name}); seen[name] && format != "" && format != document.JSON {
-				keys = append(keys, part.Key)
-			}
-			seen[name] = true
-		}
-	}
-	if len(keys) == 0 {
-		return nil
-	}
-	return []string{
-		"the keys " + configsync.QuoteSome(keys) + " override files, which may lose or reorder fields; name the files in source.keys",
-	}
-}
-
 // renderWarnings returns a render's warnings, except about missing layers and keys, which the status already
 // names.
 func renderWarnings(source *v1.ExportSource, rendered *store.Document) []string {
@@ -291,29 +206,4 @@ func renderWarnings(source *v1.ExportSource, rendered *store.Document) []string 
 	return slices.DeleteFunc(slices.Clone(rendered.Warnings), func(warning string) bool {
 		return slices.Contains(missing, warning)
 	})
-}
-
-// emptiedFileWarnings returns warnings about empty files that used to have fields. Only a node has that history,
-// so it asks for a render of up to document.MaxFileKeys files, starting with the last layer.
-func emptiedFileWarnings(ctx context.Context, s *configsync.Store, layers []document.Layer, release string) []string {
-	var keys []string
-	for _, layer := range slices.Backward(layers) {
-		for _, part := range layer.Parts {
-			if document.IsEmptyFile(part) && len(keys) < document.MaxFileKeys {
-				keys = append(keys, part.Key)
-			}
-		}
-	}
-	if len(keys) == 0 {
-		return nil
-	}
-	tree, err := s.Render(ctx, s.Namespace, store.RenderOptions{
-		ReadOptions: store.ReadOptions{Release: release},
-		Keys:        store.Keys(keys...),
-		Format:      store.FormatTree,
-	})
-	if err != nil {
-		return nil // The export doesn't depend on this read.
-	}
-	return tree.Warnings
 }

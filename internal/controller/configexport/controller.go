@@ -38,16 +38,20 @@ func Setup(mgr manager.Manager, options configsync.Options, mayRestart bool) err
 		if err != nil {
 			return err
 		}
-		cached[&metav1.PartialObjectMetadata{
-			TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kind},
-		}] = cache.ByObject{Label: labeled}
+		object := &metav1.PartialObjectMetadata{TypeMeta: metav1.TypeMeta{APIVersion: "v1", Kind: kind}}
+		cached[object] = cache.ByObject{Label: labeled}
 	}
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigExports, Object: &v1.ConfigExport{},
-		Reconcile: (&controller{mayRestart: mayRestart}).reconcile, Delay: settleTime,
-		NewList: func() client.ObjectList { return new(v1.ConfigExportList) },
-		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigExport).Spec.Cluster },
-		Cached:  cached, NameLabel: v1.LabelTrial, Measure: recordMetrics, Watched: watchedKinds,
+		Plural:    access.ConfigExports,
+		Object:    &v1.ConfigExport{},
+		Reconcile: (&controller{mayRestart: mayRestart}).reconcile,
+		Delay:     settleTime,
+		NewList:   func() client.ObjectList { return new(v1.ConfigExportList) },
+		Cluster:   func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigExport).Spec.Cluster },
+		Cached:    cached,
+		NameLabel: v1.LabelTrial,
+		Measure:   recordMetrics,
+		Watched:   watchedKinds,
 	})
 }
 
@@ -125,6 +129,14 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	if err != nil {
 		return "", err
 	}
+	return c.reconcileGroup(ctx, d, key, g, exports)
+}
+
+// reconcileGroup makes exports the members of g, syncs them, and schedules the next reconcile of key, the first
+// member. The caller holds the exports' locks.
+func (c *controller) reconcileGroup(
+	ctx context.Context, d *configsync.Driver, key client.ObjectKey, g *group, exports []v1.ConfigExport,
+) (string, error) {
 	r := &reconciler{driver: d, readers: &c.readers, links: map[string]*storeLink{}}
 	now := time.Now()
 	for i := range exports {
@@ -192,6 +204,7 @@ func (r *reconciler) sync(ctx context.Context, g *group) (reason string, wait ti
 	// settleTime or less. But if the polling period is itself that short, a wait of one period is an ordinary
 	// poll.
 	requeuesSoon := wait <= settleTime && wait < g.members[0].period
-	r.idle = err == nil && reason == v1.ReasonSynced && !requeuesSoon && groupCanIdle(g, next)
+	synced := err == nil && reason == v1.ReasonSynced
+	r.idle = synced && !requeuesSoon && groupCanIdle(g, next)
 	return reason, wait, err
 }

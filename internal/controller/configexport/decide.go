@@ -2,27 +2,18 @@ package configexport
 
 import (
 	"cmp"
-	"fmt"
 	"slices"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	"k8s.io/utils/ptr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
-	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
 // This file decides what each ConfigExport of a group (a member) writes to its ConfigMap or Secret (its object).
 // The stable content is what the export's spec selects, and the candidate is the content of a release that its
 // channel is rolling out. A trial runs the candidate in extra (canary) pods before the workloads get it.
-
-// rolloutLevel is the store's feature level from which exports can take part in rollouts.
-const rolloutLevel = 6
-
-// rbacRemedy is the remedy if the operator may not restart workloads or run trials.
-const rbacRemedy = "Set the chart value rbac.restartWorkloads, or apply install-trials.yaml"
 
 // decision is everything that a reconcile does for one export.
 type decision struct {
@@ -103,168 +94,13 @@ func deferRestarts(g *group, all []decision) {
 			d.status.PendingRestarts = d.toRestart
 			d.toRestart = nil
 			d.ready = o.restartPendingCondition()
-			d.wait = o.period / 5
+			d.wait = o.busyPeriod()
 		}
 	}
 }
 
-// rolloutBlocker says why an export can't take part in a rollout. If several apply, the first in this list
-// counts.
-type rolloutBlocker int
-
-const (
-	// notBlocked: the export can take part.
-	notBlocked rolloutBlocker = iota
-	// notWanted: the export has no spec.rollout, is paused, or doesn't own its object.
-	notWanted
-	// noPermission: the operator may not restart workloads, or list trials.
-	noPermission
-	// storeDown: the store doesn't answer.
-	storeDown
-	// storeRefuses: the store can't be used for any other cause, such as missing access.
-	storeRefuses
-	// levelTooLow: the store's feature level is below rolloutLevel.
-	levelTooLow
-	// uncounted: the channel ignores the export's reports.
-	uncounted
-	// sensitiveSource: a ConfigMap would get sensitive keys.
-	sensitiveSource
-	// notSeeded: the object needs its first content, which no trial precedes.
-	notSeeded
-	// readFailed: a read of the stable content or of the candidate failed, for a reason other than the content.
-	readFailed
-)
-
-// rolloutBlocker returns why the export can't take part in a rollout. It may be called before the observation is
-// complete, and then ignores whatever hasn't been read.
-func (o *observed) rolloutBlocker() rolloutBlocker {
-	switch {
-	case o.export.Spec.Rollout == nil || o.isPaused() || o.objectIsTaken():
-		return notWanted
-	case !o.mayRestart || o.rollout.forbidden:
-		return noPermission
-	case configsync.Explain(o.storeErr).Reason == v1.ReasonStoreUnavailable:
-		return storeDown
-	case o.storeErr != nil:
-		return storeRefuses
-	case o.level < rolloutLevel:
-		return levelTooLow
-	case o.rollout.uncounted:
-		return uncounted
-	case o.wouldExposeSecrets():
-		return sensitiveSource
-	case o.copyState == unseeded:
-		return notSeeded
-	case o.readFailure().Reason != "":
-		return readFailed
-	}
-	return notBlocked
-}
-
-// readFailure returns why the stable content or the candidate couldn't be read, or the zero value. Content that
-// doesn't render, is empty or is too large doesn't count: the store has answered, and the rollout can judge that
-// content.
-func (o *observed) readFailure() configsync.ConditionReason {
-	for _, failure := range []configsync.ConditionReason{o.stable.failure, o.rollout.candidate.failure} {
-		switch failure.Reason {
-		case "", v1.ReasonRenderFailed, v1.ReasonSourceEmpty, v1.ReasonTooLarge:
-		default:
-			return failure
-		}
-	}
-	return configsync.ConditionReason{}
-}
-
-// rolloutMode says how a reconcile treats spec.rollout.
-type rolloutMode int
-
-const (
-	// rolloutOff removes the trials. The export acts as without spec.rollout.
-	rolloutOff rolloutMode = iota
-	// rolloutFrozen keeps the trials and the object as they are, until the store answers.
-	rolloutFrozen
-	// rolloutOn follows the plan.
-	rolloutOn
-)
-
-// rolloutDecision is the part of a decision that serves spec.rollout.
-type rolloutDecision struct {
-	mode rolloutMode
-	// noEffectCause says why spec.rollout is off, if Ready's reason doesn't say so by itself.
-	noEffectCause string
-	// leavesChannel is set if the export stops being a reader of its channel.
-	leavesChannel bool
-	// plan is the group's plan. It is zero unless the mode is rolloutOn.
-	plan trial.Plan
-	// memberPlan is this export's part of plan.
-	memberPlan trial.MemberPlan
-	// obsoleteTrials lists the trials that must go.
-	obsoleteTrials []appsv1.ReplicaSet
-	// wait is the time until the next reconcile.
-	wait time.Duration
-}
-
-// decideRollout chooses a member's rolloutMode, takes its part of the plan, and lists its obsolete trials.
-//
-// A failed read freezes the rollout, so that a brief outage of the store ends no trial. Every other blocker
-// turns it off. The export then leaves its channel, unless it can't use the store, or is uncounted.
-func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
-	var d rolloutDecision
-	switch o.rolloutBlocker() {
-	case notWanted, sensitiveSource, notSeeded:
-		d = rolloutDecision{mode: rolloutOff, leavesChannel: true}
-	case noPermission:
-		d = rolloutDecision{
-			mode:          rolloutOff,
-			leavesChannel: true,
-			noEffectCause: "the operator may not run trials. " + rbacRemedy + ".",
-		}
-	case storeDown:
-		d = rolloutDecision{mode: rolloutFrozen}
-	case storeRefuses:
-		d = rolloutDecision{mode: rolloutOff}
-	case levelTooLow:
-		d = rolloutDecision{mode: rolloutOff, leavesChannel: true,
-			noEffectCause: fmt.Sprintf("it needs feature level %d. Upgrade the RaftCluster, and set its spec.store.featureLevel.", rolloutLevel)}
-	case uncounted: // The export keeps reporting, to notice when the channel starts to count it.
-		d = rolloutDecision{mode: rolloutOff,
-			noEffectCause: fmt.Sprintf("channel %s doesn't count its reports. "+
-				"Add configexports:%s to the channel's reporters only if it lists some: a first entry excludes "+
-				"all other readers. Otherwise allow the export to read the channel's last layer.",
-				o.export.Spec.Source.Channel, o.export.Namespace)}
-	case readFailed:
-		d = rolloutDecision{mode: rolloutFrozen, leavesChannel: !g.shouldReport(o)}
-	case notBlocked:
-		// The group decides together, so this member stays frozen while another member's content is unknown.
-		d = rolloutDecision{mode: rolloutFrozen, leavesChannel: !g.shouldReport(o)}
-		if g.unreadMember() == nil {
-			d.mode = rolloutOn
-			d.plan = *plan
-			d.memberPlan = plan.Members[slices.Index(g.active(), o)]
-		}
-	}
-	for _, set := range o.rollout.trialSets {
-		if _, planned := d.plan.Trials[set.Name]; d.mode != rolloutFrozen && !planned {
-			d.obsoleteTrials = append(d.obsoleteTrials, set)
-		}
-	}
-	d.wait = o.rolloutWait(&d)
-	return d
-}
-
-// rolloutWait returns how soon spec.rollout needs another reconcile.
-func (o *observed) rolloutWait(d *rolloutDecision) time.Duration {
-	soon, policy := o.period/5, o.rollout.reply.Channel
-	switch {
-	case d.mode == rolloutOff && len(d.obsoleteTrials) == 0 && len(o.rollout.keptPods) == 0:
-		return never
-	case d.mode != rolloutOn || d.plan.Busy:
-		return soon
-	case policy.Silence > 0:
-		return min(o.period, policy.Silence/4) // Report well within the leader's silence timeout.
-	}
-	return o.period
-}
+// busyPeriod returns the shorter polling interval for an export that has work in progress.
+func (o *observed) busyPeriod() time.Duration { return o.period / 5 }
 
 // recordedRollout returns the export's status.rollout, or the zero value.
 func (o *observed) recordedRollout() v1.ExportRolloutStatus {

@@ -43,7 +43,8 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 	}
 	d := delivery{delivers: true, status: *o.export.Status.DeepCopy()}
 	o.recordHold(&d, chosen.hold)
-	status, content := &d.status, chosen.content
+	status := &d.status
+	content := chosen.content
 	digest := o.digest(content.files)
 	if !o.isCurrent(content.files, digest) {
 		d.object = o.desiredObject(content.files, digest)
@@ -66,6 +67,13 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 		recordChange(o, status, content, digest)
 	}
 
+	o.planRestarts(&d, chosen)
+	return d
+}
+
+// planRestarts sets which workloads a delivery labels, restarts now or leaves pending, and its Ready condition.
+func (o *observed) planRestarts(d *delivery, chosen contentChoice) {
+	status := &d.status
 	needs := o.workloadNeeds(status)
 	if chosen.noRestart {
 		needs.toRestart = nil
@@ -93,7 +101,6 @@ func decideDelivery(o *observed, chosen contentChoice) delivery {
 		d.toRestart = needs.toRestart
 		d.ready = cmp.Or(o.immutableProblem(), needs.problem, o.oldTargetProblem(), o.deliveredCondition(chosen.readResult))
 	}
-	return d
 }
 
 // recordSources records the overlays and files that the content came from, so that missingSourceProblem can detect
@@ -125,15 +132,15 @@ func (o *observed) deliveredCondition(r readResult) configsync.ConditionReason {
 func blockedDelivery(o *observed, condition configsync.ConditionReason) delivery {
 	status := *o.export.Status.DeepCopy()
 	switch {
-	case condition.Reason == v1.ReasonSyncPaused && (o.owns(o.object) || (o.mayWrite(o.object) && status.Digest != "")):
-		// The export is paused, and either owns the object, or may write it and has delivered before. Users may
-		// edit the object during the pause, and pods may start with those edits. Record the object's real
+	case condition.Reason == v1.ReasonSyncPaused && o.managesObject():
+		// Users may edit the object during the pause, and pods may start with those edits. Record the object's real
 		// digest, so that overwriting the edits later counts as a change, and restarts the pods.
 		status.Digest = o.digest(filesOf(o.object))
 	case condition.Reason == v1.ReasonSensitiveKeys && o.object == nil:
 		// The keys have become sensitive, and the ConfigMap is deleted. Its unkeyed digests would still let
 		// anyone who reads the status confirm a guess of the values.
-		status.Digest, status.PreviousDigest = "", ""
+		status.Digest = ""
+		status.PreviousDigest = ""
 		status.Untried = nil
 	case condition.Reason == v1.ReasonSensitiveKeys && status.Untried != nil:
 		// The ConfigMap still shows its own values. Only the digest of content that it hasn't got yet would
@@ -149,6 +156,12 @@ func blockedDelivery(o *observed, condition configsync.ConditionReason) delivery
 		d.object = o.withoutExportOwner(o.object)
 	}
 	return d
+}
+
+// managesObject reports whether the export owns its object, or may write it and has delivered before.
+func (o *observed) managesObject() bool {
+	hasDelivered := o.export.Status.Digest != ""
+	return o.owns(o.object) || (o.mayWrite(o.object) && hasDelivered)
 }
 
 // recordChange updates a status for new content, and marks the workloads' restarts as pending.

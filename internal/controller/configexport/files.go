@@ -21,7 +21,8 @@ type files map[string]string
 
 // filesOf returns the data of a ConfigMap or Secret. The result is empty if object is nil.
 func filesOf(object client.Object) files {
-	all, binary := files{}, map[string][]byte(nil)
+	all := files{}
+	var binary map[string][]byte
 	switch object := object.(type) {
 	case *corev1.ConfigMap:
 		maps.Copy(all, object.Data)
@@ -56,7 +57,8 @@ func (f files) fill(object client.Object, immutable bool) {
 
 // split separates the UTF-8 values from the others, as a ConfigMap requires.
 func (f files) split() (data map[string]string, binaryData map[string][]byte) {
-	data, binaryData = map[string]string{}, map[string][]byte{}
+	data = map[string]string{}
+	binaryData = map[string][]byte{}
 	for name, value := range f {
 		if utf8.ValidString(value) {
 			data[name] = value

@@ -56,22 +56,26 @@ func (o *observed) canIdle(d *decision) bool {
 	}
 	// Trial (canary) pods, a failed pod that is kept for its log, and content that awaits a trial all need
 	// polling.
-	hasTrial := len(o.rollout.trialSets)+len(o.rollout.keptPods) > 0 || o.export.Status.Untried != nil
+	hasTrial := o.rollout.hasTrialObjects() || o.export.Status.Untried != nil
 	if d.delivery.ready.Reason != v1.ReasonSynced || hasTrial {
 		return false
 	}
 	if o.export.Spec.Rollout == nil {
 		return true
 	}
+	if d.rollout.mode != rolloutOn || d.rollout.plan.Busy || d.rollout.plan.Reason != "" {
+		return false
+	}
 	// An idle export repeats its verdict without looking at the pods, so it may go idle only with a verdict that
 	// can't advance a rollout: that it accepts the stable release. Suppose that it kept repeating "no replicas"
 	// after a scale-up. A rollout would then complete although no pod had tried it.
 	acceptsStable := d.rollout.memberPlan.Verdict.State == store.ReaderAccepted && !o.rollout.reply.Candidate
-	isIdle := !d.rollout.plan.Busy && d.rollout.plan.Reason == ""
+	if !acceptsStable {
+		return false
+	}
 	// A baseline exit is a container exit that also occurs on the stable content, and so isn't blamed on a
 	// change. It expires once the pods have run for long enough, which only polling notices.
-	return d.rollout.mode == rolloutOn && acceptsStable && isIdle &&
-		!trial.BaselineExitMayExpire(&d.rollout.memberPlan.Memory)
+	return !trial.BaselineExitMayExpire(&d.rollout.memberPlan.Memory)
 }
 
 // idleExport holds the state for the periodic check of an idle export. It has no configuration values.
@@ -86,7 +90,8 @@ type idleExport struct {
 
 // storeFingerprint summarizes the store's responses to an export, so that a later check can detect a change.
 func (o *observed) storeFingerprint() string {
-	reply, c := &o.rollout.reply, &o.stable.content
+	reply := &o.rollout.reply
+	c := &o.stable.content
 	return fmt.Sprintln(o.level, reply.ETag, reply.Candidate, reply.Channel, o.sensitive,
 		o.stable.failure.Reason, c.files.digest(), c.keyCounts, c.sources, c.warnings)
 }
@@ -105,18 +110,23 @@ func (c *controller) makeGroupIdle(r *reconciler, g *group, wait time.Duration) 
 		members = append(members, member)
 		names = append(names, o.export.Name)
 	}
-	d, first := r.driver, members[0].export
+	d := r.driver
+	first := members[0].export
 	check := configsync.IdleCheck{Unchanged: func(ctx context.Context) bool {
 		locked := c.locks.tryLock(first.Namespace, names)
 		if !locked {
 			return false
 		}
 		defer c.locks.unlock(first.Namespace, names)
-		unchanged := c.groupIsUnchanged(ctx, d, first, names)
-		for i := 0; unchanged && i < len(members); i++ {
-			unchanged = members[i].storeUnchanged(ctx, d)
+		if !c.groupIsUnchanged(ctx, d, first, names) {
+			return false
 		}
-		return unchanged
+		for i := range members {
+			if !members[i].storeUnchanged(ctx, d) {
+				return false
+			}
+		}
+		return true
 	}}
 	// No watch reports a change of a channel, so the check must run as often as the polling did.
 	if first.Spec.Source.Channel != "" {

@@ -89,7 +89,8 @@ func (r *reconciler) observe(ctx context.Context, g *group) error {
 // After a failed trial, one pod is kept for its log until the user reverts the change. A revert shows only in
 // the store's live keys, so it reads those while there is such a pod and no candidate.
 func (r *reconciler) readStableAndCandidate(ctx context.Context, g *group) {
-	active, release := g.active(), g.offeredRelease()
+	active := g.active()
+	release := g.offeredRelease()
 	for _, o := range g.members {
 		l := r.link(o)
 		o.stable = l.readStable(ctx, o)

@@ -94,6 +94,9 @@ type observedRollout struct {
 	liveContent *readResult
 }
 
+// hasTrialObjects reports whether a trial's ReplicaSet or a kept pod exists.
+func (r *observedRollout) hasTrialObjects() bool { return len(r.trialSets) > 0 || len(r.keptPods) > 0 }
+
 func (o *observed) isPaused() bool { return o.export.Spec.ReconcilePolicy == v1.ReconcilePaused }
 
 func (o *observed) key() client.ObjectKey { return client.ObjectKeyFromObject(o.export) }

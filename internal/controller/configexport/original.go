@@ -67,14 +67,16 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 			o.stable = o.oldContentResult()
 		}
 	}
-	// If the user deletes the original, the candidate (the release being rolled out) has no keys for this
-	// export. That must not empty the copy, which pods may still need. digest(nil) is the digest of empty
-	// content.
-	isEmptyAlready := o.export.Status.Digest == o.digest(nil)
-	if hasCandidate && o.rollout.candidate.isEmpty() && !o.wantsEmptyCopy() && !isEmptyAlready {
+	if hasCandidate && o.candidateWronglyEmptiesCopy() {
 		o.rollout.candidate = o.stable // The rollout changes nothing for this export.
 	}
 	return nil
+}
+
+// candidateWronglyEmptiesCopy reports whether the candidate (the release being rolled out) would take away all keys,
+// although pods may still need them. That happens if the user deletes the original.
+func (o *observed) candidateWronglyEmptiesCopy() bool {
+	return o.rollout.candidate.isEmpty() && !o.wantsEmptyCopy() && !o.lastDeliveryWasEmpty()
 }
 
 // needsOriginal reports whether the original must be read, which is only the case if the copy may change. An
@@ -84,10 +86,14 @@ func (o *observed) needsOriginal(hasCandidate bool) bool {
 	if o.export.Spec.CopyOf == "" || o.isPaused() {
 		return false
 	}
-	isCurrent := o.stable.failure.Reason == "" && o.object != nil && !o.objectDiffers(o.stable.content.files)
-	// hasNewSource means that the export is new or was edited. AwaitsRelease means that the stable release
-	// hadn't caught up with the copy at the last delivery.
-	return hasCandidate || !isCurrent || o.hasNewSource() || o.export.Status.AwaitsRelease
+	if hasCandidate || o.hasNewSource() {
+		return true // A rollout is running, or the export is new or was edited.
+	}
+	if o.export.Status.AwaitsRelease {
+		return true // The stable release hadn't caught up with the copy at the last delivery.
+	}
+	isCurrent := o.stable.failure.Reason == "" && o.objectHasStableContent()
+	return !isCurrent
 }
 
 // isEmpty reports whether the read succeeded, and found no keys.
@@ -112,12 +118,15 @@ func (g *group) needsSeed(o *observed) bool {
 	// A copy outlives the removal of its export or its original, and may be months old when it is used again. It
 	// counts as such a leftover only if the pods were listed, because isFirstUse is otherwise a guess.
 	isLeftover := isFirstUse && o.rollout.podsListed && o.hasWritten(o.object)
-	// A leftover is seeded if the stable release has no keys for it. In a reinstallation, the channel may
-	// release the original's keys just before this reconcile instead of just after it. releaseHasNewerOriginal
-	// detects that, so that both orders seed the copy.
-	stable := o.stable.content.files
-	releaseHasNewerOriginal := o.objectDiffers(stable) && maps.Equal(stable, filesOf(o.original))
-	return isLeftover && (hasNoRelease || o.stable.isEmpty() || releaseHasNewerOriginal)
+	if !isLeftover {
+		return false
+	}
+	if hasNoRelease || o.stable.isEmpty() {
+		return true // The stable release has no keys for the leftover.
+	}
+	// In a reinstallation, the channel may release the original's keys just before this reconcile instead of just
+	// after it. Both orders must seed the copy.
+	return !o.objectHasStableContent() && o.stableEqualsOriginal()
 }
 
 // wasInUseBeforeExport reports whether a running pod has used the object since before the export was deployed.
@@ -132,7 +141,7 @@ func (g *group) wasInUseBeforeExport(o *observed) bool {
 // copyMustAwaitRelease reports whether the copy must keep its content, because the stable release is older than
 // the copy, or lacks the original's keys. The first matching case wins.
 func (o *observed) copyMustAwaitRelease() bool {
-	status, stable := &o.export.Status, o.stable.content.files
+	status := &o.export.Status
 	// No release is known to have had the copy's content if the last delivery already awaited one, or if the
 	// export is new or was edited.
 	isUnreleased := status.AwaitsRelease || o.hasNewSource()
@@ -140,28 +149,39 @@ func (o *observed) copyMustAwaitRelease() bool {
 	case o.stable.failure.Reason != "":
 		// There is no release to compare with, so a copy that was waiting goes on waiting.
 		return isUnreleased
-	case o.object != nil && !o.objectDiffers(stable):
-		// The release has exactly the copy's content.
+	case o.objectHasStableContent():
 		return false
-	case len(stable) > 0:
+	case !o.stable.isEmpty():
 		// The release's content differs from the copy's, which normally means that the release is newer. But a
 		// seed comes from the live keys, and so can be ahead of the release. After a seed, the release therefore
 		// counts as older until it equals the original.
-		return (status.AwaitsRelease || o.hasUnrecordedSeed()) && !maps.Equal(stable, filesOf(o.original))
+		mayBeAhead := status.AwaitsRelease || o.hasUnrecordedSeed()
+		return mayBeAhead && !o.stableEqualsOriginal()
 	case o.wantsEmptyCopy():
 		// The release is empty, and the copy should be too.
 		return false
 	}
 	// The release is empty, although the pods need keys. observeOriginal ignores an empty candidate in that
 	// case, so possibly no pod has tried this release, and the copy normally keeps its content.
-	//
-	// The empty release counts in only two cases. The copy is still empty. Or it was empty, the user added a
-	// first key to the original, and that rollout was withdrawn or undone. Both need an existing original, and a
-	// copy that already follows the releases.
-	isReverted := o.wasEmptyBeforeLastChange() && (o.podsMayRunCandidate() || o.stable.undone)
-	emptyReleaseCounts := status.Digest == o.digest(nil) || isReverted
-	return isUnreleased || o.original == nil || !emptyReleaseCounts
+	if isUnreleased || o.original == nil {
+		return true
+	}
+	// A copy that follows the releases of an existing original accepts an empty release in only two cases.
+	return !o.lastDeliveryWasEmpty() && !o.firstKeysWereRolledBack()
 }
+
+// firstKeysWereRolledBack reports whether an empty stable release is the result of a rollback: the copy was empty,
+// the user added a first key to the original, and that rollout was withdrawn or undone.
+func (o *observed) firstKeysWereRolledBack() bool {
+	return o.wasEmptyBeforeLastChange() && (o.podsMayRunCandidate() || o.stable.undone)
+}
+
+func (o *observed) stableEqualsOriginal() bool {
+	return maps.Equal(o.stable.content.files, filesOf(o.original))
+}
+
+// lastDeliveryWasEmpty reports whether the status has the digest of content without keys.
+func (o *observed) lastDeliveryWasEmpty() bool { return o.export.Status.Digest == o.digest(nil) }
 
 // wasEmptyBeforeLastChange reports whether the object was empty before its last change.
 func (o *observed) wasEmptyBeforeLastChange() bool {
@@ -209,8 +229,8 @@ func (l *storeLink) readSeed(ctx context.Context, o *observed) readResult {
 func (o *observed) recordCopyState(d *delivery) {
 	if !d.delivers {
 		// A missing original is no error once the workloads have stopped using its copy.
-		isObsolete := o.copyState == unseeded && o.original == nil && o.isUnused() && len(o.existingWorkloads()) > 0
-		if isObsolete && d.ready.Reason == v1.ReasonSourceEmpty {
+		lacksOriginal := o.copyState == unseeded && o.original == nil && d.ready.Reason == v1.ReasonSourceEmpty
+		if lacksOriginal && o.isUnused() && len(o.existingWorkloads()) > 0 {
 			d.ready.Reason = v1.ReasonSynced
 		}
 		return
@@ -219,9 +239,10 @@ func (o *observed) recordCopyState(d *delivery) {
 	switch o.copyState {
 	case released:
 	case unseeded:
-		if o.object == nil && len(o.stable.content.files) > 0 && len(d.status.PendingRestarts) == 0 {
-			// The copy is about to be created, with keys. A pod with a required reference has waited for it. A
-			// pod with an optional reference may have started without it, and so needs a restart.
+		createsCopyWithKeys := o.object == nil && len(o.stable.content.files) > 0
+		if createsCopyWithKeys && len(d.status.PendingRestarts) == 0 {
+			// A pod with a required reference has waited for the copy. A pod with an optional reference may have
+			// started without it, and so needs a restart.
 			d.status.PendingRestarts = o.workloadsThat(trial.UsesOptionally)
 		}
 		if d.ready.Reason == v1.ReasonSynced { // The next reconcile looks at the channel and the pods.

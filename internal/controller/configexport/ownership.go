@@ -54,7 +54,8 @@ func (o *observed) takenProblem() configsync.ConditionReason {
 	if o.clusterID == "" && o.storeErr != nil && isOrphan(o.object) {
 		return configsync.Explain(o.storeErr)
 	}
-	kind, name := o.target().kind, o.export.Name
+	kind := o.target().kind
+	name := o.export.Name
 	condition := configsync.Reasonf(o.target().takenReason,
 		"%s %s doesn't belong to this ConfigExport. Delete it, or use another name.",
 		kind, name)

@@ -45,8 +45,10 @@ func (o *observed) hasSavedPrevious() bool {
 // needsPrevious reports whether the stored status and the next one both name the same previous object.
 func (o *observed) needsPrevious(next *v1.ConfigExportStatus) bool {
 	record := o.export.Status.Untried
-	return record != nil && next.Untried != nil && record.PreviousKind != "" &&
-		record.PreviousKind == next.Untried.PreviousKind
+	if record == nil || next.Untried == nil {
+		return false
+	}
+	return record.PreviousKind != "" && record.PreviousKind == next.Untried.PreviousKind
 }
 
 // savePrevious saves the current content of the export's object, if the status asks for that and it isn't saved
@@ -67,7 +69,7 @@ func (r *reconciler) savePrevious(ctx context.Context, o *observed, d *delivery)
 		return fmt.Errorf("it doesn't belong to ConfigExport %s; delete it", o.export.Name)
 	}
 	object.SetLabels(o.labelsForCopy(v1.LabelPrevious, o.export.Name))
-	filesOf(o.object).fill(object, false)
+	filesOf(o.object).fill(object, false /* immutable */)
 	return r.createOrPatch(ctx, o.previous, object)
 }
 
@@ -78,6 +80,6 @@ func (r *reconciler) clearPrevious(ctx context.Context, o *observed, d *delivery
 	}
 	object := cloneObject(o.previous)
 	delete(object.GetLabels(), v1.LabelPrevious)
-	files{}.fill(object, false)
+	files{}.fill(object, false /* immutable */)
 	return r.createOrPatch(ctx, o.previous, object)
 }

@@ -37,9 +37,8 @@ func buildReport(g *group, o *observed, attempted *delivery, rollout *rolloutDec
 
 	sentences := []string{condition.Message}
 	// A trial has rejected the content that an edit or a takeover brought (status.untried). Normally the old
-	// content stays, but an empty PreviousKind means that there was none to save.
-	if untried := r.status.Untried; untried != nil && untried.PreviousKind == "" &&
-		condition.Reason == v1.ReasonContentRejected {
+	// content stays, but if only the restarts are held back, there was none to save.
+	if holdsRestarts(&r.status) && condition.Reason == v1.ReasonContentRejected {
 		sentences = append(sentences, fmt.Sprintf("Warning: the %s was missing, so it has the failed content, and any pod that starts gets that.",
 			o.target().kind))
 	}
@@ -101,7 +100,7 @@ func (o *observed) rolloutStatus(
 	}
 	wontResume := o.export.Spec.Rollout == nil || rollout.noEffectCause != "" ||
 		deliveryReady.Reason == v1.ReasonSensitiveKeys
-	if rollout.mode == rolloutOff && wontResume && len(o.rollout.trialSets) == 0 && len(o.rollout.keptPods) == 0 {
+	if rollout.mode == rolloutOff && wontResume && !o.rollout.hasTrialObjects() {
 		return nil
 	}
 	return o.export.Status.Rollout.DeepCopy()
@@ -113,19 +112,27 @@ func (g *group) readyWithRollout(
 	rollout *rolloutDecision, deliveryReady configsync.ConditionReason,
 ) configsync.ConditionReason {
 	synced := deliveryReady.Reason == v1.ReasonSynced
-	hasReplicas := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
-	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.GivesVerdict() })
-	lacksVerdict := hasReplicas && !givesVerdict && !g.copyAwaitsManualUpdate()
-	// An export is unprotected if it has spec.rollout, but changes reach its pods untested: that field has no
-	// effect, or no running workload can give a verdict on a change, as when all are paused.
-	unprotected := rollout.noEffectCause != "" || (rollout.mode == rolloutOn && lacksVerdict)
 	switch {
 	case rollout.plan.Reason != "" && (synced || deliveryReady.Reason == v1.ReasonSyncing):
 		return configsync.Reasonf(rollout.plan.Reason, "%s", rollout.plan.Message)
-	case synced && unprotected:
+	case synced && g.isUnprotected(rollout):
 		return configsync.ConditionReason{Reason: v1.ReasonRolloutUnavailable, Message: deliveryReady.Message}
 	}
 	return deliveryReady
+}
+
+// isUnprotected reports whether an export has spec.rollout, but changes reach its pods untested: that field has no
+// effect, or no running workload can give a verdict on a change, as when all are paused.
+func (g *group) isUnprotected(rollout *rolloutDecision) bool {
+	if rollout.noEffectCause != "" {
+		return true
+	}
+	if rollout.mode != rolloutOn {
+		return false
+	}
+	hasReplicas := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.Replicas > 0 })
+	givesVerdict := slices.ContainsFunc(g.workloads, func(w trial.Workload) bool { return w.GivesVerdict() })
+	return hasReplicas && !givesVerdict && !g.copyAwaitsManualUpdate()
 }
 
 // rolloutNotes returns further sentences for Ready.
@@ -143,6 +150,7 @@ func rolloutNotes(rollout *rolloutDecision, status *v1.ExportRolloutStatus, read
 func phaseEvent(before, after *v1.ExportRolloutStatus) (eventType string, condition configsync.ConditionReason) {
 	switch {
 	case after.Phase == before.Phase && after.ID == before.ID:
+		// The phase is not new.
 	case after.Phase == v1.ExportRejected:
 		return corev1.EventTypeWarning, configsync.Reasonf(eventRejected, "Rejected release %s: %s.",
 			after.Release, after.Failure)

@@ -61,7 +61,7 @@ func (o *observed) isBehind(w workload, status *v1.ConfigExportStatus) bool {
 // hasLostRestart reports whether another client has removed or reverted a workload's restart annotation, so that
 // the restart must be repeated. That matters only while pods may run a candidate.
 func (o *observed) hasLostRestart(w workload) bool {
-	if !o.podsMayRunCandidate() || w.object == nil || w.missing || w.err != nil {
+	if !o.podsMayRunCandidate() || !w.canRestart() {
 		return false
 	}
 	if w.digest == "" {

@@ -40,7 +40,8 @@ func (o *observed) missingSourceProblem(r readResult) configsync.ConditionReason
 // allowed if the spec names a release, or if a channel returns to earlier content. For example, if a rollout
 // added the first keys under prod/, its withdrawal or undo must empty that overlay again.
 func (o *observed) mayShrink(r readResult) bool {
-	source, status := &o.export.Spec.Source, &o.export.Status
+	source := &o.export.Spec.Source
+	status := &o.export.Status
 	switch {
 	case source.Release != "":
 		return true

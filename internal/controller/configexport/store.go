@@ -32,7 +32,8 @@ type storeSource struct {
 func (s *storeSource) read(ctx context.Context, release string) (content, error) {
 	spec := s.spec
 	if release != "" {
-		spec.Source.Release, spec.Source.Channel = release, ""
+		spec.Source.Release = release
+		spec.Source.Channel = ""
 	}
 	return readContent(ctx, s.store, &spec)
 }

@@ -27,10 +27,20 @@ type target struct {
 }
 
 var targets = map[v1.ExportTarget]target{
-	v1.TargetConfigMap: {v1.TargetConfigMap, v1.TargetSecret, v1.ReasonConfigMapTaken,
-		v1.ReasonConfigMapRefused, func() client.Object { return new(corev1.ConfigMap) }},
-	v1.TargetSecret: {v1.TargetSecret, v1.TargetConfigMap, v1.ReasonSecretTaken,
-		v1.ReasonSecretRefused, func() client.Object { return new(corev1.Secret) }},
+	v1.TargetConfigMap: {
+		kind:          v1.TargetConfigMap,
+		other:         v1.TargetSecret,
+		takenReason:   v1.ReasonConfigMapTaken,
+		refusedReason: v1.ReasonConfigMapRefused,
+		newObject:     func() client.Object { return new(corev1.ConfigMap) },
+	},
+	v1.TargetSecret: {
+		kind:          v1.TargetSecret,
+		other:         v1.TargetConfigMap,
+		takenReason:   v1.ReasonSecretTaken,
+		refusedReason: v1.ReasonSecretRefused,
+		newObject:     func() client.Object { return new(corev1.Secret) },
+	},
 }
 
 func (o *observed) target() target { return targets[cmp.Or(o.export.Spec.Target, v1.TargetConfigMap)] }
@@ -51,24 +61,25 @@ func (o *observed) digest(f files) string {
 	if !o.targetIsSecret() {
 		return plain
 	}
-	keyed := func(text string) string {
-		mac := hmac.New(sha256.New, o.digestKey)
-		mac.Write([]byte(text))
-		return hex.EncodeToString(mac.Sum(nil))
+	if o.digestKey == nil { // Only a paused export goes on without the key.
+		return o.export.Status.Digest
 	}
 	// A keyed digest starts with an ID of its HMAC key, which shows whether a recorded digest used the same key.
-	keyID, recorded := keyed("key ID")[:keyIDLength], ""
+	keyID := hexHMAC(o.digestKey, "key ID")[:keyIDLength]
 	if o.object != nil {
-		recorded = o.object.GetAnnotations()[v1.AnnotationDigest]
+		recorded := o.object.GetAnnotations()[v1.AnnotationDigest]
+		usedEarlierKey := isDigest(recorded) && !strings.HasPrefix(recorded, keyID)
+		if usedEarlierKey && filesOf(o.object).digest() == plain {
+			return recorded
+		}
 	}
-	switch {
-	case o.digestKey == nil: // Only a paused export goes on without the key.
-		return o.export.Status.Digest
-	case isDigest(recorded) && !strings.HasPrefix(recorded, keyID) && filesOf(o.object).digest() == plain:
-		// The object has this very content, and a valid digest of it under an earlier key.
-		return recorded
-	}
-	return keyID + keyed(plain)[keyIDLength:]
+	return keyID + hexHMAC(o.digestKey, plain)[keyIDLength:]
+}
+
+func hexHMAC(key []byte, text string) string {
+	mac := hmac.New(sha256.New, key)
+	mac.Write([]byte(text))
+	return hex.EncodeToString(mac.Sum(nil))
 }
 
 func isDigest(text string) bool {
@@ -78,8 +89,10 @@ func isDigest(text string) bool {
 
 // isCurrent reports whether the object has the content and the operator's metadata.
 func (o *observed) isCurrent(f files, digest string) bool {
-	if o.object == nil || o.objectDiffers(f) || o.mustDisown(o.object) ||
-		o.object.GetLabels()[v1.LabelExport] != o.export.Name {
+	if o.object == nil || o.objectDiffers(f) {
+		return false
+	}
+	if o.mustDisown(o.object) || o.object.GetLabels()[v1.LabelExport] != o.export.Name {
 		return false
 	}
 	return !o.targetIsSecret() || o.object.GetAnnotations()[v1.AnnotationDigest] == digest
@@ -88,6 +101,11 @@ func (o *observed) isCurrent(f files, digest string) bool {
 // objectDiffers reports whether the object exists, and has other files.
 func (o *observed) objectDiffers(f files) bool {
 	return o.object != nil && filesOf(o.object).digest() != f.digest()
+}
+
+// objectHasStableContent reports whether the object exists, and has exactly the files of o.stable.
+func (o *observed) objectHasStableContent() bool {
+	return o.object != nil && !o.objectDiffers(o.stable.content.files)
 }
 
 // desiredObject returns the export's ConfigMap or Secret with the given content. It keeps metadata that others
@@ -106,7 +124,7 @@ func (o *observed) desiredObject(f files, digest string) client.Object {
 	if secret, ok := object.(*corev1.Secret); ok {
 		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, v1.AnnotationDigest, digest)
 	}
-	f.fill(object, false)
+	f.fill(object, false /* immutable */)
 	if o.mustDisown(object) {
 		return o.withoutExportOwner(object)
 	}
@@ -141,7 +159,8 @@ func (o *observed) oldTargetProblem() configsync.ConditionReason {
 	if !o.oldTargetRemains {
 		return configsync.ConditionReason{}
 	}
-	kind, other := o.target().kind, o.target().other
+	kind := o.target().kind
+	other := o.target().other
 	return configsync.Reasonf(v1.ReasonOldTargetRemains, "The %s is current, but %s %s keeps old values. Move its pods to the %[1]s, then run: %[4]s",
 		kind, other, o.export.Name, o.deleteCommand(other))
 }

@@ -38,6 +38,66 @@ const (
 // every real digest.
 const unknownDigest = "unknown"
 
+// chooseHold returns how a member holds back its stable content. The kind depends on where the old content still
+// exists: in an object, or only in running pods.
+func (g *group) chooseHold(o *observed) holdKind {
+	if !g.needsHold(o) {
+		return noHold
+	}
+	old, known := o.oldFiles()
+	// An object that already has the new content doesn't count.
+	oldContentExists := known && o.digest(old) != o.stableDigest()
+	switch {
+	case holdsRestarts(&o.export.Status):
+		return g.continueHoldOfRestarts(o, oldContentExists)
+	case oldContentExists:
+		return holdContent
+	case g.podsPredateObject(o):
+		// The object is missing or has the new content, and these pods may run content that is saved nowhere.
+		return holdRestarts
+	}
+	// Nothing is left to protect, as when the old content equals the new.
+	return noHold
+}
+
+// needsHold reports whether a member's stable content is untried, so that a hold must begin or go on.
+func (g *group) needsHold(o *observed) bool {
+	isHolding := o.export.Status.Untried != nil
+	if !o.hasNewSource() {
+		return isHolding && !g.holdHasEnded(o)
+	}
+	// The export is new or was edited. That begins no hold if the pods already run its content, or if the object
+	// has the candidate of a running rollout.
+	if !isHolding && (o.podsRunNewSource() || o.inheritsCandidate()) {
+		return false
+	}
+	// Without a workload that can test the content, a hold would never end.
+	return g.anyWorkloadOf(o, (*trial.Workload).GivesVerdict)
+}
+
+// holdsRestarts reports whether a status records holdRestarts. Only holdContent sets PreviousKind.
+func holdsRestarts(status *v1.ConfigExportStatus) bool {
+	return status.Untried != nil && status.Untried.PreviousKind == ""
+}
+
+// continueHoldOfRestarts is chooseHold for a member whose status records holdRestarts.
+func (g *group) continueHoldOfRestarts(o *observed, oldContentExists bool) holdKind {
+	editedAgain := o.hasNewSource()
+	updating := trial.IsShared(new(o.recordedRollout()))
+	// The object was filled during this hold, so it can stand in for the pods' content only once their update runs.
+	objectHasPodsContent := oldContentExists && updating
+	switch {
+	case updating && !editedAgain:
+		// The hold lasts until the workloads' update has passed.
+		return holdRestarts
+	case g.podsPredateObject(o) && !objectHasPodsContent:
+		return holdRestarts
+	case editedAgain && oldContentExists:
+		return holdContent
+	}
+	return noHold
+}
+
 // sourceHash identifies the fields of the spec that choose the content. It must be the same in every version.
 func (o *observed) sourceHash() string {
 	spec := &o.export.Spec
@@ -62,48 +122,6 @@ func (o *observed) stableDigest() string {
 		return ""
 	}
 	return o.digest(o.stable.content.files)
-}
-
-// chooseHold returns how a member holds back its stable content. It first decides whether a hold is needed, and then
-// chooses its kind by where the old content still exists.
-func (g *group) chooseHold(o *observed) holdKind {
-	recordedHold, hasNewSource := o.export.Status.Untried, o.hasNewSource()
-	switch {
-	case recordedHold == nil && (!hasNewSource || o.podsRunNewSource() || o.inheritsCandidate()):
-		// No hold is in progress, and none must begin: the source is unchanged, the pods already run its
-		// content, or the object has the candidate of a running rollout.
-		return noHold
-	case hasNewSource && !g.anyWorkloadOf(o, (*trial.Workload).GivesVerdict):
-		// No workload could test the content, so a hold would never end.
-		return noHold
-	case !hasNewSource && g.holdHasEnded(o):
-		// A hold was in progress, and no further edit has renewed it.
-		return noHold
-	}
-
-	old, known := o.oldFiles()
-	oldContentDiffers := known && o.digest(old) != o.stableDigest()
-	// Only holdContent sets PreviousKind, so a hold without it was holdRestarts.
-	wasHoldingRestarts := recordedHold != nil && recordedHold.PreviousKind == ""
-	updating := trial.IsShared(new(o.recordedRollout()))
-	// The first matching case wins, so pods whose content is saved nowhere take precedence over the object's old
-	// content.
-	switch {
-	case wasHoldingRestarts && updating && !hasNewSource:
-		// The restarts were held, and the workloads are now being updated. The hold lasts until that update has
-		// passed.
-		return holdRestarts
-	case g.podsPredateObject(o) && (!oldContentDiffers || (wasHoldingRestarts && !updating)):
-		// Some pods started before the object existed, and may run content that is saved nowhere. The object
-		// can't stand in for it: it is missing, has the new content, or was filled during this hold.
-		return holdRestarts
-	case oldContentDiffers && (hasNewSource || !wasHoldingRestarts):
-		// The old content still exists, so the object can keep it. An earlier holdRestarts turns into
-		// holdContent only after another edit.
-		return holdContent
-	}
-	// Nothing is left to protect, as when the old content equals the new.
-	return noHold
 }
 
 // podsRunNewSource reports whether an edit changes nothing for the pods, because they already run the content
@@ -144,24 +162,26 @@ func (g *group) anyWorkloadOf(o *observed, match func(*trial.Workload) bool) boo
 	})
 }
 
-// holdHasEnded reports whether the content in status.untried needs no more holding back. Each of these ends a
-// hold:
-//   - The channel has replaced that content.
-//   - No workload has replicas, and no trial has rejected the content.
-//   - The object has the content, and the workloads have passed their update to it.
+// holdHasEnded reports whether the content in status.untried needs no more holding back.
 func (g *group) holdHasEnded(o *observed) bool {
+	if o.stableChangedDuringHold() {
+		return true
+	}
 	attempt := o.recordedRollout().OwnTrial
 	wasRejected := attempt != nil && attempt.Failure != ""
 	hasReplicas := g.anyWorkloadOf(o, func(w *trial.Workload) bool { return w.Replicas > 0 })
-	isWritten := o.object != nil && !o.objectDiffers(o.stable.content.files)
-	return o.stableChangedDuringHold() || (!hasReplicas && !wasRejected) || (isWritten && g.updateHasPassed())
+	if !hasReplicas && !wasRejected {
+		return true // No pod is left to protect, and no trial speaks against the content.
+	}
+	return o.objectHasStableContent() && g.updateHasPassed()
 }
 
 // stableChangedDuringHold reports whether the channel's stable content has changed since the hold began, by
 // a rollout, a promotion, an undo or a restore. Exports deliver the result of these at once, so it ends the
 // hold.
 func (o *observed) stableChangedDuringHold() bool {
-	before, current := o.export.Status.Untried.Digest, o.stableDigest()
+	before := o.export.Status.Untried.Digest
+	current := o.stableDigest()
 	if !isDigest(before) || !isDigest(current) {
 		return false
 	}
@@ -234,10 +254,12 @@ func (o *observed) podsStillRunOldContent(hold holdKind) bool {
 	case holdContent:
 		return !o.podsMayRunCandidate() && len(status.PendingRestarts) == 0
 	case holdRestarts:
-		// SharedTime is when the update to the new content began. The pods are untouched until a restart follows
-		// it.
-		return !o.podsMayRunCandidate() || status.RestartedTime == nil ||
-			status.RestartedTime.Before(status.Rollout.SharedTime)
+		if !o.podsMayRunCandidate() {
+			return true
+		}
+		// The update to the new content has begun, but the pods are untouched until a restart follows.
+		updateBegan := status.Rollout.SharedTime
+		return status.RestartedTime == nil || status.RestartedTime.Before(updateBegan)
 	}
 	return false
 }

@@ -13,7 +13,7 @@ import (
 func (o *observed) existingWorkloads() []v1.Workload {
 	return slices.DeleteFunc(slices.Clone(o.export.Spec.Restart), func(name v1.Workload) bool {
 		w := o.workloads[name]
-		return w.object == nil || w.missing || w.err != nil || w.object.GetDeletionTimestamp() != nil
+		return !w.canRestart() || w.object.GetDeletionTimestamp() != nil
 	})
 }
 

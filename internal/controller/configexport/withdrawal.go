@@ -42,7 +42,8 @@ func (l *storeLink) readWithdrawal(ctx context.Context, o *observed, d *rolloutD
 	if d.mode != rolloutOn {
 		return "", ""
 	}
-	before, after := o.recordedRollout(), &d.memberPlan.Memory
+	before := o.recordedRollout()
+	after := &d.memberPlan.Memory
 	isNewPhase := after.Phase != before.Phase || after.ID != before.ID
 	if isNewPhase && after.Phase == v1.ExportRejected && d.memberPlan.Changed {
 		return after.Release, after.Failure

@@ -36,6 +36,9 @@ type workload struct {
 	readFailed bool
 }
 
+// canRestart reports whether the workload was read, exists, and has no error that prevents a restart.
+func (w workload) canRestart() bool { return w.object != nil && !w.missing && w.err == nil }
+
 // emptyWorkload returns an object to read a workload into. Any kind outside apps/v1 is taken as Argo's Rollout.
 func emptyWorkload(kind string) client.Object {
 	switch kind {
@@ -52,10 +55,11 @@ func emptyWorkload(kind string) client.Object {
 // hasWorkloadRef reports whether object is an Argo Rollout that takes its pod template from another workload.
 func hasWorkloadRef(object client.Object) bool {
 	rollout, ok := object.(*unstructured.Unstructured)
-	if ok {
-		_, ok, _ = unstructured.NestedFieldNoCopy(rollout.Object, "spec", "workloadRef")
+	if !ok {
+		return false
 	}
-	return ok
+	_, found, _ := unstructured.NestedFieldNoCopy(rollout.Object, "spec", "workloadRef")
+	return found
 }
 
 // selectorAndTemplate returns a workload's selector and template. It returns nil for Argo's Rollout.
@@ -96,7 +100,8 @@ func readWorkloads(ctx context.Context, live client.Reader, export *v1.ConfigExp
 		case apierrors.IsNotFound(err) || meta.IsNoMatchError(err):
 			w.missing = true
 		case err != nil:
-			w.err, w.readFailed = err, true
+			w.err = err
+			w.readFailed = true
 		case w.object.GetLabels()[v1.LabelCluster] != "":
 			w.err = errors.New("it belongs to a RaftCluster; remove it from spec.restart")
 		case hasWorkloadRef(w.object):

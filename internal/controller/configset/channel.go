@@ -33,8 +33,11 @@ func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, 
 	d.missesLayers = len(channel.Spec.Layers) > 0 && len(keys) == 0 && !slices.Contains(prefixes, o.set.Spec.Prefix)
 	d.channelSawKeys = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite(keys))
 	d.exports, d.err = o.listExports(ctx, cache)
-	if d.err != nil || !d.channelSawKeys || !rollsOutKeysOf(channel, o.set) || status.Rollout == nil {
+	if d.err != nil {
 		return d
+	}
+	if !d.channelSawKeys || !rollsOutKeysOf(channel, o.set) || status.Rollout == nil {
+		return d // The channel has no rollout to compare these keys with.
 	}
 	d.inStable, d.err = o.isInRelease(ctx, s, status.Stable, prefixes)
 	// After a completed rollout, the candidate is the stable release, so one comparison answers for both.

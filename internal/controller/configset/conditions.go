@@ -133,7 +133,10 @@ func isFinalWithdrawal(status *v1.ConfigChannelStatus) bool {
 // awaitsFirstRetry reports whether the current keys were withdrawn once, and a retry is scheduled.
 func awaitsFirstRetry(status *v1.ConfigChannelStatus) bool {
 	r := status.Rollout
-	return r != nil && r.Digest == status.Digest && r.Retry == 0 && r.NextRetryTime != nil
+	if r == nil || r.Digest != status.Digest {
+		return false
+	}
+	return r.Retry == 0 && r.NextRetryTime != nil
 }
 
 // rollsOutKeysOf reports whether a channel rolls out a ConfigSet's prefix, or has a layer in it.
@@ -162,7 +165,8 @@ func readyMessage(channel *v1.ConfigChannel) string {
 func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReason, digest string) {
 	status := &set.Status
 	if condition.Reason == "" {
-		status.ObservedDigest, status.FirstDigest = "", ""
+		status.ObservedDigest = ""
+		status.FirstDigest = ""
 		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionReconciling)
 		meta.RemoveStatusCondition(&status.Conditions, v1.ConditionStalled)
 		return

@@ -22,7 +22,8 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 		return
 	}
 	var all []exchange.ConfigData
-	digest, size := exchange.NewSourceDigest(), 0
+	digest := exchange.NewSourceDigest()
+	size := 0
 	for _, source := range o.set.Spec.DataFrom {
 		data, failure := readConfigMap(ctx, live, o.set.Namespace, source)
 		for _, item := range data.Items() {
@@ -58,7 +59,8 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 func readConfigMap(ctx context.Context, live client.Reader, namespace string, source v1.DataSource) (
 	exchange.ConfigData, configsync.ConditionReason,
 ) {
-	name, configMap := source.ConfigMapName, new(corev1.ConfigMap)
+	name := source.ConfigMapName
+	configMap := new(corev1.ConfigMap)
 	var failure configsync.ConditionReason
 	switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, configMap); {
 	case apierrors.IsNotFound(err) && source.Optional:

@@ -2,15 +2,12 @@ package configset
 
 import (
 	"context"
-	"errors"
 	"strings"
 	"sync"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/util/wait"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -28,10 +25,12 @@ import (
 // Setup adds the ConfigSet controller to a manager.
 func Setup(mgr manager.Manager, options configsync.Options) error {
 	return configsync.Setup(mgr, options, configsync.Kind{
-		Plural: access.ConfigSets, Object: &v1.ConfigSet{}, Reconcile: new(controller).reconcile,
-		NewList: func() client.ObjectList { return new(v1.ConfigSetList) },
-		Cluster: func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
-		Watched: watchedKinds,
+		Plural:    access.ConfigSets,
+		Object:    &v1.ConfigSet{},
+		Reconcile: new(controller).reconcile,
+		NewList:   func() client.ObjectList { return new(v1.ConfigSetList) },
+		Cluster:   func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigSet).Spec.Cluster },
+		Watched:   watchedKinds,
 		// Reconcile a ConfigSet when the channel in its spec.waitFor changes, or an export of that channel does.
 		Awaited: map[client.Object]func(client.Object) string{
 			&v1.ConfigChannel{}: client.Object.GetName,
@@ -51,12 +50,14 @@ type controller struct {
 // ConfigSet is gone.
 func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
 	set := new(v1.ConfigSet)
-	if err := d.Live.Get(ctx, key, set); err != nil || isFinalized(set) {
-		if err = client.IgnoreNotFound(err); err == nil {
-			err = wakeWaiting(ctx, d, key)
-		}
+	err := d.Live.Get(ctx, key, set)
+	if client.IgnoreNotFound(err) != nil {
 		return "", err
 	}
+	if isGone := err != nil || isFinalized(set); isGone {
+		return "", wakeWaiting(ctx, d, key)
+	}
+
 	o := newObserved(set)
 	if err := o.findNextOwners(ctx, d); err != nil {
 		return "", err
@@ -121,8 +122,8 @@ func (o *observed) findNextOwners(ctx context.Context, d *configsync.Driver) err
 	// A rename creates the new ConfigSet just before it deletes the old one, so the cache may lack the new one.
 	// The cache gets events in order: once it shows the deletion, it has every ConfigSet that was created
 	// before.
-	if err := awaitCache(ctx, d.Cache, o.set,
-		func(cached *v1.ConfigSet) bool { return cached.DeletionTimestamp != nil }); err != nil {
+	showsDeletion := func(cached *v1.ConfigSet) bool { return cached.DeletionTimestamp != nil }
+	if err := awaitCache(ctx, d.Cache, o.set, showsDeletion); err != nil {
 		return err
 	}
 	if err := o.listAllSets(ctx, d.Cache); err != nil {
@@ -152,7 +153,8 @@ func keysOnly(ctx context.Context, live client.Reader, set *v1.ConfigSet) *v1.Co
 		spec.Data[strings.TrimPrefix(key, spec.Prefix)] = ""
 	}
 	if o.dataFailure.Reason != "" {
-		spec.DataFrom, spec.SecretData = set.Spec.DataFrom, set.Spec.SecretData
+		spec.DataFrom = set.Spec.DataFrom
+		spec.SecretData = set.Spec.SecretData
 	}
 	return &v1.ConfigSet{Spec: spec}
 }
@@ -162,7 +164,9 @@ func wakeWaiting(ctx context.Context, d *configsync.Driver, gone client.ObjectKe
 	var neighbors v1.ConfigSetList
 	err := d.Cache.List(ctx, &neighbors, client.InNamespace(gone.Namespace), client.UnsafeDisableDeepCopy)
 	for i := range neighbors.Items {
-		if set := &neighbors.Items[i]; set.Name != gone.Name && set.DeletionTimestamp == nil && set.Status.ClusterID == "" {
+		set := &neighbors.Items[i]
+		wantsPrefix := set.DeletionTimestamp == nil && set.Status.ClusterID == ""
+		if set.Name != gone.Name && wantsPrefix {
 			d.Enqueue(client.ObjectKeyFromObject(set), 0)
 		}
 	}
@@ -181,7 +185,8 @@ func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	}
 	// Access rules always bind a ConfigSet outside the RaftCluster's Kubernetes namespace. Inside it (s.Local),
 	// they bind only in the mode Enforced.
-	if !permission.Allowed && (permission.Mode == access.Enforced || !s.Local()) {
+	rulesBind := permission.Mode == access.Enforced || !s.Local()
+	if rulesBind && !permission.Allowed {
 		return configsync.Reasonf(v1.ReasonForbidden, "%s needs read and write on prefix %q. An admin can add a rule with: conclave access edit %s",
 			permission.Who, prefix, s.Namespace)
 	}
@@ -196,11 +201,12 @@ func (o *observed) readPrefix(ctx context.Context, s *configsync.Store) error {
 		return err
 	}
 	var readMeta store.Standing
-	for entry, err := range s.Entries(ctx, s.Namespace, store.ListOptions{
+	options := store.ListOptions{
 		Prefix:      prefix,
 		Values:      true,
 		ReadOptions: store.ReadOptions{Standing: &readMeta},
-	}) {
+	}
+	for entry, err := range s.Entries(ctx, s.Namespace, options) {
 		if err != nil {
 			return err
 		}
@@ -211,105 +217,6 @@ func (o *observed) readPrefix(ctx context.Context, s *configsync.Store) error {
 	}
 	o.revision = readMeta.Revision
 	return nil
-}
-
-// act executes a decision and writes the status. It returns Ready's reason.
-func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *observed, next decision) (string, error) {
-	set, writes := o.set, len(next.txn.Then) > 0
-	if writes {
-		result, err := s.Txn(store.WithReason(ctx, o.writeMessage(s.Level)), next.txn)
-		switch {
-		case errors.Is(err, store.ErrChanged):
-			// A key has changed since the read. This reason causes another reconcile at once.
-			return v1.ReasonSyncing, nil
-		case err != nil:
-			// The decision assumed that the transaction would succeed. Decide again to get the status for its
-			// failure.
-			o.storeFailure = o.explainTxnError(err)
-			next = decide(o)
-		default:
-			o.revision = result.Revision
-			for _, operation := range next.txn.Then {
-				o.revisions[operation.Key] = result.Revision
-			}
-			recordWrite(d, o, next.txn, result.Revision)
-		}
-	}
-	// A deleted ConfigSet may vanish as soon as its finalizer is removed, so it gets no status.
-	if err := setFinalizer(ctx, d.Client, set, next.needsFinalizer); err != nil ||
-		(set.DeletionTimestamp != nil && !next.needsFinalizer) {
-		return "", err
-	}
-	after := set.DeepCopy()
-	status := &after.Status
-	status.ObservedClusterID = o.clusterID
-	// After a change of ownership, the record of what was applied no longer holds.
-	if status.ClusterID != next.ownedClusterID {
-		status.ClusterID, status.AppliedGeneration, status.AppliedDigest = next.ownedClusterID, 0, ""
-	}
-	if next.ready.Reason == v1.ReasonSynced && (writes || !o.wasApplied(status)) {
-		status.Revision, status.AppliedGeneration, status.AppliedDigest = int64(o.revision), set.Generation, o.sourceDigest
-	}
-	var delivered delivery
-	if set.Spec.WaitFor != "" && next.ready.Reason == v1.ReasonSynced {
-		delivered = o.readDelivery(ctx, d.Live, d.Cache, s)
-	}
-	if delivered.err != nil {
-		d.Enqueue(client.ObjectKeyFromObject(set), d.Period)
-	}
-	status.UnusedCopies = delivered.unusedCopies()
-	setDeliveryConditions(after, deliveryCondition(set, next.ready, delivered), o.sourceDigest)
-	return next.ready.Reason, d.Report(ctx, set, after, &status.SyncStatus, next.ready)
-}
-
-// wasApplied reports whether status records a sync of the current spec, ConfigMaps and Secrets. If so, any
-// difference in the store comes from another writer.
-func (o *observed) wasApplied(status *v1.ConfigSetStatus) bool {
-	return status.AppliedGeneration == o.set.Generation && status.AppliedDigest == o.sourceDigest
-}
-
-// messageLevel is the feature level from which a write may have a message.
-const messageLevel = 5
-
-// writeMessage returns the message that the history records for the next write. spec.message is used only for a
-// change of the spec.
-func (o *observed) writeMessage(level int64) string {
-	switch status := &o.set.Status; {
-	case level < messageLevel:
-		return ""
-	case o.set.DeletionTimestamp != nil:
-		return "the ConfigSet was deleted"
-	case o.wasApplied(status):
-		return "reverted a change that the ConfigSet doesn't declare"
-	case status.AppliedGeneration == o.set.Generation:
-		return "a ConfigMap or Secret of the ConfigSet changed"
-	}
-	return o.set.Spec.Message
-}
-
-// recordWrite records an event for a transaction. It is a warning if the write only reverted a manual change.
-func recordWrite(d *configsync.Driver, o *observed, txn store.Txn, revision uint64) {
-	var keys []string
-	for _, operation := range txn.Then {
-		keys = append(keys, operation.Key)
-	}
-	eventType, reason := corev1.EventTypeNormal, "Applied"
-	if o.wasApplied(&o.set.Status) {
-		eventType, reason = corev1.EventTypeWarning, "DriftCorrected"
-	}
-	d.Record(o.set, nil, eventType,
-		configsync.Reasonf(reason, "Revision %d changed %s.", revision, configsync.QuoteSome(keys)))
-}
-
-func setFinalizer(ctx context.Context, c client.Client, set *v1.ConfigSet, wanted bool) error {
-	before, change := set.DeepCopy(), controllerutil.RemoveFinalizer
-	if wanted {
-		change = controllerutil.AddFinalizer
-	}
-	if !change(set, v1.FinalizerKeys) {
-		return nil
-	}
-	return c.Patch(ctx, set, configsync.OptimisticPatch(before))
 }
 
 // awaitCache waits until the cached ConfigSet meets a condition, or is gone.

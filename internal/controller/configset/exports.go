@@ -45,8 +45,9 @@ func (o *observed) listExports(ctx context.Context, cache client.Reader) ([]v1.C
 func (o *observed) isTestedBy(export *v1.ConfigExport) bool {
 	spec := &export.Spec
 	isActive := spec.Rollout != nil && spec.ReconcilePolicy != v1.ReconcilePaused && export.DeletionTimestamp == nil
-	if !isActive || spec.Source.Channel != o.set.Spec.WaitFor ||
-		!sharesStore(o.set, export, spec.Cluster, spec.Source.Namespace) {
+	readsChannel := spec.Source.Channel == o.set.Spec.WaitFor &&
+		sharesStore(o.set, export, spec.Cluster, spec.Source.Namespace)
+	if !isActive || !readsChannel {
 		return false
 	}
 	// Match the original by name, because an empty or missing ConfigMap declares no key.
@@ -172,7 +173,8 @@ func (d delivery) manualUpdateMessage() string {
 			continue
 		}
 		for _, match := range noVerdictNote.FindAllStringSubmatch(ready.Message, -1) {
-			workload, cause := match[1], match[2]
+			workload := match[1]
+			cause := match[2]
 			if remedy, ok := manualUpdateRemedies[cause]; ok {
 				return fmt.Sprintf("%s tests no change, because %s. If the rollout waits for that workload, %s; "+
 					"promoting would deliver the change untested.", workload, cause, remedy)

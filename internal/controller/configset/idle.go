@@ -22,7 +22,9 @@ var watchedKinds = []configsync.WatchedKind{
 // idleWhileSynced replaces the polling of a synced ConfigSet with a cheaper periodic check. The check causes a
 // reconcile once the ConfigSet loses its prefix or its permission to write there, or a key changes.
 func idleWhileSynced(d *configsync.Driver, synced *observed) {
-	set, clusterID, revisions := synced.set, synced.clusterID, synced.revisions
+	set := synced.set
+	clusterID := synced.clusterID
+	revisions := synced.revisions
 	// The check keeps set in memory, so drop its configuration values.
 	configsync.DropValues(set)
 	d.Idle(configsync.IdleCheck{Unchanged: func(ctx context.Context) bool {

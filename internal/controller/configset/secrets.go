@@ -21,7 +21,8 @@ import (
 func readSecrets(ctx context.Context, live client.Reader, set *v1.ConfigSet, digest exchange.SourceDigest) (
 	map[string][]byte, configsync.ConditionReason,
 ) {
-	values, secrets := map[string][]byte{}, map[string]*corev1.Secret{}
+	values := map[string][]byte{}
+	secrets := map[string]*corev1.Secret{}
 	for _, key := range slices.Sorted(maps.Keys(set.Spec.SecretData)) {
 		entry := set.Spec.SecretData[key]
 		secret := secrets[entry.Name] // Read each Secret once, so a user and its password are of one version.
@@ -78,8 +79,8 @@ func (o *observed) checkSensitive(ctx context.Context, s *configsync.Store) erro
 	for _, name := range slices.Sorted(maps.Keys(o.set.Spec.SecretData)) {
 		var sensitive store.Sensitive
 		key := o.set.Spec.Prefix + name
-		if _, err := s.Get(store.WithSensitive(ctx, &sensitive), s.Namespace, key, store.ReadOptions{}); err != nil &&
-			!errors.Is(err, store.CodeNotFound) {
+		_, err := s.Get(store.WithSensitive(ctx, &sensitive), s.Namespace, key, store.ReadOptions{})
+		if err != nil && !errors.Is(err, store.CodeNotFound) {
 			return err
 		}
 		if !sensitive.Covers(s.Namespace, key) {
@@ -101,8 +102,8 @@ func (o *observed) explainTxnError(err error) configsync.ConditionReason {
 		return failure
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.set.Spec.SecretData)) {
-		if key := o.set.Spec.Prefix + name; strings.Contains(failure.Message, strconv.Quote(key)) ||
-			strings.Contains(failure.Message, key) {
+		key := o.set.Spec.Prefix + name
+		if strings.Contains(failure.Message, strconv.Quote(key)) || strings.Contains(failure.Message, key) {
 			return configsync.Reasonf(v1.ReasonSchemaViolation,
 				"The value of key %q, from Secret %s, fails its schema. Correct the Secret.",
 				key, o.set.Spec.SecretData[name].Name)

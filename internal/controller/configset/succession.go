@@ -23,14 +23,25 @@ func isOlder(a, b *v1.ConfigSet) bool {
 
 // canTakeOver reports whether next could take over keys of old.
 func canTakeOver(next, old *v1.ConfigSet) bool {
-	return next.UID != old.UID && next.Namespace == old.Namespace && next.DeletionTimestamp == nil && overlap(next, old)
+	if next.UID == old.UID || next.DeletionTimestamp != nil {
+		return false
+	}
+	return next.Namespace == old.Namespace && overlap(next, old)
 }
 
-// replaces reports whether next is a successor of old. A paused ConfigSet can't be replaced. If two ConfigSets
-// name each other, the newer one is the successor.
+// replaces reports whether next is a successor of old.
 func replaces(next, old *v1.ConfigSet) bool {
-	return next.Spec.Replaces != "" && next.Spec.Replaces == old.Name && canTakeOver(next, old) &&
-		old.Spec.ReconcilePolicy != v1.ReconcilePaused && (old.Spec.Replaces != next.Name || isOlder(old, next))
+	namesOld := next.Spec.Replaces != "" && next.Spec.Replaces == old.Name
+	if !namesOld || !canTakeOver(next, old) {
+		return false
+	}
+	if old.Spec.ReconcilePolicy == v1.ReconcilePaused {
+		return false // A paused ConfigSet can't be replaced.
+	}
+	if old.Spec.Replaces == next.Name {
+		return isOlder(old, next) // The two name each other, so the newer one is the successor.
+	}
+	return true
 }
 
 func (o *observed) successorsOf(old *v1.ConfigSet) (successors []*v1.ConfigSet) {
@@ -68,7 +79,8 @@ func (o *observed) competesWith(other *v1.ConfigSet) bool {
 	}
 	// other yields only if it has been replaced, and o.set has spec.replaces and could take over its keys. o.set
 	// needn't name other itself: if c replaces b and b replaces a, then a also yields to c.
-	return o.set.Spec.Replaces == "" || !canTakeOver(o.set, other) || len(o.successorsOf(other)) == 0
+	yields := o.set.Spec.Replaces != "" && canTakeOver(o.set, other) && len(o.successorsOf(other)) > 0
+	return !yields
 }
 
 // authorConfigSet returns the name of the ConfigSet that last wrote a key. ok is false unless the author is a
@@ -78,22 +90,38 @@ func (o *observed) authorConfigSet(e *store.Entry) (name string, ok bool) {
 }
 
 // inherits reports whether o.set may claim its prefix although the prefix has the undeclared key e, which o.set
-// would then delete. It may in two cases:
-//   - o.set replaces the ConfigSet that owns the key.
-//   - A ConfigSet of the same Kubernetes namespace wrote the key, and is gone or no longer competes with o.set.
+// would then delete.
 func (o *observed) inherits(e *store.Entry) bool {
-	// If a ConfigSet wrote the key, assume that it has abandoned it, unless the loop finds it still competing.
-	writer, isAbandoned := o.authorConfigSet(e)
+	return o.replacesOwnerOf(e.Key) || o.isAbandoned(e)
+}
+
+// replacesOwnerOf reports whether o.set is a successor of the ConfigSet that owns a key.
+func (o *observed) replacesOwnerOf(key string) bool {
 	for i := range o.allSets {
 		other := &o.allSets[i]
-		if replaces(o.set, other) && other.Status.ClusterID == o.clusterID && strings.HasPrefix(e.Key, other.Spec.Prefix) {
+		ownsKey := other.Status.ClusterID == o.clusterID && strings.HasPrefix(key, other.Spec.Prefix)
+		if ownsKey && replaces(o.set, other) {
 			return true
 		}
-		if isAbandoned && other.Name == writer && other.Namespace == o.set.Namespace && o.competesWith(other) {
-			isAbandoned = false
+	}
+	return false
+}
+
+// isAbandoned reports whether a ConfigSet of o.set's Kubernetes namespace wrote a key, and is gone or no longer
+// competes with o.set.
+func (o *observed) isAbandoned(e *store.Entry) bool {
+	author, byConfigSet := o.authorConfigSet(e)
+	if !byConfigSet {
+		return false
+	}
+	for i := range o.allSets {
+		other := &o.allSets[i]
+		isAuthor := other.Name == author && other.Namespace == o.set.Namespace
+		if isAuthor && o.competesWith(other) {
+			return false
 		}
 	}
-	return isAbandoned
+	return true
 }
 
 // leavesToNextOwner reports whether a key stays although o.set is being deleted. A key that a next owner may
@@ -103,11 +131,14 @@ func (o *observed) leavesToNextOwner(e *store.Entry) bool {
 	_, byConfigSet := o.authorConfigSet(e)
 	return slices.ContainsFunc(o.nextOwners, func(nextOwner *v1.ConfigSet) bool {
 		name, inside := strings.CutPrefix(e.Key, nextOwner.Spec.Prefix)
+		if !inside {
+			return false
+		}
 		// findNextOwners has put all keys of a next owner into Spec.Data. It has left the references to
 		// ConfigMaps and Secrets (the sources) only if it couldn't read them, and then any key may be declared.
 		_, declared := nextOwner.Spec.Data[name]
 		hasUnreadSources := hasSources(nextOwner)
-		return inside && (declared || hasUnreadSources || byConfigSet)
+		return declared || hasUnreadSources || byConfigSet
 	})
 }
 

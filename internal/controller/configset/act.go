@@ -1,0 +1,131 @@
+package configset
+
+import (
+	"context"
+	"errors"
+
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/controller/controllerutil"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// This file makes the writes of a reconcile, in this order: at most one transaction in the store, the ConfigSet's
+// finalizer, and its status.
+
+// act executes a decision and writes the status. It returns Ready's reason.
+func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *observed, next decision) (string, error) {
+	set := o.set
+	if next.writesKeys() {
+		result, err := s.Txn(store.WithReason(ctx, o.writeMessage(s.Level)), next.txn)
+		switch {
+		case errors.Is(err, store.ErrChanged):
+			// A key has changed since the read. This reason causes another reconcile at once.
+			return v1.ReasonSyncing, nil
+		case err != nil:
+			// The decision assumed that the transaction would succeed. Decide again to get the status for its
+			// failure.
+			o.storeFailure = o.explainTxnError(err)
+			next = decide(o)
+		default:
+			o.revision = result.Revision
+			for _, operation := range next.txn.Then {
+				o.revisions[operation.Key] = result.Revision
+			}
+			recordWrite(d, o, next.txn, result.Revision)
+		}
+	}
+	if err := setFinalizer(ctx, d.Client, set, next.needsFinalizer); err != nil {
+		return "", err
+	}
+	if set.DeletionTimestamp != nil && !next.needsFinalizer {
+		return "", nil // Without its finalizer, a deleted ConfigSet may vanish at once, so it gets no status.
+	}
+	return next.ready.Reason, writeStatus(ctx, d, s, o, next)
+}
+
+// writeStatus records a decision in the ConfigSet's status, once any transaction of it is done. With spec.waitFor,
+// it also reads and reports how far the channel has delivered the keys.
+func writeStatus(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *observed, next decision) error {
+	set := o.set
+	after := set.DeepCopy()
+	status := &after.Status
+	status.ObservedClusterID = o.clusterID
+	// After a change of ownership, the record of what was applied no longer holds.
+	if status.ClusterID != next.ownedClusterID {
+		status.ClusterID = next.ownedClusterID
+		status.AppliedGeneration = 0
+		status.AppliedDigest = ""
+	}
+	if next.ready.Reason == v1.ReasonSynced && (next.writesKeys() || !o.wasApplied(status)) {
+		status.Revision = int64(o.revision)
+		status.AppliedGeneration = set.Generation
+		status.AppliedDigest = o.sourceDigest
+	}
+	var delivered delivery
+	if set.Spec.WaitFor != "" && next.ready.Reason == v1.ReasonSynced {
+		delivered = o.readDelivery(ctx, d.Live, d.Cache, s)
+	}
+	if delivered.err != nil {
+		d.Enqueue(client.ObjectKeyFromObject(set), d.Period)
+	}
+	status.UnusedCopies = delivered.unusedCopies()
+	setDeliveryConditions(after, deliveryCondition(set, next.ready, delivered), o.sourceDigest)
+	return d.Report(ctx, set, after, &status.SyncStatus, next.ready)
+}
+
+// wasApplied reports whether status records a sync of the current spec, ConfigMaps and Secrets. If so, any
+// difference in the store comes from another writer.
+func (o *observed) wasApplied(status *v1.ConfigSetStatus) bool {
+	return status.AppliedGeneration == o.set.Generation && status.AppliedDigest == o.sourceDigest
+}
+
+// messageLevel is the feature level from which a write may have a message.
+const messageLevel = 5
+
+// writeMessage returns the message that the history records for the next write. spec.message is used only for a
+// change of the spec.
+func (o *observed) writeMessage(level int64) string {
+	switch status := &o.set.Status; {
+	case level < messageLevel:
+		return ""
+	case o.set.DeletionTimestamp != nil:
+		return "the ConfigSet was deleted"
+	case o.wasApplied(status):
+		return "reverted a change that the ConfigSet doesn't declare"
+	case status.AppliedGeneration == o.set.Generation:
+		return "a ConfigMap or Secret of the ConfigSet changed"
+	}
+	return o.set.Spec.Message
+}
+
+// recordWrite records an event for a transaction. It is a warning if the write only reverted a manual change.
+func recordWrite(d *configsync.Driver, o *observed, txn store.Txn, revision uint64) {
+	var keys []string
+	for _, operation := range txn.Then {
+		keys = append(keys, operation.Key)
+	}
+	eventType := corev1.EventTypeNormal
+	reason := "Applied"
+	if o.wasApplied(&o.set.Status) {
+		eventType = corev1.EventTypeWarning
+		reason = "DriftCorrected"
+	}
+	d.Record(o.set, nil, eventType,
+		configsync.Reasonf(reason, "Revision %d changed %s.", revision, configsync.QuoteSome(keys)))
+}
+
+func setFinalizer(ctx context.Context, c client.Client, set *v1.ConfigSet, wanted bool) error {
+	before := set.DeepCopy()
+	change := controllerutil.RemoveFinalizer
+	if wanted {
+		change = controllerutil.AddFinalizer
+	}
+	if !change(set, v1.FinalizerKeys) {
+		return nil
+	}
+	return c.Patch(ctx, set, configsync.OptimisticPatch(before))
+}

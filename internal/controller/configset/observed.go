@@ -1,0 +1,132 @@
+package configset
+
+import (
+	"bytes"
+	"encoding/json"
+	"slices"
+	"unicode/utf8"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/format/exchange"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// A ConfigSet declares all keys under its prefix, and deletes any others once it owns that prefix. A reconcile first
+// records the declared keys here (declare), and then compares each stored key with them (addEntry).
+
+const (
+	// maxOperations is the limit of a transaction. It fits replacing 500 keys by 500 others.
+	maxOperations = 1000
+	// maxUndeclaredBytes bounds what one reconcile reads of undeclared values.
+	maxUndeclaredBytes = 16 << 20
+)
+
+// observed is everything that a decision depends on.
+type observed struct {
+	set *v1.ConfigSet
+	// allSets lists the cached ConfigSets of all namespaces, usually including set itself.
+	allSets []v1.ConfigSet
+	// clusterID is the store's current cluster ID. It is empty if the RaftCluster can't be used.
+	clusterID string
+	// nextOwners lists the ConfigSets, with their keys, that wait for the prefix of set while it is being
+	// deleted.
+	nextOwners []*v1.ConfigSet
+	// storeFailure is why the prefix couldn't be read or written. The fields below are then invalid.
+	storeFailure configsync.ConditionReason
+	// revision is the store's revision at the read, or after this reconcile's write.
+	revision uint64
+	// declared has a put for each key that the ConfigSet declares.
+	declared map[string]store.Operation
+	// dataFailure is why declared can't be used, such as a missing ConfigMap.
+	dataFailure configsync.ConditionReason
+	// sourceDigest is a hash of the ConfigMaps in spec.dataFrom, and of the versions of the Secrets in spec.secretData.
+	sourceDigest string
+	// revisions has the revision of each key that was read.
+	revisions map[string]uint64
+	// upToDate is true for each key that is stored with its declared value and type.
+	upToDate map[string]bool
+	// undeclared lists the stored keys that the ConfigSet doesn't declare.
+	undeclared      []string
+	undeclaredBytes int
+	// foreign lists the undeclared keys that the ConfigSet doesn't inherit from an earlier ConfigSet, such as a
+	// key that a person wrote. They keep it from taking ownership. The list is empty for an owner.
+	foreign []string
+}
+
+// newObserved starts the observation of a ConfigSet. If the ConfigSet has sources (ConfigMaps or Secrets),
+// readSources declares its keys later. A deleted ConfigSet declares none.
+func newObserved(set *v1.ConfigSet) *observed {
+	o := &observed{
+		set:       set,
+		declared:  map[string]store.Operation{},
+		revisions: map[string]uint64{},
+		upToDate:  map[string]bool{},
+	}
+	if set.DeletionTimestamp == nil && !hasSources(set) {
+		o.declare(nil)
+	}
+	return o
+}
+
+// declare records the keys of the spec and of its sources.
+func (o *observed) declare(sources []exchange.ConfigData) {
+	spec := &o.set.Spec
+	inline := exchange.ConfigData{Origin: "the spec", Data: spec.Data, BinaryData: spec.BinaryData}
+	items, err := exchange.MergeConfigData(append([]exchange.ConfigData{inline}, sources...), spec.MediaTypes)
+	if err != nil {
+		o.dataFailure = configsync.Reasonf(v1.ReasonDataInvalid, "%v.", err)
+		return
+	}
+	for _, item := range items {
+		key := spec.Prefix + item.Key
+		o.declared[key] = store.Operation{Op: store.OpPut, Key: key, Value: item.Value, Type: item.Type}
+	}
+}
+
+// addEntry records a stored key without keeping its value.
+func (o *observed) addEntry(e *store.Entry) {
+	o.revisions[e.Key] = e.Revision
+	if want, ok := o.declared[e.Key]; ok {
+		o.upToDate[e.Key] = e.Type == want.Type && bytes.Equal(e.Value, want.Value)
+		return
+	}
+	// A deleted ConfigSet must not delete a key that a waiting ConfigSet will take over.
+	if o.leavesToNextOwner(e) {
+		return
+	}
+	o.undeclared = append(o.undeclared, e.Key)
+	o.undeclaredBytes += len(e.Value)
+	ownsPrefix := o.set.Status.ClusterID == o.clusterID
+	if !ownsPrefix && !o.inherits(e) {
+		o.foreign = append(o.foreign, e.Key)
+	}
+}
+
+// exceedsOneTxn reports whether the prefix has too many keys or bytes to correct in one transaction, so that reading
+// stops.
+func (o *observed) exceedsOneTxn() bool {
+	return len(o.declared)+len(o.undeclared) > maxOperations || o.undeclaredBytes > maxUndeclaredBytes
+}
+
+func (o *observed) declaredBytes() (size int) {
+	for key, put := range o.declared {
+		size += len(key) - len(o.set.Spec.Prefix) + len(put.Value)
+	}
+	return size
+}
+
+// invalidJSON lists the declared keys of type application/json whose UTF-8 text
+// doesn't parse. The store accepts them unless a schema applies.
+func (o *observed) invalidJSON() (keys []string) {
+	for key, put := range o.declared {
+		if put.Type != "application/json" || !utf8.Valid(put.Value) {
+			continue
+		}
+		if !json.Valid(bytes.TrimPrefix(put.Value, []byte("\ufeff"))) {
+			keys = append(keys, key)
+		}
+	}
+	slices.Sort(keys)
+	return keys
+}

@@ -8,13 +8,14 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"slices"
 	"syscall"
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
-// hashIndex is the first log index at which a node keeps its state hash.
+// hashIndex is the first log index at which every release keeps its state hash.
 const hashIndex = 1024
 
 // A storeShape is one way in which a fixture is written.
@@ -47,7 +48,7 @@ func recordStores(t *testing.T) {
 		r := n.record(probes)
 		n.stop(shape.end)
 		unblock()
-		r.Hash = firstHash(t, dir, r.Purged)
+		r.Hash = replayedHash(t, dir, r.Purged)
 		text, err := json.MarshalIndent(r, "", " ")
 		check(t, err)
 		writeFile(t, filepath.Join(dir, "recording.json"), string(text))
@@ -56,9 +57,9 @@ func recordStores(t *testing.T) {
 	}
 }
 
-// firstHash returns the state hash at hashIndex. It asks a node on a copy of the fixture,
+// replayedHash returns the state hash at hashIndex. It asks a node on a copy of the fixture,
 // because a node can't verify its data while its snapshots are blocked.
-func firstHash(t *testing.T, dir, purged string) admin.StateHash {
+func replayedHash(t *testing.T, dir, purged string) admin.StateHash {
 	copied := t.TempDir()
 	check(t, os.CopyFS(copied, os.DirFS(dir)))
 	n := openStore(t, copied)
@@ -66,11 +67,12 @@ func firstHash(t *testing.T, dir, purged string) admin.StateHash {
 	if purged != "" {
 		n.awaitRewrite(purged)
 	}
-	hash := n.verify().StateHashes[0]
-	if hash.Index != hashIndex {
-		t.Fatalf("the first state hash is at index %d, want %d", hash.Index, hashIndex)
+	hashes := n.verify().StateHashes
+	i := slices.IndexFunc(hashes, func(hash admin.StateHash) bool { return hash.Index == hashIndex })
+	if i < 0 {
+		t.Fatalf("got the state hashes %+v, want one at index %d", hashes, hashIndex)
 	}
-	return hash
+	return hashes[i]
 }
 
 // pack writes a directory as a new fixture. It never replaces one.

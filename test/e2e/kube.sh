@@ -107,7 +107,7 @@ prepare_release_rows() {
 	for release in $releases; do
 		version=${release%=*} commit=${release#*=}
 		is_selected "upgrade from $version" || is_selected "paced upgrade from $version" ||
-			is_selected "downgrade to $version" || continue
+			is_selected "go back to $version" || is_selected "downgrade to $version" || continue
 		git cat-file -e "$commit" 2>/dev/null || continue # The row reports that a shallow clone lacks the commit.
 		built=$release_cache/$version-$(go env GOARCH)
 		[ -d "$built" ] || build_release "$version" "$commit" "$built"

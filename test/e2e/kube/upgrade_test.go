@@ -15,22 +15,26 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	releases "github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/e2e/history"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // upgradeRows come first, because they need a Kubernetes without the CRDs. They leave it so.
 var upgradeRows = []row{{
 	name: "upgrade from 0.2.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom020,
-	expected: "No application restarts, also at level 5. Old agents and exports get the next change. A rollout completes. No write fails.",
+	expected: "No application restarts, also at level 5. Old agents and exports get the next change. A rollout completes. No read or write fails.",
 }, {
 	name: "upgrade from 0.3.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom030,
-	expected: "No application restarts, also at level 6. A running rollout completes with old and new agents and an export. No write fails.",
+	expected: "No application restarts, also at level 6. A running rollout completes with old and new agents and an export. No read or write fails.",
 }, {
 	name: "upgrade from 0.4.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom040,
-	expected: "No application restarts, also at level 7. A running rollout completes with old and new agents and an export. No write fails.",
+	expected: "No application restarts, also at level 7. A running rollout completes with old and new agents and an export. No read or write fails.",
 }, {
 	name: "upgrade from 0.5.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom050,
-	expected: "No application restarts. A running rollout completes with old and new agents and an export. No write fails.",
+	expected: "No application restarts, also at level 8. A running rollout completes with old and new agents and an export. No read or write fails.",
+}, {
+	name: "go back to 0.5.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo050,
+	expected: "After an upgrade at level 7, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
@@ -76,7 +80,7 @@ func (s *suite) upgradeFrom020(t *testing.T) {
 	u.change("howdy")
 	w.mark(t, "changed")
 	u.rollOut("ahoy")
-	s.expectNoFailedWrite(t, "upgrade from 0.2.0", w.stop(t))
+	s.expectNoFailedRequest(t, "upgrade from 0.2.0", w.stop(t))
 }
 
 func (s *suite) upgradeFrom030(t *testing.T) {
@@ -89,6 +93,49 @@ func (s *suite) upgradeFrom040(t *testing.T) {
 
 func (s *suite) upgradeFrom050(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V050)
+}
+
+// goBackTo050 follows the changelog's way back, for an installation that uses no new field.
+func (s *suite) goBackTo050(t *testing.T) {
+	u := s.installRelease(t, releases.V050)
+	u.upgradeChart()
+	u.change("howdy") // The old operator will find a status and annotations that the new one wrote.
+	before := u.applications()
+	w := u.startWriter(t, "while-going-back", "", "--attempts=2")
+	w.mark(t, "asked")
+
+	began := time.Now()
+	oldImage := "conclave:" + u.from.Version
+	u.helm("rollback", release, "1")
+	u.awaitImage(sampleCluster, oldImage, v1.ReasonAllGood)
+	s.recordReadyTime("helm rollback -> AllGood with the old version", began)
+	w.mark(t, "rolled back")
+	w.awaitWrites(t, enoughWrites)
+	u.expectMembers(u.connect(), oldImage)
+	u.expectUndisturbed("the rollback", before)
+	u.change("ahoy")
+	s.expectNoFailedRequest(t, "go back to "+u.from.Version, w.stop(t))
+}
+
+// expectNoFailedRequest checks the writes and the reads after the mark "asked".
+func (s *suite) expectNoFailedRequest(t *testing.T, what string, h *history.History) {
+	t.Helper()
+	s.expectNoFailedWrite(t, what, h)
+	asked := h.At("asked")
+	reads := 0
+	for _, operation := range h.Operations {
+		if operation.Kind != history.Get || operation.End < asked || operation.Start > h.At("stopped") {
+			continue
+		}
+		reads++
+		if operation.Outcome != history.Done {
+			t.Errorf("%s: got the failed read %v, want none", what, operation)
+		}
+	}
+	if reads == 0 {
+		t.Errorf("%s: the history has no reads", what)
+	}
+	s.recordMeasurement("  reads meanwhile", reads)
 }
 
 // upgradeDuringRollout upgrades during a step that selects three of four readers, so agents of both
@@ -126,7 +173,7 @@ func (s *suite) upgradeDuringRollout(t *testing.T, from releases.Release) {
 		t.Errorf("the channel's export left its Deployment at generation %s, want one restart", got)
 	}
 	u.expectOneStartPerGreeting()
-	s.expectNoFailedWrite(t, "upgrade from "+from.Version, w.stop(t))
+	s.expectNoFailedRequest(t, "upgrade from "+from.Version, w.stop(t))
 }
 
 // installRelease starts a release with its applications, and delivers one change.

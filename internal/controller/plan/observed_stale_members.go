@@ -23,12 +23,22 @@ func (o *Observed) isStale(name string) bool {
 
 // isForked reports whether a member says that it is forked or, if it doesn't respond, last said so.
 func (o *Observed) isForked(name, memberID string) bool {
-	if status := o.Reports[name].Status; status != nil {
-		return status.MemberID == memberID && status.Forked
+	if status := o.Reports[name].Status; status != nil && status.MemberID == memberID {
+		return status.Forked
+	}
+	if o.podResponds(name) {
+		return false // The pod runs another member, so this member's volume is gone.
 	}
 	return slices.ContainsFunc(o.Cluster.Status.Members, func(member v1.MemberStatus) bool {
 		return member.MemberID == memberID && member.Forked
 	})
+}
+
+// podResponds reports whether the named pod's own node sent a status. A status with another name or cluster ID
+// comes from a pod that has taken over the address.
+func (o *Observed) podResponds(name string) bool {
+	status := o.Reports[name].Status
+	return status != nil && status.Name == name && status.ClusterID == o.Cluster.Status.ClusterID
 }
 
 // staleCommittingVoters returns the names of the voters that are stale but still help to commit: the leader
@@ -80,7 +90,7 @@ func withForkAdvice(o *Observed, name string, problem explanation) explanation {
 	wasForked := slices.ContainsFunc(o.Cluster.Status.Members, func(member v1.MemberStatus) bool {
 		return member.Name == name && member.Forked
 	})
-	if !wasForked || o.Reports[name].Status != nil {
+	if !wasForked || o.podResponds(name) {
 		return problem
 	}
 	advice := explainf(v1.ReasonMemberForked, "%s last had another history than the leader, and doesn't respond. "+

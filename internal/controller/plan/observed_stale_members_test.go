@@ -199,3 +199,24 @@ func TestDeadForkedMemberIsKeptUntilItsClaimIsDeleted(t *testing.T) {
 	}
 	w.expectCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 }
+
+func TestForkedMemberIsKeptAfterReplyFromWrongPod(t *testing.T) {
+	for name, reply := range map[string]admin.Status{
+		"another name":    {Name: "cfg-1", ClusterID: fixture.ClusterID, MemberID: "other"},
+		"another cluster": {Name: "cfg-2", ClusterID: "ffff", MemberID: "other"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := settledWorld(t, 3)
+			w.Reports["cfg-2"].Status.Forked = true
+			w.run()
+			w.unready("cfg-2")
+			w.Reports["cfg-2"] = Report{Status: &reply}
+			w.run()
+			w.expectReadyMessage("delete its claim and pod")
+
+			w.silence("cfg-2", time.Hour.Milliseconds())
+			w.run()
+			w.expectSteps()
+		})
+	}
+}

@@ -278,8 +278,8 @@ func (t *Table) Forget(now time.Time) {
 	for name, ns := range t.namespaces {
 		gone := t.dropOldestRows(name, func(r *row) bool { return r.seen <= oldest })
 		// A namespace that lost reports counts as incomplete for RefillTime. Its entry, which noted the loss, is
-		// gone, so note the loss for the whole table.
-		if gone && now.Sub(ns.lostAt) < RefillTime {
+		// gone, so note the loss for the whole table, unless the table has a newer gap.
+		if gone && now.Sub(ns.lostAt) < RefillTime && ns.lostAt.After(t.since) {
 			t.MarkIncomplete(gapCauseMemory, ns.lostAt)
 		}
 	}

@@ -310,3 +310,22 @@ func TestARescuedReaderWorksOnceItsCandidateIsStable(t *testing.T) {
 		}
 	}
 }
+
+func TestForgetKeepsNewestGap(t *testing.T) {
+	now := tableStart.Add(readertable.ForgetAfter)
+	older := now.Add(-2 * time.Second)
+	newer := now.Add(-time.Second)
+	for name, c := range map[string]struct{ namespaceGap, tableGap time.Time }{
+		"the table's gap is newer":     {older, newer},
+		"the namespace's gap is newer": {newer, older},
+	} {
+		table := readertable.NewTable(1<<20, tableStart)
+		addReports(table, 0, verdictOf("pay", "a", readertable.Accepted))
+		table.Add(&readertable.Batch{Lost: []string{"pay"}}, c.namespaceGap)
+		table.MarkIncomplete("a member is silent", c.tableGap)
+		table.Forget(now)
+		if got := table.Channel("pay", "live").Since; !got.Equal(newer) {
+			t.Errorf("%s: got a gap at %v, want %v", name, got, newer)
+		}
+	}
+}

@@ -31,6 +31,7 @@ func (d *decider) cutFor(percent int) uint64 {
 // readersForPercentage returns the readers to which a step's percentage applies: a count of those that are selected
 // regardless of the cut, and the sorted hashes of the others.
 func (d *decider) readersForPercentage() (hashes []uint64, selectedByName int) {
+	named := map[uint64]bool{}
 	for i := range d.readers {
 		r := &d.readers[i]
 		// A reader that fails on the stable release gets the candidate by a separate rule (rescue.go).
@@ -39,12 +40,12 @@ func (d *decider) readersForPercentage() (hashes []uint64, selectedByName int) {
 		case !r.isReporting(), !r.allowsTrial(), leftToRescue:
 			continue
 		case r.selected && r.hash >= d.rollout.Cut:
-			selectedByName++ // The cut excludes the reader, but it is selected anyway, as a canary is.
+			named[r.hash] = true // The cut excludes the reader, but it is selected anyway, as a canary is.
 		default:
 			hashes = append(hashes, r.hash)
 		}
 	}
 	slices.Sort(hashes)
 	// A program with two requests has two rows with one hash, and counts once.
-	return slices.Compact(hashes), selectedByName
+	return slices.Compact(hashes), len(named)
 }

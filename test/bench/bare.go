@@ -20,11 +20,12 @@ func bareCommand() *cobra.Command {
 			if err := json.Unmarshal([]byte(args[1]), &header); err != nil {
 				return err
 			}
-			// Timeouts would add to the baseline's cost.
-			server := &http.Server{Addr: args[0], Handler: http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			notModified := func(w http.ResponseWriter, _ *http.Request) {
 				maps.Copy(w.Header(), header)
 				w.WriteHeader(http.StatusNotModified)
-			})}
+			}
+			// Timeouts would add to the baseline's cost.
+			server := &http.Server{Addr: args[0], Handler: http.HandlerFunc(notModified)}
 			context.AfterFunc(c.Context(), func() { _ = server.Close() })
 			return server.ListenAndServe()
 		},
@@ -34,8 +35,10 @@ func bareCommand() *cobra.Command {
 // replaceWithBare kills the members, and starts the server of bareCommand at each one's address. That server
 // repeats the headers of a member's 304 for the document.
 func (d *conclaveCluster) replaceWithBare(ctx context.Context, c *httpClient, doc document) error {
-	ask := func(ctx context.Context) error { return documentLoad{conditional: true}.read(doc)(ctx, c, nil) }
-	if err := ask(ctx); err != nil {
+	read := documentLoad{conditional: true}.read(doc)
+	expect304 := func(ctx context.Context) error { return read(ctx, c, nil) }
+	// This request leaves the member's headers in c.header.
+	if err := expect304(ctx); err != nil {
 		return err
 	}
 	c.header.Del("Date") // net/http adds it
@@ -49,10 +52,11 @@ func (d *conclaveCluster) replaceWithBare(ctx context.Context, c *httpClient, do
 	}
 	d.kill()
 	for i, s := range d.servers {
-		s.path, s.args = program, []string{"bare", d.http[i], string(header)}
+		s.path = program
+		s.args = []string{"bare", d.http[i], string(header)}
 	}
 	if err := d.start(); err != nil {
 		return err
 	}
-	return await(ctx, opTimeout, "the bare server", ask)
+	return await(ctx, opTimeout, "the bare server", expect304)
 }

@@ -52,24 +52,30 @@ func barePollsCommand() *cobra.Command {
 				go b.accept(secure)
 			}
 			plain, err := net.Listen("tcp", args[0])
-			if err == nil {
-				go b.accept(plain)
-				<-c.Context().Done()
+			if err != nil {
+				return err
 			}
-			return err
+			go b.accept(plain)
+			<-c.Context().Done()
+			return nil
 		},
 	}
 }
 
 func (b *barePolls) accept(l net.Listener) {
-	for conn, err := l.Accept(); err == nil; conn, err = l.Accept() {
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			return
+		}
 		go b.serve(conn)
 	}
 }
 
 func (b *barePolls) serve(conn net.Conn) {
 	defer conn.Close()
-	for in := bufio.NewReader(conn); ; {
+	in := bufio.NewReader(conn)
+	for {
 		r, err := http.ReadRequest(in)
 		if err != nil {
 			return
@@ -133,8 +139,9 @@ func (r *fleetRun) replaceWithBare(ctx context.Context) (err error) {
 	d.kill()
 	r.writer.close()
 	s := d.servers[0]
+	s.args = []string{"bare-polls", d.http[0]}
 	// A cluster has credentials only if it serves HTTPS.
-	if s.args = []string{"bare-polls", d.http[0]}; d.credentials != nil {
+	if d.credentials != nil {
 		s.args = append(s.args, d.https[0], d.dir+"/tls.crt", d.dir+"/tls.key")
 	}
 	if s.path, err = os.Executable(); err != nil {
@@ -143,7 +150,8 @@ func (r *fleetRun) replaceWithBare(ctx context.Context) (err error) {
 	if err := d.start(); err != nil {
 		return err
 	}
-	r.cluster, r.asValue = d, true
+	r.cluster = d
+	r.options.asValue = true
 	return await(ctx, opTimeout, "the bare server", func(ctx context.Context) (err error) {
 		r.doc, err = r.writer.putDocument(ctx, r.doc.body)
 		return err

@@ -58,9 +58,12 @@ var benchmarks = []benchmark{
 		targets:        minThroughputRatio(4),
 	},
 	{
-		id: "R4", title: "last of 5,000 waiting readers", fixedWork: true,
-		run:      fleet{readers: 5000, keys: 2000, gzip: true}.run,
-		baseline: fleet{readers: 5000, keys: 2000, gzip: true, asValue: true}.run, baselineName: oneValueLabel,
+		id:           "R4",
+		title:        "last of 5,000 waiting readers",
+		fixedWork:    true,
+		run:          fleet{readers: 5000, keys: 2000, gzip: true}.run,
+		baseline:     fleet{readers: 5000, keys: 2000, gzip: true, asValue: true}.run,
+		baselineName: oneValueLabel,
 		targets: []target{
 			{metric: lastReaderTime, bound: 1.5},
 			{title: "renders per node and change", metric: renders, bound: 1},
@@ -68,7 +71,10 @@ var benchmarks = []benchmark{
 		},
 	},
 	{
-		id: "R5", title: "reply size with gzip", run: documentLoad{keys: 2000, gzip: true}.run, noBaseline: true,
+		id:         "R5",
+		title:      "reply size with gzip",
+		run:        documentLoad{keys: 2000, gzip: true}.run,
+		noBaseline: true,
 		targets: []target{
 			// The reply must be no larger than it is without gzip.
 			{metric: replySize, bound: 1},
@@ -80,21 +86,32 @@ var benchmarks = []benchmark{
 	readerMemoryBenchmark("memory per watch, 5,000 over TLS", fleetOf(5000).watch),
 	readerMemoryBenchmark("memory per watch, 15,000 over TLS", fleetOf(15_000).watch),
 	{
-		id: "F2", title: "readers on a full member of 512 MiB", fixedWork: true, noBaseline: true,
-		run:     fleet{readers: 13_000, keys: fleetKeys, fullStore: true}.run,
-		cluster: clusterConfig{members: 1, secure: true, memoryLimit: "512MiB"},
-		targets: []target{{metric: acceptedReaders, bound: 12_000}},
+		id:         "F2",
+		title:      "readers on a full member of 512 MiB",
+		fixedWork:  true,
+		noBaseline: true,
+		run:        fleet{readers: 13_000, keys: fleetKeys, fullStore: true}.run,
+		cluster:    clusterConfig{members: 1, secure: true, memoryLimit: "512MiB"},
+		targets:    []target{{metric: acceptedReaders, bound: 12_000}},
 	},
 	bareServerBenchmark("last of 5,000 readers of 200 keys", false /* secure */),
 	bareServerBenchmark("last of 5,000 readers over TLS", true /* secure */),
 	{
-		id: "F3-consul", title: "last of 5,000 readers over TLS", run: fleetOf(5000).run,
-		fixedWork: true, againstConsul: true,
-		cluster: clusterConfig{members: 1, secure: true}, targets: []target{{metric: lastReaderTime}},
+		id:            "F3-consul",
+		title:         "last of 5,000 readers over TLS",
+		run:           fleetOf(5000).run,
+		fixedWork:     true,
+		againstConsul: true,
+		cluster:       clusterConfig{members: 1, secure: true},
+		targets:       []target{{metric: lastReaderTime}},
 	},
 	{
-		id: "F4", title: "10,000 TLS readers return after a kill", fixedWork: true, cluster: clusterConfig{secure: true},
-		run: reconnect{fleet: fleetOf(10_000)}.run, baseline: reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run,
+		id:           "F4",
+		title:        "10,000 TLS readers return after a kill",
+		fixedWork:    true,
+		cluster:      clusterConfig{secure: true},
+		run:          reconnect{fleet: fleetOf(10_000)}.run,
+		baseline:     reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run,
 		baselineName: "handshakes",
 		targets: []target{
 			{metric: lastReaderTime, bound: 2},
@@ -102,10 +119,13 @@ var benchmarks = []benchmark{
 		},
 	},
 	{
-		id: "F5", title: "CPU for a 304", cluster: clusterConfig{members: 1},
-		run:      documentLoad{keys: 2000, conditional: true}.run,
-		baseline: documentLoad{keys: 2000, conditional: true, bare: true}.run, baselineName: "bare net/http",
-		targets: []target{{metric: cpuPerRead, bound: 1.25}},
+		id:           "F5",
+		title:        "CPU for a 304",
+		cluster:      clusterConfig{members: 1},
+		run:          documentLoad{keys: 2000, conditional: true}.run,
+		baseline:     documentLoad{keys: 2000, conditional: true, bare: true}.run,
+		baselineName: "bare net/http",
+		targets:      []target{{metric: cpuPerRead, bound: 1.25}},
 	},
 	{
 		id:      "H1",
@@ -114,11 +134,17 @@ var benchmarks = []benchmark{
 		targets: []target{{metric: throughput}},
 	},
 	{
-		id: "H1-consul", title: "plain HTTP get at one member, 64 connections", run: plainReads, againstConsul: true,
-		cluster: clusterConfig{members: 1}, targets: []target{{metric: throughput}},
+		id:            "H1-consul",
+		title:         "plain HTTP get at one member, 64 connections",
+		run:           plainReads,
+		againstConsul: true,
+		cluster:       clusterConfig{members: 1},
+		targets:       []target{{metric: throughput}},
 	},
 	{
-		id: "I1", title: "CPU of an idle member", run: idle,
+		id:      "I1",
+		title:   "CPU of an idle member",
+		run:     idle,
 		cluster: clusterConfig{memoryLimit: "512MiB", podTiming: true},
 		targets: []target{{metric: idleCPU, bound: 1}},
 	},
@@ -138,8 +164,11 @@ var benchmarks = []benchmark{
 		targets: minThroughputRatio(1.1),
 	},
 	{
-		id: "W2", title: "put 256 B, 256 clients", run: workload{clients: 256, size: 256, do: put}.run,
-		workersPerConn: sharedWorkers, long: true,
+		id:             "W2",
+		title:          "put 256 B, 256 clients",
+		run:            workload{clients: 256, size: 256, do: put}.run,
+		workersPerConn: sharedWorkers,
+		long:           true,
 		targets: append(minThroughputRatio(1.1), target{
 			id:     "M1",
 			title:  "resident memory under W2",
@@ -148,8 +177,11 @@ var benchmarks = []benchmark{
 		}),
 	},
 	{
-		id: "M2", title: "memory of 50 files with 100 versions each", fixedWork: true, long: true,
-		run: edits{files: 50, size: 50_000, versions: 100}.run,
+		id:        "M2",
+		title:     "memory of 50 files with 100 versions each",
+		fixedWork: true,
+		long:      true,
+		run:       edits{files: 50, size: 50_000, versions: 100}.run,
 		targets: []target{
 			{metric: memory, bound: 0.2},
 			{title: "the same after a restart", metric: memoryAfterRestart, bound: 0.2},
@@ -160,18 +192,25 @@ var benchmarks = []benchmark{
 	largeValueBenchmark("W3", "put 64 KiB of YAML, 64 clients", yamlCorpus, 1.5 /* minRatio */),
 	largeValueBenchmark("W3-random", "put 64 KiB of random bytes, 64 clients", randomCorpus, 0.9 /* minRatio */),
 	{
-		id: "W4", title: "linearizable get, 256 clients", workersPerConn: sharedWorkers,
-		run:     workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
-		targets: minThroughputRatio(1.1),
+		id:             "W4",
+		title:          "linearizable get, 256 clients",
+		workersPerConn: sharedWorkers,
+		run:            workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
+		targets:        minThroughputRatio(1.1),
 	},
 	{
-		id: "W5", title: "local get, 256 clients", workersPerConn: sharedWorkers,
-		run:     workload{clients: 256, size: 256, do: get(false /* linearizable */)}.run,
-		targets: minThroughputRatio(1.1),
+		id:             "W5",
+		title:          "local get, 256 clients",
+		workersPerConn: sharedWorkers,
+		run:            workload{clients: 256, size: 256, do: get(false /* linearizable */)}.run,
+		targets:        minThroughputRatio(1.1),
 	},
 	{
-		id: "W7", title: "delivery p99, 5,000 watchers", workersPerConn: sharedWatchers,
-		run: watchLoad{watchers: 5000, rate: 10, size: 1 << 10}.run, targets: []target{{metric: p99, bound: 0.32}},
+		id:             "W7",
+		title:          "delivery p99, 5,000 watchers",
+		workersPerConn: sharedWatchers,
+		run:            watchLoad{watchers: 5000, rate: 10, size: 1 << 10}.run,
+		targets:        []target{{metric: p99, bound: 0.32}},
 	},
 }
 
@@ -203,9 +242,13 @@ func fleetOf(readers int) fleet { return fleet{readers: readers, keys: fleetKeys
 // readerMemoryBenchmark returns a benchmark of the memory that each waiting reader costs the server.
 func readerMemoryBenchmark(title string, run workloadFunc) benchmark {
 	return benchmark{
-		id: "F1", title: title, run: run, fixedWork: true, noBaseline: true,
-		cluster: clusterConfig{members: 1, secure: true},
-		targets: []target{{metric: kibPerReader, bound: 21}},
+		id:         "F1",
+		title:      title,
+		run:        run,
+		fixedWork:  true,
+		noBaseline: true,
+		cluster:    clusterConfig{members: 1, secure: true},
+		targets:    []target{{metric: kibPerReader, bound: 21}},
 	}
 }
 
@@ -213,10 +256,14 @@ func readerMemoryBenchmark(title string, run workloadFunc) benchmark {
 // secure is set, the readers use TLS.
 func bareServerBenchmark(title string, secure bool) benchmark {
 	return benchmark{
-		id: "F3", title: title, run: fleetOf(5000).run, fixedWork: true,
-		cluster:  clusterConfig{members: 1, secure: secure},
-		baseline: fleet{readers: 5000, keys: fleetKeys, bare: true}.run, baselineName: "bare server",
-		targets: []target{{metric: lastReaderTime, bound: 2}},
+		id:           "F3",
+		title:        title,
+		run:          fleetOf(5000).run,
+		fixedWork:    true,
+		cluster:      clusterConfig{members: 1, secure: secure},
+		baseline:     fleet{readers: 5000, keys: fleetKeys, bare: true}.run,
+		baselineName: "bare server",
+		targets:      []target{{metric: lastReaderTime, bound: 2}},
 	}
 }
 
@@ -225,32 +272,36 @@ func bareServerBenchmark(title string, secure bool) benchmark {
 // cluster gets the same quota as etcd.
 func largeValueBenchmark(id, title string, corpus func() []byte, minRatio float64) benchmark {
 	return benchmark{
-		id: id, title: title, workersPerConn: sharedWorkers, long: true, cluster: clusterConfig{quota: largeQuota},
-		run: workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run, targets: minThroughputRatio(minRatio),
+		id:             id,
+		title:          title,
+		workersPerConn: sharedWorkers,
+		long:           true,
+		cluster:        clusterConfig{quota: largeQuota},
+		run:            workload{clients: 64, size: 64 << 10, do: putExcerpts(corpus)}.run,
+		targets:        minThroughputRatio(minRatio),
 	}
 }
 
 // contenders returns the systems to measure, each with its workload. Conclave comes first, then its baselines.
 func (b benchmark) contenders(conclaveSystem conclave, etcdSystem etcd, consulProgram string) []contender {
 	conclaveSystem.clusterConfig = b.cluster
-	all := []contender{{conclaveSystem, b.run}}
+	all := []contender{{system: conclaveSystem, work: b.run}}
 	if b.noBaseline {
 		return all
 	}
 	if b.againstConsul {
-		return append(all, contender{
-			consul{program: consulProgram, dataDir: conclaveSystem.dataDir, secure: b.cluster.secure},
-			b.run,
-		})
+		consulSystem := consul{program: consulProgram, dataDir: conclaveSystem.dataDir, secure: b.cluster.secure}
+		return append(all, contender{system: consulSystem, work: b.run})
 	}
 	if b.baseline != nil {
 		conclaveSystem.label = b.baselineName
-		return append(all, contender{conclaveSystem, b.baseline})
+		return append(all, contender{system: conclaveSystem, work: b.baseline})
 	}
-	all = append(all, contender{etcdSystem, b.run})
+	all = append(all, contender{system: etcdSystem, work: b.run})
 	if b.workersPerConn > 0 {
-		etcdSystem.label, etcdSystem.workersPerConn = "etcd shared", b.workersPerConn
-		all = append(all, contender{etcdSystem, b.run})
+		etcdSystem.label = "etcd shared"
+		etcdSystem.workersPerConn = b.workersPerConn
+		all = append(all, contender{system: etcdSystem, work: b.run})
 	}
 	return all
 }
@@ -258,7 +309,8 @@ func (b benchmark) contenders(conclaveSystem conclave, etcdSystem etcd, consulPr
 // scaleDurations returns p with its warm-up and duration cut to three fifths, unless the benchmark is long.
 func (b benchmark) scaleDurations(p plan) plan {
 	if !b.long {
-		p.warmUp, p.duration = p.warmUp*3/5, p.duration*3/5
+		p.warmUp = p.warmUp * 3 / 5
+		p.duration = p.duration * 3 / 5
 	}
 	return p
 }

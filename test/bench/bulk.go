@@ -22,7 +22,9 @@ func importKeys(ctx context.Context, d deployment, p plan) (measurement, error) 
 	}
 	return timeBulk(ctx, d, func(c *httpClient) ([]pair, error) {
 		cmd := exec.CommandContext(ctx, p.cli, "import", namespace, "-", "--endpoint", c.base)
-		cmd.Stdin, cmd.Stderr, cmd.Env = &source, &problems, []string{} // without the user's CONCLAVE_ variables
+		cmd.Stdin = &source
+		cmd.Stderr = &problems
+		cmd.Env = []string{} // without the user's CONCLAVE_ variables
 		if err := cmd.Run(); err != nil {
 			return nil, fmt.Errorf("%s import: %w: %s", p.cli, err, &problems)
 		}
@@ -66,7 +68,8 @@ func timeBulk(ctx context.Context, d deployment, write func(*httpClient) ([]pair
 	if err != nil {
 		return m, err
 	}
-	m.Operations, m.Took = int64(len(written)), time.Since(began)
+	m.Operations = int64(len(written))
+	m.Took = time.Since(began)
 	after, err := d.processes().cpu()
 	if err != nil {
 		return m, err

@@ -58,16 +58,18 @@ func (o compareOptions) run(ctx context.Context, programs []string) error {
 		log:      os.Stderr,
 	}
 	selected, err := selectBenchmarks(o.only)
+	if err != nil {
+		return err
+	}
 	for _, bench := range selected {
 		var builds []contender
 		for _, program := range programs {
-			builds = append(builds, contender{
-				conclave{program: program, dataDir: o.dir, label: program, clusterConfig: bench.cluster},
-				bench.run,
-			})
+			build := conclave{program: program, dataDir: o.dir, label: program, clusterConfig: bench.cluster}
+			builds = append(builds, contender{system: build, work: bench.run})
 		}
 		r, failure := p.measure(ctx, bench, builds)
-		if err = errors.Join(err, failure); ctx.Err() != nil {
+		err = errors.Join(err, failure)
+		if ctx.Err() != nil {
 			break
 		}
 		if failure == nil {

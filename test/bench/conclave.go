@@ -52,6 +52,8 @@ func (s conclave) version() string {
 // conclaveCluster is a running Conclave cluster.
 type conclaveCluster struct {
 	*cluster
+	// peer holds the address of each member's peer port.
+	peer []string
 	// ops holds the address of each member's operations port.
 	ops []string
 }
@@ -77,45 +79,72 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 			return nil, err
 		}
 	}
-	var peer, peers []string
+	if err := d.takeAddresses(members); err != nil {
+		return nil, err
+	}
 	for i := range members {
-		var addresses [3]string
-		for at := range addresses {
-			if addresses[at], err = takePort(); err != nil {
-				return nil, err
-			}
-		}
-		d.http, peer, d.ops = append(d.http, addresses[0]), append(peer, addresses[1]), append(d.ops, addresses[2])
-		peers = append(peers, memberName(i)+"="+peer[i])
+		c.add(memberName(i), s.program, s.memberArgs(d, i, token)...)
 	}
-	for i := range d.http {
-		name := memberName(i)
-		args := []string{
-			"--name", name, "--data-dir", c.dir + "/" + name, "--initial-peers", strings.Join(peers, ","),
-			"--http", d.http[i], "--peer", peer[i], "--ops", d.ops[i], "--admin-token-file", token, "--log-level", "warn",
-		}
-		if s.secure {
-			args = append(args, "--https", c.https[i], "--client-tls", c.dir, "--identity-file", c.dir+"/identity.json")
-		}
-		if s.memoryLimit != "" {
-			args = append(args, "--memory-limit", s.memoryLimit)
-		}
-		if s.podTiming {
-			args = append(args, "--election-timeout-min", "500ms",
-				"--election-timeout-max", "1s", "--heartbeat-interval", "100ms")
-		}
-		c.add(name, s.program, append(args, s.flags...)...)
-	}
+
 	if err := c.start(); err != nil {
 		return d, err
 	}
-	if err = d.await(ctx); err == nil && s.secure {
-		err = d.enforceAccess(ctx)
-	}
-	if err != nil || s.quota == 0 {
+	if err := d.await(ctx); err != nil {
 		return d, err
 	}
-	return d, d.raiseQuota(ctx, s.quota)
+	if s.secure {
+		if err := d.enforceAccess(ctx); err != nil {
+			return d, err
+		}
+	}
+	if s.quota != 0 {
+		return d, d.raiseQuota(ctx, s.quota)
+	}
+	return d, nil
+}
+
+// takeAddresses gives each member a client address, a peer address and an operations address.
+func (d *conclaveCluster) takeAddresses(members int) error {
+	for range members {
+		for _, addresses := range []*[]string{&d.http, &d.peer, &d.ops} {
+			address, err := takePort()
+			if err != nil {
+				return err
+			}
+			*addresses = append(*addresses, address)
+		}
+	}
+	return nil
+}
+
+// memberArgs returns the flags of one member's node.
+func (s conclave) memberArgs(d *conclaveCluster, member int, tokenFile string) []string {
+	var peers []string
+	for i, address := range d.peer {
+		peers = append(peers, memberName(i)+"="+address)
+	}
+	name := memberName(member)
+	args := []string{
+		"--name", name,
+		"--data-dir", d.dir + "/" + name,
+		"--initial-peers", strings.Join(peers, ","),
+		"--http", d.http[member],
+		"--peer", d.peer[member],
+		"--ops", d.ops[member],
+		"--admin-token-file", tokenFile,
+		"--log-level", "warn",
+	}
+	if s.secure {
+		args = append(args, "--https", d.https[member], "--client-tls", d.dir, "--identity-file", d.dir+"/identity.json")
+	}
+	if s.memoryLimit != "" {
+		args = append(args, "--memory-limit", s.memoryLimit)
+	}
+	if s.podTiming {
+		args = append(args, "--election-timeout-min", "500ms",
+			"--election-timeout-max", "1s", "--heartbeat-interval", "100ms")
+	}
+	return append(args, s.flags...)
 }
 
 // memberName returns the name of member i: a, b, c and so on.
@@ -126,11 +155,10 @@ func (d *conclaveCluster) processes() *cluster { return d.cluster }
 // startTimeout limits a member's start, including the time to load a large store.
 const startTimeout = 5 * time.Minute
 
-// await waits until every running member (one whose cmd is set) serves a linearizable read. The key needn't
-// exist.
+// await waits until every running member serves a linearizable read. The key needn't exist.
 func (d *conclaveCluster) await(ctx context.Context) error {
 	for i, s := range d.servers {
-		if s.cmd == nil {
+		if !s.running() {
 			continue
 		}
 		c, err := d.connect(i)
@@ -152,7 +180,7 @@ func (d *conclaveCluster) await(ctx context.Context) error {
 // leader returns the index of a running member that any member names as the leader.
 func (d *conclaveCluster) leader(ctx context.Context) (int, error) {
 	for i, s := range d.servers {
-		if s.cmd == nil {
+		if !s.running() {
 			continue
 		}
 		status, err := d.status(ctx, i)
@@ -160,7 +188,7 @@ func (d *conclaveCluster) leader(ctx context.Context) (int, error) {
 			continue // Try the next member.
 		}
 		for j, other := range d.servers {
-			if other.name == status.Leader && other.cmd != nil {
+			if other.name == status.Leader && other.running() {
 				return j, nil
 			}
 		}

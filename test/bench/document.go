@@ -13,7 +13,8 @@ import (
 const (
 	documentClients = 64
 	// With documentLoad.busy, busyWriters clients together make busyRate puts a second.
-	busyWriters, busyRate = 16, 200
+	busyWriters = 16
+	busyRate    = 200
 
 	renderPath = "/v1/render/" + namespace + "?prefix=" + samplePrefix
 	valuePath  = "/v1/kv/" + namespace + "/document"
@@ -32,7 +33,8 @@ func (c *httpClient) render(ctx context.Context, want []pair) (doc document, err
 	if doc.etag, err = c.do(ctx, http.MethodGet, c.base+renderPath, "", nil, ""); err != nil {
 		return doc, err
 	}
-	doc.path, doc.body = renderPath, bytes.Clone(c.body.Bytes())
+	doc.path = renderPath
+	doc.body = bytes.Clone(c.body.Bytes())
 	doc.plainBytes, err = checkDocument(doc.body, c.gzip, want)
 	return doc, err
 }
@@ -62,7 +64,7 @@ type documentLoad struct {
 
 // run stores the keys, and measures how fast clients, spread over all members, read them.
 func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	clients, err := connectAll(d, documentClients, -1 /* all members */)
+	clients, err := connectAll(d, documentClients, allMembers)
 	if err != nil {
 		return m, err
 	}
@@ -72,23 +74,16 @@ func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurem
 		return m, err
 	}
 	readers := load{clients: clients, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}
-	ours, ok := d.(*conclaveCluster)
-	// etcd renders no documents. Its counterpart is a range read.
-	if !ok {
+	ours, isConclave := d.(*conclaveCluster)
+	if !isConclave {
+		// etcd renders no documents. Its counterpart is a range read.
 		readers.do = func(ctx context.Context, c client, _ *rand.Rand) error { return c.(*etcdClient).readRange(ctx, pairs) }
 		return readers.run(ctx, d)
 	}
 	for _, c := range clients {
 		c.(*httpClient).gzip = l.gzip
 	}
-	first := clients[0].(*httpClient)
-	doc, err := first.render(ctx, pairs)
-	if err == nil && l.asValue {
-		doc, err = first.putDocument(ctx, doc.body)
-	}
-	if err == nil && l.bare {
-		err = ours.replaceWithBare(ctx, first, doc)
-	}
+	doc, err := l.prepareDocument(ctx, ours, clients[0].(*httpClient), pairs)
 	if err != nil {
 		return m, err
 	}
@@ -96,36 +91,68 @@ func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurem
 	if l.busy {
 		return runWithWrites(ctx, d, readers)
 	}
-	if m, err = readers.run(ctx, d); err != nil || l.bare {
+	m, err = readers.run(ctx, d)
+	if err != nil {
 		return m, err
 	}
-	m.SentBytes, m.PlainBytes = len(doc.body), doc.plainBytes
+	if l.bare {
+		return m, nil // The bare server has no metrics.
+	}
+	m.SentBytes = len(doc.body)
+	m.PlainBytes = doc.plainBytes
 	after, err := ours.scrape(ctx)
 	// With nil for the earlier metrics, this counts all compressions since each member started.
 	m.Compressions = after.maxIncrease(compressionsMetric, nil)
 	return m, err
 }
 
+// prepareDocument returns the document that the readers must get. For a baseline, it also sets up the single key
+// or the bare server that they read instead.
+func (l documentLoad) prepareDocument(
+	ctx context.Context, d *conclaveCluster, c *httpClient, pairs []pair,
+) (document, error) {
+	doc, err := c.render(ctx, pairs)
+	if err != nil {
+		return doc, err
+	}
+	if l.asValue {
+		doc, err = c.putDocument(ctx, doc.body)
+		if err != nil {
+			return doc, err
+		}
+	}
+	if l.bare {
+		return doc, d.replaceWithBare(ctx, c, doc)
+	}
+	return doc, nil
+}
+
 // read returns an operation that fetches the document and compares every byte.
 func (l documentLoad) read(doc document) operation {
-	etag, want := "", doc.body
+	etag := ""
+	want := doc.body
 	if l.conditional {
-		etag, want = doc.etag, nil
+		etag = doc.etag
+		want = nil
 	}
 	return func(ctx context.Context, reader client, _ *rand.Rand) error {
 		c := reader.(*httpClient)
 		_, err := c.do(ctx, http.MethodGet, c.base+doc.path, "", nil, etag)
-		// The status must be 304 if and only if the request was conditional.
-		if err == nil && (!bytes.Equal(c.body.Bytes(), want) || l.conditional != (c.status == http.StatusNotModified)) {
-			err = fmt.Errorf("GET %s: wrong reply %d %.80q", doc.path, c.status, c.body.Bytes())
+		if err != nil {
+			return err
 		}
-		return err
+		// The status must be 304 if and only if the request was conditional.
+		notModified := c.status == http.StatusNotModified
+		if !bytes.Equal(c.body.Bytes(), want) || notModified != l.conditional {
+			return fmt.Errorf("GET %s: wrong reply %d %.80q", doc.path, c.status, c.body.Bytes())
+		}
+		return nil
 	}
 }
 
 // runWithWrites runs a read load while other clients write. Failed writes count as failures too.
 func runWithWrites(ctx context.Context, d deployment, readers load) (measurement, error) {
-	clients, err := connectAll(d, busyWriters, -1 /* all members */)
+	clients, err := connectAll(d, busyWriters, allMembers)
 	if err != nil {
 		return measurement{}, err
 	}
@@ -145,6 +172,7 @@ func runWithWrites(ctx context.Context, d deployment, readers load) (measurement
 	writing.Go(func() { written, errWrite = writers.run(ctx, d) })
 	m, err := readers.run(ctx, d)
 	writing.Wait()
-	m.Failed, m.failure = m.Failed+written.Failed, errors.Join(m.failure, written.failure)
+	m.Failed += written.Failed
+	m.failure = errors.Join(m.failure, written.failure)
 	return m, errors.Join(err, errWrite)
 }

@@ -21,7 +21,7 @@ type edits struct{ files, size, versions int }
 // run measures the memory after the edits, and again after all servers were killed and started.
 // Both times it first waits for p.duration, and afterwards checks that no history was dropped.
 func (e edits) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	clients, err := connectAll(d, e.files, -1 /* all members */)
+	clients, err := connectAll(d, e.files, allMembers)
 	if err != nil {
 		return m, err
 	}
@@ -31,8 +31,10 @@ func (e edits) run(ctx context.Context, d deployment, p plan) (m measurement, er
 		writers.Go(func() error { return e.write(ctx, c, file) })
 	}
 	err = writers.Wait()
-	m.Operations, m.Took = int64(e.files*e.versions), time.Since(began)
-	if closeAll(clients); err != nil {
+	m.Operations = int64(e.files * e.versions)
+	m.Took = time.Since(began)
+	closeAll(clients)
+	if err != nil {
 		return m, err
 	}
 	if m.Resident, err = e.idleMemory(ctx, d, p); err != nil {
@@ -54,19 +56,25 @@ func (e edits) original(file int) []byte { return yamlCorpus()[file*e.size:][:e.
 
 // write puts all versions of one file.
 func (e edits) write(ctx context.Context, c client, file int) error {
-	random, text := rand.New(rand.NewPCG(uint64(file), 2)), e.original(file) // repeatable data
+	random := rand.New(rand.NewPCG(uint64(file), 2)) // repeatable data
+	text := e.original(file)
 	for range e.versions {
 		if err := c.put(ctx, keyName(file), text); err != nil {
 			return err
 		}
-		lines, others := bytes.SplitAfter(text, []byte("\n")),
-			bytes.SplitAfterN(excerpt(yamlCorpus(), 1000, random), []byte("\n"), 3)
-		// Replace a random line with a line from elsewhere in the corpus. An excerpt may start in the middle of
-		// a line, so take its second line.
-		lines[random.IntN(len(lines))] = others[1]
-		text = slices.Concat(lines...)
+		text = replaceRandomLine(text, random)
 	}
 	return nil
+}
+
+// replaceRandomLine returns a copy of text in which one line comes from elsewhere in the corpus.
+func replaceRandomLine(text []byte, random *rand.Rand) []byte {
+	lines := bytes.SplitAfter(text, []byte("\n"))
+	// An excerpt may start in the middle of a line, so take its second line.
+	source := excerpt(yamlCorpus(), 1000, random)
+	newLine := bytes.SplitAfterN(source, []byte("\n"), 3)[1]
+	lines[random.IntN(len(lines))] = newLine
+	return slices.Concat(lines...)
 }
 
 // idleMemory returns the servers' resident memory after an idle period, and checks that each file's first
@@ -85,7 +93,8 @@ func (e edits) idleMemory(ctx context.Context, d deployment, p plan) (resident i
 	}
 	defer c.close()
 	for file := range e.files {
-		if got, err := c.firstVersion(ctx, keyName(file)); err != nil || !bytes.Equal(got, e.original(file)) {
+		got, err := c.firstVersion(ctx, keyName(file))
+		if err != nil || !bytes.Equal(got, e.original(file)) {
 			return 0, fmt.Errorf("the first version of file %d is %.80q, error %v", file, got, err) //nolint:errorlint // it may be nil
 		}
 	}
@@ -106,9 +115,10 @@ func (c *httpClient) firstVersion(ctx context.Context, key string) ([]byte, erro
 
 func (c *etcdClient) firstVersion(ctx context.Context, key string) ([]byte, error) {
 	reply, err := c.conn.client.Get(ctx, key, clientv3.WithKeysOnly())
-	if err == nil && len(reply.Kvs) > 0 {
-		reply, err = c.conn.client.Get(ctx, key, clientv3.WithRev(reply.Kvs[0].CreateRevision))
+	if err != nil || len(reply.Kvs) == 0 {
+		return nil, err
 	}
+	reply, err = c.conn.client.Get(ctx, key, clientv3.WithRev(reply.Kvs[0].CreateRevision))
 	if err != nil || len(reply.Kvs) == 0 {
 		return nil, err
 	}

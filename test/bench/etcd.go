@@ -97,7 +97,7 @@ func (d *etcdCluster) processes() *cluster { return d.cluster }
 
 func (d *etcdCluster) await(ctx context.Context) error {
 	for i, s := range d.servers {
-		if s.cmd == nil {
+		if !s.running() {
 			continue
 		}
 		c, err := d.dial(i)
@@ -133,7 +133,7 @@ func (d *etcdCluster) dial(member int) (*clientv3.Client, error) {
 
 func (d *etcdCluster) leader(ctx context.Context) (int, error) {
 	for i, s := range d.servers {
-		if s.cmd == nil {
+		if !s.running() {
 			continue
 		}
 		c, err := d.dial(i)
@@ -183,7 +183,8 @@ func (c *etcdClient) close() {
 	if c.d.shared[c.member] == c.conn {
 		c.d.shared[c.member] = nil // No new worker may join a connection that a worker has left.
 	}
-	if c.conn.users--; c.conn.users == 0 {
+	c.conn.users--
+	if c.conn.users == 0 {
 		_ = c.conn.client.Close() // A failed close loses no data.
 	}
 }

@@ -60,13 +60,15 @@ func (a *acknowledgements) record(worker int, value int64) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.longest = max(a.longest, now.Sub(a.last))
-	a.last, a.count, a.values[worker] = now, a.count+1, value
+	a.last = now
+	a.count++
+	a.values[worker] = value
 }
 
 // measure kills leaders while workers write, each to a key of its own.
 func (f failover) measure(ctx context.Context, d deployment) (gaps, error) {
 	// The workers don't write through these connections: each opens its own.
-	clients, err := connectAll(d, f.clients, -1 /* all members */)
+	clients, err := connectAll(d, f.clients, allMembers)
 	if err != nil {
 		return gaps{}, err
 	}
@@ -98,7 +100,7 @@ func (f failover) write(ctx context.Context, d deployment, worker int, acks *ack
 	interval := time.Duration(float64(time.Second) * float64(f.clients) / f.rate)
 	members := len(d.processes().servers)
 	member := worker % members
-	c, err := d.connect(member)
+	c, connectErr := d.connect(member)
 	key := "f/" + strconv.Itoa(worker)
 	due := time.Now().Add(rand.N(interval))
 	for value := int64(1); ctx.Err() == nil; value++ {
@@ -107,25 +109,28 @@ func (f failover) write(ctx context.Context, d deployment, worker int, acks *ack
 		if now := time.Now(); due.Before(now) {
 			due = now // Don't catch up on missed writes.
 		}
-		// Here err is the result of the last connect or put. If connecting failed, go straight to the next
-		// member.
-		if err == nil {
-			limited, cancel := context.WithTimeout(ctx, time.Second)
-			err = c.put(limited, key, []byte(strconv.FormatInt(value, 10)))
-			cancel()
-			if err == nil {
+		if connectErr == nil {
+			if err := putCounter(ctx, c, key, value); err == nil {
 				acks.record(worker, value)
 				continue
 			}
 			c.close()
 		}
+		// The connection or the put failed, so try the next member.
 		time.Sleep(10 * time.Millisecond)
 		member = (member + 1) % members
-		c, err = d.connect(member)
+		c, connectErr = d.connect(member)
 	}
-	if err == nil {
+	if connectErr == nil {
 		c.close()
 	}
+}
+
+// putCounter writes a number, and gives up after a second.
+func putCounter(ctx context.Context, c client, key string, value int64) error {
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	return c.put(ctx, key, []byte(strconv.FormatInt(value, 10)))
 }
 
 // killLeader kills the leader, waits until writes resume, and restarts it. It returns the longest gap between
@@ -141,7 +146,8 @@ func (f failover) killLeader(ctx context.Context, d deployment, acks *acknowledg
 		return 0, err
 	}
 	acks.mu.Lock()
-	acks.longest, acks.last = 0, time.Now()
+	acks.longest = 0
+	acks.last = time.Now()
 	before := acks.count
 	acks.mu.Unlock()
 	d.processes().servers[leaderIndex].kill()
@@ -152,8 +158,10 @@ func (f failover) killLeader(ctx context.Context, d deployment, acks *acknowledg
 		defer acks.mu.Unlock()
 		gap = acks.longest
 		// Writes have resumed once half a second's worth was acknowledged, the last one within the past second.
-		if sinceLast := time.Since(acks.last); acks.count < before+int64(f.rate/2) || sinceLast > time.Second {
-			return fmt.Errorf("%d writes since, the last %v ago", acks.count-before, sinceLast)
+		writes := acks.count - before
+		sinceLast := time.Since(acks.last)
+		if writes < int64(f.rate/2) || sinceLast > time.Second {
+			return fmt.Errorf("%d writes since, the last %v ago", writes, sinceLast)
 		}
 		return nil
 	})
@@ -182,7 +190,11 @@ func (f failover) countLostWrites(ctx context.Context, d deployment, acks *ackno
 		if err != nil {
 			return g, err
 		}
-		if value, err := strconv.ParseInt(string(raw), 10, 64); acknowledged > 0 && (err != nil || value < acknowledged) {
+		if acknowledged == 0 {
+			continue // This worker has no write to lose.
+		}
+		stored, err := strconv.ParseInt(string(raw), 10, 64)
+		if err != nil || stored < acknowledged {
 			g.Lost++
 		}
 	}

@@ -31,6 +31,36 @@ type fleet struct {
 	bare bool
 }
 
+// run changes the document once for each second of p.duration, and at least twice. Over these changes, it
+// reports the median time until the last reader had its reply (Last), the servers' median memory (Resident), and
+// the most renders and compressions that one change caused on a member.
+func (f fleet) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
+	r, err := f.open(ctx, d, p, allMembers)
+	if err != nil {
+		return m, err
+	}
+	defer r.close()
+	var changes series
+	for range max(2, int(math.Ceil(p.duration.Seconds()))) {
+		one, err := r.measureChange(ctx)
+		if err != nil {
+			return m, err
+		}
+		changes.Rounds = append(changes.Rounds, one)
+	}
+	m = r.served.summary()
+	for _, one := range changes.Rounds {
+		m.Took += one.Last
+		m.Renders = max(m.Renders, one.Renders)
+		m.Compressions = max(m.Compressions, one.Compressions)
+	}
+	m.Last = medianOf(&changes, func(m measurement) time.Duration { return m.Last })
+	m.Resident = medianOf(&changes, func(m measurement) int64 { return m.Resident })
+	m.Idle = r.idleMemory
+	m.Readers = len(r.clients)
+	return m, nil
+}
+
 // publisher is a cluster that can serve a fleet.
 type publisher interface {
 	deployment
@@ -52,18 +82,21 @@ func (d *conclaveCluster) fetch(ctx context.Context, c *httpClient, want []pair)
 
 func (d *conclaveCluster) checkWaiting(ctx context.Context, count int) (metrics, error) {
 	now, err := d.scrape(ctx)
+	if err != nil {
+		return now, err
+	}
 	// conclave_http_watches counts the waiting requests, and conclave_http_requests those still being processed.
 	// Subtracting the second makes the check fail until the members have nothing left to do.
-	if waiting := now.sum("conclave_http_watches") - now.sum("conclave_http_requests"); err == nil &&
-		waiting != float64(count) {
-		err = fmt.Errorf("%.0f of %d wait", waiting, count)
+	waiting := now.sum("conclave_http_watches") - now.sum("conclave_http_requests")
+	if waiting != float64(count) {
+		return now, fmt.Errorf("%.0f of %d wait", waiting, count)
 	}
-	return now, err
+	return now, nil
 }
 
 // fleetRun is the state of a fleet on one cluster.
 type fleetRun struct {
-	fleet
+	options fleet
 	cluster publisher
 	writer  *httpClient
 	// clients holds one client for each reader.
@@ -82,11 +115,11 @@ type fleetRun struct {
 const maxConcurrentDials = 50
 
 // open stores the document, and creates the readers' clients without connecting them. All readers use the given
-// member. If member is negative, they are spread over all members.
+// member. With allMembers, they are spread over all members.
 func (f fleet) open(ctx context.Context, d deployment, p plan, member int) (*fleetRun, error) {
-	r := &fleetRun{fleet: f, cluster: d.(publisher), pairs: sampleConfig(f.keys), served: newTally()}
+	r := &fleetRun{options: f, cluster: d.(publisher), pairs: sampleConfig(f.keys), served: newTally()}
 	if p.readers > 0 {
-		r.readers = min(r.readers, p.readers)
+		r.options.readers = min(r.options.readers, p.readers)
 	}
 	leader, err := d.leader(ctx)
 	if err != nil {
@@ -98,46 +131,68 @@ func (f fleet) open(ctx context.Context, d deployment, p plan, member int) (*fle
 	}
 	r.writer = writer.(*httpClient)
 	r.writer.gzip = f.gzip
-	if err := r.cluster.publish(ctx, r.writer, r.pairs); err != nil {
+	if err := r.prepareServers(ctx); err != nil {
 		return nil, err
 	}
-	if r.doc, err = r.cluster.fetch(ctx, r.writer, r.pairs); err == nil && f.asValue {
-		r.doc, err = r.writer.putDocument(ctx, r.doc.body)
-	}
-	if err == nil && f.bare {
-		err = r.replaceWithBare(ctx)
-	}
-	if err == nil && f.fullStore {
-		err = fillQuota(ctx, r.writer)
-	}
-	// Only a secure Conclave cluster gives the writer a token, and then the readers need tokens too.
-	if err == nil && r.writer.token != "" {
-		err = d.processes().credentials.sign(r.readers)
-	}
-	if err != nil {
-		return nil, err
+	if r.needsTokens() {
+		if err := d.processes().credentials.sign(r.options.readers); err != nil {
+			return nil, err
+		}
 	}
 	semaphore := make(chan struct{}, maxConcurrentDials)
-	for i := range r.readers {
-		at := member
-		if at < 0 {
-			at = i % len(d.processes().servers)
+	for i := range r.options.readers {
+		readerMember := member
+		if member == allMembers {
+			readerMember = i % len(d.processes().servers)
 		}
-		r.clients = append(r.clients, r.reader(i, at, semaphore))
+		r.clients = append(r.clients, r.reader(i, readerMember, semaphore))
 	}
 	r.idleMemory, err = d.processes().resident()
 	return r, err
 }
 
+// prepareServers writes the document's keys, sets r.doc, and applies the options asValue, bare and fullStore.
+func (r *fleetRun) prepareServers(ctx context.Context) (err error) {
+	if err := r.cluster.publish(ctx, r.writer, r.pairs); err != nil {
+		return err
+	}
+	r.doc, err = r.cluster.fetch(ctx, r.writer, r.pairs)
+	if err != nil {
+		return err
+	}
+	if r.options.asValue {
+		r.doc, err = r.writer.putDocument(ctx, r.doc.body)
+		if err != nil {
+			return err
+		}
+	}
+	if r.options.bare {
+		if err := r.replaceWithBare(ctx); err != nil {
+			return err
+		}
+	}
+	if r.options.fullStore {
+		return fillQuota(ctx, r.writer)
+	}
+	return nil
+}
+
+// needsTokens reports whether the readers must send tokens. Only a secure Conclave cluster requires them, and only
+// such a cluster gives the writer one.
+func (r *fleetRun) needsTokens() bool { return r.writer.token != "" }
+
 // reader returns the client for one reader. The client connects on its first request.
 func (r *fleetRun) reader(number, member int, semaphore chan struct{}) *httpClient {
 	servers := r.cluster.processes()
-	address, config := servers.http[member], (*tls.Config)(nil)
+	address := servers.http[member]
+	var config *tls.Config
 	if servers.credentials != nil {
-		address, config = servers.https[member], servers.credentials.client
+		address = servers.https[member]
+		config = servers.credentials.client
 	}
 	c := newReader(address, config, semaphore)
-	if c.gzip = r.gzip; r.writer.token != "" {
+	c.gzip = r.options.gzip
+	if r.needsTokens() {
 		c.token = servers.credentials.tokens[number]
 	}
 	return c
@@ -152,15 +207,18 @@ func (r *fleetRun) close() {
 // fillQuota writes new keys of 64 KiB until the store refuses one for its quota. It then overwrites each key, so
 // that the old versions fill the history. The values are random, so the store can't save memory by keeping only
 // the differences between versions.
-func fillQuota(ctx context.Context, c *httpClient) (err error) {
+func fillQuota(ctx context.Context, c *httpClient) error {
 	const size = 64 << 10
-	keys, random := -1, rand.New(rand.NewPCG(1, 1)) // repeatable data
-	for err == nil {
+	random := rand.New(rand.NewPCG(1, 1)) // repeatable data
+	keys := 0
+	for {
+		if err := c.put(ctx, keyName(keys), excerpt(randomCorpus(), size, random)); err != nil {
+			if strings.Contains(c.body.String(), "quota_exceeded") {
+				break
+			}
+			return err
+		}
 		keys++
-		err = c.put(ctx, keyName(keys), excerpt(randomCorpus(), size, random))
-	}
-	if !strings.Contains(c.body.String(), "quota_exceeded") {
-		return err
 	}
 	for key := range keys {
 		if err := c.put(ctx, keyName(key), excerpt(randomCorpus(), size, random)); err != nil {
@@ -168,34 +226,6 @@ func fillQuota(ctx context.Context, c *httpClient) (err error) {
 		}
 	}
 	return nil
-}
-
-// run changes the document once for each second of p.duration, and at least twice. Over these changes, it
-// reports the median time until the last reader had its reply (Last), the servers' median memory (Resident), and
-// the most renders and compressions that one change caused on a member.
-func (f fleet) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	r, err := f.open(ctx, d, p, -1 /* all members */)
-	if err != nil {
-		return m, err
-	}
-	defer r.close()
-	var changes series
-	for range max(2, int(math.Ceil(p.duration.Seconds()))) {
-		one, err := r.measureChange(ctx)
-		if err != nil {
-			return m, err
-		}
-		changes.Rounds = append(changes.Rounds, one)
-	}
-	m = r.served.summary()
-	for _, one := range changes.Rounds {
-		m.Took, m.Renders, m.Compressions =
-			m.Took+one.Last, max(m.Renders, one.Renders), max(m.Compressions, one.Compressions)
-	}
-	m.Last = medianOf(&changes, func(m measurement) time.Duration { return m.Last })
-	m.Resident = medianOf(&changes, func(m measurement) int64 { return m.Resident })
-	m.Idle, m.Readers = r.idleMemory, len(r.clients)
-	return m, nil
 }
 
 // poll waits for the next version of a document.
@@ -211,59 +241,87 @@ func (c *httpClient) poll(ctx context.Context, doc document) error {
 // measureChange starts a poll for every reader, waits until all polls block, and then writes one key. It
 // verifies the replies only after the last has arrived, so that verifying isn't timed.
 func (r *fleetRun) measureChange(ctx context.Context) (m measurement, err error) {
-	var waiting sync.WaitGroup
-	defer waiting.Wait()
 	ctx, cancel := context.WithCancel(ctx)
+	polls := r.startPolls(ctx)
+	defer polls.running.Wait()
 	defer cancel()
-	var ended atomic.Int64
-	old, arrived, errs := r.doc, make([]time.Time, len(r.clients)), make([]error, len(r.clients))
-	for i, c := range r.clients {
-		c.body.Reset()
-		// Grow the buffer for the reply now, so that the allocation isn't timed.
-		c.body.Write(make([]byte, len(old.body)+2*bytes.MinRead))
-		waiting.Go(func() {
-			if errs[i] = c.poll(ctx, old); errs[i] != nil {
-				c.close()
-			}
-			arrived[i] = time.Now()
-			ended.Add(1)
-		})
-	}
-	before, err := r.awaitReaders(ctx, &ended)
-	if err == nil {
-		m.Resident, err = r.cluster.processes().resident()
-	}
+	before, err := r.awaitReaders(ctx, &polls.ended)
 	if err != nil {
 		return m, err
 	}
+	m.Resident, err = r.cluster.processes().resident()
+	if err != nil {
+		return m, err
+	}
+
 	began := time.Now()
 	if err := r.write(ctx); err != nil {
 		return m, err
 	}
-	waiting.Wait()
+	polls.running.Wait()
+
 	if ours, ok := r.cluster.(*conclaveCluster); ok {
 		after, err := ours.scrape(ctx)
 		if err != nil {
 			return m, err
 		}
-		m.Renders, m.Compressions = after.maxIncrease(rendersMetric, before), after.maxIncrease(compressionsMetric, before)
+		m.Renders = after.maxIncrease(rendersMetric, before)
+		m.Compressions = after.maxIncrease(compressionsMetric, before)
 	}
 	// Fetch the new document, to compare the replies with. With asValue, write has already updated r.doc.
-	if !r.asValue {
-		r.doc, err = r.cluster.fetch(ctx, r.writer, r.pairs)
+	var fetchErr error
+	if !r.options.asValue {
+		r.doc, fetchErr = r.cluster.fetch(ctx, r.writer, r.pairs)
 	}
-	var accepted []*httpClient
+	r.clients = r.verifyReplies(polls, began)
+	if len(r.clients) == 0 {
+		return m, fmt.Errorf("every reader was refused: %w", polls.errs[0])
+	}
+	m.Last = slices.MaxFunc(polls.endTimes, time.Time.Compare).Sub(began)
+	return m, fetchErr
+}
+
+// pollGroup tracks one long poll of every reader.
+type pollGroup struct {
+	running sync.WaitGroup
+	// ended counts the polls that have returned.
+	ended atomic.Int64
+	// endTimes and errs hold each reader's result. Read them only after running.Wait.
+	endTimes []time.Time
+	errs     []error
+}
+
+// startPolls makes every reader wait for the next version of the document.
+func (r *fleetRun) startPolls(ctx context.Context) *pollGroup {
+	current := r.doc
+	polls := &pollGroup{endTimes: make([]time.Time, len(r.clients)), errs: make([]error, len(r.clients))}
 	for i, c := range r.clients {
-		if refused := r.fullStore && c.status == http.StatusTooManyRequests; !refused {
-			r.verify(c, arrived[i].Sub(began), errs[i])
-			accepted = append(accepted, c)
+		c.body.Reset()
+		// Grow the buffer for the reply now, so that the allocation isn't timed.
+		c.body.Write(make([]byte, len(current.body)+2*bytes.MinRead))
+		polls.running.Go(func() {
+			polls.errs[i] = c.poll(ctx, current)
+			if polls.errs[i] != nil {
+				c.close()
+			}
+			polls.endTimes[i] = time.Now()
+			polls.ended.Add(1)
+		})
+	}
+	return polls
+}
+
+// verifyReplies counts the replies to a write that started at began. It returns the readers that stay in the fleet:
+// all but those that a full member refused.
+func (r *fleetRun) verifyReplies(polls *pollGroup, began time.Time) (accepted []*httpClient) {
+	for i, c := range r.clients {
+		if r.options.fullStore && c.status == http.StatusTooManyRequests {
+			continue
 		}
+		r.verify(c, polls.endTimes[i].Sub(began), polls.errs[i])
+		accepted = append(accepted, c)
 	}
-	if r.clients = accepted; len(accepted) == 0 {
-		return m, fmt.Errorf("every reader was refused: %w", errs[0])
-	}
-	m.Last = slices.MaxFunc(arrived, time.Time.Compare).Sub(began)
-	return m, err
+	return accepted
 }
 
 // verify counts a reader's last reply, which must be the current document.
@@ -288,7 +346,7 @@ func (r *fleetRun) awaitReaders(ctx context.Context, ended *atomic.Int64) (now m
 
 // write changes the document by appending a character to one value.
 func (r *fleetRun) write(ctx context.Context) (err error) {
-	if r.asValue {
+	if r.options.asValue {
 		r.doc, err = r.writer.putDocument(ctx, append(r.doc.body, '0'))
 		return err
 	}

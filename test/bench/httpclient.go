@@ -41,12 +41,15 @@ func newHTTPClient(base string) *httpClient {
 // newReader returns a client that connects only once, so net/http can't hide a lost connection
 // with a retry. config is nil for plain HTTP. semaphore, if not nil, limits concurrent handshakes.
 func newReader(address string, config *tls.Config, semaphore chan struct{}) *httpClient {
-	c, dial := newHTTPClient("http://"+address), new(net.Dialer).DialContext
+	c := newHTTPClient("http://" + address)
+	dial := new(net.Dialer).DialContext
 	if config != nil {
-		c.base, dial = "https://"+address, (&tls.Dialer{Config: config}).DialContext
+		c.base = "https://" + address
+		dial = (&tls.Dialer{Config: config}).DialContext
 	}
 	var first sync.Once
 	c.transport.DialContext = func(ctx context.Context, network, address string) (conn net.Conn, err error) {
+		// Only the first call replaces this error with the result of a real dial.
 		err = errors.New("the reader lost its connection")
 		first.Do(func() {
 			if semaphore != nil {
@@ -105,7 +108,8 @@ func (c *httpClient) do(
 	if _, err := c.body.ReadFrom(response.Body); err != nil {
 		return "", err
 	}
-	if c.status = response.StatusCode; c.status >= 400 {
+	c.status = response.StatusCode
+	if c.status >= http.StatusBadRequest {
 		return "", fmt.Errorf("%s %s: %s: %.200s", method, url, response.Status, c.body.Bytes())
 	}
 	return response.Header.Get("Etag"), nil
@@ -140,7 +144,7 @@ type putOperation struct {
 func (c *httpClient) putAll(ctx context.Context, pairs []pair) error {
 	operations := make([]putOperation, len(pairs))
 	for i, p := range pairs {
-		operations[i] = putOperation{"put", p.Key, "text/plain", p.Text}
+		operations[i] = putOperation{Op: "put", Key: p.Key, Type: "text/plain", Text: p.Text}
 	}
 	body, err := json.Marshal(map[string]any{"namespace": namespace, "then": operations})
 	if err != nil {

@@ -81,13 +81,15 @@ func (l large) measure(ctx context.Context, d deployment) (r largeRound, err err
 	if err != nil {
 		return r, err
 	}
-	r.Quiet, r.Failed = quiet.P99, quiet.Failed
+	r.Quiet = quiet.P99
+	r.Failed = quiet.Failed
 	if s, ok := d.(snapshotter); ok {
 		busy, err := l.writeDuringSnapshots(ctx, d, s)
 		if err != nil {
 			return r, err
 		}
-		r.Snapshots, r.Failed = busy.P99, r.Failed+busy.Failed
+		r.Snapshots = busy.P99
+		r.Failed += busy.Failed
 	}
 	r.Used, err = d.processes().resident()
 	return r, err
@@ -112,7 +114,7 @@ func (l large) restart(ctx context.Context, d deployment) (first, all time.Durat
 			err := await(ctx, startTimeout, "fresh read", func(ctx context.Context) error {
 				return l.readLastKey(ctx, d, member)
 			})
-			answers <- answer{time.Since(began), err}
+			answers <- answer{after: time.Since(began), err: err}
 		}()
 	}
 	for range servers.servers {
@@ -144,7 +146,7 @@ func (l large) readLastKey(ctx context.Context, d deployment, member int) error 
 
 // runPuts runs the load of puts.
 func (l large) runPuts(ctx context.Context, d deployment) (measurement, error) {
-	clients, err := connectAll(d, largeClients, -1 /* all members */)
+	clients, err := connectAll(d, largeClients, allMembers)
 	if err != nil {
 		return measurement{}, err
 	}

@@ -108,7 +108,9 @@ func (l load) run(ctx context.Context, d deployment) (measurement, error) {
 	resident, errResident := d.processes().resident()
 	running.Wait()
 	m := done.summary()
-	m.Took, m.CPU, m.Resident = l.duration, after-before, resident
+	m.Took = l.duration
+	m.CPU = after - before
+	m.Resident = resident
 	if m.Operations == 0 {
 		return m, errors.Join(fmt.Errorf("no operation finished within %v", l.duration), m.failure)
 	}
@@ -117,7 +119,7 @@ func (l load) run(ctx context.Context, d deployment) (measurement, error) {
 
 // work is one worker's loop. With a rate, it counts every operation scheduled between begin and end, even if it
 // completes after end.
-func (l load) work(ctx context.Context, number int, all *tally, begin, end time.Time) {
+func (l load) work(ctx context.Context, number int, results *tally, begin, end time.Time) {
 	random := rand.New(rand.NewPCG(uint64(number), 1)) // the same keys in each round
 	var interval time.Duration
 	due := begin.Add(-l.warmUp)
@@ -127,33 +129,41 @@ func (l load) work(ctx context.Context, number int, all *tally, begin, end time.
 		due = due.Add(time.Duration(random.Int64N(int64(interval))))
 	}
 	for {
-		start := time.Now()
+		started := time.Now()
 		if l.rate > 0 {
-			start, due = due, due.Add(interval)
+			started = due
+			due = due.Add(interval)
 		}
-		if !start.Before(end) {
+		if !started.Before(end) {
 			return
 		}
-		time.Sleep(time.Until(start))
+		time.Sleep(time.Until(started))
 		limited, cancel := context.WithTimeout(ctx, opTimeout)
 		err := l.do(limited, l.clients[number], random)
 		cancel()
-		done := time.Now()
+		finished := time.Now()
 		switch {
 		case ctx.Err() != nil:
 			return
 		case err != nil:
-			all.recordFailure(err)
+			results.recordFailure(err)
 			time.Sleep(time.Millisecond) // Don't spin: a member that is down refuses connections at once.
-		// With a rate, count the operations that were due after the warm-up. Without one, count those that ended
-		// between begin and end.
-		case l.rate > 0 && !start.Before(begin), l.rate == 0 && done.After(begin) && !done.After(end):
-			all.recordSuccess(done.Sub(start))
+		case l.isMeasured(started, finished, begin, end):
+			results.recordSuccess(finished.Sub(started))
 			if l.onLatency != nil {
-				l.onLatency(done.Sub(start))
+				l.onLatency(finished.Sub(started))
 			}
 		}
 	}
+}
+
+// isMeasured reports whether an operation counts for the measurement that lasts from begin to end. With a rate, it
+// must have been due after the warm-up. Without one, it must have finished during the measurement.
+func (l load) isMeasured(started, finished, begin, end time.Time) bool {
+	if l.rate > 0 {
+		return !started.Before(begin)
+	}
+	return finished.After(begin) && !finished.After(end)
 }
 
 func newTally() *tally { return &tally{latencies: newHistogram()} }
@@ -168,13 +178,18 @@ func (t *tally) recordSuccess(took time.Duration) {
 func (t *tally) recordFailure(err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.failed, t.failure = t.failed+1, err
+	t.failed++
+	t.failure = err
 }
 
 func (t *tally) summary() measurement {
 	return measurement{
-		Operations: t.operations, Failed: t.failed, failure: t.failure,
-		P50: t.latencies.ValueAtQuantile(50), P99: t.latencies.ValueAtQuantile(99), P999: t.latencies.ValueAtQuantile(99.9),
+		Operations: t.operations,
+		Failed:     t.failed,
+		failure:    t.failure,
+		P50:        t.latencies.ValueAtQuantile(50),
+		P99:        t.latencies.ValueAtQuantile(99),
+		P999:       t.latencies.ValueAtQuantile(99.9),
 	}
 }
 
@@ -184,46 +199,4 @@ func newHistogram() *hdrhistogram.Histogram { return hdrhistogram.New(1, maxLate
 // record adds a latency, clamped to the histogram's range.
 func record(h *hdrhistogram.Histogram, took time.Duration) {
 	_ = h.RecordValue(min(maxLatency, max(1, took.Microseconds()))) // it is within bounds
-}
-
-// keyCount is how many keys the reads and writes of a workload spread over.
-const keyCount = 10_000
-
-// keyName returns the key with the given number. All keys have the same length.
-func keyName(number int) string { return fmt.Sprintf("k/%08d", number) }
-
-// fill writes count keys, starting at number first, in transactions of 100.
-func fill(ctx context.Context, d deployment, first, count int, value []byte) error {
-	const batch, writers = 100, 16
-	clients, err := connectAll(d, writers, -1 /* all members */)
-	if err != nil {
-		return err
-	}
-	defer closeAll(clients)
-	var (
-		filling sync.WaitGroup
-		errs    [writers]error
-	)
-	for i, c := range clients {
-		filling.Go(func() {
-			for at := first + i*batch; at < first+count && errs[i] == nil; at += writers * batch {
-				keys := make([]pair, 0, batch)
-				for number := at; number < min(at+batch, first+count); number++ {
-					keys = append(keys, pair{keyName(number), string(value)})
-				}
-				errs[i] = c.putAll(ctx, keys)
-			}
-		})
-	}
-	filling.Wait()
-	return errors.Join(errs[:]...)
-}
-
-// valueOfSize returns size letters, which need no escaping in JSON.
-func valueOfSize(size int) []byte {
-	value := make([]byte, size)
-	for i := range value {
-		value[i] = 'a' + byte(i%26)
-	}
-	return value
 }

@@ -73,33 +73,33 @@ func command() *cobra.Command {
 // run measures what the flags ask for.
 func (s settings) run(ctx context.Context) error {
 	if s.quick {
-		s.rounds, s.maxRounds, s.seconds = 1, 1, 1
+		s.rounds = 1
+		s.maxRounds = 1
+		s.seconds = 1
 	}
 	if s.rounds < 1 || s.seconds <= 0 || s.keys < 1 {
 		return errors.New("--rounds, --seconds and --keys must be above 0")
 	}
 	// A partial or shortened run must not update the manual.
-	if len(s.only) > 0 || s.readers > 0 || s.rounds < fullRounds || s.seconds < fullSeconds {
+	partial := len(s.only) > 0 || s.readers > 0
+	shortened := s.rounds < fullRounds || s.seconds < fullSeconds
+	if partial || shortened {
 		s.pagePath = ""
 	}
 	if s.pagePath != "" {
+		// Check the page's markers now, not after the long run.
 		if _, _, err := readPage(s.pagePath); err != nil {
 			return err
 		}
 	}
 	var err error
-	for _, path := range []*string{&s.node, &s.etcd} {
-		if *path, err = exec.LookPath(*path); err != nil {
-			return err
-		}
-	}
-	if s.dir, err = filepath.Abs(s.dir); err != nil { // fileSystem needs an absolute path.
+	if s.node, err = exec.LookPath(s.node); err != nil {
 		return err
 	}
-	if err := os.MkdirAll(s.dir, 0o755); err != nil {
+	if s.etcd, err = exec.LookPath(s.etcd); err != nil {
 		return err
 	}
-	if s.dir, err = os.MkdirTemp(s.dir, "bench-"); err != nil {
+	if s.dir, err = makeRunDir(s.dir); err != nil {
 		return err
 	}
 	defer os.RemoveAll(s.dir)
@@ -114,6 +114,18 @@ func (s settings) run(ctx context.Context) error {
 		return err
 	}
 	return errors.Join(err, report.save(s.pagePath))
+}
+
+// makeRunDir creates a new directory below parent. It returns an absolute path, which fileSystem needs.
+func makeRunDir(parent string) (string, error) {
+	parent, err := filepath.Abs(parent)
+	if err != nil {
+		return "", err
+	}
+	if err := os.MkdirAll(parent, 0o755); err != nil {
+		return "", err
+	}
+	return os.MkdirTemp(parent, "bench-")
 }
 
 // raiseFileLimit raises the limit of open files to the hard limit, for this process and its children.

@@ -41,25 +41,32 @@ func (s settings) measure(ctx context.Context) (report, error) {
 		versions: []string{"Conclave " + ours.version(), "etcd " + etcdSystem.version()},
 	}
 	for _, bench := range selected {
-		// A benchmark against Consul gets a "skipped" row if Consul isn't installed.
-		if _, lookErr := exec.LookPath(s.consul); bench.againstConsul && lookErr != nil {
+		if bench.againstConsul && !isInstalled(s.consul) {
 			skipped := bench.rows(result{})[0]
-			skipped.skipped, skipped.theirs = true, "Consul is not installed"
+			skipped.skipped = true
+			skipped.theirs = "Consul is not installed"
 			rep.rows = append(rep.rows, skipped)
 			continue
 		}
-		r, failure := bench.scaleDurations(p).measure(ctx, bench, bench.contenders(ours, etcdSystem, s.consul))
+		contenders := bench.contenders(ours, etcdSystem, s.consul)
+		r, failure := bench.scaleDurations(p).measure(ctx, bench, contenders)
 		if ctx.Err() != nil {
 			return rep, errors.Join(err, ctx.Err())
 		}
 		if failure != nil {
 			fmt.Fprintln(p.log, failure)
 		}
-		rep.rows, err = append(rep.rows, bench.rows(r)...), errors.Join(err, failure)
+		rep.rows = append(rep.rows, bench.rows(r)...)
+		err = errors.Join(err, failure)
 	}
-	err = errors.Join(err, s.measureFailovers(ctx, p, ours, etcdSystem, &rep),
-		s.measureLarge(ctx, p, ours, etcdSystem, &rep))
-	return rep, err
+	failoverErr := s.measureFailovers(ctx, p, ours, etcdSystem, &rep)
+	largeErr := s.measureLarge(ctx, p, ours, etcdSystem, &rep)
+	return rep, errors.Join(err, failoverErr, largeErr)
+}
+
+func isInstalled(program string) bool {
+	_, err := exec.LookPath(program)
+	return err == nil
 }
 
 // killsPerRound is how many leaders are killed in a round.
@@ -71,7 +78,8 @@ func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, e
 	if !slices.Contains(s.only, failoverName) {
 		return nil
 	}
-	shortTimeouts, longTimeouts := ours, ours
+	shortTimeouts := ours
+	longTimeouts := ours
 	shortTimeouts.label = "Conclave, 150-300 ms"
 	longTimeouts.label = "Conclave, 500-1000 ms"
 	longTimeouts.podTiming = true
@@ -88,7 +96,8 @@ func (s settings) measureFailovers(ctx context.Context, p plan, ours conclave, e
 			}
 			all[at].System = systems[at].name()
 			all[at].Longest = append(all[at].Longest, g.Longest...)
-			all[at].Acknowledged, all[at].Lost = all[at].Acknowledged+g.Acknowledged, all[at].Lost+g.Lost
+			all[at].Acknowledged += g.Acknowledged
+			all[at].Lost += g.Lost
 			fmt.Fprintf(p.log, "%-12s %-22s round %d: gaps %v, %d acknowledged, %d lost\n",
 				failoverName, systems[at].name(), round+1, g.Longest, g.Acknowledged, g.Lost)
 		}
@@ -114,7 +123,9 @@ func (s settings) measureLarge(ctx context.Context, p plan, ours conclave, etcdS
 			if err != nil {
 				return fmt.Errorf("large, %s: %w", name, err)
 			}
-			all[at].System, all[at].Keys, all[at].Rounds = name, s.keys, append(all[at].Rounds, r)
+			all[at].System = name
+			all[at].Keys = s.keys
+			all[at].Rounds = append(all[at].Rounds, r)
 			fmt.Fprintf(p.log, "%-12s %-20s round %d: filled in %v, %d and %d MiB, start %v\n",
 				largeName, name, round+1, r.Filling, r.Filled>>20, r.Used>>20, r.First)
 		}
@@ -135,7 +146,8 @@ func selectBenchmarks(only []string, extraNames ...string) (selected []benchmark
 		for _, r := range bench.rows(result{}) {
 			names = append(names, r.id)
 		}
-		if len(only) == 0 || slices.ContainsFunc(names, func(name string) bool { return slices.Contains(only, name) }) {
+		requested := slices.ContainsFunc(names, func(name string) bool { return slices.Contains(only, name) })
+		if len(only) == 0 || requested {
 			selected = append(selected, bench)
 		}
 		known = append(known, names...)

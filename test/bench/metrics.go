@@ -19,7 +19,7 @@ type metrics []string
 // scrape fetches /metrics from every running member.
 func (d *conclaveCluster) scrape(ctx context.Context) (all metrics, err error) {
 	for i, address := range d.ops {
-		if d.servers[i].cmd == nil {
+		if !d.servers[i].running() {
 			continue
 		}
 		c := newHTTPClient("http://" + address)

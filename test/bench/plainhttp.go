@@ -31,12 +31,23 @@ func newPlainRead(d deployment, member int, key string, value []byte) plainRead 
 	switch system := d.(type) {
 	case *etcdCluster:
 		body := fmt.Sprintf(`{"key":%q}`, base64.StdEncoding.EncodeToString([]byte(key)))
-		address := strings.TrimPrefix(system.endpoints[member], "http://")
-		return plainRead{address, fmt.Appendf(nil, post, len(body), body), base64.StdEncoding.AppendEncode(nil, value)}
+		return plainRead{
+			address: strings.TrimPrefix(system.endpoints[member], "http://"),
+			request: fmt.Appendf(nil, post, len(body), body),
+			want:    base64.StdEncoding.AppendEncode(nil, value),
+		}
 	case consulServer:
-		return plainRead{system.http[member], fmt.Appendf(nil, get, namespace, key, "?raw&consistent"), value}
+		return plainRead{
+			address: system.http[member],
+			request: fmt.Appendf(nil, get, namespace, key, "?raw&consistent"),
+			want:    value,
+		}
 	}
-	return plainRead{d.processes().http[member], fmt.Appendf(nil, get, namespace, key, ""), value}
+	return plainRead{
+		address: d.processes().http[member],
+		request: fmt.Appendf(nil, get, namespace, key, ""),
+		want:    value,
+	}
 }
 
 // lightClient sends a prepared request on one connection. It costs far less CPU than an
@@ -77,7 +88,8 @@ func plainReads(ctx context.Context, d deployment, p plan) (measurement, error) 
 		return measurement{}, err
 	}
 	defer writer.close()
-	key, value := keyName(0), valueOfSize(256)
+	key := keyName(0)
+	value := valueOfSize(256)
 	if err := writer.put(ctx, key, value); err != nil {
 		return measurement{}, err
 	}

@@ -54,6 +54,9 @@ type server struct {
 	earlierCPU time.Duration
 }
 
+// running reports whether the server was started and not killed since. It doesn't notice a crash.
+func (s *server) running() bool { return s.cmd != nil }
+
 // start starts the process. The kernel kills it if this program dies.
 func (s *server) start() error {
 	log, err := os.OpenFile(s.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
@@ -62,7 +65,8 @@ func (s *server) start() error {
 	}
 	defer log.Close()
 	s.cmd = exec.Command(s.path, s.args...)
-	s.cmd.Stdout, s.cmd.Stderr = log, log
+	s.cmd.Stdout = log
+	s.cmd.Stderr = log
 	s.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := s.cmd.Start(); err != nil {
 		s.cmd = nil
@@ -78,7 +82,7 @@ func (s *server) start() error {
 
 // kill ends the process as a crash would, and returns when it is gone.
 func (s *server) kill() {
-	if s.cmd == nil {
+	if !s.running() {
 		return
 	}
 	_ = s.cmd.Process.Kill() // fails only when it has ended
@@ -92,7 +96,7 @@ const clockTick = 10 * time.Millisecond
 
 // cpu returns the server's CPU time, summed over all its restarts.
 func (s *server) cpu() (time.Duration, error) {
-	if s.cmd == nil {
+	if !s.running() {
 		return s.earlierCPU, nil
 	}
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", s.cmd.Process.Pid))
@@ -123,7 +127,7 @@ func (s *server) peak() (int64, error) { return s.memory("VmHWM") }
 
 // memory reads a field of the process's status, in bytes.
 func (s *server) memory(field string) (int64, error) {
-	if s.cmd == nil {
+	if !s.running() {
 		return 0, errors.New(s.name + " doesn't run")
 	}
 	raw, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", s.cmd.Process.Pid))
@@ -176,7 +180,7 @@ func (c *cluster) start() error {
 // kill ends all servers at once.
 func (c *cluster) kill() {
 	for _, s := range c.servers {
-		if s.cmd != nil {
+		if s.running() {
 			_ = s.cmd.Process.Kill()
 		}
 	}

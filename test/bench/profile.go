@@ -95,7 +95,8 @@ func (o profileOptions) take(ctx context.Context, d *conclaveCluster, name strin
 	if err != nil {
 		return nil, err
 	}
-	begun, ended := make(chan struct{}), make(chan error, 1)
+	begun := make(chan struct{})
+	ended := make(chan error, 1)
 	// The load must outlast the CPU profile, the allocation profile and the trace. They are taken one at a time,
 	// so that none includes another's overhead. Two extra seconds let the last download finish.
 	duration := time.Duration(2*o.seconds+traceSeconds+2) * time.Second
@@ -109,27 +110,25 @@ func (o profileOptions) take(ctx context.Context, d *conclaveCluster, name strin
 	case err := <-ended:
 		return nil, err
 	}
-	var taken []string
-	for _, one := range []struct {
-		file, of string
-		seconds  int
-	}{{"cpu.pb.gz", "profile", o.seconds}, {allocations, "allocs", o.seconds}, {"trace", "trace", traceSeconds}} {
-		path := filepath.Join(o.into, name+"-"+one.file)
-		url := fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", d.ops[member], one.of, one.seconds)
-		if errOne := download(ctx, url, path); errOne != nil {
-			err = errors.Join(err, errOne)
-			continue
-		}
-		taken = append(taken, path)
+
+	pathOf := func(suffix string) string { return filepath.Join(o.into, name+"-"+suffix) }
+	fetch := func(endpoint string, seconds int, path string) error {
+		url := fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", d.ops[member], endpoint, seconds)
+		return download(ctx, url, path)
 	}
-	err = errors.Join(err, <-ended)
-	if err != nil {
+	cpuPath := pathOf("cpu.pb.gz")
+	allocationsPath := pathOf(allocations)
+	tracePath := pathOf("trace")
+	blockingPath := pathOf(blocking)
+
+	cpuErr := fetch("profile", o.seconds, cpuPath)
+	allocationsErr := fetch("allocs", o.seconds, allocationsPath)
+	traceErr := fetch("trace", traceSeconds, tracePath)
+	loadErr := <-ended
+	if err := errors.Join(cpuErr, allocationsErr, traceErr, loadErr); err != nil {
 		return nil, err
 	}
-	// Replace the execution trace in the list with the blocking profile that is derived from it.
-	trace := taken[len(taken)-1]
-	taken[len(taken)-1] = filepath.Join(o.into, name+"-"+blocking)
-	return taken, writeBlockingProfile(ctx, trace, taken[len(taken)-1])
+	return []string{cpuPath, allocationsPath, blockingPath}, writeBlockingProfile(ctx, tracePath, blockingPath)
 }
 
 // download saves the response body of a URL to a file.
@@ -162,7 +161,8 @@ func writeBlockingProfile(ctx context.Context, trace, path string) error {
 		return err
 	}
 	c := exec.CommandContext(ctx, "go", "tool", "trace", "-pprof=sync", trace)
-	c.Stdout, c.Stderr = file, os.Stderr
+	c.Stdout = file
+	c.Stderr = os.Stderr
 	if err := errors.Join(c.Run(), file.Close()); err != nil {
 		return fmt.Errorf("blocking profile of %s: %w", trace, err)
 	}
@@ -181,6 +181,7 @@ func printTop(ctx context.Context, path string) error {
 		args = append(args, "-cum")
 	}
 	c := exec.CommandContext(ctx, "go", append(args, path)...)
-	c.Stdout, c.Stderr = os.Stdout, os.Stderr
+	c.Stdout = os.Stdout
+	c.Stderr = os.Stderr
 	return c.Run()
 }

@@ -3,13 +3,8 @@ package main
 import (
 	"cmp"
 	"fmt"
-	"os"
-	"path/filepath"
-	"runtime"
 	"slices"
 	"strings"
-
-	"golang.org/x/sys/unix"
 )
 
 // report holds all results of a run.
@@ -80,8 +75,10 @@ func (r result) writeSeries(b *strings.Builder) {
 		lowest, highest := s.spread()
 		fmt.Fprintf(b, "| %s | %.0f | %.2f, %.2f | %d | %d | %d | %.3f | %d | %d |\n", s.System,
 			medianOf(s, measurement.throughput), lowest, highest,
-			medianOf(s, func(m measurement) int64 { return m.P50 }), medianOf(s, func(m measurement) int64 { return m.P99 }),
-			medianOf(s, func(m measurement) int64 { return m.P999 }), medianOf(s, measurement.cpuPerThousand),
+			medianOf(s, func(m measurement) int64 { return m.P50 }),
+			medianOf(s, func(m measurement) int64 { return m.P99 }),
+			medianOf(s, func(m measurement) int64 { return m.P999 }),
+			medianOf(s, measurement.cpuPerThousand),
 			medianOf(s, func(m measurement) int64 { return m.Resident >> 20 }), s.failed())
 	}
 }
@@ -126,44 +123,4 @@ func writeLarge(b *strings.Builder, stores []largeResult) {
 			medianOfLarge(s, func(r largeRound) int64 { return r.Filled >> 20 }),
 			medianOfLarge(s, func(r largeRound) int64 { return r.Used >> 20 }))
 	}
-}
-
-// describeMachine returns the CPU, the kernel, the file system of dir and the Go version.
-func describeMachine(dir string) string {
-	model := "unknown processor"
-	if raw, err := os.ReadFile("/proc/cpuinfo"); err == nil {
-		for line := range strings.Lines(string(raw)) {
-			if name, value, ok := strings.Cut(line, ":"); ok && strings.TrimSpace(name) == "model name" {
-				model = strings.TrimSpace(value)
-				break
-			}
-		}
-	}
-	var system unix.Utsname
-	kernel := "unknown"
-	if unix.Uname(&system) == nil {
-		kernel, _, _ = strings.Cut(unix.ByteSliceToString(system.Release[:]), "-")
-	}
-	return fmt.Sprintf("%d cores of %s, Linux %s, data on %s, %s",
-		runtime.NumCPU(), model, kernel, fileSystem(dir), runtime.Version())
-}
-
-// fileSystem returns the type of the file system that holds dir, which must be absolute.
-func fileSystem(dir string) string {
-	raw, err := os.ReadFile("/proc/self/mounts")
-	if err != nil {
-		return "unknown"
-	}
-	// The longest mount point that contains dir wins.
-	best, kind := "", "unknown"
-	for line := range strings.Lines(string(raw)) {
-		fields := strings.Fields(line)
-		if len(fields) < 3 || len(fields[1]) < len(best) {
-			continue
-		}
-		if rel, err := filepath.Rel(fields[1], dir); err == nil && rel != ".." && !strings.HasPrefix(rel, "../") {
-			best, kind = fields[1], fields[2]
-		}
-	}
-	return kind
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -74,12 +73,7 @@ func (p plan) measure(ctx context.Context, bench benchmark, all []contender) (re
 	for round := 0; p.wantsRound(bench, r, time.Since(began)); round++ {
 		for turn := range all {
 			at := (round + turn) % len(all)
-			ctx, cancel := context.WithTimeout(ctx, p.warmUp+p.duration+roundGrace)
-			m, err := onCluster(ctx, all[at].system, func(ctx context.Context, d deployment) (measurement, error) {
-				return all[at].work(ctx, d, p)
-			})
-			err = cmp.Or(err, ctx.Err())
-			cancel()
+			m, err := p.measureRound(ctx, all[at])
 			if err != nil {
 				return result{}, fmt.Errorf("%s, %s, round %d: %w", bench.id, all[at].name(), round+1, err)
 			}
@@ -94,6 +88,20 @@ func (p plan) measure(ctx context.Context, bench benchmark, all []contender) (re
 	return r, nil
 }
 
+// measureRound runs a contender's workload once, on a new cluster. A round that ran out of time or was interrupted
+// fails, even if the workload returned no error.
+func (p plan) measureRound(ctx context.Context, c contender) (measurement, error) {
+	ctx, cancel := context.WithTimeout(ctx, p.warmUp+p.duration+roundGrace)
+	defer cancel()
+	m, err := onCluster(ctx, c.system, func(ctx context.Context, d deployment) (measurement, error) {
+		return c.work(ctx, d, p)
+	})
+	if err != nil {
+		return m, err
+	}
+	return m, ctx.Err()
+}
+
 // onCluster starts a new cluster of a system, calls do with it, and removes the cluster.
 func onCluster[T any, F ~func(context.Context, deployment) (T, error)](
 	ctx context.Context, s system, do F,
@@ -102,7 +110,8 @@ func onCluster[T any, F ~func(context.Context, deployment) (T, error)](
 	// A start that fails halfway also returns a cluster, which must be removed.
 	if d != nil {
 		defer func() {
-			if removeErr := d.processes().remove(); err == nil {
+			removeErr := d.processes().remove()
+			if err == nil {
 				err = removeErr
 			}
 		}()

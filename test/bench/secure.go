@@ -39,7 +39,10 @@ type credentials struct {
 
 // runCredentials returns the credentials that all clusters of a run share, because signing 15,000 tokens is
 // slow.
-var runCredentials = sync.OnceValues(func() (*credentials, error) {
+var runCredentials = sync.OnceValues(newCredentials)
+
+// newCredentials creates a self-signed certificate for 127.0.0.1, and an RSA key that signs tokens.
+func newCredentials() (*credentials, error) {
 	signer, errSigner := rsa.GenerateKey(rand.Reader, 2048)
 	key, errKey := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
 	if err := errors.Join(errSigner, errKey); err != nil {
@@ -64,7 +67,7 @@ var runCredentials = sync.OnceValues(func() (*credentials, error) {
 	}
 	c.client.RootCAs.AppendCertsFromPEM(c.files["tls.crt"])
 	return c, errors.Join(errCertificate, errKey)
-})
+}
 
 // sign adds tokens until there are count. Each token names a different ServiceAccount and pod.
 func (c *credentials) sign(count int) error {
@@ -73,7 +76,8 @@ func (c *credentials) sign(count int) error {
 		claims := fmt.Appendf(nil, `{"iss":%q,"aud":[%q],"iat":%d,"nbf":%[3]d,"exp":%d,"jti":"%036[5]d","sub":"system:serviceaccount:shop:reader-%[5]d",`+
 			`"kubernetes.io":{"namespace":"shop","serviceaccount":{"name":"reader-%[5]d","uid":"%036[5]d"},"pod":{"name":"reader-%[5]d-0","uid":"%036[5]d"}}}`,
 			issuer, audience, now, now+24*3600, i)
-		text := base64URL([]byte(`{"alg":"RS256","kid":"bench"}`)) + "." + base64URL(claims)
+		header := []byte(`{"alg":"RS256","kid":"bench"}`)
+		text := base64URL(header) + "." + base64URL(claims)
 		sum := sha256.Sum256([]byte(text))
 		signature, err := rsa.SignPKCS1v15(nil, c.signer, crypto.SHA256, sum[:])
 		if err != nil {
@@ -94,7 +98,8 @@ func (c *cluster) secure(members int) (err error) {
 	}
 	for range members {
 		address, errPort := takePort()
-		c.https, err = append(c.https, address), errors.Join(err, errPort)
+		c.https = append(c.https, address)
+		err = errors.Join(err, errPort)
 	}
 	return err
 }
@@ -111,7 +116,8 @@ func (d *conclaveCluster) enforceAccess(ctx context.Context) error {
 		return err
 	}
 	c.token = ""
-	if _, err := c.get(ctx, samplePrefix+"none", true /* linearizable */); c.status != http.StatusUnauthorized {
+	_, err = c.get(ctx, samplePrefix+"none", true /* linearizable */)
+	if c.status != http.StatusUnauthorized {
 		return errors.Join(fmt.Errorf("a read without a token got %d, want 401", c.status), err)
 	}
 	return nil

@@ -1,14 +1,11 @@
 package main
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -36,6 +33,8 @@ const (
 	soakCycle = 2 * time.Second
 	// Each measurement of the peak takes soakCycle/soakPeakDivisor.
 	soakPeakDivisor = 6
+	// soakCycleWarmUp precedes both parts of a cycle, because each part starts its workers anew.
+	soakCycleWarmUp = soakCycle / soakPeakDivisor / 2
 )
 
 // soak holds the results of one soak test.
@@ -143,12 +142,13 @@ func (p plan) soak(ctx context.Context, d *conclaveCluster, duration time.Durati
 	if err := fill(ctx, d, 0, keyCount, valueOfSize(256)); err != nil {
 		return nil, err
 	}
-	clients, err := connectAll(d, soakClients, -1 /* all members */)
+	clients, err := connectAll(d, soakClients, allMembers)
 	if err != nil {
 		return nil, err
 	}
 	defer closeAll(clients)
-	l := load{clients: clients, do: mixed(0.5 /* share of reads */)(valueOfSize(256), keyCount), warmUp: p.warmUp}
+	halfReads := mixed(0.5)
+	l := load{clients: clients, do: halfReads(valueOfSize(256), keyCount), warmUp: p.warmUp}
 	s := new(soak)
 	if s.Young, err = l.throughput(ctx, d, p.duration); err != nil {
 		return nil, err
@@ -197,22 +197,21 @@ func (s *soak) runWindow(
 	var w window
 	windowLatencies := newLatencies()
 	cycles := windowLength / soakCycle
-	// Each run of the load starts its workers anew, so each gets a short warm-up.
-	l.warmUp = soakCycle / soakPeakDivisor / 2
 	for range cycles {
-		// A rate of 0 means full speed. The latencies at the peak don't count.
-		l.rate, l.duration, l.onLatency = 0, soakCycle/soakPeakDivisor, nil
-		peak, err := l.run(ctx, d)
+		peak, err := l.atFullSpeed().run(ctx, d)
 		if err != nil {
 			return err
 		}
-		l.rate, l.duration, l.onLatency = soakShare*peak.throughput(), soakCycle, windowLatencies.note
-		m, err := l.run(ctx, d)
+		rate := soakShare * peak.throughput()
+		m, err := l.atRate(rate, windowLatencies.note).run(ctx, d)
 		if err != nil {
 			return err
 		}
-		w.Peak, w.Rate = w.Peak+peak.throughput()/float64(cycles), w.Rate+l.rate/float64(cycles)
-		w.Took, w.Operations, w.Resident = w.Took+m.Took, w.Operations+m.Operations, m.Resident
+		w.Peak += peak.throughput() / float64(cycles)
+		w.Rate += rate / float64(cycles)
+		w.Took += m.Took
+		w.Operations += m.Operations
+		w.Resident = m.Resident
 		s.Failed += peak.Failed + m.Failed
 	}
 	status, err := d.status(ctx, 0)
@@ -223,15 +222,36 @@ func (s *soak) runWindow(
 	if err != nil {
 		return err
 	}
-	w.P50, w.P99, w.SecondP99 = windowLatencies.all.ValueAtQuantile(50),
-		windowLatencies.all.ValueAtQuantile(99), windowLatencies.medianSecondP99()
-	w.Term, w.Pace, w.Stolen = status.Term, machine.take(), stolenAfter-stolenBefore
+	w.P50 = windowLatencies.all.ValueAtQuantile(50)
+	w.P99 = windowLatencies.all.ValueAtQuantile(99)
+	w.SecondP99 = windowLatencies.medianSecondP99()
+	w.Term = status.Term
+	w.Pace = machine.take()
+	w.Stolen = stolenAfter - stolenBefore
 	w.Pace.Sort = w.Pace.Sort.Truncate(time.Microsecond) // Compare at the precision that the table shows.
 	s.Windows = append(s.Windows, w)
 	fmt.Fprintf(p.log, "%-12s %8.0f of %8.0f /s  p50 %6d us  p99 %7d us  of a second %6d us  %d MiB  term %d  sort %v  longest sync %v  stolen %v\n",
 		"soak", float64(w.Operations)/w.Took.Seconds(), w.Peak, w.P50, w.P99, w.SecondP99,
 		w.Resident>>20, w.Term, w.Pace.Sort, w.Pace.Sync, w.Stolen)
 	return nil
+}
+
+// atFullSpeed returns the load for the first part of a cycle, which finds the peak. Its latencies don't count.
+func (l load) atFullSpeed() load {
+	l.warmUp = soakCycleWarmUp
+	l.duration = soakCycle / soakPeakDivisor
+	l.rate = 0
+	l.onLatency = nil
+	return l
+}
+
+// atRate returns the load for the second part of a cycle, whose latencies count.
+func (l load) atRate(rate float64, onLatency func(time.Duration)) load {
+	l.warmUp = soakCycleWarmUp
+	l.duration = soakCycle
+	l.rate = rate
+	l.onLatency = onLatency
+	return l
 }
 
 // latencies collects the latencies of one window.
@@ -275,119 +295,4 @@ func (l *latencies) medianSecondP99() int64 {
 		return 0
 	}
 	return median(l.p99)
-}
-
-// drift returns the factor by which a metric changed late in the soak. With 15 windows, it divides the median of
-// windows 11 to 15 by the median of windows 6 to 10, so 1 means flat. It ignores the first third, in which
-// memory use is still settling.
-func (s *soak) drift(extract func(window) int64) float64 {
-	third := len(s.Windows) / 3
-	if third == 0 {
-		return 0
-	}
-	medianOver := func(windows []window) float64 {
-		values := make([]int64, len(windows))
-		for i, w := range windows {
-			values[i] = extract(w)
-		}
-		return float64(median(values))
-	}
-	last := len(s.Windows) - third
-	return medianOver(s.Windows[last:]) / medianOver(s.Windows[last-third:last])
-}
-
-// Metrics for drift.
-func residentOf(w window) int64  { return w.Resident }
-func p99Of(w window) int64       { return w.P99 }
-func secondP99Of(w window) int64 { return w.SecondP99 }
-func peakOf(w window) int64      { return int64(w.Peak) }
-
-// servedShare returns the fraction of the scheduled requests that succeeded.
-func (s *soak) servedShare() float64 {
-	var due float64
-	var done int64
-	for _, w := range s.Windows {
-		due += w.Rate * w.Took.Seconds()
-		done += w.Operations
-	}
-	if due == 0 {
-		return 0
-	}
-	return float64(done) / due
-}
-
-// elections returns by how much the Raft term rose during the soak.
-func (s *soak) elections() uint64 {
-	if len(s.Windows) == 0 {
-		return 0
-	}
-	return s.Windows[len(s.Windows)-1].Term - s.Term
-}
-
-// steadySync is the longest fdatasync at which the machine still counts as steady.
-const steadySync = 100 * time.Millisecond
-
-// steadyWindows returns the windows in which the CPU was at most 5 % slower than in the fastest window, and no sync
-// exceeded steadySync.
-func (s *soak) steadyWindows() []window {
-	fastest := slices.MinFunc(s.Windows, func(a, b window) int { return cmp.Compare(a.Pace.Sort, b.Pace.Sort) })
-	return slices.DeleteFunc(slices.Clone(s.Windows), func(w window) bool {
-		return w.Pace.Sort > fastest.Pace.Sort*21/20 || w.Pace.Sync > steadySync
-	})
-}
-
-// soaks holds the results of consecutive soak tests.
-type soaks []*soak
-
-// document formats all results as a Markdown page.
-func (all soaks) document(machine, version string) string {
-	var b strings.Builder
-	fmt.Fprintf(&b, "# Soak: %.0f %% of the peak\n\n"+
-		"Written by `make soak`. Three nodes of Conclave on loopback and one disk; writes are synced before they are acknowledged; TLS is off;\n"+
-		"%d clients on the same machine make half linearizable gets, half puts of 256 B. Requests are due at a steady rate, a latency counts from when one was\n"+
-		"due, and each that was due counts, however late it was done.\n\n"+
-		"The machine does more in one moment than in another. So before every %v the clients write and read as fast as they can\n"+
-		"for %v, which is the peak, and then ask for %.0f %% of that. History is full. Runs, each with a new cluster: %d.\n\n"+
-		"Machine: %s. Version: %s.\n", 100*soakShare, soakClients, soakCycle,
-		(soakCycle / soakPeakDivisor).Round(time.Millisecond), 100*soakShare, len(all), machine, version)
-	writeGoals(&b, all.checkGoals())
-	b.WriteString("\nOf a third of the time the median of its minutes counts. Memory, p99 and peak are the medians of the runs, the requests\n" +
-		"carried out those of the worst, the elections those of all:\n\n" +
-		"| run | memory | p99 | p99 of a second | peak | young peak/s | failed |\n|---:|---:|---:|---:|---:|---:|---:|\n")
-	for i, s := range all {
-		fmt.Fprintf(&b, "| %d | %.2fx | %.2fx | %.2fx | %.2fx | %.0f | %d |\n", i+1, s.drift(residentOf), s.drift(p99Of),
-			s.drift(secondP99Of), s.drift(peakOf), s.Young, s.Failed)
-	}
-	b.WriteString("\nThe p99 of a second is the median of those of all seconds, which a short stall hardly changes. In the tables of the runs, the\n" +
-		"last three columns tell how fast the machine was beside the servers: the median\n" +
-		fmt.Sprintf("of the processor time that it took to sort %d numbers, the longest that a write of 256 B and fdatasync took, and the\n",
-			speedProbeNumbers) +
-		"processor time, of all cores, that the machine's host kept from it.\n")
-	for i, s := range all {
-		fmt.Fprintf(&b, "\n## Run %d, minute by minute\n\n", i+1)
-		s.write(&b)
-	}
-	return b.String()
-}
-
-// write adds the table of one soak.
-func (s *soak) write(b *strings.Builder) {
-	b.WriteString("| until | peak/s | ops/s | p50 us | p99 us | p99 of a second | MiB | term | sort us | sync us | stolen ms |\n" +
-		"|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|---:|\n")
-	var until time.Duration
-	for _, w := range s.Windows {
-		until += w.Took
-		fmt.Fprintf(b, "| %v | %.0f | %.0f | %d | %d | %d | %d | %d | %d | %d | %d |\n", until.Round(time.Second), w.Peak,
-			float64(w.Operations)/w.Took.Seconds(), w.P50, w.P99, w.SecondP99, w.Resident>>20, w.Term,
-			w.Pace.Sort.Microseconds(), w.Pace.Sync.Microseconds(), w.Stolen.Milliseconds())
-	}
-	if len(s.Windows) == 0 {
-		return
-	}
-	if steady := s.steadyWindows(); len(steady) > 0 {
-		order := func(a, b window) int { return cmp.Compare(a.P99, b.P99) }
-		fmt.Fprintf(b, "\nIn %d of these %d lines the machine was steady: the numbers took it at most a twentieth longer than in the fastest, and no sync\n"+
-			"took more than %v. In these the 99th percentile was %d to %d us.\n",
-			len(steady), len(s.Windows), steadySync, slices.MinFunc(steady, order).P99, slices.MaxFunc(steady, order).P99)
-	}
 }

@@ -49,7 +49,9 @@ func (p *speedProbe) watch(ctx context.Context, dataDir string) (err error) {
 	runtime.LockOSThread() // threadTime measures one thread.
 	defer runtime.UnlockOSThread()
 	random := rand.New(rand.NewPCG(1, 1)) // the same numbers each time
-	unsorted, numbers, value := random.Perm(speedProbeNumbers), make([]int, speedProbeNumbers), valueOfSize(256)
+	unsorted := random.Perm(speedProbeNumbers)
+	numbers := make([]int, speedProbeNumbers)
+	value := valueOfSize(256)
 	tick := time.NewTicker(speedProbeInterval)
 	defer tick.Stop()
 	for {
@@ -105,7 +107,8 @@ func stolenTime() (time.Duration, error) {
 func (p *speedProbe) note(sorted, synced time.Duration) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.sorts, p.sync = append(p.sorts, sorted), max(p.sync, synced)
+	p.sorts = append(p.sorts, sorted)
+	p.sync = max(p.sync, synced)
 }
 
 // take summarizes and clears the samples. It returns the zero value if there are none.
@@ -116,6 +119,7 @@ func (p *speedProbe) take() machineSpeed {
 		return machineSpeed{}
 	}
 	taken := machineSpeed{Sort: median(p.sorts), Sync: p.sync}
-	p.sorts, p.sync = p.sorts[:0], 0
+	p.sorts = p.sorts[:0]
+	p.sync = 0
 	return taken
 }

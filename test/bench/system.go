@@ -50,13 +50,16 @@ type client interface {
 // errNoLeader is returned while no member is known to lead.
 var errNoLeader = errors.New("no member leads")
 
-// connectAll opens count connections to one member, or round-robin to all members if member is negative.
+// allMembers, in place of a member's index, spreads connections over all members in turn.
+const allMembers = -1
+
+// connectAll opens count connections to one member, or to allMembers.
 func connectAll(d deployment, count, member int) ([]client, error) {
 	clients := make([]client, 0, count)
 	members := len(d.processes().servers)
 	for i := range count {
 		to := member
-		if member < 0 {
+		if member == allMembers {
 			to = i % members
 		}
 		c, err := d.connect(to)

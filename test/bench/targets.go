@@ -69,8 +69,8 @@ var (
 // is only reported, except for a count, which must then be 0.
 type target struct {
 	id, title string
-	metric
-	bound float64
+	metric    metric
+	bound     float64
 }
 
 // row is one line of the results table: a target and its measured value.
@@ -91,7 +91,8 @@ type row struct {
 // rows compares a benchmark's result with each of its targets. A result without series gives unmeasured rows.
 func (bench benchmark) rows(r result) (rows []row) {
 	for _, goal := range bench.targets {
-		goal.id, goal.title = cmp.Or(goal.id, bench.id), cmp.Or(goal.title, bench.title)
+		goal.id = cmp.Or(goal.id, bench.id)
+		goal.title = cmp.Or(goal.title, bench.title)
 		one := row{target: goal, value: math.NaN()}
 		if len(r.Series) > 0 {
 			one.fill(r.Series)
@@ -109,54 +110,71 @@ func (r *row) fill(all []series) {
 			r.failures = append(r.failures, fmt.Sprintf("%d failed in %s", failed, s.System))
 		}
 	}
-	ours := all[0].values(r.extract)
-	r.ours = withSpread(ours, r.unit)
-	if r.isCount {
+	ours := all[0].values(r.metric.extract)
+	r.ours = withSpread(ours, r.metric.unit)
+	if r.metric.isCount {
 		r.value = slices.Max(ours)
 		return
 	}
-	if r.absolute {
+	if r.metric.absolute {
 		r.value = math.Round(median(ours)) // as the table shows it
 		return
 	}
-	// The metric is a ratio. Unless the metric has its own baseline, compare with the other system that has the
-	// best median, such as the faster of two etcd setups.
-	best, extractBaseline := series{r.ownBaselineName, all[0].Rounds}, r.ownBaseline
-	if extractBaseline == nil {
-		order := func(a, b series) int { return cmp.Compare(medianOf(&a, r.extract), medianOf(&b, r.extract)) }
-		if best, extractBaseline = slices.MinFunc(all[1:], order), r.extract; r.higherIsBetter {
-			best = slices.MaxFunc(all[1:], order)
-		}
+	baselineName, theirs := r.metric.baseline(all)
+	r.theirs = baselineName + ": " + withSpread(theirs, r.metric.unit)
+	r.value = median(ours) / median(theirs)
+	r.margin = marginOf(ours, theirs)
+}
+
+// baseline returns the label and the values to compare Conclave's series, all[0], with. Unless the metric has its own
+// baseline, it picks the other system with the best median, such as the faster of two etcd setups.
+func (m metric) baseline(all []series) (name string, values []float64) {
+	if m.ownBaseline != nil {
+		return m.ownBaselineName, all[0].values(m.ownBaseline)
 	}
-	r.theirs = best.System + ": " + withSpread(best.values(extractBaseline), r.unit)
-	r.value = median(ours) / medianOf(&best, extractBaseline)
-	r.margin = marginOf(ours, best.values(extractBaseline))
+	others := all[1:]
+	byMedian := func(a, b series) int { return cmp.Compare(medianOf(&a, m.extract), medianOf(&b, m.extract)) }
+	best := slices.MinFunc(others, byMedian)
+	if m.higherIsBetter {
+		best = slices.MaxFunc(others, byMedian)
+	}
+	return best.System, best.values(m.extract)
 }
 
 // unbounded reports whether the row has no target, and is only reported.
-func (r row) unbounded() bool { return r.bound == 0 && !r.isCount }
+func (r row) unbounded() bool { return r.bound == 0 && !r.metric.isCount }
 
 // met reports whether no operation failed and the value meets the bound. A count must equal the bound, and any
 // other value may also be better. NaN meets no bound.
 func (r row) met() bool {
-	return len(r.failures) == 0 &&
-		(r.value == r.bound ||
-			(!r.isCount && ((r.higherIsBetter && r.value > r.bound) || (!r.higherIsBetter && r.value < r.bound))))
+	switch {
+	case len(r.failures) > 0:
+		return false
+	case r.metric.isCount:
+		return r.value == r.bound
+	case r.metric.higherIsBetter:
+		return r.value >= r.bound
+	default:
+		return r.value <= r.bound
+	}
 }
 
 // texts formats the result and the target.
 func (r row) texts() (value, goal string) {
 	sign := "≤ "
-	if r.higherIsBetter {
+	if r.metric.higherIsBetter {
 		sign = "≥ "
 	}
 	switch {
-	case r.isCount:
-		value, goal = withThousands(r.value), withThousands(r.bound)
-	case r.absolute:
-		value, goal = withThousands(r.value)+r.unit, sign+withThousands(r.bound)+r.unit
+	case r.metric.isCount:
+		value = withThousands(r.value)
+		goal = withThousands(r.bound)
+	case r.metric.absolute:
+		value = withThousands(r.value) + r.metric.unit
+		goal = sign + withThousands(r.bound) + r.metric.unit
 	default:
-		value, goal = fmt.Sprintf("%.2f×", r.value), fmt.Sprintf("%s%g×", sign, r.bound)
+		value = fmt.Sprintf("%.2f×", r.value)
+		goal = fmt.Sprintf("%s%g×", sign, r.bound)
 	}
 	// Show the margin of error only if it is wider than the rounds aim for.
 	if r.margin > maxMargin {
@@ -181,15 +199,27 @@ func writeTargets(b *strings.Builder, rows []row) {
 	}
 	b.WriteString("\n| # | Workload | Conclave | Baseline | Result | Target | Met |\n|---|---|---:|---:|---:|---:|---|\n")
 	for _, r := range rows {
-		met := "yes"
-		if r.skipped || (r.unbounded() && len(r.failures) == 0) {
-			met = "-"
-		} else if !r.met() {
-			met = strings.Join(append([]string{"**no**"}, r.failures...), ", ")
-		}
 		value, goal := r.texts()
-		fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s | %s |\n", r.id, r.title, r.ours, r.theirs, value, goal, met)
+		fmt.Fprintf(b, "| %s | %s | %s | %s | %s | %s | %s |\n", r.id, r.title, r.ours, r.theirs, value, goal, r.verdict())
 	}
+}
+
+// verdict returns the row's cell in the column "Met".
+func (r row) verdict() string {
+	onlyReported := r.unbounded() && len(r.failures) == 0
+	switch {
+	case r.skipped, onlyReported:
+		return "-"
+	case r.met():
+		return "yes"
+	default:
+		return r.withFailures("**no**")
+	}
+}
+
+// withFailures returns a cell's text, followed by the row's failures.
+func (r row) withFailures(cell string) string {
+	return strings.Join(append([]string{cell}, r.failures...), ", ")
 }
 
 // writeResults writes the table for the manual, which omits the targets.
@@ -202,14 +232,16 @@ func writeResults(b *strings.Builder, rows []row) {
 			ratio = ""
 		}
 		fmt.Fprintf(b, "| %s | %s | %s | %s | %s |\n",
-			r.id, r.title, r.ours, r.theirs, strings.Join(append([]string{ratio}, r.failures...), ", "))
+			r.id, r.title, r.ours, r.theirs, r.withFailures(ratio))
 	}
 }
 
 // withSpread formats the median, and the range if the values differ.
 func withSpread(values []float64, unit string) string {
 	text := withThousands(median(values)) + unit
-	if lowest, highest := withThousands(slices.Min(values)), withThousands(slices.Max(values)); lowest != highest {
+	lowest := withThousands(slices.Min(values))
+	highest := withThousands(slices.Max(values))
+	if lowest != highest {
 		text += " (" + lowest + "–" + highest + ")"
 	}
 	return text

@@ -19,7 +19,8 @@ var yamlCorpus = sync.OnceValue(func() (text []byte) {
 	for _, p := range sampleConfig(corpusBytes / 40) {
 		service, name, _ := strings.Cut(strings.TrimPrefix(p.Key, samplePrefix), "/")
 		if service != last {
-			text, last = fmt.Appendf(text, "%s:\n", service), service
+			text = fmt.Appendf(text, "%s:\n", service)
+			last = service
 		}
 		text = fmt.Appendf(text, "  %s: %s\n", name, p.Text)
 	}

@@ -38,20 +38,30 @@ type deliveries struct {
 // receiver returns one watcher's callback, which computes each event's latency from the timestamp in its value.
 // A malformed, repeated or reordered event counts as a failure.
 func (d *deliveries) receiver(size int) func([]byte) {
-	var last int64
-	rest := valueOfSize(size)[stampDigits:]
+	var previousStamp int64
+	wantPadding := valueOfSize(size)[stampDigits:]
 	return func(value []byte) {
 		now := time.Since(watchStart)
-		stamp, err := strconv.ParseInt(string(value[:min(len(value), stampDigits)]), 10, 64)
-		if err != nil || stamp <= last || len(value) < size || !bytes.Equal(value[stampDigits:size], rest) {
+		stamp, ok := parseStamp(value, wantPadding)
+		if !ok || stamp <= previousStamp {
 			d.recordFailure(fmt.Errorf("watch: wrong event %.40q", value))
 			return
 		}
-		if last = stamp; stamp >= d.since.Load() {
+		previousStamp = stamp
+		if stamp >= d.since.Load() {
 			d.recordSuccess(now - time.Duration(stamp))
 			d.count.Add(1)
 		}
 	}
+}
+
+// parseStamp returns the timestamp at the start of a value. ok is false unless wantPadding follows a valid timestamp.
+func parseStamp(value, wantPadding []byte) (stamp int64, ok bool) {
+	if len(value) < stampDigits {
+		return 0, false
+	}
+	stamp, err := strconv.ParseInt(string(value[:stampDigits]), 10, 64)
+	return stamp, err == nil && bytes.HasPrefix(value[stampDigits:], wantPadding)
 }
 
 // awaitCount waits until want events have arrived.
@@ -64,23 +74,12 @@ func (d *deliveries) awaitCount(ctx context.Context, want int) error {
 	})
 }
 
-// open starts a watch on each client, maxConcurrentDials at a time, and returns once all are established. A
-// watch that ends before ctx counts as a failure.
+// open starts a watch on each client, maxConcurrentDials at a time, and returns once all are established.
 func (l watchLoad) open(ctx context.Context, clients []client, received *deliveries, watching *sync.WaitGroup) error {
 	for group := range slices.Chunk(clients, maxConcurrentDials) {
 		opened := make(chan error, len(group))
 		for _, c := range group {
-			watching.Go(func() {
-				// Each watch sends one result to opened: nil once it is established, or its error if it ends
-				// first.
-				var once sync.Once
-				report := func(err error) { once.Do(func() { opened <- err }) }
-				err := errors.Join(errors.New("a watch ended"),
-					c.watch(ctx, "w/", func() { report(nil) }, received.receiver(l.size)))
-				if report(err); ctx.Err() == nil {
-					received.recordFailure(err)
-				}
-			})
+			watching.Go(func() { l.runWatcher(ctx, c, received, opened) })
 		}
 		for range group {
 			if err := <-opened; err != nil {
@@ -91,10 +90,23 @@ func (l watchLoad) open(ctx context.Context, clients []client, received *deliver
 	return nil
 }
 
+// runWatcher runs one watch. It sends one result to opened: nil once the watch is established, or its error if it
+// ends first. A watch that ends before ctx counts as a failure.
+func (l watchLoad) runWatcher(ctx context.Context, c client, received *deliveries, opened chan<- error) {
+	var once sync.Once
+	onEstablished := func() { once.Do(func() { opened <- nil }) }
+	cause := c.watch(ctx, "w/", onEstablished, received.receiver(l.size))
+	err := errors.Join(errors.New("a watch ended"), cause)
+	once.Do(func() { opened <- err })
+	if ctx.Err() == nil {
+		received.recordFailure(err)
+	}
+}
+
 // run measures the latency from the start of each write to its delivery at each watcher. A missing event counts
 // as a failure.
 func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	clients, err := connectAll(d, l.watchers, -1 /* all members */)
+	clients, err := connectAll(d, l.watchers, allMembers)
 	if err != nil {
 		return m, err
 	}
@@ -133,9 +145,12 @@ func (l watchLoad) run(ctx context.Context, d deployment, p plan) (m measurement
 	received.mu.Lock()
 	defer received.mu.Unlock()
 	m = received.summary()
-	m.Took, m.CPU, m.Resident = max(p.duration, time.Since(began)), after-before, resident
+	m.Took = max(p.duration, time.Since(began))
+	m.CPU = after - before
+	m.Resident = resident
 	// Every watcher must get every write, so any shortfall counts as failed.
-	m.Failed, m.failure = max(m.Failed, int64(writes*l.watchers)-m.Operations), errors.Join(m.failure, deliveryErr)
+	m.Failed = max(m.Failed, int64(writes*l.watchers)-m.Operations)
+	m.failure = errors.Join(m.failure, deliveryErr)
 	return m, errors.Join(errBefore, errAfter, errResident)
 }
 
@@ -158,7 +173,7 @@ func (l watchLoad) write(ctx context.Context, c client, duration time.Duration) 
 // watch is a variant of the fleet workload, in which each reader opens a watch instead of a long poll. It
 // measures the servers' memory after ten events have reached every reader.
 func (f fleet) watch(ctx context.Context, d deployment, p plan) (m measurement, err error) {
-	r, err := f.open(ctx, d, p, -1 /* all members */)
+	r, err := f.open(ctx, d, p, allMembers)
 	if err != nil {
 		return m, err
 	}
@@ -167,7 +182,8 @@ func (f fleet) watch(ctx context.Context, d deployment, p plan) (m measurement, 
 	defer watching.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	l, received := watchLoad{rate: 10, size: 1 << 10}, deliveries{tally: r.served}
+	l := watchLoad{rate: 10, size: 1 << 10}
+	received := deliveries{tally: r.served}
 	var clients []client
 	for _, c := range r.clients {
 		clients = append(clients, c)
@@ -180,11 +196,13 @@ func (f fleet) watch(ctx context.Context, d deployment, p plan) (m measurement, 
 	if err != nil {
 		return m, err
 	}
-	deliveryErr := received.awaitCount(ctx, writes*r.readers)
+	deliveryErr := received.awaitCount(ctx, writes*r.options.readers)
 	received.mu.Lock()
 	defer received.mu.Unlock()
 	m = received.summary()
-	m.Took, m.Idle, m.Readers = time.Since(began), r.idleMemory, r.readers
+	m.Took = time.Since(began)
+	m.Idle = r.idleMemory
+	m.Readers = r.options.readers
 	m.Resident, err = d.processes().resident()
 	return m, errors.Join(err, deliveryErr)
 }

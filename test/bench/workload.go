@@ -26,10 +26,10 @@ const (
 	leader
 )
 
-// member returns the index of the member to connect to, or -1 for all members.
+// member returns the index of the member to connect to, or allMembers.
 func (p routing) member(ctx context.Context, d deployment) (int, error) {
 	if p == everywhere {
-		return -1, nil
+		return allMembers, nil
 	}
 	return d.leader(ctx)
 }
@@ -57,7 +57,8 @@ func get(linearizable bool) func([]byte, int) operation {
 // mixed returns an operation that is a linearizable read with probability reads, and otherwise a write.
 func mixed(reads float64) func([]byte, int) operation {
 	return func(value []byte, keys int) operation {
-		write, read := put(value, keys), get(true)(value, keys)
+		write := put(value, keys)
+		read := get(true /* linearizable */)(value, keys)
 		return func(ctx context.Context, c client, random *rand.Rand) error {
 			if random.Float64() < reads {
 				return read(ctx, c, random)

@@ -187,9 +187,9 @@ func (s scenario) fault() fault {
 func allScenarios() []scenario {
 	var all []scenario
 	for _, f := range faults {
-		all = append(all, scenario{f.name, followerRole})
+		all = append(all, scenario{Fault: f.name, Role: followerRole})
 		if !f.followerOnly {
-			all = append(all, scenario{f.name, leaderRole})
+			all = append(all, scenario{Fault: f.name, Role: leaderRole})
 		}
 	}
 	return all

@@ -127,7 +127,9 @@ func fillDisk(_ context.Context, l *lab) error {
 			size += step
 		case errors.Is(err, syscall.ENOSPC):
 			step /= 2
-		case !errors.Is(err, syscall.EINTR):
+		case errors.Is(err, syscall.EINTR):
+			continue // Try the same step again.
+		default:
 			return fmt.Errorf("grow %s: %w", file.Name(), err)
 		}
 	}

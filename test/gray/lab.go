@@ -139,8 +139,9 @@ func (l *lab) setUp(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	roleChanged := (leader == l.victim) != (l.trial.Role == leaderRole)
-	if roleChanged && l.trial.Fault != noFault {
+	victimLeads := leader == l.victim
+	victimShouldLead := l.trial.Role == leaderRole
+	if victimLeads != victimShouldLead && l.trial.Fault != noFault {
 		return errors.New("the leader changed before the fault; lower -parallel, or use an idle machine")
 	}
 	return nil

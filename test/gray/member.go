@@ -113,12 +113,19 @@ func (m *member) runProbes(ctx context.Context, p *process) {
 		m.lab.logEvent(m, "failed its liveness probe")
 		p.terminate(ctx)
 	}
-	starting, started := context.WithCancel(ctx)
-	defer started()
-	m.runProbe(starting, startupProbe, m.lab.system.isLive, started, restart)
+	system := m.lab.system
 
-	go m.runProbe(ctx, livenessProbe, m.lab.system.isLive, func() {}, restart)
-	m.runProbe(ctx, readinessProbe, m.lab.system.isReady, func() { m.setReady(true) }, func() { m.setReady(false) })
+	// The startup probe's first success cancels its own context, which ends it.
+	startupCtx, endStartup := context.WithCancel(ctx)
+	defer endStartup()
+	m.runProbe(startupCtx, startupProbe, system.isLive, endStartup, restart)
+
+	doNothing := func() {}
+	go m.runProbe(ctx, livenessProbe, system.isLive, doNothing, restart)
+
+	markReady := func() { m.setReady(true) }
+	markUnready := func() { m.setReady(false) }
+	m.runProbe(ctx, readinessProbe, system.isReady, markReady, markUnready)
 }
 
 // runProbe repeats a check until ctx ends. It calls onFailure once the failures in a row reach the threshold.

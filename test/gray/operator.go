@@ -29,7 +29,7 @@ func (l *lab) makeOperatorToken() error {
 // runOperator runs the operator's real code for taking unreachable members out of the Service, until ctx ends.
 // Only the pods are simulated. It uses the readers' address, so a lost host or lost packets affect it too.
 func (l *lab) runOperator(ctx context.Context) {
-	httpClient := newKeepAliveClient(clientIP, 0)
+	httpClient := newKeepAliveClient(clientIP, 0 /* no timeout */)
 	// poll long-polls a member for its contacts with its peers.
 	poll := func(ctx context.Context, name, after string) (admin.Contacts, error) {
 		m := l.members[slices.Index(memberNames, name)]

@@ -143,25 +143,29 @@ func (rs resultSet) readerTable() string {
 
 // readerCell returns a reader's worst results in a group of faults.
 func (rs resultSet) readerCell(system, reader, group string) string {
-	meansOf := func(pick metric) []float64 {
-		var means []float64
-		for _, s := range allScenarios() {
-			values := rs.of(system, s).values(reader, pick)
-			if s.fault().group == group && len(values) > 0 {
-				means = append(means, mean(values))
-			}
-		}
-		return means
-	}
-	ages := meansOf(ageSeconds)
+	ages := rs.scenarioMeans(system, reader, group, ageSeconds)
 	if len(ages) == 0 {
 		return notMeasured
 	}
 	// These two readers make a request each second, so their cell shows failures. The others wait for changes.
 	if reader == keepAliveReader || reader == goGetReader {
-		return fmt.Sprintf("%.0f s, %.0f failed", slices.Max(ages), slices.Max(meansOf(failureCount)))
+		failures := rs.scenarioMeans(system, reader, group, failureCount)
+		return fmt.Sprintf("%.0f s, %.0f failed", slices.Max(ages), slices.Max(failures))
 	}
-	return fmt.Sprintf("%.0f s (%.0f)", slices.Max(ages), slices.Max(meansOf(unwarnedAgeSeconds)))
+	unwarnedAges := rs.scenarioMeans(system, reader, group, unwarnedAgeSeconds)
+	return fmt.Sprintf("%.0f s (%.0f)", slices.Max(ages), slices.Max(unwarnedAges))
+}
+
+// scenarioMeans returns a reader's metric for each measured scenario in a group of faults, as the mean of its runs.
+func (rs resultSet) scenarioMeans(system, reader, group string, pick metric) []float64 {
+	var means []float64
+	for _, s := range allScenarios() {
+		values := rs.of(system, s).values(reader, pick)
+		if s.fault().group == group && len(values) > 0 {
+			means = append(means, mean(values))
+		}
+	}
+	return means
 }
 
 // totals returns a list item for each system: how often all members returned to the Service, and the results of

@@ -33,11 +33,15 @@ func CheckReach(t *Tree, reaches []Reach) ([]Violation, error) {
 			return nil, fmt.Errorf("list what %s imports: %w", reach.Root, err)
 		}
 		for _, ban := range reach.Never {
-			if chain := graph.shortestChain("./"+reach.Root, ban.Imports); chain != nil {
-				found = append(found, Violation{t.importPosition(reach.Root, chain[1]), fmt.Sprintf(
-					"%s must not reach %s: %s (via %s)",
-					reach.Root, chain[len(chain)-1], ban.Reason, strings.Join(chain, " -> "))})
+			chain := graph.shortestChain("./"+reach.Root, ban.Imports)
+			if chain == nil {
+				continue
 			}
+			directImport := chain[1]
+			banned := chain[len(chain)-1]
+			text := fmt.Sprintf("%s must not reach %s: %s (via %s)",
+				reach.Root, banned, ban.Reason, strings.Join(chain, " -> "))
+			found = append(found, Violation{Pos: t.importPosition(reach.Root, directImport), Text: text})
 		}
 	}
 	return found, nil
@@ -61,20 +65,24 @@ type importGraph map[string][]string
 func (t *Tree) graph(dir string) (importGraph, error) {
 	var stderr bytes.Buffer
 	list := exec.Command("go", "list", "-e", "-deps", "-json=ImportPath,Imports", "./"+dir)
-	list.Dir, list.Stderr = t.Root, &stderr
+	list.Dir = t.Root
+	list.Stderr = &stderr
 	out, err := list.Output()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %s", err, bytes.TrimSpace(stderr.Bytes()))
 	}
 	graph := make(importGraph)
-	for decoder := json.NewDecoder(bytes.NewReader(out)); ; {
+	decoder := json.NewDecoder(bytes.NewReader(out))
+	for {
 		var pkg struct {
 			ImportPath string
 			Imports    []string
 		}
-		if err := decoder.Decode(&pkg); errors.Is(err, io.EOF) {
+		err := decoder.Decode(&pkg)
+		if errors.Is(err, io.EOF) {
 			return graph, nil
-		} else if err != nil {
+		}
+		if err != nil {
 			return nil, fmt.Errorf("decode the output of go list: %w", err)
 		}
 		for _, imported := range pkg.Imports {
@@ -87,9 +95,12 @@ func (t *Tree) graph(dir string) (importGraph, error) {
 // shortestChain returns a shortest chain of imports from root to a package that matches a pattern, including
 // both ends. It returns nil if there is no such chain.
 func (g importGraph) shortestChain(root string, patterns []string) []string {
+	// This is a breadth-first search. cameFrom maps each package found to its importer.
 	cameFrom := map[string]string{root: ""}
-	for queue := []string{root}; len(queue) > 0; queue = queue[1:] {
+	queue := []string{root}
+	for len(queue) > 0 {
 		at := queue[0]
+		queue = queue[1:]
 		if at != root && matchesAny(patterns, at) {
 			var chain []string
 			for p := at; p != ""; p = cameFrom[p] {

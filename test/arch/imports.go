@@ -14,13 +14,14 @@ type Rules map[string]Rule
 // ruleFor merges a package's own rule with the rules of all subtrees that contain it.
 func (r Rules) ruleFor(dir string) (merged Rule, found bool) {
 	for _, row := range slices.Sorted(maps.Keys(r)) {
-		if rule := r[row]; matches("./"+row, "./"+dir) {
-			merged = Rule{
-				slices.Concat(merged.May, rule.May), slices.Concat(merged.Never, rule.Never),
-				slices.Concat(merged.NeverUses, rule.NeverUses),
-			}
-			found = true
+		if !matches("./"+row, "./"+dir) {
+			continue
 		}
+		rule := r[row]
+		merged.May = append(merged.May, rule.May...)
+		merged.Never = append(merged.Never, rule.Never...)
+		merged.NeverUses = append(merged.NeverUses, rule.NeverUses...)
+		found = true
 	}
 	return merged, found
 }
@@ -61,13 +62,16 @@ func CheckImports(t *Tree, rules Rules) []Violation {
 	for _, dir := range t.Packages() {
 		rule, ok := rules.ruleFor(dir)
 		if !ok {
-			found = append(found, Violation{dir, "the import rules have no row for this package: " +
-				"add one to test/arch/rules_*.go with its allowed and banned imports"})
+			found = append(found, Violation{
+				Pos: dir,
+				Text: "the import rules have no row for this package: " +
+					"add one to test/arch/rules_*.go with its allowed and banned imports",
+			})
 			continue
 		}
 		for _, imported := range t.Imports(dir) {
 			if text := rule.checkImport(imported.Path); text != "" {
-				found = append(found, Violation{imported.Pos, dir + " " + text})
+				found = append(found, Violation{Pos: imported.Pos, Text: dir + " " + text})
 			}
 		}
 		found = append(found, checkNames(t, dir, rule.NeverUses)...)
@@ -97,13 +101,14 @@ func matchesAny(patterns []string, imported string) bool {
 func matches(pattern, imported string) bool {
 	first, _, _ := strings.Cut(imported, "/")
 	// Only standard packages have no dot in their first path element.
-	own, dotted := first == ".", strings.Contains(first, ".")
+	standard := !strings.Contains(first, ".")
+	inThisModule := first == "."
 	switch pattern {
 	case "std":
-		return !dotted
+		return standard
 	case "elsewhere":
-		return dotted && !own
+		return !standard && !inThisModule
 	}
-	parent, deep := strings.CutSuffix(pattern, "/...")
-	return imported == parent || (deep && strings.HasPrefix(imported, parent+"/"))
+	parent, isSubtree := strings.CutSuffix(pattern, "/...")
+	return imported == parent || (isSubtree && strings.HasPrefix(imported, parent+"/"))
 }

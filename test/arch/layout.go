@@ -18,8 +18,11 @@ func CheckLayout(t *Tree) []Violation {
 	var found []Violation
 	for _, dir := range t.Packages() {
 		if base := path.Base(dir); slices.Contains(genericNames, base) {
-			found = append(found, Violation{dir, fmt.Sprintf(
-				"%q says nothing about what is inside: name the package after what it provides", base)})
+			found = append(found, Violation{
+				Pos: dir,
+				Text: fmt.Sprintf("%q says nothing about what is inside: name the package after what it provides",
+					base),
+			})
 		}
 		found = append(found, checkDoc(t, dir)...)
 	}
@@ -31,17 +34,29 @@ func checkDoc(t *Tree, dir string) []Violation {
 	var found []Violation
 	documented := false
 	for _, f := range t.Files {
+		if f.Dir != dir || !f.hasPackageComment() {
+			continue
+		}
 		switch {
-		case f.Dir != dir || f.syntax.Doc == nil || strings.TrimSpace(f.syntax.Doc.Text()) == "":
 		case path.Base(f.Path) == "doc.go":
 			documented = true
 		case !f.Generated():
-			found = append(found, Violation{t.position(f.syntax), "a package comment belongs in doc.go alone"})
+			found = append(found, Violation{
+				Pos:  t.position(f.syntax),
+				Text: "a package comment belongs in doc.go alone",
+			})
 		}
 	}
 	if !documented {
-		found = append(found, Violation{dir, "no doc.go with a package comment: " +
-			"say there what the package is, what it promises, what it never does and who calls it"})
+		found = append(found, Violation{
+			Pos: dir,
+			Text: "no doc.go with a package comment: " +
+				"say there what the package is, what it promises, what it never does and who calls it",
+		})
 	}
 	return found
+}
+
+func (f *File) hasPackageComment() bool {
+	return f.syntax.Doc != nil && strings.TrimSpace(f.syntax.Doc.Text()) != ""
 }

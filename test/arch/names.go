@@ -54,8 +54,10 @@ func (b NameBan) uses(t *Tree, f *File, spec *ast.ImportSpec) []Violation {
 			continue
 		}
 		if pkg, ok := use.X.(*ast.Ident); ok && pkg.Name == local {
-			found = append(found,
-				Violation{t.position(use), fmt.Sprintf("%s must never use %s.%s: %s", f.Dir, b.Import, use.Sel.Name, b.Reason)})
+			found = append(found, Violation{
+				Pos:  t.position(use),
+				Text: fmt.Sprintf("%s must never use %s.%s: %s", f.Dir, b.Import, use.Sel.Name, b.Reason),
+			})
 		}
 	}
 	return found

@@ -23,8 +23,11 @@ func CheckSizes(t *Tree) []Violation {
 			continue
 		}
 		if f.Lines > fileLinesMax {
-			found = append(found, Violation{f.Path + ":" + strconv.Itoa(fileLinesMax+1), fmt.Sprintf(
-				"the file has %d lines and may have %d: split it by topic", f.Lines, fileLinesMax)})
+			found = append(found, Violation{
+				Pos: f.Path + ":" + strconv.Itoa(fileLinesMax+1),
+				Text: fmt.Sprintf("the file has %d lines and may have %d: split it by topic",
+					f.Lines, fileLinesMax),
+			})
 		}
 		found = append(found, t.longFunctions(f)...)
 	}
@@ -35,18 +38,23 @@ func CheckSizes(t *Tree) []Violation {
 func (t *Tree) longFunctions(f *File) []Violation {
 	var found []Violation
 	ast.Inspect(f.syntax, func(node ast.Node) bool {
-		name := "a function literal"
+		var name string
 		switch node := node.(type) {
 		case *ast.FuncDecl:
 			name = node.Name.Name
 		case *ast.FuncLit:
+			name = "a function literal"
 		default:
 			return true
 		}
-		first, last := t.fset.Position(node.Pos()).Line, t.fset.Position(node.End()).Line
+		first := t.fset.Position(node.Pos()).Line
+		last := t.fset.Position(node.End()).Line
 		if lines := last - first + 1; lines > functionLinesMax {
-			found = append(found, Violation{f.Path + ":" + strconv.Itoa(first), fmt.Sprintf(
-				"%s has %d lines and may have %d: split it into steps", name, lines, functionLinesMax)})
+			found = append(found, Violation{
+				Pos: f.Path + ":" + strconv.Itoa(first),
+				Text: fmt.Sprintf("%s has %d lines and may have %d: split it into steps",
+					name, lines, functionLinesMax),
+			})
 			return false // Don't also report the function literals inside it.
 		}
 		return true

@@ -41,7 +41,10 @@ func (t *Tree) mixedConditions(f *File) []Violation {
 			continue
 		}
 		if isLogicalAnd(binary.X) || isLogicalAnd(binary.Y) {
-			found = append(found, Violation{t.position(binary), "&& inside ||: add parentheses, or name the condition"})
+			found = append(found, Violation{
+				Pos:  t.position(binary),
+				Text: "&& inside ||: add parentheses, or name the condition",
+			})
 		}
 	}
 	return found
@@ -60,7 +63,7 @@ func (t *Tree) longLines(f *File) []Violation {
 		columns := utf8.RuneCountInString(line)
 		if columns > lineColumnsMax && !unbreakable[number] {
 			text := fmt.Sprintf("the line has %d columns and may have %d: wrap it", columns, lineColumnsMax)
-			found = append(found, Violation{f.Path + ":" + strconv.Itoa(number), text})
+			found = append(found, Violation{Pos: f.Path + ":" + strconv.Itoa(number), Text: text})
 		}
 	}
 	return found

@@ -91,7 +91,8 @@ func (t *Tree) walk(dir string) error {
 			return fs.SkipDir
 		case entry.IsDir():
 			_, err := os.Stat(filepath.Join(t.Root, filepath.FromSlash(name), "go.mod"))
-			nested[name] = name != "." && (err == nil || nested[path.Dir(name)])
+			hasGoMod := err == nil
+			nested[name] = name != "." && (hasGoMod || nested[path.Dir(name)])
 			return nil
 		case path.Ext(name) != ".go" || isIgnored(name):
 			return nil

@@ -100,8 +100,10 @@ func (t *tally) count(e event, printed []string) {
 		}
 		return
 	}
-	if !strings.Contains(e.Test, "/") {
-		t.timings = append(t.timings, timing{id, time.Duration(e.Elapsed * float64(time.Second))})
+	isSubtest := strings.Contains(e.Test, "/")
+	if !isSubtest {
+		took := time.Duration(e.Elapsed * float64(time.Second))
+		t.timings = append(t.timings, timing{id: id, took: took})
 	}
 }
 

@@ -47,7 +47,9 @@ func findFunctions(ctx context.Context, prefix string, packages []string) ([]fun
 	var found []function
 	for line := range strings.Lines(string(listed)) {
 		fields := strings.Split(strings.TrimSuffix(line, "\n"), "\t")
-		pkg, dir, names := fields[0], fields[1], fields[2:]
+		pkg := fields[0]
+		dir := fields[1]
+		names := fields[2:]
 		for _, name := range names {
 			file, err := parser.ParseFile(token.NewFileSet(), filepath.Join(dir, name), nil, parser.SkipObjectResolution)
 			if err != nil {
@@ -56,7 +58,7 @@ func findFunctions(ctx context.Context, prefix string, packages []string) ([]fun
 			for _, declaration := range file.Decls {
 				syntax, ok := declaration.(*ast.FuncDecl)
 				if ok && syntax.Recv == nil && strings.HasPrefix(syntax.Name.Name, prefix) {
-					found = append(found, function{pkg, syntax})
+					found = append(found, function{pkg: pkg, syntax: syntax})
 				}
 			}
 		}

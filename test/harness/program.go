@@ -27,8 +27,11 @@ func Program(t testing.TB, name string) string {
 
 // Build is like Program, but returns an error instead of failing a test.
 func Build(name string) (string, error) {
-	once, _ := builds.LoadOrStore(name, sync.OnceValues(func() (string, error) { return build(name) }))
-	return once.(func() (string, error))()
+	buildOnce := sync.OnceValues(func() (string, error) { return build(name) })
+	if earlier, found := builds.LoadOrStore(name, buildOnce); found {
+		buildOnce = earlier.(func() (string, error))
+	}
+	return buildOnce()
 }
 
 // initialDir is the folder of the package under test. A test may change the working directory later.
@@ -55,7 +58,8 @@ func build(name string) (string, error) {
 	_ = os.Link(program, staged) // The first build has nothing to link.
 	defer func() { _ = os.Remove(staged) }()
 	cmd := exec.Command("go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w", "-o", staged, "./cmd/"+name)
-	cmd.Dir, cmd.Env = root, append(os.Environ(), "CGO_ENABLED=0")
+	cmd.Dir = root
+	cmd.Env = append(os.Environ(), "CGO_ENABLED=0")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("%s: %w\n%s", cmd, err, out)
 	}
@@ -65,9 +69,9 @@ func build(name string) (string, error) {
 // ReadSources walks the programs' source folders, so that a change there invalidates the cached test result. The
 // test cache tracks only files that the test itself accesses, not the inputs of a go build that it starts.
 func ReadSources(root string) error {
+	visit := func(_ string, _ fs.DirEntry, err error) error { return err }
 	for _, dir := range []string{"api", "cmd", "internal", "pkg"} {
-		if err := filepath.WalkDir(filepath.Join(root, dir),
-			func(_ string, _ fs.DirEntry, err error) error { return err }); err != nil {
+		if err := filepath.WalkDir(filepath.Join(root, dir), visit); err != nil {
 			return err
 		}
 	}

@@ -45,11 +45,13 @@ func parseScrape(scrape string) metrics {
 		if series == nil || line[0] == '#' {
 			continue
 		}
-		if all[series[1]] == nil {
-			all[series[1]] = map[string][]string{}
+		name, labels := series[1], series[2]
+		if all[name] == nil {
+			all[name] = map[string][]string{}
 		}
-		for _, label := range matcher.FindAllStringSubmatch(series[2], -1) {
-			all[series[1]][label[1]] = append(all[series[1]][label[1]], label[2])
+		for _, match := range matcher.FindAllStringSubmatch(labels, -1) {
+			label, value := match[1], match[2]
+			all[name][label] = append(all[name][label], value)
 		}
 	}
 	return all
@@ -58,38 +60,71 @@ func parseScrape(scrape string) metrics {
 // check returns an error if a query uses a metric, label or label value that isn't exported, or if its text uses
 // a label that an aggregation drops.
 func (m metrics) check(q query) error {
-	var grouped, used []string
-	for _, by := range grouping.FindAllStringSubmatch(q.Expr, -1) {
-		grouped = append(grouped, strings.Fields(strings.ReplaceAll(by[1], ",", " "))...)
-	}
-	for _, label := range templateLabel.FindAllStringSubmatch(q.Text, -1) {
-		if len(grouped) > 0 && !slices.Contains(grouped, label[1]) {
-			return fmt.Errorf("the aggregation drops label %s", label[1])
+	grouped := q.groupingLabels()
+	inText := q.textLabels()
+	for _, label := range inText {
+		if len(grouped) > 0 && !slices.Contains(grouped, label) {
+			return fmt.Errorf("the aggregation drops label %s", label)
 		}
-		used = append(used, label[1])
 	}
-	// In a many-to-one match, only the left side has the ignored labels.
-	var leftOnly []string
-	if match := ignoring.FindStringSubmatch(q.Expr); match != nil {
-		leftOnly = strings.Fields(strings.ReplaceAll(match[1], ",", " "))
-	}
-	// Remove all other words, so that each remaining name is a metric.
-	expr := grouping.ReplaceAllString(q.Expr, "")
-	expr = ignoring.ReplaceAllString(expr, "")
-	selectors := selector.FindAllStringSubmatch(noMetric.ReplaceAllString(expr, " "), -1)
+	selectors := q.selectors()
 	if len(selectors) == 0 {
 		return errors.New("found no metric")
 	}
-	for i, s := range selectors {
-		labels := slices.Concat(grouped, used, leftOnly)
+	ignored := q.ignoredLabels()
+	for i, match := range selectors {
+		required := slices.Concat(grouped, inText, ignored)
 		if i > 0 {
-			labels = slices.DeleteFunc(labels, func(label string) bool { return slices.Contains(leftOnly, label) })
+			// In a many-to-one match, only the left side has the ignored labels.
+			required = slices.DeleteFunc(required, func(label string) bool { return slices.Contains(ignored, label) })
 		}
-		if err := m.checkSelector(s[1], s[2], labels); err != nil {
+		name, matchers := match[1], match[2]
+		if err := m.checkSelector(name, matchers, required); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// groupingLabels returns the labels of all "by" clauses.
+func (q query) groupingLabels() []string {
+	var labels []string
+	for _, match := range grouping.FindAllStringSubmatch(q.Expr, -1) {
+		labels = append(labels, splitLabels(match[1])...)
+	}
+	return labels
+}
+
+// textLabels returns the labels that the legend or summary refers to.
+func (q query) textLabels() []string {
+	var labels []string
+	for _, match := range templateLabel.FindAllStringSubmatch(q.Text, -1) {
+		labels = append(labels, match[1])
+	}
+	return labels
+}
+
+// ignoredLabels returns the labels of the first "ignoring (...) group_left" clause, if there is one.
+func (q query) ignoredLabels() []string {
+	match := ignoring.FindStringSubmatch(q.Expr)
+	if match == nil {
+		return nil
+	}
+	return splitLabels(match[1])
+}
+
+// selectors returns a match of the selector pattern for each metric in the expression.
+func (q query) selectors() [][]string {
+	// Remove all other words, so that each remaining name is a metric.
+	expr := grouping.ReplaceAllString(q.Expr, "")
+	expr = ignoring.ReplaceAllString(expr, "")
+	expr = noMetric.ReplaceAllString(expr, " ")
+	return selector.FindAllStringSubmatch(expr, -1)
+}
+
+// splitLabels splits a list such as "job, pod".
+func splitLabels(list string) []string {
+	return strings.Fields(strings.ReplaceAll(list, ",", " "))
 }
 
 // checkSelector checks that a metric exists, with the label values in matchers and the labels in used.

@@ -61,7 +61,8 @@ func CheckShipped(dir string, exporter Exporter, scrape string) error {
 				problems = append(problems, fmt.Errorf("%s: %s: %w", file, q.Expr, err))
 			}
 		}
-		if checked == 0 && (exporter != Agent || file == "alerts.yaml") { // The dashboard shows no agents.
+		needsQuery := exporter != Agent || file == "alerts.yaml" // The dashboard shows no agents.
+		if needsQuery && checked == 0 {
 			problems = append(problems, fmt.Errorf("%s: found no query", file))
 		}
 	}
@@ -114,7 +115,7 @@ func alertQueries(text []byte) (all []query, err error) {
 	err = yaml.Unmarshal(text, &resource)
 	for _, group := range resource.Spec.Groups {
 		for _, r := range group.Rules {
-			all = append(all, query{r.Expr, r.Annotations.Summary})
+			all = append(all, query{Expr: r.Expr, Text: r.Annotations.Summary})
 		}
 	}
 	return all, err

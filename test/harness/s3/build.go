@@ -41,7 +41,8 @@ func Binary(tb testing.TB) string {
 	}
 	build := exec.CommandContext(tb.Context(), "go", "build", "-trimpath", "-buildvcs=false", "-ldflags=-s -w",
 		"-o", binary+".tmp", module+"/cmd/versitygw")
-	build.Dir, build.Env = source, append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
+	build.Dir = source
+	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=")
 	if out, err := build.CombinedOutput(); err != nil {
 		tb.Fatalf("build the S3 server: %v\n%s", err, out)
 	}

@@ -55,13 +55,12 @@ type Server struct {
 // Start runs a server until the test ends.
 func Start(tb testing.TB, o Options) *Server {
 	tb.Helper()
-	binary, dir := Binary(tb), tb.TempDir()
-	o.Host, o.Root = cmp.Or(o.Host, "127.0.0.1"), cmp.Or(o.Root, filepath.Join(dir, "data"))
+	binary := Binary(tb)
+	dir := tb.TempDir()
+	o.Host = cmp.Or(o.Host, "127.0.0.1")
+	o.Root = cmp.Or(o.Root, filepath.Join(dir, "data"))
 	if o.Port == 0 {
-		free, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-		check(tb, err)
-		o.Port = free.Addr().(*net.TCPAddr).Port
-		check(tb, free.Close())
+		o.Port = freePort(tb)
 	}
 	address := net.JoinHostPort(o.Host, strconv.Itoa(o.Port))
 	s := &Server{Endpoint: "http://" + address, Dir: filepath.Join(o.Root, Bucket), exited: make(chan struct{})}
@@ -71,7 +70,8 @@ func Start(tb testing.TB, o Options) *Server {
 		args = append(args, "--virtual-domain", o.Domain)
 	}
 	if o.TLS {
-		s.Endpoint, s.CAFile = "https://"+address, filepath.Join(dir, "tls.crt")
+		s.Endpoint = "https://" + address
+		s.CAFile = filepath.Join(dir, "tls.crt")
 		key := filepath.Join(dir, "tls.key")
 		writeCertificate(tb, o.Host, s.CAFile, key)
 		args = append(args, "--cert", s.CAFile, "--key", key)
@@ -81,7 +81,8 @@ func Start(tb testing.TB, o Options) *Server {
 	defer log.Close()
 	cmd := exec.CommandContext(tb.Context(), args[0], append(args[1:], "posix", o.Root)...)
 	cmd.Env = []string{"ROOT_ACCESS_KEY=" + AccessKey, "ROOT_SECRET_KEY=" + SecretKey, "PATH=" + os.Getenv("PATH")}
-	cmd.Stdout, cmd.Stderr = log, log
+	cmd.Stdout = log
+	cmd.Stderr = log
 	check(tb, cmd.Start())
 	s.process = cmd.Process
 	go func() {
@@ -89,13 +90,25 @@ func Start(tb testing.TB, o Options) *Server {
 		close(s.exited)
 	}()
 	tb.Cleanup(s.Stop)
-	for deadline := time.Now().Add(time.Minute); !s.listens(o, address); time.Sleep(20 * time.Millisecond) {
+	deadline := time.Now().Add(time.Minute)
+	for !s.listens(o, address) {
 		if time.Now().After(deadline) {
 			out, _ := os.ReadFile(log.Name())
 			tb.Fatalf("the S3 server doesn't listen on %s:\n%s", address, out)
 		}
+		time.Sleep(20 * time.Millisecond)
 	}
 	return s
+}
+
+// freePort returns a port that is unused on loopback.
+func freePort(tb testing.TB) int {
+	tb.Helper()
+	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
+	check(tb, err)
+	port := listener.Addr().(*net.TCPAddr).Port
+	check(tb, listener.Close())
+	return port
 }
 
 // listens reports whether the port is open. A wrapped server may be in another

@@ -86,11 +86,12 @@ func (a *apiClient) nodesReady(ctx context.Context, want int) error {
 	ready, reason := 0, ""
 	for _, item := range list.Items {
 		for _, condition := range item.Status.Conditions {
-			switch {
-			case condition.Type != "Ready":
-			case condition.Status == "True":
+			if condition.Type != "Ready" {
+				continue
+			}
+			if condition.Status == "True" {
 				ready++
-			default:
+			} else {
 				reason = fmt.Sprintf(", %s: %s", item.Metadata.Name, condition.Message)
 			}
 		}
@@ -111,7 +112,8 @@ func (n node) checkDNS(ctx context.Context) error {
 		return dial(ctx, network, net.JoinHostPort(dnsIP, "53"))
 	}}
 	addresses, err := resolver.LookupHost(ctx, "kubernetes.default.svc."+clusterDomain+".")
-	if failure := (*net.DNSError)(nil); errors.As(err, &failure) {
+	var failure *net.DNSError
+	if errors.As(err, &failure) {
 		// The full message names the host's DNS server, which wasn't queried.
 		return fmt.Errorf("DNS from %s: %s", n.hostname(), failure.Err)
 	}

@@ -34,10 +34,11 @@ func parseImageFile(argument string) (imageFile, error) {
 	if !named {
 		to = "/" + path.Base(from)
 	}
-	if from == "" || !path.IsAbs(to) || path.Clean(to) != to || to == "/" {
+	validTarget := path.IsAbs(to) && path.Clean(to) == to && to != "/"
+	if from == "" || !validTarget {
 		return imageFile{}, fmt.Errorf("%q: want FILE or FILE=/PATH/IN/IMAGE", argument)
 	}
-	return imageFile{from, to}, nil
+	return imageFile{from: from, to: to}, nil
 }
 
 // write writes the image as an archive that containerd and Docker can import. The archive is reproducible: it
@@ -63,16 +64,11 @@ func (i image) write(out io.Writer) error {
 		return err
 	}
 	archive := tar.NewWriter(out)
-	for _, entry := range []struct {
-		name string
-		data []byte
-	}{{"manifest.json", manifest}, {"config.json", config}} {
-		if err := archive.WriteHeader(fileHeader(entry.name, 0o644, int64(len(entry.data)))); err != nil {
-			return err
-		}
-		if _, err := archive.Write(entry.data); err != nil {
-			return err
-		}
+	if err := addBytes(archive, "manifest.json", manifest); err != nil {
+		return err
+	}
+	if err := addBytes(archive, "config.json", config); err != nil {
+		return err
 	}
 	if err := archive.WriteHeader(fileHeader("layer.tar", 0o644, int64(size))); err != nil {
 		return err
@@ -187,6 +183,15 @@ func addFile(layer *tar.Writer, file imageFile) error {
 		return err
 	}
 	_, err = io.Copy(layer, source)
+	return err
+}
+
+// addBytes adds a file with the given content to an archive.
+func addBytes(archive *tar.Writer, name string, content []byte) error {
+	if err := archive.WriteHeader(fileHeader(name, 0o644, int64(len(content)))); err != nil {
+		return err
+	}
+	_, err := archive.Write(content)
 	return err
 }
 

@@ -43,8 +43,13 @@ func parseHierarchies(mounts string) []string {
 	var roots []string
 	for line := range strings.Lines(mounts) {
 		fields := strings.Fields(line)
-		if len(fields) >= 3 && (fields[2] == "cgroup" || fields[2] == "cgroup2") && !slices.Contains(roots, fields[1]) {
-			roots = append(roots, fields[1])
+		if len(fields) < 3 {
+			continue
+		}
+		mountPoint, fileSystem := fields[1], fields[2]
+		isCgroup := fileSystem == "cgroup" || fileSystem == "cgroup2"
+		if isCgroup && !slices.Contains(roots, mountPoint) {
+			roots = append(roots, mountPoint)
 		}
 	}
 	return roots
@@ -183,7 +188,10 @@ func destroyCgroup(ctx context.Context, group string) error {
 		} else {
 			attemptErr = removeCgroup(roots, group)
 		}
-		if attemptErr == nil || !sleep(ctx, 50*time.Millisecond) {
+		if attemptErr == nil {
+			return nil
+		}
+		if !sleep(ctx, 50*time.Millisecond) {
 			return attemptErr
 		}
 	}

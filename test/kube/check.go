@@ -80,10 +80,7 @@ func checkCgroups() error {
 	}
 	if !isUnified() {
 		for _, controller := range []string{"cpu", "cpuacct", "cpuset", "memory", "pids"} {
-			// Several controllers can share a mount point, such as "cpu,cpuacct".
-			if !slices.ContainsFunc(roots, func(root string) bool {
-				return slices.Contains(strings.Split(filepath.Base(root), ","), controller)
-			}) {
+			if !hasController(roots, controller) {
 				return fmt.Errorf("cgroup hierarchy %q is not mounted below %s", controller, unifiedRoot)
 			}
 		}
@@ -98,6 +95,18 @@ func checkCgroups() error {
 		}
 	}
 	return nil
+}
+
+// hasController reports whether a cgroup v1 controller is mounted at one of the roots. Several controllers can share
+// a mount point, such as "cpu,cpuacct".
+func hasController(roots []string, controller string) bool {
+	for _, root := range roots {
+		mounted := strings.Split(filepath.Base(root), ",")
+		if slices.Contains(mounted, controller) {
+			return true
+		}
+	}
+	return false
 }
 
 // checkKernel checks that the kernel has overlayfs, which container images need.
@@ -115,7 +124,10 @@ func checkKernel() error {
 // checkDisk checks the free space of stateRoot, or of its nearest existing parent.
 func checkDisk() error {
 	dir := stateRoot
-	for _, err := os.Stat(dir); err != nil && dir != "/"; _, err = os.Stat(dir) {
+	for dir != "/" {
+		if _, err := os.Stat(dir); err == nil {
+			break
+		}
 		dir = filepath.Dir(dir)
 	}
 	var disk unix.Statfs_t

@@ -108,15 +108,15 @@ func (c *cluster) controlPlaneCgroup() string { return filepath.Join(c.name, "cp
 
 // node is one machine of a cluster.
 type node struct {
-	*cluster
-	number int
+	cluster *cluster
+	number  int
 }
 
 // nodes lists the cluster's nodes, running or not.
 func (c *cluster) nodes() []node {
 	all := make([]node, c.Nodes)
 	for i := range all {
-		all[i] = node{c, i + 1}
+		all[i] = node{cluster: c, number: i + 1}
 	}
 	return all
 }
@@ -127,11 +127,11 @@ func (c *cluster) node(number string) (node, error) {
 	if err != nil || i < 1 || i > c.Nodes {
 		return node{}, fmt.Errorf("node %q: want a number from 1 to %d", number, c.Nodes)
 	}
-	return node{c, i}, nil
+	return node{cluster: c, number: i}, nil
 }
 
 func (n node) hostname() string { return fmt.Sprintf("node%d", n.number) }
-func (n node) netns() string    { return n.name + "-" + n.hostname() }
+func (n node) netns() string    { return n.cluster.name + "-" + n.hostname() }
 func (n node) ip() string       { return fmt.Sprintf("%s.%d", networkPrefix, 10+n.number) }
 func (n node) podRange() string { return fmt.Sprintf("%s.%d.0/24", podPrefix, n.number) }
 
@@ -140,15 +140,15 @@ func (n node) bridgePort() string { return fmt.Sprintf("n%d", n.number) }
 
 // file returns a path within the node's directory.
 func (n node) file(elements ...string) string {
-	return n.path(append([]string{n.hostname()}, elements...)...)
+	return n.cluster.path(append([]string{n.hostname()}, elements...)...)
 }
 
 // cgroup returns the node's cgroup. It contains systemCgroup, for the node's daemons, and the pods' cgroups.
-func (n node) cgroup() string       { return filepath.Join(n.name, n.hostname()) }
+func (n node) cgroup() string       { return filepath.Join(n.cluster.name, n.hostname()) }
 func (n node) systemCgroup() string { return filepath.Join(n.cgroup(), "sys") }
 
 // logs returns the folder for the logs of the node and its pods. The node sees it as /var/log.
-func (n node) logs() string { return n.path("log", n.hostname()) }
+func (n node) logs() string { return n.cluster.path("log", n.hostname()) }
 
 // containerdSocket is containerd's socket as seen from outside of the node.
 func (n node) containerdSocket() string { return n.file("run", "containerd.sock") }

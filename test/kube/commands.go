@@ -168,12 +168,14 @@ The cluster has a network of its own: run its clients with exec.`,
 				return err
 			}
 			if running, err := openCluster(*name); err == nil {
-				c = running
-			} else if cache, err := findCache(); err != nil { // The programs' paths need no cluster.
-				return err
-			} else {
-				c.Bin = cache.bin()
+				return printEnv(cmd.OutOrStdout(), running.userEnv(), args)
 			}
+			// The programs' paths need no cluster.
+			cache, err := findCache()
+			if err != nil {
+				return err
+			}
+			c.Bin = cache.bin()
 			return printEnv(cmd.OutOrStdout(), c.userEnv(), args)
 		},
 	}

@@ -8,7 +8,6 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 )
@@ -59,6 +58,11 @@ func (c *cluster) startAPI(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	return c.awaitAPI(ctx, api)
+}
+
+// awaitAPI waits until the API server is ready.
+func (c *cluster) awaitAPI(ctx context.Context, api *apiClient) error {
 	return waitFor(ctx, "API server", c.log("kube-apiserver"), stepTimeout, func(ctx context.Context) error {
 		return api.get(ctx, "/readyz", nil)
 	})
@@ -70,10 +74,14 @@ func (c *cluster) apiProcesses() ([]int, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.DeleteFunc(pids, func(pid int) bool {
+	var found []int
+	for _, pid := range pids {
 		name, err := os.ReadFile(fmt.Sprintf("/proc/%d/comm", pid))
-		return err != nil || strings.TrimSpace(string(name)) != "kube-apiserver"
-	}), nil
+		if err == nil && strings.TrimSpace(string(name)) == "kube-apiserver" {
+			found = append(found, pid)
+		}
+	}
+	return found, nil
 }
 
 // startControllers starts the controller manager and the scheduler. Each has one instance, so leader election is

@@ -85,8 +85,9 @@ func (c *cluster) load(ctx context.Context, name, archive string) error {
 		return err
 	}
 	// On a busy machine, ctr can exit before it prints the name. One node's report is enough.
-	if importedNames := slices.Compact(slices.Concat(imported...)); !slices.Contains(importedNames,
-		ctrDisplayName(fullName(name))) {
+	importedNames := slices.Compact(slices.Concat(imported...))
+	want := ctrDisplayName(fullName(name))
+	if !slices.Contains(importedNames, want) {
 		return fmt.Errorf("%s does not hold %s, but %q", archive, fullName(name), importedNames)
 	}
 	return nil

@@ -33,7 +33,7 @@ func (n node) connect(ctx context.Context) error {
 	if err := addNetns(ctx, n.netns()); err != nil {
 		return err
 	}
-	if err := ip(ctx, n.controlPlaneNetns(),
+	if err := ip(ctx, n.cluster.controlPlaneNetns(),
 		"link add "+n.bridgePort()+" type veth peer name eth0 netns "+n.netns(),
 		"link set "+n.bridgePort()+" master br0 up",
 		"route add "+n.podRange()+" via "+n.ip()); err != nil {
@@ -44,7 +44,7 @@ func (n node) connect(ctx context.Context) error {
 		"link set eth0 up",
 		"route add default via " + controlPlaneIP,
 	}
-	for _, other := range n.nodes() {
+	for _, other := range n.cluster.nodes() {
 		if other.number != n.number {
 			commands = append(commands, "route add "+other.podRange()+" via "+other.ip())
 		}
@@ -54,12 +54,12 @@ func (n node) connect(ctx context.Context) error {
 
 // cut takes the node's link down, so that it can neither send nor receive.
 func (n node) cut(ctx context.Context) error {
-	return ip(ctx, n.controlPlaneNetns(), "link set "+n.bridgePort()+" down")
+	return ip(ctx, n.cluster.controlPlaneNetns(), "link set "+n.bridgePort()+" down")
 }
 
 // heal brings the node's link up again.
 func (n node) heal(ctx context.Context) error {
-	return ip(ctx, n.controlPlaneNetns(), "link set "+n.bridgePort()+" up")
+	return ip(ctx, n.cluster.controlPlaneNetns(), "link set "+n.bridgePort()+" up")
 }
 
 // partition blocks traffic between two nodes, including their pods. Both can still reach all other nodes.
@@ -114,8 +114,9 @@ func (n node) deletePodLinks(ctx context.Context) error {
 
 // hasLink reports whether the node's namespace has the named interface.
 func (n node) hasLink(name string) bool {
-	return inNetns(n.netns(), func() error {
+	err := inNetns(n.netns(), func() error {
 		_, err := net.InterfaceByName(name)
 		return err
-	}) == nil
+	})
+	return err == nil
 }

@@ -48,7 +48,7 @@ func (n node) render(file string) ([]byte, error) {
 	}
 	var text bytes.Buffer
 	err = parsed.Execute(&text, map[string]string{
-		"Cluster": n.name, "Dir": n.file(), "Bin": n.Bin, "Runc": n.Runc, "Group": n.cgroup(),
+		"Cluster": n.cluster.name, "Dir": n.file(), "Bin": n.cluster.Bin, "Runc": n.cluster.Runc, "Group": n.cgroup(),
 		"PodRange": n.podRange(), "DNS": dnsIP, "Domain": clusterDomain,
 		"PauseImage": pauseImage, "Snapshotter": snapshotterName,
 	})
@@ -62,11 +62,11 @@ func (n node) powerOn(onExit func(error)) error {
 		return err
 	}
 	mounts := map[string]string{
-		n.file("run"):     "/run/containerd",
-		n.file("kubelet"): "/var/lib/kubelet",
-		n.file("cni-lib"): "/var/lib/cni",
-		n.logs():          "/var/log",
-		n.path("volumes"): provisionerDir, // all nodes see all volumes, as on network storage
+		n.file("run"):             "/run/containerd",
+		n.file("kubelet"):         "/var/lib/kubelet",
+		n.file("cni-lib"):         "/var/lib/cni",
+		n.logs():                  "/var/log",
+		n.cluster.path("volumes"): provisionerDir, // all nodes see all volumes, as on network storage
 	}
 	var binds []string
 	for from, to := range mounts {
@@ -77,13 +77,13 @@ func (n node) powerOn(onExit func(error)) error {
 		}
 		binds = append(binds, from+":"+to)
 	}
-	return n.launch(processSpec{
+	return n.cluster.launch(processSpec{
 		group: n.systemCgroup(),
 		netns: n.netns(),
 		binds: binds,
-		log:   n.log(n.hostname()),
+		log:   n.cluster.log(n.hostname()),
 		// The hidden command `_node` runs node.supervise.
-		argv: []string{n.tool(), "_node", "--name", n.name, strconv.Itoa(n.number)},
+		argv: []string{n.cluster.tool(), "_node", "--name", n.cluster.name, strconv.Itoa(n.number)},
 	}, onExit)
 }
 
@@ -120,7 +120,8 @@ func (n node) restart(ctx context.Context) error {
 	if err := n.powerOn(func(error) {}); err != nil {
 		return err
 	}
-	return waitFor(ctx, "containerd of "+n.hostname(), n.log(n.hostname()), time.Minute, func(context.Context) error {
+	log := n.cluster.log(n.hostname())
+	return waitFor(ctx, "containerd of "+n.hostname(), log, time.Minute, func(context.Context) error {
 		if !n.poweredOn() {
 			return errors.New("no answer")
 		}

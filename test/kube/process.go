@@ -41,7 +41,9 @@ func (c *cluster) launch(spec processSpec, onExit func(error)) error {
 	for _, bind := range spec.binds {
 		args = append(args, "--bind", bind)
 	}
-	cmd := exec.Command(c.tool(), append(append(args, "--"), spec.argv...)...)
+	args = append(args, "--")
+	args = append(args, spec.argv...)
+	cmd := exec.Command(c.tool(), args...)
 	cmd.Env = c.daemonEnv()
 	cmd.Dir = "/"
 	cmd.Stdout, cmd.Stderr = log, log
@@ -174,7 +176,7 @@ func (c *cluster) userEnv() map[string]string {
 
 // ctr runs containerd's client on a node and returns what it prints.
 func (n node) ctr(ctx context.Context, args ...string) (string, error) {
-	cmd := exec.CommandContext(ctx, filepath.Join(n.Bin, "ctr"),
+	cmd := exec.CommandContext(ctx, filepath.Join(n.cluster.Bin, "ctr"),
 		append([]string{"--address", n.containerdSocket(), "--namespace", "k8s.io"}, args...)...)
 	var stderr strings.Builder
 	cmd.Stderr = &stderr

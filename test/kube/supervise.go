@@ -18,34 +18,44 @@ import (
 func (n node) supervise(ctx context.Context) error {
 	var programs sync.WaitGroup
 	programs.Go(func() { n.keepRunning("containerd", "--config", n.file("containerd.toml")) })
-	if err := waitFor(ctx, "containerd", filepath.Join(n.logs(), "containerd.log"),
-		time.Minute, func(ctx context.Context) error {
-			_, err := n.ctr(ctx, "version")
-			return err
-		}); err != nil {
+	if err := n.awaitContainerd(ctx); err != nil {
 		return err
 	}
 	if err := n.importBaseImages(ctx); err != nil {
 		return err
 	}
-	if err := waitFor(ctx, "API server", n.log("kube-apiserver"), 5*time.Minute, func(context.Context) error {
-		_, err := os.Stat(n.apiReadyFile())
-		return err
-	}); err != nil {
+	if err := n.awaitAPIReadyFile(ctx); err != nil {
 		return err
 	}
 	programs.Go(func() {
-		n.keepRunning("kubelet", "--config="+n.file("kubelet.yaml"), "--kubeconfig="+n.kubeconfig(),
+		n.keepRunning("kubelet", "--config="+n.file("kubelet.yaml"), "--kubeconfig="+n.cluster.kubeconfig(),
 			"--hostname-override="+n.hostname(), "--node-ip="+n.ip())
 	})
 	programs.Go(func() {
 		// The connection tracking limits belong to the machine, not to a node: leave them alone.
-		n.keepRunning("kube-proxy", "--kubeconfig="+n.kubeconfig(), "--hostname-override="+n.hostname(),
+		n.keepRunning("kube-proxy", "--kubeconfig="+n.cluster.kubeconfig(), "--hostname-override="+n.hostname(),
 			"--proxy-mode=nftables", "--cluster-cidr="+podPrefix+".0.0/16", "--conntrack-max-per-core=0",
 			"--conntrack-tcp-timeout-established=0", "--conntrack-tcp-timeout-close-wait=0")
 	})
 	programs.Wait()
 	return nil
+}
+
+// awaitContainerd waits until the node's containerd answers.
+func (n node) awaitContainerd(ctx context.Context) error {
+	log := filepath.Join(n.logs(), "containerd.log")
+	return waitFor(ctx, "containerd", log, time.Minute, func(ctx context.Context) error {
+		_, err := n.ctr(ctx, "version")
+		return err
+	})
+}
+
+// awaitAPIReadyFile waits for the file that `up` creates once the API server is ready.
+func (n node) awaitAPIReadyFile(ctx context.Context) error {
+	return waitFor(ctx, "API server", n.cluster.log("kube-apiserver"), 5*time.Minute, func(context.Context) error {
+		_, err := os.Stat(n.cluster.apiReadyFile())
+		return err
+	})
 }
 
 // keepRunning runs a program forever, and restarts it one second after each exit.
@@ -65,7 +75,7 @@ func (n node) runLogged(program string, args []string) error {
 		return err
 	}
 	defer func() { _ = log.Close() }()
-	cmd := exec.Command(filepath.Join(n.Bin, program), args...)
+	cmd := exec.Command(filepath.Join(n.cluster.Bin, program), args...)
 	cmd.Stdout, cmd.Stderr = log, log
 	return cmd.Run()
 }
@@ -73,11 +83,15 @@ func (n node) runLogged(program string, args []string) error {
 // importBaseImages imports the images that `up` wrote. It does nothing after the first success.
 func (n node) importBaseImages(ctx context.Context) error {
 	done := n.file("images-imported")
-	if _, err := os.Stat(done); !errors.Is(err, fs.ErrNotExist) {
+	_, err := os.Stat(done)
+	if err == nil {
+		return nil
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
 		return err
 	}
 	for _, name := range []string{pauseArchive, coreDNSArchive} {
-		if _, err := n.importImage(ctx, n.path("images", name)); err != nil {
+		if _, err := n.importImage(ctx, n.cluster.path("images", name)); err != nil {
 			return err
 		}
 	}

@@ -64,9 +64,7 @@ func (c *cluster) start(ctx context.Context, onExit func(error)) error {
 	if err != nil {
 		return err
 	}
-	if err := waitFor(ctx, "API server", c.log("kube-apiserver"), stepTimeout, func(ctx context.Context) error {
-		return api.get(ctx, "/readyz", nil)
-	}); err != nil {
+	if err := c.awaitAPI(ctx, api); err != nil {
 		return err
 	}
 	if err := os.WriteFile(c.apiReadyFile(), nil, 0o644); err != nil {
@@ -76,9 +74,8 @@ func (c *cluster) start(ctx context.Context, onExit func(error)) error {
 	if err := c.startControllers(onExit); err != nil {
 		return err
 	}
-	if err := waitFor(ctx, "nodes", c.path("log", "node*", "kubelet.log"), stepTimeout, func(ctx context.Context) error {
-		return api.nodesReady(ctx, c.Nodes)
-	}); err != nil {
+	nodesReady := func(ctx context.Context) error { return api.nodesReady(ctx, c.Nodes) }
+	if err := waitFor(ctx, "nodes", c.path("log", "node*", "kubelet.log"), stepTimeout, nodesReady); err != nil {
 		return err
 	}
 	report("%d nodes Ready", c.Nodes)
@@ -135,9 +132,8 @@ func (c *cluster) startDNS(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if err := waitFor(ctx, "first objects", c.log("kube-apiserver"), stepTimeout, func(ctx context.Context) error {
-		return c.apply(ctx, manifest)
-	}); err != nil {
+	apply := func(ctx context.Context) error { return c.apply(ctx, manifest) }
+	if err := waitFor(ctx, "first objects", c.log("kube-apiserver"), stepTimeout, apply); err != nil {
 		return err
 	}
 	for _, n := range c.nodes() {

@@ -41,8 +41,13 @@ func oneOfIfSet[T ~string](path *field.Path, value *T, allowed ...T) field.Error
 	return oneOf(path, *value, allowed...)
 }
 
-// within requires a multiple of step from minimum to maximum.
-func within[T interface{ ~int32 | ~int64 }](path *field.Path, value, minimum, maximum, step T) field.ErrorList {
+// within requires a value from minimum to maximum.
+func within[T ~int32 | ~int64](path *field.Path, value, minimum, maximum T) field.ErrorList {
+	return multipleWithin(path, value, minimum, maximum, 1)
+}
+
+// multipleWithin requires a multiple of step from minimum to maximum.
+func multipleWithin[T ~int32 | ~int64](path *field.Path, value, minimum, maximum, step T) field.ErrorList {
 	switch {
 	case value < minimum || value > maximum:
 		return field.ErrorList{field.Invalid(path, value, fmt.Sprintf("must be from %d to %d", minimum, maximum))}
@@ -57,7 +62,7 @@ func withinIfSet(path *field.Path, value *int64, minimum, maximum int64) field.E
 	if value == nil {
 		return nil
 	}
-	return within(path, *value, minimum, maximum, 1)
+	return within(path, *value, minimum, maximum)
 }
 
 // maxLength limits the number of characters.

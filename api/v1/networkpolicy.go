@@ -100,7 +100,9 @@ func validatePeers(path *field.Path, peers []NetworkPeer) field.ErrorList {
 // refuse them only in the NetworkPolicy.
 func (p *NetworkPeer) validate(path *field.Path) field.ErrorList {
 	var errs field.ErrorList
-	if (p.IPBlock != nil) == (p.PodSelector != nil || p.NamespaceSelector != nil) {
+	hasBlock := p.IPBlock != nil
+	hasSelector := p.PodSelector != nil || p.NamespaceSelector != nil
+	if hasBlock == hasSelector {
 		errs = append(errs, field.Invalid(path, "", "must be either an ipBlock or selected by podSelector, namespaceSelector or both"))
 	}
 	options := metav1validation.LabelSelectorValidationOptions{}
@@ -120,8 +122,9 @@ func (b *IPBlock) validate(path *field.Path) field.ErrorList {
 		return append(errs, field.Invalid(path.Child("cidr"), b.CIDR, "must be a block of addresses, such as 10.0.0.0/8"))
 	}
 	for i, except := range b.Except {
-		// An exception must be a strictly smaller block inside the CIDR.
-		if part, ok := parseBlock(except); !ok || part.Bits() <= block.Bits() || !block.Contains(part.Addr()) {
+		part, ok := parseBlock(except)
+		isStrictSubnet := ok && part.Bits() > block.Bits() && block.Contains(part.Addr())
+		if !isStrictSubnet {
 			errs = append(errs, field.Invalid(path.Child("except").Index(i), except, "must be a part of "+b.CIDR))
 		}
 	}

@@ -98,15 +98,15 @@ func (s *StorageSpec) validate(path *field.Path) field.ErrorList {
 
 func (u *UpdateSpec) validate(path *field.Path) field.ErrorList {
 	return slices.Concat(
-		within(path.Child("leaderTransferTimeoutSeconds"), u.LeaderTransferTimeoutSeconds, 1, 600, 1),
-		within(path.Child("memberReadyTimeoutSeconds"), u.MemberReadyTimeoutSeconds, 10, 86400, 1),
+		within(path.Child("leaderTransferTimeoutSeconds"), u.LeaderTransferTimeoutSeconds, 1, 600),
+		within(path.Child("memberReadyTimeoutSeconds"), u.MemberReadyTimeoutSeconds, 10, 86400),
 	)
 }
 
 func (m *MemberReplacementSpec) validate(path *field.Path) field.ErrorList {
 	return slices.Concat(
 		oneOf(path.Child("mode"), m.Mode, ReplacementAutomatic, ReplacementManual),
-		within(path.Child("afterSeconds"), m.AfterSeconds, 60, 604800, 1),
+		within(path.Child("afterSeconds"), m.AfterSeconds, 60, 604800),
 	)
 }
 
@@ -122,10 +122,10 @@ func (q *QuorumLossSpec) validate(path *field.Path) field.ErrorList {
 
 func (r *RaftSpec) validate(path *field.Path) field.ErrorList {
 	errs := slices.Concat(
-		within(path.Child("heartbeatIntervalMilliseconds"), r.HeartbeatIntervalMilliseconds, 10, 10000, 10),
-		within(path.Child("electionTimeoutMinMilliseconds"), r.ElectionTimeoutMinMilliseconds, 50, 60000, 10),
-		within(path.Child("electionTimeoutMaxMilliseconds"), r.ElectionTimeoutMaxMilliseconds, 60, 120000, 10),
-		within(path.Child("snapshotThresholdEntries"), r.SnapshotThresholdEntries, 100, 10000000, 1),
+		multipleWithin(path.Child("heartbeatIntervalMilliseconds"), r.HeartbeatIntervalMilliseconds, 10, 10000, 10),
+		multipleWithin(path.Child("electionTimeoutMinMilliseconds"), r.ElectionTimeoutMinMilliseconds, 50, 60000, 10),
+		multipleWithin(path.Child("electionTimeoutMaxMilliseconds"), r.ElectionTimeoutMaxMilliseconds, 60, 120000, 10),
+		within(path.Child("snapshotThresholdEntries"), r.SnapshotThresholdEntries, 100, 10000000),
 	)
 	if int64(r.ElectionTimeoutMinMilliseconds) < 5*int64(r.HeartbeatIntervalMilliseconds) {
 		errs = append(errs, field.Invalid(path.Child("electionTimeoutMinMilliseconds"), r.ElectionTimeoutMinMilliseconds,
@@ -222,7 +222,7 @@ func (p *PodSpec) validate(path *field.Path) field.ErrorList {
 		maxItems(path.Child("tolerations"), len(p.Tolerations), 32),
 		maxItems(path.Child("nodeSelector"), len(p.NodeSelector), 32),
 		maxLength(path.Child("priorityClassName"), p.PriorityClassName, 253),
-		within(path.Child("terminationGracePeriodSeconds"), p.TerminationGracePeriodSeconds, 10, 600, 1),
+		within(path.Child("terminationGracePeriodSeconds"), p.TerminationGracePeriodSeconds, 10, 600),
 		p.SecurityContext.validate(path.Child("securityContext")),
 	)
 }

@@ -106,8 +106,9 @@ func (c *Client) urlFor(path string) (string, error) {
 		return "", err
 	}
 	bare := url.URL{Scheme: base.Scheme, Host: base.Host}
-	if (base.Scheme != "http" && base.Scheme != "https") || base.Host == "" ||
-		strings.TrimSuffix(c.BaseURL, "/") != bare.String() {
+	isHTTP := base.Scheme == "http" || base.Scheme == "https"
+	hasOtherParts := strings.TrimSuffix(c.BaseURL, "/") != bare.String()
+	if !isHTTP || base.Host == "" || hasOtherParts {
 		return "", errors.New("want a base URL of scheme, host and port, such as http://127.0.0.1:8402")
 	}
 	return bare.String() + path, nil

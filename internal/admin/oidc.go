@@ -83,13 +83,20 @@ func (o *OIDC) Check() error {
 // CheckProviderURL accepts an HTTPS URL, or an HTTP URL on loopback.
 func CheckProviderURL(text string) error {
 	u, err := url.Parse(text)
-	if err != nil || len(text) > maxURLBytes || !validHost.MatchString(u.Host) || u.User != nil ||
-		strings.ContainsFunc(text, func(r rune) bool { return r <= ' ' || r > '~' || r == '#' }) {
+	if err != nil || !isPlainURLText(text) || !validHost.MatchString(u.Host) || u.User != nil {
 		return errors.New("expected a URL like https://login.example.com, without a user or a fragment")
 	}
 	address, _ := netip.ParseAddr(u.Hostname())
-	if u.Scheme != "https" && (u.Scheme != "http" || (!address.IsLoopback() && u.Hostname() != "localhost")) {
+	isLoopback := address.IsLoopback() || u.Hostname() == "localhost"
+	isLocalHTTP := u.Scheme == "http" && isLoopback
+	if u.Scheme != "https" && !isLocalHTTP {
 		return fmt.Errorf("%.200q must use https; only loopback may use http", text)
 	}
 	return nil
+}
+
+// isPlainURLText reports whether text is printable ASCII of at most maxURLBytes, without a space or a fragment.
+func isPlainURLText(text string) bool {
+	isForbidden := func(r rune) bool { return r <= ' ' || r > '~' || r == '#' }
+	return len(text) <= maxURLBytes && !strings.ContainsFunc(text, isForbidden)
 }

@@ -94,11 +94,15 @@ func (c *Client) ChangeMembership(ctx context.Context, change Change) (*Membersh
 	r := request{ifMatch: change.IfIndex}
 	switch change.Kind {
 	case AddLearner:
-		r.method, r.path, r.body = http.MethodPost, "/admin/v1/members", &change.Member
+		r.method = http.MethodPost
+		r.path = "/admin/v1/members"
+		r.body = &change.Member
 	case Promote:
-		r.method, r.path = http.MethodPost, memberPath+"/promote"
+		r.method = http.MethodPost
+		r.path = memberPath + "/promote"
 	case Remove:
-		r.method, r.path = http.MethodDelete, memberPath
+		r.method = http.MethodDelete
+		r.path = memberPath
 	default:
 		return nil, fmt.Errorf("unknown membership change %q", change.Kind)
 	}

@@ -63,20 +63,21 @@ func NewReader(from io.Reader) (*Reader, error) {
 	if !bytes.HasPrefix(r.head, []byte(magic)) {
 		return nil, Damaged("it is not a Conclave backup, which starts with %s", magic)
 	}
-	// The prelude's last two bytes are the length of the JSON header. end is the offset of the CRC-32 after it.
-	end := preludeBytes + int(binary.BigEndian.Uint16(r.head[preludeBytes-2:]))
-	r.head = append(r.head, make([]byte, end+crc32.Size-preludeBytes)...)
+	// The prelude's last two bytes are the length of the JSON header.
+	headerBytes := int(binary.BigEndian.Uint16(r.head[preludeBytes-2:]))
+	crcOffset := preludeBytes + headerBytes
+	r.head = append(r.head, make([]byte, headerBytes+crc32.Size)...)
 	if err := r.readFull(r.head[preludeBytes:]); err != nil {
 		return nil, err
 	}
-	if crc32.ChecksumIEEE(r.head[:end]) != binary.BigEndian.Uint32(r.head[end:]) {
+	if crc32.ChecksumIEEE(r.head[:crcOffset]) != binary.BigEndian.Uint32(r.head[crcOffset:]) {
 		return nil, Damaged("its header has a wrong checksum")
 	}
 	if found := binary.BigEndian.Uint16(r.head[len(magic):]); found != format {
 		return nil, fmt.Errorf("%w: it has format %d, and this program reads format %d; use a newer version",
 			ErrTooNew, found, format)
 	}
-	if err := json.Unmarshal(r.head[preludeBytes:end], &r.Header); err != nil {
+	if err := json.Unmarshal(r.head[preludeBytes:crcOffset], &r.Header); err != nil {
 		return nil, Damaged("its header is invalid: %v", err)
 	}
 	return r, nil
@@ -115,7 +116,13 @@ func (r *Reader) nextChunk() error {
 	if length > 0 {
 		return nil
 	}
-	want, got := r.sum.Sum(nil), make([]byte, sha256.Size)
+	return r.verifyEnd()
+}
+
+// verifyEnd reads the SHA-256 after the last chunk. It returns io.EOF if the checksum matches and ends the file.
+func (r *Reader) verifyEnd() error {
+	want := r.sum.Sum(nil)
+	got := make([]byte, sha256.Size)
 	if err := r.readFull(got); err != nil {
 		return err
 	}
@@ -123,7 +130,7 @@ func (r *Reader) nextChunk() error {
 		return Damaged("its SHA-256 doesn't match its content")
 	}
 	// Nothing may follow the checksum, so this read must return io.EOF.
-	_, err := io.ReadFull(r.from, field[:1])
+	_, err := io.ReadFull(r.from, make([]byte, 1))
 	if err == nil {
 		return Damaged("data follows its end at byte %d", r.offset)
 	}

@@ -45,9 +45,21 @@ func newBucket(name, prefix string, o S3Options) (*bucket, error) {
 	if err := s3utils.CheckValidBucketName(name); err != nil {
 		return nil, fmt.Errorf("bucket %q: %w; use s3://BUCKET/PREFIX", name, err)
 	}
+	client, err := newS3Client(o)
+	if err != nil {
+		return nil, err
+	}
+	prefix = strings.Trim(prefix, "/")
+	if prefix != "" {
+		prefix += "/"
+	}
+	return &bucket{client: client, name: name, prefix: prefix}, nil
+}
+
+// newS3Client builds a client with the endpoint, credentials and CAs of the options.
+func newS3Client(o S3Options) (*minio.Core, error) {
 	endpoint, err := url.Parse(strings.TrimSuffix(o.Endpoint, "/"))
-	if err != nil || (endpoint.Scheme != "http" && endpoint.Scheme != "https") ||
-		endpoint.String() != endpoint.Scheme+"://"+endpoint.Host {
+	if err != nil || !isServerURL(endpoint) {
 		return nil, errors.New("--s3-endpoint: expected the server's URL without a path, such as https://s3.eu-west-1.amazonaws.com")
 	}
 	keys := credentials.NewStaticV4(o.AccessKey, o.SecretKey, o.SessionToken)
@@ -79,11 +91,13 @@ func newBucket(name, prefix string, o S3Options) (*bucket, error) {
 	}
 	// By default, minio-go turns every AWS host into its dual-stack name, which private VPCs can't reach.
 	client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack."))
-	prefix = strings.Trim(prefix, "/")
-	if prefix != "" {
-		prefix += "/"
-	}
-	return &bucket{client, name, prefix}, nil
+	return client, nil
+}
+
+// isServerURL reports whether u is an HTTP or HTTPS URL with nothing but a host and an optional port.
+func isServerURL(u *url.URL) bool {
+	isHTTP := u.Scheme == "http" || u.Scheme == "https"
+	return isHTTP && u.String() == u.Scheme+"://"+u.Host
 }
 
 // roots returns the CAs to trust.
@@ -105,16 +119,24 @@ func (b *bucket) locate(name string) string { return "s3://" + b.name + "/" + b.
 // findRegion asks the server for the bucket's region, unless it is known. minio-go
 // would ask by itself, but gives up after the first failure.
 func (b *bucket) findRegion(ctx context.Context) error {
-	return retry(ctx, func() error {
+	askServer := func() error {
 		_, err := b.client.GetBucketLocation(ctx, b.name)
 		return err
-	}, func(err error) bool {
-		// Status 0 means that no response arrived. That is worth a retry, unless the certificate is untrusted.
-		status := minio.ToErrorResponse(err).StatusCode
-		return (status == 0 && !errors.As(err, new(*tls.CertificateVerificationError))) ||
-			status >= http.StatusInternalServerError || status == http.StatusTooManyRequests ||
-			status == http.StatusRequestTimeout
-	})
+	}
+	return retry(ctx, askServer, isTemporary)
+}
+
+// isTemporary reports whether an error of the S3 client is worth a retry.
+func isTemporary(err error) bool {
+	switch status := minio.ToErrorResponse(err).StatusCode; status {
+	case 0: // No response arrived.
+		isUntrusted := errors.As(err, new(*tls.CertificateVerificationError))
+		return !isUntrusted
+	case http.StatusTooManyRequests, http.StatusRequestTimeout:
+		return true
+	default:
+		return status >= http.StatusInternalServerError
+	}
 }
 
 func (b *bucket) get(ctx context.Context, name string) (io.ReadCloser, int64, error) {

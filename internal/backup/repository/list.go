@@ -68,22 +68,26 @@ func (r *Repository) List(ctx context.Context) ([]Entry, error) {
 func (r *Repository) scan(ctx context.Context, clusterID string) (backups, leftovers []Entry, err error) {
 	files := map[string]Entry{}
 	err = r.storage.list(ctx, clusterID+"/", func(name string, size int64) {
-		parts := fileNamePattern().FindStringSubmatch(name)
-		if parts == nil {
-			return
-		}
-		taken, timeErr := time.Parse(timeLayout, parts[1])
-		if revision, err := strconv.ParseUint(parts[2], 10, 64); err == nil && timeErr == nil {
-			files[name] = Entry{clusterID + "/" + name, clusterID, taken, revision, size}
+		if taken, revision, ok := parseFileName(name); ok {
+			files[name] = Entry{
+				Name:      clusterID + "/" + name,
+				ClusterID: clusterID,
+				Time:      taken,
+				Revision:  revision,
+				SizeBytes: size,
+			}
 		}
 	})
-	// A file with a marker is a backup. Any other file is a leftover, unless it is the marker of an existing
-	// file.
 	for name, entry := range files {
-		subject, isMarker := strings.CutSuffix(name, markerSuffix)
-		if _, marked := files[name+markerSuffix]; marked {
+		_, hasMarker := files[name+markerSuffix]
+		backupName, isMarker := strings.CutSuffix(name, markerSuffix)
+		_, backupExists := files[backupName]
+		switch {
+		case hasMarker:
 			backups = append(backups, entry)
-		} else if _, exists := files[subject]; !isMarker || !exists {
+		case isMarker && backupExists:
+			// The marker is part of its backup.
+		default:
 			leftovers = append(leftovers, entry)
 		}
 	}
@@ -91,6 +95,17 @@ func (r *Repository) scan(ctx context.Context, clusterID string) (backups, lefto
 		return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.Revision, b.Revision))
 	})
 	return backups, leftovers, err
+}
+
+// parseFileName returns the time and the revision in a name that matches fileNamePattern.
+func parseFileName(name string) (taken time.Time, revision uint64, ok bool) {
+	parts := fileNamePattern().FindStringSubmatch(name)
+	if parts == nil {
+		return time.Time{}, 0, false
+	}
+	taken, timeErr := time.Parse(timeLayout, parts[1])
+	revision, revisionErr := strconv.ParseUint(parts[2], 10, 64)
+	return taken, revision, timeErr == nil && revisionErr == nil
 }
 
 // Choose returns the name of one backup. The selector is a name, a cluster ID for

@@ -79,10 +79,13 @@ func (r *Repository) Check(ctx context.Context, name string) error {
 	if err != nil {
 		return err
 	}
-	if err := file.drain(); err != nil || file.Marked {
+	if err := file.drain(); err != nil {
 		return err
 	}
-	return errUnmarked
+	if !file.Marked {
+		return errUnmarked
+	}
+	return nil
 }
 
 // drain reads the file to its end, which verifies it, and closes it.

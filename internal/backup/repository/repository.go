@@ -11,9 +11,12 @@ import (
 	"strings"
 )
 
+// unknownSize is the size of content that is streamed.
+const unknownSize = -1
+
 // storage is a folder or a bucket prefix. Names are relative, with slashes.
 type storage interface {
-	// put stores all of content or nothing. A size of -1 is unknown.
+	// put stores all of content or nothing. size may be unknownSize.
 	put(ctx context.Context, name string, content io.Reader, size int64) error
 	// get returns ErrNotFound for a missing file.
 	get(ctx context.Context, name string) (content io.ReadCloser, size int64, err error)

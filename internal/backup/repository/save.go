@@ -25,19 +25,15 @@ func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients b
 		return Entry{}, backup.Damaged("its cluster ID %.40q is invalid", header.ClusterID)
 	}
 	entry := Entry{Name: r.file, ClusterID: header.ClusterID, Time: header.Time, Revision: header.Revision}
-	save := r.saveFile
 	if !r.IsFile() {
-		save = func(ctx context.Context, name string, content io.Reader, sum func() string) error {
-			return r.saveMarked(ctx, name, content, sum, header.Members)
-		}
 		entry.Name = fmt.Sprintf("%s/%s-%d.backup.gz",
 			header.ClusterID, header.Time.UTC().Format(timeLayout), header.Revision)
 		if len(recipients) > 0 {
 			entry.Name += ".age"
 		}
 	}
-	// Compress and encrypt while storing. The checksum is passed as a function, because it is known only after
-	// save has read all of the content.
+
+	// Compress and encrypt while storing.
 	packed, packer := io.Pipe()
 	done := make(chan struct{})
 	go func() {
@@ -46,11 +42,19 @@ func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients b
 	}()
 	sum := sha256.New()
 	content := &backup.Source{From: io.TeeReader(packed, sum)}
-	err := save(ctx, entry.Name, content, func() string { return hex.EncodeToString(sum.Sum(nil)) })
-	// Unblock Pack if save has stopped reading.
+	// The checksum is passed as a function, because it is known only after all of the content has been read.
+	finalSum := func() string { return hex.EncodeToString(sum.Sum(nil)) }
+	var err error
+	if r.IsFile() {
+		err = r.saveFile(ctx, entry.Name, content, finalSum)
+	} else {
+		err = r.saveMarked(ctx, entry.Name, content, finalSum, header.Members)
+	}
+
+	// Unblock Pack if the storage has stopped reading.
 	packed.CloseWithError(err)
 	<-done
-	// A failure to read or pack the backup is the real cause of save's error.
+	// A failure to read or pack the backup is the real cause of the storage's error.
 	if content.Err != nil {
 		err = content.Err
 	}
@@ -63,7 +67,7 @@ func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients b
 func (r *Repository) saveMarked(
 	ctx context.Context, name string, content io.Reader, sum func() string, members []string,
 ) error {
-	if err := r.storage.put(ctx, name, content, -1); err != nil {
+	if err := r.storage.put(ctx, name, content, unknownSize); err != nil {
 		return err
 	}
 	if err := r.readBack(ctx, name, sum()); err != nil {
@@ -79,7 +83,7 @@ func (r *Repository) saveMarked(
 // saveFile stores a backup under the user's name. It never replaces a file.
 func (r *Repository) saveFile(ctx context.Context, name string, content io.Reader, sum func() string) error {
 	if r.IsStream() {
-		return r.storage.put(ctx, name, content, -1)
+		return r.storage.put(ctx, name, content, unknownSize)
 	}
 	dir, local := r.storage.(folder)
 	if !local {
@@ -101,13 +105,15 @@ func (r *Repository) saveFile(ctx context.Context, name string, content io.Reade
 // readBack compares a stored file with its SHA-256, with retries. It deletes the file if the last attempt still
 // finds a mismatch. It keeps an unreadable file, which may be intact.
 func (r *Repository) readBack(ctx context.Context, name, sum string) error {
-	err := retry(ctx, func() error {
+	verify := func() error {
 		file, err := r.open(ctx, name, sum)
 		if err != nil {
 			return err
 		}
 		return file.drain()
-	}, func(error) bool { return true })
+	}
+	anyError := func(error) bool { return true }
+	err := retry(ctx, verify, anyError)
 	if errors.Is(err, backup.ErrDamaged) {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 		defer cancel()

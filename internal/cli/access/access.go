@@ -156,14 +156,15 @@ func runSet(ctx context.Context, env *command.Env, opts *setOptions) error {
 	return env.Write(ctx, func(w command.Conn) (uint64, error) {
 		before, _ := w.Access(w.Ctx, namespace, client.ReadOptions{}) // only for the warning
 		revision, err := w.PutAccess(w.Ctx, namespace, d, opts.AccessOptions)
-		if err == nil && namespace == "" {
+		if err != nil {
+			return revision, err
+		}
+		if namespace == "" {
 			warnOfStoreMode(env, before, d)
 		}
-		if err == nil {
-			warnOfRemovals(env, before, d, opts.DryRun)
-			warnOfUnknownNames(env, w, namespace, d)
-		}
-		return revision, err
+		warnOfRemovals(env, before, d, opts.DryRun)
+		warnOfUnknownNames(env, w, namespace, d)
+		return revision, nil
 	})
 }
 
@@ -173,26 +174,8 @@ func warnOfRemovals(env *command.Env, before *client.AccessState, d *access.Docu
 	if before == nil {
 		return
 	}
-	removed := 0
-	for _, old := range before.Document.Rules {
-		if !slices.ContainsFunc(d.Rules, func(r access.Rule) bool {
-			return slices.Equal(r.Who, old.Who) && slices.Equal(r.May, old.May) && slices.Equal(r.Keys, old.Keys)
-		}) {
-			removed++
-		}
-	}
-	if removed > 0 {
-		env.Warnf("existing rules: %s, %d kept; to add a rule, use: %s access edit",
-			command.FormatCount(removed, "removed or changed", dryRun), len(before.Document.Rules)-removed, env.ProgramName())
-	}
-	for _, group := range slices.Sorted(maps.Keys(before.Document.Groups)) {
-		old := before.Document.Groups[group]
-		gone := slices.DeleteFunc(slices.Clone(old), func(who string) bool { return slices.Contains(d.Groups[group], who) })
-		if len(gone) > 0 {
-			env.Warnf("members of group %q: %s, %d kept",
-				group, command.FormatCount(len(gone), "removed", dryRun), len(old)-len(gone))
-		}
-	}
+	warnOfRemovedRules(env, before.Document.Rules, d.Rules, dryRun)
+	warnOfRemovedMembers(env, before.Document.Groups, d.Groups, dryRun)
 	for _, prefix := range before.Document.Sensitive {
 		if d.Sensitive != nil && !slices.Contains(d.Sensitive, prefix) {
 			env.Warnf("the file removes the sensitive prefix %q; to keep all of them, omit the field sensitive", prefix)
@@ -200,6 +183,39 @@ func warnOfRemovals(env *command.Env, before *client.AccessState, d *access.Docu
 	}
 	if before.Document.AuditReads && !d.AuditReads {
 		env.Warnf("the file turns off the audit of reads; to keep it, set auditReads: true")
+	}
+}
+
+// warnOfRemovedRules reports how many of the old rules are missing from the new rules.
+func warnOfRemovedRules(env *command.Env, oldRules, newRules []access.Rule, dryRun bool) {
+	removed := 0
+	for _, old := range oldRules {
+		equalsOld := func(r access.Rule) bool {
+			return slices.Equal(r.Who, old.Who) && slices.Equal(r.May, old.May) && slices.Equal(r.Keys, old.Keys)
+		}
+		if !slices.ContainsFunc(newRules, equalsOld) {
+			removed++
+		}
+	}
+	if removed > 0 {
+		env.Warnf("existing rules: %s, %d kept; to add a rule, use: %s access edit",
+			command.FormatCount(removed, "removed or changed", dryRun), len(oldRules)-removed, env.ProgramName())
+	}
+}
+
+// warnOfRemovedMembers reports each group that loses members.
+func warnOfRemovedMembers(env *command.Env, oldGroups, newGroups map[string][]string, dryRun bool) {
+	for _, group := range slices.Sorted(maps.Keys(oldGroups)) {
+		removed := 0
+		for _, who := range oldGroups[group] {
+			if !slices.Contains(newGroups[group], who) {
+				removed++
+			}
+		}
+		if removed > 0 {
+			env.Warnf("members of group %q: %s, %d kept",
+				group, command.FormatCount(removed, "removed", dryRun), len(oldGroups[group])-removed)
+		}
 	}
 }
 
@@ -298,11 +314,13 @@ func runMode(ctx context.Context, env *command.Env, opts *modeOptions) error {
 
 // warnIfStricter warns if the effective mode is stricter than the mode that was just set.
 func warnIfStricter(env *command.Env, w command.Conn, namespace string, mode access.Mode) {
-	switch me, err := w.WhoAmI(w.Ctx, namespace); {
-	case err != nil, access.Stricter(me.Mode, mode) == mode:
-	case namespace == "":
+	me, err := w.WhoAmI(w.Ctx, namespace)
+	if err != nil || access.Stricter(me.Mode, mode) == mode {
+		return
+	}
+	if namespace == "" {
 		env.Warnf("some namespaces stay in mode %s, because of another mode setting", me.Mode)
-	default:
+	} else {
 		env.Warnf("the effective mode stays %s, because of the store's minimumMode or spec.access.mode", me.Mode)
 	}
 }

@@ -105,7 +105,8 @@ func saveAccess(
 	// The user saw both lists, so a missing one was deleted on purpose. Send it as empty, because nil would keep
 	// the stored list.
 	if namespace == "" {
-		d.Tokens, d.Revocations = append([]access.Token{}, d.Tokens...), append([]access.Revocation{}, d.Revocations...)
+		d.Tokens = append([]access.Token{}, d.Tokens...)
+		d.Revocations = append([]access.Revocation{}, d.Revocations...)
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()

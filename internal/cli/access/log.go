@@ -57,7 +57,7 @@ func (l *auditLog) readFile(name string, stdin io.Reader) error {
 
 func (l *auditLog) read(name string, from io.Reader) error {
 	lines := bufio.NewReaderSize(from, logLineBytesMax)
-	// UTF-16 or UTF-32, as PowerShell saves output
+	// A zero byte at the start means UTF-16 or UTF-32, as PowerShell saves output.
 	if start, _ := lines.Peek(4); bytes.Contains(start, []byte{0}) {
 		data, err := command.ReadLimited(lines, name, "a log that isn't UTF-8", wideLogBytesMax)
 		if err == nil {
@@ -69,7 +69,8 @@ func (l *auditLog) read(name string, from io.Reader) error {
 		lines.Reset(bytes.NewReader(data))
 	}
 	// ReadLine returns an overlong line in parts. Only the first part is parsed.
-	for continued := false; ; {
+	continued := false
+	for {
 		line, more, err := lines.ReadLine()
 		if errors.Is(err, io.EOF) {
 			return nil
@@ -113,11 +114,14 @@ func (l *auditLog) add(line []byte) {
 		need.Name, need.Prefix = *e.Prefix, true
 	}
 	// A node logs "would-refuse" in mode report, where it still serves the request.
-	switch {
-	case e.Decision != "would-refuse" && e.Decision != "refused":
-	case e.Namespace != "" && e.Namespace != l.namespace:
-		l.otherNamespaces[e.Namespace] = true
-	default:
-		l.denials[denial{e.Who, e.Cause, need, e.Decision == "refused"}] = true
+	wasRefused := e.Decision == "refused"
+	if !wasRefused && e.Decision != "would-refuse" {
+		return
 	}
+	if e.Namespace != "" && e.Namespace != l.namespace {
+		l.otherNamespaces[e.Namespace] = true
+		return
+	}
+	denied := denial{who: e.Who, credentialProblem: e.Cause, need: need, wasRefused: wasRefused}
+	l.denials[denied] = true
 }

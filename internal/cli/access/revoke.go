@@ -91,7 +91,9 @@ func addRevocation(d *access.Document, r access.Revocation, now time.Time) {
 		}
 		r.IssuedBefore = now.Add(time.Second) // Issue times have a resolution of one second.
 	}
-	d.Revocations = append(slices.DeleteFunc(d.Revocations, func(old access.Revocation) bool {
+	isCovered := func(old access.Revocation) bool {
 		return old.Who == r.Who && old.PodUID == r.PodUID && !old.IssuedBefore.After(r.IssuedBefore)
-	}), r)
+	}
+	d.Revocations = slices.DeleteFunc(d.Revocations, isCovered)
+	d.Revocations = append(d.Revocations, r)
 }

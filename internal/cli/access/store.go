@@ -24,16 +24,13 @@ func warnOfStoreMode(env *command.Env, before *client.AccessState, d *access.Doc
 	if before == nil {
 		return
 	}
-	for _, field := range []struct {
-		old, now    access.Mode
-		scope, flag string
-	}{
-		{before.Document.Mode, d.Mode, "every namespace that has no mode of its own", ""},
-		{before.Document.MinimumMode, d.MinimumMode, "every namespace", " --minimum"},
-	} {
-		if old := cmp.Or(field.old, access.Open); access.Stricter(old, field.now) != old {
+	warnIfRaised := func(oldMode, newMode access.Mode, scope, flag string) {
+		oldMode = cmp.Or(oldMode, access.Open)
+		if access.Stricter(oldMode, newMode) != oldMode {
 			env.Warnf("without NAMESPACE, mode %s applies to %s; to go back, run: %s access mode %s%s%s",
-				field.now, field.scope, env.ProgramName(), old, field.flag, command.ConnectionFlags(env))
+				newMode, scope, env.ProgramName(), oldMode, flag, command.ConnectionFlags(env))
 		}
 	}
+	warnIfRaised(before.Document.Mode, d.Mode, "every namespace that has no mode of its own", "")
+	warnIfRaised(before.Document.MinimumMode, d.MinimumMode, "every namespace", " --minimum")
 }

@@ -125,22 +125,7 @@ type grant struct {
 
 // suggest returns the namespace's access document, with added rules that allow the logged denials.
 func suggest(env *command.Env, log *auditLog, policy *access.Policy, widen bool) (*access.Document, error) {
-	grants, skipped, widened := map[grant]bool{}, map[string]bool{}, map[string]bool{}
-	for denied := range log.denials {
-		// Skip a request with a valid credential if the current rules already allow it.
-		if denied.credentialProblem == "" && policy.Decide(denied.who, denied.need).Allowed {
-			continue
-		}
-		key := ruleKey(denied.need, widen)
-		if reason := whyNoRule(denied, key, widen); reason != "" {
-			skipped[reason] = true
-			continue
-		}
-		grants[grant{denied.who, denied.need.Right, key}] = true
-		if key != denied.need.Name {
-			widened[denied.who+" gets "+describeGrant([]access.Right{denied.need.Right}, []string{key})] = true
-		}
-	}
+	grants, skipped, widened := chooseGrants(log, policy, widen)
 	for i, reason := range slices.Sorted(maps.Keys(skipped)) {
 		if i == skippedShownMax {
 			env.Warnf("no rule for %d more requests", len(skipped)-i)
@@ -148,7 +133,8 @@ func suggest(env *command.Env, log *auditLog, policy *access.Policy, widen bool)
 		}
 		env.Warnf("no rule for %s", reason)
 	}
-	d, added := *policy.Document(log.namespace), rulesFor(grants)
+	d := *policy.Document(log.namespace)
+	added := rulesFor(grants)
 	d.Mode = "" // so that storing the file later can't lower the mode
 	d.Rules = slices.Concat(d.Rules, added)
 	if err := d.Check(log.namespace); err != nil {
@@ -162,13 +148,42 @@ func suggest(env *command.Env, log *auditLog, policy *access.Policy, widen bool)
 	return &d, nil
 }
 
+// chooseGrants returns the set of grants that would allow the logged denials, and two sets of messages. skipped
+// explains the denials that get no grant, and widened describes the grants that cover more than was requested.
+func chooseGrants(
+	log *auditLog, policy *access.Policy, widen bool,
+) (grants map[grant]bool, skipped, widened map[string]bool) {
+	grants = map[grant]bool{}
+	skipped = map[string]bool{}
+	widened = map[string]bool{}
+	for denied := range log.denials {
+		// Skip a request with a valid credential if the current rules already allow it.
+		if denied.credentialProblem == "" && policy.Decide(denied.who, denied.need).Allowed {
+			continue
+		}
+		key := ruleKey(denied.need, widen)
+		if reason := whyNoRule(denied, key, widen); reason != "" {
+			skipped[reason] = true
+			continue
+		}
+		grants[grant{who: denied.who, right: denied.need.Right, key: key}] = true
+		if key != denied.need.Name {
+			widened[denied.who+" gets "+describeGrant([]access.Right{denied.need.Right}, []string{key})] = true
+		}
+	}
+	return grants, skipped, widened
+}
+
 // ruleKey returns the narrowest key or prefix with which a rule covers a request. With widen, it returns the
 // enclosing folder, if the key has one.
 func ruleKey(need access.Need, widen bool) string {
 	folder := need.Name[:strings.LastIndexByte(need.Name, '/')+1]
 	// A prefix in a rule must end in a slash, so a listing of "db/u" needs "db/". A rule can't name a key that
 	// ends in "*", so that key needs its folder too.
-	if need.Prefix || strings.HasSuffix(need.Name, "*") || (widen && folder != "") {
+	if need.Prefix || strings.HasSuffix(need.Name, "*") {
+		return folder
+	}
+	if widen && folder != "" {
 		return folder
 	}
 	return need.Name
@@ -205,21 +220,24 @@ func whyNoRule(denied denial, key string, widen bool) string {
 // rulesFor returns rules that give exactly these grants. Keys share a rule if one caller has the same
 // permissions on them.
 func rulesFor(grants map[grant]bool) (rules []access.Rule) {
-	// First collect the permissions of each caller and key. Then join the keys whose permissions are equal.
-	rights := map[[2]string][]access.Right{}
+	// First collect the permissions of each caller and key.
+	type callerKey struct{ who, key string }
+	rights := map[callerKey][]access.Right{}
 	for _, right := range access.Rights() {
 		for g := range grants {
 			if g.right == right && !hasWiderGrant(grants, g) {
-				callerAndKey := [2]string{g.who, g.key}
-				rights[callerAndKey] = append(rights[callerAndKey], right)
+				pair := callerKey{who: g.who, key: g.key}
+				rights[pair] = append(rights[pair], right)
 			}
 		}
 	}
+	// Then join a caller's keys whose permissions are equal.
 	merged := map[string]access.Rule{}
-	for callerAndKey, may := range rights {
-		id := fmt.Sprint(callerAndKey[0], may)
-		merged[id] = access.Rule{Who: []string{callerAndKey[0]}, May: may, Keys: append(merged[id].Keys, callerAndKey[1])}
+	for pair, may := range rights {
+		id := fmt.Sprint(pair.who, may)
+		merged[id] = access.Rule{Who: []string{pair.who}, May: may, Keys: append(merged[id].Keys, pair.key)}
 	}
+	// Finally sort the rules, and split those with too many keys.
 	for _, id := range slices.Sorted(maps.Keys(merged)) {
 		rule := merged[id]
 		slices.Sort(rule.Keys)
@@ -234,7 +252,9 @@ func rulesFor(grants map[grant]bool) (rules []access.Rule) {
 // namespace.
 func hasWiderGrant(grants map[grant]bool, g grant) bool {
 	for end := range len(g.key) {
-		if (end == 0 || g.key[end-1] == '/') && grants[grant{g.who, g.right, g.key[:end]}] {
+		endsAtFolder := end == 0 || g.key[end-1] == '/'
+		wider := grant{who: g.who, right: g.right, key: g.key[:end]}
+		if endsAtFolder && grants[wider] {
 			return true
 		}
 	}

@@ -52,14 +52,17 @@ func showIdentity(env *command.Env, me *client.Identity, namespace string) error
 		mode += " (the strictest in the store; some namespaces may be open)"
 	}
 	table := command.NewTable(env.Stdout) // Flush reports write errors.
-	for _, row := range [][2]string{
-		{"Identity", me.Who}, {"Groups", strings.Join(me.Groups, ", ")}, {"Pod", me.Pod},
-		{"Token ID", me.TokenID}, {"Expires", command.FormatTime(me.Expires)}, {"Mode", mode},
-	} {
-		if row[1] != "" && row[1] != "-" {
-			fmt.Fprintf(table, "%s:\t%s\n", row[0], row[1])
+	printIfSet := func(label, value string) {
+		if value != "" && value != "-" {
+			fmt.Fprintf(table, "%s:\t%s\n", label, value)
 		}
 	}
+	printIfSet("Identity", me.Who)
+	printIfSet("Groups", strings.Join(me.Groups, ", "))
+	printIfSet("Pod", me.Pod)
+	printIfSet("Token ID", me.TokenID)
+	printIfSet("Expires", command.FormatTime(me.Expires))
+	printIfSet("Mode", mode)
 	for _, grant := range me.Grants {
 		fmt.Fprintf(table, "Rights:\t%s\n", describeGrant(grant.May, grant.Keys))
 	}
@@ -153,16 +156,20 @@ func runCanI(ctx context.Context, env *command.Env, opts *canIOptions) error {
 	if err != nil {
 		return err
 	}
-	word, status := "no", ErrAnswerNo
+	word := "no"
 	if answer.Allowed {
-		word, status = "yes", nil
+		word = "yes"
 	}
-	return cmp.Or(env.Show(answer, func() error {
+	err = env.Show(answer, func() error {
 		_, err := fmt.Fprintln(env.Stdout, word)
 		if answer.Rule != "" {
 			answer.Detail += ", by " + answer.Rule
 		}
 		fmt.Fprintln(env.Stderr, answer.Detail)
 		return err
-	}), status)
+	})
+	if err == nil && !answer.Allowed {
+		return ErrAnswerNo
+	}
+	return err
 }

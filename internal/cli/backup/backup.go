@@ -66,7 +66,6 @@ func (b *backupEnv) sourceFlags(cmd *cobra.Command) {
 // openLocation checks the flags, and sets b.repository from the location. It returns the context that limits the
 // transfer. The caller must call end when it is done.
 func (b *backupEnv) openLocation(ctx context.Context) (_ context.Context, end func(), err error) {
-	location := b.location
 	timeout := backupTimeout
 	if b.Changed("timeout") {
 		timeout = b.Timeout
@@ -74,27 +73,19 @@ func (b *backupEnv) openLocation(ctx context.Context) (_ context.Context, end fu
 	if timeout <= 0 {
 		return nil, nil, fmt.Errorf("--timeout %v: expected a positive duration, such as 10m", timeout)
 	}
-	location = command.TrimPath(location)
+	location := command.TrimPath(b.location)
 	if !repository.IsS3(location) {
 		b.WarnIgnored("the location doesn't start with s3://", "s3-endpoint",
 			"s3-region", "s3-ca", "s3-cloud-role", "s3-virtual-hosts")
 	}
-	b.s3.Endpoint = command.Trim(b.s3.Endpoint)
-	b.s3.Region = command.Trim(b.s3.Region)
-	if b.s3.Endpoint == "" {
-		b.s3.Endpoint = b.Getenv("CONCLAVE_S3_ENDPOINT")
-	}
-	b.s3.AccessKey, b.s3.SecretKey, b.s3.SessionToken =
-		b.Getenv("AWS_ACCESS_KEY_ID"), b.Getenv("AWS_SECRET_ACCESS_KEY"), b.Getenv("AWS_SESSION_TOKEN")
-	if b.s3CA != "" {
-		if b.s3.CA, err = command.ReadPEM(b.s3CA); err != nil {
-			return nil, nil, fmt.Errorf("--s3-ca: %w", err)
-		}
+	if err := b.completeS3Options(); err != nil {
+		return nil, nil, err
 	}
 	if b.identities, err = backup.ReadIdentities(command.TrimPath(b.identityFile)); err != nil {
 		return nil, nil, err
 	}
-	if saving := b.Cmd.Name() == "save"; location == "-" || (saving && location == "/dev/stdout") {
+	saving := b.Cmd.Name() == "save"
+	if location == "-" || (saving && location == "/dev/stdout") {
 		b.repository, err = b.standardStream(saving)
 	} else {
 		b.repository, err = repository.New(location, b.s3)
@@ -105,7 +96,29 @@ func (b *backupEnv) openLocation(ctx context.Context) (_ context.Context, end fu
 	b.meter = newMeter(b.Env)
 	b.repository.Progress = func(done, total int64) { b.meter.show("reading", done, total) }
 	ctx, cancel := context.WithTimeout(ctx, timeout)
-	return ctx, func() { cancel(); b.meter.clear() }, nil
+	end = func() {
+		cancel()
+		b.meter.clear()
+	}
+	return ctx, end, nil
+}
+
+// completeS3Options trims the S3 flags, and adds the values from the environment and the file of --s3-ca.
+func (b *backupEnv) completeS3Options() (err error) {
+	b.s3.Endpoint = command.Trim(b.s3.Endpoint)
+	b.s3.Region = command.Trim(b.s3.Region)
+	if b.s3.Endpoint == "" {
+		b.s3.Endpoint = b.Getenv("CONCLAVE_S3_ENDPOINT")
+	}
+	b.s3.AccessKey = b.Getenv("AWS_ACCESS_KEY_ID")
+	b.s3.SecretKey = b.Getenv("AWS_SECRET_ACCESS_KEY")
+	b.s3.SessionToken = b.Getenv("AWS_SESSION_TOKEN")
+	if b.s3CA != "" {
+		if b.s3.CA, err = command.ReadPEM(b.s3CA); err != nil {
+			return fmt.Errorf("--s3-ca: %w", err)
+		}
+	}
+	return nil
 }
 
 // standardStream returns standard output or input as a repository. When the
@@ -140,7 +153,9 @@ func (b *backupEnv) read(ctx context.Context, use func(*backup.Reader) error) (e
 	entry.SizeBytes = file.SizeBytes
 	from, err := backup.Unpack(file, b.identities)
 	if err == nil {
-		entry.ClusterID, entry.Time, entry.Revision = from.Header.ClusterID, from.Header.Time, from.Header.Revision
+		entry.ClusterID = from.Header.ClusterID
+		entry.Time = from.Header.Time
+		entry.Revision = from.Header.Revision
 		if len(b.identities) > 0 && !from.Encrypted {
 			b.meter.clear()
 			b.Warnf("--identity-file has no effect: %s is not encrypted", b.repository.Locate(entry.Name))

@@ -21,7 +21,7 @@ After a failure the node stays empty and keeps waiting.`,
 		Example: "  conclave backup bootstrap backups/ --ops http://a.example.org:8402 --token-file token",
 	}
 	b.sourceFlags(cmd)
-	return newJob(b, cmd, "restore", nil, runBootstrap)
+	return newJob(b, cmd, jobWording{tokenKind: "restore", doneVerb: "restored"}, nil, runBootstrap)
 }
 
 // runBootstrap sends the selected backup to the one node in --ops, and retries while that node is unreachable or

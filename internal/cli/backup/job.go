@@ -24,7 +24,8 @@ const (
 	nodeRetryDelay = 500 * time.Millisecond
 )
 
-// job is a backup command that uses the operations port and may run unattended.
+// job is the common part of "backup save" and "backup bootstrap". Both use the nodes' operations ports, and may run
+// unattended in a Kubernetes Job, so they retry nodes and can write their result to a file.
 type job struct {
 	*backupEnv
 	// nodes reaches the operations ports in --ops.
@@ -33,12 +34,19 @@ type job struct {
 	retryFor   time.Duration
 }
 
-// newJob declares a job's flags on cmd, and makes run its action. kind is "backup" or "restore". It names the
-// accepted token in the help, and selects the verb of the result.
+// jobWording holds the words in which the jobs' texts differ.
+type jobWording struct {
+	// tokenKind names the accepted token in the help, such as "backup".
+	tokenKind string
+	// doneVerb starts the result line, such as "saved".
+	doneVerb string
+}
+
+// newJob declares a job's flags on cmd, and makes run its action.
 func newJob[O any](
 	b *backupEnv,
 	cmd *cobra.Command,
-	kind string,
+	wording jobWording,
 	opts *O,
 	run func(context.Context, *job, *O) (admin.BackupResult, error),
 ) *cobra.Command {
@@ -47,7 +55,7 @@ func newJob[O any](
 	flags.StringSliceVar(&j.nodes.Ops, "ops", nil,
 		"comma-separated operations URLs; env CONCLAVE_OPS (default "+members.DefaultOps+")")
 	flags.StringVar(&j.nodes.TokenFile, "token-file", "",
-		"file with an admin token or a "+kind+" token; env CONCLAVE_ADMIN_TOKEN_FILE")
+		"file with an admin token or a "+wording.tokenKind+" token; env CONCLAVE_ADMIN_TOKEN_FILE")
 	flags.StringVar(&j.resultFile, "result-file", "", "also write the result or the error to this file, as JSON")
 	flags.DurationVar(&j.retryFor, "retry-for", time.Minute, "how long to retry nodes that are unreachable or not ready")
 	cmd.RunE = func(cmd *cobra.Command, args []string) error {
@@ -59,14 +67,18 @@ func newJob[O any](
 		if result.Warning != "" {
 			j.Warnf("%s", result.Warning)
 		}
-		return errors.Join(j.writeResult(result), j.Show(result, func() error {
-			verb := map[string]string{"backup": "saved", "restore": "restored"}[kind]
-			_, err := fmt.Fprintf(j.Stdout, "%s %s: revision %d, %s\n",
-				verb, j.repository.Locate(result.Name), result.Revision, roundedSize(result.SizeBytes))
-			return err
-		}))
+		return errors.Join(j.writeResult(result), j.showResult(result, wording.doneVerb))
 	}
 	return cmd
+}
+
+// showResult prints the result. As text, it is one line that starts with verb.
+func (j *job) showResult(result admin.BackupResult, verb string) error {
+	return j.Show(result, func() error {
+		_, err := fmt.Fprintf(j.Stdout, "%s %s: revision %d, %s\n",
+			verb, j.repository.Locate(result.Name), result.Revision, roundedSize(result.SizeBytes))
+		return err
+	})
 }
 
 // prepareNodes checks the flags for the operations ports, and sets up j.nodes. It discards the context of
@@ -100,10 +112,12 @@ func (j *job) writeResult(result admin.BackupResult) error {
 		if err != nil {
 			return err
 		}
-		if len(text) <= resultBytesMax || result.Error+result.Warning == "" {
+		nothingToCut := result.Error == "" && result.Warning == ""
+		if len(text) <= resultBytesMax || nothingToCut {
 			return os.WriteFile(j.resultFile, text, 0o600)
 		}
-		result.Error, result.Warning = result.Error[:len(result.Error)/2], result.Warning[:len(result.Warning)/2]
+		result.Error = result.Error[:len(result.Error)/2]
+		result.Warning = result.Warning[:len(result.Warning)/2]
 	}
 }
 
@@ -113,14 +127,13 @@ type nodeError struct{ cause error }
 func (e *nodeError) Unwrap() error { return e.cause }
 
 func (e *nodeError) Error() string {
-	var problem *admin.Problem
+	problem, nodeResponded := errors.AsType[*admin.Problem](e.cause)
 	switch {
-	case errors.As(e.cause, &problem) && problem.Code == "not_found":
+	case nodeResponded && problem.Code == "not_found":
 		return e.cause.Error() + "; upgrade the node, or point --ops at its operations port"
-	case problem != nil:
+	case nodeResponded:
 		return e.cause.Error()
-	// Without a Problem, only a certificate error is permanent.
-	case e.isPermanent():
+	case e.isUntrusted():
 		return e.cause.Error() + "; pass the node's CA with --ca"
 	}
 	return e.cause.Error() + "; check --ops and the node's log"
@@ -128,9 +141,15 @@ func (e *nodeError) Error() string {
 
 // isPermanent reports whether the same node would fail again.
 func (e *nodeError) isPermanent() bool {
-	var problem *admin.Problem
-	return (errors.As(e.cause, &problem) && !problem.Retryable) ||
-		errors.As(e.cause, new(*tls.CertificateVerificationError))
+	if problem, ok := errors.AsType[*admin.Problem](e.cause); ok && !problem.Retryable {
+		return true
+	}
+	return e.isUntrusted()
+}
+
+// isUntrusted reports whether the node's certificate failed verification.
+func (e *nodeError) isUntrusted() bool {
+	return errors.As(e.cause, new(*tls.CertificateVerificationError))
 }
 
 // onAnyNode calls attempt for each node in turn, until it succeeds or fails with an error other than nodeError.
@@ -138,7 +157,8 @@ func (e *nodeError) isPermanent() bool {
 func (j *job) onAnyNode(ctx context.Context, attempt func(*admin.Client) error) error {
 	failures := make([]error, len(j.nodes.Ops))
 	failedPermanently := make([]bool, len(j.nodes.Ops))
-	for deadline := (time.Time{}); ; {
+	var retryUntil time.Time // It is set after the first round.
+	for round := 1; ; round++ {
 		for i, url := range j.nodes.Ops {
 			if failedPermanently[i] {
 				continue
@@ -146,20 +166,22 @@ func (j *job) onAnyNode(ctx context.Context, attempt func(*admin.Client) error) 
 			var failure *nodeError
 			failures[i] = attempt(j.nodes.Node(url))
 			if !errors.As(failures[i], &failure) {
-				return failures[i]
+				return failures[i] // Success, or an error that isn't the node's.
 			}
 			failedPermanently[i] = failure.isPermanent()
 		}
-		isFirstRound, err := deadline.IsZero(), errors.Join(failures...)
-		if isFirstRound {
-			deadline = time.Now().Add(j.retryFor)
+
+		err := errors.Join(failures...)
+		if round == 1 {
+			retryUntil = time.Now().Add(j.retryFor)
 		}
-		// Give up if every node has failed permanently, or if there is no time for another round.
-		if !slices.Contains(failedPermanently, false) || time.Until(deadline) < nodeRetryDelay {
+		allFailedPermanently := !slices.Contains(failedPermanently, false)
+		outOfTime := time.Until(retryUntil) < nodeRetryDelay
+		if allFailedPermanently || outOfTime {
 			return err
 		}
 		j.meter.clear()
-		if isFirstRound {
+		if round == 1 {
 			j.Notef("%v; retrying for %v", err, j.retryFor)
 		}
 		select {

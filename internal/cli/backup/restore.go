@@ -18,7 +18,7 @@ import (
 // restorer brings keys from a backup into a running store.
 type restorer struct {
 	*backupEnv
-	*restoreOptions
+	opts   *restoreOptions
 	client *client.Client
 	// changes are the differences, from the store to the backup.
 	changes []client.Difference
@@ -71,11 +71,11 @@ Schemas, settings and access rules stay as they are. To restore everything, use
 
 // runRestore loads the backup, compares it with the store, shows the differences, asks, and writes them.
 func runRestore(ctx context.Context, b *backupEnv, opts *restoreOptions) error {
-	r := &restorer{backupEnv: b, restoreOptions: opts, summary: restoreSummary{DryRun: opts.dryRun}}
-	if err := command.CheckDeletePrefix(r.prefix); err != nil && !r.keepExtra {
+	r := &restorer{backupEnv: b, opts: opts, summary: restoreSummary{DryRun: opts.dryRun}}
+	if err := command.CheckDeletePrefix(r.opts.prefix); err != nil && !r.opts.keepExtra {
 		return fmt.Errorf("%w, or add --keep-extra", err)
 	}
-	if b.location == "-" && !r.yes && !r.summary.DryRun {
+	if b.location == "-" && !r.opts.yes && !r.summary.DryRun {
 		return errors.New("the backup takes standard input, so the command can't ask; pass --dry-run, then --yes")
 	}
 	loadCtx, end, err := r.openLocation(ctx)
@@ -102,17 +102,27 @@ func runRestore(ctx context.Context, b *backupEnv, opts *restoreOptions) error {
 		return err
 	}
 	r.warnOfOtherCluster(ctx, loaded)
-	s := &r.summary
-	if len(r.changes) > 0 && !s.DryRun {
-		if !r.yes {
-			if err := r.Ask(fmt.Sprintf("Write %d and delete %d keys?", s.Written, s.Deleted)); err != nil {
-				return err
-			}
+	if len(r.changes) > 0 && !r.summary.DryRun {
+		if err := r.confirm(); err != nil {
+			return err
 		}
 		if err := r.writeChanges(ctx); err != nil {
 			return err
 		}
 	}
+	return r.showSummary()
+}
+
+// confirm asks the user whether to write the changes, unless --yes is set.
+func (r *restorer) confirm() error {
+	if r.opts.yes {
+		return nil
+	}
+	return r.Ask(fmt.Sprintf("Write %d and delete %d keys?", r.summary.Written, r.summary.Deleted))
+}
+
+func (r *restorer) showSummary() error {
+	s := &r.summary
 	return r.Show(s, func() error {
 		_, err := fmt.Fprintf(r.Stdout, "%s, %s, %d unchanged\n", command.FormatCount(s.Written, "written", s.DryRun),
 			command.FormatCount(s.Deleted, "deleted", s.DryRun), s.Unchanged)
@@ -138,18 +148,18 @@ func (r *restorer) warnOfOtherCluster(ctx context.Context, loaded *loadedBackup)
 // backupEntries returns the backup's entries in the namespace and prefix. An empty result is an error, because a
 // mistyped name would otherwise delete every key.
 func (r *restorer) backupEntries(loaded *loadedBackup) (map[string]*client.Entry, error) {
-	revision, err := r.at.resolve(loaded, r.namespace)
+	revision, err := r.opts.at.resolve(loaded, r.opts.namespace)
 	if err != nil {
 		return nil, err
 	}
-	entries, err := loaded.view.Scan(r.namespace, r.prefix, revision)
+	entries, err := loaded.view.Scan(r.opts.namespace, r.opts.prefix, revision)
 	if err != nil {
 		return nil, err
 	}
 	wanted := map[string]*client.Entry{}
 	for e := range entries {
 		wanted[e.Key] = &client.Entry{
-			Namespace: r.namespace,
+			Namespace: r.opts.namespace,
 			Key:       e.Key,
 			Revision:  e.ModRevision,
 			Type:      e.MediaType,
@@ -158,7 +168,8 @@ func (r *restorer) backupEntries(loaded *loadedBackup) (map[string]*client.Entry
 	}
 	if len(wanted) == 0 {
 		return nil, fmt.Errorf("at revision %d, the backup has no keys in namespace %q with prefix %q; "+
-			"list its namespaces with backup verify, or choose another point with --at", revision, r.namespace, r.prefix)
+			"list its namespaces with backup verify, or choose another point with --at",
+			revision, r.opts.namespace, r.opts.prefix)
 	}
 	r.Notef("comparing with revision %d of %s", revision, r.repository.Locate(loaded.Name))
 	return wanted, nil
@@ -170,14 +181,11 @@ func (r *restorer) compare(ctx context.Context, loaded *loadedBackup) error {
 	if err != nil {
 		return err
 	}
-	err = r.EachEntry(ctx, r.client, r.namespace, client.ListOptions{Prefix: r.prefix, Values: true},
+	err = r.EachEntry(ctx, r.client, r.opts.namespace, client.ListOptions{Prefix: r.opts.prefix, Values: true},
 		func(current *client.Entry) error {
 			want := wanted[current.Key]
 			delete(wanted, current.Key)
-			// A key stays if the backup lacks it and --keep-extra is set, or if the backup has the same type and
-			// value.
-			if (want == nil && r.keepExtra) ||
-				(want != nil && want.Type == current.Type && bytes.Equal(want.Value, current.Value)) {
+			if r.staysUnchanged(current, want) {
 				r.summary.Unchanged++
 				return nil
 			}
@@ -196,19 +204,28 @@ func (r *restorer) compare(ctx context.Context, loaded *loadedBackup) error {
 	return err
 }
 
+// staysUnchanged reports whether the restore leaves an entry of the store alone. want is the backup's entry, or nil.
+func (r *restorer) staysUnchanged(current, want *client.Entry) bool {
+	if want == nil {
+		return r.opts.keepExtra
+	}
+	return want.Type == current.Type && bytes.Equal(want.Value, current.Value)
+}
+
 // hideSensitiveValues hides the values that only the backup marks as sensitive, and warns of them.
 func (r *restorer) hideSensitiveValues(saved *config.View) {
-	rules, _ := saved.AccessDocument(r.namespace)
+	rules, _ := saved.AccessDocument(r.opts.namespace)
 	if rules == nil {
 		return
 	}
 	for _, prefix := range rules.Sensitive {
-		if slices.ContainsFunc(r.changes, func(c client.Difference) bool {
-			return strings.HasPrefix(c.Key, prefix) && !r.Sensitive.Covers(r.namespace, c.Key)
-		}) {
+		wouldBeRevealed := func(c client.Difference) bool {
+			return strings.HasPrefix(c.Key, prefix) && !r.Sensitive.Covers(r.opts.namespace, c.Key)
+		}
+		if slices.ContainsFunc(r.changes, wouldBeRevealed) {
 			r.Warnf("only the backup marks prefix %q as sensitive; mark it in the store with: %s access sensitive add %s %s",
-				prefix, r.ProgramName(), r.namespace, command.ShellWord(prefix))
-			r.Sensitive.Add(r.namespace, prefix)
+				prefix, r.ProgramName(), r.opts.namespace, command.ShellWord(prefix))
+			r.Sensitive.Add(r.opts.namespace, prefix)
 		}
 	}
 }
@@ -232,20 +249,20 @@ func (r *restorer) showChanges() error {
 func (r *restorer) checkSchemas(ctx context.Context, saved *config.View) error {
 	listCtx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	attached, err := r.client.Schemas(listCtx, r.namespace, client.ReadOptions{})
+	attached, err := r.client.Schemas(listCtx, r.opts.namespace, client.ReadOptions{})
 	if err != nil {
 		r.Warnf("the values are not validated in advance: %v", err)
 		return nil
 	}
-	for _, old := range saved.Schemas(r.namespace) {
-		inScope := strings.HasPrefix(old.Prefix, r.prefix) || strings.HasPrefix(r.prefix, old.Prefix)
+	for _, old := range saved.Schemas(r.opts.namespace) {
+		inScope := strings.HasPrefix(old.Prefix, r.opts.prefix) || strings.HasPrefix(r.opts.prefix, old.Prefix)
 		if inScope && !slices.ContainsFunc(attached, func(s client.Schema) bool { return s.Prefix == old.Prefix }) {
 			r.Warnf("only the backup has a schema for prefix %q; this command restores no schemas", old.Prefix)
 		}
 	}
 	for _, c := range r.changes {
-		if c.After != nil &&
-			slices.ContainsFunc(attached, func(s client.Schema) bool { return strings.HasPrefix(c.Key, s.Prefix) }) {
+		coversKey := func(s client.Schema) bool { return strings.HasPrefix(c.Key, s.Prefix) }
+		if c.After != nil && slices.ContainsFunc(attached, coversKey) {
 			if err := r.validate(ctx, c.After); err != nil {
 				return err
 			}

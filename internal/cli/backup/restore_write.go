@@ -19,7 +19,7 @@ const restoreBatchBytes = 1 << 20
 func (r *restorer) validate(ctx context.Context, e *client.Entry) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	_, err := r.client.Put(ctx, r.namespace, e.Key, e.Value, client.PutOptions{Type: e.Type, DryRun: true})
+	_, err := r.client.Put(ctx, r.opts.namespace, e.Key, e.Value, client.PutOptions{Type: e.Type, DryRun: true})
 	if err != nil && !errors.Is(err, client.CodeQuota) {
 		return fmt.Errorf("nothing was restored: key %q: %w", e.Key, err)
 	}
@@ -35,8 +35,8 @@ func (r *restorer) writeChanges(ctx context.Context) error {
 	})
 	// Borrow a Pruner for its ShowUndo, which prints the command that undoes the restore. ShowUndo prints
 	// nothing unless keys were deleted, so the loop counts every change as deleted.
-	undo := &command.Pruner{Env: r.Env, Client: r.client, Namespace: r.namespace}
-	defer undo.ShowUndo(ctx, r.prefix)
+	undo := &command.Pruner{Env: r.Env, Client: r.client, Namespace: r.opts.namespace}
+	defer undo.ShowUndo(ctx, r.opts.prefix)
 	limit, err := command.TxnLimit(ctx, r.Env, r.client, len(r.changes))
 	if err != nil {
 		return err
@@ -49,7 +49,11 @@ func (r *restorer) writeChanges(ctx context.Context) error {
 			return fmt.Errorf("stopped after %d of %d changes: %w", done, len(r.changes), err)
 		}
 		done += len(batch)
-		r.summary.Revision, undo.FirstRevision, undo.Summary.Deleted = revision, cmp.Or(undo.FirstRevision, revision), done
+		r.summary.Revision = revision
+		if undo.FirstRevision == 0 {
+			undo.FirstRevision = revision
+		}
+		undo.Summary.Deleted = done
 		progress.Reached(done)
 	}
 	return nil
@@ -78,17 +82,18 @@ func nextBatch(changes []client.Difference, limit int) []client.Difference {
 func (r *restorer) writeBatch(ctx context.Context, batch []client.Difference) (revision uint64, err error) {
 	ctx, cancel := context.WithTimeout(ctx, r.Timeout)
 	defer cancel()
-	txn := client.Txn{Namespace: r.namespace}
+	txn := client.Txn{Namespace: r.opts.namespace}
 	for _, c := range batch {
-		unchanged, write := client.Condition{Key: c.Key, Exists: new(false)},
-			client.Operation{Op: client.OpDelete, Key: c.Key}
+		unchanged := client.Condition{Key: c.Key, Exists: new(false)}
 		if c.Before != nil {
 			unchanged = client.Condition{Key: c.Key, Revision: c.Before.Revision}
 		}
+		write := client.Operation{Op: client.OpDelete, Key: c.Key}
 		if c.After != nil {
 			write = client.Operation{Op: client.OpPut, Key: c.Key, Value: c.After.Value, Type: c.After.Type}
 		}
-		txn.If, txn.Then = append(txn.If, unchanged), append(txn.Then, write)
+		txn.If = append(txn.If, unchanged)
+		txn.Then = append(txn.Then, write)
 	}
 	revision, err = command.WithIdempotencyKey(ctx, r.Env, &txn.IdempotencyKey, func(ctx context.Context) (uint64, error) {
 		return r.send(ctx, txn)
@@ -102,7 +107,9 @@ func (r *restorer) writeBatch(ctx context.Context, batch []client.Difference) (r
 // send sends a transaction. A lone large value goes as a put, because JSON
 // escapes could take it over the limit of a transaction's body.
 func (r *restorer) send(ctx context.Context, txn client.Txn) (uint64, error) {
-	if put, condition := txn.Then[0], txn.If[0]; len(put.Value) > restoreBatchBytes {
+	// nextBatch gives a value of this size a transaction of its own.
+	if put := txn.Then[0]; len(put.Value) > restoreBatchBytes {
+		condition := txn.If[0]
 		return r.client.Put(ctx, txn.Namespace, put.Key, put.Value,
 			client.PutOptions{
 				Type:           put.Type,

@@ -51,7 +51,7 @@ The location - writes to standard output. A backup in a pipe can't be read back.
 		"linear, or local for a node without a quorum, which may lack recent writes")
 	flags.IntVar(&opts.keepDays, "keep-days", 0, "delete backups older than this many days (default: keep all)")
 	flags.StringArrayVar(&opts.publicKeys, "recipient", nil, "encrypt for this age public key; may be repeated")
-	return newJob(b, cmd, "backup", &opts, runSave)
+	return newJob(b, cmd, jobWording{tokenKind: "backup", doneVerb: "saved"}, &opts, runSave)
 }
 
 func runSave(ctx context.Context, j *job, opts *saveOptions) (admin.BackupResult, error) {

@@ -73,8 +73,8 @@ is the ConfigSet's Kubernetes namespace.`,
 
 func runWait(ctx context.Context, env *command.Env, o *waitOptions) error {
 	kind, name, _ := strings.Cut(o.object, "/")
-	if name == "" || !slices.Contains([]string{"configset", "configsets", "configset.conclave.dev", configSetType},
-		strings.ToLower(kind)) {
+	kindSpellings := []string{"configset", "configsets", "configset.conclave.dev", configSetType}
+	if name == "" || !slices.Contains(kindSpellings, strings.ToLower(kind)) {
 		return fmt.Errorf("%q names no ConfigSet; write configset/NAME", o.object)
 	}
 	if err := command.RefuseEmpty(env.GivenFlags("namespace", "context", "kubeconfig")); err != nil {

@@ -39,7 +39,9 @@ type Config struct {
 // Pinned returns the Config for the calls after the first. They don't prompt, and a later
 // "kubectl config use-context" doesn't redirect them.
 func (c Config) Pinned(ctx context.Context, namespace string) Config {
-	c.Namespace, c.Stdin, c.Stderr = namespace, nil, nil
+	c.Namespace = namespace
+	c.Stdin = nil
+	c.Stderr = nil
 	if c.Context != "" {
 		return c
 	}
@@ -68,14 +70,20 @@ func (c Config) Get(ctx context.Context, object string, into any) error {
 // run runs kubectl until it exits or ctx ends.
 func (c Config) run(ctx context.Context, stdout io.Writer, args ...string) error {
 	var flags []string
-	for _, flag := range [][2]string{{"kubeconfig", c.Kubeconfig}, {"context", c.Context}, {"namespace", c.Namespace}} {
-		if flag[1] != "" {
-			flags = append(flags, "--"+flag[0]+"="+flag[1])
+	addIfSet := func(name, value string) {
+		if value != "" {
+			flags = append(flags, "--"+name+"="+value)
 		}
 	}
+	addIfSet("kubeconfig", c.Kubeconfig)
+	addIfSet("context", c.Context)
+	addIfSet("namespace", c.Namespace)
+
 	var messages tailWriter
 	cmd := exec.CommandContext(ctx, "kubectl", append(flags, args...)...)
-	cmd.Stdin, cmd.Stdout, cmd.Stderr = c.Stdin, stdout, io.MultiWriter(&messages, cmp.Or(c.Stderr, io.Discard))
+	cmd.Stdin = c.Stdin
+	cmd.Stdout = stdout
+	cmd.Stderr = io.MultiWriter(&messages, cmp.Or(c.Stderr, io.Discard))
 	// Don't wait for the pipes to close: a browser that a credential plugin opened may have inherited them.
 	cmd.WaitDelay = time.Second
 

@@ -57,26 +57,39 @@ func (c *Cluster) Connect(ctx context.Context) (*Tunnel, error) {
 		t.scheme, t.clientPort = "https", "8443"
 	}
 	t.ctx, t.stop = context.WithCancel(ctx)
+	reachable, err := t.findReachablePod()
+	if err != nil {
+		t.Close()
+		return nil, fmt.Errorf("reach the pods of RaftCluster %s/%s: %w", c.Namespace, c.Name, err)
+	}
+	// Rotate the list, so that the reachable pod comes first.
+	t.pods = slices.Concat(t.pods[reachable:], t.pods[:reachable])
+	return t, nil
+}
+
+// findReachablePod returns the index of the first pod whose port-forward listens. It tries one more pod after each
+// failure, and after each nextPodDelay without a result. If all fail, it returns a missing permission, or else the
+// first error. t.pods is never empty.
+func (t *Tunnel) findReachablePod() (int, error) {
 	type result struct {
-		at  int
-		err error
+		index int
+		err   error
 	}
 	results := make(chan result, len(t.pods))
 	var failure error
-	// Start one more pod after each failure, and after each nextPodDelay without a result.
-	for started, failed := 0, 0; failed < len(t.pods); {
-		if at := started; at < len(t.pods) {
-			f := t.forward(t.pods[at])
-			t.running.Go(func() { results <- result{at, f.await(t.ctx)} })
+	var started, failed int
+	for failed < len(t.pods) {
+		if started < len(t.pods) {
+			index := started
+			f := t.forward(t.pods[index])
+			t.running.Go(func() { results <- result{index: index, err: f.await(t.ctx)} })
 			started++
 		}
 		select {
 		case <-time.After(nextPodDelay):
 		case r := <-results:
 			if r.err == nil {
-				// Rotate the list, so that the reachable pod comes first.
-				t.pods = slices.Concat(t.pods[r.at:], t.pods[:r.at])
-				return t, nil
+				return r.index, nil
 			}
 			failed++
 			if failure == nil || errors.Is(r.err, ErrForbidden) {
@@ -84,8 +97,7 @@ func (c *Cluster) Connect(ctx context.Context) (*Tunnel, error) {
 			}
 		}
 	}
-	t.Close()
-	return nil, fmt.Errorf("reach the pods of RaftCluster %s/%s: %w", c.Namespace, c.Name, failure)
+	return 0, failure
 }
 
 // Close ends all port-forwards and waits for them.

@@ -72,19 +72,25 @@ func (f *failover) RoundTrip(r *http.Request) (_ *http.Response, err error) {
 		}
 	}
 	count := int64(len(f.endpoints))
-	for at, left := f.preferred.Load(), count-1; ; at, left = (at+1)%count, left-1 {
+	current := f.preferred.Load()
+	for attempt := int64(1); ; attempt++ {
 		began := time.Now()
-		response, repeatable, err := f.send(r, f.endpoints[at], body)
-		abandoned := r.Context().Err() != nil
-		// The member hasn't failed if it sent anything but a 503, or if the browser gave up early.
-		if (err == nil && response.StatusCode != http.StatusServiceUnavailable) ||
-			(abandoned && time.Since(began) < slowReply) {
+		response, repeatable, err := f.send(r, f.endpoints[current], body)
+		browserGaveUp := r.Context().Err() != nil
+		if err == nil && response.StatusCode != http.StatusServiceUnavailable {
+			return response, nil
+		}
+		if browserGaveUp && time.Since(began) < slowReply {
+			return response, err // It is too early to blame the member.
+		}
+
+		// The member has failed, so later requests start with the next one.
+		next := (current + 1) % count
+		f.preferred.CompareAndSwap(current, next)
+		if attempt == count || browserGaveUp || !repeatable {
 			return response, err
 		}
-		f.preferred.CompareAndSwap(at, (at+1)%count)
-		if left == 0 || abandoned || !repeatable {
-			return response, err
-		}
+		current = next
 		if err == nil {
 			response.Body.Close()
 		}
@@ -99,7 +105,8 @@ func (f *failover) send(r *http.Request, endpoint string, body []byte) (_ *http.
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
 	// A long poll has the parameter wait, and may take longer.
 	if isRead && !r.URL.Query().Has("wait") {
-		defer time.AfterFunc(readHeaderTimeout, cancel).Stop()
+		headerTimer := time.AfterFunc(readHeaderTimeout, cancel)
+		defer headerTimer.Stop()
 	}
 	var connected atomic.Bool
 	out := r.Clone(httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
@@ -109,8 +116,11 @@ func (f *failover) send(r *http.Request, endpoint string, body []byte) (_ *http.
 	if err != nil {
 		return nil, true, err
 	}
-	out.URL.Scheme, out.URL.Host, out.Host = base.Scheme, base.Host, base.Host
-	out.URL.Path, out.URL.RawPath = base.Path+r.URL.Path, base.EscapedPath()+r.URL.EscapedPath()
+	out.URL.Scheme = base.Scheme
+	out.URL.Host = base.Host
+	out.Host = base.Host
+	out.URL.Path = base.Path + r.URL.Path
+	out.URL.RawPath = base.EscapedPath() + r.URL.EscapedPath()
 	// Translate only the proxy's own origin, so that the node still rejects a foreign origin.
 	if r.Header.Get("Origin") == "http://"+r.Host {
 		out.Header.Set("Origin", base.Scheme+"://"+base.Host)

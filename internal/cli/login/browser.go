@@ -91,17 +91,19 @@ func (f *codeFlow) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	defer f.mu.Unlock()
 	// Finish even if the user closes the tab.
 	tokens, err := f.exchangeCode(context.WithoutCancel(r.Context()), query)
+	isConsentRound := f.first != nil
+	lacksRefreshToken := tokens.Refresh == "" && slices.Contains(f.config.Scopes, "offline_access")
 	switch {
-	case f.first != nil && err != nil: // A person who doesn't consent is signed in until the ID token expires.
+	case isConsentRound && err != nil: // A person who doesn't consent is signed in until the ID token expires.
 		tokens, err = *f.first, nil
-	case f.first == nil && err == nil && tokens.Refresh == "" && slices.Contains(f.config.Scopes, "offline_access"):
+	case !isConsentRound && err == nil && lacksRefreshToken:
 		f.first = &tokens
 		http.Redirect(w, r, f.nextAuthURL(oauth2.SetAuthURLParam("prompt", "consent")), http.StatusSeeOther)
 		return
 	}
 	_, _ = io.WriteString(w, "You can close this tab. Your terminal shows the result.\n")
 	select {
-	case f.done <- signInResult{tokens, err}:
+	case f.done <- signInResult{tokens: tokens, err: err}:
 	default:
 	}
 }

@@ -153,24 +153,40 @@ func (p *Provider) tokensOf(reply *oauth2.Token, err error, nonce string) (Token
 		return Tokens{}, fmt.Errorf("the ID token has %d bytes and the limit is %d; filter the groups at the provider",
 			len(id), maxTokenBytes)
 	}
-	var claims struct {
-		Iss, Nonce string
-		Iat, Exp   float64
-	}
-	// The claims are the JWT's second part; the added dot makes sure that there is one. The nodes verify the
-	// signature.
-	payload, err := base64.RawURLEncoding.DecodeString(strings.Split(id+".", ".")[1])
-	switch {
-	case err != nil || json.Unmarshal(payload, &claims) != nil || claims.Exp <= claims.Iat:
+	claims, ok := parseClaims(id)
+	if !ok || claims.Exp <= claims.Iat {
 		return Tokens{}, errors.New("the provider sent no signed ID token; enable OpenID Connect for the client, without token encryption")
-	case claims.Iss != p.discovery.Issuer || (nonce != "" && claims.Nonce != nonce):
+	}
+	hasWrongNonce := nonce != "" && claims.Nonce != nonce
+	if claims.Iss != p.discovery.Issuer || hasWrongNonce {
 		return Tokens{}, errors.New("the ID token belongs to another issuer or sign-in; run the command again")
 	}
 	// Cap the remaining time at the token's lifetime, in case the local clock is behind.
 	now := time.Now()
-	left := min(time.Unix(int64(claims.Exp), 0).Sub(now), time.Duration(claims.Exp-claims.Iat)*time.Second)
-	return Tokens{ID: id, Refresh: reply.RefreshToken, Renew: now.Add(left - min(renewalMargin, left/2)),
-		Expires: now.Add(left)}, nil
+	untilExpiry := time.Unix(int64(claims.Exp), 0).Sub(now)
+	lifetime := time.Duration(claims.Exp-claims.Iat) * time.Second
+	left := min(untilExpiry, lifetime)
+	margin := min(renewalMargin, left/2)
+	return Tokens{ID: id, Refresh: reply.RefreshToken, Renew: now.Add(left - margin), Expires: now.Add(left)}, nil
+}
+
+// idClaims holds the claims of an ID token that the command line needs.
+type idClaims struct {
+	Iss, Nonce string
+	// Iat and Exp are the times of issue and expiry, in Unix seconds.
+	Iat, Exp float64
+}
+
+// parseClaims decodes the second part of a JWT. It leaves the signature for the nodes to verify.
+func parseClaims(token string) (claims idClaims, ok bool) {
+	_, afterHeader, _ := strings.Cut(token, ".")
+	encoded, _, _ := strings.Cut(afterHeader, ".")
+	payload, err := base64.RawURLEncoding.DecodeString(encoded)
+	if err != nil {
+		return idClaims{}, false
+	}
+	err = json.Unmarshal(payload, &claims)
+	return claims, err == nil
 }
 
 // redactError rewords the error of a request to the provider. It drops the response body, which may hold tokens.

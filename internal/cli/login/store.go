@@ -38,7 +38,12 @@ type Session struct {
 
 // covers reports whether targets is not empty, and the session has all of them.
 func (s *Session) covers(targets []string) bool {
-	return len(targets) > 0 && !slices.ContainsFunc(targets, func(t string) bool { return !slices.Contains(s.Targets, t) })
+	for _, target := range targets {
+		if !slices.Contains(s.Targets, target) {
+			return false
+		}
+	}
+	return len(targets) > 0
 }
 
 func (s *Session) overlaps(targets []string) bool {
@@ -133,6 +138,7 @@ func (s Store) Find(ctx context.Context, targets []string) (Session, error) {
 	return *find(sessions, targets), err
 }
 
+// find returns the first session that covers all targets, or an empty session. It never returns nil.
 func find(sessions []Session, targets []string) *Session {
 	for i := range sessions {
 		if sessions[i].covers(targets) {
@@ -150,7 +156,8 @@ func (s Store) Save(ctx context.Context, session Session) error {
 				return slices.Contains(session.Targets, t)
 			})
 		}
-		sessions = append(slices.DeleteFunc(sessions, func(old Session) bool { return len(old.Targets) == 0 }), session)
+		sessions = slices.DeleteFunc(sessions, func(old Session) bool { return len(old.Targets) == 0 })
+		sessions = append(sessions, session)
 		return sessions[max(0, len(sessions)-maxSessions):]
 	})
 }
@@ -179,17 +186,24 @@ func (s Store) Token(ctx context.Context, targets []string) (string, error) {
 	if err != nil || session.ID == "" || time.Now().Before(session.Renew) {
 		return session.ID, err
 	}
-	var failure error
+	return s.renewToken(ctx, targets, session)
+}
+
+// renewToken refreshes a session unless another process has done so since it was read. It returns the ID token
+// to use.
+func (s Store) renewToken(ctx context.Context, targets []string, session Session) (string, error) {
+	var refreshErr error
 	// Providers end a session whose refresh token is used twice, hence the lock.
-	err = s.update(ctx, func(sessions []Session) []Session {
+	err := s.update(ctx, func(sessions []Session) []Session {
 		current := find(sessions, targets)
-		defer func() { session = *current }()
 		// Compare Renew too, because a refresh within the same second may return the same ID token.
 		if current.ID != session.ID || !current.Renew.Equal(session.Renew) {
-			return nil // Another process has updated the session.
+			session = *current // Another process has updated the session.
+			return nil
 		}
-		failure = current.renew(ctx)
-		if failure != nil {
+		refreshErr = current.renew(ctx)
+		session = *current
+		if refreshErr != nil {
 			return nil
 		}
 		return sessions
@@ -197,12 +211,12 @@ func (s Store) Token(ctx context.Context, targets []string) (string, error) {
 	switch {
 	case err != nil:
 		return "", fmt.Errorf("renew your sign-in: %w", err)
-	case failure == nil || time.Now().Before(session.Expires):
+	case refreshErr == nil || time.Now().Before(session.Expires):
 		return session.ID, nil
-	case errors.Is(failure, ErrEnded):
-		return "", failure
+	case errors.Is(refreshErr, ErrEnded):
+		return "", refreshErr
 	}
-	return "", fmt.Errorf("renew your sign-in: %w", failure)
+	return "", fmt.Errorf("renew your sign-in: %w", refreshErr)
 }
 
 func (s *Session) renew(ctx context.Context) error {

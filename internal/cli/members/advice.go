@@ -13,24 +13,23 @@ import (
 
 // advice says what to do about the error of a members command.
 func advice(env *command.Env, err error) string {
-	var problem *admin.Problem
-	var noLeader *noLeaderError
-	var member *MemberError
-	var diverged *DivergedError
-	var unknown *UnknownOutcomeError
+	// Each of these is nil unless err wraps an error of its type.
+	problem, _ := errors.AsType[*admin.Problem](err)
+	noLeader, _ := errors.AsType[*noLeaderError](err)
+	member, _ := errors.AsType[*MemberError](err)
 	list := env.ProgramName() + " members list"
 	switch {
-	case errors.As(err, &diverged):
+	case errors.As(err, new(*DivergedError)):
 		return "Stop the nodes in the minority, keep every data directory, and report a bug: equal logs must give equal states."
 	case errors.Is(err, errNotCompared):
 		return "Run members verify again. Nodes of different versions may have no comparable state hashes."
-	case errors.As(err, &unknown), errors.As(err, &problem) && problem.Outcome == admin.OutcomeUnknown:
+	case errors.As(err, new(*UnknownOutcomeError)), problem != nil && problem.Outcome == admin.OutcomeUnknown:
 		return "The change may have been applied, or may still be. Check before you retry: " + list
-	case errors.As(err, &noLeader) && noLeader.leader != "":
+	case noLeader != nil && noLeader.leader != "":
 		return fmt.Sprintf("Add the operations URL of %s to --ops or CONCLAVE_OPS.", noLeader.leader)
-	case errors.As(err, &noLeader):
+	case noLeader != nil:
 		return "A majority of the voters must run and reach each other. Start the stopped nodes, and list all nodes in --ops."
-	case errors.As(err, &member) && member.Missing:
+	case member != nil && member.Missing:
 		return "List the members with: " + list
 	case problem != nil && problem.Retryable:
 		return "Try again in a moment. " + cmp.Or(memberRemedies[problem.Code], command.CheckMembers)

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -13,11 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 )
 
-// showChange prints summary and the size of the new membership, or returns err.
-func (c *AdminClient) showChange(membership *admin.Membership, summary string, err error) error {
-	if err != nil {
-		return err
-	}
+// showChange prints summary and the size of the new membership.
+func (c *AdminClient) showChange(membership *admin.Membership, summary string) error {
 	if c.Output != command.OutputText {
 		return c.Encode(membership)
 	}
@@ -29,7 +27,7 @@ func (c *AdminClient) showChange(membership *admin.Membership, summary string, e
 			learners++
 		}
 	}
-	_, err = fmt.Fprintf(c.Stdout, "%s; the cluster has %d voters and %d learners\n", summary, voters, learners)
+	_, err := fmt.Fprintf(c.Stdout, "%s; the cluster has %d voters and %d learners\n", summary, voters, learners)
 	return err
 }
 
@@ -72,13 +70,16 @@ func runAdd(ctx context.Context, c *AdminClient, opts *addOptions) error {
 	membership, err := c.apply(ctx, func(*admin.Status) (admin.Change, error) {
 		return admin.Change{Kind: admin.AddLearner, Member: member}, nil
 	})
-	if err != nil || !opts.promote {
-		return c.showChange(membership, fmt.Sprintf("added %s (%s) as a learner", member.Name, member.MemberID), err)
+	if err != nil {
+		return err
 	}
-	if membership, err = c.promote(ctx, member.MemberID, true); err != nil {
-		err = fmt.Errorf("%s (%s) was added as a learner, but not promoted: %w", member.Name, member.MemberID, err)
+	if !opts.promote {
+		return c.showChange(membership, fmt.Sprintf("added %s (%s) as a learner", member.Name, member.MemberID))
 	}
-	return c.showChange(membership, fmt.Sprintf("added %s (%s) and made it a voter", member.Name, member.MemberID), err)
+	if membership, err = c.promoteWhenReady(ctx, member.MemberID); err != nil {
+		return fmt.Errorf("%s (%s) was added as a learner, but not promoted: %w", member.Name, member.MemberID, err)
+	}
+	return c.showChange(membership, fmt.Sprintf("added %s (%s) and made it a voter", member.Name, member.MemberID))
 }
 
 // newMember returns the member in the arguments, or asks the waiting node for its identity.
@@ -94,7 +95,8 @@ func (c *AdminClient) newMember(ctx context.Context, opts *addOptions) (admin.Ne
 	client.HTTPClient = retrying
 	status, err := client.Status(ctx)
 	// A node that has just started is briefly Initial.
-	for end := time.Now().Add(statusTimeout); err == nil && status.State == admin.StateInitial && time.Now().Before(end); {
+	deadline := time.Now().Add(statusTimeout)
+	for err == nil && status.State == admin.StateInitial && time.Now().Before(deadline) {
 		time.Sleep(pollInterval)
 		status, err = client.Status(ctx)
 	}
@@ -130,12 +132,11 @@ func (c *AdminClient) apply(
 		if err == nil {
 			return membership, nil
 		}
-		problem := (*admin.Problem)(nil)
+		var problem *admin.Problem
 		if !errors.As(err, &problem) {
 			return nil, markUnknownOutcome(err)
 		}
-		if problem.Outcome == admin.OutcomeUnknown ||
-			(!problem.Retryable && problem.Code != admin.CodeNotLeader && problem.Code != admin.CodeMembershipChanged) {
+		if !mayResend(problem) {
 			return nil, err
 		}
 		select {
@@ -146,6 +147,15 @@ func (c *AdminClient) apply(
 	}
 }
 
+// mayResend reports whether a failed change had no effect, and may succeed on another attempt.
+func mayResend(problem *admin.Problem) bool {
+	if problem.Outcome == admin.OutcomeUnknown {
+		return false
+	}
+	statusWasStale := problem.Code == admin.CodeNotLeader || problem.Code == admin.CodeMembershipChanged
+	return problem.Retryable || statusWasStale
+}
+
 // UnknownOutcomeError reports a request that was sent and got no response.
 type UnknownOutcomeError struct{ error }
 
@@ -154,26 +164,38 @@ func (e *UnknownOutcomeError) Unwrap() error { return e.error }
 
 // markUnknownOutcome wraps err, unless it is a node's response or a failure to connect.
 func markUnknownOutcome(err error) error {
-	operation, problem := (*net.OpError)(nil), (*admin.Problem)(nil)
-	if errors.As(err, &problem) || (errors.As(err, &operation) && operation.Op == "dial") {
+	if errors.As(err, new(*admin.Problem)) {
+		return err
+	}
+	if operation, ok := errors.AsType[*net.OpError](err); ok && operation.Op == "dial" {
 		return err
 	}
 	return &UnknownOutcomeError{err}
 }
 
-// promote makes a learner a voter. With wait, it retries until the learner has caught up.
-func (c *AdminClient) promote(ctx context.Context, nameOrID string, wait bool) (*admin.Membership, error) {
+// promote makes a learner a voter. If it fails because the learner can't vote yet, it also returns the leader's reason.
+func (c *AdminClient) promote(
+	ctx context.Context, nameOrID string,
+) (membership *admin.Membership, notReadyReason string, err error) {
+	membership, err = c.apply(ctx, func(status *admin.Status) (admin.Change, error) {
+		member, err := findMember(status, nameOrID)
+		if err != nil {
+			return admin.Change{}, err
+		}
+		if member.Role == "Learner" && !member.Promotable {
+			notReadyReason = member.NotPromotableReason
+			return admin.Change{}, &MemberError{text: fmt.Sprintf("%s can't vote yet: %s", member.Name, notReadyReason)}
+		}
+		return admin.Change{Kind: admin.Promote, Member: admin.NewMember{MemberID: member.MemberID}}, nil
+	})
+	return membership, notReadyReason, err
+}
+
+// promoteWhenReady retries promote until the learner has caught up, or ctx ends.
+func (c *AdminClient) promoteWhenReady(ctx context.Context, nameOrID string) (*admin.Membership, error) {
 	for {
-		var reason string
-		membership, err := c.apply(ctx, func(status *admin.Status) (admin.Change, error) {
-			member, err := findMember(status, nameOrID)
-			if err == nil && member.Role == "Learner" && !member.Promotable {
-				reason = member.NotPromotableReason
-				err = &MemberError{text: fmt.Sprintf("%s can't vote yet: %s", member.Name, reason)}
-			}
-			return admin.Change{Kind: admin.Promote, Member: admin.NewMember{MemberID: member.MemberID}}, err
-		})
-		if err == nil || !wait || reason == "" {
+		membership, notReadyReason, err := c.promote(ctx, nameOrID)
+		if notReadyReason == "" {
 			return membership, err
 		}
 		select {
@@ -199,8 +221,11 @@ func promoteCommand(c *AdminClient) *cobra.Command {
 }
 
 func runPromote(ctx context.Context, c *AdminClient, opts *memberOptions) error {
-	membership, err := c.promote(ctx, opts.member, false)
-	return c.showChange(membership, opts.member+" votes", err)
+	membership, _, err := c.promote(ctx, opts.member)
+	if err != nil {
+		return err
+	}
+	return c.showChange(membership, opts.member+" votes")
 }
 
 func removeCommand(c *AdminClient) *cobra.Command {
@@ -233,7 +258,10 @@ func runRemove(ctx context.Context, c *AdminClient, opts *memberOptions) error {
 		}
 		return admin.Change{Kind: admin.Remove, Member: admin.NewMember{MemberID: member.MemberID}}, err
 	})
-	return c.showChange(membership, "removed "+opts.member, err)
+	if err != nil {
+		return err
+	}
+	return c.showChange(membership, "removed "+opts.member)
 }
 
 func transferCommand(c *AdminClient) *cobra.Command {
@@ -274,3 +302,37 @@ func runTransfer(ctx context.Context, c *AdminClient, opts *memberOptions) error
 	_, err = fmt.Fprintf(c.Stdout, "%s made way; the leader is %s\n", status.Name, leader)
 	return err
 }
+
+// findMember finds a member by its ID, or by a unique name.
+func findMember(status *admin.Status, nameOrID string) (admin.Member, error) {
+	var found []admin.Member
+	var ids []string
+	for _, m := range status.Members {
+		if m.MemberID == command.NormalizeWord(nameOrID) {
+			return m, nil
+		}
+		if m.Name == command.Trim(nameOrID) {
+			found = append(found, m)
+			ids = append(ids, m.MemberID)
+		}
+	}
+	switch len(found) {
+	case 0:
+		return admin.Member{}, &MemberError{text: fmt.Sprintf("there is no member %q", nameOrID), Missing: true}
+	case 1:
+		return found[0], nil
+	default:
+		return admin.Member{}, &MemberError{
+			text: fmt.Sprintf("%d members are named %q: pass an ID instead, %s",
+				len(found), nameOrID, strings.Join(ids, " or ")),
+		}
+	}
+}
+
+// MemberError reports a member that is missing, ambiguous or in the wrong state.
+type MemberError struct {
+	text    string
+	Missing bool
+}
+
+func (e *MemberError) Error() string { return e.text }

@@ -3,7 +3,8 @@
 //
 // A change is conditional on the membership that was read, and is never resent after an unknown outcome.
 //
-//	client.go     AdminClient: addresses, the admin token, finding the leader
+//	client.go     AdminClient: addresses and the admin token
+//	leader.go     finding the leader
 //	dial.go       waiting for a node that is starting
 //	members.go    the group, and list
 //	change.go     add, promote, remove and transfer

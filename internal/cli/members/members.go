@@ -64,7 +64,7 @@ func (c *AdminClient) anyStatus(ctx context.Context) (*admin.Status, error) {
 	}
 	var best *admin.Status
 	var lastErr error
-	problem := (*admin.Problem)(nil)
+	var problem *admin.Problem
 	for _, node := range all {
 		switch {
 		case node.err != nil:
@@ -100,22 +100,16 @@ func (c *AdminClient) showMembers(status *admin.Status) error {
 	}
 	fmt.Fprintln(table, "NAME\tID\tROLE\tADDRESS\tPROGRESS\tLAG\tHEARD FROM")
 	for _, m := range status.Members {
-		role, progress, lag, lastContact := m.Role, "-", "-", "-" // only the leader knows
+		role := m.Role
+		// Only the leader reports these three.
+		progress := "-"
+		lag := "-"
+		lastContact := "-"
 		switch {
 		case m.MemberID == status.LeaderID:
 			role += ", leader"
 		case m.Progress != "":
-			progress = m.Progress
-			// A parked member is quarantined, and serves no data.
-			if m.Parked {
-				progress += ", parked"
-			}
-			if m.DiskFull {
-				progress += ", disk full"
-			}
-			if m.NotPromotableReason != "" {
-				progress += ", can't vote yet: " + m.NotPromotableReason
-			}
+			progress = describeProgress(m)
 			if m.LagEntries != nil {
 				lag = fmt.Sprint(*m.LagEntries)
 			}
@@ -126,4 +120,20 @@ func (c *AdminClient) showMembers(status *admin.Status) error {
 		fmt.Fprintf(table, "%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.MemberID, role, m.Address, progress, lag, lastContact)
 	}
 	return table.Flush()
+}
+
+// describeProgress returns a member's replication state, followed by its problems.
+func describeProgress(m admin.Member) string {
+	progress := m.Progress
+	// A parked member is quarantined, and serves no data.
+	if m.Parked {
+		progress += ", parked"
+	}
+	if m.DiskFull {
+		progress += ", disk full"
+	}
+	if m.NotPromotableReason != "" {
+		progress += ", can't vote yet: " + m.NotPromotableReason
+	}
+	return progress
 }

@@ -114,7 +114,10 @@ func (c *AdminClient) compare(ctx context.Context, results []nodeResult) compari
 	var result comparison
 	for try := range compareTries {
 		result = compareHashes(results)
-		if result.Nodes >= len(results) || len(results) < 2 || len(result.Differ) > 0 || try == compareTries-1 {
+		allCompared := len(results) < 2 || result.Nodes >= len(results)
+		diverged := len(result.Differ) > 0
+		isLastTry := try == compareTries-1
+		if allCompared || diverged || isLastTry {
 			break
 		}
 		select {
@@ -149,10 +152,11 @@ func compareHashes(results []nodeResult) comparison {
 	var result comparison
 	for i, node := range results {
 		for _, h := range node.hashes {
-			report := reports[hashKey{h.Index, h.Version}]
+			key := hashKey{index: h.Index, version: h.Version}
+			report := reports[key]
 			if report == nil {
 				report = &hashReports{hash: h.Hash, nodes: map[int]bool{}}
-				reports[hashKey{h.Index, h.Version}] = report
+				reports[key] = report
 			}
 			report.nodes[i] = true
 			if report.hash != h.Hash && !slices.Contains(result.Differ, h.Index) {
@@ -160,8 +164,11 @@ func compareHashes(results []nodeResult) comparison {
 			}
 			// Keep the index that the most nodes share, at least two. Of equally shared indexes, keep the
 			// highest.
-			if n := len(report.nodes); n > 1 && (n > result.Nodes || (n == result.Nodes && h.Index > result.Index)) {
-				result.Index, result.Nodes = h.Index, n
+			sharedBy := len(report.nodes)
+			isBetter := sharedBy > result.Nodes || (sharedBy == result.Nodes && h.Index > result.Index)
+			if sharedBy > 1 && isBetter {
+				result.Index = h.Index
+				result.Nodes = sharedBy
 			}
 		}
 	}

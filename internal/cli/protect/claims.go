@@ -41,9 +41,10 @@ func (w *workload) whyNoSharing(accessModes map[string][]string) string {
 // writesTo reports whether a container has write access to the volume.
 func (w *workload) writesTo(volume string) bool {
 	for _, c := range w.containers() {
-		// The literal has ReadOnly false, so it equals only a writable mount.
-		if slices.Contains(slices.Concat(c.Mounts, c.Devices), mount{Name: volume}) {
-			return true
+		for _, m := range slices.Concat(c.Mounts, c.Devices) {
+			if m.Name == volume && !m.ReadOnly {
+				return true
+			}
 		}
 	}
 	return false

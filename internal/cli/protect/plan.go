@@ -354,26 +354,33 @@ func (p *planner) planWorkload(w *workload) {
 	}
 	p.Findings = append(p.Findings, finding)
 
-	target := Object{w.Kind, w.Metadata.Name, w.Metadata.Namespace}
-	patch := Patch{Target: target, Selector: target, Removals: finding.Checksums, workload: w}
+	p.Patches = append(p.Patches, p.patchFor(w, finding.Checksums))
+	p.warnOfGaps(w, finding)
+}
+
+// patchFor returns the patch that points a workload at its ConfigMaps' copies, and removes the given pod annotations.
+func (p *planner) patchFor(w *workload, removals []string) Patch {
+	target := Object{Kind: w.Kind, Name: w.Metadata.Name, Namespace: w.Metadata.Namespace}
+	patch := Patch{Target: target, Selector: target, Removals: removals, workload: w}
 	hasSameName := func(other *workload) bool { return other != w && other.String() == w.String() }
 	if !p.Settings.Legacy && !slices.ContainsFunc(p.manifests.workloads, hasSameName) {
 		patch.Selector.Namespace = ""
 	}
 	for _, r := range w.references().configMaps {
 		if p.whyNoExport(r.name) == "" {
-			patch.Renames = append(patch.Renames, Rename{r.pointer, r.name, exportName(r.name)})
+			patch.Renames = append(patch.Renames, Rename{Pointer: r.pointer, From: r.name, To: exportName(r.name)})
 		}
 	}
-	p.Patches = append(p.Patches, patch)
-	p.warnOfGaps(w, finding)
+	return patch
 }
 
 // checkLimits returns an error if the protected ConfigMaps don't fit into one ConfigSet.
 func (p *planner) checkLimits() error {
-	keys, size := 1, len(placeholderKey)+len(placeholderValue)
-	if p.Settings.Legacy {
-		keys, size = 0, 0
+	var keys, size int
+	if !p.Settings.Legacy {
+		// Count the placeholder key.
+		keys = 1
+		size = len(placeholderKey) + len(placeholderValue)
 	}
 	largest := p.Exports[0].source
 	for _, export := range p.Exports {

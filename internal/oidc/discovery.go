@@ -59,17 +59,21 @@ func Discover(ctx context.Context, client *http.Client, issuer string) (*Discove
 	if d.Issuer != issuer {
 		return nil, fmt.Errorf("the provider calls itself %.200q, not %q; configure exactly that issuer", d.Issuer, issuer)
 	}
-	// Check each pair of field name and URL. The issuer stands in for an optional endpoint that is absent.
-	for _, endpoint := range [][2]string{
-		{"authorization_endpoint", d.Authorization}, {"token_endpoint", d.Token}, {"jwks_uri", d.Keys},
-		{"device_authorization_endpoint", cmp.Or(d.Device, issuer)}, {"revocation_endpoint", cmp.Or(d.Revocation, issuer)},
-	} {
-		err := admin.CheckProviderURL(endpoint[1])
-		if err == nil && strings.HasPrefix(issuer, "https:") && !strings.HasPrefix(endpoint[1], "https:") {
+	endpoints := []struct{ field, url string }{
+		{"authorization_endpoint", d.Authorization},
+		{"token_endpoint", d.Token},
+		{"jwks_uri", d.Keys},
+		// The issuer stands in for an optional endpoint that is absent.
+		{"device_authorization_endpoint", cmp.Or(d.Device, issuer)},
+		{"revocation_endpoint", cmp.Or(d.Revocation, issuer)},
+	}
+	for _, endpoint := range endpoints {
+		err := admin.CheckProviderURL(endpoint.url)
+		if err == nil && strings.HasPrefix(issuer, "https:") && !strings.HasPrefix(endpoint.url, "https:") {
 			err = errors.New("it must use https, as the issuer does")
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s in the discovery document of %s: %w", endpoint[0], issuer, err)
+			return nil, fmt.Errorf("%s in the discovery document of %s: %w", endpoint.field, issuer, err)
 		}
 	}
 	return d, nil

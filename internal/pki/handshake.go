@@ -43,12 +43,15 @@ func (s *Store) PeerServerConfig(cluster string) *tls.Config {
 // and CAs. It disables session resumption, which would skip the check for a certificate that has expired or
 // whose CA is no longer trusted.
 func (s *Store) withCurrentMaterial(base *tls.Config) *tls.Config {
-	base.Time, base.SessionTicketsDisabled = s.options.Now, true
+	base.Time = s.options.Now
+	base.SessionTicketsDisabled = true
 	outer := base.Clone()
 	outer.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
-		m, config := s.Current(), base.Clone()
-		config.Certificates, config.ClientCAs = []tls.Certificate{m.Certificate}, m.CAs
-		if m.CAs == nil { // A nil pool would trust the system's CAs.
+		material := s.Current()
+		config := base.Clone()
+		config.Certificates = []tls.Certificate{material.Certificate}
+		config.ClientCAs = material.CAs
+		if material.CAs == nil { // A nil pool would trust the system's CAs.
 			config.ClientCAs = x509.NewCertPool()
 			if config.ClientAuth == tls.VerifyClientCertIfGiven {
 				config.ClientAuth = tls.NoClientCert

@@ -83,7 +83,9 @@ func parseIdentity(u *url.URL) (Identity, bool) {
 func isValidName(s string) bool {
 	const punctuation = "-._"
 	for _, c := range s {
-		if (c < 'a' || c > 'z') && (c < 'A' || c > 'Z') && (c < '0' || c > '9') && !strings.ContainsRune(punctuation, c) {
+		isLetter := ('a' <= c && c <= 'z') || ('A' <= c && c <= 'Z')
+		isDigit := '0' <= c && c <= '9'
+		if !isLetter && !isDigit && !strings.ContainsRune(punctuation, c) {
 			return false
 		}
 	}

@@ -33,37 +33,42 @@ type Material struct {
 	Certificate tls.Certificate
 	// CAs holds the trusted CAs. It is nil if the directory has no CA bundle.
 	CAs *x509.CertPool
-	// raw holds the bytes of the certificate, key and CA bundle, in that order. Reload compares them to detect
-	// changes.
-	raw [3][]byte
+	// raw holds the files that were parsed. Reload compares them to detect changes.
+	raw pemFiles
+}
+
+// pemFiles is the unparsed content of a certificate directory.
+type pemFiles struct {
+	certificate []byte
+	key         []byte
+	// caBundle is nil if the directory has no CA bundle.
+	caBundle []byte
 }
 
 // NotAfter is when the certificate expires.
 func (m *Material) NotAfter() time.Time { return m.Certificate.Leaf.NotAfter }
 
 // hasContent reports whether m was parsed from exactly these bytes.
-func (m *Material) hasContent(raw [3][]byte) bool {
-	for i := range raw {
-		if !bytes.Equal(m.raw[i], raw[i]) {
-			return false
-		}
-	}
-	return true
+func (m *Material) hasContent(raw pemFiles) bool {
+	return bytes.Equal(m.raw.certificate, raw.certificate) &&
+		bytes.Equal(m.raw.key, raw.key) &&
+		bytes.Equal(m.raw.caBundle, raw.caBundle)
 }
 
 // readFiles reads the certificate, key and CA bundle in dir. Unless requireCAs is set, the bundle may be
 // missing, and is then nil.
-func readFiles(dir string, requireCAs bool) (raw [3][]byte, err error) {
-	for i, name := range []string{FileCertificate, FileKey, FileCABundle} {
-		raw[i], err = readFile(filepath.Join(dir, name))
-		if name == FileCABundle && !requireCAs && errors.Is(err, os.ErrNotExist) {
-			err = nil
-		}
-		if err != nil {
-			return raw, err
-		}
+func readFiles(dir string, requireCAs bool) (raw pemFiles, err error) {
+	if raw.certificate, err = readFile(filepath.Join(dir, FileCertificate)); err != nil {
+		return raw, err
 	}
-	return raw, nil
+	if raw.key, err = readFile(filepath.Join(dir, FileKey)); err != nil {
+		return raw, err
+	}
+	raw.caBundle, err = readFile(filepath.Join(dir, FileCABundle))
+	if !requireCAs && errors.Is(err, os.ErrNotExist) {
+		return raw, nil
+	}
+	return raw, err
 }
 
 func readFile(path string) ([]byte, error) {
@@ -77,10 +82,10 @@ func readFile(path string) ([]byte, error) {
 // parseMaterial parses the result of readFiles. It checks that the key matches the certificate, that the
 // certificate allows the usages, and that it chains to the CA bundle, if there is one. No error includes the
 // private key.
-func parseMaterial(dir string, raw [3][]byte, now time.Time, usages ...x509.ExtKeyUsage) (*Material, error) {
+func parseMaterial(dir string, raw pemFiles, now time.Time, usages ...x509.ExtKeyUsage) (*Material, error) {
 	m := &Material{raw: raw}
 	var err error
-	if m.Certificate, err = tls.X509KeyPair(raw[0], raw[1]); err != nil {
+	if m.Certificate, err = tls.X509KeyPair(raw.certificate, raw.key); err != nil {
 		return nil, fmt.Errorf("%s and %s: %w", filepath.Join(dir, FileCertificate), FileKey, err)
 	}
 	for _, usage := range usages {
@@ -88,10 +93,10 @@ func parseMaterial(dir string, raw [3][]byte, now time.Time, usages ...x509.ExtK
 			return nil, fmt.Errorf("%s: %w", filepath.Join(dir, FileCertificate), err)
 		}
 	}
-	if raw[2] == nil {
+	if raw.caBundle == nil {
 		return m, nil
 	}
-	if m.CAs, err = ParseCABundle(raw[2]); err != nil {
+	if m.CAs, err = ParseCABundle(raw.caBundle); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, FileCABundle), err)
 	}
 	if err := m.verifyChain(now); err != nil {
@@ -118,19 +123,16 @@ func checkUsage(leaf *x509.Certificate, usage x509.ExtKeyUsage) error {
 // ParseCABundle parses CA certificates in PEM. Every block must be a valid certificate, because a silently
 // skipped CA would only be noticed much later.
 func ParseCABundle(text []byte) (*x509.CertPool, error) {
-	pool, found := x509.NewCertPool(), 0
-	for rest := text; ; found++ {
-		var block *pem.Block
-		block, rest = pem.Decode(rest)
-		if block == nil {
-			break
-		}
+	pool := x509.NewCertPool()
+	found := 0
+	for block, rest := pem.Decode(text); block != nil; block, rest = pem.Decode(rest) {
+		found++
 		if block.Type != "CERTIFICATE" {
-			return nil, fmt.Errorf("block %d is a %s and not a CERTIFICATE", found+1, block.Type)
+			return nil, fmt.Errorf("block %d is a %s and not a CERTIFICATE", found, block.Type)
 		}
 		certificate, err := x509.ParseCertificate(block.Bytes)
 		if err != nil {
-			return nil, fmt.Errorf("block %d: %w", found+1, err)
+			return nil, fmt.Errorf("block %d: %w", found, err)
 		}
 		pool.AddCert(certificate)
 	}
@@ -138,8 +140,9 @@ func ParseCABundle(text []byte) (*x509.CertPool, error) {
 		return nil, errors.New("it holds no certificate in PEM")
 	}
 	// pem.Decode silently skips truncated or garbled blocks, so count their markers.
-	if begun, ended := bytes.Count(text, []byte("-----BEGIN ")), bytes.Count(text, []byte("-----END ")); begun != found ||
-		ended != found {
+	begun := bytes.Count(text, []byte("-----BEGIN "))
+	ended := bytes.Count(text, []byte("-----END "))
+	if begun != found || ended != found {
 		return nil, fmt.Errorf("%d blocks begin and %d end, and only %d can be read", begun, ended, found)
 	}
 	return pool, nil

@@ -21,6 +21,10 @@ var ErrCALost = errors.New("the CA of the certificates is lost")
 // Both are renewed after two thirds of their lifetime. A CA is rotated in three steps, Overlap apart: the new CA
 // joins the bundle, then it issues all leaves, then the old CA leaves the bundle. Next derives the current step
 // from the certificates' timestamps.
+//
+// A certificate that isn't valid yet means that its issuer's clock was ahead, or that the local clock is behind.
+// It is replaced in two cases: if the replacement would still be valid when it begins (isPostdated), or if a recent
+// renewal request shows that the local clock is right (isForcedBeforeValid).
 type Policy struct {
 	// CALifetime and LeafLifetime are the validity periods. LeafLifetime plus twice Overlap must be at most a
 	// third of CALifetime, so that a CA outlives its leaves. A third of LeafLifetime must be at least twice
@@ -50,7 +54,10 @@ func (p Policy) Validate() error {
 	if p.CALifetime <= 0 || p.LeafLifetime <= 0 || p.Overlap <= 0 || p.Skew < 0 {
 		return errors.New("certificate policy: lifetimes and overlap must be positive, and skew must not be negative")
 	}
-	if 3*(p.LeafLifetime+2*p.Overlap) > p.CALifetime || 6*p.Overlap > p.LeafLifetime || 3*p.Skew >= p.LeafLifetime {
+	caOutlivesLeaves := 3*(p.LeafLifetime+2*p.Overlap) <= p.CALifetime
+	overlapFitsLeaf := 6*p.Overlap <= p.LeafLifetime
+	skewFitsLeaf := 3*p.Skew < p.LeafLifetime
+	if !caOutlivesLeaves || !overlapFitsLeaf || !skewFitsLeaf {
 		return fmt.Errorf("certificate policy: CA lifetime %v is too short for leaf lifetime %v, or that is too short for overlap %v or skew %v",
 			p.CALifetime, p.LeafLifetime, p.Overlap, p.Skew)
 	}
@@ -93,47 +100,25 @@ func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (Sta
 	if err != nil {
 		return State{}, err
 	}
-	// Stop trusting an expired CA. Also drop a CA that isn't valid yet, but only if a recent renewal request
-	// proves that the local clock is right.
-	trusted := slices.DeleteFunc(cas, func(a *CA) bool {
-		return now.After(a.NotAfter()) || p.isForcedBeforeValid(now, a.certificate, p.RenewCAsBefore)
-	})
-	// Without that proof, a CA from the future stays trusted, since the local clock may be the wrong one. It
-	// doesn't sign, though, unless a new CA would have expired before it begins.
-	possibleSigners := slices.DeleteFunc(slices.Clone(trusted), func(a *CA) bool {
-		return isPostdated(now, a.certificate, p.CALifetime)
-	})
+	trusted, possibleSigners := p.usableCAs(now, cas)
+
 	// Step 1 of a rotation: add a new CA to the bundle.
-	if len(possibleSigners) == 0 ||
-		p.needsRenewal(now, possibleSigners[len(possibleSigners)-1].certificate, p.RenewCAsBefore) {
+	if p.needsNewCA(now, possibleSigners) {
 		newCA, err := NewCA("conclave", now.Add(-p.Skew), now.Add(p.CALifetime))
 		if err != nil {
 			return State{}, err
 		}
-		trusted, possibleSigners = sortByAge(append(trusted, newCA)), append(possibleSigners, newCA)
+		trusted = sortByAge(append(trusted, newCA))
+		possibleSigners = append(possibleSigners, newCA)
 	}
-	// Step 2: once the new CA has been trusted for Overlap, it becomes the signer, and the loop reissues all
-	// leaves.
+
+	// Step 2: once the new CA has been trusted for Overlap, it becomes the signer, and reissues all leaves.
 	signer := p.signer(now, possibleSigners)
-	leaves := map[string]Pair{}
-	lastIssued := now // When the newest leaf was issued.
-	for _, name := range slices.Sorted(maps.Keys(wanted)) {
-		leaf := parseLeaf(state.Leaves[name])
-		// Keep a leaf that needs no renewal, comes from the current signer and still matches its request.
-		if leaf != nil && !isPostdated(now, leaf, p.LeafLifetime) && !p.needsRenewal(now, leaf, p.RenewLeavesBefore) &&
-			leaf.CheckSignatureFrom(signer.certificate) == nil && matchesRequest(leaf, wanted[name]) {
-			leaves[name] = state.Leaves[name]
-			// The first leaf replaces the initial value, now, which would otherwise always be the latest.
-			lastIssued = latest(lastIssued, p.issuedAt(leaf), len(leaves) == 1)
-			continue
-		}
-		r := wanted[name]
-		r.NotBefore, r.NotAfter = now.Add(-p.Skew), now.Add(p.LeafLifetime)
-		if leaves[name], err = signer.Issue(r); err != nil {
-			return State{}, fmt.Errorf("certificate of %s: %w", name, err)
-		}
-		lastIssued = now
+	leaves, lastIssued, err := p.renewLeaves(now, signer, state.Leaves, wanted)
+	if err != nil {
+		return State{}, err
 	}
+
 	// Step 3: all holders have had time to load the signer's leaves, so drop the older CAs.
 	if now.Sub(lastIssued) >= p.Overlap {
 		trusted = slices.DeleteFunc(trusted, func(a *CA) bool {
@@ -147,18 +132,79 @@ func (p Policy) Next(now time.Time, state State, wanted map[string]Request) (Sta
 	return next, nil
 }
 
-// latest returns the later of two times. If first is set, it ignores previous and returns candidate.
-func latest(previous, candidate time.Time, first bool) time.Time {
-	if first || candidate.After(previous) {
-		return candidate
+// usableCAs returns the CAs that stay in the bundle, and those among them that may sign. It modifies cas.
+func (p Policy) usableCAs(now time.Time, cas []*CA) (trusted, possibleSigners []*CA) {
+	// Stop trusting an expired CA. Also drop a CA that isn't valid yet, but only if a recent renewal request
+	// proves that the local clock is right.
+	trusted = slices.DeleteFunc(cas, func(ca *CA) bool {
+		return now.After(ca.NotAfter()) || p.isForcedBeforeValid(now, ca.certificate, p.RenewCAsBefore)
+	})
+	// Without that proof, a CA from the future stays trusted, since the local clock may be the wrong one. It
+	// doesn't sign, though, unless a new CA would have expired before it begins.
+	for _, ca := range trusted {
+		if !isPostdated(now, ca.certificate, p.CALifetime) {
+			possibleSigners = append(possibleSigners, ca)
+		}
 	}
-	return previous
+	return trusted, possibleSigners
+}
+
+// needsNewCA reports whether no CA may sign, or the newest one is due for renewal.
+func (p Policy) needsNewCA(now time.Time, possibleSigners []*CA) bool {
+	if len(possibleSigners) == 0 {
+		return true
+	}
+	newest := possibleSigners[len(possibleSigners)-1]
+	return p.needsRenewal(now, newest.certificate, p.RenewCAsBefore)
+}
+
+// renewLeaves returns a leaf for each wanted holder: the stored leaf if it can stay, or else a new one from signer.
+// lastIssued is when the newest leaf was issued, or now if none is wanted.
+func (p Policy) renewLeaves(
+	now time.Time, signer *CA, stored map[string]Pair, wanted map[string]Request,
+) (leaves map[string]Pair, lastIssued time.Time, err error) {
+	leaves = map[string]Pair{}
+	lastIssued = now
+	for i, name := range slices.Sorted(maps.Keys(wanted)) {
+		leaf := parseLeaf(stored[name])
+		if leaf != nil && p.canKeepLeaf(now, leaf, signer, wanted[name]) {
+			leaves[name] = stored[name]
+			if issuedAt := p.issuedAt(leaf); i == 0 || issuedAt.After(lastIssued) {
+				lastIssued = issuedAt
+			}
+			continue
+		}
+		leaves[name], err = p.issueLeaf(now, signer, wanted[name])
+		if err != nil {
+			return nil, time.Time{}, fmt.Errorf("certificate of %s: %w", name, err)
+		}
+		lastIssued = now
+	}
+	return leaves, lastIssued, nil
+}
+
+// canKeepLeaf reports whether a leaf needs no renewal, comes from the current signer and still matches its request.
+func (p Policy) canKeepLeaf(now time.Time, leaf *x509.Certificate, signer *CA, request Request) bool {
+	if isPostdated(now, leaf, p.LeafLifetime) || p.needsRenewal(now, leaf, p.RenewLeavesBefore) {
+		return false
+	}
+	isFromSigner := leaf.CheckSignatureFrom(signer.certificate) == nil
+	return isFromSigner && matchesRequest(leaf, request)
+}
+
+// issueLeaf issues the requested leaf with the policy's validity period.
+func (p Policy) issueLeaf(now time.Time, signer *CA, request Request) (Pair, error) {
+	request.NotBefore = now.Add(-p.Skew)
+	request.NotAfter = now.Add(p.LeafLifetime)
+	return signer.Issue(request)
 }
 
 // needsRenewal reports whether two thirds of a certificate's lifetime have passed, or its renewal is forced.
 func (p Policy) needsRenewal(now time.Time, c *x509.Certificate, requestedAt time.Time) bool {
 	issuedAt := p.issuedAt(c)
-	return p.isRenewalForced(now, c, requestedAt) || now.After(issuedAt.Add(c.NotAfter.Sub(issuedAt)/3*2))
+	lifetime := c.NotAfter.Sub(issuedAt)
+	dueAt := issuedAt.Add(lifetime / 3 * 2)
+	return p.isRenewalForced(now, c, requestedAt) || now.After(dueAt)
 }
 
 // isRenewalForced reports whether a renewal that was requested at requestedAt applies to c. It does if that time
@@ -175,14 +221,18 @@ func (p Policy) isRenewalForced(now time.Time, c *x509.Certificate, requestedAt 
 // c isn't valid yet, either its issuer's clock was ahead, or the local clock is behind. A request whose time is
 // just before now shows that the local clock is right, so c can safely be replaced.
 func (p Policy) isForcedBeforeValid(now time.Time, c *x509.Certificate, requestedAt time.Time) bool {
-	return now.Before(c.NotBefore) && !requestedAt.After(now) && now.Sub(requestedAt) < p.Overlap
+	notValidYet := now.Before(c.NotBefore)
+	requestedRecently := !requestedAt.After(now) && now.Sub(requestedAt) < p.Overlap
+	return notValidYet && requestedRecently
 }
 
 // isPostdated reports whether c should be replaced because it isn't valid yet, as happens if the issuer's clock
 // was ahead. The local clock might be behind instead. So isPostdated returns false if a replacement with the
 // given lifetime would expire before c begins: other machines would reject that replacement.
 func isPostdated(now time.Time, c *x509.Certificate, lifetime time.Duration) bool {
-	return now.Before(c.NotBefore) && c.NotBefore.Before(now.Add(lifetime))
+	notValidYet := now.Before(c.NotBefore)
+	replacementExpires := now.Add(lifetime)
+	return notValidYet && c.NotBefore.Before(replacementExpires)
 }
 
 // issuedAt returns when a certificate was issued, by undoing the backdating of NotBefore.
@@ -233,10 +283,14 @@ func parseLeaf(pair Pair) *x509.Certificate {
 // matchesRequest reports whether leaf has exactly the identities, DNS names and IP addresses of r.
 func matchesRequest(leaf *x509.Certificate, r Request) bool {
 	byText := func(a, b Identity) int { return strings.Compare(a.String(), b.String()) }
-	return slices.Equal(slices.SortedFunc(slices.Values(Identities(leaf)), byText),
-		slices.SortedFunc(slices.Values(r.Identities), byText)) &&
-		slices.Equal(slices.Sorted(slices.Values(leaf.DNSNames)), slices.Sorted(slices.Values(r.DNSNames))) &&
-		slices.EqualFunc(leaf.IPAddresses, r.IPs, net.IP.Equal)
+	actual := slices.SortedFunc(slices.Values(Identities(leaf)), byText)
+	requested := slices.SortedFunc(slices.Values(r.Identities), byText)
+	if !slices.Equal(actual, requested) {
+		return false
+	}
+	actualNames := slices.Sorted(slices.Values(leaf.DNSNames))
+	requestedNames := slices.Sorted(slices.Values(r.DNSNames))
+	return slices.Equal(actualNames, requestedNames) && slices.EqualFunc(leaf.IPAddresses, r.IPs, net.IP.Equal)
 }
 
 // Expires returns the earliest expiry of the wanted leaves. ok is false if one is missing or unreadable, or if

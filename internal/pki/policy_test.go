@@ -81,7 +81,7 @@ func TestRenewalsPreserveMutualTrust(t *testing.T) {
 				}
 				changed = true
 				own := state.Leaves[r.name]
-				material, err := parseMaterial("kept", [3][]byte{own.Certificate, own.Key, state.Bundle()}, now)
+				material, err := parseMaterial("kept", pemFiles{own.Certificate, own.Key, state.Bundle()}, now)
 				if err != nil {
 					t.Fatalf("seed %d, hour %d: %s can't read the state: %v", seed, hour, r.name, err)
 				}
@@ -203,7 +203,7 @@ func TestNextReissuesPostdatedCertificates(t *testing.T) {
 		}
 		var readers []*reader
 		for name, leaf := range next.Leaves {
-			material, err := parseMaterial("kept", [3][]byte{leaf.Certificate, leaf.Key, next.Bundle()}, now)
+			material, err := parseMaterial("kept", pemFiles{leaf.Certificate, leaf.Key, next.Bundle()}, now)
 			if err != nil {
 				t.Fatalf("%s: %s can't use the state: %v", what, name, err)
 			}
@@ -265,7 +265,7 @@ func TestNextReplacesExpiredCA(t *testing.T) {
 		t.Fatal("an authority that has expired is still trusted")
 	}
 	for name, pair := range next.Leaves {
-		if _, err := parseMaterial(name, [3][]byte{pair.Certificate, pair.Key, next.Bundle()}, now); err != nil {
+		if _, err := parseMaterial(name, pemFiles{pair.Certificate, pair.Key, next.Bundle()}, now); err != nil {
 			t.Error(err)
 		}
 	}

@@ -45,18 +45,22 @@ func (s *Store) RequestingConfig(other *Store) *tls.Config {
 		if next.config, err = baseConfigFor(hello); err != nil {
 			return nil, err
 		}
-		next.config.ClientCAs = x509.NewCertPool()
-		// raw[2] is the PEM of a store's CA bundle.
-		size := len(next.own.raw[2]) + len(next.other.raw[2])
-		if size > 0 {
-			next.config.ClientAuth = tls.RequestClientCert
-		}
-		if size <= maxHintBytes {
-			next.config.ClientCAs.AppendCertsFromPEM(next.own.raw[2])
-			next.config.ClientCAs.AppendCertsFromPEM(next.other.raw[2])
-		}
+		requestClientCertificate(next.config, next.own.raw.caBundle, next.other.raw.caBundle)
 		last.Store(&next)
 		return next.config, nil
 	}
 	return outer
+}
+
+// requestClientCertificate makes config request a certificate from the CAs of two PEM bundles, unless both are empty.
+func requestClientCertificate(config *tls.Config, ownBundle, otherBundle []byte) {
+	config.ClientCAs = x509.NewCertPool()
+	size := len(ownBundle) + len(otherBundle)
+	if size > 0 {
+		config.ClientAuth = tls.RequestClientCert
+	}
+	if size <= maxHintBytes {
+		config.ClientCAs.AppendCertsFromPEM(ownBundle)
+		config.ClientCAs.AppendCertsFromPEM(otherBundle)
+	}
 }

@@ -126,7 +126,7 @@ func (s *Store) Reload() {
 }
 
 // parseAndCheck parses the files and runs all checks except the check of the validity period.
-func (s *Store) parseAndCheck(raw [3][]byte) (*Material, error) {
+func (s *Store) parseAndCheck(raw pemFiles) (*Material, error) {
 	m, err := parseMaterial(s.options.Dir, raw, s.options.Now(), s.options.Usages...)
 	if err != nil {
 		return nil, err

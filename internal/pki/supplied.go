@@ -39,29 +39,19 @@ func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[str
 	if err != nil {
 		return State{}, fmt.Errorf("%w: %w", ErrCAUnusable, err)
 	}
-	trusted := slices.DeleteFunc(parseBundle(state.Trust.Bundle), func(c *x509.Certificate) bool {
-		return now.After(c.NotAfter)
-	})
-	next := State{Leaves: map[string]Pair{}, Trust: Trust{Since: state.Trust.Since}}
-	if known := slices.ContainsFunc(trusted, ca.certificate.Equal); !known {
-		// Add the new CA, and drop the oldest CAs beyond maxTrustedCAs.
-		trusted, next.Trust.Since = append(trusted[max(0, len(trusted)-maxTrustedCAs+1):], ca.certificate), time.Time{}
-	}
-	// Start the overlap now if the CA is new, or if the recorded start lies in the future.
-	if next.Trust.Since.IsZero() || next.Trust.Since.After(now.Add(p.Skew)) {
-		next.Trust.Since = now.UTC().Truncate(time.Second)
-	}
+	trusted, since := p.addToTrust(now, state.Trust, ca)
+	next := State{Leaves: map[string]Pair{}, Trust: Trust{Since: since}}
+
 	// Earlier CAs can be dropped once the current CA and every leaf have been in place for Overlap.
-	rotationDone := now.Sub(next.Trust.Since) >= p.Overlap
-	for name, r := range wanted {
+	rotationDone := now.Sub(since) >= p.Overlap
+	for name, request := range wanted {
 		leaf := parseLeaf(state.Leaves[name])
-		if leaf != nil && matchesRequest(leaf, r) && p.staysInUse(now, leaf, ca, trusted, next.Trust.Since) {
+		if leaf != nil && matchesRequest(leaf, request) && p.staysInUse(now, leaf, ca, trusted, since) {
 			next.Leaves[name] = state.Leaves[name]
 			rotationDone = rotationDone && now.Sub(p.issuedAt(leaf)) >= p.Overlap
 			continue
 		}
-		r.NotBefore, r.NotAfter = now.Add(-p.Skew), now.Add(p.LeafLifetime)
-		pair, err := ca.Issue(r)
+		pair, err := p.issueLeaf(now, ca, request)
 		if err != nil {
 			return State{}, fmt.Errorf("%w: %w", ErrCAUnusable, err)
 		}
@@ -69,7 +59,8 @@ func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[str
 			return State{}, fmt.Errorf("%w: the certificate of %s would be invalid: %w", ErrCAUnusable, name, err)
 		}
 		pair.Certificate = append(pair.Certificate, chain...)
-		next.Leaves[name], rotationDone = pair, false
+		next.Leaves[name] = pair
+		rotationDone = false
 	}
 	for _, c := range trusted {
 		if !rotationDone || c.Equal(ca.certificate) {
@@ -77,6 +68,24 @@ func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[str
 		}
 	}
 	return next, nil
+}
+
+// addToTrust returns the bundle's unexpired CAs, with ca added if it is new. since is when the newest CA joined.
+func (p Policy) addToTrust(now time.Time, trust Trust, ca *CA) (trusted []*x509.Certificate, since time.Time) {
+	hasExpired := func(c *x509.Certificate) bool { return now.After(c.NotAfter) }
+	trusted = slices.DeleteFunc(parseBundle(trust.Bundle), hasExpired)
+	isNew := !slices.ContainsFunc(trusted, ca.certificate.Equal)
+	if isNew {
+		trusted = append(trusted, ca.certificate)
+		if excess := len(trusted) - maxTrustedCAs; excess > 0 {
+			trusted = trusted[excess:]
+		}
+	}
+	// Start the overlap now if the CA is new, or if the recorded start is missing or lies in the future.
+	if isNew || trust.Since.IsZero() || trust.Since.After(now.Add(p.Skew)) {
+		return trusted, now.UTC().Truncate(time.Second)
+	}
+	return trusted, trust.Since
 }
 
 // Resume switches from a supplied CA back to a CA that the policy creates, in the same steps as Follow. Once the
@@ -115,7 +124,9 @@ func (p Policy) staysInUse(
 	case !signedBy(ca.certificate):
 		// The leaf is from an earlier CA. Keep it while that CA is trusted, so that all holders can load the new
 		// bundle first, but replace it well before it expires.
-		return slices.ContainsFunc(trusted, signedBy) && now.Sub(since) < min(p.Overlap, leaf.NotAfter.Sub(since)/2)
+		remainingLifetime := leaf.NotAfter.Sub(since)
+		keepFor := min(p.Overlap, remainingLifetime/2)
+		return slices.ContainsFunc(trusted, signedBy) && now.Sub(since) < keepFor
 	case leaf.NotAfter.Equal(ca.NotAfter()):
 		// No leaf outlasts its CA, so a renewal wouldn't extend this leaf. Renew it only on request.
 		return !p.isRenewalForced(now, leaf, p.RenewLeavesBefore)

@@ -29,16 +29,10 @@ func markAutoSized(bytes int64) int64 { return bytes - autoSizeOffset }
 // size, or changes a size that a user chose.
 func (l Limits) Grow(s Store) Store {
 	target := l.AutoSize()
-	step := func(size, target int64) int64 {
-		if !IsAutoSized(size) || size >= target {
-			return size
-		}
-		return min(size+mib, target)
-	}
 	for {
 		next := Store{
-			QuotaBytes:   step(s.QuotaBytes, target.QuotaBytes),
-			HistoryBytes: step(s.HistoryBytes, target.HistoryBytes),
+			QuotaBytes:   growOneMiB(s.QuotaBytes, target.QuotaBytes),
+			HistoryBytes: growOneMiB(s.HistoryBytes, target.HistoryBytes),
 		}
 		if next == s || !l.Holds(next) {
 			return s
@@ -47,12 +41,23 @@ func (l Limits) Grow(s Store) Store {
 	}
 }
 
+// growOneMiB raises an auto-sized value by one MiB, but not beyond target. It returns any other value unchanged.
+func growOneMiB(size, target int64) int64 {
+	if !IsAutoSized(size) || size >= target {
+		return size
+	}
+	return min(size+mib, target)
+}
+
 // Reset returns the sizes after a reset of the settings, given the current settings and usage. An auto-sized
 // store gets AutoSize. Any other store may predate its limits, so it gets AutoSize only if its settings differ
 // from Default and its data fits. Otherwise it gets Default.
 func (l Limits) Reset(current, used Store) Store {
 	autoSized := l.AutoSize()
-	if current.hasAutoSize() || (current != Default && used.within(autoSized)) {
+	if current.hasAutoSize() {
+		return autoSized
+	}
+	if current != Default && used.within(autoSized) {
 		return autoSized
 	}
 	return Default
@@ -62,9 +67,13 @@ func (l Limits) Reset(current, used Store) Store {
 // A store without such a value gets AutoSize only if its current settings and data fit, and its history limit
 // wouldn't fall. Otherwise it gets Default.
 func (l Limits) Omitted(current, used Store) Store {
-	needed := Store{QuotaBytes: used.QuotaBytes, HistoryBytes: current.HistoryBytes}
-	if !current.hasAutoSize() && (!l.Holds(current) || !needed.within(l.Fit())) {
-		return Default
+	if !current.hasAutoSize() {
+		// The new sizes must hold the existing data, and as much history as before.
+		needed := Store{QuotaBytes: used.QuotaBytes, HistoryBytes: current.HistoryBytes}
+		canAutoSize := l.Holds(current) && needed.within(l.Fit())
+		if !canAutoSize {
+			return Default
+		}
 	}
 	s := l.AutoSize()
 	if IsAutoSized(current.QuotaBytes) {

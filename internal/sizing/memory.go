@@ -37,8 +37,10 @@ func BudgetsFor(memoryBytes int64) Budgets {
 	}
 	// share returns memoryBytes/divisor, clamped to a range.
 	share := func(divisor, minimum, maximum int64) int64 { return min(max(memoryBytes/divisor, minimum), maximum) }
+	// outsideRuntime is the memory to leave free, unless the runtime would get less than three quarters.
+	outsideRuntime := max(memoryBytes/8, 48*mib)
 	return Budgets{
-		RuntimeBytes:     max(memoryBytes-max(memoryBytes/8, 48*mib), memoryBytes/4*3),
+		RuntimeBytes:     max(memoryBytes-outsideRuntime, memoryBytes/4*3),
 		StateBytes:       max(memoryBytes/8*5-48*mib, memoryBytes/4),
 		IdempotencyBytes: memoryBytes / 16,
 		BodyBytes:        share(32, 8*mib, 64*mib),

@@ -34,7 +34,8 @@ type limitedConnection struct {
 
 	// Connections.mu guards the remaining fields.
 	//
-	// counted is set while the connection is in Connections.open.
+	// counted is set while the connection is in Connections.open: from its admission until it is closed or
+	// evicted. Only a counted connection can be detached or arriving.
 	counted bool
 	// admittedAt is when the connection's firstRequestGrace began.
 	admittedAt time.Time
@@ -82,13 +83,17 @@ func (c *limitedConnection) Read(p []byte) (int, error) {
 	return c.Conn.Read(p)
 }
 
+// startRead starts the read that Detach has postponed, if any; see earlyRead.
 func (c *limitedConnection) startRead() {
 	if start := c.earlyRead.Load(); start != nil {
 		(*start)()
 	}
 }
 
-func (c *limitedConnection) acquirePermit(s semaphore) { c.permitRelease.Store(new(s.acquire())) }
+func (c *limitedConnection) acquirePermit(s semaphore) {
+	release := s.acquire()
+	c.permitRelease.Store(&release)
+}
 
 func (c *limitedConnection) releasePermit() {
 	if release := c.permitRelease.Swap(nil); release != nil {
@@ -99,6 +104,7 @@ func (c *limitedConnection) releasePermit() {
 // Write implements net.Conn.
 func (c *limitedConnection) Write(p []byte) (int, error) {
 	if c.handshaking.Load() {
+		// The server's first write follows the costly part of the handshake.
 		c.handshaking.Store(false)
 		c.releasePermit()
 	}

@@ -21,6 +21,12 @@ const firstRequestGrace = time.Second
 // in net/http.
 const DetachedPerServed = 3
 
+// A connection's weight is its relative use of memory.
+const (
+	detachedWeight = 1
+	servedWeight   = DetachedPerServed // a connection in net/http
+)
+
 // Connections limits the number and the memory of the open connections of one or more servers. A connection
 // needs less memory while Detach has taken it out of net/http, as in a long poll. It returns to net/http for its
 // next request.
@@ -29,9 +35,8 @@ const DetachedPerServed = 3
 // connection has a second for its first request. If none can be evicted, one connection waits here and further
 // connections wait in the kernel's backlog.
 type Connections struct {
-	// maxOpen limits the number of connections, and maxWeight their memory. A detached connection weighs 1, and
-	// any other weighs DetachedPerServed. For example, a maxWeight of 300 allows 100 connections in net/http, or
-	// 50 there and 150 detached.
+	// maxOpen limits the number of connections, and maxWeight their memory. For example, a maxWeight of 300
+	// allows 100 connections in net/http, or 50 there and 150 detached.
 	maxOpen, maxWeight int
 	// These semaphores limit concurrent TLS handshakes, work after Detached.Wake, and returns to the server.
 	handshakes, waking, resuming semaphore
@@ -67,9 +72,12 @@ func NewConnections(limit int) *Connections { return NewConnectionsWithin(limit,
 // net/http. DetachedPerServed times as many fit while they are detached.
 func NewConnectionsWithin(limit, served int) *Connections {
 	return &Connections{
-		maxOpen: limit, maxWeight: served * DetachedPerServed, open: map[*limitedConnection]struct{}{},
-		handshakes: make(semaphore, handshakePermits()), waking: make(semaphore, burstPermits),
-		resuming: make(semaphore, burstPermits),
+		maxOpen:    limit,
+		maxWeight:  served * servedWeight,
+		open:       map[*limitedConnection]struct{}{},
+		handshakes: make(semaphore, handshakePermits()),
+		waking:     make(semaphore, burstPermits),
+		resuming:   make(semaphore, burstPermits),
 	}
 }
 
@@ -149,10 +157,16 @@ func (c *Connections) markDetachedIdle(lc *limitedConnection) bool {
 	}
 }
 
-// weight returns the weight of the open connections.
+// weight returns the weight of the open connections. The caller holds mu.
 func (c *Connections) weight() int {
-	return c.detachedCount + (len(c.open)-c.detachedCount)*DetachedPerServed
+	return c.detachedCount*detachedWeight + c.servedCount()*servedWeight
 }
+
+// servedCount returns the number of connections in net/http. The caller holds mu.
+func (c *Connections) servedCount() int { return len(c.open) - c.detachedCount }
+
+// maxServed returns the number of connections that net/http may hold while none is detached.
+func (c *Connections) maxServed() int { return c.maxWeight / servedWeight }
 
 // markIdle records that a connection's request has ended, which makes it the newest candidate for eviction.
 func (c *Connections) markIdle(lc *limitedConnection) {
@@ -161,46 +175,19 @@ func (c *Connections) markIdle(lc *limitedConnection) {
 	lc.busy.Store(false)
 	lc.reply.reset()
 	c.endArrival(lc)
-	// The first matching case applies. A closed connection is neither detached nor counted, and joins no list.
 	switch {
+	case !lc.counted:
+	// A closed connection joins no list.
 	case lc.detached:
 		c.moveToBack(lc, &c.idleDetached)
-	case lc.counted && lc.returned: // A long-polling client will ask again soon, so renew its grace period.
+	case lc.returned:
+		// A long-polling client will ask again soon, so renew its grace period.
 		lc.admittedAt = time.Now()
 		c.moveToBack(lc, &c.idleWithGrace)
-	case lc.counted:
+	default:
 		c.moveToBack(lc, &c.idle)
 	}
 	c.wakeWaiters()
-}
-
-// oldestEvictable returns the longest-idle connection that is neither detached nor in its grace period. If there
-// is none, it returns the time until a grace period ends, or 0 if all connections are busy.
-func (c *Connections) oldestEvictable() (lc *limitedConnection, retryAfter time.Duration) {
-	idle, withGrace := oldestIdle(&c.idle), oldestIdle(&c.idleWithGrace)
-	if withGrace != nil {
-		retryAfter = firstRequestGrace - time.Since(withGrace.admittedAt)
-		if retryAfter <= 0 && (idle == nil || withGrace.idleOrder < idle.idleOrder) {
-			return withGrace, 0
-		}
-	}
-	if idle != nil {
-		return idle, 0
-	}
-	return nil, retryAfter
-}
-
-// oldestIdle returns the first connection of a list that isn't busy, or nil. It removes the busy connections
-// before it.
-func oldestIdle(among *list.List) *limitedConnection {
-	for front := among.Front(); front != nil; front = among.Front() {
-		lc := front.Value.(*limitedConnection)
-		if !lc.busy.Load() {
-			return lc
-		}
-		lc.removeFromList()
-	}
-	return nil
 }
 
 // moveToBack appends a connection to an idle list, and removes it from its current list.
@@ -212,7 +199,8 @@ func (c *Connections) moveToBack(lc *limitedConnection, target *list.List) {
 		return
 	}
 	lc.removeFromList()
-	lc.list, lc.element = target, target.PushBack(lc)
+	lc.list = target
+	lc.element = target.PushBack(lc)
 }
 
 func (c *limitedConnection) removeFromList() {
@@ -247,68 +235,7 @@ func (c *Connections) removeLocked(lc *limitedConnection) {
 	if lc.detached {
 		c.detachedCount--
 	}
-	lc.counted, lc.detached = false, false
+	lc.counted = false
+	lc.detached = false
 	delete(c.open, lc)
-}
-
-// admit gives a new or detached connection a slot in its server, and evicts others if needed. The caller must
-// close the evicted connections. If wait isn't nil, no slot was free: the caller should retry when wait is
-// closed, or after retryAfter if that is positive.
-func (c *Connections) admit(lc *limitedConnection) (
-	evicted []*limitedConnection, wait <-chan struct{}, retryAfter time.Duration,
-) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	// A connection that was admitted before, but is no longer counted, was closed while it was detached.
-	if !lc.counted && !lc.admittedAt.IsZero() {
-		return nil, nil, 0 // It needs no slot, because the server's next read fails.
-	}
-	for !c.hasRoomFor(lc, c.weight()) {
-		victim, graceLeft := c.chooseVictim(lc)
-		if victim == nil {
-			if c.slotFreed == nil {
-				c.slotFreed = make(chan struct{})
-			}
-			return evicted, c.slotFreed, graceLeft
-		}
-		c.removeLocked(victim)
-		c.evicted++
-		evicted = append(evicted, victim)
-	}
-	lc.returned = lc.detached
-	// A returning connection is still counted as detached, so remove it before counting it again.
-	c.removeLocked(lc)
-	lc.counted, lc.admittedAt = true, time.Now()
-	lc.busy.Store(false)
-	c.open[lc] = struct{}{}
-	c.moveToBack(lc, &c.idleWithGrace)
-	return evicted, nil, 0
-}
-
-// chooseVictim returns the connection to evict in favor of lc. Without one, retryAfter is as in oldestEvictable.
-func (c *Connections) chooseVictim(lc *limitedConnection) (victim *limitedConnection, retryAfter time.Duration) {
-	// TLS connections that haven't finished their first request are probably clients that reconnect for long
-	// polls, and each will weigh only 1 once it is detached. If lc would fit then, it waits, because evictions
-	// would only cause more handshakes.
-	if c.hasRoomFor(lc, c.weight()-c.arrivingCount*(DetachedPerServed-1)) {
-		return nil, 0
-	}
-	victim, retryAfter = c.oldestEvictable()
-	// Only a new connection may evict an idle detached one. A returning connection waits instead, because the
-	// other detached connections will return soon too.
-	if victim == nil && !lc.detached {
-		victim = oldestIdle(&c.idleDetached)
-	}
-	return victim, retryAfter
-}
-
-// hasRoomFor reports whether lc can be admitted, given the total weight of the open connections.
-func (c *Connections) hasRoomFor(lc *limitedConnection, weight int) bool {
-	if lc.detached {
-		// lc already weighs 1, and will weigh DetachedPerServed. If detached connections used up maxWeight and
-		// all had a request, none could ever return. So net/http may hold burstPermits connections regardless of
-		// the weight.
-		return weight-1+DetachedPerServed <= c.maxWeight || len(c.open)-c.detachedCount < burstPermits
-	}
-	return len(c.open) < c.maxOpen && weight+DetachedPerServed <= c.maxWeight
 }

@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"bufio"
 	"context"
 	"crypto/tls"
 	"net"
@@ -40,36 +41,50 @@ func Detach(w http.ResponseWriter, r *http.Request) *Detached {
 		return nil
 	}
 	d := &Detached{limited: lc, reply: reply{
-		header: w.Header(), head: r.Method == http.MethodHead, http10: !r.ProtoAtLeast(1, 1), closeAfter: r.Close,
+		header:     w.Header(),
+		head:       r.Method == http.MethodHead,
+		http10:     !r.ProtoAtLeast(1, 1),
+		closeAfter: r.Close,
 	}}
 	d.observe = observerOf(w)
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.pending.Store(2)
-	early, _ := buffered.Peek(buffered.Reader.Buffered()) // Peeking at buffered bytes can't fail.
-	d.unread = append(d.unread, early...)
-	// Unwrap a connection that was detached before, so that wrappers don't pile up.
-	if resumed, ok := conn.(interface{ unwrap() (net.Conn, []byte) }); ok {
-		conn, early = resumed.unwrap()
-		d.unread = append(d.unread, early...)
-	}
-	d.conn = conn
+	d.takeOver(conn, buffered.Reader)
 	// A connection that has just returned to the server holds a permit that paces such returns.
 	lc.releasePermit()
 	lc.connections.markDetached(lc)
-	if _, secure := conn.(*tls.Conn); secure && len(d.unread) == 0 {
+	d.watchInput()
+	return d
+}
+
+// takeOver saves a hijacked connection, and the input that was read from it but not consumed.
+func (d *Detached) takeOver(conn net.Conn, buffered *bufio.Reader) {
+	input, _ := buffered.Peek(buffered.Buffered()) // Peeking at buffered bytes can't fail.
+	d.unread = append(d.unread, input...)
+	// Unwrap a connection that was detached before, so that wrappers don't pile up.
+	if resumed, ok := conn.(interface{ unwrap() (net.Conn, []byte) }); ok {
+		conn, input = resumed.unwrap()
+		d.unread = append(d.unread, input...)
+	}
+	d.conn = conn
+}
+
+// watchInput makes pending count down when the client sends its next request or disconnects. It doesn't block.
+func (d *Detached) watchInput() {
+	if _, secure := d.conn.(*tls.Conn); secure && len(d.unread) == 0 {
 		// The TLS layer may have buffered input, which polling the socket would miss. A read with an expired
 		// deadline returns that input without blocking.
-		_ = conn.SetReadDeadline(time.Unix(1, 0))
+		_ = d.conn.SetReadDeadline(time.Unix(1, 0))
 		_ = d.read() // The next read repeats any error other than the timeout.
-		_ = conn.SetReadDeadline(time.Time{})
+		_ = d.conn.SetReadDeadline(time.Time{})
 	}
 	if len(d.unread) > 0 {
 		d.pending.Add(-1) // The input has already arrived.
-	} else {
-		// Run awaitInput when the socket has input. earlyRead lets Close and the idle timer run it earlier.
-		lc.earlyRead.Store(new(whenReadable(lc.Conn, d.awaitInput)))
+		return
 	}
-	return d
+	// Run awaitInput when the socket has input. earlyRead lets Close and the idle timer run it earlier.
+	startNow := whenReadable(d.limited.Conn, d.awaitInput)
+	d.limited.earlyRead.Store(&startNow)
 }
 
 // Observer is a ResponseWriter that wants the status of a detached request.
@@ -109,14 +124,15 @@ func (d *Detached) FlushError() error {
 
 // Finish ends the reply. The connection stays open if the client may send another request.
 func (d *Detached) Finish() {
-	if d.end() != nil || d.closeAfter {
+	if err := d.end(); err != nil || d.closeAfter {
 		d.Abort()
 		return
 	}
 	d.cancel()
 	_ = d.conn.SetWriteDeadline(time.Time{})
 	_ = d.conn.SetReadDeadline(time.Now().Add(idleTimeout))
-	if !d.limited.connections.markDetachedIdle(d.limited) {
+	listenerOpen := d.limited.connections.markDetachedIdle(d.limited)
+	if !listenerOpen {
 		d.Abort()
 		return
 	}

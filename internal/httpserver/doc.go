@@ -12,7 +12,8 @@
 // The files:
 //
 //	server       timeouts and header limits
-//	connections  the limits on connections, and which one is replaced
+//	connections  the limits on connections, and their counts
+//	admission    whether a connection fits, and which one it replaces
 //	listener     accepting within those limits
 //	connection   one connection; deadline, unsent_*: its system calls
 //	detach       a request outside net/http

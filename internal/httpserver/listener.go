@@ -27,8 +27,12 @@ func (c *Connections) Listen(server *http.Server, l net.Listener) net.Listener {
 		return lc.ctx
 	}
 	return &limitedListener{
-		Listener: l, connections: c, server: server, secure: server.TLSConfig != nil,
-		resumed: make(chan *resumedConn), closed: make(chan struct{}),
+		Listener:    l,
+		connections: c,
+		server:      server,
+		secure:      server.TLSConfig != nil,
+		resumed:     make(chan *resumedConn),
+		closed:      make(chan struct{}),
 	}
 }
 
@@ -60,7 +64,8 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	if l.secure {
 		// Wait until a TLS handshake could run, by acquiring a permit and releasing it at once. Meanwhile
 		// further clients stay in the kernel's backlog, where they cost less than accepted connections.
-		l.connections.handshakes.acquire()()
+		release := l.connections.handshakes.acquire()
+		release()
 	}
 	conn, err := l.Listener.Accept()
 	if err != nil {
@@ -68,7 +73,10 @@ func (l *limitedListener) Accept() (net.Conn, error) {
 	}
 	limitUnsent(conn)
 	lc := &limitedConnection{
-		Conn: conn, connections: l.connections, listener: l, readDeadline: deadline{conn: conn},
+		Conn:          conn,
+		connections:   l.connections,
+		listener:      l,
+		readDeadline:  deadline{conn: conn},
 		writeDeadline: deadline{conn: conn, isWrite: true},
 	}
 	lc.handshaking.Store(l.secure)
@@ -108,9 +116,10 @@ func (l *limitedListener) Close() (err error) {
 	l.closeOnce.Do(func() {
 		close(l.closed)
 		err = l.Listener.Close()
-		for _, lc := range l.connections.oldestFirst(func(lc *limitedConnection) bool {
+		idleDetached := l.connections.oldestFirst(func(lc *limitedConnection) bool {
 			return lc.listener == l && lc.detached && !lc.busy.Load()
-		}) {
+		})
+		for _, lc := range idleDetached {
 			_ = lc.Close()
 		}
 	})

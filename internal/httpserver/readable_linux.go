@@ -13,7 +13,7 @@ import (
 func whenReadable(conn net.Conn, read func()) (startNow func()) {
 	id := sockets.add(read)
 	if tcp, ok := conn.(*net.TCPConn); !ok || sockets.arm(tcp, id) != nil {
-		sockets.start(id)
+		sockets.start(id) // Without epoll, the read blocks in its own goroutine.
 	}
 	return func() { sockets.start(id) }
 }
@@ -38,7 +38,8 @@ var (
 func (s *socketSet) add(read func()) int32 {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for s.lastID++; s.reads[s.lastID] != nil; {
+	s.lastID++
+	for s.reads[s.lastID] != nil {
 		s.lastID++
 	}
 	s.reads[s.lastID] = read

@@ -137,8 +137,11 @@ func (r *reply) end() error {
 	if r.chunked {
 		_, _ = r.buffer().WriteString("0\r\n\r\n")
 	}
-	if err := r.flush(); err != nil || r.remaining <= 0 {
+	if err := r.flush(); err != nil {
 		return err
 	}
-	return errShortBody
+	if r.remaining > 0 {
+		return errShortBody
+	}
+	return nil
 }

@@ -24,7 +24,7 @@ func (l *limitedListener) resume(lc *limitedConnection, conn net.Conn, unread []
 		go func() { _ = l.server.Serve(resumeListener{l}) }() // It ends with l.
 	})
 	select {
-	case l.resumed <- &resumedConn{conn, lc, unread}:
+	case l.resumed <- &resumedConn{Conn: conn, limited: lc, unread: unread}:
 	case <-l.closed:
 		_ = conn.Close()
 	}
@@ -42,7 +42,7 @@ func (l resumeListener) Accept() (net.Conn, error) {
 			return nil, err
 		}
 		if secure, ok := conn.Conn.(*tls.Conn); ok {
-			return resumedTLS{conn, secure}, nil
+			return resumedTLS{resumedConn: conn, secure: secure}, nil
 		}
 		return conn, nil
 	case <-l.closed:

@@ -32,13 +32,15 @@ type replyProgress struct {
 }
 
 func (p *replyProgress) add(bytes int) {
-	if p.bytes.Add(int64(bytes)) > largeReplyBytes && p.largeSince.Load() == nil {
+	total := p.bytes.Add(int64(bytes))
+	if total > largeReplyBytes && p.largeSince.Load() == nil {
 		p.largeSince.Store(new(time.Now()))
 	}
 }
 
 func (p *replyProgress) reset() {
-	if p.bytes.Swap(0) > largeReplyBytes {
+	total := p.bytes.Swap(0)
+	if total > largeReplyBytes {
 		p.largeSince.Store(nil)
 	}
 }
@@ -52,18 +54,23 @@ func (p *replyProgress) slow() bool {
 // read, and returns their number. Their replies keep old values in memory.
 func (c *Connections) ShedSlow() int {
 	slow := c.oldestFirst(func(lc *limitedConnection) bool { return lc.reply.slow() && lc.writeDeadline.isInFlight() })
-	return resetConnections(slow[:(len(slow)+1)/2])
+	olderHalf := slow[:(len(slow)+1)/2]
+	return resetConnections(olderHalf)
 }
 
 // beginDetachedWrite counts a detached connection's write in detachedWrites, which the caller decrements
 // afterwards. Each blocked write fills a send buffer, and all of them together would exceed the memory limit. So
 // while too many writes are in progress, it first waits for up to 2 s, and resets slow connections.
 func (c *Connections) beginDetachedWrite() {
-	const interval = slowAfter / 5
-	// maxWeight/DetachedPerServed is the number of connections that net/http may hold. Half as many writes may
-	// block.
-	for waited := time.Duration(0); c.detachedWrites.Load() > int64(c.maxWeight/DetachedPerServed/2) &&
-		waited < 8*slowAfter; waited += interval {
+	const (
+		interval = slowAfter / 5
+		maxWait  = 8 * slowAfter
+	)
+	maxWrites := int64(c.maxServed() / 2)
+	for waited := time.Duration(0); waited < maxWait; waited += interval {
+		if c.detachedWrites.Load() <= maxWrites {
+			break
+		}
 		// The timer unlocks, so all waiting writes together shed at most once per interval.
 		if c.shedding.TryLock() {
 			c.ShedSlow()
@@ -79,7 +86,10 @@ func (c *Connections) beginDetachedWrite() {
 // connections, but only 10 of 110.
 func (c *Connections) ShedAny() int {
 	all := c.oldestFirst(func(*limitedConnection) bool { return true })
-	return resetConnections(all[:max(0, min(len(all)/4, len(all)-c.maxWeight/DetachedPerServed/4))])
+	minRemaining := c.maxServed() / 4
+	surplus := max(len(all)-minRemaining, 0)
+	count := min(len(all)/4, surplus)
+	return resetConnections(all[:count])
 }
 
 // oldestFirst returns the matching connections, ordered by the time at which

@@ -45,7 +45,8 @@ func readConfig(path string, flags *pflag.FlagSet) (ignored []string, err error)
 			ignored = append(ignored, s.name)
 			continue
 		}
-		if flag == nil || s.name == "config" || s.name == "help" || s.name == "version" {
+		commandLineOnly := s.name == "config" || s.name == "help" || s.name == "version"
+		if flag == nil || commandLineOnly {
 			return nil, fmt.Errorf("config: %s: line %d: there is no setting %q; node --help lists them all",
 				path, s.line, s.name)
 		}
@@ -121,7 +122,7 @@ func parseConfig(data []byte) ([]setting, error) {
 		if err != nil {
 			return nil, fmt.Errorf("line %d: %s: %w", name.Line, name.Value, err)
 		}
-		settings = append(settings, setting{name.Value, text, name.Line})
+		settings = append(settings, setting{name: name.Value, text: text, line: name.Line})
 	}
 	return settings, nil
 }

@@ -33,6 +33,16 @@ type devSettings struct {
 // devNames lists the names of the members that node dev runs.
 var devNames = []string{"a", "b", "c"}
 
+// Member i listens on basePort + portsPerMember*i + an offset.
+const (
+	portsPerMember = 10
+	clientOffset   = 0
+	peerOffset     = 1
+	opsOffset      = 2
+	// maxBasePort leaves room for the highest port, the third member's operations port.
+	maxBasePort = 65535 - (2*portsPerMember + opsOffset)
+)
+
 func newDevCommand() *cobra.Command {
 	var s devSettings
 	c := &cobra.Command{
@@ -59,9 +69,8 @@ certificates generated in the directory. A restart on the same directory keeps t
 // run runs the three nodes until the command's context ends or a node fails. It prints example commands once all
 // are ready.
 func (s *devSettings) run(c *cobra.Command) error {
-	// The highest port is basePort+22, the operations port of the third node.
-	if s.basePort < 1 || s.basePort > 65535-22 {
-		return fmt.Errorf("base-port: %d is outside 1 to %d", s.basePort, 65535-22)
+	if s.basePort < 1 || s.basePort > maxBasePort {
+		return fmt.Errorf("base-port: %d is outside 1 to %d", s.basePort, maxBasePort)
 	}
 	stderr := bounded.NewLogQueue(c.ErrOrStderr())
 	defer stderr.Flush()
@@ -77,18 +86,25 @@ func (s *devSettings) run(c *cobra.Command) error {
 	if err := s.prepareTLS(time.Now()); err != nil {
 		return err
 	}
-	defer context.AfterFunc(c.Context(), func() {
+	unregister := context.AfterFunc(c.Context(), func() {
 		fmt.Fprintln(stderr, "The nodes finish their requests and stop.")
-	})()
+	})
+	defer unregister()
 	g, ctx := errgroup.WithContext(c.Context())
 	// Each stopping node lingers until all three have finished their requests. The last requests of one node,
 	// such as waiting reads, need the others for a quorum.
 	var serving sync.WaitGroup
 	serving.Add(len(devNames))
 	for i, name := range devNames {
-		o, served := s.options(i), sync.OnceFunc(serving.Done)
-		o.Linger = func() { served(); serving.Wait() }
-		o.AdminTokenFile, o.Logger, o.Audit = token, logger.With("node", name), c.OutOrStdout()
+		o := s.options(i)
+		served := sync.OnceFunc(serving.Done)
+		o.Linger = func() {
+			served()
+			serving.Wait()
+		}
+		o.AdminTokenFile = token
+		o.Logger = logger.With("node", name)
+		o.Audit = c.OutOrStdout()
 		g.Go(func() error {
 			defer served()
 			return withNodeName(name, node.Run(ctx, o, nil))
@@ -121,7 +137,7 @@ func awaitReady(ctx context.Context, ready func(context.Context) bool) bool {
 // ready reports whether /readyz succeeds on all three nodes.
 func (s *devSettings) ready(ctx context.Context) bool {
 	for i := range devNames {
-		request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url(i, 2)+"/readyz", nil)
+		request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.url(i, opsOffset)+"/readyz", nil)
 		if err != nil {
 			return false
 		}
@@ -148,29 +164,40 @@ func withNodeName(name string, err error) error {
 
 // options returns the options of member i.
 func (s *devSettings) options(i int) node.Options {
-	at := func(member, port int) string { return fmt.Sprintf("127.0.0.1:%d", s.basePort+10*member+port) }
+	at := func(member, offset int) string {
+		return fmt.Sprintf("127.0.0.1:%d", s.basePort+portsPerMember*member+offset)
+	}
 	o := node.Options{
-		Name: devNames[i], DataDir: filepath.Join(s.dir, devNames[i]), ClusterName: "dev",
-		HTTP: at(i, 0), Peer: at(i, 1), Ops: at(i, 2), Version: version, Playground: true,
+		Name:        devNames[i],
+		DataDir:     filepath.Join(s.dir, devNames[i]),
+		ClusterName: "dev",
+		HTTP:        at(i, clientOffset),
+		Peer:        at(i, peerOffset),
+		Ops:         at(i, opsOffset),
+		Version:     version,
+		Playground:  true,
 	}
 	for j, name := range devNames {
-		o.InitialPeers = append(o.InitialPeers, node.Peer{Name: name, Address: at(j, 1)})
+		o.InitialPeers = append(o.InitialPeers, node.Peer{Name: name, Address: at(j, peerOffset)})
 	}
 	if s.tls {
-		o.HTTP, o.HTTPS = node.Off, o.HTTP
+		o.HTTPS = o.HTTP
+		o.HTTP = node.Off
 		own := s.certificateDir(devNames[i])
-		o.PeerTLS, o.ClientTLS, o.OpsTLS = own, own, own
+		o.PeerTLS = own
+		o.ClientTLS = own
+		o.OpsTLS = own
 	}
 	return o
 }
 
-// url returns the URL of a member's port. port is an offset: 0 for clients, and 2 for operations.
-func (s *devSettings) url(member, port int) string {
+// url returns the URL of a member's client or operations port.
+func (s *devSettings) url(member, offset int) string {
 	scheme := "http"
 	if s.tls {
 		scheme = "https"
 	}
-	return fmt.Sprintf("%s://127.0.0.1:%d", scheme, s.basePort+10*member+port)
+	return fmt.Sprintf("%s://127.0.0.1:%d", scheme, s.basePort+portsPerMember*member+offset)
 }
 
 // printExamples prints the console's URL and commands to try.
@@ -191,7 +218,8 @@ Three nodes run, with their data in %[1]s. Try:
   %[6]s -H "Authorization: Bearer $(cat %[1]s/admin-token)" %[5]s/admin/v1/status
 %[7]s
 Ctrl-C stops them; the same command starts them again where they were.
-`, s.dir, s.url(0, 0), s.url(1, 0), s.url(2, 0), s.url(0, 2), curl, s.tlsExamples())
+`, s.dir, s.url(0, clientOffset), s.url(1, clientOffset), s.url(2, clientOffset),
+		s.url(0, opsOffset), curl, s.tlsExamples())
 }
 
 // tlsExamples returns the additional example commands for --tls, or "" without it.
@@ -203,7 +231,7 @@ func (s *devSettings) tlsExamples() string {
   export CONCLAVE_CA=%[1]s/ca.crt CONCLAVE_CERT=%[1]s/tls.crt CONCLAVE_CERT_KEY=%[1]s/tls.key
   conclave get pay db/url --endpoint %[2]s
   conclave members list --ops %[3]s
-`, s.certificateDir(devAdminName), s.url(0, 0), s.url(0, 2))
+`, s.certificateDir(devAdminName), s.url(0, clientOffset), s.url(0, opsOffset))
 }
 
 // ensureDevToken creates the admin token file unless it exists, and returns its path.

@@ -60,7 +60,8 @@ func (s *restoreSettings) run(c *cobra.Command, path string) (err error) {
 	if o.Name == "" || o.DataDir == "" || o.Address == "" {
 		return errors.New("--name, --data-dir and --address are required; see node restore --help")
 	}
-	if o.Logger, err = (&logSettings{format: "text", level: "warn"}).logger(c.ErrOrStderr()); err != nil {
+	log := logSettings{format: "text", level: "warn"}
+	if o.Logger, err = log.logger(c.ErrOrStderr()); err != nil {
 		return err
 	}
 	if o.MemoryLimit, err = memoryLimit(s.memoryLimit); err != nil {
@@ -90,13 +91,7 @@ func (s *restoreSettings) run(c *cobra.Command, path string) (err error) {
 	if restored.Warning != "" {
 		fmt.Fprintln(c.ErrOrStderr(), "node: warning:", restored.Warning)
 	}
-	flags := "--initial-state existing --cluster-id " + restored.ClusterID
-	if o.InitialAccessMode != "" {
-		flags += " --initial-access-mode " + string(o.InitialAccessMode)
-	}
-	if o.EncryptionKeyFile != "" {
-		flags += " --encryption-key-file " + o.EncryptionKeyFile
-	}
+	flags := startFlags(o, restored.ClusterID)
 	_, err = fmt.Fprintf(c.OutOrStdout(), `Restored revision %d (keys: %d). Start the node with its usual ports and:
   node --name %s --data-dir %s --address %s %s
 Start each other node with an empty data directory, its --address and:
@@ -104,4 +99,16 @@ Start each other node with an empty data directory, its --address and:
 Then add it: conclave members add --node URL --promote
 `, backupReader.Header.Revision, restored.Keys, o.Name, o.DataDir, o.Address, flags)
 	return err
+}
+
+// startFlags returns the flags that every node of the restored cluster needs.
+func startFlags(o *node.Options, clusterID string) string {
+	flags := "--initial-state existing --cluster-id " + clusterID
+	if o.InitialAccessMode != "" {
+		flags += " --initial-access-mode " + string(o.InitialAccessMode)
+	}
+	if o.EncryptionKeyFile != "" {
+		flags += " --encryption-key-file " + o.EncryptionKeyFile
+	}
+	return flags
 }

@@ -70,7 +70,8 @@ func noArguments(c *cobra.Command, args []string) error {
 
 // addFlags declares the flags. Defaults that node.Options applies appear only in the help texts.
 func (s *settings) addFlags(c *cobra.Command) {
-	f, o := c.Flags(), &s.options
+	f := c.Flags()
+	o := &s.options
 	f.StringVar(&s.configFile, "config", "", "YAML file with any of these settings")
 	f.StringSlice(optionalSettings, nil, "settings in --config that a version without them ignores instead of refusing the file")
 	f.StringVar(&o.Name, "name", "", "name of this node in the cluster (default: the host's name)")
@@ -132,8 +133,43 @@ func (s *settings) run(c *cobra.Command) error {
 		}
 	}
 	o := &s.options
+	if err := s.completeOptions(); err != nil {
+		return err
+	}
+	stderr := bounded.NewLogQueue(c.ErrOrStderr())
+	defer stderr.Flush()
+	logger, err := s.log.logger(stderr)
+	if err != nil {
+		return err
+	}
+	stderr.ReportDropsTo(logger)
+	o.DroppedLogLines = stderr.Dropped
+	if o.MemoryLimit, err = memoryLimit(s.memoryLimit); err != nil {
+		return err
+	}
+	o.MemoryGuard = memory.NewGuard(sizing.BudgetsFor(o.MemoryLimit).RuntimeBytes)
+	o.Logger = logger.With("node", o.Name)
+	o.Audit = c.OutOrStdout()
+	// A closed log pipe must not stop the node, nor must a reload hook: the node rereads its files by itself.
+	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
+	for _, name := range ignored {
+		o.Logger.Warn("this version doesn't know an optional setting", "setting", name, "config", s.configFile)
+	}
+	if levelFromFile {
+		go s.log.followLevel(c.Context(), s.configFile, o.Logger)
+	}
+	return node.Run(c.Context(), *o, func(a node.Addresses) {
+		o.Logger.Info("node started", "version", version, "http", a.HTTP, "https", a.HTTPS, "peer", a.Peer, "ops", a.Ops,
+			"memoryLimitBytes", o.MemoryLimit)
+	})
+}
+
+// completeOptions sets the options that come from parsed flags, the program's version and the host's name.
+func (s *settings) completeOptions() error {
+	o := &s.options
 	o.InitialState = node.InitialState(s.initialState)
-	o.Version, o.NoConsole = version, !s.console
+	o.Version = version
+	o.NoConsole = !s.console
 	if s.initialPeers != "" {
 		peers, err := node.ParsePeers(s.initialPeers)
 		if err != nil {
@@ -148,31 +184,7 @@ func (s *settings) run(c *cobra.Command) error {
 		}
 		o.Name, _, _ = strings.Cut(host, ".")
 	}
-	stderr := bounded.NewLogQueue(c.ErrOrStderr())
-	defer stderr.Flush()
-	logger, err := s.log.logger(stderr)
-	if err != nil {
-		return err
-	}
-	stderr.ReportDropsTo(logger)
-	o.DroppedLogLines = stderr.Dropped
-	if o.MemoryLimit, err = memoryLimit(s.memoryLimit); err != nil {
-		return err
-	}
-	o.MemoryGuard = memory.NewGuard(sizing.BudgetsFor(o.MemoryLimit).RuntimeBytes)
-	o.Logger, o.Audit = logger.With("node", o.Name), c.OutOrStdout()
-	// A closed log pipe must not stop the node, nor must a reload hook: the node rereads its files by itself.
-	signal.Ignore(syscall.SIGPIPE, syscall.SIGHUP)
-	for _, name := range ignored {
-		o.Logger.Warn("this version doesn't know an optional setting", "setting", name, "config", s.configFile)
-	}
-	if levelFromFile {
-		go s.log.followLevel(c.Context(), s.configFile, o.Logger)
-	}
-	return node.Run(c.Context(), *o, func(a node.Addresses) {
-		o.Logger.Info("node started", "version", version, "http", a.HTTP, "https", a.HTTPS, "peer", a.Peer, "ops", a.Ops,
-			"memoryLimitBytes", o.MemoryLimit)
-	})
+	return nil
 }
 
 // errLogFormat is the error for an unknown --log-format.

@@ -75,9 +75,14 @@ func For(caller access.Caller, need access.Need) Entry {
 // truncatedCopy returns a copy of bounded size that shares no memory with a request.
 func (e Entry) truncatedCopy() Entry {
 	clip := func(s string) string { return strings.Clone(s[:min(len(s), maxFieldBytes)]) }
-	e.RequestID, e.Who, e.Right, e.Namespace, e.Key =
-		clip(e.RequestID), clip(e.Who), clip(e.Right), clip(e.Namespace), clip(e.Key)
-	e.Release, e.Channel, e.Method = clip(e.Release), clip(e.Channel), clip(e.Method)
+	e.RequestID = clip(e.RequestID)
+	e.Who = clip(e.Who)
+	e.Right = clip(e.Right)
+	e.Namespace = clip(e.Namespace)
+	e.Key = clip(e.Key)
+	e.Release = clip(e.Release)
+	e.Channel = clip(e.Channel)
+	e.Method = clip(e.Method)
 	if e.Prefix != nil {
 		e.Prefix = new(clip(*e.Prefix))
 	}
@@ -96,6 +101,7 @@ func (e Entry) repeatKey() repeatKey {
 	if k.isPrefix {
 		k.prefix = *e.Prefix
 	}
-	k.entry.RequestID, k.entry.Prefix = "", nil
+	k.entry.RequestID = ""
+	k.entry.Prefix = nil
 	return k
 }

@@ -75,12 +75,14 @@ func (l *Log) Record(e Entry) {
 // enqueue queues an entry, and returns false if a limit prevents that. The caller holds mu. There is no other
 // sender, so the send can't block.
 func (l *Log) enqueue(e *Entry) bool {
-	now, limit := time.Now(), linesPerSecond
+	now := time.Now()
+	limit := linesPerSecond
 	if e.Decision != Allowed || e.Right == string(access.Read) {
 		limit -= reservedLines
 	}
 	if now.Unix() != l.second {
-		l.second, l.queued = now.Unix(), 0
+		l.second = now.Unix()
+		l.queued = 0
 	}
 	if l.queued >= limit || len(l.queue) >= limit {
 		return false
@@ -131,7 +133,9 @@ func (l *Log) summarize() {
 
 // write outputs a line with a single call of Write, because other logs may share the output.
 func (l *Log) write(line *Line) {
-	line.Audit, line.Node, line.Time = true, l.node, line.Time.UTC()
+	line.Audit = true
+	line.Node = l.node
+	line.Time = line.Time.UTC()
 	encoder := json.NewEncoder(l.out) // A reused encoder would keep its first error.
 	encoder.SetEscapeHTML(false)
 	if encoder.Encode(line) != nil {

@@ -20,10 +20,16 @@ const (
 func (p *Ports) setUpAuth() {
 	o, c := &p.options, &p.certificates
 	p.Callers = identity.New(identity.Options{
-		File: o.IdentityFile, AdminTokenFile: o.AdminTokenFile, OperatorTokenFile: o.OperatorTokenFile,
-		ClusterID: o.ClusterID, UserCAs: c.client.CAs, AdminCAs: c.ops.CAs,
-		PlaintextTokens: o.PlaintextTokens, HTTPS: o.ClientTLS != "",
-		CachedTokens: int(o.MemoryLimit / memoryPerCachedToken), Logger: o.Logger,
+		File:              o.IdentityFile,
+		AdminTokenFile:    o.AdminTokenFile,
+		OperatorTokenFile: o.OperatorTokenFile,
+		ClusterID:         o.ClusterID,
+		UserCAs:           c.client.CAs,
+		AdminCAs:          c.ops.CAs,
+		PlaintextTokens:   o.PlaintextTokens,
+		HTTPS:             o.ClientTLS != "",
+		CachedTokens:      int(o.MemoryLimit / memoryPerCachedToken),
+		Logger:            o.Logger,
 	})
 	out := o.Audit
 	if out == nil {

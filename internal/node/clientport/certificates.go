@@ -32,33 +32,39 @@ type certificate struct {
 const namePlaceholder = "{name}"
 
 // openCertificates reads the certificates that the options name.
-func openCertificates(o *Options) (certificates, error) {
-	var all certificates
-	serving, both := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth},
-		[]x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
+func openCertificates(o *Options) (all certificates, err error) {
+	serverAuth := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}
+	mutualAuth := []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth}
 	self := pki.Identity{Cluster: o.ClusterID, Role: pki.RoleNode, Name: o.Name}
-	for _, cert := range []struct {
-		certificate *certificate
-		port, dir   string
-		options     pki.Options
-	}{
-		{&all.peer, "peer", o.PeerTLS, pki.Options{RequireCAs: true, Usages: both, Check: pki.RequireIdentity(self)}},
-		{&all.client, "client", o.ClientTLS, pki.Options{CAsUnused: true, Usages: serving, Check: checkHasHosts}},
-		{&all.ops, "ops", o.OpsTLS, pki.Options{Usages: serving, Check: checkHasHosts}},
-	} {
-		cert.certificate.port = cert.port
-		if cert.dir == "" {
-			continue
-		}
-		cert.options.Dir = strings.ReplaceAll(cert.dir, namePlaceholder, o.Name)
-		cert.options.Logger = o.Logger.With("port", cert.port)
-		var err error
-		if cert.certificate.Store, err = pki.Open(cert.options); err != nil {
-			return certificates{}, fmt.Errorf("%s-tls: %w", cert.port, err)
-		}
+
+	peer := pki.Options{Dir: o.PeerTLS, RequireCAs: true, Usages: mutualAuth, Check: pki.RequireIdentity(self)}
+	if all.peer, err = openCertificate(o, "peer", peer); err != nil {
+		return certificates{}, err
+	}
+	client := pki.Options{Dir: o.ClientTLS, CAsUnused: true, Usages: serverAuth, Check: checkHasHosts}
+	if all.client, err = openCertificate(o, "client", client); err != nil {
+		return certificates{}, err
+	}
+	ops := pki.Options{Dir: o.OpsTLS, Usages: serverAuth, Check: checkHasHosts}
+	if all.ops, err = openCertificate(o, "ops", ops); err != nil {
+		return certificates{}, err
 	}
 	all.server = newServerCertificate(o)
 	return all, nil
+}
+
+// openCertificate reads one port's certificate. An empty source.Dir means that the port has no TLS.
+func openCertificate(o *Options, port string, source pki.Options) (certificate, error) {
+	if source.Dir == "" {
+		return certificate{port: port}, nil
+	}
+	source.Dir = strings.ReplaceAll(source.Dir, namePlaceholder, o.Name)
+	source.Logger = o.Logger.With("port", port)
+	store, err := pki.Open(source)
+	if err != nil {
+		return certificate{}, fmt.Errorf("%s-tls: %w", port, err)
+	}
+	return certificate{port: port, Store: store}, nil
 }
 
 // checkHasHosts refuses a certificate without a DNS name or IP address, which no client could verify.
@@ -82,11 +88,13 @@ func (c *certificates) inUse() []certificate {
 
 // SecurePeers makes the transport use mutual TLS, if the peer port has a certificate.
 func (p *Ports) SecurePeers(o *transport.Options) {
-	c, cluster := &p.certificates, p.options.ClusterID
+	c := &p.certificates
+	cluster := p.options.ClusterID
 	if c.peer.Store == nil {
 		return
 	}
-	o.ServerTLS, o.ClientTLS = c.peer.PeerServerConfig(cluster), c.peer.PeerClientConfig()
+	o.ServerTLS = c.peer.PeerServerConfig(cluster)
+	o.ClientTLS = c.peer.PeerClientConfig()
 	o.Authenticate = func(presented *x509.Certificate, name string) error {
 		return pki.CheckIdentity(presented, pki.Identity{Cluster: cluster, Role: pki.RoleNode, Name: name})
 	}
@@ -126,7 +134,7 @@ func (c *certificates) collect(ch chan<- prometheus.Metric) {
 	inUse := c.inUse()
 	if c.server != nil {
 		if store := c.server.store.Load(); store != nil {
-			inUse = append(inUse, certificate{serverLabel, store})
+			inUse = append(inUse, certificate{port: serverLabel, Store: store})
 		} else {
 			failingSample.Emit(ch, 1, serverLabel)
 		}

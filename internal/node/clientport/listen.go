@@ -29,7 +29,12 @@ func (p *Ports) listen() error {
 	for _, port := range []struct {
 		flag, address string
 		listener      *net.Listener
-	}{{"http", o.HTTP, &all.http}, {"https", o.HTTPS, &all.https}, {"peer", o.Peer, &all.peer}, {"ops", o.Ops, &all.ops}} {
+	}{
+		{flag: "http", address: o.HTTP, listener: &all.http},
+		{flag: "https", address: o.HTTPS, listener: &all.https},
+		{flag: "peer", address: o.Peer, listener: &all.peer},
+		{flag: "ops", address: o.Ops, listener: &all.ops},
+	} {
 		if port.address == "" {
 			continue
 		}

@@ -102,11 +102,11 @@ func (p *Ports) withMetrics(next http.Handler) http.Handler {
 		recorder := &statusWriter{
 			ResponseWriter: w,
 			status:         http.StatusOK,
-			timing:         timing{p.requestDurations, routeOf(r), methodOf(r), time.Now()},
+			timing:         timing{durations: p.requestDurations, route: routeOf(r), method: methodOf(r), start: time.Now()},
 		}
 		next.ServeHTTP(recorder, r)
 		if !recorder.detached {
-			recorder.observe(recorder.status)
+			recorder.timing.observe(recorder.status)
 		}
 	})
 }
@@ -156,14 +156,14 @@ type statusWriter struct {
 	status int
 	// written is set once status is final. detached is set once ObserveLater has taken over the measurement.
 	written, detached bool
-	timing
+	timing            timing
 }
 
 // ObserveLater implements httpserver.Observer. A long poll or watch that outlives its handler calls the returned
 // function when it ends.
 func (w *statusWriter) ObserveLater() func(status int) {
 	w.detached = true
-	return w.timing.observe //nolint:staticcheck // a copy of timing, so that w and the server's buffers are freed
+	return w.timing.observe // This copies timing, so that w and the server's buffers are freed.
 }
 
 // WriteHeader implements http.ResponseWriter.

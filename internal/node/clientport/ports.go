@@ -66,7 +66,9 @@ func New(o Options) (_ *Ports, err error) {
 // Open builds the client API, with this package's authenticator and audit log, and starts to listen.
 func (p *Ports) Open(api httpapi.Options, ops http.Handler) (err error) {
 	p.setUpAuth()
-	p.ops, api.Identity, api.Audit = ops, p.Callers, p.Audit
+	p.ops = ops
+	api.Identity = p.Callers
+	api.Audit = p.Audit
 	if p.API, err = httpapi.New(api); err != nil {
 		return err
 	}

@@ -24,10 +24,11 @@ func (p *Ports) Serve(ctx context.Context) error {
 	graceCtx, endGrace := context.WithCancel(context.WithoutCancel(ctx))
 	defer endGrace()
 	// When the stop begins, send waiting clients away and start the grace period.
-	defer context.AfterFunc(serving, func() {
+	unregister := context.AfterFunc(serving, func() {
 		p.API.Drain()
 		time.AfterFunc(shutdownGrace, endGrace)
-	})()
+	})
+	defer unregister()
 	serve := func(l net.Listener, connections *httpserver.Connections, h http.Handler, tlsConfig *tls.Config) {
 		if l != nil {
 			g.Go(func() error { return p.serveListener(serving, graceCtx, l, connections, h, tlsConfig) })
@@ -50,7 +51,8 @@ func (p *Ports) serveListener(
 	h http.Handler, tlsConfig *tls.Config,
 ) error {
 	server := httpserver.New(h, p.options.Logger)
-	server.TLSConfig, server.ConnContext = tlsConfig, identity.ConnContext
+	server.TLSConfig = tlsConfig
+	server.ConnContext = identity.ConnContext
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
 	serveErr := make(chan error, 1)

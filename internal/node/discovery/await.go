@@ -63,12 +63,16 @@ func (r *Resolver) filterInitialPods(peers []Peer, n int) []Peer {
 	if _, err := strconv.ParseUint(r.options.Name[dash+1:], 10, 31); err != nil {
 		return peers
 	}
-	// For the name cfg-1 and n = 3, keep exactly cfg-0, cfg-1 and cfg-2. The last test rejects cfg-01.
+	// For the name cfg-1 and n = 3, keep exactly cfg-0, cfg-1 and cfg-2.
 	stem := strings.ToLower(r.options.Name[:dash+1])
 	return slices.DeleteFunc(peers, func(p Peer) bool {
 		number, found := strings.CutPrefix(p.Name, stem)
 		ordinal, err := strconv.ParseUint(number, 10, 31)
-		return !found || err != nil || ordinal >= uint64(n) || number != strconv.FormatUint(ordinal, 10)
+		if !found || err != nil {
+			return true
+		}
+		hasLeadingZero := number != strconv.FormatUint(ordinal, 10)
+		return hasLeadingZero || ordinal >= uint64(n)
 	})
 }
 

@@ -151,7 +151,8 @@ func (r *Resolver) parseRecord(record *net.SRV) (Peer, error) {
 	target := strings.ToLower(strings.TrimSuffix(record.Target, "."))
 	name, parent, _ := strings.Cut(target, ".")
 	service := strings.ToLower(r.options.Service)
-	if name == "" || (parent != service && !strings.HasPrefix(parent, service+".")) {
+	isBelowService := parent == service || strings.HasPrefix(parent, service+".")
+	if name == "" || !isBelowService {
 		return Peer{}, fmt.Errorf("its target %q is not a name directly below %s", record.Target, r.options.Service)
 	}
 	if record.Port == 0 {

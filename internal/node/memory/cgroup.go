@@ -21,30 +21,54 @@ func CgroupLimit(root fs.FS) int64 {
 	mounts, _ := fs.ReadFile(root, "proc/self/mountinfo")
 	limit := int64(unlimited)
 	for line := range strings.Lines(string(mounts)) {
-		// proc_pid_mountinfo(5): ID parent device root point options... - type source options
-		before, after, _ := strings.Cut(line, " - ")
-		mount, system := strings.Fields(before), strings.Fields(after)
-		if len(mount) < 5 || len(system) < 3 {
+		mount, isMemoryCgroup := parseMount(line)
+		if !isMemoryCgroup {
 			continue
 		}
-		controller, files := "", []string{"memory.max", "memory.high"}
-		if system[0] == "cgroup" && listContains(system[2], "memory") {
-			controller, files = "memory", []string{"memory.limit_in_bytes"}
-		} else if system[0] != "cgroup2" {
-			continue
-		}
-		group, found := ownGroup(string(groups), controller)
-		// A mount may show only a subtree of the cgroups. mount[3] is that subtree's root, and mount[4] the
-		// mount point. With the root /pods, the group /pods/a is the directory a/ below the mount point.
-		below, visible := strings.CutPrefix(group+"/", strings.TrimSuffix(unescape.Replace(mount[3]), "/")+"/")
+		group, found := ownGroup(string(groups), mount.controller)
+		// With the subtree /pods, the group /pods/a is the directory a/ below the mount point.
+		below, visible := strings.CutPrefix(group+"/", strings.TrimSuffix(mount.subtree, "/")+"/")
 		if found && visible {
-			limit = min(limit, lowestLimit(root, unescape.Replace(mount[4]), below, files))
+			limit = min(limit, lowestLimit(root, mount.point, below, mount.limitFiles))
 		}
 	}
 	if limit == unlimited {
 		return 0
 	}
 	return limit
+}
+
+// cgroupMount is a mounted cgroup file system that may hold memory limits.
+type cgroupMount struct {
+	// subtree is the cgroup that appears at point, the mount point. Groups outside it are not visible.
+	subtree, point string
+	// controller is "memory" in cgroup v1, and empty in v2.
+	controller string
+	limitFiles []string
+}
+
+// parseMount parses a line of /proc/self/mountinfo.
+func parseMount(line string) (mount cgroupMount, isMemoryCgroup bool) {
+	// proc_pid_mountinfo(5): ID parent device root point options... - type source options
+	before, after, _ := strings.Cut(line, " - ")
+	mountFields := strings.Fields(before)
+	fsFields := strings.Fields(after)
+	if len(mountFields) < 5 || len(fsFields) < 3 {
+		return cgroupMount{}, false
+	}
+	fsType, fsOptions := fsFields[0], fsFields[2]
+	switch {
+	case fsType == "cgroup2":
+		mount.limitFiles = []string{"memory.max", "memory.high"}
+	case fsType == "cgroup" && listContains(fsOptions, "memory"):
+		mount.controller = "memory"
+		mount.limitFiles = []string{"memory.limit_in_bytes"}
+	default:
+		return cgroupMount{}, false
+	}
+	mount.subtree = unescape.Replace(mountFields[3])
+	mount.point = unescape.Replace(mountFields[4])
+	return mount, true
 }
 
 // unescape decodes a path of mountinfo.
@@ -57,8 +81,8 @@ func listContains(list, name string) bool { return slices.Contains(strings.Split
 func ownGroup(groups, controller string) (group string, found bool) {
 	for line := range strings.Lines(groups) {
 		// A line of /proc/self/cgroup is ID:controllers:path, such as "4:memory:/pods/a", or "0::/pods/a" in v2.
-		if fields := strings.SplitN(strings.TrimSpace(line), ":", 3); len(fields) == 3 &&
-			listContains(fields[1], controller) {
+		fields := strings.SplitN(strings.TrimSpace(line), ":", 3)
+		if len(fields) == 3 && listContains(fields[1], controller) {
 			return fields[2], true
 		}
 	}

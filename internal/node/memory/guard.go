@@ -89,10 +89,12 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 	defer g.pressure.Store(false)
 	collected := make(chan struct{}, 1)
 	notifyCollections(ctx, collected)
-	lastWithoutPressure, lastShedCollection := time.Now(), uint64(0)
+	lastWithoutPressure := time.Now()
+	lastShedCollection := uint64(0)
 	for g.awaitSample(ctx, collected) {
 		// The runtime gets the budget minus the socket buffers, but at least half of it.
-		g.setLimit(g.budget - min(load.KernelBytes()/kernelStep*kernelStep, g.budget/2))
+		kernelBytes := load.KernelBytes() / kernelStep * kernelStep
+		g.setLimit(g.budget - min(kernelBytes, g.budget/2))
 		sample := measure()
 		pressure := sample.live > g.percentOfLimit(pressurePercent)
 		g.pressure.Store(pressure)
@@ -103,7 +105,8 @@ func (g *Guard) Run(ctx context.Context, load Load) {
 		// Shed once for each collection, because only a collection shows what the last call has freed.
 		if sample.collections != lastShedCollection {
 			lastShedCollection = sample.collections
-			load.Shed(time.Since(lastWithoutPressure), sample.live > g.percentOfLimit(reservePercent))
+			critical := sample.live > g.percentOfLimit(reservePercent)
+			load.Shed(time.Since(lastWithoutPressure), critical)
 		}
 		// Live memory is measured only by a collection. An idle process starts none, so the pressure would never
 		// end.
@@ -167,8 +170,10 @@ func (g *Guard) Pressure() bool { return g != nil && g.pressure.Load() }
 // Throttle delays work that allocates bytes while there is pressure. The delay
 // is bounded, so the work always makes progress.
 func (g *Guard) Throttle(bytes int64) {
-	for left := time.Duration(bytes) * delayPerMiB / mib; left > 0 && g.Pressure(); left -= sampleInterval {
+	left := time.Duration(bytes) * delayPerMiB / mib
+	for left > 0 && g.Pressure() {
 		time.Sleep(min(left, sampleInterval))
+		left -= sampleInterval
 	}
 }
 
@@ -212,17 +217,20 @@ func (g *Guard) Reserve(bytes int64, timeout time.Duration) bool {
 	if g == nil || g.tryReserve(bytes) {
 		return true
 	}
-	for deadline := time.Now().Add(timeout); time.Now().Before(deadline); time.Sleep(sampleInterval) {
+	deadline := time.Now().Add(timeout)
+	for time.Now().Before(deadline) {
 		g.collect()
 		if g.tryReserve(bytes) {
 			return true
 		}
+		time.Sleep(sampleInterval)
 	}
 	return false
 }
 
 func (g *Guard) tryReserve(bytes int64) bool {
-	if g.reserved.Add(bytes)+measure().allocated <= g.percentOfLimit(reservePercent) {
+	reserved := g.reserved.Add(bytes)
+	if reserved+measure().allocated <= g.percentOfLimit(reservePercent) {
 		return true
 	}
 	g.Release(bytes)
@@ -253,7 +261,8 @@ func measure() usage {
 	metrics.Read(samples)
 	stacks := samples[2].Value.Uint64()
 	return usage{
-		live: int64(samples[0].Value.Uint64() + stacks), allocated: int64(samples[1].Value.Uint64() + stacks),
+		live:        int64(samples[0].Value.Uint64() + stacks),
+		allocated:   int64(samples[1].Value.Uint64() + stacks),
 		collections: samples[3].Value.Uint64(),
 	}
 }

@@ -130,13 +130,18 @@ func New(o Options) (http.Handler, error) {
 	o.OperationTimeout = cmp.Or(o.OperationTimeout, 45*time.Second)
 	o.Log = cmp.Or(o.Log, slog.Default())
 	a := &api{
-		node: o.Node, admin: o.Admin, credentials: o.credentials(),
-		clusterID: o.ClusterID, managed: o.OperatorTokenFile != "",
-		backups:      o.Backups,
-		contactPolls: make(chan struct{}, contactPollsMax),
-		crossOrigin:  http.NewCrossOriginProtection(),
-		probeTimeout: o.ProbeTimeout, operationTimeout: o.OperationTimeout,
-		operationSlots: make(chan struct{}, operationsMax), log: o.Log,
+		node:             o.Node,
+		admin:            o.Admin,
+		credentials:      o.credentials(),
+		clusterID:        o.ClusterID,
+		managed:          o.OperatorTokenFile != "",
+		backups:          o.Backups,
+		contactPolls:     make(chan struct{}, contactPollsMax),
+		crossOrigin:      http.NewCrossOriginProtection(),
+		probeTimeout:     o.ProbeTimeout,
+		operationTimeout: o.OperationTimeout,
+		operationSlots:   make(chan struct{}, operationsMax),
+		log:              o.Log,
 	}
 	metrics := promhttp.HandlerFor(o.Metrics, promhttp.HandlerOpts{
 		MaxRequestsInFlight: scrapesMax,

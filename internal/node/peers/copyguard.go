@@ -75,7 +75,9 @@ func (n *Network) CheckNoCopy() error { return n.guard.err() }
 func (g *copyGuard) admit(h wire.Hello) bool {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.wasDialed = g.wasDialed || h.To != raft.NoMember
+	if h.To != raft.NoMember {
+		g.wasDialed = true
+	}
 	return !g.otherAnswered || h.Purpose == wire.PurposeProbe
 }
 
@@ -99,39 +101,32 @@ func (n *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 	g := &n.guard
 	unblockDials := sync.OnceFunc(func() { close(g.checked) })
 	defer unblockDials()
+
 	self, isMember := n.Resolve(n.Self.ID)
-	// In a pod, the hosts file has the pod's own name. ip is set if that is the recorded host. Otherwise
-	// differingAddress is set if the file has the same name in another domain, as for a copy in another
-	// namespace.
-	ip, differingAddress := findHost(n.gossip.hosts, hostOf(self.Address))
-	if self.Address != n.Self.Address {
-		differingAddress = n.Self.Address
+	if !isMember {
+		return // The membership has no address to check.
 	}
-	if !isMember || (ip != "" && differingAddress == "") {
-		// The membership has no address to check, or the hosts file confirms that the address is this node's.
+	differingAddress, confirmed := n.compareAddress(self.Address)
+	if confirmed {
 		return
 	}
 	g.mu.Lock()
-	g.recordedAddress, g.differingAddress = self.Address, differingAddress
+	g.recordedAddress = self.Address
+	g.differingAddress = differingAddress
 	g.mu.Unlock()
-	defer time.AfterFunc(selfProbeWait, unblockDials).Stop()
-	logged := ""
-	for backoff := (bounded.Backoff{Min: selfProbeBackoffMin, Max: selfProbeBackoffMax}); ; {
-		reply, err := n.Transport.Probe(ctx, self)
-		// Each process has a random ID, which it sends in its replies.
-		isSelf := reply.Process == n.gossip.process
-		g.mu.Lock()
-		// A reply from another process proves a duplicate. A failed probe proves nothing, and keeps the last
-		// result.
-		g.otherAnswered = !isSelf && (g.otherAnswered || err == nil)
-		otherAnswered := g.otherAnswered
-		g.mu.Unlock()
-		if isSelf {
+
+	timer := time.AfterFunc(selfProbeWait, unblockDials)
+	defer timer.Stop()
+	backoff := bounded.Backoff{Min: selfProbeBackoffMin, Max: selfProbeBackoffMax}
+	var loggedError string
+	for {
+		reachedSelf, otherAnswered := n.probeSelf(ctx, self)
+		if reachedSelf {
 			return
 		}
 		unblockDials()
-		if err := g.err(); err != nil && err.Error() != logged {
-			logged = err.Error()
+		if err := g.err(); err != nil && err.Error() != loggedError {
+			loggedError = err.Error()
 			n.Logger.Warn("not connecting to peers", "error", err)
 		}
 		if !otherAnswered && differingAddress != "" {
@@ -144,4 +139,34 @@ func (n *Network) CheckAddress(ctx context.Context, running *replica.Replica) {
 			return
 		}
 	}
+}
+
+// compareAddress compares the recorded address with this node's settings and hosts file. It returns the node's
+// address or host name if that differs. confirmed means that the address is this node's, and needs no probe.
+func (n *Network) compareAddress(recorded string) (differingAddress string, confirmed bool) {
+	if recorded != n.Self.Address {
+		return n.Self.Address, false
+	}
+	// In a pod, the hosts file has the pod's own name. A copy in another namespace has it in another domain.
+	ip, nameInOtherDomain := findHost(n.gossip.hosts, hostOf(recorded))
+	return nameInOtherDomain, ip != ""
+}
+
+// probeSelf probes this member's recorded address once. It updates copyGuard.otherAnswered, and returns it.
+func (n *Network) probeSelf(ctx context.Context, self raft.Member) (reachedSelf, otherAnswered bool) {
+	reply, err := n.Transport.Probe(ctx, self)
+	// Each process has a random ID, which it sends in its replies.
+	reachedSelf = reply.Process == n.gossip.process
+
+	n.guard.mu.Lock()
+	defer n.guard.mu.Unlock()
+	switch {
+	case reachedSelf:
+		n.guard.otherAnswered = false
+	case err == nil:
+		n.guard.otherAnswered = true
+	default:
+		// A failed probe proves nothing, and keeps the last result.
+	}
+	return reachedSelf, n.guard.otherAnswered
 }

@@ -55,9 +55,11 @@ func (n *Network) shareGossip(o *transport.Options) {
 		running := n.Replica.Load()
 		current, ready := n.Health()
 		return wire.Gossip{
-			Process: n.gossip.process, HasLeader: running != nil && running.Leader() != raft.NoMember,
+			Process:   n.gossip.process,
+			HasLeader: running != nil && running.Leader() != raft.NoMember,
 			Locations: locations.all(),
-			Current:   current, Ready: ready,
+			Current:   current,
+			Ready:     ready,
 		}
 	}
 }

@@ -57,18 +57,24 @@ func (l *locationTable) merge(received []wire.Location) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for _, location := range received {
-		switch at := l.index(location.Host); {
-		case location == l.own, len(location.Host) > maxHostBytes, !isRoutable(location.IP):
+		isMalformed := len(location.Host) > maxHostBytes || !isRoutable(location.IP)
+		if isMalformed || location == l.own {
+			continue
+		}
+		at := l.index(location.Host)
+		switch {
 		case location.Host == l.own.Host:
 			// Peers still pass around a location from this member's earlier start. Its version may be higher, if
 			// the previous machine's clock was ahead. Raise the own version above it, so that the current
 			// location wins.
-			l.own.Version, l.unsaved = max(l.own.Version, location.Version+1), true
-		// The host isn't in the table yet.
-		case at < 0:
-			l.others, l.unsaved = append(l.others, location), true
+			l.own.Version = max(l.own.Version, location.Version+1)
+			l.unsaved = true
+		case at < 0: // The host isn't in the table yet.
+			l.others = append(l.others, location)
+			l.unsaved = true
 		case location.Version > l.others[at].Version:
-			l.others[at], l.unsaved = location, true
+			l.others[at] = location
+			l.unsaved = true
 		}
 	}
 	slices.SortStableFunc(l.others, func(a, b wire.Location) int { return cmp.Compare(b.Version, a.Version) })

@@ -34,10 +34,16 @@ type Network struct {
 
 // Listen fills in the identity, callbacks and limits of o, and starts the transport.
 func (n *Network) Listen(ctx context.Context, o transport.Options) (err error) {
-	n.dialer, n.guard.checked = newDialer(), make(chan struct{})
-	o.Member, o.Name, o.Address = n.Self.ID, n.Self.Name, n.Self.Address
-	o.Dial, o.Resolve, o.Receive = n.dialer.dial, n.Resolve, n.receive
-	o.MayDial, o.Admit = n.mayDial, n.guard.admit
+	n.dialer = newDialer()
+	n.guard.checked = make(chan struct{})
+	o.Member = n.Self.ID
+	o.Name = n.Self.Name
+	o.Address = n.Self.Address
+	o.Dial = n.dialer.dial
+	o.Resolve = n.Resolve
+	o.Receive = n.receive
+	o.MayDial = n.mayDial
+	o.Admit = n.guard.admit
 	n.shareGossip(&o)
 	limitPeerMemory(&o, n.MemoryLimit)
 	n.Transport, err = transport.Listen(context.WithoutCancel(ctx), o)

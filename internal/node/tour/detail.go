@@ -12,34 +12,44 @@ import (
 // after the event.
 func isDetail(e raftscript.Event, view raftscript.View) bool {
 	member := memberOf(view, e.Node)
-	isCommand := func(entry raft.Entry) bool { return entry.Kind == raft.EntryCommand }
-	isNoOp := func(index raft.Index) bool {
-		return !slices.ContainsFunc(member.Log, func(entry raftscript.EntryView) bool {
-			return entry.Index == index && entry.Command != ""
-		})
-	}
 	switch e.Kind {
 	case raftscript.Saved:
-		// A disk write matters if a leader appends a client's command, or if it truncates the log.
-		appended := member.Role == raft.Leader.String() && slices.ContainsFunc(e.Write.Entries, isCommand)
-		return !appended && e.Write.TruncateFrom == 0
+		leaderAppendsCommand := member.Role == raft.Leader.String() && slices.ContainsFunc(e.Write.Entries, isCommand)
+		truncatesLog := e.Write.TruncateFrom != 0
+		return !leaderAppendsCommand && !truncatesLog
 	case raftscript.Applied:
 		return !isCommand(*e.Entry)
 	case raftscript.Sent:
-		switch m := e.Message; m.Kind {
-		case raft.KindPreVote, raft.KindPreVoteReply:
-			return true
-		case raft.KindAppendEntries:
-			// The message carries only no-ops, or is empty and announces the commit of a no-op.
-			return !slices.ContainsFunc(m.Entries, isCommand) && (len(m.Entries) > 0 || isNoOp(m.Commit))
-		case raft.KindAppendEntriesReply:
-			return !m.Reject && isNoOp(m.LogIndex)
-		default:
-			return false
-		}
+		return isDetailMessage(e.Message, member)
 	default:
 		return false
 	}
+}
+
+// isDetailMessage reports whether a message belongs to a pre-vote, or to the replication of a no-op.
+func isDetailMessage(m *raft.Message, sender raftscript.MemberView) bool {
+	switch m.Kind {
+	case raft.KindPreVote, raft.KindPreVoteReply:
+		return true
+	case raft.KindAppendEntries:
+		if len(m.Entries) == 0 {
+			return !hasCommandAt(sender, m.Commit) // The message only announces a commit.
+		}
+		return !slices.ContainsFunc(m.Entries, isCommand)
+	case raft.KindAppendEntriesReply:
+		return !m.Reject && !hasCommandAt(sender, m.LogIndex)
+	default:
+		return false
+	}
+}
+
+func isCommand(entry raft.Entry) bool { return entry.Kind == raft.EntryCommand }
+
+// hasCommandAt reports whether a member's log has a client's command at index.
+func hasCommandAt(member raftscript.MemberView, index raft.Index) bool {
+	return slices.ContainsFunc(member.Log, func(entry raftscript.EntryView) bool {
+		return entry.Index == index && entry.Command != ""
+	})
 }
 
 // memberOf returns the state of a member, or the zero value.

@@ -87,8 +87,11 @@ func (r *recorder) commandFor(action string) (string, error) {
 func moveAcross(members []raftscript.MemberView, name string) string {
 	var near, far []string
 	for _, m := range members {
-		// near is side 0. Every member keeps its side, except the named one.
-		if (m.Side == 0) != (m.Name == name) {
+		isNear := m.Side == 0
+		if m.Name == name {
+			isNear = !isNear
+		}
+		if isNear {
 			near = append(near, m.Name)
 		} else {
 			far = append(far, m.Name)

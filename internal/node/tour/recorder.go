@@ -86,21 +86,28 @@ func (r *recorder) run(command string) (string, error) {
 }
 
 // observe is the runner's callback for each event. It collects events until a round ends or messages are
-// delivered. Then it adds a moment for each sentence that describes them.
+// delivered.
 func (r *recorder) observe(e raftscript.Event) {
-	if e.Kind != raftscript.RoundEnded && e.Kind != raftscript.Delivered {
-		r.round = append(r.round, e)
-		return
-	}
-	if e.Kind == raftscript.Delivered {
+	switch e.Kind {
+	case raftscript.Delivered:
 		r.inFlight = nil
+		r.endRound()
+	case raftscript.RoundEnded:
+		r.endRound()
+	default:
+		r.round = append(r.round, e)
 	}
+}
+
+// endRound takes a new view of the cluster, and adds a moment for each sentence that describes the round's events.
+func (r *recorder) endRound() {
 	if slices.ContainsFunc(r.round, timedOut) {
 		r.showWait()
 	}
 	before := r.view
 	view, err := r.runner.View()
-	r.view, r.err = view, cmp.Or(r.err, err)
+	r.view = view
+	r.err = cmp.Or(r.err, err)
 	r.findDropped(before)
 	for _, s := range narrate(r.round, before) {
 		// A client's message arrives within one moment.
@@ -124,7 +131,7 @@ func (r *recorder) findDropped(before raftscript.View) {
 				return now.Index == e.Index && now.Term == e.Term
 			})
 			if !kept && e.Command != "" {
-				r.dropped = append(r.dropped, droppedWrite{previous.Name, e})
+				r.dropped = append(r.dropped, droppedWrite{Member: previous.Name, EntryView: e})
 			}
 		}
 	}
@@ -183,8 +190,13 @@ func (r *recorder) send(m message) {
 
 func (r *recorder) addMoment(text string, actors []string, detail bool) {
 	r.moments = append(r.moments, moment{
-		View: r.view, Text: text, Actors: actors, Messages: slices.Clone(r.inFlight), Clients: slices.Clone(r.clients),
-		Dropped: slices.Clone(r.dropped), Detail: detail,
+		View:     r.view,
+		Text:     text,
+		Actors:   actors,
+		Messages: slices.Clone(r.inFlight),
+		Clients:  slices.Clone(r.clients),
+		Dropped:  slices.Clone(r.dropped),
+		Detail:   detail,
 	})
 }
 

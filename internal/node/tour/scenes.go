@@ -93,7 +93,8 @@ func (c scene) load() (recording, error) {
 
 // record runs a transcript. It fails if the run differs from the tested output.
 func (c scene) record(blocks []block) (recording, error) {
-	r, result := newRecorder(), recording{Summary: blocks[0].comment}
+	r := newRecorder()
+	result := recording{Summary: blocks[0].comment}
 	for _, b := range blocks {
 		if b.command == c.from && result.Start == 0 {
 			result.Start = len(r.moments) - 1

@@ -30,7 +30,8 @@ func narrate(round []raftscript.Event, before raftscript.View) []sentence {
 		}
 		i := slices.IndexFunc(all, func(s sentence) bool { return s.template == template })
 		if i < 0 {
-			i, all = len(all), append(all, sentence{template: template})
+			i = len(all)
+			all = append(all, sentence{template: template})
 		}
 		all[i].events = append(all[i].events, e)
 		if e.Node != "" && !slices.Contains(all[i].actors, e.Node) {
@@ -56,8 +57,8 @@ func (s sentence) String() string {
 	if len(s.actors) > 1 {
 		form = "$2"
 	}
-	text := strings.NewReplacer("$whom", joinNames(peers), "$who", joinNames(s.actors)).
-		Replace(pluralForms.ReplaceAllString(s.template, form))
+	text := pluralForms.ReplaceAllString(s.template, form)
+	text = strings.NewReplacer("$whom", joinNames(peers), "$who", joinNames(s.actors)).Replace(text)
 	switch {
 	case len(unreached) == len(peers):
 		text += ", but nothing arrives"

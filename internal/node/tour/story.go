@@ -21,7 +21,8 @@ func recordStory() ([]recording, error) {
 	if err != nil {
 		return nil, err
 	}
-	story, r := []recording{problem}, newRecorder()
+	story := []recording{problem}
+	r := newRecorder()
 	for _, text := range strings.Split(storyScript, "\n= ")[1:] {
 		lines := strings.Split(strings.TrimSpace(text), "\n")
 		chapter := recording{Title: lines[0], Summary: lines[1]}
@@ -55,39 +56,58 @@ func (r *recorder) recordChapter(lines []string) ([]moment, error) {
 	return r.moments, nil
 }
 
+// The two clients' writes in the first chapter.
+const (
+	firstWrite  = "SET 3"
+	secondWrite = "SET 8"
+)
+
+// problemSteps is the script of the first chapter. Each step becomes one moment.
+var problemSteps = []struct {
+	text string
+	// a and b are the commands for the replicas A and B.
+	a, b     []string
+	messages []message
+}{
+	{
+		text: "Two replicas keep copies of one value, so that it survives if one of them fails.",
+		a:    []string{"cluster A", "elect A"},
+		b:    []string{"cluster B", "elect B"},
+	},
+	{
+		text: "Two clients write at the same time, each to a different replica.",
+		messages: []message{
+			{ID: 1, From: "client-1", To: "A", Kind: "client", Label: firstWrite},
+			{ID: 2, From: "client-2", To: "B", Kind: "client", Label: secondWrite},
+		},
+	},
+	{
+		text: "Each replica applies its client's write, and passes it on to the other.",
+		a:    []string{"propose A client-1 " + firstWrite},
+		b:    []string{"propose B client-2 " + secondWrite},
+		messages: []message{
+			{ID: 3, From: "A", To: "B", Kind: "log", Label: firstWrite},
+			{ID: 4, From: "B", To: "A", Kind: "log", Label: secondWrite},
+		},
+	},
+	{
+		text: "Both have applied the same writes, in opposite orders. A holds 8 and B holds 3, and nothing will correct that.",
+		a:    []string{"propose A B " + secondWrite},
+		b:    []string{"propose B A " + firstWrite},
+	},
+	{text: "Replicas must agree on one order of writes, even when machines and networks fail. That is what Raft does."},
+}
+
 // recordProblem records the first chapter, in which two replicas apply writes in different orders. Each replica
 // is a cluster of one member.
 func recordProblem() (recording, error) {
-	const first, second = "SET 3", "SET 8"
-	steps := []struct {
-		text string
-		// a and b are the commands for the replicas A and B.
-		a, b     []string
-		messages []message
-	}{
-		{"Two replicas keep copies of one value, so that it survives if one of them fails.",
-			[]string{"cluster A", "elect A"}, []string{"cluster B", "elect B"}, nil},
-		{"Two clients write at the same time, each to a different replica.", nil, nil, []message{
-			{ID: 1, From: "client-1", To: "A", Kind: "client", Label: first}, {
-				ID:    2,
-				From:  "client-2",
-				To:    "B",
-				Kind:  "client",
-				Label: second,
-			}}},
-		{"Each replica applies its client's write, and passes it on to the other.",
-			[]string{"propose A client-1 " + first}, []string{"propose B client-2 " + second}, []message{
-				{ID: 3, From: "A", To: "B", Kind: "log", Label: first}, {ID: 4, From: "B", To: "A", Kind: "log", Label: second}}},
-		{"Both have applied the same writes, in opposite orders. A holds 8 and B holds 3, and nothing will correct that.",
-			[]string{"propose A B " + second}, []string{"propose B A " + first}, nil},
-		{"Replicas must agree on one order of writes, even when machines and networks fail. That is what Raft does.", nil, nil, nil},
-	}
 	problem := recording{
 		Title:   "Two replicas disagree",
 		Summary: "Copies of a value are easy to make. Keeping them equal is the hard part.",
 	}
-	a, b := newRecorder(), newRecorder()
-	for i, step := range steps {
+	a := newRecorder()
+	b := newRecorder()
+	for i, step := range problemSteps {
 		for r, commands := range map[*recorder][]string{a: step.a, b: step.b} {
 			if err := r.runAll(append(commands, "settle")...); err != nil {
 				return recording{}, fmt.Errorf("chapter %q: %w", problem.Title, err)
@@ -108,8 +128,8 @@ func recordProblem() (recording, error) {
 				state = "waiting"
 			}
 			m.Clients = []client{
-				{Name: "client-1", Command: first, State: state},
-				{Name: "client-2", Command: second, State: state},
+				{Name: "client-1", Command: firstWrite, State: state},
+				{Name: "client-2", Command: secondWrite, State: state},
 			}
 		}
 		problem.Moments = append(problem.Moments, m)
@@ -122,7 +142,8 @@ func asReplica(m raftscript.MemberView) raftscript.MemberView {
 	replica := raftscript.MemberView{Name: m.Name, Role: "Replica", Value: m.Value, Log: []raftscript.EntryView{}}
 	for _, e := range m.Log {
 		if e.Command != "" {
-			e.Index, e.Term = raft.Index(len(replica.Log)+1), 0
+			e.Index = raft.Index(len(replica.Log) + 1)
+			e.Term = 0
 			replica.Log = append(replica.Log, e)
 		}
 	}

@@ -163,15 +163,17 @@ type messageWords struct {
 }
 
 func describeMessage(m *raft.Message) messageWords {
-	request := func(kind, label, template string) messageWords { return messageWords{kind, label, template, false} }
+	request := func(kind, label, template string) messageWords {
+		return messageWords{kind: kind, label: label, template: template}
+	}
 	reply := func(kind, label, accepted, refused string) messageWords {
 		if !m.Reject {
-			return messageWords{kind, label, "$who " + accepted, true}
+			return messageWords{kind: kind, label: label, template: "$who " + accepted, reply: true}
 		}
 		if m.Reason != raft.ReasonNone {
 			refused += " (" + m.Reason.String() + ")"
 		}
-		return messageWords{kind, "no", "$who " + refused, true}
+		return messageWords{kind: kind, label: "no", template: "$who " + refused, reply: true}
 	}
 	switch m.Kind {
 	case raft.KindPreVote:

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -90,13 +89,14 @@ func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort f
 		return err
 	}
 	o.backups.applying.Lock()
-	snapshot, replaced := o.state.Snapshot(), o.backups.replaced.Load()
+	snapshot := o.state.Snapshot()
+	replacedAtStart := o.backups.replaced.Load()
 	o.backups.applying.Unlock()
 	view := snapshot.View()
 	// checkValid fails once the snapshot can't be trusted: the state was replaced, or the member is parked
 	// (quarantined, because its state may be wrong).
 	checkValid := func() error {
-		if o.backups.replaced.Load() != replaced {
+		if o.backups.replaced.Load() != replacedAtStart {
 			return errors.New("a snapshot from the leader replaced this member's state; retry")
 		}
 		return o.replicator.checkParked()
@@ -113,7 +113,10 @@ func (o operations) Backup(ctx context.Context, local bool, w io.Writer, abort f
 	}()
 	err := backup.Write(&pacedWriter{to: w, checkValid: checkValid}, o.backupHeader(view), snapshot)
 	stop()
-	return cmp.Or(<-aborted, err)
+	if abortErr := <-aborted; abortErr != nil {
+		return abortErr
+	}
+	return err
 }
 
 // backupHeader returns the header for a backup of view, with the current time.
@@ -127,9 +130,15 @@ func (n *node) backupHeader(view *config.View) backup.Header {
 		}
 	}
 	return backup.Header{
-		ClusterID: n.identity.ClusterID, Time: time.Now().UTC().Truncate(time.Millisecond), Version: n.options.Version,
-		Revision: view.Revision, OldestRevision: view.Oldest(), FeatureLevel: view.Settings.FeatureLevel,
-		Keys: view.Keys, StateBytes: view.StateBytes(), Members: members,
+		ClusterID:      n.identity.ClusterID,
+		Time:           time.Now().UTC().Truncate(time.Millisecond),
+		Version:        n.options.Version,
+		Revision:       view.Revision,
+		OldestRevision: view.Oldest(),
+		FeatureLevel:   view.Settings.FeatureLevel,
+		Keys:           view.Keys,
+		StateBytes:     view.StateBytes(),
+		Members:        members,
 	}
 }
 
@@ -156,20 +165,25 @@ func (n *node) watchBackup(ctx context.Context, view *config.View, checkValid fu
 	// The backup's view keeps overwritten values in memory. The guard notices that only after a garbage
 	// collection, which may be too late. So the view and the current state also share a fixed budget, three
 	// quarters of the runtime's memory. That is enough for two full stores of the automatically chosen size.
-	guard, budget, appliedAtStart :=
-		n.options.MemoryGuard, n.options.budgets().RuntimeBytes/4*3, n.backups.appliedBytes.Load()
-	for lastWithoutPressure := time.Now(); bounded.Sleep(ctx, backupCheckInterval); {
+	budget := n.options.budgets().RuntimeBytes / 4 * 3
+	guard := n.options.MemoryGuard
+	appliedAtStart := n.backups.appliedBytes.Load()
+	lastWithoutPressure := time.Now()
+	for bounded.Sleep(ctx, backupCheckInterval) {
 		if err := checkValid(); err != nil {
 			return err
 		}
 		current := n.state.View()
 		// Estimate the memory of both states: the backup's view, plus the data that was written since.
-		retainedBytes := view.StateBytes() + min(n.backups.appliedBytes.Load()-appliedAtStart, current.StateBytes())
+		writtenBytes := n.backups.appliedBytes.Load() - appliedAtStart
+		retainedBytes := view.StateBytes() + min(writtenBytes, current.StateBytes())
 		// The view shares its memory with the current state, so it causes no pressure before the next write.
 		if !guard.Pressure() || current.Revision == view.Revision {
 			lastWithoutPressure = time.Now()
 		}
-		if time.Since(lastWithoutPressure) > backupPressureTimeout || (budget != 0 && retainedBytes > budget) {
+		pressureLasts := time.Since(lastWithoutPressure) > backupPressureTimeout
+		overBudget := budget != 0 && retainedBytes > budget
+		if pressureLasts || overBudget {
 			return errors.New("memory is short, and the backup holds overwritten values; read it faster or raise the memory limit")
 		}
 	}
@@ -185,16 +199,21 @@ type pacedWriter struct {
 }
 
 func (w *pacedWriter) Write(p []byte) (written int, err error) {
-	for len(p) > written && err == nil {
+	for written < len(p) {
 		if w.chunkBytes == backupChunkBytes {
 			w.chunkBytes = 0
 			time.Sleep(backupChunkDelay)
 		}
-		if err = w.checkValid(); err == nil {
-			var n int
-			n, err = w.to.Write(p[written:min(len(p), written+backupChunkBytes-w.chunkBytes)])
-			written, w.chunkBytes = written+n, w.chunkBytes+n
+		if err := w.checkValid(); err != nil {
+			return written, err
+		}
+		size := min(len(p)-written, backupChunkBytes-w.chunkBytes)
+		n, err := w.to.Write(p[written : written+size])
+		written += n
+		w.chunkBytes += n
+		if err != nil {
+			return written, err
 		}
 	}
-	return written, err
+	return written, nil
 }

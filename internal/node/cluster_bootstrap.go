@@ -66,11 +66,17 @@ func (b *bootstrap) announcement() wire.Bootstrap {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return wire.Bootstrap{
-		Name: b.self.Name, MemberID: b.self.ID, Address: b.self.Address,
-		ClusterID: b.clusterID, Initialized: b.decided,
-		Members: b.membersLocked(), FirstMembership: b.first,
-		MaxFeatureLevel: own.maxLevel, FirstFeatureLevel: b.firstLevel,
-		MemoryBytes: uint64(own.limits.MemoryBytes), VolumeBytes: uint64(own.limits.VolumeBytes),
+		Name:              b.self.Name,
+		MemberID:          b.self.ID,
+		Address:           b.self.Address,
+		ClusterID:         b.clusterID,
+		Initialized:       b.decided,
+		Members:           b.membersLocked(),
+		FirstMembership:   b.first,
+		MaxFeatureLevel:   own.maxLevel,
+		FirstFeatureLevel: b.firstLevel,
+		MemoryBytes:       uint64(own.limits.MemoryBytes),
+		VolumeBytes:       uint64(own.limits.VolumeBytes),
 	}
 }
 
@@ -89,7 +95,7 @@ func (b *bootstrap) membersLocked() []raft.Member {
 func (b *bootstrap) handleAnnouncement(peer wire.Bootstrap) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.decided || peer.Name == b.self.Name || peer.ClusterID != b.clusterID || !slices.Contains(b.names, peer.Name) {
+	if b.decided || !b.isInitialPeerLocked(peer) {
 		return
 	}
 	// The peer has finished its bootstrap, so the cluster exists. Adopt its first membership if that includes
@@ -98,7 +104,8 @@ func (b *bootstrap) handleAnnouncement(peer wire.Bootstrap) {
 		b.decided = true
 		if peer.FirstMembership != nil {
 			if _, ok := peer.FirstMembership.Member(b.self.ID); ok {
-				b.first, b.firstLevel = peer.FirstMembership, peer.FirstFeatureLevel
+				b.first = peer.FirstMembership
+				b.firstLevel = peer.FirstFeatureLevel
 			}
 		}
 		return
@@ -111,6 +118,11 @@ func (b *bootstrap) handleAnnouncement(peer wire.Bootstrap) {
 	}
 	b.announcements[peer.Name] = peer
 	b.decideLocked()
+}
+
+// isInitialPeerLocked reports whether an announcement comes from another initial node of this cluster.
+func (b *bootstrap) isInitialPeerLocked(peer wire.Bootstrap) bool {
+	return peer.Name != b.self.Name && peer.ClusterID == b.clusterID && slices.Contains(b.names, peer.Name)
 }
 
 // setInitialPeers records which nodes form the cluster.
@@ -138,7 +150,9 @@ func (b *bootstrap) decideLocked() {
 		}
 	}
 	first := raft.NewMembership(members...)
-	b.decided, b.first, b.firstLevel = true, &first, level
+	b.decided = true
+	b.first = &first
+	b.firstLevel = level
 }
 
 // initialReports returns the reports that the peers sent during the bootstrap.
@@ -154,7 +168,7 @@ func (b *bootstrap) initialReports() map[raft.MemberID]memberReport {
 
 // outcome returns the first membership, and whether the bootstrap has finished. The membership is nil if this
 // node has to wait to be added.
-func (b *bootstrap) outcome() (*raft.Membership, bool) {
+func (b *bootstrap) outcome() (first *raft.Membership, decided bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return b.first, b.decided

@@ -32,7 +32,8 @@ func (n *node) stopIfDuplicate(hello wire.Hello) {
 	// Without the marker, each restart would serve the wrong store until a peer dials again.
 	evidence := fmt.Sprintf("node %q at %q expects member %s here", hello.Name, hello.Address, hello.To)
 	err := atomicfile.Write(duplicateMarker(n.options.DataDir, n.identity), []byte(evidence+"\n"))
-	n.reportFatal(errors.Join(fmt.Errorf("%s: %w", evidence, duplicateError(n.options.DataDir, n.identity)), err))
+	duplicate := fmt.Errorf("%s: %w", evidence, duplicateError(n.options.DataDir, n.identity))
+	n.reportFatal(errors.Join(duplicate, err))
 }
 
 // revealsDuplicate reports whether a handshake with this cluster's ID comes from another cluster: neither its
@@ -44,7 +45,8 @@ func revealsDuplicate(hello wire.Hello, current raft.MembershipAt, isNew bool) b
 	// the first membership, which is log entry 1, gives proof.
 	isFirstMembership := current.Index == 1
 	bothUnknown := hello.To != raft.NoMember && !containsMember(members, hello.To) && !containsMember(members, hello.From)
-	return isFirstMembership && bothUnknown && (isNew || len(members) == 1)
+	mayBeDuplicate := isNew || len(members) == 1 // See newClusterPeriod.
+	return isFirstMembership && bothUnknown && mayBeDuplicate
 }
 
 // checkNotDuplicate returns an error if stopIfDuplicate has stopped this member before.

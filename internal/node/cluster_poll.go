@@ -3,8 +3,6 @@ package node
 import (
 	"cmp"
 	"context"
-	"maps"
-	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -32,48 +30,6 @@ const (
 	statusPollTimeout = 2 * time.Second
 )
 
-// memberReport holds a member's feature level, limits, usage and health, from its wire.Bootstrap frame.
-type memberReport struct {
-	// maxLevel is the newest feature level that the member supports.
-	maxLevel uint64
-	// firstLevel is the newest level that all members supported when the cluster formed, or 0 if the member has
-	// started since then.
-	firstLevel uint64
-	limits     sizing.Limits
-	// omitsLimits is set if the member runs a release that doesn't report limits.
-	omitsLimits bool
-
-	version                          string
-	appliedIndex                     uint64
-	memoryUsedBytes, volumeUsedBytes int64
-	// purgedRevision is the last purge whose values the member has erased from its disk. purgeDetail has the
-	// error of that work, or names files that the user must delete.
-	purgedRevision uint64
-	purgeDetail    string
-	// staleCause says why the member can't keep up with the cluster. It is empty unless the member is stale.
-	staleCause      string
-	stalenessMillis uint64
-	// forked is set if the member's committed log contradicts the leader's. forkBackups lists the files in which
-	// it has saved such a state.
-	forked      bool
-	forkBackups []string
-}
-
-// reportOf extracts the report from a frame. An old release sends no feature level, and supports only level 1.
-func reportOf(b *wire.Bootstrap) memberReport {
-	return memberReport{
-		maxLevel: max(b.MaxFeatureLevel, 1), firstLevel: b.FirstFeatureLevel, omitsLimits: b.MaxFeatureLevel == 0,
-		version: b.Version, appliedIndex: b.AppliedIndex, purgedRevision: b.PurgedRevision, purgeDetail: b.PurgeDetail,
-		staleCause: b.StaleCause, stalenessMillis: b.StalenessMillis,
-		forked: b.Forked, forkBackups: b.ForkBackups,
-		memoryUsedBytes: int64(min(b.MemoryUsedBytes, math.MaxInt64)),
-		volumeUsedBytes: int64(min(b.VolumeUsedBytes, math.MaxInt64)),
-		limits: sizing.Limits{
-			MemoryBytes: int64(min(b.MemoryBytes, math.MaxInt64)), VolumeBytes: int64(min(b.VolumeBytes, math.MaxInt64)),
-		},
-	}
-}
-
 // maxLevel returns the newest feature level that this node knows.
 func (o *Options) maxLevel() uint64 { return cmp.Or(o.maxFeatureLevel, config.FeatureLevel) }
 
@@ -98,53 +54,6 @@ type statusPoller struct {
 // bootstrapReport returns the part of this node's report that forming a cluster needs: its level and limits.
 func (s *statusPoller) bootstrapReport() memberReport {
 	return memberReport{maxLevel: s.options.maxLevel(), limits: s.options.limits()}
-}
-
-// reportCache holds the latest report of each current member, so that a member's limits still count while it is
-// down.
-type reportCache struct {
-	mu     sync.Mutex
-	latest map[raft.MemberID]memberReport
-	// reachable records whether each member responded to the last poll that included it.
-	reachable map[raft.MemberID]bool
-}
-
-// recordReachable records which of the asked members responded.
-func (r *reportCache) recordReachable(asked []raft.Member, responded map[raft.MemberID]memberReport) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if r.reachable == nil {
-		r.reachable = map[raft.MemberID]bool{}
-	}
-	for _, m := range asked {
-		_, r.reachable[m.ID] = responded[m.ID]
-	}
-}
-
-// get returns a member's latest report. reachable is nil until a poll has included the member.
-func (r *reportCache) get(id raft.MemberID) (latest memberReport, reachable *bool) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if answered, asked := r.reachable[id]; asked {
-		reachable = &answered
-	}
-	return r.latest[id], reachable
-}
-
-// merge adds updates to the cache, drops the reports of former members and returns a copy of the result. With
-// nil updates, it just returns the current members' reports.
-func (r *reportCache) merge(
-	members []raft.Member, updates map[raft.MemberID]memberReport,
-) map[raft.MemberID]memberReport {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	merged := map[raft.MemberID]memberReport{}
-	maps.Copy(merged, r.latest)
-	maps.Copy(merged, updates)
-	maps.DeleteFunc(merged, func(id raft.MemberID, _ memberReport) bool { return !containsMember(members, id) })
-	maps.DeleteFunc(r.reachable, func(id raft.MemberID, _ bool) bool { return !containsMember(members, id) })
-	r.latest = merged
-	return maps.Clone(merged)
 }
 
 // poll asks members for their reports, and returns those that arrive in time. It also saves the reports, and
@@ -187,10 +96,15 @@ func (s *statusPoller) pollNow(ctx context.Context) {
 	})
 }
 
+// cachedReports returns the latest report of each current member. It contacts no peer.
+func (s *statusPoller) cachedReports() map[raft.MemberID]memberReport {
+	return s.reports.merge(s.replicator.members(), nil)
+}
+
 // smallestLimits returns the smallest memory and volume among this node and the members' latest reports.
 func (s *statusPoller) smallestLimits() sizing.Limits {
 	limits := s.options.limits()
-	for _, r := range s.reports.merge(s.replicator.members(), nil) {
+	for _, r := range s.cachedReports() {
 		limits = limits.Min(r.limits)
 	}
 	return limits
@@ -200,7 +114,9 @@ func (s *statusPoller) smallestLimits() sizing.Limits {
 // health.
 func (s *statusPoller) addUsageAndHealth(b *wire.Bootstrap) {
 	size, free := s.options.volume()
-	b.Version, b.MemoryUsedBytes, b.VolumeUsedBytes = s.options.Version, uint64(memory.Used()), uint64(max(size-free, 0))
+	b.Version = s.options.Version
+	b.MemoryUsedBytes = uint64(memory.Used())
+	b.VolumeUsedBytes = uint64(max(size-free, 0))
 	if running := s.replicator.replica.Load(); running != nil {
 		b.AppliedIndex = uint64(running.Applied())
 		b.PurgedRevision, b.PurgeDetail = s.purger.report()
@@ -223,12 +139,17 @@ func (s *statusPoller) describeMembers(members []httpapi.ClusterMember) {
 		r, reachable := s.reports.get(ids[m.MemberID])
 		// This node's own report needs no poll, so use a fresh one.
 		if ids[m.MemberID] == s.self.ID {
-			ownFrame, yes := s.ownFrame(), true
-			r, reachable = reportOf(&ownFrame), &yes
+			ownFrame := s.ownFrame()
+			r = reportOf(&ownFrame)
+			reachable = new(true)
 		}
-		m.Reachable, m.Version, m.AppliedIndex = reachable, r.version, r.appliedIndex
-		m.MemoryBytes, m.MemoryLimitBytes = r.memoryUsedBytes, r.limits.MemoryBytes
-		m.DiskBytes, m.DiskLimitBytes = r.volumeUsedBytes, r.limits.VolumeBytes
+		m.Reachable = reachable
+		m.Version = r.version
+		m.AppliedIndex = r.appliedIndex
+		m.MemoryBytes = r.memoryUsedBytes
+		m.MemoryLimitBytes = r.limits.MemoryBytes
+		m.DiskBytes = r.volumeUsedBytes
+		m.DiskLimitBytes = r.limits.VolumeBytes
 		m.Stale = r.staleCause != ""
 		m.StaleCause = r.staleCause
 		m.StalenessMillis = r.stalenessMillis

@@ -74,9 +74,10 @@ func (s *statusPoller) requestReport(ctx context.Context, m raft.Member, own wir
 		s.dials.recordSuccess(m.ID)
 		return frame, nil
 	}
-	// Warn once, when a periodic dial starts to fail.
 	isFirstFailure := s.dials.recordFailure(m.ID)
-	if err != nil && isFirstFailure && isDialDue && !errors.Is(ctx.Err(), context.Canceled) {
+	dialFailed := err != nil && !errors.Is(ctx.Err(), context.Canceled)
+	// Warn once, when a periodic dial starts to fail.
+	if dialFailed && isDialDue && isFirstFailure {
 		s.options.Logger.Warn("can't open a new connection to a member; check the peer certificates, DNS and the peer port",
 			"name", m.Name, "error", err)
 	}

@@ -38,7 +38,8 @@ func (n *node) observeMembership(m *raft.Membership) {
 
 // watchRemoval keeps n.removal up to date and logs this member's removal, until ctx ends.
 func (n *node) watchRemoval(ctx context.Context, running *replica.Replica) {
-	waitingSince, previousState := time.Now(), admin.StateRunning
+	waitingSince := time.Now()
+	previousState := admin.StateRunning
 	for {
 		at := running.Membership()
 		n.observeMembership(&at.Membership)

@@ -76,43 +76,74 @@ func (e *diskEncryption) refresh() (needsRewrite bool) {
 	}
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	keysInFile, fileErr := readKeys(e.file)
-	if fileErr == nil && !slices.Equal(keysInFile, e.keys) {
-		fileErr = e.log.SetKeys(keysInFile)
-		if fileErr == nil {
-			e.keys = keysInFile
-			e.logger.Info("the encryption keys changed", "fingerprints", diskkey.Fingerprints(keysInFile))
-		}
-	}
+	keysInFile, fileErr := e.reloadKeys()
 	use, useErr := e.log.KeyUse()
-	report := &admin.Encryption{Key: e.keys[0].Fingerprint(), InUse: use.Fingerprints, Leftovers: use.Leftovers}
-	// InUse holds the fingerprint of each key that a data file needs. A key is missing if the key file lacks it
-	// now, even if e.keys still has it, because the next start has only the file. Plain (unencrypted) and
-	// Unknown (corrupt label) name no key, so they can't be missing.
-	for _, fingerprint := range report.InUse {
-		needsRewrite = needsRewrite || fingerprint != report.Key
-		if fingerprint != badgerlog.Plain && fingerprint != badgerlog.Unknown &&
-			!slices.Contains(diskkey.Fingerprints(keysInFile), fingerprint) {
-			report.Missing = append(report.Missing, fingerprint)
-		}
+	report := &admin.Encryption{
+		Key:       e.keys[0].Fingerprint(),
+		InUse:     use.Fingerprints,
+		Leftovers: use.Leftovers,
+		// Compare with the file instead of e.keys, because the next start has only the file.
+		Missing: missingKeys(use.Fingerprints, keysInFile),
 	}
 	if err := cmp.Or(fileErr, useErr, e.failure); err != nil {
 		report.Error = err.Error()
 	}
+	needsRewrite = hasOutdatedFile(report)
 	// Leftovers, such as a corrupt log that was moved aside, stay until the user deletes them.
 	report.Current = !needsRewrite && len(report.Leftovers) == 0 && report.Error == ""
-	// Publish the report. Log the missing keys only when their list changes.
-	if old := e.report.Swap(report); len(report.Missing) > 0 &&
-		(old == nil || !slices.Equal(old.Missing, report.Missing)) {
+
+	previous := e.report.Swap(report)
+	alreadyLogged := previous != nil && slices.Equal(previous.Missing, report.Missing)
+	if len(report.Missing) > 0 && !alreadyLogged {
 		e.logger.Error("the key file lacks keys that this node needs at its next start; put them back",
 			"file", e.file, "fingerprints", report.Missing, "error", fileErr)
 	}
 	return needsRewrite
 }
 
+// reloadKeys reads the key file, and passes changed keys to the log. It returns the file's keys even if the log
+// rejects them. The caller holds mu.
+func (e *diskEncryption) reloadKeys() ([]diskkey.Key, error) {
+	keys, err := readKeys(e.file)
+	if err != nil {
+		return nil, err
+	}
+	if slices.Equal(keys, e.keys) {
+		return keys, nil
+	}
+	if err := e.log.SetKeys(keys); err != nil {
+		return keys, err
+	}
+	e.keys = keys
+	e.logger.Info("the encryption keys changed", "fingerprints", diskkey.Fingerprints(keys))
+	return keys, nil
+}
+
+// missingKeys returns the fingerprints in inUse that belong to none of keys.
+func missingKeys(inUse []string, keys []diskkey.Key) (missing []string) {
+	for _, fingerprint := range inUse {
+		// Plain (unencrypted) and Unknown (corrupt label) name no key.
+		if fingerprint == badgerlog.Plain || fingerprint == badgerlog.Unknown {
+			continue
+		}
+		if !slices.Contains(diskkey.Fingerprints(keys), fingerprint) {
+			missing = append(missing, fingerprint)
+		}
+	}
+	return missing
+}
+
+// hasOutdatedFile reports whether any data file isn't encrypted with the first key.
+func hasOutdatedFile(report *admin.Encryption) bool {
+	return slices.ContainsFunc(report.InUse, func(fingerprint string) bool { return fingerprint != report.Key })
+}
+
 // watch calls refresh periodically until ctx ends.
 func (e *diskEncryption) watch(ctx context.Context) {
-	for e.file != "" && bounded.Sleep(ctx, keyFileInterval) {
+	if e.file == "" {
+		return
+	}
+	for bounded.Sleep(ctx, keyFileInterval) {
 		e.refresh()
 	}
 }
@@ -121,10 +152,14 @@ func (e *diskEncryption) watch(ctx context.Context) {
 // the files alone, so a rewrite that a crash interrupts starts again. rewrite retries by itself, passes each
 // failure to onError, and returns false only if ctx ends.
 func (e *diskEncryption) runRewrites(ctx context.Context, rewrite func(onError func(error)) bool) {
-	for delay := keyFileInterval; e.file != "" && bounded.Sleep(ctx, delay); {
+	if e.file == "" {
+		return
+	}
+	delay := keyFileInterval
+	for bounded.Sleep(ctx, delay) {
 		report := e.report.Load()
 		delay = keyFileInterval
-		if !slices.ContainsFunc(report.InUse, func(fingerprint string) bool { return fingerprint != report.Key }) {
+		if !hasOutdatedFile(report) {
 			continue
 		}
 		e.logger.Info("rewriting the disk with the first encryption key",
@@ -133,11 +168,14 @@ func (e *diskEncryption) runRewrites(ctx context.Context, rewrite func(onError f
 			return
 		}
 		e.setFailure(nil)
-		// refresh returns true if a file still isn't encrypted with the first key. If that key changed during
-		// the rewrite, this is expected, and the next rewrite starts without an extra delay.
-		if !e.refresh() {
-			e.logger.Info("the disk is rewritten", "fingerprint", e.report.Load().Key)
-		} else if e.report.Load().Key == report.Key {
+		needsRewrite := e.refresh()
+		currentKey := e.report.Load().Key
+		switch {
+		case !needsRewrite:
+			e.logger.Info("the disk is rewritten", "fingerprint", currentKey)
+		case currentKey != report.Key:
+		// The first key changed during the rewrite. The next rewrite starts without an extra delay.
+		default:
 			// A file has outlasted the rewrite. Back off, or it would cause a snapshot every second.
 			delay = rewriteBackoffMax
 		}

@@ -25,7 +25,8 @@ func (o *Options) clusterID() string {
 			names[i] = p.Name
 		}
 		slices.Sort(names)
-		parts = append(append(parts, "peers"), names...)
+		parts = append(parts, "peers")
+		parts = append(parts, names...)
 	}
 	h := sha256.New()
 	for _, part := range parts {

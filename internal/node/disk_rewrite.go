@@ -27,28 +27,41 @@ const (
 // passes each failure to onError, and retries while needed reports true. It returns false if ctx ends first. The
 // member serves throughout.
 func (n *node) rewrite(ctx context.Context, running *replica.Replica, needed func() bool, onError func(error)) bool {
-	// retry repeats one step until it succeeds or the rewrite is no longer needed. It returns false if ctx ends.
-	retry := func(step func() error) bool {
-		for backoff := (bounded.Backoff{Min: rewriteBackoffMin, Max: rewriteBackoffMax}); needed(); {
-			n.rewriting.Lock()
-			err := step()
-			n.rewriting.Unlock()
-			if err == nil || ctx.Err() != nil {
-				return err == nil
-			}
-			onError(err)
-			if !backoff.Wait(ctx) {
-				return false
-			}
-		}
-		return true
-	}
-	// The steps: start a new log segment, delete the older files, and encrypt the saved states of a forked
-	// member (see saveFork) with the current key.
 	var pending badgerlog.Rewrite
-	return retry(func() (err error) { pending, err = n.log.BeginRewrite(); return err }) &&
-		retry(func() error { return n.finishRewrite(ctx, running, pending) }) &&
-		retry(n.log.ResealForkBackups)
+	startSegment := func() (err error) {
+		pending, err = n.log.BeginRewrite()
+		return err
+	}
+	deleteOldFiles := func() error { return n.finishRewrite(ctx, running, pending) }
+	// The last step encrypts the saved states of a forked member (see saveFork) with the current key.
+	steps := []func() error{startSegment, deleteOldFiles, n.log.ResealForkBackups}
+	for _, step := range steps {
+		if !n.retryRewriteStep(ctx, step, needed, onError) {
+			return false
+		}
+	}
+	return true
+}
+
+// retryRewriteStep repeats step until it succeeds or the rewrite is no longer needed. It returns false if ctx ends.
+func (n *node) retryRewriteStep(ctx context.Context, step func() error, needed func() bool, onError func(error)) bool {
+	backoff := bounded.Backoff{Min: rewriteBackoffMin, Max: rewriteBackoffMax}
+	for needed() {
+		n.rewriting.Lock()
+		err := step()
+		n.rewriting.Unlock()
+		if err == nil {
+			return true
+		}
+		if ctx.Err() != nil {
+			return false
+		}
+		onError(err)
+		if !backoff.Wait(ctx) {
+			return false
+		}
+	}
+	return true
 }
 
 // finishRewrite takes a new snapshot, trims the log, and waits until the old files are deleted.

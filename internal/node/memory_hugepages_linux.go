@@ -22,11 +22,12 @@ const (
 // It allocates a placeholder of the expected size, calls madvise on it and frees it. The placeholder is never
 // filled, so it takes almost no physical memory, and later allocations reuse its address range.
 func preferHugePages(snapshotsBytes int64) error {
+	const minBytes = minHugePageSnapshotBytes * heapPerSnapshotByte
 	bytes := int(snapshotsBytes) * heapPerSnapshotByte
-	for bytes >= minHugePageSnapshotBytes*heapPerSnapshotByte && !canAllocate(bytes) {
+	for bytes >= minBytes && !canAllocate(bytes) {
 		bytes /= 2
 	}
-	if bytes < minHugePageSnapshotBytes*heapPerSnapshotByte {
+	if bytes < minBytes {
 		return nil
 	}
 	// make may zero a new slice, which would touch all its pages. A Builder never zeroes its buffer.

@@ -81,27 +81,16 @@ func Run(ctx context.Context, o Options, started func(Addresses)) error {
 	}
 	n := &node{options: o.withDefaults(), state: config.NewStateUpTo(o.maxLevel()), failure: make(chan error, 1)}
 	// Check the options and the machine first: formatting binds the data directory to this name and cluster.
-	err := n.prepare()
-	if err != nil {
+	if err := n.prepare(); err != nil {
 		return err
 	}
 	defer n.ports.Close()
 	if err := n.options.recoverAtStart(ctx); err != nil {
 		return err
 	}
-	if n.identity, err = n.options.loadIdentity(); err != nil {
-		return wrapCorruption(err)
+	if err := n.openDataDir(); err != nil {
+		return err
 	}
-	n.self = raft.Member{ID: n.identity.Member, Name: n.identity.Name, Address: n.options.ownAddress()}
-	n.log, err = openWithKeys(n.options.DataDir, badgerlog.Options{
-		Logger: n.options.Logger, ClusterID: n.identity.ClusterID, StartTime: time.Now(),
-		OnFailure: n.reportFatal, OnSave: n.metrics.observeSave, LowMemory: true, Keys: n.encryption.keys,
-	})
-	if err != nil {
-		return wrapCorruption(err)
-	}
-	n.encryption.log, n.purger.log = n.log, n.log
-	n.encryption.refresh()
 	n.restore = n.newPendingRestore()
 	n.logStartupProblems()
 	if stats, err := n.log.Stats(); err == nil && n.options.canUseHugePages(stats.SnapshotsBytes) {
@@ -112,13 +101,15 @@ func Run(ctx context.Context, o Options, started func(Addresses)) error {
 	if started != nil {
 		started(n.ports.Addresses())
 	}
-	return errors.Join(n.run(ctx), n.log.Close())
+	runErr := n.run(ctx)
+	return errors.Join(runErr, n.log.Close())
 }
 
 // prepare builds the parts that need no data, and opens the ports.
 func (n *node) prepare() (err error) {
 	o := &n.options
-	n.encryption.file, n.encryption.logger = o.EncryptionKeyFile, o.Logger
+	n.encryption.file = o.EncryptionKeyFile
+	n.encryption.logger = o.Logger
 	if n.encryption.keys, err = readKeys(o.EncryptionKeyFile); err != nil {
 		return err
 	}
@@ -160,8 +151,11 @@ func (n *node) prepare() (err error) {
 		setupDone:  make(chan struct{}),
 	}
 	n.store, err = config.NewStore(n.state, n.replicator, config.StoreOptions{
-		MaxWatches: n.ports.MaxWatches(), Ready: n.checkServable, Parked: n.replicator.checkParked,
-		Memory: n.memory.storeOptions(), BeforeFirstWrite: n.settings.awaitSetup,
+		MaxWatches:       n.ports.MaxWatches(),
+		Ready:            n.checkServable,
+		Parked:           n.replicator.checkParked,
+		Memory:           n.memory.storeOptions(),
+		BeforeFirstWrite: n.settings.awaitSetup,
 	})
 	if err != nil {
 		return err
@@ -183,23 +177,38 @@ func (n *node) prepare() (err error) {
 	return n.ports.Open(n.clientAPIOptions(), ops)
 }
 
+// openDataDir loads the node's identity and opens its log. It formats an empty directory.
+func (n *node) openDataDir() (err error) {
+	if n.identity, err = n.options.loadIdentity(); err != nil {
+		return wrapCorruption(err)
+	}
+	n.self = raft.Member{ID: n.identity.Member, Name: n.identity.Name, Address: n.options.ownAddress()}
+	n.log, err = openWithKeys(n.options.DataDir, badgerlog.Options{
+		Logger:    n.options.Logger,
+		ClusterID: n.identity.ClusterID,
+		StartTime: time.Now(),
+		OnFailure: n.reportFatal,
+		OnSave:    n.metrics.observeSave,
+		LowMemory: true,
+		Keys:      n.encryption.keys,
+	})
+	if err != nil {
+		return wrapCorruption(err)
+	}
+	n.encryption.log = n.log
+	n.purger.log = n.log
+	n.encryption.refresh()
+	return nil
+}
+
 // run starts the node's goroutines and waits for them to end.
 func (n *node) run(ctx context.Context) error {
-	n.poller.bootstrap = n.newBootstrap()
-	n.poller.bootstrap.report = n.poller.bootstrapReport
-	options := transport.Options{
-		Logger:    slog.New(quietAfter{n.options.Logger.Handler(), ctx.Done()}),
-		ClusterID: n.identity.ClusterID, Boot: n.log.Boot(), Listener: n.ports.PeerListener(),
-		ReceiveSnapshot: n.log.ReceiveSnapshot, Bootstrap: n.poller.handleAnnouncement, Exchange: n.handleExchange,
-		Forward: n.newForwardHandler(), OnWrongMember: n.stopIfDuplicate,
-	}
-	n.ports.SecurePeers(&options)
-	if err := n.network.Listen(ctx, options); err != nil {
+	if err := n.startTransport(ctx); err != nil {
 		return err
 	}
 	defer n.network.Transport.Close()
-	// This starts the audit log now, and flushes it on return.
-	defer n.ports.StartAudit(ctx)()
+	flushAudit := n.ports.StartAudit(ctx)
+	defer flushAudit()
 
 	// The ports use the context serving, which ends one drain period after ctx. Everything that their last
 	// requests need uses the context alive, which ends after Serve has returned.
@@ -222,18 +231,7 @@ func (n *node) run(ctx context.Context) error {
 	g.Go(func() error { n.encryption.watch(alive); return nil })
 	g.Go(func() error { n.ports.Reload(alive); return nil })
 	g.Go(func() error { n.notifyReady(serving); return nil })
-	// Stop the node after reportFatal, unless its data directory was deleted.
-	g.Go(func() error {
-		select {
-		case err := <-n.failure:
-			if n.log.CheckDirectory() != nil {
-				return nil // The node keeps running, because its memory may hold the last copy.
-			}
-			return err
-		case <-alive.Done():
-			return nil
-		}
-	})
+	g.Go(func() error { return n.awaitFatal(alive) })
 	// When a stop is requested, drain and then end Serve. Serve returns errStopped, which ends alive.
 	g.Go(func() error {
 		select {
@@ -248,6 +246,25 @@ func (n *node) run(ctx context.Context) error {
 		return err
 	}
 	return nil
+}
+
+// startTransport prepares the bootstrap, and starts to serve the peer port.
+func (n *node) startTransport(ctx context.Context) error {
+	n.poller.bootstrap = n.newBootstrap()
+	n.poller.bootstrap.report = n.poller.bootstrapReport
+	options := transport.Options{
+		Logger:          slog.New(quietAfter{n.options.Logger.Handler(), ctx.Done()}),
+		ClusterID:       n.identity.ClusterID,
+		Boot:            n.log.Boot(),
+		Listener:        n.ports.PeerListener(),
+		ReceiveSnapshot: n.log.ReceiveSnapshot,
+		Bootstrap:       n.poller.handleAnnouncement,
+		Exchange:        n.handleExchange,
+		Forward:         n.newForwardHandler(),
+		OnWrongMember:   n.stopIfDuplicate,
+	}
+	n.ports.SecurePeers(&options)
+	return n.network.Listen(ctx, options)
 }
 
 // drain reports not ready, and keeps serving until load balancers have noticed.
@@ -288,6 +305,20 @@ func (n *node) reportFatal(err error) {
 	select {
 	case n.failure <- err:
 	default:
+	}
+}
+
+// awaitFatal waits for an error from reportFatal and returns it. It returns nil when ctx ends.
+func (n *node) awaitFatal(ctx context.Context) error {
+	select {
+	case err := <-n.failure:
+		if n.log.CheckDirectory() != nil {
+			// The data directory was deleted. The node keeps running, because its memory may hold the last copy.
+			return nil
+		}
+		return err
+	case <-ctx.Done():
+		return nil
 	}
 }
 

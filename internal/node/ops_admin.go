@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
@@ -212,9 +211,14 @@ func (o operations) Verify(ctx context.Context) (admin.Verification, error) {
 		return admin.Verification{}, o.replicaProblem(err)
 	}
 	return admin.Verification{
-		FirstIndex: uint64(v.First), LastIndex: uint64(v.Last), Entries: uint64(v.Last + 1 - v.First), LogBytes: v.Bytes,
-		SnapshotIndex: uint64(v.SnapshotIndex), SnapshotBytes: v.SnapshotBytes,
-		StateHashes: o.hashes.forStatus(o.state.View()), TookMillis: time.Since(begun).Milliseconds(),
+		FirstIndex:    uint64(v.First),
+		LastIndex:     uint64(v.Last),
+		Entries:       uint64(v.Last + 1 - v.First),
+		LogBytes:      v.Bytes,
+		SnapshotIndex: uint64(v.SnapshotIndex),
+		SnapshotBytes: v.SnapshotBytes,
+		StateHashes:   o.hashes.forStatus(o.state.View()),
+		TookMillis:    time.Since(begun).Milliseconds(),
 	}, nil
 }
 
@@ -231,22 +235,6 @@ func (o operations) requireLeader() (*replica.Replica, error) {
 	return running, nil
 }
 
-// notLeader returns the error for a request that needs the leader: 409 with the leader's name, or 503 if no
-// other member is known to lead.
-func (o operations) notLeader(running *replica.Replica) *admin.Problem {
-	name, id := o.leaderName(running)
-	if id == "" || id == o.self.ID.String() {
-		return &admin.Problem{
-			Status: http.StatusServiceUnavailable, Code: "no_leader", Title: "No leader is known", Retryable: true,
-			Detail: "retry after the election; if this persists, check that a majority of the voters run and reach each other",
-		}
-	}
-	return &admin.Problem{
-		Status: http.StatusConflict, Code: admin.CodeNotLeader, Title: "This node is not the leader",
-		Detail: fmt.Sprintf("send the request to the leader, %s (member %s)", name, id), Leader: name, LeaderID: id,
-	}
-}
-
 // leaderName returns the name and the ID of the leader, both empty when none is
 // known.
 func (o operations) leaderName(running *replica.Replica) (name, id string) {
@@ -257,104 +245,6 @@ func (o operations) leaderName(running *replica.Replica) (name, id string) {
 	at := running.Membership()
 	member, _ := at.Membership.Member(leader)
 	return member.Name, leader.String()
-}
-
-// replicaProblem converts an error of the replica to an *admin.Problem. It returns unknown errors unchanged.
-func (o operations) replicaProblem(err error) error {
-	refused := (*replica.RefusedError)(nil)
-	switch {
-	case errors.As(err, &refused) && refused.Reason == raft.ReasonNotLeader:
-		return o.notLeader(o.replicator.replica.Load())
-	case errors.As(err, &refused):
-		return rejectionProblem(refused.Reason)
-	case errors.Is(err, replica.ErrOutcomeUnknown):
-		return &admin.Problem{
-			Status: http.StatusGatewayTimeout, Code: admin.CodeOutcomeUnknown, Outcome: admin.OutcomeUnknown,
-			Title:  "The outcome of the request is unknown",
-			Detail: "the request may still take effect; check /admin/v1/status before you retry",
-		}
-	case errors.Is(err, replica.ErrOverloaded):
-		return &admin.Problem{
-			Status:    http.StatusServiceUnavailable,
-			Code:      "overloaded",
-			Title:     "The node is overloaded",
-			Retryable: true,
-			Detail:    "retry later",
-		}
-	case errors.Is(err, replica.ErrParked):
-		return &admin.Problem{
-			Status:    http.StatusServiceUnavailable,
-			Code:      "parked",
-			Title:     "The node is parked",
-			Retryable: true,
-			Detail:    "its state differs from the majority's; use another node",
-		}
-	case errors.Is(err, replica.ErrStopping):
-		return &admin.Problem{
-			Status:    http.StatusServiceUnavailable,
-			Code:      "stopping",
-			Title:     "The node is stopping",
-			Retryable: true,
-			Detail:    "use another node",
-		}
-	}
-	return err
-}
-
-// rejectionDetails holds the error code and the remedy for the reasons for which Raft rejects a request.
-var rejectionDetails = map[raft.Reason]struct {
-	code, advice string
-	retryable    bool
-}{
-	raft.ReasonNotReady:      {"not_ready", "the leader was just elected; retry", true},
-	raft.ReasonTransferring:  {"transferring", "retry at the next leader", true},
-	raft.ReasonChangePending: {"change_pending", "retry when the current membership change is complete", true},
-	raft.ReasonNotMember:     {"not_member", "conclave members list shows the members and their IDs", false},
-	raft.ReasonAlreadyMember: {"already_member", "remove the voter of the same name first, then promote this member",
-		false},
-	raft.ReasonNotCaughtUp: {"not_caught_up", "the member is still receiving the log or a snapshot; retry later",
-		true},
-	raft.ReasonNoContact:      {"no_contact", "check that the member runs and that its address is correct", true},
-	raft.ReasonLastVoter:      {"last_voter", "add and promote another member first", false},
-	raft.ReasonTooManyMembers: {"too_many_members", "remove a member first", false},
-	raft.ReasonParked:         {"parked", "the member's state is being replaced by a snapshot; retry later", true},
-	raft.ReasonTransferFailed: {"transfer_failed", "this node remains the leader; try another voter", true},
-	raft.ReasonMembershipChanged: {admin.CodeMembershipChanged,
-		"read /admin/v1/status again and send its membershipIndex in If-Match",
-		false},
-}
-
-// rejectionProblem returns the error response for a request that Raft has rejected.
-func rejectionProblem(reason raft.Reason) *admin.Problem {
-	details, ok := rejectionDetails[reason]
-	if !ok {
-		details.code = strings.ReplaceAll(reason.String(), " ", "_")
-	}
-	p := &admin.Problem{
-		Status: http.StatusConflict, Code: details.code, Title: "The request is refused",
-		Detail: reason.String(), Retryable: details.retryable,
-	}
-	if details.advice != "" {
-		p.Detail += "; " + details.advice
-	}
-	if reason == raft.ReasonMembershipChanged {
-		p.Status = http.StatusPreconditionFailed
-	}
-	return p
-}
-
-func invalidChange(detail string, args ...any) *admin.Problem {
-	return &admin.Problem{
-		Status: http.StatusBadRequest, Code: admin.CodeInvalid, Title: "Invalid request",
-		Detail: fmt.Sprintf(detail, args...),
-	}
-}
-
-func errNoClusterYet() *admin.Problem {
-	return &admin.Problem{
-		Status: http.StatusServiceUnavailable, Code: "no_cluster", Title: "This node has no cluster yet", Retryable: true,
-		Detail: "start the other initial nodes and check that they reach this one",
-	}
 }
 
 // ChangeStore implements opsapi.Admin. One request does one of three things: it unblocks the readers after a

@@ -106,12 +106,17 @@ func (n *node) becomeReady(ctx context.Context, running *replica.Replica) {
 func (n *node) serveWithoutLeader(ctx context.Context, running *replica.Replica) {
 	began := time.Now()
 	for delay := leaderWaitTimeout; bounded.Sleep(ctx, delay); delay = quorumProbeInterval {
-		// A faulty member has lost log entries, so it could serve older values than it did before.
 		status, err := running.Status(ctx)
-		if err != nil || status.Leader != raft.NoMember || status.Faulty || n.lifecycleState() != admin.StateRunning {
+		if err != nil || status.Leader != raft.NoMember {
 			continue
 		}
-		if !n.ready.servesLocalReads.Swap(true) {
+		if status.Faulty {
+			continue // The member has lost log entries, so it could serve older values than it did before.
+		}
+		if n.lifecycleState() != admin.StateRunning {
+			continue
+		}
+		if wasServing := n.ready.servesLocalReads.Swap(true); !wasServing {
 			n.options.Logger.Warn("no leader is reachable; serving local reads without one")
 		}
 		// A node on a copied data directory must stay unready.
@@ -131,18 +136,19 @@ func isolationReason(
 	var mayHaveLeader []string
 	for _, peer := range m.Members {
 		reply, answered := replies[peer.ID]
-		// The first matching case applies. A silent voter with a fixed IP address matches none, and counts as
-		// down.
-		switch {
-		case reply.HasLeader:
+		if reply.HasLeader {
 			return fmt.Sprintf("out of touch: %s has a leader, but that leader doesn't reach this member; check DNS and the peer port", peer.Name)
-		// This member and learners can't be part of a quorum that works without this member. Nor can a voter
-		// that says that it has no leader. Process, the peer's random ID, tells such a reply from a missing or
-		// empty one.
-		case peer.ID == self, !slices.Contains(m.Voters, peer.ID), reply.Process != 0:
-		// This voter's state is unknown. Either it runs an older release, whose reply is empty, or it is silent
-		// and has a host name, which a stale DNS record may send to an old address.
-		case answered, peers.MayHaveMoved(peer.Address):
+		}
+		if peer.ID == self || !slices.Contains(m.Voters, peer.ID) {
+			continue // Only the other voters can form a quorum without this member.
+		}
+		// Process, the peer's random ID, is 0 in a missing or empty reply.
+		if reply.Process != 0 {
+			continue // The voter says that it has no leader.
+		}
+		// A voter with an empty reply runs an older release. A silent voter may be hidden by a stale DNS record,
+		// unless it has a fixed IP address. Then it counts as down.
+		if answered || peers.MayHaveMoved(peer.Address) {
 			mayHaveLeader = append(mayHaveLeader, peer.Name)
 		}
 	}

@@ -26,16 +26,24 @@ const stuckAfter = 10 * time.Second
 func (o operations) Status() admin.Status {
 	n := o.node
 	s := admin.Status{
-		Name: n.identity.Name, ClusterID: n.identity.ClusterID, MemberID: n.identity.Member.String(),
-		Address: n.self.Address, Version: n.options.Version, State: n.lifecycleState(), Members: []admin.Member{},
+		Name:                     n.identity.Name,
+		ClusterID:                n.identity.ClusterID,
+		MemberID:                 n.identity.Member.String(),
+		Address:                  n.self.Address,
+		Version:                  n.options.Version,
+		State:                    n.lifecycleState(),
+		Members:                  []admin.Member{},
 		ElectionTimeoutMaxMillis: n.options.ElectionTimeoutMax.Milliseconds(),
 	}
 	s.Ready, s.NotReadyReason = o.Ready()
 	n.describeStaleness(&s)
-	s.Capacity, s.Store, s.Access = n.memory.status(), n.settings.status(), n.accessMode.status()
+	s.Capacity = n.memory.status()
+	s.Store = n.settings.status()
+	s.Access = n.accessMode.status()
 	s.HoldsReaders = n.checkReaderHold() != nil
 	s.ForkBackups = n.forkBackupPaths()
-	s.LogsSetAside, s.Encryption = n.log.SetAside(), n.encryption.report.Load()
+	s.LogsSetAside = n.log.SetAside()
+	s.Encryption = n.encryption.report.Load()
 	running := n.replicator.replica.Load()
 	if running == nil {
 		return s
@@ -47,16 +55,29 @@ func (o operations) Status() admin.Status {
 		s.NotReadyReason = err.Error()
 		return s
 	}
-	s.Role, s.Term = core.Role.String(), uint64(core.Term)
-	s.CommitIndex, s.AppliedIndex = uint64(core.Committed), uint64(running.Applied())
-	s.FirstIndex, s.LastIndex, s.SnapshotIndex = uint64(core.Base)+1, uint64(core.Last), uint64(core.SnapshotIndex)
+	s.AppliedIndex = uint64(running.Applied())
+	describeRaft(&s, &core)
+	s.StateHashes = n.hashes.forStatus(n.state.View())
+	return s
+}
+
+// describeRaft adds the Raft core's role, log and membership to a status.
+func describeRaft(s *admin.Status, core *raft.Status) {
+	s.Role = core.Role.String()
+	s.Term = uint64(core.Term)
+	s.CommitIndex = uint64(core.Committed)
+	s.FirstIndex = uint64(core.Base) + 1
+	s.LastIndex = uint64(core.Last)
+	s.SnapshotIndex = uint64(core.SnapshotIndex)
 	s.LastTerm = uint64(core.LastTerm)
 	if core.Leader != raft.NoMember {
 		s.LeaderID = core.Leader.String()
 		member, _ := core.Membership.Member(core.Leader)
 		s.Leader = member.Name
 	}
-	s.Space, s.Stalled, s.Faulty = core.Space.String(), core.Stalled, core.Faulty
+	s.Space = core.Space.String()
+	s.Stalled = core.Stalled
+	s.Faulty = core.Faulty
 	if core.Faulty {
 		s.MissingIndex = uint64(core.Watermark.Index)
 	}
@@ -65,13 +86,12 @@ func (o operations) Status() admin.Status {
 	if core.Parked != raft.ParkNone {
 		s.Parked = core.Parked.String()
 	}
-	s.MembershipIndex, s.Joint = uint64(core.MembershipIndex), core.Membership.IsJoint()
+	s.MembershipIndex = uint64(core.MembershipIndex)
+	s.Joint = core.Membership.IsJoint()
 	for _, m := range core.Membership.Members {
-		s.Members = append(s.Members, memberStatus(&core, m))
+		s.Members = append(s.Members, memberStatus(core, m))
 	}
 	slices.SortFunc(s.Members, byName)
-	s.StateHashes = n.hashes.forStatus(n.state.View())
-	return s
 }
 
 // byName compares members by name, then by ID.
@@ -95,9 +115,13 @@ func memberStatus(core *raft.Status, m raft.Member) admin.Member {
 		if f.ID != m.ID {
 			continue
 		}
-		since, lag := int64(f.ContactTicks)*tick.Milliseconds(), uint64(core.Last-min(f.Match, core.Last))
-		member.MatchIndex, member.SinceContactMillis = uint64(f.Match), &since
-		member.Progress, member.LagEntries, member.DiskFull, member.Parked = f.State, &lag, f.DiskFull, f.Parked
+		member.MatchIndex = uint64(f.Match)
+		member.SinceContactMillis = new(int64(f.ContactTicks) * tick.Milliseconds())
+		lag := uint64(core.Last - min(f.Match, core.Last))
+		member.Progress = f.State
+		member.LagEntries = &lag
+		member.DiskFull = f.DiskFull
+		member.Parked = f.Parked
 		if member.Role == "Learner" {
 			member.Promotable = f.Promotion == raft.ReasonNone
 			if !member.Promotable {
@@ -107,7 +131,8 @@ func memberStatus(core *raft.Status, m raft.Member) admin.Member {
 	}
 	if core.Role == raft.Leader && m.ID == core.ID {
 		zeroMillis := int64(0)
-		member.MatchIndex, member.SinceContactMillis = uint64(core.Durable), &zeroMillis
+		member.MatchIndex = uint64(core.Durable)
+		member.SinceContactMillis = &zeroMillis
 	}
 	return member
 }

@@ -240,13 +240,16 @@ func (o Options) Validate() error {
 // validateListeners checks the listen addresses and the TLS options that they need.
 func (o Options) validateListeners() []error {
 	var errs []error
-	for _, listener := range []struct{ flag, address string }{
-		{"http", o.HTTP},
-		{"https", o.HTTPS},
-		{"peer", o.Peer},
-		{"ops", o.Ops},
+	for _, listener := range []struct {
+		flag, address string
+		disabled      bool
+	}{
+		{flag: "http", address: o.HTTP, disabled: o.HTTP == Off},
+		{flag: "https", address: o.HTTPS, disabled: o.HTTPS == ""},
+		{flag: "peer", address: o.Peer},
+		{flag: "ops", address: o.Ops},
 	} {
-		if (listener.flag == "https" && o.HTTPS == "") || (listener.flag == "http" && o.HTTP == Off) {
+		if listener.disabled {
 			continue
 		}
 		if _, _, err := net.SplitHostPort(listener.address); err != nil {
@@ -268,27 +271,40 @@ func (o Options) validateListeners() []error {
 
 // validatePeers checks the options by which the node finds its cluster.
 func (o Options) validatePeers() []error {
-	var errs []error
-	switch exists := o.InitialState == InitialExisting; {
-	case len(o.InitialPeers) > 0 && o.DiscoveryService != "",
-		!exists && len(o.InitialPeers) == 0 && o.DiscoveryService == "":
+	hasList := len(o.InitialPeers) > 0
+	hasService := o.DiscoveryService != ""
+	hasNeither := !hasList && !hasService
+	switch {
+	case hasNeither && o.InitialState == InitialExisting:
+		return o.validateJoinWithoutPeers()
+	case hasNeither, hasList && hasService:
 		return []error{errors.New("initial-peers, discovery-service: set exactly one of them")}
-	case len(o.InitialPeers) == 0 && o.DiscoveryService == "":
-		if o.ClusterID == "" {
-			errs = append(errs, errors.New("cluster-id: is required to join a cluster without initial-peers or "+
-				"discovery-service; GET /v1/cluster on a member shows it"))
-		}
-		if o.Address == "" {
-			errs = append(errs, errors.New("address: is required unless initial-peers or discovery-service includes this node"))
-		}
-		return errs
+	case hasList:
+		return o.validateInitialPeers()
 	}
-	if o.DiscoveryService != "" {
-		if o.InitialMembers < 1 || o.InitialMembers > discovery.PeersMax {
-			errs = append(errs, fmt.Errorf("initial-members: %d is outside 1 to %d", o.InitialMembers, discovery.PeersMax))
-		}
-		return errs
+	// The node finds its peers through the service.
+	if o.InitialMembers < 1 || o.InitialMembers > discovery.PeersMax {
+		return []error{fmt.Errorf("initial-members: %d is outside 1 to %d", o.InitialMembers, discovery.PeersMax)}
 	}
+	return nil
+}
+
+// validateJoinWithoutPeers requires the options that a node otherwise derives from its peers.
+func (o Options) validateJoinWithoutPeers() []error {
+	var errs []error
+	if o.ClusterID == "" {
+		errs = append(errs, errors.New("cluster-id: is required to join a cluster without initial-peers or "+
+			"discovery-service; GET /v1/cluster on a member shows it"))
+	}
+	if o.Address == "" {
+		errs = append(errs, errors.New("address: is required unless initial-peers or discovery-service includes this node"))
+	}
+	return errs
+}
+
+// validateInitialPeers checks a nonempty InitialPeers.
+func (o Options) validateInitialPeers() []error {
+	var errs []error
 	if o.InitialMembers != 0 && o.InitialMembers != len(o.InitialPeers) {
 		errs = append(errs, fmt.Errorf("initial-members: %d, but initial-peers names %d",
 			o.InitialMembers, len(o.InitialPeers)))
@@ -306,8 +322,8 @@ func (o Options) validatePeers() []error {
 			errs = append(errs, fmt.Errorf("initial-peers: %s: %q is not host:port", p.Name, p.Address))
 		}
 	}
-	// Only a node that joins an existing cluster with its own Address may be missing from the list.
-	if !names[o.Name] && (o.InitialState != InitialExisting || o.Address == "") {
+	joinsWithOwnAddress := o.InitialState == InitialExisting && o.Address != ""
+	if !names[o.Name] && !joinsWithOwnAddress {
 		errs = append(errs, fmt.Errorf("initial-peers: must include this node, %q", o.Name))
 	}
 	return errs
@@ -342,7 +358,9 @@ func isName(s string) bool {
 		return false
 	}
 	for _, c := range []byte(s) {
-		if (c < 'a' || c > 'z') && (c < '0' || c > '9') && c != '-' {
+		isLetter := 'a' <= c && c <= 'z'
+		isDigit := '0' <= c && c <= '9'
+		if !isLetter && !isDigit && c != '-' {
 			return false
 		}
 	}

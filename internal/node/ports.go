@@ -20,10 +20,20 @@ func (o *Options) portOptions() clientport.Options {
 		listen.HTTP = ""
 	}
 	return clientport.Options{
-		Name: o.Name, ClusterID: o.ClusterInEffect(), Listen: listen,
-		PeerTLS: o.PeerTLS, ClientTLS: o.ClientTLS, ServerTLS: o.ServerTLS, OpsTLS: o.OpsTLS,
-		IdentityFile: o.IdentityFile, AdminTokenFile: o.AdminTokenFile, OperatorTokenFile: o.OperatorTokenFile,
-		PlaintextTokens: o.PlaintextTokens, Audit: o.Audit, MemoryLimit: o.MemoryLimit, Logger: o.Logger,
+		Name:              o.Name,
+		ClusterID:         o.ClusterInEffect(),
+		Listen:            listen,
+		PeerTLS:           o.PeerTLS,
+		ClientTLS:         o.ClientTLS,
+		ServerTLS:         o.ServerTLS,
+		OpsTLS:            o.OpsTLS,
+		IdentityFile:      o.IdentityFile,
+		AdminTokenFile:    o.AdminTokenFile,
+		OperatorTokenFile: o.OperatorTokenFile,
+		PlaintextTokens:   o.PlaintextTokens,
+		Audit:             o.Audit,
+		MemoryLimit:       o.MemoryLimit,
+		Logger:            o.Logger,
 	}
 }
 
@@ -39,23 +49,40 @@ func (n *node) clientAPIOptions() httpapi.Options {
 	}
 	budgets := n.options.budgets()
 	return httpapi.Options{
-		Store: n.store, Cluster: clusterView{n}, Settings: n.settings, Hosts: hosts, Logger: n.options.Logger,
-		MaxBodyBytes: budgets.BodyBytes, MaxReplyBytes: budgets.ReplyBytes, MaxEventBytes: budgets.EventBytes,
-		Console: web, InitialAccessMode: n.options.InitialAccessMode,
-		Hold: n.checkReaderHold, Readers: n.rollouts.Readers(), Rollouts: n.rollouts.Rollouts(),
-		Disks: n.purger.disks, Survey: n.poller.pollNow,
-		ClusterID: n.options.ClusterInEffect(),
-		Staleness: n.staleness.Signal(), Forwarder: n.forwarder,
+		Store:             n.store,
+		Cluster:           clusterView{n},
+		Settings:          n.settings,
+		Hosts:             hosts,
+		Logger:            n.options.Logger,
+		MaxBodyBytes:      budgets.BodyBytes,
+		MaxReplyBytes:     budgets.ReplyBytes,
+		MaxEventBytes:     budgets.EventBytes,
+		Console:           web,
+		InitialAccessMode: n.options.InitialAccessMode,
+		Hold:              n.checkReaderHold,
+		Readers:           n.rollouts.Readers(),
+		Rollouts:          n.rollouts.Rollouts(),
+		Disks:             n.purger.disks,
+		Survey:            n.poller.pollNow,
+		ClusterID:         n.options.ClusterInEffect(),
+		Staleness:         n.staleness.Signal(),
+		Forwarder:         n.forwarder,
 	}
 }
 
 // newOperationsAPI returns the handler of the operations port.
 func (n *node) newOperationsAPI() (http.Handler, error) {
 	return opsapi.New(opsapi.Options{
-		Node: operations{n}, Admin: operations{n}, Metrics: n.metrics.registry,
-		AdminTokenFile: n.options.AdminTokenFile, OperatorTokenFile: n.options.OperatorTokenFile,
-		Backups: operations{n}, BackupTokenFile: n.options.BackupTokenFile, RestoreTokenFile: n.options.RestoreTokenFile,
-		ClusterID: n.options.ClusterInEffect(), Log: n.options.Logger,
+		Node:              operations{n},
+		Admin:             operations{n},
+		Metrics:           n.metrics.registry,
+		AdminTokenFile:    n.options.AdminTokenFile,
+		OperatorTokenFile: n.options.OperatorTokenFile,
+		Backups:           operations{n},
+		BackupTokenFile:   n.options.BackupTokenFile,
+		RestoreTokenFile:  n.options.RestoreTokenFile,
+		ClusterID:         n.options.ClusterInEffect(),
+		Log:               n.options.Logger,
 	})
 }
 
@@ -66,8 +93,15 @@ type clusterView struct{ *node }
 func (c clusterView) Cluster(context.Context) (httpapi.ClusterStatus, error) {
 	s := operations(c).Status()
 	view := httpapi.ClusterStatus{
-		ClusterID: s.ClusterID, Name: s.Name, Version: s.Version, Ready: s.Ready, NotReadyReason: s.NotReadyReason,
-		Leader: s.Leader, Term: s.Term, CommitIndex: s.CommitIndex, AppliedIndex: s.AppliedIndex,
+		ClusterID:      s.ClusterID,
+		Name:           s.Name,
+		Version:        s.Version,
+		Ready:          s.Ready,
+		NotReadyReason: s.NotReadyReason,
+		Leader:         s.Leader,
+		Term:           s.Term,
+		CommitIndex:    s.CommitIndex,
+		AppliedIndex:   s.AppliedIndex,
 	}
 	for _, m := range s.Members {
 		view.Members = append(view.Members, httpapi.ClusterMember{

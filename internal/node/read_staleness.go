@@ -90,8 +90,11 @@ func (n *node) isCurrent() bool {
 
 // health returns the flags that the member sends in its reply to a peer's probe.
 func (n *node) health() (current, ready bool) {
-	current = n.isCurrent()
-	return current, current && n.ready.passedBarrier.Load() && !n.staleness.Status().Unready
+	if !n.isCurrent() {
+		return false, false
+	}
+	ready = n.ready.passedBarrier.Load() && !n.staleness.Status().Unready
+	return true, ready
 }
 
 // reportedStaleness returns the staleness for the status and the metrics. A member whose data directory was

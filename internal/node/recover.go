@@ -73,11 +73,16 @@ func PlanRecovery(o RecoverOptions) (plan RecoveryPlan, err error) {
 		return plan, err
 	}
 	defer func() { err = errors.Join(err, log.Close()) }()
-	identity, state := log.Identity(), log.State()
+	identity := log.Identity()
+	state := log.State()
 	plan = RecoveryPlan{
-		Name: identity.Name, MemberID: identity.Member.String(), ClusterID: identity.ClusterID,
-		LastIndex: uint64(state.Last), CommitIndex: uint64(max(state.HardState.Commit, state.Snapshot.Index)),
-		Self: raft.Member{ID: identity.Member, Name: identity.Name}, Done: identity.ClusterID == o.ClusterID,
+		Name:        identity.Name,
+		MemberID:    identity.Member.String(),
+		ClusterID:   identity.ClusterID,
+		LastIndex:   uint64(state.Last),
+		CommitIndex: uint64(max(state.HardState.Commit, state.Snapshot.Index)),
+		Self:        raft.Member{ID: identity.Member, Name: identity.Name},
+		Done:        identity.ClusterID == o.ClusterID,
 	}
 	if state.Last == 0 || len(state.Memberships) == 0 {
 		return plan, fmt.Errorf("data directory %s holds no log: there is nothing to recover from; "+
@@ -86,7 +91,8 @@ func PlanRecovery(o RecoverOptions) (plan RecoveryPlan, err error) {
 	plan.LastTerm = uint64(state.Terms[len(state.Terms)-1].Term)
 	plan.Parked = state.HardState.Parked
 	if state.Faulty {
-		plan.MissingIndex, plan.MissingTerm = uint64(state.Watermark.Index), uint64(state.Watermark.Term)
+		plan.MissingIndex = uint64(state.Watermark.Index)
+		plan.MissingTerm = uint64(state.Watermark.Term)
 	}
 	for _, m := range state.Memberships[len(state.Memberships)-1].Membership.Members {
 		if m.ID == identity.Member {
@@ -106,25 +112,12 @@ func Recover(ctx context.Context, o RecoverOptions) error {
 		return err
 	}
 	identity, err := badgerlog.ReadIdentity(o.DataDir)
-	if err == nil && identity.ClusterID == o.ClusterID {
+	hasIdentity := err == nil
+	if hasIdentity && identity.ClusterID == o.ClusterID {
 		return nil
 	}
-	self := raft.Member{ID: badgerlog.NewMemberID(), Address: o.Address}
-	// Take the name and the address from the directory. If an interrupted recovery has already removed the old
-	// identity, Recovering still knows the name.
-	if err == nil {
-		plan, err := PlanRecovery(o)
-		if err != nil {
-			return err
-		}
-		self.Name = plan.Name
-		if self.Address == "" {
-			self.Address = plan.Self.Address
-		}
-		if self.Address == "" {
-			return errors.New("address: is required, because the log's membership doesn't include this member")
-		}
-	} else if self.Name, err = badgerlog.Recovering(o.DataDir); err != nil {
+	self, err := o.newMember(hasIdentity)
+	if err != nil {
 		return err
 	}
 	// This command moves the store's revision far ahead, so that no lost revision is issued again.
@@ -138,21 +131,43 @@ func Recover(ctx context.Context, o RecoverOptions) error {
 		return err
 	}
 	to := badgerlog.Identity{Member: self.ID, ClusterID: o.ClusterID, Name: self.Name}
-	// The callback returns the entries to append to the survivor's log: the one-member membership, and the
-	// command.
-	err = badgerlog.Recover(ctx, o.DataDir, to, badgerlog.Options{Logger: o.logger(), Keys: keys},
-		func(state raft.State, term raft.Term) []raft.Entry {
-			alone := raft.NewMembership(self)
-			return []raft.Entry{
-				{Index: state.Last + 1, Term: term, Kind: raft.EntryMembership, Membership: &alone},
-				{Index: state.Last + 2, Term: term, Kind: raft.EntryCommand, Data: data},
-			}
-		})
+	// finalEntries returns the entries to append to the survivor's log.
+	finalEntries := func(state raft.State, term raft.Term) []raft.Entry {
+		alone := raft.NewMembership(self)
+		return []raft.Entry{
+			{Index: state.Last + 1, Term: term, Kind: raft.EntryMembership, Membership: &alone},
+			{Index: state.Last + 2, Term: term, Kind: raft.EntryCommand, Data: data},
+		}
+	}
+	err = badgerlog.Recover(ctx, o.DataDir, to, badgerlog.Options{Logger: o.logger(), Keys: keys}, finalEntries)
 	if err != nil {
 		return err
 	}
 	o.logger().Warn("the member was recovered as the only one of a new cluster", "dir", o.DataDir, "cluster", o.ClusterID)
 	return nil
+}
+
+// newMember returns the survivor as a member of the new cluster, with a new ID and its old name. hasIdentity
+// says whether the directory's identity is readable.
+func (o *RecoverOptions) newMember(hasIdentity bool) (self raft.Member, err error) {
+	self = raft.Member{ID: badgerlog.NewMemberID(), Address: o.Address}
+	if !hasIdentity {
+		// If an interrupted recovery has removed the old identity, Recovering still knows the name.
+		self.Name, err = badgerlog.Recovering(o.DataDir)
+		return self, err
+	}
+	plan, err := PlanRecovery(*o)
+	if err != nil {
+		return self, err
+	}
+	self.Name = plan.Name
+	if self.Address == "" {
+		self.Address = plan.Self.Address
+	}
+	if self.Address == "" {
+		return self, errors.New("address: is required, because the log's membership doesn't include this member")
+	}
+	return self, nil
 }
 
 // validate returns an error for each option that Recover needs and that is missing or invalid.

@@ -25,13 +25,8 @@ func (n *node) runReplica(ctx context.Context) error {
 	// An empty log (Last is 0) normally means a new member. But a faulty member, which has lost acknowledged
 	// entries, may have one too, and must not form a cluster.
 	if state.Last == 0 && !state.Faulty {
-		first, err := n.findCluster(ctx)
+		state, err = n.formCluster(ctx, state)
 		if err != nil {
-			return err
-		}
-		if first == nil {
-			n.options.Logger.Warn("the cluster exists without this member; waiting to be added", "member", n.self.ID.String())
-		} else if state, err = n.saveFirstMembership(*first, state.HardState); err != nil {
 			return err
 		}
 	}
@@ -42,20 +37,7 @@ func (n *node) runReplica(ctx context.Context) error {
 		deleted:  &n.replicator.dataDirDeleted,
 		stopping: ctx.Done(),
 	}
-	running, err := replica.New(withRaftBudgets(n.options.MemoryLimit, replica.Options{
-		LoopOptions: replica.LoopOptions{
-			Core: raft.Config{
-				ID: n.self.ID, Random: mathrand.New(mathrand.NewPCG(randomNumber(), randomNumber())), Log: n.log,
-				Chain:            n.log,
-				ElectionTicksMin: int(n.options.ElectionTimeoutMin / tick),
-				ElectionTicksMax: int(n.options.ElectionTimeoutMax / tick),
-				HeartbeatTicks:   int(n.options.HeartbeatInterval / tick),
-			},
-			State: state, Boot: n.log.Boot(), SnapshotEntries: n.options.SnapshotEntries, CommandBytes: config.PlainBytes,
-		},
-		Storage: storage, Sender: n.network.Transport, StateMachine: lockedMachine{n.machine(), &n.backups},
-		SaveFork: n.saveFork, TickInterval: tick, Logger: n.options.Logger,
-	}))
+	running, err := replica.New(n.replicaOptions(state, storage))
 	if err != nil {
 		return err
 	}
@@ -69,6 +51,34 @@ func (n *node) runReplica(ctx context.Context) error {
 	g.Go(func() error { storage.watchDirectory(ctx); return nil })
 	n.startMemberTasks(ctx, g, running)
 	return g.Wait()
+}
+
+// replicaOptions returns the options of a replica that starts from a log's state.
+func (n *node) replicaOptions(state raft.State, storage guardedLog) replica.Options {
+	core := raft.Config{
+		ID:               n.self.ID,
+		Random:           mathrand.New(mathrand.NewPCG(randomNumber(), randomNumber())),
+		Log:              n.log,
+		Chain:            n.log,
+		ElectionTicksMin: int(n.options.ElectionTimeoutMin / tick),
+		ElectionTicksMax: int(n.options.ElectionTimeoutMax / tick),
+		HeartbeatTicks:   int(n.options.HeartbeatInterval / tick),
+	}
+	return withRaftBudgets(n.options.MemoryLimit, replica.Options{
+		LoopOptions: replica.LoopOptions{
+			Core:            core,
+			State:           state,
+			Boot:            n.log.Boot(),
+			SnapshotEntries: n.options.SnapshotEntries,
+			CommandBytes:    config.PlainBytes,
+		},
+		Storage:      storage,
+		Sender:       n.network.Transport,
+		StateMachine: lockedMachine{machine: n.machine(), backups: &n.backups},
+		SaveFork:     n.saveFork,
+		TickInterval: tick,
+		Logger:       n.options.Logger,
+	})
 }
 
 // startMemberTasks starts the background tasks that need a running replica.
@@ -120,6 +130,20 @@ func (n *node) newBootstrap() *bootstrap {
 	return newFinishedBootstrap(n.self, n.identity.ClusterID, first)
 }
 
+// formCluster finds the cluster, saves its first membership in the empty log, and returns the log's new state.
+// The log stays empty if the node must wait to be added.
+func (n *node) formCluster(ctx context.Context, empty raft.State) (raft.State, error) {
+	first, err := n.findCluster(ctx)
+	if err != nil {
+		return raft.State{}, err
+	}
+	if first == nil {
+		n.options.Logger.Warn("the cluster exists without this member; waiting to be added", "member", n.self.ID.String())
+		return empty, nil
+	}
+	return n.saveFirstMembership(*first, empty.HardState)
+}
+
 // findCluster runs the bootstrap and returns the first membership. It returns nil if the node must wait to be
 // added to an existing cluster.
 func (n *node) findCluster(ctx context.Context) (*raft.Membership, error) {
@@ -167,19 +191,22 @@ func (n *node) saveFirstMembership(first raft.Membership, hard raft.HardState) (
 func (n *node) maintainSettings(ctx context.Context) {
 	// Start with the limits that the peers reported while the cluster formed.
 	n.poller.reports.merge(n.replicator.members(), n.poller.bootstrap.initialReports())
-	for backoff := (bounded.Backoff{Min: setupBackoffMin, Max: setupBackoffMax}); n.settings.setUpStore(ctx) != nil; {
+	backoff := bounded.Backoff{Min: setupBackoffMin, Max: setupBackoffMax}
+	for n.settings.setUpStore(ctx) != nil {
 		if !backoff.Wait(ctx) {
 			return
 		}
 	}
 	close(n.settings.setupDone)
-	for logged := ""; ; {
+
+	var loggedWarning string
+	for {
 		if n.lifecycleState() == admin.StateRunning {
 			n.accessMode.storeInitial(ctx)
 			n.settings.growStore(ctx)
 		}
-		if warning := n.settings.Warning(); warning != logged && n.ready.servesLocalReads.Load() {
-			logged = warning
+		if warning := n.settings.Warning(); warning != loggedWarning && n.ready.servesLocalReads.Load() {
+			loggedWarning = warning
 			if warning != "" {
 				n.options.Logger.Warn("the store's settings don't fit; lower them or enlarge the members", "reason", warning)
 			}

@@ -26,7 +26,8 @@ func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admi
 	// A failed attempt may have formatted the directory. Reuse its cluster ID, so that the retry accepts the
 	// directory.
 	earlier, _ := badgerlog.ReadIdentity(o.DataDir)
-	o.InitialState, o.ClusterID = InitialExisting, cmp.Or(o.ClusterID, earlier.ClusterID, NewClusterID())
+	o.InitialState = InitialExisting
+	o.ClusterID = cmp.Or(o.ClusterID, earlier.ClusterID, NewClusterID())
 	if earlier.ClusterID == from.Header.ClusterID {
 		return restored, fmt.Errorf("data directory %s belongs to the cluster that was saved; restore into an empty directory", o.DataDir)
 	}
@@ -48,8 +49,8 @@ func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admi
 		return restored, fmt.Errorf("a restore needs an empty directory: %w", err)
 	}
 	n.self = raft.Member{ID: n.identity.Member, Name: o.Name, Address: o.Address}
-	if n.log, err = openWithKeys(o.DataDir,
-		badgerlog.Options{Logger: n.options.Logger, LowMemory: true, Keys: keys}); err != nil {
+	n.log, err = openWithKeys(o.DataDir, badgerlog.Options{Logger: n.options.Logger, LowMemory: true, Keys: keys})
+	if err != nil {
 		return restored, err
 	}
 	defer func() { err = errors.Join(err, n.log.Close()) }()
@@ -144,8 +145,11 @@ func (n *node) installBackup(ctx context.Context, state *config.State, sizeBytes
 	index := raft.Index(snapshot.Index())
 	hard := raft.HardState{Term: n.log.State().HardState.Term + 1, Commit: index}
 	meta := raft.SnapshotMeta{
-		Index: index, Term: hard.Term, Membership: raft.NewMembership(n.self),
-		MembershipIndex: index, ChainHash: randomNumber(),
+		Index:           index,
+		Term:            hard.Term,
+		Membership:      raft.NewMembership(n.self),
+		MembershipIndex: index,
+		ChainHash:       randomNumber(),
 	}
 	content, writer := io.Pipe()
 	defer func() { _ = content.Close() }()
@@ -160,7 +164,11 @@ func (n *node) installBackup(ctx context.Context, state *config.State, sizeBytes
 		return raft.State{}, err
 	}
 	return raft.State{
-		HardState: hard, Snapshot: meta, Base: index, Last: index, Terms: []raft.TermRun{{Term: meta.Term, First: index}},
+		HardState:   hard,
+		Snapshot:    meta,
+		Base:        index,
+		Last:        index,
+		Terms:       []raft.TermRun{{Term: meta.Term, First: index}},
 		Memberships: []raft.MembershipAt{{Index: index, Membership: meta.Membership}},
 	}, nil
 }

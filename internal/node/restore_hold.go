@@ -35,7 +35,13 @@ func (n *node) expireHold(ctx context.Context) {
 			return
 		}
 	}
-	if n.checkReaderHold() != nil && bounded.Sleep(ctx, n.options.HoldReaders) && !n.hold.ended.Swap(true) {
+	if n.checkReaderHold() == nil {
+		return
+	}
+	if !bounded.Sleep(ctx, n.options.HoldReaders) {
+		return
+	}
+	if alreadyEnded := n.hold.ended.Swap(true); !alreadyEnded {
 		n.options.Logger.Warn("nobody released the readers in time; they may now read values of the backup",
 			"waited", n.options.HoldReaders)
 	}
@@ -50,7 +56,10 @@ func (n *node) releaseReaders(ctx context.Context, change admin.StoreChange) err
 	if err := n.store.Refresh(ctx); err != nil {
 		return storeProblem(err)
 	}
-	if n.checkReaderHold() != nil && !n.hold.ended.Swap(true) {
+	if n.checkReaderHold() == nil {
+		return nil
+	}
+	if alreadyEnded := n.hold.ended.Swap(true); !alreadyEnded {
 		n.options.Logger.Info("released the readers")
 	}
 	return nil

@@ -121,8 +121,8 @@ func (n *node) receiveBackup(ctx context.Context, body io.Reader) (admin.Restore
 	if err != nil {
 		return admin.Restored{}, raft.State{}, err
 	}
-	state, err := n.installBackup(ctx, store, from.Offset())
-	return n.describeRestore(store.View()), state, err
+	logState, err := n.installBackup(ctx, store, from.Offset())
+	return n.describeRestore(store.View()), logState, err
 }
 
 // restoreProblem returns the error response for a backup that is corrupt, too new or too large. It returns other

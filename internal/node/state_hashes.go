@@ -139,12 +139,15 @@ func (n *node) runIdleHashes(ctx context.Context) error {
 	for bounded.Sleep(ctx, n.hashes.hashPeriod) {
 		n.backups.applying.Lock()
 		view := n.state.View()
-		// A changed index means that entries arrive, and afterEntry does the work. Otherwise the log has been
-		// idle for a period. A state with a Fault has stopped applying entries, and isn't compared.
-		if view.Index != previousIndex {
+		switch {
+		case view.Index != previousIndex:
+			// Entries arrive, so afterEntry does the work.
 			previousIndex = view.Index
 			nextChecksum = time.Now().Add(n.hashes.checksumPeriod)
-		} else if n.state.Fault() == nil {
+		case n.state.Fault() != nil:
+		// The state has stopped applying entries, and isn't compared.
+		default:
+			// The log has been idle for a period.
 			n.hashes.add(view)
 			if time.Now().After(nextChecksum) {
 				n.hashes.requestChecksum(n.state)
@@ -169,8 +172,10 @@ func (h *stateHashes) forStatus(current *config.View) []admin.StateHash {
 	defer h.mu.Unlock()
 	// Copy h.recent, so that the append below can't modify it.
 	all := append(make([]admin.StateHash, 0, maxRecentHashes+1), h.recent...)
-	if now := hashOf(current); now.Version != 0 && (len(all) == 0 || all[len(all)-1].Index < now.Index) {
-		all = append(all, now)
+	hash := hashOf(current)
+	isNewer := len(all) == 0 || all[len(all)-1].Index < hash.Index
+	if hash.Version != 0 && isNewer {
+		all = append(all, hash)
 	}
 	return all
 }

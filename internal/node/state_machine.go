@@ -31,8 +31,11 @@ type machine struct {
 
 func (n *node) machine() machine {
 	return machine{
-		state: n.state, hashes: &n.hashes, onMembership: n.observeMembership,
-		parked: n.replicator.parked, commandOf: n.options.commandOf,
+		state:         n.state,
+		hashes:        &n.hashes,
+		onMembership:  n.observeMembership,
+		parked:        n.replicator.parked,
+		commandOf:     n.options.commandOf,
 		guard:         n.options.MemoryGuard,
 		fitsTwoStates: func() bool { return fitsTwoStates(n.options.budgets(), n.state.View()) },
 		saving:        new(sync.Mutex),
@@ -47,7 +50,8 @@ const applyChunkBytes = 1 << 20
 func (m machine) Apply(entries []raft.Entry) []any {
 	results := make([]any, 0, len(entries))
 	for len(entries) > 0 {
-		count, size := 0, 0
+		count := 0
+		size := 0
 		for ; count < len(entries) && size < applyChunkBytes; count++ {
 			size += config.PlainBytes(entries[count].Data)
 		}
@@ -55,7 +59,8 @@ func (m machine) Apply(entries []raft.Entry) []any {
 		// A snapshot that is being written keeps replaced values in memory. So if memory is nearly full, wait
 		// for it.
 		m.guard.Pause(m.saving)
-		results, entries = m.applyChunk(results, entries[:count]), entries[count:]
+		results = m.applyChunk(results, entries[:count])
+		entries = entries[count:]
 	}
 	return results
 }
@@ -63,11 +68,12 @@ func (m machine) Apply(entries []raft.Entry) []any {
 // applyChunk applies and publishes entries, and appends their results.
 func (m machine) applyChunk(results []any, entries []raft.Entry) []any {
 	for i := range entries {
-		results = append(results,
-			m.state.Apply(uint64(entries[i].Index), stampOf(&entries[i]), originOf(&entries[i]), m.commandOf(&entries[i])))
-		m.hashes.afterEntry(m.state, &entries[i])
-		if entries[i].Membership != nil {
-			m.onMembership(entries[i].Membership)
+		e := &entries[i]
+		result := m.state.Apply(uint64(e.Index), stampOf(e), originOf(e), m.commandOf(e))
+		results = append(results, result)
+		m.hashes.afterEntry(m.state, e)
+		if e.Membership != nil {
+			m.onMembership(e.Membership)
 		}
 	}
 	m.state.Publish()
@@ -128,7 +134,8 @@ func (m machine) Restore(r io.Reader) error {
 	// stays live. The runtime still collects at its memory limit.
 	gcPercentMu.Lock()
 	defer gcPercentMu.Unlock()
-	defer debug.SetGCPercent(debug.SetGCPercent(-1))
+	previousPercent := debug.SetGCPercent(-1)
+	defer debug.SetGCPercent(previousPercent)
 	return m.state.Restore(r)
 }
 

@@ -69,8 +69,11 @@ func (m *minimumAccessMode) change(ctx context.Context, change admin.StoreChange
 	}
 	for {
 		view, err := m.settings.currentView(ctx)
-		if err != nil || view.Access().MinimumMode() == mode {
+		if err != nil {
 			return storeProblem(err)
+		}
+		if view.Access().MinimumMode() == mode {
+			return nil
 		}
 		if level := view.Settings.FeatureLevel; level < config.AccessLevel {
 			return &admin.Problem{
@@ -89,12 +92,14 @@ func (m *minimumAccessMode) change(ctx context.Context, change admin.StoreChange
 func (m *minimumAccessMode) write(ctx context.Context, view *config.View, mode access.Mode) error {
 	set := config.SetAccess{Document: new(access.Document), If: config.IfAbsent()}
 	if current, revision := view.AccessDocument(""); current != nil {
-		*set.Document, set.If = *current, config.IfRevision(revision)
+		*set.Document = *current
+		set.If = config.IfRevision(revision)
 	}
 	set.Document.MinimumMode = mode
 	// Audit the write as an admin's change of the access rules, if it succeeded or may have succeeded.
 	entry := audit.For(access.Caller{Name: access.Admin}, access.Need{Right: access.Access})
-	entry.Decision, entry.Outcome = audit.Allowed, "ok"
+	entry.Decision = audit.Allowed
+	entry.Outcome = "ok"
 	_, err := m.store.SetAccess(ctx, set)
 	switch {
 	case err == nil:
@@ -110,7 +115,8 @@ func (m *minimumAccessMode) write(ctx context.Context, view *config.View, mode a
 
 // effectiveModes returns the default mode, and the namespaces that have an access document, grouped by mode.
 func (m *minimumAccessMode) effectiveModes(policy *access.Policy) (access.Mode, map[access.Mode][]string) {
-	minimum, namespaces := m.initialMode(policy), make(map[access.Mode][]string)
+	minimum := m.initialMode(policy)
+	namespaces := make(map[access.Mode][]string)
 	for _, name := range policy.Namespaces() {
 		mode := access.Stricter(minimum, policy.Mode(name))
 		namespaces[mode] = append(namespaces[mode], name)
@@ -120,15 +126,20 @@ func (m *minimumAccessMode) effectiveModes(policy *access.Policy) (access.Mode, 
 
 // status returns the access modes and the signing keys in use, for the node's admin status.
 func (m *minimumAccessMode) status() *admin.Access {
-	policy, identityStatus := m.state.View().Access(), m.ports.Callers.Status()
+	policy := m.state.View().Access()
+	identityStatus := m.ports.Callers.Status()
 	defaultMode, namespaces := m.effectiveModes(policy)
 	truncate := func(names []string) []string { return names[:min(len(names), admin.MaxListedNamespaces)] }
 	return &admin.Access{
-		MinimumMode: string(policy.MinimumMode()), InitialMode: string(m.initialMode(policy)),
-		DefaultMode:    string(defaultMode),
-		OpenNamespaces: truncate(namespaces[access.Open]), ReportNamespaces: truncate(namespaces[access.Report]),
-		KeyIDs: identityStatus.KeyIDs, IdentityError: identityStatus.FileError,
-		UnknownKeyTime: identityStatus.UnknownKeyTime, SignIn: identityStatus.SignIn,
+		MinimumMode:      string(policy.MinimumMode()),
+		InitialMode:      string(m.initialMode(policy)),
+		DefaultMode:      string(defaultMode),
+		OpenNamespaces:   truncate(namespaces[access.Open]),
+		ReportNamespaces: truncate(namespaces[access.Report]),
+		KeyIDs:           identityStatus.KeyIDs,
+		IdentityError:    identityStatus.FileError,
+		UnknownKeyTime:   identityStatus.UnknownKeyTime,
+		SignIn:           identityStatus.SignIn,
 	}
 }
 
@@ -139,8 +150,9 @@ func (o Options) validateAccess() []error {
 		errs = append(errs, fmt.Errorf("initial-access-mode: %q is unknown; use open, report or enforced",
 			o.InitialAccessMode))
 	}
-	// An admin needs a token, or else a client certificate, which takes both OpsTLS and ClientTLS.
-	if o.InitialAccessMode == access.Enforced && o.AdminTokenFile == "" && (o.OpsTLS == "" || o.ClientTLS == "") {
+	acceptsAdminCertificates := o.OpsTLS != "" && o.ClientTLS != ""
+	hasAdmin := o.AdminTokenFile != "" || acceptsAdminCertificates
+	if o.InitialAccessMode == access.Enforced && !hasAdmin {
 		errs = append(errs, fmt.Errorf("initial-access-mode: %s needs an admin to write the first rule; set admin-token-file", access.Enforced))
 	}
 	if !slices.Contains([]string{"", "allowed", "refused"}, strings.ToLower(o.PlaintextTokens)) {

@@ -20,17 +20,19 @@ func runCleanup(
 	isLeader func() bool,
 	propose func(context.Context, internalCommand) (bool, error),
 ) {
-	lastIndex, idleSince := uint64(0), time.Now()
-	// due passes the time since the last applied entry, during which history and records have aged.
-	due := func() bool {
-		view := state.View()
-		if view.Index != lastIndex {
-			lastIndex, idleSince = view.Index, time.Now()
-		}
-		return view.NeedsCleanup(time.Since(idleSince))
-	}
+	var lastIndex uint64
+	idleSince := time.Now()
 	for bounded.SleepAligned(ctx, cleanupInterval) {
-		for isLeader() && due() {
+		for isLeader() {
+			view := state.View()
+			if view.Index != lastIndex {
+				lastIndex = view.Index
+				idleSince = time.Now()
+			}
+			// History and records have aged since the last applied entry.
+			if !view.NeedsCleanup(time.Since(idleSince)) {
+				break
+			}
 			if _, err := propose(ctx, config.Cleanup{}); err != nil {
 				break // The next round retries.
 			}

@@ -28,8 +28,8 @@ func (e *levelError) Error() string {
 		text += "; upgrade " + strings.Join(e.tooOld, ", ") + ", or choose a lower level"
 	}
 	if len(e.unreachable) > 0 {
-		text += "; no answer from " + strings.Join(e.unreachable,
-			", ") + ": check that each runs and is reachable, then retry"
+		text += "; no answer from " + strings.Join(e.unreachable, ", ") +
+			": check that each runs and is reachable, then retry"
 	}
 	return text
 }
@@ -72,8 +72,11 @@ func (s *storeSettings) checkNewMember(ctx context.Context, change raft.Change) 
 		return nil
 	}
 	view, err := s.currentView(ctx)
-	if err != nil || view.Settings.FeatureLevel == 1 {
+	if err != nil {
 		return storeProblem(err)
+	}
+	if view.Settings.FeatureLevel == 1 {
+		return nil
 	}
 	member, isMember := s.poller.network.Resolve(change.Member.ID)
 	if change.Kind == raft.AddLearner {

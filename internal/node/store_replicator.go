@@ -147,9 +147,13 @@ func (r *replicator) proposeInternal(ctx context.Context, c internalCommand) (ap
 	}
 	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
-	result, err := r.Propose(ctx, command, true)
-	if err != nil || errors.Is(result.Err(), config.ErrConflict) {
+	const freesSpace = true
+	result, err := r.Propose(ctx, command, freesSpace)
+	if err != nil {
 		return false, err
+	}
+	if errors.Is(result.Err(), config.ErrConflict) {
+		return false, nil
 	}
 	return result.Outcome == config.OutcomeApplied, result.Err()
 }

@@ -36,22 +36,28 @@ func (s *storeSettings) PutSettings(ctx context.Context, put config.PutSettings)
 	if err != nil {
 		return config.Result{}, err
 	}
-	// defaults computes the sizes that the request omits, from the current settings and usage. Omitted and Reset
-	// are two such functions. Reset is for a request without any field, which resets the settings.
-	defaults := s.poller.smallestLimits().Omitted
-	if put.Settings == (config.Settings{}) {
-		defaults = s.poller.smallestLimits().Reset
-	}
-	sizes := defaults(sizesOf(view), sizing.Store{QuotaBytes: view.LiveBytes, HistoryBytes: view.HistoryBytes})
-	put.QuotaBytes, put.HistoryBytes =
-		cmp.Or(put.QuotaBytes, sizes.QuotaBytes), cmp.Or(put.HistoryBytes, sizes.HistoryBytes)
+	defaults := s.defaultSizes(view, put.Settings)
+	put.QuotaBytes = cmp.Or(put.QuotaBytes, defaults.QuotaBytes)
+	put.HistoryBytes = cmp.Or(put.HistoryBytes, defaults.HistoryBytes)
 	return s.writeSettings(ctx, view, put)
+}
+
+// defaultSizes returns the values for the sizes that a request omits.
+func (s *storeSettings) defaultSizes(view *config.View, requested config.Settings) sizing.Store {
+	limits := s.poller.smallestLimits()
+	used := sizing.Store{QuotaBytes: view.LiveBytes, HistoryBytes: view.HistoryBytes}
+	if requested == (config.Settings{}) {
+		// A request without any field resets the settings.
+		return limits.Reset(sizesOf(view), used)
+	}
+	return limits.Omitted(sizesOf(view), used)
 }
 
 // Warning implements httpapi.Settings. It returns a warning if the store, filled to its quota and history limit,
 // would not fit the smallest member's memory or volume. Otherwise it returns "".
 func (s *storeSettings) Warning() string {
-	limits, view := s.poller.smallestLimits(), s.state.View()
+	limits := s.poller.smallestLimits()
+	view := s.state.View()
 	err := limits.Check(sizesOf(view))
 	switch {
 	case err == nil:
@@ -94,11 +100,15 @@ func (s *storeSettings) status() *admin.Store {
 	view := s.state.View()
 	set := &view.Settings
 	status := &admin.Store{
-		QuotaBytes: set.QuotaBytes, HistoryBytes: set.HistoryBytes,
-		HistoryAgeMillis: set.HistoryAgeMillis, HistoryRevisions: set.HistoryRevisions,
+		QuotaBytes:       set.QuotaBytes,
+		HistoryBytes:     set.HistoryBytes,
+		HistoryAgeMillis: set.HistoryAgeMillis,
+		HistoryRevisions: set.HistoryRevisions,
 		SettingsRevision: view.SettingsRevision,
-		LiveBytes:        view.LiveBytes, HistoryUsedBytes: view.HistoryBytes,
-		FeatureLevel: set.FeatureLevel, MaxFeatureLevel: s.options.maxLevel(),
+		LiveBytes:        view.LiveBytes,
+		HistoryUsedBytes: view.HistoryBytes,
+		FeatureLevel:     set.FeatureLevel,
+		MaxFeatureLevel:  s.options.maxLevel(),
 	}
 	if view.Revision > 0 { // At revision 0, the store has yet to be sized or loaded.
 		status.Warning = s.Warning()
@@ -113,22 +123,30 @@ func storeProblem(err error) error {
 	}
 	p := &admin.Problem{Status: http.StatusConflict, Detail: err.Error()}
 	var level *levelError
+	isLevelError := errors.As(err, &level)
 	switch {
-	case errors.As(err, &level) && len(level.tooOld) > 0:
-		p.Code, p.Title = admin.CodeMemberTooOld, "A member is too old for the feature level"
-	// The case above has set level, so its members are only unreachable.
-	case level != nil:
-		p.Code, p.Title, p.Retryable = admin.CodeMemberUnheard, "A member didn't report its feature level", true
+	case isLevelError && len(level.tooOld) > 0:
+		p.Code = admin.CodeMemberTooOld
+		p.Title = "A member is too old for the feature level"
+	case isLevelError:
+		p.Code = admin.CodeMemberUnheard
+		p.Title = "A member didn't report its feature level"
+		p.Retryable = true
 	case errors.Is(err, config.ErrFeatureLevel):
-		p.Code, p.Title = admin.CodeFeatureLevel, "The feature level can't be lowered"
+		p.Code = admin.CodeFeatureLevel
+		p.Title = "The feature level can't be lowered"
 	case errors.Is(err, config.ErrInvalid):
 		return invalidChange("%v", err)
 	case errors.Is(err, config.ErrOutcomeUnknown):
-		p.Status, p.Outcome = http.StatusGatewayTimeout, admin.OutcomeUnknown
-		p.Code, p.Title = admin.CodeOutcomeUnknown, "The outcome of the request is unknown"
+		p.Status = http.StatusGatewayTimeout
+		p.Outcome = admin.OutcomeUnknown
+		p.Code = admin.CodeOutcomeUnknown
+		p.Title = "The outcome of the request is unknown"
 	default:
-		p.Status, p.Retryable = http.StatusServiceUnavailable, true
-		p.Code, p.Title = "store_unavailable", "The store is unavailable; retry at another node"
+		p.Status = http.StatusServiceUnavailable
+		p.Retryable = true
+		p.Code = "store_unavailable"
+		p.Title = "The store is unavailable; retry at another node"
 	}
 	return p
 }

@@ -30,39 +30,54 @@ const (
 // applies only at revision 0, and the write of the sizes only if the settings are still unchanged.
 func (s *storeSettings) setUpStore(ctx context.Context) (err error) {
 	defer func() { s.setupErr.Store(&err) }()
-	if _, err := s.replicator.requireCluster(); err != nil || s.store.Revision() > 0 {
+	if _, err := s.replicator.requireCluster(); err != nil {
 		return err
+	}
+	if s.store.Revision() > 0 {
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, internalWriteTimeout)
 	defer cancel()
-	// Ask the members for their feature levels and limits. The poll can be skipped if there is no level to
-	// choose, and all peers have sent their limits while the cluster formed. The +1 counts this node.
-	if s.options.maxLevel() > 1 || len(s.poller.bootstrap.initialReports())+1 < len(s.replicator.members()) {
+	if s.needsSetupPoll() {
 		s.poller.poll(ctx, s.replicator.members())
-	}
-	// level computes the first feature level from the members' cached reports, which merge returns when it gets
-	// no updates. It is called again after the read below, because members and reports may change during that
-	// wait.
-	level := func() uint64 {
-		return firstLevel(s.replicator.members(), s.poller.reports.merge(s.replicator.members(), nil))
 	}
 	sizes := s.poller.smallestLimits().AutoSize()
 	// A store starts at level 1 with the default sizes. If those are right, there is nothing to write.
-	if level() <= 1 && sizes == sizing.Default {
+	if s.reportedFirstLevel() <= 1 && sizes == sizing.Default {
 		return nil
 	}
 	// A member of an existing store is at revision 0 too, until it has loaded its log or a snapshot. Only a
 	// linearizable read shows that the store is really new.
 	view, _, err := s.store.View(ctx, config.ReadOptions{Level: config.Linear})
-	if err != nil || view.Revision > 0 {
+	if err != nil {
 		return err
 	}
-	if first := level(); first > view.Settings.FeatureLevel {
+	if view.Revision > 0 {
+		return nil
+	}
+	// Compute the level again, because members and reports may have changed during the read.
+	if first := s.reportedFirstLevel(); first > view.Settings.FeatureLevel {
 		if _, err := s.replicator.proposeInternal(ctx, &config.FirstLevel{Level: first}); err != nil {
 			return err
 		}
 	}
 	return s.resize(ctx, view, sizes)
+}
+
+// needsSetupPoll reports whether setUpStore must ask the members for their feature levels and limits.
+func (s *storeSettings) needsSetupPoll() bool {
+	if s.options.maxLevel() > 1 {
+		return true // There is a level to choose.
+	}
+	// Only the limits matter, and the peers may all have sent them while the cluster formed.
+	reported := len(s.poller.bootstrap.initialReports())
+	peerCount := len(s.replicator.members()) - 1
+	return reported < peerCount
+}
+
+// reportedFirstLevel returns the feature level for a new store, by the members' cached reports.
+func (s *storeSettings) reportedFirstLevel() uint64 {
+	return firstLevel(s.replicator.members(), s.poller.cachedReports())
 }
 
 // awaitSetup delays a request until setUpStore has succeeded or the store has been written to, for at most
@@ -115,9 +130,10 @@ func (s *storeSettings) resize(ctx context.Context, view *config.View, sizes siz
 		return nil
 	}
 	put := &config.PutSettings{Settings: view.Settings, If: config.IfRevision(view.SettingsRevision)}
-	// Feature level 0 keeps the current level.
-	put.QuotaBytes, put.HistoryBytes, put.FeatureLevel = sizes.QuotaBytes, sizes.HistoryBytes, 0
-	applied, err := s.replicator.proposeInternal(ctx, exemptCommand{put, view})
+	put.QuotaBytes = sizes.QuotaBytes
+	put.HistoryBytes = sizes.HistoryBytes
+	put.FeatureLevel = 0 // Keeps the current level.
+	applied, err := s.replicator.proposeInternal(ctx, exemptCommand{command: put, view: view})
 	if applied {
 		s.options.Logger.Info("fitted the store to its smallest member",
 			"quota", sizing.MiB(sizes.QuotaBytes), "history", sizing.MiB(sizes.HistoryBytes))

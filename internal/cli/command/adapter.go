@@ -21,15 +21,13 @@ const (
 func OpenForAdapter(
 	env *Env, forwardsTokens bool, wrap func(*http.Transport) http.RoundTripper, onWarning func(string),
 ) (*client.Client, error) {
-	if given := env.GivenFlags("client-token-file", "admin-token-file", "token-file",
-		"service-account", "admin"); forwardsTokens && len(given) > 0 {
-		return nil, fmt.Errorf("--forward-tokens uses only the callers' tokens; remove --%s", given[0].Name)
+	if forwardsTokens {
+		if err := refuseOwnCredentials(env); err != nil {
+			return nil, err
+		}
+		// A saved context could add a client certificate, so it isn't applied.
+		env.noContext = true
 	}
-	if forwardsTokens && env.TLS.Certificate != "" {
-		return nil, errors.New("--forward-tokens uses only the callers' tokens; remove --cert or CONCLAVE_CERT")
-	}
-	// A saved context could add a client certificate, so it isn't applied when tokens are forwarded.
-	env.noContext = env.noContext || forwardsTokens
 	if err := env.ReachCluster("endpoint", "CONCLAVE_ENDPOINT", env.Endpoints); err != nil {
 		return nil, err
 	}
@@ -48,4 +46,16 @@ func OpenForAdapter(
 		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: wrap(transport)},
 		Attempts: adapterRounds * len(env.Endpoints), PauseMax: backoffMax, OnWarning: onWarning,
 	})
+}
+
+// refuseOwnCredentials returns an error if the user gave a token flag or a client certificate.
+func refuseOwnCredentials(env *Env) error {
+	given := env.GivenFlags("client-token-file", "admin-token-file", "token-file", "service-account", "admin")
+	if len(given) > 0 {
+		return fmt.Errorf("--forward-tokens uses only the callers' tokens; remove --%s", given[0].Name)
+	}
+	if env.TLS.Certificate != "" {
+		return errors.New("--forward-tokens uses only the callers' tokens; remove --cert or CONCLAVE_CERT")
+	}
+	return nil
 }

@@ -60,31 +60,44 @@ func Advice(env *Env, called *cobra.Command, err error) string {
 	case env.Advise != nil:
 		text = env.Advise(err)
 	}
-	return strings.NewReplacer(append(placeholders(called), "{conclave}", env.ProgramName(),
-		"{command}", called.CommandPath())...).Replace(text)
+	pairs := placeholders(called)
+	pairs = append(pairs, "{conclave}", env.ProgramName(), "{command}", called.CommandPath())
+	return strings.NewReplacer(pairs...).Replace(text)
 }
 
 // placeholders returns pairs for strings.NewReplacer that replace NAMESPACE and KEY with the arguments of the
 // failed command, so that the user can paste its advice. After "get pay db/url", "history NAMESPACE KEY" becomes
 // "history pay db/url".
 func placeholders(called *cobra.Command) (pairs []string) {
-	// words is the usage line, such as "get NAMESPACE KEY", so the word after the name belongs to args[0].
-	words, args := strings.Fields(called.Use), called.Flags().Args()
-	for i, word := range words[min(1, len(words)):] {
-		// An argument that starts with a dash keeps its placeholder, because it would be pasted as a flag.
-		switch canPaste := i < len(args) && !strings.HasPrefix(args[i], "-"); {
-		case word == "[NAMESPACE]" && len(args) < len(words)-1:
+	usage := strings.Fields(called.Use) // such as "get NAMESPACE KEY"
+	if len(usage) == 0 {
+		return nil
+	}
+	names := usage[1:] // names[i] stands for args[i]
+	args := called.Flags().Args()
+	// An argument that starts with a dash keeps its placeholder, because it would be pasted as a flag.
+	canPaste := func(i int) bool { return i < len(args) && !strings.HasPrefix(args[i], "-") }
+
+	for i, name := range names {
+		if name == "[NAMESPACE]" && len(args) < len(names) {
 			// The user omitted the optional namespace, so the advice omits it too.
 			return append(pairs, " [NAMESPACE]", "")
-		case word == "[NAMESPACE]" && canPaste:
-			pairs = append(pairs, " [NAMESPACE]", " "+ShellWord(args[i]), " NAMESPACE", " "+ShellWord(args[i]))
-		case word == "NAMESPACE" && canPaste:
-			// KEY is replaced only as a part of " NAMESPACE KEY". That pair comes first, because the Replacer
-			// tries the pairs in order. It leaves KEY in place until the next case fills it in.
-			pairs = append(pairs, " NAMESPACE KEY", " "+ShellWord(args[i])+" KEY", " NAMESPACE", " "+ShellWord(args[i]))
-		case word == "KEY" && canPaste && i == 1 && len(pairs) > 0:
-			// pairs[1] is the replacement for " NAMESPACE KEY" from the case above.
-			pairs[1] = " " + ShellWord(args[0]) + " " + ShellWord(args[1])
+		}
+		if !canPaste(i) {
+			continue
+		}
+		arg := " " + ShellWord(args[i])
+		switch name {
+		case "[NAMESPACE]":
+			pairs = append(pairs, " [NAMESPACE]", arg, " NAMESPACE", arg)
+		case "NAMESPACE":
+			key := " KEY"
+			keyIsSecond := i == 0 && len(names) > 1 && names[1] == "KEY"
+			if keyIsSecond && canPaste(1) {
+				key = " " + ShellWord(args[1])
+			}
+			// The longer text comes first, because the Replacer tries the pairs in order.
+			pairs = append(pairs, " NAMESPACE KEY", arg+key, " NAMESPACE", arg)
 		}
 	}
 	return pairs
@@ -94,42 +107,62 @@ func placeholders(called *cobra.Command) (pairs []string) {
 // particular, a write that may have been applied (client.Unknown) must get advice on how to settle it, and not
 // the later advice on connecting or trying again.
 func failureAdvice(env *Env, called *cobra.Command, failure *client.Error) string {
-	conditionFailed, idempotencyFlag := errors.Is(failure, client.ErrChanged), called.Flag("idempotency-key")
 	switch {
 	case Denied(failure) && failure.Outcome == client.Rejected:
 		return deniedAdvice(env, failure)
-	case conditionFailed && hint(called, OnConflict) != "":
-		return hint(called, OnConflict)
-	// --if-match can't be suggested without a current revision, or for a command that lacks the flag.
-	case conditionFailed && (failure.CurrentRevision == 0 || called.Flag("if-match") == nil):
-		return "The condition failed. " + readBeforeRetryAdvice(called)
-	case conditionFailed:
-		return fmt.Sprintf("The current revision is %d. Read it, then retry with --if-match %[1]d", failure.CurrentRevision)
-	case failure.Outcome == client.Unknown && env.Resumable:
-		return "" // The error already says to run the command again.
-	case failure.Outcome == client.Unknown && idempotencyFlag == nil:
-		return readBeforeRetryAdvice(called)
+	case errors.Is(failure, client.ErrChanged):
+		return conflictAdvice(called, failure)
 	case failure.Outcome == client.Unknown:
-		// A generated key is stored in the flag's variable too, so compare the two to see if the user gave the
-		// key.
-		return unknownOutcomeAdvice(env, idempotencyFlag.Changed && idempotencyFlag.Value.String() != env.generatedKey)
-	// This precedes the cases below, because the error may come from a watch's event, which has no status.
+		return settleWriteAdvice(env, called)
+	// This precedes the next case, because the error may come from a watch's event, which has no status.
 	case failure.Code == client.CodePruned:
 		return rejectionAdvice(called, failure)
-	// Status 0 means that no HTTP response arrived.
-	case failure.Status == 0 && errors.As(failure, new(*tls.CertificateVerificationError)):
-		return CheckCA
-	case failure.Status == 0 && env.Kube.Tunnel != nil:
-		return env.Kube.Advice()
-	case failure.Status == 0 && errors.Is(failure, context.DeadlineExceeded):
-		return fmt.Sprintf("No response from %s within %v. Wait longer with --timeout, or choose another node with --endpoint.",
-			endpointList(env), env.Timeout)
 	case failure.Status == 0:
-		return fmt.Sprintf("Does a node serve clients at %s? Set the address with --endpoint or CONCLAVE_ENDPOINT.", endpointList(env))
+		return noResponseAdvice(env, failure)
 	case failure.RetryAfter > 0:
 		return fmt.Sprintf("Try again in %v. %s", failure.RetryAfter, rejectionAdvice(called, failure))
 	}
 	return rejectionAdvice(called, failure)
+}
+
+// conflictAdvice returns the advice for a write whose condition failed.
+func conflictAdvice(called *cobra.Command, failure *client.Error) string {
+	if text := hint(called, OnConflict); text != "" {
+		return text
+	}
+	canSuggestIfMatch := failure.CurrentRevision != 0 && called.Flag("if-match") != nil
+	if !canSuggestIfMatch {
+		return "The condition failed. " + readBeforeRetryAdvice(called)
+	}
+	return fmt.Sprintf("The current revision is %d. Read it, then retry with --if-match %[1]d", failure.CurrentRevision)
+}
+
+// settleWriteAdvice returns the advice for a write that may have been applied.
+func settleWriteAdvice(env *Env, called *cobra.Command) string {
+	if env.Resumable {
+		return "" // The error already says to run the command again.
+	}
+	keyFlag := called.Flag("idempotency-key")
+	if keyFlag == nil {
+		return readBeforeRetryAdvice(called)
+	}
+	// A generated key is stored in the flag's variable too, so compare the two.
+	userGaveKey := keyFlag.Changed && keyFlag.Value.String() != env.generatedKey
+	return unknownOutcomeAdvice(env, userGaveKey)
+}
+
+// noResponseAdvice returns the advice for a request that got no HTTP response.
+func noResponseAdvice(env *Env, failure *client.Error) string {
+	switch {
+	case errors.As(failure, new(*tls.CertificateVerificationError)):
+		return CheckCA
+	case env.Kube.Tunnel != nil:
+		return env.Kube.Advice()
+	case errors.Is(failure, context.DeadlineExceeded):
+		return fmt.Sprintf("No response from %s within %v. Wait longer with --timeout, or choose another node with --endpoint.",
+			endpointList(env), env.Timeout)
+	}
+	return fmt.Sprintf("Does a node serve clients at %s? Set the address with --endpoint or CONCLAVE_ENDPOINT.", endpointList(env))
 }
 
 // rejectionAdvice returns the advice for a request that certainly had no effect. The first matching case wins,
@@ -184,8 +217,10 @@ func violationLines(violations []client.Violation) string {
 
 // typeHint suggests --type for a --value that was sent as text.
 func typeHint(called *cobra.Command) string {
-	if called.Flag("value") == nil || !called.Flag("value").Changed ||
-		called.Flag("type") == nil || called.Flag("type").Changed {
+	valueFlag, typeFlag := called.Flag("value"), called.Flag("type")
+	gaveValue := valueFlag != nil && valueFlag.Changed
+	canAddType := typeFlag != nil && !typeFlag.Changed
+	if !gaveValue || !canAddType {
 		return ""
 	}
 	return "The value was sent as text. If it is JSON, add --type application/json"

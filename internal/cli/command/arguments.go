@@ -55,17 +55,10 @@ func ArgsFromUsage(cmd *cobra.Command, args []string) error {
 // ExplainFlag replaces the errors of Go's number and duration parsers with the expected form.
 // It also says how to pass an argument that starts with a dash, and what replaces git's --message.
 func ExplainFlag(cmd *cobra.Command, err error) error {
-	unknown, ok := errors.AsType[*pflag.NotExistError](err)
-	if ok && cmd.Flag("reason") != nil &&
-		(unknown.GetSpecifiedName() == "message" || unknown.GetSpecifiedShortnames() == "m") {
-		return errors.New("there is no flag -m or --message; to record why you write, use --reason")
-	}
-	if ok && unknown.GetSpecifiedShortnames() != "" {
-		word := ShellWord("-" + unknown.GetSpecifiedShortnames())
-		if cmd.Flag("value") != nil {
-			return fmt.Errorf("unknown flag %s; to pass it as the value, use --value %[1]s", word)
+	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
+		if explained := explainUnknownFlag(cmd, unknown); explained != nil {
+			return explained
 		}
-		return fmt.Errorf("unknown flag %s; to pass it as an argument, put the flags first, then -- and the arguments", word)
 	}
 	var invalid *pflag.InvalidValueError
 	if !errors.As(err, &invalid) {
@@ -81,6 +74,24 @@ func ExplainFlag(cmd *cobra.Command, err error) error {
 		return err
 	}
 	return fmt.Errorf("--%s %q: expected %s", invalid.GetFlag().Name, invalid.GetValue(), expected)
+}
+
+// explainUnknownFlag returns a more helpful error than pflag's, or nil if it has none.
+func explainUnknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
+	letters := unknown.GetSpecifiedShortnames() // the text after a single dash
+	isGitMessageFlag := unknown.GetSpecifiedName() == "message" || letters == "m"
+	if isGitMessageFlag && cmd.Flag("reason") != nil {
+		return errors.New("there is no flag -m or --message; to record why you write, use --reason")
+	}
+	if letters == "" {
+		return nil
+	}
+	// The user may have meant a value that starts with a dash, such as -1.
+	word := ShellWord("-" + letters)
+	if cmd.Flag("value") != nil {
+		return fmt.Errorf("unknown flag %s; to pass it as the value, use --value %[1]s", word)
+	}
+	return fmt.Errorf("unknown flag %s; to pass it as an argument, put the flags first, then -- and the arguments", word)
 }
 
 // exclusionError matches cobra's error for two mutually exclusive flags, and captures their names.

@@ -157,8 +157,14 @@ func keysUnder(env *Env, cmd *cobra.Command, namespace, toComplete string) (
 // QueryForCompletion calls ask with a client and a short deadline. It does nothing if it can't connect quickly.
 func QueryForCompletion(env *Env, cmd *cobra.Command, ask func(context.Context, *client.Client)) {
 	env.Cmd = cmd
-	if env.kubeRequested() || env.ApplyContext() != nil || env.logIn() != nil {
+	if env.kubeRequested() {
 		return // kubectl is too slow for a completion, and may prompt for a login
+	}
+	if err := env.ApplyContext(); err != nil {
+		return
+	}
+	if err := env.logIn(); err != nil {
+		return
 	}
 	transport, err := env.Transport()
 	if err != nil {

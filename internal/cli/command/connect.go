@@ -32,7 +32,9 @@ func (env *Env) Open() (*client.Client, error) {
 	}
 	ctx, cancel := context.WithTimeout(env.Cmd.Context(), env.Timeout)
 	defer cancel()
-	if err := cmp.Or(env.checkReasonSupported(ctx, c), env.resolvePoints(ctx, c)); err != nil {
+	reasonErr := env.checkReasonSupported(ctx, c)
+	pointsErr := env.resolvePoints(ctx, c)
+	if err := cmp.Or(reasonErr, pointsErr); err != nil {
 		c.Close()
 		return nil, err
 	}
@@ -143,10 +145,9 @@ func OpenForAgent(env *Env, hasCopies bool, a *agent.Agent) (*client.Client, err
 		return nil, err
 	}
 	if _, err := env.Transport(); err != nil {
-		// Tolerate the error only if there is a copy and the CA file doesn't exist yet. The agent's transport
-		// tries again later.
-		if _, caErr := os.Stat(env.TLS.CA); !hasCopies || env.TLS.CA == "" ||
-			env.TLS.CA == clusterCA || !errors.Is(caErr, os.ErrNotExist) {
+		// With a copy, the agent can start before its CA file exists. Its transport tries again later.
+		canStart := hasCopies && isCAFileMissing(env.TLS.CA)
+		if !canStart {
 			return nil, err
 		}
 	}
@@ -157,6 +158,15 @@ func OpenForAgent(env *Env, hasCopies bool, a *agent.Agent) (*client.Client, err
 		Attempts: 2 * len(env.Endpoints), PauseMax: backoffMax,
 		OnWarning: a.Warn, OnRetry: a.NoteRetry,
 	})
+}
+
+// isCAFileMissing reports whether the value of --ca names a file that doesn't exist.
+func isCAFileMissing(name string) bool {
+	if name == "" || name == clusterCA {
+		return false // Neither is a file's name.
+	}
+	_, err := os.Stat(name)
+	return errors.Is(err, os.ErrNotExist)
 }
 
 // EachEntry calls visit for each entry of a listing. --timeout limits each wait for the next entry, so neither a

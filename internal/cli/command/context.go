@@ -77,26 +77,40 @@ func (c *Contexts) Find(name string) (int, error) {
 // flag or variable names the cluster, it ignores the context, so that the context's token never goes to another
 // cluster.
 func (env *Env) ApplyContext() error {
-	name := env.Getenv("CONCLAVE_CONTEXT")
-	if env.noContext || env.Changed("endpoint") || env.Getenv("CONCLAVE_ENDPOINT") != "" ||
-		env.kubeRequested() || strings.HasPrefix(env.Name, "kubectl-") {
+	hasEndpoint := env.Changed("endpoint") || env.Getenv("CONCLAVE_ENDPOINT") != ""
+	usesKubectl := env.kubeRequested() || strings.HasPrefix(env.Name, "kubectl-")
+	if env.noContext || hasEndpoint || usesKubectl {
 		return nil
 	}
 	saved, err := env.ReadContexts()
-	if err != nil || name+saved.Current == "" {
-		return err
-	}
-	at, err := saved.Find(cmp.Or(name, saved.Current))
 	if err != nil {
 		return err
 	}
-	c := saved.Contexts[at]
-	env.contextName = c.Name
-	env.noContext, env.Endpoints, env.TLS.CA = true, c.Endpoints, cmp.Or(env.TLS.CA, c.CA)
-	// Use the context's credentials only if the user gave none.
-	if env.TLS.Certificate == "" && !hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN") &&
-		len(env.GivenFlags("client-token-file", "admin-token-file", "token-file", "admin")) == 0 {
-		env.TLS.Certificate, env.TLS.Key, env.Login.contextFile = c.Cert, c.CertKey, c.TokenFile
+	name := cmp.Or(env.Getenv("CONCLAVE_CONTEXT"), saved.Current)
+	if name == "" {
+		return nil
+	}
+	index, err := saved.Find(name)
+	if err != nil {
+		return err
+	}
+
+	selected := saved.Contexts[index]
+	env.contextName = selected.Name
+	env.noContext = true // Apply it only once.
+	env.Endpoints = selected.Endpoints
+	env.TLS.CA = cmp.Or(env.TLS.CA, selected.CA)
+	if !env.userGaveCredentials() {
+		env.TLS.Certificate = selected.Cert
+		env.TLS.Key = selected.CertKey
+		env.Login.contextFile = selected.TokenFile
 	}
 	return nil
+}
+
+// userGaveCredentials reports whether a flag or variable selects a client certificate or a token.
+func (env *Env) userGaveCredentials() bool {
+	return env.TLS.Certificate != "" ||
+		hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN") ||
+		len(env.GivenFlags("client-token-file", "admin-token-file", "token-file", "admin")) > 0
 }

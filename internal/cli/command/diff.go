@@ -35,7 +35,8 @@ func NewDiffPrinter(env *Env, stream io.Writer) *DiffPrinter {
 		stream = escaping.to // DiffPrinter.line escapes the text itself, so that the colour codes survive.
 	}
 	supported := env.Getenv("TERM") != "dumb" && (runtime.GOOS != "windows" || env.Getenv("WT_SESSION") != "")
-	return &DiffPrinter{env, bufio.NewWriter(stream), IsTerminal(stream) && supported && env.Getenv("NO_COLOR") == ""}
+	colour := IsTerminal(stream) && supported && env.Getenv("NO_COLOR") == ""
+	return &DiffPrinter{env: env, out: bufio.NewWriter(stream), colour: colour}
 }
 
 // Flush writes the buffered output, and returns the first write error.
@@ -43,7 +44,9 @@ func (p *DiffPrinter) Flush() error { return p.out.Flush() }
 
 // Print prints one key's difference.
 func (p *DiffPrinter) Print(d *client.Difference) error {
-	word, before, after := "modified", d.Before, d.After
+	before, after := d.Before, d.After
+	isModified := before != nil && after != nil
+	word := "modified"
 	switch {
 	case before == nil:
 		word, before = "created", &client.Entry{}
@@ -54,7 +57,7 @@ func (p *DiffPrinter) Print(d *client.Difference) error {
 	if d.Reason != "" {
 		p.line(plain, "  reason: %s", d.Reason)
 	}
-	if d.Before != nil && d.After != nil && before.Type != after.Type {
+	if isModified && before.Type != after.Type {
 		p.line(plain, "  type: %s, was %s", after.Type, before.Type)
 	}
 	if p.env.Hides(d.Key) {
@@ -62,12 +65,13 @@ func (p *DiffPrinter) Print(d *client.Difference) error {
 		return nil
 	}
 	oldText, oldEncoding, oldIsText := asText(before.Value)
-	newText, encoding, isText := asText(after.Value)
-	if d.Before != nil && d.After != nil && encoding != oldEncoding {
-		p.line(plain, "  encoding: %s, was %s", encoding, oldEncoding)
+	newText, newEncoding, newIsText := asText(after.Value)
+	if isModified && newEncoding != oldEncoding {
+		p.line(plain, "  encoding: %s, was %s", newEncoding, oldEncoding)
 	}
-	// Lines can't show a change of binary data, or a change of only the encoding.
-	if !oldIsText || !isText || (oldText == newText && !bytes.Equal(before.Value, after.Value)) {
+	isBinary := !oldIsText || !newIsText
+	onlyEncodingChanged := oldText == newText && !bytes.Equal(before.Value, after.Value)
+	if isBinary || onlyEncodingChanged {
 		p.printBytes(before.Value, after.Value)
 		return nil
 	}
@@ -85,37 +89,46 @@ func hiddenChange(d *client.Difference) string {
 // start at line 1 gets its old line number.
 func (p *DiffPrinter) printText(before, after string) error {
 	oldText, newText := withFinalNewline(before), withFinalNewline(after)
-	// Exactly one side lacked its final newline.
-	if before != "" && after != "" && (oldText == before) != (newText == after) {
-		p.line(plain, "  final newline: %s", map[bool]string{true: "added", false: "removed"}[after == newText])
+	hadNewline, hasNewline := oldText == before, newText == after
+	if before != "" && after != "" && hadNewline != hasNewline {
+		change := "removed"
+		if hasNewline {
+			change = "added"
+		}
+		p.line(plain, "  final newline: %s", change)
 	}
 	diff, err := udiff.ToUnifiedDiff("", "", oldText, udiff.Lines(oldText, newText), udiff.DefaultContextLines)
 	if err != nil {
 		return err
 	}
 	for _, hunk := range diff.Hunks {
-		if hunk.FromLine > 1 {
-			p.line(cyan, "  (line %d)", hunk.FromLine)
-		}
-		var removed, added strings.Builder
-		for _, line := range hunk.Lines {
-			text := strings.TrimSuffix(line.Content, "\n")
-			switch line.Kind {
-			case udiff.Delete:
-				p.line(red, "- %s", text)
-				removed.WriteString(line.Content)
-			case udiff.Insert:
-				p.line(green, "+ %s", text)
-				added.WriteString(line.Content)
-			case udiff.Equal:
-				p.printDetails(removed.String(), added.String())
-				removed, added = strings.Builder{}, strings.Builder{}
-				p.line(plain, "  %s", text)
-			}
-		}
-		p.printDetails(removed.String(), added.String())
+		p.printHunk(hunk)
 	}
 	return nil
+}
+
+// printHunk prints a hunk's lines. After each run of changed lines, it points out changes that are hard to see.
+func (p *DiffPrinter) printHunk(hunk *udiff.Hunk) {
+	if hunk.FromLine > 1 {
+		p.line(cyan, "  (line %d)", hunk.FromLine)
+	}
+	var removed, added strings.Builder
+	for _, line := range hunk.Lines {
+		text := strings.TrimSuffix(line.Content, "\n")
+		switch line.Kind {
+		case udiff.Delete:
+			p.line(red, "- %s", text)
+			removed.WriteString(line.Content)
+		case udiff.Insert:
+			p.line(green, "+ %s", text)
+			added.WriteString(line.Content)
+		case udiff.Equal:
+			p.printDetails(removed.String(), added.String())
+			removed, added = strings.Builder{}, strings.Builder{}
+			p.line(plain, "  %s", text)
+		}
+	}
+	p.printDetails(removed.String(), added.String())
 }
 
 func withFinalNewline(text string) string {

@@ -78,16 +78,15 @@ func (p *DiffPrinter) printDetails(removed, added string) {
 	if removed == "" || added == "" {
 		return
 	}
-	long := slices.ContainsFunc(strings.Split(removed+added, "\n"), func(line string) bool { return len(line) > longLine })
-	oldWords, newWords, printed := diffWords.FindAllString(removed, -1), diffWords.FindAllString(added, -1), 0
-	quote := func(text string) string {
-		quoted := strconv.QuoteToASCII(text)
-		return "'" + strings.ReplaceAll(quoted[1:len(quoted)-1], `\"`, `"`) + "'"
-	}
+	lines := strings.Split(removed+added, "\n")
+	hasLongLine := slices.ContainsFunc(lines, func(line string) bool { return len(line) > longLine })
+	oldWords := diffWords.FindAllString(removed, -1)
+	newWords := diffWords.FindAllString(added, -1)
+	printed := 0
 	for _, d := range lcs.DiffLines(oldWords, newWords) {
-		oldText, newText, name := strings.Join(oldWords[d.Start:d.End], ""),
-			strings.Join(newWords[d.ReplStart:d.ReplEnd], ""), ""
-		if !long && !isSubtleChange([]byte(oldText), []byte(newText)) {
+		oldText := strings.Join(oldWords[d.Start:d.End], "")
+		newText := strings.Join(newWords[d.ReplStart:d.ReplEnd], "")
+		if !hasLongLine && !isSubtleChange([]byte(oldText), []byte(newText)) {
 			continue
 		}
 		printed++
@@ -96,22 +95,35 @@ func (p *DiffPrinter) printDetails(removed, added string) {
 			return
 		}
 		// Show the preceding word too, which is often the field's name, as in "port: 80".
+		name := ""
 		if d.Start > 0 && strings.HasSuffix(oldWords[d.Start-1], " ") {
 			name = oldWords[d.Start-1]
 		}
-		p.line(cyan, "  ~ %s is now %s", quote(name+oldText), quote(name+newText))
+		p.line(cyan, "  ~ %s is now %s", quoteASCII(name+oldText), quoteASCII(name+newText))
 	}
 }
 
-// isSubtleChange reports whether two texts differ only in blanks, or in one short span with non-ASCII bytes. It
-// modifies a and b.
+// quoteASCII puts text in single quotes, with Go escapes for everything but printable ASCII.
+func quoteASCII(text string) string {
+	quoted := strconv.QuoteToASCII(text)
+	escaped := quoted[1 : len(quoted)-1]
+	return "'" + strings.ReplaceAll(escaped, `\"`, `"`) + "'"
+}
+
+// isSubtleChange reports whether two texts differ only in blanks, or in one short span with non-ASCII bytes.
 func isSubtleChange(a, b []byte) bool {
-	for range 2 { // Cut the common start, and then the common end.
-		n := commonPrefix(a, b)
-		a, b = a[n:], b[n:]
-		slices.Reverse(a)
-		slices.Reverse(b)
+	// Cut the common start, and then the common end.
+	n := commonPrefix(a, b)
+	a, b = a[n:], b[n:]
+	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
+		a, b = a[:len(a)-1], b[:len(b)-1]
 	}
-	both := slices.Concat(a, b)
-	return len(bytes.Trim(both, " \t")) == 0 || (max(len(a), len(b)) <= subtleBytes && slices.Max(both) >= utf8.RuneSelf)
+
+	changed := slices.Concat(a, b)
+	if len(bytes.Trim(changed, " \t")) == 0 {
+		return true
+	}
+	isShort := max(len(a), len(b)) <= subtleBytes
+	hasNonASCII := slices.Max(changed) >= utf8.RuneSelf
+	return isShort && hasNonASCII
 }

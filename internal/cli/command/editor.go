@@ -23,7 +23,9 @@ func RunEditor(ctx context.Context, env *Env, file string, value []byte) ([]byte
 	}
 	// ctx doesn't end the editor, which handles its own signals.
 	run := exec.Command(editor[0], append(editor[1:], file)...)
-	run.Stdin, run.Stdout, run.Stderr = env.Stdin, env.RawErr, env.RawErr
+	run.Stdin = env.Stdin
+	run.Stdout = env.RawErr
+	run.Stderr = env.RawErr
 	if out, ok := env.RawOut.(*os.File); ok {
 		run.Stdout = out // most editors draw on a terminal
 	}
@@ -48,8 +50,10 @@ func trimAddedNewline(before, after []byte) []byte {
 		return after
 	}
 	switch last := before[len(before)-1]; {
-	// Keep the newline if the value had one, or if it is half of the UTF-16 character 00 0A.
-	case last == '\n', last != 0 && bytes.HasSuffix(trimmed, []byte{0}):
+	case last == '\n':
+		return after
+	// The LF is half of the UTF-16 character 00 0A.
+	case last != 0 && bytes.HasSuffix(trimmed, []byte{0}):
 		return after
 	// The CR is the value's own, so only the LF was added.
 	case last == '\r':

@@ -15,8 +15,9 @@ func escape(text, keep string) string {
 	var out strings.Builder
 	for len(text) > 0 {
 		r, size := utf8.DecodeRuneInString(text)
-		unsafe := unicode.IsControl(r) || (r == utf8.RuneError && size == 1) ||
-			(r >= utf8.RuneSelf && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp))
+		isInvalid := r == utf8.RuneError && size == 1
+		movesText := r >= utf8.RuneSelf && unicode.In(r, unicode.Bidi_Control, unicode.Zl, unicode.Zp)
+		unsafe := unicode.IsControl(r) || isInvalid || movesText
 		if unsafe && !strings.ContainsRune(keep, r) {
 			out.WriteString(strings.Trim(strconv.Quote(text[:size]), `"`))
 		} else {

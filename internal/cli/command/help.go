@@ -51,7 +51,8 @@ func flagSections(cmd *cobra.Command) string {
 	}
 	rest := &pflag.FlagSet{SortFlags: true}
 	add := func(f *pflag.Flag) {
-		if !grouped[f.Name] && (!cmd.HasParent() || cmd.Root().PersistentFlags().Lookup(f.Name) != f) {
+		inheritedFromRoot := cmd.HasParent() && cmd.Root().PersistentFlags().Lookup(f.Name) == f
+		if !grouped[f.Name] && !inheritedFromRoot {
 			rest.AddFlag(f)
 		}
 	}

@@ -28,13 +28,13 @@ type Input struct {
 
 // ReadValue reads a value from the one source that the command line names.
 func ReadValue(env *Env, file, text string) (Input, error) {
-	given := env.Changed("value")
+	hasValueFlag := env.Changed("value")
+	hasFile := env.NArg() == 3 // NAMESPACE KEY FILE
 	switch {
-	// FILE is the third argument. Exactly one of it and --value must be given.
-	case given == (env.NArg() == 3):
+	case hasValueFlag == hasFile: // both or neither
 		return Input{}, errors.New("give the value once: as FILE, as - for standard input, or with --value")
-	case given:
-		return Input{"--value", []byte(text)}, nil
+	case hasValueFlag:
+		return Input{Name: "--value", Data: []byte(text)}, nil
 	}
 	in, err := env.ReadInput(file, "a value", exchange.MaxValueBytes)
 	if errors.Is(err, os.ErrNotExist) {

@@ -82,8 +82,11 @@ func UsesKube(env *Env, flag, variable string, urls []string) (bool, error) {
 			env.WarnOnce(variable + " is ignored, because -n selects a RaftCluster in that Kubernetes namespace through kubectl")
 		}
 		return true, RefuseEmpty(givenKubeFlags)
+	}
 	// Without Kubernetes flags, only the kubectl plugin uses kubectl, and only in place of the default address.
-	case hasURLFlag, !strings.HasPrefix(env.Name, "kubectl-"), env.Getenv(variable) != "", len(urls) == 0:
+	isPlugin := strings.HasPrefix(env.Name, "kubectl-")
+	usesDefaultAddress := !hasURLFlag && env.Getenv(variable) == "" && len(urls) > 0
+	if !isPlugin || !usesDefaultAddress {
 		return false, nil
 	}
 	// This is the kubectl plugin, and nothing names a target. Prefer a server at the default address, if there
@@ -125,9 +128,8 @@ func (env *Env) Kubectl() kubectl.Config {
 
 // ReachCluster selects the command's cluster: it applies the saved context if flag is "endpoint", and opens a
 // kubectl tunnel if the target is a RaftCluster. The parameters are as for UsesKube.
-func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
-	k := &env.Kube
-	if k.Tunnel != nil {
+func (env *Env) ReachCluster(flag, variable string, urls []string) error {
+	if env.Kube.Tunnel != nil {
 		return nil
 	}
 	if flag == "endpoint" {
@@ -146,9 +148,15 @@ func (env *Env) ReachCluster(flag, variable string, urls []string) (err error) {
 	if err := checkLoginFlags(env); err != nil {
 		return err
 	}
-	ctx := env.Cmd.Context()
 	// Errors from here on are not usage errors.
 	env.Connected = true
+	return env.openTunnel(env.Cmd.Context())
+}
+
+// openTunnel finds the RaftCluster, trusts its CA unless --ca names another, and points env.Endpoints at a
+// tunnel to its members.
+func (env *Env) openTunnel(ctx context.Context) (err error) {
+	k := &env.Kube
 	if k.Cluster, err = kubectl.Find(ctx, env.Kubectl(), k.name); err != nil {
 		return err
 	}

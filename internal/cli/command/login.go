@@ -74,10 +74,7 @@ func (env *Env) logIn() error {
 	case !creds.admin && env.TLS.Certificate != "":
 		// The client certificate identifies the caller, so no token is needed.
 		return nil
-	// CONCLAVE_ADMIN_TOKEN is meant for the operations ports, so it is used here only with --admin or for the
-	// access commands (env.AdminByDefault). A RaftCluster's admin token comes from its own Secret instead,
-	// below.
-	case env.Kube.Cluster == nil && (creds.admin || env.AdminByDefault) && hasTokenVariable(env, "CONCLAVE_ADMIN_TOKEN"):
+	case env.mayUseAdminVariable() && hasTokenVariable(env, "CONCLAVE_ADMIN_TOKEN"):
 		return useTokenVariable(env, "CONCLAVE_ADMIN_TOKEN")
 	case creds.contextFile != "":
 		return creds.useFile("the context's token file", creds.contextFile)
@@ -93,6 +90,15 @@ func (env *Env) logIn() error {
 		return errors.New("--admin: set CONCLAVE_ADMIN_TOKEN or CONCLAVE_ADMIN_TOKEN_FILE, or pass --admin-token-file instead")
 	}
 	return nil
+}
+
+// mayUseAdminVariable reports whether CONCLAVE_ADMIN_TOKEN may be sent to a client port. The variable is meant for
+// the operations ports, so that takes --admin, or one of the access commands (env.AdminByDefault).
+func (env *Env) mayUseAdminVariable() bool {
+	if env.Kube.Cluster != nil {
+		return false // A RaftCluster's admin token comes from its own Secret.
+	}
+	return env.Login.admin || env.AdminByDefault
 }
 
 func checkLoginFlags(env *Env) error {
@@ -116,7 +122,7 @@ func RefuseEmpty(flags []*pflag.Flag) error {
 
 // hasTokenVariable reports whether the environment sets name or name_FILE.
 func hasTokenVariable(env *Env, name string) bool {
-	return env.Getenv(name)+env.Getenv(name+"_FILE") != ""
+	return env.Getenv(name) != "" || env.Getenv(name+"_FILE") != ""
 }
 
 func useTokenVariable(env *Env, name string) error {

@@ -29,8 +29,8 @@ func (env *Env) maskJSON(document []byte) ([]byte, error) {
 		return document, nil
 	}
 	var masked bytes.Buffer
-	in, out := jsontext.NewDecoder(bytes.NewReader(document)),
-		jsontext.NewEncoder(&masked, jsontext.PreserveRawStrings(true))
+	in := jsontext.NewDecoder(bytes.NewReader(document))
+	out := jsontext.NewEncoder(&masked, jsontext.PreserveRawStrings(true))
 	err := env.maskValue(in, out, false)
 	return bytes.TrimSuffix(masked.Bytes(), []byte("\n")), err
 }
@@ -38,8 +38,11 @@ func (env *Env) maskJSON(document []byte) ([]byte, error) {
 // maskValue copies one JSON value. hidden is set inside an object with a sensitive key.
 func (env *Env) maskValue(in *jsontext.Decoder, out *jsontext.Encoder, hidden bool) error {
 	kind := in.PeekKind()
-	if _, err := copyToken(in, out); err != nil || (kind != '{' && kind != '[') {
+	if _, err := copyToken(in, out); err != nil {
 		return err
+	}
+	if kind != '{' && kind != '[' {
+		return nil // A scalar is a single token.
 	}
 	for next := in.PeekKind(); next != '}' && next != ']'; next = in.PeekKind() {
 		var err error
@@ -73,7 +76,10 @@ func (env *Env) maskMember(in *jsontext.Decoder, out *jsontext.Encoder, hidden b
 		return hidden, env.maskValue(in, out, hidden)
 	}
 	key, err := copyToken(in, out)
-	return hidden || (err == nil && env.Hides(key.String())), err
+	if err != nil {
+		return hidden, err
+	}
+	return hidden || env.Hides(key.String()), nil
 }
 
 func copyToken(in *jsontext.Decoder, out *jsontext.Encoder) (jsontext.Token, error) {

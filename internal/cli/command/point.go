@@ -82,21 +82,27 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 		if err != nil {
 			continue
 		}
-		today := now
 		if strings.HasSuffix(layout, "Z07:00") {
+			// The text names a zone, in which today may be another date.
 			_, offset := clock.Zone()
-			today = now.In(time.FixedZone("", offset))
+			now = now.In(time.FixedZone("", offset))
 		}
-		timeOnDay := func(day int) time.Time {
-			return time.Date(today.Year(), today.Month(), day, clock.Hour(), clock.Minute(),
-				clock.Second(), clock.Nanosecond(), today.Location())
-		}
-		if t := timeOnDay(today.Day()); !t.After(now.Add(clockSkew)) {
-			return t, nil
-		}
-		return timeOnDay(today.Day() - 1), nil
+		return lastOccurrence(clock, now), nil
 	}
 	return time.Time{}, errors.New("expected a revision, a local time such as 10:30, an age such as 1h, or a time such as 2026-12-24T03:17:00Z")
+}
+
+// lastOccurrence returns clock's time of day in now's zone: today's, or yesterday's if today's is yet to come.
+func lastOccurrence(clock, now time.Time) time.Time {
+	timeOnDay := func(day int) time.Time {
+		return time.Date(now.Year(), now.Month(), day,
+			clock.Hour(), clock.Minute(), clock.Second(), clock.Nanosecond(), now.Location())
+	}
+	today := timeOnDay(now.Day())
+	if today.After(now.Add(clockSkew)) {
+		return timeOnDay(now.Day() - 1)
+	}
+	return today
 }
 
 // RevisionPoint is a Point whose time Env.Open resolves to a revision. The command's first argument must be the
@@ -122,7 +128,8 @@ func PointFlag(env *Env, cmd *cobra.Command, revision *uint64, name, usage strin
 
 // AtFlags adds --at, and --revision as another name for it.
 func AtFlags(env *Env, cmd *cobra.Command, revision *uint64, usage string) {
-	cmd.Flags().Var(PointFlag(env, cmd, revision, "at", usage+", such as 42, 10:30 or 1h"), "revision", "same as --at")
+	at := PointFlag(env, cmd, revision, "at", usage+", such as 42, 10:30 or 1h")
+	cmd.Flags().Var(at, "revision", "same as --at")
 	cmd.MarkFlagsMutuallyExclusive("at", "revision")
 }
 

@@ -165,7 +165,10 @@ func (p *Pruner) ShowUndo(ctx context.Context, prefix string) {
 	if p.DryRun || p.Summary.Deleted == 0 {
 		return
 	}
-	name, namespace, revision, flags := p.ProgramName(), ShellWord(p.Namespace), p.FirstRevision-1, ConnectionFlags(p.Env)
+	name := p.ProgramName()
+	namespace := ShellWord(p.Namespace)
+	revision := p.FirstRevision - 1 // the state before this command
+	flags := ConnectionFlags(p.Env)
 	if p.Changed("prefix") {
 		flags = " --prefix " + ShellWord(prefix) + flags
 	}

@@ -35,8 +35,11 @@ func TxnLimit(ctx context.Context, env *Env, c *client.Client, keys int) (int, e
 // IsPermanentRejection reports whether a request had no effect and a retry would fail too.
 func IsPermanentRejection(err error) bool {
 	var failure *client.Error
-	return errors.As(err, &failure) && failure.Status != 0 && !failure.Retryable &&
-		!errors.Is(err, client.ErrOutcomeUnknown)
+	if !errors.As(err, &failure) {
+		return false
+	}
+	gotResponse := failure.Status != 0
+	return gotResponse && !failure.Retryable && !errors.Is(err, client.ErrOutcomeUnknown)
 }
 
 // ReadKeysMax is the API's limit for a batch read.

@@ -42,10 +42,11 @@ func (env *Env) printNodeWarning(warning string) {
 	if _, isSkipped := env.skipped.Load(keyLabel); isSkipped {
 		return
 	}
-	// WrittenBroken is the phrase that marks a node's syntax warning.
-	if !env.checksSyntax.Load() || !strings.Contains(warning, document.WrittenBroken) {
-		env.WarnOnce(warning)
+	isSyntaxWarning := strings.Contains(warning, document.WrittenBroken)
+	if isSyntaxWarning && env.checksSyntax.Load() {
+		return
 	}
+	env.WarnOnce(warning)
 }
 
 // Pending identifies a channel whose readers won't get this command's write until it is rolled out.
@@ -105,8 +106,11 @@ func (env *Env) SkipCheck(key string) {
 // RefuseEmptying warns and returns ErrStrict if a file is empty, but its stored entry, which may
 // be nil, has fields. A write without --strict gets the node's warning instead.
 func (env *Env) RefuseEmptying(stored *client.Entry, file document.Part) error {
-	if stored == nil ||
-		!document.Empties(document.Part{Key: file.Key, MediaType: stored.Type, Value: stored.Value}, file) {
+	if stored == nil {
+		return nil
+	}
+	storedFile := document.Part{Key: file.Key, MediaType: stored.Type, Value: stored.Value}
+	if !document.Empties(storedFile, file) {
 		return nil
 	}
 	env.Warnf("key %q has fields, but its new value is empty; %s", file.Key, document.EmptiedRemedy)
@@ -118,8 +122,10 @@ func (env *Env) RefuseEmptying(stored *client.Entry, file document.Part) error {
 func (env *Env) ReadAndRefuseEmptying(
 	ctx context.Context, c *client.Client, namespace string, file document.Part,
 ) error {
-	if !document.IsEmptyFile(file) ||
-		!env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: file.Key}) {
+	if !document.IsEmptyFile(file) {
+		return nil
+	}
+	if !env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: file.Key}) {
 		return nil
 	}
 	stored, err := c.Get(ctx, namespace, file.Key, client.ReadOptions{})
@@ -171,14 +177,22 @@ func (env *Env) WarnIfMatchesSiblings(
 func WarnIfRollbackMatchesSiblings(
 	ctx context.Context, env *Env, c *client.Client, namespace string, o client.Rollback,
 ) {
-	if o.Prefix == "" || strings.HasSuffix(o.Prefix, "/") ||
-		env.WarnIfMatchesSiblings(ctx, c, namespace, o.Prefix, client.ReadOptions{}) {
+	if o.Prefix == "" || strings.HasSuffix(o.Prefix, "/") {
 		return
 	}
-	for _, at := range []client.ReadOptions{{}, {Revision: o.To, Release: o.ToRelease}} {
+	latest := client.ReadOptions{}
+	target := client.ReadOptions{Revision: o.To, Release: o.ToRelease}
+	if warned := env.WarnIfMatchesSiblings(ctx, c, namespace, o.Prefix, latest); warned {
+		return
+	}
+	for _, at := range []client.ReadOptions{latest, target} {
 		// A key that equals the prefix sorts first, so two keys are enough to find a longer one.
-		if keys, _ := firstKeys(ctx, env, c, namespace, o.Prefix, 2, at); len(keys) > 0 && keys[len(keys)-1].Key != o.Prefix {
-			warnOfSibling(env, o.Prefix, keys[len(keys)-1].Key)
+		keys, _ := firstKeys(ctx, env, c, namespace, o.Prefix, 2, at)
+		if len(keys) == 0 {
+			continue
+		}
+		if last := keys[len(keys)-1].Key; last != o.Prefix {
+			warnOfSibling(env, o.Prefix, last)
 			return
 		}
 	}

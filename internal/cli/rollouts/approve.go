@@ -110,33 +110,25 @@ func (o *rolloutApproveOptions) printChanges(
 	ctx context.Context, c *client.Client, channel *client.Channel, prefix string, out *command.DiffPrinter,
 ) error {
 	candidate := channel.Rollout.Release
-	differences := c.Diff(ctx, o.namespace, client.DiffOptions{
-		Prefix:      prefix,
-		FromRelease: channel.Stable,
-		ToRelease:   candidate,
-	})
 	if channel.Stable == "" {
-		differences = func(yield func(*client.Difference, error) bool) {
-			for e, err := range c.Entries(ctx, o.namespace, client.ListOptions{
-				ReadOptions: client.ReadOptions{Release: candidate},
-				Prefix:      prefix,
-				Values:      true,
-			}) {
-				if err != nil {
-					yield(nil, err)
-					return
-				}
-				if !yield(&client.Difference{Key: e.Key, After: e}, nil) {
-					return
-				}
+		list := client.ListOptions{ReadOptions: client.ReadOptions{Release: candidate}, Prefix: prefix, Values: true}
+		for entry, err := range c.Entries(ctx, o.namespace, list) {
+			if err != nil {
+				return err
+			}
+			if err := out.Print(&client.Difference{Key: entry.Key, After: entry}); err != nil {
+				return err
 			}
 		}
+		return nil
 	}
-	for d, err := range differences {
-		if err == nil {
-			err = out.Print(d)
-		}
+
+	diff := client.DiffOptions{Prefix: prefix, FromRelease: channel.Stable, ToRelease: candidate}
+	for difference, err := range c.Diff(ctx, o.namespace, diff) {
 		if err != nil {
+			return err
+		}
+		if err := out.Print(difference); err != nil {
 			return err
 		}
 	}

@@ -127,35 +127,49 @@ func runChannelSet(ctx context.Context, env *command.Env, opts *channelSetOption
 	if env.Changed("steps") && len(opts.steps) == 0 {
 		return errors.New("--steps is empty; list at least one, as in 1,10%,100%")
 	}
-	return opts.show(ctx, env, func(ctx context.Context, c *client.Client) (*client.Channel, error) {
-		old, err := opts.readOrDefault(ctx, env, c)
-		if err != nil {
-			return nil, err
+	ctx, cancel, c, err := env.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer cancel()
+
+	old, err := opts.readOrDefault(ctx, env, c)
+	if err != nil {
+		return err
+	}
+	policy := opts.applyFlags(env, old.Policy, int(tolerance))
+	ifUnchanged := client.ChannelWriteOptions{IfRevision: old.Revision}
+	channel, err := c.SetChannel(ctx, opts.namespace, opts.name, policy, ifUnchanged)
+	if err != nil {
+		return err
+	}
+	if len(opts.layers) > 0 {
+		opts.warnOfSameLastLayer(ctx, env, c, lastLayer(channel))
+	}
+	return env.ShowLine(channel, channel.Revision)
+}
+
+// applyFlags returns p with the values of the flags that the user passed.
+func (o *channelSetOptions) applyFlags(env *command.Env, p client.ChannelPolicy, tolerance int) client.ChannelPolicy {
+	setters := map[string]func(){
+		"prefix": func() { p.Prefix = o.prefix },
+		// Never nil, which would keep the old layers.
+		"layer":          func() { p.Layers = append([]string{}, o.layers...) },
+		"steps":          func() { p.Steps = o.steps },
+		"bake":           func() { p.BakeMillis = new(o.bake.Milliseconds()) },
+		"accept-timeout": func() { p.TimeoutMillis = new(o.accept.Milliseconds()) },
+		"silence":        func() { p.SilenceMillis = new(o.silence.Milliseconds()) },
+		"tolerance":      func() { p.TolerancePercent = new(tolerance) },
+		"check":          func() { p.Checks = o.checks },
+		"reporter":       func() { p.Reporters = o.reporters },
+		"approvers":      func() { p.Approvers = o.approvers },
+	}
+	for flag, set := range setters {
+		if env.Changed(flag) {
+			set()
 		}
-		p := old.Policy
-		for flag, set := range map[string]func(){
-			"prefix": func() { p.Prefix = opts.prefix },
-			// Never nil, which would keep the old layers.
-			"layer":          func() { p.Layers = append([]string{}, opts.layers...) },
-			"steps":          func() { p.Steps = opts.steps },
-			"bake":           func() { p.BakeMillis = new(opts.bake.Milliseconds()) },
-			"accept-timeout": func() { p.TimeoutMillis = new(opts.accept.Milliseconds()) },
-			"silence":        func() { p.SilenceMillis = new(opts.silence.Milliseconds()) },
-			"tolerance":      func() { p.TolerancePercent = new(int(tolerance)) },
-			"check":          func() { p.Checks = opts.checks },
-			"reporter":       func() { p.Reporters = opts.reporters },
-			"approvers":      func() { p.Approvers = opts.approvers },
-		} {
-			if env.Changed(flag) {
-				set()
-			}
-		}
-		channel, err := c.SetChannel(ctx, opts.namespace, opts.name, p, client.ChannelWriteOptions{IfRevision: old.Revision})
-		if err == nil && len(opts.layers) > 0 {
-			opts.warnOfSameLastLayer(ctx, env, c, lastLayer(channel))
-		}
-		return channel, err
-	}, func(channel *client.Channel) string { return strconv.FormatUint(channel.Revision, 10) })
+	}
+	return p
 }
 
 // readOrDefault returns the channel to change. If it doesn't exist, the result has revision 0, and the layers'
@@ -231,7 +245,8 @@ func channelGetCommand(env *command.Env) *cobra.Command {
 func runChannelGet(ctx context.Context, env *command.Env, opts *channelTarget) error {
 	return opts.showSummary(ctx, env, func(s channelSummary) string {
 		channel := s.Channel
-		p, lines := &channel.Policy, []string(nil)
+		p := &channel.Policy
+		var lines []string
 		add := func(name string, value any) { lines = append(lines, fmt.Sprintf("%-16s%v", name, value)) }
 		add("prefix", cmp.Or(p.Prefix, "''"))
 		if len(p.Layers) > 0 {
@@ -256,7 +271,10 @@ func runChannelGet(ctx context.Context, env *command.Env, opts *channelTarget) e
 }
 
 func duration(millis *int64) time.Duration {
-	return time.Duration(*cmp.Or(millis, new(int64))) * time.Millisecond
+	if millis == nil {
+		return 0
+	}
+	return time.Duration(*millis) * time.Millisecond
 }
 
 func channelDeleteCommand(env *command.Env) *cobra.Command {
@@ -276,12 +294,21 @@ func runChannelDelete(ctx context.Context, env *command.Env, opts *channelTarget
 	return env.Write(ctx, func(w command.Conn) (uint64, error) {
 		old, _ := opts.read(w.Ctx, w.Client) // It serves only the warning.
 		revision, err := w.DeleteChannel(w.Ctx, opts.namespace, opts.name, opts.writeOptions())
-		// A deleted channel can't withdraw its running rollout, so say how to restore the stable release.
-		if err == nil && old != nil && old.Rollout != nil && old.Rollout.State == client.RolloutRunning && old.Stable != "" {
-			target := (&channelTarget{opts.namespace, opts.name, old.Policy.Prefix}).arguments(env)
-			env.Warnf("the rollout of %s was running, and readers that got it keep it; to return them to %s, run: %s channel set %s%s && %[3]s rollout start %[4]s --release %[2]s",
-				old.Rollout.Release, old.Stable, env.ProgramName(), target, layerFlags(old.Policy.Layers))
+		if err == nil && old != nil {
+			opts.warnOfAbandonedRollout(env, old)
 		}
 		return revision, err
 	})
+}
+
+// warnOfAbandonedRollout says how to restore the stable release if a channel was deleted during a rollout, which
+// can then no longer be withdrawn.
+func (t *channelTarget) warnOfAbandonedRollout(env *command.Env, old *client.Channel) {
+	wasRunning := old.Rollout != nil && old.Rollout.State == client.RolloutRunning
+	if !wasRunning || old.Stable == "" {
+		return
+	}
+	target := channelTarget{namespace: t.namespace, name: t.name, prefix: old.Policy.Prefix}
+	env.Warnf("the rollout of %s was running, and readers that got it keep it; to return them to %s, run: %s channel set %s%s && %[3]s rollout start %[4]s --release %[2]s",
+		old.Rollout.Release, old.Stable, env.ProgramName(), target.arguments(env), layerFlags(old.Policy.Layers))
 }

@@ -25,6 +25,8 @@ const (
 	maxCheckFailures = 2
 	// maxCheckOutput is how much of a failed check's output is printed.
 	maxCheckOutput = 4 << 10
+	// checkPollInterval is how often a check looks whether it is due.
+	checkPollInterval = progressInterval / 5
 )
 
 // parseChecks returns the commands of --check by name.
@@ -57,10 +59,12 @@ func checkFlags(checks map[string]string) string {
 // warning.
 func (o *rolloutWaitOptions) matchChecks(env *command.Env, checks map[string]string, channel *client.Channel) error {
 	// wanted is the union of both sets of names. It is longer than the policy's list if a flag adds a name.
-	wanted := slices.Compact(
-		slices.Sorted(slices.Values(slices.AppendSeq(slices.Clone(channel.Policy.Checks), maps.Keys(checks)))))
+	wanted := slices.Clone(channel.Policy.Checks)
+	wanted = slices.AppendSeq(wanted, maps.Keys(checks))
+	slices.Sort(wanted)
+	wanted = slices.Compact(wanted)
 	if len(wanted) > len(channel.Policy.Checks) {
-		target := channelTarget{o.namespace, o.name, channel.Policy.Prefix}
+		target := channelTarget{namespace: o.namespace, name: o.name, prefix: channel.Policy.Prefix}
 		return fmt.Errorf("the channel's policy doesn't name every --check; add them with: %s channel set %s --check %s",
 			env.ProgramName(), target.arguments(env), command.ShellWord(strings.Join(wanted, ",")))
 	}
@@ -75,9 +79,10 @@ func (o *rolloutWaitOptions) matchChecks(env *command.Env, checks map[string]str
 // runCheck runs a check's shell command at the policy's interval until ctx ends. It reports each pass to the
 // leader, and a failure only after maxCheckFailures in a row.
 func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
-	target, options := w.target, client.RolloutOptions{ChannelWriteOptions: w.target.writeOptions(), ID: w.rollout.ID}
 	var due time.Time
-	for failures, wasAwaited := 0, false; bounded.Sleep(ctx, progressInterval/5); {
+	failures := 0 // in a row
+	wasAwaited := false
+	for bounded.Sleep(ctx, checkPollInterval) {
 		channel := w.latest.Load()
 		// There is nothing to check until a reader has accepted the new release.
 		if !w.isRunning(channel) || channel.Rollout.Progress == nil || len(channel.Rollout.Progress.Readers) == 0 {
@@ -94,29 +99,41 @@ func (w *rolloutWaiter) runCheck(ctx context.Context, name, line string) {
 		}
 		interval := channel.Policy.CheckInterval()
 		due = time.Now().Add(interval)
-		output, failure := execCheck(ctx, line, channel.Rollout, 2*interval)
+		timeout := 2 * interval
+		output, failure := execCheck(ctx, line, channel.Rollout, timeout)
 		if ctx.Err() != nil {
 			return
 		}
-		failures++
-		if failure != nil {
+		if failure == nil {
+			failures = 0
+		} else {
+			failures++
 			w.printf("%s", strings.TrimSpace(fmt.Sprintf("check %s failed: %v\n%s", name, failure, output)))
 		}
-		var err error
-		reportCtx, cancel := context.WithTimeout(ctx, min(w.env.Timeout, 2*interval))
-		if failure == nil {
-			failures, err = 0, w.client.PassCheck(reportCtx, target.namespace, target.name, name, channel.Rollout.Step, options)
-		} else if failures >= maxCheckFailures {
-			// The reason holds no output, because that may quote values.
-			_, err = w.client.FailCheck(reportCtx, target.namespace, target.name,
-				fmt.Sprintf("check %s failed %d times in a row", name, failures), options)
-		}
+		reportCtx, cancel := context.WithTimeout(ctx, min(w.env.Timeout, timeout))
+		err := w.reportCheck(reportCtx, name, channel.Rollout.Step, failures)
 		cancel()
 		// CodeChannelState means that the rollout has ended meanwhile.
 		if err != nil && ctx.Err() == nil && !errors.Is(err, client.CodeChannelState) {
 			w.printf("can't report check %s: %s", name, command.Message(err))
 		}
 	}
+}
+
+// reportCheck tells the leader that a check has passed in a step, or that it has failed too often. failures
+// counts the failed runs since the last pass.
+func (w *rolloutWaiter) reportCheck(ctx context.Context, name string, step, failures int) error {
+	options := client.RolloutOptions{ChannelWriteOptions: w.target.writeOptions(), ID: w.rollout.ID}
+	if failures == 0 {
+		return w.client.PassCheck(ctx, w.target.namespace, w.target.name, name, step, options)
+	}
+	if failures < maxCheckFailures {
+		return nil
+	}
+	// The reason holds no output, because that may quote values.
+	reason := fmt.Sprintf("check %s failed %d times in a row", name, failures)
+	_, err := w.client.FailCheck(ctx, w.target.namespace, w.target.name, reason, options)
+	return err
 }
 
 // execCheck runs a check's command once, and returns the start of its output.
@@ -127,8 +144,11 @@ func execCheck(ctx context.Context, line string, r *client.Rollout, timeout time
 	cmd.Env = append(os.Environ(), "CONCLAVE_READERS="+strings.Join(r.Progress.Readers, ","),
 		"CONCLAVE_RELEASE="+r.Release)
 	var head headWriter
-	cmd.Stdout, cmd.Stderr, cmd.WaitDelay = &head, &head, time.Second
-	if err = cmd.Run(); errors.Is(err, exec.ErrWaitDelay) {
+	cmd.Stdout = &head
+	cmd.Stderr = &head
+	cmd.WaitDelay = time.Second
+	err = cmd.Run()
+	if errors.Is(err, exec.ErrWaitDelay) {
 		err = nil // The check passed, and left a child that holds its output.
 	} else if err != nil && ctx.Err() != nil {
 		err = fmt.Errorf("it didn't end within %v", timeout)
@@ -140,6 +160,7 @@ func execCheck(ctx context.Context, line string, r *client.Rollout, timeout time
 type headWriter []byte
 
 func (h *headWriter) Write(data []byte) (int, error) {
-	*h = append(*h, data[:min(len(data), maxCheckOutput-len(*h))]...)
+	room := maxCheckOutput - len(*h)
+	*h = append(*h, data[:min(len(data), room)]...)
 	return len(data), nil
 }

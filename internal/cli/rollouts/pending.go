@@ -86,41 +86,52 @@ func checksHint(env *command.Env, c *client.Client, p command.Pending) string {
 // the stable release and the previous one. So if either equals the live keys, they can return to it at once.
 // Otherwise the live keys may hold untested changes, and need an ordinary rollout.
 func rollbackHint(ctx context.Context, env *command.Env, c *client.Client, p command.Pending) string {
-	channel, err := c.Channel(ctx, p.Namespace, p.Channel, client.ChannelOptions{Prefix: p.Prefix})
-	equalsLive := func(release string) bool {
-		if release == "" {
-			return false
-		}
-		for _, prefix := range channel.Policy.Prefixes() {
-			options := client.DiffOptions{Prefix: prefix, FromRelease: release}
-			for range c.Diff(ctx, p.Namespace, options) { //nolint:errcheck // An error counts as a difference.
-				return false
-			}
-		}
-		return true
+	channel, err := targetOf(p).read(ctx, c)
+	if err != nil || channel.Rollout == nil {
+		return ordinaryRolloutHint(env, c, p) // There is no known release to return to.
 	}
-	// The first match wins, and the two empty cases lead to the ordinary rollout below.
-	switch {
-	// The channel can't be read, or has never had a rollout, so there is no known release to return to.
-	case err != nil || channel.Rollout == nil:
-	case channel.Held != "":
+	if channel.Held != "" {
 		// A held channel serves nothing until a rollout with --now.
 		WarnOfWithdrawn(env, c, p)
 		return "The channel is held. To serve the live keys, run: " + rolloutLine(env, p, "start") + " --now"
-	case channel.Rollout.State == client.RolloutRunning && equalsLive(channel.Stable):
-		return "The stable release has these values. To return to it, run: " + rolloutLine(env, p, "withdraw")
-	// The two cases after this one need the previous release to equal the live keys.
-	case !equalsLive(channel.Previous):
-	case channel.Rollout.State == client.RolloutCompleted:
-		return "The previous release has these values. To return to it, run: " + rolloutLine(env, p, "undo")
-	default:
-		// "rollout undo" works only directly after a completed rollout, so name the release instead.
-		return "The previous release has these values. To return to it, run: " + rolloutLine(env,
-			p, "start") + " --now --release " + channel.Previous
 	}
+
+	state := channel.Rollout.State
+	if state == client.RolloutRunning && equalsLiveKeys(ctx, c, p.Namespace, channel, channel.Stable) {
+		return "The stable release has these values. To return to it, run: " + rolloutLine(env, p, "withdraw")
+	}
+	if equalsLiveKeys(ctx, c, p.Namespace, channel, channel.Previous) {
+		line := rolloutLine(env, p, "undo")
+		if state != client.RolloutCompleted {
+			// "rollout undo" works only directly after a completed rollout, so name the release instead.
+			line = rolloutLine(env, p, "start") + " --now --release " + channel.Previous
+		}
+		return "The previous release has these values. To return to it, run: " + line
+	}
+	return ordinaryRolloutHint(env, c, p)
+}
+
+// equalsLiveKeys reports whether a release, which may be "" for none, equals the live keys of a channel.
+func equalsLiveKeys(
+	ctx context.Context, c *client.Client, namespace string, channel *client.Channel, release string,
+) bool {
+	if release == "" {
+		return false
+	}
+	for _, prefix := range channel.Policy.Prefixes() {
+		options := client.DiffOptions{Prefix: prefix, FromRelease: release}
+		for range c.Diff(ctx, namespace, options) { //nolint:errcheck // An error counts as a difference.
+			return false
+		}
+	}
+	return true
+}
+
+// ordinaryRolloutHint suggests "rollout start", and warns if that would bring back a withdrawn change.
+func ordinaryRolloutHint(env *command.Env, c *client.Client, p command.Pending) string {
 	line := rolloutLine(env, p, "start") + checksHint(env, c, p)
-	// Don't suggest --now if it would give every reader a change that was withdrawn before.
-	if WarnOfWithdrawn(env, c, p) {
+	bringsBackWithdrawn := WarnOfWithdrawn(env, c, p)
+	if bringsBackWithdrawn { // Don't suggest --now, which would give that change to every reader.
 		return "To roll it out, run: " + line
 	}
 	return "To roll it out, run this, with --now to skip the steps: " + line

@@ -122,25 +122,29 @@ func groupReaders(env *command.Env, readers []listedReader, byNamespace bool) {
 		return describeGroup(&r.Reader)
 	}
 	slices.SortStableFunc(readers, func(a, b listedReader) int { return strings.Compare(groupOf(a), groupOf(b)) })
-	// first is the index of the current group's first reader.
-	for first, i := 0, 1; i <= len(readers); i++ {
-		if i == len(readers) || groupOf(readers[i]) != groupOf(readers[first]) {
-			fmt.Fprintf(env.Stderr, "%s: %d of %d\n", groupOf(readers[first]), i-first, len(readers))
-			first = i
+	for start := 0; start < len(readers); {
+		group := groupOf(readers[start])
+		end := start + 1
+		for end < len(readers) && groupOf(readers[end]) == group {
+			end++
 		}
+		fmt.Fprintf(env.Stderr, "%s: %d of %d\n", group, end-start, len(readers))
+		start = end
 	}
 }
 
 // readerRow returns a reader's row of the table, followed by a row for each of its pods.
 func readerRow(r client.Reader) string {
-	revision, state, channel, layers := "-", string(r.State), cmp.Or(r.Channel, "-"), "-"
+	revision := "-"
 	if r.Revision != 0 {
 		revision = fmt.Sprint(r.Revision)
 	}
-	state += parenthesize("", strings.Join(stateDetails(&r), ", "))
+	state := string(r.State) + parenthesize("", strings.Join(stateDetails(&r), ", "))
+	channel := cmp.Or(r.Channel, "-")
 	if r.Candidate {
 		channel += " (candidate)"
 	}
+	layers := "-"
 	// Layers holds the reader's prefix, which may be empty, and then its overlays. It is nil if the user may not
 	// read them all.
 	if r.Layers != nil {

@@ -66,15 +66,15 @@ func runRolloutStart(ctx context.Context, env *command.Env, opts *rolloutStartOp
 	if err := opts.confirmNow(env); err != nil {
 		return err
 	}
-	return opts.follow(ctx, env, !opts.noWait,
-		func(ctx context.Context, c *client.Client, _ *client.Channel) (*client.Channel, error) {
-			channel, err := c.StartRollout(ctx, opts.namespace, opts.name, opts.StartOptions)
-			if err == nil && channel.Rollout != nil && channel.Rollout.AwaitsApproval {
-				fmt.Fprintf(env.Stderr, "Ask an approver to run: %s rollout approve %s%s\n",
-					env.ProgramName(), opts.publicArguments(), command.GlobalFlags(env, "cluster", "namespace"))
-			}
-			return channel, err
-		})
+	start := func(ctx context.Context, c *client.Client, _ *client.Channel) (*client.Channel, error) {
+		channel, err := c.StartRollout(ctx, opts.namespace, opts.name, opts.StartOptions)
+		if err == nil && channel.Rollout != nil && channel.Rollout.AwaitsApproval {
+			fmt.Fprintf(env.Stderr, "Ask an approver to run: %s rollout approve %s%s\n",
+				env.ProgramName(), opts.publicArguments(), command.GlobalFlags(env, "cluster", "namespace"))
+		}
+		return channel, err
+	}
+	return opts.follow(ctx, env, !opts.noWait, start)
 }
 
 func rolloutWaitCommand(env *command.Env) *cobra.Command {
@@ -91,14 +91,15 @@ func rolloutWaitCommand(env *command.Env) *cobra.Command {
 }
 
 func runRolloutWait(ctx context.Context, env *command.Env, opts *rolloutWaitOptions) error {
-	return opts.follow(ctx, env, true,
-		func(_ context.Context, _ *client.Client, channel *client.Channel) (*client.Channel, error) {
-			if channel.Rollout == nil {
-				return nil, errors.New("the channel has never had a rollout; start one with: " +
-					env.ProgramName() + " rollout start " + opts.arguments(env))
-			}
-			return channel, nil
-		})
+	requireRollout := func(_ context.Context, _ *client.Client, channel *client.Channel) (*client.Channel, error) {
+		if channel.Rollout == nil {
+			return nil, errors.New("the channel has never had a rollout; start one with: " +
+				env.ProgramName() + " rollout start " + opts.arguments(env))
+		}
+		return channel, nil
+	}
+	const wait = true
+	return opts.follow(ctx, env, wait, requireRollout)
 }
 
 func rolloutStatusCommand(env *command.Env) *cobra.Command {

@@ -43,13 +43,12 @@ func (o *rolloutWaitOptions) addFlags(env *command.Env, cmd *cobra.Command) {
 	cmd.Flags().StringArrayVar(&o.checks, "check", nil, "run a check of the channel in a shell, as `NAME=COMMAND`; repeat for each")
 }
 
-// follow reads the channel and passes it to begin, which starts or finds a rollout. If wait is set, it then
-// waits for that rollout and runs its checks. Finally it prints the rollout's state.
-func (o *rolloutWaitOptions) follow(
-	ctx context.Context, env *command.Env, wait bool, begin func(
-		context.Context, *client.Client, *client.Channel,
-	) (*client.Channel, error),
-) error {
+// beginFunc starts or finds a rollout in a channel, and returns the channel with that rollout.
+type beginFunc func(context.Context, *client.Client, *client.Channel) (*client.Channel, error)
+
+// follow is the body of "rollout start" and "rollout wait". It reads the channel and passes it to begin. If wait
+// is set, it then waits for the rollout and runs its checks. Finally it prints the rollout's state.
+func (o *rolloutWaitOptions) follow(ctx context.Context, env *command.Env, wait bool, begin beginFunc) error {
 	checks, err := parseChecks(o.checks)
 	if err != nil {
 		return err
@@ -64,12 +63,13 @@ func (o *rolloutWaitOptions) follow(
 		ctx = connectCtx
 	}
 	channel, err := o.read(connectCtx, c)
-	if err == nil {
-		err = o.matchChecks(env, checks, channel)
+	if err != nil {
+		return err
 	}
-	if err == nil {
-		channel, err = begin(connectCtx, c, channel)
+	if err := o.matchChecks(env, checks, channel); err != nil {
+		return err
 	}
+	channel, err = begin(connectCtx, c, channel)
 	if err != nil {
 		return err
 	}
@@ -98,6 +98,9 @@ type rolloutWaiter struct {
 	latest atomic.Pointer[client.Channel]
 	// printMu serializes the output of the checks and the progress lines.
 	printMu sync.Mutex
+	// lastStatus and lastNotes keep printProgress from repeating itself.
+	lastStatus string
+	lastNotes  []string
 }
 
 func (w *rolloutWaiter) printf(format string, args ...any) {
@@ -108,7 +111,12 @@ func (w *rolloutWaiter) printf(format string, args ...any) {
 
 // isRunning reports whether the awaited rollout is still running in channel.
 func (w *rolloutWaiter) isRunning(channel *client.Channel) bool {
-	return channel.Rollout != nil && channel.Rollout.ID == w.rollout.ID && channel.Rollout.State == client.RolloutRunning
+	return !w.wasReplaced(channel) && channel.Rollout.State == client.RolloutRunning
+}
+
+// wasReplaced reports whether the awaited rollout is no longer the channel's last.
+func (w *rolloutWaiter) wasReplaced(channel *client.Channel) bool {
+	return channel.Rollout == nil || channel.Rollout.ID != w.rollout.ID
 }
 
 // wait prints the progress and runs the checks until the rollout ends. checks maps each check's name to its
@@ -121,22 +129,9 @@ func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) erro
 	for name, line := range checks {
 		running.Go(func() { w.runCheck(ctx, name, line) })
 	}
-	lastPrinted, lastReadFailed, notes := "", false, []string(nil)
+	lastReadFailed := false
 	for channel := w.latest.Load(); w.isRunning(channel); channel = w.latest.Load() {
-		// Print the status when it changes. If the leader didn't respond, Progress is nil and the status is
-		// incomplete, so it is printed only if nothing has been printed yet.
-		if line := describeRollout(channel); line != lastPrinted && (lastPrinted == "" || channel.Rollout.Progress != nil) {
-			lastPrinted = line
-			w.printf("%s%s", line, describeBake(channel))
-		}
-		if progress := channel.Rollout.Progress; progress != nil {
-			for _, note := range progress.Notes {
-				if !slices.Contains(notes, note) {
-					w.printf("note: %s", note)
-				}
-			}
-			notes = progress.Notes
-		}
+		w.printProgress(channel)
 		if !bounded.Sleep(ctx, progressInterval) {
 			return fmt.Errorf("stopped waiting, but the rollout of %s continues; follow it with: %s rollout wait %s%s",
 				w.rollout.Release, w.env.ProgramName(), w.target.arguments(w.env), checkFlags(checks))
@@ -157,26 +152,39 @@ func (w *rolloutWaiter) wait(ctx context.Context, checks map[string]string) erro
 	return nil
 }
 
+// printProgress prints a running rollout's status if it has changed, and the leader's new notes.
+func (w *rolloutWaiter) printProgress(channel *client.Channel) {
+	progress := channel.Rollout.Progress
+	// Without the leader's response, the status is incomplete. That is worth printing only as the first line.
+	if progress == nil && w.lastStatus != "" {
+		return
+	}
+	if status := describeRollout(channel); status != w.lastStatus {
+		w.lastStatus = status
+		w.printf("%s%s", status, describeBake(channel))
+	}
+	if progress == nil {
+		return
+	}
+	for _, note := range progress.Notes {
+		if !slices.Contains(w.lastNotes, note) {
+			w.printf("note: %s", note)
+		}
+	}
+	w.lastNotes = progress.Notes
+}
+
 // showResult prints the rollout's last state. It returns ErrWithdrawn if the rollout was withdrawn, undone, or
 // replaced before it completed.
 func (w *rolloutWaiter) showResult() error {
-	channel, release := w.latest.Load(), w.rollout.Release
-	line, failed, replaced := describeRollout(channel), false, channel.Rollout == nil || channel.Rollout.ID != w.rollout.ID
-	switch {
-	case !replaced:
-		failed = channel.Rollout.State != client.RolloutCompleted && channel.Rollout.State != client.RolloutRunning
-	// The channel records only its last rollout, so the outcome of a replaced rollout must be inferred. A
-	// rollout's ID is the revision that started it. The rollout completed if the stable release has changed
-	// since then, and the awaited release is now the stable release or its predecessor.
-	case channel.StableSince > w.rollout.ID && (channel.Stable == release || channel.Previous == release):
-		line = release + " completed, and another rollout followed"
-	default:
-		line, failed = release+" didn't become stable; the channel's rollout is now: "+line, true
+	channel := w.latest.Load()
+	line, failed := w.describeResult(channel)
+	if !failed {
+		w.target.warnOfReaders(w.env, w.client, channel) // After a failure, line already names the cause.
+		return w.env.ShowLine(channel, line)
 	}
-	if !failed { // After a failure, line already names the cause.
-		w.target.warnOfReaders(w.env, w.client, channel)
-	}
-	if err := w.env.ShowLine(channel, line); err != nil || !failed {
+
+	if err := w.env.ShowLine(channel, line); err != nil {
 		return err
 	}
 	// Standard output got the channel's data instead of line, so explain the failure on standard error.
@@ -185,8 +193,25 @@ func (w *rolloutWaiter) showResult() error {
 	}
 	// The bad change may still be in the keys, so say how to roll them back to the release that is being served.
 	// A held channel serves none.
-	if !replaced && channel.Held == "" {
+	if !w.wasReplaced(channel) && channel.Held == "" {
 		w.target.showRollback(w.env, w.client, channel)
 	}
 	return ErrWithdrawn
+}
+
+// describeResult returns a line about the awaited rollout, and whether the rollout has failed.
+func (w *rolloutWaiter) describeResult(channel *client.Channel) (line string, failed bool) {
+	if !w.wasReplaced(channel) {
+		state := channel.Rollout.State
+		failed = state != client.RolloutCompleted && state != client.RolloutRunning
+		return describeRollout(channel), failed
+	}
+	// The channel records only its last rollout, so the outcome of a replaced rollout must be inferred.
+	release := w.rollout.Release
+	stableChanged := channel.StableSince > w.rollout.ID // A rollout's ID is the revision that started it.
+	isOrWasStable := channel.Stable == release || channel.Previous == release
+	if stableChanged && isOrWasStable {
+		return release + " completed, and another rollout followed", false
+	}
+	return release + " didn't become stable; the channel's rollout is now: " + describeRollout(channel), true
 }

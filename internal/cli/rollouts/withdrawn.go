@@ -53,13 +53,16 @@ func WarnOfWithdrawn(env *command.Env, c *client.Client, p command.Pending) bool
 }
 
 func targetOf(p command.Pending) *channelTarget {
-	return &channelTarget{p.Namespace, p.Channel, p.Prefix}
+	return &channelTarget{namespace: p.Namespace, name: p.Channel, prefix: p.Prefix}
 }
 
 // confirmNow asks for confirmation before --now gives a withdrawn change to every reader at once. It asks only
 // on a terminal; a script just gets the node's warning.
 func (o *rolloutStartOptions) confirmNow(env *command.Env) error {
-	if !o.Now || o.yes || !command.IsTerminal(env.Stdin) || !command.IsTerminal(env.Stderr) {
+	if !o.Now || o.yes {
+		return nil
+	}
+	if !command.IsTerminal(env.Stdin) || !command.IsTerminal(env.Stderr) {
 		return nil
 	}
 	c, err := env.Open()
@@ -67,7 +70,8 @@ func (o *rolloutStartOptions) confirmNow(env *command.Env) error {
 		return err
 	}
 	defer c.Close()
-	if !o.warnOfWithdrawn(env, c, o.StartOptions) {
+	bringsBackWithdrawn := o.warnOfWithdrawn(env, c, o.StartOptions)
+	if !bringsBackWithdrawn {
 		return nil
 	}
 	if env.Ask(fmt.Sprintf("Give them to every reader of channel %s at once?", o.name)) != nil {

@@ -60,8 +60,9 @@ func runExport(ctx context.Context, env *command.Env, opts *exportOptions) error
 		return err
 	}
 	buffer := bufio.NewWriter(env.Stdout)
-	opts.manifest.Namespace, opts.manifest.Prefix, opts.manifest.JSON =
-		opts.namespace, opts.Prefix, env.Output == command.OutputJSON
+	opts.manifest.Namespace = opts.namespace
+	opts.manifest.Prefix = opts.Prefix
+	opts.manifest.JSON = env.Output == command.OutputJSON
 	to, err := newExporter(env, format, buffer, opts.directory, opts.manifest)
 	if err != nil {
 		return err
@@ -123,8 +124,9 @@ func newExporter(
 	if (format == exchange.ConfigMap) != (manifest.Name != "") {
 		return nil, errors.New("--format configmap and --name must be used together")
 	}
-	if (format == exchange.Directory && env.Output != command.OutputText) ||
-		(format == exchange.Lines && env.Output == command.OutputYAML) {
+	ignoresOutput := (format == exchange.Directory && env.Output != command.OutputText) ||
+		(format == exchange.Lines && env.Output == command.OutputYAML)
+	if ignoresOutput {
 		env.Warnf("--output %s has no effect with --format %s; for one document, use: %s render",
 			env.Output, format, env.ProgramName())
 	}

@@ -22,8 +22,8 @@ var importFormats = formatList{
 
 // importer holds the state of one import.
 type importer struct {
-	*command.Env
-	*importOptions
+	env    *command.Env
+	opts   *importOptions
 	client *client.Client
 	source *exchange.Source
 	// pruner deletes the keys that the source lacks. Without --prune, its list is empty.
@@ -95,7 +95,7 @@ earlier writes stay. --dry-run checks the values against the schemas without wri
 }
 
 func runImport(ctx context.Context, env *command.Env, opts *importOptions) (err error) {
-	i := &importer{Env: env, importOptions: opts, summary: importSummary{DryRun: opts.dryRun}}
+	i := &importer{env: env, opts: opts, summary: importSummary{DryRun: opts.dryRun}}
 	env.Resumable = true
 	if err := i.readSource(opts.format, opts.path); err != nil {
 		return err
@@ -110,48 +110,56 @@ func runImport(ctx context.Context, env *command.Env, opts *importOptions) (err 
 // readSource reads the whole input and makes the checks that need no cluster.
 func (i *importer) readSource(formatName, path string) error {
 	format, err := importFormats.parse(formatName)
-	if err == nil && i.prune {
-		err = command.CheckDeletePrefix(i.prefix)
-	}
 	if err != nil {
 		return err
 	}
+	if i.opts.prune {
+		if err := command.CheckDeletePrefix(i.opts.prefix); err != nil {
+			return err
+		}
+	}
 	var profiles []string
-	if i.Changed("profile") {
-		if format != exchange.Nested || i.profile == "" {
+	if i.env.Changed("profile") {
+		if format != exchange.Nested || i.opts.profile == "" {
 			return errors.New("--profile needs a value, such as prod, and --format nested")
 		}
-		profiles = []string{i.profile}
+		profiles = []string{i.opts.profile}
 	}
 	if path == "-" {
 		path = "standard input"
-		i.source, err = exchange.Read(i.Stdin, path, format, i.prefix, profiles...)
+		i.source, err = exchange.Read(i.env.Stdin, path, format, i.opts.prefix, profiles...)
 	} else {
-		i.source, err = exchange.ReadPath(path, format, i.prefix, profiles...)
+		i.source, err = exchange.ReadPath(path, format, i.opts.prefix, profiles...)
 	}
 	if err != nil {
 		return err
 	}
+	return i.checkSource(path)
+}
+
+// checkSource prints the source's notes and warnings. It refuses a source that doesn't suit --prune, --strict or
+// --atomic. path names the source in messages.
+func (i *importer) checkSource(path string) error {
 	for _, note := range i.source.Notes {
-		i.Notef("%v", note)
+		i.env.Notef("%v", note)
 	}
 	warnings := i.source.Warnings
-	if len(i.source.Items) == 0 && !i.prune {
+	if len(i.source.Items) == 0 && !i.opts.prune {
 		warnings = append(warnings, path+" has no keys; check the path or the command that produced it")
 	}
 	for _, warning := range slices.Concat(warnings, i.source.Remarks) {
-		i.Warnf("%s", warning)
+		i.env.Warnf("%s", warning)
 	}
 	switch {
-	case i.prune && len(i.source.Items) == 0:
+	case i.opts.prune && len(i.source.Items) == 0:
 		return fmt.Errorf("--prune: %s has no keys, so nothing was changed; to delete all keys, use %s delete --prefix",
-			path, i.ProgramName())
-	case i.prune && i.source.Guessed:
+			path, i.env.ProgramName())
+	case i.opts.prune && i.source.Guessed:
 		return fmt.Errorf("--prune: %s has NAME=value lines, which may be log output, so nothing was changed; "+
 			"check it, then add --format dotenv, env-file or properties", path)
-	case i.strict && len(warnings) > 0:
+	case i.opts.strict && len(warnings) > 0:
 		return command.ErrStrict
-	case i.atomic:
+	case i.opts.atomic:
 		return checkAtomic(len(i.source.Items), i.source.Bytes, command.LargeTxnKeysMax)
 	}
 	return nil
@@ -159,33 +167,33 @@ func (i *importer) readSource(formatName, path string) error {
 
 // run writes the keys, prunes, and prints the summary.
 func (i *importer) run(ctx context.Context) error {
-	if i.atomic {
+	if i.opts.atomic {
 		if err := i.checkAtomicForStore(ctx, len(i.source.Items)); err != nil {
 			return err
 		}
 	}
-	if i.strict {
+	if i.opts.strict {
 		if err := i.checkAll(ctx); err != nil {
 			return err
 		}
 	}
-	i.pruner = &command.Pruner{Env: i.Env, Client: i.client, Namespace: i.namespace, DryRun: i.dryRun}
-	if i.prune {
+	i.pruner = &command.Pruner{Env: i.env, Client: i.client, Namespace: i.opts.namespace, DryRun: i.opts.dryRun}
+	if i.opts.prune {
 		// Listing first protects the keys that others create or change during the writes.
-		if err := i.pruner.List(ctx, i.prefix, i.source.Has); err != nil {
+		if err := i.pruner.List(ctx, i.opts.prefix, i.source.Has); err != nil {
 			return err
 		}
 		i.summary.Deleted = &i.pruner.Summary.Deleted
 	}
 	i.warnOfMissingSlash(ctx)
 	write := i.writeBatches
-	if i.atomic {
+	if i.opts.atomic {
 		write = i.writeAtomically
 	}
-	defer i.pruner.ShowUndo(ctx, i.prefix)
+	defer i.pruner.ShowUndo(ctx, i.opts.prefix)
 	err := write(ctx, i.source.Items)
 	i.summary.Revision = max(i.summary.Revision, i.pruner.Summary.Revision)
-	return errors.Join(err, i.ShowLine(i.summary, i.summary))
+	return errors.Join(err, i.env.ShowLine(i.summary, i.summary))
 }
 
 // done counts the finished keys of the source.
@@ -202,30 +210,31 @@ func (s importSummary) String() string {
 
 // warnOfMissingSlash warns about a prefix such as "app" if keys under "app/" exist.
 func (i *importer) warnOfMissingSlash(ctx context.Context) {
-	if i.prefix == "" || strings.HasSuffix(i.prefix, "/") || len(i.source.Items) == 0 {
+	if i.opts.prefix == "" || strings.HasSuffix(i.opts.prefix, "/") || len(i.source.Items) == 0 {
 		return
 	}
-	if found, _ := i.HasKeys(ctx, i.client, i.namespace, i.prefix+"/", client.ReadOptions{}); found {
-		i.Warnf("prefix %q makes keys such as %q; did you mean %q?", i.prefix, i.prefix+i.source.Items[0].Key, i.prefix+"/")
+	if found, _ := i.env.HasKeys(ctx, i.client, i.opts.namespace, i.opts.prefix+"/", client.ReadOptions{}); found {
+		i.env.Warnf("prefix %q makes keys such as %q; did you mean %q?",
+			i.opts.prefix, i.opts.prefix+i.source.Items[0].Key, i.opts.prefix+"/")
 	}
 }
 
 // checkItem warns about the mistakes in a JSON or YAML value, or in a file that a render can merge.
 func (i *importer) checkItem(item exchange.Item, mediaType string) error {
-	if i.skip.Matches(i.prefix, item) {
-		i.SkipCheck(i.prefix + item.Key)
+	if i.opts.skip.Matches(i.opts.prefix, item) {
+		i.env.SkipCheck(i.opts.prefix + item.Key)
 		return nil
 	}
 	name := item.Origin
-	// The value is only a part of its file, and line numbers count from the start of the value. So name the key
-	// too.
-	if !strings.HasSuffix("/"+filepath.ToSlash(name), "/"+item.Key) {
+	isWholeFile := strings.HasSuffix("/"+filepath.ToSlash(name), "/"+item.Key)
+	if !isWholeFile {
+		// Line numbers count from the start of the value, so name the key too.
 		name += fmt.Sprintf(", value of %q", item.Key)
-		return i.CheckValue(name, item.Key, item.Value, mediaType, i.strict)
+		return i.env.CheckValue(name, item.Key, item.Value, mediaType, i.opts.strict)
 	}
-	err := i.CheckValue(name, item.Key, item.Value, mediaType, i.strict)
+	err := i.env.CheckValue(name, item.Key, item.Value, mediaType, i.opts.strict)
 	if note := exchange.SkipNote(item.Key, item.Value, mediaType); note != "" {
-		i.WarnOnce(name + " " + note)
+		i.env.WarnOnce(name + " " + note)
 	}
 	return err
 }

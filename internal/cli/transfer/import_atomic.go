@@ -20,7 +20,7 @@ func checkAtomic(keys, bytes, limit int) error {
 
 // checkAtomicForStore is checkAtomic with the limit of the store's feature level.
 func (i *importer) checkAtomicForStore(ctx context.Context, keys int) error {
-	limit, err := command.TxnLimit(ctx, i.Env, i.client, keys)
+	limit, err := command.TxnLimit(ctx, i.env, i.client, keys)
 	if err != nil {
 		return err
 	}
@@ -28,7 +28,7 @@ func (i *importer) checkAtomicForStore(ctx context.Context, keys int) error {
 		err = fmt.Errorf("%w; feature level 4 allows %d keys", err, command.LargeTxnKeysMax)
 	}
 	if len(i.source.Items) > limit {
-		i.Connected = false // This makes it a usage error, as it is when readSource finds the source too large.
+		i.env.Connected = false // This makes it a usage error, as it is when readSource finds the source too large.
 	}
 	return err
 }
@@ -46,7 +46,7 @@ func (i *importer) writeAtomically(ctx context.Context, items []exchange.Item) e
 	i.warnOfCollisions(ctx, neededWrites(changes))
 	// sendWithDeletes sends nothing in a dry run, so have the node check each put by itself.
 	for _, c := range changes {
-		if i.dryRun && !c.unchanged {
+		if i.opts.dryRun && !c.unchanged {
 			if _, err := i.writeAndConfirm(ctx, []change{c}); err != nil {
 				return fmt.Errorf("%s: %w", c.origin, err)
 			}
@@ -60,12 +60,12 @@ func (i *importer) writeAtomically(ctx context.Context, items []exchange.Item) e
 
 // sendWithDeletes adds the deletes of --prune to the transaction of the changes, sends it and records the result.
 func (i *importer) sendWithDeletes(ctx context.Context, txn client.Txn, changes []change) error {
-	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, i.env.Timeout)
 	defer cancel()
 	command.AddDeletes(&txn, i.pruner.Listed)
 	revision := uint64(0)
-	if len(txn.Then) > 0 && !i.dryRun {
-		result, err := command.WithIdempotencyKey(ctx, i.Env, &txn.IdempotencyKey,
+	if len(txn.Then) > 0 && !i.opts.dryRun {
+		result, err := command.WithIdempotencyKey(ctx, i.env, &txn.IdempotencyKey,
 			func(ctx context.Context) (*client.TxnResult, error) {
 				return i.client.Txn(ctx, txn)
 			})

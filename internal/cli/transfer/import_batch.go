@@ -35,51 +35,75 @@ const (
 //
 // It deletes only if all writes succeed. If a key can't be read, it still writes the keys before it.
 func (i *importer) writeBatches(ctx context.Context, items []exchange.Item) error {
-	i.progress = command.NewProgress(i.Env, len(items))
+	i.progress = command.NewProgress(i.env, len(items))
 	// changes has an element for each key that was read, even for a key that already has its value. writes has
 	// only the keys that differ.
 	changes, readErr := i.compare(ctx, items)
 	writes := neededWrites(changes)
-	// i.pruner.Listed has the keys that --prune will delete. limit is the most keys that a transaction may have.
-	limit, err := command.TxnLimit(ctx, i.Env, i.client, len(writes)+len(i.pruner.Listed))
-	if err == nil && readErr == nil && !i.dryRun && len(writes) > 0 && len(i.pruner.Listed) > 0 &&
-		fitsTransaction(writes, i.pruner.Listed, limit) {
-		// Try the writes and deletes as one transaction. If it is rejected, the batches below find the key that
-		// fails.
-		err := i.sendWithDeletes(ctx, i.transaction(writes), changes)
-		// Go on only after a rejection that certainly wrote nothing.
-		if (!command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged)) ||
-			errors.Is(err, client.ErrOutcomeUnknown) {
-			return err
+	deletes := i.pruner.Listed
+	keyLimit, err := command.TxnLimit(ctx, i.env, i.client, len(writes)+len(deletes))
+	if err != nil {
+		i.noteStopped(err, len(items))
+		return err
+	}
+
+	if fitsTransaction(writes, deletes, keyLimit) {
+		hasBoth := len(writes) > 0 && len(deletes) > 0
+		if hasBoth && readErr == nil && !i.opts.dryRun {
+			err := i.sendWithDeletes(ctx, i.transaction(writes), changes)
+			if err == nil || !isCertainRejection(err) {
+				return err
+			}
+			// Nothing was written. writeInOrder finds the key that fails.
 		}
+		i.warnOfCollisions(ctx, writes) // This is one request, so it too must fit a transaction.
 	}
-	writesFitOneTxn := fitsTransaction(writes, nil, limit)
-	// The check for collisions is one request, so it too must fit a transaction.
-	if err == nil && fitsTransaction(writes, i.pruner.Listed, limit) {
-		i.warnOfCollisions(ctx, writes)
-	}
-	// writeOrBisect counts each finished key in i.summary, so done() is the index of the next change.
-	for err == nil && i.summary.done() < len(changes) {
-		batch := changes[i.summary.done():]
-		if !writesFitOneTxn {
-			batch = nextBatch(batch, limit)
-		}
-		err = i.writeOrBisect(ctx, batch)
-	}
-	if err = cmp.Or(err, readErr); err != nil {
-		i.Notef("stopped at key %d of %d; %s", i.summary.done()+1, len(items), i.stopAdvice(err))
+
+	writeErr := i.writeInOrder(ctx, changes, keyLimit)
+	if err := cmp.Or(writeErr, readErr); err != nil {
+		i.noteStopped(err, len(items))
 		return err
 	}
 	return i.pruner.DeleteListed(ctx)
 }
 
+// isCertainRejection reports whether the store refused a transaction, and certainly wrote nothing.
+func isCertainRejection(err error) bool {
+	if errors.Is(err, client.ErrOutcomeUnknown) {
+		return false
+	}
+	return command.IsPermanentRejection(err) || errors.Is(err, client.ErrChanged)
+}
+
+// writeInOrder applies the changes in one transaction if they fit, and otherwise in batches of up to keyLimit
+// writes. It stops at the first failure.
+func (i *importer) writeInOrder(ctx context.Context, changes []change, keyLimit int) error {
+	needsBatches := !fitsTransaction(neededWrites(changes), nil, keyLimit)
+	// writeOrBisect counts each finished key in i.summary, so done() is the index of the next change.
+	for i.summary.done() < len(changes) {
+		batch := changes[i.summary.done():]
+		if needsBatches {
+			batch = nextBatch(batch, keyLimit)
+		}
+		if err := i.writeOrBisect(ctx, batch); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// noteStopped says at which of the source's keys an error stopped the import.
+func (i *importer) noteStopped(err error, total int) {
+	i.env.Notef("stopped at key %d of %d; %s", i.summary.done()+1, total, i.stopAdvice(err))
+}
+
 // warnOfCollisions warns, in a dry run, of new keys that collide with each other in a render. The dry runs of
 // single puts can't detect that. It ignores errors, because those dry runs report them.
 func (i *importer) warnOfCollisions(ctx context.Context, writes []change) {
-	if !i.dryRun || len(writes) < 2 {
+	if !i.opts.dryRun || len(writes) < 2 {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, i.env.Timeout)
 	defer cancel()
 	txn := i.transaction(writes)
 	txn.If = nil
@@ -87,7 +111,7 @@ func (i *importer) warnOfCollisions(ctx context.Context, writes []change) {
 	if result, err := i.client.Check(ctx, txn); err == nil {
 		for _, f := range result.Findings {
 			if f.Kind == "render" {
-				i.WarnOnce(f.String())
+				i.env.WarnOnce(f.String())
 			}
 		}
 	}
@@ -147,7 +171,7 @@ func nextBatch(changes []change, limit int) []change {
 // stopAdvice says what a failed write left behind, and how to continue.
 func (i *importer) stopAdvice(err error) string {
 	switch {
-	case i.dryRun:
+	case i.opts.dryRun:
 		return "this dry run wrote nothing and checked no later key"
 	case command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged):
 		return "earlier writes stay. Fix the cause, check with --dry-run, and import again; --atomic writes all keys or none"
@@ -162,20 +186,33 @@ func (i *importer) writeOrBisect(ctx context.Context, changes []change) error {
 	if len(writes) == 0 {
 		return i.recordFinished(changes, 0)
 	}
-	// Send the request, except in two cases that are halved until one change is left. A dry run works only for a
-	// single put. And if a single write among unchanged keys fails, the keys before it must already count as
-	// finished.
-	if single := len(changes) == 1; single || (len(writes) > 1 && !i.dryRun) {
+	if len(changes) == 1 {
 		revision, err := i.writeAndConfirm(ctx, writes)
-		switch {
-		case err == nil:
-			return i.recordFinished(changes, revision)
-		case single:
+		if err != nil {
 			return fmt.Errorf("%s: %w", writes[0].origin, err)
-		case !command.IsPermanentRejection(err):
-			return fmt.Errorf("batch of %d keys from %s: %w", len(writes), writes[0].origin, err)
 		}
+		return i.recordFinished(changes, revision)
 	}
+	if i.opts.dryRun {
+		return i.writeHalves(ctx, changes) // A dry run works only for a single put.
+	}
+	if len(writes) == 1 {
+		// If this write fails, the unchanged keys before it must already count as finished.
+		return i.writeHalves(ctx, changes)
+	}
+
+	revision, err := i.writeAndConfirm(ctx, writes)
+	if command.IsPermanentRejection(err) {
+		return i.writeHalves(ctx, changes)
+	}
+	if err != nil {
+		return fmt.Errorf("batch of %d keys from %s: %w", len(writes), writes[0].origin, err)
+	}
+	return i.recordFinished(changes, revision)
+}
+
+// writeHalves calls writeOrBisect for the first half of the changes, and then for the second.
+func (i *importer) writeHalves(ctx context.Context, changes []change) error {
 	half := len(changes) / 2
 	if err := i.writeOrBisect(ctx, changes[:half]); err != nil {
 		return err
@@ -198,16 +235,16 @@ func (i *importer) recordFinished(changes []change, revision uint64) error {
 			lines.WriteString("change " + c.key + "\n")
 		}
 	}
-	if !i.dryRun {
+	if !i.opts.dryRun {
 		i.summary.Revision = max(i.summary.Revision, revision)
 		i.pruner.FirstRevision = cmp.Or(i.pruner.FirstRevision, revision)
 	}
-	if !i.atomic {
+	if !i.opts.atomic {
 		i.progress.Reached(i.summary.done())
 	}
-	if i.Output != command.OutputText || lines.Len() == 0 {
+	if i.env.Output != command.OutputText || lines.Len() == 0 {
 		return nil
 	}
-	_, err := fmt.Fprint(i.Stdout, lines.String())
+	_, err := fmt.Fprint(i.env.Stdout, lines.String())
 	return err
 }

@@ -23,7 +23,7 @@ import (
 // It then checks the merged documents.
 func (i *importer) checkAll(ctx context.Context) error {
 	changes, err := i.compare(ctx, i.source.Items)
-	i.strict = false // Later checks only warn, because ErrStrict promises that nothing was written.
+	i.opts.strict = false // Later checks only warn, because ErrStrict promises that nothing was written.
 	if err != nil {
 		return err
 	}
@@ -38,18 +38,18 @@ func (i *importer) checkAll(ctx context.Context) error {
 // would break the schema of that base. It needs to read the whole namespace, and otherwise returns
 // CodeForbidden.
 func (i *importer) checkMerged(ctx context.Context, changes []change) error {
-	probeCtx, cancel := context.WithTimeout(ctx, i.Timeout)
+	probeCtx, cancel := context.WithTimeout(ctx, i.env.Timeout)
 	defer cancel()
-	if !i.MayProbe(probeCtx, i.client, access.Need{Right: access.Read, Namespace: i.namespace, Prefix: true}) {
+	if !i.env.MayProbe(probeCtx, i.client, access.Need{Right: access.Read, Namespace: i.opts.namespace, Prefix: true}) {
 		return client.CodeForbidden
 	}
-	checker, err := schemacheck.New(ctx, i.Env, i.client, i.namespace)
+	checker, err := schemacheck.New(ctx, i.env, i.client, i.opts.namespace)
 	if err != nil {
 		return err
 	}
 	in := schemacheck.Input{Parts: map[string]document.Part{}}
-	if i.prune {
-		in.Pruned = []string{i.prefix}
+	if i.opts.prune {
+		in.Pruned = []string{i.opts.prefix}
 	}
 	for _, c := range changes {
 		in.Parts[c.key] = document.Part{Key: c.key, MediaType: c.options.Type, Value: c.value}
@@ -59,7 +59,7 @@ func (i *importer) checkMerged(ctx context.Context, changes []change) error {
 		return err
 	}
 	for _, violation := range violations {
-		i.Warnf("%s", violation.Message)
+		i.env.Warnf("%s", violation.Message)
 	}
 	return command.ErrStrict
 }
@@ -71,13 +71,13 @@ func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (st
 	for _, c := range writes {
 		if strings.Contains("/"+c.key, "/base/") {
 			importedBases[c.key] = true
-			i.WarnOnce("keys in base/ were not checked with their overlays, which needs the permission to list the namespace's schemas")
+			i.env.WarnOnce("keys in base/ were not checked with their overlays, which needs the permission to list the namespace's schemas")
 		}
 	}
 	for len(writes) > 0 {
 		batch := nextBatch(writes, command.TxnKeysMax)
 		writes = writes[len(batch):]
-		checkCtx, cancel := context.WithTimeout(ctx, i.Timeout)
+		checkCtx, cancel := context.WithTimeout(ctx, i.env.Timeout)
 		result, err := i.client.Check(checkCtx, i.transaction(batch))
 		cancel()
 		if errors.Is(err, client.CodeNoEndpoint) { // These nodes apply no schema to merged values.
@@ -90,7 +90,7 @@ func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (st
 			// OtherKey is the overlay's base. If the import replaces that base, the node has merged with an
 			// outdated value, so its finding doesn't count.
 			if strings.HasPrefix(finding.Message, schemacheck.OverlayFinding) && !importedBases[finding.OtherKey] {
-				i.WarnOnce(finding.String())
+				i.env.WarnOnce(finding.String())
 				strictErr = command.ErrStrict
 			}
 		}
@@ -101,10 +101,10 @@ func (i *importer) checkOverlaysOnNode(ctx context.Context, writes []change) (st
 // warnOfMediaType warns if a key keeps a stored media type that contradicts its name, such as text/plain for
 // app.yaml.
 func (i *importer) warnOfMediaType(item exchange.Item, stored *client.Entry) {
-	key := i.prefix + item.Key
+	key := i.opts.prefix + item.Key
 	// There is nothing to warn of if the source sets the type, the name implies no syntax, or --skip-syntax
 	// covers the key.
-	if item.Type != "" || !exchange.HasSyntax(key, "") || i.skip.Matches(i.prefix, item) {
+	if item.Type != "" || !exchange.HasSyntax(key, "") || i.opts.skip.Matches(i.opts.prefix, item) {
 		return
 	}
 	implied := exchange.GuessType(key, item.Value)
@@ -115,8 +115,8 @@ func (i *importer) warnOfMediaType(item exchange.Item, stored *client.Entry) {
 	if slices.Contains(acceptable, textfile.SyntaxOf(stored.Type)) {
 		return
 	}
-	repair := fmt.Sprintf("%s edit %s %s --type %s%s", i.ProgramName(), command.ShellWord(i.namespace),
-		command.ShellWord(key), command.ShellWord(implied), command.ConnectionFlags(i.Env))
-	i.WarnOnce(fmt.Sprintf("key %q keeps its media type %s, which doesn't match its name; to repair it, run this and close the editor: %s",
+	repair := fmt.Sprintf("%s edit %s %s --type %s%s", i.env.ProgramName(), command.ShellWord(i.opts.namespace),
+		command.ShellWord(key), command.ShellWord(implied), command.ConnectionFlags(i.env))
+	i.env.WarnOnce(fmt.Sprintf("key %q keeps its media type %s, which doesn't match its name; to repair it, run this and close the editor: %s",
 		key, stored.Type, repair))
 }

@@ -38,7 +38,7 @@ func (c change) condition() client.Condition {
 
 // transaction returns a transaction with the condition of every change, and a put for each key that differs.
 func (i *importer) transaction(changes []change) client.Txn {
-	txn := client.Txn{Namespace: i.namespace}
+	txn := client.Txn{Namespace: i.opts.namespace}
 	for _, c := range changes {
 		txn.If = append(txn.If, c.condition())
 		if !c.unchanged {
@@ -55,33 +55,43 @@ func (i *importer) compare(ctx context.Context, items []exchange.Item) (changes 
 	changes = make([]change, len(items))
 	for n, item := range items {
 		changes[n] = change{
-			key:     i.prefix + item.Key,
+			key:     i.opts.prefix + item.Key,
 			origin:  item.Origin,
 			value:   item.Value,
-			options: client.PutOptions{DryRun: i.dryRun},
+			options: client.PutOptions{DryRun: i.opts.dryRun},
 		}
 	}
 	readCount := 0
 	err := i.read(ctx, changes, func(c *change, current *client.Entry) {
-		item := items[readCount]
+		itemErr := i.compareItem(c, items[readCount], current)
+		strictErr = cmp.Or(strictErr, itemErr)
 		readCount++
-		if current == nil {
-			c.options.IfAbsent, c.options.Type = true, cmp.Or(item.Type, exchange.GuessType(c.key, item.Value))
-		} else {
-			c.options.IfRevision, c.options.Type = current.Revision, cmp.Or(item.Type, current.Type)
-			i.warnOfMediaType(item, current)
-		}
-		c.unchanged = c.isStoredIn(current)
-		strictErr = cmp.Or(strictErr, i.checkItem(item, c.options.Type))
-		if i.strict {
-			strictErr = cmp.Or(strictErr,
-				i.RefuseEmptying(current, document.Part{Key: c.key, MediaType: c.options.Type, Value: c.value}))
-		}
 	})
 	if err != nil {
 		return changes[:readCount], fmt.Errorf("%s: %w", items[readCount].Origin, err)
 	}
 	return changes, strictErr
+}
+
+// compareItem completes an item's change from the key's current entry, which is nil for a new key. It warns of
+// mistakes in the value, and returns an error for them only with --strict.
+func (i *importer) compareItem(c *change, item exchange.Item, current *client.Entry) error {
+	if current == nil {
+		c.options.IfAbsent = true
+		c.options.Type = cmp.Or(item.Type, exchange.GuessType(c.key, item.Value))
+	} else {
+		c.options.IfRevision = current.Revision
+		c.options.Type = cmp.Or(item.Type, current.Type)
+		i.warnOfMediaType(item, current)
+	}
+	c.unchanged = c.isStoredIn(current)
+
+	syntaxErr := i.checkItem(item, c.options.Type)
+	var emptyingErr error
+	if i.opts.strict {
+		emptyingErr = i.env.RefuseEmptying(current, document.Part{Key: c.key, MediaType: c.options.Type, Value: c.value})
+	}
+	return cmp.Or(syntaxErr, emptyingErr)
 }
 
 // read calls found with each key's entry in order, or with nil for an absent key. It reads the keys by name,
@@ -100,8 +110,8 @@ func (i *importer) read(ctx context.Context, changes []change, found func(*chang
 			}
 		}
 		for n := range part {
-			ctx, cancel := context.WithTimeout(ctx, i.Timeout)
-			current, err := i.client.Get(ctx, i.namespace, part[n].key, client.ReadOptions{})
+			ctx, cancel := context.WithTimeout(ctx, i.env.Timeout)
+			current, err := i.client.Get(ctx, i.opts.namespace, part[n].key, client.ReadOptions{})
 			cancel()
 			if err != nil && !errors.Is(err, client.ErrNotFound) {
 				return err
@@ -113,11 +123,11 @@ func (i *importer) read(ctx context.Context, changes []change, found func(*chang
 }
 
 func (i *importer) readBatch(ctx context.Context, changes []change, found func(*change, *client.Entry)) error {
-	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, i.env.Timeout)
 	defer cancel()
 	items := make([]client.BatchItem, len(changes))
 	for n, c := range changes {
-		items[n] = client.BatchItem{Namespace: i.namespace, Key: c.key}
+		items[n] = client.BatchItem{Namespace: i.opts.namespace, Key: c.key}
 	}
 	batch, err := i.client.Batch(ctx, items, client.ReadOptions{})
 	if err != nil {

@@ -22,11 +22,12 @@ const resendDelay = 100 * time.Millisecond
 // writeAndConfirm applies changes as one revision. If a response may have been lost, it reads the keys to
 // learn the outcome, and succeeds if they all hold the imported values.
 func (i *importer) writeAndConfirm(ctx context.Context, changes []change) (revision uint64, err error) {
-	ctx, cancel := context.WithTimeout(ctx, i.Timeout)
+	ctx, cancel := context.WithTimeout(ctx, i.env.Timeout)
 	defer cancel()
 	// A write that only creates keys needs an idempotency key to be resent safely. A dry run needs none.
 	send := i.sendCreates
-	if i.dryRun || slices.ContainsFunc(changes, func(c change) bool { return !c.options.IfAbsent }) {
+	updatesKey := slices.ContainsFunc(changes, func(c change) bool { return !c.options.IfAbsent })
+	if updatesKey || i.opts.dryRun {
 		send = i.sendUpdates
 	}
 	revision, responseMayBeLost, err := send(ctx, changes)
@@ -34,7 +35,8 @@ func (i *importer) writeAndConfirm(ctx context.Context, changes []change) (revis
 		return revision, err
 	}
 	// Find the first key that lacks the imported value, and the oldest revision among those that have it.
-	differingKey, oldest := "", uint64(math.MaxUint64)
+	differingKey := ""
+	oldest := uint64(math.MaxUint64)
 	readErr := i.read(ctx, changes, func(c *change, current *client.Entry) {
 		if c.isStoredIn(current) {
 			oldest = min(oldest, current.Revision)
@@ -57,7 +59,7 @@ func (i *importer) sendRequest(ctx context.Context, changes []change, idempotenc
 	if len(changes) == 1 {
 		c := changes[0]
 		c.options.IdempotencyKey = idempotencyKey
-		return i.client.Put(ctx, i.namespace, c.key, c.value, c.options)
+		return i.client.Put(ctx, i.opts.namespace, c.key, c.value, c.options)
 	}
 	txn := i.transaction(changes)
 	txn.IdempotencyKey = idempotencyKey
@@ -86,11 +88,12 @@ func (i *importer) sendCreates(ctx context.Context, changes []change) (
 	// Members keep each idempotency key in memory, so one import uses a limited number.
 	if i.idempotencyKeys < command.IdempotencyKeysMax {
 		i.idempotencyKeys++
-		revision, err = command.WithIdempotencyKey(ctx, i.Env, &key, put)
+		revision, err = command.WithIdempotencyKey(ctx, i.env, &key, put)
 	} else {
 		revision, err = put(ctx)
 	}
-	return revision, copies.Load() > 1 || errors.Is(err, client.ErrOutcomeUnknown), err
+	responseMayBeLost = copies.Load() > 1 || errors.Is(err, client.ErrOutcomeUnknown)
+	return revision, responseMayBeLost, err
 }
 
 // sendUpdates writes keys of which at least one exists, or makes a dry run. An existing key's revision condition

@@ -67,8 +67,8 @@ func TestCreateNoticesAResendOverHTTP2(t *testing.T) {
 	}
 	defer c.Close()
 
-	i := &importer{Env: env, client: c, importOptions: new(importOptions)}
-	i.namespace = "pay"
+	i := &importer{env: env, client: c, opts: new(importOptions)}
+	i.opts.namespace = "pay"
 	revision, lost, err := i.sendCreates(t.Context(), []change{{key: "k"}})
 	if revision != 7 || !lost || err != nil {
 		t.Errorf("create() = %d, %t, %v, want revision 7 and a lost response", revision, lost, err)

@@ -18,30 +18,16 @@ func (c *Checker) Gaps(ctx context.Context, in Input) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	// Find the keys that no schema covers, neither directly nor through the base that they are merged over.
-	unchecked := maps.Clone(in.Parts)
-	for key := range in.Parts {
-		if c.hasSchema(key) {
-			delete(unchecked, key)
-		}
-	}
-	for _, merge := range findMerges(keys, stacks) {
-		if c.hasSchema(merge.sources[0]) {
-			for _, key := range merge.sources {
-				delete(unchecked, key)
-			}
-		}
-	}
-
+	unchecked := c.uncheckedKeys(in, findMerges(keys, stacks))
 	warnings := emptyLayerWarnings(keys, in.Stacks)
 	if len(unchecked) > 0 && len(unchecked) == len(in.Parts) {
 		warnings = append(warnings, fmt.Sprintf("no schema of namespace %s applies to these keys, so only their "+
 			"syntax was checked; check the namespace, and --prefix or spec.prefix", c.namespace))
 	}
-	for _, key := range slices.Sorted(maps.Keys(unchecked)) {
+	for _, key := range unchecked {
 		for _, layers := range stacksOf(key, stacks) {
 			// base is the key's namesake in the first layer, such as base/ap.yaml for prod/ap.yaml.
-			base := layers[0] + strings.TrimPrefix(key, layers[layerIndex(key, layers)])
+			base := layers[0] + nameInLayer(key, layers)
 			_, hasBase := slices.BinarySearch(keys, base)
 			if !hasBase && c.hasSchemaWithin(layers[0]) {
 				warnings = append(warnings, fmt.Sprintf(
@@ -50,6 +36,25 @@ func (c *Checker) Gaps(ctx context.Context, in Input) ([]string, error) {
 		}
 	}
 	return warnings, nil
+}
+
+// uncheckedKeys returns, sorted, the input's keys that no schema covers, neither directly nor through the base
+// that they are merged over.
+func (c *Checker) uncheckedKeys(in Input, merges []merge) []string {
+	unchecked := maps.Clone(in.Parts)
+	for key := range in.Parts {
+		if c.hasSchema(key) {
+			delete(unchecked, key)
+		}
+	}
+	for _, merge := range merges {
+		if base := merge.sources[0]; c.hasSchema(base) {
+			for _, key := range merge.sources {
+				delete(unchecked, key)
+			}
+		}
+	}
+	return slices.Sorted(maps.Keys(unchecked))
 }
 
 func emptyLayerWarnings(keys []string, stacks [][]string) []string {

@@ -88,7 +88,8 @@ func (c *Checker) layoutAfter(ctx context.Context, in Input) ([]string, [][]stri
 	if err != nil {
 		return nil, nil, err
 	}
-	keys := slices.AppendSeq(slices.DeleteFunc(stored, in.changes), maps.Keys(in.Parts))
+	untouched := slices.DeleteFunc(stored, in.changes)
+	keys := slices.AppendSeq(untouched, maps.Keys(in.Parts))
 	slices.Sort(keys)
 	return keys, append(stacks, in.Stacks...), nil
 }
@@ -113,7 +114,8 @@ func (c *Checker) checkSources(ctx context.Context, in Input, keys []string) (st
 		}
 		parts = append(parts, part)
 	}
-	merged, err := render(&document.Workspace{Schemas: func(string) []*document.Schema { return schemas }}, parts)
+	workspace := &document.Workspace{Schemas: func(string) []*document.Schema { return schemas }}
+	merged, err := render(workspace, parts)
 	if conflict, ok := errors.AsType[*document.RenderError](err); ok {
 		err = conflict.WithoutNames()
 	}

@@ -23,7 +23,7 @@ func findMerges(keys []string, declared [][]string) []merge {
 	var merges []merge
 	for _, key := range keys {
 		for _, layers := range stacksOf(key, declared) {
-			name := strings.TrimPrefix(key, layers[layerIndex(key, layers)])
+			name := nameInLayer(key, layers)
 			var m merge
 			for _, layer := range layers {
 				m.candidates = append(m.candidates, layer+name)
@@ -43,6 +43,12 @@ func findMerges(keys []string, declared [][]string) []merge {
 // layerIndex returns the index of the first layer that contains a key, or -1.
 func layerIndex(key string, layers []string) int {
 	return slices.IndexFunc(layers, func(layer string) bool { return strings.HasPrefix(key, layer) })
+}
+
+// nameInLayer returns a key without its layer: app.yaml for prod/app.yaml. One of the layers must contain the key.
+func nameInLayer(key string, layers []string) string {
+	layer := layers[layerIndex(key, layers)]
+	return strings.TrimPrefix(key, layer)
 }
 
 // stacksOf returns each declared stack in which a key is an overlay. If there is none, it assumes that each

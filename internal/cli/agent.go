@@ -33,7 +33,7 @@ The exit status is the program's. If the agent has no document after --wait, the
 
 func agentCommand(env *command.Env) *cobra.Command {
 	var opts agent.Options
-	var collect func()
+	var collectDocumentFlags func()
 	cmd := &cobra.Command{
 		Use:   "agent NAMESPACE [flags] [-- PROGRAM [ARGUMENT...]]",
 		Short: "Keep a file or a program's variables up to date",
@@ -51,8 +51,10 @@ func agentCommand(env *command.Env) *cobra.Command {
 			if err := command.ExactArgs(1, "NAMESPACE; a program goes after --")(cmd, args); err != nil {
 				return err
 			}
-			collect()
-			opts.Namespace, opts.Timeout, opts.GraceGiven = args[0], env.Timeout, cmd.Flags().Changed("grace")
+			collectDocumentFlags()
+			opts.Namespace = args[0]
+			opts.Timeout = env.Timeout
+			opts.GraceGiven = cmd.Flags().Changed("grace")
 			return runAgent(cmd.Context(), env, opts)
 		},
 	}
@@ -91,7 +93,7 @@ func agentCommand(env *command.Env) *cobra.Command {
 		"of the first read: linear (default) or local (needs no quorum, and accepts any age)")
 	command.CompleteFlag(cmd, "consistency",
 		cobra.FixedCompletions([]string{"linear", "local"}, cobra.ShellCompDirectiveNoFileComp))
-	collect = documentFlags(env, cmd, &opts.Render)
+	collectDocumentFlags = documentFlags(env, cmd, &opts.Render)
 	command.GroupFlags(cmd, "Document", "prefix", "overlay", "key", "profile",
 		"release", "format", "names", "separator", "template")
 	command.GroupFlags(cmd, "Destination", "to", "to-dir", "mode", "once")
@@ -127,7 +129,8 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 		env.WarnIgnored("it needs --probe", "probe-interval", "probe-grace")
 	}
 	if os.Getenv("GOGC") == "" {
-		defer debug.SetGCPercent(debug.SetGCPercent(agentGCPercent))
+		previous := debug.SetGCPercent(agentGCPercent)
+		defer debug.SetGCPercent(previous)
 	}
 	log, flushLog := openDaemonLog(env)
 	defer flushLog()
@@ -136,7 +139,8 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	if err != nil {
 		return err
 	}
-	c, err := command.OpenForAgent(env, opts.Copy != "" || opts.Fallback != "", a)
+	hasCopies := opts.Copy != "" || opts.Fallback != ""
+	c, err := command.OpenForAgent(env, hasCopies, a)
 	if err != nil {
 		return err
 	}
@@ -148,7 +152,8 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	defer signal.Stop(signals)
 	// The agent handles signals itself. Main's handler would exit before the program has had its grace period.
 	signal.Stop(env.Interrupts)
-	defer warnOfSiblings(ctx, env, c, opts)()
+	stopWarning := warnOfSiblings(ctx, env, c, opts)
+	defer stopWarning()
 	code, err := a.Run(ctx, c, signals)
 	if err != nil {
 		log.Error("can't start", "error", err)

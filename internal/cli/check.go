@@ -268,11 +268,7 @@ func (r *checkRun) checkSet(ctx context.Context, set exchange.DeclaredSet) (resu
 		if r.client == nil {
 			continue
 		}
-		// This call only serves to warn if an empty file would replace a stored file that has fields. An empty
-		// file is valid, so the error is ignored.
-		readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
-		_ = env.ReadAndRefuseEmptying(readCtx, r.client, set.Namespace, part)
-		cancel()
+		r.warnIfEmptying(ctx, set.Namespace, part)
 		covering, err := r.checkers[set.Namespace].SchemasOf(ctx, part.Key)
 		if err != nil {
 			return result, err
@@ -285,6 +281,14 @@ func (r *checkRun) checkSet(ctx context.Context, set exchange.DeclaredSet) (resu
 		}
 	}
 	return result, nil
+}
+
+// warnIfEmptying warns if an empty file would replace a stored file that has fields.
+func (r *checkRun) warnIfEmptying(ctx context.Context, namespace string, file document.Part) {
+	ctx, cancel := context.WithTimeout(ctx, r.env.Timeout)
+	defer cancel()
+	// The call prints the warning. Its error is ignored, because an empty file is valid.
+	_ = r.env.ReadAndRefuseEmptying(ctx, r.client, namespace, file)
 }
 
 // syntaxProblem says why a file doesn't parse, or returns "". For a sensitive key, the text omits field names.
@@ -308,11 +312,12 @@ func syntaxProblem(part document.Part, sensitive bool) string {
 // schemaProblems lists the violations of a schema by one value.
 func schemaProblems(s *schemacheck.Schema, part document.Part, sensitive bool) (problems []string) {
 	err := s.Validate(part.Value, document.TypeOf(part.Key, part.MediaType))
-	failure, ok := errors.AsType[*document.SchemaError](err)
-	if !ok && err != nil {
-		return []string{fmt.Sprintf("key %q: %v", part.Key, err)}
-	} else if !ok {
+	if err == nil {
 		return nil
+	}
+	failure, ok := errors.AsType[*document.SchemaError](err)
+	if !ok {
+		return []string{fmt.Sprintf("key %q: %v", part.Key, err)}
 	}
 	if sensitive {
 		failure = failure.WithoutNames()

@@ -61,18 +61,22 @@ func runConsole(ctx context.Context, env *command.Env, opts *consoleOptions) err
 	if env.TLS.Certificate != "" {
 		env.Warnf("the console doesn't use the client certificate; log in with a token")
 	}
-	env.TLS.Certificate, env.TLS.Key, env.Kube.TokenLifetime = "", "", consoleTokenLifetime
+	env.TLS.Certificate = ""
+	env.TLS.Key = ""
+	env.Kube.TokenLifetime = consoleTokenLifetime
 	probeCtx, cancel, c, err := env.Connect(ctx)
 	if err != nil {
 		return err
 	}
 	_, err = c.WhoAmI(probeCtx, "")
 	cancel()
-	if pageWillPrompt := env.Login.Token == "" &&
-		errors.Is(err, client.CodeUnauthenticated); err != nil && !pageWillPrompt {
+	pageWillPrompt := env.Login.Token == "" && errors.Is(err, client.CodeUnauthenticated)
+	if err != nil && !pageWillPrompt {
 		return err
 	}
-	if opts.printOnly && len(env.Endpoints) == 1 && env.Kube.Tunnel == nil && env.TLS.CA == "" && opts.port == 0 {
+	// A browser can't fail over, use the tunnel or read --ca.
+	needsProxy := len(env.Endpoints) != 1 || env.Kube.Tunnel != nil || env.TLS.CA != ""
+	if opts.printOnly && opts.port == 0 && !needsProxy {
 		return showURL(env, consoleURL(env.Endpoints[0], env.Login.Token))
 	}
 	return serveConsole(ctx, env, opts.port, opts.printOnly)
@@ -109,7 +113,7 @@ func serveConsole(ctx context.Context, env *command.Env, port uint16, printOnly 
 	token, upstream := env.Login.Token, http.RoundTripper(transport)
 	if env.Login.SignedIn {
 		token = rand.Text()
-		upstream = &sessionTransport{&env.Login, token, transport}
+		upstream = &sessionTransport{login: &env.Login, secret: token, next: transport}
 	}
 	proxy := localproxy.New(listener.Addr().(*net.TCPAddr).Port, env.Endpoints, upstream)
 	server := &http.Server{
@@ -131,7 +135,8 @@ func serveConsole(ctx context.Context, env *command.Env, port uint16, printOnly 
 			return err
 		}
 		defer remove()
-		defer time.AfterFunc(loginPageLifetime, remove).Stop()
+		removal := time.AfterFunc(loginPageLifetime, remove)
+		defer removal.Stop()
 		fmt.Fprintln(env.Stderr, "If the browser doesn't show it, run this command with --print-url.")
 		go func() { browser <- browserCommand(env, page).Run() }()
 	}

@@ -57,9 +57,13 @@ func runConsul(ctx context.Context, env *command.Env, opts *consulapi.Options) e
 	if strings.Contains(opts.Channel, "/") {
 		return fmt.Errorf("--channel %q: expected a name without a namespace, such as live", opts.Channel)
 	}
-	opts.Timeout, opts.TLSCert, opts.TLSKey = env.Timeout, command.TrimPath(opts.TLSCert), command.TrimPath(opts.TLSKey)
-	opts.Listen, opts.Status = command.Trim(opts.Listen), command.Trim(opts.Status)
-	opts.Root, opts.Version = command.Trim(opts.Root), env.Version
+	opts.Timeout = env.Timeout
+	opts.Version = env.Version
+	opts.TLSCert = command.TrimPath(opts.TLSCert)
+	opts.TLSKey = command.TrimPath(opts.TLSKey)
+	opts.Listen = command.Trim(opts.Listen)
+	opts.Status = command.Trim(opts.Status)
+	opts.Root = command.Trim(opts.Root)
 	log, flushLog := openDaemonLog(env)
 	defer flushLog()
 	adapter, err := consulapi.New(*opts, log)

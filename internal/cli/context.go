@@ -84,9 +84,8 @@ func setContext(env *command.Env, saved *command.Contexts, name string) error {
 		env.Warnf("this replaces the context %q, and drops %s; to keep a setting, pass it again",
 			name, strings.Join(dropped, ", "))
 	}
-	saved.Contexts = append(slices.DeleteFunc(saved.Contexts, func(c command.SavedContext) bool {
-		return c.Name == name
-	}), next)
+	saved.Contexts = slices.DeleteFunc(saved.Contexts, func(c command.SavedContext) bool { return c.Name == name })
+	saved.Contexts = append(saved.Contexts, next)
 	if saved.Current != name {
 		env.Notef("select it with: conclave context use %s", command.ShellWord(name))
 	}

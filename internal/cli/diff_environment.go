@@ -111,26 +111,16 @@ func (r *sideReader) read(ctx context.Context, side *diffSide) error {
 	for i, layer := range side.layers {
 		side.layers[i] = strings.TrimSuffix(layer, "/") + "/"
 	}
-	// Save the user's layers now, because resolveChannel fills an empty side.layers with the channel's.
-	userLayers := side.layers
+	userLayerCount := len(side.layers) // resolveChannel may fill in the channel's layers.
 	if side.channel != "" {
 		if err := r.resolveChannel(ctx, side); err != nil {
 			return err
 		}
 	}
-	layers := side.layers
-	// For the single layer app/prod/, read app/base/ here, before the loop below reads app/prod/. Adding it to
-	// side.layers only changes the side's name in messages.
-	if len(userLayers) == 1 && path.Base(userLayers[0]) != "base" {
-		parent, _ := path.Split(strings.TrimSuffix(userLayers[0], "/"))
-		found, err := r.readLayer(ctx, side, parent+"base/")
-		// A release may not cover base/. The node then rejects the read, and the side has no base layer.
-		isOutsideRelease := side.release != "" && errors.Is(err, client.CodeInvalid)
-		if err != nil && !isOutsideRelease {
+	layers := side.layers // without the implied base
+	if userLayerCount == 1 && path.Base(layers[0]) != "base" {
+		if err := r.readImpliedBase(ctx, side); err != nil {
 			return err
-		}
-		if found {
-			side.layers = []string{parent + "base/", userLayers[0]}
 		}
 	}
 	for _, layer := range layers {
@@ -139,9 +129,27 @@ func (r *sideReader) read(ctx context.Context, side *diffSide) error {
 			return err
 		}
 		// An empty layer that the user typed may be misspelled.
-		if !found && len(userLayers) > 0 {
+		if !found && userLayerCount > 0 {
 			r.env.Warnf("layer %q has no keys; list the keys with: %s list %s", layer, r.env.ProgramName(), r.namespace)
 		}
+	}
+	return nil
+}
+
+// readImpliedBase reads the folder base/ next to a side's only layer: app/base/ for app/prod/. If the folder has
+// keys, it is added to side.layers, so that messages name it.
+func (r *sideReader) readImpliedBase(ctx context.Context, side *diffSide) error {
+	layer := side.layers[0]
+	parent, _ := path.Split(strings.TrimSuffix(layer, "/"))
+	base := parent + "base/"
+	found, err := r.readLayer(ctx, side, base)
+	// A release may not cover base/. The node then rejects the read, and the side has no base layer.
+	isOutsideRelease := side.release != "" && errors.Is(err, client.CodeInvalid)
+	if err != nil && !isOutsideRelease {
+		return err
+	}
+	if found {
+		side.layers = []string{base, layer}
 	}
 	return nil
 }

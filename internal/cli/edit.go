@@ -57,62 +57,75 @@ func runEdit(ctx context.Context, env *command.Env, opts *editOptions) error {
 		return err
 	}
 	defer c.Close()
-	return edit(ctx, env, c, opts.namespace, opts.key, opts.mediaType, opts.strict)
+	return edit(ctx, env, c, opts)
 }
 
 // edit reads a key, runs the editor, and writes the result unless the key has changed meanwhile. After a
 // failure, it keeps the temporary file, so that the edits aren't lost.
-func edit(
-	ctx context.Context, env *command.Env, c *client.Client, namespace, key, mediaType string, strict bool,
-) error {
+func edit(ctx context.Context, env *command.Env, c *client.Client, opts *editOptions) error {
 	readCtx, cancel := context.WithTimeout(ctx, env.Timeout)
-	entry, err := c.Get(readCtx, namespace, key, client.ReadOptions{})
+	entry, err := c.Get(readCtx, opts.namespace, opts.key, client.ReadOptions{})
 	cancel()
-	options := client.PutOptions{}
-	switch {
-	case errors.Is(err, client.ErrNotFound):
-		entry = &client.Entry{Type: exchange.GuessType(key, nil)}
-		options.IfAbsent = true
-	case err != nil:
+	isNew := errors.Is(err, client.ErrNotFound)
+	if isNew {
+		entry = &client.Entry{Type: exchange.GuessType(opts.key, nil)}
+	} else if err != nil {
 		return err
-	default:
-		options.IfRevision = entry.Revision
 	}
-	options.Type = cmp.Or(mediaType, entry.Type)
+	mediaType := cmp.Or(opts.mediaType, entry.Type)
 
 	dir, err := os.MkdirTemp("", "conclave-edit-")
 	if err != nil {
 		return err
 	}
-	file := filepath.Join(dir, editFileName(key, options.Type))
-	changed, err := command.RunEditor(ctx, env, file, entry.Value)
-	if err == nil && bytes.Equal(changed, entry.Value) && (options.IfAbsent || options.Type == entry.Type) {
+	file := filepath.Join(dir, editFileName(opts.key, mediaType))
+	value, err := command.RunEditor(ctx, env, file, entry.Value)
+	if err != nil {
+		noteSavedEdits(env, file)
+		return err
+	}
+	typeChanged := !isNew && mediaType != entry.Type
+	if bytes.Equal(value, entry.Value) && !typeChanged {
 		env.Notef("nothing was changed")
 		return os.RemoveAll(dir)
 	}
-	if err == nil {
-		err = cmp.Or(checkEditorChanges(env, file, entry.Value, changed, strict),
-			env.CheckValue(file, key, changed, options.Type, strict))
+	edited := document.Part{Key: opts.key, MediaType: mediaType, Value: value}
+	if err := checkEdited(env, file, entry, edited, opts.strict); err != nil {
+		noteSavedEdits(env, file)
+		return err
 	}
-	if err == nil && strict {
-		err = env.RefuseEmptying(entry, document.Part{Key: key, MediaType: options.Type, Value: changed})
+
+	options := client.PutOptions{Type: mediaType, IfAbsent: isNew, IfRevision: entry.Revision}
+	put := func(ctx context.Context) (uint64, error) { return c.Put(ctx, opts.namespace, opts.key, value, options) }
+	writeCtx, cancel := context.WithTimeout(ctx, env.Timeout)
+	revision, err := command.WithIdempotencyKey(writeCtx, env, &options.IdempotencyKey, put)
+	cancel()
+	if err != nil {
+		noteSavedEdits(env, file)
+		return err
 	}
-	if err == nil {
-		var revision uint64
-		writeCtx, cancel := context.WithTimeout(ctx, env.Timeout)
-		revision, err = command.WithIdempotencyKey(writeCtx, env, &options.IdempotencyKey,
-			func(ctx context.Context) (uint64, error) {
-				return c.Put(ctx, namespace, key, changed, options)
-			})
-		cancel()
-		if err == nil {
-			return errors.Join(os.RemoveAll(dir), env.ShowRevision(revision))
-		}
-	}
-	if _, statErr := os.Stat(file); statErr == nil {
+	return errors.Join(os.RemoveAll(dir), env.ShowRevision(revision))
+}
+
+// noteSavedEdits names the temporary file, if it exists.
+func noteSavedEdits(env *command.Env, file string) {
+	if _, err := os.Stat(file); err == nil {
 		env.Notef("your edits are saved in %s", file)
 	}
-	return err
+}
+
+// checkEdited warns about the mistakes in an edited value. With strict, any mistake is an error.
+func checkEdited(env *command.Env, file string, stored *client.Entry, edited document.Part, strict bool) error {
+	// Both checks run, so that the user sees all warnings at once.
+	encodingErr := checkEditorChanges(env, file, stored.Value, edited.Value, strict)
+	syntaxErr := env.CheckValue(file, edited.Key, edited.Value, edited.MediaType, strict)
+	if err := cmp.Or(encodingErr, syntaxErr); err != nil {
+		return err
+	}
+	if strict {
+		return env.RefuseEmptying(stored, edited)
+	}
+	return nil
 }
 
 // checkEditorChanges warns if the editor changed the encoding or the line ends of a value. With strict, it then
@@ -142,8 +155,9 @@ func checkEditorChanges(env *command.Env, file string, before, after []byte, str
 // editFileName returns a file name whose extension matches the media type.
 func editFileName(key, mediaType string) string {
 	name := strings.TrimLeft(path.Base(key), "-.") // neither a flag nor hidden
-	if len(name) > 100 {
-		name = name[len(name)-100:]
+	const nameBytesMax = 100
+	if len(name) > nameBytesMax {
+		name = name[len(name)-nameBytesMax:] // The end has the extension.
 	}
 	name = strings.Map(func(r rune) rune {
 		// a truncated character, or a character that Windows reserves

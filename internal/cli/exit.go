@@ -29,31 +29,31 @@ const (
 
 // exitStatus maps an error to an exit status. run handles errors in the arguments before it calls exitStatus.
 func exitStatus(err error) int {
-	var failure *client.Error
-	var problem *admin.Problem
-	var member *members.MemberError
-	var diverged *members.DivergedError
-	var unknown *members.UnknownOutcomeError
-	// The first match wins. problem is set by the errors.As in the third case, and later cases test it.
+	failure, fromClientPort := errors.AsType[*client.Error](err)
+	problem, fromOpsPort := errors.AsType[*admin.Problem](err)
+	member, isMemberError := errors.AsType[*members.MemberError](err)
+	_, hasDiverged := errors.AsType[*members.DivergedError](err)
+	_, isOutcomeUnknown := errors.AsType[*members.UnknownOutcomeError](err)
+
+	// The first match wins.
 	switch {
 	case errors.Is(err, command.ErrStrict):
 		return exitUsage
 	case errors.Is(err, repository.ErrNotFound), errors.Is(err, kubectl.ErrNotFound):
 		return exitNotFound
-	case errors.Is(err, backup.ErrDamaged), errors.As(err, &diverged),
-		errors.As(err, &problem) && problem.Code == "damaged":
+	case errors.Is(err, backup.ErrDamaged), hasDiverged, fromOpsPort && problem.Code == "damaged":
 		return exitDamaged
-	case errors.As(err, &unknown), problem != nil && problem.Outcome == admin.OutcomeUnknown:
+	case isOutcomeUnknown, fromOpsPort && problem.Outcome == admin.OutcomeUnknown:
 		return exitUnknown
-	case errors.As(err, &member) && member.Missing, problem != nil && problem.Code == "not_member":
+	case isMemberError && member.Missing, fromOpsPort && problem.Code == "not_member":
 		return exitNotFound
-	case problem != nil && problem.Code == admin.CodeMembershipChanged:
+	case fromOpsPort && problem.Code == admin.CodeMembershipChanged:
 		return exitChanged
 	case errors.Is(err, client.ErrNotFound), errors.Is(err, client.CodeNoRelease), errors.Is(err, client.CodeNoChannel):
 		return exitNotFound
 	case errors.Is(err, client.ErrChanged), errors.Is(err, client.CodeReleaseExists):
 		return exitChanged
-	case errors.As(err, &failure) && failure.Outcome == client.Unknown:
+	case fromClientPort && failure.Outcome == client.Unknown:
 		return exitUnknown
 	case command.Denied(err), errors.Is(err, kubectl.ErrForbidden), errors.Is(err, login.ErrEnded):
 		return exitDenied

@@ -69,16 +69,17 @@ so each arrives at least once. If history lost some meanwhile, an event of kind 
 
 // check refuses options that would select everything or nothing by mistake.
 func (o *logOptions) check(env *command.Env) error {
+	emptyRevisionRange := env.Changed("to") && o.to.Time.IsZero() && o.to.Revision <= o.from.Revision
+	emptyTimeRange := !o.to.Time.IsZero() && o.to.Time.Before(o.from.Time)
+	needsFollow := o.exec != "" || o.webhookFile != "" || o.stateFile != "" || o.label != ""
 	switch {
 	case o.count < 0:
 		return fmt.Errorf("--count %d: expected a number of revisions, or 0 for all", o.count)
 	case env.NArg() == 1 && o.Namespace == "":
 		return errors.New("NAMESPACE is empty; omit it for all namespaces")
-	// The range is empty: the first test compares revisions, and the second compares times.
-	case env.Changed("to") && o.to.Time.IsZero() && o.to.Revision <= o.from.Revision,
-		!o.to.Time.IsZero() && o.to.Time.Before(o.from.Time):
+	case emptyRevisionRange, emptyTimeRange:
 		return errors.New("--to must be later than --from, and than revision 0")
-	case !o.follow && o.exec+o.webhookFile+o.stateFile+o.label != "":
+	case needsFollow && !o.follow:
 		return errors.New("--exec, --webhook-file, --label and --state need --follow")
 	case len(o.label) > labelBytesMax:
 		return fmt.Errorf("--label has %d bytes; shorten it to %d", len(o.label), labelBytesMax)
@@ -90,7 +91,7 @@ func (o *logOptions) check(env *command.Env) error {
 	return command.RefuseEmpty(env.GivenFlags("author", "kind", "exec", "webhook-file", "state", "label"))
 }
 
-// runLog prints history page by page, newest first, or hands over to followLog for --follow.
+// runLog builds the query, and then prints history or follows it.
 func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 	opts.webhookFile, opts.stateFile = command.TrimPath(opts.webhookFile), command.TrimPath(opts.stateFile)
 	if err := opts.check(env); err != nil {
@@ -107,27 +108,37 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 	defer c.Close()
 	query := &opts.ActivityOptions
 	query.Values = opts.webhookFile == "" // Leave values out for a webhook: more people can read a chat than the keys.
-	query.Events, query.Limit, query.After, query.Since, query.Until =
-		true, logPageSize, opts.from.Revision, opts.from.Time, opts.to.Time
+	query.Events = true
+	query.Limit = logPageSize
+	query.After = opts.from.Revision
+	query.Since = opts.from.Time
+	query.Until = opts.to.Time
 	if opts.follow {
 		return followLog(ctx, env, c, opts)
 	}
 	if opts.to.Revision != 0 {
 		query.Before = opts.to.Revision + 1
 	}
-	for printed := 0; ; {
+	return printLog(ctx, env, c, *query, opts.count)
+}
+
+// printLog prints up to count revisions, page by page and newest first. A count of 0 prints all.
+func printLog(ctx context.Context, env *command.Env, c *client.Client, query client.ActivityOptions, count int) error {
+	printed := 0
+	for {
 		requestCtx, cancel := context.WithTimeout(ctx, env.Timeout)
-		page, err := c.Activity(requestCtx, *query)
+		page, err := c.Activity(requestCtx, query)
 		cancel()
 		if errors.Is(err, client.CodeUnsupported) && query.Events && query.Kind == "" {
 			env.Notef("the node is too old to show rollouts")
 			query.Events = false
 			continue
-		} else if err != nil {
+		}
+		if err != nil {
 			return err
 		}
 		for _, r := range page.Revisions {
-			if printed == opts.count && opts.count > 0 {
+			if count > 0 && printed == count {
 				env.Notef("older revisions follow; show them with --to %d, or raise --count", r.Revision)
 				return nil
 			}
@@ -136,19 +147,22 @@ func runLog(ctx context.Context, env *command.Env, opts *logOptions) error {
 			}
 			printed++
 		}
-		query.Before = page.Next
-		if query.Before == 0 {
-			if printed == 0 {
-				env.Notef("history has no matching change that you may read%s%s",
-					formatBound(" from ", query.Since), formatBound(" to ", query.Until))
-			}
-			// Floor is the revision up to which history was pruned.
-			if page.Floor != 0 {
-				env.Notef("history no longer has the changes of %s up to revision %d",
-					cmp.Or(query.Namespace, "some namespaces"), page.Floor)
-			}
-			return nil
+		if page.Next != 0 {
+			query.Before = page.Next
+			continue
 		}
+
+		// That was the oldest page.
+		if printed == 0 {
+			env.Notef("history has no matching change that you may read%s%s",
+				formatBound(" from ", query.Since), formatBound(" to ", query.Until))
+		}
+		// Floor is the revision up to which history was pruned.
+		if page.Floor != 0 {
+			env.Notef("history no longer has the changes of %s up to revision %d",
+				cmp.Or(query.Namespace, "some namespaces"), page.Floor)
+		}
+		return nil
 	}
 }
 

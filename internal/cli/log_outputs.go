@@ -50,8 +50,10 @@ func execEvent(ctx context.Context, env *command.Env, line, cluster string, r cl
 	cmd := command.ShellCommand(ctx, line)
 	cmd.Env = append(os.Environ(), "CONCLAVE_EVENT_CLUSTER="+cluster, "CONCLAVE_EVENT_KINDS="+kinds,
 		fmt.Sprint("CONCLAVE_EVENT_REVISION=", r.Revision))
-	cmd.Stdin, cmd.Stdout, cmd.Stderr, cmd.WaitDelay =
-		bytes.NewReader(append(event, '\n')), env.RawErr, env.RawErr, time.Second
+	cmd.Stdin = bytes.NewReader(append(event, '\n'))
+	cmd.Stdout = env.RawErr
+	cmd.Stderr = env.RawErr
+	cmd.WaitDelay = time.Second
 	err := cmd.Run()
 	// Only the exit status counts. Run also fails if a background child keeps the output open beyond WaitDelay.
 	if cmd.ProcessState == nil || !cmd.ProcessState.Success() {
@@ -182,11 +184,20 @@ func escapeForChat(text string) string {
 	}
 	for i, r := range runes {
 		out.WriteRune(r)
-		// Break up "@here" and "example.com". Leave "1.5", "10:30" and punctuation before a space alone.
-		if i+1 < len(runes) && (strings.ContainsRune("@#~]<&", r) ||
-			(strings.ContainsRune(".:。", r) && !unicode.IsDigit(runes[i+1]))) && !unicode.IsSpace(runes[i+1]) {
+		if i+1 < len(runes) && mayFormLink(r, runes[i+1]) {
 			out.WriteRune('\u200b')
 		}
 	}
 	return strings.NewReplacer("&", "&amp;", "<", "&lt;", ">", "&gt;").Replace(out.String())
+}
+
+// mayFormLink reports whether a chat could read two adjacent characters as part of a mention or link.
+func mayFormLink(r, next rune) bool {
+	if unicode.IsSpace(next) {
+		return false
+	}
+	if strings.ContainsRune(".:。", r) {
+		return !unicode.IsDigit(next) // "example.com", but not "1.5" or "10:30"
+	}
+	return strings.ContainsRune("@#~]<&", r) // as in "@here"
 }

@@ -124,22 +124,23 @@ func trustedProvider(
 	} else if err != nil {
 		return config, err
 	}
-	config.Issuer, config.ClientID, config.Scopes = offer.Issuer, offer.ClientID, offer.Scopes
+	config.Issuer = offer.Issuer
+	config.ClientID = offer.ClientID
+	config.Scopes = offer.Scopes
 	if err := config.Check(); err != nil {
 		return config, fmt.Errorf("the cluster's provider: %w", err)
 	}
-	for _, endpoint := range env.Endpoints {
-		// CheckProviderURL accepts plain HTTP only on loopback.
-		if env.Kube.Tunnel == nil && strings.HasPrefix(endpoint, "http:") && admin.CheckProviderURL(endpoint) != nil {
-			env.Warnf("your token would travel to %s without TLS; use the HTTPS port", endpoint)
-		}
-	}
+	warnOfPlainHTTP(env)
 	session, err := store.Find(ctx, env.SessionTargets())
-	// Don't ask again if the saved session has the same issuer and client.
-	if old := session.Provider; err != nil || (old.Issuer == config.Issuer && old.ClientID == config.ClientID) {
-		config.CA = cmp.Or(config.CA, old.CA)
+	if err != nil {
 		return config, err
-	} else if old.Issuer != "" {
+	}
+	old := session.Provider
+	if old.Issuer == config.Issuer && old.ClientID == config.ClientID { // The user trusted it at an earlier login.
+		config.CA = cmp.Or(config.CA, old.CA)
+		return config, nil
+	}
+	if old.Issuer != "" {
 		env.Warnf("this cluster used to name the client %s at %s", old.ClientID, old.Issuer)
 	}
 	if !opts.yes {
@@ -147,6 +148,19 @@ func trustedProvider(
 			config.ClientID, config.Issuer))
 	}
 	return config, err
+}
+
+// warnOfPlainHTTP warns of each endpoint to which a token would cross the network unencrypted.
+func warnOfPlainHTTP(env *command.Env) {
+	if env.Kube.Tunnel != nil {
+		return
+	}
+	for _, endpoint := range env.Endpoints {
+		// CheckProviderURL accepts plain HTTP only on loopback.
+		if strings.HasPrefix(endpoint, "http:") && admin.CheckProviderURL(endpoint) != nil {
+			env.Warnf("your token would travel to %s without TLS; use the HTTPS port", endpoint)
+		}
+	}
 }
 
 // signIn gets tokens by the device flow with --device, and otherwise through a browser on this machine.

@@ -75,6 +75,12 @@ func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 			return err
 		}
 	}
+	return reportPurge(ctx, env, c, opts)
+}
+
+// reportPurge waits for the members' disks, and prints their states and the data that the purge kept. It keeps
+// env.Advise, the advice that is printed below an error, up to date with what it learns.
+func reportPurge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions) error {
 	arguments := opts.namespace + command.ConnectionFlags(env)
 	env.Advise = func(error) string { return "To check again, run: {command} --status " + arguments }
 	status, err := awaitDisks(ctx, env, c, opts)
@@ -89,20 +95,24 @@ func runPurge(ctx context.Context, env *command.Env, opts *purgeOptions) error {
 		env.Notef("the history of %s starts at revision %d; values that were replaced later still exist",
 			opts.namespace, status.Floor)
 	}
-	if slices.ContainsFunc(status.Members, func(d client.PurgedDisk) bool { return d.State == client.DiskOutdated }) {
+	if anyDiskIs(status, client.DiskOutdated) {
 		env.Advise = func(error) string { return "Purge again: {command} " + arguments }
 	}
 	if err := reportRetainedData(ctx, env, c, opts.namespace); err != nil {
 		return fmt.Errorf("can't list the data that the purge kept: %w", err)
 	}
-	if err := env.Show(status, func() error {
+	err = env.Show(status, func() error {
 		return command.ShowTable(env, "MEMBER\tDISK", status.Members, func(d client.PurgedDisk) string {
 			return d.Name + "\t" + string(d.State)
 		})
-	}); err != nil || status.Complete {
+	})
+	if err != nil {
 		return err
 	}
-	return unfinishedPurge(status)
+	if !status.Complete {
+		return unfinishedPurge(status)
+	}
+	return nil
 }
 
 // purge checks for mistakes, asks for confirmation, and purges the namespace.
@@ -119,7 +129,7 @@ func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeO
 	writeCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	result, err := c.Purge(writeCtx, opts.namespace)
-	if failure := (*client.Error)(nil); errors.As(err, &failure) && failure.Outcome == client.Unknown {
+	if failure, ok := errors.AsType[*client.Error](err); ok && failure.Outcome == client.Unknown {
 		env.Advise = func(error) string { return "Run {command} again. A second purge does no harm." }
 	}
 	if err != nil {
@@ -139,23 +149,25 @@ func purge(ctx context.Context, env *command.Env, c *client.Client, opts *purgeO
 func awaitDisks(
 	ctx context.Context, env *command.Env, c *client.Client, opts *purgeOptions,
 ) (*client.PurgeStatus, error) {
-	for deadline, unreachablePolls := time.Now().Add(opts.wait), 0; ; {
+	deadline := time.Now().Add(opts.wait)
+	unreachablePolls := 0
+	for {
 		requestCtx, cancel := context.WithTimeout(ctx, env.Timeout)
 		status, err := c.PurgeStatus(requestCtx, opts.namespace)
 		cancel()
 		if err != nil {
 			return nil, err
 		}
-		anyDiskIs := func(state client.DiskState) bool {
-			return slices.ContainsFunc(status.Members, func(d client.PurgedDisk) bool { return d.State == state })
-		}
-		unreachablePolls++
-		if !anyDiskIs(client.DiskUnreachable) {
+		keepWaiting := anyDiskIs(status, client.DiskRewriting)
+		if anyDiskIs(status, client.DiskUnreachable) {
+			unreachablePolls++
+			if unreachablePolls < unreachablePollsMax {
+				keepWaiting = true
+			}
+		} else {
 			unreachablePolls = 0
 		}
-		// Stop if no disk is being rewritten and no unreachable member has polls left, or if --wait has passed.
-		if (!anyDiskIs(client.DiskRewriting) && (unreachablePolls == 0 || unreachablePolls >= unreachablePollsMax)) ||
-			!time.Now().Before(deadline) {
+		if !keepWaiting || !time.Now().Before(deadline) {
 			return status, nil
 		}
 		select {
@@ -164,6 +176,10 @@ func awaitDisks(
 			return nil, ctx.Err()
 		}
 	}
+}
+
+func anyDiskIs(status *client.PurgeStatus, state client.DiskState) bool {
+	return slices.ContainsFunc(status.Members, func(d client.PurgedDisk) bool { return d.State == state })
 }
 
 // unfinishedPurge returns an error that names each member whose disk may still hold purged values.

@@ -57,18 +57,24 @@ func checkWholeNamespace(ctx context.Context, env *command.Env, c *client.Client
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
-	// A namespace without keys or history may be a typo. --force purges it anyway, because the disks can still
-	// hold its pruned history. Errors are ignored here, because the purge itself reports an unavailable node.
-	if usage, err := c.NamespaceUsage(ctx, opts.namespace, client.ReadOptions{}); err == nil &&
-		usage.Bytes == 0 && !opts.force {
-		if history, err := c.HistoryShare(ctx, opts.namespace, client.ReadOptions{}); err == nil && history.Bytes == 0 {
-			// Without a prompt, the user couldn't react to a warning.
-			if opts.yes {
-				return fmt.Errorf("namespace %s has no keys and no history; check the spelling, or add --force to rewrite the disks anyway", opts.namespace)
-			}
-			env.Warnf("namespace %s has no keys and no history; check the spelling", opts.namespace)
-		}
+	// A namespace without keys or history may be a typo. Errors are ignored here, because the purge itself
+	// reports an unavailable node.
+	usage, err := c.NamespaceUsage(ctx, opts.namespace, client.ReadOptions{})
+	hasNoKeys := err == nil && usage.Bytes == 0
+	// --force purges an empty namespace too, because the disks can still hold its pruned history.
+	if !hasNoKeys || opts.force {
+		return nil
 	}
+	history, err := c.HistoryShare(ctx, opts.namespace, client.ReadOptions{})
+	hasNoHistory := err == nil && history.Bytes == 0
+	if !hasNoHistory {
+		return nil
+	}
+	// Without a prompt, the user couldn't react to a warning.
+	if opts.yes {
+		return fmt.Errorf("namespace %s has no keys and no history; check the spelling, or add --force to rewrite the disks anyway", opts.namespace)
+	}
+	env.Warnf("namespace %s has no keys and no history; check the spelling", opts.namespace)
 	return nil
 }
 
@@ -228,10 +234,13 @@ func releaseHoldsOldValue(
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	for d, err := range c.Diff(ctx, opts.namespace, diff) {
+		if err != nil {
+			return false, err
+		}
 		// With --key db/url, the diff also covers keys such as db/url_replica. The key itself sorts first, so a
 		// difference in any other key means that there is nothing more to find.
-		if err != nil || (opts.key != "" && d.Key != opts.key) {
-			return false, err
+		if opts.key != "" && d.Key != opts.key {
+			return false, nil
 		}
 		// Before is the release's version. It is nil for a key that was created after the release.
 		if d.Before != nil {

@@ -29,8 +29,8 @@ const (
 
 // putter is one run of put.
 type putter struct {
-	*command.Env
-	*putOptions
+	env    *command.Env
+	opts   *putOptions
 	source command.Input
 	// checkedType is the media type for which the value was last checked. It keeps a retry from repeating the
 	// warnings.
@@ -82,94 +82,100 @@ manages it. With --strict, a broken render gives exit status 2.`,
 
 // runPut chooses the media type, as the command's help describes, and writes the value.
 func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error) {
-	p := &putter{Env: env, putOptions: opts}
+	p := &putter{env: env, opts: opts}
 	if p.source, err = command.ReadValue(env, opts.file, opts.value); err != nil {
 		return err
 	}
-	if p.key != command.Trim(p.key) {
-		env.Warnf("key %q starts or ends with white space", p.key)
+	if opts.key != command.Trim(opts.key) {
+		env.Warnf("key %q starts or ends with white space", opts.key)
 	}
-	p.IfRevision, p.IfExists = opts.ifMatch.Revision, opts.ifMatch.Exists
+	opts.IfRevision, opts.IfExists = opts.ifMatch.Revision, opts.ifMatch.Exists
 	// The first source of a media type wins: --type, --value, the file's extension, and the key's current type.
 	switch byName, hasKnownExtension := exchange.TypeByExtension(p.source.Name); {
-	case p.Type != "":
+	case opts.Type != "":
 	case env.Changed("value"):
-		p.Type = textType
+		opts.Type = textType
 		// KeepType makes the node keep a JSON or YAML type if the value parses as that.
-		p.KeepType = true
-		if p.strict {
+		opts.KeepType = true
+		if opts.strict {
 			return env.Write(ctx, p.sendStrictValue)
 		}
 	case hasKnownExtension:
-		p.Type = byName
-	case p.IfAbsent:
+		opts.Type = byName
+	case opts.IfAbsent:
 		// Only a new key can be written, so there is no current type to keep.
-		p.Type = binaryType
+		opts.Type = binaryType
 	default:
 		return env.Write(ctx, p.sendWithCurrentType)
 	}
-	return env.Write(ctx, func(w command.Conn) (uint64, error) { return p.send(w, p.PutOptions) })
+	return env.Write(ctx, func(w command.Conn) (uint64, error) { return p.send(w, opts.PutOptions) })
 }
 
 // send checks the value and writes it.
 func (p *putter) send(w command.Conn, o client.PutOptions) (uint64, error) {
 	if o.Type != p.checkedType {
 		p.checkedType = o.Type
-		if p.strict && !o.DryRun && !exchange.HasSyntax(p.key, o.Type) {
-			p.Warnf("--strict has no effect on the media type %s; for JSON or YAML, pass --type", o.Type)
+		if p.opts.strict && !o.DryRun && !exchange.HasSyntax(p.opts.key, o.Type) {
+			p.env.Warnf("--strict has no effect on the media type %s; for JSON or YAML, pass --type", o.Type)
 		}
-		if err := p.CheckValue(p.source.Name, p.key, p.source.Data, o.Type, p.strict); err != nil {
+		if err := p.env.CheckValue(p.source.Name, p.opts.key, p.source.Data, o.Type, p.opts.strict); err != nil {
 			return 0, err
 		}
 	}
-	if p.strict {
-		file := document.Part{Key: p.key, MediaType: o.Type, Value: p.source.Data}
-		if err := p.ReadAndRefuseEmptying(w.Ctx, w.Client, p.namespace, file); err != nil {
+	if p.opts.strict {
+		file := document.Part{Key: p.opts.key, MediaType: o.Type, Value: p.source.Data}
+		if err := p.env.ReadAndRefuseEmptying(w.Ctx, w.Client, p.opts.namespace, file); err != nil {
 			return 0, err
 		}
 	}
-	put := func(w command.Conn) (uint64, error) { return w.Put(w.Ctx, p.namespace, p.key, p.source.Data, o) }
+	put := func(w command.Conn) (uint64, error) {
+		return w.Put(w.Ctx, p.opts.namespace, p.opts.key, p.source.Data, o)
+	}
 	if o.DryRun {
 		revision, err := put(w)
-		if err == nil && p.strict {
+		if err == nil && p.opts.strict {
 			err = p.checkRenders(w, o.Type)
 		}
 		return revision, err
 	}
-	return p.WithKey(&o.IdempotencyKey, put)(w)
+	putWithKey := p.env.WithKey(&o.IdempotencyKey, put)
+	return putWithKey(w)
 }
 
 // sendStrictValue writes --value under --strict. It refuses a value that isn't valid for the key's JSON or YAML
 // media type, because the node would store it as plain text.
 func (p *putter) sendStrictValue(w command.Conn) (uint64, error) {
-	o := p.PutOptions
-	switch entry, err := w.Get(w.Ctx, p.namespace, p.key, client.ReadOptions{}); {
-	case err == nil && textfile.SyntaxOf(entry.Type) != textfile.Other:
-		if err := p.CheckValue(p.source.Name, p.key, p.source.Data, entry.Type, true); err != nil {
-			return 0, err
-		}
-		if err := p.RefuseEmptying(entry,
-			document.Part{Key: p.key, MediaType: entry.Type, Value: p.source.Data}); err != nil {
-			return 0, err
-		}
-		// The value was checked above, so send needn't check it again as text.
-		p.checkedType = o.Type
-	// If the key is new or the user may not read it, there is no known type to check against, and the write goes
-	// ahead.
-	case err != nil && !errors.Is(err, client.ErrNotFound) && !command.Denied(err):
+	o := p.opts.PutOptions
+	entry, err := w.Get(w.Ctx, p.opts.namespace, p.opts.key, client.ReadOptions{})
+	if errors.Is(err, client.ErrNotFound) || command.Denied(err) {
+		return p.send(w, o) // There is no known type to check against.
+	}
+	if err != nil {
 		return 0, err
 	}
+	if textfile.SyntaxOf(entry.Type) == textfile.Other {
+		return p.send(w, o)
+	}
+
+	if err := p.env.CheckValue(p.source.Name, p.opts.key, p.source.Data, entry.Type, p.opts.strict); err != nil {
+		return 0, err
+	}
+	file := document.Part{Key: p.opts.key, MediaType: entry.Type, Value: p.source.Data}
+	if err := p.env.RefuseEmptying(entry, file); err != nil {
+		return 0, err
+	}
+	p.checkedType = o.Type // send needn't check the value again as text.
 	return p.send(w, o)
 }
 
 // checkRenders returns ErrStrict if the put would break a render. The preceding dry run has printed the reason.
 func (p *putter) checkRenders(w command.Conn, mediaType string) error {
-	put := client.Operation{Op: client.OpPut, Key: p.key, Value: p.source.Data, Type: mediaType}
-	result, err := w.Check(w.Ctx, client.Txn{Namespace: p.namespace, Then: []client.Operation{put}})
+	put := client.Operation{Op: client.OpPut, Key: p.opts.key, Value: p.source.Data, Type: mediaType}
+	result, err := w.Check(w.Ctx, client.Txn{Namespace: p.opts.namespace, Then: []client.Operation{put}})
 	switch {
 	// The node is too old for the check, or JSON escapes made the request too large.
 	case errors.Is(err, client.CodeNoEndpoint), errors.Is(err, client.CodeTooLarge):
-		p.Warnf("the node didn't check the renders of the key's folder")
+		p.env.Warnf("the node didn't check the renders of the key's folder")
 		return nil
 	case err == nil && !result.OK():
 		return command.ErrStrict
@@ -181,19 +187,15 @@ func (p *putter) checkRenders(w command.Conn, mediaType string) error {
 // revision that was read, so it can't undo a concurrent change of the type.
 func (p *putter) sendWithCurrentType(w command.Conn) (uint64, error) {
 	for races := 0; ; races++ {
-		entry, err := w.Get(w.Ctx, p.namespace, p.key, client.ReadOptions{})
+		entry, err := w.Get(w.Ctx, p.opts.namespace, p.opts.key, client.ReadOptions{})
 		if err != nil && !errors.Is(err, client.ErrNotFound) {
 			return 0, err
 		}
-		o := p.PutOptions
-		o.Type = binaryType
-		// Keep the key's type, unless that would label invalid UTF-8 as UTF-8 text.
-		if entry != nil && (entry.Type != textType || utf8.Valid(p.source.Data)) {
-			o.Type = entry.Type
-		}
+		o := p.opts.PutOptions
+		o.Type = inheritedType(entry, p.source.Data)
 		// After an unknown outcome, the advice prints RepeatFlags, with which the user can resend this exact
 		// request.
-		p.RepeatFlags = " --type '" + strings.ReplaceAll(o.Type, "'", `'\''`) + "'"
+		p.env.RepeatFlags = " --type '" + strings.ReplaceAll(o.Type, "'", `'\''`) + "'"
 		switch {
 		case o.IdempotencyKey != "":
 			return p.sendWithUserKey(w, o)
@@ -202,15 +204,28 @@ func (p *putter) sendWithCurrentType(w command.Conn) (uint64, error) {
 			return p.send(w, o)
 		case entry == nil:
 			o.IfAbsent = true
-			p.RepeatFlags += " --if-absent"
+			p.env.RepeatFlags += " --if-absent"
 		default:
 			o.IfRevision, o.IfExists = entry.Revision, false
-			p.RepeatFlags += fmt.Sprintf(" --if-match %d", entry.Revision)
+			p.env.RepeatFlags += fmt.Sprintf(" --if-match %d", entry.Revision)
 		}
-		if revision, err := p.send(w, o); !errors.Is(err, client.ErrChanged) || errors.Is(err, client.ErrOutcomeUnknown) {
+		revision, err := p.send(w, o)
+		lostRace := errors.Is(err, client.ErrChanged) && !errors.Is(err, client.ErrOutcomeUnknown)
+		if !lostRace {
 			return revision, err
 		}
 	}
+}
+
+// inheritedType returns the media type for a value that replaces current, which is nil for a new key.
+func inheritedType(current *client.Entry, value []byte) string {
+	if current == nil {
+		return binaryType
+	}
+	if current.Type == textType && !utf8.Valid(value) {
+		return binaryType // The current type claims UTF-8.
+	}
+	return current.Type
 }
 
 // sendWithUserKey writes with the user's --idempotency-key. Nodes recognize a repeated command only if it sends
@@ -223,8 +238,21 @@ func (p *putter) sendWithUserKey(w command.Conn, o client.PutOptions) (uint64, e
 	// An earlier run sent a different request with this idempotency key, perhaps because the stored key had
 	// another media type then. Try each type that the run could have chosen. The matching request gets that
 	// run's result.
-	types, seen := []string{binaryType}, 0
-	for version, err := range w.History(w.Ctx, p.namespace, p.key, client.ReadOptions{}) {
+	for _, mediaType := range p.earlierTypes(w) {
+		o.Type = mediaType
+		revision, err = w.Put(w.Ctx, p.opts.namespace, p.opts.key, p.source.Data, o)
+		if !errors.Is(err, client.CodeIdempotencyKeyReused) {
+			break
+		}
+	}
+	return revision, err
+}
+
+// earlierTypes returns the media type of a new key, and those of the key's recent versions.
+func (p *putter) earlierTypes(w command.Conn) []string {
+	types := []string{binaryType}
+	seen := 0
+	for version, err := range w.History(w.Ctx, p.opts.namespace, p.opts.key, client.ReadOptions{}) {
 		seen++
 		if err != nil || seen > replayVersionsMax {
 			break
@@ -233,11 +261,5 @@ func (p *putter) sendWithUserKey(w command.Conn, o client.PutOptions) (uint64, e
 			types = append(types, version.Entry.Type)
 		}
 	}
-	for _, o.Type = range types {
-		if revision, err = w.Put(w.Ctx, p.namespace, p.key, p.source.Data,
-			o); !errors.Is(err, client.CodeIdempotencyKeyReused) {
-			break
-		}
-	}
-	return revision, err
+	return types
 }

@@ -88,32 +88,8 @@ func renderCommand(env *command.Env) *cobra.Command {
 
 func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error {
 	opts.collect()
-	keys := opts.Keys.Names()
-	if len(keys) > 0 && !env.Changed("format") {
-		// An empty format selects the format of the first file.
-		opts.Format = ""
-	}
-	for name, value := range map[string]string{
-		"profile":   opts.Profile,
-		"separator": opts.Separator,
-		"schema":    opts.schema,
-		"channel":   opts.Channel,
-	} {
-		if value == "" && env.Changed(name) {
-			return fmt.Errorf("--%s is empty; give it a value or omit it", name)
-		}
-	}
-	if len(keys) == 0 && opts.Format != client.FormatTree &&
-		(opts.Profile != "" || opts.Separator != "" || opts.Format == client.FormatTOML) {
-		return errors.New("--profile, --separator and --format toml apply only to files; name the file with --key")
-	}
-	if slices.Contains([]client.Format{client.FormatJSON, client.FormatYAML, client.FormatProperties,
-		client.FormatTOML, client.FormatTree}, opts.Format) {
-		env.WarnIgnored("it applies only to --format env, dotenv and env-file", "names")
-		opts.Names = ""
-	}
-	if env.Output == command.OutputYAML && !env.Changed("format") && !opts.explain && len(keys) == 0 {
-		env.Warnf("--output yaml wraps a JSON document in YAML; for a YAML document, use --format yaml instead")
+	if err := opts.resolveFlags(env); err != nil {
+		return err
 	}
 	if err := prepareStaleRead(env, &opts.ReadOptions); err != nil {
 		return err
@@ -134,6 +110,42 @@ func runRender(ctx context.Context, env *command.Env, opts *renderOptions) error
 	return printDocument(ctx, env, c, opts.namespace, opts.RenderOptions)
 }
 
+// resolveFlags settles the format, and refuses or warns of the flags that don't fit it.
+func (opts *renderOptions) resolveFlags(env *command.Env) error {
+	hasKeyFlag := len(opts.Keys.Names()) > 0
+	if hasKeyFlag && !env.Changed("format") {
+		// An empty format selects the format of the first file.
+		opts.Format = ""
+	}
+	for name, value := range map[string]string{
+		"profile":   opts.Profile,
+		"separator": opts.Separator,
+		"schema":    opts.schema,
+		"channel":   opts.Channel,
+	} {
+		if value == "" && env.Changed(name) {
+			return fmt.Errorf("--%s is empty; give it a value or omit it", name)
+		}
+	}
+	rendersFiles := hasKeyFlag || opts.Format == client.FormatTree
+	needsFiles := opts.Profile != "" || opts.Separator != "" || opts.Format == client.FormatTOML
+	if needsFiles && !rendersFiles {
+		return errors.New("--profile, --separator and --format toml apply only to files; name the file with --key")
+	}
+	formatsWithoutVariables := []client.Format{
+		client.FormatJSON, client.FormatYAML, client.FormatProperties, client.FormatTOML, client.FormatTree,
+	}
+	if slices.Contains(formatsWithoutVariables, opts.Format) {
+		env.WarnIgnored("it applies only to --format env, dotenv and env-file", "names")
+		opts.Names = ""
+	}
+	isJSONByDefault := !env.Changed("format") && !hasKeyFlag
+	if env.Output == command.OutputYAML && isJSONByDefault && !opts.explain {
+		env.Warnf("--output yaml wraps a JSON document in YAML; for a YAML document, use --format yaml instead")
+	}
+	return nil
+}
+
 func printDocument(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions,
 ) error {
@@ -146,8 +158,8 @@ func printDocument(
 	warnUnusedSources(env, o, document)
 	// Warn about a variable such as LD_PRELOAD, unless the node has done so. Nodes of version 0.2.0 never do,
 	// and no node inspects a file that it returns as stored.
-	if name := agent.LoaderVariable(o.Format, document.Bytes); name != "" &&
-		!strings.Contains(strings.Join(document.Warnings, ""), name) {
+	name := agent.LoaderVariable(o.Format, document.Bytes)
+	if name != "" && !strings.Contains(strings.Join(document.Warnings, ""), name) {
 		env.Warnf("the variable %s controls the C library and can make it load code; conclave agent refuses it, so rename its key", name)
 	}
 	output := documentJSON{Type: document.Type, ETag: document.ETag}
@@ -194,8 +206,11 @@ func explainDocument(
 func warnLayers(
 	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.RenderOptions, err error,
 ) {
+	if err != nil && !errors.Is(err, client.CodeRenderConflict) {
+		return
+	}
 	// With --key, don't list the layers: the caller may be allowed to read only the named keys.
-	if (err != nil && !errors.Is(err, client.CodeRenderConflict)) || len(o.Keys.Names()) > 0 {
+	if len(o.Keys.Names()) > 0 {
 		return
 	}
 	for _, prefix := range append([]string{o.Prefix}, o.Overlays.Prefixes()...) {

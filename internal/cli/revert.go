@@ -100,8 +100,7 @@ command prints a diff on standard error and asks for confirmation, unless you pa
 	})
 }
 
-// runRevert has the node revert the revision. If there are conflicts and all of them merge, it writes the merged
-// values in a transaction instead.
+// runRevert shows the diff and asks, unless --yes is set, and then reverts the revision.
 func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error {
 	revision, err := strconv.ParseUint(command.Trim(opts.revision), 10, 64)
 	if err != nil || revision == 0 {
@@ -115,8 +114,12 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	defer c.Close()
 	var preview *client.RevertPreview
 	if !opts.yes {
-		if preview, err = previewRevert(ctx, env, c, opts, revision); err != nil || opts.dryRun || preview.Changed == 0 {
+		preview, err = previewRevert(ctx, env, c, opts, revision)
+		if err != nil {
 			return err
+		}
+		if opts.dryRun || preview.Changed == 0 {
+			return nil
 		}
 		if err := env.Ask(fmt.Sprintf("Make these changes to %s?", opts.namespace)); err != nil {
 			return err
@@ -125,21 +128,13 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
 	var result *client.RevertResult
-	// The node refuses a revert with any conflict, even one that merges. So don't ask it if conflicts are known.
-	if preview == nil || preview.Conflicts == 0 {
-		result, err = command.WithIdempotencyKey(ctx, env, &opts.IdempotencyKey,
-			func(ctx context.Context) (*client.RevertResult, error) {
-				return c.Revert(ctx, opts.namespace, revision, opts.RevertOptions)
-			})
-	}
-	// --yes skipped the preview. Get it now, to see whether the conflicts merge.
-	if opts.yes && errors.Is(err, client.ErrChanged) && !errors.Is(err, client.ErrOutcomeUnknown) {
-		preview, _ = c.PreviewRevert(ctx, opts.namespace, revision) // If this fails, the conflict is returned.
-	}
-	if canMergeConflicts(preview) {
+	switch {
+	case opts.yes:
+		result, err = revertWithoutPreview(ctx, env, c, opts, revision)
+	case preview.Conflicts > 0: // previewRevert has checked that all of them merge.
 		result, err = writeMerged(ctx, env, c, preview)
-	} else if preview != nil && preview.Conflicts > 0 {
-		err = &rejectedRevertError{preview, err}
+	default:
+		result, err = sendRevert(ctx, env, c, opts, revision)
 	}
 	if err != nil {
 		return err
@@ -149,6 +144,36 @@ func runRevert(ctx context.Context, env *command.Env, opts *revertOptions) error
 	}
 	defer rollouts.NotePendingRollback(ctx, env, c)
 	return env.ShowLine(result, result.Revision)
+}
+
+// sendRevert has the node revert the revision. The node refuses if there is any conflict, even one that merges.
+func sendRevert(
+	ctx context.Context, env *command.Env, c *client.Client, opts *revertOptions, revision uint64,
+) (*client.RevertResult, error) {
+	send := func(ctx context.Context) (*client.RevertResult, error) {
+		return c.Revert(ctx, opts.namespace, revision, opts.RevertOptions)
+	}
+	return command.WithIdempotencyKey(ctx, env, &opts.IdempotencyKey, send)
+}
+
+// revertWithoutPreview tries a plain revert. If the node reports conflicts and all of them merge, it writes the
+// merged values instead.
+func revertWithoutPreview(
+	ctx context.Context, env *command.Env, c *client.Client, opts *revertOptions, revision uint64,
+) (*client.RevertResult, error) {
+	result, err := sendRevert(ctx, env, c, opts, revision)
+	hasConflicts := errors.Is(err, client.ErrChanged) && !errors.Is(err, client.ErrOutcomeUnknown)
+	if !hasConflicts {
+		return result, err
+	}
+	preview, _ := c.PreviewRevert(ctx, opts.namespace, revision) // If this fails, the conflict is returned.
+	if preview == nil || preview.Conflicts == 0 {
+		return nil, err
+	}
+	if !canMergeConflicts(preview) {
+		return nil, &rejectedRevertError{preview: preview, cause: err}
+	}
+	return writeMerged(ctx, env, c, preview)
 }
 
 // rejectedRevertError wraps the node's rejection of a revert that --yes sent without a preview. It adds the
@@ -169,11 +194,11 @@ func (e *rejectedRevertError) Error() string {
 
 func (e *rejectedRevertError) Unwrap() error { return e.cause }
 
-// canMergeConflicts reports whether a preview lists every key, has conflicts, and has a merged value for each
-// conflict.
+// canMergeConflicts reports whether a preview lists every key, and has a merged value for each conflict.
 func canMergeConflicts(p *client.RevertPreview) bool {
-	return p != nil && p.Conflicts > 0 && len(p.Changes) == p.Changed &&
-		!slices.ContainsFunc(p.Changes, func(c client.RevertChange) bool { return c.Conflict && c.Merged == nil })
+	listsEveryKey := len(p.Changes) == p.Changed
+	isUnmerged := func(c client.RevertChange) bool { return c.Conflict && c.Merged == nil }
+	return listsEveryKey && !slices.ContainsFunc(p.Changes, isUnmerged)
 }
 
 // writeMerged writes a preview's keys in one transaction, unless one of them has changed again.
@@ -182,17 +207,8 @@ func writeMerged(
 ) (*client.RevertResult, error) {
 	txn := client.Txn{Namespace: p.Namespace}
 	for _, change := range p.Changes {
-		// Require the key's current entry (Before), or its absence. Write the merged value, or else the value to
-		// restore (After). Without either, the reverted revision created the key, so delete it.
-		unchanged, op := client.Condition{Key: change.Key, Exists: new(false)},
-			client.Operation{Op: client.OpDelete, Key: change.Key}
-		if change.Before != nil {
-			unchanged = client.Condition{Key: change.Key, Revision: change.Before.Revision}
-		}
-		if next := cmp.Or(change.Merged, change.After); next != nil {
-			op.Op, op.Value, op.Type = client.OpPut, next.Value, next.Type
-		}
-		txn.If, txn.Then = append(txn.If, unchanged), append(txn.Then, op)
+		txn.If = append(txn.If, unchangedSincePreview(change))
+		txn.Then = append(txn.Then, revertOperation(change))
 	}
 	if env.Cmd.Flag("reason").Value.String() == "" {
 		ctx = client.WithReason(ctx, fmt.Sprint("revert of revision ", p.Reverts))
@@ -204,6 +220,23 @@ func writeMerged(
 	}
 	env.Notef("the revert kept the later changes of %d of its %d keys", p.Conflicts, p.Changed)
 	return &client.RevertResult{Reverted: p.Reverts, Revision: result.Revision, Changed: p.Changed}, nil
+}
+
+// unchangedSincePreview returns the condition that a key is still as the preview found it.
+func unchangedSincePreview(change client.RevertChange) client.Condition {
+	if change.Before == nil {
+		return client.Condition{Key: change.Key, Exists: new(false)}
+	}
+	return client.Condition{Key: change.Key, Revision: change.Before.Revision}
+}
+
+// revertOperation returns the write of a key's merged value, or else of the value to restore (After).
+func revertOperation(change client.RevertChange) client.Operation {
+	next := cmp.Or(change.Merged, change.After)
+	if next == nil { // The reverted revision created the key.
+		return client.Operation{Op: client.OpDelete, Key: change.Key}
+	}
+	return client.Operation{Op: client.OpPut, Key: change.Key, Value: next.Value, Type: next.Type}
 }
 
 // previewRevert prints a revert's diff, and returns its preview.

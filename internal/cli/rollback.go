@@ -75,12 +75,18 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 	}
 	command.WarnIfRollbackMatchesSiblings(ctx, env, c, opts.namespace, opts.Rollback)
 	if !opts.yes || opts.dryRun {
-		// From makes the rollback fail if a key changes after the previewed revision. 0 means that nothing is to
-		// be written.
-		if opts.From, err = confirmRollback(ctx, env, c, opts.namespace, opts.Rollback, opts.dryRun); err != nil ||
-			opts.From == 0 {
+		previewed, err := previewRollback(ctx, env, c, opts.namespace, opts.Rollback, opts.dryRun)
+		if err != nil {
 			return err
 		}
+		nothingDiffers := previewed == 0
+		if nothingDiffers || opts.dryRun {
+			return nil
+		}
+		if err := env.Ask(fmt.Sprintf("Make these changes to %s?", opts.namespace)); err != nil {
+			return err
+		}
+		opts.From = previewed // The rollback fails if a key changes after this revision.
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()
@@ -100,18 +106,6 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 	}
 	defer rollouts.NotePendingRollback(ctx, env, c)
 	return env.ShowLine(result, result.Revision)
-}
-
-// confirmRollback prints the diff and asks for confirmation. It returns the revision that was compared, or 0 for
-// a dry run or an empty diff.
-func confirmRollback(
-	ctx context.Context, env *command.Env, c *client.Client, namespace string, o client.Rollback, dryRun bool,
-) (revision uint64, err error) {
-	revision, err = previewRollback(ctx, env, c, namespace, o, dryRun)
-	if err != nil || revision == 0 || dryRun {
-		return 0, err
-	}
-	return revision, env.Ask(fmt.Sprintf("Make these changes to %s?", namespace))
 }
 
 // explainStalePreview returns an error that names a key that changed after the preview. If it finds no such key,
@@ -144,12 +138,8 @@ func previewRollback(
 	}
 	out := command.NewDiffPrinter(env, to)
 	count := 0
-	for d, err := range c.Diff(ctx, namespace, client.DiffOptions{
-		Prefix:    o.Prefix,
-		From:      revision,
-		To:        o.To,
-		ToRelease: o.ToRelease,
-	}) {
+	diff := client.DiffOptions{Prefix: o.Prefix, From: revision, To: o.To, ToRelease: o.ToRelease}
+	for d, err := range c.Diff(ctx, namespace, diff) {
 		if err != nil {
 			return 0, err
 		}

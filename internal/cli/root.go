@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"strings"
 	"time"
 
@@ -22,7 +23,8 @@ import (
 
 // run executes one command line and returns the exit status.
 func run(ctx context.Context, p command.Program, args []string) int {
-	defer p.EscapeStreams()()
+	flushStreams := p.EscapeStreams()
+	defer flushStreams()
 	p.Version = cmp.Or(p.Version, "dev")
 	raw := p.Getenv
 	p.Getenv = func(name string) string { return command.Trim(raw(name)) }
@@ -49,6 +51,11 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	if err == nil {
 		return exitOK
 	}
+	return reportError(env, p.Stderr, called, err)
+}
+
+// reportError prints a command's error with advice, unless the error is only a status. It returns the exit status.
+func reportError(env *command.Env, stderr io.Writer, called *cobra.Command, err error) int {
 	if status, ok := errors.AsType[exitError](err); ok {
 		return int(status)
 	}
@@ -58,17 +65,17 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	if errors.Is(err, rollouts.ErrWithdrawn) {
 		return exitWithdrawn
 	}
-	fmt.Fprintf(p.Stderr, "%s: %v\n", env.ProgramName(), command.Message(err))
+	fmt.Fprintf(stderr, "%s: %v\n", env.ProgramName(), command.Message(err))
 	if hint := command.NamespaceHint(env, called, err); hint != "" {
-		fmt.Fprintln(p.Stderr, hint)
+		fmt.Fprintln(stderr, hint)
 	}
 	// An error before the command has connected is a mistake in its arguments.
 	if !env.Connected {
-		fmt.Fprintf(p.Stderr, "For usage, run: %s --help\n", called.CommandPath())
+		fmt.Fprintf(stderr, "For usage, run: %s --help\n", called.CommandPath())
 		return exitUsage
 	}
 	if next := command.Advice(env, called, err); next != "" {
-		fmt.Fprintln(p.Stderr, next)
+		fmt.Fprintln(stderr, next)
 	}
 	return exitStatus(err)
 }
@@ -172,10 +179,13 @@ func checkCommonFlags(env *command.Env, cmd *cobra.Command) error {
 		command.WarnUnusedTLS(env, env.Endpoints)
 	}
 	// These values mean "not set". They usually come from an unset shell variable.
-	for _, unset := range [][2]string{{"revision", "0"}, {"max-staleness", "0s"}, {"idempotency-key", ""}, {"type", ""}} {
-		if f := cmd.Flag(unset[0]); f != nil && f.Value.String() == unset[1] {
+	unsetValues := []struct{ flag, value string }{
+		{"revision", "0"}, {"max-staleness", "0s"}, {"idempotency-key", ""}, {"type", ""},
+	}
+	for _, unset := range unsetValues {
+		if f := cmd.Flag(unset.flag); f != nil && f.Value.String() == unset.value {
 			env.WarnIgnored("its value is empty or zero", f.Name)
-			if f.Name == "revision" {
+			if f.Name == "revision" { // --at shares its value.
 				env.WarnIgnored("its value is empty or zero", "at")
 			}
 		}

@@ -14,7 +14,7 @@ import (
 
 // txnParser reads a transaction item by item, so that an error can name a line.
 type txnParser struct {
-	*json.Decoder
+	decoder *json.Decoder
 	// offset is the position just before the current item.
 	offset int64
 }
@@ -25,12 +25,14 @@ func parseTxn(in command.Input) (*client.Txn, error) {
 	if err != nil {
 		return nil, err
 	}
-	p := &txnParser{Decoder: json.NewDecoder(bytes.NewReader(text))}
-	p.DisallowUnknownFields()
+	p := &txnParser{decoder: json.NewDecoder(bytes.NewReader(text))}
+	p.decoder.DisallowUnknownFields()
 	txn := new(client.Txn)
 	if err := p.readObject(txn); err != nil {
+		// The failed item starts after the separators at p.offset.
 		rest := bytes.TrimLeft(text[p.offset:], ", \t\r\n")
-		return nil, &textfile.Error{Name: in.Name, Line: textfile.Line(text, len(text)-len(rest)), Cause: err.Error()}
+		itemStart := len(text) - len(rest)
+		return nil, &textfile.Error{Name: in.Name, Line: textfile.Line(text, itemStart), Cause: err.Error()}
 	}
 	for _, branch := range [][]client.Operation{txn.Then, txn.Else} {
 		for i := range branch {
@@ -42,12 +44,13 @@ func parseTxn(in command.Input) (*client.Txn, error) {
 
 // readObject reads the top level. The text is valid JSON, so token errors need no check.
 func (p *txnParser) readObject(txn *client.Txn) (err error) {
-	if open, _ := p.Token(); open != json.Delim('{') {
+	if open, _ := p.decoder.Token(); open != json.Delim('{') {
 		return errors.New(`a transaction is a JSON object with the fields "if", "then" and "else"`)
 	}
-	for seen := map[string]bool{}; err == nil && p.More(); {
-		p.offset = p.InputOffset()
-		token, _ := p.Token()
+	seen := map[string]bool{}
+	for p.decoder.More() {
+		p.offset = p.decoder.InputOffset()
+		token, _ := p.decoder.Token()
 		name := command.NormalizeWord(fmt.Sprint(token))
 		switch {
 		case seen[name]:
@@ -61,9 +64,12 @@ func (p *txnParser) readObject(txn *client.Txn) (err error) {
 		default:
 			err = fmt.Errorf(`unknown field %q: expected "if", "then" or "else"; the namespace is an argument`, token)
 		}
+		if err != nil {
+			return err
+		}
 		seen[name] = true
 	}
-	return err
+	return nil
 }
 
 // requireValue rejects a put without a value, which would write an empty one. Operation's own decoder checks
@@ -77,15 +83,15 @@ func requireValue(o client.Operation) error {
 
 // readTxnList reads the array in the named field.
 func readTxnList[T any](p *txnParser, name string, check func(T) error) (list []T, err error) {
-	if open, err := p.Token(); open == nil && err == nil {
+	if open, err := p.decoder.Token(); open == nil && err == nil {
 		return nil, nil // null
 	} else if open != json.Delim('[') {
 		return nil, fmt.Errorf("field %q must be an array; put its items in [ ]", name)
 	}
-	for p.More() {
-		p.offset = p.InputOffset()
+	for p.decoder.More() {
+		p.offset = p.decoder.InputOffset()
 		var item T
-		if err = p.Decode(&item); err == nil {
+		if err = p.decoder.Decode(&item); err == nil {
 			err = check(item)
 		}
 		if err != nil {
@@ -93,6 +99,6 @@ func readTxnList[T any](p *txnParser, name string, check func(T) error) (list []
 		}
 		list = append(list, item)
 	}
-	_, err = p.Token()
+	_, err = p.decoder.Token()
 	return list, err
 }

@@ -62,21 +62,25 @@ func runUsage(ctx context.Context, env *command.Env, opts *usageOptions) error {
 	if err != nil && !errors.Is(err, client.CodeUnsupported) {
 		return err
 	}
-	return env.Show(struct {
+	result := struct {
 		*client.Usage
 		History []client.HistoryShare `json:"history,omitempty"`
-	}{usage, shares}, func() error {
-		err := showPairs(env, "keys", usage.Keys, "bytes", formatUsage(usage.Bytes, usage.QuotaBytes),
-			"history", formatUsage(usage.HistoryBytes, usage.HistoryQuotaBytes), "oldest revision", usage.OldestRevision,
-			"idempotency keys", usage.IdempotencyKeys)
-		if err != nil || len(shares) == 0 {
-			return err
-		}
-		fmt.Fprintln(env.Stdout)
-		return command.ShowTable(env, "NAMESPACE\tHISTORY\tSHARE\tFLOOR", shares, func(s client.HistoryShare) string {
-			return fmt.Sprintf("%s\t%d\t%.1f%%\t%d",
-				s.Namespace, s.Bytes, 100*float64(s.Bytes)/float64(usage.HistoryQuotaBytes), s.Floor)
-		})
+	}{usage, shares}
+	return env.Show(result, func() error { return printStoreUsage(env, usage, shares) })
+}
+
+// printStoreUsage prints the store's totals, and then each namespace's share of history.
+func printStoreUsage(env *command.Env, usage *client.Usage, shares []client.HistoryShare) error {
+	err := showPairs(env, "keys", usage.Keys, "bytes", formatUsage(usage.Bytes, usage.QuotaBytes),
+		"history", formatUsage(usage.HistoryBytes, usage.HistoryQuotaBytes), "oldest revision", usage.OldestRevision,
+		"idempotency keys", usage.IdempotencyKeys)
+	if err != nil || len(shares) == 0 {
+		return err
+	}
+	fmt.Fprintln(env.Stdout)
+	return command.ShowTable(env, "NAMESPACE\tHISTORY\tSHARE\tFLOOR", shares, func(s client.HistoryShare) string {
+		percent := 100 * float64(s.Bytes) / float64(usage.HistoryQuotaBytes)
+		return fmt.Sprintf("%s\t%d\t%.1f%%\t%d", s.Namespace, s.Bytes, percent, s.Floor)
 	})
 }
 
@@ -87,10 +91,11 @@ func showNamespaceUsage(
 	if err != nil && !errors.Is(err, client.CodeUnsupported) {
 		return err
 	}
-	return env.Show(struct {
+	result := struct {
 		*client.NamespaceUsage
 		History *client.HistoryShare `json:"history,omitempty"`
-	}{usage, share}, func() error {
+	}{usage, share}
+	return env.Show(result, func() error {
 		pairs := []any{"keys", usage.Keys, "bytes", formatUsage(usage.Bytes, usage.QuotaBytes), "schemas", usage.Schemas}
 		if share != nil {
 			pairs = append(pairs, "history", share.Bytes, "floor", share.Floor)

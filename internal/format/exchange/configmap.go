@@ -106,7 +106,9 @@ func (c *configMapWriter) Add(i Item) error {
 }
 
 func (c *configMapWriter) Close() error {
-	c.manifest.APIVersion, c.manifest.Kind, c.manifest.Metadata = "v1", "ConfigMap", &metadata{Name: c.name}
+	c.manifest.APIVersion = "v1"
+	c.manifest.Kind = "ConfigMap"
+	c.manifest.Metadata = &metadata{Name: c.name}
 	if len(c.types) > 0 {
 		types, err := json.Marshal(c.types)
 		if err != nil {
@@ -170,21 +172,32 @@ func (m *manifest) addTo(s *Source, origin string) error {
 		}
 	}
 	if m.Kind == "List" || m.Kind == "ConfigMapList" {
-		for n := range m.Items {
-			if m.Kind == "ConfigMapList" { // The API server omits kind and apiVersion from the items.
-				item := &m.Items[n]
-				item.Kind, item.APIVersion = cmp.Or(item.Kind, "ConfigMap"), cmp.Or(item.APIVersion, m.APIVersion)
-			}
-			if err := m.Items[n].addTo(s, fmt.Sprintf("%s, item %d", origin, n+1)); err != nil {
-				return err
-			}
-		}
-		return nil
+		return m.addItemsTo(s, origin)
 	}
 	if m.Kind != "ConfigMap" || m.APIVersion != "v1" {
 		return fmt.Errorf("%s: kind %q of %q is not a v1 ConfigMap; correct or remove the document",
 			origin, m.Kind, m.APIVersion)
 	}
+	return m.addDataTo(s, origin)
+}
+
+// addItemsTo adds the keys of each item of a list to s.
+func (m *manifest) addItemsTo(s *Source, origin string) error {
+	for i := range m.Items {
+		item := &m.Items[i]
+		if m.Kind == "ConfigMapList" { // The API server omits kind and apiVersion from the items.
+			item.Kind = cmp.Or(item.Kind, "ConfigMap")
+			item.APIVersion = cmp.Or(item.APIVersion, m.APIVersion)
+		}
+		if err := item.addTo(s, fmt.Sprintf("%s, item %d", origin, i+1)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// addDataTo adds the keys of one ConfigMap to s, with the media types from its annotation.
+func (m *manifest) addDataTo(s *Source, origin string) error {
 	var types mediaTypes
 	if m.Metadata != nil {
 		if m.Metadata.Name != "" {

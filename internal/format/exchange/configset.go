@@ -44,10 +44,14 @@ func NewConfigSetWriter(out io.Writer, o ConfigSetOptions) (Writer, error) {
 	if namespace, name, ok := strings.Cut(o.Cluster, "/"); ok {
 		cluster = map[string]string{"namespace": namespace, "name": name}
 	}
-	return &configSetWriter{manifestOutput: manifestOutput{out: out, asJSON: o.JSON}, options: o, spec: configSetSpec{
-		Cluster: cluster, Namespace: o.Namespace, Prefix: o.Prefix,
-		Data: map[string]string{}, BinaryData: map[string][]byte{},
-	}}, nil
+	spec := configSetSpec{
+		Cluster:    cluster,
+		Namespace:  o.Namespace,
+		Prefix:     o.Prefix,
+		Data:       map[string]string{},
+		BinaryData: map[string][]byte{},
+	}
+	return &configSetWriter{manifestOutput: manifestOutput{out: out, asJSON: o.JSON}, options: o, spec: spec}, nil
 }
 
 type configSetWriter struct {

@@ -38,17 +38,20 @@ const SecretOrigin = "spec.secretData"
 func MergeConfigData(origins []ConfigData, types map[string]string) (items []Item, err error) {
 	declaredIn := map[string]string{}
 	for n, origin := range origins {
+		isInline := n == 0
 		// A generator's file pattern that matches nothing can yield an empty ConfigMap. Accepting it would
 		// make the operator delete the keys that the ConfigMap had before.
-		if n > 0 && len(origin.Data)+len(origin.BinaryData) == 0 {
+		if !isInline && len(origin.Data)+len(origin.BinaryData) == 0 {
 			return nil, fmt.Errorf("%s is empty; add its files, or remove it from spec.dataFrom", origin.Origin)
 		}
 		for _, item := range origin.Items() {
-			if first, duplicate := declaredIn[item.Key]; duplicate && n == 0 {
+			first, duplicate := declaredIn[item.Key]
+			switch {
+			case duplicate && isInline:
 				return nil, fmt.Errorf("key %q is in both data and binaryData; remove one", item.Key)
-			} else if duplicate && origin.Origin == SecretOrigin {
+			case duplicate && origin.Origin == SecretOrigin:
 				return nil, fmt.Errorf("key %q is in both %s and %s; remove one", item.Key, first, item.Origin)
-			} else if duplicate {
+			case duplicate:
 				return nil, fmt.Errorf("key %q is in both %s and %s; remove one, or give the ConfigMap a prefix in spec.dataFrom",
 					item.Key, first, item.Origin)
 			}

@@ -87,22 +87,27 @@ func ReadResources(data []byte, name string) (found Resources, err error) {
 		if o.isConsumer() {
 			found.Consumers = append(found.Consumers, readConsumer(o))
 		}
-		if o.Kind != "ConfigSet" {
-			continue
+		if o.Kind == "ConfigSet" {
+			found.Sets = append(found.Sets, readConfigSet(o, configMaps))
 		}
-		var spec declaredSpec
-		set := DeclaredSet{Name: cmp.Or(o.Metadata.Name, o.Metadata.GenerateName)}
-		if err := o.checkResource(); err != nil {
-			set.Err = err
-		} else if err := o.Spec.Decode(&spec); err != nil {
-			set.Err = fmt.Errorf("spec: %w", redactYAMLError(err))
-		} else {
-			set.Items, set.Err = spec.items(o.Metadata.Namespace, configMaps)
-		}
-		set.Namespace, set.Prefix = cmp.Or(spec.Namespace, o.Metadata.Namespace), spec.Prefix
-		found.Sets = append(found.Sets, set)
 	}
 	return found, nil
+}
+
+// readConfigSet reads the manifest of a ConfigSet. configMaps has the input's ConfigMaps by name.
+func readConfigSet(o *kubeObject, configMaps map[string][]*kubeObject) DeclaredSet {
+	var spec declaredSpec
+	set := DeclaredSet{Name: cmp.Or(o.Metadata.Name, o.Metadata.GenerateName)}
+	if err := o.checkResource(); err != nil {
+		set.Err = err
+	} else if err := o.Spec.Decode(&spec); err != nil {
+		set.Err = fmt.Errorf("spec: %w", redactYAMLError(err))
+	} else {
+		set.Items, set.Err = spec.items(o.Metadata.Namespace, configMaps)
+	}
+	set.Namespace = cmp.Or(spec.Namespace, o.Metadata.Namespace)
+	set.Prefix = spec.Prefix
+	return set
 }
 
 // subdomain matches a DNS subdomain (RFC 1123), such as my-app.v2.
@@ -126,26 +131,43 @@ func readObjects(data []byte, name string) (objects []*kubeObject, err error) {
 	}
 	documents := yaml.NewDecoder(bytes.NewReader(data))
 	for number := 1; len(objects) <= manifestsMax; number++ {
-		var node yaml.Node
-		found, items := new(kubeObject), []*kubeObject(nil)
-		if err = documents.Decode(&node); errors.Is(err, io.EOF) {
-			return objects, nil
-		} else if err == nil {
-			if err := prepareMappings(&node); err != nil {
-				return nil, fmt.Errorf("%s, document %d: %w", name, number, err)
-			}
-			err = node.Decode(found)
+		notManifest := func(err error) error {
+			return fmt.Errorf("%s, document %d: not a Kubernetes manifest: %w", name, number, redactYAMLError(err))
 		}
-		if err == nil && strings.HasSuffix(found.Kind, "List") {
-			err = found.Items.Decode(&items)
+		var node yaml.Node
+		err := documents.Decode(&node)
+		if errors.Is(err, io.EOF) {
+			return objects, nil
 		}
 		if err != nil {
-			return nil, fmt.Errorf("%s, document %d: not a Kubernetes manifest: %w", name, number, redactYAMLError(err))
+			return nil, notManifest(err)
 		}
-		objects = append(append(objects, found),
-			slices.DeleteFunc(items, func(item *kubeObject) bool { return item == nil })...)
+		if err := prepareMappings(&node); err != nil {
+			return nil, fmt.Errorf("%s, document %d: %w", name, number, err)
+		}
+		found, err := decodeObjects(&node)
+		if err != nil {
+			return nil, notManifest(err)
+		}
+		objects = append(objects, found...)
 	}
 	return nil, fmt.Errorf("%s has more than %d manifests; check it in parts", name, manifestsMax)
+}
+
+// decodeObjects returns the object in a YAML document, followed by its items if it is a list.
+func decodeObjects(node *yaml.Node) ([]*kubeObject, error) {
+	object := new(kubeObject)
+	if err := node.Decode(object); err != nil {
+		return nil, err
+	}
+	var items []*kubeObject
+	if strings.HasSuffix(object.Kind, "List") {
+		if err := object.Items.Decode(&items); err != nil {
+			return nil, err
+		}
+	}
+	items = slices.DeleteFunc(items, func(item *kubeObject) bool { return item == nil })
+	return append([]*kubeObject{object}, items...), nil
 }
 
 // items returns the keys that the spec declares, without the keys of spec.secretData. It validates them by the
@@ -189,23 +211,20 @@ func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*kub
 	}
 	origins := []ConfigData{own}
 	for n, source := range spec.DataFrom {
-		if source.ConfigMapName == "" || (source.Prefix != "" && !strings.HasSuffix(source.Prefix, "/")) {
+		hasValidPrefix := source.Prefix == "" || strings.HasSuffix(source.Prefix, "/")
+		if source.ConfigMapName == "" || !hasValidPrefix {
 			return nil, fmt.Errorf("spec.dataFrom[%d] takes only a configMapName, optional, and a prefix that ends in /; correct it", n)
 		}
-		// A manifest without a namespace gets one from kubectl apply, so it may match any namespace.
-		named := configMaps[source.ConfigMapName]
-		at := slices.IndexFunc(named, func(o *kubeObject) bool {
-			return o.Metadata.Namespace == namespace || o.Metadata.Namespace == "" || namespace == ""
-		})
-		if at < 0 && source.Optional {
-			continue
-		}
-		if at < 0 {
+		configMap := findInNamespace(configMaps[source.ConfigMapName], namespace)
+		if configMap == nil {
+			if source.Optional {
+				continue
+			}
 			return nil, fmt.Errorf("ConfigMap %s of spec.dataFrom is not in the input; add it, "+
 				"or Conclave's kustomize component if its name has gained a hash", source.ConfigMapName)
 		}
 		data, err := decodeConfigData("ConfigMap "+source.ConfigMapName,
-			source.Prefix, &named[at].Data, &named[at].BinaryData)
+			source.Prefix, &configMap.Data, &configMap.BinaryData)
 		if err != nil {
 			return nil, err
 		}
@@ -215,18 +234,38 @@ func (spec *declaredSpec) origins(namespace string, configMaps map[string][]*kub
 			origins = append(origins, data)
 		}
 	}
-	// The values of Secrets aren't read here. Their keys get empty values, so that the names are still checked.
-	secret := ConfigData{Origin: SecretOrigin, Data: map[string]string{}}
-	for _, key := range slices.Sorted(maps.Keys(spec.SecretData)) {
-		if entry := spec.SecretData[key]; len(entry.Other) > 0 || entry.Name == "" || entry.Key == "" {
-			return nil, fmt.Errorf("spec.secretData[%q] takes exactly the name of a Secret and a key; correct it", shorten(key))
-		}
-		secret.Data[key] = ""
+	secret, err := spec.secretKeys()
+	if err != nil {
+		return nil, err
 	}
 	if len(secret.Data) > 0 {
 		origins = append(origins, secret)
 	}
 	return origins, nil
+}
+
+// findInNamespace returns the first object that may be in a namespace, or nil. A manifest without a namespace gets one
+// from kubectl apply, so an empty namespace on either side matches.
+func findInNamespace(objects []*kubeObject, namespace string) *kubeObject {
+	for _, o := range objects {
+		if o.Metadata.Namespace == namespace || o.Metadata.Namespace == "" || namespace == "" {
+			return o
+		}
+	}
+	return nil
+}
+
+// secretKeys returns the keys of spec.secretData, so that their names can be checked. Their values are empty, because
+// Secrets aren't read here.
+func (spec *declaredSpec) secretKeys() (ConfigData, error) {
+	secret := ConfigData{Origin: SecretOrigin, Data: map[string]string{}}
+	for _, key := range slices.Sorted(maps.Keys(spec.SecretData)) {
+		if entry := spec.SecretData[key]; len(entry.Other) > 0 || entry.Name == "" || entry.Key == "" {
+			return ConfigData{}, fmt.Errorf("spec.secretData[%q] takes exactly the name of a Secret and a key; correct it", shorten(key))
+		}
+		secret.Data[key] = ""
+	}
+	return secret, nil
 }
 
 func decodeConfigData(origin, prefix string, data, binaryData *yaml.Node) (ConfigData, error) {

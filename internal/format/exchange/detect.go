@@ -133,7 +133,17 @@ func detectJSON(text []byte) Format {
 
 // sameAsDotenvAndProperties reports whether text has the same keys and values as .env and as .properties.
 func sameAsDotenvAndProperties(text []byte) bool {
-	a, b := newSource(""), newSource("")
-	return len(text) <= maxTextBytes && a.readDotenv(text, "") == nil && b.readProperties(text, "") == nil &&
-		slices.EqualFunc(a.Items, b.Items, func(a, b Item) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) })
+	if len(text) > maxTextBytes {
+		return false
+	}
+	asDotenv := newSource("")
+	if err := asDotenv.readDotenv(text, ""); err != nil {
+		return false
+	}
+	asProperties := newSource("")
+	if err := asProperties.readProperties(text, ""); err != nil {
+		return false
+	}
+	sameItem := func(a, b Item) bool { return a.Key == b.Key && bytes.Equal(a.Value, b.Value) }
+	return slices.EqualFunc(asDotenv.Items, asProperties.Items, sameItem)
 }

@@ -86,26 +86,19 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 	}
 	s := newSource(prefix)
 	s.profiles = profiles
-	// Convert Java's traditional encoding first, because textfile.Decode would refuse it.
+	// Convert Java's traditional encoding first, because prepareText would refuse it.
 	if format == Properties || (format == Auto && formatByName(name, data) == Properties) {
 		if text, converted := flatfile.FromLatin1(data); converted {
 			data = text
 			s.note("not UTF-8, so read as ISO 8859-1 like Java", name)
 		}
 	}
-	text, err := textfile.Decode(name, data)
+	text, err := prepareText(data, name, format)
 	if err != nil {
 		return nil, err
 	}
-	// Nested JSON may have comments. Remove them before checkStart, which refuses a leading one.
-	if format == Nested {
-		text = withoutJSONComments(text, name)
-	}
-	if err := checkStart(text, name); err != nil {
-		return nil, err
-	}
-	s.formatDetected = format == Auto
-	if s.formatDetected {
+	if format == Auto {
+		s.formatDetected = true
 		if format, err = detect(text, name); err != nil {
 			return nil, err
 		}
@@ -119,6 +112,23 @@ func Read(r io.Reader, name string, format Format, prefix string, profiles ...st
 		return nil, err
 	}
 	return s, nil
+}
+
+// prepareText returns a file as detect and the parsers need it: UTF-8 with LF line ends, and with nothing at its start
+// that would hide its format.
+func prepareText(data []byte, name string, format Format) ([]byte, error) {
+	text, err := textfile.Decode(name, data)
+	if err != nil {
+		return nil, err
+	}
+	// Nested JSON may have comments. Remove them before checkStart, which refuses a leading one.
+	if format == Nested {
+		text = withoutJSONComments(text, name)
+	}
+	if err := checkStart(text, name); err != nil {
+		return nil, err
+	}
+	return text, nil
 }
 
 // readInput reads a whole file. It refuses an oversized or plainly binary one after the first block.

@@ -30,7 +30,9 @@ func eachRecord(text []byte, name string, visit func(record []byte, origin strin
 		decoder.Reset(bytes.NewBuffer(text[start:]))
 		// Read one top-level value. For an array, skip its brackets and read each element.
 		for first := true; first || decoder.StackDepth() > 0; first = false {
-			if kind := decoder.PeekKind(); (first && kind == '[') || kind == ']' {
+			kind := decoder.PeekKind()
+			isOuterBracket := (first && kind == '[') || kind == ']'
+			if isOuterBracket {
 				if _, err := decoder.ReadToken(); err != nil {
 					return syntaxError(text, name, start, err)
 				}
@@ -41,7 +43,8 @@ func eachRecord(text []byte, name string, visit func(record []byte, origin strin
 				return syntaxError(text, name, start, err)
 			}
 			offset := start + int(decoder.InputOffset()) - len(record)
-			line, countedTo = line+bytes.Count(text[countedTo:offset], []byte("\n")), offset
+			line += bytes.Count(text[countedTo:offset], []byte("\n"))
+			countedTo = offset
 			if err := visit(record, fmt.Sprintf("%s:%d", name, line)); err != nil {
 				return err
 			}

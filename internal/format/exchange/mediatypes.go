@@ -30,7 +30,9 @@ const (
 
 // TypeByExtension returns the media type that a file name implies, in any letter case.
 func TypeByExtension(name string) (mediaType string, known bool) {
-	switch format, extension := document.FileFormat(document.Part{Key: name}), strings.ToLower(path.Ext(name)); {
+	format := document.FileFormat(document.Part{Key: name})
+	extension := strings.ToLower(path.Ext(name))
+	switch {
 	case extension == ".txt":
 		return plainText, true
 	case format == document.YAML, format == document.JSON && extension != ".jsonc": // Comments aren't application/json.

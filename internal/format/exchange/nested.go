@@ -138,10 +138,11 @@ func (s *Source) addField(key string, value any, name string) error {
 	return s.add(Item{Key: key, Value: bytes.TrimSpace(encoded.Bytes()), Type: jsonType, Origin: name})
 }
 
-// firstInvalidSegment returns the first field name that is not a valid key segment.
+// firstInvalidSegment returns the first field name, in byte order, that is not a valid key segment.
 func firstInvalidSegment(object map[string]any) (first string, found bool) {
 	for field := range object {
-		if (strings.Contains(field, "/") || checkKey(field) != nil) && (!found || field < first) {
+		isInvalid := strings.Contains(field, "/") || checkKey(field) != nil
+		if isInvalid && (!found || field < first) {
 			first, found = field, true
 		}
 	}

@@ -29,7 +29,7 @@ func (s *Source) note(action, subject string) {
 			return
 		}
 	}
-	s.Notes = append(s.Notes, Note{action, shorten(subject), 1})
+	s.Notes = append(s.Notes, Note{Action: action, First: shorten(subject), Count: 1})
 }
 
 // warn records a probable mistake at origin, a file and position, up to maxWarnings.

@@ -59,13 +59,17 @@ func SkipNote(key string, value []byte, mediaType string) string {
 	file := document.Part{Key: key, MediaType: mediaType, Value: value}
 	isJSON := textfile.SyntaxOf(mediaType) == textfile.JSON
 	switch {
-	// The text becomes valid JSON once StrictJSON has removed its comments and trailing commas.
-	case isJSON && !document.AllowsComments(file) && !json.Valid(text) && json.Valid(document.StrictJSON(text)):
+	case isJSON && !document.AllowsComments(file) && isRelaxedJSON(text):
 		return "may keep its comments and trailing commas if its program accepts them; name it in --skip-syntax, and read it with --key or --to-dir"
 	case templateMark.Match(text) && new(document.Workspace).Mistake(file) != nil:
 		return "looks like a template; if its program expands it, name it in --skip-syntax"
 	}
 	return ""
+}
+
+// isRelaxedJSON reports whether only comments or trailing commas keep text from being valid JSON.
+func isRelaxedJSON(text []byte) bool {
+	return !json.Valid(text) && json.Valid(document.StrictJSON(text))
 }
 
 // templateMark matches the start of an action in Go's templates, Jinja and ERB, or a Maven property.

@@ -93,6 +93,7 @@ func (w *walker) readDir(dir, key string) error {
 		file, child := path.Join(dir, entry.Name()), path.Join(key, entry.Name())
 		switch {
 		case child == typesFile:
+			// It holds the media types, and is not a key.
 		case w.isVersionControl(file):
 			w.source.note("skipped version control data", child)
 		case version != "" && volumeInternal.MatchString(entry.Name()):

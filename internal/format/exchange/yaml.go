@@ -32,7 +32,11 @@ func JSONToYAML(text []byte) ([]byte, error) {
 func escapeForYAML(text []byte) []byte {
 	var out bytes.Buffer
 	for _, r := range string(text) {
-		if (r >= 0x7f && r < 0xa0) || r == 0x2028 || r == 0x2029 || r == 0xfeff || r == 0xfffe || r == 0xffff {
+		isControl := r >= 0x7f && r < 0xa0
+		isLineSeparator := r == 0x2028 || r == 0x2029
+		isByteOrderMark := r == 0xfeff
+		isNoncharacter := r == 0xfffe || r == 0xffff
+		if isControl || isLineSeparator || isByteOrderMark || isNoncharacter {
 			fmt.Fprintf(&out, "\\u%04x", r)
 			continue
 		}

@@ -123,7 +123,7 @@ func editProperty(text []byte, offset int, _ *flatfile.Assignment, value string)
 		escaped = flatfile.EscapeProperty(value, `\=:`)
 	}
 	end := offset + len(match[0])
-	return edit{end - len(oldValue), end, escaped}, nil
+	return edit{start: end - len(oldValue), end: end, text: escaped}, nil
 }
 
 // editVariable returns the edit that sets the variable whose line starts at offset.
@@ -148,7 +148,7 @@ func editVariable(text []byte, offset int, old *flatfile.Assignment, value strin
 		return edit{}, errors.New("is followed by what a shell reads as another variable")
 	}
 	formatted, err := formatVariable(value, old, quote)
-	return edit{start, start + length, formatted}, err
+	return edit{start: start, end: start + length, text: formatted}, err
 }
 
 // formatVariable quotes a value so that shells, Node.js, Compose and python-dotenv all read it

@@ -180,15 +180,15 @@ func (f *yamlFile) editScalar(scalar *yaml.Node, c change) (edit, error) {
 	case scalar.Anchor != "" || scalar.Style&yaml.TaggedStyle != 0:
 		return edit{}, fmt.Errorf("has an anchor or a tag at line %d", scalar.Line)
 	case scalar.Style == yaml.SingleQuotedStyle || scalar.Style == yaml.DoubleQuotedStyle:
-		return edit{start, start + len(yamlQuotedScalar.Find(rest)), text}, nil
+		return edit{start: start, end: start + len(yamlQuotedScalar.Find(rest)), text: text}, nil
 	// Style 0 is an unquoted scalar, and the other remaining styles are the blocks | and >. An unquoted scalar
 	// differs from its text in the file if it continues on another line.
 	case scalar.Style != 0 || !bytes.HasPrefix(rest, []byte(scalar.Value)):
 		return edit{}, fmt.Errorf("spans several lines from line %d", scalar.Line)
 	case scalar.Value == "": // An absent value starts directly after its colon.
-		return edit{start, start, " " + text}, nil
+		return edit{start: start, end: start, text: " " + text}, nil
 	}
-	return edit{start, start + len(scalar.Value), text}, nil
+	return edit{start: start, end: start + len(scalar.Value), text: text}, nil
 }
 
 // formatYAMLScalar writes a value on one line, in the old value's style if that can hold it.

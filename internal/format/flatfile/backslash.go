@@ -40,9 +40,9 @@ var (
 // YAML library refuses the pairs, and the properties library turns them into U+FFFD.
 func SimplifyEscapes(text []byte) (simple []byte, err error) {
 	simple = escapeSequence.ReplaceAllFunc(text, func(escape []byte) []byte {
-		// Keep every escape other than \/ and surrogates. For an ordinary \uXXXX, the pattern matches only the
-		// two bytes \u.
-		if escape[1] != '/' && (escape[1] != 'u' || len(escape) == 2) {
+		// For an ordinary \uXXXX, the pattern matches only the two bytes \u.
+		isSurrogate := escape[1] == 'u' && len(escape) > 2
+		if !isSurrogate && escape[1] != '/' {
 			return escape
 		}
 		// The match of a lone surrogate is cut short, as in \ud8, so it fails to decode.

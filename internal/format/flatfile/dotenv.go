@@ -56,7 +56,8 @@ func (r Reader) readVariables(
 	for number := 1; text != ""; {
 		line, rest, _ := strings.Cut(text, "\n")
 		if trimmed := strings.TrimFunc(line, IsBlank); trimmed == "" || trimmed[0] == '#' {
-			text, number = rest, number+1
+			text = rest
+			number++
 			continue
 		}
 		left, _, found := strings.Cut(line, "=")
@@ -71,30 +72,46 @@ func (r Reader) readVariables(
 		if len(words) != 1 || !variableName.MatchString(words[0]) {
 			return &Error{number, errors.New(`invalid name before "="; use letters, digits and _ . - / : only`)}
 		}
-		value, rest, err := cutValue(text[len(left)+1:], number)
+
+		afterEquals := len(left) + 1
+		value, rest, err := cutValue(text[afterEquals:], number)
 		if err != nil {
 			return &Error{number, err}
 		}
-		raw := strings.TrimRight(text[len(left)+1:len(text)-len(rest)], " \t\n")
-		spaceBeforeEquals := strings.HasSuffix(left, " ")
-		// Programs disagree on the white space of an unquoted value in three cases:
-		//
-		//   - "export A=b c": a shell ends the value at the space.
-		//   - "export A= b": a shell reads an empty value.
-		//   - The line ends in a tab, which Node.js keeps.
-		//
-		// The first two count only in a line meant for a shell, which has export and no space before "=". raw
-		// still has any quotes, so comparing it with value shows that the value is unquoted.
-		ambiguousSpace := (exported && !spaceBeforeEquals &&
-			((strings.HasPrefix(raw, value) && shellWords.MatchString(value)) || raw == " "+value)) ||
-			(strings.TrimSpace(raw) == value && strings.HasSuffix(line, "\t"))
-		if err := r.Assign(Assignment{words[0], value, raw, number, exported,
-			ambiguousSpace, spaceBeforeEquals}); err != nil {
+		statement := text[:len(text)-len(rest)] // A quoted value may span several lines.
+		assignment := Assignment{
+			Name:              words[0],
+			Value:             value,
+			Raw:               strings.TrimRight(statement[afterEquals:], " \t\n"),
+			Line:              number,
+			Exported:          exported,
+			SpaceBeforeEquals: strings.HasSuffix(left, " "),
+		}
+		assignment.AmbiguousSpace = hasAmbiguousSpace(assignment, line)
+		if err := r.Assign(assignment); err != nil {
 			return err
 		}
-		text, number = rest, number+strings.Count(text[:len(text)-len(rest)], "\n")
+		number += strings.Count(statement, "\n")
+		text = rest
 	}
 	return nil
+}
+
+// hasAmbiguousSpace reports whether programs disagree on the white space of an unquoted value. line is the first line
+// of the assignment. a.Raw still has any quotes, so comparing it with a.Value shows that the value is unquoted.
+func hasAmbiguousSpace(a Assignment, line string) bool {
+	if strings.TrimSpace(a.Raw) == a.Value && strings.HasSuffix(line, "\t") {
+		return true // Node.js keeps the tab.
+	}
+	isMeantForShell := a.Exported && !a.SpaceBeforeEquals
+	if !isMeantForShell {
+		return false
+	}
+	if a.Raw == " "+a.Value {
+		return true // In "export A= b", a shell reads an empty value.
+	}
+	// In "export A=b c", a shell ends the value at the space.
+	return strings.HasPrefix(a.Raw, a.Value) && shellWords.MatchString(a.Value)
 }
 
 // cutDotenvValue splits text into one value and the following lines. It warns if other dotenv parsers would read

@@ -65,17 +65,23 @@ func (r Reader) Properties(text []byte) error {
 //   - s.Exact is the rule of older Conclave releases, which renders at older feature levels still follow. Any
 //     "#---" without trailing white space counts.
 func (s *Separator) observeComment(rawLine, line []byte, number int, previousMarker byte) byte {
-	dashes := string(bytes.TrimRight(line[1:], " \t\f")) == "---"
-	s.Spring = dashes && len(rawLine) == len(line) && previousMarker != line[0]
-	// A line of four bytes is exactly "#---" or "!---", without trailing white space.
-	if s.Spring || (dashes && len(line) == 4) {
-		s.Line, s.Exact = number, s.Exact || len(line) == 4
+	marker := line[0]
+	isIndented := len(rawLine) != len(line)
+	hasDashes := string(bytes.TrimRight(line[1:], " \t\f")) == "---"
+	isExact := string(line[1:]) == "---"
+
+	s.Spring = hasDashes && !isIndented && previousMarker != marker
+	if isExact {
+		s.Exact = true
+	}
+	if s.Spring || isExact {
+		s.Line = number
 	}
 	// A separator doesn't count as a comment for the next line.
 	if s.Spring {
 		return previousMarker
 	}
-	return line[0]
+	return marker
 }
 
 // endsInEscape reports whether a line ends in an odd number of backslashes.
@@ -114,8 +120,11 @@ func FromLatin1(data []byte) (text []byte, converted bool) {
 		return data, false
 	}
 	for i, b := range data {
-		// The signs are a multi-byte character, a NUL, and the bytes that are control characters in ISO 8859-1.
-		if _, size := utf8.DecodeRune(data[i:]); size > 1 || b == 0 || (b >= 0x80 && b < 0xa0) {
+		_, size := utf8.DecodeRune(data[i:])
+		suggestsUTF8 := size > 1
+		suggestsUTF16 := b == 0
+		suggestsWindows := b >= 0x80 && b < 0xa0 // These are control characters in ISO 8859-1.
+		if suggestsUTF8 || suggestsUTF16 || suggestsWindows {
 			return data, false
 		}
 		text = utf8.AppendRune(text, rune(b))

@@ -79,7 +79,7 @@ func findScalars(text []byte, matches func(scalar string) bool) (warnings []Warn
 // checkYAML returns the text's syntax error, or else its duplicate names.
 func checkYAML(text []byte) []Warning {
 	var warnings []Warning
-	err := eachDocument(text, func(root *yaml.Node) { warnings = checkNode(warnings, root, false) })
+	err := eachDocument(text, func(root *yaml.Node) { warnings = appendDuplicates(warnings, root) })
 	if err != nil {
 		return []Warning{locateYAMLError(text, err)}
 	}
@@ -145,22 +145,24 @@ func locateYAMLError(text []byte, err error) Warning {
 	return Warning{i + 1, "invalid YAML: " + cause}
 }
 
-// checkNode appends a warning for each duplicate name under n. duplicate says that n itself is one. It doesn't
-// follow aliases, and the library limits the depth to 10,000.
-func checkNode(warnings []Warning, n *yaml.Node, duplicate bool) []Warning {
-	switch {
-	case len(warnings) == MaxWarnings:
-		return warnings
-	case duplicate:
-		return append(warnings, Warning{n.Line, "a name appears twice in one YAML mapping; remove one"})
-	}
+// appendDuplicates appends a warning for each duplicate name under n, up to MaxWarnings. It doesn't follow aliases, and
+// the library limits the depth to 10,000.
+func appendDuplicates(warnings []Warning, n *yaml.Node) []Warning {
 	seen := map[string]bool{}
 	for i, child := range n.Content {
-		isName := n.Kind == yaml.MappingNode && i%2 == 0 && child.Kind == yaml.ScalarNode && child.ShortTag() != "!!merge"
-		warnings = checkNode(warnings, child, isName && seen[child.Value])
-		if isName {
-			seen[child.Value] = true
+		if len(warnings) == MaxWarnings {
+			break
 		}
+		isKey := n.Kind == yaml.MappingNode && i%2 == 0 // Keys and values alternate.
+		isName := isKey && child.Kind == yaml.ScalarNode && child.ShortTag() != "!!merge"
+		if !isName {
+			warnings = appendDuplicates(warnings, child)
+			continue
+		}
+		if seen[child.Value] {
+			warnings = append(warnings, Warning{child.Line, "a name appears twice in one YAML mapping; remove one"})
+		}
+		seen[child.Value] = true
 	}
 	return warnings
 }

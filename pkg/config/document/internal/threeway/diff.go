@@ -102,7 +102,7 @@ func editsBetween(a, b []string) (edits []edit) {
 			continue
 		}
 		if i > startA || j > startB {
-			edits = append(edits, edit{startA, i, b[startB:j]})
+			edits = append(edits, edit{start: startA, end: i, tokens: b[startB:j]})
 		}
 		startA, startB = i+1, j+1
 	}
@@ -132,7 +132,7 @@ func joinSplit(a []string, edits []edit) (joined []edit) {
 			continue
 		}
 		slid := joined[last].slidTo(a, e.start)
-		joined[last] = edit{slid.start, e.end, append(slid.tokens, e.tokens...)}
+		joined[last] = edit{start: slid.start, end: e.end, tokens: append(slid.tokens, e.tokens...)}
 	}
 	return joined
 }

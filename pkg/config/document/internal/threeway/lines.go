@@ -25,7 +25,9 @@ type lineRevert struct {
 // MergeLines undoes the change from Before to After in Current, line by line. It returns an error if a later
 // change conflicts, or makes the merge ambiguous.
 func MergeLines(texts Versions[string]) (string, error) {
-	before, after, current := linesOf(texts.Before), linesOf(texts.After), linesOf(texts.Current)
+	before := linesOf(texts.Before)
+	after := linesOf(texts.After)
+	current := linesOf(texts.Current)
 	// Both lists of edits apply to After: undo leads to Before, and later leads to Current. joinSplit and
 	// slideDown normalize them, so that the same change gives the same edit in both.
 	undo := slideDown(after, joinSplit(after, editsBetween(after, before)))
@@ -33,7 +35,11 @@ func MergeLines(texts Versions[string]) (string, error) {
 	l := &lineRevert{
 		after:     after,
 		inCurrent: indexesAfterEdits(len(after), later),
-		positions: Versions[map[string][]int]{PositionsOf(before), PositionsOf(after), PositionsOf(current)},
+		positions: Versions[map[string][]int]{
+			Before:  PositionsOf(before),
+			After:   PositionsOf(after),
+			Current: PositionsOf(current),
+		},
 	}
 	l.findAnchors()
 	pending, err := l.checkEdits(undo, later)
@@ -55,20 +61,21 @@ func MergeLines(texts Versions[string]) (string, error) {
 // touches a later edit or is ambiguous.
 func (l *lineRevert) checkEdits(undo, later []edit) (pending []edit, err error) {
 	for _, e := range undo {
+		// Both lists are sorted, so skip the later edits that end above e.
 		for len(later) > 0 && later[0].end < e.start {
 			later = later[1:]
 		}
 		touches := len(later) > 0 && later[0].start <= e.end
-		switch {
-		// A later change has made this very edit, so nothing is left to undo here.
-		case touches && later[0].equal(e):
-		case touches:
+		if touches {
+			if later[0].equal(e) {
+				continue // A later change has made this very edit, so nothing is left to undo here.
+			}
 			return nil, fmt.Errorf("the text changed again at or near line %d", l.currentLineNumber(e.start))
-		case l.isAmbiguous(e):
-			return nil, l.ambiguityError(e.start)
-		default:
-			pending = append(pending, e)
 		}
+		if l.isAmbiguous(e) {
+			return nil, l.ambiguityError(e.start)
+		}
+		pending = append(pending, e)
 	}
 	return pending, nil
 }
@@ -85,6 +92,7 @@ func linesOf(text string) []string { return slices.Collect(strings.Lines(text)) 
 func indexesAfterEdits(count int, edits []edit) []int {
 	indexes := slices.Repeat([]int{NoMatch}, count)
 	at, shift := 0, 0
+	// The extra, empty edit covers the tokens after the last real one.
 	for _, e := range append(slices.Clone(edits), edit{start: count, end: count}) {
 		for ; at < e.start; at++ {
 			indexes[at] = at + shift
@@ -108,20 +116,27 @@ func (l *lineRevert) findAnchors() {
 
 // isAmbiguous reports whether an edit of After might hit a different block in Current.
 func (l *lineRevert) isAmbiguous(e edit) bool {
-	last := max(e.end-1, 0) // For an insertion, this is the line above.
 	anchor := l.anchors[e.start]
-	switch {
-	// No unique line precedes the edit, so there is no anchor to check its position against.
-	case anchor == NoMatch:
-		return false
-	case l.inCurrent[anchor] == NoMatch && len(l.positions.Current[l.after[anchor]]) > 0:
-		return true // The anchor has moved, and left the edit's lines behind.
-	// One of the edited lines is unique, and so identifies the place by itself.
-	case slices.ContainsFunc(l.after[e.start:e.end], l.isUnique):
-		return false
+	if anchor == NoMatch {
+		return false // No unique line precedes the edit, so there is nothing to check its position against.
 	}
-	// The lines repeat, so only their distance from the anchor identifies them.
-	return l.inCurrent[anchor] == NoMatch || l.inCurrent[last]-l.inCurrent[anchor] != last-anchor
+	anchorLeftItsPlace := l.inCurrent[anchor] == NoMatch
+	anchorStillExists := len(l.positions.Current[l.after[anchor]]) > 0
+	if anchorLeftItsPlace && anchorStillExists {
+		return true // The anchor has moved, and left the edit's lines behind.
+	}
+	if slices.ContainsFunc(l.after[e.start:e.end], l.isUnique) {
+		return false // A unique line identifies the place by itself.
+	}
+
+	// The edited lines repeat, so only their distance from the anchor identifies them.
+	if anchorLeftItsPlace {
+		return true
+	}
+	last := max(e.end-1, 0) // For an insertion, this is the line above.
+	distanceInAfter := last - anchor
+	distanceInCurrent := l.inCurrent[last] - l.inCurrent[anchor]
+	return distanceInCurrent != distanceInAfter
 }
 
 func (l *lineRevert) isUnique(line string) bool {
@@ -148,9 +163,18 @@ func (l *lineRevert) currentLineNumber(position int) int {
 func (l *lineRevert) misplacedLine(result string) int {
 	got := PositionsOf(linesOf(result))
 	for i, line := range l.after {
-		before, after, current := len(l.positions.Before[line]), len(l.positions.After[line]), len(l.positions.Current[line])
-		repeats := max(before, after, current) > 1 || strings.TrimSpace(line) == ""
-		if !repeats && len(got[line]) != min(before, current) {
+		countBefore := len(l.positions.Before[line])
+		countAfter := len(l.positions.After[line])
+		countCurrent := len(l.positions.Current[line])
+		repeats := countBefore > 1 || countAfter > 1 || countCurrent > 1
+		if repeats || strings.TrimSpace(line) == "" {
+			continue
+		}
+		want := 0
+		if countBefore == 1 && countCurrent == 1 {
+			want = 1
+		}
+		if len(got[line]) != want {
 			return i
 		}
 	}
@@ -177,6 +201,7 @@ func (l *lineRevert) conflictingItem(undo, later []edit) int {
 }
 
 // editedItems marks the lines that the edits replace, and the first lines of the items around the edits.
+// starts is the result of itemStarts.
 func editedItems(starts []int, edits []edit) []bool {
 	edited := make([]bool, len(starts))
 	mark := func(line int) {

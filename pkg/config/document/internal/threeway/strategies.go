@@ -27,11 +27,13 @@ type Strategy func(Versions[string]) (text string, merges bool)
 // Strategies returns the strategies in the order to try them. The first ones keep whole lines. The place of a
 // restored insertion can be ambiguous, so each strategy appears twice, once for each choice.
 func Strategies(isJSON bool, lineMap LineMap) []Strategy {
+	const undoFirst, laterFirst = false, true
+	const fieldAbove, fieldBelow = false, true
 	strategies := []Strategy{
-		byTokens(lineTokens, false), byTokens(lineTokens, true),
-		lineMap.followMoves(false), lineMap.followMoves(true),
-		byTokens(memberTokens, false), byTokens(memberTokens, true),
-		byTokens(wordTokens, false), byTokens(wordTokens, true),
+		byTokens(lineTokens, undoFirst), byTokens(lineTokens, laterFirst),
+		lineMap.followMoves(fieldAbove), lineMap.followMoves(fieldBelow),
+		byTokens(memberTokens, undoFirst), byTokens(memberTokens, laterFirst),
+		byTokens(wordTokens, undoFirst), byTokens(wordTokens, laterFirst),
 	}
 	if isJSON {
 		for i, merge := range strategies {
@@ -88,25 +90,37 @@ func (m LineMap) followMoves(below bool) Strategy {
 		edits := editsBetween(after, linesOf(texts.Before))
 		var moved []edit
 		for _, e := range slideDown(after, edits) {
-			at, startsField := slices.BinarySearch(fieldLines, e.start)
-			inserts := e.start == e.end
-			// at is the first field at or below the edit. Use the field above instead for an insertion unless
-			// below is set, for a change that starts in the middle of a field, and if no field follows.
-			if (inserts && !below) || (!inserts && !startsField) || at == len(fieldLines) {
-				at--
-			}
-			if at < 0 {
+			field, found := fieldToFollow(fieldLines, e, below)
+			if !found {
 				return "", false
 			}
-			shift := m[fieldLines[at]] - fieldLines[at]
+			shift := m[field] - field
 			start, end := e.start+shift, e.end+shift
 			if start < 0 || end > len(current) || !slices.Equal(after[e.start:e.end], current[start:end]) {
 				return "", false
 			}
-			moved = append(moved, edit{start, end, e.tokens})
+			moved = append(moved, edit{start: start, end: end, tokens: e.tokens})
 		}
 		return applyBoth(current, moved, nil)
 	}
+}
+
+// fieldToFollow returns the line of the field with which an edit moves; see followMoves. fieldLines is sorted.
+func fieldToFollow(fieldLines []int, e edit, below bool) (line int, found bool) {
+	// next is the first field at or below the edit.
+	next, startsField := slices.BinarySearch(fieldLines, e.start)
+	// A change that starts in the middle of a field belongs to the field above. An insertion may belong to either.
+	followsNext := startsField
+	if e.start == e.end {
+		followsNext = below
+	}
+	if followsNext && next < len(fieldLines) {
+		return fieldLines[next], true
+	}
+	if next == 0 {
+		return 0, false
+	}
+	return fieldLines[next-1], true
 }
 
 // withTrailingCommas wraps a strategy for JSON. It merges with a comma after every member, so that adding a
@@ -114,10 +128,12 @@ func (m LineMap) followMoves(below bool) Strategy {
 func withTrailingCommas(merge Strategy) Strategy {
 	return func(texts Versions[string]) (string, bool) {
 		text, merges := merge(Versions[string]{
-			setTrailingCommas(texts.Before, true), setTrailingCommas(texts.After, true),
-			setTrailingCommas(texts.Current, true),
+			Before:  setTrailingCommas(texts.Before, true),
+			After:   setTrailingCommas(texts.After, true),
+			Current: setTrailingCommas(texts.Current, true),
 		})
-		if setTrailingCommas(texts.Current, false) == texts.Current {
+		hadTrailingCommas := setTrailingCommas(texts.Current, false) != texts.Current
+		if !hadTrailingCommas {
 			text = setTrailingCommas(text, false)
 		}
 		return text, merges
@@ -126,18 +142,20 @@ func withTrailingCommas(merge Strategy) Strategy {
 
 // setTrailingCommas adds or removes the comma after the last member of each JSON object and list.
 func setTrailingCommas(text string, wanted bool) string {
-	// last is the index of the previous word that is neither white space nor a comment.
-	words, last := wordTokens.FindAllString(text, -1), 0
+	words := wordTokens.FindAllString(text, -1)
+	last := 0 // the index of the previous word that is neither white space nor a comment
 	for i, word := range words {
-		switch {
-		case strings.TrimSpace(word) == "" || word[0] == '/':
+		if strings.TrimSpace(word) == "" || word[0] == '/' {
 			continue
-		case word != "}" && word != "]":
-		case !wanted && words[last] == ",":
-			words[last] = ""
-		// Add no comma to an empty object or list, or after another comma.
-		case wanted && !strings.Contains("{[,", words[last]):
-			words[last] += ","
+		}
+		if word == "}" || word == "]" {
+			// Add no comma to an empty object or list, or after another comma.
+			followsValue := !strings.Contains("{[,", words[last])
+			if wanted && followsValue {
+				words[last] += ","
+			} else if !wanted && words[last] == "," {
+				words[last] = ""
+			}
 		}
 		last = i
 	}

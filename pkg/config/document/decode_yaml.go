@@ -228,7 +228,10 @@ func (d *yamlDecoder) mapping(n *yaml.Node, depth int) (map[string]any, error) {
 		if _, duplicate := object[name]; duplicate {
 			return nil, badLine(n.Content[i].Line, "duplicate name in a mapping")
 		}
-		d.unsorted, previous = d.unsorted || name < previous, name
+		if name < previous {
+			d.unsorted = true
+		}
+		previous = name
 		if object[name], err = d.value(value, depth); err != nil {
 			return nil, err
 		}

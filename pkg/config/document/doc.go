@@ -26,6 +26,6 @@
 //	merge*             layers of keys, and merge patches
 //	file*              layers of files, keeping order and comments
 //	revert*            three-way merge; revert_fields, revert_list and internal/threeway find its conflicts
-//	summary            what changed between two values
+//	summary*           what changed between two values
 //	workspace, errors  memory limits; errors
 package document

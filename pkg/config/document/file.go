@@ -7,15 +7,14 @@ import (
 	"maps"
 	"regexp"
 	"slices"
-	"strings"
 	"unicode/utf8"
-
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
 
 // This file merges several source files into one, such as base/app.yaml and prod/app.yaml. A file may hold
 // several documents, as YAML does with "---". Later documents override earlier ones.
+//
+// A fix that changes the output waits for a feature level (see FileOptions.FeatureLevel). Below that level,
+// fixEnabledElseWarn returns false and warns of the coming change.
 
 // MaxFileKeys is the number of keys that one render may name.
 const MaxFileKeys = 8
@@ -130,21 +129,20 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 		return f.storedResult(last)
 	}
 	// A merge of encrypted files couldn't be decrypted. If all sources are encrypted, the last one replaces the
-	// others too. The node only gives the warning a position.
-	if lastReplacesEncrypted(sources, o.Format) &&
-		f.fixEnabledElseWarn(&node{from: &sourceDocument{source: last}, line: 1}, fixEncrypted) {
-		f.warnings.add(last.Key, warnEncryptedWhole)
-		return f.storedResult(last)
+	// others too.
+	if lastReplacesEncrypted(sources, o.Format) {
+		firstLine := &node{from: &sourceDocument{source: last}, line: 1}
+		if f.fixEnabledElseWarn(firstLine, fixEncrypted) {
+			f.warnings.add(last.Key, warnEncryptedWhole)
+			return f.storedResult(last)
+		}
 	}
+
 	sourceFormat := formatOf(sources[0])
-	// needsNoConversion is true for a single source that already has the output format. If JSON was asked for,
-	// the source must also be strictly valid, because that reader can't take comments or a byte order mark.
-	needsNoConversion := len(sources) == 1 && !o.Explain &&
-		(o.Format == "" ||
-			(o.Format == sourceFormat && (sourceFormat != JSON || (json.Valid(last.Value) && utf8.Valid(last.Value)))))
-	// A profile may drop documents from YAML or properties, which requires parsing. In all other cases, the
-	// stored bytes are already the result.
-	if needsNoConversion && (o.Profile == "" || (sourceFormat != YAML && sourceFormat != Properties)) {
+	needsNoConversion := len(sources) == 1 && !o.Explain && hasOutputFormat(last.Value, sourceFormat, o.Format)
+	// Only parsing shows which documents a profile drops.
+	mayDropDocuments := o.Profile != "" && sourceFormat.hasProfiles()
+	if needsNoConversion && !mayDropDocuments {
 		return f.storedResult(last)
 	}
 	if o.Format == "" {
@@ -156,70 +154,100 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 		}
 	}
 	f.chooseConditionRules()
-	// If no document has a profile condition, the profile drops nothing, and a file with one document is
-	// returned as stored. Several documents are merged into one. From the feature level of fixDocuments on, an
-	// archive keeps them apart: all its files get the same profile, even those that have nothing to do with
-	// Spring Boot.
-	if needsNoConversion && !slices.ContainsFunc(f.documents, isConditional) &&
-		(len(f.documents) <= 1 || (f.inArchive && f.fixEnabledElseWarn(f.documents[1].root, fixDocuments))) {
-		return f.storedResult(last)
+	if needsNoConversion && !slices.ContainsFunc(f.documents, isConditional) {
+		// No document has a profile condition, so the profile drops nothing.
+		if len(f.documents) <= 1 {
+			return f.storedResult(last)
+		}
+		// Several documents are merged into one, except in an archive: all its files get the same profile, even those
+		// that have nothing to do with Spring Boot.
+		if f.inArchive && f.fixEnabledElseWarn(f.documents[1].root, fixDocuments) {
+			return f.storedResult(last)
+		}
 	}
+
 	body, err := f.mergeAndEncode(sources)
 	return newResult(body, o.Format, o.Explain, f.warnings), err
 }
 
+// hasOutputFormat reports whether a value in sourceFormat can be returned as it is to a reader that asks for the
+// format requested, which may be empty.
+func hasOutputFormat(value []byte, sourceFormat, requested Format) bool {
+	if requested == "" {
+		return true
+	}
+	if requested != sourceFormat {
+		return false
+	}
+	if requested == JSON {
+		// A reader that asks for JSON can't take comments or a byte order mark.
+		return json.Valid(value) && utf8.Valid(value)
+	}
+	return true
+}
+
 // mergeAndEncode merges the parsed documents, warns of likely mistakes in the result, and encodes it.
-func (f *fileMerge) mergeAndEncode(sources []Part) (_ []byte, err error) {
-	o := f.options
+func (f *fileMerge) mergeAndEncode(sources []Part) ([]byte, error) {
+	f.warnOfSources(sources)
+
+	// In a .env file, a variable may refer to earlier ones, so the order of lines matters. orderVariables returns nil
+	// if no override must move to the end, and then the ordinary merge applies.
+	if f.isDotenvOnly() {
+		if lines := f.orderVariables(); lines != nil {
+			return f.writeVariables(lines)
+		}
+	}
+
+	f.framework = f.guessFramework(&sources[0])
+	f.sourceValues = map[string]sourcePosition{}
+	root, err := f.merge(&sources[0])
+	if err != nil {
+		return nil, err
+	}
+	if err := f.applyFrameworkRules(root); err != nil {
+		return nil, err
+	}
+	if len(sources) > 1 {
+		if err := f.validator.checkFile(sources[0].Key, root); err != nil {
+			return nil, err
+		}
+	}
+
+	format := f.options.Format
+	if format != Dotenv { // A dotenv result copies each value with its quotes, so its meaning can't change.
+		f.checkVariables(root)
+	}
+	if format == JSON || format == TOML {
+		f.checkAmbiguousScalars(root)
+	}
+	return f.write(root)
+}
+
+// warnOfSources adds the warnings that don't depend on the merge: of encrypted sources and of doubtful white space.
+func (f *fileMerge) warnOfSources(sources []Part) {
 	for _, source := range sources {
 		f.warnings.checkEncrypted(source)
 	}
 	if field := f.findPastedName(); field != nil {
 		f.warn(field, warnPastedName)
 	}
-	for _, n := range slices.SortedFunc(maps.Values(f.ambiguousSpace), func(a, b *node) int {
-		return int(a.order - b.order)
-	}) {
-		f.warn(n, warnSpace)
+	inSourceOrder := func(a, b *node) int { return int(a.order - b.order) }
+	for _, variable := range slices.SortedFunc(maps.Values(f.ambiguousSpace), inSourceOrder) {
+		f.warn(variable, warnSpace)
 	}
-	// In a .env file, a variable may refer to earlier ones, so the order of lines matters. If all sources and
-	// the result are .env files, orderVariables checks whether an override must move to the end. It returns nil
-	// if none must, and then the ordinary merge applies.
-	if o.Format == Dotenv && o.Separator == "" && !o.Explain &&
-		!slices.ContainsFunc(f.documents, func(doc *sourceDocument) bool { return doc.format != Dotenv }) {
-		if lines := f.orderVariables(); lines != nil {
-			return f.writeVariables(lines)
+}
+
+// isDotenvOnly reports whether all sources and the result are .env files, and no separator splits their names.
+func (f *fileMerge) isDotenvOnly() bool {
+	if f.options.Format != Dotenv || f.options.Separator != "" || f.options.Explain {
+		return false
+	}
+	for _, doc := range f.documents {
+		if doc.format != Dotenv {
+			return false
 		}
 	}
-	f.framework, f.sourceValues = f.guessFramework(&sources[0]), map[string]sourcePosition{}
-	root, err := f.merge(&sources[0])
-	if err != nil {
-		return nil, err
-	}
-	// Two documents may spell one setting differently, as maxPool and max-pool. Spring Boot's values need
-	// checking even in a single document, because a change of format can alter them.
-	if len(f.documents) > 1 || f.framework == spring {
-		err = f.withLeaves(root, func(fields []flatField) error {
-			err := f.reconcileSpellings(fields)
-			for i := 0; err == nil && f.framework == spring && i < len(fields); i++ {
-				f.checkSpringValues(fields[i].name, fields[i].node)
-			}
-			return err
-		})
-	}
-	if err == nil && len(sources) > 1 {
-		err = f.validator.checkFile(sources[0].Key, root)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if o.Format != Dotenv { // A dotenv result copies each value with its quotes, so its meaning can't change.
-		f.checkVariables(root)
-	}
-	if o.Format == JSON || o.Format == TOML {
-		f.checkAmbiguousScalars(root)
-	}
-	return f.write(root)
+	return true
 }
 
 // storedResult returns a source unchanged, or its explanation if the options ask for one.
@@ -229,55 +257,6 @@ func (f *fileMerge) storedResult(source *Part) (Result, error) {
 	}
 	body, err := f.workspace.explain(slices.Values([]explainedField{fieldOf("", source, false)}))
 	return newResult(body, JSON, true, f.warnings), err
-}
-
-// parseForRender is like parse, but returns a syntax error as a *RenderError, which names the key.
-func (f *fileMerge) parseForRender(source *Part) error {
-	return asRenderError(source, f.parse(source))
-}
-
-// asRenderError turns a source's *DecodeError into a *RenderError.
-func asRenderError(source *Part, err error) error {
-	if decodeErr, ok := errors.AsType[*DecodeError](err); ok {
-		reason := decodeErr.Error()
-		// By convention, a remedy follows "; ". Add a general one if the reason has none.
-		if !strings.Contains(reason, "; ") {
-			reason += "; correct the file"
-		}
-		return &RenderError{[]string{source.Key}, fmt.Sprintf("can't be read as %s: %s", formatOf(*source), reason)}
-	}
-	return err
-}
-
-// parse appends the documents of a source to f.documents. It returns a *DecodeError for a syntax error.
-func (f *fileMerge) parse(source *Part) error {
-	format := formatOf(*source)
-	text, err := f.workspace.toUTF8(source.Value, source.MediaType)
-	if err != nil {
-		return err
-	}
-	// Run reserves the estimated memory while it calls the function.
-	err = f.workspace.Run(memoryToParse(text, format), func() error {
-		// Spring Boot reads properties as Latin-1. Note any multi-byte characters for a later warning, before
-		// the conversion from Latin-1 adds more.
-		rawUTF8 := format == Properties && utf8.Valid(text) && utf8.RuneCount(text) < len(text)
-		if format == Properties {
-			text, _ = flatfile.FromLatin1(text)
-		}
-		if text, err = textfile.Decode(source.Key, text); err != nil {
-			return err
-		}
-		p := &parser{file: f, source: source, format: format, rawUTF8: rawUTF8}
-		return p.parse(text)
-	})
-	if encoding, ok := errors.AsType[*textfile.Error](err); ok {
-		err = badLine(encoding.Line, "%s", encoding.Cause)
-	} else if syntax, ok := errors.AsType[*flatfile.Error](err); ok {
-		err = badLine(syntax.Line, "%v", syntax.Cause)
-	} else if decodeErr, ok := errors.AsType[*DecodeError](err); ok {
-		err = explainYAML(decodeErr, text)
-	}
-	return err
 }
 
 // merge merges the documents that the profile selects into one tree. If there are none, it returns an empty
@@ -291,32 +270,24 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 		// In Spring Boot, an imported file overrides the document that imports it, but not later documents or
 		// environment variables. That precedence changes if later documents are merged in, or if the fields
 		// become variables.
-		if imports := doc.root.property("spring.config.import"); len(imports) > 0 &&
-			(i < len(active)-1 || f.options.Format.HasVariables()) {
+		precedenceChanges := i < len(active)-1 || f.options.Format.HasVariables()
+		if imports := doc.root.property("spring.config.import"); len(imports) > 0 && precedenceChanges {
 			f.warn(imports[0], warnImport)
 		}
 		// Properties and dotenv have flat names, such as a.b, which must become a tree first.
-		if flatFormats[doc.format] != nil {
-			err = f.nest(doc, root)
-		}
-		if err == nil {
-			err = f.recordValues(doc)
-		}
-		switch {
-		case err != nil:
-		case root == nil:
-			root = doc.root
-		case (root.kind == kindObject) != (doc.root.kind == kindObject):
-			return nil, &RenderError{
-				[]string{root.from.source.Key, doc.source.Key},
-				"can't be merged, because only one is an object; give both fields at the top",
+		if doc.format.isFlat() {
+			if err := f.nest(doc, root); err != nil {
+				return nil, err
 			}
-		default:
-			// First decide which nulls of the later document delete a field, and which stay as values.
-			f.resolveNulls(root, doc.root)
-			err = f.workspace.Run(doc.root.count()*nodeBytes, func() error { return mergeNodes(root, doc.root) })
 		}
-		if err != nil {
+		if err := f.recordValues(doc); err != nil {
+			return nil, err
+		}
+		if root == nil {
+			root = doc.root
+			continue
+		}
+		if err := f.mergeDocument(root, doc); err != nil {
 			return nil, err
 		}
 	}
@@ -326,6 +297,19 @@ func (f *fileMerge) merge(first *Part) (root *node, err error) {
 	return root, nil
 }
 
+// mergeDocument merges a later document into root, in place.
+func (f *fileMerge) mergeDocument(root *node, doc *sourceDocument) error {
+	if (root.kind == kindObject) != (doc.root.kind == kindObject) {
+		return &RenderError{
+			Keys:   []string{root.from.source.Key, doc.source.Key},
+			Reason: "can't be merged, because only one is an object; give both fields at the top",
+		}
+	}
+	// First decide which nulls of the later document delete a field, and which stay as values.
+	f.resolveNulls(root, doc.root)
+	return f.workspace.Run(doc.root.count()*nodeBytes, func() error { return mergeNodes(root, doc.root) })
+}
+
 // write encodes or explains the merged file.
 func (f *fileMerge) write(root *node) (body []byte, err error) {
 	format := f.options.Format
@@ -333,7 +317,7 @@ func (f *fileMerge) write(root *node) (body []byte, err error) {
 	if err := root.measure(format, &size, 0); err != nil {
 		return nil, err
 	}
-	if flatFormats[format] != nil {
+	if format.isFlat() {
 		return f.writeFlat(root, size)
 	}
 	if f.options.Explain {
@@ -355,16 +339,6 @@ func (f *fileMerge) write(root *node) (body []byte, err error) {
 		return nil, errRenderTooLarge
 	}
 	return out.Bytes(), err
-}
-
-// add appends text. The caller checks overflowed at the end.
-func (b *limitedBuffer) add(texts ...string) {
-	for _, text := range texts {
-		b.overflowed = b.overflowed || b.Len()+len(text) > MaxRenderBytes
-		if !b.overflowed {
-			b.WriteString(text)
-		}
-	}
 }
 
 // fields yields each scalar, list, empty object and deletion under its JSON pointer.

@@ -32,34 +32,55 @@ var (
 // checkVariables warns of values from .env files that different parsers read differently, and of list items
 // whose index becomes a name.
 func (f *fileMerge) checkVariables(n *node) {
-	// Only a value with one of these characters can be read in different ways.
-	if n.from.format == Dotenv && len(n.children) == 0 && strings.ContainsAny(n.spelling, "\"#$'\\`~") {
-		// Parse the value again under a dummy name, to get the parser's own warnings. They are more specific.
-		warned := false
-		reader := flatfile.Reader{Assign: func(flatfile.Assignment) error { return nil }, Warn: func(_ int, cause string) {
-			f.warn(n, cause)
-			warned = true
-		}}
-		if reader.Dotenv([]byte("A="+n.spelling)) == nil && !warned &&
-			(ambiguousValue.MatchString(n.spelling) || (!f.notForShell && shellValue.MatchString(n.spelling))) {
-			f.warn(n, warnDialects)
-		}
+	if n.from.format == Dotenv && len(n.children) == 0 {
+		f.checkQuoting(n)
 	}
 	for child := range n.liveChildren() {
 		// HOSTS__1 without HOSTS__0 forms no list, so HOSTS stays an object with a member named [1]. Only a
 		// nested format shows the difference.
-		if child.isSubscript && n.kind == kindObject && child.from.format == Dotenv && flatFormats[f.options.Format] == nil {
+		isStrayItem := child.isSubscript && n.kind == kindObject
+		if isStrayItem && child.from.format == Dotenv && !f.options.Format.isFlat() {
 			f.warn(child, "this item belongs to no whole list, so its index becomes a name; write every item from 0")
 		}
 		f.checkVariables(child)
 	}
 }
 
+// checkQuoting warns if parsers of .env files disagree on a variable's value.
+func (f *fileMerge) checkQuoting(variable *node) {
+	spelling := variable.spelling
+	// Only a value with one of these characters can be read in different ways.
+	if !strings.ContainsAny(spelling, "\"#$'\\`~") {
+		return
+	}
+
+	// Parse the value again under a dummy name, to get the parser's own warnings. They are more specific.
+	warned := false
+	reader := flatfile.Reader{
+		Assign: func(flatfile.Assignment) error { return nil },
+		Warn: func(_ int, cause string) {
+			f.warn(variable, cause)
+			warned = true
+		},
+	}
+	err := reader.Dotenv([]byte("A=" + spelling))
+	if err != nil || warned {
+		return
+	}
+	if ambiguousValue.MatchString(spelling) || (!f.notForShell && shellValue.MatchString(spelling)) {
+		f.warn(variable, warnDialects)
+	}
+}
+
 // references reports whether the value of an assignment expands a variable whose name satisfies matches.
 func (n *node) references(matches func(name string) bool) bool {
 	_, text, found := strings.Cut(n.text, "$")
+	if !found {
+		return false
+	}
 	// Single quotes prevent expansion, except that python-dotenv expands ${NAME} within them too.
-	if !found || (strings.HasPrefix(strings.TrimSpace(n.spelling), "'") && !strings.Contains(n.text, "${")) {
+	isSingleQuoted := strings.HasPrefix(strings.TrimSpace(n.spelling), "'")
+	if isSingleQuoted && !strings.Contains(n.text, "${") {
 		return false
 	}
 	for rest := range strings.SplitSeq(text, "$") {
@@ -82,28 +103,33 @@ func (n *node) references(matches func(name string) bool) bool {
 // merge.
 func (f *fileMerge) orderVariables() (lines []*node) {
 	// positions has the latest line of each name, counted from 1. An unassigned name therefore has 0.
-	positions, moved := map[string]int{}, false
+	positions := map[string]int{}
+	moved := false
 	for _, doc := range f.documents {
 		// Every line of this source starts with export, which the merge drops.
 		if doc.exported && !f.notForShell && len(f.documents) > 1 {
 			f.warn(doc.root, warnExport)
 		}
-		for _, a := range doc.root.children {
-			at, replacesLine := positions[a.name]
-			if replacesLine && lines[at-1].spelling == a.spelling && !strings.Contains(a.spelling, "$") {
-				continue // The same value again changes nothing for the lines that use it.
+		for _, variable := range doc.root.children {
+			position, overrides := positions[variable.name]
+			if overrides {
+				isRepeated := lines[position-1].spelling == variable.spelling
+				if isRepeated && !strings.Contains(variable.spelling, "$") {
+					continue // The same value again changes nothing for the lines that use it.
+				}
+				mustMove := variable.references(func(name string) bool { return positions[name] >= position })
+				if mustMove {
+					// Moving changes the output of older releases, and therefore waits for a feature level.
+					mustMove = f.fixEnabledElseWarn(variable, fixReference)
+				}
+				if !mustMove {
+					lines[position-1] = variable
+					continue
+				}
+				moved = true
 			}
-			// The override uses a variable that is assigned at or below the line that it would replace, so
-			// append it. That changes the output of older releases, and therefore waits for a feature level.
-			if replacesLine && a.references(func(name string) bool { return positions[name] >= at }) &&
-				f.fixEnabledElseWarn(a, fixReference) {
-				replacesLine, moved = false, true
-			}
-			if !replacesLine {
-				lines = append(lines, nil)
-				at = len(lines)
-			}
-			lines[at-1], positions[a.name] = a, at
+			lines = append(lines, variable)
+			positions[variable.name] = len(lines)
 		}
 	}
 	f.checkEarlyUses(lines)
@@ -151,14 +177,16 @@ func ParseEnv(document []byte) ([]Variable, error) {
 		name, quoted, _ := strings.Cut(text, "=")
 		value, rest, ok := cutQuoted(quoted)
 		// A name is valid if variableName, which replaces invalid characters, leaves it unchanged.
-		if !ok || name == "" || variableName(name, true) != name || strings.Contains(value, "\x00") {
+		isValidName := name != "" && variableName(name, true) == name
+		if !ok || !isValidName || strings.Contains(value, "\x00") {
 			return nil, badLine(line, "expected NAME='value', as the format env writes it")
 		}
 		if IsReserved(name) {
 			return nil, badLine(line, "shells reserve the variable %s; rename its key", clip(name))
 		}
 		variables = append(variables, Variable{name, value})
-		text, line = rest, line+strings.Count(value, "\n")
+		text = rest
+		line += strings.Count(value, "\n")
 	}
 	return variables, nil
 }

@@ -32,6 +32,12 @@ func formatOf(source Part) Format {
 	return formatByName(source.Key)
 }
 
+// isFlat reports whether the format has one assignment for each field and no nesting, like properties and dotenv.
+func (f Format) isFlat() bool { return flatFormats[f] != nil }
+
+// hasProfiles reports whether Spring Boot reads the format, so that its documents may depend on a profile.
+func (f Format) hasProfiles() bool { return f == YAML || f == Properties }
+
 // FileFormat returns the format in which RenderFile reads a source, or "" if it has no fields.
 func FileFormat(source Part) Format { return formatOf(source) }
 

@@ -46,20 +46,21 @@ const (
 
 // guessFramework guesses the framework from the first source's name, the top-level fields and the profile.
 func (f *fileMerge) guessFramework(first *Part) framework {
-	switch format, name := formatOf(*first), strings.ToLower(path.Base(first.Key)); {
+	format := formatOf(*first)
+	name := strings.ToLower(path.Base(first.Key))
+	// A profile suggests Spring Boot rather than Helm. But all files of an archive get the same profile, so there it
+	// doesn't rule out Helm.
+	mayBeHelm := f.options.Profile == "" || f.inArchive
+	switch {
 	case format == JSON && strings.HasPrefix(name, "appsettings"):
 		return dotnet
-	// A profile normally implies Spring Boot. But all files of an archive get the same profile, so there it says
-	// nothing about this file.
-	case format == YAML && strings.HasPrefix(name, "values") && (f.options.Profile == "" || f.inArchive):
+	case format == YAML && strings.HasPrefix(name, "values") && mayBeHelm:
 		return helm
 	case format != YAML && format != Properties:
 		return unknownFramework
 	}
 	for _, doc := range f.documents {
-		if slices.ContainsFunc(doc.root.children, func(n *node) bool {
-			return n.name == "quarkus" || strings.HasPrefix(n.name, "quarkus.") || strings.HasPrefix(n.name, "%")
-		}) {
+		if slices.ContainsFunc(doc.root.children, isQuarkusField) {
 			return quarkus
 		}
 	}
@@ -67,6 +68,36 @@ func (f *fileMerge) guessFramework(first *Part) framework {
 		return spring
 	}
 	return unknownFramework
+}
+
+// isQuarkusField reports whether a top-level field configures Quarkus, or has a profile prefix such as %prod.
+func isQuarkusField(n *node) bool {
+	return n.name == "quarkus" || strings.HasPrefix(n.name, "quarkus.") || strings.HasPrefix(n.name, "%")
+}
+
+// applyFrameworkRules runs after the merge. Where the framework would read root differently from the sources, it
+// adjusts root or warns.
+func (f *fileMerge) applyFrameworkRules(root *node) error {
+	// A single document overrides nothing. Spring Boot's values still need checking, because a change of format can
+	// alter them.
+	if len(f.documents) <= 1 && f.framework != spring {
+		return nil
+	}
+	return f.withLeaves(root, func(fields []flatField) error {
+		if err := f.reconcileSpellings(fields); err != nil {
+			return err
+		}
+		f.checkLostValues()
+		if f.framework == quarkus {
+			f.checkProfileLines(fields)
+		}
+		if f.framework == spring {
+			for _, field := range fields {
+				f.checkSpringValues(field.name, field.node)
+			}
+		}
+		return nil
+	})
 }
 
 var relaxations = strings.NewReplacer("__", ".", ".[", ".", "[", ".", ":", ".", "]", "", "-", "", "_", "")
@@ -80,8 +111,8 @@ func relaxedName(name string) string { return relaxations.Replace(strings.ToLowe
 // list is one field.
 func (f *fileMerge) withLeaves(root *node, use func([]flatField) error) error {
 	return f.workspace.Run(root.memoryToFlatten(0), func() error {
-		var list flattener
-		list.add("", root, f.framework == quarkus || f.framework == dotnet)
+		list := flattener{expandsLists: f.framework == quarkus || f.framework == dotnet}
+		list.add("", root)
 		if list.nameBytes > MaxRenderBytes {
 			f.warnings.add(root.from.source.Key, "has names that are too long to compare across sources; shorten them")
 			return nil
@@ -100,16 +131,19 @@ func (f *fileMerge) recordValues(doc *sourceDocument) error {
 	return f.withLeaves(doc.root, func(fields []flatField) error {
 		for _, field := range fields {
 			f.sourceNameBytes += len(field.name)
+			if f.sourceNameBytes > MaxRenderBytes {
+				continue // The map has used up its memory.
+			}
 			name := relaxedName(field.name)
+			isEmptyList := field.kind == kindList && len(field.children) == 0
 			switch {
-			// The map has used up its memory, or the field has no value that could be lost.
-			case f.sourceNameBytes > MaxRenderBytes, field.kind == kindDeleted:
-			// In .NET, a null hides the earlier value too, so the merge loses nothing.
 			case field.kind == kindNull && f.framework == dotnet:
+				// In .NET, a null hides the earlier value too, so the merge loses nothing.
 				delete(f.sourceValues, name)
-			// Record every real value. A null or an empty list has nothing to lose.
-			case field.kind != kindNull && (field.kind != kindList || len(field.children) > 0):
-				f.sourceValues[name] = sourcePosition{field.from, field.line, field.order}
+			case field.kind == kindNull, field.kind == kindDeleted, isEmptyList:
+			// The field has no value that could be lost.
+			default:
+				f.sourceValues[name] = sourcePosition{from: field.from, line: field.line, order: field.order}
 			}
 		}
 		return nil
@@ -129,58 +163,85 @@ var listItem = regexp.MustCompile(`\[[0-9]{0,2}\].*`)
 // max-pool in an override. The merge sees two fields and keeps both, so the override might have no effect. For
 // Spring Boot, the earlier spelling gets the latest value. Other frameworks get a warning.
 //
-// fields are the leaves of the merged file. reconcileSpellings also warns of values that are missing from them.
+// fields are the leaves of the merged file. reconcileSpellings also removes their settings from sourceValues, so
+// that only lost values remain there.
 func (f *fileMerge) reconcileSpellings(fields []flatField) error {
-	// settings holds each field's relaxed name. latest holds, for each such name, the field from the latest
-	// source.
-	settings, latest := make([]string, len(fields)), make(map[string]flatField, len(fields))
+	// settings holds the name of each field's setting. latestBySetting holds the field from the latest source.
+	settings := make([]string, len(fields))
+	latestBySetting := make(map[string]flatField, len(fields))
 	for i, field := range fields {
-		// Spring Boot takes a whole list from one source, so all its items count as one setting.
-		if f.framework == spring {
-			field.name = listItem.ReplaceAllString(field.name, "")
-		}
-		settings[i] = relaxedName(field.name)
-		if old := latest[settings[i]]; old.node == nil || old.from.precedence < field.from.precedence {
-			latest[settings[i]] = fields[i]
+		settings[i] = f.settingName(field.name)
+		latest, found := latestBySetting[settings[i]]
+		if !found || latest.from.precedence < field.from.precedence {
+			latestBySetting[settings[i]] = field
 		}
 	}
 	for i, field := range fields {
-		// The first case that matches decides, so only a Spring Boot setting without an index reaches the last.
-		switch last := latest[settings[i]]; {
-		// No later source overrides this field, the field is deleted, or the latest name is too long to handle.
-		case last.from == field.from, field.kind == kindDeleted, len(last.name) > maxFlatNameBytes:
-		// One of the two names has an index. Copying a single value can't reconcile lists.
-		case f.framework == spring && listItem.MatchString(field.name+last.name):
-			f.warn(last.node, warnItems)
-		case f.spellingIsHarmless(field, last):
-		case f.framework != spring:
-			f.warn(last.node, warnSpellings)
-		// The values differ, or they are lists, which aren't compared. Copying the value changes the output of
-		// older releases, so it waits for a feature level.
-		case (field.kind != last.kind || field.kind == kindList || field.text != last.text) &&
-			f.fixEnabledElseWarn(last.node, fixSpelling):
-			f.budget.nodes += int(last.count())
-			if f.budget.nodes > maxRenderNodes {
-				return errRenderTooLarge
-			}
-			// Copy the latest value to the earlier spelling. Both spellings stay, because a placeholder or a map
-			// key needs the exact spelling. The field is attributed to the later source, but keeps its own
-			// precedence and comments.
-			from, formatting := *last.from, field.formatting
-			from.precedence = field.from.precedence
-			field.replace(last.node)
-			field.from, field.formatting = &from, formatting
+		latest := latestBySetting[settings[i]]
+		if err := f.reconcileField(field, latest); err != nil {
+			return err
 		}
 		// The setting is in the result, so its value isn't lost.
-		if latest[settings[i]].kind != kindDeleted {
+		if latest.kind != kindDeleted {
 			delete(f.sourceValues, settings[i])
 			delete(f.sourceValues, relaxedName(field.name))
 		}
 	}
-	f.checkLostValues()
-	if f.framework == quarkus {
-		f.checkProfileLines(fields)
+	return nil
+}
+
+// settingName returns the name that all spellings of a flat name share.
+func (f *fileMerge) settingName(name string) string {
+	// Spring Boot takes a whole list from one source, so all its items count as one setting.
+	if f.framework == spring {
+		name = listItem.ReplaceAllString(name, "")
 	}
+	return relaxedName(name)
+}
+
+// reconcileField gives field the value of latest, which is the same setting in the latest source that has it, or
+// warns that the override may have no effect.
+func (f *fileMerge) reconcileField(field, latest flatField) error {
+	isOverridden := latest.from != field.from
+	if !isOverridden || field.kind == kindDeleted || len(latest.name) > maxFlatNameBytes {
+		return nil
+	}
+	if f.framework == spring && listItem.MatchString(field.name+latest.name) {
+		// One of the two names has an index. Copying a single value can't reconcile lists.
+		f.warn(latest.node, warnItems)
+		return nil
+	}
+	if f.spellingIsHarmless(field, latest) {
+		return nil
+	}
+	if f.framework != spring {
+		f.warn(latest.node, warnSpellings)
+		return nil
+	}
+	if field.kind != kindList && field.kind == latest.kind && field.text == latest.text {
+		return nil // The values are already equal. Lists aren't compared.
+	}
+	// Copying the value changes the output of older releases, so it waits for a feature level.
+	if !f.fixEnabledElseWarn(latest.node, fixSpelling) {
+		return nil
+	}
+	return f.copyToSpelling(field.node, latest.node)
+}
+
+// copyToSpelling copies the latest value of a setting to an earlier spelling. Both spellings stay, because a
+// placeholder or a map key needs the exact spelling.
+func (f *fileMerge) copyToSpelling(earlier, latest *node) error {
+	f.budget.nodes += int(latest.count())
+	if f.budget.nodes > maxRenderNodes {
+		return errRenderTooLarge
+	}
+	// The field is attributed to the later source, but keeps its own precedence and comments.
+	from := *latest.from
+	from.precedence = earlier.from.precedence
+	formatting := earlier.formatting
+	earlier.replace(latest)
+	earlier.from = &from
+	earlier.formatting = formatting
 	return nil
 }
 
@@ -202,7 +263,7 @@ func (f *fileMerge) spellingIsHarmless(a, b flatField) bool {
 	return f.options.Format == Properties && a.name == b.name
 }
 
-// checkLostValues warns of the first value that the result lacks. The caller has removed the surviving values
+// checkLostValues warns of the first value that the result lacks. reconcileSpellings has removed the surviving values
 // from sourceValues.
 func (f *fileMerge) checkLostValues() {
 	var first sourcePosition
@@ -211,55 +272,14 @@ func (f *fileMerge) checkLostValues() {
 			first = lost
 		}
 	}
-	if at := (&node{from: first.from, line: first.line}); at.from != nil && f.framework == spring {
+	if first.from == nil {
+		return
+	}
+	at := &node{from: first.from, line: first.line}
+	if f.framework == spring {
 		f.warn(at, warnSpringKeeps)
-	} else if at.from != nil {
+	} else {
 		f.warn(at, warnIndexKeeps)
-	}
-}
-
-// checkProfileLines warns of a Quarkus override that stops working after the merge. Quarkus applies %prod.a
-// instead of a in the profile prod. Among files it prefers the later one, but within a file it prefers the more
-// specific name. So a later a, or %prod,eu.a, overrides an earlier %prod.a only while the files are separate.
-func (f *fileMerge) checkProfileLines(fields []flatField) {
-	// This splits %prod,eu.a into the profiles prod and eu, and the name a.
-	splitProfiles := func(name string) (profiles []string, rest string) {
-		name = listItem.ReplaceAllString(clip(name), "")
-		if prefix, rest, _ := strings.Cut(name, "."); strings.HasPrefix(prefix, "%") {
-			return strings.SplitN(prefix[1:], ",", 8), rest
-		}
-		return nil, name
-	}
-	// lessSpecific holds, by name, the latest field that has no profile or several. requested lists the profiles
-	// in the options. If it is nil, any profile may be active.
-	lessSpecific, requested := map[string]*node{}, listedNames(&node{text: f.options.Profile})
-	keepLatest := func(name string, n *node) {
-		if lessSpecific[name] == nil || lessSpecific[name].from.precedence < n.from.precedence {
-			lessSpecific[name] = n
-		}
-	}
-	for _, field := range fields {
-		profiles, rest := splitProfiles(field.name)
-		if profiles == nil {
-			keepLatest(rest, field.node)
-		}
-		for i := 0; len(profiles) > 1 && i < len(profiles); i++ {
-			keepLatest("%"+profiles[i]+"."+rest, field.node)
-		}
-	}
-	for _, field := range fields {
-		profiles, rest := splitProfiles(field.name)
-		for _, profile := range profiles {
-			for _, later := range []*node{lessSpecific[rest], lessSpecific["%"+profile+"."+rest]} {
-				// Warn if a later document overrides the field, the values may differ (lists aren't compared),
-				// and the profile may be active.
-				if later != nil && later.from.precedence > field.from.precedence &&
-					(later.text != field.text || listItem.MatchString(field.name)) &&
-					(requested == nil || slices.Contains(requested, profile)) {
-					f.warn(field.node, warnProfileLine)
-				}
-			}
-		}
 	}
 }
 
@@ -288,20 +308,16 @@ func isUnbindable(name string) bool {
 // checkSpringValues warns of names and values that Spring Boot reads differently in the result's format.
 func (f *fileMerge) checkSpringValues(name string, n *node) {
 	format := f.options.Format
-	switch text := cmp.Or(n.spelling, n.text); {
+	text := cmp.Or(n.spelling, n.text)
+	switch {
 	case n.kind == kindDeleted:
-	// The name doesn't survive the conversion to a variable. An object here is inside a list's item, and also
-	// counts if its path has - or _. A name such as hosts[] survives only as a property.
-	case format.HasVariables() && !n.isDotenvName &&
-		(isUnbindable(name) || (n.kind == kindObject && strings.ContainsAny(name, "-_"))),
-		format != Properties && strings.HasSuffix(name, "[]"):
+	// The result lacks the field.
+	case springLosesName(name, n, format):
 		f.warn(n, warnUnbound)
 	// The value comes from a properties file in UTF-8, which Spring Boot would have read as Latin-1.
 	case n.from.rawUTF8 && strings.ContainsFunc(text, func(r rune) bool { return r > unicode.MaxASCII }):
 		f.warn(n, warnLatin1)
-	// An unquoted YAML scalar becomes a property or variable, or another format's number becomes YAML.
-	case n.from.format == YAML && flatFormats[format] != nil && n.style == 0,
-		n.from.format != YAML && format == YAML && n.kind == kindNumber:
+	case changesScalarRules(n, format):
 		if respelledByJava.MatchString(text) && !keptByJava.MatchString(text) {
 			f.warn(n, warnScalar)
 		}
@@ -309,4 +325,27 @@ func (f *fileMerge) checkSpringValues(name string, n *node) {
 	for _, child := range n.children {
 		f.checkSpringValues(clip(name)+"."+child.name, child)
 	}
+}
+
+// springLosesName reports whether Spring Boot can't recover the flat name of n from a result in the format.
+func springLosesName(name string, n *node, format Format) bool {
+	// A name such as hosts[] survives only as a property.
+	if format != Properties && strings.HasSuffix(name, "[]") {
+		return true
+	}
+	becomesVariable := format.HasVariables() && !n.isDotenvName
+	if !becomesVariable {
+		return false
+	}
+	// An object here is inside a list's item, and also counts if its path has - or _.
+	return isUnbindable(name) || (n.kind == kindObject && strings.ContainsAny(name, "-_"))
+}
+
+// changesScalarRules reports whether an unquoted YAML scalar becomes a property or variable, or another format's
+// number becomes YAML.
+func changesScalarRules(n *node, output Format) bool {
+	if n.from.format == YAML {
+		return n.style == 0 && output.isFlat()
+	}
+	return n.kind == kindNumber && output == YAML
 }

@@ -18,41 +18,58 @@ import (
 // commas. Offsets and line numbers stay the same.
 func StrictJSON(text []byte) []byte {
 	text = bytes.Clone(text)
-	comma, previous := -1, byte(0) // comma is the offset of a comma that follows a value
+	var previous byte // the first byte of the previous token
+	comma := -1       // the offset of the previous token, if it is a comma that follows a value
 	for i := 0; i < len(text); i++ {
-		if end := i + commentLength(text[i:]); end > i {
-			for ; i < end; i++ {
-				if text[i] != '\n' {
-					text[i] = ' '
-				}
-			}
-			i--
+		if length := commentLength(text[i:]); length > 0 {
+			blankOut(text[i : i+length])
+			i += length - 1
 			continue
 		}
 		c := text[i]
-		switch {
-		case c == ' ', c == '\t', c == '\n', c == '\r':
+		switch c {
+		case ' ', '\t', '\n', '\r':
 			continue
-		case c == '/':
-			// A stray slash is invalid. Stop here, because repeated searches for a comment's end would be
-			// quadratic.
+		case '/':
+			// A stray slash is invalid. Stop here, because repeated searches for a comment's end would be quadratic.
 			return text
-		case c == '"':
-			for i++; i < len(text) && text[i] != '"'; i++ {
-				if text[i] == '\\' {
-					i++
-				}
+		case '"':
+			i = closingQuote(text, i)
+		case '}', ']':
+			if comma >= 0 {
+				text[comma] = ' '
 			}
-		case (c == '}' || c == ']') && comma >= 0:
-			text[comma] = ' '
 		}
 		comma = -1
-		if c == ',' && previous != '[' && previous != '{' && previous != ',' {
+		followsValue := previous != '[' && previous != '{' && previous != ','
+		if c == ',' && followsValue {
 			comma = i
 		}
 		previous = c
 	}
 	return text
+}
+
+// blankOut overwrites all but the newlines of text with spaces.
+func blankOut(text []byte) {
+	for i := range text {
+		if text[i] != '\n' {
+			text[i] = ' '
+		}
+	}
+}
+
+// closingQuote returns the offset of the quote that ends the JSON string at start, or len(text) if there is none.
+func closingQuote(text []byte, start int) int {
+	for i := start + 1; i < len(text); i++ {
+		switch text[i] {
+		case '"':
+			return i
+		case '\\':
+			i++ // Skip the escaped character.
+		}
+	}
+	return len(text)
 }
 
 // commentLength returns the length of the comment at the start of text, or 0.

@@ -1,91 +1,18 @@
 package document
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/conclave-dev/conclave/internal/format/flatfile"
 )
 
 // This file turns the flat names of properties and dotenv files into a tree, so that they can merge with other
 // files: a.b[0]=x becomes {a: {b: [x]}}.
 
-const (
-	// maxFlatNameBytes limits the name of a property or variable in a source.
-	maxFlatNameBytes = 1024
-	// maxIndexedNodes limits the nodes that are indexed for all flat sources of a file together.
-	maxIndexedNodes = 8 * MaxNodes
-)
-
-// parseFlat parses a flat source: properties or dotenv. Each document becomes an object with one child per
-// assignment. The names may repeat, and fileMerge.nest later splits them into paths.
-func (p *parser) parseFlat() error {
-	var root *node
-	reader := flatfile.Reader{
-		NextDocument: func(s flatfile.Separator) {
-			if root != nil && p.splitsAt(s) {
-				p.endDocument(root)
-				root = nil
-			}
-		},
-		Assign: func(a flatfile.Assignment) error {
-			if len(a.Name) > maxFlatNameBytes {
-				return badLine(a.Line, "the name has more than %d bytes; shorten it", maxFlatNameBytes)
-			}
-			n, err := p.newNode(kindString, a.Line, 1)
-			if err != nil {
-				return err
-			}
-			if root == nil {
-				root, p.document.exported = &node{kind: kindObject, line: n.line, from: p.document}, true
-			}
-			// Record what later warnings about shells need: whether every line has export, whether a shell could
-			// read the file at all, and whether the last assignment of a name has ambiguous white space.
-			p.document.exported = p.document.exported && a.Exported
-			p.file.notForShell = p.file.notForShell || a.SpaceBeforeEquals
-			delete(p.file.ambiguousSpace, a.Name)
-			if a.AmbiguousSpace {
-				p.file.ambiguousSpace[a.Name] = n
-			}
-			n.name, n.text, n.spelling = a.Name, a.Value, a.Raw
-			root.children = append(root.children, n)
-			return nil
-		},
-	}
-	if p.file.ambiguousSpace == nil {
-		p.file.ambiguousSpace = map[string]*node{}
-	}
-	p.file.notForShell = p.file.notForShell ||
-		(p.format == Dotenv && bytes.Contains(p.document.source.Value, []byte("\r\n")))
-	read := reader.Dotenv
-	if p.format == Properties {
-		read = reader.Properties
-	}
-	err := read(p.text)
-	p.endDocument(root)
-	return err
-}
-
-// splitsAt reports whether a "#---" line starts a document. Older releases differed from Spring Boot in two
-// ways. Each fix changes the output, so it waits for a feature level, and the old behavior applies until then.
-func (p *parser) splitsAt(s flatfile.Separator) bool {
-	at := &node{from: p.document, line: int32(s.Line)} // The line fits, because a value has at most 2 MiB.
-	switch {
-	// Spring Boot ignores this separator, because it is indented or next to a comment. Older releases split
-	// here.
-	case !s.Spring:
-		return !p.file.fixEnabledElseWarn(at, fixBanner)
-	// The separator has trailing white space. Spring Boot splits here, but older releases didn't. A render
-	// without a profile refuses a file with several documents, so the fix needs a profile.
-	case !s.Exact:
-		return p.file.options.Profile != "" && p.file.fixEnabledElseWarn(at, fixSeparator)
-	}
-	return true
-}
+// maxIndexedNodes limits the nodes that are indexed for all flat sources of a file together.
+const maxIndexedNodes = 8 * MaxNodes
 
 // pathStep is one level of a field's path. a.b[0] has the steps a, b and [0].
 type pathStep struct {
@@ -97,14 +24,15 @@ type pathStep struct {
 
 // locatedNode is a node of the earlier sources, with its path.
 type locatedNode struct {
-	pathStep
+	// step leads from parent to node. The root has no parent.
+	step   pathStep
 	parent *locatedNode
 	node   *node
 }
 
 func (p *locatedNode) path() (steps []pathStep) {
 	for ; p.parent != nil; p = p.parent {
-		steps = append(steps, p.pathStep)
+		steps = append(steps, p.step)
 	}
 	slices.Reverse(steps)
 	return steps
@@ -130,17 +58,7 @@ func (f *fileMerge) nest(doc *sourceDocument, base *node) error {
 		names:      FileOptions{Separator: f.options.Separator}.flatNames(doc.format),
 		byFlatName: map[string]*locatedNode{},
 	}
-	// Estimate the memory that Run must reserve: one node for each level of each name, and the index of base.
-	size, assignments := int64(0), doc.root.children
-	for _, a := range assignments {
-		size += nodeBytes * int64(1+strings.Count(a.name, ".")+strings.Count(a.name,
-			"[")+strings.Count(a.name, t.names.separator))
-	}
-	size = min(size, MaxNodes*nodeBytes)
-	if base != nil {
-		size += base.memoryToFlatten(0)
-	}
-	return f.workspace.Run(size, func() error {
+	return f.workspace.Run(t.memoryToNest(doc.root.children, base), func() error {
 		if base != nil {
 			t.index("", &locatedNode{node: base})
 		}
@@ -148,26 +66,49 @@ func (f *fileMerge) nest(doc *sourceDocument, base *node) error {
 			return fmt.Errorf("%w: %q and the other flat sources override too many fields; use fewer sources",
 				ErrTooLarge, doc.source.Key)
 		}
-		root := &node{kind: kindObject, line: doc.root.line, from: doc}
-		for _, a := range assignments {
-			path, old := t.resolve(a.name)
-			if old != nil {
-				f.keepType(a, old)
-			} else if base != nil && path[0].isDotenvName && len(path) == 1 &&
-				base.isStructured() && !f.options.Format.HasVariables() {
-				// The variable overrides nothing, and lands at the top of a structured file.
-				f.warn(a, warnNoField)
-			}
-			if err := t.insert(root, path, a); err != nil {
-				return err
-			}
-		}
-		for _, member := range root.children {
-			member.makeLists()
+		root, err := t.buildTree(doc, base)
+		if err != nil {
+			return err
 		}
 		doc.root = root
 		return nil
 	})
+}
+
+// memoryToNest estimates the memory of nest: one node for each level of each name, and the index of base.
+func (t *nester) memoryToNest(assignments []*node, base *node) int64 {
+	var size int64
+	for _, a := range assignments {
+		levels := 1 + strings.Count(a.name, ".") + strings.Count(a.name, "[") + strings.Count(a.name, t.names.separator)
+		size += nodeBytes * int64(levels)
+	}
+	size = min(size, MaxNodes*nodeBytes)
+	if base != nil {
+		size += base.memoryToFlatten(0)
+	}
+	return size
+}
+
+// buildTree returns a tree with each assignment of a flat document at its path. The caller has indexed base.
+func (t *nester) buildTree(doc *sourceDocument, base *node) (*node, error) {
+	resultIsStructured := base != nil && base.isStructured() && !t.file.options.Format.HasVariables()
+	root := &node{kind: kindObject, line: doc.root.line, from: doc}
+	for _, assignment := range doc.root.children {
+		path, overridden := t.resolve(assignment.name)
+		isTopLevelVariable := len(path) == 1 && path[0].isDotenvName
+		if overridden != nil {
+			t.file.keepType(assignment, overridden)
+		} else if isTopLevelVariable && resultIsStructured {
+			t.file.warn(assignment, warnNoField)
+		}
+		if err := t.insert(root, path, assignment); err != nil {
+			return nil, err
+		}
+	}
+	for _, member := range root.children {
+		member.makeLists()
+	}
+	return root, nil
 }
 
 // isStructured reports whether an object has fields like a JSON or YAML file, rather than the variables of a
@@ -181,21 +122,24 @@ func (t *nester) index(name string, at *locatedNode) {
 	if t.nameBytes > MaxRenderBytes {
 		return
 	}
-	if key := t.normalizeName(name); at.parent != nil &&
-		(t.byFlatName[key] == nil || t.byFlatName[key].node.from.precedence <= at.node.from.precedence) {
-		t.byFlatName[key] = at
+	if at.parent != nil { // The root has no name.
+		normalized := t.normalizeName(name)
+		other := t.byFlatName[normalized]
+		if other == nil || other.node.from.precedence <= at.node.from.precedence {
+			t.byFlatName[normalized] = at
+		}
 	}
 	for i, child := range at.node.children {
 		if t.nameBytes > MaxRenderBytes {
 			return
-		} else if at.node.kind == kindList {
-			t.index(t.names.item(name, i), &locatedNode{indexStep(strconv.Itoa(i)), at, child})
+		}
+		located := &locatedNode{parent: at, node: child}
+		if at.node.kind == kindList {
+			located.step = indexStep(strconv.Itoa(i))
+			t.index(t.names.item(name, i), located)
 		} else {
-			t.index(t.names.member(name, child), &locatedNode{
-				pathStep{child.name, child.isSubscript, child.isDotenvName},
-				at,
-				child,
-			})
+			located.step = pathStep{name: child.name, isSubscript: child.isSubscript, isDotenvName: child.isDotenvName}
+			t.index(t.names.member(name, child), located)
 		}
 	}
 }
@@ -210,9 +154,9 @@ func (t *nester) normalizeName(name string) string { return strings.ReplaceAll(n
 func (t *nester) find(name string) *locatedNode {
 	at := t.byFlatName[t.normalizeName(name)]
 	if at == nil && t.names.variables {
-		// Try the name in upper case. The temporary "_" keeps variableName from prefixing a leading digit.
-		at = t.byFlatName[variableName("_"+name, false)[1:]]
-		if at != nil && at.isDotenvName {
+		const keepCase = false
+		at = t.byFlatName[variableSegment(name, keepCase)]
+		if at != nil && at.step.isDotenvName {
 			return nil
 		}
 	}
@@ -221,37 +165,57 @@ func (t *nester) find(name string) *locatedNode {
 
 // resolve returns the path of a flat name. It also returns the earlier value whose type the assignment should
 // keep, or nil if there is none.
+//
+// If no earlier field has the whole name, resolve looks for the longest prefix that names one. The rest of the name
+// becomes a path below that field.
 func (t *nester) resolve(name string) ([]pathStep, *node) {
-	// A variable doesn't match an object that only has members: DB=1 must not land on the parent of db.pool.
-	if at := t.find(name); at != nil &&
-		(!t.names.variables || at.node.kind != kindObject || at.node.isEmpty() || at.node.ownValue != nil) {
+	if t.names.variables {
+		return t.resolveVariable(name)
+	}
+	return t.resolveProperty(name)
+}
+
+// resolveProperty implements resolve for a name such as db.hosts[0].
+func (t *nester) resolveProperty(name string) ([]pathStep, *node) {
+	if at := t.find(name); at != nil {
 		return at.path(), at.node
 	}
-	// No field has the whole name, so look for the longest prefix that names one. The rest of the name becomes a
-	// path below that field.
-	ends := t.boundaries(name)
-	for _, end := range slices.Backward(ends) {
-		at := t.find(name[:end])
-		if at == nil {
-			continue
+	for _, end := range slices.Backward(t.boundaries(name)) {
+		if parent := t.find(name[:end]); parent != nil {
+			rest := strings.TrimPrefix(name[end:], ".")
+			startsWithSubscript := name[end] == '['
+			return append(parent.path(), splitProperty(rest, startsWithSubscript)...), nil
 		}
-		rest := name[end:]
-		if !t.names.variables {
-			return append(at.path(), splitProperty(strings.TrimPrefix(rest, "."), rest[0] == '[')...), nil
-		}
-		// A variable continues below a list if an index follows, as in HOSTS_2. It continues below an object
-		// only with an explicit separator, because the default "_" may just join two words.
-		rest = rest[len(t.names.separator):]
-		if digits, _, _ := strings.Cut(rest, t.names.separator); at.node.kind == kindList && isIndex(digits) {
-			return t.resolveItem(at, name[:end], digits, rest[len(digits):])
-		} else if t.file.options.Separator != "" && at.node.kind == kindObject {
-			return append(at.path(), t.splitVariable(rest)...), nil
-		}
-	}
-	if t.names.variables {
-		return t.splitVariable(name), nil
 	}
 	return splitProperty(name, false), nil
+}
+
+// resolveVariable implements resolve for a name such as DB_HOSTS_0.
+func (t *nester) resolveVariable(name string) ([]pathStep, *node) {
+	if at := t.find(name); at != nil {
+		// DB=1 must not land on the parent of db.pool.
+		hasOnlyMembers := at.node.kind == kindObject && !at.node.isEmpty() && at.node.ownValue == nil
+		if !hasOnlyMembers {
+			return at.path(), at.node
+		}
+	}
+	for _, end := range slices.Backward(t.boundaries(name)) {
+		parent := t.find(name[:end])
+		if parent == nil {
+			continue
+		}
+		rest := name[end+len(t.names.separator):]
+		// A variable continues below a list if an index follows, as in HOSTS_2.
+		digits, _, _ := strings.Cut(rest, t.names.separator)
+		if parent.node.kind == kindList && isIndex(digits) {
+			return t.resolveItem(parent, name[:end], digits, rest[len(digits):])
+		}
+		// It continues below an object only with an explicit separator, because the default "_" may just join two words.
+		if parent.node.kind == kindObject && t.file.options.Separator != "" {
+			return append(parent.path(), t.splitVariable(rest)...), nil
+		}
+	}
+	return t.splitVariable(name), nil
 }
 
 // resolveItem is like resolve, for a variable that addresses an item of a list. For SERVERS_2_PORT, listName is
@@ -261,7 +225,9 @@ func (t *nester) resolveItem(list *locatedNode, listName, digits, rest string) (
 	path := append(list.path(), indexStep(digits))
 	if template := t.find(t.names.item(listName, 0) + rest); template != nil {
 		// An unrelated field may have the same flat name, so check that the template is within this list.
-		if steps := template.path(); len(steps) >= len(path) && slices.Equal(steps[:len(path)-1], path[:len(path)-1]) {
+		steps := template.path()
+		listDepth := len(path) - 1
+		if len(steps) > listDepth && slices.Equal(steps[:listDepth], path[:listDepth]) {
 			return append(path, steps[len(path):]...), template.node
 		}
 	}
@@ -271,16 +237,27 @@ func (t *nester) resolveItem(list *locatedNode, listName, digits, rest string) (
 	return append(path, t.splitVariable(rest[len(t.names.separator):])...), nil
 }
 
-// boundaries returns the offsets at which a level of a name may end: at each separator of a variable, or at each
-// dot or opening bracket of a property. It returns none if there are no earlier fields to match.
+// boundaries returns the offsets at which a level of a name may end. It returns none if there are no earlier fields
+// to match.
 func (t *nester) boundaries(name string) (ends []int) {
-	for i := 1; i < len(name)-1 && len(ends) < MaxDepth && len(t.byFlatName) > 0; i++ {
-		if (t.names.variables && strings.HasPrefix(name[i:], t.names.separator)) ||
-			(!t.names.variables && (name[i] == '.' || (name[i] == '[' && name[i-1] != '.'))) {
+	if len(t.byFlatName) == 0 {
+		return nil
+	}
+	for i := 1; i < len(name)-1 && len(ends) < MaxDepth; i++ {
+		if t.isBoundary(name, i) {
 			ends = append(ends, i)
 		}
 	}
 	return ends
+}
+
+// isBoundary reports whether name has, at offset i, a variable's separator, or a property's dot or opening bracket.
+func (t *nester) isBoundary(name string, i int) bool {
+	if t.names.variables {
+		return strings.HasPrefix(name[i:], t.names.separator)
+	}
+	// In a.[b], the level has already ended at the dot.
+	return name[i] == '.' || (name[i] == '[' && name[i-1] != '.')
 }
 
 // splitVariable splits a variable's name into a path, but only if the options set a separator. The default "_"
@@ -303,32 +280,41 @@ func (t *nester) splitVariable(name string) (path []pathStep) {
 	return path
 }
 
-// splitProperty splits a name at dots and brackets, but not inside brackets. attached means that the name
-// follows its parent without a dot, as [0] does. A malformed name stays one step. Joining the steps gives the
-// name back.
-func splitProperty(name string, attached bool) (path []pathStep) {
-	for rest := name; ; {
-		end := strings.IndexAny(rest, ".[")
-		if end == 0 && rest[0] == '[' {
-			end = strings.IndexByte(rest, ']') + 1
-		} else if end < 0 {
-			end = len(rest)
+// splitProperty splits a name at dots and brackets, but not inside brackets. startsWithSubscript means that the name
+// follows its parent without a dot, as [0] does. A malformed name, such as a..b or a[0]b, stays one step. Joining the
+// steps gives the name back.
+func splitProperty(name string, startsWithSubscript bool) (path []pathStep) {
+	rest := name
+	isSubscript := startsWithSubscript
+	for {
+		length := firstStepLength(rest)
+		if length == 0 {
+			break
 		}
-		if end == 0 || (end < len(rest) && rest[end] != '.' && rest[end] != '[') {
-			// The name is malformed, as in a..b or a[0]b. Its single step is a subscript if the caller set
-			// attached. The loop overwrites attached, but path[0] has the original value.
-			return []pathStep{{name: name, isSubscript: (len(path) == 0 && attached) || (len(path) > 0 && path[0].isSubscript)}}
-		}
-		path = append(path, pathStep{name: rest[:end], isSubscript: attached})
-		if end == len(rest) {
+		path = append(path, pathStep{name: rest[:length], isSubscript: isSubscript})
+		rest = rest[length:]
+		if rest == "" {
 			return path
 		}
-		attached = rest[end] == '['
-		rest = rest[end:]
-		if !attached {
-			rest = rest[1:]
+		if rest[0] != '.' && rest[0] != '[' {
+			break
 		}
+		isSubscript = rest[0] == '['
+		rest = strings.TrimPrefix(rest, ".")
 	}
+	// The name is malformed.
+	return []pathStep{{name: name, isSubscript: startsWithSubscript}}
+}
+
+// firstStepLength returns the length of a property's first step, or 0 if that is empty or lacks its closing bracket.
+func firstStepLength(name string) int {
+	if strings.HasPrefix(name, "[") {
+		return strings.IndexByte(name, ']') + 1
+	}
+	if end := strings.IndexAny(name, ".["); end >= 0 {
+		return end
+	}
+	return len(name)
 }
 
 var (
@@ -344,11 +330,21 @@ func isIndex(digits string) bool { return validIndex.MatchString(digits) }
 // Otherwise keepType warns that the type changes. It doesn't warn if the result is flat, or is for a framework
 // that converts strings itself, such as Spring Boot.
 func (f *fileMerge) keepType(n, old *node) {
-	if (old.kind == kindNumber && jsonNumber.MatchString(n.text)) ||
-		(old.kind == kindBool && (n.text == "true" || n.text == "false")) {
+	var fitsType bool
+	switch old.kind {
+	case kindNumber:
+		fitsType = jsonNumber.MatchString(n.text)
+	case kindBool:
+		fitsType = n.text == "true" || n.text == "false"
+	default:
+		return
+	}
+	if fitsType {
 		n.kind = old.kind
-	} else if (old.kind == kindNumber || old.kind == kindBool) &&
-		(f.framework == unknownFramework || f.framework == helm) && flatFormats[f.options.Format] == nil {
+		return
+	}
+	convertsStrings := f.framework != unknownFramework && f.framework != helm
+	if !convertsStrings && !f.options.Format.isFlat() {
 		f.warn(n, warnNewText)
 	}
 }
@@ -407,5 +403,7 @@ func (n *node) makeLists() {
 			return
 		}
 	}
-	n.kind, n.children, n.byName = kindList, items, nil
+	n.kind = kindList
+	n.children = items
+	n.byName = nil
 }

@@ -1,6 +1,64 @@
 package document
 
-import "bytes"
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/conclave-dev/conclave/internal/format/flatfile"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+)
+
+// parseForRender is like parse, but returns a syntax error as a *RenderError, which names the key.
+func (f *fileMerge) parseForRender(source *Part) error {
+	return asRenderError(source, f.parse(source))
+}
+
+// asRenderError turns a source's *DecodeError into a *RenderError.
+func asRenderError(source *Part, err error) error {
+	if decodeErr, ok := errors.AsType[*DecodeError](err); ok {
+		reason := decodeErr.Error()
+		// By convention, a remedy follows "; ". Add a general one if the reason has none.
+		if !strings.Contains(reason, "; ") {
+			reason += "; correct the file"
+		}
+		return &RenderError{[]string{source.Key}, fmt.Sprintf("can't be read as %s: %s", formatOf(*source), reason)}
+	}
+	return err
+}
+
+// parse appends the documents of a source to f.documents. It returns a *DecodeError for a syntax error.
+func (f *fileMerge) parse(source *Part) error {
+	format := formatOf(*source)
+	text, err := f.workspace.toUTF8(source.Value, source.MediaType)
+	if err != nil {
+		return err
+	}
+	// Run reserves the estimated memory while it calls the function.
+	err = f.workspace.Run(memoryToParse(text, format), func() error {
+		// Spring Boot reads properties as Latin-1. Note any multi-byte characters for a later warning, before
+		// the conversion from Latin-1 adds more.
+		rawUTF8 := format == Properties && utf8.Valid(text) && utf8.RuneCount(text) < len(text)
+		if format == Properties {
+			text, _ = flatfile.FromLatin1(text)
+		}
+		if text, err = textfile.Decode(source.Key, text); err != nil {
+			return err
+		}
+		p := &parser{file: f, source: source, format: format, rawUTF8: rawUTF8}
+		return p.parse(text)
+	})
+	if encoding, ok := errors.AsType[*textfile.Error](err); ok {
+		err = badLine(encoding.Line, "%s", encoding.Cause)
+	} else if syntax, ok := errors.AsType[*flatfile.Error](err); ok {
+		err = badLine(syntax.Line, "%v", syntax.Cause)
+	} else if decodeErr, ok := errors.AsType[*DecodeError](err); ok {
+		err = explainYAML(decodeErr, text)
+	}
+	return err
+}
 
 // parser parses one source file, and appends its documents to file.documents.
 type parser struct {
@@ -61,7 +119,8 @@ func (p *parser) newNode(kind nodeKind, line, depth int) (*node, error) {
 func (p *parser) lineAt(offset int) int {
 	offset = min(offset, len(p.text))
 	if offset > p.offset {
-		p.line, p.offset = p.line+bytes.Count(p.text[p.offset:offset], []byte("\n")), offset
+		p.line += bytes.Count(p.text[p.offset:offset], []byte("\n"))
+		p.offset = offset
 	}
 	return p.line
 }

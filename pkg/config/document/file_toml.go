@@ -92,7 +92,8 @@ func (p *parser) tomlParent(
 		depth++
 		// A path through [[a]] continues in the list's last table.
 		if table.kind == kindList {
-			table, depth = table.children[len(table.children)-1], depth+1
+			table = table.children[len(table.children)-1]
+			depth++
 		}
 	}
 	return table, name, depth, nil
@@ -112,11 +113,12 @@ func (p *parser) tomlOpen(table *node, name string, by tableOrigin, depth int) (
 			member.kind = kindList
 		}
 		table.add(name, member)
-	// A longer header may pass through any table that can be extended. [[a]] and dotted keys may repeat; [a] may
-	// not.
-	case member.openedBy != 0 && by == byLongerHeader, member.openedBy == by && by != byHeader:
-	// [a] may follow [a.b], once.
+	case member.openedBy != 0 && by == byLongerHeader:
+	// A longer header may pass through any table that can be extended.
+	case member.openedBy == by && by != byHeader:
+		// [[a]] and dotted keys may repeat; [a] may not.
 	case member.openedBy == byLongerHeader && by == byHeader:
+		// [a] may follow [a.b], once.
 		member.openedBy = by
 	default:
 		return nil, duplicateField(p.line, name)
@@ -187,11 +189,17 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 	if n.kind == kindString || n.kind == kindBool {
 		return n, nil
 	}
+	return p.tomlNumberOrTime(n, e.Kind)
+}
+
+// tomlNumberOrTime checks the text of n, and returns n with a number's text in JSON's grammar.
+func (p *parser) tomlNumberOrTime(n *node, tomlKind unstable.Kind) (*node, error) {
 	// The syntax parser doesn't check the ranges of numbers and dates. The library's decoder does, so give it a
 	// document with only this value.
 	if toml.Unmarshal([]byte("v="+n.text), new(struct{ V any })) != nil {
 		return nil, p.invalidTOML()
-	} else if n.kind == kindTime {
+	}
+	if n.kind == kindTime {
 		return n, nil
 	}
 	n.spelling = n.text
@@ -205,7 +213,7 @@ func (p *parser) tomlValue(e *unstable.Node, depth int) (*node, error) {
 	}
 	n.text = fmt.Sprint(number)
 	// A float must still look like one when it is written in another format.
-	if e.Kind == unstable.Float && !strings.ContainsAny(n.text, ".eE") {
+	if tomlKind == unstable.Float && !strings.ContainsAny(n.text, ".eE") {
 		n.text += ".0"
 	}
 	return n, nil
@@ -220,12 +228,9 @@ func writeTOML(out *limitedBuffer, root *node) error {
 
 // writeTOMLTable writes the values of a table and then its tables, as TOML requires.
 func writeTOMLTable(out *limitedBuffer, table *node, path string) error {
-	// below collects the members that need a header: objects, and lists that hold only objects.
 	var below []*node
 	for member := range table.liveChildren() {
-		isOther := func(item *node) bool { return item.kind != kindObject }
-		if member.kind == kindObject ||
-			(member.kind == kindList && !member.isEmpty() && !slices.ContainsFunc(member.children, isOther)) {
+		if needsTOMLHeader(member) {
 			below = append(below, member)
 			continue
 		}
@@ -236,14 +241,18 @@ func writeTOMLTable(out *limitedBuffer, table *node, path string) error {
 		out.add("\n")
 	}
 	for _, member := range below {
-		name, open, end, tables := path+tomlKey(member.name), "[[", "]]\n", member.children
+		name := path + tomlKey(member.name)
+		open, end := "[[", "]]\n"
+		tables := member.children
 		if member.kind == kindObject {
-			open, end, tables = "[", "]\n", []*node{member}
+			open, end = "[", "]\n"
+			tables = []*node{member}
 		}
 		for _, table := range tables {
 			if out.overflowed {
 				return errRenderTooLarge
-			} else if out.Len() > 0 {
+			}
+			if out.Len() > 0 {
 				out.add("\n")
 			}
 			out.add(open, name, end)
@@ -255,16 +264,26 @@ func writeTOMLTable(out *limitedBuffer, table *node, path string) error {
 	return nil
 }
 
+// needsTOMLHeader reports whether n is written under a header: an object as [a], or a list of only objects as [[a]].
+func needsTOMLHeader(n *node) bool {
+	if n.kind != kindList {
+		return n.kind == kindObject
+	}
+	hasOtherItem := slices.ContainsFunc(n.children, func(item *node) bool { return item.kind != kindObject })
+	return !n.isEmpty() && !hasOtherItem
+}
+
 func writeTOMLValue(out *limitedBuffer, n *node) error {
 	switch {
 	case n.kind == kindString:
 		out.add(quote(n.text))
 	case n.kind == kindList, n.kind == kindObject:
-		open, between, end := "[", "", "]"
+		open, end := "[", "]"
 		if n.kind == kindObject {
 			open, end = "{", "}"
 		}
 		out.add(open)
+		between := ""
 		for child := range n.liveChildren() {
 			out.add(between)
 			if n.kind == kindObject {

@@ -103,7 +103,8 @@ func (n *node) member(name string) *node {
 
 // add appends a member whose name is new.
 func (n *node) add(name string, child *node) {
-	child.name, n.children = name, append(n.children, child)
+	child.name = name
+	n.children = append(n.children, child)
 	if n.byName != nil {
 		n.byName[name] = child
 	} else if len(n.children) > smallObject {
@@ -145,7 +146,10 @@ func (n *node) isEmpty() bool {
 func (n *node) replace(by *node) {
 	old := *n
 	*n = *by
-	n.name, n.isSubscript, n.isDotenvName, n.order = old.name, old.isSubscript, old.isDotenvName, old.order
+	n.name = old.name
+	n.isSubscript = old.isSubscript
+	n.isDotenvName = old.isDotenvName
+	n.order = old.order
 	n.formatting = mergeFormatting(old.formatting, by.formatting)
 }
 
@@ -157,7 +161,7 @@ func (n *node) errorf(reason string, args ...any) error {
 // checkFormat refuses a node that a format can't carry.
 func (n *node) checkFormat(format Format) error {
 	switch {
-	case n.ownValue != nil && flatFormats[format] == nil:
+	case n.ownValue != nil && !format.isFlat():
 		return n.ownValue.errorf("%q is both a value and the parent of other fields, which %s can't carry; use the format properties",
 			clip(n.name), format)
 	case format == YAML:
@@ -202,7 +206,8 @@ func (n *node) measure(format Format, size *documentSize, depth int) error {
 // replace.
 func mergeNodes(base, over *node) error {
 	// The flat formats are properties and dotenv, which have one line for each field.
-	flat := flatFormats[over.from.format] != nil
+	flat := over.from.format.isFlat()
+	overIsScalar := over.kind != kindObject && over.kind != kindList
 	switch {
 	// A null over a null stays, so that a later source that repeats the base changes nothing. So does a null
 	// that is marked keepsNull.
@@ -212,7 +217,7 @@ func mergeNodes(base, over *node) error {
 		base.replace(over)
 		base.kind = kindDeleted
 	// In a flat source, a=1 doesn't remove an earlier a.b=2. The object keeps its members, and gains a value.
-	case over.kind != kindObject && flat && base.kind == kindObject && !base.isEmpty() && over.kind != kindList:
+	case flat && overIsScalar && base.kind == kindObject && !base.isEmpty():
 		base.ownValue = over
 	case over.kind != kindObject:
 		base.replace(over)
@@ -235,7 +240,8 @@ func mergeObject(base, over *node, flat bool) error {
 			base.ownValue = &old
 		}
 	}
-	base.from, base.formatting = over.from, mergeFormatting(base.formatting, over.formatting)
+	base.from = over.from
+	base.formatting = mergeFormatting(base.formatting, over.formatting)
 	if over.ownValue != nil {
 		base.ownValue = over.ownValue
 	}

@@ -36,10 +36,6 @@ func (w *warnings) addAt(key string, line int, cause string) {
 	w.add(key, fmt.Sprintf("line %d: %s", line, cause))
 }
 
-// missingSpace matches a YAML scalar such as pool:32, which was probably meant as a field. It doesn't match a
-// URL such as http://host.
-var missingSpace = regexp.MustCompile(`^[\w.-]+:[^/]`)
-
 // onlyYAML11 matches the booleans and base-60 numbers of YAML 1.1, which a conversion turns into text.
 var onlyYAML11 = regexp.MustCompile(`^([yYnN]|[Yy]es|YES|[Nn]o|NO|[Oo]n|ON|[Oo]ff|OFF|[-+]?[1-9][0-9_]*(:[0-5]?[0-9])+)$`)
 
@@ -58,101 +54,81 @@ func (f *fileMerge) checkAmbiguousScalars(n *node) {
 	}
 }
 
-// resolveNulls decides whether each null in the later YAML document over deletes a field, stays as a value or is
-// skipped, and warns of likely mistakes. base is the earlier value, or nil if the name is new.
-//
-// A bare null, a name without a value, is often an accident: "db:" remains when the fields below it are
-// commented out.
-func (f *fileMerge) resolveNulls(base, over *node) {
-	if over.kind != kindObject || over.from.format != YAML {
+// checkProfiles warns of likely mistakes with the active Spring profiles. addingFields are the fields that activate
+// further profiles, such as spring.profiles.include.
+func (f *fileMerge) checkProfiles(active map[string]bool, addingFields []*node) {
+	inConditions := f.profilesInConditions()
+	mentioned := f.profilesInFileNames()
+	maps.Copy(mentioned, inConditions)
+
+	// The user probably asked for prod where the files say production.
+	if !active["default"] && !intersects(active, mentioned) && intersects(initialsOf(active), initialsOf(inConditions)) {
+		first := slices.IndexFunc(f.documents, isConditional)
+		f.warnings.add(f.documents[first].source.Key, warnNoProfile)
+	}
+
+	// If a field adds a profile that nothing else names, that profile's file is probably missing from the render. In
+	// an archive, the file is delivered separately, so it needn't be among these sources.
+	if f.inArchive {
 		return
 	}
-	format := f.options.Format
-	for member := range over.liveChildren() {
-		var old *node
-		if base != nil && base.kind == kindObject {
-			old = base.member(member.name)
-		}
-		// Spring Boot's rules keep nulls in the result, which TOML can't represent.
-		bare, followsSpring := member.spelling == "" && member.tag == "", f.framework == spring && format != TOML
-		// The first case that matches decides. From the third case on, member is a null.
-		switch {
-		// An unquoted text such as pool:32 replaces an object.
-		case old != nil && old.kind == kindObject && member.style == 0 && missingSpace.MatchString(member.text):
-			f.warn(member, warnMissingSpace)
-		case member.kind != kindNull:
-			f.resolveNulls(old, member)
-		// The earlier field is already null or deleted, so this null changes nothing. Under Spring Boot's rules,
-		// a deleted field goes on to the cases below.
-		case old != nil && (old.kind == kindNull || (old.kind == kindDeleted && !followsSpring)):
-		// The name is new, so there is nothing to delete. The null stays for Spring Boot. A bare null also stays
-		// in a format that has nulls. Older releases dropped it, so this waits for the feature level of
-		// fixNewName.
-		case old == nil && (followsSpring || (bare && (format == YAML || format == JSON))):
-			member.keepsNull = f.fixEnabledElseWarn(member, fixNewName)
-		// Any other new null is dropped. That deserves a warning if it may be an accident, or if the format
-		// could have kept it.
-		case old == nil && (bare || format == YAML || format == JSON):
-			f.warn(member, warnDropped)
-		// Helm needs to see the null to delete a chart's default, but the merge removes the null.
-		case f.framework == helm:
-			f.warn(member, warnChartDefault)
-		// An explicit null deletes the field, as intended.
-		case !bare:
-		// A bare null deletes the field too, but that may be an accident.
-		case !followsSpring:
-			f.warn(member, warnEmptyValue)
-		// In Spring Boot a bare null deletes nothing: it leaves an object alone, and empties any other value.
-		// Below the feature level of fixEmpty, it still deletes.
-		case !f.fixEnabledElseWarn(member, fixEmpty):
-		case old.kind == kindObject:
-			member.kind = kindDeleted // The merge skips it.
-		default:
-			member.keepsNull = true
+	requested := f.requestedProfiles()
+	isUnknown := func(name string) bool { return !mentioned[name] && !slices.Contains(requested, name) }
+	for _, field := range addingFields {
+		if slices.ContainsFunc(listedNames(field), isUnknown) {
+			f.warn(field, warnAddedName)
 		}
 	}
 }
 
-// checkProfiles warns of two likely mistakes with Spring profiles. A profile is mentioned if a document's
-// condition or a file's name has it.
-//
-//   - No active profile is mentioned, but a condition has a name with the same first two letters. The user
-//     probably asked for prod where the files say production.
-//   - One of the fields in added, such as spring.profiles.include, activates a profile that is neither mentioned
-//     nor requested. That profile's file is probably missing from the render.
-func (f *fileMerge) checkProfiles(active map[string]bool, added []*node) {
-	mentioned, hasSimilarName, activeInitials := map[string]bool{}, false, map[string]bool{}
-	initials := func(name string) string { return strings.ToLower(name[:min(2, len(name))]) }
-	for name := range active {
-		activeInitials[initials(name)] = true
-	}
-	for i, doc := range f.documents {
-		name := path.Base(doc.source.Key)
-		// A file's name mentions each suffix after a dash: application-prod-eu.yml mentions prod-eu and eu. The
-		// loop runs only for the first document of each file.
-		for rest, more := strings.TrimSuffix(name, path.Ext(name)), i == 0 || doc.source != f.documents[i-1].source; more; {
-			_, rest, more = strings.Cut(rest, "-")
-			mentioned[rest] = true
-		}
+// profilesInConditions returns the tokens of all documents' conditions: the names of profiles, and operators.
+func (f *fileMerge) profilesInConditions() map[string]bool {
+	tokens := map[string]bool{}
+	for _, doc := range f.documents {
 		for _, expression := range listedNames(doc.allConditions()...) {
 			for _, token := range profileToken.FindAllString(expression, -1) {
-				mentioned[token], hasSimilarName = true, hasSimilarName || activeInitials[initials(token)]
+				tokens[token] = true
 			}
 		}
 	}
-	if hasSimilarName && !active["default"] &&
-		!slices.ContainsFunc(slices.Collect(maps.Keys(active)), func(name string) bool { return mentioned[name] }) {
-		first := slices.IndexFunc(f.documents, isConditional)
-		f.warnings.add(f.documents[first].source.Key, warnNoProfile)
-	}
-	requested := listedNames(&node{text: f.options.Profile})
-	for _, value := range added {
-		// In an archive, a profile's file is delivered separately, so it needn't be among these sources.
-		if !f.inArchive && slices.ContainsFunc(listedNames(value),
-			func(name string) bool { return !mentioned[name] && !slices.Contains(requested, name) }) {
-			f.warn(value, warnAddedName)
+	return tokens
+}
+
+// profilesInFileNames returns each suffix after a dash in the sources' names: application-prod-eu.yml gives prod-eu
+// and eu.
+func (f *fileMerge) profilesInFileNames() map[string]bool {
+	profiles := map[string]bool{}
+	for i, doc := range f.documents {
+		if !f.isFirstOfSource(i) {
+			continue
+		}
+		name := path.Base(doc.source.Key)
+		rest := strings.TrimSuffix(name, path.Ext(name))
+		for hadDash := true; hadDash; {
+			_, rest, hadDash = strings.Cut(rest, "-")
+			profiles[rest] = true
 		}
 	}
+	return profiles
+}
+
+// initialsOf returns the first two bytes of each name, in lower case.
+func initialsOf(names map[string]bool) map[string]bool {
+	initials := map[string]bool{}
+	for name := range names {
+		initials[strings.ToLower(name[:min(2, len(name))])] = true
+	}
+	return initials
+}
+
+// intersects reports whether two sets have a name in common.
+func intersects(a, b map[string]bool) bool {
+	for name := range a {
+		if b[name] {
+			return true
+		}
+	}
+	return false
 }
 
 // yamlMistakes lists the usual causes of a syntax error, each with a pattern for the failing line.

@@ -1,28 +1,26 @@
 package document
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/json"
-	"errors"
-	"slices"
 	"strconv"
 	"strings"
 
 	"go.yaml.in/yaml/v3"
 )
 
-// This file converts between the YAML library's nodes and the tree of nodes in which files are merged. It keeps
-// order, quoting and comments.
+// This file parses YAML into the tree of nodes in which files are merged. It keeps order, quoting and comments.
 
 func (p *parser) parseYAML() error {
 	return eachYAMLDocument(p.text, func(document *yaml.Node) error {
-		root, err := p.yamlValue(document.Content[0], 0, true)
-		if err == nil {
-			root.formatting = mergeFormatting(commentsOf(document), root.formatting)
-			p.endDocument(root)
+		const keepComments = true
+		root, err := p.yamlValue(document.Content[0], 0, keepComments)
+		if err != nil {
+			return err
 		}
-		return err
+		root.formatting = mergeFormatting(commentsOf(document), root.formatting)
+		p.endDocument(root)
+		return nil
 	})
 }
 
@@ -90,13 +88,14 @@ func (n *node) setYAMLScalar(y *yaml.Node) {
 		}
 	case bool:
 		n.kind, n.text = kindBool, strconv.FormatBool(value)
-	// The value is nil both for a null and after an error. .inf and .nan give an error, and are stored without
-	// their dot, as TOML spells them.
 	case nil:
 		if err == nil {
 			n.kind, n.text = kindNull, ""
-		} else if name := strings.ToLower(strings.Replace(y.Value, ".", "", 1)); y.ShortTag() == "!!float" &&
-			isSpecialNumber(name) {
+			return
+		}
+		// .inf and .nan give an error. They are stored without their dot, as TOML spells them.
+		name := strings.ToLower(strings.Replace(y.Value, ".", "", 1))
+		if y.ShortTag() == "!!float" && isSpecialNumber(name) {
 			n.kind, n.text = kindSpecial, name
 		}
 	}
@@ -114,10 +113,11 @@ func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, keepComments
 	// duplicate.
 	var merged map[string]bool
 	for i := 0; i+1 < len(y.Content); i += 2 {
-		key := resolveAlias(y.Content[i])
+		writtenKey, value := y.Content[i], y.Content[i+1]
+		key := resolveAlias(writtenKey)
 		p.file.yamlBytes += len(key.Value)
 		isMerge := key.ShortTag() == "!!merge" && !p.file.keepsAliases
-		child, err := p.yamlValue(y.Content[i+1], depth, keepComments && !isMerge)
+		child, err := p.yamlValue(value, depth, keepComments && !isMerge)
 		if err != nil {
 			return err
 		}
@@ -135,11 +135,12 @@ func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, keepComments
 		}
 		formatting := &yamlFormatting{key: key}
 		if keepComments {
-			written := y.Content[i]
-			formatting.head, formatting.line, formatting.foot = written.HeadComment, written.LineComment, written.FootComment
+			formatting.head = writtenKey.HeadComment
+			formatting.line = writtenKey.LineComment
+			formatting.foot = writtenKey.FootComment
 		}
-		// The line fits, because YAML has at most 1 MiB.
-		child.formatting, child.line = mergeFormatting(formatting, child.formatting), int32(y.Content[i].Line)
+		child.formatting = mergeFormatting(formatting, child.formatting)
+		child.line = int32(writtenKey.Line) // The line fits, because YAML has at most 1 MiB.
 		switch old := object.member(key.Value); {
 		case old == nil:
 			object.add(key.Value, child)
@@ -147,7 +148,7 @@ func (p *parser) yamlMembers(object *node, y *yaml.Node, depth int, keepComments
 			old.replace(child)
 			delete(merged, key.Value)
 		default:
-			return duplicateField(y.Content[i].Line, key.Value)
+			return duplicateField(writtenKey.Line, key.Value)
 		}
 	}
 	return nil
@@ -185,123 +186,28 @@ const maxCommentBytes = 16 << 10
 
 // mergeFormatting combines the comments of an earlier and a later node. It joins their head comments, and their foot
 // comments. The later line comment replaces the earlier one.
-func mergeFormatting(a, b *yamlFormatting) *yamlFormatting {
-	if a == nil || b == nil {
-		return cmp.Or(a, b)
+func mergeFormatting(earlier, later *yamlFormatting) *yamlFormatting {
+	if earlier == nil {
+		return later
 	}
-	join := func(a, b string) string {
-		if a == "" || b == "" || len(a) > maxCommentBytes || strings.Contains(a, b) {
-			return cmp.Or(a, b)
-		}
-		return strings.TrimRight(a, "\n") + "\n" + b
+	if later == nil {
+		return earlier
 	}
-	return &yamlFormatting{join(a.head, b.head), cmp.Or(b.line, a.line), join(a.foot, b.foot), cmp.Or(a.key, b.key)}
+	return &yamlFormatting{
+		head: joinComments(earlier.head, later.head),
+		line: cmp.Or(later.line, earlier.line),
+		foot: joinComments(earlier.foot, later.foot),
+		key:  cmp.Or(earlier.key, later.key),
+	}
 }
 
-// writeYAML writes root with its comments and styles. The library encodes a few combinations of them wrongly, so
-// writeYAML parses the output again. If the meaning has changed, it writes root without comments and styles.
-func writeYAML(out *limitedBuffer, root *node) error {
-	for _, styled := range []bool{true, false} {
-		document := &yaml.Node{Kind: yaml.DocumentNode, Content: []*yaml.Node{root.toYAML(styled)}}
-		if styled && root.formatting != nil {
-			document.HeadComment, document.FootComment = root.formatting.head, root.formatting.foot
-		}
-		out.Reset()
-		e := yaml.NewEncoder(out)
-		e.SetIndent(2)
-		err := errors.Join(e.Encode(document), e.Close())
-		if out.overflowed {
-			return errRenderTooLarge
-		}
-		if err != nil {
-			continue
-		}
-		var back yaml.Node
-		if yaml.NewDecoder(bytes.NewReader(out.Bytes())).Decode(&back) == nil && sameYAML(document, &back) {
-			return nil
-		}
+// joinComments appends the later comment to the earlier one, unless that already contains it or is too long.
+func joinComments(earlier, later string) string {
+	if earlier == "" {
+		return later
 	}
-	return root.errorf("a value of the merged file can't be written as YAML; use the format json")
-}
-
-// sameYAML compares two trees without their styles and comments.
-func sameYAML(a, b *yaml.Node) bool {
-	return a.Kind == b.Kind && a.Value == b.Value && a.ShortTag() == b.ShortTag() &&
-		slices.EqualFunc(a.Content, b.Content, sameYAML)
-}
-
-// toYAML converts a node for the YAML library. If styled is set, it keeps comments and styles.
-func (n *node) toYAML(styled bool) *yaml.Node {
-	if n.kind != kindObject && n.kind != kindList {
-		return n.toYAMLScalar(styled)
+	if later == "" || len(earlier) > maxCommentBytes || strings.Contains(earlier, later) {
+		return earlier
 	}
-	y := &yaml.Node{Kind: yaml.SequenceNode, Tag: n.tag, Style: n.style & yaml.TaggedStyle}
-	if n.kind == kindObject {
-		y.Kind = yaml.MappingNode
-	}
-	// A list keeps the style [a, b] only if all its items are scalars other than null, without comments.
-	flow := styled && n.kind == kindList && n.style&yaml.FlowStyle != 0
-	for child := range n.liveChildren() {
-		value := child.toYAML(styled)
-		// Comments attach to a member's key or to a list's item. A line comment follows the value if it is on
-		// that line.
-		commented := value
-		if n.kind == kindObject {
-			commented = child.toYAMLKey(styled)
-			y.Content = append(y.Content, commented)
-		}
-		y.Content = append(y.Content, value)
-		flow = flow && value.Kind == yaml.ScalarNode && child.kind != kindNull && child.formatting == nil
-		if !styled || child.formatting == nil {
-			continue
-		}
-		commented.HeadComment, commented.FootComment = child.formatting.head, child.formatting.foot
-		if (value.Kind == yaml.ScalarNode && value.Value != "") || value.Style&yaml.FlowStyle != 0 {
-			commented = value
-		}
-		commented.LineComment = child.formatting.line
-	}
-	if flow || len(y.Content) == 0 {
-		y.Style |= yaml.FlowStyle
-	}
-	return y
-}
-
-// toYAMLKey converts a member's name. A name from YAML keeps its type, so that the key 80 stays a number.
-func (n *node) toYAMLKey(styled bool) *yaml.Node {
-	if n.formatting == nil || n.formatting.key == nil {
-		return yamlString(n.name)
-	}
-	key := n.formatting.key
-	if !styled && key.ShortTag() == "!!str" {
-		return yamlString(n.name)
-	}
-	return &yaml.Node{Kind: yaml.ScalarNode, Tag: key.ShortTag(), Value: key.Value, Style: key.Style}
-}
-
-// toYAMLScalar converts a scalar. A scalar from YAML keeps its spelling and tag.
-func (n *node) toYAMLScalar(styled bool) *yaml.Node {
-	y := &yaml.Node{Kind: yaml.ScalarNode, Value: n.text}
-	switch {
-	case n.from.format == YAML:
-		y.Value, y.Tag, y.Style = n.spelling, n.tag, n.style
-		block := y.Style&(yaml.LiteralStyle|yaml.FoldedStyle) != 0 || strings.Contains(y.Value, "\n")
-		switch quoted := y.Style&(yaml.SingleQuotedStyle|yaml.DoubleQuotedStyle) != 0; {
-		// Double quotes can hold any text. Use them for a multi-line text that was quoted or starts with white
-		// space, and instead of any style if styled is false.
-		case block && (quoted || !styled || strings.TrimLeft(y.Value, " \t\n") != y.Value), quoted && !styled:
-			y.Style = y.Style&yaml.TaggedStyle | yaml.DoubleQuotedStyle
-		case block: // Write > as |, because the library changes the line breaks of some folded scalars.
-			y.Style = y.Style&yaml.TaggedStyle | yaml.LiteralStyle
-		}
-	case n.kind == kindString, n.kind == kindTime:
-		return yamlString(n.text)
-	case n.kind == kindNull:
-		y.Value = "null"
-	case n.kind == kindSpecial && strings.HasSuffix(n.text, "nan"):
-		y.Value = ".nan"
-	case n.kind == kindSpecial:
-		y.Value = strings.Replace(n.text, "inf", ".inf", 1)
-	}
-	return y
+	return strings.TrimRight(earlier, "\n") + "\n" + later
 }

@@ -62,9 +62,15 @@ type mergedValue struct {
 	namedPart
 	// sources are the keys that made the value, earliest first.
 	sources []*Part
-	// layerBits has bit i set if layer i has the name. The base is bit 0.
+	// layerBits has bit i set if layer i has the name. The base is bit 0. At least one bit is set.
 	layerBits uint
 }
+
+// firstLayer returns the index of the earliest layer that has the name.
+func (v *mergedValue) firstLayer() int { return bits.TrailingZeros(v.layerBits) }
+
+// lastLayer returns the index of the latest layer that has the name.
+func (v *mergedValue) lastLayer() int { return bits.Len(v.layerBits) - 1 }
 
 // mergeKeys merges the layers by name, the base first; see Merge.
 func (w *Workspace) mergeKeys(layers [][]namedPart) (*keyMerge, error) {
@@ -87,19 +93,18 @@ func (m *keyMerge) addLayer(layer int, parts []namedPart) error {
 		}
 		// Only an overlay can delete or patch, so the base's values needn't be decoded.
 		var change any = undecoded{}
-		var err error
 		if layer > 0 {
-			change, err = m.decode(part.Part)
-		}
-		switch {
-		case err != nil:
-			return err
-		case change == nil:
-			m.remove(part, earlier)
-		default:
-			if err := m.set(layer, part, change); err != nil {
+			var err error
+			if change, err = m.decode(part.Part); err != nil {
 				return err
 			}
+		}
+		if change == nil {
+			m.remove(part, earlier)
+			continue
+		}
+		if err := m.set(layer, part, change); err != nil {
+			return err
 		}
 	}
 	return nil
@@ -172,7 +177,8 @@ func (m *keyMerge) applyPatch(old, next *mergedValue, change any) (err error) {
 		}
 	}
 	if old != nil && isObject(target) {
-		next.MediaType, next.sources = old.MediaType, slices.Concat(old.sources, next.sources)
+		next.MediaType = old.MediaType
+		next.sources = slices.Concat(old.sources, next.sources)
 	} else if !hasNull(change) {
 		// There is no object to patch and no null to remove, so next keeps its bytes.
 		return nil
@@ -214,20 +220,28 @@ func (m *keyMerge) checkShapes() error {
 	for _, name := range slices.Sorted(maps.Keys(m.values)) {
 		for folder := range folders(name) {
 			parent, child := m.values[folder], m.values[name]
-			if parent == nil || parent.layerBits&child.layerBits != 0 || checked[folder] {
+			if parent == nil || checked[folder] {
 				continue
 			}
+			if parent.layerBits&child.layerBits != 0 {
+				continue // One layer has both names.
+			}
 			checked[folder] = true
-			if value, err := m.decode(parent.Part); err != nil {
+			value, err := m.decode(parent.Part)
+			if err != nil {
 				return err
-			} else if object, ok := value.(map[string]any); ok && len(object) == 0 {
-				delete(m.values, folder)
-			} else if ok {
+			}
+			object, ok := value.(map[string]any)
+			if !ok {
+				continue
+			}
+			if len(object) > 0 {
 				return &RenderError{
-					[]string{parent.Key, child.Key},
-					"are an object and its field in different layers, which only json and yaml can merge",
+					Keys:   []string{parent.Key, child.Key},
+					Reason: "are an object and its field in different layers, which only json and yaml can merge",
 				}
 			}
+			delete(m.values, folder)
 		}
 	}
 	return nil
@@ -237,14 +251,13 @@ func (m *keyMerge) checkShapes() error {
 // and prod/db_pool have different names, but both become DB_POOL.
 func (m *keyMerge) overrideNames(o RenderOptions) {
 	_, rename := o.naming()
-	// The highest bit of value.layerBits is the last layer that has the name.
-	last := make(map[string]int, len(m.values))
+	lastLayerOf := make(map[string]int, len(m.values))
 	for name, value := range m.values {
 		name = rename(name)
-		last[name] = max(last[name], bits.Len(value.layerBits))
+		lastLayerOf[name] = max(lastLayerOf[name], value.lastLayer())
 	}
 	maps.DeleteFunc(m.values, func(name string, value *mergedValue) bool {
-		return bits.Len(value.layerBits) < last[rename(name)]
+		return value.lastLayer() < lastLayerOf[rename(name)]
 	})
 }
 

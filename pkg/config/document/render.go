@@ -132,7 +132,7 @@ func newResult(body []byte, format Format, explained bool, warns *warnings) Resu
 	if explained {
 		format = JSON
 	}
-	return Result{body, format.MediaType(), warns.lines(), warns.breaksSchema()}
+	return Result{Bytes: body, MediaType: format.MediaType(), Warnings: warns.lines(), BreaksSchema: warns.breaksSchema()}
 }
 
 // RenderKeys is like Render, but also returns the media type and warnings.
@@ -146,11 +146,11 @@ func (w *Workspace) RenderKeys(entries []Part, o RenderOptions) (Result, error) 
 // (flatFormats) merge them key by key.
 func (w *Workspace) render(entries []Part, o RenderOptions, warns *warnings) (document []byte, err error) {
 	format := o.Format
-	if format != JSON && format != YAML && flatFormats[format] == nil {
+	if format != JSON && format != YAML && !format.isFlat() {
 		return nil, invalid("format", "%q is unknown; use json, yaml, env, dotenv, env-file or properties",
 			clip(string(format)))
 	}
-	layers, err := w.cutLayerPrefixes(append([]Layer{{o.Prefix, entries}}, o.Overlays...))
+	layers, err := w.cutLayerPrefixes(append([]Layer{{Prefix: o.Prefix, Parts: entries}}, o.Overlays...))
 	if err != nil {
 		return nil, err
 	}
@@ -159,7 +159,7 @@ func (w *Workspace) render(entries []Part, o RenderOptions, warns *warnings) (do
 		return nil, err
 	}
 	validator := &mergeValidator{workspace: w, warnings: warns}
-	if flatFormats[format] == nil {
+	if !format.isFlat() {
 		return w.renderNested(layers, o, validator)
 	}
 	if len(layers) == 1 && !o.Explain {
@@ -240,6 +240,16 @@ func (b *limitedBuffer) Write(p []byte) (int, error) {
 	return b.Buffer.Write(p)
 }
 
+// add appends text. The caller checks overflowed at the end.
+func (b *limitedBuffer) add(texts ...string) {
+	for _, text := range texts {
+		b.overflowed = b.overflowed || b.Len()+len(text) > MaxRenderBytes
+		if !b.overflowed {
+			b.WriteString(text)
+		}
+	}
+}
+
 // namedPart is an entry and its key without the prefix.
 type namedPart struct {
 	Part
@@ -272,11 +282,7 @@ func cutPrefix(entries []Part, prefix string, total *int) ([]namedPart, error) {
 // nest builds nested objects from the entries, with one level for each segment of a name. It adds the number of
 // decoded nodes to *nodes.
 func (w *Workspace) nest(entries []namedPart, nodes *int, warns *warnings) (map[string]any, error) {
-	root := map[string]any{}
-	// owners maps each name so far to a key that uses it, for error messages. parents marks the names that are
-	// folders rather than values.
-	owners := map[string]string{}
-	parents := map[string]bool{}
+	tree := keyTree{root: map[string]any{}, keyOf: map[string]string{}, isFolder: map[string]bool{}}
 	for _, e := range entries {
 		var value any
 		valueSyntax := syntaxOf(e.MediaType)
@@ -291,35 +297,52 @@ func (w *Workspace) nest(entries []namedPart, nodes *int, warns *warnings) (map[
 		if *nodes > maxRenderNodes {
 			return nil, errRenderTooLarge
 		}
-		// Descend to the entry's parent, and create an object for each folder on the way.
-		object := root
-		for end := range e.name {
-			if e.name[end] != '/' {
-				continue
-			}
-			name, segment := e.name[:end], e.name[strings.LastIndexByte(e.name[:end], '/')+1:end]
-			if owner, has := owners[name]; has && !parents[name] {
-				return nil, bothLeafAndParent(owner, e.Key)
-			}
-			owners[name], parents[name] = e.Key, true
-			child, ok := object[segment].(map[string]any)
-			if !ok {
-				child = map[string]any{}
-				object[segment] = child
-			}
-			object = child
+		if err := tree.insert(e, value); err != nil {
+			return nil, err
 		}
-		if owner, has := owners[e.name]; has {
-			if parents[e.name] {
-				return nil, bothLeafAndParent(e.Key, owner)
-			}
-			return nil, sameNameError(owner, e.Key)
-		}
-		owners[e.name] = e.Key
-		object[e.name[strings.LastIndexByte(e.name, '/')+1:]] = value
 	}
-	return root, nil
+	return tree.root, nil
 }
+
+// keyTree is the result of nest while it is being built.
+type keyTree struct {
+	root map[string]any
+	// keyOf maps each name and folder so far to a key that uses it, for error messages.
+	keyOf    map[string]string
+	isFolder map[string]bool
+}
+
+// insert puts an entry's decoded value at its name, and creates an object for each folder on the way.
+func (t *keyTree) insert(entry namedPart, value any) error {
+	parent := t.root
+	for folder := range folders(entry.name) {
+		if otherKey, used := t.keyOf[folder]; used && !t.isFolder[folder] {
+			return bothLeafAndParent(otherKey, entry.Key)
+		}
+		t.keyOf[folder] = entry.Key
+		t.isFolder[folder] = true
+		segment := lastSegment(folder)
+		child, ok := parent[segment].(map[string]any)
+		if !ok {
+			child = map[string]any{}
+			parent[segment] = child
+		}
+		parent = child
+	}
+
+	if otherKey, used := t.keyOf[entry.name]; used {
+		if t.isFolder[entry.name] {
+			return bothLeafAndParent(entry.Key, otherKey)
+		}
+		return sameNameError(otherKey, entry.Key)
+	}
+	t.keyOf[entry.name] = entry.Key
+	parent[lastSegment(entry.name)] = value
+	return nil
+}
+
+// lastSegment returns what follows the last slash of name, or all of a name without a slash.
+func lastSegment(name string) string { return name[strings.LastIndexByte(name, '/')+1:] }
 
 func sameNameError(a, b string) error {
 	return &RenderError{[]string{a, b}, "have the same name without the prefix"}

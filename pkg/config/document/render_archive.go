@@ -29,9 +29,12 @@ func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	names, warns := slices.Sorted(maps.Keys(sources)), new(warnings)
-	files, size := make([][]byte, len(names)), 0
+	warns := new(warnings)
 	warns.checkFileNames(layers)
+
+	names := slices.Sorted(maps.Keys(sources))
+	files := make([][]byte, len(names))
+	size := 0
 	var fields []explainedField
 	validator := &mergeValidator{workspace: w, warnings: warns}
 	for i, name := range names {
@@ -50,7 +53,7 @@ func (w *Workspace) RenderTree(layers []Layer, o FileOptions) (Result, error) {
 			return Result{}, err
 		}
 		files[i] = file.Bytes
-		size = size + len(file.Bytes)
+		size += len(file.Bytes)
 		if size > MaxRenderBytes {
 			return Result{}, errRenderTooLarge
 		}
@@ -117,8 +120,9 @@ func (w *warnings) checkFileNames(layers []Layer) {
 func checkFileName(name string, sources map[string][]Part) error {
 	key := sources[name][0].Key
 	for segment := range strings.SplitSeq(name, "/") {
-		if segment == "" || segment == "." || strings.HasPrefix(segment, "..") ||
-			len(segment) > maxFileNameBytes || strings.ContainsAny(segment, "\\\x00") {
+		hasValidLength := segment != "" && len(segment) <= maxFileNameBytes
+		isReserved := segment == "." || strings.HasPrefix(segment, "..")
+		if !hasValidLength || isReserved || strings.ContainsAny(segment, "\\\x00") {
 			return &RenderError{[]string{key}, fmt.Sprintf(`can't be a file: each segment needs 1 to %d bytes, no backslash, `+
 				`and must not be "." or start with ".."; rename the key`, maxFileNameBytes)}
 		}

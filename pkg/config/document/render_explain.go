@@ -24,7 +24,7 @@ type explainedField struct {
 const fieldBytes = len(`{"field":"","key":"","revision":1},`)
 
 func fieldOf(name string, from *Part, deleted bool) explainedField {
-	return explainedField{name, from.Key, from.Revision, from.Author, deleted}
+	return explainedField{Field: name, Key: from.Key, Revision: from.Revision, By: from.Author, Deleted: deleted}
 }
 
 // explain encodes the fields. It measures them first, because each repeats its
@@ -83,7 +83,7 @@ func (o layerCursor) member(name string) (layerCursor, bool) {
 	if at == len(o.parts) || !strings.HasPrefix(o.parts[at].name, folder) {
 		return layerCursor{}, false
 	}
-	return layerCursor{value, o.parts, folder, &o.parts[at].Part}, true
+	return layerCursor{value: value, parts: o.parts, folder: folder, from: &o.parts[at].Part}, true
 }
 
 // treeFields yields each scalar, array, empty object and deletion under its JSON pointer. It attributes each to
@@ -115,9 +115,11 @@ func walkFields(path []byte, value any, layers []layerCursor, yield func(explain
 		}
 		pointer := append(append(path, '/'), pointerEscapes.Replace(name)...)
 		inner, _ := member.(map[string]any)
-		// Yield the member if it is a leaf, and then descend into it.
-		if (len(inner) == 0 && !yield(fieldOf(string(pointer), last.from, !present))) ||
-			!walkFields(pointer, member, below, yield) {
+		isLeaf := len(inner) == 0
+		if isLeaf && !yield(fieldOf(string(pointer), last.from, !present)) {
+			return false
+		}
+		if !walkFields(pointer, member, below, yield) {
 			return false
 		}
 	}

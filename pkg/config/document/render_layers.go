@@ -64,8 +64,9 @@ func isBlankYAML(part namedPart) bool {
 func (w *Workspace) renderNested(layers [][]namedPart, o RenderOptions, validator *mergeValidator) ([]byte, error) {
 	var root any
 	var origins []layerCursor
+	nodes := 0
 	// overlaid maps each name that an overlay changes to the key whose schemas must accept the merged value.
-	nodes, overlaid := 0, map[string]string{}
+	overlaid := map[string]string{}
 	for i, parts := range layers {
 		if err := w.convertParts(parts); err != nil {
 			return nil, err

@@ -121,7 +121,7 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 			if fileFormat != "" && layer < len(layers)-1 {
 				earlierFiles[part.name] = true
 			}
-			if flatFormats[format] != nil {
+			if format.isFlat() {
 				w.checkAssignment(part, format, fileFormat, layer)
 			} else if syntaxOf(part.MediaType) != syntaxOther {
 				w.checkEncrypted(part.Part)
@@ -137,39 +137,53 @@ func (w *Workspace) checkOverlayNames(layers [][]namedPart, o RenderOptions, war
 	if len(layers) <= 1 {
 		return nil
 	}
-	rename, size := func(name string) string { return name }, int64(0)
-	if flatFormats[o.Format] != nil {
+	rename := func(name string) string { return name }
+	if o.Format.isFlat() {
 		_, rename = o.naming()
 	}
+	var size int64
 	for _, parts := range layers[1:] {
 		for _, part := range parts {
 			w.checkPastedNames(part.Part, warns)
 			size += 2 * (itemBytes + int64(len(part.name)))
 		}
 	}
-	// Run reserves size bytes of memory for the two maps.
+	// Run reserves size bytes of memory for the maps of checkMissedOverrides.
 	return w.Run(size, func() error {
-		// Go from the last layer to the base. laterKeys holds the later layers' keys by normalized name, and
-		// restartedLists holds the lists whose item [0] a later layer sets.
-		laterKeys, restartedLists := map[string]*namedPart{}, map[string]bool{}
-		for layer, parts := range slices.Backward(layers) {
-			for _, part := range parts {
-				list, _, isItem := strings.Cut(part.name, "[")
-				if over := laterKeys[lookalikeKey(part.name)]; over == nil && isItem && restartedLists[list] {
-					warns.add(part.Key, warnListTail)
-				} else if over != nil && over.name != part.name && rename(over.name) != rename(part.name) {
-					warns.add(over.Key, warnOtherName)
-				}
-			}
-			for i := 0; layer > 0 && i < len(parts); i++ {
-				if list, _, isFirst := strings.Cut(parts[i].name, "[0]"); isFirst {
-					restartedLists[list] = true
-				}
-				laterKeys[lookalikeKey(parts[i].name)] = &parts[i]
-			}
-		}
+		warns.checkMissedOverrides(layers, rename)
 		return nil
 	})
+}
+
+// checkMissedOverrides compares each layer's names with those of the later layers; see checkOverlayNames. rename
+// returns a name as the output spells it.
+func (w *warnings) checkMissedOverrides(layers [][]namedPart, rename func(string) string) {
+	laterKeys := map[string]*namedPart{} // the later layers' keys, by lookalikeKey
+	restartedLists := map[string]bool{}  // the lists whose item [0] a later layer sets
+	for layer, parts := range slices.Backward(layers) {
+		for _, part := range parts {
+			if later := laterKeys[lookalikeKey(part.name)]; later != nil {
+				overrides := later.name == part.name || rename(later.name) == rename(part.name)
+				if !overrides {
+					w.add(later.Key, warnOtherName)
+				}
+				continue
+			}
+			if list, _, isItem := strings.Cut(part.name, "["); isItem && restartedLists[list] {
+				w.add(part.Key, warnListTail)
+			}
+		}
+
+		if layer == 0 {
+			return // The base overrides nothing.
+		}
+		for i, part := range parts {
+			if list, _, isFirstItem := strings.Cut(part.name, "[0]"); isFirstItem {
+				restartedLists[list] = true
+			}
+			laterKeys[lookalikeKey(part.name)] = &parts[i]
+		}
+	}
 }
 
 // checkAssignment warns of a key that loses its meaning as one variable or property. fileFormat is the format

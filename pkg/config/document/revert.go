@@ -117,7 +117,8 @@ func (r *fileRevert) merge() ([]byte, error) {
 		return nil, err
 	}
 	if slices.Contains(trees.All(), nil) {
-		return r.mergeByLines(trees.Current != nil)
+		mustParse := trees.Current != nil
+		return r.mergeByLines(mustParse)
 	}
 	merged, conflictErr := r.mergeByFields(trees)
 	if conflictErr == nil || !r.mayHaveAliases() {
@@ -307,8 +308,12 @@ func (r *fileRevert) mergeAsWritten(expanded threeway.Versions[*node]) ([]byte, 
 		return nil, errRevertLayout
 	}
 	return merged, r.workspace.Run(memoryToMatch(expanded), func() error {
-		if !isValidExpandedRevert(threeway.Versions[*node]{Before: soleRoot(expanded.Before), After: soleRoot(expanded.After),
-			Current: soleRoot(expanded.Current)}, soleRoot(got)) {
+		roots := threeway.Versions[*node]{
+			Before:  soleRoot(expanded.Before),
+			After:   soleRoot(expanded.After),
+			Current: soleRoot(expanded.Current),
+		}
+		if !isValidExpandedRevert(roots, soleRoot(got)) {
 			return errRevertLayout
 		}
 		return nil
@@ -342,8 +347,12 @@ func isValidExpandedRevert(v threeway.Versions[*node], got *node) bool {
 		return err == nil && sameValue(want, got)
 	}
 	for _, name := range namesInAny(v) {
-		if !isValidExpandedRevert(threeway.Versions[*node]{Before: v.Before.member(name), After: v.After.member(name),
-			Current: v.Current.member(name)}, got.member(name)) {
+		member := threeway.Versions[*node]{
+			Before:  v.Before.member(name),
+			After:   v.After.member(name),
+			Current: v.Current.member(name),
+		}
+		if !isValidExpandedRevert(member, got.member(name)) {
 			return false
 		}
 	}

@@ -80,7 +80,9 @@ func allOfKind(v threeway.Versions[*node], kind nodeKind) bool {
 
 // revertObject reverts each member that any version of an object has.
 func (f fieldRevert) revertObject(path string, v threeway.Versions[*node]) (*node, error) {
-	before, after, current := v.Before.members(), v.After.members(), v.Current.members()
+	before := v.Before.members()
+	after := v.After.members()
+	current := v.Current.members()
 	var members []*node
 	for _, name := range namesInAny(v) {
 		member, err := f.revertValue(memberPath(path, name), threeway.Versions[*node]{
@@ -161,16 +163,18 @@ func mapLines(lineMap threeway.LineMap, after, current *node) {
 	if after.line > 0 {
 		lineMap[int(after.line)-1] = int(current.line) - 1
 	}
-	switch {
-	case after.kind != current.kind:
-	case after.kind == kindObject:
+	if after.kind != current.kind {
+		return
+	}
+	switch after.kind {
+	case kindObject:
 		members := current.members()
 		for _, member := range after.children {
 			if partner := members[member.name]; partner != nil {
 				mapLines(lineMap, member, partner)
 			}
 		}
-	case after.kind == kindList:
+	case kindList:
 		for i, j := range pairItems(after.children, current.children).toRight {
 			if j != threeway.NoMatch {
 				mapLines(lineMap, after.children[i], current.children[j])

@@ -88,7 +88,11 @@ func (p *pairing) followsSameItem(i int) bool {
 	if i == 0 {
 		return p.toRight[i] == 0
 	}
-	return p.toRight[i-1] != threeway.NoMatch && !p.ambiguous[i-1] && p.toRight[i] == p.toRight[i-1]+1
+	previousPartner := p.toRight[i-1]
+	if previousPartner == threeway.NoMatch || p.ambiguous[i-1] {
+		return false
+	}
+	return p.toRight[i] == previousPartner+1
 }
 
 // pairByName pairs the items whose name occurs exactly once in each version.
@@ -121,9 +125,8 @@ func (p *pairing) pairByUniqueValues(names, rightNames []string) {
 
 // reorders reports whether two paired items have changed their order.
 func (p *pairing) reorders() bool {
-	return !slices.IsSorted(slices.DeleteFunc(slices.Clone(p.toRight), func(j int) bool {
-		return j == threeway.NoMatch
-	}))
+	partners := slices.DeleteFunc(slices.Clone(p.toRight), func(j int) bool { return j == threeway.NoMatch })
+	return !slices.IsSorted(partners)
 }
 
 func describeEach(items []*node, describe func(*node) string) []string {
@@ -246,6 +249,7 @@ func (x valueIndex) uniqueValues(item *node) []fieldValue {
 	for _, value := range appendValues(nil, "", item) {
 		switch {
 		case len(x[value]) > 1:
+			// Another item has this value too.
 		case value.number:
 			numbers = append(numbers, value)
 		default:

@@ -2,11 +2,7 @@ package document
 
 import (
 	"fmt"
-	"maps"
-	"regexp"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
 )
@@ -32,7 +28,9 @@ type listRevert struct {
 
 // revertList returns the reverted list at path, or an error if a later change conflicts.
 func (f fieldRevert) revertList(path string, v threeway.Versions[*node]) (*node, error) {
-	before, after, current := v.Before.children, v.After.children, v.Current.children
+	before := v.Before.children
+	after := v.After.children
+	current := v.Current.children
 	l := &listRevert{
 		fields:         f,
 		path:           path,
@@ -63,14 +61,18 @@ func (f fieldRevert) revertList(path string, v threeway.Versions[*node]) (*node,
 // reports whether Current has new items, which neither Before nor After has.
 func (l *listRevert) restoreRemoved() (hasNewItems bool, err error) {
 	// removed has indexes of Before, and added has indexes of Current. An item in both was added again.
-	removed, added := unpaired(l.afterVsBefore.toLeft), unpaired(l.afterVsCurrent.toLeft)
+	removed := unpaired(l.afterVsBefore.toLeft)
+	added := unpaired(l.afterVsCurrent.toLeft)
 	readded := pairItems(pick(l.items.Before, removed), pick(l.items.Current, added))
-	for i, at := range removed {
-		item, again := l.items.Before[at], readded.toRight[i]
-		if again == threeway.NoMatch {
-			l.restored[at] = item
-		} else if !sameValue(item, l.items.Current[added[again]]) {
-			return false, changedSince(l.itemPath(added[again]))
+	for i, beforeIndex := range removed {
+		item := l.items.Before[beforeIndex]
+		if readded.toRight[i] == threeway.NoMatch {
+			l.restored[beforeIndex] = item
+			continue
+		}
+		currentIndex := added[readded.toRight[i]]
+		if !sameValue(item, l.items.Current[currentIndex]) {
+			return false, changedSince(l.itemPath(currentIndex))
 		}
 	}
 	return slices.Contains(readded.toLeft, threeway.NoMatch), nil
@@ -78,35 +80,44 @@ func (l *listRevert) restoreRemoved() (hasNewItems bool, err error) {
 
 // revertItem undoes the revision's change to item i of After, and records the result in kept or restored.
 func (l *listRevert) revertItem(i int, hasNewItems bool) error {
-	beforeIndex, currentIndex := l.afterVsBefore.toRight[i], l.afterVsCurrent.toRight[i]
+	beforeIndex := l.afterVsBefore.toRight[i]
+	currentIndex := l.afterVsCurrent.toRight[i]
+	addedByRevision := beforeIndex == threeway.NoMatch
 	item := threeway.Versions[*node]{After: l.items.After[i]}
-	if beforeIndex != threeway.NoMatch {
+	if !addedByRevision {
 		item.Before = l.items.Before[beforeIndex]
 	}
-	switch {
-	// The revision didn't touch the item.
-	case l.unmoved[i] && sameValue(item.Before, item.After):
-		return nil
-	// The item can't be told from its duplicates. Or it seems to be gone, but one of Current's new items might
-	// be its edited form.
-	case l.afterVsCurrent.ambiguous[i], currentIndex == threeway.NoMatch && hasNewItems:
-		return ambiguousItem(l.path)
-	case currentIndex == threeway.NoMatch && beforeIndex == threeway.NoMatch && !l.removedAny():
-		return nil // A later change removed what the revision added.
-	case currentIndex == threeway.NoMatch:
+
+	if l.unmoved[i] && sameValue(item.Before, item.After) {
+		return nil // The revision didn't touch the item.
+	}
+	if l.afterVsCurrent.ambiguous[i] {
+		return ambiguousItem(l.path) // The item can't be told from its duplicates.
+	}
+	if currentIndex == threeway.NoMatch {
+		if hasNewItems {
+			// The item seems to be gone, but one of Current's new items might be its edited form.
+			return ambiguousItem(l.path)
+		}
+		if addedByRevision && !l.removedAny() {
+			return nil // A later change removed what the revision added.
+		}
 		return fmt.Errorf("the revision changed an item of %s that was removed since", describeField(l.path))
 	}
+
 	item.Current = l.items.Current[currentIndex]
 	reverted, err := l.fields.revertValue(l.itemPath(currentIndex), item)
 	if err != nil {
 		return err
 	}
-	// An unmoved item is reverted in place, a moved item returns to its old position, and an item that the
-	// revision added is dropped.
-	l.kept[currentIndex] = nil
-	if l.unmoved[i] {
+	switch {
+	case l.unmoved[i]:
 		l.kept[currentIndex] = reverted
-	} else if beforeIndex != threeway.NoMatch {
+	case addedByRevision:
+		l.kept[currentIndex] = nil
+	default:
+		// The revision moved the item, so it returns to its old position.
+		l.kept[currentIndex] = nil
 		l.restored[beforeIndex] = reverted
 	}
 	return nil
@@ -120,28 +131,7 @@ func (l *listRevert) removedAny() bool {
 
 // arrange returns the kept items in their current order, with each restored item next to its former neighbour.
 func (l *listRevert) arrange() (items []*node) {
-	firstGap, lastGap := l.gaps()
-	// inGap[i] holds the restored items that go before item i of Current.
-	inGap := make([][]*node, len(l.kept)+1)
-	passed := 0 // This counts the items of After that precede the position being restored.
-	for beforeIndex, item := range l.restored {
-		if afterIndex := l.afterVsBefore.toLeft[beforeIndex]; afterIndex != threeway.NoMatch && l.unmoved[afterIndex] {
-			passed = afterIndex + 1
-		}
-		if item == nil {
-			continue
-		}
-		gap := firstGap[passed]
-		// If the revision put another item at this position, the restored item takes that item's place.
-		// Otherwise, laterFirst decides whether it goes after or before any items that were added here since.
-		if passed < len(l.unmoved) && !l.unmoved[passed] {
-			passed++
-			gap = firstGap[passed]
-		} else if l.fields.laterFirst {
-			gap = lastGap[passed]
-		}
-		inGap[gap] = append(inGap[gap], item)
-	}
+	inGap := l.placeRestored()
 	for i, item := range l.kept {
 		items = append(items, inGap[i]...)
 		if item != nil {
@@ -149,6 +139,38 @@ func (l *listRevert) arrange() (items []*node) {
 		}
 	}
 	return append(items, inGap[len(l.kept)]...)
+}
+
+// placeRestored returns, at index i, the restored items that go before item i of Current. One more element holds
+// those that go at the end.
+func (l *listRevert) placeRestored() [][]*node {
+	firstGap, lastGap := l.gaps()
+	inGap := make([][]*node, len(l.kept)+1)
+	// Walk through Before. gapInAfter follows along: it counts the items of After that precede this position.
+	gapInAfter := 0
+	for beforeIndex, item := range l.restored {
+		afterIndex := l.afterVsBefore.toLeft[beforeIndex]
+		if afterIndex != threeway.NoMatch && l.unmoved[afterIndex] {
+			gapInAfter = afterIndex + 1
+		}
+		if item == nil {
+			continue
+		}
+
+		var gapInCurrent int
+		switch {
+		case gapInAfter < len(l.unmoved) && !l.unmoved[gapInAfter]:
+			// The revision put another item at this position. The restored item takes that item's place.
+			gapInAfter++
+			gapInCurrent = firstGap[gapInAfter]
+		case l.fields.laterFirst:
+			gapInCurrent = lastGap[gapInAfter] // after any items that were added here since
+		default:
+			gapInCurrent = firstGap[gapInAfter] // before them
+		}
+		inGap[gapInCurrent] = append(inGap[gapInCurrent], item)
+	}
+	return inGap
 }
 
 // gaps maps each gap between the items of After to a range of gaps in Current. Gap i is the position before item
@@ -198,97 +220,4 @@ func pick(items []*node, positions []int) []*node {
 		picked[i] = items[at]
 	}
 	return picked
-}
-
-// Numbered names can spell a list, as in flags[0].enabled, flags.0.enabled and FLAGS_0_ENABLED. A revert treats
-// them as ordinary fields and renumbers nothing. The code below checks that the result equals the revert of a
-// real list.
-
-// maxNumbersInName limits how many levels of nested lists are recognized in one name.
-const maxNumbersInName = 4
-
-// itemNumber matches a number in a name, with the brackets or separators around it.
-var itemNumber = regexp.MustCompile(`\[(\d{1,9})\]\.?|(?:^|[._]+)(\d{1,9})(?:[._]+|$)`)
-
-// numberedItems maps each item's number to an object with that item's fields.
-type numberedItems map[int]*node
-
-// numberedListsOf returns the lists that an object's names spell, by the part of the name before the number.
-func numberedListsOf(object *node) map[string]numberedItems {
-	lists := map[string]numberedItems{}
-	for _, member := range object.children {
-		at := itemNumber.FindStringIndex(member.name)
-		// Only scalars count, and their kinds are below kindList.
-		if at == nil || member.kind >= kindList {
-			continue
-		}
-		prefix := member.name[:at[0]]
-		number, _ := strconv.Atoi(strings.Trim(member.name[at[0]:at[1]], "[]._")) // It has at most nine digits.
-		if lists[prefix] == nil {
-			lists[prefix] = numberedItems{}
-		}
-		if lists[prefix][number] == nil {
-			lists[prefix][number] = &node{kind: kindObject}
-		}
-		item := lists[prefix][number]
-		item.children = append(item.children, &node{
-			kind: member.kind,
-			name: member.name[at[1]:],
-			text: member.text,
-			tag:  member.tag,
-		})
-	}
-	return lists
-}
-
-// checkNumberedItems refuses an object's result that mixes two items, or leaves a gap between their numbers. For
-// example, the revision changed FLAGS_0_ENABLED, and a later change inserted a new first flag. A revert by name
-// would then change the wrong flag.
-func (f fieldRevert) checkNumberedItems(path string, v threeway.Versions[*node], result *node) error {
-	if f.numberedDepth == maxNumbersInName {
-		return nil
-	}
-	inner := fieldRevert{numberedDepth: f.numberedDepth + 1}
-	before, after, current := numberedListsOf(v.Before), numberedListsOf(v.After), numberedListsOf(v.Current)
-	reverted := numberedListsOf(result)
-	for _, prefix := range slices.Sorted(maps.Keys(current)) {
-		// Numbers with gaps are part of a name, as in ERROR_404_PAGE, and spell no list.
-		if !after[prefix].isConsecutive() || !current[prefix].isConsecutive() {
-			continue
-		}
-		name := strings.TrimSuffix(memberPath(path, prefix), ".")
-		want, err := inner.revertValue(name, threeway.Versions[*node]{
-			Before: before[prefix].list(), After: after[prefix].list(), Current: current[prefix].list(),
-		})
-		if err != nil {
-			return err
-		}
-		leavesGap := before[prefix].isConsecutive() && !reverted[prefix].isConsecutive()
-		if leavesGap || !sameValue(want, reverted[prefix].list()) {
-			return fmt.Errorf("the items of %s would need other numbers", describeField(name))
-		}
-	}
-	return nil
-}
-
-// isConsecutive reports whether the numbers run from 0 or 1 without a gap.
-func (n numberedItems) isConsecutive() bool {
-	first := 0
-	if n[0] == nil {
-		first = 1
-	}
-	for i := range len(n) {
-		if n[first+i] == nil {
-			return false
-		}
-	}
-	return true
-}
-
-func (n numberedItems) list() *node {
-	list := &node{kind: kindList}
-	for _, number := range slices.Sorted(maps.Keys(n)) {
-		list.children = append(list.children, n[number])
-	}
-	return list
 }

@@ -225,7 +225,9 @@ func compile(document any) (*Schema, error) {
 	if s.root, err = library.Compile(schemaURL); err != nil {
 		return nil, err
 	}
-	c.rootCompiled, s.instructions, s.otherDialect = true, c.instructions, c.otherDialect
+	c.rootCompiled = true
+	s.instructions = c.instructions
+	s.otherDialect = c.otherDialect
 	if s.negated, err = library.Compile(negatedURL); err != nil {
 		return nil, err
 	}
@@ -389,7 +391,7 @@ func (c *schemaCompiler) pattern(expression string) (jsonschema.Regexp, error) {
 	if err != nil {
 		return nil, patternError(err)
 	}
-	c.patterns[expression] = &pattern{compiled, len(program.Inst), c.steps}
+	c.patterns[expression] = &pattern{Regexp: compiled, instructions: len(program.Inst), steps: c.steps}
 	return c.patterns[expression], nil
 }
 

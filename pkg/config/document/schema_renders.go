@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math/bits"
 	"slices"
 	"strconv"
 	"strings"
@@ -39,23 +38,28 @@ func (v *mergeValidator) check(key string, merged any) error {
 			return nil
 		}
 		err := v.workspace.validateDecoded(s, merged, &v.steps)
-		if schemaErr, ok := errors.AsType[*SchemaError](err); ok && !v.warnings.breaksSchema() {
-			// Only the render's first violation is described: by its place in the value, and the violated
-			// keyword.
-			first := schemaErr.Violations[0].WithoutNames()
-			cause := fmt.Sprintf("%s at %.100s (%.30s); correct the overlay, or set the field that it replaces to null", warnSchema,
-				strconv.QuoteToASCII(first.InstancePointer),
-				cmp.Or(first.SchemaPointer[strings.LastIndexByte(first.SchemaPointer, '/')+1:], "schema"))
-			// Warnings are sent in HTTP headers, which may omit the later ones. So this warning goes first.
-			*v.warnings = slices.Insert(*v.warnings, 0, warning{cause: cause, firstKey: key, lastKey: key})
-		} else if ok {
-			// Count this key under the first violation's warning.
-			v.warnings.add(key, (*v.warnings)[0].cause)
+		if schemaErr, ok := errors.AsType[*SchemaError](err); ok {
+			v.warnOfViolation(key, schemaErr)
 		} else if err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// warnOfViolation describes the render's first violation by its place in the value and the violated keyword. The keys
+// of later violations are only counted under that warning.
+func (v *mergeValidator) warnOfViolation(key string, schemaErr *SchemaError) {
+	if v.warnings.breaksSchema() {
+		v.warnings.add(key, (*v.warnings)[0].cause)
+		return
+	}
+	violation := schemaErr.Violations[0].WithoutNames()
+	keyword := cmp.Or(lastSegment(violation.SchemaPointer), "schema")
+	cause := fmt.Sprintf("%s at %.100s (%.30s); correct the overlay, or set the field that it replaces to null",
+		warnSchema, strconv.QuoteToASCII(violation.InstancePointer), keyword)
+	// Warnings are sent in HTTP headers, which may omit the later ones. So this warning goes first.
+	*v.warnings = slices.Insert(*v.warnings, 0, warning{cause: cause, firstKey: key, lastKey: key})
 }
 
 const warnSchema = "breaks its schema after the merge"
@@ -83,10 +87,12 @@ func (v *mergeValidator) checkKeys(layers [][]namedPart, merged *keyMerge) error
 	for layer, parts := range layers[:len(layers)-1] {
 		for _, part := range parts {
 			value := merged.values[part.name]
-			// Check a name only at the first layer that has it, and only if a later layer has it too.
-			// value.layerBits has a bit for each layer with the name.
-			if value == nil || bits.TrailingZeros(value.layerBits) != layer ||
-				value.layerBits == 1<<layer || !v.hasSchema(part.Key) {
+			// Check a name only at the first layer that has it.
+			if value == nil || value.firstLayer() != layer {
+				continue
+			}
+			isOverridden := value.lastLayer() > layer
+			if !isOverridden || !v.hasSchema(part.Key) {
 				continue
 			}
 			if err := v.checkPart(part.Key, value.Part); err != nil {
@@ -102,8 +108,12 @@ func (v *mergeValidator) checkKeys(layers [][]namedPart, merged *keyMerge) error
 func (v *mergeValidator) collectOverlaid(earlier [][]namedPart, tree any, keys map[string]string) {
 	for _, parts := range earlier {
 		for _, part := range parts {
-			if _, changed := lookUp(tree, part.name); changed && keys[part.name] == "" && v.hasSchema(part.Key) &&
-				syntaxOf(part.MediaType) != syntaxOther {
+			_, changed := lookUp(tree, part.name)
+			hasEarlierKey := keys[part.name] != ""
+			if !changed || hasEarlierKey {
+				continue
+			}
+			if v.hasSchema(part.Key) && syntaxOf(part.MediaType) != syntaxOther {
 				keys[part.name] = part.Key
 			}
 		}
@@ -143,14 +153,23 @@ func (v *mergeValidator) checkFile(key string, root *node) error {
 // prefix app/base/, the key app/prod/db gives app/base/db.
 func BaseKey(key, prefix string) string {
 	at := strings.Index("/"+prefix, "/base/")
-	if at < 0 || !strings.HasPrefix(key, prefix[:at]) {
+	if at < 0 {
 		return ""
 	}
-	layer, name, _ := strings.Cut(key[at:], "/")
-	if base := prefix[:at] + "base/" + name; layer != "base" && name != "" && strings.HasPrefix(base, prefix) {
-		return base
+	parent := prefix[:at] // app/ in the example
+	rest, ok := strings.CutPrefix(key, parent)
+	if !ok {
+		return ""
 	}
-	return ""
+	layer, name, _ := strings.Cut(rest, "/")
+	if layer == "base" || name == "" {
+		return ""
+	}
+	base := parent + "base/" + name
+	if !strings.HasPrefix(base, prefix) {
+		return ""
+	}
+	return base
 }
 
 // CheckOverlay merges an overlay into its base. It returns the render's warning if the result violates the

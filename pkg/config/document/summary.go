@@ -160,15 +160,19 @@ func lineName(index int) string { return fmt.Sprintf("line %d", index+1) }
 
 // documents returns a file's parsed documents, or nil if it has no format, doesn't parse or exceeds the budget.
 func (s *Summarizer) documents(p *Part) []*sourceDocument {
-	if formatOf(*p) == "" || len(p.Value) > MaxSummaryValueBytes ||
-		s.bytes+len(p.Value) > summaryBytes || s.nodes >= summaryNodes {
+	if formatOf(*p) == "" || len(p.Value) > MaxSummaryValueBytes {
+		return nil
+	}
+	if s.bytes+len(p.Value) > summaryBytes || s.nodes >= summaryNodes {
 		return nil
 	}
 	// The parser stops at MaxNodes. Start its count so high that only the rest of summaryNodes is left.
-	file, start := s.Workspace.newFileParser(), MaxNodes-summaryNodes+s.nodes
+	start := MaxNodes - summaryNodes + s.nodes
+	file := s.Workspace.newFileParser()
 	file.budget.nodes = start
 	err := file.parse(p)
-	s.bytes, s.nodes = s.bytes+len(p.Value), s.nodes+file.budget.nodes-start
+	s.bytes += len(p.Value)
+	s.nodes += file.budget.nodes - start
 	if err != nil {
 		return nil
 	}
@@ -179,7 +183,7 @@ func (s *Summarizer) documents(p *Part) []*sourceDocument {
 func (s *Summary) add(path string, before, after *string) {
 	s.ChangedFields++
 	if len(s.Fields) < MaxSummaryFields {
-		s.Fields = append(s.Fields, FieldChange{path, before, after})
+		s.Fields = append(s.Fields, FieldChange{Path: path, Before: before, After: after})
 	}
 }
 
@@ -218,8 +222,9 @@ func (s *Summary) compare(path string, old, next *node) {
 // may repeat that text many times.
 func (n *node) hash(seed maphash.Seed) uint64 {
 	const textBytes = 256
-	sum := maphash.String(seed, n.name[:min(len(n.name), textBytes)]) ^ 31*maphash.String(seed,
-		n.text[:min(len(n.text), textBytes)])
+	nameHash := maphash.String(seed, n.name[:min(len(n.name), textBytes)])
+	textHash := maphash.String(seed, n.text[:min(len(n.text), textBytes)])
+	sum := nameHash ^ (31 * textHash)
 	for _, child := range n.children {
 		sum = 31*sum + child.hash(seed)
 	}
@@ -231,66 +236,6 @@ func memberPath(path, name string) string {
 		return clip(name)
 	}
 	return clip(path + "." + clip(name))
-}
-
-// brief returns a node's value as one short line, or nil for no node.
-func (n *node) brief() *string {
-	if n == nil {
-		return nil
-	}
-	var line strings.Builder
-	n.writeBrief(&line)
-	return new(shortLine(line.String()))
-}
-
-// briefAgainst is like brief, for a comparison with a node of another kind. It adds quotes to distinguish the
-// string "1" from the number 1.
-func (n *node) briefAgainst(other *node) *string {
-	text := n.brief()
-	otherIsScalar := other.kind != kindObject && other.kind != kindList
-	if n.kind == kindString && (otherIsScalar || *text == *other.brief()) {
-		return new(strconv.Quote(*text))
-	}
-	return text
-}
-
-// writeBrief writes a node in YAML's flow style, without quotes, until the line is too long.
-func (n *node) writeBrief(line *strings.Builder) {
-	if n.kind == kindNull {
-		line.WriteString("null")
-		return
-	}
-	if n.kind != kindList && n.kind != kindObject {
-		line.WriteString(excerpt(n.text, 0))
-		return
-	}
-	start, end := "[", "]"
-	if n.kind == kindObject {
-		start, end = "{", "}"
-	}
-	line.WriteString(start)
-	for i, child := range n.children {
-		if line.Len() > shortTextBytes {
-			break
-		}
-		if i > 0 {
-			line.WriteString(", ")
-		}
-		if n.kind == kindObject {
-			line.WriteString(excerpt(child.name, 0) + ": ")
-		}
-		child.writeBrief(line)
-	}
-	line.WriteString(end)
-}
-
-// shortLine returns the start of a text, in quotes if it has control characters or isn't UTF-8.
-func shortLine(text string) string {
-	text = excerpt(text, 0)
-	if strings.ContainsFunc(text, unicode.IsControl) || !utf8.ValidString(text) {
-		return strconv.Quote(text)
-	}
-	return text
 }
 
 // compareItems adds the differences between two lists. It names a removed item by its old index, and any other
@@ -375,82 +320,6 @@ func (s *Summary) addFirstSwap(path string, old []*node, kept []int) {
 	}
 }
 
-// excerptLead is the number of bytes of context that are shown before the first difference of two long texts.
-const excerptLead = 20
-
-// distinguish returns two different texts as short lines that look different too.
-func distinguish(old, next string) (string, string) {
-	common := 0
-	for common < min(len(old), len(next)) && old[common] == next[common] {
-		common++
-	}
-	start := 0
-	// If a long text differs only far from its start, begin both excerpts shortly before the difference.
-	if max(len(old), len(next)) > shortTextBytes && common > shortTextBytes/2 {
-		start = common - excerptLead
-		for start > 0 && !utf8.RuneStart(old[start]) {
-			start--
-		}
-	}
-	quote := func(text string) string { return text }
-	switch {
-	case lookAlike(old, next):
-		quote = strconv.QuoteToASCII
-	case strings.ContainsFunc(old+next, unicode.IsControl), !utf8.ValidString(old),
-		!utf8.ValidString(next), onlyBlanksDiffer(old, next):
-		quote = strconv.Quote
-	}
-	return quote(excerpt(old, start)), quote(excerpt(next, start))
-}
-
-// excerpt returns up to shortTextBytes of a text, from an offset on. Dots mark what it leaves out.
-func excerpt(text string, start int) string {
-	end := min(len(text), start+shortTextBytes)
-	for end < len(text) && end > start && !utf8.RuneStart(text[end]) {
-		end--
-	}
-	part := text[start:end]
-	if start > 0 {
-		part = "..." + part
-	}
-	if end < len(text) {
-		part += "..."
-	}
-	return part
-}
-
-func onlyBlanksDiffer(old, next string) bool {
-	return strings.Join(strings.Fields(old), " ") == strings.Join(strings.Fields(next), " ")
-}
-
-// lookAlike reports whether two texts differ only in a separate accent, or in letters of
-// different alphabets, such as the Latin and the Cyrillic a.
-func lookAlike(old, next string) bool {
-	a, b := []rune(old), []rune(next)
-	for len(a) > 0 && len(b) > 0 && a[0] == b[0] {
-		a, b = a[1:], b[1:]
-	}
-	for len(a) > 0 && len(b) > 0 && a[len(a)-1] == b[len(b)-1] {
-		a, b = a[:len(a)-1], b[:len(b)-1]
-	}
-	isAccent := func(r rune) bool { return unicode.Is(unicode.Mn, r) }
-	// Only the differing middles remain. An accented letter against a letter plus its accent makes three runes.
-	if len(a)+len(b) <= 3 && strings.ContainsFunc(string(a)+string(b), isAccent) {
-		return true
-	}
-	if len(a) != len(b) || len(a) == 0 {
-		return false
-	}
-	for i := range a {
-		otherAlphabet := unicode.IsLetter(a[i]) && unicode.IsLetter(b[i]) &&
-			unicode.Is(unicode.Latin, a[i]) != unicode.Is(unicode.Latin, b[i])
-		if a[i] != b[i] && !otherAlphabet {
-			return false
-		}
-	}
-	return true
-}
-
 // absent is the index of an item that one of two lists lacks.
 const absent = -1
 
@@ -458,32 +327,34 @@ const absent = -1
 // the same length correspond by index, because their items were most likely edited.
 func align[T comparable](old, next []T, pair func(i, j int)) {
 	// These count the occurrences of each item that are still ahead.
-	oldRest, nextRest := map[T]int{}, map[T]int{}
+	aheadInOld, aheadInNext := map[T]int{}, map[T]int{}
 	for _, item := range old {
-		oldRest[item]++
+		aheadInOld[item]++
 	}
 	for _, item := range next {
-		nextRest[item]++
+		aheadInNext[item]++
 	}
 	i, j := 0, 0
 	for i < len(old) || j < len(next) {
-		surplus := (len(old) - i) - (len(next) - j)
-		same := i < len(old) && j < len(next) && old[i] == next[j]
+		oldRemaining := len(old) - i
+		nextRemaining := len(next) - j
+		same := oldRemaining > 0 && nextRemaining > 0 && old[i] == next[j]
+		// The longer side may skip an item if the other side has ended, or if that side's next item still lies ahead.
+		maySkipOld := oldRemaining > nextRemaining && (nextRemaining == 0 || aheadInOld[next[j]] > 0)
+		maySkipNext := nextRemaining > oldRemaining && (oldRemaining == 0 || aheadInNext[old[i]] > 0)
 		switch {
-		// The longer side skips an item if the other side has ended, or if that side's next item still lies
-		// ahead.
-		case surplus > 0 && !same && (j == len(next) || oldRest[next[j]] > 0):
+		case !same && maySkipOld:
 			pair(i, absent)
-			oldRest[old[i]]--
+			aheadInOld[old[i]]--
 			i++
-		case surplus < 0 && !same && (i == len(old) || nextRest[old[i]] > 0):
+		case !same && maySkipNext:
 			pair(absent, j)
-			nextRest[next[j]]--
+			aheadInNext[next[j]]--
 			j++
 		default:
 			pair(i, j)
-			oldRest[old[i]]--
-			nextRest[next[j]]--
+			aheadInOld[old[i]]--
+			aheadInNext[next[j]]--
 			i++
 			j++
 		}

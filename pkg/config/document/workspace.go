@@ -117,7 +117,7 @@ func (size *documentSize) addText(s string) {
 		case c == '"', c == '\\', c == '\n':
 			size.escapedBytes++
 		case c < ' ', c == 0xe2: // U+2028 and U+2029 begin with 0xe2.
-			size.escapedBytes += 5
+			size.escapedBytes += 5 // An escape such as \u0001 takes six bytes for one.
 		}
 	}
 }

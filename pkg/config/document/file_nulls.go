@@ -1,0 +1,91 @@
+package document
+
+import (
+	"regexp"
+)
+
+// In a merge of files, a null normally deletes the earlier field: "pool: null" in prod/app.yaml removes the pool of
+// base/app.yaml. This file marks the exceptions, just before each document is merged.
+
+// resolveNulls decides whether each null in the later YAML document over deletes a field, stays as a value or is
+// skipped, and warns of likely mistakes. base is the earlier value, or nil if the name is new.
+func (f *fileMerge) resolveNulls(base, over *node) {
+	if over.kind != kindObject || over.from.format != YAML {
+		return
+	}
+	for member := range over.liveChildren() {
+		var old *node
+		if base != nil && base.kind == kindObject {
+			old = base.member(member.name)
+		}
+		overridesObject := old != nil && old.kind == kindObject
+		isUnquoted := member.style == 0
+		switch {
+		case overridesObject && isUnquoted && missingSpace.MatchString(member.text):
+			f.warn(member, warnMissingSpace)
+		case member.kind != kindNull:
+			f.resolveNulls(old, member)
+		case old == nil:
+			f.resolveNewNull(member)
+		default:
+			f.resolveOverridingNull(old, member)
+		}
+	}
+}
+
+// resolveNewNull handles a null that has no earlier field to delete. The merge drops it unless keepsNull is set.
+func (f *fileMerge) resolveNewNull(null *node) {
+	formatHasNulls := f.options.Format == YAML || f.options.Format == JSON
+	switch {
+	case f.usesSpringNulls(), isBareNull(null) && formatHasNulls:
+		// Older releases dropped this null, so keeping it waits for a feature level.
+		null.keepsNull = f.fixEnabledElseWarn(null, fixNewName)
+	case isBareNull(null), formatHasNulls:
+		// The null may be an accident, or the format could have kept it.
+		f.warn(null, warnDropped)
+	case f.framework == helm:
+		f.warn(null, warnChartDefault)
+	}
+}
+
+// resolveOverridingNull handles a null over the earlier field old. By default, the merge deletes the field.
+func (f *fileMerge) resolveOverridingNull(old, null *node) {
+	if old.kind == kindNull || (old.kind == kindDeleted && !f.usesSpringNulls()) {
+		return // The null changes nothing.
+	}
+	if f.framework == helm {
+		// Helm needs to see the null to delete a chart's default, but the merge removes the null.
+		f.warn(null, warnChartDefault)
+		return
+	}
+	if !isBareNull(null) {
+		return // An explicit null deletes the field, as intended.
+	}
+	if !f.usesSpringNulls() {
+		f.warn(null, warnEmptyValue)
+		return
+	}
+
+	// In Spring Boot a bare null deletes nothing: it leaves an object alone, and empties any other value. Below the
+	// feature level of fixEmpty, it still deletes.
+	if !f.fixEnabledElseWarn(null, fixEmpty) {
+		return
+	}
+	if old.kind == kindObject {
+		null.kind = kindDeleted // The merge skips it.
+	} else {
+		null.keepsNull = true
+	}
+}
+
+// isBareNull reports whether a null was written as a name without a value. That is often an accident: "db:" remains
+// when the fields below it are commented out.
+func isBareNull(null *node) bool { return null.spelling == "" && null.tag == "" }
+
+// usesSpringNulls reports whether nulls follow Spring Boot's rules. Those keep nulls in the result, which TOML can't
+// represent.
+func (f *fileMerge) usesSpringNulls() bool { return f.framework == spring && f.options.Format != TOML }
+
+// missingSpace matches a YAML scalar such as pool:32, which was probably meant as a field. It doesn't match a
+// URL such as http://host.
+var missingSpace = regexp.MustCompile(`^[\w.-]+:[^/]`)

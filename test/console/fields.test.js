@@ -35,6 +35,29 @@ test('outline terminates for any text, and its spans lie within it', () => {
   }
 });
 
+test('outline gives no span to a field deeper than 64 levels', () => {
+  const indented = (line) => Array.from({ length: 100 }, (_, depth) => ' '.repeat(depth) + line).join('\n');
+  const dotted = (depth) => Array(depth).fill('a').join('.');
+  for (const [name, syntax, text] of [
+    ['indented names', 'yaml', indented('a:')],
+    ['indented items', 'yaml', indented('-')],
+    ['items on one line', 'yaml', '- '.repeat(100)],
+    ['brackets in items', 'yaml', '- '.repeat(60) + '['.repeat(40)],
+    ['brackets', 'json', '['.repeat(100)],
+    ['dotted names', 'toml', `${dotted(64)} = 1\nb.${dotted(64)} = 1`],
+    ['a field of a table', 'toml', `[${dotted(64)}]\nb = 1`],
+    ['arrays of tables', 'toml', `[[${dotted(64)}]]\n[[${dotted(65)}]]\nb = 1`],
+  ]) {
+    const depths = [...outline(text, syntax).keys()].map((pointer) => pointer.split('/').length - 1);
+    assert.equal(Math.max(...depths), 64, name);
+  }
+  assert.deepEqual(read(`[${dotted(100)}]\nb = 1`, 'toml'), {});
+
+  const fields = read(`${indented('a:')} end\nz: 1`, 'yaml');
+  assert.match(fields['/a'.repeat(64)][1], /^a:.* end$/s);
+  assert.deepEqual(fields['/z'], [101, '1']);
+});
+
 test('a promoted field changes only its own lines', () => {
   const source = 'db:\n  pool: 0755 # theirs\n  hosts:\n    - a\n    - b\n  note: |\n    x\n';
   for (const [syntax, pointer, from, target, want] of [

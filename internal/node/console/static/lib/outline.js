@@ -155,12 +155,14 @@ const dottedPointer = (parent, name) =>
   (name.match(TOML_NAME) ?? []).reduce((pointer, part) => pointerTo(pointer, part), parent);
 
 /**
- * Records a field's span. For a duplicate, it marks the first span as repeated instead.
+ * Records a field's span, unless it lies beyond MAX_DEPTH. For a duplicate, it marks the first span as repeated.
  * @param {Outline} spans
  * @param {string} pointer
  * @param {Span} span
  */
 function addSpan(spans, pointer, span) {
+  const depth = pointer.split('/').length - 1;
+  if (depth > MAX_DEPTH) return;
   const first = spans.get(pointer);
   if (first) first.repeated = true;
   else spans.set(pointer, span);
@@ -276,11 +278,12 @@ function readYAML(text, root, spans) {
     while (innermost().column > column || (innermost().column === column && (name || !innermost().span.name))) {
       enclosing.pop();
     }
+    // A field beyond MAX_DEPTH counts as part of its parent's value.
+    if (enclosing.length > MAX_DEPTH) return;
     const pointer = pointerTo(innermost().pointer, name || String(innermost().items++));
     const span = innermost().span.last = { name, start, from, to: from };
     addSpan(spans, pointer, span);
-    // Beyond MAX_DEPTH, the placeholder 'deep' makes further nesting count as part of this field's value.
-    enclosing.push({ pointer, span, column, items: 0, firstValueChar: enclosing.length > MAX_DEPTH ? 'deep' : '' });
+    enclosing.push({ pointer, span, column, items: 0, firstValueChar: '' });
   }
   for (let lineFrom = 0, lineTo; lineFrom < text.length; lineFrom = lineTo + 1) {
     lineTo = lineEnd(text, lineFrom);
@@ -298,9 +301,7 @@ function readYAML(text, root, spans) {
     let to = lineTo;
     if (!continuesValue) {
       // Each leading dash opens a list item, so "- - a" opens two.
-      for (let dash;
-        !innermost().firstValueChar.startsWith('deep') && (dash = /^-( +|$)/.exec(line.slice(column)));
-        column += dash[0].length) {
+      for (let dash; (dash = /^-( +|$)/.exec(line.slice(column))); column += dash[0].length) {
         pushField('', column, lineFrom + column, lineFrom + column + 1);
       }
       const name = YAML_NAME.exec(line.slice(column));
@@ -373,7 +374,8 @@ function readTOML(text, root, spans) {
  * @returns {Table}
  */
 function openTable(span, isItem, lengths, spans) {
-  const names = (span.name.match(TOML_NAME) ?? []).slice(0, MAX_DEPTH);
+  // One name beyond the limit is enough for addSpan to reject the table and its fields.
+  const names = (span.name.match(TOML_NAME) ?? []).slice(0, MAX_DEPTH + 1);
   const arrays = [];
   let pointer = '';
   for (const [i, name] of names.entries()) {
@@ -386,7 +388,8 @@ function openTable(span, isItem, lengths, spans) {
     }
     // A name without items is a plain table, and needs no index.
     if (length === 0) continue;
-    arrays.push(/** @type {Span} */ (spans.get(pointer)));
+    const array = spans.get(pointer);
+    if (array) arrays.push(array);
     pointer += `/${length - 1}`;
   }
   addSpan(spans, pointer, span);

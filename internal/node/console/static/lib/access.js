@@ -101,12 +101,16 @@ export const sameJSON = (a, b) => JSON.stringify(a) === JSON.stringify(b);
  */
 export function replaceRule({ rules }, old, next) {
   const at = rules.findIndex((rule) => sameJSON(rule, old));
-  // If `old` isn't found, the change may already be stored: the rule is removed, or `next` exists. Otherwise someone
-  // else has changed `old`, or there is no `old` and the rule is new.
-  if (at >= 0) rules.splice(at, 1, ...(next ? [next] : []));
-  else if (!next || rules.some((rule) => sameJSON(rule, next))) return;
-  else if (old) throw conflictError('rule');
-  else rules.push(next);
+  if (at >= 0) {
+    if (next) rules[at] = next;
+    else rules.splice(at, 1);
+    return;
+  }
+  // The change may already be stored: the rule is removed, or `next` exists.
+  if (!next || rules.some((rule) => sameJSON(rule, next))) return;
+  // Someone else has changed or removed `old`.
+  if (old) throw conflictError('rule');
+  rules.push(next);
 }
 
 /** Returns the error for a rule or group that another user changed first. @param {string} noun */
@@ -128,7 +132,8 @@ export const idOfToken = (token) => token.sha256.slice(0, TOKEN_ID_DIGITS);
 export function tokenState({ name, issued, expires }, { rules, now }) {
   const revoked = rules.revocations.some(({ who, issuedBefore = '', podUID }) =>
     who === `token:${name}` && !podUID && Date.parse(issued) < Date.parse(issuedBefore));
-  return (revoked && 'revoked') || (Date.parse(expires) <= now ? 'expired' : 'valid');
+  if (revoked) return 'revoked';
+  return Date.parse(expires) <= now ? 'expired' : 'valid';
 }
 
 /** Returns a secret of 256 random bits and its hash. It needs HTTPS or localhost. */
@@ -142,19 +147,32 @@ export async function newSecret() {
 export function formatRules({ mode, minimumMode, auditReads, rules, sensitive, groups, tokens }) {
   const quote = (/** @type {string} */ text) => JSON.stringify(text);
   const list = (/** @type {string[]} */ items) => `[${items.map(quote).join(', ')}]`;
-  /** @param {string} name @param {string[]} lines */
-  const section = (name, lines) => (lines.length ? [`${name}:`, ...lines] : []);
-  return [
-    mode && `mode: ${mode}`, minimumMode && `minimumMode: ${minimumMode}`, `auditReads: ${Boolean(auditReads)}`,
-    ...section('sensitive', sensitive.map((prefix) => `- ${quote(prefix)}`)),
-    ...section('rules', rules.flatMap(({ who, may, keys }) =>
-      [`- who: ${list(who)}`, `  may: [${may.join(', ')}]`, `  keys: ${list(keys)}`])),
-    ...section('groups', Object.keys(groups).sort()
-      .flatMap((name) => [`  ${name}:`, ...groups[name].map((member) => `  - ${quote(member)}`)])),
-    ...section('tokens',
-      tokens.map((token) =>
-        `- {name: ${token.name}, id: ${idOfToken(token)}, expires: ${new Date(token.expires).toISOString().slice(0, 16)}Z}`)),
-  ].filter(Boolean).map((line) => `${line}\n`).join('');
+  const lines = [];
+  if (mode) lines.push(`mode: ${mode}`);
+  if (minimumMode) lines.push(`minimumMode: ${minimumMode}`);
+  lines.push(`auditReads: ${Boolean(auditReads)}`);
+
+  if (sensitive.length > 0) lines.push('sensitive:');
+  for (const prefix of sensitive) lines.push(`- ${quote(prefix)}`);
+
+  if (rules.length > 0) lines.push('rules:');
+  for (const { who, may, keys } of rules) {
+    lines.push(`- who: ${list(who)}`, `  may: [${may.join(', ')}]`, `  keys: ${list(keys)}`);
+  }
+
+  const groupNames = Object.keys(groups).sort();
+  if (groupNames.length > 0) lines.push('groups:');
+  for (const name of groupNames) {
+    lines.push(`  ${name}:`);
+    for (const member of groups[name]) lines.push(`  - ${quote(member)}`);
+  }
+
+  if (tokens.length > 0) lines.push('tokens:');
+  for (const token of tokens) {
+    const expiryMinute = new Date(token.expires).toISOString().slice(0, 16);
+    lines.push(`- {name: ${token.name}, id: ${idOfToken(token)}, expires: ${expiryMinute}Z}`);
+  }
+  return lines.map((line) => `${line}\n`).join('');
 }
 
 /**

@@ -128,5 +128,9 @@ export function formatDuration(ms) {
 }
 
 /** Reads a text that matches DURATION_PATTERN. @param {string} text */
-export const parseDuration = (text) => Math.round([...text.matchAll(/([\d.]+)([hms])/g)]
-  .reduce((ms, [, amount, unit]) => ms + Number(amount) * Object.fromEntries(UNITS)[unit], 0));
+export function parseDuration(text) {
+  const unitMillis = Object.fromEntries(UNITS);
+  let ms = 0;
+  for (const [, amount, unit] of text.matchAll(/([\d.]+)([hms])/g)) ms += Number(amount) * unitMillis[unit];
+  return Math.round(ms);
+}

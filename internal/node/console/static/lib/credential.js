@@ -42,7 +42,8 @@ function readLastChange() {
  */
 function adopt(next) {
   const renewed = next.since !== undefined && next.since === credential.since;
-  writeStorage('credential', credential = next);
+  credential = next;
+  writeStorage('credential', next);
   token = next.token;
   if (next.signedOut) emit('signout');
   if (!renewed) emit('token');

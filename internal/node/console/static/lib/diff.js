@@ -164,6 +164,11 @@ export function merge(base, mine, theirs) {
   if (edits.some((edit) => movesLines(lines, edit))) return undefined;
   const all = edits.flat().sort((p, q) => p.start - q.start);
   if (all.some((hunk, i) => i > 0 && hunk.start <= all[i - 1].end)) return undefined;
-  const changed = all.map((hunk, i) => lines.slice(all[i - 1]?.end ?? 0, hunk.start).join('') + hunk.text);
-  return changed.join('') + lines.slice(all.at(-1)?.end ?? 0).join('');
+  let merged = '';
+  let nextLine = 0;
+  for (const hunk of all) {
+    merged += lines.slice(nextLine, hunk.start).join('') + hunk.text;
+    nextLine = hunk.end;
+  }
+  return merged + lines.slice(nextLine).join('');
 }

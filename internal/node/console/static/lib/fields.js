@@ -6,6 +6,7 @@ import { outline, parentOf, syntaxOf } from './outline.js';
 import { readDocument, readSources } from './render.js';
 import { isText, toEditor } from './value.js';
 /** @import {Row, Stack} from './layers.js' */
+/** @import {Entry} from './store.js' */
 
 // A layer is a folder, and an environment is a stack of layers in merge order, such as ['base/', 'prod/']. Each
 // environment is one column of the comparison. A Row is one file name, such as app.yaml, with its stored entry in
@@ -23,11 +24,16 @@ import { isText, toEditor } from './value.js';
 /** Reports whether the node merges a row's values field by field. @param {Row} row */
 export function hasFields({ entries }) {
   const all = Object.values(entries);
-  // Every layer must hold text in a known syntax, and at least one must look like fields rather than a single value.
-  // JSON must start with an object or a comment. Other text needs ": " or "=", except in a properties file.
-  return all.every((entry) => isText(entry) && syntaxOf(entry.key, entry.type)) &&
-    all.some(({ key, type, text = '' }) =>
-      (syntaxOf(key, type) === 'json' ? /^\s*[{/]/.test(text) : /:\s|=/.test(text) || syntaxOf(key) === 'properties'));
+  const haveKnownSyntax = all.every((entry) => isText(entry) && syntaxOf(entry.key, entry.type));
+  return haveKnownSyntax && all.some(looksLikeFields);
+}
+
+/** Reports whether a text looks like fields rather than a single value, such as 8. @param {Entry} entry */
+function looksLikeFields({ key, type, text = '' }) {
+  // JSON must start with an object or a comment.
+  if (syntaxOf(key, type) === 'json') return /^\s*[{/]/.test(text);
+  // Other text needs ": " or "=", except in a properties file.
+  return /:\s|=/.test(text) || syntaxOf(key) === 'properties';
 }
 
 /**
@@ -52,7 +58,8 @@ export async function fieldsOf(namespace, layers, name, release) {
   const { bytes, revision } = await readDocument(renderRequest);
   const text = toEditor(new TextDecoder().decode(bytes));
   const spans = outline(text, 'json');
-  return new Map((await readSources(renderRequest, revision)).map(({ field, key, deleted }) => {
+  const sources = await readSources(renderRequest, revision);
+  return new Map(sources.map(({ field, key, deleted }) => {
     const span = deleted ? undefined : spans.get(field);
     return [field, { key, json: span && compact(text.slice(span.from, span.to)) }];
   }));
@@ -69,21 +76,33 @@ export async function compareFields(namespace, stacks, { name, entries }) {
   try {
     const columns = await Promise.all(stacks.map((stack) =>
       (stack.some((layer) => entries[layer]) ? fieldsOf(namespace, stack, name) : undefined)));
-    // Sort by first appearance at each level, so that a field that only a later column has appears next to its
-    // siblings.
-    const order = new Map();
-    // Numbers the pointers as they first appear. The fixed width lets the numbers sort as text.
-    const rank = (/** @type {string} */ pointer) =>
-      order.get(pointer) ?? order.set(pointer, order.size.toString(36).padStart(4, '0')).get(pointer);
-    /** Joins the ranks of a field's ancestors and its own rank. @type {(pointer: string) => string} */
-    const sortKey = (pointer) => (pointer ? sortKey(parentOf(pointer)) + rank(pointer) : '');
-    return [...new Set(columns.flatMap((fields) => [...fields?.keys() ?? []]))]
-      .map((pointer) => [sortKey(pointer), pointer])
-      .sort(([a], [b]) => (a < b ? -1 : 1))
-      .map(([, pointer]) => ({ pointer, cells: columns.map((fields) => fields?.get(pointer)) }));
+    const pointers = new Set(columns.flatMap((fields) => (fields ? [...fields.keys()] : [])));
+    return groupSiblings([...pointers])
+      .map((pointer) => ({ pointer, cells: columns.map((fields) => fields?.get(pointer)) }));
   } catch (error) {
     return renderErrorMessage(error);
   }
+}
+
+/**
+ * Sorts pointers by first appearance at each level, so that a field that only a later column has appears next to its
+ * siblings: /db/host, /log, /db/port becomes /db/host, /db/port, /log.
+ * @param {string[]} pointers
+ */
+function groupSiblings(pointers) {
+  /** Numbers the fields and their ancestors as they first appear. @type {Map<string, string>} */
+  const ranks = new Map();
+  /** Joins the ranks of a field's ancestors and its own rank. @param {string} pointer @returns {string} */
+  function sortKey(pointer) {
+    if (!pointer) return '';
+    const parentKey = sortKey(parentOf(pointer));
+    // The fixed width lets the numbers sort as text.
+    if (!ranks.has(pointer)) ranks.set(pointer, ranks.size.toString(36).padStart(4, '0'));
+    return parentKey + ranks.get(pointer);
+  }
+  const keyed = pointers.map((pointer) => ({ pointer, key: sortKey(pointer) }));
+  keyed.sort((a, b) => (a.key < b.key ? -1 : 1));
+  return keyed.map(({ pointer }) => pointer);
 }
 
 /** Returns the message of an error that the file itself causes. It rethrows any other error. @param {unknown} error */
@@ -119,7 +138,8 @@ export async function mergeWarnings(namespace, stacks, { name, entries }) {
 export function comparedColumns(stacks) {
   const all = stacks.map((_, column) => column);
   // A column is a base if it has one layer, and another column's stack starts with that layer.
-  const environments = all.filter((column) =>
-    stacks[column].length > 1 || !stacks.some((stack) => stack.length > 1 && stack[0] === ownLayer(stacks[column])));
+  const isBase = (/** @type {Stack} */ stack) =>
+    stack.length <= 1 && stacks.some((other) => other.length > 1 && other[0] === ownLayer(stack));
+  const environments = all.filter((column) => !isBase(stacks[column]));
   return environments.length > 1 ? environments : all;
 }

@@ -110,10 +110,11 @@ export async function streamOrStale(path, options) {
   });
   const reply = current || await stream(path, { ...options, query: { ...options.query, consistency: 'local' } });
   // Notify the views when reads become stale or current. Once reads are current again, the views must also reload.
-  if (connection.stale !== !current) {
-    connection.stale = !current;
+  const stale = !current;
+  if (connection.stale !== stale) {
+    connection.stale = stale;
     emit('health');
-    if (current) emit('change');
+    if (!stale) emit('change');
   }
   return reply;
 }
@@ -153,7 +154,7 @@ export async function get(path, query, signal) {
 
 /** @param {string} path @param {object} body @param {Options['query']} [query] @param {boolean} [reveal] */
 export async function post(path, body, query, reveal) {
-  return (await request(path,
-    { method: 'POST', query, reveal, headers: { 'Content-Type': 'application/json' }, body: JSON.stringify(
-      body) })).body;
+  const headers = { 'Content-Type': 'application/json' };
+  const reply = await request(path, { method: 'POST', query, reveal, headers, body: JSON.stringify(body) });
+  return reply.body;
 }

@@ -47,8 +47,11 @@ export const ownLayer = (stack) => stack[stack.length - 1];
  */
 export function rootOf(path) {
   const segments = folderOf(path).match(/[^/]*\//g) ?? [];
-  const at = segments.findLastIndex((segment) => isBase(segment) || stageOf(segment) >= 0);
-  return at < 0 ? folderOf(path) : segments.slice(0, GROUP.test(segments[at - 1] ?? '') ? at - 1 : at).join('');
+  const layerAt = segments.findLastIndex((segment) => isBase(segment) || stageOf(segment) >= 0);
+  if (layerAt < 0) return folderOf(path);
+  const parents = segments.slice(0, layerAt);
+  if (GROUP.test(parents.at(-1) ?? '')) parents.pop();
+  return parents.join('');
 }
 
 /**
@@ -90,9 +93,9 @@ export function guessStacks(folders, knownStacks = []) {
     : folders.filter((folder) => folder !== base[0]);
   const stacks = environments.map((folder) => knownStackOf(folder) ?? [...base, folder]);
   // Each base gets a column of its own, before the environments.
-  const bases = new Set(stacks.filter((stack) => stack.length > 1 && !environments.includes(stack[0]))
-    .map(([first]) => first));
-  return [...[...bases].map((first) => [first]), ...stacks].slice(0, MAX_COLUMNS);
+  const inheritedLayers = new Set(stacks.filter((stack) => stack.length > 1).map((stack) => stack[0]));
+  const baseStacks = [...inheritedLayers].filter((layer) => !environments.includes(layer)).map((layer) => [layer]);
+  return [...baseStacks, ...stacks].slice(0, MAX_COLUMNS);
 }
 
 /**
@@ -146,10 +149,11 @@ async function firstEntries(namespace, prefix, wanted) {
   /** @type {Entry[]} */
   const entries = [];
   let cursor;
-  for (let pages = 0; pages < MAX_PAGES && entries.length < wanted && (cursor || pages === 0); pages++) {
+  for (let pages = 0; pages < MAX_PAGES && entries.length < wanted; pages++) {
     const page = await get(`keys/${namespace}`, { prefix, cursor, values: 1, limit: wanted - entries.length });
     entries.push(...page.entries);
     cursor = page.next;
+    if (!cursor) break;
   }
   return { entries, more: Boolean(cursor) };
 }
@@ -166,15 +170,17 @@ export async function readRows(namespace, layers, namePrefix, wanted) {
   const lists = await Promise.all(layers.map((layer) => firstEntries(namespace, layer + namePrefix, wanted)));
   /** @type {Map<string, Row>} */
   const rows = new Map();
-  // Fills `rows`, and collects the last name of each truncated listing.
-  const cutoffs = lists.flatMap(({ entries, more }, i) => {
-    const names = entries.map((entry) => {
-      const name = entry.key.slice(layers[i].length);
-      rows.set(name, { name, entries: { ...rows.get(name)?.entries, [layers[i]]: entry } });
-      return name;
-    });
-    return more ? names.slice(-1) : [];
-  });
+  /** The last name of each truncated listing. @type {string[]} */
+  const cutoffs = [];
+  for (const [i, layer] of layers.entries()) {
+    const { entries, more } = lists[i];
+    for (const entry of entries) {
+      const name = entry.key.slice(layer.length);
+      rows.set(name, { name, entries: { ...rows.get(name)?.entries, [layer]: entry } });
+    }
+    const last = entries.at(-1);
+    if (more && last) cutoffs.push(last.key.slice(layer.length));
+  }
   const completeRows = [...rows.values()].filter(({ name }) => cutoffs.every((end) => byBytes(name, end) <= 0))
     .sort((a, b) => byBytes(a.name, b.name));
   return { rows: completeRows.slice(0, wanted), more: cutoffs.length > 0 || completeRows.length > wanted };

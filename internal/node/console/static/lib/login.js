@@ -33,14 +33,15 @@ export async function startLogin(provider, offline = false) {
     throw new Error('Signing in needs session storage. Allow site data for this page.');
   }
   const url = new URL(provider.authorizationEndpoint ?? '');
-  for (const [name, value] of Object.entries({
+  const parameters = {
     response_type: 'code', client_id: provider.clientID, redirect_uri: REDIRECT, state: attempt.state,
     nonce: attempt.nonce,
     scope: provider.scopes.filter((scope) => offline || scope !== 'offline_access').join(' '),
     ...(offline && { prompt: 'consent' }),
     code_challenge_method: 'S256',
     code_challenge: base64url(await crypto.subtle.digest('SHA-256', new TextEncoder().encode(attempt.verifier))),
-  })) url.searchParams.set(name, value);
+  };
+  for (const [name, value] of Object.entries(parameters)) url.searchParams.set(name, value);
   location.assign(url);
 }
 
@@ -162,5 +163,6 @@ async function renew({ provider, refreshToken }, stamp) {
       }
     }
   });
-  for (const end = Date.now() + TIMEOUT_MS; isStillCurrent() && !failed && Date.now() < end;) await sleep(50);
+  const deadline = Date.now() + TIMEOUT_MS;
+  while (isStillCurrent() && !failed && Date.now() < deadline) await sleep(50);
 }

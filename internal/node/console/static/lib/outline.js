@@ -131,7 +131,8 @@ export function outline(text, syntax) {
   const root = { name: '', start: 0, from: 0, to: 0 };
   spans.set('', root);
   if (syntax === 'json') readFlow(text, 0, '', root, spans, JSON_TOKEN);
-  else (syntax === 'yaml' ? readYAML : readTOML)(text, root, spans);
+  else if (syntax === 'yaml') readYAML(text, root, spans);
+  else readTOML(text, root, spans);
   return spans;
 }
 
@@ -208,14 +209,18 @@ function readFlow(text, at, pointer, outerSpan, spans, tokens = FLOW_TOKEN) {
    * @type {{pointer: string, span: Span} | undefined}
    */
   let awaitingValue = { pointer, span: outerSpan };
-  for (let match; enclosing.length <= MAX_DEPTH && (match = matchAt(tokens, text, at));) {
+  const nameSeparator = tokens === TOML_TOKEN ? '=' : ':';
+  const childPointer = tokens === TOML_TOKEN ? dottedPointer : pointerTo;
+  while (enclosing.length <= MAX_DEPTH) {
+    const match = matchAt(tokens, text, at);
+    if (!match) break;
     const [token, spaceOrComment] = match;
     const start = at;
     const parent = enclosing.at(-1);
     at += token.length;
     // A comma ends a member even if that had no value, as in YAML's {a, b}.
     if (token === ',') awaitingValue = undefined;
-    if (spaceOrComment || token === ',' || token === (tokens === TOML_TOKEN ? '=' : ':')) continue;
+    if (spaceOrComment || token === ',' || token === nameSeparator) continue;
     if (token === '}' || token === ']') {
       if (parent) parent.span.to = at;
       enclosing.pop();
@@ -224,12 +229,10 @@ function readFlow(text, at, pointer, outerSpan, spans, tokens = FLOW_TOKEN) {
       // This token starts a member. In an object it is the member's name, and in a list it is already the value.
       if (parent && !awaitingValue) {
         const name = parent.items === undefined ? token : '';
-        const span = parent.span.last = { name, start, from: at, to: at, flow: true };
-        awaitingValue = {
-          pointer: (tokens === TOML_TOKEN ? dottedPointer : pointerTo)(
-            parent.pointer, parent.items === undefined ? name : String(parent.items++)),
-          span
-        };
+        const span = { name, start, from: at, to: at, flow: true };
+        parent.span.last = span;
+        awaitingValue = { pointer: childPointer(parent.pointer, name || String(parent.items)), span };
+        if (parent.items !== undefined) parent.items++;
         addSpan(spans, awaitingValue.pointer, span);
         if (name) continue;
       }
@@ -281,48 +284,77 @@ function readYAML(text, root, spans) {
     // A field beyond MAX_DEPTH counts as part of its parent's value.
     if (enclosing.length > MAX_DEPTH) return;
     const pointer = pointerTo(innermost().pointer, name || String(innermost().items++));
-    const span = innermost().span.last = { name, start, from, to: from };
+    const span = { name, start, from, to: from };
+    innermost().span.last = span;
     addSpan(spans, pointer, span);
     enclosing.push({ pointer, span, column, items: 0, firstValueChar: '' });
   }
+
+  /**
+   * Opens the fields that start on a line: "- - a: 1" has two items and a name. Returns the offset after them.
+   * @param {string} line @param {number} lineFrom the line's offset @param {number} column of its first character
+   */
+  function pushFieldsOf(line, lineFrom, column) {
+    for (;;) {
+      const dash = /^-( +|$)/.exec(line.slice(column));
+      if (!dash) break;
+      pushField('', column, lineFrom + column, lineFrom + column + 1);
+      column += dash[0].length;
+    }
+    const start = lineFrom + column;
+    const match = YAML_NAME.exec(line.slice(column));
+    if (!match) return start;
+    const afterColon = start + match[0].length;
+    pushField(match[1], column, start, afterColon);
+    return afterColon;
+  }
+
   for (let lineFrom = 0, lineTo; lineFrom < text.length; lineFrom = lineTo + 1) {
     lineTo = lineEnd(text, lineFrom);
     const line = text.slice(lineFrom, lineTo);
-    let column = line.search(/\S/);
+    const column = line.search(/\S/);
+    if (column < 0) continue;
     // A document marker (--- or ...) closes every field but the root.
     if (/^(---|\.\.\.)(\s|$)/.test(line)) {
       enclosing.length = 1;
       continue;
     }
     const continuesValue = innermost().firstValueChar && column > innermost().column;
-    // Skip blank lines and comments. Within a block of text (| or >), a # is content.
-    if (column < 0 || (line[column] === '#' && !(continuesValue && /[|>]/.test(innermost().firstValueChar)))) continue;
-    // Where the value ends. A continuation line belongs to the value as a whole.
-    let to = lineTo;
+    // Skip comments. Within a block of text (| or >), a # is content.
+    const inTextBlock = continuesValue && /[|>]/.test(innermost().firstValueChar);
+    if (line[column] === '#' && !inTextBlock) continue;
+
+    // A continuation line belongs to the value as a whole.
+    let valueEnd = lineTo;
     if (!continuesValue) {
-      // Each leading dash opens a list item, so "- - a" opens two.
-      for (let dash; (dash = /^-( +|$)/.exec(line.slice(column))); column += dash[0].length) {
-        pushField('', column, lineFrom + column, lineFrom + column + 1);
-      }
-      const name = YAML_NAME.exec(line.slice(column));
-      if (name) pushField(name[1], column, lineFrom + column, lineFrom + (column += name[0].length));
-      // Skip anchors and tags, such as &a or !!str, to find the value's first character.
-      const [before, tags = ''] = /^((?:\s*[&!]\S*)*)\s*/.exec(line.slice(column)) ?? [''];
-      const at = lineFrom + column + before.length;
-      const firstChar = at < lineTo && text[at] !== '#' ? text[at] : '';
-      innermost().firstValueChar = firstChar;
-      // A value in brackets ends at its closing bracket, and any other value before its trailing blanks and comment.
-      // Without a value, the field ends after its colon or dash and any tags.
-      if (firstChar === '{' || firstChar === '[') to = readFlow(text, at, innermost().pointer, innermost().span, spans);
-      else to = firstChar
-        ? at + (matchAt(SCALAR, text, at)?.[0].replace(/(?<![ \t])[ \t]+$/, '').length ?? 0)
-        : lineFrom + column + tags.length;
+      const valueFrom = pushFieldsOf(line, lineFrom, column);
+      const value = readYAMLValue(text, valueFrom, innermost(), spans);
+      innermost().firstValueChar = value.firstChar;
+      valueEnd = value.end;
       // A value in brackets or quotes may have run over several lines, so resume after its last line.
-      lineTo = lineEnd(text, to);
+      lineTo = lineEnd(text, valueEnd);
     }
-    // Every enclosing field extends to the end of this value.
-    for (const { span } of enclosing) span.to = to;
+    for (const { span } of enclosing) span.to = valueEnd;
   }
+}
+
+/**
+ * Reads the value after a field's colon or dash. Returns its first character, or '' if the line has no value, and
+ * where it ends.
+ * @param {string} text @param {number} from @param {{pointer: string, span: Span}} field @param {Outline} spans
+ */
+function readYAMLValue(text, from, { pointer, span }, spans) {
+  const restOfLine = text.slice(from, lineEnd(text, from));
+  // Skip anchors and tags, such as &a or !!str, to find the value's first character.
+  const [skipped, tags = ''] = /^((?:\s*[&!]\S*)*)\s*/.exec(restOfLine) ?? [''];
+  const firstChar = restOfLine.charAt(skipped.length);
+  if (firstChar === '' || firstChar === '#') return { firstChar: '', end: from + tags.length };
+
+  const at = from + skipped.length;
+  if (firstChar === '{' || firstChar === '[') return { firstChar, end: readFlow(text, at, pointer, span, spans) };
+  const scalar = matchAt(SCALAR, text, at)?.[0] ?? '';
+  const withoutTrailingBlanks = scalar.replace(/(?<![ \t])[ \t]+$/, '');
+  return { firstChar, end: at + withoutTrailingBlanks.length };
 }
 
 /**

@@ -20,9 +20,11 @@ export function parametersOf({ layers: [prefix, ...overlays], keys, format, prof
 }
 
 /** Returns a render's API path, such as render/shop?prefix=base/&overlay=prod/. @param {RenderRequest} renderRequest */
-const pathOf = (renderRequest) =>
-  `render/${renderRequest.namespace}?${String(new URLSearchParams(parametersOf(renderRequest))).replaceAll('%2F', '/')}`.replace(
-    /\?$/, '');
+function pathOf(renderRequest) {
+  const path = `render/${renderRequest.namespace}`;
+  const query = String(new URLSearchParams(parametersOf(renderRequest))).replaceAll('%2F', '/');
+  return query ? `${path}?${query}` : path;
+}
 
 /**
  * Fetches a merged document. `keyCounts` has the number of keys from each layer, such as "3,0".

@@ -1,4 +1,5 @@
-// Finds the keys and fields for which a channel serves a value that differs from the stored value.
+// Finds the keys and fields for which a channel serves a value that differs from the stored value. The
+// Environments page calls readServed once for each load, and then runningIn for each cell of its table.
 import { roleOf, servedReleases } from './channels.js';
 import { fieldsOf, renderErrorMessage } from './fields.js';
 import { intersect, prefixesOf, readChanges } from './releases.js';
@@ -14,17 +15,30 @@ import { layersInUse, usedChannels } from './usage.js';
 // example, after prod/pool is changed from 10 to 20, the stored value is 20, but the served value is still 10.
 
 /**
- * How one served release differs from the store. `entries` has the release's entry for each differing key, or
- * undefined if the release lacks the key. `more` says that further keys differ. `role` is a label such as Stable or
- * Candidate. The channel's `usages` list the layers (folders) that its readers merge.
- * @typedef {{channel: Pick<UsedChannel, 'name' | 'policy' | 'usages'>, release: string, role: string,
- *   entries: Map<string, Entry | undefined>, more: boolean}} Served
+ * How one served release differs from the store.
+ * @typedef {object} Served
+ * @property {Pick<UsedChannel, 'name' | 'policy' | 'usages'>} channel its `usages` list the layers (folders) that its
+ *   readers merge
+ * @property {string} release
+ * @property {string} role a label such as Stable or Candidate
+ * @property {Map<string, Entry | undefined>} entries the release's entry for each differing key, or undefined if the
+ *   release lacks the key
+ * @property {boolean} more whether further keys differ
  */
 /**
- * The served value of one key in one environment. `entry` is absent if the release lacks the key. `fields` has the
- * JSON of each differing field, or null if the release lacks the field.
- * @typedef {{channel: Served['channel'], release: string, role: string, entry?: Entry, fields?: Record<string, string
- *   | null>}} Running
+ * The value of one key that an environment's readers run, because a release serves it to them.
+ * @typedef {object} Running
+ * @property {Served['channel']} channel
+ * @property {string} release
+ * @property {string} role
+ * @property {Entry} [entry] absent if the release lacks the key
+ * @property {Record<string, string | null>} [fields] the JSON of each differing field, or null if the release lacks it
+ */
+/**
+ * @typedef {object} CompareOptions
+ * @property {boolean} merges whether the key is a file whose layers are merged field by field
+ * @property {boolean} open whether the user has expanded that file, so that its fields are compared
+ * @property {boolean} reveal whether to fetch sensitive values
  */
 
 /** The maximum number of diff pages to read for one layer. */
@@ -57,15 +71,17 @@ async function readRelease({ namespace, signal }, channel, release, prefixes) {
   };
   // Narrow the shown prefixes to the channel's keys, and then to the layers that its readers merge.
   const covered = intersect(prefixes, prefixesOf(policy));
-  for (const prefix of new Set(intersect(covered, usages.flatMap(({ layers }) => layers)))) {
+  const usedLayers = usages.flatMap(({ layers }) => layers);
+  for (const prefix of new Set(intersect(covered, usedLayers))) {
     let cursor;
-    for (let pages = 0; pages < MAX_PAGES && (cursor || pages === 0); pages++) {
+    for (let pages = 0; pages < MAX_PAGES; pages++) {
       const page = await readChanges(namespace, { prefix, from: release }, cursor, signal);
       // The diff goes from the release to the store, so `before` is the release's entry.
       for (const { key, before } of page.items) found.entries.set(key, before && { ...before, key });
       cursor = page.next;
+      if (!cursor) break;
     }
-    found.more ||= Boolean(cursor);
+    if (cursor) found.more = true;
   }
   return found;
 }
@@ -82,41 +98,58 @@ export function servedNames(releases, layers) {
 
 /**
  * Returns the served values of one key name, such as db.yaml, in the environment `stack`, such as ['base/', 'prod/'].
- * There is one for each release that differs from the store. `reveal` also fetches sensitive values.
+ * There is one for each release that differs from the store.
  * @param {string} namespace
  * @param {Served[]} releases
  * @param {Stack} stack
  * @param {Row} row
- * @param {{merges: boolean, open: boolean, reveal: boolean}} options `merges` marks a file with fields
+ * @param {CompareOptions} options
  * @returns {Promise<Running[]>}
  */
-export async function runningIn(namespace, releases, stack, { name, entries: stored }, { merges, open, reveal }) {
+export async function runningIn(namespace, releases, stack, row, options) {
   const found = [];
-  for (const { channel, release, role, entries: differing } of releases) {
+  for (const served of releases) {
     // Without layers in use, this channel's readers don't read the key in this environment.
-    const layers = layersInUse(channel.usages, stack, name);
+    const layers = layersInUse(served.channel.usages, stack, row.name);
     if (layers.length === 0) continue;
-    const storedEntries = layers.flatMap((layer) => stored[layer] ?? []);
-    // For a key that does not differ, the stored entry stands for the release's entry.
-    const releasedEntries = layers.flatMap((layer) =>
-      (differing.has(layer + name) ? differing.get(layer + name) : stored[layer]) ?? []);
-    const lastReleased = releasedEntries.at(-1);
-    // Every layer contributes to a file with fields. For any other key, only the last layer that has it counts.
-    const differs = merges
-      ? layers.some((layer) => differing.has(layer + name))
-      : lastReleased !== storedEntries.at(-1);
-    if (!differs) continue;
-    const entry = lastReleased && reveal ? await revealEntry(namespace, lastReleased.key, lastReleased) : lastReleased;
-    // Compare fields only if the user has expanded the file (`open`), and both sides have it.
-    const comparable = open && releasedEntries.length > 0 && storedEntries.length > 0;
-    // If the file can't be rendered, `fields` stays undefined. renderErrorMessage rethrows all other errors.
-    const fields = comparable
-      ? await differingFields(namespace, layers, name, release).catch((error) => void renderErrorMessage(error))
-      : undefined;
-    // Two versions can differ in text and still merge to the same fields. Leave such a release out.
-    if (!fields || Object.keys(fields).length > 0) found.push({ channel, release, role, entry, fields });
+    const running = await differingValue(namespace, served, layers, row, options);
+    if (running) found.push(running);
   }
   return found;
+}
+
+/**
+ * Returns the value that readers of `layers` get from one release, or undefined if it equals the stored value.
+ * @param {string} namespace @param {Served} served @param {Stack} layers @param {Row} row
+ * @param {CompareOptions} options
+ * @returns {Promise<Running | undefined>}
+ */
+async function differingValue(namespace, served, layers, row, { merges, open, reveal }) {
+  const { channel, release, role } = served;
+  const differsIn = (/** @type {string} */ layer) => served.entries.has(layer + row.name);
+  // Find the entry of the last layer that has the key, in the store and in the release.
+  let lastStored;
+  let lastReleased;
+  for (const layer of layers) {
+    const stored = row.entries[layer];
+    const released = differsIn(layer) ? served.entries.get(layer + row.name) : stored;
+    if (stored) lastStored = stored;
+    if (released) lastReleased = released;
+  }
+  // Every layer contributes to a file with fields. For any other key, only that last entry counts.
+  const differs = merges ? layers.some(differsIn) : lastReleased !== lastStored;
+  if (!differs) return undefined;
+
+  const entry = lastReleased && reveal ? await revealEntry(namespace, lastReleased.key, lastReleased) : lastReleased;
+  const wholeValue = { channel, release, role, entry };
+  if (!open || !lastReleased || !lastStored) return wholeValue;
+
+  // If the file can't be rendered, this gives a message. renderErrorMessage rethrows all other errors.
+  const fields = await differingFields(namespace, layers, row.name, release).catch(renderErrorMessage);
+  if (typeof fields === 'string') return wholeValue;
+  // Two versions can differ in text and still merge to the same fields.
+  if (Object.keys(fields).length === 0) return undefined;
+  return { ...wholeValue, fields };
 }
 
 /**

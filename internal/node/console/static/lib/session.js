@@ -32,7 +32,8 @@ let pending = new AbortController();
 /** Restarts the heartbeat for another namespace or token. @param {string} namespace */
 export async function restartHeartbeat(namespace) {
   pending.abort();
-  const { signal } = pending = new AbortController();
+  pending = new AbortController();
+  const { signal } = pending;
   Object.assign(session, { namespace, caller: undefined, problem: undefined });
   while (!signal.aborted) {
     if (!document.hidden || !session.caller) await sendHeartbeat(signal);

@@ -163,9 +163,8 @@ export async function valueAt(namespace, key, revision, reveal = true) {
     return await readKey(namespace, key, { revision }, reveal);
   } catch (error) {
     // The key's history can still have this version after its revision has been pruned.
-    const [version] = Problem.from(error).code === 'pruned'
-      ? (await readHistory(namespace, key, 1, revision, reveal)).entries
-      : [];
+    if (Problem.from(error).code !== 'pruned') throw error;
+    const { entries: [version] } = await readHistory(namespace, key, 1, revision, reveal);
     if (version) return valueOf(version);
     throw error;
   }

@@ -51,17 +51,14 @@ export const trayItems = (namespace) =>
  * @param {...Proposal} proposals
  */
 export function stage(...proposals) {
-  if (items.size + proposals.filter(({ namespace, key }) => !staged(namespace, key)).length > MAX_ITEMS) {
+  const additions = proposals.filter(({ namespace, key }) => !staged(namespace, key));
+  if (items.size + additions.length > MAX_ITEMS) {
     throw new Problem({
       status: 413, title: 'The tray is full',
       detail: `It holds ${MAX_ITEMS} keys. Publish or discard some, or use the conclave command.`
     });
   }
-  // An upload, a restore and the promotion of a whole value (it has a `source`) would discard a pending edit. The
-  // promotion of one field has no `source`. It builds on the pending text, so it is allowed.
-  const replacesEdit = proposals.find(({ namespace, key, kind, source }) =>
-    staged(namespace, key)?.kind === 'edit'
-      && (kind === 'upload' || kind === 'restore' || (kind === 'promotion' && source)));
+  const replacesEdit = proposals.find(discardsPendingEdit);
   if (replacesEdit) {
     throw new Problem({
       status: 409, title: 'An edit is pending',
@@ -80,6 +77,14 @@ export function stage(...proposals) {
   }
   save();
   probeNewKeys();
+}
+
+/** Reports whether a change would replace typed text with a copied value. @param {Proposal} proposal */
+function discardsPendingEdit({ namespace, key, kind, source }) {
+  if (staged(namespace, key)?.kind !== 'edit') return false;
+  // Only the promotion of a whole value has a `source`. The promotion of one field builds on the pending text.
+  if (kind === 'promotion') return Boolean(source);
+  return kind === 'upload' || kind === 'restore';
 }
 
 /** @param {string} namespace @param {...string} keys */
@@ -134,7 +139,10 @@ const mayBeSensitive = (item) => !item.read || item.stripped || hasSensitiveValu
 async function probeNewKeys() {
   const unread = trayItems().filter(({ read }) => !read);
   // The entry itself isn't needed. The node's reply names sensitive prefixes, which isSensitive then knows.
-  for (const item of unread) item.read ||= await peekKey(item.namespace, item.key).then(() => true, () => false);
+  for (const item of unread) {
+    if (item.read) continue; // A concurrent call has read it.
+    item.read = await peekKey(item.namespace, item.key).then(() => true, () => false);
+  }
   if (unread.length > 0) save();
 }
 
@@ -142,7 +150,7 @@ async function probeNewKeys() {
 function withoutContents(item) {
   const { base, value } = item;
   return {
-    ...item, stripped: true, value: value && undefined,
+    ...item, stripped: true, value: value === null ? null : undefined,
     base: base && { key: base.key, type: base.type, revision: base.revision, by: base.by }
   };
 }

@@ -48,15 +48,26 @@ export class UndoHistory {
     const step = stepBetween(this.text, text);
     const last = this.done.at(-1);
     // Extend the last step if the user keeps typing at its end. White space or a deletion starts a new step.
-    if (last && typed && this.typing && !step.removed && step.at === last.at + last.added.length
-        && /\S/.test(step.added)) last.added += step.added;
+    const keepsTyping = typed && this.typing && !step.removed && /\S/.test(step.added);
+    const followsLast = last && step.at === last.at + last.added.length;
+    if (keepsTyping && followsLast) last.added += step.added;
     else this.done.push(step);
-    Object.assign(this, { text, typing: typed, undone: [] });
-    let size = 0;
-    // The newest step that no longer fits MAX_CHARACTERS, or -1.
-    const lastDropped = this.done.findLastIndex(({ removed, added }) =>
-      (size += removed.length + added.length) > MAX_CHARACTERS);
-    this.done.splice(0, Math.max(lastDropped + 1, this.done.length - MAX_STEPS));
+    this.text = text;
+    this.typing = typed;
+    this.undone = [];
+    this.dropOldSteps();
+  }
+
+  /** Keeps the newest steps that fit MAX_STEPS and MAX_CHARACTERS. */
+  dropOldSteps() {
+    let kept = 0;
+    let characters = 0;
+    for (let i = this.done.length - 1; i >= 0 && kept < MAX_STEPS; i--) {
+      characters += this.done[i].removed.length + this.done[i].added.length;
+      if (characters > MAX_CHARACTERS) break;
+      kept++;
+    }
+    this.done.splice(0, this.done.length - kept);
   }
 
   /** Returns the step that undoes a change (if `back`) or redoes one, for the caller to apply. @param {boolean} back */

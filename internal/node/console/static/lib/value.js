@@ -105,10 +105,12 @@ export function fromEditor(edited, original) {
 /** Returns labels for a text's invisible properties, such as BOM and CRLF. @param {string} text */
 export function encodingLabels(text) {
   const endings = new Set(text.match(/\r\n?|\n/g));
-  const ending = endings.size > 1
-    ? 'mixed line endings'
-    : (endings.has('\r\n') && 'CRLF') || (endings.has('\r') && 'CR');
-  return [...(text.startsWith(BOM) ? ['BOM'] : []), ...(ending ? [ending] : [])];
+  const labels = [];
+  if (text.startsWith(BOM)) labels.push('BOM');
+  if (endings.size > 1) labels.push('mixed line endings');
+  else if (endings.has('\r\n')) labels.push('CRLF');
+  else if (endings.has('\r')) labels.push('CR');
+  return labels;
 }
 
 /** @param {Uint8Array} bytes */

@@ -33,7 +33,8 @@ export function restoreScroll() {
   const top = visitState('scroll') ?? 0;
   scrollTo(0, top);
   if (top === 0) return;
-  const controller = restoring = new AbortController();
+  const controller = new AbortController();
+  restoring = controller;
   const observer = new ResizeObserver(() => {
     scrollTo(0, top);
     if (Math.abs(scrollY - top) < 1) controller.abort();

@@ -2,7 +2,7 @@
 import { h } from '../lib/dom.js';
 import { termColour } from './details.js';
 
-/** @import {Entry, Moment} from './data.js' */
+/** @import {Entry, Member, Moment} from './data.js' */
 
 // The number of log indexes in the table.
 const COLUMNS = 4;
@@ -25,11 +25,20 @@ export function logTable({ members, dropped = [] }) {
     h('thead', {}, h('tr', {},
       h('th', { class: 'tour-narrow' }, 'Log'), indexes.map((index) => (index ? h('th', {}, `#${index}`) : h('td'))),
       h('th', { class: 'tour-narrow' }, 'Value'))),
-    h('tbody', {}, members.map((member) => h('tr', { 'data-role': member.role },
-      h('th', { scope: 'row' }, h('span', { class: 'tour-chip', 'data-term': termColour(member.term) }, member.name)),
-      indexes.map((index) => h('td', {}, entryBox(member.log.find((entry) => entry.index === index),
-        dropped.find((entry) => entry.member === member.name && entry.index === index)))),
-      h('td', { class: 'tour-value' }, member.value ?? '–')))));
+    h('tbody', {}, members.map((member) => memberRow(member, indexes, dropped))));
+}
+
+/** @param {Member} member @param {number[]} indexes @param {(Entry & {member: string})[]} dropped */
+function memberRow({ name, role, term, log, value }, indexes, dropped) {
+  const cells = indexes.map((index) => {
+    const current = log.find((entry) => entry.index === index);
+    const replaced = dropped.find((entry) => entry.member === name && entry.index === index);
+    return h('td', {}, entryBox(current, replaced));
+  });
+  return h('tr', { 'data-role': role },
+    h('th', { scope: 'row' }, h('span', { class: 'tour-chip', 'data-term': termColour(term) }, name)),
+    cells,
+    h('td', { class: 'tour-value' }, value ?? '–'));
 }
 
 /**

@@ -6,7 +6,8 @@ import { createStage, drawStage } from './stage.js';
 
 /** @import {Moment} from './data.js' */
 
-const MOVE_MILLIS = 1000, READ_MILLIS_PER_CHARACTER = 45;
+const MOVE_MILLIS = 1000;
+const READ_MILLIS_PER_CHARACTER = 45;
 const ICONS = {
   Back: 'M10 3 5 8l5 5', Step: 'm6 3 5 5-5 5', Play: 'M4.5 3v10l8-5z', Pause: 'M5.5 3v10m5-10v10',
   Replay: 'M3 8a5 5 0 1 0 2-4L3 6m0-3.5V6h3.5'
@@ -53,11 +54,7 @@ export class Player {
   });
   #speed = h('select', { 'aria-label': 'Speed' },
     [.5, 1, 2, 4].map((value) => h('option', { value, selected: value === 1 }, `${value}×`)));
-  // Switching Details filters the moments again, and stays at the same place in the recording.
-  #details = h('input', {
-    type: 'checkbox', role: 'switch',
-    onchange: () => this.#showMoment(this.#filterMoments(this.#moments[this.#index].place), false)
-  });
+  #details = h('input', { type: 'checkbox', role: 'switch', onchange: () => this.#jumpTo(this.#place) });
 
   element = h('section', { class: 'card tour-player', 'aria-label': 'Player' },
     this.#stage, this.#caption,
@@ -75,31 +72,31 @@ export class Player {
     this.#recorded = moments;
     this.#start = start;
     this.#playing = !lessMotion.matches;
-    this.#showMoment(this.#filterMoments(start), false);
+    this.#jumpTo(start);
   }
 
   /** Appends moments and plays them. With less motion, it shows their result. @param {Moment[]} moments */
   append(moments) {
     const first = this.#moments.length;
     this.#recorded = [...this.#recorded, ...moments];
-    this.#filterMoments(0);
+    this.#filterMoments();
     this.#playing = !lessMotion.matches;
-    this.#showMoment(this.#playing ? first : this.#last, true);
+    this.#showMoment(this.#playing ? first : this.#last, { animate: true });
   }
 
   /** Pauses and moves by a number of moments. @param {number} distance */
   step(distance) {
     this.#playing = false;
     // Animate only a single step forward.
-    this.#showMoment(this.#index + distance, distance === 1 && this.#index < this.#last);
+    this.#showMoment(this.#index + distance, { animate: distance === 1 && this.#index < this.#last });
   }
 
   // Pauses or resumes. At the last moment, it replays from the start.
   toggle() {
     if (this.#playing) return this.step(0);
     this.#playing = true;
-    if (this.#index === this.#last) this.#showMoment(this.#filterMoments(this.#start), false);
-    else this.#showMoment(this.#index + 1, true);
+    if (this.#index === this.#last) this.#jumpTo(this.#start);
+    else this.#showMoment(this.#index + 1, { animate: true });
   }
 
   stop() {
@@ -107,16 +104,25 @@ export class Player {
   }
 
   /**
-   * Rebuilds #moments according to the Details switch. It converts `place`, an index in #recorded, to the index in
-   * #moments of the last moment at or before it.
-   * @param {number} place
+   * Applies the Details switch, and shows the last moment at or before a place.
+   * @param {number} place an index in #recorded
    */
-  #filterMoments(place) {
+  #jumpTo(place) {
+    this.#filterMoments();
+    const index = this.#moments.findLastIndex((moment) => moment.place <= place);
+    this.#showMoment(index, { animate: false });
+  }
+
+  /** Rebuilds #moments according to the Details switch. */
+  #filterMoments() {
     const all = this.#recorded.map((moment, i) => ({ ...moment, place: i }));
     this.#moments = this.#details.checked
       ? all
       : all.filter(({ detail }) => !detail).map((moment) => ({ ...withoutDetails(moment), place: moment.place }));
-    return this.#moments.filter((moment) => moment.place <= place).length - 1;
+  }
+
+  get #place() {
+    return this.#moments[this.#index].place;
   }
 
   get #last() {
@@ -126,12 +132,12 @@ export class Player {
   /**
    * Shows a moment. During playback, it advances once the caption has had time to be read.
    * @param {number} index
-   * @param {boolean} animate
+   * @param {{animate: boolean}} options
    */
-  #showMoment(index, animate) {
+  #showMoment(index, { animate }) {
     this.stop();
     this.#index = Math.min(Math.max(index, 0), this.#last);
-    this.#playing &&= this.#index < this.#last;
+    if (this.#index === this.#last) this.#playing = false;
     this.#updateControls();
     const moving = animate && !lessMotion.matches;
     const duration = MOVE_MILLIS + READ_MILLIS_PER_CHARACTER * this.#moments[this.#index].text.length;
@@ -139,8 +145,11 @@ export class Player {
     let progress = 0;
     const frame = () => {
       const elapsed = (performance.now() - began) * Number(this.#speed.value);
-      if (progress < 1) this.#draw(progress = moving ? Math.min(elapsed / MOVE_MILLIS, 1) : 1);
-      if (this.#playing && elapsed >= duration) this.#showMoment(this.#index + 1, true);
+      if (progress < 1) {
+        progress = moving ? Math.min(elapsed / MOVE_MILLIS, 1) : 1;
+        this.#draw(progress);
+      }
+      if (this.#playing && elapsed >= duration) this.#showMoment(this.#index + 1, { animate: true });
       else if (this.#playing || progress < 1) this.#frame = requestAnimationFrame(frame);
     };
     frame();
@@ -162,7 +171,8 @@ export class Player {
     const ended = this.#index === this.#last;
     fill(this.#caption, this.#moments[this.#index].text);
     fill(this.#count, `${this.#index + 1} / ${this.#last + 1}`);
-    fill(this.#toggle, label(this.#playing ? 'Pause' : ended ? 'Replay' : 'Play'));
+    const playLabel = ended ? 'Replay' : 'Play';
+    fill(this.#toggle, label(this.#playing ? 'Pause' : playLabel));
     this.element.toggleAttribute('data-ended', ended);
     this.#toggle.classList.toggle('primary', !ended);
     this.#back.setAttribute('aria-disabled', String(this.#index === 0));

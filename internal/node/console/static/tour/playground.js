@@ -14,7 +14,9 @@ import { getPlay } from './data.js';
 export function playground(player, opening, maxActions) {
   /** @type {string[]} */
   let actions = [];
-  let latest = opening, chosen = 0, busy = false;
+  let latest = opening;
+  let chosen = 0;
+  let busy = false;
   const member = () => latest.members[chosen];
   const down = () => member().role === 'Down';
   const split = () => latest.members.some(({ side }) => side);
@@ -41,7 +43,8 @@ export function playground(player, opening, maxActions) {
   }
 
   async function startOver() {
-    [actions, latest] = [[], opening];
+    actions = [];
+    latest = opening;
     player.load([opening], 0);
   }
 

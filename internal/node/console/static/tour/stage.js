@@ -5,8 +5,17 @@ import { tally, termColour } from './details.js';
 /** @import {Client, Member, Message, Moment} from './data.js' */
 /** @typedef {{x: number, y: number}} Point */
 
-/** ORBIT is the radius of the circle of members, BODY of one member, and RING of its election timer. */
-const WIDTH = 540, HEIGHT = 480, ORBIT = 160, BODY = 32, RING = 40;
+const WIDTH = 540;
+const HEIGHT = 480;
+/** The radius of the circle of members. */
+const ORBIT = 160;
+/** The radius of one member. */
+const BODY = 32;
+/** The radius of a member's election timer. */
+const RING = 40;
+/** The share of a transition in which old messages arrive, if any do. */
+const ARRIVAL_SHARE = .4;
+const HALFWAY = .5;
 // The positions of clients: the top right and top left corners.
 const CLIENT_SEATS = [{ x: WIDTH - 62, y: 24 }, { x: 62, y: 24 }];
 
@@ -46,9 +55,10 @@ function onCircle(seat, seats, radius = ORBIT) {
  * @returns {Map<string, Point>}
  */
 function computePositions(moments, index) {
-  const { members } = moments.slice(0, index + 1).reverse().find(isSplit) ?? moments.find(isSplit) ?? moments[index];
-  const positions = new Map([...members].sort((a, b) => a.side - b.side)
-    .map(({ name }, i) => [name, onCircle(i, members.length)]));
+  const latestSplit = moments.slice(0, index + 1).findLast(isSplit);
+  const { members } = latestSplit ?? moments.find(isSplit) ?? moments[index];
+  const bySide = [...members].sort((a, b) => a.side - b.side);
+  const positions = new Map(bySide.map(({ name }, i) => [name, onCircle(i, members.length)]));
   const corners = members.length === 2 ? [...CLIENT_SEATS].reverse() : CLIENT_SEATS;
   moments[index].clients?.forEach(({ name }, i) => positions.set(name, corners[i % corners.length]));
   return positions;
@@ -63,40 +73,57 @@ function computePositions(moments, index) {
  * @returns {Moment} the moment whose state is drawn
  */
 export function drawStage(stage, moments, index, progress) {
-  const now = moments[index], before = moments[index - 1] ?? now;
-  const isInFlight = (/** @type {Moment} */ moment, /** @type {Message} */ { id }) =>
-    moment.messages?.some((m) => m.id === id);
-  // The share of the transition in which old messages arrive, if any do.
-  const arrivalEnd = before.messages?.some((message) => !isInFlight(now, message)) ? .4 : 0;
-  const arriving = progress < arrivalEnd, shown = arriving ? before : now;
-  // The progress of the rest of the transition, in which new messages leave.
-  const t = ease((progress - arrivalEnd) / (1 - arrivalEnd));
+  const now = moments[index];
+  const before = moments[index - 1] ?? now;
+  const hasArrivals = before.messages?.some((message) => !isInFlight(now, message));
+  const arrivalEnd = hasArrivals ? ARRIVAL_SHARE : 0;
+  const shown = progress < arrivalEnd ? before : now;
+  const departureProgress = ease((progress - arrivalEnd) / (1 - arrivalEnd));
   const positions = computePositions(moments, index);
   const positionOf = (/** @type {string} */ name) => /** @type {Point} */ (positions.get(name));
-  // Returns how far along its path a message is, from 0 to 1. A new message travels to the middle, and rests there
-  // between moments. It travels the second half when it is delivered, which a lost message never is.
-  const travelled = (/** @type {Message} */ message) => {
-    if (!isInFlight(before, message)) return t / 2;
-    return isInFlight(now, message) || message.lost ? .5 : .5 + ease(progress / arrivalEnd) / 2;
-  };
-  const messages = (shown.messages ?? []).map((message, _, all) => {
-    // Messages between the same two members get lanes around 0: three messages get -1, 0 and 1.
-    const sameLink = all.filter(({ from, to }) => [from, to].includes(message.from) && [from, to].includes(message.to));
-    const lane = sameLink.indexOf(message) - (sameLink.length - 1) / 2;
-    return drawMessage(message, positionOf(message.from), positionOf(message.to), travelled(message), lane);
+
+  /**
+   * Returns how far along its path a message is, from 0 to 1. A new message travels to the middle, and rests there
+   * between moments. It travels the second half when it is delivered, which a lost message never is.
+   * @param {Message} message
+   */
+  function travelled(message) {
+    if (!isInFlight(before, message)) return departureProgress / 2;
+    if (isInFlight(now, message) || message.lost) return HALFWAY;
+    return HALFWAY + ease(progress / arrivalEnd) / 2;
+  }
+
+  const messages = (shown.messages ?? []).map((message, _, all) =>
+    drawMessage(message, positionOf(message.from), positionOf(message.to), travelled(message), laneOf(message, all)));
+  const members = shown.members.map((member, i) => {
+    const timeLeft = lerp(timeoutShare(before.members[i]), timeoutShare(member), departureProgress);
+    return drawMember(member, positionOf(member.name), timeLeft, shown);
   });
-  // The share of a member's election timeout that remains, or 0 without a timer.
-  const timeoutShare = (/** @type {Member} */ member) => member.leftMillis / member.timeoutMillis || 0;
-  fill(stage, drawPartition(shown, positionOf), messages.map(({ trail }) => trail),
-    shown.members.map((member, i) =>
-      drawMember(member, positionOf(member.name),
-        lerp(timeoutShare(before.members[i]), timeoutShare(member), t), shown)),
-    visibleClients(shown).map((client) => drawClient(client, positionOf(client.name))),
-    messages.map(({ packet }) => packet));
-  stage.setAttribute('aria-label',
-    shown.members.map((member) =>
-      `${member.name}: ${roleName(member)}, term ${member.term}, value ${member.value ?? 'none'}`).join('. '));
+  const clients = visibleClients(shown).map((client) => drawClient(client, positionOf(client.name)));
+  const trails = messages.map(({ trail }) => trail);
+  const packets = messages.map(({ packet }) => packet);
+  fill(stage, drawPartition(shown, positionOf), trails, members, clients, packets);
+  stage.setAttribute('aria-label', shown.members.map(describeMember).join('. '));
   return shown;
+}
+
+/** @param {Moment} moment @param {Message} message */
+const isInFlight = (moment, message) => moment.messages?.some(({ id }) => id === message.id);
+
+/** Returns the share of a member's election timeout that remains, or 0 without a timer. @param {Member} member */
+const timeoutShare = (member) => member.leftMillis / member.timeoutMillis || 0;
+
+/** @param {Member} member */
+const describeMember = (member) =>
+  `${member.name}: ${roleName(member)}, term ${member.term}, value ${member.value ?? 'none'}`;
+
+/**
+ * Gives messages between the same two members lanes around 0: three messages get -1, 0 and 1.
+ * @param {Message} message @param {Message[]} all
+ */
+function laneOf(message, all) {
+  const sameLink = all.filter(({ from, to }) => [from, to].includes(message.from) && [from, to].includes(message.to));
+  return sameLink.indexOf(message) - (sameLink.length - 1) / 2;
 }
 
 /**
@@ -123,7 +150,8 @@ function drawMember(member, at, timeLeft, moment) {
     member.role !== 'Replica' && `term ${member.term}`, member.timeoutMillis > 0 && `${member.leftMillis} ms`,
     member.slowDisk && 'slow disk'
   ];
-  const above = at.y < HEIGHT / 2 - 1, labelY = above ? -RING - 27 : RING + 19;
+  const above = at.y < HEIGHT / 2 - 1;
+  const labelY = above ? -RING - 27 : RING + 19;
   const urgent = timeLeft < .2 ? ' tour-urgent' : '';
   return svg('g', {
     class: 'tour-member', 'data-name': member.name, 'data-role': member.role, 'data-term': termColour(member.term),
@@ -179,7 +207,7 @@ function drawMessage(message, from, to, share, lane) {
   const diagonal = Math.hypot(from.x + to.x - WIDTH, from.y + to.y - HEIGHT) < 1;
   const along = diagonal ? share ** 1.4 : share;
   const at = { x: lerp(from.x, to.x, along), y: lerp(from.y, to.y, along) + 26 * lane * Math.sin(Math.PI * share) };
-  const lost = message.lost && share >= .5;
+  const lost = message.lost && share >= HALFWAY;
   // Estimate the label's width from its length. The opacity fades in and out over a sixth of the way.
   const width = 34 + 7.4 * message.label.length;
   const attributes = { 'data-kind': lost ? 'lost' : message.kind, opacity: Math.min(1, 6 * share, 6 * (1 - share)) };

@@ -41,18 +41,23 @@ export function changeCard(
   const { labels = [labelOf(before, 'Before'), labelOf(after, 'After')], sensitive } = options;
   // A hidden value is sensitive and came without its contents, so two hidden values are compared by revision.
   const same = sameValue(before, after) || (before?.hidden && after?.hidden && before.revision === after.revision);
-  const kind = (same && badge('unchanged')) || (!before && badge('created', 'ok'))
-    || (!after && badge('deleted', 'danger')) || badge('modified');
+  let kind;
+  if (same) kind = badge('unchanged');
+  else if (!before) kind = badge('created', 'ok');
+  else if (!after) kind = badge('deleted', 'danger');
+  else kind = badge('modified');
   const typeChanged = before && after && before.type !== after.type;
-  const fetched = async () =>
-    drawDiff(await revealEntry(namespace, key, before), await revealEntry(namespace, key, after), labels);
+  const isMasked = sensitive || isSensitive(namespace, key);
+  async function revealDiff() {
+    const revealedBefore = await revealEntry(namespace, key, before);
+    const revealedAfter = await revealEntry(namespace, key, after);
+    return drawDiff(revealedBefore, revealedAfter, labels);
+  }
   return h('div', { class: 'card change' },
     h('div', { class: 'card-head row spread' }, h('span', {}, title), kind),
     typeChanged && h('p', { class: 'card-head row small' }, 'Media type', h('del', {}, before.type), '→',
       h('ins', {}, after.type)),
-    !same && (sensitive || isSensitive(namespace, key)
-      ? revealOnClick(key, fetched)
-      : drawDiff(before, after, labels)));
+    !same && (isMasked ? revealOnClick(key, revealDiff) : drawDiff(before, after, labels)));
 }
 
 /**
@@ -72,43 +77,71 @@ function labelOf(value, fallback) {
  * @param {Child[]} labels
  */
 function drawDiff(before, after, labels) {
-  const values = [before, after];
-  // An absent value counts as empty text. decodeText returns nothing for a binary value.
-  const [oldSide, newSide] = values.map((value) => (value ? decodeText(value) : { encoding: '', text: '' }));
-  const encodingChanged = oldSide && newSide && before && after && oldSide.encoding !== newSide.encoding;
-  // Also use hex if different bytes decode to the same text, which some encodings allow.
-  const asHex = !oldSide || !newSide || (oldSide.text === newSide.text && !encodingChanged
-    && (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? ''));
-  const [a, b] = (asHex ? values.map((value) => (value ? hexDump(value) : '')) : [oldSide.text, newSide.text])
-    .map(splitLines);
-  const type = asHex ? '' : (after ?? before)?.type ?? '';
-  /**
-   * Draws one row. `left` and `right` index the old lines (a) and the new lines (b), and are negative for a side
-   * without a line.
-   * @param {Row} row
-   */
-  function draw({ left, right, same }) {
-    // Strip line endings, and a byte order mark in the first row. drawSide labels those instead.
-    const [oldLine, newLine] = [a[left], b[right]]
-      .map((text) => text && withoutEnding(text).replace(/^\uFEFF/, left > 0 || right > 0 ? BOM : ''));
-    const parts = same || left < 0 || right < 0 ? undefined : compareWords(oldLine, newLine);
-    const content = (/** @type {number} */ side) =>
-      (parts ? drawChangedWords(parts, side, type) : highlight(escapeInvisible([oldLine, newLine][side] ?? ''), type));
-    return h('div', { class: 'diff-row' }, drawSide(same ? 'span' : 'del', left, a[left], b[right], content(0)),
-      drawSide(same ? 'span' : 'ins', right, b[right], a[left], content(1)));
-  }
-  const encoding = newSide?.encoding || oldSide?.encoding;
-  return [
-    asHex && h('p', { class: 'card-head row small' },
-      `Binary value: ${values.map((value) => (value ? size(bytesOf(value).length) : 'absent')).join(' → ')}`),
-    !asHex && (encodingChanged || encoding !== 'utf-8')
-      && h('p', { class: 'card-head row small' }, 'Encoding',
-        encodingChanged ? [h('del', {}, oldSide.encoding), '→', h('ins', {}, newSide.encoding)] : ` ${encoding}`),
-    // A binary value that is created or deleted shows only its size.
-    (!asHex || (before && after)) && h('div', { class: before && after ? 'diff split' : 'diff', tabindex: -1 },
-      before && after && h('div', { class: 'diff-labels' }, labels.map((label) => h('span', {}, label))),
-      drawRows(align(a, b), draw, true)),
-  ];
+  // decodeText returns nothing for a binary value.
+  const absent = { encoding: '', text: '' };
+  const oldSide = before ? decodeText(before) : absent;
+  const newSide = after ? decodeText(after) : absent;
+  if (!oldSide || !newSide) return drawHexDiff(before, after, labels);
+
+  const hasBothSides = Boolean(before && after);
+  const encodingChanged = hasBothSides && oldSide.encoding !== newSide.encoding;
+  // Some encodings let different bytes decode to the same text. Only hex shows such a change.
+  const bytesChanged = (before?.base64 ?? before?.text ?? '') !== (after?.base64 ?? after?.text ?? '');
+  if (bytesChanged && oldSide.text === newSide.text && !encodingChanged) return drawHexDiff(before, after, labels);
+
+  const encoding = newSide.encoding || oldSide.encoding;
+  let note;
+  if (encodingChanged) note = diffNote('Encoding', h('del', {}, oldSide.encoding), '→', h('ins', {}, newSide.encoding));
+  else if (encoding !== 'utf-8') note = diffNote('Encoding', ` ${encoding}`);
+  const type = (after ?? before)?.type ?? '';
+  return [note, drawTextDiff(oldSide.text, newSide.text, type, hasBothSides ? labels : undefined)];
+}
+
+/**
+ * Draws the diff of two hex dumps. A value that is created or deleted shows only its size.
+ * @param {Value | null | undefined} before @param {Value | null | undefined} after @param {Child[]} labels
+ */
+function drawHexDiff(before, after, labels) {
+  const sizes = [before, after].map((value) => (value ? size(bytesOf(value).length) : 'absent'));
+  const note = diffNote(`Binary value: ${sizes.join(' → ')}`);
+  if (!before || !after) return [note];
+  return [note, drawTextDiff(hexDump(before), hexDump(after), '', labels)];
+}
+
+/** @param {...Child} content */
+const diffNote = (...content) => h('p', { class: 'card-head row small' }, ...content);
+
+/**
+ * Draws the diff of two texts: side by side under `labels`, or in one column without them.
+ * @param {string} oldText @param {string} newText @param {string} type @param {Child[]} [labels]
+ */
+function drawTextDiff(oldText, newText, type, labels) {
+  const oldLines = splitLines(oldText);
+  const newLines = splitLines(newText);
+  const draw = (/** @type {Row} */ row) => drawRow(row, oldLines[row.left], newLines[row.right], type);
+  return h('div', { class: labels ? 'diff split' : 'diff', tabindex: -1 },
+    labels && h('div', { class: 'diff-labels' }, labels.map((label) => h('span', {}, label))),
+    drawRows(align(oldLines, newLines), draw, { fold: true }));
+}
+
+/**
+ * Draws one row. `left` and `right` are the indexes of its old and new line, and are negative for an absent line.
+ * @param {Row} row @param {string | undefined} oldLine @param {string | undefined} newLine @param {string} type
+ */
+function drawRow({ left, right, same }, oldLine, newLine, type) {
+  // Strip line endings, and a byte order mark in the first row. drawSide labels those instead.
+  const isFirstRow = left <= 0 && right <= 0;
+  const texts = [oldLine, newLine].map((line = '') => {
+    const text = withoutEnding(line);
+    return isFirstRow ? text.replace(/^\uFEFF/, '') : text;
+  });
+  const isModified = !same && left >= 0 && right >= 0;
+  const parts = isModified ? compareWords(texts[0], texts[1]) : undefined;
+  const [oldContent, newContent] = texts.map((text, side) =>
+    (parts ? drawChangedWords(parts, side, type) : highlight(escapeInvisible(text), type)));
+  return h('div', { class: 'diff-row' },
+    drawSide(same ? 'span' : 'del', left, oldLine, newLine, oldContent),
+    drawSide(same ? 'span' : 'ins', right, newLine, oldLine, newContent));
 }
 
 /**
@@ -116,20 +149,20 @@ function drawDiff(before, after, labels) {
  * button that hides a change has the class `unseen`, which keeps a rollout's Approve button disabled.
  * @param {Row[]} rows
  * @param {(row: Row) => HTMLElement} draw
- * @param {boolean} fold
+ * @param {{fold: boolean}} options
  * @returns {HTMLElement[]}
  */
-function drawRows(rows, draw, fold) {
+function drawRows(rows, draw, { fold }) {
   /**
    * Returns a button that replaces itself with the hidden rows.
    * @param {Row[]} hidden
    * @param {string} noun
-   * @param {boolean} foldAgain
+   * @param {{fold: boolean}} options for drawing the hidden rows
    */
-  function expander(hidden, noun, foldAgain) {
+  function expander(hidden, noun, options) {
     const control = button(`Show ${count(hidden.length, noun)}`, () => {
       control.parentElement?.focus({ preventScroll: true });
-      control.replaceWith(...drawRows(hidden, draw, foldAgain));
+      control.replaceWith(...drawRows(hidden, draw, options));
     }, hidden.every((row) => row.same) ? 'fold' : 'fold unseen');
     return control;
   }
@@ -141,10 +174,10 @@ function drawRows(rows, draw, fold) {
     let end = at;
     while (fold && end < rows.length && isFarFromChange(end)) end++;
     // Collapse only two or more rows, because the button takes a row itself.
-    drawn.push(end > at + 1 ? expander(rows.slice(at, end), 'unchanged line', false) : draw(rows[at]));
+    drawn.push(end > at + 1 ? expander(rows.slice(at, end), 'unchanged line', { fold: false }) : draw(rows[at]));
     at = Math.max(end, at + 1);
   }
-  return at < rows.length ? [...drawn, expander(rows.slice(at), 'more line', fold)] : drawn;
+  return at < rows.length ? [...drawn, expander(rows.slice(at), 'more line', { fold })] : drawn;
 }
 
 /**
@@ -171,30 +204,36 @@ function drawSide(tag, index, line, other, content) {
  * @param {string} type
  */
 function drawChangedWords(parts, side, type) {
-  const rest = parts.slice(MAX_PARTS - 1);
-  const limitedParts = rest.length > 1
-    ? [...parts.slice(0, MAX_PARTS - 1), [0, 1].map((one) => rest.map((part) => part[one]).join(''))]
-    : parts;
-  return limitedParts.flatMap((part, i) => {
+  return limitParts(parts).flatMap((part, i) => {
     const text = part[side];
-    // Parts at odd indexes differ. If both sides look alike, spell out white space and all characters beyond ASCII.
-    if (i % 2 === 1) {
-      return text
-        && h('mark', {}, looksAlike(part)
-          ? escapeInvisible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥')
-          : escapeInvisible(text));
-    }
-    // This part is unchanged. If it is long, show only its ends, with a button for the middle.
-    if (text.length <= 4 * CONTEXT_CHARACTERS) {
-      return i === 0 ? highlight(escapeInvisible(text), type) : escapeInvisible(text);
-    }
-    const [head, middle, tail] = [
-      [0, CONTEXT_CHARACTERS], [CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS], [-CONTEXT_CHARACTERS]
-    ].map((range) => escapeInvisible(text.slice(...range)));
-    const control = button(`… ${count(middle.length, 'unchanged character')} …`, () => control.replaceWith(middle),
-      'fold inline');
-    return [head, control, tail];
+    // Unchanged and changed parts alternate.
+    const isChanged = i % 2 === 1;
+    if (isChanged) return text && h('mark', {}, looksAlike(part) ? spellOut(text) : escapeInvisible(text));
+    if (text.length > 4 * CONTEXT_CHARACTERS) return foldMiddle(text);
+    return i === 0 ? highlight(escapeInvisible(text), type) : escapeInvisible(text);
   });
+}
+
+/** Joins the last parts, so that at most MAX_PARTS remain. @param {string[][]} parts */
+function limitParts(parts) {
+  if (parts.length <= MAX_PARTS) return parts;
+  const rest = parts.slice(MAX_PARTS - 1);
+  const oldRest = rest.map((part) => part[0]).join('');
+  const newRest = rest.map((part) => part[1]).join('');
+  return [...parts.slice(0, MAX_PARTS - 1), [oldRest, newRest]];
+}
+
+/** Makes white space visible, and escapes all characters beyond ASCII. @param {string} text */
+const spellOut = (text) => escapeInvisible(text, /[^\t -~]/gu).replaceAll(' ', '␣').replaceAll('\t', '⇥');
+
+/** Shows the ends of a long unchanged text, with a button that expands the middle. @param {string} text */
+function foldMiddle(text) {
+  const head = escapeInvisible(text.slice(0, CONTEXT_CHARACTERS));
+  const middle = escapeInvisible(text.slice(CONTEXT_CHARACTERS, -CONTEXT_CHARACTERS));
+  const tail = escapeInvisible(text.slice(-CONTEXT_CHARACTERS));
+  const label = `… ${count(middle.length, 'unchanged character')} …`;
+  const control = button(label, () => control.replaceWith(middle), 'fold inline');
+  return [head, control, tail];
 }
 
 /**

@@ -37,8 +37,9 @@ export function codeBlock(text, type, { line = 0 } = {}) {
   if (plain) {
     // Plain text has no element for each line, so wrap just the line to mark.
     const start = lines.slice(0, line - 1).reduce((sum, one) => sum + one.length + 1, 0);
-    block.replaceChildren(displayText.slice(0, start), marked = h('span', {}, lines[line - 1]),
-      displayText.slice(start + lines[line - 1].length));
+    const end = start + lines[line - 1].length;
+    marked = h('span', {}, lines[line - 1]);
+    block.replaceChildren(displayText.slice(0, start), marked, displayText.slice(end));
   }
   marked.classList.add('sought');
   requestAnimationFrame(() => marked.scrollIntoView({ block: 'center' }));

@@ -237,8 +237,9 @@ export class CodeEditor {
     if (event.ctrlKey || event.metaKey) {
       if (/^[zy]$/i.test(key)) this.undoOrRedo(/z/i.test(key) && !shiftKey, event);
     } else if (key !== 'Tab') {
-      // Escape releases Tab, and any other key captures it. The test skips the call if nothing would change.
-      if (this.tabIndents === (key === 'Escape')) this.captureTab(key !== 'Escape');
+      // Escape releases Tab, and any other key captures it.
+      const capture = key !== 'Escape';
+      if (this.tabIndents !== capture) this.captureTab(capture);
       if (key === 'Enter') this.breakLine(event);
     } else if (this.tabIndents) {
       event.preventDefault();
@@ -272,8 +273,8 @@ export class CodeEditor {
     const start = lineStart(text, from);
     // A selection that ends at the start of a line doesn't include that line, hence `to - 1`.
     const lines = text.slice(start, lineEnd(text, Math.max(from, to - 1)));
-    const moved = out ? lines.replace(RegExp(
-      `^(\t| {1,${level.length}})`, 'gm'), '') : lines.replace(/^(?=.)/gm, level);
+    const leadingLevel = RegExp(`^(\t| {1,${level.length}})`, 'gm');
+    const moved = out ? lines.replace(leadingLevel, '') : lines.replace(/^(?=.)/gm, level);
     this.replace(start, start + lines.length, moved, 'select');
     if (from === to) this.select(Math.max(start, from + moved.length - lines.length));
   }

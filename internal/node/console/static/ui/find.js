@@ -33,8 +33,9 @@ export class FindBar {
   // The search text as a literal pattern, or undefined if the bar is closed or empty.
   get pattern() {
     const searchText = this.element.hidden ? '' : this.query.value;
-    return searchText ? RegExp(
-      searchText.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&'), this.matchCase.checked ? 'g' : 'gi') : undefined;
+    if (!searchText) return undefined;
+    const escaped = searchText.replace(/[\\^$.*+?()[\]{}|]/g, '\\$&');
+    return RegExp(escaped, this.matchCase.checked ? 'g' : 'gi');
   }
 
   /** @param {string} [searchText] by default the selected text */
@@ -68,7 +69,8 @@ export class FindBar {
     const { pattern, editor } = this;
     this.matches = [];
     for (const { index } of pattern ? editor.text.matchAll(pattern) : []) {
-      if (this.matches.push(index) === MAX_MATCHES) break;
+      this.matches.push(index);
+      if (this.matches.length === MAX_MATCHES) break;
     }
     this.updateCount();
     editor.draw();
@@ -120,10 +122,10 @@ export class FindBar {
 
   /** Returns a line with its matches marked, if it has any. @param {string} line @param {number} start its offset */
   markMatches(line, start) {
+    if (this.matches.length === 0) return undefined;
     const parts = [];
     let done = 0;
-    for (const { 0: text, index }
-      of this.matches.length > 0 ? line.matchAll(/** @type {RegExp} */ (this.pattern)) : []) {
+    for (const { 0: text, index } of line.matchAll(/** @type {RegExp} */ (this.pattern))) {
       parts.push(line.slice(done, index),
         h('mark', { class: start + index === this.editor.input.selectionStart && 'current' }, text));
       done = index + text.length;

@@ -49,7 +49,8 @@ class List {
 
   /** Runs a task after all earlier tasks, so that loads never overlap. @param {() => Promise<void>} task */
   enqueue(task) {
-    return this.queue = this.queue.then(() => runWithStatus(this.status, task));
+    this.queue = this.queue.then(() => runWithStatus(this.status, task));
+    return this.queue;
   }
 
   /** Loads pages until it has `wanted` items or the list ends. @param {unknown} cursor @param {number} wanted */

@@ -36,12 +36,7 @@ export function accessView({ namespace, path, caller, signal }) {
     return { rules, store, anyone };
   }
   return liveView(signal, load, ({ rules, store, anyone }) => {
-    // The modes open and report serve requests that no rule allows, except under a sensitive prefix.
-    const needsNoRule = caller.mode !== 'enforced' && !rules.sensitive.some((prefix) => path.startsWith(prefix));
-    // Why anonymous callers may read the path, or false if they may not.
-    const anonymousReason = anyone.allowed ? 'A rule names anonymous.'
-      : needsNoRule
-        && `The mode is ${caller.mode}, so no rule is needed${anyone.mode === 'enforced' ? ', except for the sensitive keys' : ''}.`;
+    const anonymousReason = whyAnyoneMayRead(path, rules, caller.mode, anyone);
     const readers = readersCard(namespace, path, readersOf(namespace, path, rules, store), anonymousReason,
       store === null);
     return h('div', { class: 'access stack' },
@@ -52,6 +47,21 @@ export function accessView({ namespace, path, caller, signal }) {
       rulesCard(namespace, path, rules),
       !path && readers);
   });
+}
+
+/**
+ * Returns why callers without credentials may read a path, or false if they may not.
+ * @param {string} path
+ * @param {Rules} rules
+ * @param {string} mode the mode in force
+ * @param {{allowed: boolean, mode: string}} anyone the node's answer for an anonymous caller
+ */
+function whyAnyoneMayRead(path, rules, mode, anyone) {
+  if (anyone.allowed) return 'A rule names anonymous.';
+  // The modes open and report serve requests that no rule allows, except under a sensitive prefix.
+  if (mode === 'enforced' || rules.sensitive.some((prefix) => path.startsWith(prefix))) return false;
+  const exception = anyone.mode === 'enforced' ? ', except for the sensitive keys' : '';
+  return `The mode is ${mode}, so no rule is needed${exception}.`;
 }
 
 /** Returns the cluster's Access page. @param {StoreContext} context */
@@ -97,15 +107,25 @@ const keyChip = (key) => (key ? h('code', { class: 'scope' }, bidiText(key)) : h
 
 /** @param {string} namespace @param {Rules} rules @param {string} mode the mode in force */
 function modeCard(namespace, rules, mode) {
-  // A sentence on where the mode comes from, or false if the namespace's own mode is in force.
-  const origin = (!namespace
-    && `Namespaces without a mode of their own use it.${rules.minimumMode ? ` No namespace goes below ${rules.minimumMode}.` : ''}`)
-    || (!rules.mode && 'This is the default of the cluster.')
-    || (rules.mode !== mode && `The cluster's minimum overrides this namespace's mode, ${rules.mode}.`);
+  const origin = modeOrigin(namespace, rules, mode);
   return card(namespace ? 'Mode' : 'Default mode', button('Change mode', () => modeForm(namespace, rules, mode)),
     h('div', { class: 'padded stack tight' },
       h('p', { class: 'row' }, badge(mode, `dot ${TONES[mode]}`), MODES[mode]),
       h('p', { class: 'muted small' }, origin, rules.auditReads ? ' Reads are audited.' : '')));
+}
+
+/**
+ * Says where the mode in force comes from, unless it is the namespace's own.
+ * @param {string} namespace empty for the cluster @param {Rules} rules @param {string} mode
+ */
+function modeOrigin(namespace, rules, mode) {
+  if (!namespace) {
+    const minimum = rules.minimumMode ? ` No namespace goes below ${rules.minimumMode}.` : '';
+    return `Namespaces without a mode of their own use it.${minimum}`;
+  }
+  if (!rules.mode) return 'This is the default of the cluster.';
+  if (rules.mode !== mode) return `The cluster's minimum overrides this namespace's mode, ${rules.mode}.`;
+  return undefined;
 }
 
 /** @param {string} namespace @param {string} path @param {Rules} rules @param {string} mode */

@@ -9,7 +9,7 @@ import { setHangingIndent } from '../ui/code.js';
 import { author, bidiText } from '../ui/parts.js';
 import { highlight } from '../ui/syntax.js';
 /** @import {Stack} from '../lib/layers.js' */
-/** @import {Syntax} from '../lib/outline.js' */
+/** @import {Outline, Syntax} from '../lib/outline.js' */
 /** @import {RenderRequest, Source} from '../lib/render.js' */
 
 // The document is merged from layers (folders), such as base/ and then prod/. A Source says which key set or deleted
@@ -20,21 +20,7 @@ const MAX_LINE_LENGTH = 2000;
 /** Limits the list of fields below the document. */
 const MAX_UNPLACED = 100;
 
-/** Indents one-line JSON, with each object member on its own line. Values aren't reformatted. @param {string} json */
-function indentJSON(json) {
-  let depth = 0;
-  // The number of open lists. Everything inside a list stays on one line.
-  let lists = 0;
-  // The pattern matches whole strings too, so that punctuation inside a string is left alone.
-  return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|[{}[\],:]/g, (token) => {
-    if (token === '[' || token === ']') lists += token === '[' ? 1 : -1;
-    if (token === ':' || (token === ',' && lists > 0)) return `${token} `;
-    if (lists > 0 || !['{', '}', ','].includes(token)) return token;
-    depth += Number(token === '{') - Number(token === '}');
-    const line = `\n${'  '.repeat(Math.max(0, depth))}`;
-    return token === '}' ? line + token : token + line;
-  });
-}
+/** The offsets of the text that a source set. @typedef {{source: Source, from: number, to: number}} SourceRange */
 
 /**
  * Draws a document with its sources. Deleted fields, and fields that can't be located, are listed below it. `keys`
@@ -63,42 +49,17 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
       class: `layer ${hueOf(source)}`, href: link('keys', namespace, source.key), title: `Revision ${source.revision}`
     }, bidiText(source.key)),
     source.by && h('span', {}, 'by ', author(source.by)));
+  /** A line counts as overridden if any layer but the first has set it. @param {Source} source */
+  const lineClass = (source) => `${hueOf(source)} ${layerOf(source) === layers[0] ? 'sourced' : 'sourced overridden'}`;
 
-  /** @type {Source[]} */
-  const unplaced = [];
-  // The range of text that each source set, in order. A source without a field covers the whole document.
-  const located = sources.flatMap((source) => {
-    const span = source.deleted
-      ? undefined
-      : spans.get(source.field) ?? (source.field && nested ? nearestSpan(spans, source.field) : undefined);
-    if (span || !source.field) return [{ source, from: span?.start ?? 0, to: span?.to ?? text.length }];
-    unplaced.push(source);
-    return [];
-  }).sort((a, b) => a.from - b.from);
-
+  const { ranges, unplaced } = locateSources(sources, spans, nested, text.length);
   const lines = text.split('\n');
-  let [lineOffset, nextRange] = [0, 0];
-  /** @type {typeof located[number] | undefined} */
-  let latest;
-  const rows = lines.slice(0, MAX_LINES).map((line, i) => {
-    // The sources whose ranges start on this line, by key.
-    const starting = new Map();
-    for (; located[nextRange]?.from <= lineOffset + line.length; nextRange++) {
-      starting.set((latest = located[nextRange]).source.key, latest.source);
-    }
-    // A line takes the colour of the latest range, if that range starts on the line or extends into it.
-    const lineSource = latest && (starting.size > 0 || lineOffset < latest.to) ? latest.source : undefined;
-    lineOffset += line.length + 1;
+  const rows = attributeLines(lines.slice(0, MAX_LINES), ranges).map(({ line, owner, starting }, i) => {
     const shown = line.length > MAX_LINE_LENGTH ? `${line.slice(0, MAX_LINE_LENGTH)}…` : line;
-    // A line counts as overridden if any layer but the first has set it.
-    return h('div', {
-      class: lineSource
-        && `${hueOf(lineSource)} ${layerOf(lineSource) === layers[0] ? 'sourced' : 'sourced overridden'}`
-    },
-    setHangingIndent(h('span', { 'class': 'text', 'data-number': i + 1 },
-      highlight(shown, nested ? format : 'properties')),
-    line),
-    h('span', { class: 'sources' }, [...starting.values()].map(sourceLabel)));
+    const code = h('span', { 'class': 'text', 'data-number': i + 1 }, highlight(shown, nested ? format : 'properties'));
+    return h('div', { class: owner && lineClass(owner) },
+      setHangingIndent(code, line),
+      h('span', { class: 'sources' }, starting.map(sourceLabel)));
   });
   const remarks = unplaced.slice(0, MAX_UNPLACED).map((source) => h('li', { class: 'row' },
     h('code', {}, bidiText(nested ? namesOf(source.field).join('.') : source.field)),
@@ -108,4 +69,73 @@ export function annotatedDocument(document, sources, { namespace, layers, keys, 
       `Download the document to see its ${count(lines.length - MAX_LINES, 'other line')}.`),
     remarks.length > 0 && h('ul', { class: 'unplaced small muted' },
       remarks, unplaced.length > MAX_UNPLACED && h('li', {}, count(unplaced.length - MAX_UNPLACED, 'more field'))));
+}
+
+/**
+ * Finds the range of text that each source set. It returns the ranges in order, and the sources without a range.
+ * @param {Source[]} sources
+ * @param {Outline} spans
+ * @param {boolean} nested whether a field that the text lacks can fall back to an ancestor
+ * @param {number} textLength
+ */
+function locateSources(sources, spans, nested, textLength) {
+  /** @type {SourceRange[]} */
+  const ranges = [];
+  const unplaced = [];
+  for (const source of sources) {
+    let span;
+    if (!source.deleted) span = nested ? nearestSpan(spans, source.field) : spans.get(source.field);
+    const coversDocument = !source.field;
+    if (span) ranges.push({ source, from: span.start, to: span.to });
+    else if (coversDocument) ranges.push({ source, from: 0, to: textLength });
+    else unplaced.push(source);
+  }
+  ranges.sort((a, b) => a.from - b.from);
+  return { ranges, unplaced };
+}
+
+/**
+ * Returns each line with its sources. `starting` has those whose ranges start on the line, one for each key. `owner`
+ * gives the line its colour: it is the source of the latest range, if that starts on the line or extends into it.
+ * @param {string[]} lines @param {SourceRange[]} ranges in order
+ */
+function attributeLines(lines, ranges) {
+  const attributed = [];
+  let lineStart = 0;
+  let nextRange = 0;
+  let latest;
+  for (const line of lines) {
+    const lineEnd = lineStart + line.length;
+    /** @type {Map<string, Source>} */
+    const starting = new Map();
+    while (nextRange < ranges.length && ranges[nextRange].from <= lineEnd) {
+      latest = ranges[nextRange];
+      starting.set(latest.source.key, latest.source);
+      nextRange++;
+    }
+    const extendsIntoLine = latest && lineStart < latest.to;
+    const owner = starting.size > 0 || extendsIntoLine ? latest?.source : undefined;
+    attributed.push({ line, owner, starting: [...starting.values()] });
+    lineStart = lineEnd + 1;
+  }
+  return attributed;
+}
+
+/** Indents one-line JSON, with each object member on its own line. Values aren't reformatted. @param {string} json */
+function indentJSON(json) {
+  let depth = 0;
+  // The number of open lists. Everything inside a list stays on one line.
+  let lists = 0;
+  // The pattern matches whole strings too, so that punctuation inside a string is left alone.
+  return json.replace(/"[^"\\]*(?:\\.[^"\\]*)*"|\{\}|[{}[\],:]/g, (token) => {
+    if (token === '[') lists++;
+    if (token === ']') lists--;
+    if (token === ':') return `${token} `;
+    if (lists > 0) return token === ',' ? `${token} ` : token;
+    if (token === '{') depth++;
+    if (token === '}') depth--;
+    const lineBreak = `\n${'  '.repeat(Math.max(0, depth))}`;
+    if (token === '{' || token === ',') return token + lineBreak;
+    return token === '}' ? lineBreak + token : token;
+  });
 }

@@ -23,6 +23,7 @@ import { conflictPanel } from './conflict.js';
 import { EditorSidebar, promotedField } from './editor-sidebar.js';
 import { valueCard } from './value.js';
 /** @import {Draft} from '../lib/drafts.js' */
+/** @import {Finding as NodeFinding} from '../lib/publish.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Value} from '../lib/value.js' */
 /** @import {Finding} from '../ui/editor.js' */
@@ -56,51 +57,55 @@ const isMalformed = (key) => key.split('/').some((segment) => /^\.{0,2}$/.test(s
 export function editView(context) {
   const { namespace, path, caller, signal } = context;
   const draft = drafts.get(link('edit', namespace, path));
-  /**
-   * Returns the editor, or a read-only card for a binary value. `base` is the stored entry.
-   * @param {Entry | null} base
-   * @param {Value | null} value
-   * @param {string} [key]
-   */
-  function draw(base, value, key = path) {
-    if (value && value !== draft && !isText(value)) return valueCard({ key, revision: 0, ...value });
-    return new Editor(context,
-      { key, type: value?.type ?? context.query.get('type') ?? typeFor(path), text: value?.text ?? '', base }).element;
-  }
-  /**
-   * Opens the editor. For a sensitive value, it asks first.
-   * @param {Entry | null} base
-   * @param {Value | null} value
-   * @param {string} [key]
-   */
-  function open(base, value, key = path) {
-    // A `hidden` entry came without its sensitive value, which revealEntry fetches.
-    if (!value?.hidden && !(value?.text && isSensitive(namespace, key))) return draw(base, value, key);
-    const reveal = () => revealEntry(namespace, key, base)
-      .then((entry) => fill(container, draw(entry, value?.hidden ? entry : value, key)),
-        (error) => toast(Problem.from(error).message));
-    /** @type {HTMLElement} */
-    const container = h('div', {},
-      emptyState('lock', 'This value is sensitive', 'The editor shows it in full.',
-        button('Reveal and edit', reveal, 'primary')));
-    return container;
-  }
-  if (draft) return open(draft.base, draft, draft.key);
-  if (isPrefix(path) ? scopes(caller, 'write', path).length === 0 : !may(caller, 'write', path)) {
-    return noAccess('write');
-  }
-  async function load() {
-    const item = staged(namespace, path);
-    if (item) await restoreContents(item);
-    if (item?.value) return { base: item.base, value: item.value };
-    const base = isPrefix(path) || !may(caller, 'read', path) ? null : await peekKey(namespace, path);
-    return { base, value: base };
-  }
+  if (draft) return openEditor(context, { key: draft.key, base: draft.base, value: draft, isDraft: true });
+  const mayWrite = isPrefix(path) ? scopes(caller, 'write', path).length > 0 : may(caller, 'write', path);
+  if (!mayWrite) return noAccess('write');
   const opening = childController(signal);
-  return liveView(opening.signal, load, ({ base, value }) => {
+  return liveView(opening.signal, () => readContents(context), (contents) => {
     opening.abort(); // Later changes must not replace the editor.
-    return open(base, value);
+    return openEditor(context, contents);
   });
+}
+
+/**
+ * What the editor starts with: the `value` to edit, and the stored entry `base` that it will replace.
+ * @typedef {{key: string, base: Entry | null, value: Value | null, isDraft?: boolean}} Contents
+ */
+
+/** Returns the key's staged value, or else its stored value. @param {Context} context @returns {Promise<Contents>} */
+async function readContents({ namespace, path: key, caller }) {
+  const item = staged(namespace, key);
+  if (item) await restoreContents(item);
+  if (item?.value) return { key, base: item.base, value: item.value };
+  if (isPrefix(key) || !may(caller, 'read', key)) return { key, base: null, value: null };
+  const stored = await peekKey(namespace, key);
+  return { key, base: stored, value: stored };
+}
+
+/** Opens the editor. For a sensitive value, it asks first. @param {Context} context @param {Contents} contents */
+function openEditor(context, contents) {
+  const { key, base, value } = contents;
+  // A `hidden` entry came without its sensitive value, which revealEntry fetches.
+  const needsReveal = value?.hidden || (value?.text && isSensitive(context.namespace, key));
+  if (!needsReveal) return drawEditor(context, contents);
+
+  const container = h('div');
+  /** @param {Entry | null} entry */
+  function showRevealed(entry) {
+    fill(container, drawEditor(context, { ...contents, base: entry, value: value?.hidden ? entry : value }));
+  }
+  const reveal = () => revealEntry(context.namespace, key, base)
+    .then(showRevealed, (error) => toast(Problem.from(error).message));
+  return fill(container,
+    emptyState('lock', 'This value is sensitive', 'The editor shows it in full.',
+      button('Reveal and edit', reveal, 'primary')));
+}
+
+/** Returns the editor, or a read-only card for a binary value. @param {Context} context @param {Contents} contents */
+function drawEditor(context, { key, base, value, isDraft }) {
+  if (value && !isDraft && !isText(value)) return valueCard({ key, revision: 0, ...value });
+  const type = value?.type ?? context.query.get('type') ?? typeFor(context.path);
+  return new Editor(context, { key, type, text: value?.text ?? '', base }).element;
 }
 
 // The editing form. It saves and checks the draft as the user types, and watches the key for other writes.
@@ -140,7 +145,8 @@ class Editor {
 
   /** @param {Context} context @param {Draft} draft */
   constructor(context, draft) {
-    const { namespace, path, signal } = this.context = context;
+    this.context = context;
+    const { namespace, path, signal } = context;
     this.address = link('edit', namespace, path);
     this.sidebar = new EditorSidebar(context);
     this.fields = h('form', {
@@ -162,30 +168,44 @@ class Editor {
     // The task's result is false, which asks for a retry, only after a temporary error.
     keepFresh(signal, () => this.syncWithStore().then(() => true, (error) => !Problem.from(error).retryable));
     // 'session' fires after each heartbeat. Repeat a failed check once the node responds and has a leader.
-    on('session', () => this.needsRecheck && !session.problem && session.hasLeader && this.changed(), signal);
+    on('session', () => {
+      if (this.needsRecheck && !session.problem && session.hasLeader) this.changed();
+    }, signal);
     queueMicrotask(() => this.placeCursor());
   }
 
   // Places the cursor according to the URL parameter `line`, `field` or `find`.
   placeCursor() {
     const { path, query } = this.context;
-    const { code } = this;
-    const [pointer, searchText, syntax] = [query.get('field'), query.get('find'), syntaxOf(path, this.type.value)];
-    const spans = pointer && syntax && outline(code.text, syntax);
+    if (isPrefix(path)) {
+      this.key.focus({ preventScroll: true });
+      return;
+    }
+    const requestedLine = Math.trunc(Number(query.get('line'))) || 1;
+    this.code.goTo(this.lineOfField(query.get('field')) ?? requestedLine);
+    const searchText = query.get('find');
+    if (searchText) this.code.find.open(searchText);
+  }
+
+  /** Returns the line of a field or of its nearest ancestor, if the text has one. @param {string | null} pointer */
+  lineOfField(pointer) {
+    const syntax = syntaxOf(this.context.path, this.type.value);
+    if (!pointer || !syntax) return undefined;
+    const spans = outline(this.code.text, syntax);
     // Properties and dotenv files name a field db.host instead of /db/host, so try both forms.
-    const at = spans && (spans.get(namesOf(pointer).join('.')) ?? nearestSpan(spans, pointer));
-    if (isPrefix(path)) return this.key.focus({ preventScroll: true });
-    code.goTo(at ? lineAt(code.text, at.start) : Math.trunc(Number(query.get('line'))) || 1);
-    if (searchText) code.find.open(searchText);
+    const span = spans.get(namesOf(pointer).join('.')) ?? nearestSpan(spans, pointer);
+    return span && lineAt(this.code.text, span.start);
   }
 
   /** Replaces the editor's contents with a draft, and clears any conflict. @param {Draft} draft */
   load({ key, type, text, base }) {
     this.key.value = key;
-    this.code.type = syntaxOf(key, this.type.value = type) ?? type;
+    this.type.value = type;
+    this.code.type = syntaxOf(key, type) ?? type;
     this.userChoseType = type !== typeFor(key);
     this.code.encodingNotes = encodingLabels(text);
-    this.code.load(toEditor(this.original = text));
+    this.original = text;
+    this.code.load(toEditor(text));
     this.base = base;
     this.theirs = undefined;
     this.showOwner(ownerOf(base));
@@ -218,19 +238,20 @@ class Editor {
     const { draft, context: { namespace, path } } = this;
     const baseline = staged(namespace, draft.key)?.value ?? draft.base;
     const dirty = baseline ? !sameValue(draft, baseline) : draft.text !== '' || draft.key !== path;
-    // setDraft reports whether the draft will survive a reload.
-    this.reloadWarning.hidden = setDraft(this.address, dirty ? draft : undefined) || !dirty;
+    const survivesReload = setDraft(this.address, dirty ? draft : undefined);
+    this.reloadWarning.hidden = survivesReload || !dirty;
     this.needsSave = false;
-    refill(this.conflict,
-      this.theirs !== undefined && conflictPanel(draft, this.theirs, (resolved) => this.resolve(resolved),
-        () => this.cancel()));
+    const panel = this.theirs !== undefined
+      && conflictPanel(draft, this.theirs, (resolved) => this.resolve(resolved), () => this.cancel());
+    refill(this.conflict, panel);
     return draft;
   }
 
   // Saves the draft, and checks it once typing pauses.
   async changed() {
     this.checking.abort();
-    const { signal } = this.checking = childController(this.context.signal);
+    this.checking = childController(this.context.signal);
+    const { signal } = this.checking;
     this.needsSave = true;
     this.needsRecheck = false;
     if (this.code.text.length <= MAX_EAGER_LENGTH) this.saveDraft();
@@ -238,31 +259,23 @@ class Editor {
     await sleep(CHECK_DELAY_MS);
     if (signal.aborted) return;
     const draft = this.needsSave ? this.saveDraft() : this.draft;
-    // There is nothing to check while the key's name is incomplete, or a new key is still untouched.
-    if (isPrefix(draft.key) || (!draft.base && !draft.text && draft.key === this.context.path)) this.code.report([]);
+    const nameIncomplete = isPrefix(draft.key);
+    const untouchedNewKey = !draft.base && !draft.text && draft.key === this.context.path;
+    if (nameIncomplete || untouchedNewKey) this.code.report([]);
     else await this.check(draft, signal);
     if (!signal.aborted) this.sidebar.show(draft.key);
   }
 
   /** Asks the node what publishing the draft would do. @param {Draft} draft @param {AbortSignal} signal */
   async check({ key, type, text, base }, signal) {
-    const result = await checkItems([
-      { namespace: this.context.namespace, key, base, value: { type, text }, kind: 'edit' }
-    ],
-    signal)
-      .catch(Problem.from);
+    const { namespace } = this.context;
+    const value = { type, text };
+    const result = await checkItems([{ namespace, key, base, value, kind: 'edit' }], signal).catch(Problem.from);
     if (signal.aborted) return;
     if (result instanceof Problem) {
-      // An invalid, forbidden or oversized write would also fail when published. Other errors say nothing about the
-      // draft.
-      const refused = [400, 403, 413].includes(result.status);
       this.needsRecheck = result.retryable || result.status === 401;
-      return this.code.report([
-        {
-          tone: refused ? 'danger' : 'warn', title: refused ? result.title : 'Not checked',
-          message: bidiText(result.message)
-        }
-      ]);
+      this.code.report([failedCheckFinding(result)]);
+      return;
     }
     const { findings = [], more } = result;
     // An 'owner' finding says that a ConfigSet manages the key. It gets a notice above the editor instead of a line
@@ -270,20 +283,12 @@ class Editor {
     const ownerFinding = findings.find(({ kind }) => kind === 'owner');
     const owner = ownerOf(base) ?? (ownerFinding && (ownerFinding.configSet ?? 'of unknown name'));
     this.showOwner(owner);
-    /** @type {Finding[]} */
-    const editorFindings = findings.filter(({ kind }) => kind !== 'owner').map(({ kind, severity, message, line }) =>
-      ({
-        tone: severity === 'error' ? 'danger' : 'warn', title: TITLES[kind] ?? kind, message: bidiText(message), line
-      }));
+    const editorFindings = findings.filter(({ kind }) => kind !== 'owner').map(toEditorFinding);
     if (more) {
       editorFindings.push({ tone: 'warn', title: 'There are more findings', message: 'Correct these to see them.' });
     }
-    const unchanged = sameValue({ type, text }, base);
-    this.code.report(editorFindings,
-      !unchanged && !connection.stale
-        && (owner
-          ? notice('warn', 'Valid, but the ConfigSet will revert it.')
-          : notice('ok', 'Ready to publish: the node found no problem.')));
+    const showVerdict = !sameValue(value, base) && !connection.stale;
+    this.code.report(editorFindings, showVerdict && validNotice(owner));
     // Fetch the other write for the conflict panel. Ignore a failure, because the finding already reports the
     // conflict.
     if (findings.some(({ kind }) => kind === 'conflict')) await this.syncWithStore().catch(() => {});
@@ -308,22 +313,27 @@ class Editor {
     if (signal.aborted || key !== this.key.value) return;
     const { draft, added: lastStaged } = this;
     const revision = theirs?.revision ?? 0;
-    // A node that lags may return an older entry than the editor has. Ignore such a read, and an entry that is
-    // already known.
-    const stale = connection.stale || (theirs && revision < (draft.base?.revision ?? 0));
-    if (stale || sameEntry(theirs, this.theirs === undefined ? draft.base : this.theirs)) return;
-    // If the store now has the user's own value, that entry becomes the base. If it has someone else's text and the
-    // user has changed nothing, the editor loads that text. Anything else is a conflict.
+    // A node that lags may return an older entry than the editor has.
+    const olderThanBase = theirs && revision < (draft.base?.revision ?? 0);
+    if (connection.stale || olderThanBase) return;
+    const lastKnown = this.theirs === undefined ? draft.base : this.theirs;
+    if (sameEntry(theirs, lastKnown)) return;
+
     const published = lastStaged?.key === key && sameValue(lastStaged, theirs);
     if (published || sameValue(draft, theirs)) {
-      [this.base, this.theirs, this.added] = [theirs, undefined, undefined];
+      // The store now has the user's own value, so that entry becomes the base.
+      this.base = theirs;
+      this.theirs = undefined;
+      this.added = undefined;
       this.changed();
       // Text that was typed after staging is a new draft, so the editor then stays open.
       if (published && sameValue(draft, theirs)) this.leaveAfterTray();
     } else if (theirs && isText(theirs) && sameValue(draft, draft.base)) {
+      // Someone else wrote the key, but the user has no edit to lose.
       this.load({ key, type: theirs.type, text: theirs.text ?? '', base: theirs });
       toast(`The editor now shows revision ${revision}`);
     } else {
+      // A conflict. saveDraft draws its panel.
       this.theirs = theirs;
       this.saveDraft();
     }
@@ -339,15 +349,15 @@ class Editor {
 
   /** @param {KeyboardEvent} event */
   shortcut(event) {
-    if (!(event.ctrlKey || event.metaKey) || !['s', 'Enter'].includes(event.key)
-        || document.querySelector('dialog[open]')) return;
+    const isShortcut = (event.ctrlKey || event.metaKey) && ['s', 'Enter'].includes(event.key);
+    if (!isShortcut || document.querySelector('dialog[open]')) return;
     event.preventDefault();
     if (event.key === 'Enter') this.review();
     else this.add();
   }
 
-  /** Puts the draft into the tray, and returns whether it is there. @param {boolean} [quietly] */
-  add(quietly) {
+  /** Puts the draft into the tray, and returns whether it is there. `quietly` omits the toast of success. */
+  add({ quietly = false } = {}) {
     const { namespace } = this.context;
     const { key, base, ...value } = this.saveDraft();
     this.key.setCustomValidity(isMalformed(key)
@@ -368,12 +378,13 @@ class Editor {
     this.saveDraft();
     // stage drops a change that equals the stored value.
     const isStaged = Boolean(staged(namespace, key));
-    if (!isStaged || !quietly) toast(isStaged ? 'Added to your changes' : 'The value is unchanged');
+    if (!isStaged) toast('The value is unchanged');
+    else if (!quietly) toast('Added to your changes');
     return isStaged;
   }
 
   review() {
-    if (this.add(true)) openTray(this.context.namespace);
+    if (this.add({ quietly: true })) openTray(this.context.namespace);
   }
 
   // Leaves the editor once the tray has closed. Leaving earlier would close a tray that may have other changes.
@@ -404,4 +415,23 @@ class Editor {
         { label: 'Discard', danger: true, run });
     } else run();
   }
+}
+
+/** @param {NodeFinding} finding @returns {Finding} */
+function toEditorFinding({ kind, severity, message, line }) {
+  const tone = severity === 'error' ? 'danger' : 'warn';
+  return { tone, title: TITLES[kind] ?? kind, message: bidiText(message), line };
+}
+
+/** Describes a check request that failed. @param {Problem} problem @returns {Finding} */
+function failedCheckFinding({ status, title, message }) {
+  // An invalid, forbidden or oversized write would also fail when published. Other errors say nothing about the draft.
+  if ([400, 403, 413].includes(status)) return { tone: 'danger', title, message: bidiText(message) };
+  return { tone: 'warn', title: 'Not checked', message: bidiText(message) };
+}
+
+/** Returns the notice for a valid draft. @param {string} [owner] the ConfigSet that manages the key */
+function validNotice(owner) {
+  if (owner) return notice('warn', 'Valid, but the ConfigSet will revert it.');
+  return notice('ok', 'Ready to publish: the node found no problem.');
 }

@@ -35,7 +35,8 @@ export class EditorSidebar {
     if (key === this.key) return;
     this.key = key;
     this.lifetime.abort();
-    const { signal } = this.lifetime = childController(this.context.signal);
+    this.lifetime = childController(this.context.signal);
+    const { signal } = this.lifetime;
     const { namespace, caller } = this.context;
     fill(this.element,
       h('section', { class: 'card padded stack tight' }, h('h2', {}, 'Schema'), this.schemas(key, signal)),
@@ -72,11 +73,15 @@ export class EditorSidebar {
  * @param {Context} context
  */
 export function promotedField({ namespace, query, signal }) {
-  const [key, field] = [query.get('from'), query.get('field')];
+  const key = query.get('from');
+  const field = query.get('field');
   if (!key || !field) return undefined;
-  // Read the source file on its own: staging/app.yaml is the file app.yaml of the single layer staging/.
-  const load = async () =>
-    (await fieldsOf(namespace, [folderOf(key)], key.slice(folderOf(key).length))).get(field)?.json ?? 'null';
+  const load = async () => {
+    // Read the source file on its own: staging/app.yaml is the file app.yaml of the single layer staging/.
+    const layer = folderOf(key);
+    const fields = await fieldsOf(namespace, [layer], key.slice(layer.length));
+    return fields.get(field)?.json ?? 'null';
+  };
   const draw = () => liveView(signal, load, (json) => command(json));
   return liveView(signal, () => peekKey(namespace, key),
     (entry) => entry && h('section', { 'class': 'card padded stack tight', 'aria-label': 'Value to promote' },

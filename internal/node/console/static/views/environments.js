@@ -19,7 +19,7 @@ import { layerName, layersButton, layersLink } from './layers.js';
 import { Matrix } from './matrix.js';
 /** @import {FieldRow} from '../lib/fields.js' */
 /** @import {Row, Stack} from '../lib/layers.js' */
-/** @import {Running} from '../lib/served.js' */
+/** @import {Running, Served} from '../lib/served.js' */
 /** @import {Context} from './workspace.js' */
 
 // The table has a row for each key name, and a column for each environment. An environment is a stack of layers
@@ -102,7 +102,8 @@ class Comparison {
 
   /** @param {Context} context @param {string} root @param {Stack[]} stacks */
   constructor(context, root, stacks) {
-    const { namespace, signal, actions } = this.context = context;
+    this.context = context;
+    const { namespace, signal, actions } = context;
     this.stacks = stacks;
     this.matrix = new Matrix(context, root, stacks, {
       here: layersLink('environments', namespace, root, stacks),
@@ -115,8 +116,9 @@ class Comparison {
       'aria-label': 'Keys that start with', 'spellcheck': 'false',
       'oninput': () => {
         clearTimeout(timer);
-        timer = setTimeout(() => signal.aborted || this.update({ start: filter.value, wanted: PAGE_ROWS }),
-          FILTER_DELAY_MS);
+        timer = setTimeout(() => {
+          if (!signal.aborted) this.update({ start: filter.value, wanted: PAGE_ROWS });
+        }, FILTER_DELAY_MS);
       },
     });
     const differing = h('input', {
@@ -142,12 +144,14 @@ class Comparison {
    * @param {Partial<Comparison['state']>} change
    */
   update(change) {
-    setVisitState('environments', Object.assign(this.state, change));
+    Object.assign(this.state, change);
+    setVisitState('environments', this.state);
     this.reload();
   }
 
   reload() {
-    return this.queue = this.queue.then(() => runWithStatus(this.status, () => this.load()));
+    this.queue = this.queue.then(() => runWithStatus(this.status, () => this.load()));
+    return this.queue;
   }
 
   // Reads the rows, the fields of expanded files and the served values, and redraws if any have changed.
@@ -159,43 +163,81 @@ class Comparison {
       readRows(namespace, layers, namePrefix, wanted),
       readServed(this.context, layers.map((layer) => layer + namePrefix))
     ]);
-    const { more } = listing;
     const rows = withAbsent(listing, servedNames(releases, layers)); // Readers may still run a deleted key.
-    // The listing omits sensitive values. Fetch them for the rows that the user has revealed.
-    for (const { entries } of rows.filter(({ name }) => this.matrix.revealed.has(name))) {
+    await this.fetchRevealed(rows);
+    const files = await this.readExpandedFiles(rows);
+    const running = await this.readRunning(rows, files, releases);
+    this.rows = rows;
+    this.more = listing.more;
+    this.files = files;
+    this.running = running;
+    this.runningIsPartial = releases.some((release) => release.more);
+
+    // Redraw only after a change, because a redraw loses the user's text selection.
+    const newState = this.fingerprint();
+    if (newState !== this.drawnState && !signal.aborted) this.draw();
+    this.drawnState = newState;
+  }
+
+  // Returns the JSON of the settings and the loaded data.
+  fingerprint() {
+    const entries = this.rows.flatMap((row) => Object.values(row.entries));
+    const withSensitivity = entries.map((entry) => [entry, isSensitive(this.context.namespace, entry.key)]);
+    return JSON.stringify([
+      this.state, [...this.matrix.revealed], this.more, [...this.running], this.runningIsPartial, withSensitivity
+    ]);
+  }
+
+  /** Adds the sensitive values, which the listing omits, to the rows that the user has revealed. @param {Row[]} rows */
+  async fetchRevealed(rows) {
+    const revealedRows = rows.filter(({ name }) => this.matrix.revealed.has(name));
+    for (const { entries } of revealedRows) {
       for (const [layer, entry] of Object.entries(entries)) {
-        entries[layer] = await revealEntry(namespace, entry.key, entry);
+        entries[layer] = await revealEntry(this.context.namespace, entry.key, entry);
       }
     }
-    // The user's choice to expand or collapse a file overrides the default of OPEN_FILES.
-    const expanded = new Map(this.state.open);
-    const mayAutoExpand = (/** @type {Row} */ { entries }) => Object.values(entries)
-      .every(({ key, text = '' }) => text.length <= MAX_OPEN_FILE_LENGTH && !isSensitive(namespace, key));
+  }
+
+  /** Reads the fields of each expanded file, unless they are cached for the same entries. @param {Row[]} rows */
+  async readExpandedFiles(rows) {
+    const userChoices = new Map(this.state.open);
+    const expandedRows = rows.filter(hasFields)
+      .filter((row, position) => userChoices.get(row.name) ?? this.startsExpanded(row, position));
     /** @type {Comparison['files']} */
     const files = new Map();
-    // Read the fields of each expanded file, unless its entries are the same as at the last load.
-    for (const row of rows.filter(hasFields)
-      .filter((file, i) => expanded.get(file.name) ?? (i < OPEN_FILES && mayAutoExpand(file)))) {
+    for (const row of expandedRows) {
       const id = JSON.stringify(row.entries);
       const cached = this.files.get(row.name);
-      files.set(row.name, cached?.id === id ? cached : { id, ...await this.readFile(row) });
+      if (cached?.id === id) files.set(row.name, cached);
+      else files.set(row.name, { id, ...await this.readFile(row) });
     }
+    return files;
+  }
+
+  /** @param {Row} row @param {number} position among the files, from 0 */
+  startsExpanded({ entries }, position) {
+    if (position >= OPEN_FILES) return false;
+    return Object.values(entries)
+      .every(({ key, text = '' }) => text.length <= MAX_OPEN_FILE_LENGTH && !isSensitive(this.context.namespace, key));
+  }
+
+  /**
+   * Returns the served values that differ from the stored ones, by key name and then by column.
+   * @param {Row[]} rows @param {Comparison['files']} files @param {Served[]} releases
+   */
+  async readRunning(rows, files, releases) {
+    /** @type {Comparison['running']} */
     const running = new Map();
     for (const row of rows) {
       const options = {
-        merges: hasFields(row), open: Array.isArray(files.get(row.name)?.fields),
-        reveal: this.matrix.revealed.has(row.name)
+        merges: hasFields(row),
+        open: Array.isArray(files.get(row.name)?.fields),
+        reveal: this.matrix.revealed.has(row.name),
       };
-      running.set(row.name,
-        await Promise.all(this.stacks.map((stack) => runningIn(namespace, releases, stack, row, options))));
+      const columns = this.stacks.map((stack) => runningIn(this.context.namespace, releases, stack, row, options));
+      running.set(row.name, await Promise.all(columns));
     }
-    Object.assign(this, { rows, more, files, running, runningIsPartial: releases.some((release) => release.more) });
-    // Redraw only after a change, because a redraw loses the user's text selection.
-    const drawnState = JSON.stringify([this.state, [...this.matrix.revealed], more, [...running], this.runningIsPartial,
-      rows.flatMap(({ entries }) =>
-        Object.values(entries).map((entry) => [entry, isSensitive(namespace, entry.key)]))]);
-    if (drawnState !== this.drawnState && !signal.aborted) this.draw();
-    this.drawnState = drawnState;
+    return running;
   }
 
   /**

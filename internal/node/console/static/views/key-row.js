@@ -47,32 +47,41 @@ export function keyRow(entry, rowOptions) {
   function draw() {
     pending = staged(namespace, key);
     row.classList.toggle('pending', Boolean(pending));
-    fill(lastChange,
-      pending ? badge(pending.value === null ? 'deletion pending' : 'change pending', 'accent') : byline(by, time));
-    const revealControl = async () => valueControl(entry = await revealEntry(namespace, key, entry));
-    refill(cell, isSensitive(namespace, key) || (pending && hasSensitiveValue(pending))
-      ? revealOnClick(key, revealControl)
-      : valueControl(entry));
+    if (pending) fill(lastChange, badge(pending.value === null ? 'deletion pending' : 'change pending', 'accent'));
+    else fill(lastChange, byline(by, time));
+    const isMasked = isSensitive(namespace, key) || (pending && hasSensitiveValue(pending));
+    refill(cell, isMasked ? revealOnClick(key, revealValue) : valueControl(entry));
   }
+
+  async function revealValue() {
+    entry = await revealEntry(namespace, key, entry);
+    return valueControl(entry);
+  }
+
   /** Returns the value's preview, as a button if it can be edited in place. @param {Entry} stored */
   function valueControl(stored) {
     const value = pending?.value ?? stored;
     const previewElement = h('code', { class: 'preview' }, preview(value, search));
-    // A further edit keeps the pending change's `base`, the entry that the user first saw, so that publishing still
-    // detects a write by someone else.
-    const edit = () => inlineEditor(cell, value, `Value of ${key}`, signal, (text) => {
-      if (text !== undefined && text !== value.text) {
-        stage({ namespace, key, base: pending ? pending.base : stored,
-          value: { type: value.type, text }, kind: 'edit' });
-      }
-      draw();
-    });
-    return writable && isShortLine(value)
-      ? h('button', { type: 'button', class: 'inline-value', onclick: edit },
-        h('span', { class: 'visually-hidden' }, `Edit ${key}: `), previewElement, icon('edit'))
-      : previewElement;
+    if (!writable || !isShortLine(value)) return previewElement;
+    const edit = () => inlineEditor(cell, value, `Value of ${key}`, signal, (text) => finishEdit(stored, value, text));
+    return h('button', { type: 'button', class: 'inline-value', onclick: edit },
+      h('span', { class: 'visually-hidden' }, `Edit ${key}: `), previewElement, icon('edit'));
   }
-  on('tray', () => staged(namespace, key) !== pending && draw(), signal);
+
+  /** @param {Entry} stored @param {Value} oldValue @param {string} [text] absent if the edit was cancelled */
+  function finishEdit(stored, oldValue, text) {
+    if (text !== undefined && text !== oldValue.text) {
+      // A further edit keeps the pending change's `base`, the entry that the user first saw, so that publishing still
+      // detects a write by someone else.
+      const base = pending ? pending.base : stored;
+      stage({ namespace, key, base, value: { type: oldValue.type, text }, kind: 'edit' });
+    }
+    draw();
+  }
+
+  on('tray', () => {
+    if (staged(namespace, key) !== pending) draw();
+  }, signal);
   draw();
   return h('li', {}, row);
 }
@@ -99,9 +108,9 @@ function inlineEditor(cell, { text = '' }, label, signal, onFinish) {
   const editing = new AbortController();
   /**
    * Ends the edit. If onFinish throws, as when the tray is full, it shows the error and cancels the edit instead.
-   * @param {boolean} keep
+   * @param {{keep: boolean}} options
    */
-  function finish(keep) {
+  function finish({ keep }) {
     editing.abort();
     try {
       // The input hides the value's final line ending, so put it back.
@@ -115,13 +124,13 @@ function inlineEditor(cell, { text = '' }, label, signal, onFinish) {
   input.addEventListener('keydown', (event) => {
     if (!['Enter', 'Escape', 'Tab'].includes(event.key) || event.isComposing) return;
     if (event.key !== 'Tab') event.preventDefault();
-    finish(event.key !== 'Escape');
+    finish({ keep: event.key !== 'Escape' });
     cell.querySelector('button')?.focus();
   }, options);
   // Switching to another window also fires blur, but must not end the edit.
-  input.addEventListener('blur', () => document.hasFocus() && finish(true), options);
-  signal.addEventListener('abort', () => finish(true), options);
-  addEventListener('pagehide', () => finish(true), options);
+  input.addEventListener('blur', () => document.hasFocus() && finish({ keep: true }), options);
+  signal.addEventListener('abort', () => finish({ keep: true }), options);
+  addEventListener('pagehide', () => finish({ keep: true }), options);
   fill(cell, input);
   input.focus();
   input.select();

@@ -49,7 +49,7 @@ function chooseLayers(root, stacks, folders, onChosen) {
     h('input', {
       class: 'mono', value, placeholder, list: 'layer-folders', spellcheck: 'false', autocapitalize: 'off'
     });
-  /** @type {HTMLInputElement[][]} */
+  /** @type {{layer: HTMLInputElement, parent: HTMLInputElement}[]} */
   const rows = [];
   const list = h('div', { class: 'stack tight' });
   const add = button([icon('plus'), 'Add a layer'], () => addRow([]).focus(), 'quiet');
@@ -58,11 +58,13 @@ function chooseLayers(root, stacks, folders, onChosen) {
    * @param {Stack} stack
    */
   function addRow(stack) {
-    const row = [input(ownLayer(stack) ?? '', `${root}prod/`), input(stack.at(-2) ?? '', 'Nothing')];
-    add.hidden = rows.push(row) >= MAX_COLUMNS;
+    const layer = input(ownLayer(stack) ?? '', `${root}prod/`);
+    const parent = input(stack.at(-2) ?? '', 'Nothing');
+    rows.push({ layer, parent });
+    add.hidden = rows.length >= MAX_COLUMNS;
     list.append(h('div', { class: 'row fields' },
-      field(`Layer ${rows.length}`, row[0]), field(`Layer ${rows.length} inherits from`, row[1])));
-    return row[0];
+      field(`Layer ${rows.length}`, layer), field(`Layer ${rows.length} inherits from`, parent)));
+    return layer;
   }
   stacks.forEach(addRow);
   while (rows.length < 2) addRow([]);
@@ -73,14 +75,15 @@ function chooseLayers(root, stacks, folders, onChosen) {
   openDialog('Choose layers', [help, list, suggestions, h('div', {}, add)], {
     label: 'Show',
     run() {
-      // Maps each layer to the layer that it inherits from. Both get a trailing slash unless they are empty.
-      const parents = new Map(rows.map((row) =>
-        /** @type {[string, string]} */ (row.map(({ value }) => value.replace(/[^/]$/, '$&/')))));
+      const parents = new Map(rows.map(({ layer, parent }) => [asFolder(layer.value), asFolder(parent.value)]));
       parents.delete('');
       onChosen([...parents.keys()].map((layer) => stackOf(layer, parents)));
     },
   });
 }
+
+/** Adds a missing final slash, unless the text is empty. @param {string} text */
+const asFolder = (text) => text.replace(/[^/]$/, '$&/');
 
 /**
  * Returns a layer after its ancestors, base first. It throws on a cycle.
@@ -89,12 +92,13 @@ function chooseLayers(root, stacks, folders, onChosen) {
  */
 function stackOf(layer, parents) {
   const stack = [layer];
-  for (let parent; (parent = parents.get(stack[0])); stack.unshift(parent)) {
+  for (let parent = parents.get(layer); parent; parent = parents.get(parent)) {
     if (stack.includes(parent)) {
       throw new Problem({
         status: 400, title: 'A layer inherits from itself', detail: `Change what ${stack[0]} inherits from.`
       });
     }
+    stack.unshift(parent);
   }
   return stack;
 }

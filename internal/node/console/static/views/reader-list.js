@@ -45,10 +45,12 @@ export const readerBadge = ({ state, reason, exitStatus }) =>
  * @param {Reader[]} readers
  */
 export function sortByUrgency(readers) {
-  // States are two ranks apart, so subtracting one for a candidate never moves a reader into another state.
-  const rank = (/** @type {Reader} */ { state, candidate }) =>
-    2 * Object.keys(TONES).indexOf(state) - Number(candidate ?? false);
-  return [...readers].sort((a, b) => rank(a) - rank(b));
+  const states = Object.keys(TONES);
+  return [...readers].sort((a, b) => {
+    const byState = states.indexOf(a.state) - states.indexOf(b.state);
+    if (byState !== 0) return byState;
+    return Number(b.candidate ?? false) - Number(a.candidate ?? false);
+  });
 }
 
 /**
@@ -67,7 +69,8 @@ export function readerList(viewScope, selection) {
     const sentQuery = JSON.stringify(query);
     /** @type {Readers} */
     const page = await get(`readers/${namespace}`, query, signal).catch((error) => {
-      refill(content, drawnState = ''); // Clear the list, so that old states aren't mistaken for current ones.
+      drawnState = '';
+      refill(content); // Clear the list, so that old states aren't mistaken for current ones.
       throw error;
     });
     // Compare ages in whole minutes, so that not every poll redraws the list.
@@ -85,7 +88,10 @@ export function readerList(viewScope, selection) {
   });
 
   /** Returns a click handler that changes the query and reloads. @param {Partial<typeof query>} change */
-  const changeQuery = (change) => () => Object.assign(query, change) && load();
+  const changeQuery = (change) => () => {
+    Object.assign(query, change);
+    load();
+  };
 
   /**
    * Draws the state filters and the groups. `matching` counts all readers that match, and `readers` has the first of
@@ -97,7 +103,10 @@ export function readerList(viewScope, selection) {
     /** @type {Map<string, Reader[]>} */
     const groups = new Map();
     for (const reader of sortByUrgency(readers)) {
-      groups.set(headingOf(reader), [...groups.get(headingOf(reader)) ?? [], reader]);
+      const heading = headingOf(reader);
+      const members = groups.get(heading) ?? [];
+      members.push(reader);
+      groups.set(heading, members);
     }
     const states = Object.keys(TONES).filter((state) => counts[state] > 0 || state === query.state);
     return [
@@ -124,31 +133,42 @@ export function readerList(viewScope, selection) {
 }
 
 /**
- * Returns the heading of a reader's group, such as "Running v42". A reader's report has a revision but no release
- * name, so this looks for the release with that revision.
+ * Returns the heading of a reader's group, such as "Running v42".
  * @param {Reader} reader
  * @param {Channel[]} channels
  * @param {Release[]} releases
  * @param {boolean} short
  */
-function groupHeading({ channel: name, state, revision, candidate }, channels, releases, short) {
-  if (!name) return 'Without a channel: the stored keys, or a named release';
-  const { stable, stableSince = Infinity, previous, rollout } = channels.find((channel) => channel.name === name) ?? {};
-  // Several releases can have the same revision, so try the likeliest first. Last come the channel's other releases
-  // with generated names, such as prod-r41.
-  const releaseNames = [
-    candidate && rollout?.release, stable, rollout?.release, previous,
-    ...releases.map((one) => one.name).filter((one) => one.startsWith(`${name}-r`))
-  ];
-  // A reader of the stable release may report a later revision with equal content. So if no release matches, any
-  // revision from `stableSince` on, when the stable release last changed, means that release.
-  const release = releaseNames.find((one) =>
-    releases.some((other) => other.name === one && other.revision === revision))
-    || (revision && (revision >= stableSince ? stable : `revision ${revision}`));
-  const heading = state === 'applying' || !release
+function groupHeading(reader, channels, releases, short) {
+  if (!reader.channel) return 'Without a channel: the stored keys, or a named release';
+  const channel = channels.find(({ name }) => name === reader.channel);
+  const release = releaseOf(reader, channel, releases);
+  const heading = reader.state === 'applying' || !release
     ? 'No verdict on their release yet'
-    : `${VERBS[state] ?? 'Last seen with'} ${release}`;
-  return short ? heading : `${heading} · channel ${name}`;
+    : `${VERBS[reader.state] ?? 'Last seen with'} ${release}`;
+  return short ? heading : `${heading} · channel ${reader.channel}`;
+}
+
+/**
+ * Names the release that a reader has, or else its revision. A reader's report has a revision but no release name, so
+ * this looks for the release with that revision.
+ * @param {Reader} reader @param {Channel | undefined} channel @param {Release[]} releases
+ */
+function releaseOf(reader, channel, releases) {
+  const { revision, candidate } = reader;
+  const { stable, stableSince = Infinity, previous, rollout } = channel ?? {};
+  const matching = releases.filter((release) => release.revision === revision).map(({ name }) => name);
+  // Several releases can have the same revision, so try the likeliest first.
+  for (const name of [candidate && rollout?.release, stable, rollout?.release, previous]) {
+    if (name && matching.includes(name)) return name;
+  }
+  // Then try the channel's other releases with generated names, such as prod-r41.
+  const generated = matching.find((name) => name.startsWith(`${reader.channel}-r`));
+  if (generated) return generated;
+  if (!revision) return undefined;
+  // A reader of the stable release may report a later revision with equal content. So any revision from `stableSince`
+  // on, when the stable release last changed, means that release.
+  return revision >= stableSince ? stable : `revision ${revision}`;
 }
 
 /**
@@ -158,11 +178,14 @@ function groupHeading({ channel: name, state, revision, candidate }, channels, r
  */
 function row(reader, short) {
   const { name, identity, state, revision, ageMillis, candidate, layers, keys, pods, kind, failsOnStable } = reader;
-  const remarks = [kind === 'export' && 'export', failsOnStable && 'fails on stable',
+  const remarks = [
+    kind === 'export' && 'export',
+    failsOnStable && 'fails on stable',
     ['silent', 'leaving'].includes(state) && `last seen ${ago(new Date(Date.now() - ageMillis).toISOString())}`,
-    pods && `Pods: ${pods.join(', ')}`];
-  const reads = [layers?.map((layer) => layer || 'the whole namespace').join(' + '), keys?.join(', ')].filter(Boolean)
-    .join(' · ');
+    pods && `Pods: ${pods.join(', ')}`,
+  ];
+  const layerNames = layers?.map((layer) => layer || 'the whole namespace');
+  const reads = [layerNames?.join(' + '), keys?.join(', ')].filter(Boolean).join(' · ');
   return h('li', { class: short ? 'reader short' : 'reader' },
     h('span', {},
       h('span', { class: 'mono' }, name), candidate && h('span', { class: 'small candidate' }, ' candidate'),

@@ -18,8 +18,12 @@ const MAX_NAMED_READERS = 4;
  * @param {Reader} reader
  * @param {string} key
  */
-const readsKey = ({ state, layers, keys }, key) => state !== 'leaving'
-  && (layers?.some((layer) => (keys ? keys.some((name) => layer + name === key) : key.startsWith(layer))) ?? true);
+function readsKey({ state, layers, keys }, key) {
+  if (state === 'leaving') return false;
+  if (!layers) return true;
+  if (!keys) return layers.some((layer) => key.startsWith(layer));
+  return layers.some((layer) => keys.some((name) => layer + name === key));
+}
 
 /**
  * Returns the card, which is empty while the key has no known reader.
@@ -41,18 +45,25 @@ export function readersOfKey({ namespace, key, caller, signal }) {
     if (current === drawnState) return;
     drawnState = current;
     if (readers.length > 0) await useStyle('rollouts');
-    const channelReaders = readers.filter(({ channel }) => channel);
-    const channels = [...new Set(channelReaders.map(({ channel }) => channel))].join(', ');
-    refill(element, readers.length > 0 && h('section', { class: 'card padded stack tight' },
-      h('div', { class: 'row spread' },
-        h('h3', {}, 'Readers'), h('a', { class: 'small', href: link('readers', namespace, folder) }, 'All readers')),
-      channelReaders.length < readers.length && h('p', { class: 'small' },
-        `${countPrefix}${count(readers.length - channelReaders.length, 'reader')} without a channel. They get a change at once, unless they read a release.`),
-      channelReaders.length > 0 && h('p', { class: 'small' },
-        `${countPrefix}${count(channelReaders.length, 'reader')} on channel ${channels}. They get a change only in a rollout.`),
-      ...readers.slice(0, MAX_NAMED_READERS)
-        .map((reader) =>
-          h('p', { class: 'row spread' }, h('span', { class: 'mono' }, reader.name), readerBadge(reader)))));
+    refill(element, readers.length > 0 && drawCard(readers, countPrefix, link('readers', namespace, folder)));
   });
   return element;
+}
+
+/** @param {Reader[]} readers @param {string} countPrefix @param {string} allReadersURL */
+function drawCard(readers, countPrefix, allReadersURL) {
+  const channelReaders = readers.filter(({ channel }) => channel);
+  const directCount = readers.length - channelReaders.length;
+  const channels = [...new Set(channelReaders.map(({ channel }) => channel))].join(', ');
+  const namedReaders = readers.slice(0, MAX_NAMED_READERS).map((reader) =>
+    h('p', { class: 'row spread' }, h('span', { class: 'mono' }, reader.name), readerBadge(reader)));
+  return h('section', { class: 'card padded stack tight' },
+    h('div', { class: 'row spread' },
+      h('h3', {}, 'Readers'),
+      h('a', { class: 'small', href: allReadersURL }, 'All readers')),
+    directCount > 0 && h('p', { class: 'small' },
+      `${countPrefix}${count(directCount, 'reader')} without a channel. They get a change at once, unless they read a release.`),
+    channelReaders.length > 0 && h('p', { class: 'small' },
+      `${countPrefix}${count(channelReaders.length, 'reader')} on channel ${channels}. They get a change only in a rollout.`),
+    namedReaders);
 }

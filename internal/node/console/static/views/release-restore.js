@@ -61,8 +61,9 @@ export function restoreButtons(viewScope, release, sides, label) {
 async function restoreRelease(viewScope, release, part) {
   const title = `Restore release ${release}`;
   try {
-    const changed = await (usesRollback(viewScope, part) ? confirmRollback : stageRestore)(viewScope, release,
-      part, title);
+    const changed = usesRollback(viewScope, part)
+      ? await confirmRollback(viewScope, release, part, title)
+      : await stageRestore(viewScope, release, part);
     if (!changed) openDialog(title, h('p', {}, 'Nothing to restore: the live keys have the same values.'));
   } catch (error) {
     if (!viewScope.signal.aborted) openDialog(title, problemNotice(Problem.from(error)));

@@ -38,11 +38,16 @@ export function releasesView(context) {
  * @param {string} release
  * @param {Channel[]} channels
  */
-export const channelBadges = (release, channels) =>
-  channels.map((channel) => (channel.stable === release && badge(`stable in ${channel.name}`, 'ok'))
-    || (runningRollout(channel)?.release === release && badge(`candidate in ${channel.name}`, 'accent'))
-    || (channel.rollout?.release === release && channel.rollout.state === 'withdrawn'
-      && badge(`withdrawn from ${channel.name}`, 'danger')));
+export const channelBadges = (release, channels) => channels.map((channel) => channelBadge(release, channel));
+
+/** @param {string} release @param {Channel} channel */
+function channelBadge(release, channel) {
+  const { name, stable, rollout } = channel;
+  if (stable === release) return badge(`stable in ${name}`, 'ok');
+  if (runningRollout(channel)?.release === release) return badge(`candidate in ${name}`, 'accent');
+  if (rollout?.release === release && rollout.state === 'withdrawn') return badge(`withdrawn from ${name}`, 'danger');
+  return false;
+}
 
 /** @param {Context} context @param {Release} release @param {Channel[]} channels */
 function row({ namespace, path }, { name, prefix, layers, keys, revision, time, by }, channels) {

@@ -53,12 +53,13 @@ async function planKey(context, to) {
   if (rollback && !rollback.all && rollback.changes.every((change) => change.key === key)) return rollback;
   const [before, after] = await Promise.all([readKey(namespace, key), valueAt(namespace, key, String(to))]);
   // Writes the old value, on condition that the key is still at the previewed revision (0 if it doesn't exist).
-  const write = async (/** @type {boolean} */ dryRun) =>
+  const write = async (/** @type {{dryRun: boolean}} */ { dryRun }) =>
     after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun });
   // A dry run, so that a refusal appears before the user confirms.
-  await write(true);
+  await write({ dryRun: true });
   return {
-    changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false, apply: () => write(false)
+    changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false,
+    apply: () => write({ dryRun: false })
   };
 }
 
@@ -69,7 +70,8 @@ async function planKey(context, to) {
  */
 export async function confirmRestore(context, to) {
   const title = `Roll back to revision ${to}`;
-  const plan = await (isPrefix(context.path) ? planRollback : planKey)(context, to).catch(Problem.from);
+  const planning = isPrefix(context.path) ? planRollback(context, to) : planKey(context, to);
+  const plan = await planning.catch(Problem.from);
   // Planning took time. Don't interrupt a user who has since left the page or opened another dialog.
   if (context.signal.aborted || document.querySelector('dialog[open]')) return undefined;
   if (plan instanceof Problem) return openDialog(title, problemNotice(plan));

@@ -73,21 +73,32 @@ export function channelDialog(namespace, folder, old) {
   ], {
     label: old ? 'Save policy' : 'Create channel',
     async run() {
-      const channel = { name: old?.name ?? name.value, policy: { ...policy, ...(!old && { prefix: prefix.value }) } };
-      const body = JSON.stringify({
-        ...channel.policy, steps: splitCommas(steps.value), bakeMillis: parseDuration(bake.value),
-        approvers: splitCommas(approvers.value)
-      });
-      const headers = { 'Content-Type': 'application/json', ...(old ? ifUnchanged(old) : { 'If-None-Match': '*' }) };
-      await request(`channels/${namespace}/${channel.name}`, { method: 'PUT', headers, body }).catch((error) => {
-        // For a new channel, 412 means that If-None-Match found the name taken.
-        throw old || error.status !== 412
-          ? error
-          : new Problem({ status: 409, title: 'The channel exists', detail: 'Choose another name.' });
-      });
+      const channel = old ?? { name: name.value, policy: { ...policy, prefix: prefix.value } };
+      const newPolicy = {
+        ...channel.policy,
+        steps: splitCommas(steps.value),
+        bakeMillis: parseDuration(bake.value),
+        approvers: splitCommas(approvers.value),
+      };
+      await writePolicy(namespace, channel.name, newPolicy, old);
       emit('change');
       location.assign(channelLink(namespace, channel));
     },
+  });
+}
+
+/**
+ * Stores a channel's policy, provided that the channel still equals `old`. Without `old`, the name must be free.
+ * @param {string} namespace @param {string} name @param {object} policy @param {Channel} [old]
+ */
+async function writePolicy(namespace, name, policy, old) {
+  const condition = old ? ifUnchanged(old) : { 'If-None-Match': '*' };
+  const headers = { 'Content-Type': 'application/json', ...condition };
+  const body = JSON.stringify(policy);
+  await request(`channels/${namespace}/${name}`, { method: 'PUT', headers, body }).catch((error) => {
+    const nameTaken = !old && error.status === 412;
+    if (nameTaken) throw new Problem({ status: 409, title: 'The channel exists', detail: 'Choose another name.' });
+    throw error;
   });
 }
 
@@ -105,33 +116,28 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   // This request only fetches the store's revision, so that the preview and the rollout use the same live keys.
   const reply = await request(`channels/${namespace}`, { query: { prefix: policy.prefix }, signal })
     .catch(Problem.from);
+  // Requests take time. Don't interrupt a user who has since left the page or opened another dialog.
+  const userMovedOn = () => signal.aborted || document.querySelector('dialog[open]');
+  if (reply instanceof Problem) return userMovedOn() ? undefined : openDialog(title, problemNotice(reply));
   // A named release never changes, so it needs no revision.
-  const revision = release || reply instanceof Problem ? undefined : reply.revision;
-  const withdrawn = !(reply instanceof Problem)
-    && await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
-  // The requests took time. Don't interrupt a user who has since left the page or opened another dialog.
-  if (signal.aborted || document.querySelector('dialog[open]')) return undefined;
-  if (reply instanceof Problem) return openDialog(title, problemNotice(reply));
+  const revision = release ? undefined : reply.revision;
+  const withdrawn =
+    await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
+  if (userMovedOn()) return undefined;
+
   const lifetime = childController(signal);
   const replacedRollout = runningRollout(channel);
   const reason = h('input', { maxlength: 512, placeholder: 'What changes, and why', value: offer.reason });
   const skipSteps = h('input', { type: 'checkbox' });
   const effect = h('p', { class: 'muted' });
-  // Says who gets the release when. A channel's first release goes to all readers at once.
-  const updateEffect = () =>
-    fill(effect, policy.approvers.length > 0 && `${policy.approvers.join(' or ')} must approve it first. `,
-      !stable || skipSteps.checked
-        ? 'Every reader gets it at once.'
-        : `Readers get it in steps: ${policy.steps.join(', ')}.`);
+  const updateEffect = () => fill(effect, rolloutEffect(channel, skipSteps.checked));
+  updateEffect();
   skipSteps.addEventListener('change', updateEffect);
   const dialog = openDialog(title, [
-    h('div', { class: 'stack tight' }, offer.lead, updateEffect()),
+    h('div', { class: 'stack tight' }, offer.lead, effect),
     withdrawn,
     replacedRollout && notice('warn', `This replaces the rollout of ${replacedRollout.release}`),
-    stable && policy.checks.length > 0 && notice('warn', "The console doesn't run the channel's checks",
-      h('p', {}, 'Unless a ConfigChannel runs them, the rollout is withdrawn without this command:'),
-      command(
-        `conclave rollout wait ${namespace} ${name} ${policy.checks.map((check) => `--check ${check}=COMMAND`).join(' ')}`)),
+    stable && policy.checks.length > 0 && checksNotice(namespace, channel),
     field('Reason', reason),
     stable && h('label', { class: 'row' }, skipSteps, 'Skip the steps'),
     releaseChanges({ namespace, signal: lifetime.signal }, { ...keysOf(policy), from: stable, to: release, revision }),
@@ -148,6 +154,22 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
     },
   });
   return dialog.addEventListener('close', () => lifetime.abort());
+}
+
+/** Says who gets a new release, and when. @param {Channel} channel @param {boolean} skipsSteps */
+function rolloutEffect({ policy, stable }, skipsSteps) {
+  const approval = policy.approvers.length > 0 && `${policy.approvers.join(' or ')} must approve it first. `;
+  const isFirstRelease = !stable;
+  if (isFirstRelease || skipsSteps) return [approval, 'Every reader gets it at once.'];
+  return [approval, `Readers get it in steps: ${policy.steps.join(', ')}.`];
+}
+
+/** Gives the command that runs a channel's checks. @param {string} namespace @param {Channel} channel */
+function checksNotice(namespace, { name, policy }) {
+  const flags = policy.checks.map((check) => `--check ${check}=COMMAND`).join(' ');
+  return notice('warn', "The console doesn't run the channel's checks",
+    h('p', {}, 'Unless a ConfigChannel runs them, the rollout is withdrawn without this command:'),
+    command(`conclave rollout wait ${namespace} ${name} ${flags}`));
 }
 
 /**

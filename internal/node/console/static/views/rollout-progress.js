@@ -21,9 +21,7 @@ import { withdrawalDetails } from './withdrawal.js';
  * @param {Rollout} rollout
  */
 export function progressCard({ namespace, path }, channel, rollout) {
-  const { release, by, started, message, state, endedBy, reason = '' } = rollout;
-  // `message` says why the rollout was started, and `reason` why it ended.
-  const sentence = `${reason.slice(0, 1).toUpperCase()}${reason.slice(1)}`;
+  const { release, by, started, message } = rollout;
   return h('section', { 'class': 'card padded stack', 'aria-label': 'Rollout' },
     h('div', { class: 'row spread' },
       h('div', { class: 'row' },
@@ -40,13 +38,20 @@ export function progressCard({ namespace, path }, channel, rollout) {
       notice('danger', 'Halted',
         h('p', {}, 'Only readers that fail on the stable release get it: ', bidiText(rollout.halted)))),
     (rollout.progress?.notes ?? []).map((note) => h('p', { class: 'muted small' }, 'Note: ', bidiText(note))),
-    state === 'withdrawn'
-      ? h('div', { role: 'alert' }, notice('danger', endedBy ? `Withdrawn by ${shortName(endedBy)}` : 'Withdrawn',
-        h('p', {}, bidiText(sentence)), withdrawalDetails(channel, rollout)))
-      : h('p', { class: 'muted' },
-        runningRollout(channel)
-          ? waitingText(channel, rollout)
-          : [bidiText(`${sentence}.`), endedBy && ` Requested by ${shortName(endedBy)}.`]));
+    rolloutStatus(channel, rollout));
+}
+
+/** Says what the rollout is waiting for, or why it ended. @param {Channel} channel @param {Rollout} rollout */
+function rolloutStatus(channel, rollout) {
+  const { state, endedBy, reason = '' } = rollout;
+  const sentence = `${reason.slice(0, 1).toUpperCase()}${reason.slice(1)}`;
+  if (state === 'withdrawn') {
+    const title = endedBy ? `Withdrawn by ${shortName(endedBy)}` : 'Withdrawn';
+    return h('div', { role: 'alert' },
+      notice('danger', title, h('p', {}, bidiText(sentence)), withdrawalDetails(channel, rollout)));
+  }
+  if (runningRollout(channel)) return h('p', { class: 'muted' }, waitingText(channel, rollout));
+  return h('p', { class: 'muted' }, bidiText(`${sentence}.`), endedBy && ` Requested by ${shortName(endedBy)}.`);
 }
 
 /** Returns a sentence that says what the rollout is waiting for. @param {Channel} channel @param {Rollout} rollout */
@@ -73,30 +78,38 @@ function failedOnFirstReader({ first, endedBy, reason = '' }) {
  * @param {Rollout} rollout
  */
 function steps({ policy }, rollout) {
-  const { state, step, steps: shares = policy.steps, first: firstReader, progress, awaitsApproval, approvedBy } =
-    rollout;
-  // Show a cross only if the first reader failed. The cross appears next to that reader's name, and would otherwise
-  // blame it for an unrelated withdrawal.
-  const firstReaderFailed = failedOnFirstReader(rollout);
-  // The display state of the step that the rollout has reached.
-  const reachedState = (state !== 'withdrawn' && 'current') || (firstReaderFailed ? 'failed' : 'stopped');
+  const shares = rollout.steps ?? policy.steps;
+  const items = shares.map((share, i) => rolloutStep(rollout, i + 1, share, policy.bakeMillis));
+  if (rollout.approvedBy) return [stepItem('Approval', 'done', author(rollout.approvedBy)), ...items];
+  if (rollout.awaitsApproval) return [stepItem('Approval', 'current', 'waiting'), ...items];
+  return items;
+}
+
+/**
+ * Returns the list item of one step.
+ * @param {Rollout} rollout
+ * @param {number} position counted from 1
+ * @param {string} share of the readers, such as '1' or '10%'
+ * @param {number} bakeMillis the time for which a step is observed before the next one starts
+ */
+function rolloutStep(rollout, position, share, bakeMillis) {
+  const { state, step: reached, progress } = rollout;
+  const label = share === '1' ? 'One reader' : share;
+  const readerName = share === '1' && rollout.first;
   // Only a completed rollout can be undone, so both states show the same steps.
   const finished = state === 'completed' || state === 'undone';
-  const list = shares.map((share, i) => {
-    const label = share === '1' ? 'One reader' : share;
-    // `step` is the step that the rollout has reached, counted from 1.
-    if (i + 1 > step) return stepItem(label, 'ahead', finished && 'skipped');
-    if (i + 1 < step || finished) return stepItem(label, 'done', share === '1' && firstReader);
-    const counts =
-      progress && `${progress.accepted} of ${progress.accepted + progress.pending + progress.failed} accepted`;
-    // The bake is the time for which a step is observed before the next one starts.
-    const bakeFraction = progress?.bakeLeftMillis ? 1 - progress.bakeLeftMillis / policy.bakeMillis : 0;
-    return stepItem(label, reachedState,
-      reachedState === 'stopped' ? 'stopped here' : counts || (share === '1' && firstReader),
-      bakeFraction);
-  });
-  if (approvedBy) return [stepItem('Approval', 'done', author(approvedBy)), ...list];
-  return awaitsApproval ? [stepItem('Approval', 'current', 'waiting'), ...list] : list;
+  if (position > reached) return stepItem(label, 'ahead', finished && 'skipped');
+  if (position < reached || finished) return stepItem(label, 'done', readerName);
+
+  const detail = progress
+    ? `${progress.accepted} of ${progress.accepted + progress.pending + progress.failed} accepted`
+    : readerName;
+  const bakeFraction = progress?.bakeLeftMillis ? 1 - progress.bakeLeftMillis / bakeMillis : 0;
+  if (state !== 'withdrawn') return stepItem(label, 'current', detail, bakeFraction);
+  // Show a cross only if the first reader failed. The cross appears next to that reader's name, and would otherwise
+  // blame it for an unrelated withdrawal.
+  if (failedOnFirstReader(rollout)) return stepItem(label, 'failed', detail, bakeFraction);
+  return stepItem(label, 'stopped', 'stopped here', bakeFraction);
 }
 
 /**

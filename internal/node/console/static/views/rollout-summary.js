@@ -12,7 +12,7 @@ import { mayUse, readersGetReleasedValue, withUsages } from '../lib/usage.js';
 import { isText } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
 import { badge, bidiText, byline, relativeTime } from '../ui/parts.js';
-/** @import {Channel} from '../lib/channels.js' */
+/** @import {Channel, Rollout} from '../lib/channels.js' */
 /** @import {ViewScope} from '../lib/releases.js' */
 /** @import {Caller} from '../lib/rights.js' */
 /** @import {Value} from '../lib/value.js' */
@@ -20,8 +20,8 @@ import { badge, bidiText, byline, relativeTime } from '../ui/parts.js';
 /**
  * `drift` has the first keys whose stored values differ from the stable release. `failures` describes the failing
  * readers: it is empty for none, and undefined if unknown.
- * @typedef {Channel & {drift?: {key: string, running?: string, stored?: string}[], moreDrift?: string,
- *   failures?: string}} Summary
+ * @typedef {Channel & {drift?: Drift[], moreDrift?: string, failures?: string}} Summary
+ * @typedef {{key: string, running?: string, stored?: string}} Drift
  */
 
 // A channel serves its readers a stable release, an immutable copy of some keys. A rollout gives them a new release
@@ -33,6 +33,8 @@ const MAX_NAMESPACES = 30;
 const END_SHOWN_MS = 3_600_000;
 const KEYS_SHOWN = 3;
 const MAX_VALUE_LENGTH = 40;
+/** The label and colour of each state in which a rollout ends. @type {Record<string, [string, string]>} */
+const END_BADGES = { completed: ['Completed', 'ok'], withdrawn: ['Withdrawn', 'danger'], undone: ['Undone', 'warn'] };
 
 /** @param {string} namespace @param {{name: string, policy: {prefix: string}}} channel */
 export const channelLink = (namespace, { name, policy }) =>
@@ -44,15 +46,11 @@ export function stateBadge({ rollout, policy }) {
   if (rollout.awaitsApproval) return badge('Needs approval', 'warn dot');
   if (rollout.halted) return badge('Halted', 'danger');
   if (rollout.state === 'running') {
-    return badge(rollout.step
-      ? `Step ${rollout.step} of ${Math.max(rollout.step, (rollout.steps ?? policy.steps).length)}`
-      : 'Starting',
-    'accent dot');
+    if (!rollout.step) return badge('Starting', 'accent dot');
+    const steps = rollout.steps ?? policy.steps;
+    return badge(`Step ${rollout.step} of ${Math.max(rollout.step, steps.length)}`, 'accent dot');
   }
-  const [label, tone] = {
-    completed: ['Completed', 'ok'], withdrawn: ['Withdrawn', 'danger'], undone: ['Undone', 'warn']
-  }[rollout.state]
-    ?? [rollout.state, ''];
+  const [label, tone] = END_BADGES[rollout.state] ?? [rollout.state, ''];
   return badge(label, `${tone} dot`);
 }
 
@@ -60,27 +58,36 @@ export function stateBadge({ rollout, policy }) {
  * Returns a badge for failing readers. stateBadge stays green after a completed rollout even if readers fail.
  * @param {string | undefined} failures
  */
-const failureBadge = (failures) =>
-  (failures === undefined ? badge('Readers unknown', 'warn') : failures !== '' && badge('Readers fail', 'danger'));
+function failureBadge(failures) {
+  if (failures === undefined) return badge('Readers unknown', 'warn');
+  return failures !== '' && badge('Readers fail', 'danger');
+}
 
 /**
  * Lists the channels that overlap the view's path, each with a description of its failing readers.
  * @param {ViewScope} viewScope
  * @returns {Promise<Summary[]>}
  */
-export const listWithFailures = async (viewScope) => Promise.all((await listChannels(viewScope))
-  .map(async (channel) => ({ ...channel, failures: await readFailures(viewScope, channel) })));
+export async function listWithFailures(viewScope) {
+  const channels = await listChannels(viewScope);
+  return Promise.all(channels.map(async (channel) => {
+    const failures = await readFailures(viewScope, channel);
+    return { ...channel, failures };
+  }));
+}
 
 /**
  * Formats a value for a row: a short line of text inline, and a missing value as 'absent'. Returns undefined for
  * any other value.
  * @param {Value} [value]
  */
-const shortValue = (value) => (value
-  ? isText(value) && /^.+$/.test(value.text ?? '') && (value.text ?? '').length <= MAX_VALUE_LENGTH
-    && formatInline(value.text ?? '')
-  : 'absent')
-  || undefined;
+function shortValue(value) {
+  if (!value) return 'absent';
+  if (!isText(value)) return undefined;
+  const text = value.text ?? '';
+  const isShortLine = /^.+$/.test(text) && text.length <= MAX_VALUE_LENGTH;
+  return isShortLine ? formatInline(text) : undefined;
+}
 
 /**
  * Adds the keys whose stored values differ from the channel's stable release.
@@ -100,14 +107,13 @@ export async function withDrift(viewScope, channel) {
     // `before` is the release's value. Another layer may override it, so show it as running only if readers are known
     // to get it.
     const isServed = await readersGetReleasedValue(viewScope, withReaders, stable, change);
-    return { key: change.key, running: isServed ? shortValue(change.before) : undefined,
-      stored: shortValue(change.after) };
+    const running = isServed ? shortValue(change.before) : undefined;
+    return { key: change.key, running, stored: shortValue(change.after) };
   }));
-  return {
-    ...channel, drift,
-    moreDrift: (more && 'More keys may differ.')
-      || (items.length > KEYS_SHOWN && `And ${count(items.length - KEYS_SHOWN, 'more key')}.`) || ''
-  };
+  let moreDrift = '';
+  if (more) moreDrift = 'More keys may differ.';
+  else if (items.length > KEYS_SHOWN) moreDrift = `And ${count(items.length - KEYS_SHOWN, 'more key')}.`;
+  return { ...channel, drift, moreDrift };
 }
 
 /**
@@ -119,29 +125,53 @@ export async function withDrift(viewScope, channel) {
 export function channelRow(namespace, channel, title = channel.name) {
   const { policy, stable, rollout, drift = [], moreDrift, failures } = channel;
   const folders = prefixesOf(policy).join(' + ');
-  const rolledBack = rollout && ['withdrawn', 'undone'].includes(rollout.state);
-  // `reason` says why the rollout ended, and `message` why it was started. An undone rollout shows neither.
-  const comment = rollout?.state === 'withdrawn' ? rollout.reason : !rolledBack && rollout?.message;
-  const by = rolledBack ? rollout.endedBy : rollout?.by;
-  const time = rollout?.ended ?? rollout?.started;
+  const comment = rollout && rolloutComment(rollout);
+  const showDrift = !runningRollout(channel);
   return h('li', {}, h('a', { class: 'release-row', href: channelLink(namespace, channel) },
     h('span', { class: 'row' }, icon('rocket'), h('strong', {}, title), stateBadge(channel), failureBadge(failures)),
-    h('span', { class: 'muted small' }, folders && [h('code', {}, bidiText(folders)), ' · '],
-      rolledBack
-        ? `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}`
-        : [stable, runningRollout(channel)?.release].filter(Boolean).join(' → ') || 'no release',
+    h('span', { class: 'muted small' },
+      folders && [h('code', {}, bidiText(folders)), ' · '],
+      servedText(channel),
       comment && [' · ', bidiText(comment)]),
-    // The leader withdraws a failed rollout without an author. Show only the time then, instead of "anonymous".
-    h('span', { class: 'muted small' }, time && (by || !rolledBack ? byline(by, time) : relativeTime(time))),
-    Boolean(failures) && h('span', { class: 'drift small' }, 'Readers: ', bidiText(failures ?? '')),
-    // Unless a rollout is in progress, list the drift, such as "db/pool runs as 10, but is stored as 20".
-    !runningRollout(channel) && drift.map((one) => h('span', { class: 'drift small' }, h('code', {}, bidiText(one.key)),
-      one.running && one.stored && one.running !== one.stored
-        ? [
-          ' runs as ', h('code', {}, bidiText(one.running)), ', but is stored as ', h('code', {}, bidiText(one.stored))
-        ]
-        : ` is stored with another value than in ${stable}`)),
-    !runningRollout(channel) && moreDrift && h('span', { class: 'drift small' }, moreDrift)));
+    h('span', { class: 'muted small' }, rollout && rolloutByline(rollout)),
+    failures && h('span', { class: 'drift small' }, 'Readers: ', bidiText(failures)),
+    showDrift && drift.map((keyDrift) => driftLine(keyDrift, stable)),
+    showDrift && moreDrift && h('span', { class: 'drift small' }, moreDrift)));
+}
+
+/** @param {Rollout} rollout */
+const isRolledBack = ({ state }) => state === 'withdrawn' || state === 'undone';
+
+/** Names a channel's releases: "v1", "v1 → v2", or "v2 withdrawn, serves v1". @param {Channel} channel */
+function servedText(channel) {
+  const { stable, rollout } = channel;
+  if (rollout && isRolledBack(rollout)) return `${rollout.release} ${rollout.state}, serves ${stable ?? 'no release'}`;
+  const releases = [stable, runningRollout(channel)?.release].filter(Boolean);
+  return releases.join(' → ') || 'no release';
+}
+
+/** Returns why a rollout was withdrawn, or else why it was started, unless it was undone. @param {Rollout} rollout */
+function rolloutComment({ state, reason, message }) {
+  if (state === 'undone') return undefined;
+  return state === 'withdrawn' ? reason : message;
+}
+
+/** Shows who started a rollout or rolled it back, with its start or end time. @param {Rollout} rollout */
+function rolloutByline(rollout) {
+  const time = rollout.ended ?? rollout.started;
+  if (!time) return undefined;
+  if (!isRolledBack(rollout)) return byline(rollout.by, time);
+  // The leader withdraws a failed rollout without an author. Show only the time then, instead of "anonymous".
+  return rollout.endedBy ? byline(rollout.endedBy, time) : relativeTime(time);
+}
+
+/** Shows "db/pool runs as 10, but is stored as 20". @param {Drift} drift @param {string} [stable] */
+function driftLine({ key, running, stored }, stable) {
+  const canShowValues = running && stored && running !== stored;
+  const difference = canShowValues
+    ? [' runs as ', h('code', {}, bidiText(running)), ', but is stored as ', h('code', {}, bidiText(stored))]
+    : ` is stored with another value than in ${stable}`;
+  return h('span', { class: 'drift small' }, h('code', {}, bidiText(key)), difference);
 }
 
 /**
@@ -149,8 +179,12 @@ export function channelRow(namespace, channel, title = channel.name) {
  * has no `previous` release, doesn't count.
  * @param {Summary} channel
  */
-const needsAttention = ({ rollout, previous, failures }) => Boolean(failures) || rollout?.state === 'running'
-  || ((rollout?.state !== 'completed' || previous) && Date.now() - Date.parse(rollout?.ended ?? '') < END_SHOWN_MS);
+function needsAttention({ rollout, previous, failures }) {
+  if (failures || rollout?.state === 'running') return true;
+  if (!rollout?.ended) return false;
+  if (rollout.state === 'completed' && !previous) return false;
+  return Date.now() - Date.parse(rollout.ended) < END_SHOWN_MS;
+}
 
 /**
  * Lists the channels whose readers fail, and rollouts that are active or ended in the last hour. It omits namespaces

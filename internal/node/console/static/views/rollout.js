@@ -26,57 +26,82 @@ import { progressCard } from './rollout-progress.js';
 
 const POLL_MS = 1000;
 
-/** Returns an element and a function that draws it again when its data differs. @param {string} [style] */
-function region(style = 'stack') {
-  const element = h('div', { class: style });
-  let drawnState = '';
-  /** @param {unknown} data @param {() => Child} draw */
-  function update(data, draw) {
-    if (JSON.stringify([data]) !== drawnState) refill(element, draw());
-    drawnState = JSON.stringify([data]);
-  }
-  return { element, update };
-}
-
 /**
  * Polls the channel that the URL names. It builds a new page if the channel's prefix or layers change.
  * @param {Context} context
  */
 export function channelView(context) {
-  const { namespace, query, signal } = context;
   const status = h('div', { role: 'status' }, loading());
-  const body = region();
-  let lifetime = childController(signal);
+  const body = new Region();
+  let pageLifetime = childController(context.signal);
   /** @type {ChannelPage | undefined} */
   let page;
-  /** @type {Channel | undefined} */
+  /** The channel as last read, or undefined if it doesn't exist. @type {Channel | undefined} */
   let channel;
-  poll(signal, POLL_MS, () => runWithStatus(status, async () => {
+
+  function replacePage() {
+    pageLifetime.abort();
+    pageLifetime = childController(context.signal);
+    if (!channel) {
+      page = undefined;
+      return emptyState('rocket', 'No such channel', 'It may have been deleted.');
+    }
+    page = new ChannelPage({ ...context, signal: pageLifetime.signal }, channel);
+    return page.element;
+  }
+
+  async function refresh() {
     // The list gives the channel's prefix. Reading the channel itself then adds the rollout's progress.
-    channel ??= (await listChannels(context)).find(({ name }) => name === query.get('channel'));
-    const found = channel &&= await get(`channels/${namespace}/${channel.name}`,
-      { prefix: channel.policy.prefix }, signal)
-      .catch((error) => {
-        if (error.code !== 'no_channel') throw error;
-      });
-    // keysOf returns the policy's prefix and layers. `found` is undefined if the channel doesn't exist.
-    body.update(found && keysOf(found.policy), () => {
-      lifetime.abort();
-      lifetime = childController(signal);
-      page = found && new ChannelPage({ ...context, signal: lifetime.signal }, found);
-      return page?.element ?? emptyState('rocket', 'No such channel', 'It may have been deleted.');
-    });
-    if (found) page?.show(found);
-  }));
+    if (!channel) {
+      const channels = await listChannels(context);
+      channel = channels.find(({ name }) => name === context.query.get('channel'));
+    }
+    if (channel) channel = await readChannel(context, channel);
+
+    const prefixAndLayers = channel && keysOf(channel.policy);
+    body.redrawIfChanged(prefixAndLayers, replacePage);
+    if (channel) page?.show(channel);
+  }
+
+  poll(context.signal, POLL_MS, () => runWithStatus(status, refresh));
   return h('div', { class: 'stack' }, status, body.element);
 }
 
+/**
+ * Returns a channel's current state, or undefined if it has been deleted.
+ * @param {Context} context @param {Channel} channel
+ * @returns {Promise<Channel | undefined>}
+ */
+function readChannel({ namespace, signal }, { name, policy }) {
+  return get(`channels/${namespace}/${name}`, { prefix: policy.prefix }, signal).catch((error) => {
+    if (error.code === 'no_channel') return undefined;
+    throw error;
+  });
+}
+
+/** A part of the page that is redrawn only when its inputs change. */
+class Region {
+  element = h('div', { class: 'stack' });
+  drawnInputs = '';
+
+  /** @param {unknown} inputs the data on which `draw` depends @param {() => Child} draw */
+  redrawIfChanged(inputs, draw) {
+    const json = JSON.stringify([inputs]);
+    if (json === this.drawnInputs) return;
+    refill(this.element, draw());
+    this.drawnInputs = json;
+  }
+}
+
 // Draws a channel in four regions. Each redraws on its own, so that a rollout's progress doesn't reset the diff.
+//
+// A user may approve only what they have seen. So Approve stays disabled until the whole diff is shown. And if the
+// channel changes during the review, the diff and the actions are hidden until the user asks for the new request.
 class ChannelPage {
-  head = region();
-  progress = region();
-  changes = region();
-  decision = region();
+  head = new Region();
+  progress = new Region();
+  changes = new Region();
+  decision = new Region();
   // Whether the diff has loaded completely.
   diffLoaded = false;
   // The channel's revision when the page first showed the pending approval request, or 0.
@@ -88,33 +113,47 @@ class ChannelPage {
     this.channel = channel;
     this.diffLifetime = childController(context.signal);
     // Expanding a part of the diff may enable Approve.
-    new MutationObserver(() => this.show()).observe(this.changes.element, { childList: true, subtree: true });
-    this.element = h('div', { class: 'stack' }, this.head.element,
-      h('div', { class: 'review' }, h('div', { class: 'stack' }, this.progress.element, this.changes.element),
-        h('div', { class: 'stack beside' }, this.decision.element,
-          h('section', { class: 'card table' }, h('h3', { class: 'card-head row' }, 'Readers'),
-            readerList(context, { prefix: channel.policy.prefix, channel: channel.name })))));
+    const diffObserver = new MutationObserver(() => this.redraw());
+    diffObserver.observe(this.changes.element, { childList: true, subtree: true });
+
+    const readers = h('section', { class: 'card table' },
+      h('h3', { class: 'card-head row' }, 'Readers'),
+      readerList(context, { prefix: channel.policy.prefix, channel: channel.name }));
+    this.element = h('div', { class: 'stack' },
+      this.head.element,
+      h('div', { class: 'review' },
+        h('div', { class: 'stack' }, this.progress.element, this.changes.element),
+        h('div', { class: 'stack beside' }, this.decision.element, readers)));
   }
 
-  /** Redraws the regions whose data has changed. @param {Channel} channel */
-  show(channel = this.channel) {
-    const { policy, stable, previous, rollout } = this.channel = channel;
-    const candidate = runningRollout(channel);
+  /** Shows the result of a poll. @param {Channel} channel */
+  show(channel) {
+    this.channel = channel;
+    this.redraw();
+  }
+
+  /** Redraws the regions whose data has changed. */
+  redraw() {
+    const { channel } = this;
+    const { policy, stable, previous, rollout } = channel;
+    const running = runningRollout(channel);
     // Pin the reviewed revision, so that a new request can't silently replace the one that the user is about to
     // approve.
-    this.reviewedRevision = candidate?.awaitsApproval ? this.reviewedRevision || channel.revision : 0;
-    // Whether the channel has changed during the review. The actions are then hidden until the user asks to see the
-    // new request.
-    const outdated = this.reviewedRevision !== 0 && this.reviewedRevision !== channel.revision;
-    this.head.update([policy, stable, previous], () => this.drawHead());
-    this.progress.update([policy, rollout], () => rollout && progressCard(this.context, channel, rollout));
-    this.changes.update([stable, candidate?.id, outdated], () => this.drawChanges(outdated));
-    this.decision.update([
+    if (!running?.awaitsApproval) this.reviewedRevision = 0;
+    else if (this.reviewedRevision === 0) this.reviewedRevision = channel.revision;
+    const reviewOutdated = this.reviewedRevision !== 0 && this.reviewedRevision !== channel.revision;
+
+    this.head.redrawIfChanged([policy, stable, previous], () => this.drawHead());
+    this.progress.redrawIfChanged([policy, rollout], () => rollout && progressCard(this.context, channel, rollout));
+    this.changes.redrawIfChanged([stable, running?.id, reviewOutdated], () => {
+      this.discardDiff();
+      return reviewOutdated ? this.drawOutdatedNotice() : this.drawDiff();
+    });
+    const decisionInputs = [
       stable, previous, rollout?.id, rollout?.state, this.reviewedRevision, rollout?.cannotApprove,
-      this.unseenHint, outdated
-    ],
-    () => !outdated && h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' },
-      candidate ? this.rolloutActions() : this.idleActions()));
+      this.unseenHint, reviewOutdated
+    ];
+    this.decision.redrawIfChanged(decisionInputs, () => !reviewOutdated && this.drawDecision());
   }
 
   // An instruction for seeing the rest of the diff, or '' if all changes are shown. Approve is disabled until then.
@@ -131,126 +170,160 @@ class ChannelPage {
     const { name, policy, stable, previous } = this.channel;
     const { namespace, caller } = this.context;
     const guarded = policy.approvers.length > 0;
+    const mayEdit = may(caller, 'write', policy.prefix) && (!guarded || may(caller, 'access', ''));
+    const editPolicy = () => channelDialog(namespace, policy.prefix, this.channel);
     return [
       h('div', { class: 'row spread' },
         h('div', { class: 'row' },
-          h('h2', {}, `Channel ${name}`), guarded && badge([icon('shield'), 'Guarded'], 'accent')),
-        may(caller, 'write', policy.prefix) && (!guarded || may(caller, 'access', ''))
-          && button([icon('edit'), 'Edit policy'],
-            () => channelDialog(namespace, policy.prefix, this.channel), 'quiet')),
-      detailList([['Prefix', policy.prefix ? h('code', {}, bidiText(policy.prefix)) : 'the whole namespace'],
+          h('h2', {}, `Channel ${name}`),
+          guarded && badge([icon('shield'), 'Guarded'], 'accent')),
+        mayEdit && button([icon('edit'), 'Edit policy'], editPolicy, 'quiet')),
+      detailList([
+        ['Prefix', policy.prefix ? h('code', {}, bidiText(policy.prefix)) : 'the whole namespace'],
         ['Layers', policy.layers && h('code', {}, bidiText(policy.layers.join(' + ')))],
-        ['Stable', stable ?? 'none yet'], ['Previous', previous],
-        ['Steps', policy.steps.join(', ')], ['Bake', formatDuration(policy.bakeMillis)],
-        ['Checks', policy.checks.join(', ')], ['Approvers', policy.approvers.join(', ')]]),
+        ['Stable', stable ?? 'none yet'],
+        ['Previous', previous],
+        ['Steps', policy.steps.join(', ')],
+        ['Bake', formatDuration(policy.bakeMillis)],
+        ['Checks', policy.checks.join(', ')],
+        ['Approvers', policy.approvers.join(', ')],
+      ]),
     ];
   }
 
-  /**
-   * Draws the diff from the stable release to the candidate or the stored keys, or a notice if the review is
-   * outdated.
-   * @param {boolean} outdated
-   */
-  drawChanges(outdated) {
+  /** Cancels the requests of the current diff, and prepares for the next one. */
+  discardDiff() {
     this.diffLifetime.abort();
-    const { signal } = this.diffLifetime = childController(this.context.signal);
+    this.diffLifetime = childController(this.context.signal);
     this.diffLoaded = false;
-    if (outdated) {
-      return notice('warn', 'The request changed while you reviewed it', button('Show the new request', () => {
-        this.reviewedRevision = 0;
-        this.show();
-      }));
-    }
+  }
+
+  drawOutdatedNotice() {
+    const restartReview = () => {
+      this.reviewedRevision = 0;
+      this.redraw();
+    };
+    return notice('warn', 'The request changed while you reviewed it', button('Show the new request', restartReview));
+  }
+
+  /** Draws the diff from the stable release to the candidate, or to the live keys if no rollout runs. */
+  drawDiff() {
+    const { signal } = this.diffLifetime;
+    const diffContext = { ...this.context, signal };
     const { policy, stable } = this.channel;
-    const to = runningRollout(this.channel)?.release;
+    const candidate = runningRollout(this.channel)?.release;
     const onEnd = () => {
       // The signal has aborted if a newer diff replaced this one. The end of the old diff must not enable Approve.
-      this.diffLoaded ||= !signal.aborted;
-      this.show();
+      if (!signal.aborted) this.diffLoaded = true;
+      this.redraw();
     };
-    const empty = !to && h('div', { class: 'card' },
-      stable ? emptyState('check', 'Nothing to roll out', `The live keys are the same as ${stable}.`)
-        : emptyState('layers', 'No keys yet', 'Write the keys first, and then start a rollout.'));
-    // Holds a warning if the diff brings back changes of a withdrawn or undone rollout.
-    const withdrawn = h('div', { hidden: true });
-    withdrawnNotice({ ...this.context, signal }, this.channel, { release: to }).then((found) => {
-      withdrawn.hidden = !found;
-      fill(withdrawn, found);
+    const empty = candidate ? undefined : h('div', { class: 'card' }, nothingToRollOut(stable));
+
+    // Warn if the diff brings back changes of a withdrawn or undone rollout.
+    const warningSlot = h('div', { hidden: true });
+    withdrawnNotice(diffContext, this.channel, { release: candidate }).then((warning) => {
+      warningSlot.hidden = !warning;
+      fill(warningSlot, warning);
     });
     return [
-      withdrawn,
-      h('h3', {}, to ? `Changes in ${to}` : 'Changes that are not rolled out'),
-      releaseChanges({ ...this.context, signal }, { ...keysOf(policy), from: stable, to },
-        { onEnd, empty: empty || undefined }),
+      warningSlot,
+      h('h3', {}, candidate ? `Changes in ${candidate}` : 'Changes that are not rolled out'),
+      releaseChanges(diffContext, { ...keysOf(policy), from: stable, to: candidate }, { onEnd, empty }),
     ];
+  }
+
+  drawDecision() {
+    const actions = runningRollout(this.channel) ? this.rolloutActions() : this.idleActions();
+    return h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' }, actions);
   }
 
   /** Returns the actions of a running rollout. @returns {Child} */
   rolloutActions() {
-    const { caller } = this.context;
     const { policy, rollout } = this.channel;
-    const mayWrite = mayRollOut(caller, policy);
-    const end = (/** @type {'withdraw' | 'promote'} */ action) => () => endDialog(this.context, this.channel, action);
+    const inReview = rollout?.awaitsApproval;
+    const status = inReview
+      ? [h('h3', {}, 'Review'), ...this.approval()]
+      : [h('h3', {}, 'Rolling out'), hint('The leader withdraws the release if a reader fails.')];
+    if (!mayRollOut(this.context.caller, policy)) return [...status, permissionBadge('write')];
     return [
-      h('h3', {}, rollout?.awaitsApproval ? 'Review' : 'Rolling out'),
-      ...(rollout?.awaitsApproval
-        ? this.approval()
-        : [h('p', { class: 'muted small' }, 'The leader withdraws the release if a reader fails.')]),
-      mayWrite ? button('Withdraw', end('withdraw'), 'danger') : permissionBadge('write'),
-      mayWrite && h('div', { class: 'row' }, !rollout?.awaitsApproval && button('Promote now', end('promote'), 'quiet'),
+      ...status,
+      button('Withdraw', () => endDialog(this.context, this.channel, 'withdraw'), 'danger'),
+      h('div', { class: 'row' },
+        !inReview && button('Promote now', () => endDialog(this.context, this.channel, 'promote'), 'quiet'),
         button('New rollout', () => startDialog(this.context, this.channel), 'quiet')),
     ];
   }
 
   // Returns the Approve button with its explanation, or why the caller can't approve.
   approval() {
-    const { channel, unseenHint } = this; // The approval is conditional on this revision, even after later polls.
-    const { cannotApprove, now, release } = channel.rollout ?? {};
-    if (cannotApprove) return [h('p', { class: 'muted small' }, "You can't approve: ", bidiText(cannotApprove), '.')];
+    const { channel, unseenHint } = this;
+    const { cannotApprove, now: skipsSteps } = channel.rollout ?? {};
+    if (cannotApprove) return [hint("You can't approve: ", bidiText(cannotApprove), '.')];
+
     const failure = h('div', { role: 'alert' });
-    const approve = button([icon('check'), 'Approve'], async () => {
-      if (approve.ariaDisabled) return;
-      approve.ariaDisabled = 'true';
-      try {
-        await sendRolloutAction(this.context.namespace, channel, { action: 'approve' }, ifUnchanged(channel));
-        toast(`Approved ${release}`);
-      } catch (error) {
-        const problem = Problem.from(error);
-        if (problem.status === 412) {
-          problem.message = 'The channel changed during your review, so this click approved nothing.';
-        }
-        fill(failure, problemNotice(problem));
-        approve.ariaDisabled = null;
-      }
-    }, 'primary');
+    const approve = approveButton(this.context.namespace, channel, failure);
     approve.ariaDisabled = unseenHint ? 'true' : null;
-    // `now` marks a rollout that skips the steps. A channel's first release also goes to all readers at once.
-    const effect = now || !channel.stable
+    const isFirstRelease = !channel.stable;
+    const effect = skipsSteps || isFirstRelease
       ? 'Every reader gets these changes at once.'
       : 'Readers get these changes step by step.';
-    return [h('p', { class: 'muted small' }, unseenHint || effect), failure, approve];
+    return [hint(unseenHint || effect), failure, approve];
   }
 
   /** Returns the actions of a channel without a running rollout. @returns {Child} */
   idleActions() {
-    const { caller } = this.context;
     const { policy, stable, previous, rollout } = this.channel;
-    const mayWrite = mayRollOut(caller, policy);
-    // A withdrawal or undo leaves the unwanted change in the live keys, so offer to restore them too.
+    const mayWrite = mayRollOut(this.context.caller, policy);
+    const canUndo = mayWrite && previous && rollout?.state === 'completed';
     const rolledBack = stable && ['withdrawn', 'undone'].includes(rollout?.state ?? '');
+    const explanation = rolledBack
+      ? `The channel serves ${stable} again. That didn't change the live keys.`
+      : 'A rollout makes a release of the live keys.';
+    const start = () => startDialog(this.context, this.channel);
+    const startStyle = rolledBack ? '' : 'primary';
+    // A withdrawal or undo leaves the unwanted change in the live keys, so offer to restore them too.
+    const restore = rolledBack ? restoreButtons(this.context, stable, keysOf(policy), 'Restore the live keys') : [];
     return [
       h('h3', {}, 'Next rollout'),
-      h('p', { class: 'muted small' },
-        rolledBack
-          ? `The channel serves ${stable} again. That didn't change the live keys.`
-          : 'A rollout makes a release of the live keys.'),
-      mayWrite
-        ? button([icon('rocket'), 'Start rollout'], () => startDialog(this.context, this.channel),
-          rolledBack ? '' : 'primary')
-        : permissionBadge('write'),
-      ...(rolledBack ? restoreButtons(this.context, stable, keysOf(policy), 'Restore the live keys') : []),
-      mayWrite && previous && rollout?.state === 'completed'
-        && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
+      hint(explanation),
+      mayWrite ? button([icon('rocket'), 'Start rollout'], start, startStyle) : permissionBadge('write'),
+      ...restore,
+      canUndo && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
     ];
   }
 }
+
+/**
+ * Returns the Approve button. The approval is conditional on the revision of `reviewed`, even after later polls.
+ * @param {string} namespace
+ * @param {Channel} reviewed
+ * @param {HTMLElement} failure shows the error of a failed approval
+ */
+function approveButton(namespace, reviewed, failure) {
+  const element = button([icon('check'), 'Approve'], approve, 'primary');
+  async function approve() {
+    if (element.ariaDisabled) return;
+    element.ariaDisabled = 'true';
+    try {
+      await sendRolloutAction(namespace, reviewed, { action: 'approve' }, ifUnchanged(reviewed));
+      toast(`Approved ${reviewed.rollout?.release}`);
+    } catch (error) {
+      const problem = Problem.from(error);
+      if (problem.status === 412) {
+        problem.message = 'The channel changed during your review, so this click approved nothing.';
+      }
+      fill(failure, problemNotice(problem));
+      element.ariaDisabled = null;
+    }
+  }
+  return element;
+}
+
+/** Explains an empty diff to the live keys. @param {string} [stable] the stable release */
+function nothingToRollOut(stable) {
+  if (!stable) return emptyState('layers', 'No keys yet', 'Write the keys first, and then start a rollout.');
+  return emptyState('check', 'Nothing to roll out', `The live keys are the same as ${stable}.`);
+}
+
+/** @param {...Child} content */
+const hint = (...content) => h('p', { class: 'muted small' }, ...content);

@@ -11,6 +11,7 @@ import { button, emptyState, linkButton, noAccess, permissionBadge } from '../ui
 import { channelDialog } from './rollout-dialogs.js';
 import { channelRow, listWithFailures, withDrift } from './rollout-summary.js';
 import { channelView } from './rollout.js';
+/** @import {Summary} from './rollout-summary.js' */
 /** @import {Context} from './workspace.js' */
 
 /** @param {Context} context */
@@ -24,12 +25,21 @@ export function rolloutsView(context) {
       ? permissionBadge('write')
       : button([icon('plus'), 'New channel'], () => channelDialog(namespace, writable), 'primary'));
   watchChanges(signal); // The workspace's watch reports only key changes.
-  // Each channel is loaded with its failing readers and its drift: the stored keys that differ from the release that
-  // it serves. Readers' reports create no revision, so pollReaders refreshes the list too.
-  return liveView(signal,
-    async () => Promise.all((await listWithFailures(context)).map((channel) => withDrift(context, channel))),
-    (channels) => h('div', { class: 'card table paged' }, channels.length === 0
-      ? emptyState('rocket', 'No channels here',
-        'A channel gives a change to one reader first, and withdraws it if that reader fails.')
-      : h('ul', { class: 'rows' }, channels.map((channel) => channelRow(namespace, channel)))), pollReaders);
+
+  // Loads each channel with its failing readers and its drift: the stored keys that differ from its stable release.
+  async function load() {
+    const channels = await listWithFailures(context);
+    return Promise.all(channels.map((channel) => withDrift(context, channel)));
+  }
+  // Readers' reports create no revision, so pollReaders refreshes the list too.
+  return liveView(signal, load, (channels) => channelList(namespace, channels), pollReaders);
+}
+
+/** @param {string} namespace @param {Summary[]} channels */
+function channelList(namespace, channels) {
+  const content = channels.length === 0
+    ? emptyState('rocket', 'No channels here',
+      'A channel gives a change to one reader first, and withdraws it if that reader fails.')
+    : h('ul', { class: 'rows' }, channels.map((channel) => channelRow(namespace, channel)));
+  return h('div', { class: 'card table paged' }, content);
 }

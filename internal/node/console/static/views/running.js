@@ -132,40 +132,20 @@ async function offerRolloutAction(namespace, changes, successMessage, reason) {
   const hashAtStart = location.hash;
   const { viewScope, channels } = await affectedChannels(namespace, changes.map(({ key }) => key),
     new AbortController().signal);
-  /**
-   * Reports whether a release has the values that the write stored.
-   * @param {Channel} channel
-   * @param {string} [release]
-   */
-  async function containsWrite(channel, release) {
-    // The store has the write, so a release has it if none of the written keys differ. A failed or incomplete diff
-    // can't show that, and counts as false.
-    const found = release
-      && await diffFromRelease(viewScope, channel, release, changes.length === 1 ? changes[0].key : undefined)
-        .catch(() => undefined);
-    return Boolean(found && !found.more
-      && !found.items.some(({ key }) => changes.some((change) => change.key === key)));
-  }
-  // The channels with a served release that lacks the write. `stableHasWrite` is true if only the candidate lacks it.
-  const channelsBehind = [];
-  for (const channel of channels) {
-    const [stableHasWrite, candidateHasWriteOrIsAbsent] = [
-      await containsWrite(channel, channel.stable),
-      !runningRollout(channel) || await containsWrite(channel, runningRollout(channel)?.release)
-    ];
-    if (!stableHasWrite || !candidateHasWriteOrIsAbsent) channelsBehind.push({ channel, stableHasWrite });
-  }
-  if (channelsBehind.length === 0) return;
-  const names = channelsBehind.map(({ channel }) => channel.name).join(', ');
+  const behind = await channelsBehind(viewScope, channels, changes);
+  if (behind.length === 0) return;
+  const names = behind.map(({ channel }) => channel.name).join(', ');
   toast(`${successMessage}. Readers of channel ${names} don't have it yet.`);
-  const [{ channel, stableHasWrite }] = channelsBehind;
-  // Undoing a completed rollout delivers the write if the previous release has the written values. An undo isn't
-  // offered for a held channel, which is one that has been told to serve no release at all.
-  const undoDeliversWrite = reason !== undefined && !stableHasWrite && channel.rollout?.state === 'completed'
-    && !channel.held && await containsWrite(channel, channel.previous);
+  if (reason === undefined) return;
+
+  const { channel, stableHasWrite } = behind[0];
+  // An undo isn't offered for a held channel, which is one that has been told to serve no release at all.
+  const canUndo = channel.rollout?.state === 'completed' && !channel.held;
+  const undoDeliversWrite = !stableHasWrite && canUndo && await hasWrite(viewScope, channel, channel.previous, changes);
+  if (!channel.stable) return;
   // The requests above took time. Don't interrupt a user who has since left the page or opened another dialog.
-  if (reason === undefined || !channel.stable || hashAtStart !== location.hash
-      || document.querySelector('dialog[open]')) return;
+  if (hashAtStart !== location.hash || document.querySelector('dialog[open]')) return;
+
   // The notice at the top of each dialog.
   const lead = notice('warn', `Readers of channel ${names} don't have this yet`,
     h('p', {}, `${successMessage}, but that changed only the stored keys.`));
@@ -176,9 +156,42 @@ async function offerRolloutAction(namespace, changes, successMessage, reason) {
       [lead, h('p', {}, 'Ask somebody with the write right to undo the rollout, or to start one.')]);
   } else if (stableHasWrite || undoDeliversWrite) {
     endDialog(viewScope, channel, stableHasWrite ? 'withdraw' : 'undo', { lead: [lead, ...owners], reason });
-  } else if (owners.length > 0) openDialog('The way back is in git', [lead, ...owners]);
-  else await startDialog(viewScope, channel, undefined, { lead, reason });
+  } else if (owners.length > 0) {
+    openDialog('The way back is in git', [lead, ...owners]);
+  } else {
+    await startDialog(viewScope, channel, undefined, { lead, reason });
+  }
   // Focus Cancel, so that the Enter key that published can't also confirm this dialog.
   const cancel = document.querySelector('dialog[open] .row.end > button');
   if (cancel instanceof HTMLElement) cancel.focus({ preventScroll: true });
+}
+
+/**
+ * Returns the channels whose stable or candidate release lacks a write.
+ * @param {ViewScope} viewScope @param {Channel[]} channels @param {Change[]} changes
+ */
+async function channelsBehind(viewScope, channels, changes) {
+  const behind = [];
+  for (const channel of channels) {
+    const rollout = runningRollout(channel);
+    const stableHasWrite = await hasWrite(viewScope, channel, channel.stable, changes);
+    const candidateLacksWrite = rollout && !await hasWrite(viewScope, channel, rollout.release, changes);
+    if (!stableHasWrite || candidateLacksWrite) behind.push({ channel, stableHasWrite });
+  }
+  return behind;
+}
+
+/**
+ * Reports whether a release is known to have the values that a write stored.
+ * @param {ViewScope} viewScope @param {Channel} channel @param {string | undefined} release @param {Change[]} changes
+ */
+async function hasWrite(viewScope, channel, release, changes) {
+  if (!release) return false;
+  const writtenKeys = changes.map(({ key }) => key);
+  const onlyKey = writtenKeys.length === 1 ? writtenKeys[0] : undefined;
+  const diff = await diffFromRelease(viewScope, channel, release, onlyKey).catch(() => undefined);
+  // The store has the write, so a release has it if none of the written keys differ. A failed or incomplete diff can't
+  // show that.
+  if (!diff || diff.more) return false;
+  return !diff.items.some(({ key }) => writtenKeys.includes(key));
 }

@@ -118,7 +118,8 @@ class SchemaEditor {
    * @param {Schema | null} base
    */
   constructor(context, base) {
-    const { namespace, path, signal } = this.context = context;
+    this.context = context;
+    const { namespace, path, signal } = context;
     this.base = base;
     this.saveButton = button(base ? 'Save schema' : 'Attach', () => this.save(), 'primary');
     this.code = new CodeEditor('Schema', [linkButton('Cancel', link('schemas', namespace, path)), this.saveButton],
@@ -148,7 +149,8 @@ class SchemaEditor {
   // Saves the draft and checks it with a dry run, once typing pauses.
   async changed() {
     this.checking.abort();
-    const { signal } = this.checking = childController(this.context.signal);
+    this.checking = childController(this.context.signal);
+    const { signal } = this.checking;
     this.code.markCheckPending();
     await sleep(CHECK_DELAY_MS);
     if (signal.aborted) return;

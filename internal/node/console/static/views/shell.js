@@ -130,17 +130,19 @@ function update() {
   const changes = trayItems().length;
   review.hidden = changes === 0;
   unsaved.hidden = drafts.size === 0;
-  for (const [control, label] of /** @type {const} */ ([
-    [review, `Review ${count(changes, 'change')}`], [unsaved, `${drafts.size} unsaved`]
-  ])) {
-    if (control.textContent !== label) control.textContent = label;
-  }
+  setLabel(review, `Review ${count(changes, 'change')}`);
+  setLabel(unsaved, `${drafts.size} unsaved`);
   const name = cluster.last ? thisCluster() : '';
   const { tone, label } = summarize(cluster.current,
     { ...connection, offline: Boolean(problem) && problem?.status !== 401 });
   redraw(byID('health'), [name, label], () => [h('bdi', { title: name }, name), ' ', badge(label, `dot ${tone}`)]);
   redraw(byID('account'), [caller?.who, problem?.status, Boolean(token)], accountButton);
   redraw(byID('banner'), [problem?.message, connection, Boolean(token), cluster.last?.name], banner);
+}
+
+/** @param {HTMLElement} control @param {string} label */
+function setLabel(control, label) {
+  if (control.textContent !== label) control.textContent = label;
 }
 
 /** Returns the notice for a rejected token, a lost connection or stale data, if any applies. */
@@ -151,8 +153,9 @@ function banner() {
     return notice('warn', `${problem.title}.`,
       h('p', {}, 'What you see may be stale. Reconnecting… Keep this tab open to keep unsaved edits.'));
   }
+  if (connection.hasLeader && !connection.stale) return false;
   const member = cluster.last?.name ?? 'this member';
-  return (!connection.hasLeader || connection.stale) && notice('warn',
+  return notice('warn',
     connection.hasLeader ? `${member} can't confirm its data with the leader.` : 'The cluster has no leader.',
     h('p', {},
       'Values come from the copy on member ', bidiText(member), ' and may be stale. Publishing needs a quorum.'),

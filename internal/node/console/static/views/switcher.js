@@ -27,17 +27,21 @@ export function namespaceSwitcher() {
     const loaded = listNamespaces().catch(Problem.from);
     async function draw() {
       const all = await loaded;
-      const found = all instanceof Problem
-        ? []
-        : all.filter(({ namespace }) => namespace.includes(filter.value.trim().toLowerCase()));
-      fill(list, found.slice(0, MAX_SHOWN).map(({ namespace }) =>
-        h('a', { href: link(tab, namespace) }, namespace, namespace === label.textContent && icon('check'))),
-      found.length > MAX_SHOWN && h('p', { class: 'muted small' }, 'Type to find the others.'),
-      found.length === 0 && h('p', { class: 'muted small' }, all instanceof Problem ? all.title : 'No such namespace'));
+      if (all instanceof Problem) {
+        fill(list, h('p', { class: 'muted small' }, all.title));
+        return;
+      }
+      const found = all.filter(({ namespace }) => namespace.includes(filter.value.trim().toLowerCase()));
+      const links = found.slice(0, MAX_SHOWN).map(({ namespace }) =>
+        h('a', { href: link(tab, namespace) }, namespace, namespace === label.textContent && icon('check')));
+      fill(list, links,
+        found.length > MAX_SHOWN && h('p', { class: 'muted small' }, 'Type to find the others.'),
+        found.length === 0 && h('p', { class: 'muted small' }, 'No such namespace'));
     }
     filter.addEventListener('input', draw);
-    filter.addEventListener('keydown',
-      ({ key }) => key === 'Enter' && loaded.then(draw).then(() => list.querySelector('a')?.click()));
+    filter.addEventListener('keydown', ({ key }) => {
+      if (key === 'Enter') loaded.then(draw).then(() => list.querySelector('a')?.click());
+    });
     draw();
     return [filter, list];
   }

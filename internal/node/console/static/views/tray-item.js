@@ -38,16 +38,16 @@ export function itemCard(item, closeDrawer) {
     : changeCard({ namespace, key, before: base, after: value }, title,
       { labels: ['Stored', 'After publishing'], sensitive: hasSensitiveValue(item) });
   const notes = h('div', { class: 'stack tight notes' });
-  element.children[0].append(h('span', { class: 'row tools' },
-    (valueWasDropped || (value && isText(value)))
-      && h('a', {
-        'class': 'button quiet', 'href': link('edit', namespace, key), 'aria-label': `Edit ${key}`,
-        'onclick': closeDrawer
-      }, icon('edit')),
+  const cardHead = element.children[0];
+  const editable = valueWasDropped || (value && isText(value));
+  cardHead.append(h('span', { class: 'row tools' },
+    editable && h('a', {
+      'class': 'button quiet', 'href': link('edit', namespace, key), 'aria-label': `Edit ${key}`, 'onclick': closeDrawer
+    }, icon('edit')),
     h('button', {
       'type': 'button', 'class': 'quiet', 'aria-label': `Discard ${key}`, 'onclick': () => unstage(namespace, key)
     }, icon('trash'))));
-  element.children[0].after(notes);
+  cardHead.after(notes);
 
   let drawnState = '';
   /**
@@ -64,6 +64,7 @@ export function itemCard(item, closeDrawer) {
     // An owner is a ConfigSet, a Kubernetes resource, that manages the key and overwrites other writes.
     const owner = findings.find((finding) => finding.kind === 'owner');
     const configSet = owner?.configSet ?? ownerOf(base);
+    const otherFindings = findings.filter((finding) => !['owner', 'conflict'].includes(finding.kind));
     refill(notes,
       valueWasDropped && notice('warn', 'The reload dropped this value',
         h('p', {}, 'The browser never stores a value that may be sensitive. Enter it again.')),
@@ -72,12 +73,16 @@ export function itemCard(item, closeDrawer) {
         `The changes can't be separated: ${item.refusal ?? 'they overlap'}. Tick it only if you also want to undo the later one.`)),
       configSet ? ownerNotice(configSet) : owner && notice('warn', owner.message),
       theirs !== undefined && conflict(item, theirs),
-      findings.filter((finding) => !['owner', 'conflict'].includes(finding.kind))
-        .map(({ kind: findingKind, severity, line, message }) =>
-          notice(severity === 'error' ? 'danger' : 'warn',
-            `${TITLES[findingKind] ?? 'Warning'}${line ? ` in line ${line}` : ''}`, h('p', {}, message))));
+      otherFindings.map(findingNotice));
   }
   return { element, annotate };
+}
+
+/** @param {Finding} finding */
+function findingNotice({ kind, severity, line, message }) {
+  const title = TITLES[kind] ?? 'Warning';
+  const place = line ? ` in line ${line}` : '';
+  return notice(severity === 'error' ? 'danger' : 'warn', title + place, h('p', {}, message));
 }
 
 /** Shows a conflicting write, and the choices that resolve it. @param {Item} item @param {Entry | null} theirs */

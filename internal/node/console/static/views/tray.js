@@ -103,7 +103,9 @@ class Drawer {
     this.saveMessage();
     // Redraw when the tray changes. But it also notifies when it merely learns that a key is sensitive, and update
     // would then cancel a Publish of the same items.
-    on('tray', () => this.isPublishingTicked() || this.update(), signal);
+    on('tray', () => {
+      if (!this.isPublishingTicked()) this.update();
+    }, signal);
     on('token', () => this.update(), signal);
     addEventListener('hashchange', () => this.close(), { signal });
     document.body.append(this.dialog);
@@ -145,7 +147,8 @@ class Drawer {
       'onclick': () => this.switchTo(name),
     }, `${name} · ${trayItems(name).length}`)));
     this.checking.abort();
-    const { signal } = this.checking = childController(this.lifetime.signal);
+    this.checking = childController(this.lifetime.signal);
+    const { signal } = this.checking;
     this.checkResult = undefined;
     // A stripped item was saved without its possibly sensitive contents, so fetch them again.
     for (const item of items.filter(({ stripped }) => stripped)) {
@@ -156,7 +159,9 @@ class Drawer {
     }
     if (signal.aborted) return undefined;
     this.draw();
-    return this.check(signal).catch((error) => signal.aborted || this.fail(error));
+    return this.check(signal).catch((error) => {
+      if (!signal.aborted) this.fail(error);
+    });
   }
 
   /** @param {string} name */
@@ -177,13 +182,7 @@ class Drawer {
       checkItems(ticked, signal),
       affectedChannels(this.namespace, ticked.map(({ key }) => key), signal).catch(() => ({ channels: [] })),
     ]);
-    // Find the conflicts by comparing each key with its `base`, the entry that the user saw. The node's check reports
-    // only the first conflict, and compares only revisions, which a re-created cluster reuses. A new key has no base,
-    // and is read only if the node has reported a conflict.
-    const toReread = findings.some(({ kind }) => kind === 'conflict') ? ticked : ticked.filter(({ base }) => base);
-    const current = await readKeys(this.namespace, toReread.map(({ key }) => key));
-    const theirs =
-      new Map(current.flatMap((entry, i) => (sameEntry(entry, toReread[i].base) ? [] : [[toReread[i].key, entry]])));
+    const theirs = await readConflicts(this.namespace, ticked, findings);
     if (signal.aborted) return;
     // An earlier attempt may have been applied without a reply.
     const alreadyStored = ticked.filter(({ key, value }) => theirs.has(key) && sameValue(theirs.get(key), value));
@@ -198,7 +197,12 @@ class Drawer {
   }
 
   draw() {
-    const { checkResult, ticked } = this;
+    this.drawCards();
+    this.drawFooter();
+  }
+
+  drawCards() {
+    const { checkResult } = this;
     const elements = trayItems(this.namespace).map((item) => {
       const card = this.cards.get(item) ?? itemCard(item, () => this.close());
       this.cards.set(item, card);
@@ -207,28 +211,30 @@ class Drawer {
       return card.element;
     });
     // Refilling the list drops the keyboard focus, so do it only if the cards have changed.
-    if (elements.length !== this.list.children.length
-        || elements.some((element, i) => element !== this.list.children[i])) {
+    const shown = this.list.children;
+    if (elements.length !== shown.length || elements.some((element, i) => element !== shown[i])) {
       const focused = this.list.contains(document.activeElement);
       fill(this.list, elements);
       if (focused) this.message.focus();
     }
+  }
+
+  // Draws the check's result and the Publish button.
+  drawFooter() {
+    const { checkResult, ticked } = this;
     // `accepted` means that the store would take the write. It can be true despite errors that affect only readers,
     // and the user may then publish anyway.
-    const errors = checkResult?.findings.some(({ severity }) => severity === 'error');
+    const hasErrors = checkResult?.findings.some(isError);
+    const mayOverride = Boolean(hasErrors && checkResult?.accepted);
     fill(this.summary, `${count(ticked.length, 'key')} in one revision`);
-    fill(this.confirm, errors && checkResult?.accepted ? 'Publish anyway' : 'Publish');
+    fill(this.confirm, mayOverride ? 'Publish anyway' : 'Publish');
     // With errors, use a plain button, so that Enter in the message field doesn't press "Publish anyway".
-    this.confirm.type = errors ? 'button' : 'submit';
-    this.confirm.classList.toggle('danger', Boolean(errors && checkResult?.accepted));
+    this.confirm.type = hasErrors ? 'button' : 'submit';
+    this.confirm.classList.toggle('danger', mayOverride);
     this.confirm.ariaDisabled = String(ticked.length === 0 || checkResult?.accepted === false);
     fill(this.status,
       ticked.length === 0 ? h('p', { class: 'muted' }, 'Tick the keys to publish.') : checkSummary(checkResult),
-      checkResult?.channels.map((channel) => notice('warn',
-        `Publishing doesn't reach the readers of channel ${channel.name}`,
-        h('p', {}, 'It changes the stored keys. The readers ',
-          channel.stable ? `keep ${channel.stable}` : 'wait', ' until ',
-          h('a', { href: channelLink(this.namespace, channel) }, 'a rollout or an undo'), '.'))),
+      checkResult?.channels.map((channel) => channelNotice(this.namespace, channel)),
       reloadLosesValues() && h('p', { class: 'muted small' },
         'A reload drops values that are sensitive, or too large for the browser to store.'));
   }
@@ -250,7 +256,7 @@ class Drawer {
     this.publishing = this.ticked;
     try {
       // Only "Publish anyway" arrives as a click. An ordinary Publish arrives as the form's submit event.
-      await this.publish(event.type === 'click');
+      await this.publish({ despiteErrors: event.type === 'click' });
     } finally {
       this.publishing = undefined;
     }
@@ -258,9 +264,9 @@ class Drawer {
 
   /**
    * Checks the ticked items again, and publishes them unless the check found something new.
-   * @param {boolean} despiteErrors whether the user pressed Publish anyway
+   * @param {{despiteErrors: boolean}} options whether the user pressed Publish anyway
    */
-  async publish(despiteErrors) {
+  async publish({ despiteErrors }) {
     const { signal } = this.checking;
     const shownFindings = JSON.stringify(this.checkResult?.findings ?? []);
     try {
@@ -270,11 +276,13 @@ class Drawer {
       return;
     }
     const { checkResult, ticked } = this;
-    // Stop if the items have changed, the store would refuse them, or there are findings that the user hasn't seen.
-    // The drawer now shows those, so the next press can publish.
-    if (signal.aborted || !checkResult?.accepted
-        || (checkResult.findings.length > 0 && JSON.stringify(checkResult.findings) !== shownFindings)) return;
-    if (!despiteErrors && checkResult.findings.some(({ severity }) => severity === 'error')) return;
+    // Stop if the items have changed, or the store would refuse them.
+    if (signal.aborted || !checkResult?.accepted) return;
+    // The user must see new findings first. The drawer now shows them, so the next press can publish.
+    const { findings } = checkResult;
+    if (findings.length > 0 && JSON.stringify(findings) !== shownFindings) return;
+    if (!despiteErrors && findings.some(isError)) return;
+
     fill(this.status, h('p', { class: 'muted' }, 'Publishing…'));
     const result = await publishItems(ticked, this.message.value).catch(Problem.from);
     if (result instanceof Problem) {
@@ -287,14 +295,22 @@ class Drawer {
       }
       return;
     }
+    this.finishPublishing(ticked, result);
+  }
+
+  /** Closes the drawer, and removes the published items. @param {Item[]} published @param {number} revision */
+  finishPublishing(published, revision) {
     this.close();
     writeStorage(`message.${this.namespace}`, this.previousMessage);
     // The user may have closed the drawer and changed a key again in the meantime.
-    unstage(this.namespace, ...trayItems(this.namespace).filter((item) => ticked.includes(item)).map(({ key }) => key));
-    // When given a message, announceWrite may offer a rollout action that gets the rollback to a channel's readers.
-    const isRollback = ticked.some(({ kind }) => kind === 'revert' || kind === 'restore');
-    announceWrite(this.namespace, ticked.map(({ key, base }) => ({ key, before: base })),
-      `Published ${count(ticked.length, 'key')} as revision ${result}`, isRollback ? this.message.value : undefined);
+    const unchanged = trayItems(this.namespace).filter((item) => published.includes(item));
+    unstage(this.namespace, ...unchanged.map(({ key }) => key));
+    // When given a reason, announceWrite may offer a rollout action that gets the rollback to a channel's readers.
+    const isRollback = published.some(({ kind }) => kind === 'revert' || kind === 'restore');
+    const reason = isRollback ? this.message.value : undefined;
+    const changes = published.map(({ key, base }) => ({ key, before: base }));
+    const successMessage = `Published ${count(published.length, 'key')} as revision ${revision}`;
+    announceWrite(this.namespace, changes, successMessage, reason);
   }
 
   discard() {
@@ -304,20 +320,57 @@ class Drawer {
   }
 }
 
+/**
+ * Returns the current entry of each key that no longer equals its `base`, the entry that the user saw. The node's
+ * check isn't enough: it reports only the first conflict, and compares only revisions, which a re-created cluster
+ * reuses.
+ * @param {string} namespace @param {Item[]} items @param {Finding[]} findings of the node's check
+ */
+async function readConflicts(namespace, items, findings) {
+  // A new key has no base, and is read only if the node has reported a conflict.
+  const conflictReported = findings.some(({ kind }) => kind === 'conflict');
+  const toRead = conflictReported ? items : items.filter(({ base }) => base);
+  const current = await readKeys(namespace, toRead.map(({ key }) => key));
+  /** @type {Map<string, Entry | null>} */
+  const conflicts = new Map();
+  for (const [i, entry] of current.entries()) {
+    if (!sameEntry(entry, toRead[i].base)) conflicts.set(toRead[i].key, entry);
+  }
+  return conflicts;
+}
+
+/** @param {Finding} finding */
+const isError = ({ severity }) => severity === 'error';
+
+/** Warns that a channel's readers won't get the write. @param {string} namespace @param {Channel} channel */
+function channelNotice(namespace, channel) {
+  return notice('warn', `Publishing doesn't reach the readers of channel ${channel.name}`,
+    h('p', {}, 'It changes the stored keys. The readers ',
+      channel.stable ? `keep ${channel.stable}` : 'wait', ' until ',
+      h('a', { href: channelLink(namespace, channel) }, 'a rollout or an undo'), '.'));
+}
+
 /** Sums up a check in one line, followed by the findings that belong to no key. @param {CheckResult} [checkResult] */
 function checkSummary(checkResult) {
   if (!checkResult) return h('p', { class: 'checks muted' }, icon('clock'), 'Checking…');
-  const { accepted, findings } = checkResult;
-  const errors = findings.filter(({ severity }) => severity === 'error').length;
-  const [tone, text] = (!accepted && ['danger', "This can't be published. Fix or untick the marked keys."]) ||
-    (errors > 0 && [
-      'danger',
-      `${count(errors, 'error')}. The store would accept this, but readers may fail. Only the button publishes it.`
-    ])
-    ||
-    (findings.length > 0 && ['warn', `${count(findings.length, 'warning')}. See the marked keys.`]) ||
-    ['ok', 'Checks passed: syntax, schemas, renders, quotas and conflicts.'];
-  return [h('p', { class: `checks ${tone}` }, icon(tone === 'ok' ? 'check' : 'alert'), text),
-    ...findings.filter(({ key }) => !key)
-      .map(({ severity, message }) => notice(severity === 'error' ? 'danger' : 'warn', message))];
+  const { tone, text } = verdictOf(checkResult);
+  const generalFindings = checkResult.findings.filter(({ key }) => !key);
+  return [
+    h('p', { class: `checks ${tone}` }, icon(tone === 'ok' ? 'check' : 'alert'), text),
+    ...generalFindings.map((finding) => notice(isError(finding) ? 'danger' : 'warn', finding.message)),
+  ];
+}
+
+/** Returns the colour and text for the worst outcome of a check. @param {CheckResult} checkResult */
+function verdictOf({ accepted, findings }) {
+  if (!accepted) return { tone: 'danger', text: "This can't be published. Fix or untick the marked keys." };
+  const errors = findings.filter(isError).length;
+  if (errors > 0) {
+    return {
+      tone: 'danger',
+      text: `${count(errors, 'error')}. The store would accept this, but readers may fail. Only the button publishes it.`
+    };
+  }
+  if (findings.length > 0) return { tone: 'warn', text: `${count(findings.length, 'warning')}. See the marked keys.` };
+  return { tone: 'ok', text: 'Checks passed: syntax, schemas, renders, quotas and conflicts.' };
 }

@@ -108,8 +108,13 @@ function heading({ view, namespace, path }) {
 function tabs({ view, namespace, path }) {
   // A page without a tab, such as the editor, appears `under` another page's tab.
   const current = PAGES[view].under ?? view;
-  return h('nav', { 'class': 'tabs', 'aria-label': 'Views' }, Object.entries(PAGES).map(([name, { tab, keys }]) =>
-    tab && (keys || isPrefix(path) || name === current) &&
-      h('a', { 'href': link(name, namespace, path), 'aria-current': name === current && 'page' },
-        name === 'keys' && !isPrefix(path) ? 'Value' : tab)));
+  const isKey = !isPrefix(path);
+  const links = [];
+  for (const [name, { tab, keys: supportsKeys }] of Object.entries(PAGES)) {
+    if (!tab) continue;
+    if (isKey && !supportsKeys && name !== current) continue;
+    const label = isKey && name === 'keys' ? 'Value' : tab;
+    links.push(h('a', { 'href': link(name, namespace, path), 'aria-current': name === current && 'page' }, label));
+  }
+  return h('nav', { 'class': 'tabs', 'aria-label': 'Views' }, links);
 }

@@ -1,0 +1,136 @@
+// Works out what a cell of the Environments table shows: the stored value of a key or field, or its unpublished
+// value if the tray (the user's pending changes) has one.
+import { h } from '../lib/dom.js';
+import { hasFields } from '../lib/fields.js';
+import { count, escapeInvisible, size } from '../lib/format.js';
+import { namesOf, outline, syntaxOf } from '../lib/outline.js';
+import { staged } from '../lib/tray.js';
+import { bytesOf, isText, toEditor } from '../lib/value.js';
+import { bidiText } from '../ui/parts.js';
+/** @import {Child} from '../lib/dom.js' */
+/** @import {Field} from '../lib/fields.js' */
+/** @import {Row} from '../lib/layers.js' */
+/** @import {Running} from '../lib/served.js' */
+/** @import {Entry} from '../lib/store.js' */
+/** @import {Value} from '../lib/value.js' */
+
+/**
+ * One environment's value of a key or field. `from` is the stored entry that supplies it. `id` is the stored value as
+ * text, by which cells are compared. If `pending` is set, `content` shows the tray's value instead.
+ * @typedef {{from: Entry, id: string, content: Child, pending?: boolean}} Cell
+ */
+/** The text of each field, for the files that are already parsed. @typedef {Map<Value, Map<string, string>>} Cache */
+
+const MAX_SHOWN_LENGTH = 160;
+
+/**
+ * Returns one environment's cell for a whole key, or undefined if the key is neither stored nor pending there.
+ * @param {string} namespace
+ * @param {string} key in the environment's own layer, such as prod/pool
+ * @param {Entry[]} sources the stored entries in layer order, such as base/pool and prod/pool
+ * @param {boolean} isFile
+ * @returns {Cell | undefined}
+ */
+export function keyCell(namespace, key, sources, isFile) {
+  const stored = sources.at(-1);
+  // null is a pending deletion, and undefined means that no value is pending.
+  const pending = staged(namespace, key)?.value;
+  const value = pending ?? stored;
+  if (!value) return undefined;
+
+  // A file merges all its layers, but for any other key only the last counts.
+  const effectiveSources = isFile ? sources : sources.slice(-1);
+  const content = isFile ? lineCount(value) : preview(value);
+  return {
+    // A key that exists only in the tray has no stored entry, so it gets a placeholder with revision 0.
+    from: stored ?? { ...value, key, revision: 0 },
+    id: JSON.stringify(effectiveSources.map(({ type, text, base64 }) => [type, text ?? base64])),
+    content: pending === null ? remark('Deleted') : content,
+    pending: pending !== undefined,
+  };
+}
+
+/**
+ * Returns one environment's cell for a field of a file, or undefined if the field is neither stored nor pending there.
+ * @param {Entry[]} entries the file's stored entries, from all layers
+ * @param {Field | undefined} field as merged from the environment's layers
+ * @param {string | undefined} pendingText the result of pendingField
+ * @returns {Cell | undefined}
+ */
+export function fieldCell(entries, field, pendingText) {
+  const pending = pendingText !== undefined;
+  let from = entries.find((entry) => entry.key === field?.key);
+  // A field that exists only in the tray comes from no stored entry, so any entry serves as a placeholder.
+  if (!from && pending) from = entries[0];
+  if (!from) return undefined;
+
+  const storedText = field?.json && displayJSON(field.json);
+  const text = pendingText ?? storedText;
+  const content = text === undefined ? remark('Deleted') : truncatedText(text);
+  return { from, id: field?.json ?? '', content, pending };
+}
+
+/**
+ * Returns a field's text in the tray, if the tray changes it.
+ * @param {string} namespace @param {string} key @param {string} pointer @param {Cache} cache
+ */
+export function pendingField(namespace, key, pointer, cache) {
+  const item = staged(namespace, key);
+  if (!item?.value) return undefined;
+  const before = item.base ? fieldText(key, item.base, pointer, cache) : undefined;
+  const after = fieldText(key, item.value, pointer, cache);
+  return before === after ? undefined : after;
+}
+
+/**
+ * Returns a field's value as it is written in a file, or undefined if the file lacks the field.
+ * @param {string} key @param {Value} file @param {string} pointer @param {Cache} cache
+ */
+function fieldText(key, file, pointer, cache) {
+  let texts = cache.get(file);
+  if (!texts) {
+    texts = new Map();
+    const text = toEditor(file.text ?? '');
+    const spans = outline(text, syntaxOf(key, file.type) ?? 'json');
+    for (const [field, { from, to }] of spans) texts.set(field, text.slice(from, to).trim());
+    cache.set(file, texts);
+  }
+  // Properties and dotenv files name a field db.host instead of /db/host, so try both forms.
+  return texts.get(pointer) ?? texts.get(namesOf(pointer).join('.'));
+}
+
+/** Removes the quotes of a JSON string, unless it could be mistaken for another type. @param {string} json */
+const displayJSON = (json) => json.replace(/^"(?!(?:true|false|null|-?[\d.]+)")([^\\]+)"$/, '$1');
+
+/**
+ * Shows the value of a key, or of its field `pointer`, that readers run instead of the stored value, because a
+ * channel serves them a release (an immutable copy of the keys).
+ * @param {Running} running @param {Row} row @param {string} [pointer]
+ */
+export function runningContent({ entry, fields }, row, pointer) {
+  if (pointer !== undefined) {
+    const json = fields?.[pointer];
+    return json ? truncatedText(displayJSON(json)) : remark('Not set');
+  }
+  if (!entry) return remark('Not set');
+  return hasFields(row) ? remark('Another version') : preview(entry);
+}
+
+/** @param {string} text */
+const truncatedText = (text) =>
+  bidiText(escapeInvisible(text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH)}…` : text));
+
+/** @param {string} text */
+export const remark = (text) => h('span', { class: 'remark' }, text);
+
+/** @param {Value} value */
+function preview(value) {
+  if (!isText(value)) return remark(`Binary, ${size(bytesOf(value).length)}`);
+  return value.text ? truncatedText(value.text) : remark('Empty');
+}
+
+/** @param {Value} file */
+function lineCount(file) {
+  const lines = toEditor(file.text ?? '').trimEnd().split('\n');
+  return remark(count(lines.length, 'line'));
+}

@@ -119,12 +119,15 @@ func (w *world) addSource(name string, changed bool) source {
 	return source{request: request, changed: changed}
 }
 
+// maxStartup is the most seconds that a program takes to get ready.
+const maxStartup = 8
+
 // addApp adds an ordinary app. The scenario may alter it before deploy.
 func (w *world) addApp(k readerKind, maxReplicas int) *app {
 	a := &app{w: w, name: fmt.Sprint("app", len(w.apps))}
 	a.manifest = manifest{kind: k, strategy: oneOf(w, rollingUpdate, rollingUpdate, recreate, statefulSet), trialPods: 1}
 	a.program = program{
-		startup:         w.between(1, 8),
+		startup:         w.between(1, maxStartup),
 		drain:           oneOf(w, 0, 2, 10, 40),
 		documentChanges: true,
 		harmed:          w.isBad(newVersion),

@@ -51,15 +51,8 @@ func (a *app) checkFloor() {
 	if working < floor {
 		floor = min(floor, a.baselineWorkload.count((*pod).works))
 	}
-	// The promise doesn't apply at an old feature level, while a service or a person holds the change up, or if
-	// the change's dependency arrived only after the last retry.
-	isBelow := working < floor && w.promisesFloor() && !w.serviceIsDown() &&
-		!w.personBlocksChange() && !a.missedItsDependency()
-	// The two workloads restart at different moments, so by luck the baseline workload may have replaced an
-	// unhealthy pod or found a free node. The shortfall breaks the promise only if it remains without such luck,
-	// so that the content of the ConfigMap must be the cause.
-	byContent := isBelow && working+a.protectedWorkload.count((*pod).isDownRegardlessOfContent) < floor &&
-		!a.lacksCapacityToUpdate()
+	isBelow := working < floor && a.floorApplies()
+	byContent := isBelow && a.contentCausesShortfall(floor-working)
 	// Count the consecutive seconds of each condition.
 	a.belowFloor = streak(a.belowFloor, isBelow)
 	a.belowByContent = streak(a.belowByContent, byContent)
@@ -70,6 +63,25 @@ func (a *app) checkFloor() {
 		// The baseline workload did better only by luck, which is counted, but isn't a failure.
 		w.luckyBaseline = true
 	}
+}
+
+// floorApplies reports whether the promise Floor covers the app now. It doesn't at an old feature level, while a
+// service or a person holds the change up, or if the change's dependency arrived only after the last retry.
+func (a *app) floorApplies() bool {
+	w := a.w
+	if !w.promisesFloor() {
+		return false
+	}
+	changeIsHeldUp := w.serviceIsDown() || w.personBlocksChange()
+	return !changeIsHeldUp && !a.missedItsDependency()
+}
+
+// contentCausesShortfall reports whether the ConfigMap's content must be why the protected workload lacks
+// missingPods working pods. The other explanation is luck: the two workloads restart at different moments, so the
+// baseline workload may have replaced an unhealthy pod or found a free node.
+func (a *app) contentCausesShortfall(missingPods int) bool {
+	unluckyPods := a.protectedWorkload.count((*pod).isDownRegardlessOfContent)
+	return unluckyPods < missingPods && !a.lacksCapacityToUpdate()
 }
 
 // promisesFloor reports whether Floor and Arrival apply. Both rely on retries, so the store must have had a feature
@@ -83,7 +95,10 @@ func (w *world) checkArrival() {
 	baselineFails := w.anyApp(func(a *app) bool {
 		return a.baselineWorkload != nil && !a.baselineWorkload.isHealthyOn(w.gitVersion)
 	})
-	if baselineFails || w.isBad(w.gitVersion) || !w.promisesFloor() || w.personBlocksChange() {
+	if baselineFails || w.isBad(w.gitVersion) {
+		return
+	}
+	if !w.promisesFloor() || w.personBlocksChange() {
 		return
 	}
 	// A withdrawn or halted change needn't arrive if a documented limit applies.

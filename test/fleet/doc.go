@@ -41,7 +41,9 @@
 //
 // These drive Conclave's decisions:
 //
-//	store.go      the record, the members and the leader
+//	store.go      the channel's replicated record
+//	member.go     the readers' long polls
+//	leader.go     their reports, and the rollout's decision
 //	operator.go   the ConfigChannel, git and Prometheus
 //	export.go     the ConfigExports of a workload
 //	reader.go     agents and other readers
@@ -51,8 +53,11 @@
 //	history.go    what really happened
 //	promises.go   promises 1 to 5
 //	baseline.go   promises 6 and 7
-//	limits.go     the documented exemptions from the promises
-//	rules.go      the rules for trials and retries that no promise implies
+//	waits.go      rollouts that never end
+//	excuses.go    the documented exemptions from promise 3
+//	limits.go     the documented exemptions from promises 6 and 7
+//	rules.go      the rules for trials that no promise implies
+//	retries.go    the rules for retries and second commits
 //	outcome.go    how the run ended, and why
 //
 // # Running it

@@ -19,18 +19,19 @@ func (w *world) planFleetEvent(at int) {
 	case 4:
 		w.planScaling(at, a, 0)
 		w.planScaling(at+oneOf(w, 20, 100, 200, 900), a, a.replicas)
-	// An election together with a drain, as when the drained node also ran the leader.
+		// An election together with a drain, as when the drained node also ran the leader.
 	case 5:
 		w.at(at+w.between(0, 3), "election", w.elect)
-		fallthrough
+		w.planDrain(at)
 	case 6:
-		w.at(at, "drain", func() { w.forRandomPods(30, (*pod).remove) })
+		w.planDrain(at)
 	case 7:
 		w.at(at, "election", w.elect)
 	case 8:
 		w.planOutage(at, w.between(5, 120), "the quorum", &w.storeDownUntil)
 	case 9:
-		w.at(oneOf(w, at, commitAt-w.between(1, 60)), "a machine dies", func() { w.forRandomPods(15, (*pod).vanish) })
+		diesAt := oneOf(w, at, commitAt-w.between(1, 60))
+		w.at(diesAt, "a machine dies", func() { w.forRandomPods(15, (*pod).vanish) })
 	case 10:
 		// Only planExportEvent gives this event to an app with a ConfigExport.
 		if a.kind != export {
@@ -49,15 +50,21 @@ func (w *world) planFleetEvent(at int) {
 	}
 }
 
+// planDrain schedules a node drain, which gracefully deletes about 30 % of all pods.
+func (w *world) planDrain(at int) {
+	w.at(at, "drain", func() { w.forRandomPods(30, (*pod).remove) })
+}
+
 // planStoreEvent schedules an upgrade of the feature level if the store is at an old one. Otherwise it schedules
 // a backup and restore, or a period in which the readers' reports reach the leader late.
 func (w *world) planStoreEvent(at int) {
+	// The check after a restore requires that readers never return from the new version to the old one. That is
+	// right for a good change, but not for one that a person reverts, for example.
+	canCheckRestore := w.change == good && w.family == MixedFleet
 	switch {
 	case w.level < config.FeatureLevel:
 		w.at(at, "the feature level rises", func() { w.level = config.FeatureLevel })
-	// The check after a restore requires that readers never return from the new version to the old one. That is
-	// right for a good change, but not for one that a person reverts, for example.
-	case w.change == good && w.family == MixedFleet && w.chance(50):
+	case canCheckRestore && w.chance(50):
 		w.at(w.between(commitAt-20, at+20), "backup", func() { w.backup = new(*w.channel) })
 		w.at(at+w.between(30, 300), "restore", w.restore)
 	default:
@@ -78,9 +85,10 @@ func (w *world) planExportEvent(at int) {
 	case 0, 1, 2:
 		w.at(at, "the newest pod of "+a.name+" crashes once", a.crashNewestPod)
 	case 3, 4:
-		// nextVersion is the change plus a harmless edit, and never harms a program. So it can follow only a
-		// change that is harmless itself.
-		if w.change == good || w.change == newPassword {
+		// The next commit adds a harmless edit to the change. The simulated programs never fail on the result,
+		// nextVersion, which is right only if the change itself is harmless.
+		changeIsHarmless := w.change == good || w.change == newPassword
+		if changeIsHarmless {
 			w.at(at, "the next commit", func() { w.commit(nextVersion) })
 		}
 	case 5, 6:
@@ -95,13 +103,15 @@ func (w *world) planExportEvent(at int) {
 		if w.chance(50) {
 			w.planScaling(oneOf(w, at, commitAt-30), a, 0)
 		} else {
-			// The owner turns off the extra pod in which the ConfigExport tests a change first.
-			w.at(at, "trialPods becomes 0", func() {
-				a.trialPods = 0
-				a.setupChangedAt = w.now
-			})
+			w.at(at, "trialPods becomes 0", a.disableTrials)
 		}
 	}
+}
+
+// disableTrials turns off the extra pod in which the app's ConfigExport tests a change first.
+func (a *app) disableTrials() {
+	a.trialPods = 0
+	a.setupChangedAt = a.w.now
 }
 
 // planOutage schedules an outage of a service. until points to the field that holds the outage's end.
@@ -186,7 +196,7 @@ func (a *app) breakOldestPod() {
 			l.pods[0].unhealthy = true
 			// To Conclave, this pod seems to fail on its configuration. The run's checks must allow for that.
 			a.hadUnhealthyPod = true
-			a.w.seemedFailing = true
+			a.w.hadMisleadingPod = true
 		}
 	}
 }

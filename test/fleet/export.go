@@ -52,6 +52,9 @@ type groupMember struct {
 	poll poll
 }
 
+// restartIsDue reports whether the export has written a version for which the workload wasn't restarted yet.
+func (m *groupMember) restartIsDue() bool { return m.restartedFor != m.writtenVersion }
+
 func newExportGroup(a *app) *exportGroup {
 	g := &exportGroup{w: a.w, app: a}
 	g.addMember(a.name, v1.TargetConfigMap, a.source)
@@ -129,7 +132,7 @@ func (g *exportGroup) observe() *trial.Input {
 			Memory: *m.resource.Status.Rollout, Stable: m.source.versionIn(g.w.stable()).String(),
 		}
 		// Content counts as delivered only once the workload was restarted for it.
-		if m.restartedFor == m.writtenVersion {
+		if !m.restartIsDue() {
 			seen.Delivered = m.writtenVersion.String()
 		}
 		in.Members = append(in.Members, seen)
@@ -182,7 +185,18 @@ func (g *exportGroup) report(m *groupMember) client.Document {
 // deliver gives the workload the candidate if share is set, and otherwise the stable version. A change takes two
 // reconciles: the first writes the ConfigMap and Secret, and the second restarts the workload.
 func (g *exportGroup) deliver(in *trial.Input, share bool) {
-	a, wrote := g.app, false
+	wrote := g.writeTargets(in, share)
+	switch {
+	case wrote:
+		g.exposeToPods()
+		g.requeueSoon()
+	case slices.ContainsFunc(g.members, (*groupMember).restartIsDue):
+		g.restartWorkload()
+	}
+}
+
+// writeTargets updates each export's ConfigMap or Secret, and reports whether any has changed.
+func (g *exportGroup) writeTargets(in *trial.Input, share bool) (wrote bool) {
 	for i, m := range g.members {
 		wanted := versionNamed(in.Members[i].Stable)
 		if share {
@@ -196,23 +210,28 @@ func (g *exportGroup) deliver(in *trial.Input, share bool) {
 			wrote = true
 		}
 	}
-	if wrote {
-		shared := g.combinedVersion(func(i int) version { return g.members[i].writtenVersion })
-		g.w.log("%s writes %s", a.name, shared)
-		a.checkUpdate(shared)
-		a.sharedAt = g.w.now
-		a.protectedWorkload.configMapVersion = shared
-		a.protectedWorkload.revision++
-		g.requeueSoon()
-		return
+	return wrote
+}
+
+// exposeToPods makes the written version the one that the workload's containers read at their next start. It also
+// checks that this version has had its trial.
+func (g *exportGroup) exposeToPods() {
+	a := g.app
+	shared := g.combinedVersion(func(i int) version { return g.members[i].writtenVersion })
+	g.w.log("%s writes %s", a.name, shared)
+	a.checkUpdate(shared)
+	a.sharedAt = g.w.now
+	a.protectedWorkload.configMapVersion = shared
+	a.protectedWorkload.revision++
+}
+
+// restartWorkload replaces the workload's pods, by changing the exports' annotations in the pod template.
+func (g *exportGroup) restartWorkload() {
+	for _, m := range g.members {
+		m.restartedFor = m.writtenVersion
+		m.restartAnnotation = stamp.Value(m.resource, &m.resource.Status)
 	}
-	if slices.ContainsFunc(g.members, func(m *groupMember) bool { return m.restartedFor != m.writtenVersion }) {
-		for _, m := range g.members {
-			m.restartedFor = m.writtenVersion
-			m.restartAnnotation = stamp.Value(m.resource, &m.resource.Status)
-		}
-		a.protectedWorkload.restart()
-	}
+	g.app.protectedWorkload.restart()
 }
 
 // combinedVersion returns the version that a pod gets from all exports together. ofMember returns the version of

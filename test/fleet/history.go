@@ -177,14 +177,20 @@ func (p *pod) recordFailure(cause externalCause) {
 	if p.workload == p.app.protectedWorkload && p.version == p.app.source.versionIn(p.w.stable()) {
 		p.app.failedOnStable = true
 	}
-	p.worked = p.worked || (p.ready && now-p.readyChanged >= provenAfter)
+	if p.ready && now-p.readyChanged >= provenAfter {
+		p.worked = true
+	}
 	p.failing = true
 	p.lastCause = cause
 	p.inBaselineExit = false
 	p.cleanSince = now
-	p.failedOnStable = p.failedOnStable || !p.hasCandidate
-	// A failure counts as new if it is a stray crash, the first on this version, or has lasted another interval.
-	if cause == strayCrash || p.countedAt < p.receivedAt || now-p.countedAt >= failureInterval {
+	if !p.hasCandidate {
+		p.failedOnStable = true
+	}
+	// A stray crash always counts as a new failure. A lasting failure counts only once in each interval.
+	isFirstOnVersion := p.countedAt < p.receivedAt
+	lastedAnotherInterval := now-p.countedAt >= failureInterval
+	if cause == strayCrash || isFirstOnVersion || lastedAnotherInterval {
 		p.countedAt = now
 		p.recordExternalCause(cause)
 	}
@@ -216,7 +222,8 @@ func (l *workload) lacksCapacityForYieldedTrial() bool {
 // workload fails if a pod of the newest template fails and no pod of that template is up, if two or more pods fail
 // and fewer than the minimum are up, or if a pod fails and none at all is up.
 func (l *workload) fails() bool {
-	failing, up, currentFailing, currentUp := 0, 0, 0, 0
+	var failing, up int
+	var currentFailing, currentUp int // These count only the pods of the newest template.
 	for _, p := range l.pods {
 		switch {
 		case p.removed, p.isTrial():
@@ -234,7 +241,8 @@ func (l *workload) fails() bool {
 	}
 	templateFails := currentFailing > 0 && currentUp == 0
 	belowMinimum := failing >= 2 && up < l.app.minWorkingPods()
-	return templateFails || belowMinimum || (failing > 0 && up == 0)
+	allAreDown := failing > 0 && up == 0
+	return templateFails || belowMinimum || allAreDown
 }
 
 // lacksCapacity reports whether a pod of one of the sets finds no node or quota.

@@ -82,11 +82,60 @@ func (w *world) commit(committed version) {
 	}
 }
 
+// runOperator reconciles the ConfigChannel, if a reconcile is due and both the operator and the store are up.
+func (w *world) runOperator() {
+	if w.now < w.operatorDownUntil {
+		w.round = nil // A restarted operator keeps only the resource's status.
+		// After its restart, the operator sees the keys as newly changed.
+		w.changedAt = w.time()
+		return
+	}
+	// Each step of a rollout changes the channel's revision. The real controller watches a running rollout, so it
+	// reacts at once instead of waiting for nextReconcile.
+	sawStep := w.watchesRollout && w.channel.Revision != w.seenChannelRevision
+	isDue := w.now >= w.nextReconcile || sawStep
+	if !isDue || w.now < w.storeDownUntil {
+		return
+	}
+	w.reconcileChannel()
+	w.watchesRollout = w.rolloutIsRunning()
+	if w.seenChannelRevision != w.channel.Revision {
+		w.seenChannelRevision = w.channel.Revision
+		w.requeueExports()
+	}
+}
+
+// reconcileChannel runs the controller once. Each decision returns one action, so it applies that action and
+// decides again, until nothing is left to do.
+func (w *world) reconcileChannel() {
+	w.listReaders()
+	for range decision.MaxActions {
+		decided := decision.Decide(w.observe())
+		w.status = decided.Status
+		w.nextReconcile = w.now + seconds(decided.Wait)
+		w.postCheckResults(&decided)
+		if decided.Query != nil {
+			w.runChecks(decided.Query)
+		}
+		if decided.Action == decision.None {
+			w.setReadyCondition(decided.Ready)
+			w.checkSyncedStatus()
+			w.checkRetryStatus()
+			return
+		}
+		w.log("operator: action %d %s", decided.Action, decided.Reason)
+		w.execute(&decided)
+	}
+}
+
 // observe returns the controller's view of the store.
 func (w *world) observe() *decision.Observed {
-	c, r := w.channel, &w.channel.Rollout
-	o := &decision.Observed{
-		Resource: w.resource, Status: w.status, ClusterID: w.clusterID, Level: int64(w.level), Round: w.round,
+	observed := &decision.Observed{
+		Resource:  w.resource,
+		Status:    w.status,
+		ClusterID: w.clusterID,
+		Level:     int64(w.level),
+		Round:     w.round,
 		Keys: decision.Keys{
 			Revision:       w.revision,
 			Newest:         w.keysRevision,
@@ -95,26 +144,60 @@ func (w *world) observe() *decision.Observed {
 			Changed:        w.changedAt,
 			FromConfigSets: true,
 		},
-		MatchesLastRollout: r.Release.Name == w.gitVersion.String(), MatchesStable: c.Stable.Name == w.gitVersion.String(),
-		Now: w.time(), Quiet: 10 * time.Second, HasPrometheus: true,
+		MatchesLastRollout: w.channel.Rollout.Release.Name == w.gitVersion.String(),
+		MatchesStable:      w.channel.Stable.Name == w.gitVersion.String(),
+		Now:                w.time(),
+		Quiet:              10 * time.Second,
+		HasPrometheus:      true,
+		Channel:            w.apiChannel(),
+		Readers:            w.readers,
 	}
-	o.Channel = &client.Channel{
+	for _, a := range w.apps {
+		// After a withdrawal, the controller also reads the ConfigExports, to decide on a retry.
+		if a.kind == export && w.channel.Rollout.State == config.RolloutWithdrawn {
+			observed.Exports = append(observed.Exports, *a.exports.members[0].resource)
+		}
+	}
+	return observed
+}
+
+// apiChannel returns the channel as a client of the store's API gets it.
+func (w *world) apiChannel() *client.Channel {
+	c := w.channel
+	return &client.Channel{
 		Name:     c.Name,
 		Stable:   c.Stable.Name,
 		Previous: c.Previous.Name,
 		Held:     c.Held,
 		Policy: client.ChannelPolicy{
-			Prefix: c.Policy.Prefix, Steps: stepNames(c.Policy.Steps), Checks: c.Policy.Checks,
-			BakeMillis: new(c.Policy.Bake.Milliseconds()), TimeoutMillis: new(c.Policy.Timeout.Milliseconds()),
+			Prefix:        c.Policy.Prefix,
+			Steps:         stepNames(c.Policy.Steps),
+			Checks:        c.Policy.Checks,
+			BakeMillis:    new(c.Policy.Bake.Milliseconds()),
+			TimeoutMillis: new(c.Policy.Timeout.Milliseconds()),
 		},
+		Rollout: w.apiRollout(),
 	}
-	o.Channel.Rollout = &client.Rollout{
-		ID: r.Start, State: client.RolloutState(r.State.String()), Release: r.Release.Name,
-		ReleaseRevision: 1, By: r.Starter, Reason: r.Reason,
-		Started: time.UnixMilli(int64(r.StartMillis)), Step: int(r.Step), Halted: c.Fleet.Halted,
-		Cause: client.WithdrawalCause(c.Attempt.Cause), Retry: client.RetryKind(c.Attempt.Retry),
+}
+
+// apiRollout returns the running or last rollout as a client of the store's API gets it.
+func (w *world) apiRollout() *client.Rollout {
+	c, r := w.channel, &w.channel.Rollout
+	response := &client.Rollout{
+		ID:               r.Start,
+		State:            client.RolloutState(r.State.String()),
+		Release:          r.Release.Name,
+		ReleaseRevision:  1,
+		By:               r.Starter,
+		Reason:           r.Reason,
+		Started:          time.UnixMilli(int64(r.StartMillis)),
+		Step:             int(r.Step),
+		Halted:           c.Fleet.Halted,
+		Cause:            client.WithdrawalCause(c.Attempt.Cause),
+		Retry:            client.RetryKind(c.Attempt.Retry),
 		ScheduledRetries: int(c.Attempt.ScheduledRetries),
-		Accepted:         c.Attempt.Accepted, Shared: c.Attempt.Shared,
+		Accepted:         c.Attempt.Accepted,
+		Shared:           c.Attempt.Shared,
 		Progress: &client.RolloutProgress{
 			Waiting:        w.progress.Waiting,
 			BakeLeftMillis: w.progress.BakeLeftMillis,
@@ -122,23 +205,17 @@ func (w *world) observe() *decision.Observed {
 		},
 	}
 	if r.EndMillis != 0 {
-		o.Channel.Rollout.Ended = time.UnixMilli(int64(r.EndMillis))
+		response.Ended = time.UnixMilli(int64(r.EndMillis))
 	}
-	o.Readers = w.readers
-	for _, a := range w.apps {
-		// After a withdrawal, the controller also reads the ConfigExports, to decide on a retry.
-		if a.kind == export && r.State == config.RolloutWithdrawn {
-			o.Exports = append(o.Exports, *a.exports.members[0].resource)
-		}
-	}
-	return o
+	return response
 }
 
 // listReaders refreshes the cached list of readers: once per idle interval, after each change of the channel,
 // and on every call while the rollout is withdrawn.
 func (w *world) listReaders() {
 	withdrawn := w.channel.Rollout.State == config.RolloutWithdrawn
-	if !withdrawn && w.readersRevision == w.channel.Revision && w.now-w.readersAt < idleReconcileInterval-1 {
+	cacheIsFresh := w.readersRevision == w.channel.Revision && w.now-w.readersAt < idleReconcileInterval-1
+	if cacheIsFresh && !withdrawn {
 		return
 	}
 	w.readersRevision = w.channel.Revision
@@ -155,54 +232,17 @@ func (w *world) listReaders() {
 	}
 }
 
-// runOperator reconciles the ConfigChannel, if a reconcile is due and both the operator and the store are up.
-func (w *world) runOperator() {
-	if w.now < w.operatorDownUntil {
-		w.round = nil // A restarted operator keeps only the resource's status.
-		// After its restart, the operator sees the keys as newly changed.
-		w.changedAt = w.time()
-		return
+func (w *world) setReadyCondition(ready decision.ConditionReason) {
+	w.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: ready.Reason, Message: ready.Message}}
+	if ready.Reason != w.ready.Reason {
+		w.log("ConfigChannel is %s: %s", ready.Reason, ready.Message)
 	}
-	// Each step of a rollout changes the channel's revision. The real controller watches a running rollout, so it
-	// reacts at once instead of waiting for nextReconcile.
-	sawStep := w.watchesRollout && w.channel.Revision != w.seenChannelRevision
-	if (w.now < w.nextReconcile && !sawStep) || w.now < w.storeDownUntil {
-		return
-	}
-	defer w.noteChannelChange()
-	w.listReaders()
-	// Each decision returns one action. Apply it and decide again, until nothing is left to do.
-	for range decision.MaxActions {
-		decided := decision.Decide(w.observe())
-		w.status = decided.Status
-		w.nextReconcile = w.now + seconds(decided.Wait)
-		w.runChecks(&decided)
-		if decided.Action == decision.None {
-			w.status.Conditions = []metav1.Condition{
-				{Type: v1.ConditionReady, Reason: decided.Ready.Reason, Message: decided.Ready.Message},
-			}
-			if decided.Ready.Reason != w.ready.Reason {
-				w.log("ConfigChannel is %s: %s", decided.Ready.Reason, decided.Ready.Message)
-			}
-			w.ready = decided.Ready
-			w.checkSyncedStatus()
-			w.checkRetryStatus()
-			return
-		}
-		w.log("operator: action %d %s", decided.Action, decided.Reason)
-		w.execute(&decided)
-	}
+	w.ready = ready
 }
 
-// noteChannelChange ends a reconcile. It remembers the channel's state for the next one and, if the channel has
-// changed, triggers a reconcile of each export. A change of the exports' pods triggers none, as if the operator
-// lacked the permission to watch workloads.
-func (w *world) noteChannelChange() {
-	w.watchesRollout = w.rolloutIsRunning()
-	if w.seenChannelRevision == w.channel.Revision {
-		return
-	}
-	w.seenChannelRevision = w.channel.Revision
+// requeueExports triggers a reconcile of each ConfigExport, after a change of the channel. A change of the exports'
+// pods triggers none, as if the operator lacked the permission to watch workloads.
+func (w *world) requeueExports() {
 	for _, a := range w.apps {
 		if a.kind == export {
 			a.exports.nextReconcile = w.now
@@ -255,9 +295,9 @@ func (w *world) execute(decided *decision.Next) {
 	}
 }
 
-// runChecks gives the leader the results of the last round of Prometheus checks (passed, or still pending), and
-// marks that round as Posted. It then runs the next round, if the decision asks for one.
-func (w *world) runChecks(decided *decision.Next) {
+// postCheckResults gives the store's leader the results of the last round of Prometheus checks (passed, or still
+// pending). It sets the round's Posted, which tells the next decision that the leader has them.
+func (w *world) postCheckResults(decided *decision.Next) {
 	for _, check := range decided.Passed {
 		w.passes[check] = rollout.Pass{Step: uint64(w.round.Step), At: w.time()}
 		w.round.Posted = true
@@ -268,11 +308,14 @@ func (w *world) runChecks(decided *decision.Next) {
 		w.passes[check] = pass
 		w.round.Posted = true
 	}
-	if decided.Query != nil {
-		decided.Query.Finish([]decision.QueryResult{w.queryPrometheus(decided.Query.Readers)}, w.round)
-		w.round = decided.Query
-		w.nextReconcile = w.now + 1
-	}
+}
+
+// runChecks runs a new round of Prometheus checks, and schedules a reconcile for its results.
+func (w *world) runChecks(next *decision.Round) {
+	answer := w.queryPrometheus(next.Readers)
+	next.Finish([]decision.QueryResult{answer}, w.round)
+	w.round = next
+	w.nextReconcile = w.now + 1
 }
 
 // queryPrometheus simulates a check's query. It fails for the named pods that serve errors.

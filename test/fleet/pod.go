@@ -103,7 +103,9 @@ func (p *pod) tick() {
 		p.gone = true
 		p.workload.revision++
 	}
-	if p.gone || p.frozen || !p.scheduled || p.w.now < p.lostUntil {
+	nodeIsLost := p.w.now < p.lostUntil
+	hasWorkingNode := p.scheduled && !nodeIsLost
+	if p.gone || p.frozen || !hasWorkingNode {
 		return
 	}
 	if p.ready && p.w.now-p.readyChanged == p.app.minReadySeconds {

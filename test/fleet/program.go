@@ -2,6 +2,9 @@ package fleet
 
 import "slices"
 
+// This file decides how a pod's simulated program behaves with a given configuration. Each second, the pod asks
+// faultOn for its fault, such as "crashes 20 s after it receives v2", and then acts that fault out.
+
 // version identifies the content of a document, the configuration that one app reads. Its name, such as "v2", also
 // serves as the release's name and the ETag.
 type version int
@@ -103,45 +106,88 @@ func (p *pod) faultOn(v version) fault {
 	return f
 }
 
-// programFaultOn is faultOn before the symptom is adapted to the kind of reader. The first matching case wins,
-// so the faults that strike on every version hide any fault of v itself.
+// programFaultOn is faultOn before the symptom is adapted to the kind of reader.
 func (p *pod) programFaultOn(v version) fault {
-	w, a, image := p.w, p.app, p.set.image
-	isFirstApp := a == w.apps[0]
+	// An external fault hides any fault of the version.
+	if external := p.externalFault(); external.symptom != healthy {
+		return external
+	}
+	if p.cannotStartWith(v) {
+		return fault{symptom: crashes}
+	}
+	if missing, ok := p.dependencyFault(v); ok {
+		return missing
+	}
+	if v == newVersion && p.isHarmedByChange() {
+		return p.w.fault
+	}
+	return fault{}
+}
+
+// externalFault returns the fault that a disturbance of the run now causes on every version, or the zero value.
+func (p *pod) externalFault() fault {
 	switch {
 	case p.unhealthy:
 		return fault{symptom: failsProbe, cause: unhealthyPod}
-	case w.now < w.databaseDownUntil:
+	case p.w.now < p.w.databaseDownUntil:
 		return fault{symptom: crashes, cause: outage}
-	case image == brokenImage:
+	case p.set.image == brokenImage:
 		return fault{symptom: crashes, cause: badImage}
-	// The program's exports disagree, its image needs the new version, or an older pod has locked its volume.
-	case v == mixedVersion, v == oldVersion && image == needsNewVersion, a.locksVolume && p != p.workload.pods[0]:
-		return fault{symptom: crashes}
-	// Only the first app has an external dependency, such as a database password. The old one is valid until
-	// revokedAt, and the new one from dependencyAt.
-	case isFirstApp && v == oldVersion && w.now >= w.revokedAt:
-		return fault{symptom: w.withoutDependency}
-	case isFirstApp && v != oldVersion && w.now < w.dependencyAt:
-		return fault{symptom: w.withoutDependency, cause: missingDependency}
-	// The change is bad for this program, or renames a key that its old image still needs.
-	case v == newVersion && a.harmed, v == newVersion && isFirstApp && w.change == renamed && image == plainImage:
-		return w.fault
 	}
 	return fault{}
+}
+
+// cannotStartWith reports whether the program crashes at once with a version.
+func (p *pod) cannotStartWith(v version) bool {
+	exportsDisagree := v == mixedVersion
+	tooOldForImage := v == oldVersion && p.set.image == needsNewVersion
+	if exportsDisagree || tooOldForImage {
+		return true
+	}
+	// The workload's oldest pod holds the lock on the volume.
+	return p.app.locksVolume && p != p.workload.pods[0]
+}
+
+// dependencyFault returns the program's fault if the version relies on something external that isn't valid now,
+// such as a database password. The old password is valid until revokedAt, and the new one from dependencyAt.
+func (p *pod) dependencyFault(v version) (f fault, ok bool) {
+	w := p.w
+	if p.app != w.apps[0] {
+		return fault{}, false // Only the first app has such a dependency.
+	}
+	switch {
+	case v == oldVersion && w.now >= w.revokedAt:
+		return fault{symptom: w.withoutDependency}, true
+	case v != oldVersion && w.now < w.dependencyAt:
+		return fault{symptom: w.withoutDependency, cause: missingDependency}, true
+	}
+	return fault{}, false
+}
+
+// isHarmedByChange reports whether the change under test is bad for the pod's program, or renames a key that its
+// old image still needs. Only the first app reads that key.
+func (p *pod) isHarmedByChange() bool {
+	readsRenamedKey := p.w.change == renamed && p.app == p.w.apps[0]
+	return p.app.harmed || (readsRenamedKey && p.set.image == plainImage)
 }
 
 // visibleSymptom returns how a symptom looks in an app of this kind.
 func (k readerKind) visibleSymptom(s symptom) symptom {
 	switch {
-	case k == sidecar && (s.endsContainer() || s == freezes), k == export && s == freezes:
-		return failsProbe // The reader runs on, and sees only the probe.
-	case (k == follow || k == script) && s.endsContainer(), k == export && s == refuses:
-		// A reader that dies with its program can't report how it ended, and an export has no --check.
-		return crashes
+	case k == sidecar && (s.endsContainer() || s == freezes):
+		return failsProbe // The sidecar runs on, and sees only the probe.
+	case k == export && s == freezes:
+		return failsProbe // The operator runs on, and sees only the probe.
+	case k == export && s == refuses:
+		return crashes // An export has no --check.
+	case k.diesWithProgram() && s.endsContainer():
+		return crashes // The reader can't report how the program ended.
 	}
 	return s
 }
+
+// diesWithProgram reports whether this kind of reader ends with its program, without a last report.
+func (k readerKind) diesWithProgram() bool { return k == follow || k == script }
 
 // at returns the symptom that a probe or the kubelet sees when the program has had its version for age seconds. For
 // example, a crash with after = 20 is healthy up to age 19.
@@ -175,14 +221,24 @@ func (s symptom) exitCode() int {
 // runExitPattern ends a container if its baseline exit is due.
 func (p *pod) runExitPattern() {
 	a, now := p.app, p.w.now
-	switch {
-	// With initChecks, the init container has this crash instead; see runInit.
-	case a.exitPattern == crashesOnceAtStart && !a.initChecks && p.main.exits == 0 && p.main.up && now > p.main.started:
-		p.baselineExit(&p.main, 1)
-	case a.exitPattern == exitsWhenDone && p.ready && now-p.main.started >= a.exitAfter:
-		p.baselineExit(&p.main, 0)
-	case a.exitPattern == helperRestarts && p.helper.up && now-p.helper.started >= a.exitAfter:
-		p.baselineExit(&p.helper, 2)
+	switch a.exitPattern {
+	case crashesOnceAtStart:
+		if a.initChecks {
+			return // The init container has this crash instead; see runInit.
+		}
+		isFirstRun := p.main.up && p.main.exits == 0
+		if isFirstRun && now > p.main.started {
+			p.baselineExit(&p.main, 1)
+		}
+	case exitsWhenDone:
+		if p.ready && now-p.main.started >= a.exitAfter {
+			p.baselineExit(&p.main, 0)
+		}
+	case helperRestarts:
+		if p.helper.up && now-p.helper.started >= a.exitAfter {
+			p.baselineExit(&p.helper, 2)
+		}
+	case noExitPattern:
 	}
 }
 

@@ -7,13 +7,13 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file checks Conclave's promises against what really happened in a simulated run; each check states its
-// promise. The candidate is the version being rolled out, and a bake is how long a step watches the readers that
-// have it. An external cause is a disturbance, such as an outage, that can make a good change look bad.
+// This file checks Conclave's promises against what really happened in a simulated run. For example, checkEvidence
+// fails the run if a rollout completed although no pod ran the candidate (the version being rolled out) for a whole
+// bake (the time for which a step watches its readers). Each check first returns in the cases that its promise
+// doesn't cover; see "Limits of the promises" in docs/reference/rollouts.md.
 //
-// w.change is the scenario's kind of change, and w.ready the ConfigChannel's condition Ready. A change that
-// concerns one special app, such as a renamed key, concerns w.apps[0]. An app's protected workload is the one that
-// Conclave serves. Times are seconds since the run's start, and 0 means never.
+// w.change is the scenario's kind of change. A change that concerns one special app, such as a renamed key,
+// concerns w.apps[0]. Times are seconds since the run's start, and 0 means never.
 
 // maxRescueDelay is how many seconds pods may keep failing while the leader knows that they need the candidate.
 const maxRescueDelay = 100
@@ -44,12 +44,17 @@ func (w *world) checkBadChangeIsContained() {
 	}
 }
 
-// couldBeTried reports whether the rollout's first step could test the change on a single reader of the app. The
-// app must have had a working reader, and never have been scaled or unhealthy. An app with a ConfigExport must
-// also be able to run an extra trial pod.
+// couldBeTried reports whether the rollout's first step could test the change on a single reader of the app.
 func (a *app) couldBeTried() bool {
-	lacksTrial := a.kind == export && (!a.allowsTrial() || a.secondsWithoutCapacity > 0)
-	return a.hadWorkingReader && a.scaledAt == 0 && !a.hadUnhealthyPod && !lacksTrial
+	// The step needs a working reader, which scaling or an unhealthy pod may have taken away.
+	if !a.hadWorkingReader || a.wasScaled() || a.hadUnhealthyPod {
+		return false
+	}
+	if a.kind == export {
+		// Its pods share one ConfigMap, so only an extra trial pod can get the change alone.
+		return a.allowsTrial() && a.secondsWithoutCapacity == 0
+	}
+	return true
 }
 
 // isExposed reports whether the running rollout gives the new version to a pod that didn't need it.
@@ -80,33 +85,57 @@ func (w *world) checkEnd() {
 // checkBlame checks the withdrawal of a version that isn't bad. The withdrawal needs an external cause (the
 // promise Blame), and must not take a fix from readers that need it (No harm).
 func (w *world) checkBlame() {
-	last, result, reason := w.lastAttempt(), w.result(), w.channel.Rollout.Reason
-	// Below FleetLevel, the leader can't give a failed reader the stable release to compare. So it may withdraw,
-	// as inconclusive, because of a reader that would fail on both releases.
-	cannotCompare := last.level < config.FleetLevel &&
-		(w.change != good || w.anyApp(func(a *app) bool { return a.hadUnhealthyPod }))
-	switch {
-	case result.blamesSilence && !result.inconclusive:
+	result := w.result()
+	reason := w.channel.Rollout.Reason
+	if result.blamesSilence && !result.inconclusive {
 		w.fail("blame: silence counted as evidence: %s", reason)
-	case last.externalCause != noExternalCause, cannotCompare && result.inconclusive:
-		// The withdrawal is excused.
-	case !w.comesWithImage():
+		return
+	}
+	if w.lastAttempt().externalCause != noExternalCause {
+		return // A disturbance, such as an outage, made the change look bad.
+	}
+	if result.inconclusive && w.oldLevelMayMisjudge() {
+		return // The leader couldn't know better, and the reason admits that.
+	}
+	if !w.comesWithImage() {
 		w.fail("blame: a good change was withdrawn without an external cause: %s", reason)
+		return
+	}
 	// The change came with a new image that fails without it.
-	case !w.leaderMayMissRename():
+	if !w.leaderMayMissRename() {
 		w.fail("no harm: a change that failing readers need was withdrawn: %s", reason)
 	}
 }
 
+// oldLevelMayMisjudge reports whether a reader may fail on both releases, at a feature level at which the leader
+// can't find that out. Only from FleetLevel on can it give a failed reader the stable release, to compare.
+func (w *world) oldLevelMayMisjudge() bool {
+	if w.lastAttempt().level >= config.FleetLevel {
+		return false
+	}
+	if w.change != good {
+		return true // The scenario itself makes readers fail, as with a broken image.
+	}
+	return w.anyApp(func(a *app) bool { return a.hadUnhealthyPod })
+}
+
 // leaderMayMissRename reports whether the withdrawal of a renamed key is excused. Old pods fail with the new
 // name, and new pods fail without it. The leader must keep the candidate for the new pods, but only once it can
-// know that they fail. It may not know if an export gives one verdict for old and new pods together, if it was
-// just elected, or if no new pod has reported yet.
+// know that they fail.
 func (w *world) leaderMayMissRename() bool {
+	if w.change != renamed {
+		return false
+	}
 	a := w.apps[0]
-	// A program starts within 8 s, so an older pod has had time to report its failure.
-	reported := a.protectedWorkload.count(func(p *pod) bool { return p.failedOnStable && w.now-p.created > 8 })
-	return w.change == renamed && (a.kind == export || w.leaderIsNew() || reported == 0)
+	if a.kind == export {
+		return true // An export gives one verdict for old and new pods together.
+	}
+	if w.leaderIsNew() {
+		return true
+	}
+	// A pod that is older than the slowest start has had time to report its failure.
+	hasReportedFailure := func(p *pod) bool { return p.failedOnStable && w.now-p.created > maxStartup }
+	return a.protectedWorkload.count(hasReportedFailure) == 0
 }
 
 // leaderIsNew reports whether the leader may not know all readers yet. An election discards their reports, and a
@@ -118,10 +147,12 @@ func (w *world) leaderIsNew() bool {
 // checkEvidence checks the promise Evidence for a completed rollout: a reader of each affected app ran the
 // change for a whole bake. It also checks that the rollout's reason claims no more than happened.
 func (w *world) checkEvidence() {
-	result, reason := w.result(), w.channel.Rollout.Reason
-	// Either all programs ignore changed files, or none does. If they do and no Prometheus check ran, nothing has
-	// tested the change, and the reason must admit that.
-	if w.apps[0].ignoresChanges && len(w.channel.Policy.Checks) == 0 && result.passedEveryStep && !result.unverified {
+	result := w.result()
+	reason := w.channel.Rollout.Reason
+	// Either all programs ignore changed files, or none does. If they do, only a Prometheus check tests the change.
+	wasUntested := w.apps[0].ignoresChanges && len(w.channel.Policy.Checks) == 0
+	claimsTested := result.passedEveryStep && !result.unverified
+	if wasUntested && claimsTested {
 		w.fail("truth: no program read the change, but the result is: %s", reason)
 	}
 	// The promise covers neither a rollout that doesn't test each app, nor a store that was restored from a
@@ -132,53 +163,101 @@ func (w *world) checkEvidence() {
 	for _, a := range w.apps {
 		a.checkLastBake()
 		ran := a.longestRun[w.lastAttempt().version]
-		// An app needs no evidence if the rollout rightly stopped waiting for it, or if it has no pod to run the
-		// change.
-		exempt := (result.droppedGroup && a.mayBeDropped()) || (a.kind == export && a.lacksReplicas())
-		if a.documentChanges && a.hadWorkingReader && !exempt && ran < seconds(w.channel.Policy.Bake) {
+		if a.owesEvidence(result) && ran < seconds(w.channel.Policy.Bake) {
 			w.fail("evidence: no reader of %s ran the change for more than %d s, but: %s", a.name, ran, reason)
 		}
 	}
 }
 
-// mayBeDropped reports whether the rollout may complete without evidence from the app. That is allowed if the
-// app may have lost its readers for another reason: scaling, an unhealthy pod, an edited pod template or an
-// outage. It is also allowed if the candidate killed them, but an election may have erased the leader's
-// knowledge of that.
+// owesEvidence reports whether a reader of the app must have run the change, in a rollout that has completed.
+func (a *app) owesEvidence(completed result) bool {
+	switch {
+	case !a.documentChanges:
+		return false // The change doesn't concern the app.
+	case !a.hadWorkingReader:
+		return false // The leader may have known of no working reader when the rollout began.
+	case completed.droppedGroup && a.mayBeDropped():
+		return false // The rollout rightly stopped waiting for the app, and says so.
+	case a.kind == export && a.lacksReplicas():
+		return false // No pod could run the change.
+	}
+	return true
+}
+
+// mayBeDropped reports whether the rollout may stop waiting for an app whose readers are gone. It must not if it
+// can know that the candidate killed them.
 func (a *app) mayBeDropped() bool {
 	w := a.w
-	diedUnseen := a.harmed && w.electedAt > commitAt
-	return a.scaledAt > 0 || a.hadUnhealthyPod || a.templateEdits > 0 || w.databaseDownUntil > 0 || diedUnseen
+	ownerReplacedPods := a.wasScaled() || a.templateEdits > 0
+	hadDatabaseOutage := w.databaseDownUntil > 0
+	if ownerReplacedPods || a.hadUnhealthyPod || hadDatabaseOutage {
+		return true // The app may have lost its readers for that reason.
+	}
+	// If the candidate did kill them, a later election may have erased the leader's knowledge of it.
+	return a.harmed && w.electedAt > commitAt
 }
+
+// wasScaled reports whether the run has scaled the app at any time.
+func (a *app) wasScaled() bool { return a.scaledAt > 0 }
 
 // lacksReplicas reports whether the app has no replicas, or has got some too late for the leader to know.
 func (a *app) lacksReplicas() bool {
-	w := a.w
-	return a.replicas == 0 ||
-		(a.scaledFromZeroAt > 0 && w.now-max(a.scaledFromZeroAt, w.operatorDownUntil) <= reactionTime)
+	if a.replicas == 0 {
+		return true
+	}
+	if a.scaledFromZeroAt == 0 {
+		return false // It has always had replicas.
+	}
+	// The leader learns of the replicas from the operator, which may have been down.
+	visibleSince := max(a.scaledFromZeroAt, a.w.operatorDownUntil)
+	return a.w.now-visibleSince <= reactionTime
 }
 
 // checkRescueDelay checks the promise No harm for a pod that has reported a failure on the stable release. If
 // the pod needs the candidate, it must get it within maxRescueDelay.
 func (p *pod) checkRescueDelay() {
 	a, w := p.app, p.w
-	// The pod needs the candidate if that reverts a bad stable version, or if the pod's new image requires it.
-	// Below FleetLevel, the leader can't give a candidate early to failing pods.
-	needsRevert := w.change == reverted && w.gitVersion == oldVersion && w.lastAttempt().level >= config.FleetLevel
-	needsCandidate := needsRevert || p.set.image == needsNewVersion
-	// checkFloor covers the pods of an export.
-	if !needsCandidate || !w.rolloutIsRunning() || a.kind == export {
+	if !p.isOwedCandidate() || !w.rolloutIsRunning() {
 		return
 	}
-	// An election, a lost quorum, late reports or a deleted pod can delay the candidate, so each restarts the
-	// clock. The clock never runs for an app that was scaled.
-	lastDisruption := max(w.electedAt, w.storeDownUntil, w.reportsLateUntil, a.podDeletedAt-maxRescueDelay)
-	if a.needsCandidateSince <= lastDisruption || a.scaledAt > 0 {
+	if a.kind == export {
+		return // checkFloor covers the pods of an export.
+	}
+	if a.rescueClockMustRestart() {
 		a.needsCandidateSince = w.now
 	}
-	if w.now-max(a.needsCandidateSince, a.podDeletedAt) > maxRescueDelay {
+	waited := w.now - max(a.needsCandidateSince, a.podDeletedAt)
+	if waited > maxRescueDelay {
 		w.fail("no harm: pods of %s have failed for lack of the candidate for %d s", a.name, w.now-a.needsCandidateSince)
 	}
+}
+
+// isOwedCandidate reports whether the candidate would fix the failing pod: its new image requires the candidate, or
+// the candidate reverts a bad stable version.
+func (p *pod) isOwedCandidate() bool {
+	w := p.w
+	if p.set.image == needsNewVersion {
+		return true
+	}
+	revertsBadVersion := w.change == reverted && w.gitVersion == oldVersion
+	// Below FleetLevel, the leader can't give a candidate early to failing pods.
+	return revertsBadVersion && w.lastAttempt().level >= config.FleetLevel
+}
+
+// rescueClockMustRestart reports whether the app's wait for the candidate counts from now, because it has only
+// begun, or because something since needsCandidateSince may have delayed the candidate.
+func (a *app) rescueClockMustRestart() bool {
+	w := a.w
+	if a.wasScaled() {
+		return true // The clock never runs for such an app.
+	}
+	// An election, a lost quorum and late reports all keep the pods' failures from the leader.
+	storeDisruptedUntil := max(w.electedAt, w.storeDownUntil, w.reportsLateUntil)
+	if a.needsCandidateSince <= storeDisruptedUntil {
+		return true
+	}
+	// Each deleted pod extends the deadline. One that is deleted after the first deadline begins a new wait.
+	return a.podDeletedAt >= a.needsCandidateSince+maxRescueDelay
 }
 
 // checkSyncedStatus checks the promise Truth: the ConfigChannel must not stay Synced while none of its readers works.
@@ -186,77 +265,19 @@ func (w *world) checkSyncedStatus() {
 	a := w.apps[0]
 	// In the scenario reverted, a person has made the bad version stable. It stays so until git is reverted.
 	stableIsBad := w.change == reverted && w.gitVersion == newVersion
-	// An app that was scaled may have no pods that could fail, and a new leader may not have heard of the
-	// failures.
-	if w.ready.Reason != v1.ReasonSynced || !stableIsBad || a.scaledAt > 0 || w.leaderIsNew() {
+	if w.ready.Reason != v1.ReasonSynced || !stableIsBad {
 		return
 	}
-	// The leader notices a dead reader after SilentAfter, and the operator reads that within 10 s.
-	if w.now-max(a.workedAt, a.podDeletedAt, w.storeDownUntil) > seconds(readertable.SilentAfter)+10 {
+	if a.wasScaled() {
+		return // It may have no pods that could fail.
+	}
+	if w.leaderIsNew() {
+		return // It may not have heard of the failures.
+	}
+	// The leader notices a dead reader after SilentAfter, and the operator reads that at its next reconcile.
+	timeToNotice := seconds(readertable.SilentAfter) + idleReconcileInterval
+	noticeableSince := max(a.workedAt, a.podDeletedAt, w.storeDownUntil)
+	if w.now-noticeableSince > timeToNotice {
 		w.fail("truth: the ConfigChannel is Synced, but no reader of %s has worked for %d s", a.name, w.now-a.workedAt)
 	}
-}
-
-// checkEndlessWait checks a rollout that hasn't ended long after the last event. Its wait needs an allowed
-// cause, and a status must name the remedy.
-func (w *world) checkEndlessWait() {
-	switch {
-	// The rollout of git's version has ended, so nothing waits.
-	case w.gitRolloutHasEnded():
-	case w.causeOfWait() == "":
-		w.fail("blame: the rollout never ends: %s", w.ready.Message)
-	default:
-		w.checkRemedy()
-	}
-}
-
-// checkRemedy checks that some status tells a person how to end a running rollout's wait.
-func (w *world) checkRemedy() {
-	if w.rolloutIsRunning() && !w.statusNamesRemedy() {
-		w.fail("truth: the rollout waits for a person, and no status names a remedy: %s", w.ready.Message)
-	}
-}
-
-// causeOfWait returns the allowed cause for which the rollout waits for a person, or "" if there is none. If
-// several apply, it returns the first.
-func (w *world) causeOfWait() string {
-	hadExternalCause := w.lastAttempt().externalCause != noExternalCause
-	isDown := func(a *app) bool { return a.documentChanges && w.now-a.workedAt > 60 }
-	switch {
-	// No rollout runs, although git's version is due for one. That is allowed only if an external cause could
-	// have withdrawn the version, and a restore has erased the rollout.
-	case !w.rolloutIsRunning() && w.restored && hadExternalCause:
-		return "a restore lost the withdrawal"
-	case !w.rolloutIsRunning():
-		return ""
-	// A database outage makes readers fail on both releases. Below FleetLevel, the leader can't move a failed
-	// reader between the releases to find that out.
-	case w.level < config.FleetLevel && w.databaseDownUntil > 0:
-		return "an outage at level 5"
-	// A failed rollout halts instead of being withdrawn if some reader seems to need the candidate. An external
-	// cause can give that impression, and so can an unhealthy or vanished pod (seemedFailing).
-	case w.channel.Fleet.Halted != "" && (hadExternalCause || (w.seemedFailing && w.changeFailsWithinBake())):
-		return "a halt"
-	// The cluster has no capacity for a trial pod that a person requires, or for the rolling update itself.
-	case w.personBlocksChange(), w.anyApp((*app).lacksCapacityToUpdate):
-		return "no room"
-	case w.anyApp(func(a *app) bool {
-		return a.failedTrial && a.protectedWorkload.lacksCapacity(a.protectedWorkload.trials)
-	}):
-		return "no room" // A retry needs a trial.
-	case w.anyApp((*app).blocksRetry):
-		return "no replicas"
-	// In the last two cases, an affected app has no working pod left that could test the change.
-	case w.anyApp(func(a *app) bool { return isDown(a) && a.hadUnhealthyPod }):
-		return "a document's only reader is unhealthy"
-	case w.anyApp(func(a *app) bool { return isDown(a) && a.harmed && w.isBad(w.gitVersion) }):
-		return "a document's readers died"
-	}
-	return ""
-}
-
-// lacksCapacityToUpdate reports whether a rolling update couldn't finish even without Conclave. For example, with 4
-// replicas, maxUnavailable 0 and room for 4 pods, no old pod may stop, and no new pod fits.
-func (a *app) lacksCapacityToUpdate() bool {
-	return a.shortage != noShortage && a.replicas-a.maxUnavailable >= a.capacity
 }

@@ -100,7 +100,8 @@ func (p *pod) receive(d client.Document) {
 	justStarted := p.w.now-p.main.started < seconds(verdict.RescueWait)
 	// An agent whose program failed on the stable document would only fail on it again. So while a rollout runs,
 	// the agent waits briefly after its start, in case it is given the candidate.
-	if p.removed || (d.Channel.Rollout != 0 && justStarted && p.tracker.AwaitsRescue(offer)) {
+	mayGetCandidateSoon := d.Channel.Rollout != 0 && justStarted
+	if p.removed || (mayGetCandidateSoon && p.tracker.AwaitsRescue(offer)) {
 		return
 	}
 	usable := p.tracker.Offer(offer)

@@ -53,7 +53,8 @@ type scenario struct {
 
 // isBad reports whether a version harms some program, whatever else happens.
 func (s *scenario) isBad(v version) bool {
-	return v == newVersion && (s.changeFailsWithinBake() || s.change == badLater || s.change == reverted)
+	changeIsBad := s.changeFailsWithinBake() || s.change == badLater || s.change == reverted
+	return changeIsBad && v == newVersion
 }
 
 // changeFailsWithinBake reports whether the change fails within a bake, so that a rollout must stop it.
@@ -61,6 +62,7 @@ func (s *scenario) changeFailsWithinBake() bool {
 	return s.change == badForAll || s.change == badForOne
 }
 
+// comesWithImage reports whether the first app gets, along with the change, a new image that fails without it.
 func (s *scenario) comesWithImage() bool { return s.change == neededByNewImage || s.change == renamed }
 
 // setUp chooses the scenario. stages is the random source for chooseStartStages.
@@ -87,7 +89,11 @@ func (w *world) setUp(stages *rand.Rand, pods Pods) {
 
 	w.at(commitAt, "commit", func() { w.commit(newVersion) })
 	w.planChange()
-	// Schedule up to five random events around the time of the rollout.
+	w.planRandomEvents(&policy)
+}
+
+// planRandomEvents schedules up to five disturbances around the time of the rollout.
+func (w *world) planRandomEvents(policy *config.ChannelPolicy) {
 	lastBakeEnds := commitAt + len(policy.Steps)*seconds(policy.Bake) + 20
 	for range oneOf(w, 0, 1, 1, 2, 3, 5) {
 		if w.family == DemandingWorkload && w.chance(60) {
@@ -189,19 +195,26 @@ func (w *world) chooseMixedFleet() {
 	}
 }
 
-// chooseKind chooses the next app's kind of reader. An app that will fail on the stable release gets a kind that
-// can report this, so that the leader can rescue it with the candidate.
+// chooseKind chooses the next app's kind of reader. If the random kind doesn't suit the scenario, it returns
+// supervisor, which suits all.
 func (w *world) chooseKind(documents int) readerKind {
-	k := oneOf(w, supervisor, supervisor, supervisor, sidecar, sidecar, follow, script, oldAgent, export)
-	needsRescue := w.change == reverted || (len(w.apps) == 0 && w.comesWithImage())
-	asksForRescue := k == supervisor || k == sidecar || k == export
+	kind := oneOf(w, supervisor, supervisor, supervisor, sidecar, sidecar, follow, script, oldAgent, export)
+
+	// The leader can give the fix early to an app that fails on the stable release, but only if it hears of that.
+	isFirstApp := len(w.apps) == 0
+	willFailOnStable := w.change == reverted || (isFirstApp && w.comesWithImage())
+	canReportThat := kind == supervisor || kind == sidecar || kind == export
+	if willFailOnStable && !canReportThat {
+		return supervisor
+	}
+
 	// The simulator uses exports only from FleetLevel on, and leaves them out of the fleets with 50 or more
 	// documents.
 	allowsExports := w.level >= config.FleetLevel && documents <= 3
-	if (needsRescue && !asksForRescue) || (k == export && !allowsExports) {
+	if kind == export && !allowsExports {
 		return supervisor
 	}
-	return k
+	return kind
 }
 
 // chooseDemandingWorkload adds an app with a ConfigExport, and sometimes a second app. An export tests each change

@@ -60,7 +60,8 @@ func (w *world) chooseStartStages(random *rand.Rand, longest Pods) {
 			a.minReadySeconds = 1 + random.IntN(longest.minReady)
 		}
 		// The simulator pauses a lost node's containers, which would distort the run times of an exitPattern.
-		if a.gateSeconds > 0 && a.exitPattern == noExitPattern && w.change == good && oneIn(2) {
+		mayLoseNode := a.gateSeconds > 0 && a.exitPattern == noExitPattern && w.change == good
+		if mayLoseNode && oneIn(2) {
 			w.at(commitAt+random.IntN(200), "the newest pod of "+a.name+" loses its node", a.loseNewestPodsNode)
 		}
 		if w.changeFailsWithinBake() && oneIn(10) {

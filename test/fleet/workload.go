@@ -186,7 +186,11 @@ func (l *workload) hasQuota() bool {
 // nextToDelete returns a set's newest unready pod, or else its newest pod.
 func (l *workload) nextToDelete(set *replicaSet) (found *pod) {
 	for _, p := range l.pods {
-		if p.set == set && !p.removed && (found == nil || found.ready || !p.ready) {
+		if p.set != set || p.removed {
+			continue
+		}
+		// p is newer than found, so it wins unless only found is unready.
+		if found == nil || found.ready || !p.ready {
 			found = p
 		}
 	}
@@ -195,7 +199,9 @@ func (l *workload) nextToDelete(set *replicaSet) (found *pod) {
 
 // reconcileStatefulSet simulates the StatefulSet controller.
 func (l *workload) reconcileStatefulSet() {
-	a, current, live := l.app, l.current(), l.livePods()
+	a := l.app
+	current := l.current()
+	live := l.livePods()
 	if len(live) > a.replicas {
 		live[len(live)-1].remove()
 		return
@@ -205,7 +211,8 @@ func (l *workload) reconcileStatefulSet() {
 		// The controller replaces one outdated pod at a time, and only while all pods are available. A failing
 		// pod would block it forever, so the simulator assumes that a person deletes that pod after a minute.
 		stuck := !p.ready && a.w.now-p.readyChanged > 60
-		if !p.isCurrent() && (stuck || (i == 0 && allAvailable)) {
+		hasItsTurn := i == 0 && allAvailable
+		if !p.isCurrent() && (stuck || hasItsTurn) {
 			p.remove()
 		}
 	}

@@ -49,9 +49,9 @@ type world struct {
 
 	// attempts has an entry for each rollout, in the order of their starts.
 	attempts []*attempt
-	// seemedFailing is set once a pod has become unhealthy or vanished. To the store's leader, that can look like a
+	// hadMisleadingPod is set once a pod has become unhealthy or vanished. To the store's leader, that can look like a
 	// failure on the stable version, so it may give the new version early to a pod that doesn't need it.
-	seemedFailing bool
+	hadMisleadingPod bool
 	// luckyBaseline is set if a workload's copy without Conclave did better only by the timing of its restarts.
 	luckyBaseline bool
 	// failure is the first broken promise.
@@ -147,12 +147,18 @@ func (w *world) hasConverged() bool {
 
 // gitRolloutHasEnded reports whether the version that is now in git has had its rollout, with any result.
 func (w *world) gitRolloutHasEnded() bool {
-	// Digest is the version that the operator last saw, and Release the version of the last rollout. Held is the
-	// reason for which the channel refuses all readers, as after a restore from an old backup. It takes another
-	// rollout to end such a hold.
+	if w.rolloutIsRunning() {
+		return false
+	}
+	if w.channel.Held != "" {
+		// The channel refuses all readers, as after a restore from an old backup. It takes another rollout to end
+		// such a hold.
+		return false
+	}
 	name := w.gitVersion.String()
-	return !w.rolloutIsRunning() && w.status.Digest == name &&
-		w.channel.Rollout.Release.Name == name && w.channel.Held == ""
+	operatorHasSeenIt := w.status.Digest == name
+	wasRolledOutLast := w.channel.Rollout.Release.Name == name
+	return operatorHasSeenIt && wasRolledOutLast
 }
 
 // at schedules an event. The trace shows its name.

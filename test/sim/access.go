@@ -87,7 +87,8 @@ func (op *operation) encode() ([]byte, error) {
 	})
 	// A Store encodes a command as part of proposing it, so run the write against the recorder. The recorder
 	// makes every proposal fail, so err matters only if nothing was proposed.
-	if err := r.write(ctx, s, &op.client.w.options); proposed.command == nil {
+	err = r.write(ctx, s, &op.client.w.options)
+	if proposed.command == nil {
 		return nil, err
 	}
 	return proposed.command, nil
@@ -126,8 +127,10 @@ func (m *model) setAccess(r *request) config.Result {
 		return config.Result{Outcome: config.OutcomeNotFound, Revision: m.revision}
 	}
 	m.addRevision()
-	if m.documents[r.Key] = m.revision; r.Value == "" {
+	if r.Value == "" {
 		delete(m.documents, r.Key)
+	} else {
+		m.documents[r.Key] = m.revision
 	}
 	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision, Current: current}
 }

@@ -64,8 +64,10 @@ func (m *model) channelsAt(revision uint64) map[string]channel {
 		if c.revision > revision {
 			break
 		}
-		if found[c.name] = c; c.stable.Name == "" {
+		if c.stable.Name == "" {
 			delete(found, c.name)
+		} else {
+			found[c.name] = c
 		}
 	}
 	return found
@@ -74,19 +76,29 @@ func (m *model) channelsAt(revision uint64) map[string]channel {
 // setChannel applies a kindSetChannel request, and returns the result that the store must give.
 func (m *model) setChannel(r *request) config.Result {
 	result := config.Result{Revision: m.revision, Current: m.channelsAt(m.revision)[r.Key].revision}
-	switch release := m.releasesAt(m.revision)[r.stable.Name]; {
+	deletesChannel := r.stable.Name == ""
+	switch {
 	case result.Current != r.ExpectedRevision:
 		result.Outcome = config.OutcomeConflict
-	// The release must exist, must not have been recreated, and must cover the channel's prefix.
-	case r.stable.Name != "" &&
-		(release == nil || release.made != r.stable.CreateRevision || !strings.HasPrefix(r.Value, release.prefix)):
+	case !deletesChannel && !m.canServe(r.stable, r.Value):
 		result.Outcome = config.OutcomeNoRelease
 	default:
 		m.addRevision()
-		m.channels = append(m.channels, channel{r.Key, m.revision, r.stable})
-		result.Outcome, result.Revision = config.OutcomeApplied, m.revision
+		m.channels = append(m.channels, channel{name: r.Key, revision: m.revision, stable: r.stable})
+		result.Outcome = config.OutcomeApplied
+		result.Revision = m.revision
 	}
 	return result
+}
+
+// canServe reports whether a channel with the given prefix may point at a release.
+func (m *model) canServe(ref config.ReleaseRef, channelPrefix string) bool {
+	release := m.releasesAt(m.revision)[ref.Name]
+	if release == nil {
+		return false
+	}
+	wasRecreated := release.made != ref.CreateRevision
+	return !wasRecreated && strings.HasPrefix(channelPrefix, release.prefix)
 }
 
 // serves reports whether a release is the stable release of any channel.
@@ -106,8 +118,9 @@ func (o *oracle) checkChannels(n *node, view *config.View) {
 		o.w.fail("%v has %d channels at revision %d, and the model %d", n, len(got), view.Revision, len(want))
 	}
 	for _, c := range got {
-		if _, err := view.AtRelease(namespace, c.Stable.Name); err != nil ||
-			want[c.Name] != (channel{c.Name, c.Revision, c.Stable}) {
+		_, err := view.AtRelease(namespace, c.Stable.Name)
+		actual := channel{name: c.Name, revision: c.Revision, stable: c.Stable}
+		if err != nil || actual != want[c.Name] {
 			o.w.fail("%v has channel %+v, whose release gives %v; the model has %+v", n, c, err, want[c.Name])
 		}
 		o.w.count(ChannelsRead)

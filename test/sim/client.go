@@ -180,10 +180,15 @@ func (w *world) dropRequests(n *node) {
 
 // handleResponse checks the node's response and ends the operation.
 func (op *operation) handleResponse(a replica.Answer) {
-	switch {
-	case op.ended:
+	if op.ended {
+		return
+	}
 	// A node whose state the simulator has corrupted may answer anything, so its result isn't checked.
-	case op.discardIfTampered(a):
+	discarded := op.discardIfTampered(a)
+	if discarded {
+		return
+	}
+	switch {
 	case errors.Is(a.Err, replica.ErrOutcomeUnknown):
 		op.finish(history.Unknown, a.Err.Error())
 	case a.Err != nil:
@@ -219,7 +224,8 @@ func (op *operation) checkRead(a replica.Answer) {
 	}
 	op.record.StoreRevision = view.Revision
 	if e := view.Get(namespace, op.record.Key); e != nil {
-		op.record.Value, op.record.Revision = string(e.Value), e.ModRevision
+		op.record.Value = string(e.Value)
+		op.record.Revision = e.ModRevision
 	}
 	op.finish(history.Done, "")
 }
@@ -248,25 +254,36 @@ func (op *operation) checkWrite(a replica.Answer) {
 func (op *operation) recordResult(o *history.Operation, r config.Result) {
 	switch r.Outcome {
 	case config.OutcomeApplied:
-		o.Outcome, o.Revision = history.Done, r.Revision
+		o.Outcome = history.Done
+		o.Revision = r.Revision
 	case config.OutcomeConflict, config.OutcomeReleaseExists, config.OutcomeReleaseInUse:
-		o.Outcome, o.Revision = history.Conflict, r.Current
+		o.Outcome = history.Conflict
+		o.Revision = r.Current
 	case config.OutcomeNotFound, config.OutcomeNoRelease:
-		o.Outcome, o.Revision = history.Absent, 0
+		o.Outcome = history.Absent
+		o.Revision = 0
 	case config.OutcomeIdempotencyReused:
-		o.Outcome, o.Revision = outcomeKeyMisused, 0
+		o.Outcome = outcomeKeyMisused
+		o.Revision = 0
 	default:
-		o.Outcome, o.Revision = history.Rejected, 0
+		o.Outcome = history.Rejected
+		o.Revision = 0
 	}
-	if o.Kind != history.Txn || r.Txn == nil {
-		return
+	if o.Kind == history.Txn && r.Txn != nil {
+		op.recordTxnResult(o, r)
 	}
+}
+
+// recordTxnResult adds to o which branch its transaction took, and what that branch read.
+func (op *operation) recordTxnResult(o *history.Operation, r config.Result) {
 	// A transaction that changed nothing has no revision of its own.
-	if o.Revision = 0; r.Changes > 0 {
+	o.Revision = 0
+	if r.Changes > 0 {
 		o.Revision = r.Revision
 	}
 	t := *o.Txn
-	t.Succeeded, t.Results = r.Txn.Succeeded, nil
+	t.Succeeded = r.Txn.Succeeded
+	t.Results = nil
 	for i, stepResult := range r.Txn.Operations {
 		observed := history.Observation{}
 		if t.Branch()[i].Kind == history.Get {
@@ -278,7 +295,8 @@ func (op *operation) recordResult(o *history.Operation, r config.Result) {
 		}
 		t.Results = append(t.Results, observed)
 	}
-	o.Txn, o.StoreRevision = &t, r.Revision
+	o.Txn = &t
+	o.StoreRevision = r.Revision
 }
 
 // finish records the outcome and schedules the client's next operation.
@@ -286,7 +304,9 @@ func (op *operation) finish(outcome history.Outcome, text string) {
 	c := op.client
 	w := c.w
 	op.ended = true
-	op.record.Outcome, op.record.Error, op.record.End = outcome, text, w.now
+	op.record.Outcome = outcome
+	op.record.Error = text
+	op.record.End = w.now
 	op.count()
 	w.trace.logf(traceResponse, op.node, "client %d is told: %s %s, revision %d %s",
 		c.number, op.record.Kind, outcome, op.record.Revision, text)

@@ -86,9 +86,12 @@ func (w *world) injectRandomFault() {
 		w.wipeSpare()
 		return
 	}
-	// Skip the fault if all nodes are down, if n is paused, or if too many disks would have lost entries.
-	if n == nil || n.paused || (kind == faultLoseEntries && !w.mayLoseEntries(n)) {
+	// Skip the fault if all nodes are down, or n is paused.
+	if n == nil || n.paused {
 		return
+	}
+	if kind == faultLoseEntries && !w.mayLoseEntries(n) {
+		return // Too many disks would have lost entries.
 	}
 	w.injectFault(kind, n, w.randomAround(2*w.options.Timeout()))
 }
@@ -212,7 +215,9 @@ func (w *world) oneWay(n *node, d time.Duration) {
 func (w *world) slowLinks(n *node, d time.Duration) {
 	for _, other := range w.nodes {
 		l := w.link(n, other)
-		l.extraJitter, l.extraDelay, l.slowUntil = w.options.Timeout()*2, 0, w.now+d
+		l.extraJitter = w.options.Timeout() * 2
+		l.extraDelay = 0
+		l.slowUntil = w.now + d
 	}
 }
 

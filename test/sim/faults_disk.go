@@ -70,7 +70,8 @@ func (w *world) loseEntries(n *node, d time.Duration) {
 		o.recordLoss(n, disk.oldCopy)
 	} else if last := disk.last(); last > n.base {
 		// Lose the last 1 to 12 entries, but none that was already compacted.
-		from := max(n.base+1, last-min(raft.Index(w.random.IntN(12)), last-n.base-1))
+		extraLost := min(raft.Index(w.random.IntN(12)), last-n.base-1)
+		from := last - extraLost
 		n.must(n.disk.LoseFrom(from))
 		rest := disk.clone()
 		rest.truncate(from)

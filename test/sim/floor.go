@@ -48,7 +48,8 @@ func (o *Options) drawFloors() {
 func (c *client) drawPurgeOrFlood() *request {
 	r := &request{Operation: history.Operation{Worker: c.number, Kind: kindFlood, Key: noisyNamespace}}
 	if c.w.chance(0.25) {
-		r.Kind, r.Key = kindPurge, pick(c.w.random, namespace, namespace, noisyNamespace)
+		r.Kind = kindPurge
+		r.Key = pick(c.w.random, namespace, namespace, noisyNamespace)
 	}
 	return r
 }
@@ -110,43 +111,68 @@ func (m *model) lastPurge(name string, revision uint64) (last purge) {
 // checkFloors checks that purged history is gone, that a flood evicts only its own namespace's history, and that
 // the remaining history matches the model.
 func (o *oracle) checkFloors(n *node, view *config.View) {
-	w, m := o.w, &o.model
-	if w.options.Floors == 0 {
+	if o.w.options.Floors == 0 {
 		return
 	}
-	// Pruning by age raises the floors of all namespaces alike. No client writes to or purges "unused", so its
-	// floor shows the effect of age alone.
-	ageFloor, clientFloor := view.Floor("unused"), view.Floor(namespace)
-	clientPurge, noisyPurge := m.lastPurge(namespace, view.Revision), m.lastPurge(noisyNamespace, view.Revision)
-	// The run fails if:
-	//   - pruning by age has left fewer revisions than the settings keep;
-	//   - a namespace's floor is below the floor that its last purge requires;
-	//   - the clients' floor is higher than both age and their last purge explain; or
-	//   - the history exceeds its size limit.
-	if keptRevisions := w.options.HistoryRevisions; (ageFloor > 0 &&
-		(keptRevisions == 0 || ageFloor+keptRevisions > view.Revision)) ||
-		clientFloor < clientPurge.floor || (clientFloor > ageFloor && clientFloor >= clientPurge.revision) ||
-		view.Floor(noisyNamespace) < noisyPurge.floor || view.HistoryBytes > floodHistoryBytes {
-		w.fail("%v has floors %d, %d for all and %d for noisy, and %d bytes of history, at revision %d after purges %+v and %+v",
-			n, clientFloor, ageFloor, view.Floor(noisyNamespace), view.HistoryBytes, view.Revision, clientPurge, noisyPurge)
+	f := floors{
+		// Pruning by age raises the floors of all namespaces alike. No client writes to or purges "unused", so its
+		// floor shows the effect of age alone.
+		age:         view.Floor("unused"),
+		client:      view.Floor(namespace),
+		noisy:       view.Floor(noisyNamespace),
+		clientPurge: o.model.lastPurge(namespace, view.Revision),
+		noisyPurge:  o.model.lastPurge(noisyNamespace, view.Revision),
 	}
-	// Every key must match the model at the floor, and halfway from there to the present. In the model, version
-	// 0 means that the key doesn't exist.
-	for key := range m.keys {
-		for _, at := range []uint64{clientFloor, (clientFloor + view.Revision) / 2} {
-			want := m.at(key, at)
-			if got, err := view.GetAt(namespace, key, at); err != nil ||
-				(got == nil) != (want.version == 0) || (got != nil && !want.matches(got)) {
-				w.fail("%v reads a key at revision %d, with floor %d, otherwise than the model", n, at, clientFloor)
+	if !f.areValid(view.Revision, o.w.options.HistoryRevisions) || view.HistoryBytes > floodHistoryBytes {
+		o.w.fail("%v has floors %d, %d for all and %d for noisy, and %d bytes of history, at revision %d after purges %+v and %+v",
+			n, f.client, f.age, f.noisy, view.HistoryBytes, view.Revision, f.clientPurge, f.noisyPurge)
+	}
+	o.checkOldRevisions(n, view, f.client)
+	// Count each new floor that neither age nor a purge explains. The size limit has caused it.
+	if f.noisy > max(f.age, f.noisyPurge.revision, o.evictionFloor) {
+		o.evictionFloor = f.noisy
+		o.w.count(Evictions)
+	}
+}
+
+// floors holds the floors of a node's state, and the last purges that the state includes.
+type floors struct {
+	// age is the floor that pruning by age gives all namespaces.
+	age uint64
+	// client is the floor of the clients' namespace, and noisy is the floor of noisyNamespace.
+	client, noisy           uint64
+	clientPurge, noisyPurge purge
+}
+
+// areValid reports whether a store at a revision may have these floors, if its settings keep keptRevisions. 0 stands
+// for the default setting, which no run reaches.
+func (f *floors) areValid(revision, keptRevisions uint64) bool {
+	if f.age > 0 && (keptRevisions == 0 || f.age+keptRevisions > revision) {
+		return false // Pruning by age has left fewer revisions than the settings keep.
+	}
+	if f.client < f.clientPurge.floor || f.noisy < f.noisyPurge.floor {
+		return false // Purged history is still readable.
+	}
+	// The size limit must not touch the clients' namespace, so something else must explain its floor.
+	explainedByAge := f.client <= f.age
+	explainedByPurge := f.client < f.clientPurge.revision
+	return explainedByAge || explainedByPurge
+}
+
+// checkOldRevisions reads the clients' keys in the past. Each must match the model at the floor, and halfway from
+// there to the present. A read below the floor must fail.
+func (o *oracle) checkOldRevisions(n *node, view *config.View, floor uint64) {
+	for key := range o.model.keys {
+		for _, at := range []uint64{floor, (floor + view.Revision) / 2} {
+			want := o.model.at(key, at)
+			got, err := view.GetAt(namespace, key, at)
+			if err != nil || !want.matchesRead(got) {
+				o.w.fail("%v reads a key at revision %d, with floor %d, otherwise than the model", n, at, floor)
 			}
 		}
 	}
-	if _, err := view.GetAt(namespace, "k1", clientFloor-1); clientFloor > 0 && !errors.Is(err, config.ErrPruned) {
-		w.fail("%v reads below its floor %d: %v", n, clientFloor, err)
-	}
-	// Count each new floor that neither age nor a purge explains. The size limit has caused it.
-	if evicted := view.Floor(noisyNamespace); evicted > max(ageFloor, noisyPurge.revision, o.evictionFloor) {
-		o.evictionFloor = evicted
-		w.count(Evictions)
+	_, err := view.GetAt(namespace, "k1", floor-1)
+	if floor > 0 && !errors.Is(err, config.ErrPruned) {
+		o.w.fail("%v reads below its floor %d: %v", n, floor, err)
 	}
 }

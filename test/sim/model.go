@@ -73,7 +73,8 @@ func (m *model) current(key string) change {
 func (m *model) put(key, value string) change {
 	next := change{key: key, value: value, revision: m.revision + 1, create: m.revision + 1, version: 1}
 	if now := m.current(key); now.version > 0 {
-		next.create, next.version = now.create, now.version+1
+		next.create = now.create
+		next.version = now.version + 1
 	}
 	return next
 }
@@ -109,27 +110,41 @@ func (m *model) apply(r *request) config.Result {
 // execute applies a request without regard to its idempotency key, and returns the result that the store must
 // give.
 func (m *model) execute(r *request) config.Result {
-	if r.Kind == history.Txn {
+	switch r.Kind {
+	case history.Txn:
 		return m.txn(r.Txn)
+	case kindAccess:
+		return m.setAccess(r)
+	case kindMakeRelease:
+		return m.makeRelease(r)
+	case kindDeleteRelease:
+		return m.deleteRelease(r)
+	case kindSetChannel:
+		return m.setChannel(r)
+	case kindPurge:
+		return m.purge(r)
+	case kindFlood:
+		return m.flood()
+	case kindSettings:
+		return m.putSettings()
+	default:
+		return m.writeKey(r)
 	}
+}
+
+// putSettings applies a change of the settings. The model keeps only their revision.
+func (m *model) putSettings() config.Result {
+	previous := m.settingsRevision
+	m.addRevision()
+	m.settingsRevision = m.revision
+	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision, Current: previous}
+}
+
+// writeKey applies a put, a swap or a delete.
+func (m *model) writeKey(r *request) config.Result {
 	now := m.current(r.Key)
 	result := config.Result{Outcome: config.OutcomeApplied, Revision: m.revision + 1, Changes: 1, Current: now.revision}
 	switch {
-	case r.Kind == kindAccess:
-		return m.setAccess(r)
-	case r.Kind == kindMakeRelease:
-		return m.makeRelease(r)
-	case r.Kind == kindDeleteRelease:
-		return m.deleteRelease(r)
-	case r.Kind == kindSetChannel:
-		return m.setChannel(r)
-	case r.Kind == kindPurge:
-		return m.purge(r)
-	case r.Kind == kindFlood:
-		return m.flood()
-	case r.Kind == kindSettings:
-		m.addRevision()
-		result.Changes, result.Current, m.settingsRevision = 0, m.settingsRevision, m.revision
 	case r.Kind == history.Swap && r.ExpectedRevision != now.revision:
 		return config.Result{Outcome: config.OutcomeConflict, Revision: m.revision, Current: now.revision}
 	case r.Kind == history.Delete && now.version == 0:
@@ -139,7 +154,8 @@ func (m *model) execute(r *request) config.Result {
 	default:
 		next := m.put(r.Key, r.Value)
 		m.addRevision(next)
-		result.CreateRevision, result.Version = next.create, next.version
+		result.CreateRevision = next.create
+		result.Version = next.version
 	}
 	return result
 }
@@ -157,7 +173,8 @@ func (m *model) txn(t *history.Transaction) config.Result {
 	// Clients never send an empty Then branch. So having no steps means that a condition failed and Else is
 	// empty.
 	if len(steps) == 0 {
-		result.Outcome, result.Current = config.OutcomeConflict, m.current(t.If[failed].Key).revision
+		result.Outcome = config.OutcomeConflict
+		result.Current = m.current(t.If[failed].Key).revision
 		return result
 	}
 	var changes []change
@@ -179,7 +196,8 @@ func (m *model) txn(t *history.Transaction) config.Result {
 	}
 	if len(changes) > 0 {
 		m.addRevision(changes...)
-		result.Revision, result.Changes = m.revision, uint32(len(changes))
+		result.Revision = m.revision
+		result.Changes = uint32(len(changes))
 	}
 	return result
 }
@@ -214,10 +232,19 @@ func (c *change) matches(e *config.Entry) bool {
 		e.Version == c.version && string(e.Value) == c.value && e.Author == c.author
 }
 
+// matchesRead is like matches for the result of a read, which must be nil if the key doesn't exist.
+func (c *change) matchesRead(got *config.Entry) bool {
+	if c.version == 0 {
+		return got == nil
+	}
+	return got != nil && c.matches(got)
+}
+
 // sameResult reports whether two results are deeply equal.
 func sameResult(a, b config.Result) bool {
 	x, y := a.Txn, b.Txn
-	a.Txn, b.Txn = nil, nil
+	a.Txn = nil
+	b.Txn = nil
 	if a != b || (x == nil) != (y == nil) {
 		return false
 	}

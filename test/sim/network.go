@@ -93,7 +93,8 @@ func (w *world) send(from *node, m *raft.Message) {
 // entries than it has, but the core rarely does. If entries 5 to 8 are cut to 5 and 6, the follower sees a gap
 // before entry 9, as if the messages had been reordered.
 func (w *world) shorten(m *raft.Message) *raft.Message {
-	if m.Kind != raft.KindAppendEntries || len(m.Entries) == 0 || w.faultsEnded || !w.chance(w.options.Shorten) {
+	hasEntries := m.Kind == raft.KindAppendEntries && len(m.Entries) > 0
+	if !hasEntries || w.faultsEnded || !w.chance(w.options.Shorten) {
 		return m
 	}
 	w.count(MessagesShortened)
@@ -102,11 +103,20 @@ func (w *world) shorten(m *raft.Message) *raft.Message {
 	return &short
 }
 
+// canReach reports whether a message can get from one node to another now. It can't if either node has been wiped
+// (it is nil), the receiver is down (it has no loop), or the link is cut.
+func (w *world) canReach(from, to *node) bool {
+	if from == nil || to == nil {
+		return false
+	}
+	return to.loop != nil && !w.isCut(from, to)
+}
+
 // deliver passes a message to its receiver, or queues it while the receiver is paused. It drops the message if
-// either node has been wiped (w.node returns nil), the receiver is down (it has no loop), or the link is cut.
+// the receiver is out of reach.
 func (w *world) deliver(m *raft.Message) {
 	from, to := w.node(m.From), w.node(m.To)
-	if from == nil || to == nil || to.loop == nil || w.isCut(from, to) {
+	if !w.canReach(from, to) {
 		w.trace.message(traceLost, to, m)
 		return
 	}
@@ -149,11 +159,12 @@ func (w *world) stream(from *node, m raft.Message) {
 		from.handle(replica.SnapshotSent{To: m.To, Err: err})
 	}
 	transferTime := w.randomUpTo(w.options.Delay) * 4
-	// arrive stores the snapshot at the receiver. It fails if the receiver has been wiped, has exited, is
-	// paused, has a full disk, or is cut off.
+	// arrive stores the snapshot at the receiver.
 	arrive := func() error {
-		if w.node(m.To) != to || to.incarnation != toIncarnation || to.paused ||
-			to.space == raft.SpaceFull || w.isCut(from, to) {
+		if w.node(m.To) != to || to.incarnation != toIncarnation {
+			return errStreamBroken // The receiver was wiped, or has exited, during the transfer.
+		}
+		if to.paused || to.space == raft.SpaceFull || w.isCut(from, to) {
 			return errStreamBroken
 		}
 		if err := to.storage.ReceiveSnapshot(context.Background(), meta, file); err != nil {
@@ -163,7 +174,7 @@ func (w *world) stream(from *node, m raft.Message) {
 		return nil
 	}
 	switch {
-	case to == nil || to.loop == nil || w.isCut(from, to):
+	case !w.canReach(from, to):
 		from.after(transferTime, func() { reportToSender(errStreamBroken) })
 	case w.faultsEnded || !w.chance(w.options.FailStream):
 		from.after(transferTime, func() { reportToSender(arrive()) })

@@ -153,6 +153,21 @@ func (n *node) format(w *raft.Write) {
 
 // start starts the process from the state on the disk.
 func (n *node) start() {
+	n.openDisk()
+	n.incarnation++
+	n.w.boots++
+	n.boot = n.w.boots
+	n.createLoop()
+	n.loadState()
+	n.w.trace.note(traceStarted, n, uint64(n.storage.State.HardState.Term), uint64(n.storage.State.Last), 0)
+	n.setClock()
+	n.after(n.w.randomUpTo(n.tick), n.ticker())
+	n.reportDiskSpace()
+	n.runEffects()
+}
+
+// openDisk opens the node's storage, and checks that it holds what the node had saved.
+func (n *node) openDisk() {
 	w := n.w
 	if w.chance(0.3) {
 		// Save a copy of the log, to which loseEntries may revert the disk later.
@@ -167,31 +182,44 @@ func (n *node) start() {
 		w.oracle.checkOpenedState(n, &n.storage.State)
 	}
 	n.base = n.storage.State.Base
-	n.incarnation++
-	w.boots++
-	n.boot = w.boots
+}
+
+// createLoop creates the replica's event loop, with its Raft core, on the open storage.
+func (n *node) createLoop() {
+	w := n.w
 	core := w.options.core()
-	core.ID, core.Log = n.id, n.storage.Storage
+	core.ID = n.id
+	core.Log = n.storage.Storage
 	// A core without Chain can't detect a forked history.
 	if n.slot >= w.options.UncheckedNodes {
 		core.Chain = n.storage.Storage.(raft.ChainReader)
 	}
 	core.Random = rand.New(rand.NewPCG(w.random.Uint64(), 1))
+	var err error
 	n.loop, err = replica.NewLoop(replica.LoopOptions{
 		Core: core, State: n.storage.State, Boot: n.boot,
 		SnapshotEntries: w.options.SnapshotEntries, SnapshotBytes: 1 << 40,
 		MaxProposals: w.options.MaxProposals, MaxReads: w.options.MaxReads,
 	})
 	n.must(err)
+}
+
+// loadState creates the state machine from the newest snapshot, and resets what the node tracks about it.
+func (n *node) loadState() {
 	n.machine = config.NewState()
-	n.parkCause, n.startedParked = raft.ParkNone, n.storage.State.HardState.Parked
-	n.store, n.notifiedRevision, n.notifyPending = newStore(n), 0, false
+	n.parkCause = raft.ParkNone
+	n.startedParked = n.storage.State.HardState.Parked
+	n.store = newStore(n)
+	n.notifiedRevision = 0
+	n.notifyPending = false
 	n.pending = map[raft.RequestID]func(replica.Answer){}
 	if n.storage.State.Snapshot.Index > 0 {
 		n.restore(n.storage.State.Snapshot)
 	}
-	w.trace.note(traceStarted, n, uint64(n.storage.State.HardState.Term), uint64(n.storage.State.Last), 0)
-	n.setClock()
+}
+
+// ticker returns an event that ticks the node, and schedules itself again until the process exits.
+func (n *node) ticker() func() {
 	incarnation := n.incarnation
 	var tickAndReschedule func()
 	tickAndReschedule = func() {
@@ -200,15 +228,18 @@ func (n *node) start() {
 			n.after(n.tick, tickAndReschedule)
 		}
 	}
-	n.after(w.randomUpTo(n.tick), tickAndReschedule)
+	return tickAndReschedule
+}
+
+// reportDiskSpace gives a new loop its first measurements of the disk.
+func (n *node) reportDiskSpace() {
 	// A loop trims its log up to the newest snapshot only if it has received a HeadroomMeasured event. A third
 	// of the seeds send one, and so trim when disk space is low. Half of those set Tight, and trim after every
 	// snapshot.
-	if seed := w.options.Seed; seed%3 == 2 {
+	if seed := n.w.options.Seed; seed%3 == 2 {
 		n.loop.Handle(replica.HeadroomMeasured{Tight: seed%2 == 0})
 	}
 	n.loop.Handle(replica.SpaceMeasured{Space: n.space})
-	n.runEffects()
 }
 
 func (n *node) tickOnce() {
@@ -271,9 +302,17 @@ func (n *node) stop() {
 // clearProcess discards the volatile state of a process that has exited.
 func (n *node) clearProcess() {
 	n.incarnation++
-	n.loop, n.writing, n.applyQueue = nil, nil, nil
-	n.applying, n.batching, n.paused, n.deferred = false, false, false, nil
-	n.tamperPending, n.tampered, n.hashes, n.servedIndex = false, false, nil, 0
+	n.loop = nil
+	n.writing = nil
+	n.applyQueue = nil
+	n.applying = false
+	n.batching = false
+	n.paused = false
+	n.deferred = nil
+	n.tamperPending = false
+	n.tampered = false
+	n.hashes = nil
+	n.servedIndex = 0
 	n.w.dropRequests(n)
 	n.pending = nil
 	n.w.oracle.dropPendingWrite(n)
@@ -396,7 +435,8 @@ func (n *node) restore(want raft.SnapshotMeta) {
 			n, want.Index, want.Term, meta.Index, meta.Term)
 	}
 	n.must(n.machine.Restore(file))
-	n.tampered, n.hashes = false, nil
+	n.tampered = false
+	n.hashes = nil
 	n.w.oracle.checkRestored(n, meta.Index)
 }
 

@@ -157,15 +157,21 @@ func (o *Options) Timeout() time.Duration { return time.Duration(o.ElectionTicks
 
 // drawLimits starts with generous limits, and shrinks some of them so far that a short run reaches them.
 func (o *Options) drawLimits(r *rand.Rand) {
-	o.MaxAppendBytes, o.MaxWriteBytes, o.MaxApplyBytes = 1<<20, 4<<20, 4<<20
-	o.MaxInflightAppends, o.MaxInflightBytes = 256, 16<<20
-	o.MaxUncommittedBytes, o.CacheBytes, o.SnapshotEntries = 64<<20, 16<<20, 10_000
+	o.MaxAppendBytes = 1 << 20
+	o.MaxWriteBytes = 4 << 20
+	o.MaxApplyBytes = 4 << 20
+	o.MaxInflightAppends = 256
+	o.MaxInflightBytes = 16 << 20
+	o.MaxUncommittedBytes = 64 << 20
+	o.CacheBytes = 16 << 20
+	o.SnapshotEntries = 10_000
 	if r.IntN(2) == 0 {
 		o.MaxAppendBytes = pick(r, 1, 300, 1000)
 		o.MaxInflightAppends = pick(r, 1, 2, 8)
 	}
 	if r.IntN(2) == 0 {
-		o.MaxWriteBytes, o.MaxApplyBytes = pick(r, 1, 400, 1000), pick(r, 1, 400, 1000)
+		o.MaxWriteBytes = pick(r, 1, 400, 1000)
+		o.MaxApplyBytes = pick(r, 1, 400, 1000)
 		o.MaxInflightBytes = pick(r, 1, 500, 2000)
 	}
 	if r.IntN(4) == 0 {
@@ -175,9 +181,11 @@ func (o *Options) drawLimits(r *rand.Rand) {
 		o.CacheBytes = pick(r, 1, 400, 3000)
 	}
 	// A limit of 0 selects the loop's default.
-	o.MaxProposals, o.MaxReads = pick(r, 0, 0, 0, 1, 3), pick(r, 0, 0, 0, 1, 3)
+	o.MaxProposals = pick(r, 0, 0, 0, 1, 3)
+	o.MaxReads = pick(r, 0, 0, 0, 1, 3)
 	if r.IntN(2) == 0 {
-		o.StallTicks, o.PauseTicks = 1+r.IntN(2*o.ElectionTicksMax), 10+r.IntN(200)
+		o.StallTicks = 1 + r.IntN(2*o.ElectionTicksMax)
+		o.PauseTicks = 10 + r.IntN(200)
 	}
 	if r.IntN(3) > 0 {
 		o.SnapshotEntries = pick(r, 3, 10, 30, 100)

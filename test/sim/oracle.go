@@ -153,8 +153,11 @@ func (o *oracle) checkLogMatching(n *node, e *raft.Entry, prevTerm raft.Term) {
 }
 
 func sameEntry(a, b *raft.Entry) bool {
-	if a.Kind != b.Kind || a.Origin != b.Origin || a.TimeMillis != b.TimeMillis || a.ElapsedMillis != b.ElapsedMillis ||
-		len(a.Data) != len(b.Data) || (a.Membership == nil) != (b.Membership == nil) {
+	sameTime := a.TimeMillis == b.TimeMillis && a.ElapsedMillis == b.ElapsedMillis
+	if a.Kind != b.Kind || a.Origin != b.Origin || !sameTime {
+		return false
+	}
+	if len(a.Data) != len(b.Data) || (a.Membership == nil) != (b.Membership == nil) {
 		return false
 	}
 	// Commands that share their memory are equal, so their bytes need no comparison.
@@ -344,8 +347,10 @@ func (o *oracle) checkPlannedWrite(n *node, disk *shadowDisk, w *raft.Write) {
 		case i > 0:
 			prevTerm = w.Entries[i-1].Term
 		case e.Index > 1:
-			var ok bool
-			if prevTerm, ok = disk.termAt(o, e.Index-1); !ok || (w.TruncateFrom != 0 && e.Index > w.TruncateFrom) {
+			var hasPrevious bool
+			prevTerm, hasPrevious = disk.termAt(o, e.Index-1)
+			truncatesPrevious := w.TruncateFrom != 0 && e.Index > w.TruncateFrom
+			if !hasPrevious || truncatesPrevious {
 				o.w.fail("%v writes entry %s after a gap: its log ends with %d, truncated from %d",
 					n, positionText(e.Index, e.Term), disk.last(), w.TruncateFrom)
 			}

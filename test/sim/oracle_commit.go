@@ -8,23 +8,33 @@ import (
 // each member has saved. The oracle sees a node only once in each step, when the node emits its messages and
 // writes. A step can cover several events, so some checks must allow for states in between.
 
-// checkCommit checks a commit index that a member sends, saves or applies. If the index is the highest so far,
-// the member must have been a leader and a quorum must have the entry on disk. checkCommit then extends
-// o.committed.
+// checkCommit checks a commit index that a member sends, saves or applies.
 func (o *oracle) checkCommit(n *node, disk *shadowDisk, term raft.Term, index raft.Index) {
-	lead := o.byTerm[term]
-	// The index is already known to be committed. If the node leads this term, its entry there must be the
-	// committed one.
 	if index <= o.commitIndex() {
-		if lead != nil && lead.leader == n.id {
-			lead.commit = max(lead.commit, index)
-			if t, ok := o.leaderEntryTerm(lead, disk, index); ok && t != o.committed[index] {
-				o.w.fail("%v, which leads term %d, calls entry %s committed, but committed is %s",
-					n, term, positionText(index, t), positionText(index, o.committed[index]))
-			}
-		}
+		o.checkKnownCommit(n, disk, term, index)
+	} else {
+		o.checkNewCommit(n, disk, term, index)
+	}
+}
+
+// checkKnownCommit checks an index that is already known to be committed. If the node leads the term, its entry
+// there must be the committed one.
+func (o *oracle) checkKnownCommit(n *node, disk *shadowDisk, term raft.Term, index raft.Index) {
+	lead := o.byTerm[term]
+	if lead == nil || lead.leader != n.id {
 		return
 	}
+	lead.commit = max(lead.commit, index)
+	if t, ok := o.leaderEntryTerm(lead, disk, index); ok && t != o.committed[index] {
+		o.w.fail("%v, which leads term %d, calls entry %s committed, but committed is %s",
+			n, term, positionText(index, t), positionText(index, o.committed[index]))
+	}
+}
+
+// checkNewCommit checks the highest commit index so far, and extends o.committed. The node must have been a leader,
+// and a quorum must have the entry on disk.
+func (o *oracle) checkNewCommit(n *node, disk *shadowDisk, term raft.Term, index raft.Index) {
+	lead := o.byTerm[term]
 	switch {
 	case lead == nil && n.loop.Leader() == n.id:
 		// A leader without peers sends no messages, so this commit is the first sign of its election.
@@ -42,6 +52,7 @@ func (o *oracle) checkCommit(n *node, disk *shadowDisk, term raft.Term, index ra
 	if !ok {
 		o.w.fail("%v commits index %d in term %d, where nobody has an entry of it", n, index, term)
 	}
+	o.checkCurrentMembership(n, disk)
 	holder := o.requireQuorum(n, o.activeMemberships(n, disk, lead, index), index, t)
 	// Committing an entry commits all entries before it. By Log Matching, any disk with the entry has their
 	// terms.
@@ -98,39 +109,35 @@ func (o *oracle) committedIn(i raft.Index) raft.Term {
 // activeMemberships returns the configurations under which a leader may have committed index. The commit
 // happened at some point since the leader's previous step, and the configuration may have changed meanwhile. So
 // the result holds the current configuration, the one at that step, and any transient one in between.
-//
-// It also checks that the current configuration is the newest in the log, unless the disk lags behind memory.
 func (o *oracle) activeMemberships(n *node, disk *shadowDisk, lead *leadership, index raft.Index) []*raft.Membership {
-	// Find the newest configuration that the log will hold once the write in flight is saved.
-	newest := disk.membership()
-	if w := disk.writing; w != nil {
-		if w.TruncateFrom != 0 && newest.Index >= w.TruncateFrom {
-			newest = disk.membershipBefore(w.TruncateFrom)
-		}
-		for i := range w.Entries {
-			if w.Entries[i].Kind == raft.EntryMembership {
-				newest = raft.MembershipAt{Index: w.Entries[i].Index, Membership: *w.Entries[i].Membership}
-			}
-		}
-	}
 	current := n.loop.Membership()
-	// The disk may lag behind memory in two ways. First, the node may have appended a newer configuration that
-	// it hasn't begun to write.
-	inMemory := current.Index > newest.Index && current.Index > disk.lastPlanned()
-	// Second, a follower may have truncated the newest configuration in memory, and be back at the one before.
-	before := disk.membershipBefore(newest.Index)
-	truncated := current.Index == before.Index && n.loop.Status().Role == raft.Follower &&
-		sameMembership(&current.Membership, &before.Membership)
-	if !inMemory && !truncated &&
-		(current.Index != newest.Index || !sameMembership(&current.Membership, &newest.Membership)) {
-		o.w.fail("%v acts on the configuration of entry %d, %s, the newest in its log is that of %d, %s",
-			n, current.Index, membershipText(&current.Membership), newest.Index, membershipText(&newest.Membership))
-	}
 	active := []*raft.Membership{&current.Membership, &disk.prevMembership.Membership}
 	if transient := o.transientMembership(n, disk, lead, index); transient != nil {
 		active = append(active, transient)
 	}
 	return active
+}
+
+// checkCurrentMembership checks that a node acts on the newest configuration in its log, unless its disk lags
+// behind its memory.
+func (o *oracle) checkCurrentMembership(n *node, disk *shadowDisk) {
+	newest := disk.plannedMembership()
+	current := n.loop.Membership()
+	if current.Index > newest.Index && current.Index > disk.lastPlanned() {
+		return // The node has appended a newer configuration that it hasn't begun to write.
+	}
+	previous := disk.membershipBefore(newest.Index)
+	if sameMembershipAt(&current, &previous) && n.loop.Status().Role == raft.Follower {
+		return // The node has truncated the newest configuration in memory.
+	}
+	if !sameMembershipAt(&current, &newest) {
+		o.w.fail("%v acts on the configuration of entry %d, %s, the newest in its log is that of %d, %s",
+			n, current.Index, membershipText(&current.Membership), newest.Index, membershipText(&newest.Membership))
+	}
+}
+
+func sameMembershipAt(a, b *raft.MembershipAt) bool {
+	return a.Index == b.Index && sameMembership(&a.Membership, &b.Membership)
 }
 
 // transientMembership returns a configuration that a leader may have used without the oracle ever seeing it, or
@@ -147,8 +154,11 @@ func (o *oracle) transientMembership(n *node, disk *shadowDisk, lead *leadership
 	}
 	// Look for an entry of the leader's term that has committed the joint configuration.
 	for i := joint.Index; i < index; i++ {
-		if t, ok := o.leaderEntryTerm(lead, disk, i); ok && t == lead.term &&
-			o.diskIfQuorumHolds(&joint.Membership, i, t) != nil {
+		t, ok := o.leaderEntryTerm(lead, disk, i)
+		if !ok || t != lead.term {
+			continue
+		}
+		if o.diskIfQuorumHolds(&joint.Membership, i, t) != nil {
 			return &raft.Membership{Voters: joint.Membership.Voters}
 		}
 	}
@@ -187,7 +197,8 @@ func (o *oracle) diskIfQuorumHolds(m *raft.Membership, index raft.Index, term ra
 			if disk := o.disks[id]; disk.holdsOrLost(o, index, term) {
 				have++
 				// If the disk has lost the entry, go back to its log from before the loss.
-				for holder = disk; !holder.holds(o, index, term); {
+				holder = disk
+				for !holder.holds(o, index, term) {
 					holder = holder.beforeLoss
 				}
 			}
@@ -208,23 +219,7 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.Kind == raft.KindRequestVote {
 		to = n.id
 		o.w.count(Campaigns)
-		// A candidacy that began with a PreVote was checked then.
-		if m.Term != disk.preVoteTerm {
-			o.checkCandidacy(n, disk)
-		}
-		// beforeLoss is set from a disk fault that removed entries until the node has caught up. Some of those
-		// entries may be committed, so the node must not become the leader meanwhile.
-		if disk.beforeLoss != nil {
-			o.w.fail("%v stands for election, and its disk has lost what it had acknowledged", n)
-		}
-		o.voteRequests[ballot{n.id, m.Term}] = position{m.LogIndex, m.LogTerm}
-		// The candidate must have saved the last entry that it announces. The disk can show this only while its
-		// term and its log are unchanged since the vote.
-		if disk.hardState.Term == m.Term && disk.logUnchangedSinceVote && !disk.holds(o, m.LogIndex, m.LogTerm) {
-			index, term := disk.end(o)
-			o.w.fail("%v stands for election with a log up to %s, its disk has it up to %s",
-				n, positionText(m.LogIndex, m.LogTerm), positionText(index, term))
-		}
+		o.checkVoteRequest(n, disk, m)
 	} else {
 		o.w.count(Votes)
 	}
@@ -241,6 +236,29 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 	o.votes[vote] = to
 	if m.Kind == raft.KindRequestVoteReply {
 		o.checkCandidateLog(n, disk, m)
+	}
+}
+
+// checkVoteRequest checks that the sender of a RequestVote may campaign, and records the log position that it
+// announces.
+func (o *oracle) checkVoteRequest(n *node, disk *shadowDisk, m *raft.Message) {
+	// A candidacy that began with a PreVote was checked then.
+	if m.Term != disk.preVoteTerm {
+		o.checkCandidacy(n, disk)
+	}
+	// beforeLoss is set from a disk fault that removed entries until the node has caught up. Some of those
+	// entries may be committed, so the node must not become the leader meanwhile.
+	if disk.beforeLoss != nil {
+		o.w.fail("%v stands for election, and its disk has lost what it had acknowledged", n)
+	}
+	o.voteRequests[ballot{member: n.id, term: m.Term}] = position{index: m.LogIndex, term: m.LogTerm}
+	// The candidate must have saved the last entry that it announces. The disk can show this only while its
+	// term and its log are unchanged since the vote.
+	unchangedSinceVote := disk.hardState.Term == m.Term && disk.logUnchangedSinceVote
+	if unchangedSinceVote && !disk.holds(o, m.LogIndex, m.LogTerm) {
+		index, term := disk.end(o)
+		o.w.fail("%v stands for election with a log up to %s, its disk has it up to %s",
+			n, positionText(m.LogIndex, m.LogTerm), positionText(index, term))
 	}
 }
 

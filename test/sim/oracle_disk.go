@@ -109,6 +109,24 @@ func (s *shadowDisk) membership() raft.MembershipAt {
 	return s.memberships[len(s.memberships)-1]
 }
 
+// plannedMembership returns the newest configuration that the log will hold once the write in flight is saved.
+func (s *shadowDisk) plannedMembership() raft.MembershipAt {
+	newest := s.membership()
+	w := s.writing
+	if w == nil {
+		return newest
+	}
+	if w.TruncateFrom != 0 && newest.Index >= w.TruncateFrom {
+		newest = s.membershipBefore(w.TruncateFrom)
+	}
+	for i := range w.Entries {
+		if w.Entries[i].Kind == raft.EntryMembership {
+			newest = raft.MembershipAt{Index: w.Entries[i].Index, Membership: *w.Entries[i].Membership}
+		}
+	}
+	return newest
+}
+
 // membershipBefore returns the newest configuration whose index is below i, or the zero value if there is none.
 func (s *shadowDisk) membershipBefore(i raft.Index) raft.MembershipAt {
 	for n := len(s.memberships) - 1; n >= 0; n-- {
@@ -127,15 +145,17 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 		return
 	}
 	// The term must not decrease, and a vote must not change within its term.
-	if w.HardState.Term < s.hardState.Term ||
-		(w.HardState.Term == s.hardState.Term && s.hardState.Vote != raft.NoMember && w.HardState.Vote != s.hardState.Vote) {
+	sameTerm := w.HardState.Term == s.hardState.Term
+	sameVote := w.HardState.Vote == s.hardState.Vote
+	revokesVote := sameTerm && !sameVote && s.hardState.Vote != raft.NoMember
+	if w.HardState.Term < s.hardState.Term || revokesVote {
 		o.w.fail("%v goes back from term %d and vote %s to term %d and vote %s", n,
 			s.hardState.Term, memberText(s.hardState.Vote), w.HardState.Term, memberText(w.HardState.Vote))
 	}
 	// If the write saves a new vote, set logUnchangedSinceVote. The code below clears it if the same write
 	// changes the log.
-	if w.HardState.Vote != raft.NoMember &&
-		(w.HardState.Vote != s.hardState.Vote || w.HardState.Term != s.hardState.Term) {
+	savesNewVote := w.HardState.Vote != raft.NoMember && (!sameVote || !sameTerm)
+	if savesNewVote {
 		s.logUnchangedSinceVote = true
 	}
 	s.hardState = w.HardState
@@ -163,7 +183,8 @@ func (o *oracle) checkSavedWrite(n *node, w *raft.Write) {
 func (o *oracle) checkTruncation(n *node, s *shadowDisk, w *raft.Write) {
 	from := w.TruncateFrom
 	// A committed entry must not be removed, except in the case that followsEarlierLeader describes.
-	if from <= o.commitIndex() && from <= s.last() && s.holds(o, from, o.committed[from]) && !o.followsEarlierLeader(w) {
+	removesCommitted := from <= o.commitIndex() && from <= s.last() && s.holds(o, from, o.committed[from])
+	if removesCommitted && !o.followsEarlierLeader(w) {
 		o.w.fail("%v removes entry %s, which is committed", n, positionText(from, o.committed[from]))
 	}
 	if from <= s.base {
@@ -179,8 +200,11 @@ func (o *oracle) recordLoss(n *node, rest *shadowDisk) {
 	s := o.disks[n.id]
 	former := s.clone()
 	former.beforeLoss = s.beforeLoss
-	s.base, s.terms, s.memberships = rest.base, slices.Clone(rest.terms), slices.Clone(rest.memberships)
-	s.beforeLoss, s.logUnchangedSinceVote = former, false
+	s.base = rest.base
+	s.terms = slices.Clone(rest.terms)
+	s.memberships = slices.Clone(rest.memberships)
+	s.beforeLoss = former
+	s.logUnchangedSinceVote = false
 	o.clearLossIfRecovered(s)
 	last, term := s.end(o)
 	o.w.trace.logf(traceFault, n, "the disk comes back with a log up to %s", positionText(last, term))
@@ -213,7 +237,9 @@ func (o *oracle) checkInstall(n *node, s *shadowDisk, meta *raft.SnapshotMeta) {
 			}
 		}
 	}
-	s.base, s.terms, s.logUnchangedSinceVote = meta.Index, nil, false
+	s.base = meta.Index
+	s.terms = nil
+	s.logUnchangedSinceVote = false
 	s.memberships = []raft.MembershipAt{{Index: meta.MembershipIndex, Membership: meta.Membership}}
 }
 
@@ -229,7 +255,11 @@ func (o *oracle) followsEarlierLeader(w *raft.Write) bool {
 	// The member may have learned of the later term between the truncation and this write. Its saved term then
 	// says nothing about the leader that it followed, so use the term of the entry that replaces the committed
 	// one.
-	return len(w.Entries) > 0 && w.Entries[0].Term != o.committed[w.TruncateFrom] && w.Entries[0].Term < commitTerm
+	if len(w.Entries) == 0 {
+		return false
+	}
+	replacementTerm := w.Entries[0].Term
+	return replacementTerm != o.committed[w.TruncateFrom] && replacementTerm < commitTerm
 }
 
 // checkSnapshotMeta checks a snapshot's index, term and configuration against the committed log.
@@ -247,10 +277,12 @@ func (o *oracle) checkSnapshotMeta(n *node, meta *raft.SnapshotMeta) {
 // checkOpenedState checks that storage opens with the state that was written to it.
 func (o *oracle) checkOpenedState(n *node, state *raft.State) {
 	s := o.disks[n.id]
-	s.writing, s.prevMembership = nil, raft.MembershipAt{}
+	s.writing = nil
+	s.prevMembership = raft.MembershipAt{}
 	term, _ := s.termAt(o, s.last())
-	if state.Last != s.last() || state.HardState.Term != s.hardState.Term || state.HardState.Vote != s.hardState.Vote ||
-		(len(state.Terms) > 0 && state.Terms[len(state.Terms)-1].Term != term) {
+	hardStateDiffers := state.HardState.Term != s.hardState.Term || state.HardState.Vote != s.hardState.Vote
+	lastTermDiffers := len(state.Terms) > 0 && state.Terms[len(state.Terms)-1].Term != term
+	if state.Last != s.last() || lastTermDiffers || hardStateDiffers {
 		o.w.fail("%v opens its disk with term %d, vote %s and a log up to %d, what it wrote is term %d, vote %s and a log up to %s", n,
 			state.HardState.Term, memberText(state.HardState.Vote), state.Last,
 			s.hardState.Term, memberText(s.hardState.Vote), positionText(s.last(), term))

@@ -75,7 +75,8 @@ func (o *oracle) checkCandidacy(n *node, disk *shadowDisk) {
 		}
 	}
 	active := n.loop.Membership()
-	if !active.Membership.IsVoter(n.id) && (!disk.rejectedStaleLog || !slices.Contains(active.Membership.Learners, n.id)) {
+	isLearnerWithNewerLog := disk.rejectedStaleLog && slices.Contains(active.Membership.Learners, n.id)
+	if !active.Membership.IsVoter(n.id) && !isLearnerWithNewerLog {
 		o.w.fail("%v stands for election, and has a vote in no configuration of its log", n)
 	}
 }
@@ -94,7 +95,8 @@ func (o *oracle) checkTransfer(n *node, disk *shadowDisk, m *raft.Message) {
 // recordStep saves a node's configuration and log position for the checks of its next step.
 func (o *oracle) recordStep(n *node, disk *shadowDisk) {
 	disk.prevMembership = n.loop.Membership()
-	disk.prevLastIndex, disk.prevLeaderTerm = disk.lastPlanned(), 0
+	disk.prevLastIndex = disk.lastPlanned()
+	disk.prevLeaderTerm = 0
 	if lead := o.lastLeadership(n.id); lead != nil {
 		disk.prevLeaderTerm = lead.term
 		disk.prevLastIndex = max(disk.prevLastIndex, raft.Index(len(lead.log)))

@@ -25,7 +25,8 @@ func (o *oracle) checkApplied(n *node, e *raft.Entry, result config.Result) {
 		o.w.fail("State Machine Safety: %v applies entry %s with %s, another had %s",
 			n, positionText(e.Index, e.Term), resultText(result), resultText(a.result))
 	}
-	a.known, a.result = true, result
+	a.known = true
+	a.result = result
 	// No-op and membership entries carry no command.
 	if len(e.Data) == 0 {
 		return
@@ -45,21 +46,29 @@ func (o *oracle) checkApplied(n *node, e *raft.Entry, result config.Result) {
 		o.w.fail("client %d was told %q, and yet its command is applied at %d", op.client.number, op.record.Error, e.Index)
 	}
 	if op.appliedAt == 0 {
-		if config.PlainBytes(e.Data) > len(e.Data) {
-			o.w.count(CompressedCommands)
-		}
-		want := o.model.applyIfAuthorized(op.request, op.authorization)
-		// The model doesn't predict Current for a purge. checkFloors checks the purge's effect instead.
-		if op.request.Kind == kindPurge && want.Outcome == config.OutcomeApplied {
-			want.Current = result.Current
-			o.w.count(Purges)
-		}
-		if !sameResult(want, result) {
-			o.w.fail("client %d asked: %v; %v applies it at %d with %s, and the model with %s",
-				op.client.number, op.request, n, e.Index, resultText(result), resultText(want))
-		}
-		op.appliedAt, op.appliedTime, op.result = e.Index, o.w.now, result
+		o.checkFirstApplication(n, op, e, result)
 	}
+}
+
+// checkFirstApplication applies an operation to the model, compares the model's result with the node's, and records
+// it in the operation.
+func (o *oracle) checkFirstApplication(n *node, op *operation, e *raft.Entry, result config.Result) {
+	if config.PlainBytes(e.Data) > len(e.Data) {
+		o.w.count(CompressedCommands)
+	}
+	want := o.model.applyIfAuthorized(op.request, op.authorization)
+	// The model doesn't predict Current for a purge. checkFloors checks the purge's effect instead.
+	if op.request.Kind == kindPurge && want.Outcome == config.OutcomeApplied {
+		want.Current = result.Current
+		o.w.count(Purges)
+	}
+	if !sameResult(want, result) {
+		o.w.fail("client %d asked: %v; %v applies it at %d with %s, and the model with %s",
+			op.client.number, op.request, n, e.Index, resultText(result), resultText(want))
+	}
+	op.appliedAt = e.Index
+	op.appliedTime = o.w.now
+	op.result = result
 }
 
 // bootID identifies one run of a member's process.
@@ -98,10 +107,13 @@ func (o *oracle) checkOrigin(op *operation, e *raft.Entry) {
 	proposals.operations[e.Origin.Sequence] = op
 	// Check each sequence number that this entry newly declares answered.
 	for ; proposals.answered < e.Origin.Answered; proposals.answered++ {
-		if next := proposals.answered + 1; next < uint64(len(proposals.operations)) &&
-			proposals.operations[next] != nil && !proposals.operations[next].ended {
+		next := proposals.answered + 1
+		if next >= uint64(len(proposals.operations)) {
+			continue
+		}
+		if declared := proposals.operations[next]; declared != nil && !declared.ended {
 			o.w.fail("entry %s calls %d answered, for which client %d waits",
-				positionText(e.Index, e.Term), next, proposals.operations[next].client.number)
+				positionText(e.Index, e.Term), next, declared.client.number)
 		}
 	}
 }
@@ -110,7 +122,8 @@ func (o *oracle) checkOrigin(op *operation, e *raft.Entry) {
 // OutcomeForgotten once the store has dropped that result.
 func (o *oracle) checkDuplicate(op *operation, e *raft.Entry, result config.Result) {
 	o.w.count(CopiesApplied)
-	if e.Origin == (raft.Origin{}) || (!sameResult(result, op.result) && result.Outcome != config.OutcomeForgotten) {
+	wasDeduplicated := sameResult(result, op.result) || result.Outcome == config.OutcomeForgotten
+	if e.Origin == (raft.Origin{}) || !wasDeduplicated {
 		o.w.fail("a command of client %d is carried out twice, at %d with %s and at %d with %s",
 			op.client.number, op.appliedAt, resultText(op.result), e.Index, resultText(result))
 	}
@@ -129,7 +142,8 @@ func (o *oracle) checkPublished(n *node) {
 	if a.hasHash && a.hash != view.Hash {
 		o.w.fail("State Machine Safety: %v holds another state at index %d than was seen before", n, view.Index)
 	}
-	a.hash, a.hasHash = view.Hash, true
+	a.hash = view.Hash
+	a.hasHash = true
 	o.checkReleases(n, view)
 	o.checkChannels(n, view)
 	o.checkFloors(n, view)

@@ -26,11 +26,15 @@ func (w *world) heal() {
 	w.links = [maxNodes][maxNodes]link{}
 	o := &w.options
 	beat := time.Duration(o.HeartbeatTicks) * o.Tick
-	o.Delay, o.DiskDelay, o.ApplyDelay = min(o.Delay, beat/4), min(o.DiskDelay, beat/4), min(o.ApplyDelay, beat/50)
+	o.Delay = min(o.Delay, beat/4)
+	o.DiskDelay = min(o.DiskDelay, beat/4)
+	o.ApplyDelay = min(o.ApplyDelay, beat/50)
 	w.trace.logf(traceHealed, nil, "everything heals")
 	for _, n := range w.nodes {
 		n.tamperPending = false
-		n.diskSlow, n.applySlow, n.stalledUntil = 0, 0, w.now
+		n.diskSlow = 0
+		n.applySlow = 0
+		n.stalledUntil = w.now
 		n.setSpace(raft.SpacePlenty)
 		n.setClock()
 		if n.loop == nil {
@@ -72,8 +76,8 @@ func (w *world) requireProgress() {
 				w.clients = append(w.clients, p.client)
 				probes[member.ID] = p
 			}
-			// step comes first, so that every probe advances even if an earlier one isn't done.
-			probesDone = p.step() && probesDone
+			done := p.step()
+			probesDone = probesDone && done
 		}
 		if probesDone && w.settled(leader) {
 			return

@@ -115,8 +115,10 @@ func (o *oracle) checkReleases(n *node, view *config.View) {
 	}
 	for _, r := range got {
 		content, err := readRelease(view, r)
-		if w := want[r.Name]; err != nil || w == nil || w.author != r.Author || !maps.Equal(content, w.content) {
-			o.w.fail("%v reads release %+v as %v, %v; the model has %+v", n, r, content, err, w)
+		modeled := want[r.Name]
+		matches := modeled != nil && modeled.author == r.Author && maps.Equal(content, modeled.content)
+		if err != nil || !matches {
+			o.w.fail("%v reads release %+v as %v, %v; the model has %+v", n, r, content, err, modeled)
 		}
 		if r.Revision < view.Oldest() {
 			o.w.count(PrunedReleasesRead)
@@ -136,7 +138,14 @@ func readRelease(view *config.View, r *config.Release) (map[string]change, error
 	}
 	content := map[string]change{}
 	for e := range entries {
-		content[e.Key] = change{e.Key, string(e.Value), e.Author, e.ModRevision, e.CreateRevision, e.Version}
+		content[e.Key] = change{
+			key:      e.Key,
+			value:    string(e.Value),
+			author:   e.Author,
+			revision: e.ModRevision,
+			create:   e.CreateRevision,
+			version:  e.Version,
+		}
 	}
 	return content, nil
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -69,12 +70,15 @@ func (c *client) drawRequest() *request {
 		r.Kind = history.Get
 		return r
 	case w.chance(o.Transactions):
-		r.Kind, r.Key, r.Txn = history.Txn, "", c.drawTxn()
+		r.Kind = history.Txn
+		r.Key = ""
+		r.Txn = c.drawTxn()
 	case w.chance(o.Deletes):
 		r.Kind = history.Delete
 	case w.chance(o.Swaps):
 		r.Kind = history.Swap
-		r.ExpectedRevision, r.ExpectedValue = c.lastSeen[r.Key].revision, c.lastSeen[r.Key].value
+		r.ExpectedRevision = c.lastSeen[r.Key].revision
+		r.ExpectedValue = c.lastSeen[r.Key].value
 	}
 	if r.Kind == history.Put || r.Kind == history.Swap {
 		r.Value = c.value()
@@ -146,7 +150,8 @@ func (c *client) drawResend() *request {
 	if len(c.resendable) == 0 {
 		return nil
 	}
-	newest, earlier := c.resendable[len(c.resendable)-1], c.resendable[w.random.IntN(len(c.resendable))]
+	newest := c.resendable[len(c.resendable)-1]
+	earlier := c.resendable[w.random.IntN(len(c.resendable))]
 	switch {
 	case !newest.answered && w.chance(0.9):
 		return newest
@@ -234,34 +239,58 @@ func operations(steps []history.Step) (all []config.Operation) {
 // ok is false if the request had neither a result nor an effect, misused an idempotency key, or is of a kind
 // that the checker doesn't support.
 func (r *request) mergeAttempts(w *world) (o history.Operation, ok bool) {
+	if r.Kind == kindSettings || needsFeatureLevel(r.Kind) {
+		return o, false
+	}
+	misusedKey := func(op *operation) bool { return op.ended && op.record.Outcome == outcomeKeyMisused }
+	if slices.ContainsFunc(r.attempts, misusedKey) {
+		return o, false
+	}
 	first := r.attempts[0]
+	if answered := r.firstAnswered(); answered != nil {
+		o = answered.record
+		o.Start = first.record.Start
+		return o, true
+	}
+	applied := r.firstApplied()
+	if applied == nil {
+		return o, false
+	}
 	o = first.record
-	// The loop sets o to the attempt whose result arrived first, and applied to the attempt that took effect
-	// first. An attempt that lost a race with an access change had no effect.
-	applied := first
-	for _, op := range r.attempts {
-		hasResult := op.ended && op.record.Outcome != history.Unknown && op.record.Outcome != history.Rejected
-		if (hasResult && op.record.Outcome == outcomeKeyMisused) || r.Kind == kindSettings || needsFeatureLevel(r.Kind) {
-			return o, false
-		}
-		if hasResult && (!ok || op.record.End < o.End) {
-			o, ok = op.record, true
-		}
-		if op.appliedAt != 0 && !op.lostAccessRace() &&
-			(applied.appliedAt == 0 || applied.lostAccessRace() || op.appliedAt < applied.appliedAt) {
-			applied = op
-		}
-	}
-	o.Start = first.record.Start
-	if ok || applied.appliedAt == 0 {
-		return o, ok
-	}
 	applied.recordResult(&o, applied.result)
 	o.End = max(o.Start, applied.appliedTime)
 	if o.Outcome == history.Done {
 		w.count(WritesUnknownApplied)
 	}
 	return o, o.Outcome == history.Done
+}
+
+// firstAnswered returns the attempt whose result reached the client first, or nil if none had a result.
+func (r *request) firstAnswered() (first *operation) {
+	for _, op := range r.attempts {
+		hasResult := op.ended && op.record.Outcome != history.Unknown && op.record.Outcome != history.Rejected
+		if !hasResult {
+			continue
+		}
+		if first == nil || op.record.End < first.record.End {
+			first = op
+		}
+	}
+	return first
+}
+
+// firstApplied returns the attempt that the store executed first, or nil if it executed none. An attempt that lost
+// a race with an access change is in the log, but wasn't executed.
+func (r *request) firstApplied() (first *operation) {
+	for _, op := range r.attempts {
+		if op.appliedAt == 0 || op.lostAccessRace() {
+			continue
+		}
+		if first == nil || op.appliedAt < first.appliedAt {
+			first = op
+		}
+	}
+	return first
 }
 
 // checkHistory checks that the clients' operations are linearizable.

@@ -93,26 +93,31 @@ type scenarioRunner struct {
 	hooks scenarioHooks
 }
 
-func (sr *scenarioRunner) begin(w *world) { sr.w, sr.hooks = w, w.options.Scenario.hooks() }
+func (sr *scenarioRunner) begin(w *world) {
+	sr.w = w
+	sr.hooks = w.options.Scenario.hooks()
+}
+
+func (sr *scenarioRunner) isActive() bool { return sr.w != nil && !sr.w.faultsEnded }
 
 // onElected is called for every new leader. The node's messages and writes are still being processed then, so a
 // hook that stops the node must schedule that with sr.later.
 func (sr *scenarioRunner) onElected(n *node) {
-	if sr.w != nil && !sr.w.faultsEnded && sr.hooks.onElected != nil {
+	if sr.isActive() && sr.hooks.onElected != nil {
 		sr.hooks.onElected(sr, n)
 	}
 }
 
 // onFirstCommit is called at a leader's first commit, before any other node learns of it.
 func (sr *scenarioRunner) onFirstCommit(n *node) {
-	if sr.w != nil && !sr.w.faultsEnded && sr.hooks.onFirstCommit != nil {
+	if sr.isActive() && sr.hooks.onFirstCommit != nil {
 		sr.hooks.onFirstCommit(sr, n)
 	}
 }
 
 // onMembershipChange is called after a node has received a request to change the membership.
 func (sr *scenarioRunner) onMembershipChange(n *node) {
-	if sr.w != nil && !sr.w.faultsEnded && sr.hooks.onMembershipChange != nil {
+	if sr.isActive() && sr.hooks.onMembershipChange != nil {
 		sr.hooks.onMembershipChange(sr, n)
 	}
 }
@@ -144,7 +149,9 @@ func (sr *scenarioRunner) failNewLeader(n *node) {
 	if w.chance(0.2) {
 		return
 	}
-	sr.later(n, w.randomUpTo(w.options.Delay*time.Duration(1+w.random.IntN(8))+w.options.DiskDelay), func() {
+	messageDelays := time.Duration(1 + w.random.IntN(8))
+	maxDelay := messageDelays*w.options.Delay + w.options.DiskDelay
+	sr.later(n, w.randomUpTo(maxDelay), func() {
 		kind := pick(w.random, faultCrash, faultCrash, faultPause, faultIsolate)
 		w.injectFault(kind, n, w.randomAround(sr.timeout()*2))
 	})
@@ -152,12 +159,19 @@ func (sr *scenarioRunner) failNewLeader(n *node) {
 
 // configureFigure8 makes leaders send one entry at a time, and turns off the random faults.
 func configureFigure8(o *Options, r *rand.Rand) {
-	o.Voters, o.Spares, o.ChangeEvery = 5, 0, 0
-	o.MaxAppendBytes, o.MaxInflightAppends = 1, 1
-	o.Clients, o.RequestTimeout = max(o.Clients, 4), o.Timeout()*4
-	o.Drop, o.TailChance, o.Reads = 0, 0, 0.1
+	o.Voters = 5
+	o.Spares = 0
+	o.ChangeEvery = 0
+	o.MaxAppendBytes = 1
+	o.MaxInflightAppends = 1
+	o.Clients = max(o.Clients, 4)
+	o.RequestTimeout = o.Timeout() * 4
+	o.Drop = 0
+	o.TailChance = 0
+	o.Reads = 0.1
 	o.SnapshotEntries = 10_000
-	o.Faults, o.FaultEvery = [numFaultKinds]int{}, 0
+	o.Faults = [numFaultKinds]int{}
+	o.FaultEvery = 0
 	o.BatchChance = 0
 }
 
@@ -285,7 +299,8 @@ func (sr *scenarioRunner) isolateFollower(n *node) {
 }
 
 func configureLate(o *Options, r *rand.Rand) {
-	o.TailChance, o.TailDelay = pick(r, 0.05, 0.2), o.Timeout()*6
+	o.TailChance = pick(r, 0.05, 0.2)
+	o.TailDelay = o.Timeout() * 6
 	o.InOrder = false
 	o.Repeat = 0.1
 	o.ChangeEvery = o.Timeout() * 2
@@ -294,13 +309,19 @@ func configureLate(o *Options, r *rand.Rand) {
 
 // configureNewcomer makes the log long and replication slow, so that a new member takes long to catch up.
 func configureNewcomer(o *Options, r *rand.Rand) {
-	o.Voters, o.Spares = pick(r, 2, 3), 2
+	o.Voters = pick(r, 2, 3)
+	o.Spares = 2
 	o.ChangeEvery = o.Timeout()
-	o.Clients, o.Reads = 6, 0.05
+	o.Clients = 6
+	o.Reads = 0.05
 	o.Think = o.Duration * time.Duration(o.Clients) / 900
-	o.Delay, o.DiskDelay = o.Timeout()/20, o.Timeout()/50
-	o.Drop, o.TailChance, o.Skew = 0, 0, 0
-	o.MaxAppendBytes, o.MaxInflightAppends = 1, 2
+	o.Delay = o.Timeout() / 20
+	o.DiskDelay = o.Timeout() / 50
+	o.Drop = 0
+	o.TailChance = 0
+	o.Skew = 0
+	o.MaxAppendBytes = 1
+	o.MaxInflightAppends = 2
 	o.SnapshotEntries = pick(r, 400, 10_000)
 	o.FaultEvery = max(o.FaultEvery, o.Timeout()*8)
 }

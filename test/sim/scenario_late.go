@@ -24,9 +24,15 @@ func configureEcho(o *Options, r *rand.Rand) {
 	o.HeartbeatTicks = min(o.HeartbeatTicks, o.ElectionTicksMin/2)
 	o.Delay = o.Timeout() / 50
 	o.DiskDelay = o.Timeout() / 50
-	o.Drop, o.TailChance, o.InOrder, o.Skew = 0, 0, true, 0
-	o.Faults, o.FaultEvery = [numFaultKinds]int{}, 0
-	o.Clients, o.Reads, o.Keys = 6, 0.6, 1
+	o.Drop = 0
+	o.TailChance = 0
+	o.InOrder = true
+	o.Skew = 0
+	o.Faults = [numFaultKinds]int{}
+	o.FaultEvery = 0
+	o.Clients = 6
+	o.Reads = 0.6
+	o.Keys = 1
 	o.Think = min(o.Think, o.Timeout()/4)
 	o.ApplyDelay = o.Timeout() / 1000
 }
@@ -41,7 +47,8 @@ func (sr *scenarioRunner) delayRepliesThenCut(n *node) {
 		w.trace.logf(traceFault, n, "scenario: hears everything late")
 		for _, other := range w.nodes {
 			l := w.link(other, n)
-			l.extraDelay, l.slowUntil = late, w.now+sr.timeout()*4
+			l.extraDelay = late
+			l.slowUntil = w.now + sr.timeout()*4
 		}
 		sr.later(n, late+w.randomUpTo(sr.timeout()), func() {
 			w.trace.logf(traceFault, n, "scenario: is heard no more")
@@ -61,8 +68,10 @@ func configureRivals(o *Options, r *rand.Rand) {
 	o.ElectionTicksMin = max(o.ElectionTicksMin, 6)
 	o.ElectionTicksMax = o.ElectionTicksMin + 1 + r.IntN(2)
 	o.HeartbeatTicks = min(o.HeartbeatTicks, o.ElectionTicksMin/2)
-	o.Delay, o.InOrder = o.Timeout()/pick[time.Duration](r, 2, 3), false
-	o.TailChance, o.TailDelay = pick(r, 0, 0.1), o.Timeout()
+	o.Delay = o.Timeout() / pick[time.Duration](r, 2, 3)
+	o.InOrder = false
+	o.TailChance = pick(r, 0, 0.1)
+	o.TailDelay = o.Timeout()
 	o.DiskDelay = o.Timeout() / 20
 	o.Drop = pick(r, 0, 0.1)
 }
@@ -71,7 +80,8 @@ func configureRivals(o *Options, r *rand.Rand) {
 // learners.
 func configureAudience(o *Options, r *rand.Rand) {
 	configureEcho(o, r)
-	o.Voters, o.Spares = 3, pick(r, 2, 3, 4)
+	o.Voters = 3
+	o.Spares = pick(r, 2, 3, 4)
 	o.ChangeEvery = o.Timeout() / 2
 	o.Duration *= 2
 }

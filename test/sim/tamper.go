@@ -37,9 +37,12 @@ func (o *Options) drawHashChecks() {
 	// Another sixth also tamper, with a fixed membership and disks that lose nothing.
 	case 1:
 		o.HashEvery = pick[raft.Index](r, 1, 4, 16)
-		o.Voters, o.Spares = pick(r, 3, 3, 5), 0
-		o.ChangeEvery, o.Watchers = 0, 0
-		o.Faults[faultLoseEntries], o.Faults[faultWipe] = 0, 0
+		o.Voters = pick(r, 3, 3, 5)
+		o.Spares = 0
+		o.ChangeEvery = 0
+		o.Watchers = 0
+		o.Faults[faultLoseEntries] = 0
+		o.Faults[faultWipe] = 0
 		o.Faults[faultTamper] = 1 + r.IntN(8)
 		if o.FaultEvery == 0 {
 			o.FaultEvery = 4 * o.Timeout()
@@ -71,12 +74,16 @@ func (n *node) commandOf(e *raft.Entry) []byte {
 	if e.Kind != raft.EntryCommand {
 		return nil
 	}
-	// A run with access changes raises the store's feature level by a command. A member that missed that command
-	// would stop with a fatal error, which is not simulated. So tampering waits until the level has been raised.
-	if !n.tamperPending || (n.w.options.AccessChanges > 0 && n.machine.View().Settings.FeatureLevel < config.AccessLevel) {
+	if !n.tamperPending {
 		return e.Data
 	}
-	n.tamperPending, n.tampered = false, true
+	// A run with access changes raises the store's feature level by a command. A member that missed that command
+	// would stop with a fatal error, which is not simulated. So tampering waits until the level has been raised.
+	if n.w.options.AccessChanges > 0 && n.machine.View().Settings.FeatureLevel < config.AccessLevel {
+		return e.Data
+	}
+	n.tamperPending = false
+	n.tampered = true
 	n.w.count(StatesTampered)
 	n.w.trace.logf(traceFault, n, "applies another command than that of %s", positionText(e.Index, e.Term))
 	n.w.sequence++
@@ -117,7 +124,8 @@ func (n *node) checkParkedLeader() {
 		n.parkedLeaderTicks = 0
 		return
 	}
-	if n.parkedLeaderTicks++; n.parkedLeaderTicks > n.w.options.ElectionTicksMax+1 {
+	n.parkedLeaderTicks++
+	if n.parkedLeaderTicks > n.w.options.ElectionTicksMax+1 {
 		n.w.fail("%v is parked and has led on for %d ticks", n, n.parkedLeaderTicks)
 	}
 }

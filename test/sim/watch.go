@@ -81,7 +81,9 @@ func (wt *watcher) follow(n *node) {
 	var err error
 	wt.watch, err = n.store.Follow(namespace, wt.prefix, wt.cursor)
 	n.must(err)
-	wt.node, wt.incarnation, wt.waiting = n, n.incarnation, false
+	wt.node = n
+	wt.incarnation = n.incarnation
+	wt.waiting = false
 	w.count(WatchesFollowed)
 	w.trace.logf(traceWatch, n, "watcher %d of %q follows after %d", wt.number, wt.prefix, wt.cursor)
 }
@@ -91,12 +93,13 @@ func (wt *watcher) sync(n *node) {
 	view, model := n.machine.View(), &wt.w.oracle.model
 	for _, key := range slices.Sorted(maps.Keys(model.keys)) {
 		want, got := model.at(key, view.Revision), view.Get(namespace, key)
-		if (got == nil) != (want.version == 0) || (got != nil && !want.matches(got)) {
+		if !want.matchesRead(got) {
 			wt.w.fail("watcher %d begins at %v with revision %d, where %s is %+v; the model has %+v",
 				wt.number, n, view.Revision, key, got, want)
 		}
 	}
-	wt.cursor, wt.synced = view.Revision, true
+	wt.cursor = view.Revision
+	wt.synced = true
 	wt.w.count(WatchesSynced)
 }
 
@@ -142,8 +145,8 @@ func (wt *watcher) woken() bool {
 
 // requireWakeup fails the run if the node has delivered a matching revision without waking the watcher.
 func (wt *watcher) requireWakeup() {
-	if missed, changes := wt.w.oracle.model.nextRevision(wt.prefix, wt.cursor, wt.node.notifiedRevision); missed != 0 &&
-		!wt.woken() {
+	missed, changes := wt.w.oracle.model.nextRevision(wt.prefix, wt.cursor, wt.node.notifiedRevision)
+	if missed != 0 && !wt.woken() {
 		wt.w.fail("watcher %d of %q sleeps at %v after revision %d, where %d was delivered: %+v",
 			wt.number, wt.prefix, wt.node, wt.cursor, missed, changes)
 	}
@@ -184,12 +187,15 @@ func (wt *watcher) checkBookmark(cursor uint64) {
 func (wt *watcher) checkPruned(err *config.PrunedError) {
 	w, now := wt.w, wt.node.machine.View().Revision
 	kept := w.options.HistoryRevisions
-	// The error is justified only if the cursor precedes err.Oldest, the oldest readable revision. Unless a
-	// purge explains err.Oldest, the history limit must: a store at revision 50 that keeps 20 may report at most
-	// 30. If kept is 0, the store has its default limit, which no run reaches.
-	if wt.cursor < err.Oldest && err.Oldest < w.oracle.model.lastPurge(namespace, now).revision {
+	// err.Oldest is the oldest readable revision.
+	cursorIsPruned := wt.cursor < err.Oldest
+	explainedByPurge := err.Oldest < w.oracle.model.lastPurge(namespace, now).revision
+	// A store at revision 50 that keeps 20 may report at most 30. If kept is 0, the store has its default limit,
+	// which no run reaches.
+	explainedByLimit := kept != 0 && wt.cursor+kept < now && err.Oldest+kept <= now
+	if cursorIsPruned && explainedByPurge {
 		w.count(ResyncsAfterPurges)
-	} else if kept == 0 || wt.cursor+kept >= now || err.Oldest <= wt.cursor || err.Oldest+kept > now {
+	} else if !cursorIsPruned || !explainedByLimit {
 		w.fail("watcher %d after revision %d is told by %v, which is at %d and keeps %d: %v",
 			wt.number, wt.cursor, wt.node, now, kept, err)
 	}
@@ -205,7 +211,8 @@ func (w *world) drainWatchers() {
 		members := leader.loop.Membership().Membership.Members
 		wt.disconnect()
 		wt.follow(w.node(members[w.random.IntN(len(members))].ID))
-		for wt.waiting = false; !wt.waiting; {
+		wt.waiting = false
+		for !wt.waiting {
 			// read closes the watch if the cursor's revision was pruned.
 			if wt.watch == nil {
 				wt.follow(leader)

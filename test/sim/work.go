@@ -156,7 +156,8 @@ func (n *node) saveSnapshot(job *replica.SaveSnapshot) {
 		done := replica.SnapshotSaved{Meta: job.Meta, SizeBytes: size, Err: err}
 		if err == nil {
 			// first is the first index left in the compacted log, and a log's base is the index before that.
-			done.Base, n.base = first-1, first-1
+			done.Base = first - 1
+			n.base = first - 1
 			n.w.count(Snapshots)
 		}
 		n.w.trace.note(traceSnapshot, n, uint64(job.Meta.Index), uint64(done.Base), boolToUint(err == nil))

@@ -104,7 +104,8 @@ type world struct {
 
 func newWorld(o Options, trace io.Writer) *world {
 	w := &world{options: o, random: rand.New(rand.NewPCG(o.Seed, 0x5eed))}
-	w.trace.world, w.trace.writer = w, trace
+	w.trace.world = w
+	w.trace.writer = trace
 	w.oracle.init(w)
 	for slot := range o.Voters + o.Spares {
 		w.nodes = append(w.nodes, newNode(w, slot))
@@ -203,7 +204,8 @@ func (w *world) leader() *node {
 			continue
 		}
 		if term := n.loop.Status().Term; term > highest {
-			leader, highest = n, term
+			leader = n
+			highest = term
 		}
 	}
 	return leader

@@ -100,9 +100,13 @@ func repeatedValues(operations []Operation) []error {
 //   - A read reflects every revision observed before its freshAsOf time.
 //   - A read returns no value newer than its store revision, and a session read reaches the requested revision.
 func checkOrder(operations []Operation) []error {
+	return slices.Concat(checkRevisions(operations), checkRealTimeOrder(operations))
+}
+
+// checkRevisions checks the rules of checkOrder that don't depend on time.
+func checkRevisions(operations []Operation) []error {
 	var problems []error
 	byRevision := make(map[uint64]Operation)
-	var timed []Operation
 	for _, o := range operations {
 		if o.Acknowledged() {
 			if other, twice := byRevision[o.Revision]; twice {
@@ -118,11 +122,20 @@ func checkOrder(operations []Operation) []error {
 		if o.Level == Session && o.isSuccessfulRead() && o.StoreRevision < o.ExpectedRevision {
 			problems = append(problems, fmt.Errorf("a session goes back:\n%v", o))
 		}
+	}
+	return problems
+}
+
+// checkRealTimeOrder checks that each operation reflects all operations that had ended by its freshAsOf time.
+func checkRealTimeOrder(operations []Operation) []error {
+	var problems []error
+	var timed []Operation
+	for _, o := range operations {
 		if o.observedRevision() != 0 {
 			timed = append(timed, o)
 		}
 	}
-	// Go through the operations by freshAsOf. Each must reflect all operations that had ended by that time.
+	// Sweep through time. timed is ordered by freshAsOf, and ended has the same operations ordered by their end.
 	ended := slices.SortedFunc(slices.Values(timed), func(a, b Operation) int { return cmp.Compare(a.End, b.End) })
 	slices.SortFunc(timed, func(a, b Operation) int { return cmp.Compare(a.freshAsOf(), b.freshAsOf()) })
 	var newest Operation // the highest observed revision among the operations that have ended
@@ -133,14 +146,20 @@ func checkOrder(operations []Operation) []error {
 			}
 			ended = ended[1:]
 		}
-		minRevision := newest.observedRevision()
-		// A read must be served at minRevision or later, and a write must get a higher revision.
-		if (!o.Acknowledged() && o.StoreRevision != 0 && o.StoreRevision < minRevision) ||
-			(o.Acknowledged() && o.Revision <= minRevision) {
+		if o.missesRevision(newest.observedRevision()) {
 			problems = append(problems, fmt.Errorf("revisions go back:\n%v\n%v", newest, o))
 		}
 	}
 	return problems
+}
+
+// missesRevision reports whether the operation ran as if the store hadn't reached a revision yet.
+func (o Operation) missesRevision(reached uint64) bool {
+	if o.Acknowledged() {
+		return o.Revision <= reached // A write must get a higher revision.
+	}
+	// A read must be served at that revision or later. 0 means that its revision is unknown.
+	return o.StoreRevision != 0 && o.StoreRevision < reached
 }
 
 // observedRevision returns a revision that the store had certainly reached when the operation ended, or 0 if the

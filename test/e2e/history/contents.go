@@ -27,11 +27,12 @@ type contents struct {
 // contentsOf collects the writes among operations. Pass the result of resolveUnknownWrites, so that every write
 // whose value was read has a revision.
 func contentsOf(operations []Operation) *contents {
-	c := &contents{map[string][]version{}, map[string][]Operation{}}
+	c := &contents{versions: map[string][]version{}, unknownWrites: map[string][]Operation{}}
 	for _, o := range splitByKey(operations) {
 		switch {
 		case o.Acknowledged() && o.Revision != 0:
-			c.versions[o.Key] = append(c.versions[o.Key], version{o.Revision, !o.deletes(), o.Value})
+			written := version{revision: o.Revision, exists: !o.deletes(), value: o.Value}
+			c.versions[o.Key] = append(c.versions[o.Key], written)
 		case o.Outcome == Unknown && o.Kind != Get:
 			c.unknownWrites[o.Key] = append(c.unknownWrites[o.Key], o)
 		}
@@ -52,12 +53,14 @@ func (c *contents) at(key string, revision uint64) version {
 	return versions[after-1]
 }
 
-// mayHaveChanged reports whether a write of unknown outcome to key began before o ended. With deletesOnly, it
-// considers only deletes.
-func (c *contents) mayHaveChanged(key string, o Operation, deletesOnly bool) bool {
-	return slices.ContainsFunc(c.unknownWrites[key], func(w Operation) bool {
-		return w.Start <= o.End && (!deletesOnly || w.deletes())
-	})
+// mayHaveChanged reports whether a write of unknown outcome to key began before o ended.
+func (c *contents) mayHaveChanged(key string, o Operation) bool {
+	return slices.ContainsFunc(c.unknownWrites[key], func(w Operation) bool { return w.Start <= o.End })
+}
+
+// mayBeDeleted reports whether a delete of key, of unknown outcome, began before o ended.
+func (c *contents) mayBeDeleted(key string, o Operation) bool {
+	return slices.ContainsFunc(c.unknownWrites[key], func(w Operation) bool { return w.Start <= o.End && w.deletes() })
 }
 
 // check verifies every read whose store revision is known, and the conditions of every transaction.
@@ -86,11 +89,13 @@ func (c *contents) check(operations []Operation) []error {
 // are compatible.
 func (c *contents) checkRead(o Operation) (problem string) {
 	want := c.at(o.Key, o.StoreRevision)
-	switch {
-	// A delete of unknown outcome would explain a missing key.
-	case o.absent() && want.exists && !c.mayHaveChanged(o.Key, o, true):
-		return fmt.Sprintf("a read misses what revision %d wrote", want.revision)
-	case !o.absent() && (!want.exists || want.revision != o.Revision || want.value != o.Value):
+	if o.absent() {
+		if want.exists && !c.mayBeDeleted(o.Key, o) {
+			return fmt.Sprintf("a read misses what revision %d wrote", want.revision)
+		}
+		return ""
+	}
+	if !want.exists || want.revision != o.Revision || want.value != o.Value {
 		return fmt.Sprintf("a read sees what was not there: last is known %+v", want)
 	}
 	return ""
@@ -99,33 +104,49 @@ func (c *contents) checkRead(o Operation) (problem string) {
 // checkConditions checks that a transaction took the branch that its conditions select. It returns "" if it did,
 // or if that can't be determined.
 func (c *contents) checkConditions(o Operation) (problem string) {
+	if o.Outcome != Done && o.Outcome != Conflict {
+		return "" // The store may not have evaluated the conditions.
+	}
+	if o.Revision == 0 && o.StoreRevision == 0 {
+		return "" // It evaluated them at an unknown revision.
+	}
 	// The conditions were evaluated just before the transaction's own revision, or at StoreRevision if it
 	// changed nothing.
 	evaluatedAt := o.StoreRevision
 	if o.Revision != 0 {
 		evaluatedAt = o.Revision - 1
 	}
-	// There is nothing to check unless the store evaluated the conditions, and at a known revision.
-	if (o.Outcome != Done && o.Outcome != Conflict) || (evaluatedAt == 0 && o.Revision == 0) {
-		return ""
-	}
+	succeeded := o.Outcome == Done && o.Txn.Succeeded
 	allCertainlyHold := true
 	for _, condition := range o.Txn.If {
 		found := c.at(condition.Key, evaluatedAt)
-		// holds says that the known writes meet the condition, and mayHold that a write of unknown outcome could
-		// have met it. A condition with revision 0 requires a missing key, so only a delete can help it.
-		holds, mayHold := !found.exists, c.mayHaveChanged(condition.Key, o, true)
-		if condition.Revision != 0 {
-			holds = found.exists && found.revision == condition.Revision
-			mayHold = found.revision < condition.Revision && c.mayHaveChanged(condition.Key, o, false)
-		}
-		if o.Outcome == Done && o.Txn.Succeeded && !holds && !mayHold {
+		holds := found.meets(condition)
+		if succeeded && !holds && !c.unknownWriteMayMeet(condition, found, o) {
 			return fmt.Sprintf("a transaction succeeds although %s is %+v", condition.Key, found)
 		}
-		allCertainlyHold = allCertainlyHold && holds && !c.mayHaveChanged(condition.Key, o, false)
+		if !holds || c.mayHaveChanged(condition.Key, o) {
+			allCertainlyHold = false
+		}
 	}
-	if allCertainlyHold && (o.Outcome == Conflict || !o.Txn.Succeeded) {
+	if allCertainlyHold && !succeeded {
 		return "a transaction fails although all its conditions hold"
 	}
 	return ""
+}
+
+// meets reports whether a condition holds for this version of its key. Revision 0 requires a missing key.
+func (v version) meets(condition Condition) bool {
+	if condition.Revision == 0 {
+		return !v.exists
+	}
+	return v.exists && v.revision == condition.Revision
+}
+
+// unknownWriteMayMeet reports whether a write of unknown outcome, after the key's last known version, could have
+// made a condition of the transaction txn hold.
+func (c *contents) unknownWriteMayMeet(condition Condition, lastKnown version, txn Operation) bool {
+	if condition.Revision == 0 {
+		return c.mayBeDeleted(condition.Key, txn)
+	}
+	return lastKnown.revision < condition.Revision && c.mayHaveChanged(condition.Key, txn)
 }

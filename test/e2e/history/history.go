@@ -89,7 +89,10 @@ type Operation struct {
 // Acknowledged reports whether o is a write that the store confirmed. A transaction counts only if it changed a
 // key.
 func (o Operation) Acknowledged() bool {
-	return o.Kind != Get && o.Outcome == Done && (o.Kind != Txn || o.Revision != 0)
+	if o.Kind == Get || o.Outcome != Done {
+		return false
+	}
+	return o.Kind != Txn || o.Revision != 0
 }
 
 // absent reports whether o is a read or a delete that found no such key.
@@ -127,7 +130,8 @@ func (o Operation) String() string {
 	case Local:
 		text += fmt.Sprintf(" (local, of age %v)", o.Age)
 	}
-	switch text += ": " + string(o.Outcome); {
+	text += ": " + string(o.Outcome)
+	switch {
 	case o.Error != "":
 		return text + ": " + o.Error
 	case o.Kind == Get:

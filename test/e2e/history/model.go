@@ -21,20 +21,28 @@ func (s keyState) afterWrite(exists bool, value string, revision uint64) (bool, 
 	if revision == 0 {
 		return true, next
 	}
-	next.revision, next.exact = revision, true
+	next.revision = revision
+	next.exact = true
 	return revision > s.revision, next
 }
 
 // mayBeAt reports whether the key exists and its last write may have the given revision.
 func (s keyState) mayBeAt(revision uint64) bool {
-	return s.exists && (revision == s.revision || (!s.exact && revision > s.revision))
+	if !s.exists {
+		return false
+	}
+	if s.exact {
+		return revision == s.revision
+	}
+	return revision >= s.revision
 }
 
 // seenAt returns whether a client may have seen the key with the given revision, and the state with that
 // revision made exact.
 func (s keyState) seenAt(revision uint64) (bool, any) {
 	next := s
-	next.revision, next.exact = revision, true
+	next.revision = revision
+	next.exact = true
 	return s.mayBeAt(revision), next
 }
 
@@ -83,13 +91,15 @@ func step(s keyState, o Operation) (bool, any) {
 // stepUnknown applies a write of unknown outcome. The case that it never happened needs no handling: the checker
 // can then order it after all other operations.
 func stepUnknown(s keyState, o Operation) (bool, any) {
-	// A delete of a missing key, and a swap whose condition fails, change nothing.
-	if (o.deletes() && !s.exists) || (o.Kind == Swap && !s.satisfies(o)) {
+	deletesNothing := o.deletes() && !s.exists
+	swapFails := o.Kind == Swap && !s.satisfies(o)
+	if deletesNothing || swapFails {
 		return true, s
 	}
 	// The swap's condition held, which reveals the revision before it.
 	if o.Kind == Swap && o.ExpectedRevision != 0 {
-		s.revision, s.exact = o.ExpectedRevision, true
+		s.revision = o.ExpectedRevision
+		s.exact = true
 	}
 	return s.afterWrite(!o.deletes(), o.Value, o.Revision)
 }

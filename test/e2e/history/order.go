@@ -74,10 +74,12 @@ func orderByRevision(all []porcupine.Operation) (order []porcupine.Operation, ok
 	// earliest is the highest position among the calls that ended before the current call began.
 	earliest := 0
 	for _, call := range byStart {
-		for ; len(byEnd) > 0 && byEnd[0].Return < call.Call; byEnd = byEnd[1:] {
+		for len(byEnd) > 0 && byEnd[0].Return < call.Call {
 			earliest = max(earliest, byEnd[0].position)
+			byEnd = byEnd[1:]
 		}
-		if call.position, ok = changes.position(call.Input.(Operation), earliest); !ok {
+		call.position, ok = changes.position(call.Input.(Operation), earliest)
+		if !ok {
 			return nil, false
 		}
 	}

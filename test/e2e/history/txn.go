@@ -79,14 +79,18 @@ func (o Operation) splitByKey() []Operation {
 	switch o.Outcome {
 	case Done:
 	case Unknown:
-		steps, results = slices.Concat(o.Txn.Then, o.Txn.Else), nil
+		steps = slices.Concat(o.Txn.Then, o.Txn.Else)
+		results = nil
 	default:
 		return nil
 	}
 	var parts []Operation
 	for i, s := range steps {
 		part := o
-		part.Txn, part.Kind, part.Key, part.Value = nil, s.Kind, s.Key, s.Value
+		part.Txn = nil
+		part.Kind = s.Kind
+		part.Key = s.Key
+		part.Value = s.Value
 		switch {
 		case s.Kind == Delete:
 			// Unlike a plain Delete, a transaction's delete also succeeds if the key is missing, so it has its
@@ -95,7 +99,9 @@ func (o Operation) splitByKey() []Operation {
 		case s.Kind == Get && results == nil:
 			continue
 		case s.Kind == Get:
-			part.Revision, part.Value, part.StoreRevision = results[i].Revision, results[i].Value, o.readRevision()
+			part.Revision = results[i].Revision
+			part.Value = results[i].Value
+			part.StoreRevision = o.readRevision()
 		}
 		// If a finished transaction has no revision, its writes changed nothing.
 		if s.Kind == Get || o.Outcome == Unknown || o.Revision != 0 {
@@ -168,12 +174,15 @@ func resolveUnknownWrites(operations []Operation) []Operation {
 			if !ok {
 				continue
 			}
-			o.Outcome, o.Revision, o.End = Done, read.Revision, max(read.End, o.Start)
+			o.Outcome = Done
+			o.Revision = read.Revision
+			o.End = max(read.End, o.Start)
 			// Values are unique, so the value shows which branch ran. Copy the transaction, which the caller's
 			// slice shares.
 			if o.Kind == Txn {
 				t := *o.Txn
-				t.Succeeded, t.Results = !t.wroteElse(value), nil
+				t.Succeeded = !t.wroteElse(value)
+				t.Results = nil
 				o.Txn = &t
 			}
 			break

@@ -129,7 +129,10 @@ func (d *MemoryDisk) replaceLog(rest memoryLog) {
 	if d.durable.faulty {
 		oldEnd = d.durable.watermark
 	}
-	rest.hard, rest.faulty, rest.watermark, rest.received = d.durable.hard, true, oldEnd, nil
+	rest.hard = d.durable.hard
+	rest.faulty = true
+	rest.watermark = oldEnd
+	rest.received = nil
 	d.durable = rest.withFaultyUpdated()
 	d.current = d.durable
 	if d.open != nil {

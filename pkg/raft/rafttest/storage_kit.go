@@ -156,9 +156,11 @@ func sameEntry(a, b *raft.Entry) bool {
 func (k *storageKit) wantState(want raft.State) {
 	k.t.Helper()
 	got := k.State
-	got.Snapshot.ChainHash, want.Snapshot.ChainHash = 0, 0
+	got.Snapshot.ChainHash = 0
+	want.Snapshot.ChainHash = 0
 	if len(got.Memberships) == 0 && len(want.Memberships) == 0 {
-		got.Memberships, want.Memberships = nil, nil
+		got.Memberships = nil
+		want.Memberships = nil
 	}
 	if !reflect.DeepEqual(got, want) {
 		k.t.Fatalf("opened with\n%+v, expected\n%+v", got, want)
@@ -207,7 +209,8 @@ func voters(ids ...raft.MemberID) raft.Membership {
 // withMetadata returns the entry with an origin and timestamps.
 func withMetadata(e raft.Entry) raft.Entry {
 	e.Origin = raft.Origin{Member: 1<<63 | 2, Boot: 1<<62 | 3, Sequence: 1<<61 | 4, Answered: 1<<60 | 5}
-	e.TimeMillis, e.ElapsedMillis = 1<<59|6, 1<<58|7
+	e.TimeMillis = 1<<59 | 6
+	e.ElapsedMillis = 1<<58 | 7
 	return e
 }
 

@@ -107,7 +107,9 @@ func pattern(n int) []byte {
 
 func testEntryKinds(k *storageKit) {
 	joint := voters(1, 2, 3, 4)
-	joint.Voters, joint.Outgoing, joint.Learners = []raft.MemberID{1, 2}, []raft.MemberID{2, 3}, []raft.MemberID{4}
+	joint.Voters = []raft.MemberID{1, 2}
+	joint.Outgoing = []raft.MemberID{2, 3}
+	joint.Learners = []raft.MemberID{4}
 	entries := []raft.Entry{
 		configuration(1, 0, voters(1)),
 		{Index: 2, Term: 1, Kind: raft.EntryNoOp},

@@ -83,8 +83,7 @@ func (m *storageModel) state() raft.State {
 // It continues on the storage that an earlier walk left.
 func walkStorage(k *storageKit, seed uint64, steps int) {
 	k.t.Helper()
-	w := &storageWalk{storageKit: k, rand: rand.New(rand.NewPCG(seed, seed)), model: k.newModel()}
-	w.savedHard = w.model.hard
+	w := &storageWalk{kit: k, rand: rand.New(rand.NewPCG(seed, seed)), model: k.newModel()}
 	for range steps {
 		switch n := w.rand.IntN(100); {
 		case n < 60:
@@ -123,38 +122,40 @@ func (k *storageKit) newModel() *storageModel {
 		meta := snapshotAt(m.last+1000, k.hard.Term)
 		k.receive(meta, "begin")
 		k.save(raft.Write{HardStateChanged: true, Snapshot: &meta})
-		m.hard, m.last, m.base = k.hard, meta.Index, meta
-		m.snapshots, m.data[meta.Index] = []raft.SnapshotMeta{meta}, "begin"
+		m.hard = k.hard
+		m.last = meta.Index
+		m.base = meta
+		m.snapshots = []raft.SnapshotMeta{meta}
+		m.data[meta.Index] = "begin"
 	}
 	return m
 }
 
 // storageWalk is one run of walkStorage. Its methods apply an operation to both the storage and the model.
 type storageWalk struct {
-	*storageKit
+	// kit holds the storage under test.
+	kit   *storageKit
 	rand  *rand.Rand
 	model *storageModel
-	// savedHard is the hard state of the last write that needed the disk.
-	savedHard raft.HardState
 }
 
 // write saves any of: a new hard state, a truncation, some entries.
 func (w *storageWalk) write() {
-	w.t.Helper()
+	w.kit.t.Helper()
 	m := w.model
+	savedCommit := m.hard.Commit
 	var write raft.Write
 	if w.rand.IntN(4) == 0 {
 		m.hard.Term += raft.Term(1 + w.rand.IntN(3))
 		m.hard.Vote = raft.MemberID(w.rand.IntN(4))
 		write.HardStateChanged = true
 	}
-	keep := m.last
 	// One write in five truncates, but never an entry that a snapshot covers.
-	if snapshotIndex := max(m.base.Index, m.newest().Index); w.rand.IntN(5) == 0 && m.last > snapshotIndex {
-		keep = m.last - raft.Index(w.rand.Uint64N(uint64(m.last-snapshotIndex))) - 1
-		write.TruncateFrom = keep + 1
+	snapshotIndex := max(m.base.Index, m.newest().Index)
+	if w.rand.IntN(5) == 0 && m.last > snapshotIndex {
+		write.TruncateFrom = m.last - w.randomBelow(m.last-snapshotIndex)
+		m.last = write.TruncateFrom - 1
 	}
-	m.last = keep
 	for range w.rand.IntN(20) {
 		m.last++
 		e := w.entry(m.last)
@@ -162,14 +163,23 @@ func (w *storageWalk) write() {
 		write.Entries = append(write.Entries, e)
 	}
 	m.hard.Commit = min(m.last, m.hard.Commit+raft.Index(w.rand.IntN(10)))
-	// w.save stores w.hard with the write.
-	w.hard = m.hard
+	w.save(write)
 	if !write.NeedsDisk() {
 		// The storage must ignore this write, including its commit index.
-		m.hard.Commit = w.savedHard.Commit
+		m.hard.Commit = savedCommit
 	}
-	w.savedHard = m.hard
-	w.save(write)
+}
+
+// save saves a write together with the model's hard state.
+func (w *storageWalk) save(write raft.Write) {
+	w.kit.t.Helper()
+	w.kit.hard = w.model.hard
+	w.kit.save(write)
+}
+
+// randomBelow returns a random number from 0 to n-1.
+func (w *storageWalk) randomBelow(n raft.Index) raft.Index {
+	return raft.Index(w.rand.Uint64N(uint64(n)))
 }
 
 // entry makes an entry of the current term: mostly a small command, now and
@@ -194,22 +204,22 @@ func (w *storageWalk) entry(i raft.Index) raft.Entry {
 
 // checkRandomRange reads a random part of the log.
 func (w *storageWalk) checkRandomRange() {
-	w.t.Helper()
+	w.kit.t.Helper()
 	m := w.model
 	if m.last == m.base.Index {
 		return
 	}
-	lo := m.base.Index + 1 + raft.Index(w.rand.Uint64N(uint64(m.last-m.base.Index)))
-	hi := lo + 1 + raft.Index(w.rand.Uint64N(uint64(m.last-lo+1)))
-	got, err := w.Entries(lo, hi, 1+w.rand.IntN(4<<20))
-	w.must(err, "read entries")
+	lo := m.base.Index + 1 + w.randomBelow(m.last-m.base.Index)
+	hi := lo + 1 + w.randomBelow(m.last-lo+1)
+	got, err := w.kit.Entries(lo, hi, 1+w.rand.IntN(4<<20))
+	w.kit.must(err, "read entries")
 	if len(got) == 0 {
-		w.t.Fatalf("Entries from %d returned nothing", lo)
+		w.kit.t.Fatalf("Entries from %d returned nothing", lo)
 	}
 	for n := range got {
 		want := m.entries[lo+raft.Index(n)]
 		if !sameEntry(&got[n], &want) {
-			w.t.Fatalf("entry %d is %+v, expected %+v", lo+raft.Index(n), got[n], want)
+			w.kit.t.Fatalf("entry %d is %+v, expected %+v", lo+raft.Index(n), got[n], want)
 		}
 	}
 }
@@ -217,52 +227,55 @@ func (w *storageWalk) checkRandomRange() {
 // takeSnapshot saves a snapshot at a random index after the newest one. The storage must keep the previous
 // snapshot, and compact the log up to it.
 func (w *storageWalk) takeSnapshot() {
-	w.t.Helper()
+	w.kit.t.Helper()
 	m := w.model
 	snapshotIndex := max(m.base.Index, m.newest().Index)
 	if m.last <= snapshotIndex {
 		return
 	}
-	at := snapshotIndex + 1 + raft.Index(w.rand.Uint64N(uint64(m.last-snapshotIndex)))
+	at := snapshotIndex + 1 + w.randomBelow(m.last-snapshotIndex)
 	meta := raft.SnapshotMeta{Index: at, Term: m.term(at)}
 	meta.MembershipIndex, meta.Membership = m.membership(at)
 	m.data[at] = string(pattern(w.rand.IntN(1 << 19)))
 	older := m.newest()
 	m.snapshots = []raft.SnapshotMeta{meta}
 	if older.Index > 0 {
-		m.base, m.snapshots = older, []raft.SnapshotMeta{older, meta}
+		m.base = older
+		m.snapshots = []raft.SnapshotMeta{older, meta}
 	}
-	if first := w.snapshot(meta, m.data[at]); first != m.base.Index+1 {
-		w.t.Fatalf("the log begins at %d, expected %d", first, m.base.Index+1)
+	if first := w.kit.snapshot(meta, m.data[at]); first != m.base.Index+1 {
+		w.kit.t.Fatalf("the log begins at %d, expected %d", first, m.base.Index+1)
 	}
 }
 
 // installSnapshot replaces the whole log by a snapshot from the leader of a new term.
 func (w *storageWalk) installSnapshot() {
-	w.t.Helper()
+	w.kit.t.Helper()
 	m := w.model
 	at := m.newest().Index + 1 + raft.Index(w.rand.IntN(200))
 	m.hard.Term++
-	m.hard.Vote, m.hard.Commit = raft.NoMember, at
-	w.hard, w.savedHard = m.hard, m.hard
+	m.hard.Vote = raft.NoMember
+	m.hard.Commit = at
 	meta := raft.SnapshotMeta{Index: at, Term: m.hard.Term, MembershipIndex: at / 2, Membership: voters(1, 2)}
 	m.data[at] = fmt.Sprintf("from the leader, at %d", at)
-	w.receive(meta, m.data[at])
+	w.kit.receive(meta, m.data[at])
 	w.save(raft.Write{HardStateChanged: true, Snapshot: &meta})
-	m.base, m.last, m.snapshots = meta, at, []raft.SnapshotMeta{meta}
+	m.base = meta
+	m.last = at
+	m.snapshots = []raft.SnapshotMeta{meta}
 }
 
 // checkAfterOpen checks everything that the storage holds, right after opening it.
 func (w *storageWalk) checkAfterOpen() {
-	w.t.Helper()
+	w.kit.t.Helper()
 	m := w.model
-	w.wantState(m.state())
+	w.kit.wantState(m.state())
 	if newest := m.newest(); newest.Index > 0 {
-		w.wantSnapshot(newest.Index, m.data[newest.Index])
+		w.kit.wantSnapshot(newest.Index, m.data[newest.Index])
 	}
 	var want []raft.Entry
 	for i := m.base.Index + 1; i <= m.last; i++ {
 		want = append(want, m.entries[i])
 	}
-	w.wantEntries(want...)
+	w.kit.wantEntries(want...)
 }

@@ -288,7 +288,8 @@ func testAdoption(k *storageKit) {
 	}
 	k.receive(right, "right at 60")
 	k.append(1, 101, 110)
-	k.hard.Parked, k.hard.Proof = false, raft.StateHash{}
+	k.hard.Parked = false
+	k.hard.Proof = raft.StateHash{}
 	k.save(raft.Write{HardStateChanged: true, Snapshot: &right, KeepLog: true})
 	k.wantSnapshot(60, "right at 60")
 	k.append(1, 111, 120)
@@ -343,7 +344,10 @@ func testChainHash(k *storageKit) {
 		if change != nil {
 			change(&entries[2])
 		}
-		if got := hash(entries, true); (got == hashAt10) != (change == nil) {
+		got := hash(entries, true)
+		hashIsSame := got == hashAt10
+		logIsSame := change == nil
+		if hashIsSame != logIsSame {
 			k.t.Fatalf("log %d: the chain hash at 10 is %x, that of log 0 is %x", n, got, hashAt10)
 		}
 	}

@@ -120,7 +120,8 @@ func (l *memoryLog) end() raft.LogPosition {
 // withFaultyUpdated returns the log with faulty cleared if it has reached the watermark again.
 func (l memoryLog) withFaultyUpdated() memoryLog {
 	if l.faulty && l.end().UpToDate(l.watermark) {
-		l.faulty, l.watermark = false, raft.LogPosition{}
+		l.faulty = false
+		l.watermark = raft.LogPosition{}
 	}
 	return l
 }
@@ -161,7 +162,8 @@ func (l *memoryLog) state() raft.State {
 // withWrite returns the log after a write, or an error if the write is invalid.
 func (l memoryLog) withWrite(w *raft.Write) (memoryLog, error) {
 	old, hard := l.hard, w.HardState
-	if hard.Term < old.Term || (hard.Term == old.Term && old.Vote != raft.NoMember && hard.Vote != old.Vote) {
+	revokesVote := hard.Term == old.Term && old.Vote != raft.NoMember && hard.Vote != old.Vote
+	if hard.Term < old.Term || revokesVote {
 		return l, fmt.Errorf("term %d with vote %s after term %d with vote %s", hard.Term, hard.Vote, old.Term, old.Vote)
 	}
 	l.hard = hard
@@ -377,7 +379,9 @@ func (s *memoryStorage) SaveSnapshot(
 		if term != meta.Term {
 			return fmt.Errorf("a snapshot at %d of term %d, where the log has term %d", meta.Index, meta.Term, term)
 		}
-		meta.ChainHash, installsBefore, s.snapshotting = chain, l.installs, true
+		meta.ChainHash = chain
+		installsBefore = l.installs
+		s.snapshotting = true
 		return nil
 	})
 	if err != nil {
@@ -405,7 +409,8 @@ func (s *memoryStorage) Trim() (base raft.Index, err error) {
 	err = s.withLog(func(l *memoryLog) error {
 		if newest, ok := l.newest(); ok {
 			l.entries = slices.Clone(l.entries[newest.meta.Index-l.base.Index:])
-			l.base, l.snapshots = newest.meta, []memorySnapshot{newest}
+			l.base = newest.meta
+			l.snapshots = []memorySnapshot{newest}
 		}
 		base = l.base.Index
 		return nil
@@ -419,7 +424,8 @@ func (s *memoryStorage) OpenSnapshot() (meta raft.SnapshotMeta, r io.ReadCloser,
 		if !ok {
 			return ErrNoSnapshot
 		}
-		meta, r = newest.meta, io.NopCloser(bytes.NewReader(newest.data))
+		meta = newest.meta
+		r = io.NopCloser(bytes.NewReader(newest.data))
 		return nil
 	})
 	return meta, r, err
@@ -432,7 +438,8 @@ func (s *memoryStorage) ReceiveSnapshot(ctx context.Context, meta raft.SnapshotM
 	}
 	return s.withLog(func(l *memoryLog) error {
 		// Keep the last four, as badgerlog does.
-		l.received = append(slices.Clip(l.received[max(0, len(l.received)-3):]), memorySnapshot{meta, data})
+		lastThree := l.received[max(0, len(l.received)-3):]
+		l.received = append(slices.Clip(lastThree), memorySnapshot{meta: meta, data: data})
 		return nil
 	})
 }

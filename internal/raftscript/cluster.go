@@ -151,13 +151,19 @@ func (c *Cluster) Start(name string) error {
 	}
 	c.boots++
 	config := c.limits
-	config.ID, config.Boot, config.Random, config.Log = n.id, c.boots, n.random, n.disk
+	config.ID = n.id
+	config.Boot = c.boots
+	config.Random = n.random
+	config.Log = n.disk
 	n.core, err = raft.New(config, n.disk.state())
 	if err != nil {
 		return err
 	}
 	n.core.SetSpace(n.disk.space)
-	n.value, n.applied, n.role, n.leader = n.disk.value, n.disk.snapshot.Index, raft.Follower, raft.NoMember
+	n.value = n.disk.value
+	n.applied = n.disk.snapshot.Index
+	n.role = raft.Follower
+	n.leader = raft.NoMember
 	n.tampered = n.disk.tampered
 	c.replayCommitted(n)
 	s := n.core.Status()
@@ -186,7 +192,11 @@ func (c *Cluster) Crash(name string) error {
 	if err != nil {
 		return err
 	}
-	n.core, n.pendingWrites, n.unapplied, n.waiting, n.paused = nil, nil, nil, nil, false
+	n.core = nil
+	n.pendingWrites = nil
+	n.unapplied = nil
+	n.waiting = nil
+	n.paused = false
 	c.emit(Event{Kind: Crashed, Node: name})
 	c.logf("%s crashes", name)
 	return nil
@@ -226,7 +236,8 @@ func (c *Cluster) Tick(names ...string) {
 	defer c.emit(Event{Kind: RoundEnded})
 	c.millis += TickMillis
 	for _, n := range c.nodes {
-		if n.core != nil && !n.paused && (len(names) == 0 || slices.Contains(names, n.name)) {
+		isSelected := len(names) == 0 || slices.Contains(names, n.name)
+		if isSelected && n.core != nil && !n.paused {
 			n.core.Tick()
 			c.recordRole(n)
 		}
@@ -253,7 +264,8 @@ func (c *Cluster) recordRole(n *node) {
 		c.emit(Event{Kind: Followed, Node: n.name, Peer: c.nameOf(s.Leader), Term: s.Term})
 		c.logf("%s follows %s in term %d", n.name, c.nameOf(s.Leader), s.Term)
 	}
-	n.role, n.leader = s.Role, s.Leader
+	n.role = s.Role
+	n.leader = s.Leader
 	if s.Role == raft.Leader {
 		c.checker.checkLeader(n, s.Term)
 	}
@@ -303,7 +315,9 @@ func (c *Cluster) finishWrites(n *node, count int) {
 			c.logf("%s saves %s", n.name, text)
 		}
 		if w.Snapshot != nil {
-			n.value, n.applied, n.tampered = n.disk.value, w.Snapshot.Index, false
+			n.value = n.disk.value
+			n.applied = w.Snapshot.Index
+			n.tampered = false
 			n.core.Applied(n.applied)
 		}
 		// These messages, such as votes, had to wait until the Write was durable.
@@ -341,17 +355,7 @@ func (c *Cluster) applyEntry(n *node, e *raft.Entry) {
 	}
 	c.checker.checkApplied(c.nodes, n, e)
 	c.reportHash(n)
-	n.waiting = slices.DeleteFunc(n.waiting, func(w waiter) bool {
-		if w.index != e.Index {
-			return false
-		}
-		if w.term == e.Term {
-			c.replyToClient(n, w.client, "done")
-		} else {
-			c.replyToClient(n, w.client, "not done, another entry took its place")
-		}
-		return true
-	})
+	c.answerWaiters(n, e)
 }
 
 func (n *node) apply(e *raft.Entry) {
@@ -359,90 +363,6 @@ func (n *node) apply(e *raft.Entry) {
 		n.value = value
 	}
 	n.applied = e.Index
-}
-
-// handleResult handles the leader's result for a client's request. It replies at once after a refusal or a
-// leadership transfer. Otherwise the client waits until its entry is applied.
-func (c *Cluster) handleResult(n *node, result raft.ProposalResult) {
-	i := slices.IndexFunc(n.waiting, func(w waiter) bool { return w.id == result.ID })
-	if i < 0 {
-		return
-	}
-	w := &n.waiting[i]
-	if result.Reason != raft.ReasonNone {
-		c.replyToClient(n, w.client, "refused, "+result.Reason.String())
-		n.waiting = slices.Delete(n.waiting, i, i+1)
-		return
-	}
-	// A success without an entry is the result of a leadership transfer.
-	if result.Index == 0 {
-		c.replyToClient(n, w.client, fmt.Sprintf("handed over to term %d", result.Term))
-		n.waiting = slices.Delete(n.waiting, i, i+1)
-		return
-	}
-	w.index, w.term = result.Index, result.Term
-	leader, _ := n.core.Leader()
-	c.logf("%s's change is entry %d of term %d in the log of %s, uncommitted", w.client, w.index, w.term, c.nameOf(leader))
-}
-
-// Propose submits a client's command to a node.
-func (c *Cluster) Propose(name, client, command string) error {
-	n, err := c.node(name)
-	if err != nil {
-		return err
-	}
-	if n.core == nil {
-		return fmt.Errorf("%s does not run", name)
-	}
-	c.emit(Event{Kind: Asked, Node: name, Peer: client, Text: command})
-	c.logf("%s asks %s: %s", client, name, command)
-	n.core.Propose(raft.Proposal{ID: c.addWaiter(n, client), Data: []byte(command)})
-	return nil
-}
-
-// addWaiter registers a client's request with a node, and returns the request's ID.
-func (c *Cluster) addWaiter(n *node, client string) raft.RequestID {
-	c.requestCount++
-	id := raft.RequestID{Boot: uint64(n.id), Sequence: c.requestCount}
-	n.waiting = append(n.waiting, waiter{client: client, id: id})
-	delete(n.outcomes, client)
-	return id
-}
-
-// replyToClient records and reports the outcome of a client's request.
-func (c *Cluster) replyToClient(n *node, client, outcome string) {
-	n.outcomes[client] = outcome
-	c.emit(Event{Kind: Answered, Node: n.name, Peer: client, Text: outcome})
-	c.logf("%s answers %s: %s", n.name, client, outcome)
-}
-
-// Read asks a node for a read barrier on behalf of a client.
-func (c *Cluster) Read(name, client string) error {
-	n, err := c.node(name)
-	if err != nil {
-		return err
-	}
-	if n.core == nil {
-		return fmt.Errorf("%s does not run", name)
-	}
-	c.logf("a client asks %s for a fresh read", name)
-	n.core.ReadIndex(c.addWaiter(n, client))
-	return nil
-}
-
-// resolveRead replies to the client that requested a read barrier.
-func (c *Cluster) resolveRead(n *node, read raft.ReadResult) {
-	i := slices.IndexFunc(n.waiting, func(w waiter) bool { return w.id == read.ID })
-	if i < 0 {
-		return
-	}
-	client := n.waiting[i].client
-	n.waiting = slices.Delete(n.waiting, i, i+1)
-	if read.Reason != raft.ReasonNone {
-		c.replyToClient(n, client, "refused, "+read.Reason.String())
-		return
-	}
-	c.replyToClient(n, client, fmt.Sprintf("read at index %d", read.Index))
 }
 
 // Settle processes nodes and delivers messages until the cluster is idle.
@@ -457,7 +377,8 @@ func (c *Cluster) Settle() error {
 			}
 			busy = busy || processed
 		}
-		if !c.Deliver() && !busy {
+		delivered := c.Deliver()
+		if !delivered && !busy {
 			return nil
 		}
 	}

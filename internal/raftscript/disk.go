@@ -35,30 +35,41 @@ type disk struct {
 // save makes a Write durable. A faulty disk has recovered once its log reaches the watermark.
 func (d *disk) save(w *raft.Write) {
 	d.hardState = w.HardState
-	defer func() {
-		if d.faulty && (len(w.Entries) > 0 || w.Snapshot != nil) && d.end().UpToDate(d.watermark) {
-			d.faulty, d.watermark = false, raft.LogPosition{}
-		}
-	}()
 	if w.Snapshot != nil {
-		var rest []raft.Entry
-		if w.KeepLog {
-			rest = slices.Clone(d.entries[w.Snapshot.Index-d.base.Index:])
+		d.installSnapshot(w)
+	} else {
+		if w.TruncateFrom != 0 {
+			d.entries = slices.Clip(d.entries[:w.TruncateFrom-1-d.base.Index])
 		}
-		d.base, d.snapshot, d.value, d.tampered, d.entries = *w.Snapshot, *w.Snapshot, d.receivedValue, false, rest
-		return
+		d.entries = append(d.entries, w.Entries...)
 	}
-	if w.TruncateFrom != 0 {
-		d.entries = slices.Clip(d.entries[:w.TruncateFrom-1-d.base.Index])
+	addsToLog := len(w.Entries) > 0 || w.Snapshot != nil
+	if d.faulty && addsToLog && d.end().UpToDate(d.watermark) {
+		d.faulty = false
+		d.watermark = raft.LogPosition{}
 	}
-	d.entries = append(d.entries, w.Entries...)
+}
+
+// installSnapshot replaces the log with the snapshot that a leader sent. With w.KeepLog, the later entries stay.
+func (d *disk) installSnapshot(w *raft.Write) {
+	var rest []raft.Entry
+	if w.KeepLog {
+		rest = slices.Clone(d.entries[w.Snapshot.Index-d.base.Index:])
+	}
+	d.base = *w.Snapshot
+	d.snapshot = *w.Snapshot
+	d.value = d.receivedValue
+	d.tampered = false
+	d.entries = rest
 }
 
 // saveSnapshot stores a snapshot of the node's own state and compacts the log up to base.
 func (d *disk) saveSnapshot(meta, base raft.SnapshotMeta, value string, tampered bool) {
 	d.tampered = tampered
 	d.entries = slices.Clone(d.entries[base.Index-d.base.Index:])
-	d.base, d.snapshot, d.value = base, meta, value
+	d.base = base
+	d.snapshot = meta
+	d.value = value
 }
 
 func (d *disk) last() raft.Index { return d.base.Index + raft.Index(len(d.entries)) }
@@ -80,7 +91,9 @@ func (d *disk) replaceLog(rest disk) {
 	if d.faulty {
 		oldEnd = d.watermark
 	}
-	rest.hardState, rest.backup, rest.space = d.hardState, d.backup, d.space
+	rest.hardState = d.hardState
+	rest.backup = d.backup
+	rest.space = d.space
 	*d = rest
 	d.faulty = !d.end().UpToDate(oldEnd)
 	if d.faulty {

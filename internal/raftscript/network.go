@@ -59,24 +59,28 @@ func (c *Cluster) snapshotSent(m *raft.Message, arrived bool) {
 func (c *Cluster) sendAll(messages []raft.Message) {
 	for _, m := range messages {
 		c.checker.checkSend(c.byID(m.From), &m)
+		lost := c.byID(m.To).core == nil || c.cutLinks[[2]raft.MemberID{m.From, m.To}]
+		held := slices.ContainsFunc(c.holdRules, func(h holdRule) bool { return h.matches(&m) })
 		fate := ""
 		switch {
-		case c.byID(m.To).core == nil || c.cutLinks[[2]raft.MemberID{m.From, m.To}]:
+		case lost:
 			fate = "  (lost)"
-		case slices.ContainsFunc(c.holdRules, func(h holdRule) bool { return h.matches(&m) }):
+		case held:
 			fate = "  (held up)"
 		}
 		if !c.quiet[m.Kind] {
-			c.emit(Event{Kind: Sent, Node: c.nameOf(m.From), Peer: c.nameOf(m.To), Message: &m, Lost: fate == "  (lost)"})
+			c.emit(Event{Kind: Sent, Node: c.nameOf(m.From), Peer: c.nameOf(m.To), Message: &m, Lost: lost})
 			c.logf("%s -> %s  %s%s", c.nameOf(m.From), c.nameOf(m.To), messageText(&m), fate)
 		}
 		switch {
-		case fate == "":
-			c.inFlight = append(c.inFlight, m)
-		case fate == "  (held up)":
+		case lost:
+			if m.Kind == raft.KindInstallSnapshot {
+				c.snapshotSent(&m, false)
+			}
+		case held:
 			c.held = append(c.held, m)
-		case m.Kind == raft.KindInstallSnapshot:
-			c.snapshotSent(&m, false)
+		default:
+			c.inFlight = append(c.inFlight, m)
 		}
 	}
 }

@@ -49,7 +49,8 @@ func (r *Runner) Run(step *Step) (string, error) {
 		if err != nil {
 			return "", err
 		}
-		r.cluster, c.observe = c, r.Observe
+		r.cluster = c
+		c.observe = r.Observe
 		return "ok\n", nil
 	}
 	c := r.cluster
@@ -58,7 +59,9 @@ func (r *Runner) Run(step *Step) (string, error) {
 	}
 	var out strings.Builder
 	c.Out = &out
-	if err := cmp.Or(c.runCommand(step), c.checker.takeError()); err != nil {
+	commandErr := c.runCommand(step)
+	violation := c.checker.takeError()
+	if err := cmp.Or(commandErr, violation); err != nil {
 		return out.String(), err
 	}
 	c.emit(Event{Kind: RoundEnded})

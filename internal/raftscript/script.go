@@ -184,7 +184,8 @@ func newScriptCluster(step *Step) (*Cluster, error) {
 	}
 	// The output is nil here, because Runner.Run sets a new one for each step.
 	c := NewCluster(nil, seed, names...)
-	c.limits, c.hashEvery = limits, hashEvery
+	c.limits = limits
+	c.hashEvery = hashEvery
 	for _, name := range spares {
 		c.addSpare(name, seed)
 	}
@@ -251,12 +252,50 @@ func (c *Cluster) advanceTime(args []string, settle bool) error {
 }
 
 // elect starts all stopped nodes except the spares, and advances time until the named node leads and has
-// committed its log. To make that node campaign first, its next three election timeouts are the shortest
-// possible, and the other nodes' are the longest. The transcript and the observer get only the result.
+// committed its log. The transcript and the observer get only the result.
 func (c *Cluster) elect(step *Step, name string) error {
+	term, err := c.electSilently(step, name)
+	if err != nil {
+		return err
+	}
+	c.emit(Event{Kind: Elected, Node: name, Term: term})
+	fmt.Fprintf(c.Out, "%5d ms  %s leads term %d\n", c.millis, name, term)
+	return nil
+}
+
+// electSilently runs the election without output or events, and returns the new leader's term.
+func (c *Cluster) electSilently(step *Step, name string) (raft.Term, error) {
 	out, observe := c.Out, c.observe
-	c.Out, c.observe = io.Discard, nil
+	c.Out = io.Discard
+	c.observe = nil
 	defer func() { c.Out, c.observe = out, observe }()
+	if err := c.prepareElection(step, name); err != nil {
+		return 0, err
+	}
+	leader, err := c.node(name)
+	if err != nil {
+		return 0, err
+	}
+	const maxTicks = 2000
+	for range maxTicks {
+		if err := c.advanceTime([]string{"10ms"}, true); err != nil {
+			return 0, err
+		}
+		if s := leader.core.Status(); s.Role == raft.Leader && s.Committed == s.Last {
+			// From now on, the timeouts are random again.
+			for _, n := range c.nodes {
+				n.random.nextDraws = nil
+				n.random.laterDraw = nil
+			}
+			return s.Term, nil
+		}
+	}
+	return 0, fmt.Errorf("%s does not lead after %d ms", name, maxTicks*TickMillis)
+}
+
+// prepareElection starts the stopped nodes, and makes the named node campaign first: its next three election
+// timeouts are the shortest possible, and the other nodes' are the longest.
+func (c *Cluster) prepareElection(step *Step, name string) error {
 	// An argument such as A=150 sets A's timeouts after those three, until the election ends.
 	for _, a := range step.CmdArgs[1:] {
 		n, err := c.node(a.Key)
@@ -281,25 +320,5 @@ func (c *Cluster) elect(step *Step, name string) error {
 			}
 		}
 	}
-	leader, err := c.node(name)
-	if err != nil {
-		return err
-	}
-	const limit = 2000
-	for range limit {
-		if err := c.advanceTime([]string{"10ms"}, true); err != nil {
-			return err
-		}
-		if s := leader.core.Status(); s.Role == raft.Leader && s.Committed == s.Last {
-			for _, n := range c.nodes {
-				n.random.nextDraws, n.random.laterDraw = nil, nil
-			}
-			// Restore the observer ahead of the deferred call, so that it gets this event.
-			c.observe = observe
-			c.emit(Event{Kind: Elected, Node: name, Term: s.Term})
-			fmt.Fprintf(out, "%5d ms  %s leads term %d\n", c.millis, name, s.Term)
-			return nil
-		}
-	}
-	return fmt.Errorf("%s does not lead after %d ms", name, limit*TickMillis)
+	return nil
 }

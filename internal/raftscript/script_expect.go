@@ -13,7 +13,8 @@ import (
 func (c *Cluster) setQuiet(category string) error {
 	switch category {
 	case "heartbeats":
-		c.quiet[raft.KindHeartbeat], c.quiet[raft.KindHeartbeatReply] = true, true
+		c.quiet[raft.KindHeartbeat] = true
+		c.quiet[raft.KindHeartbeatReply] = true
 	case "replies":
 		c.quiet[raft.KindAppendEntriesReply] = true
 	case "messages":
@@ -134,16 +135,20 @@ func (c *Cluster) checkAssertion(line string) (bool, string, error) {
 		return false, "", err
 	}
 	verb, object, _ := strings.Cut(rest, " ")
-	actual, err := c.actualValue(n, verb, &object)
+	if verb == "leads" {
+		// "A leads" has no object, and means "A is Leader".
+		object = raft.Leader.String()
+	}
+	actual, err := c.actualValue(n, verb, object)
 	return actual == object, fmt.Sprintf("%s %s %s", first, verb, actual), err
 }
 
-// actualValue returns the property of a node that an assertion's verb selects, for comparison with *object. The
-// verb "leads" has no object, so actualValue sets one.
-func (c *Cluster) actualValue(n *node, verb string, object *string) (string, error) {
+// actualValue returns the property of a node that an assertion's verb selects. The assertion holds if that equals
+// its object: for "A term 3", the result must be "3".
+func (c *Cluster) actualValue(n *node, verb, object string) (string, error) {
 	if verb == "told" {
 		// The client's name is the object's first word, except for "the operator".
-		client, _, _ := strings.Cut(strings.TrimPrefix(*object, "the "), " ")
+		client, _, _ := strings.Cut(strings.TrimPrefix(object, "the "), " ")
 		if client == "operator" {
 			client = operator
 		}
@@ -158,10 +163,7 @@ func (c *Cluster) actualValue(n *node, verb string, object *string) (string, err
 	}
 	s := n.core.Status()
 	switch verb {
-	case "leads":
-		*object = raft.Leader.String()
-		return s.Role.String(), nil
-	case "is":
+	case "leads", "is":
 		return s.Role.String(), nil
 	case "follows":
 		return c.nameOf(s.Leader), nil
@@ -184,11 +186,14 @@ func (c *Cluster) actualValue(n *node, verb string, object *string) (string, err
 		return membershipText(&s.Membership), nil
 	case "probes", "replicates", "snapshots":
 		for _, f := range s.Followers {
-			if c.nameOf(f.ID) == *object {
-				// The verb starts with the state that it asserts: "probes" asserts "probe". Return the object if
-				// that holds, and otherwise the actual state.
-				return map[bool]string{true: *object, false: f.State}[strings.HasPrefix(verb, f.State)], nil
+			if c.nameOf(f.ID) != object {
+				continue
 			}
+			// The verb starts with the state that it asserts: "probes" asserts "probe".
+			if strings.HasPrefix(verb, f.State) {
+				return object, nil
+			}
+			return f.State, nil
 		}
 		return "nobody of that name", nil
 	default:

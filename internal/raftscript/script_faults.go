@@ -9,6 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
+// This file implements the script commands that disturb a node or the network, such as "pause A" and "cut A B". A
+// method's args are the words after the command, or after the node's name if the method gets that node.
+
 // setDiskSpeed sets a disk's speed. A slow disk keeps Writes pending, and any other speed finishes them.
 func (c *Cluster) setDiskSpeed(name, speed string) error {
 	n, err := c.node(name)
@@ -60,14 +63,9 @@ func (c *Cluster) seedLog(step *Step, args []string) error {
 	}
 	n.disk.entries = n.disk.entries[:1]
 	for _, arg := range args[1:] {
-		text, times, _ := strings.Cut(arg, "*")
-		term, err := strconv.Atoi(text)
-		count := 1
-		if err == nil && times != "" {
-			count, err = strconv.Atoi(times)
-		}
+		term, count, ok := parseTermRun(arg)
 		last := n.disk.entries[len(n.disk.entries)-1]
-		if err != nil || raft.Term(term) < last.Term || term < 1 || count < 1 || count > 1_000_000 {
+		if !ok || raft.Term(term) < last.Term {
 			return fmt.Errorf("%q after term %d", arg, last.Term)
 		}
 		for i := range count {
@@ -88,6 +86,23 @@ func (c *Cluster) seedLog(step *Step, args []string) error {
 		}
 	}
 	return nil
+}
+
+// parseTermRun parses TERM or TERM*COUNT. For example, "2*100" stands for 100 entries of term 2.
+func parseTermRun(arg string) (term, count int, ok bool) {
+	termText, countText, _ := strings.Cut(arg, "*")
+	term, err := strconv.Atoi(termText)
+	if err != nil || term < 1 {
+		return 0, 0, false
+	}
+	if countText == "" {
+		return term, 1, true
+	}
+	count, err = strconv.Atoi(countText)
+	if err != nil || count < 1 || count > 1_000_000 {
+		return 0, 0, false
+	}
+	return term, count, true
 }
 
 // setPaused pauses or resumes a node, like SIGSTOP and SIGCONT. Messages to a paused node wait.

@@ -96,7 +96,8 @@ func (c *Cluster) transfer(n *node, args []string) error {
 		if err != nil {
 			return err
 		}
-		to, name = other.id, other.name
+		to = other.id
+		name = other.name
 	}
 	c.logf("the operator asks %s to hand over to %s", n.name, name)
 	n.core.TransferLeadership(c.addWaiter(n, operator), to)
@@ -117,7 +118,8 @@ func (c *Cluster) snapshot(n *node, args []string) error {
 	if n.core.Durable() < n.applied {
 		return fmt.Errorf("%s has only %d entries on disk and applied %d", n.name, n.core.Durable(), n.applied)
 	}
-	meta, base := n.core.SnapshotMeta(n.applied), n.core.SnapshotMeta(n.applied-raft.Index(keep))
+	meta := n.core.SnapshotMeta(n.applied)
+	base := n.core.SnapshotMeta(n.applied - raft.Index(keep))
 	n.disk.saveSnapshot(meta, base, n.value, n.tampered)
 	n.core.SnapshotSaved(meta, base.Index)
 	c.logf("%s takes a snapshot at %s with %s, and compacts its log up to %d",

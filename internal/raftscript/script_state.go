@@ -41,7 +41,8 @@ func (c *Cluster) tamper(n *node, args []string) error {
 	if args[0] == n.value {
 		return errors.New("that is its value")
 	}
-	n.value, n.tampered = args[0], true
+	n.value = args[0]
+	n.tampered = true
 	c.logf("the value of %s turns into %s", n.name, n.value)
 	return nil
 }

@@ -63,12 +63,19 @@ func (r *Runner) View() (View, error) {
 func (c *Cluster) viewOf(n *node) (m MemberView, err error) {
 	m = MemberView{Name: n.name, Role: Down, Term: n.disk.hardState.Term, SlowDisk: n.slowDisk, Log: []EntryView{}}
 	m.Side = slices.IndexFunc(c.nodes, func(to *node) bool { return !c.cutLinks[[2]raft.MemberID{n.id, to.id}] })
-	vote, entries, committed := n.disk.hardState.Vote, n.disk.entries, n.applied
+	vote := n.disk.hardState.Vote
+	entries := n.disk.entries
+	committed := n.applied
 	if n.core != nil {
 		s := n.core.Status()
-		m.Role, m.Term, m.Value, vote, committed = s.Role.String(), s.Term, n.value, s.Vote, s.Committed
+		m.Role = s.Role.String()
+		m.Term = s.Term
+		m.Value = n.value
+		vote = s.Vote
+		committed = s.Committed
 		if s.Role != raft.Leader {
-			m.TimeoutMillis, m.LeftMillis = s.TimeoutTicks*TickMillis, max(s.TimeoutTicks-s.ElapsedTicks, 0)*TickMillis
+			m.TimeoutMillis = s.TimeoutTicks * TickMillis
+			m.LeftMillis = max(s.TimeoutTicks-s.ElapsedTicks, 0) * TickMillis
 		}
 		if entries, err = n.core.Entries(s.Base+1, s.Last+1); err != nil {
 			return m, err

@@ -88,6 +88,7 @@ var kindNames = map[raft.MessageKind]string{
 	raft.KindInstallSnapshot: "InstallSnapshot", raft.KindTimeoutNow: "TimeoutNow",
 	raft.KindPropose: "Propose", raft.KindProposeReply: "ProposeReply",
 	raft.KindReadIndex: "ReadIndex", raft.KindReadIndexReply: "ReadIndexReply",
+	raft.KindStateHash: "StateHash",
 }
 
 // messageText formats a message as one line.

@@ -26,8 +26,8 @@ func (d *decider) beginRollout() *config.Channel {
 }
 
 // waitOrCompleteUntried handles a new rollout whose candidate no present reader can try. It completes the rollout only
-// if the candidate affects nobody. d.readers and d.groups have only the readers whose documents change, and
-// d.unaffected counts the others.
+// if the candidate affects nobody, or only groups that count as gone. d.readers and d.groups have only the readers
+// whose documents change, and d.unaffected counts the others.
 func (d *decider) waitOrCompleteUntried() *config.Channel {
 	switch {
 	case d.anyReader((*reader).isMissing):

@@ -155,7 +155,7 @@ func (pod *trackedPod) trackDeadline(criteria podCriteria, bake time.Duration) {
 		// Start the deadline at the pod's last change of readiness.
 		history.StartTime = statusTime(pod.Since)
 	case pod.state != podStarting || history.WorkingTime != nil:
-	// The pod already fails, or its bake is running, and may still pass.
+		// The pod already fails, or its bake is running, and may still pass.
 	case criteria.now.Sub(history.StartTime.Time)-bake >= criteria.timeout:
 		pod.state = podFailing
 		pod.failure = pod.newFailure(store.ReasonProbe,

@@ -175,7 +175,7 @@ func (f *folderInspection) storedNames(folder string) (parts []document.Part, si
 		complete = f.visited <= maxInspectedKeys
 		stored, _ := p.Unpack()
 		parts = append(parts, document.Part{Key: key})
-		size = size + len(stored.Value)
+		size += len(stored.Value)
 		return complete
 	})
 	return parts, size, complete

@@ -52,8 +52,8 @@ func (a *AccessSet) fits(namespace string, d *logcmd.StoredAccess) bool {
 	bytes := a.bytes
 	for _, excluded := range [...]logcmd.StoredAccess{a.Get(""), a.Get(namespace)} {
 		if excluded.Revision != 0 {
-			others = others - 1
-			bytes = bytes - excluded.Bytes
+			others--
+			bytes -= excluded.Bytes
 		}
 	}
 	return others < model.MaxAccessDocuments && bytes+d.Bytes <= model.MaxAccessBytes

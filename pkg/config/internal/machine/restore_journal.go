@@ -103,7 +103,7 @@ func (r *frameReader) readChange(c *contents, revision *mvcc.PackedRevision, cha
 	change.Before = before
 	switch {
 	case kind == framePut:
-	// link sets change.After.
+		// link sets change.After.
 	case kind == frameDelete && before != nil && !before.Deleted():
 		tombstone := &model.Entry{ModRevision: revision.Number, TimeMillis: revision.TimeMillis}
 		change.After = mvcc.Pack(tombstone, changeIndex, revision.Author)

@@ -177,7 +177,7 @@ func (c *Connections) markIdle(lc *limitedConnection) {
 	c.endArrival(lc)
 	switch {
 	case !lc.counted:
-	// A closed connection joins no list.
+		// A closed connection joins no list.
 	case lc.detached:
 		c.moveToBack(lc, &c.idleDetached)
 	case lc.returned:

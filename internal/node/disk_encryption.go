@@ -174,7 +174,7 @@ func (e *diskEncryption) runRewrites(ctx context.Context, rewrite func(onError f
 		case !needsRewrite:
 			e.logger.Info("the disk is rewritten", "fingerprint", currentKey)
 		case currentKey != report.Key:
-		// The first key changed during the rewrite. The next rewrite starts without an extra delay.
+			// The first key changed during the rewrite. The next rewrite starts without an extra delay.
 		default:
 			// A file has outlasted the rewrite. Back off, or it would cause a snapshot every second.
 			delay = rewriteBackoffMax

@@ -145,7 +145,7 @@ func (n *node) runIdleHashes(ctx context.Context) error {
 			previousIndex = view.Index
 			nextChecksum = time.Now().Add(n.hashes.checksumPeriod)
 		case n.state.Fault() != nil:
-		// The state has stopped applying entries, and isn't compared.
+			// The state has stopped applying entries, and isn't compared.
 		default:
 			// The log has been idle for a period.
 			n.hashes.add(view)

@@ -109,6 +109,7 @@ func (env *Env) ApplyContext() error {
 }
 
 // userGaveCredentials reports whether a flag or variable selects a client certificate or a token.
+// CONCLAVE_ADMIN_TOKEN does not count, because it is meant for the operations ports.
 func (env *Env) userGaveCredentials() bool {
 	return env.TLS.Certificate != "" ||
 		hasTokenVariable(env, "CONCLAVE_CLIENT_TOKEN") ||

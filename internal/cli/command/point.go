@@ -92,7 +92,8 @@ func parseTime(text string, now time.Time) (time.Time, error) {
 	return time.Time{}, errors.New("expected a revision, a local time such as 10:30, an age such as 1h, or a time such as 2026-12-24T03:17:00Z")
 }
 
-// lastOccurrence returns clock's time of day in now's zone: today's, or yesterday's if today's is yet to come.
+// lastOccurrence returns clock's time of day in now's zone: today's, or yesterday's if today's is more than
+// clockSkew ahead.
 func lastOccurrence(clock, now time.Time) time.Time {
 	timeOnDay := func(day int) time.Time {
 		return time.Date(now.Year(), now.Month(), day,

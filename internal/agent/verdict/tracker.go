@@ -76,8 +76,8 @@ var rejectReasons = [...]client.RejectReason{
 // Tracker derives the agent's verdict, such as accepted or rejected, from the events of one run. A copy of a
 // Tracker is independent of the original.
 //
-// For each document, the agent calls Offer when it arrives, and then either Refuse or Use. After Use, Observe and
-// Exit record how the program fares with it.
+// The agent calls Offer when a document arrives from the store, and Refuse or Use each time it tries to apply one.
+// A saved copy gets only Use. After Use, Observe and Exit record how the program fares with the document.
 type Tracker struct {
 	setup Setup
 	// newest is the last document from the store.

@@ -141,7 +141,7 @@ func (f *fileMerge) recordValues(doc *sourceDocument) error {
 				// In .NET, a null hides the earlier value too, so the merge loses nothing.
 				delete(f.sourceValues, name)
 			case field.kind == kindNull, field.kind == kindDeleted, isEmptyList:
-			// The field has no value that could be lost.
+				// The field has no value that could be lost.
 			default:
 				f.sourceValues[name] = sourcePosition{from: field.from, line: field.line, order: field.order}
 			}
@@ -311,7 +311,7 @@ func (f *fileMerge) checkSpringValues(name string, n *node) {
 	text := cmp.Or(n.spelling, n.text)
 	switch {
 	case n.kind == kindDeleted:
-	// The result lacks the field.
+		// The result lacks the field.
 	case springLosesName(name, n, format):
 		f.warn(n, warnUnbound)
 	// The value comes from a properties file in UTF-8, which Spring Boot would have read as Latin-1.

@@ -114,7 +114,7 @@ func (p *parser) tomlOpen(table *node, name string, by tableOrigin, depth int) (
 		}
 		table.add(name, member)
 	case member.openedBy != 0 && by == byLongerHeader:
-	// A longer header may pass through any table that can be extended.
+		// A longer header may pass through any table that can be extended.
 	case member.openedBy == by && by != byHeader:
 		// [[a]] and dotted keys may repeat; [a] may not.
 	case member.openedBy == byLongerHeader && by == byHeader:

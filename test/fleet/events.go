@@ -19,8 +19,8 @@ func (w *world) planFleetEvent(at int) {
 	case 4:
 		w.planScaling(at, a, 0)
 		w.planScaling(at+oneOf(w, 20, 100, 200, 900), a, a.replicas)
-		// An election together with a drain, as when the drained node also ran the leader.
 	case 5:
+		// An election together with a drain, as when the drained node also ran the leader.
 		w.at(at+w.between(0, 3), "election", w.elect)
 		w.planDrain(at)
 	case 6:

@@ -80,8 +80,8 @@ func (p *pod) recordExternalCause(cause externalCause) {
 func (p *pod) excuseTrialFailure(cause externalCause) {
 	switch {
 	case cause == badImage:
-	// No excuse: the stable pods with this image fail too, so the operator can tell that the candidate isn't the
-	// cause.
+		// No excuse: the stable pods with this image fail too, so the operator can tell that the candidate isn't the
+		// cause.
 	case p.worked:
 		// Conclave blames the candidate if the pod worked first.
 		p.w.excuseFinalWithdrawal(cause)

@@ -43,6 +43,9 @@ func (n *node) awaitWritePath(ctx context.Context) error {
 // missingForWrites names the disconnected members that block this member's writes. A follower
 // needs its leader, and a leader needs a majority of the voters.
 func missingForWrites(self, leader raft.MemberID, m *raft.Membership, connected map[raft.MemberID]bool) []string {
+	if leader == raft.NoMember {
+		return []string{"a leader (none is known)"}
+	}
 	// A write needs a majority of each group. Outgoing holds the old voters during joint consensus, and is
 	// otherwise empty.
 	groups := [][]raft.MemberID{{leader}}
@@ -52,9 +55,15 @@ func missingForWrites(self, leader raft.MemberID, m *raft.Membership, connected 
 	for _, group := range groups {
 		var missing []string
 		for _, id := range group {
-			if member, known := m.Member(id); known && !connected[id] {
-				missing = append(missing, member.Name)
+			if connected[id] {
+				continue
 			}
+			// A leader that is removing itself is no longer in the membership.
+			name := id.String()
+			if member, known := m.Member(id); known {
+				name = member.Name
+			}
+			missing = append(missing, name)
 		}
 		if 2*len(missing) >= len(group) {
 			return missing

@@ -30,6 +30,9 @@ func TestMissingForWrites(t *testing.T) {
 		{"leader without the outgoing majority", 1, ids{1, 2, 3}, ids{1, 2}, ids{3}, "b"},
 		{"follower with its leader", 2, ids{1, 2, 3}, nil, ids{2}, ""},
 		{"follower without its leader", 2, ids{1, 2, 3}, nil, ids{3}, "b"},
+		{"no leader", raft.NoMember, ids{1, 2, 3}, nil, ids{2, 3}, "a leader (none is known)"},
+		{"connected leader outside the membership", 5, ids{1, 2, 3}, nil, ids{5}, ""},
+		{"disconnected leader outside the membership", 5, ids{1, 2, 3}, nil, ids{2, 3}, raft.MemberID(5).String()},
 	} {
 		connected := map[raft.MemberID]bool{1: true}
 		for _, id := range test.connected {

@@ -169,14 +169,24 @@ func (o operations) Ready() (ready bool, reason string) {
 		return false, "the cluster exists without this member; waiting to be added"
 	case lifecycle == admin.StateRemoved:
 		return false, "this member was removed from the cluster; stop the node, and empty its data directory before it is used again"
-	// A parked member is quarantined: it can't apply the log, or its state differs from the other members'.
-	case n.state.Fault() != nil:
-		return false, fmt.Sprintf("parked: %v", n.state.Fault())
-	case n.replicator.checkParked() != nil:
-		return false, n.replicator.checkParked().Error()
+	}
+	if reason := parkedReason(n.state.Fault, n.replicator.checkParked); reason != "" {
+		return false, reason
 	}
 	reason = n.notReadyReason()
 	return reason == "", reason
+}
+
+// parkedReason returns why the member is parked, or "". A parked member is quarantined: it can't apply the log, or
+// its state differs from the other members'. A repair can clear either error at any moment.
+func parkedReason(stateFault, checkParked func() error) string {
+	if err := stateFault(); err != nil {
+		return fmt.Sprintf("parked: %v", err)
+	}
+	if err := checkParked(); err != nil {
+		return err.Error()
+	}
+	return ""
 }
 
 // LeaderKnown implements opsapi.Node.

@@ -132,8 +132,12 @@ func (r *replicator) isLeader() bool {
 
 // checkParked returns an error while the replica is parked, and so must serve nothing from its state.
 func (r *replicator) checkParked() error {
-	if running := r.replica.Load(); running != nil && running.Parked() != raft.ParkNone {
-		return fmt.Errorf("%w: %s", config.ErrParked, running.Parked())
+	running := r.replica.Load()
+	if running == nil {
+		return nil
+	}
+	if cause := running.Parked(); cause != raft.ParkNone {
+		return fmt.Errorf("%w: %s", config.ErrParked, cause)
 	}
 	return nil
 }

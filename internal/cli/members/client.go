@@ -81,8 +81,7 @@ func (c *AdminClient) findOps() error {
 	if err := c.reachOps(); err != nil {
 		return err
 	}
-	// "members add --node URL" skips this check of the default address.
-	if byDefault && c.Kube.Tunnel == nil && !c.Changed("node") {
+	if byDefault && c.Kube.Tunnel == nil {
 		if err := c.checkDefaultOps(); err != nil {
 			return err
 		}
@@ -129,7 +128,8 @@ func (c *AdminClient) checkDefaultOps() error {
 		switch {
 		// These are the default client ports of the local node.
 		case local && (parsed.Port() == "8400" || parsed.Port() == "8443"):
-		case !local && c.Changed("endpoint"):
+		// "members add --node" only warns, because scripts for 0.5.0 may pass it the local cluster's --endpoint.
+		case !local && c.Changed("endpoint") && !c.Changed("node"):
 			return fmt.Errorf("--endpoint names a client port, but this command needs the operations port; pass --ops, such as --ops %s://%s",
 				parsed.Scheme, net.JoinHostPort(host, "8402"))
 		default:

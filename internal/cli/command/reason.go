@@ -55,9 +55,10 @@ func foldReasonFlag(env *Env) error {
 	}
 	line := strings.Join(paragraphs, "; ")
 	limit := client.MaxReasonBytes
-	// The flag has text, so an empty env.reason means that the flag isn't the one of ReasonFlag. rollout start,
-	// rollout withdraw and rollback declare their own, and all get the lower limit that a rollout needs.
-	if env.reason == "" {
+	// The flag has text, so an empty env.reason means that the command declares its own flag. rollout start and
+	// rollout withdraw record theirs in the channel, which holds less than history. rollback records in history.
+	recordsInChannel := env.reason == "" && env.Cmd.Name() != "rollback"
+	if recordsInChannel {
 		limit = rolloutReasonBytesMax
 	}
 	if len(line) > limit {

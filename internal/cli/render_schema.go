@@ -13,7 +13,7 @@ import (
 )
 
 // checkRender validates the JSON form of a document against --schema. It pins the
-// options to the revision that it checked, so the command prints that document.
+// options to the revision or release that it checked, so the command prints that document.
 func checkRender(ctx context.Context, env *command.Env, c *client.Client, opts *renderOptions) error {
 	if opts.Format == client.FormatTree {
 		return errors.New("--schema checks one document, not a tree; name a file with --key, and omit --format")
@@ -31,7 +31,12 @@ func checkRender(ctx context.Context, env *command.Env, c *client.Client, opts *
 	warnIfStale(env, opts.ReadOptions)
 	// Don't record the staleness of the caller's own read. It gets the same document, so one warning is enough.
 	opts.Standing = nil
-	if opts.Release == "" {
+	switch {
+	case opts.Channel != "":
+		// The channel may move to another release before the next read.
+		opts.Channel = ""
+		opts.Release = rendered.Release
+	case opts.Release == "":
 		opts.Revision = rendered.Revision
 	}
 	err = schema.Validate(rendered.Bytes, "application/json")

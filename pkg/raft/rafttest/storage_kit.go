@@ -135,9 +135,7 @@ func (k *storageKit) wantEntries(want ...raft.Entry) {
 	}
 	for i := range want {
 		if !sameEntry(&got[i], &want[i]) {
-			k.t.Fatalf("got entry %d of term %d, kind %d, %d bytes; want entry %d of term %d, kind %d, %d bytes",
-				got[i].Index, got[i].Term, got[i].Kind, len(got[i].Data),
-				want[i].Index, want[i].Term, want[i].Kind, len(want[i].Data))
+			k.t.Fatalf("got %s; want %s", summarizeEntry(&got[i]), summarizeEntry(&want[i]))
 		}
 	}
 	if _, err := k.Entries(end, end+1, 1<<20); err == nil {
@@ -145,10 +143,18 @@ func (k *storageKit) wantEntries(want ...raft.Entry) {
 	}
 }
 
-// sameEntry compares two entries, apart from their origins and timestamps.
+// summarizeEntry describes an entry without its data, which may be large.
+func summarizeEntry(e *raft.Entry) string {
+	return fmt.Sprintf("entry %d of term %d, kind %d, %d bytes, origin %+v, time %d ms, elapsed %d ms",
+		e.Index, e.Term, e.Kind, len(e.Data), e.Origin, e.TimeMillis, e.ElapsedMillis)
+}
+
+// sameEntry compares two entries. Nil and empty data are equal.
 func sameEntry(a, b *raft.Entry) bool {
-	return a.Index == b.Index && a.Term == b.Term && a.Kind == b.Kind &&
-		bytes.Equal(a.Data, b.Data) && reflect.DeepEqual(a.Membership, b.Membership)
+	samePosition := a.Index == b.Index && a.Term == b.Term
+	sameMetadata := a.Origin == b.Origin && a.TimeMillis == b.TimeMillis && a.ElapsedMillis == b.ElapsedMillis
+	sameContent := a.Kind == b.Kind && bytes.Equal(a.Data, b.Data) && reflect.DeepEqual(a.Membership, b.Membership)
+	return samePosition && sameMetadata && sameContent
 }
 
 // wantState checks the State that the storage returned when it was opened. It ignores chain hashes, which depend

@@ -27,8 +27,10 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 		endpoint := c.options.Endpoints[c.preferred.Load()]
 		next := time.Now().Add(time.Second) // Limit the rate, in case a proxy responds without waiting.
 		attempt, cancel := context.WithTimeout(ctx, renderWait+c.options.AttemptTimeout)
+		// roundTrip sets its last argument when a part of the body arrives, which doesn't matter here.
 		_, err := c.roundTrip(attempt, endpoint, poll, new(atomic.Bool))
 		cancel()
+		// Every response but a value comes back as an *Error, even "not found" and "not modified".
 		failure, failed := errors.AsType[*Error](err)
 		if !failed { // The node sent a value, so the revision differs. err is nil.
 			return err
@@ -37,9 +39,11 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 		if absent && revision != 0 { // The key was deleted.
 			return nil
 		}
+		// Poll again if the key is still absent, or still has the same revision. Anything else is a real failure.
 		unchanged := absent || failure.Status == http.StatusNotModified
 		if !unchanged {
 			if failure.Retryable && ctx.Err() == nil {
+				// Make the next call start at another endpoint.
 				c.leaveAfterFailure(failure)
 			}
 			return err

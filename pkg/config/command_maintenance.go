@@ -12,8 +12,9 @@ import (
 
 // This file holds the commands that maintain history instead of changing keys.
 
-// Purge removes a namespace's history: its replaced and deleted values, and the reasons of
-// its revisions. It takes a revision, and changes no key and no release. It needs FloorLevel.
+// Purge removes a namespace's history: its replaced and deleted values, and the reasons of its revisions. Like a
+// write, it creates a new revision, but it changes no key and no release. The cluster's feature level must be at
+// least FloorLevel.
 //
 // Reads lose that history at once, but each following log entry frees only a part of its memory. On disk, the
 // log and older snapshots hold it until the member replaces them; see View.Purged.
@@ -32,36 +33,42 @@ func (p *Purge) Encode() ([]byte, error) {
 
 // Purged describes the store's last purge, of any namespace. It is zero before the first.
 //
-// Revision began it, and Index is the log index at which it ended, or 0. The method Pending reports
-// whether it still runs.
+// A purge can span several log entries. The field Revision is the revision that it created at its start. Index is
+// the log index at which it ended, and is 0 until then. The method Pending reports whether it still runs.
 type Purged = mvcc.Purged
 
-// PurgeOf returns an upper bound for the revision of a namespace's last purge. It is 0 if the namespace has lost
-// no history, or the store was never purged.
+// PurgeOf returns an upper bound for the revision of a namespace's last purge. It is 0 if the namespace has lost no
+// history, or the store was never purged. The API's purge status uses it to ask whether each member's disk has been
+// rewritten up to that revision, so too low a result would report the erasure too early.
 //
 // The store records only its last purge of any namespace, in Purged.Revision. That is a valid bound, but every
 // purge of another namespace raises it. So PurgeOf lowers it with what is left of the namespace's history.
 func (v *View) PurgeOf(namespace string) uint64 {
-	// floor is the namespace's oldest readable revision. History still holds its revisions from retained.First
-	// to retained.Last.
+	// floor is the namespace's oldest readable revision. History still holds its revisions from retained.First to
+	// retained.Last.
+	//
+	// Suppose that the namespace was last written at 40, and purged at 50. The purge raises the floor to 40 at once,
+	// and pruning then drops the revisions up to and including 40.
 	floor := v.Floor(namespace)
 	retained, hasHistory := v.historyByNamespace.Get(namespace)
-	// A purge is itself a revision of its namespace. If history has no such revision left, any purge was pruned,
-	// and so lies at or below the floor. A floor of 0 means that no history was ever removed.
+	// A purge is itself a revision of its namespace. If history has none left, 50 was pruned too, which raised the
+	// floor to at least 50. A floor of 0 means that no history was ever removed.
 	if !hasHistory || floor == 0 {
 		return min(v.Purged.Revision, floor)
 	}
-	// A purge removes all earlier revisions of its namespace, so the oldest remaining one can't precede it.
+	// All revisions up to the floor are gone, so the oldest remaining one is the purge, 50, or a later one.
 	if retained.First > floor {
 		return min(v.Purged.Revision, retained.First)
 	}
-	// The namespace still has revisions up to its floor, so their removal is in progress.
+	// Pruning is unfinished, even if First equals the floor: 40 must go too. First may then precede the purge, so
+	// only the store's bound is safe.
 	return v.Purged.Revision
 }
 
-// LastRemoval returns the last revision at which a namespace may have lost text that history doesn't show: a
-// release, a schema, access rules, a channel's record, or pruned history. The log and snapshots on disk may hold
-// that text until a purge at or after that revision.
+// LastRemoval returns the last revision that may have removed data from a namespace without leaving a copy in its
+// history. That happens when history is pruned, or a release, a schema, access rules or a channel's record is
+// deleted or replaced. The log and snapshots on disk may hold the old text until a purge at or after that revision,
+// so the API's purge status uses the result to tell whether another purge is needed.
 func (v *View) LastRemoval(namespace string) uint64 {
 	last := v.Floor(namespace)
 	retained, ok := v.historyByNamespace.Get(namespace)
@@ -123,9 +130,8 @@ func (s *Store) finishPurge(ctx context.Context) error {
 	return nil
 }
 
-// Cleanup is a command that changes no key and takes no revision. Like every log
-// entry, it prunes some history and drops some expired idempotency records. Its
-// outcome is always OutcomeConflict.
+// Cleanup is a command that changes no key and creates no revision. Like every log entry, it prunes some history and
+// drops some expired idempotency records. Its outcome is always OutcomeConflict.
 type Cleanup struct{}
 
 // Encode returns a delete whose precondition never holds. Every version of the program knows deletes, so a
@@ -136,6 +142,8 @@ func (Cleanup) Encode() ([]byte, error) {
 
 // NeedsCleanup reports whether a Cleanup would free memory. idle is the time since the view's last log entry.
 func (v *View) NeedsCleanup(idle time.Duration) bool {
+	// cleanupMillis is 0 while pruning is unfinished. Otherwise it is the time until the oldest idempotency record
+	// expires, or MaxUint64 if there is none.
 	return uint64(max(idle.Milliseconds(), 0)) >= v.cleanupMillis
 }
 

@@ -114,5 +114,6 @@ func (w *Watch) Close() {
 	w.first = notify.Subscription{}
 }
 
-// Watching returns the number of open watches, including followers and waiting reads.
+// Watching returns the number of open watches. That includes waiting reads, and each [Follower], a cursor over the
+// revisions under a prefix.
 func (s *Store) Watching() int64 { return s.state.hub.Watches.Load() }

@@ -225,11 +225,14 @@ func (r *Raft) stepTermExempt(m *Message) {
 	}
 }
 
-// rejectOldTerm replies to a request from an earlier term with the current term (section 5.1). This also frees a
-// candidate whose term ran ahead of a leader that it can't depose: the reply makes that leader step down.
+// rejectOldTerm replies to a request from an earlier term with the current term (section 5.1).
+//
+// This also lets a member rejoin whose term ran ahead in an election that it lost. It can't follow the leader of the
+// earlier term. The reply makes that leader step down, and the next election brings both to the same term.
 func (r *Raft) rejectOldTerm(m *Message) {
 	if r.ignoresOlderTerms() {
-		// This member has just found that it is forked. Its term must not depose the leader yet.
+		// This member has just found that it is forked: its history differs from the leader's. A reply would cause
+		// an election, so give other forked members time to learn of their forks, which stops them from campaigning.
 		return
 	}
 	reply := Message{To: m.From, Reject: true, Reason: ReasonOldTerm, Session: m.Session, Boot: r.config.Boot}
@@ -366,6 +369,7 @@ func (r *Raft) send(m Message) {
 		// The hashes of a forked majority would park the members that have the leader's history.
 		return
 	}
+	// A leader tells each follower the result of checking that follower's history for a fork.
 	r.addHistoryResult(&m)
 	m.From = r.id
 	if m.Term == 0 {

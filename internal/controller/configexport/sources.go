@@ -17,11 +17,14 @@ import (
 func (o *observed) missingSourceProblem(r readResult) configsync.ConditionReason {
 	source := &o.export.Spec.Source
 	if o.export.Spec.CopyOf != "" {
-		return configsync.ConditionReason{} // observeOriginal has already replaced content that must not be empty.
+		// A copy of a ConfigMap may be empty. Where that would be wrong, observeOriginal has already substituted
+		// other content, such as what the copy holds now.
+		return configsync.ConditionReason{}
 	}
 	if len(source.Keys) > 0 {
 		return o.missingFileProblem(r)
 	}
+	// keyCounts has one count for each layer: the base prefix at index 0, and then the overlays.
 	if r.content.keyCounts[0] == 0 || len(r.content.files) == 0 {
 		return configsync.Reasonf(v1.ReasonSourceEmpty, "Prefix %q has no keys to export. Write some, or correct spec.source.",
 			source.Prefix)

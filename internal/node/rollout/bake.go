@@ -7,11 +7,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file decides when a rollout's step has passed. The selected readers get the candidate (the new release),
-// and accept it by reporting that they work. A reader group is all readers of one document; it is in the phase
-// due if the step needs an acceptance from it. An export is one reader that reports for many pods, and a check
-// is an external test, such as a Prometheus query. Times are durations since the leader's reader table was
-// created.
+// This file decides when a rollout's step has passed. For example, a step gives the candidate (the new release) to
+// two readers, with a bake of 60 s. They accept it, by reporting that they work, at 5 s and 8 s. The bake then ends
+// at 68 s, and the step passes once both have reported again.
+//
+// Times are durations since the leader created its table of readers.
 
 // fastDecisionWindow is how long after a bake's end the leader decides more often, because it expects reports.
 const fastDecisionWindow = 2 * time.Second
@@ -19,11 +19,13 @@ const fastDecisionWindow = 2 * time.Second
 // planBake passes the step after its bake, the time for which readers must run the candidate without failing. It
 // waits for these conditions, in order:
 //
-//  1. No silent export, reader group or check blocks the step; see silence.go.
-//  2. The step's readers accept the candidate, and so does a reader of each group in the phase due.
+//  1. No silent export (one reader that reports for many pods), reader group (all readers of one document) or
+//     check blocks the step; see silence.go.
+//  2. The step's readers accept the candidate, and so does a reader of each group that this step must test (its
+//     phase is due).
 //  3. The bake ends.
 //  4. These readers report again.
-//  5. Each check passes again.
+//  5. Each check, an external test such as a Prometheus query, passes again.
 func (d *decider) planBake() *config.Channel {
 	if waitingFor := d.blockingSilence(); waitingFor != "" {
 		// A failure could go unnoticed during the silence, so the bake restarts after it.
@@ -55,12 +57,12 @@ func (d *decider) planBake() *config.Channel {
 	return d.passStep()
 }
 
-// stepEvidence summarizes the acceptances that a step requires: one from any reader, and one from each reader
-// group in the phase due.
+// stepEvidence summarizes the acceptances that a step requires, however many late readers the policy tolerates: one
+// from any reader, and one from each reader group in the phase due.
 type stepEvidence struct {
 	// missing describes the first required acceptance that is missing, or is "".
 	missing string
-	// since is the latest time at which a required acceptance began its bake.
+	// since is when the last of these requirements was met, each by its first reader to begin a bake.
 	since time.Duration
 	// baked is set once each required acceptance was reported again after a whole bake.
 	baked bool
@@ -93,9 +95,14 @@ func (d *decider) bakeStartOf(r *reader) time.Duration {
 	return max(r.acceptedAt(), d.timers.stepSince, d.timers.blockedAt)
 }
 
-// bakeStart returns when the step's bake began: at the last acceptance that it needs.
+// bakeStart returns when the step's bake began: at the last acceptance that it waits for.
+//
+// needed.since covers only the first acceptance, overall and in each due group, even from a reader that has just
+// joined. The loop adds all readers that the step waits for individually (blocksStep).
 func (d *decider) bakeStart(needed stepEvidence) time.Duration {
 	start := needed.since
+	// Apart from exports, those had joined by joinCutoff, normally the step's start. If each new pod restarted the
+	// bake, a fleet that keeps changing would never finish it.
 	joinCutoff := d.joinCutoff()
 	for i := range d.readers {
 		if r := &d.readers[i]; r.acceptsCandidate() && r.blocksStep(joinCutoff) {
@@ -108,7 +115,8 @@ func (d *decider) bakeStart(needed stepEvidence) time.Duration {
 // awaitedAcceptance describes the acceptance that the bake needs before it can start, or returns "".
 func (d *decider) awaitedAcceptance(needed stepEvidence) string {
 	const action = "accept the candidate"
-	// Before the bake, any acceptance counts that was reported since the reader table was created.
+	// lateReadersAt(t) returns the awaited readers that have reported no acceptance since t. With the earliest
+	// possible t, those are the readers that haven't accepted at all.
 	const tableCreation time.Duration = 0
 	if needed.missing == "" {
 		// The required acceptances exist, so wait only for more late readers than the policy tolerates.
@@ -130,7 +138,8 @@ func (d *decider) awaitedAcceptance(needed stepEvidence) string {
 func (d *decider) awaitedReport(needed stepEvidence, end time.Duration) string {
 	const action = "report after the bake"
 	late := d.beyondTolerance(d.lateReadersAt(end))
-	// The policy may tolerate all late readers, but the required acceptances must still be confirmed.
+	// The policy may tolerate all late readers. Even then, one reader overall and one of each due group must have
+	// reported after a whole bake, counted from that reader's own start (bakeStartOf).
 	if late.count == 0 && !needed.baked {
 		return "a reader to " + action
 	}

@@ -11,12 +11,15 @@ import (
 // first be quiet, that is, unchanged for a while. A new rollout replaces a running one, whose release is the
 // candidate. An outage is a failure of readers on the stable release.
 
-// followKeys is the normal step. It records the store's last rollout, and starts a new rollout unless the last
-// one has tried or overridden the current keys.
+// followKeys decides an ordinary reconcile. It copies the store's last rollout into the next status. It then starts
+// a new rollout, unless the last one has already delivered, tried or overridden the current keys.
 func (o *Observed) followKeys(n *Next) {
+	// After a restore, a cluster holds readers back until its ConfigChannels have caught up. This one has.
 	o.unblockReaders(n)
 	if r := o.lastRollout(); r != nil {
 		n.Status.Rollout = o.rolloutStatusOf(r)
+		// An outage can prompt a retry of a withdrawn release. Record the outages in which r was already tried, and
+		// the retries that they caused, so that one outage doesn't cause retries forever.
 		n.Status.Outages = o.outagesAlreadyTried(r)
 		n.Status.OutageRetries = o.countOutageRetries(r)
 		o.addRolloutEvent(n, n.Status.Rollout)
@@ -82,13 +85,15 @@ func (o *Observed) mustWaitForRunningRollout() bool {
 	return o.Resource.Spec.WhileRunning == v1.WhileRunningWait && !o.keysAreUrgent()
 }
 
-// workloadsHaveCandidate reports whether an export has written the candidate to the ConfigMap or Secret that its
-// workloads read. From the feature level RetryLevel on, the store records that as Shared. Below it, the only
-// sign is an export that has accepted the candidate in its regular pods, and not just in trial (canary) pods.
+// workloadsHaveCandidate reports whether a ConfigExport has written the candidate to the ConfigMap or Secret that
+// its workloads read.
 func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
+	// From this feature level on, exports report that write, and the store records it.
 	if o.Level >= store.RetryLevel {
 		return r.Shared
 	}
+	// Below that level, infer it. An export that gets the candidate lists the pods that work with it in Pods. They
+	// are extra trial (canary) pods if Trial is set, and otherwise the workloads' regular pods.
 	return slices.ContainsFunc(o.Readers.Readers, func(reader store.Reader) bool {
 		inRegularPods := !reader.Trial && len(reader.Pods) > 0
 		return reader.Kind == store.KindExport && reader.Candidate && inRegularPods

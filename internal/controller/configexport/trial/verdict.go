@@ -11,15 +11,19 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file builds a decision's output for a group of ConfigExports, its members. Each member sends its channel
-// a verdict on the release that it was given: accepted, rejected, still applying, or leaving (it has no pods to
-// judge by). The candidate is the release under test. Notes go into the Ready condition, for users.
+// ConfigExports that follow the same channel and restart a common workload form a group, and test a new release, the
+// candidate, together. This file builds the output for each export, or member, of the group: its verdict for the
+// channel, and notes for users in its Ready condition.
+//
+// A verdict is accepted, rejected, still applying, or leaving (there are no pods to judge by). It rests on
+// d.monitored: those of in.Workloads that have replicas, and whose pods can be judged.
 
 // ShouldReport reports whether a group with these workloads sends verdicts to its channel. It does if a workload
 // has pods to judge by. If all are scaled to zero, it reports that instead, provided that the store's feature
 // level supports such a report.
 func ShouldReport(workloads []Workload, level int) bool {
 	givesVerdict := slices.ContainsFunc(workloads, func(w Workload) bool { return w.GivesVerdict() })
+	// RetryLevel added more than retries: it is also the first level with the report "no replicas".
 	return givesVerdict || (level >= store.RetryLevel && haveNoReplicas(workloads))
 }
 
@@ -29,7 +33,8 @@ func haveNoReplicas(workloads []Workload) bool {
 }
 
 // InitialVerdict returns the report that each member sends if the operator has no current verdict, as after its
-// restart. in needs neither replies nor digests.
+// restart. It runs before the channel is asked, so in.Members may still lack the channel's replies (Document) and
+// the digests of their content.
 func InitialVerdict(in *Input) store.Verdict {
 	d := newDecider(in)
 	v := d.verdict
@@ -71,23 +76,28 @@ func (d *decider) hasRejectedCandidate() bool {
 }
 
 // verdictOf returns the group's verdict as one member reports it.
+//
+// The channel replies to each member separately, in m.Document. So while the group tests d.offeredRelease, a
+// member's reply may hold that candidate, the stable release, or the candidate of another rollout.
 func (d *decider) verdictOf(m *Member) store.Verdict {
 	v := d.verdict
-	// m.Document is the channel's reply to this member. Check that it offers the candidate that the group tests.
-	hasCandidate := m.Document.Candidate && m.Document.Channel.Rollout == d.channel.Rollout
+	// A rollout's ID tells its candidate from that of another rollout.
+	gotGroupCandidate := m.Document.Candidate && m.Document.Channel.Rollout == d.channel.Rollout
 	switch {
-	case hasCandidate && d.hasRejectedCandidate():
+	case gotGroupCandidate && d.hasRejectedCandidate():
 		// Report the rejection, even if this member's own workloads give no verdict.
 	case !slices.ContainsFunc(d.monitored, m.hasWorkload):
 		v = leavingVerdict(m.ownWorkloads(d.in.Workloads))
-	case d.offeredRelease != "" && !hasCandidate:
-		// The group is testing a candidate that only other members were offered, so its verdict isn't about this
-		// member's release. The member accepts its own release, unless the workloads fail on it, or it is the
-		// candidate of another rollout.
+	case d.offeredRelease != "" && !gotGroupCandidate:
+		// Only other members were offered the group's candidate, so the group's verdict isn't about this member's
+		// release. Drop the facts about the test, such as its pods. Stable and Update describe the workloads, and
+		// hold whichever release this member got.
 		v = store.Verdict{
 			State: store.ReaderAccepted,
 			Facts: store.ReaderFacts{Stable: v.Facts.Stable, Update: v.Facts.Update},
 		}
+		// Applying withholds the acceptance. The member can't vouch for a stable release on which the workloads
+		// fail, or for another rollout's candidate, which the group isn't testing.
 		if d.status.FailsOnStable || m.Document.Candidate {
 			v.State = store.ReaderApplying
 		}
@@ -104,13 +114,15 @@ func (d *decider) withGroupFacts(v store.Verdict) store.Verdict {
 	if len(d.in.Members) > 1 {
 		facts.Group = ReaderName(d.in.Namespace, d.in.Members[0].Name)
 	}
-	// Tell the channel that the workloads' own pods get the candidate, unless the update is reported as blocked.
+	// UpdateShared tells the channel that the workloads' own pods get the candidate, so newer keys must wait. Keep
+	// an UpdateBlocked, which says that this update is stuck, and that newer keys needn't wait.
 	if workloadsGetCandidate(d.status.Phase) {
 		facts.Update = cmp.Or(facts.Update, store.UpdateShared)
 	}
 	switch {
-	// The store's leader blames the candidate for a rejection if the reader worked on the stable release. The
-	// export has already compared both contents, so it always reports that with a rejection.
+	// The store's leader blames the candidate for a rejection if the reader worked on the stable release. The export
+	// has already compared both contents before it rejected. So it reports StableWorked even with FailsOnStable,
+	// which may be about another workload of the group.
 	case d.hasRejectedCandidate():
 		facts.Stable = store.StableWorked
 	case d.status.FailsOnStable:
@@ -144,6 +156,7 @@ func (d *decider) notes() (notes []string) {
 	for i := range d.in.Workloads {
 		notes = append(notes, d.workloadNotes(&d.in.Workloads[i])...)
 	}
+	// Below RetryLevel, the export can't report "no replicas"; see ShouldReport.
 	if haveNoReplicas(d.in.Workloads) && d.in.Level < store.RetryLevel {
 		add("Below feature level %d, a rollout without other readers waits for replicas, or for conclave rollout promote.", store.RetryLevel)
 	}
@@ -199,6 +212,8 @@ func (d *decider) skipsTrialForShortage(w *Workload) bool {
 	if d.shortageIndex(w) < 0 {
 		return false
 	}
+	// Once a group reports NoTrial, the channel holds the candidate back until the last step. Without an offer, the
+	// group's phase is cleared, but NoTrial stays.
 	awaitsLastStep := d.status.NoTrial && d.status.Phase == ""
 	return workloadsGetCandidate(d.status.Phase) || awaitsLastStep
 }

@@ -241,6 +241,10 @@ func (r *Reconciler) pollMembers(ctx context.Context, observed *plan.Observed, a
 		url := observed.OpsURL(name)
 		asking.Go(func() {
 			status, err := r.Members.Status(ctx, url, access.forPod(pod))
+			if status != nil && status.Name != name { // Another pod has taken over the address.
+				err = fmt.Errorf("%s responds at the address of %s", status.Name, name)
+				status = nil
+			}
 			mu.Lock()
 			defer mu.Unlock()
 			reports[name] = plan.Report{Status: status, Err: err}

@@ -270,11 +270,7 @@ func (p membershipPlanner) member(name string) (admin.Member, bool) {
 // reportOf returns the status that a pod's node reported, or nil. It ignores a status with another
 // name or cluster ID: stale DNS may lead to an address that another pod now has.
 func (p membershipPlanner) reportOf(name string) *admin.Status {
-	status := p.o.Reports[name].Status
-	if status == nil || status.Name != name || status.ClusterID != p.id.clusterID {
-		return nil
-	}
-	return status
+	return p.o.ownStatus(name, p.id.clusterID)
 }
 
 // awaitsAdd returns a pod's status, which may be nil, and reports whether its node has an empty

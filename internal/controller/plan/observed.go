@@ -83,6 +83,16 @@ type Report struct {
 	Err    error
 }
 
+// ownStatus returns the status that the named pod's own node sent, or nil. A status with another name or
+// cluster ID may come from a pod that has taken over the address.
+func (o *Observed) ownStatus(name, clusterID string) *admin.Status {
+	status := o.Reports[name].Status
+	if status == nil || status.Name != name || status.ClusterID != clusterID {
+		return nil
+	}
+	return status
+}
+
 func (o *Observed) isPaused() bool {
 	return o.Cluster.Spec.ReconcilePolicy == v1.ReconcilePaused
 }

@@ -34,11 +34,9 @@ func (o *Observed) isForked(name, memberID string) bool {
 	})
 }
 
-// podResponds reports whether the named pod's own node sent a status. A status with another name or cluster ID
-// comes from a pod that has taken over the address.
+// podResponds reports whether the named pod's own node sent a status.
 func (o *Observed) podResponds(name string) bool {
-	status := o.Reports[name].Status
-	return status != nil && status.Name == name && status.ClusterID == o.Cluster.Status.ClusterID
+	return o.ownStatus(name, o.Cluster.Status.ClusterID) != nil
 }
 
 // staleCommittingVoters returns the names of the voters that are stale but still help to commit: the leader

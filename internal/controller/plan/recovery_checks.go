@@ -90,7 +90,7 @@ func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 				continue
 			}
 			mayComeBack = append(mayComeBack, voter.Name)
-			if o.Reports[voter.Name].Status == nil {
+			if o.ownStatus(voter.Name, id.clusterID) == nil {
 				silent = append(silent, voter.Name)
 			}
 		}
@@ -110,12 +110,12 @@ func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 }
 
 // mayReturn reports whether a member may still have its log, and so could rejoin. If its pod
-// responds, the IDs in the response decide. Otherwise it may return if its container runs or its PVC
+// responds, the member ID in the response decides. Otherwise it may return if its container runs or its PVC
 // is bound. A PVC that is being deleted counts until the pod is gone, because the container may
 // start once more.
 func mayReturn(o *Observed, id identity, member admin.Member) bool {
-	if status := o.Reports[member.Name].Status; status != nil && status.Name == member.Name {
-		return status.ClusterID == id.clusterID && status.MemberID == member.MemberID
+	if status := o.ownStatus(member.Name, id.clusterID); status != nil {
+		return status.MemberID == member.MemberID
 	}
 	if pod := o.Pods[member.Name]; pod != nil && ContainerRuns(pod) {
 		return true

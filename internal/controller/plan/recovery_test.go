@@ -244,3 +244,15 @@ func TestRecoveryCompletesDespiteCrashes(t *testing.T) {
 	}
 	t.Logf("%d recoveries, %d passes", runs, passes)
 }
+
+func TestRecoveryBlockedAfterReplyFromWrongPod(t *testing.T) {
+	for _, reply := range [][2]string{{"cfg-1", fixture.ClusterID}, {"cfg-2", "ffff"}} {
+		w := leaderlessCopy(t)
+		w.Cluster.Spec.Recovery.QuorumLoss = v1.QuorumLossSpec{
+			Mode: v1.QuorumLossManual, Survivor: "cfg-1", ConfirmClusterID: fixture.ClusterID,
+		}
+		status := w.Reports["cfg-2"].Status
+		status.Name, status.ClusterID = reply[0], reply[1]
+		w.expectMessage(v1.ConditionStalled, "cfg-2 doesn't answer and may have a newer log")
+	}
+}

@@ -203,19 +203,55 @@ func (s *Summary) compare(path string, old, next *node) {
 	case old.kind != next.kind:
 		s.add(path, old.briefAgainst(next), next.briefAgainst(old))
 	case old.kind == kindObject:
-		for _, member := range next.children {
-			s.compare(memberPath(path, member.name), old.member(member.name), member)
-		}
-		for _, member := range old.children {
-			if next.member(member.name) == nil {
-				s.compare(memberPath(path, member.name), member, nil)
-			}
-		}
+		s.compareMembers(path, old.children, next.children)
 	case old.kind == kindList:
 		s.compareItems(path, old.children, next.children)
 	case old.text != next.text:
 		s.addTexts(path, old.text, next.text)
 	}
+}
+
+// compareMembers adds the differences between the members of two objects.
+func (s *Summary) compareMembers(path string, old, next []*node) {
+	oldByName, nextByName := groupByName(old), groupByName(next)
+	for _, member := range next {
+		if occurrences := nextByName[member.name]; occurrences[0] == member {
+			s.compareOccurrences(memberPath(path, member.name), oldByName[member.name], occurrences)
+		}
+	}
+	for _, member := range old {
+		if nextByName[member.name] == nil {
+			s.compare(memberPath(path, member.name), member, nil)
+		}
+	}
+}
+
+func groupByName(members []*node) map[string][]*node {
+	groups := make(map[string][]*node, len(members))
+	for _, member := range members {
+		groups[member.name] = append(groups[member.name], member)
+	}
+	return groups
+}
+
+// compareOccurrences adds the differences between the members of one name. A properties or dotenv file may repeat
+// a name. Each occurrence counts, because a later one can use an earlier one, as in PATH=$PATH:/bin.
+func (s *Summary) compareOccurrences(path string, old, next []*node) {
+	if len(old) == 1 && len(next) == 1 {
+		s.compare(path, old[0], next[0])
+		return
+	}
+	seed := maphash.MakeSeed()
+	align(hashItems(seed, old), hashItems(seed, next), func(i, j int) {
+		switch {
+		case j == absent:
+			s.compare(path, old[i], nil)
+		case i == absent:
+			s.compare(path, nil, next[j])
+		default:
+			s.compare(path, old[i], next[j])
+		}
+	})
 }
 
 // hash returns a hash that is the same for equal nodes. It reads only the start of a long text, because aliases

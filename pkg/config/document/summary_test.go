@@ -35,6 +35,10 @@ func TestASummaryNamesTheChangedFieldsOfEveryFormat(t *testing.T) {
 		{"a.toml", "[db]\npool = 32\n", "[db]\npool = 2\n", "->- db.pool:32>2"},
 		{"a.properties", "db.pool=32\nx=1\n", "db.pool=2\nx=1\n", "->- db.pool:32>2"},
 		{".env", "POOL=32\nX=1\n", "X=1\n", "->- POOL:32>-"},
+		{"a.properties", "a=1\na=2\nx=1\n", "a=1\na=2\nx=2\n", "->- x:1>2"},
+		{".env", "A=1\nA=2\n", "A=1\nA=3\n", "->- A:2>3"},
+		{".env", "A=1\nA=2\n", "A=2\n", "->- A:1>-"},
+		{".env", "A=1\nA=2\nX=1\n", "A=1\nX=2\n", "->- A:2>- X:1>2"},
 	} {
 		if got := summarized(&document.Summarizer{Workspace: new(document.Workspace)}, c[0], c[1], c[2]); got != c[3] {
 			t.Errorf("%q: got %s", c, got)

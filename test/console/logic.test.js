@@ -6,6 +6,7 @@ import { align, merge } from '../../internal/node/console/static/lib/diff.js';
 import { ago, parseTime } from '../../internal/node/console/static/lib/format.js';
 import { clusterName, diagnose, summarize } from '../../internal/node/console/static/lib/health.js';
 import { may, scopes } from '../../internal/node/console/static/lib/rights.js';
+import { readStorage, writeStorage } from '../../internal/node/console/static/lib/storage.js';
 import { fromEditor, isText, toEditor } from '../../internal/node/console/static/lib/value.js';
 
 function allStrings(alphabet, length) {
@@ -113,4 +114,20 @@ test('times read and print as people write them', () => {
     [new Date(2026, 2, 2, 7, 30), new Date(2026, 2, 2, 8, 30), new Date(2026, 2, 1, 10, 30), new Date(2026, 2, 1, 7, 15), undefined, undefined]);
   assert.deepEqual([-5, 59, 250, 7200, 200_000].map((seconds) => ago(new Date(now - 1000 * seconds).toISOString(), Number(now))),
     ['just now', 'just now', '4 min ago', '2 h ago', '2 d ago']);
+});
+
+test('a failed storage write leaves no older copy', (t) => {
+  const stored = new Map([['conclave.drafts', '["discarded"]']]);
+  const fullStorage = {
+    getItem: (name) => stored.get(name),
+    removeItem: (name) => stored.delete(name),
+    setItem() {
+      throw new Error('The quota is exceeded.');
+    },
+  };
+  Object.defineProperty(globalThis, 'sessionStorage', { value: fullStorage, configurable: true });
+  t.after(() => Reflect.deleteProperty(globalThis, 'sessionStorage'));
+  assert.deepEqual(readStorage('drafts'), ['discarded']);
+  assert.equal(writeStorage('drafts', ['large']), false);
+  assert.equal(readStorage('drafts'), null);
 });

@@ -12,6 +12,8 @@ export function readStorage(name) {
 /** Stores a value, and returns whether it will survive a reload. @param {string} name @param {unknown} value */
 export function writeStorage(name, value) {
   try {
+    // If the write fails, an older copy must not come back after a reload.
+    sessionStorage.removeItem(`conclave.${name}`);
     sessionStorage.setItem(`conclave.${name}`, JSON.stringify(value));
     return true;
   } catch {

@@ -159,8 +159,6 @@ function withoutContents(item) {
 function save() {
   stored = writeStorage('tray',
     [...items].map(([id, item]) => [id, mayBeSensitive(item) ? withoutContents(item) : item]));
-  // An older copy must not come back after a reload.
-  if (!stored) writeStorage('tray', []);
   emit('tray');
 }
 

@@ -62,7 +62,7 @@ type Agent struct {
 	lastLayers layerSummary
 	// pendingDocument is the newest document, until it is applied and saved.
 	pendingDocument receivedDocument
-	// settleDeadline is when --settle stops waiting. It is zero outside a burst of changes.
+	// settleDeadline is the latest time at which --settle stops waiting. It is zero outside a burst of changes.
 	settleDeadline time.Time
 	// nextApply schedules applyPending, and nextNotify schedules --on-change.
 	nextApply, nextNotify schedule

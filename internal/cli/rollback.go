@@ -86,7 +86,7 @@ func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) e
 		if err := env.Ask(fmt.Sprintf("Make these changes to %s?", opts.namespace)); err != nil {
 			return err
 		}
-		opts.From = previewed // The rollback fails if a key changes after this revision.
+		opts.From = previewed // The rollback fails if a key under the prefix differs from this revision.
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.Timeout)
 	defer cancel()

@@ -228,7 +228,7 @@ func (r *Raft) stepTermExempt(m *Message) {
 // rejectOldTerm replies to a request from an earlier term with the current term (section 5.1).
 //
 // This also lets a member rejoin whose term ran ahead in an election that it lost. It can't follow the leader of the
-// earlier term. The reply makes that leader step down, and the next election brings both to the same term.
+// earlier term. The reply makes that leader adopt the later term and step down, so both can follow the next leader.
 func (r *Raft) rejectOldTerm(m *Message) {
 	if r.ignoresOlderTerms() {
 		// This member has just found that it is forked: its history differs from the leader's. A reply would cause

@@ -109,7 +109,7 @@ func oldVotersBlocker(o *Observed, id identity, survivor *admin.Status) string {
 	return ""
 }
 
-// mayReturn reports whether a member may still have its log, and so could rejoin. If its pod
+// mayReturn reports whether a member may still have its log, and so could rejoin. If its pod's own node
 // responds, the member ID in the response decides. Otherwise it may return if its container runs or its PVC
 // is bound. A PVC that is being deleted counts until the pod is gone, because the container may
 // start once more.

@@ -42,7 +42,7 @@ func conditionsOf(o *Observed, plan Plan) []metav1.Condition {
 	volumes := explainVolumesReady(o, plan.identity)
 	volumes.Message += describeOwnedClaims(o)
 
-	// Ready summarizes these parts, and takes the reason of the first that isn't True.
+	// Ready summarizes these parts, in this order; see readyCondition.
 	parts := []metav1.Condition{available, keysPresent(o), readersServed(o, plan)}
 	if lastingProblems[membersReady.Reason] {
 		// Name a problem such as a crash loop before the update or membership change that it blocks.

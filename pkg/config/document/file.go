@@ -159,8 +159,8 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 		if len(f.documents) <= 1 {
 			return f.storedResult(last)
 		}
-		// Several documents are merged into one, except in an archive: all its files get the same profile, even those
-		// that have nothing to do with Spring Boot.
+		// Several documents are merged into one, except in an archive from feature level 6 on: all its files get
+		// the same profile, even those that have nothing to do with Spring Boot.
 		if f.inArchive && f.fixEnabledElseWarn(f.documents[1].root, fixDocuments) {
 			return f.storedResult(last)
 		}

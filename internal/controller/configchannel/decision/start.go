@@ -85,10 +85,10 @@ func (o *Observed) mustWaitForRunningRollout() bool {
 	return o.Resource.Spec.WhileRunning == v1.WhileRunningWait && !o.keysAreUrgent()
 }
 
-// workloadsHaveCandidate reports whether a ConfigExport has written the candidate to the ConfigMap or Secret that
-// its workloads read.
+// workloadsHaveCandidate reports whether a ConfigExport has given the candidate to its workloads, or is doing so.
+// From RetryLevel on, it is false while any export's update is blocked, so that newer keys needn't wait.
 func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
-	// From this feature level on, exports report that write, and the store records it.
+	// From this feature level on, exports report the state of their update, and the store records it.
 	if o.Level >= store.RetryLevel {
 		return r.Shared
 	}

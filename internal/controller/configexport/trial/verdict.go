@@ -212,8 +212,8 @@ func (d *decider) skipsTrialForShortage(w *Workload) bool {
 	if d.shortageIndex(w) < 0 {
 		return false
 	}
-	// Once a group reports NoTrial, the channel holds the candidate back until the last step. Without an offer, the
-	// group's phase is cleared, but NoTrial stays.
+	// Once a group reports NoTrial, the channel holds the candidate back until the last step, except in a rescue.
+	// Without an offer, the group's phase is cleared, but NoTrial stays.
 	awaitsLastStep := d.status.NoTrial && d.status.Phase == ""
 	return workloadsGetCandidate(d.status.Phase) || awaitsLastStep
 }

@@ -167,7 +167,7 @@ func opsPortFacts(t *testing.T, root string) facts {
 		path := regexp.MustCompile(`\{\w+\}`).ReplaceAllString(match[1], "ID")
 		f.addMatches("route "+path, `(\w+)`, n.send(n.ops, request{Method: "OPTIONS", Path: path}).Header["Allow"])
 	}
-	f.addMatches("error", `(?:Code\w*(?::| +=) +|Reason\w+: +\{)"([a-z_]*[a-z])"`, source)
+	f.addMatches("error", `(?:Code\w*(?::| +=) +|Reason\w+: +\{(?:\s*code: +)?)"([a-z_]*[a-z])"`, source)
 	f.addMatches("field", `json:"(\w+)`, goSource(t, root, "internal/admin"))
 	return f
 }

@@ -127,9 +127,9 @@ func (s *suite) paceUpgrade(t *testing.T) {
 	var writers []*writerPod
 	for _, name := range names {
 		u.awaitImage(name, "conclave:"+u.from.Version, v1.ReasonAllGood)
-		w := &writerPod{suite: s, name: "writer-" + name, target: name}
+		w := &writerPod{suite: s, name: "writer-" + name, keyPrefix: "writer", target: name}
 		s.startClientOf(t, name, w.name, s.writerImage, "", corev1.RestartPolicyNever,
-			"/writer", "--name="+w.name, "--workers=1", "--pause=50ms", "--attempts=2", "--timeout=5s")
+			"/writer", "--name="+w.keyPrefix, "--workers=1", "--pause=50ms", "--attempts=2", "--timeout=5s")
 		writers = append(writers, w)
 	}
 	for _, w := range writers {

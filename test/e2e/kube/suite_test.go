@@ -60,6 +60,8 @@ type suite struct {
 	measurements []measurement
 	// selected counts the rows that this run has selected.
 	selected int
+	// writers counts the writer pods that this run has started.
+	writers int
 	// provided is set once the current row's needs are met.
 	provided bool
 	// current holds the results of the current row.

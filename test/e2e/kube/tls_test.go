@@ -43,7 +43,7 @@ func (s *suite) renewCertificates(t *testing.T) {
 	}
 	s.recordReadyTime("renewal asked for -> all members use new certificates", began)
 	w.awaitWrites(t, enoughWrites)
-	s.runInPod(t, "after-renewal", "list", writerNamespace, "--prefix", "while-renewing/shared/")
+	s.runInPod(t, "after-renewal", "list", writerNamespace, "--prefix", w.keyPrefix+"/shared/")
 	for _, pod := range before {
 		if now := s.pod(t, testNamespace, pod.Name); now.UID != pod.UID ||
 			now.Status.ContainerStatuses[0].RestartCount != pod.Status.ContainerStatuses[0].RestartCount {

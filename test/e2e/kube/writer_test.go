@@ -31,6 +31,8 @@ const notablePause = 200 * time.Millisecond
 type writerPod struct {
 	*suite
 	name string
+	// keyPrefix is unique, because rows share a store, and a history must have every write of its keys.
+	keyPrefix string
 	// target is the RaftCluster that it writes to.
 	target string
 }
@@ -39,10 +41,12 @@ type writerPod struct {
 // node.
 func (s *suite) startWriter(t *testing.T, name, node string, flags ...string) *writerPod {
 	t.Helper()
-	command := append([]string{"/writer", "--namespace=" + writerNamespace, "--name=" + name}, flags...)
+	s.writers++
+	keyPrefix := fmt.Sprintf("%s-%d", name, s.writers)
+	command := append([]string{"/writer", "--namespace=" + writerNamespace, "--name=" + keyPrefix}, flags...)
 	s.startPod(t, name, s.writerImage, node, corev1.RestartPolicyNever, command...)
 	s.awaitPhase(t, name, corev1.PodRunning)
-	w := &writerPod{s, name, sampleCluster}
+	w := &writerPod{suite: s, name: name, keyPrefix: keyPrefix, target: sampleCluster}
 	w.awaitWrites(t, enoughWrites)
 	return w
 }
@@ -121,7 +125,7 @@ func (w *writerPod) stop(t *testing.T) *history.History {
 func (w *writerPod) finalReads(t *testing.T, pod string, worker int, recorded []history.Operation) []history.Operation {
 	t.Helper()
 	output, err := w.execInMember(t.Context(), pod, "list", writerNamespace,
-		"--prefix", w.name+"/", "--output", "json", "--timeout", "30s")
+		"--prefix", w.keyPrefix+"/", "--output", "json", "--timeout", "30s")
 	if err != nil {
 		t.Fatal(err)
 	}

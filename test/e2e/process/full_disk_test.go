@@ -141,7 +141,7 @@ func (f *fullDiskFixture) checkFullFollower(n *node) {
 	f.logResult("a follower full: longest time without an acknowledged write %v", f.load.recorder.longestPause(moment))
 	f.expectLocalRead(n)
 	f.disks[n].empty()
-	f.awaitCatchUp(n)
+	f.awaitRecovery(n)
 }
 
 // checkFullLeader fills the leader's disk. Another member must take over, and writes must resume.
@@ -163,7 +163,7 @@ func (f *fullDiskFixture) checkFullLeader() {
 	f.logResult("the leader full: longest time without an acknowledged write %v", f.load.recorder.longestPause(moment))
 	f.expectLocalRead(leader)
 	f.disks[leader].empty()
-	f.awaitCatchUp(leader)
+	f.awaitRecovery(leader)
 }
 
 // checkAllFull fills all disks in steps. The members must first refuse puts and then also deletes, and must
@@ -283,8 +283,11 @@ func (f *fullDiskFixture) expectLocalRead(n *node) {
 	}
 }
 
-// awaitCatchUp waits until a member serves a linearizable read itself, which needs the entries that it missed.
-func (f *fullDiskFixture) awaitCatchUp(n *node) {
+// awaitRecovery waits until a member serves a linearizable read itself, accepts a write and is ready. The read
+// alone isn't enough: a stale member rejects writes until its staleness monitor next runs.
+func (f *fullDiskFixture) awaitRecovery(n *node) {
 	f.t.Helper()
 	f.cluster.awaitOwnRead(n, "kept", "value")
+	f.cluster.awaitPut(n, "recovered", "by "+n.name)
+	n.awaitReady()
 }

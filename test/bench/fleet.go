@@ -228,14 +228,19 @@ func fillQuota(ctx context.Context, c *httpClient) error {
 	return nil
 }
 
-// poll waits for the next version of a document.
+// poll waits for the next version of a document. Like a real reader, it polls again after a 304, which a busy member
+// sends early if it has forwarded the read to a peer.
 func (c *httpClient) poll(ctx context.Context, doc document) error {
 	separator := "?"
 	if strings.Contains(doc.path, "?") {
 		separator = "&"
 	}
-	_, err := c.do(ctx, http.MethodGet, c.base+doc.path+separator+"wait=5m", "", nil, doc.etag)
-	return err
+	for {
+		_, err := c.do(ctx, http.MethodGet, c.base+doc.path+separator+"wait=5m", "", nil, doc.etag)
+		if c.status != http.StatusNotModified {
+			return err
+		}
+	}
 }
 
 // measureChange starts a poll for every reader, waits until all polls block, and then writes one key. It
@@ -329,7 +334,8 @@ func (r *fleetRun) verify(c *httpClient, took time.Duration, err error) {
 	if err == nil && bytes.Equal(c.body.Bytes(), r.doc.body) {
 		r.served.recordSuccess(took)
 	} else {
-		r.served.recordFailure(errors.Join(errors.New("a reader did not get the current document"), err))
+		wrongReply := fmt.Errorf("a reader got status %d and %d bytes, not the current document", c.status, c.body.Len())
+		r.served.recordFailure(errors.Join(wrongReply, err))
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -105,6 +106,24 @@ func TestAReaderReportsALostConnection(t *testing.T) {
 	server.CloseClientConnections()
 	if c.poll(t.Context(), document{path: renderPath}) == nil {
 		t.Error("the reader connected again")
+	}
+}
+
+func TestReaderPollsAgainAfterNotModified(t *testing.T) {
+	var polls atomic.Int64
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		if polls.Add(1) < 3 {
+			w.WriteHeader(http.StatusNotModified)
+			return
+		}
+		_, _ = io.WriteString(w, "changed")
+	}))
+	defer server.Close()
+	c := newReader(server.Listener.Addr().String(), nil, nil)
+	defer c.close()
+	err := c.poll(t.Context(), document{path: renderPath, etag: `"1"`})
+	if err != nil || c.body.String() != "changed" {
+		t.Errorf("poll got status %d, body %q and error %v, want the changed document", c.status, c.body.String(), err)
 	}
 }
 

@@ -38,6 +38,16 @@ func TestStaleMemberWakesLongPolls(t *testing.T) {
 	})
 }
 
+// The member isn't stale yet, but its barrier is slow.
+func TestCurrentMemberEndsForwardedPollEarly(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		p.peer.put("a", "2")
+		p.cutOff(staleness.Current)
+		// The client is ahead of the member, so the member's own value would take it back in time.
+		p.timed(t, getOf("/v1/kv/pay/a?wait=50s", `If-None-Match: "2"`), time.Second).want(t, 304, "")
+	})
+}
+
 func TestStaleMemberRelaysToDetachedPoll(t *testing.T) {
 	p := newPair(t)
 	p.member.reconfigure(func(o *httpapi.Options) { o.ReadTimeout = time.Second })

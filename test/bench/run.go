@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"time"
@@ -53,8 +54,9 @@ type result struct {
 // workloadFunc runs and measures one round of a workload on a cluster.
 type workloadFunc func(context.Context, deployment, plan) (measurement, error)
 
-// roundGrace bounds a round's setup, so a stuck workload can't hold up the others.
-const roundGrace = 2 * time.Minute
+// roundGrace bounds a round's setup and fixed work, so a stuck workload can't hold up the others. F4 needs about two
+// minutes on two slow cores.
+const roundGrace = 5 * time.Minute
 
 // contender is a system together with the workload to run on it.
 type contender struct {
@@ -91,15 +93,14 @@ func (p plan) measure(ctx context.Context, bench benchmark, all []contender) (re
 // measureRound runs a contender's workload once, on a new cluster. A round that ran out of time or was interrupted
 // fails, even if the workload returned no error.
 func (p plan) measureRound(ctx context.Context, c contender) (measurement, error) {
-	ctx, cancel := context.WithTimeout(ctx, p.warmUp+p.duration+roundGrace)
+	timeout := p.warmUp + p.duration + roundGrace
+	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("the round timed out after %v", timeout))
 	defer cancel()
 	m, err := onCluster(ctx, c.system, func(ctx context.Context, d deployment) (measurement, error) {
 		return c.work(ctx, d, p)
 	})
-	if err != nil {
-		return m, err
-	}
-	return m, ctx.Err()
+	// The cause comes first, because a timeout also makes the workload's last request fail.
+	return m, errors.Join(context.Cause(ctx), err)
 }
 
 // onCluster starts a new cluster of a system, calls do with it, and removes the cluster.

@@ -20,8 +20,9 @@ var comparisonRows = []row{
 }
 
 const (
-	comparedPods   = 4
-	comparedAtOnce = 10
+	comparedPods = 4
+	// comparedAtOnce limits the concurrent cases. With more, two slow cores can't replace the pods within a window.
+	comparedAtOnce = 4
 )
 
 // deployTool is a way to bring a change to a Deployment.

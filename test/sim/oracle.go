@@ -268,15 +268,18 @@ func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 		o.checkCandidacy(n, disk)
 		disk.preVoteTerm = m.Term
 	case raft.KindPreVoteReply:
-		disk.rejectedStaleLog = disk.rejectedStaleLog || m.Reason == raft.ReasonLogBehind
+		disk.recordVoteRefusal(n, m)
 	case raft.KindRequestVote, raft.KindRequestVoteReply:
-		disk.rejectedStaleLog = disk.rejectedStaleLog || m.Reason == raft.ReasonLogBehind
+		disk.recordVoteRefusal(n, m)
 		o.checkVote(n, disk, m)
 	case raft.KindHeartbeatReply:
 		disk.rejectedStaleLog = disk.rejectedStaleLog && m.Reject
 	case raft.KindAppendEntriesReply:
-		// Every reply accepts the leader, except a refusal of its term.
-		disk.rejectedStaleLog = disk.rejectedStaleLog && m.Reject && m.Reason == raft.ReasonOldTerm
+		refusesLeader := m.Reject && m.Reason == raft.ReasonOldTerm
+		isDelayedAck := !m.Reject && m.LogIndex <= disk.delayedAckIndex
+		if !refusesLeader && !isDelayedAck {
+			disk.rejectedStaleLog = false
+		}
 		o.checkAck(n, disk, m)
 	case raft.KindReadIndexReply:
 		// A read index is a commit index, and this reply may be the first message to reveal it.

@@ -62,6 +62,18 @@ func (s *shadowDisk) lastIndexWithLost() raft.Index {
 	return longest
 }
 
+// recordVoteRefusal records m for checkCandidacy if m refuses a vote to a candidate with a stale log.
+func (s *shadowDisk) recordVoteRefusal(n *node, m *raft.Message) {
+	if m.Reason != raft.ReasonLogBehind {
+		return
+	}
+	s.rejectedStaleLog = true
+	s.delayedAckIndex = 0
+	if s.writing != nil {
+		s.delayedAckIndex = n.loop.Status().Last
+	}
+}
+
 // checkCandidacy checks that a node may campaign. That is allowed in two cases:
 //   - It is a voter in any configuration on its disk, or in the active one. Older configurations count, because
 //     a leader that appended its own removal and was then deposed may have the only complete log.

@@ -268,16 +268,16 @@ func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 		o.checkCandidacy(n, disk)
 		disk.preVoteTerm = m.Term
 	case raft.KindPreVoteReply:
-		disk.recordVoteRefusal(n, m)
+		disk.recordVoteRejection(n, m)
 	case raft.KindRequestVote, raft.KindRequestVoteReply:
-		disk.recordVoteRefusal(n, m)
+		disk.recordVoteRejection(n, m)
 		o.checkVote(n, disk, m)
 	case raft.KindHeartbeatReply:
 		disk.rejectedStaleLog = disk.rejectedStaleLog && m.Reject
 	case raft.KindAppendEntriesReply:
-		refusesLeader := m.Reject && m.Reason == raft.ReasonOldTerm
-		isDelayedAck := !m.Reject && m.LogIndex <= disk.delayedAckIndex
-		if !refusesLeader && !isDelayedAck {
+		rejectsLeader := m.Reject && m.Reason == raft.ReasonOldTerm
+		isDelayedAck := !m.Reject && disk.delayedAckIndex > 0 && m.LogIndex <= disk.delayedAckIndex
+		if !rejectsLeader && !isDelayedAck {
 			disk.rejectedStaleLog = false
 		}
 		o.checkAck(n, disk, m)

@@ -27,8 +27,8 @@ type shadowDisk struct {
 	// rejectedStaleLog is set if the member refused its vote to a candidate whose log was behind, and hasn't
 	// accepted a leader since. Even a learner may campaign then.
 	rejectedStaleLog bool
-	// delayedAckIndex is the member's last index at that refusal if a write was in flight, and otherwise 0. An
-	// acknowledgement waits for the disk, so one up to this index may answer an append from before the refusal.
+	// delayedAckIndex is the member's last index at that rejection if a write was in flight, and otherwise 0. An
+	// acknowledgement waits for the disk, so one up to this index may answer an append from before the rejection.
 	delayedAckIndex raft.Index
 	// preVoteTerm is the term of the member's last PreVote.
 	preVoteTerm raft.Term

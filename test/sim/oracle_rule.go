@@ -62,8 +62,8 @@ func (s *shadowDisk) lastIndexWithLost() raft.Index {
 	return longest
 }
 
-// recordVoteRefusal records m for checkCandidacy if m refuses a vote to a candidate with a stale log.
-func (s *shadowDisk) recordVoteRefusal(n *node, m *raft.Message) {
+// recordVoteRejection records m for checkCandidacy if m rejects a candidate with a stale log.
+func (s *shadowDisk) recordVoteRejection(n *node, m *raft.Message) {
 	if m.Reason != raft.ReasonLogBehind {
 		return
 	}

@@ -12,14 +12,12 @@ import (
 	networkingv1 "k8s.io/api/networking/v1"
 	policyv1 "k8s.io/api/policy/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/client-go/discovery"
 	"k8s.io/client-go/tools/events"
 	"k8s.io/client-go/util/workqueue"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/builder"
-	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/controller-runtime/pkg/controller"
 	"sigs.k8s.io/controller-runtime/pkg/handler"
@@ -28,7 +26,6 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
-	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
 // Reconciler brings RaftClusters to the state that their spec describes. Contacts, OwnNamespace, OwnLabels,
@@ -135,68 +132,6 @@ func clusterOf(_ context.Context, object client.Object) []reconcile.Request {
 		return nil
 	}
 	return []reconcile.Request{{NamespacedName: types.NamespacedName{Namespace: object.GetNamespace(), Name: name}}}
-}
-
-// CacheOptions restricts the cache to the operator's objects in the given namespaces, or in all if none is
-// given. Pods and PVCs are selected by the cluster label alone, as in live lists, because a PVC that a user
-// creates may lack the managed-by label.
-func CacheOptions(namespaces []string) cache.Options {
-	managed := cache.ByObject{Label: labels.SelectorFromSet(labels.Set{resources.LabelManagedBy: resources.ManagedBy})}
-	ofClusters, err := labels.Parse(v1.LabelCluster)
-	if err != nil {
-		panic(fmt.Sprintf("controller: label %s: %v", v1.LabelCluster, err))
-	}
-	options := cache.Options{
-		DefaultTransform: cache.TransformStripManagedFields(),
-		ByObject: map[client.Object]cache.ByObject{
-			&appsv1.StatefulSet{}:           managed,
-			&corev1.Service{}:               managed,
-			&corev1.ConfigMap{}:             managed,
-			&corev1.ServiceAccount{}:        managed,
-			&corev1.Pod{}:                   {Label: ofClusters, Transform: trimPod},
-			&corev1.PersistentVolumeClaim{}: {Label: ofClusters},
-			&policyv1.PodDisruptionBudget{}: managed,
-			&networkingv1.NetworkPolicy{}:   managed,
-		},
-	}
-	if len(namespaces) > 0 {
-		options.DefaultNamespaces = map[string]cache.Config{}
-		for _, namespace := range namespaces {
-			options.DefaultNamespaces[namespace] = cache.Config{}
-		}
-	}
-	return options
-}
-
-// CachedKinds returns an empty object of each kind that the controller needs in its cache.
-func CachedKinds() []client.Object {
-	kinds := []client.Object{&v1.RaftCluster{}}
-	for kind := range CacheOptions(nil).ByObject {
-		kinds = append(kinds, kind)
-	}
-	return kinds
-}
-
-// trimPod is a cache transform that drops fields that no decision uses. Of the spec it keeps only the node and
-// the containers' names and images, about a tenth of its size.
-func trimPod(object any) (any, error) {
-	pod, ok := object.(*corev1.Pod)
-	if !ok {
-		return object, nil
-	}
-	pod.ManagedFields = nil
-	spec := corev1.PodSpec{NodeName: pod.Spec.NodeName}
-	for _, c := range pod.Spec.Containers {
-		spec.Containers = append(spec.Containers, corev1.Container{Name: c.Name, Image: c.Image})
-	}
-	pod.Spec = spec
-	return pod, nil
-}
-
-// ClientOptions keeps Secrets out of the cache, because the operator may get Secrets by name but not list or
-// watch them.
-func ClientOptions() client.Options {
-	return client.Options{Cache: &client.CacheOptions{DisableFor: []client.Object{&corev1.Secret{}}}}
 }
 
 // Reconcile observes one cluster, decides on at most one step, executes it and updates the status.

@@ -18,6 +18,8 @@
 // client Service. A long poll to each leader (contacts.go) triggers both controllers, and package silence makes
 // that decision.
 //
+// cache.go selects the objects that the operator caches, and intern.go lets them share equal fields.
+//
 // The controller never stops more pods than the quorum can spare, changes two
 // voters at once, or removes a voter that the quorum needs. It never deletes a
 // current member's volume, takes over another owner's object, or bootstraps a

@@ -21,17 +21,20 @@ type HTTPMembers struct{ client *http.Client }
 // cluster has its own CAs, so the transport can't hold them.
 type accessKey struct{}
 
+// maxIdleConns limits the idle connections to all members. Each takes 50 KiB with TLS. An operator with more
+// members than that opens a new connection for most status requests.
+const maxIdleConns = 64
+
 // NewHTTPMembers returns a MemberClient that reuses connections across reconciles. With TLS, it verifies each
 // member against its cluster's CAs and the URL's host name.
 func NewHTTPMembers() *HTTPMembers {
 	return &HTTPMembers{client: &http.Client{
 		Transport: &http.Transport{
 			MaxIdleConnsPerHost: 1,
-			// An idle TLS connection takes 50 KiB.
-			MaxIdleConns:    256,
-			IdleConnTimeout: 2 * plan.RequeueSettled,
-			DialContext:     dialPlain,
-			DialTLSContext:  dialTLS,
+			MaxIdleConns:        maxIdleConns,
+			IdleConnTimeout:     2 * plan.RequeueSettled,
+			DialContext:         dialPlain,
+			DialTLSContext:      dialTLS,
 			// A pod that was replaced has another address, and a connection to
 			// the old one may take minutes to fail by itself.
 			ResponseHeaderTimeout: changeTimeout,

@@ -343,6 +343,7 @@ func (n *node) resume() {
 func (n *node) receive(m *raft.Message) {
 	n.w.count(MessagesDelivered)
 	n.w.trace.message(traceReceived, n, m)
+	n.w.oracle.recordReceived(n, m)
 	n.handle(replica.Received{Message: *m})
 }
 

@@ -233,7 +233,7 @@ func (o *oracle) checkEffects(n *node, effects *replica.Effects) {
 //
 // It also maintains disk.rejectedStaleLog for checkCandidacy. A learner normally must not campaign. But if it
 // has refused its vote to a candidate with a stale log, it may be the only member that can win. So such a
-// refusal sets the flag, and a reply that accepts a leader clears it.
+// rejection sets the flag, and a reply that accepts a later message from a leader clears it.
 func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 	if m.From != n.id {
 		o.w.fail("%v sends a message from %s", n, memberText(m.From))
@@ -268,16 +268,15 @@ func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 		o.checkCandidacy(n, disk)
 		disk.preVoteTerm = m.Term
 	case raft.KindPreVoteReply:
-		disk.recordVoteRejection(n, m)
+		disk.recordVoteRejection(m)
 	case raft.KindRequestVote, raft.KindRequestVoteReply:
-		disk.recordVoteRejection(n, m)
+		disk.recordVoteRejection(m)
 		o.checkVote(n, disk, m)
 	case raft.KindHeartbeatReply:
 		disk.rejectedStaleLog = disk.rejectedStaleLog && m.Reject
 	case raft.KindAppendEntriesReply:
 		rejectsLeader := m.Reject && m.Reason == raft.ReasonOldTerm
-		isDelayedAck := !m.Reject && disk.delayedAckIndex > 0 && m.LogIndex <= disk.delayedAckIndex
-		if !rejectsLeader && !isDelayedAck {
+		if !rejectsLeader && disk.heardLeaderSinceRejection {
 			disk.rejectedStaleLog = false
 		}
 		o.checkAck(n, disk, m)

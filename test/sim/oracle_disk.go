@@ -27,9 +27,9 @@ type shadowDisk struct {
 	// rejectedStaleLog is set if the member refused its vote to a candidate whose log was behind, and hasn't
 	// accepted a leader since. Even a learner may campaign then.
 	rejectedStaleLog bool
-	// delayedAckIndex is the member's last index at that rejection if a write was in flight, and otherwise 0. An
-	// acknowledgement waits for the disk, so one up to this index may answer an append from before the rejection.
-	delayedAckIndex raft.Index
+	// heardLeaderSinceRejection is set once a leader's message has arrived after that rejection. A reply doesn't
+	// prove that: it waits for the disk, so it may answer an append from before the rejection.
+	heardLeaderSinceRejection bool
 	// preVoteTerm is the term of the member's last PreVote.
 	preVoteTerm raft.Term
 	// logUnchangedSinceVote is set while the log is unchanged since the last vote.

@@ -63,14 +63,23 @@ func (s *shadowDisk) lastIndexWithLost() raft.Index {
 }
 
 // recordVoteRejection records m for checkCandidacy if m rejects a candidate with a stale log.
-func (s *shadowDisk) recordVoteRejection(n *node, m *raft.Message) {
+func (s *shadowDisk) recordVoteRejection(m *raft.Message) {
 	if m.Reason != raft.ReasonLogBehind {
 		return
 	}
 	s.rejectedStaleLog = true
-	s.delayedAckIndex = 0
-	if s.writing != nil {
-		s.delayedAckIndex = n.loop.Status().Last
+	s.heardLeaderSinceRejection = false
+}
+
+// recordReceived records m for checkCandidacy if a leader of the node's term, or of a later one, sent it.
+func (o *oracle) recordReceived(n *node, m *raft.Message) {
+	disk := o.disks[n.id]
+	if !disk.rejectedStaleLog {
+		return
+	}
+	isFromLeader := m.Kind == raft.KindAppendEntries || m.Kind == raft.KindHeartbeat || m.Kind == raft.KindInstallSnapshot
+	if isFromLeader && m.Term >= n.loop.Status().Term {
+		disk.heardLeaderSinceRejection = true
 	}
 }
 

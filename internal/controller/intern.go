@@ -19,7 +19,9 @@ const maxInternedValues = 8192
 // internPool saves memory by letting cached objects share equal maps and slices. For example, a cluster's
 // objects have the same labels, and most clusters have the same resource requests.
 //
-// Sharing is safe because nothing modifies an object in the cache: Get and List return deep copies.
+// Get and List return deep copies by default. Event handlers and reads with UnsafeDisableDeepCopy get the cached
+// object itself. They must not modify it, because the change could reach other clusters' objects.
+//
 // An internPool is safe for concurrent use.
 type internPool struct {
 	// values holds each value under the SHA-256 of its JSON.

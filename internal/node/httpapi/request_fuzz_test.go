@@ -21,13 +21,15 @@ var documentedStatuses = []int{
 
 // FuzzRequest sends arbitrary bytes as the head of a request. Whatever net/http
 // takes for a request must get a documented answer, and a key that was written
-// must be there to read under the same path.
+// must be there to read under the same path. A dry run must leave the key as it was.
 func FuzzRequest(f *testing.F) {
 	for _, c := range slices.Concat(successes(), clientErrorCases(), schemaCases(), settingsCases()) {
 		f.Add(c.method+" "+c.target+" HTTP/1.1\r\nHost: localhost\r\n"+strings.Join(c.header, "\r\n"),
 			c.body[:min(len(c.body), 100)])
 	}
 	f.Add("PUT http://localhost/v1/kv/pay/a HTTP/1.1\r\nHost: x", "v")
+	f.Add("PUT /v1/kv/pay/a?dry-run=1 HTTP/1.1\r\nHost: localhost", "v")
+	f.Add("PUT /v1/kv/pay/new?dry-run=1 HTTP/1.1\r\nHost: localhost", "v")
 	f.Add("OPTIONS * HTTP/1.1\r\nHost: localhost", "")
 	f.Add("CONNECT localhost:80 HTTP/1.1\r\nHost: localhost", "")
 	f.Fuzz(func(t *testing.T, head, body string) {
@@ -47,17 +49,43 @@ func FuzzRequest(f *testing.F) {
 		if w.Code >= 400 && (!json.Valid(w.Body.Bytes()) || w.Header().Get("Content-Type") != "application/problem+json") {
 			t.Fatalf("%q: status %d without a problem: %q", head, w.Code, w.Body)
 		}
-		if r.Method == http.MethodPut && w.Code < 300 && strings.HasPrefix(r.URL.Path, "/v1/kv/") {
-			again := r.Clone(context.Background())
-			again.Method, again.URL.RawQuery, again.Header, again.Body, again.ContentLength =
-				http.MethodGet, "", nil, http.NoBody, 0
-			read := httptest.NewRecorder()
-			a.handler.ServeHTTP(read, again)
-			if read.Code != 200 || read.Body.String() != body || read.Header().Get("Etag") != w.Header().Get("Etag") {
-				t.Fatalf("%q: %q was written and %d %q is read", head, body, read.Code, read.Body)
-			}
+		isAcceptedPut := r.Method == http.MethodPut && w.Code < 300 && strings.HasPrefix(r.URL.Path, "/v1/kv/")
+		if !isAcceptedPut {
+			return
+		}
+		want := keyRead{status: http.StatusOK, value: body, etag: w.Header().Get("Etag")}
+		if r.URL.Query().Has("dry-run") {
+			untouched := fuzzAPI(t)
+			want = readKeyOf(untouched, r)
+		}
+		if got := readKeyOf(a, r); got != want {
+			t.Fatalf("%q: a read after the put returns %#v, want %#v", head, got, want)
 		}
 	})
+}
+
+// keyRead is the response to a GET of a key.
+type keyRead struct {
+	status int
+	value  string
+	etag   string
+}
+
+// readKeyOf sends a plain GET for the path of a put.
+func readKeyOf(a *api, put *http.Request) keyRead {
+	get := put.Clone(context.Background())
+	get.Method = http.MethodGet
+	get.URL.RawQuery = ""
+	get.Header = nil
+	get.Body = http.NoBody
+	get.ContentLength = 0
+	response := httptest.NewRecorder()
+	a.handler.ServeHTTP(response, get)
+	read := keyRead{status: response.Code, etag: response.Header().Get("Etag")}
+	if read.status == http.StatusOK {
+		read.value = response.Body.String()
+	}
+	return read
 }
 
 // FuzzBatch sends arbitrary bytes as a batch's body. An accepted body must be valid by openapi.json, and get a

@@ -9,6 +9,8 @@ import (
 	"unicode/utf16"
 
 	"github.com/pelletier/go-toml/v2"
+	"golang.org/x/text/encoding/unicode"
+	"golang.org/x/text/transform"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -306,13 +308,21 @@ func FuzzTOML(f *testing.F) {
 			f.Add(first + "\n[a]\n" + second)
 		}
 	}
+	f.Add("\xfe\xff")
+	f.Add("\xff\xfe")
+	f.Add("\xff\xfea=1")
 	f.Fuzz(func(t *testing.T, text string) {
 		// These meet the limits and the handling of encodings.
 		if len(text) > 60 || strings.ContainsAny(text, "\ufeff\r\x1a\x00") {
 			return
 		}
-		_, err := renderFile(files("a.toml", text, "b.toml", ""), fileOptions{})
-		if want := toml.Unmarshal([]byte(text), new(map[string]any)); (err == nil) != (want == nil) &&
+		// A merge reads UTF-16 after a byte order mark, and the library reads only UTF-8.
+		asUTF8, _, err := transform.Bytes(unicode.BOMOverride(transform.Nop), []byte(text))
+		if err != nil {
+			t.Fatal(err)
+		}
+		_, err = renderFile(files("a.toml", text, "b.toml", ""), fileOptions{})
+		if want := toml.Unmarshal(asUTF8, new(map[string]any)); (err == nil) != (want == nil) &&
 			!strings.Contains(fmt.Sprint(err), "number") {
 			t.Fatalf("%q: got %v, want %v", text, err, want)
 		}

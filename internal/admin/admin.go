@@ -77,6 +77,9 @@ type Status struct {
 	MembershipIndex uint64 `json:"membershipIndex"`
 	// Joint is set during a change of voters (joint consensus).
 	Joint bool `json:"joint,omitempty"`
+	// UnknownPeers lists the nodes that dialed this node in the last minute with its cluster ID, but belong to
+	// another membership. It has at most 16 entries.
+	UnknownPeers []UnknownPeer `json:"unknownPeers,omitempty"`
 	// Managed is set if an operator manages the cluster. Only the operator may then change the membership.
 	Managed bool `json:"managed,omitempty"`
 	// StateHashes are the latest hashes that the node has compared with its peers, and the hash at
@@ -87,6 +90,13 @@ type Status struct {
 	Capacity *Capacity `json:"capacity,omitempty"`
 	Store    *Store    `json:"store,omitempty"`
 	Access   *Access   `json:"access,omitempty"`
+}
+
+// UnknownPeer is a node of another cluster with the same ID, as it describes itself in a refused handshake.
+type UnknownPeer struct {
+	MemberID string `json:"memberID"`
+	Name     string `json:"name"`
+	Address  string `json:"address"`
 }
 
 // StateHash is the hash of a node's state after applying Index, in hexadecimal digits. Version identifies the

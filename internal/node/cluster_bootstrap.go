@@ -43,13 +43,11 @@ type bootstrap struct {
 	// firstLevel is the newest feature level that all members of first supported. It is deliberately not stored,
 	// so a restarted or upgraded node can't mistake the cluster for a new one and raise its level.
 	firstLevel uint64
-	// startedAt is when this process started to form the cluster. It is zero after newFinishedBootstrap.
-	startedAt time.Time
 }
 
 func newBootstrap(self raft.Member, clusterID string) *bootstrap {
 	return &bootstrap{
-		self: self, clusterID: clusterID, startedAt: time.Now(),
+		self: self, clusterID: clusterID,
 		announcements: map[string]wire.Bootstrap{}, replacedIDs: map[raft.MemberID]bool{},
 	}
 }

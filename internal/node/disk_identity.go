@@ -70,5 +70,5 @@ func (o *Options) loadIdentity() (badgerlog.Identity, error) {
 		return badgerlog.Identity{}, fmt.Errorf("data directory %s belongs to cluster %s, not to %s; correct --data-dir or --cluster-id",
 			o.DataDir, id.ClusterID, o.ClusterID)
 	}
-	return id, checkNotDuplicate(o.DataDir, id)
+	return id, nil
 }

@@ -7,7 +7,7 @@
 //
 //	node.go, options*.go, exit_codes.go      Run; the node type owns all parts
 //	replica.go, ports.go, rollout_driver.go  connect the replica, the ports and the rollout driver
-//	cluster_*.go                             form the cluster, poll its members and detect removal
+//	cluster_*.go                             form the cluster, poll its members, detect removal and unknown peers
 //	state_*.go                               apply the log to the state, and compare members' states
 //	store_*.go                               the store's proposals, setup and settings
 //	read_*.go                                detect staleness, and forward reads to a peer

@@ -86,6 +86,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.node.ports.Collect(ch)
 	m.node.collectStaleness(ch)
 	m.node.collectDroppedLines(ch)
+	m.node.unknownPeers.collect(ch)
 	collectForwarding(ch, m.node.forwarder.Counts())
 	m.node.encryption.collect(ch)
 	m.node.accessMode.collect(ch, view.Access())

@@ -69,6 +69,10 @@ type node struct {
 	restore *pendingRestore
 	// hold blocks readers after a restore from a backup.
 	hold readerHold
+	// unknownPeers lists the nodes of other clusters with the same ID.
+	unknownPeers *unknownPeers
+	// stoppingDuplicate runs stopDuplicate once.
+	stoppingDuplicate sync.Once
 	// failure receives the first error that is passed to reportFatal.
 	failure chan error
 }
@@ -90,6 +94,9 @@ func Run(ctx context.Context, o Options, started func(Addresses)) error {
 	}
 	if err := n.openDataDir(); err != nil {
 		return err
+	}
+	if err := n.checkNotDuplicate(); err != nil {
+		return errors.Join(err, n.log.Close())
 	}
 	n.restore = n.newPendingRestore()
 	n.logStartupProblems()
@@ -121,6 +128,7 @@ func (n *node) prepare() (err error) {
 		o.onState(n.state)
 	}
 	n.metrics = newMetrics(n)
+	n.unknownPeers = newUnknownPeers(o.Logger)
 	n.replicator = &replicator{self: &n.self}
 	n.memory = &memoryBudget{options: o, state: n.state, ports: n.ports}
 	n.network = &peers.Network{
@@ -261,7 +269,7 @@ func (n *node) startTransport(ctx context.Context) error {
 		Bootstrap:       n.poller.handleAnnouncement,
 		Exchange:        n.handleExchange,
 		Forward:         n.newForwardHandler(),
-		OnWrongMember:   n.stopIfDuplicate,
+		OnWrongMember:   n.handleWrongMember,
 	}
 	n.ports.SecurePeers(&options)
 	return n.network.Listen(ctx, options)

@@ -123,6 +123,9 @@ func (n *node) serveWithoutLeader(ctx context.Context, running *replica.Replica)
 		if n.network.CheckNoCopy() == nil {
 			replies := n.network.Probe(ctx, status.Membership.Members)
 			reason := isolationReason(n.self.ID, &status.Membership, replies, time.Since(began))
+			if reason == "" {
+				reason = supersededReason(&status.Membership, n.unknownPeers.list(time.Now()))
+			}
 			n.ready.isolationReason.Store(&reason)
 		}
 	}

@@ -43,6 +43,7 @@ func (o operations) Status() admin.Status {
 	s.HoldsReaders = n.checkReaderHold() != nil
 	s.ForkBackups = n.forkBackupPaths()
 	s.LogsSetAside = n.log.SetAside()
+	s.UnknownPeers = n.unknownPeers.list(time.Now())
 	s.Encryption = n.encryption.report.Load()
 	running := n.replicator.replica.Load()
 	if running == nil {

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/cli/members"
 )
 
 // statusTimeout limits the wait for the nodes' applied indexes.
@@ -43,22 +45,33 @@ func (j *job) preferNewestNode(ctx context.Context) {
 			failures[0])
 		return
 	}
-	j.nodes.Ops = newestFirst(j.nodes.Ops, statuses)
+	sorted, difference := newestFirst(j.nodes.Ops, statuses)
+	if difference != nil {
+		j.Warnf("%v; the backup comes from %s if it responds. List only one cluster in --ops", difference, sorted[0])
+	}
+	j.nodes.Ops = sorted
 }
 
-// newestFirst sorts URLs by their nodes' applied indexes. Indexes of different clusters can't be
-// compared, so only the cluster of the first node with a status counts.
-func newestFirst(urls []string, statuses []admin.Status) []string {
-	clusterID := ""
-	applied := map[string]uint64{}
-	for i := range statuses {
-		status := &statuses[i]
-		clusterID = cmp.Or(clusterID, status.ClusterID)
-		if status.ClusterID == clusterID {
-			applied[urls[i]] = status.AppliedIndex
-		}
+// newestFirst sorts URLs by their nodes' applied indexes. Indexes of different clusters can't be compared, even
+// if the clusters have the same ID, so only the cluster of the first node with a membership counts. If a node
+// belongs to another cluster, difference says so.
+func newestFirst(urls []string, statuses []admin.Status) (sorted []string, difference error) {
+	hasMembers := func(status admin.Status) bool { return len(status.Members) > 0 }
+	first := slices.IndexFunc(statuses, hasMembers)
+	if first < 0 {
+		return urls, nil
 	}
-	return slices.SortedStableFunc(slices.Values(urls), func(a, b string) int {
+	cluster := members.IdentityOf(urls[first], &statuses[first])
+	applied := map[string]uint64{}
+	for i, url := range urls {
+		if err := command.CheckOneCluster(cluster, members.IdentityOf(url, &statuses[i])); err != nil {
+			difference = err
+			continue
+		}
+		applied[url] = statuses[i].AppliedIndex
+	}
+	sorted = slices.SortedStableFunc(slices.Values(urls), func(a, b string) int {
 		return cmp.Compare(applied[b], applied[a])
 	})
+	return sorted, difference
 }

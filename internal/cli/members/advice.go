@@ -19,6 +19,8 @@ func advice(env *command.Env, err error) string {
 	member, _ := errors.AsType[*MemberError](err)
 	list := env.ProgramName() + " members list"
 	switch {
+	case errors.As(err, new(*severalClustersError)):
+		return "See each node's cluster with: " + list + " --ops URL"
 	case errors.As(err, new(*DivergedError)):
 		return "Stop the nodes in the minority, keep every data directory, and report a bug: equal logs must give equal states."
 	case errors.Is(err, errNotCompared):

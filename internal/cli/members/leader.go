@@ -22,7 +22,7 @@ func (c *AdminClient) leader(ctx context.Context) (*admin.Client, *admin.Status,
 	var previousErr error
 	for {
 		all, leader := c.statuses(ctx)
-		if err := checkOneCluster(all); err != nil {
+		if err := checkOneCluster(activeNodes(all)); err != nil {
 			return nil, nil, err
 		}
 		if leader != nil {
@@ -124,25 +124,6 @@ func (c *AdminClient) statuses(ctx context.Context) (all []nodeStatus, leader *n
 		}
 	}
 	return all, nil
-}
-
-// checkOneCluster returns an error if the ready nodes belong to several clusters.
-func checkOneCluster(all []nodeStatus) error {
-	var identities []command.ClusterIdentity
-	for _, node := range all {
-		if node.err != nil || !node.status.Ready {
-			continue
-		}
-		identity := command.ClusterIdentity{Source: node.client.BaseURL, ID: node.status.ClusterID}
-		for _, member := range node.status.Members {
-			identity.Members = append(identity.Members, member.MemberID)
-		}
-		identities = append(identities, identity)
-	}
-	if err := command.CheckOneCluster(identities...); err != nil {
-		return fmt.Errorf("%w; list only one cluster in --ops, and stop the nodes that a recovery left behind", err)
-	}
-	return nil
 }
 
 // awaitLeading refreshes the status until its node leads or ctx ends.

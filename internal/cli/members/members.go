@@ -59,6 +59,7 @@ func (c *AdminClient) anyStatus(ctx context.Context) (*admin.Status, error) {
 	if err := checkOneCluster(all); err != nil {
 		c.Warnf("%v", err)
 	}
+	c.warnOfUnknownPeers(all)
 	if leader != nil {
 		return leader.status, nil
 	}

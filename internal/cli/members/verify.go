@@ -22,6 +22,8 @@ type nodeResult struct {
 	Error        string              `json:"error,omitempty"`
 
 	err error
+	// status is the node's status before the verification.
+	status nodeStatus
 	// hashes are the hashes of the node's state at some log indexes. compare adds more as it polls.
 	hashes []admin.StateHash
 }
@@ -47,13 +49,22 @@ func verifyCommand(c *AdminClient) *cobra.Command {
 
 func runVerify(ctx context.Context, c *AdminClient, _ *struct{}) error {
 	results := c.verifyAll(ctx)
-	compared := c.compare(ctx, results)
-	if err := c.showResults(results, compared); err != nil {
-		return err
-	}
+	var statuses []nodeStatus
 	var errs []error
 	for _, node := range results {
+		statuses = append(statuses, node.status)
 		errs = append(errs, node.err)
+	}
+	// The hashes of two clusters mean nothing to each other. They are equal at the first indexes, where both stores
+	// are empty, and a later difference is no divergence.
+	var compared comparison
+	if err := checkOneCluster(statuses); err != nil {
+		errs = append(errs, err)
+	} else {
+		compared = c.compare(ctx, results)
+	}
+	if err := c.showResults(results, compared); err != nil {
+		return err
 	}
 	switch {
 	case len(compared.Differ) > 0:
@@ -80,8 +91,11 @@ func (c *AdminClient) verifyAll(ctx context.Context) []nodeResult {
 	var requests sync.WaitGroup
 	for i, url := range c.Ops {
 		requests.Go(func() {
-			node := nodeResult{URL: url}
-			node.Verification, node.err = verifyNode(ctx, c.Node(url))
+			node := nodeResult{URL: url, status: c.statusBeforeVerify(ctx, url)}
+			node.err = node.status.err
+			if node.err == nil {
+				node.Verification, node.err = node.status.client.Verify(ctx)
+			}
 			if node.err != nil {
 				node.Error = node.err.Error()
 			} else {
@@ -94,15 +108,17 @@ func (c *AdminClient) verifyAll(ctx context.Context) []nodeResult {
 	return results
 }
 
-// verifyNode verifies one node. It requests the status first, so that a frozen node fails after statusTimeout
-// instead of using up the command's timeout.
-func verifyNode(ctx context.Context, node *admin.Client) (*admin.Verification, error) {
+// statusBeforeVerify returns a node's status, which names its cluster. A frozen node fails here after
+// statusTimeout, instead of using up the command's timeout.
+func (c *AdminClient) statusBeforeVerify(ctx context.Context, url string) nodeStatus {
 	probe, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	if _, err := node.Status(probe); errors.Is(err, context.DeadlineExceeded) && ctx.Err() == nil {
-		return nil, fmt.Errorf("a node didn't respond within %v; check that it runs, or remove it from --ops", statusTimeout)
+	node := nodeStatus{client: c.Node(url)}
+	node.status, node.err = node.client.Status(probe)
+	if errors.Is(node.err, context.DeadlineExceeded) && ctx.Err() == nil {
+		node.err = fmt.Errorf("a node didn't respond within %v; check that it runs, or remove it from --ops", statusTimeout)
 	}
-	return node.Verify(ctx)
+	return node
 }
 
 // compareTries limits the polls for a shared index. Under write load, nodes are rarely at the same one.

@@ -8,6 +8,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/internal/node/peers"
 	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft"
@@ -40,8 +41,24 @@ func (m monitoredMember) Staleness() (age time.Duration, known bool) {
 // ProbePeers implements staleness.Member.
 func (m monitoredMember) ProbePeers(ctx context.Context, record func(staleness.Peer)) {
 	m.network.ProbeEach(ctx, m.replicator.members(), func(peer raft.Member, reply wire.Gossip) {
-		record(staleness.Peer{ID: uint64(peer.ID), Name: peer.Name, Current: reply.Current, Ready: reply.Ready})
+		record(staleness.Peer{
+			ID:      uint64(peer.ID),
+			Name:    peer.Name,
+			Current: reply.Current,
+			Ready:   reply.Ready,
+			Lagging: reply.Lagging,
+		})
 	})
+}
+
+// Cluster implements staleness.Member. During a change of membership, the new voters count.
+func (m monitoredMember) Cluster() staleness.Cluster {
+	running := m.replicator.replica.Load()
+	cluster := staleness.Cluster{Self: uint64(m.replicator.self.ID), HearsLeader: running.Leader() != raft.NoMember}
+	for _, voter := range running.Membership().Membership.Voters {
+		cluster.Voters = append(cluster.Voters, uint64(voter))
+	}
+	return cluster
 }
 
 // Diagnose implements staleness.Member. It returns the likely cause of this member's staleness. peerCurrent is
@@ -89,12 +106,13 @@ func (n *node) isCurrent() bool {
 }
 
 // health returns the flags that the member sends in its reply to a peer's probe.
-func (n *node) health() (current, ready bool) {
-	if !n.isCurrent() {
-		return false, false
+func (n *node) health() peers.Health {
+	current := n.isCurrent()
+	return peers.Health{
+		Current: current,
+		Ready:   current && n.ready.passedBarrier.Load() && !n.staleness.Status().Unready,
+		Lagging: n.lifecycleState() == admin.StateRunning && n.staleness.IsLagging(),
 	}
-	ready = n.ready.passedBarrier.Load() && !n.staleness.Status().Unready
-	return true, ready
 }
 
 // reportedStaleness returns the staleness for the status and the metrics. A member whose data directory was

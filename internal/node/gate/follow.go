@@ -7,7 +7,6 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/problem"
-	"github.com/conclave-dev/conclave/internal/node/staleness"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -60,7 +59,7 @@ func (c *Call) Follow(ctx context.Context, o FollowOptions) (*Follower, *config.
 		// Either this member lags, or the client's revision comes from another store. A linearizable read, which
 		// the zero ReadOptions ask for, tells which. A stale member can't keep up with the cluster, so it
 		// doesn't try.
-		if c.gate.options.Staleness.Phase() == staleness.Stale {
+		if c.gate.options.Staleness.Phase().PrefersPeer() {
 			return nil, nil, meta, problem.TooStale.Because("this member is stale, and lacks revision %d", o.From)
 		}
 		view, meta, err = c.View(ctx, config.ReadOptions{})

@@ -10,13 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-const (
-	// MinWait is the least time before staleness ends a wait. A stale member can't keep up with the cluster, and
-	// so ends its waits early. Without a minimum, its clients would poll in a tight loop.
-	MinWait = time.Second
-	// staleWakeSpread is the time over which a stale member ends its waits.
-	staleWakeSpread = time.Second
-)
+// MinWait is the least time before staleness ends a wait. A stale member can't keep up with the cluster, and so ends
+// its waits early. Without a minimum, its clients would poll in a tight loop.
+const MinWait = time.Second
 
 // WaitOptions say what a read waits for.
 type WaitOptions struct {
@@ -51,6 +47,8 @@ type Wait struct {
 	// expired is set when the wait must end, even without a change. The next Poll is the last.
 	expired   bool
 	startedAt time.Time
+	// departure ends the wait when the member sends its clients away.
+	departure staleness.Departure
 }
 
 // Wait takes a watch slot and starts a wait. The wait ends early if another namespace needs the slot.
@@ -91,11 +89,13 @@ func (w *Wait) Sleep(ctx context.Context) {
 	w.call.gate.Leave()
 	defer w.call.gate.Rejoin()
 	for {
-		phase, phaseChanged := w.call.gate.options.Staleness.Watch()
+		if w.needsFreshness() {
+			w.departure.Update(w.call.gate.options.Staleness, w.untilMinimum())
+		}
 		select {
-		case <-phaseChanged:
+		case <-w.departure.PhaseChanged():
 			continue
-		case <-w.staleTimeout(phase):
+		case <-w.departure.Due():
 			w.expired = true
 		case <-w.watch.Changed(): // A change of the access rules fires it too.
 		case <-w.call.TrustChanged():
@@ -115,14 +115,11 @@ func (w *Wait) Sleep(ctx context.Context) {
 	}
 }
 
-// staleTimeout returns a channel that fires when the member's staleness ends the wait, or nil.
-// A local or session wait promises no freshness, so staleness never ends it.
-func (w *Wait) staleTimeout(phase staleness.Phase) <-chan time.Time {
+// needsFreshness reports whether the member's staleness ends the wait. A local or session wait promises no
+// freshness.
+func (w *Wait) needsFreshness() bool {
 	level := w.options.ReadOptions.Level
-	if phase != staleness.Stale || level == config.Local || level == config.Session {
-		return nil
-	}
-	return time.After(w.untilMinimum() + rand.N(staleWakeSpread))
+	return level != config.Local && level != config.Session
 }
 
 // untilMinimum returns the time left until the wait has lasted MinWait, or its timeout if that is less.

@@ -114,24 +114,32 @@ func (h *Handler) isDraining() bool {
 	}
 }
 
-// closesConnections reports whether each response must close its connection. Behind a Service, only
-// a new connection can reach another member.
-func (h *Handler) closesConnections() bool {
-	return h.isDraining() || h.Staleness.Phase() == staleness.Stale
+// closeIfLeaving makes a response close its connection if the node is stopping, or if the member is stale and it
+// is this client's turn to leave. Behind a Service, only a new connection can reach another member.
+func (h *Handler) closeIfLeaving(header http.Header) {
+	if header["Connection"] != nil {
+		return // The connection closes anyway, and needs no turn.
+	}
+	if h.isDraining() || h.Staleness.TakeCloseTurn() {
+		header["Connection"] = closeConnection
+	}
 }
 
 // isBehindPeer reports whether this member is stale (can't keep up with the cluster) while a peer is up to date.
 func (h *Handler) isBehindPeer() bool {
-	return h.Staleness.Phase() == staleness.Stale && h.Forwarder != nil && h.Forwarder.HasCurrentPeer()
+	return h.Staleness.Phase() != staleness.Current && h.Forwarder != nil && h.Forwarder.HasCurrentPeer()
 }
 
 // ServeHTTP implements http.Handler.
 func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	h.setCommonHeaders(w.Header())
-	// net/http ignores Content-Length in a chunked request, but a proxy may not have. The two could then
-	// disagree on where the next request starts, so close the connection (RFC 9112, section 6.1).
-	if r.ProtoMajor == 1 && (h.closesConnections() || len(r.TransferEncoding) > 0) {
-		w.Header()["Connection"] = closeConnection
+	if r.ProtoMajor == 1 {
+		// net/http ignores Content-Length in a chunked request, but a proxy may not have. The two could then
+		// disagree on where the next request starts, so close the connection (RFC 9112, section 6.1).
+		if len(r.TransferEncoding) > 0 {
+			w.Header()["Connection"] = closeConnection
+		}
+		h.closeIfLeaving(w.Header())
 	}
 	if err := h.serve(w, r); err != nil && !errors.Is(err, errDetached) {
 		h.writeError(w, r, err)

@@ -35,7 +35,7 @@ func (h *Handler) authorizeAndServe(row *route, w http.ResponseWriter, r *http.R
 	// A hedged read may be forwarded to a peer if this member is slow.
 	case row.hedged && isLinearizable(to.query):
 		err = h.serveHedged(row, w, r, to)
-	case isWrite && h.isBehindPeer():
+	case isWrite && h.Staleness.Phase().PrefersPeer() && h.isBehindPeer():
 		// This member can't keep up with the cluster, but a peer can. The write might commit, but this member
 		// wouldn't learn that in time, and would report an unknown outcome. So refuse it, and let the client try
 		// the peer. If the member isn't ready at all, report that instead.

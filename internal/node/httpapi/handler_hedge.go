@@ -76,7 +76,7 @@ func (h *Handler) serveHedged(row *route, w http.ResponseWriter, r *http.Request
 		err = to.hedge.forwardDenied(r.Context(), err)
 	}
 	if errors.Is(err, errUseLocal) {
-		return h.serveRoute(row, w, r, withLocalConsistency(to))
+		err = h.serveFallback(row, w, r, to)
 	}
 	if errors.Is(err, gate.ErrForwarded) {
 		return to.hedge.relay(w)

@@ -176,33 +176,3 @@ func TestServeForwardedRefusesOtherRequests(t *testing.T) {
 		}
 	}
 }
-
-func TestStaleIfErrorWithoutQuorum(t *testing.T) {
-	withPair(t, func(t *testing.T, p *pair) {
-		const header = "Cache-Control: no-cache, Stale-If-Error=60"
-		p.member.do(getOf("/v1/kv/pay/a", header)).wantHeader(t, map[string]string{"Conclave-Consistency": "linear"})
-		p.monitor.gone.Store(true)
-		p.cutOff(staleness.QuorumLost)
-		for i, target := range []string{"/v1/kv/pay/a", "/v1/keys/pay", "/v1/render/pay?consistency=linear"} {
-			got := p.timed(t, getOf(target, header), time.Second)
-			got.want(t, 200, "-")
-			age := []string{"1010", "2020", "3030"}[i]
-			got.wantHeader(t, map[string]string{"Conclave-Consistency": "local", "Conclave-Staleness-Ms": age, "Connection": ""})
-		}
-		p.member.do(getOf("/v1/kv/pay/a?wait=1m", `If-None-Match: "1"`, header)).wantProblem(t, 504, "not_caught_up")
-		time.Sleep(time.Minute)
-		tooOld := p.timed(t, getOf("/v1/kv/pay/a", header), 5*time.Second)
-		tooOld.wantProblem(t, 504, "not_caught_up")
-		tooOld.wantText(t, "stale-if-error allows 1m0s, but this member was last current 1m9")
-		p.member.do(getOf("/v1/kv/pay/a", "Cache-Control: stale-if-error=99999999999999999999")).want(t, 200, "1")
-		p.member.do(getOf("/v1/kv/pay/a", "Cache-Control: stale-if-error=1h")).wantProblem(t, 400, "malformed")
-	})
-}
-
-func TestStaleIfErrorNeedsKnownAge(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		a := newAPI(t, nil)
-		a.fake.set(func(f *fakeReplicator) { f.cutOff = true })
-		a.do(getOf("/v1/kv/pay/a", "Cache-Control: stale-if-error=60")).wantProblem(t, 504, "not_caught_up")
-	})
-}

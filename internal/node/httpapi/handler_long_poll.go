@@ -163,9 +163,7 @@ func (p *longPoll) respondOrSleep(readAndCheck func(context.Context) (done bool,
 func (p *longPoll) respond(err error) {
 	w := p.conn.Detached
 	_ = w.SetWriteDeadline(time.Now().Add(replyGrace))
-	if p.conn.handler.closesConnections() {
-		w.Header()["Connection"] = closeConnection
-	}
+	p.conn.handler.closeIfLeaving(w.Header())
 	if err == nil {
 		err = p.read.reply(w)
 	} else if errors.Is(err, gate.ErrForwarded) {

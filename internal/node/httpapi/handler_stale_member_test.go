@@ -3,6 +3,7 @@ package httpapi_test
 import (
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
@@ -83,6 +84,59 @@ func TestRecoveredMemberKeepsWatches(t *testing.T) {
 	})
 }
 
+func TestStaleMemberPacesWatchesAndPolls(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		var hasLeft []func() bool
+		for range 150 {
+			watch := p.member.watch(t, getOf("/v1/watch/pay?from=1"))
+			poll := p.member.poll("/v1/kv/pay/a?wait=50s", `If-None-Match: "1"`)
+			hasLeft = append(hasLeft, watch.over, func() bool { return !poll.waiting() })
+		}
+		wantLeft := func(when string, want int) {
+			t.Helper()
+			synctest.Wait()
+			got := 0
+			for _, left := range hasLeft {
+				if left() {
+					got++
+				}
+			}
+			// A poll needs a few milliseconds for its forwarded read.
+			if got < want-5 || got > want+5 {
+				t.Errorf("%s: %d of 300 clients have left, want about %d", when, got, want)
+			}
+		}
+		for _, phase := range []staleness.Phase{staleness.Waiting, staleness.Holding} {
+			p.cutOff(phase)
+			time.Sleep(5 * time.Second)
+			wantLeft("before the member sends clients away", 0)
+		}
+		p.cutOff(staleness.Stale)
+		time.Sleep(time.Second)
+		wantLeft("after 1 s", 100)
+		p.cutOff(staleness.Holding)
+		time.Sleep(5 * time.Second)
+		wantLeft("during a hold", 100)
+		p.cutOff(staleness.Stale)
+		time.Sleep(time.Second)
+		wantLeft("1 s after the hold", 200)
+		p.cutOff(staleness.QuorumLost)
+		time.Sleep(1100 * time.Millisecond)
+		wantLeft("after the last turn", 300)
+	})
+}
+
+func TestHoldingMemberKeepsConnections(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		p.monitor.gone.Store(true)
+		p.member.handler.Staleness.Set(staleness.Holding)
+		p.member.fake.set(func(f *fakeReplicator) { f.barrier = config.ErrNoLeader })
+		got := p.member.do(getOf("/v1/kv/pay/a"))
+		got.wantProblem(t, 503, "no_leader")
+		got.wantHeader(t, map[string]string{"Connection": ""})
+	})
+}
+
 func TestLostQuorumKeepsWatchesOpen(t *testing.T) {
 	withPair(t, func(t *testing.T, p *pair) {
 		p.cutOff(staleness.QuorumLost)
@@ -126,12 +180,25 @@ func TestStaleMemberRefusesWritesOnlyWithCurrentPeer(t *testing.T) {
 	})
 }
 
+func TestHoldingMemberTakesWrites(t *testing.T) {
+	withPair(t, func(t *testing.T, p *pair) {
+		put := request{method: "PUT", target: "/v1/kv/pay/a", body: "2"}
+		p.member.handler.Staleness.Set(staleness.Waiting)
+		p.member.do(put).wantProblem(t, 503, "too_stale")
+		p.member.handler.Staleness.Set(staleness.Holding)
+		p.member.do(put).want(t, 200, "")
+	})
+}
+
 func TestStaleMemberDenialIsRetryable(t *testing.T) {
 	withPair(t, func(t *testing.T, p *pair) {
 		p.member.protect(access.Enforced)
-		p.cutOff(staleness.Stale)
-		for _, target := range []string{"/v1/watch/pay", "/v1/history/pay/a", "/v1/kv/pay/a?consistency=local"} {
-			p.member.app(getOf(target)).wantProblem(t, 503, "too_stale")
+		for _, phase := range []staleness.Phase{staleness.Waiting, staleness.Holding, staleness.Stale} {
+			p.cutOff(phase)
+			for _, target := range []string{"/v1/watch/pay", "/v1/history/pay/a", "/v1/kv/pay/a?consistency=local"} {
+				p.member.app(getOf(target)).wantProblem(t, 503, "too_stale")
+			}
+			p.member.app(getOf("/v1/kv/pay/a")).want(t, 200, "1") // The peer's rules allow it.
 		}
 		p.monitor.gone.Store(true)
 		p.member.app(getOf("/v1/watch/pay")).wantProblem(t, 403, "forbidden")

@@ -27,8 +27,8 @@ func (h *Handler) serveIfMatch(row *route, w http.ResponseWriter, r *http.Reques
 	}
 	r = r.Clone(r.Context())
 	r.Header.Del("Prefer") // Prefer: wait=N would start a long poll too.
-	reply := &matchedReply{ResponseWriter: w, match: match}
-	if err := row.serve(h, reply, r, to); err != nil || reply.matches() {
+	reply := &filteredReply{ResponseWriter: w, accepts: match.matchesStrongly}
+	if err := row.serve(h, reply, r, to); err != nil || reply.isAccepted() {
 		return err
 	}
 	// The condition failed, and the body was discarded. Remove its headers before the error is sent.
@@ -51,36 +51,13 @@ func (e *mismatchError) Error() string {
 
 func (e *mismatchError) Unwrap() error { return config.ErrConflict }
 
-// matchedReply discards a reply whose ETag fails If-Match.
-type matchedReply struct {
-	http.ResponseWriter
-	match *tagList
-}
-
-// matches reports whether the response's ETag satisfies If-Match. A weak tag never does (RFC 9110, section
+// matchesStrongly reports whether a response's ETag satisfies If-Match. A weak tag never does (RFC 9110, section
 // 13.1.1), but the tags of a document's plain and gzip forms count as equal.
-func (m *matchedReply) matches() bool {
-	return m.match.any || slices.ContainsFunc(m.match.tags, func(t entityTag) bool {
-		return !t.weak && rendercache.SameContent(t.opaque, m.Header().Get("Etag"))
+func (l *tagList) matchesStrongly(tag string) bool {
+	return l.any || slices.ContainsFunc(l.tags, func(t entityTag) bool {
+		return !t.weak && rendercache.SameContent(t.opaque, tag)
 	})
 }
-
-// WriteHeader implements http.ResponseWriter.
-func (m *matchedReply) WriteHeader(status int) {
-	if m.matches() {
-		m.ResponseWriter.WriteHeader(status)
-	}
-}
-
-func (m *matchedReply) Write(data []byte) (int, error) {
-	if !m.matches() {
-		return len(data), nil
-	}
-	return m.ResponseWriter.Write(data)
-}
-
-// Unwrap lets http.ResponseController set deadlines.
-func (m *matchedReply) Unwrap() http.ResponseWriter { return m.ResponseWriter }
 
 // explainWeakTag wraps the error of a failed If-Match if the list has a weak ETag. It returns other errors
 // unchanged.

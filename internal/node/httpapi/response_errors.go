@@ -141,8 +141,7 @@ func (h *Handler) setRetryHeaders(header http.Header, kind *problem.Kind, err er
 	if kind.Status == http.StatusServiceUnavailable || kind.Status == http.StatusTooManyRequests {
 		header.Set("Retry-After", strconv.Itoa(retryAfterSeconds()))
 	}
-	timedOutWhileStale := kind.Status == http.StatusGatewayTimeout && h.Staleness.Phase() != staleness.Current
-	if kind.TryOtherMember || timedOutWhileStale {
+	if mayDoBetterElsewhere(kind, h.Staleness.Phase()) {
 		// Behind a Service or load balancer, only a new connection can reach another member.
 		header["Connection"] = closeConnection
 	}
@@ -150,6 +149,16 @@ func (h *Handler) setRetryHeaders(header http.Header, kind *problem.Kind, err er
 		// Only a new connection can present a renewed client certificate.
 		header["Connection"] = closeConnection
 	}
+}
+
+// mayDoBetterElsewhere reports whether another member is likely to serve a request that has failed here.
+func mayDoBetterElsewhere(kind *problem.Kind, phase staleness.Phase) bool {
+	if kind.Status == http.StatusGatewayTimeout {
+		return phase.MayBeCutOff()
+	}
+	// While a majority lags, the other members fail in the same way.
+	isClusterWide := phase == staleness.Holding && (kind == problem.NoLeader || kind == problem.TooStale)
+	return kind.TryOtherMember && !isClusterWide
 }
 
 // retryAfterSeconds returns a random Retry-After value, so that refused clients don't all retry at once.

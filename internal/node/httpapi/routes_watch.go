@@ -294,9 +294,9 @@ func (s *watchStream) follow(ctx context.Context) error {
 			spread := time.NewTimer(rand.N(gate.DrainSpread))
 			defer spread.Stop()
 			drainDeadline = spread.C
-		case <-stale.phaseChanged:
+		case <-stale.PhaseChanged():
 			stale.update()
-		case <-stale.expired:
+		case <-stale.Due():
 			// This member can't keep up with the cluster, so send the client to another one.
 			return s.endStale(ctx)
 		case <-s.follower.Displaced():

@@ -12,45 +12,30 @@ import (
 
 // A stale member can't keep up with the cluster, so its watches would silently lag. It ends them with the event
 // bye, which makes their clients reconnect, possibly to another member. In the phase QuorumLost, no peer is
-// known to be better off, so watches stay open much longer.
+// known to be better off, so watches stay open much longer. While the member holds, they don't end at all.
 
 const (
-	// staleByeSpread is the time over which a stale member ends its watches.
-	staleByeSpread = 2 * time.Second
 	// minWatchLifetime keeps a client that finds only stale members from reconnecting in a tight loop.
 	minWatchLifetime = time.Second
 	// quorumLostWatchLifetime is the least time that a watch stays open without a quorum. The most is twice that.
 	quorumLostWatchLifetime = 30 * time.Second
 	// staleReconnectDelay is how long a client waits after the bye. It needs no jitter, because the watches
-	// already end at random times.
+	// already end one after another.
 	staleReconnectDelay = 50 * time.Millisecond
 )
 
 // staleTimer tells a watch when to end because its member is stale.
 type staleTimer struct {
+	staleness.Departure
 	signal   *staleness.Signal
 	openedAt time.Time
-	// phaseChanged is closed when update must be called again.
-	phaseChanged <-chan struct{}
-	// expired fires when the watch must end. It is nil while the member is current.
-	expired <-chan time.Time
 }
 
 // update sets the timer for the member's phase.
 func (t *staleTimer) update() {
-	phase, changed := t.signal.Watch()
-	t.phaseChanged = changed
-	switch phase {
-	case staleness.Current:
-		t.expired = nil
-	case staleness.Stale:
-		earliest := max(minWatchLifetime-time.Since(t.openedAt), 0)
-		t.expired = time.After(earliest + rand.N(staleByeSpread-earliest))
-	case staleness.QuorumLost:
-		// Keep a timer that is already running.
-		if t.expired == nil {
-			t.expired = time.After(quorumLostWatchLifetime + rand.N(quorumLostWatchLifetime))
-		}
+	phase := t.Update(t.signal, minWatchLifetime-time.Since(t.openedAt))
+	if phase == staleness.QuorumLost && t.Due() == nil {
+		t.Schedule(quorumLostWatchLifetime + rand.N(quorumLostWatchLifetime))
 	}
 }
 

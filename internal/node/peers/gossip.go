@@ -26,6 +26,13 @@ const (
 	probeTimeout = 2 * time.Second
 )
 
+// Health holds the flags of wire.Gossip that describe how well a member keeps up with its cluster.
+type Health struct {
+	Current bool
+	Ready   bool
+	Lagging bool
+}
+
 // gossip is the state that a node shares with peers in each handshake.
 type gossip struct {
 	// process is a random ID that distinguishes this process from one that runs on a copy of the data directory.
@@ -53,13 +60,14 @@ func (n *Network) shareGossip(o *transport.Options) {
 	o.ReceiveGossip = func(g wire.Gossip) { locations.merge(g.Locations) }
 	o.Gossip = func() wire.Gossip {
 		running := n.Replica.Load()
-		current, ready := n.Health()
+		health := n.Health()
 		return wire.Gossip{
 			Process:   n.gossip.process,
 			HasLeader: running != nil && running.Leader() != raft.NoMember,
 			Locations: locations.all(),
-			Current:   current,
-			Ready:     ready,
+			Current:   health.Current,
+			Ready:     health.Ready,
+			Lagging:   health.Lagging,
 		}
 	}
 }

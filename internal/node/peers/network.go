@@ -20,9 +20,8 @@ type Network struct {
 	// MemoryLimit is the node's limit in bytes, or 0.
 	MemoryLimit int64
 	Logger      *slog.Logger
-	// Health returns whether this member is up to date and whether it is ready, for its handshakes with peers.
-	// It must return at once.
-	Health func() (current, ready bool)
+	// Health returns this member's health, for its handshakes with peers. It must return at once.
+	Health func() Health
 
 	// Transport is set by Listen. The caller closes it.
 	Transport *transport.Transport

@@ -6,23 +6,15 @@ import "time"
 // is stale. This file decides from that, and from the peers' states, whether the member keeps its clients and
 // stays in the Kubernetes Service.
 
-// Phase says how a member treats its clients.
-type Phase uint8
-
-const (
-	// Current means that the member keeps up, or hasn't passed its first read barrier yet.
-	Current Phase = iota
-	// Stale means that the member sends its clients away, because another member may serve them.
-	Stale
-	// QuorumLost means that the member is stale and has found no current peer for 10 s. It keeps
-	// its clients, who would otherwise reconnect in a loop.
-	QuorumLost
-)
-
 const (
 	// minThreshold is the least staleness at which a member is stale.
 	minThreshold = 2 * time.Second
-	// quorumLostAfter is how long a stale member looks for a current peer before it assumes a lost quorum.
+	// waitBeforeLeaving is the duration of the phase Waiting.
+	waitBeforeLeaving = 2 * time.Second
+	// maxHold is how long a member that is stale without a break keeps its clients from a steady peer.
+	maxHold = 10 * time.Second
+	// quorumLostAfter is how long a member sends clients away without a current peer before it assumes a lost
+	// quorum.
 	quorumLostAfter = 10 * time.Second
 	// A recovered member turns ready after a delay. Each relapse doubles the delay, within these bounds.
 	minReadyDelay = 5 * time.Second
@@ -42,8 +34,14 @@ type observation struct {
 	stale bool
 	// peerCurrent is set if a peer has recently proved that it is current.
 	peerCurrent bool
-	// peerServing is set if such a peer is also ready.
-	peerServing bool
+	// peerSteady is set if such a peer is also ready, and doesn't lag.
+	peerSteady bool
+	// majorityServing is set if a majority of the voters is current and ready, not counting this member.
+	majorityServing bool
+	// majorityLagging is set if a majority of the voters lags, counting this member.
+	majorityLagging bool
+	// hearsLeader is set if the member leads, or follows a leader.
+	hearsLeader bool
 }
 
 // state is the result of decide. The zero value is a current member.
@@ -51,7 +49,11 @@ type state struct {
 	phase Phase
 	// unready is set while the member must fail its readiness probe.
 	unready bool
-	// aloneSince is when a stale member last had a current peer, or else when it became stale.
+	// staleSince is when the member last turned stale.
+	staleSince time.Time
+	// waitingSince is when the member last entered the phase Waiting.
+	waitingSince time.Time
+	// aloneSince is when the member last had a current peer, or else when it began to send clients away.
 	aloneSince time.Time
 	// recoveredAt is when the member last became current again.
 	recoveredAt time.Time
@@ -72,19 +74,47 @@ func decide(s state, o observation) state {
 // decideStale handles a member that is stale now. It turns unready only while a peer is current, so that a lost
 // quorum doesn't take all members out of the Service.
 func decideStale(s state, o observation) state {
-	if s.phase == Current || o.peerCurrent {
+	if s.phase == Current {
+		s.staleSince = o.now
+	}
+	if s.phase != Waiting {
+		s.waitingSince = o.now
+	}
+	if !s.phase.MayBeCutOff() || o.peerCurrent {
 		s.aloneSince = o.now
 	}
-	s.phase = Stale
-	if o.now.Sub(s.aloneSince) >= quorumLostAfter {
-		s.phase = QuorumLost
+	s.phase = stalePhase(s, o)
+	if s.phase == Holding {
+		// A hold makes no member unready. It doesn't cut the delay after an earlier relapse short either, as
+		// long as the Service has a majority.
+		s.unready = s.unready && o.majorityServing
+		return s
 	}
+	// Readiness doesn't wait in the phase Waiting, because the kubelet acts only after several failed probes.
 	s.unready = o.peerCurrent
 	if s.unready && !s.delayRaised {
 		s.readyDelay = min(max(2*s.readyDelay, minReadyDelay), maxReadyDelay)
 		s.delayRaised = true
 	}
 	return s
+}
+
+// stalePhase returns the next phase of a stale member. A hold needs the peers' word that they lag. Their silence
+// isn't enough: a member behind a slow or one-way link hears its leader, but its probes fail.
+func stalePhase(s state, o observation) Phase {
+	peerKeepsUp := o.peerSteady && o.now.Sub(s.staleSince) >= maxHold
+	if o.majorityLagging && !peerKeepsUp {
+		return Holding
+	}
+	isLeaving := s.phase.MayBeCutOff()
+	hasWaited := o.now.Sub(s.waitingSince) >= waitBeforeLeaving
+	if o.hearsLeader && !isLeaving && !hasWaited {
+		return Waiting
+	}
+	if o.now.Sub(s.aloneSince) >= quorumLostAfter {
+		return QuorumLost
+	}
+	return Stale
 }
 
 // decideCurrent handles a member that is current now. If it was unready, it stays so for readyDelay, which
@@ -96,8 +126,8 @@ func decideCurrent(s state, o observation) state {
 		s.delayRaised = false
 	}
 	currentFor := o.now.Sub(s.recoveredAt)
-	// The delay must never leave the Service without a member that can serve.
-	if currentFor >= s.readyDelay || !o.peerServing {
+	// The delay must never leave all clients to a minority of the members.
+	if currentFor >= s.readyDelay || !o.majorityServing {
 		s.unready = false
 	}
 	if currentFor >= relapseWindow {

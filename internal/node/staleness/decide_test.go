@@ -8,9 +8,13 @@ import (
 func TestDecide(t *testing.T) {
 	var (
 		staleAlone         = observation{stale: true}
-		staleWithPeer      = observation{stale: true, peerCurrent: true, peerServing: true}
-		healthy            = observation{peerCurrent: true, peerServing: true}
+		staleWithPeer      = observation{stale: true, peerCurrent: true, majorityServing: true}
+		healthy            = observation{peerCurrent: true, majorityServing: true}
 		healthyPeerUnready = observation{peerCurrent: true}
+		slowDisk           = observation{stale: true, hearsLeader: true, peerCurrent: true, peerSteady: true}
+		probesFail         = observation{stale: true, hearsLeader: true}
+		allLag             = observation{stale: true, hearsLeader: true, majorityLagging: true, peerCurrent: true}
+		twoLag             = observation{stale: true, majorityLagging: true, peerCurrent: true, peerSteady: true}
 	)
 	const ready, unready = false, true
 	type step struct {
@@ -43,7 +47,35 @@ func TestDecide(t *testing.T) {
 			{0, staleWithPeer, Stale, unready}, {1, healthy, Current, unready}, {301, healthy, Current, ready},
 			{302, staleWithPeer, Stale, unready}, {303, healthy, Current, unready}, {308, healthy, Current, ready},
 		},
-		"no peer serves": {
+		"only this member is slow": {
+			{0, slowDisk, Waiting, unready}, {1, slowDisk, Waiting, unready}, {2, slowDisk, Stale, unready},
+			{3, slowDisk, Stale, unready},
+		},
+		"losing the leader ends the wait": {
+			{0, slowDisk, Waiting, unready}, {1, staleWithPeer, Stale, unready}, {2, slowDisk, Stale, unready},
+		},
+		"silent peers start no hold": {
+			{0, probesFail, Waiting, ready}, {2, probesFail, Stale, ready}, {11, probesFail, Stale, ready},
+			{12, probesFail, QuorumLost, ready},
+		},
+		"all members lag": {{0, allLag, Holding, ready}, {3600, allLag, Holding, ready}},
+		"the peers follow the first slow member": {
+			{0, slowDisk, Waiting, unready}, {1, allLag, Holding, ready},
+		},
+		"a hold stops the departures": {{0, staleWithPeer, Stale, unready}, {1, allLag, Holding, ready}},
+		"the peers recover first": {
+			{0, allLag, Holding, ready}, {20, slowDisk, Waiting, unready}, {22, slowDisk, Stale, unready},
+		},
+		"one peer keeps up": {{0, twoLag, Holding, ready}, {9, twoLag, Holding, ready}, {10, twoLag, Stale, unready}},
+		"a barrier renews the hold": {
+			{0, twoLag, Holding, ready}, {8, healthy, Current, ready}, {9, twoLag, Holding, ready},
+			{18, twoLag, Holding, ready},
+		},
+		"cut off after an overload": {
+			{0, allLag, Holding, ready}, {20, staleAlone, Stale, ready}, {29, staleAlone, Stale, ready},
+			{30, staleAlone, QuorumLost, ready},
+		},
+		"no majority serves": {
 			{0, staleWithPeer, Stale, unready}, {1, healthyPeerUnready, Current, ready}, {2, healthy, Current, ready},
 		},
 	} {

@@ -28,6 +28,9 @@ const (
 	probeInterval = 500 * time.Millisecond
 	// quorumLostProbeInterval replaces probeInterval in the phase QuorumLost, which may last for days.
 	quorumLostProbeInterval = 2 * time.Second
+	// laggingWindow is how long a member still lags after it was stale. Overloaded members take turns at being
+	// current, so one barrier proves little.
+	laggingWindow = 5 * time.Second
 	// causeLogInterval is the least time between two log lines if only the cause has changed.
 	causeLogInterval = 10 * time.Second
 )
@@ -40,6 +43,8 @@ type Member interface {
 	Staleness() (age time.Duration, known bool)
 	// ProbePeers probes all peers within a timeout, and calls record as each reply arrives.
 	ProbePeers(ctx context.Context, record func(Peer))
+	// Cluster returns the member's view of its cluster. It must not block.
+	Cluster() Cluster
 	// Diagnose returns the likely cause of the member's staleness.
 	Diagnose(ctx context.Context, peerCurrent bool) string
 }
@@ -51,7 +56,8 @@ type Status struct {
 	Cause string
 	// Age is the member's staleness while Stale is set.
 	Age time.Duration
-	// Unready is set while the member is stale and a peer is current, and for a delay after the member recovers.
+	// Unready is set while the member is stale and a peer is current, unless a majority lags. It stays set for a
+	// delay after the member recovers.
 	Unready bool
 }
 
@@ -64,6 +70,8 @@ type Monitor struct {
 	signal *Signal
 	status atomic.Pointer[Status]
 	peers  peerTable
+	// staleAt is when a decision last found the member stale, or nil.
+	staleAt atomic.Pointer[time.Time]
 	// probeRequests holds a token if a round of probes is wanted. A healthy member sends no probes.
 	probeRequests chan struct{}
 	// loggedCause and loggedAt describe the last log line. Only runDecisions uses them.
@@ -92,6 +100,16 @@ func (m *Monitor) Status() Status { return *m.status.Load() }
 func (m *Monitor) IsCurrent() bool {
 	age, known := m.member.Staleness()
 	return known && age <= m.threshold
+}
+
+// IsLagging reports whether the member is stale now, or was within laggingWindow.
+func (m *Monitor) IsLagging() bool {
+	age, known := m.member.Staleness()
+	if known && age > m.threshold {
+		return true
+	}
+	staleAt := m.staleAt.Load()
+	return staleAt != nil && time.Since(*staleAt) < laggingWindow
 }
 
 // CurrentPeers returns the peers that have recently proved that they are current.
@@ -184,16 +202,24 @@ func (m *Monitor) isFallingBehind() bool {
 
 func (m *Monitor) observe() observation {
 	age, known := m.member.Staleness()
-	peers := m.CurrentPeers()
+	now := time.Now()
+	cluster := m.member.Cluster()
+	current := m.peers.current(now)
 	return observation{
-		now:         time.Now(),
-		stale:       known && age > m.threshold,
-		peerCurrent: len(peers) > 0,
-		peerServing: slices.ContainsFunc(peers, func(p Peer) bool { return p.Ready }),
+		now:             now,
+		stale:           known && age > m.threshold,
+		peerCurrent:     len(current) > 0,
+		peerSteady:      slices.ContainsFunc(current, Peer.isSteady),
+		majorityServing: cluster.isMajority(readyIDs(current)),
+		majorityLagging: cluster.isMajority(append(m.peers.laggingIDs(now), cluster.Self)),
+		hearsLeader:     cluster.HearsLeader,
 	}
 }
 
 func (m *Monitor) publish(ctx context.Context, s state, o observation) {
+	if o.stale {
+		m.staleAt.Store(new(o.now))
+	}
 	m.signal.Set(s.phase)
 	status := Status{Stale: o.stale, Unready: s.unready}
 	if status.Stale {
@@ -214,8 +240,13 @@ func (m *Monitor) logChange(before, after state) {
 	m.loggedCause = cause
 	m.loggedAt = time.Now()
 	switch {
-	case after.phase == Stale:
+	case after.phase == Waiting:
 		m.logger.Warn("this member is stale", "cause", cause, "ready", !after.unready)
+	case after.phase == Holding:
+		m.logger.Warn("this member is stale, but keeps its clients, because a majority lags",
+			"cause", cause, "ready", !after.unready)
+	case after.phase == Stale:
+		m.logger.Warn("this member is stale, and sends its clients away", "cause", cause, "ready", !after.unready)
 	case after.phase == QuorumLost:
 		m.logger.Warn("no peer is current; assuming a lost quorum", "cause", cause)
 	case after.unready:

@@ -49,7 +49,14 @@ func (f *fakeMember) ProbePeers(_ context.Context, record func(Peer)) {
 	f.probes.Add(1)
 	if peer := f.peerReply.Load(); peer != nil {
 		record(*peer)
+		other := *peer
+		other.ID++
+		record(other)
 	}
+}
+
+func (f *fakeMember) Cluster() Cluster {
+	return Cluster{Self: 1, Voters: []uint64{1, 2, 3}, HearsLeader: !f.cutOff.Load()}
 }
 
 func (f *fakeMember) Diagnose(context.Context, bool) string {
@@ -110,4 +117,46 @@ func TestMonitorRetriesBarrierAfterPause(t *testing.T) {
 			t.Errorf("the member was stale in %d decisions, want none", got)
 		}
 	})
+}
+
+func TestMonitorHoldsWhileVotersLag(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m, member := startMonitor(t)
+		after := func(wait time.Duration, phase Phase, lagging bool) {
+			t.Helper()
+			time.Sleep(wait)
+			synctest.Wait()
+			if m.Signal().Phase() != phase || m.IsLagging() != lagging {
+				t.Errorf("phase %d, lagging %t; want %d, %t", m.Signal().Phase(), m.IsLagging(), phase, lagging)
+			}
+		}
+		after(time.Minute, Current, false)
+		member.cutOff.Store(true)
+		member.peerReply.Store(&Peer{ID: 2, Lagging: true})
+		after(time.Minute, Holding, true)
+		member.peerReply.Store(nil)
+		after(9*time.Second, Holding, true)
+		member.peerReply.Store(&Peer{ID: 4, Lagging: true}) // 4 and 5 are learners.
+		after(2*time.Second, Stale, true)
+		member.cutOff.Store(false)
+		after(5*time.Second, Current, true)
+		after(time.Second, Current, false)
+	})
+}
+
+func TestClusterIsMajority(t *testing.T) {
+	for _, c := range []struct {
+		voters, ids []uint64
+		want        bool
+	}{
+		{voters: []uint64{1}, ids: []uint64{1}, want: true},
+		{voters: []uint64{1}, ids: []uint64{2, 3}, want: false},
+		{voters: []uint64{1, 2, 3, 4}, ids: []uint64{1, 2}, want: false},
+		{voters: []uint64{1, 2, 3, 4, 5}, ids: []uint64{1, 2, 6}, want: false},
+		{voters: []uint64{1, 2, 3, 4, 5}, ids: []uint64{5, 1, 2}, want: true},
+	} {
+		if got := (Cluster{Voters: c.voters}).isMajority(c.ids); got != c.want {
+			t.Errorf("isMajority(%v) of voters %v = %t, want %t", c.ids, c.voters, got, c.want)
+		}
+	}
 }

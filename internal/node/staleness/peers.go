@@ -2,12 +2,39 @@ package staleness
 
 import (
 	"maps"
+	"slices"
 	"sync"
 	"time"
 )
 
-// replyLifetime is how long a peer's reply to a probe stays valid.
-const replyLifetime = 3 * time.Second
+const (
+	// currentLifetime is how long a peer's reply to a probe proves that the peer is current.
+	currentLifetime = 3 * time.Second
+	// laggingLifetime is how long a reply proves that the peer lags. It is longer, because an overloaded peer may
+	// miss the next probes.
+	laggingLifetime = 10 * time.Second
+)
+
+// Cluster is a member's view of its cluster.
+type Cluster struct {
+	// Self is the member's own ID.
+	Self uint64
+	// Voters lists the voters' IDs. A learner's state doesn't count towards any majority.
+	Voters []uint64
+	// HearsLeader is set if the member leads, or follows a leader.
+	HearsLeader bool
+}
+
+// isMajority reports whether the members with these IDs include a majority of the voters.
+func (c Cluster) isMajority(ids []uint64) bool {
+	count := 0
+	for _, voter := range c.Voters {
+		if slices.Contains(ids, voter) {
+			count++
+		}
+	}
+	return count > len(c.Voters)/2
+}
 
 // Peer is another member, as it described itself in its reply to a probe.
 type Peer struct {
@@ -17,6 +44,22 @@ type Peer struct {
 	Current bool
 	// Ready is set if the peer is also ready for clients.
 	Ready bool
+	// Lagging is set if the peer is stale, or recently was. Releases up to 0.6.0 never set it.
+	Lagging bool
+}
+
+// isSteady reports whether the peer keeps up well enough to take more clients.
+func (p Peer) isSteady() bool { return p.Current && p.Ready && !p.Lagging }
+
+// readyIDs returns the IDs of the peers that are ready.
+func readyIDs(peers []Peer) []uint64 {
+	var ids []uint64
+	for _, peer := range peers {
+		if peer.Ready {
+			ids = append(ids, peer.ID)
+		}
+	}
+	return ids
 }
 
 // peerTable holds each peer's latest reply. It is safe for concurrent use.
@@ -30,7 +73,7 @@ type probeReply struct {
 	receivedAt time.Time
 }
 
-func (r probeReply) expired(now time.Time) bool { return now.Sub(r.receivedAt) >= replyLifetime }
+func (r probeReply) age(now time.Time) time.Duration { return now.Sub(r.receivedAt) }
 
 // record replaces a peer's reply, and drops the expired replies.
 func (t *peerTable) record(peer Peer, now time.Time) {
@@ -39,19 +82,32 @@ func (t *peerTable) record(peer Peer, now time.Time) {
 	if t.replies == nil {
 		t.replies = make(map[uint64]probeReply)
 	}
-	maps.DeleteFunc(t.replies, func(_ uint64, r probeReply) bool { return r.expired(now) })
+	maps.DeleteFunc(t.replies, func(_ uint64, r probeReply) bool { return r.age(now) >= laggingLifetime })
 	t.replies[peer.ID] = probeReply{peer: peer, receivedAt: now}
 }
 
-// current returns the peers that have proved within replyLifetime that they are current.
+// current returns the peers that have proved within currentLifetime that they are current.
 func (t *peerTable) current(now time.Time) []Peer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var peers []Peer
 	for _, reply := range t.replies {
-		if reply.peer.Current && !reply.expired(now) {
+		if reply.peer.Current && reply.age(now) < currentLifetime {
 			peers = append(peers, reply.peer)
 		}
 	}
 	return peers
+}
+
+// laggingIDs returns the IDs of the peers whose last reply, within laggingLifetime, says that they lag.
+func (t *peerTable) laggingIDs(now time.Time) []uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	var ids []uint64
+	for _, reply := range t.replies {
+		if reply.peer.Lagging && reply.age(now) < laggingLifetime {
+			ids = append(ids, reply.peer.ID)
+		}
+	}
+	return ids
 }

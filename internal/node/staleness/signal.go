@@ -2,8 +2,7 @@ package staleness
 
 import "sync/atomic"
 
-// Signal publishes a member's phase (Current, Stale or QuorumLost) to its requests. One goroutine calls Set, and
-// any may read.
+// Signal publishes a member's phase to its requests. One goroutine calls Set, and any may read.
 type Signal struct {
 	latest atomic.Pointer[publishedPhase]
 }
@@ -11,6 +10,9 @@ type Signal struct {
 type publishedPhase struct {
 	phase   Phase
 	changed chan struct{}
+	// departures paces the watches and long polls that end, and closes paces the connections that close. Both
+	// start empty in each phase, because a client drops its turn when the member recovers or holds.
+	departures, closes pacer
 }
 
 // NewSignal returns a Signal in the phase Current.
@@ -22,12 +24,6 @@ func NewSignal() *Signal {
 
 // Phase returns the member's phase.
 func (s *Signal) Phase() Phase { return s.latest.Load().phase }
-
-// Watch returns the member's phase, and a channel that is closed when the phase changes.
-func (s *Signal) Watch() (Phase, <-chan struct{}) {
-	latest := s.latest.Load()
-	return latest.phase, latest.changed
-}
 
 // Set publishes a phase.
 func (s *Signal) Set(phase Phase) {

@@ -14,6 +14,8 @@ type Gossip struct {
 	Current bool
 	// Ready is set if the sender is current and also reports itself ready for clients.
 	Ready bool
+	// Lagging is set if the sender is stale, or recently was.
+	Lagging bool
 }
 
 // Location is the IP address of a host, as the node on that host announced it.

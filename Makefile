@@ -130,11 +130,15 @@ profile: bin/node bin/bench ## write CPU, allocation and blocking profiles into 
 
 # GRAY holds the flags and faults for test/gray. `bin/gray -help` lists them.
 GRAY ?= all
-.PHONY: bench-gray bench-gray-load
+# OVERLOAD holds its flags and scenes.
+OVERLOAD ?= scenes
+.PHONY: bench-gray bench-overload bench-gray-load
 bin/gray: FORCE
 	go build -o $@ ./test/gray
 bench-gray: bin/node bin/conclave bin/gray bin/etcd $(CONSUL_TOOLS) ## measure reads while a member is broken (idle Linux, root, 40 minutes); GRAY='-runs 3 cut' repeats a fault
 	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/gray -write docs/understand/performance.md $(GRAY)
+bench-overload: bin/node bin/gray bin/etcd ## measure reads while the members lack CPU (idle Linux, root, 7 minutes); OVERLOAD='-long-polls busy' runs a variant
+	bin/gray -write docs/understand/performance.md $(OVERLOAD)
 bench-gray-load: bin/node bin/conclave bin/gray ## compare two builds' reads beside 40 busy loops (Linux, root); BASELINE=DIR has the other node and conclave
 	$(if $(BASELINE),,$(error set BASELINE to a directory with the node and conclave of another build))
 	bin/gray -systems conclave,baseline -baseline '$(BASELINE)/node' -load 40 -for 2m -runs 2 -results bin/gray-load none

@@ -63,8 +63,8 @@ var testSupport = Rules{
 		Never: []Ban{{kubernetes, "the writer is an application like any other"}},
 	},
 	"test/gray": {
-		May: []string{"std", "./internal/admin", "./internal/controller/silence", "./pkg/client", "./test/e2e/history",
-			"golang.org/x/sys/unix"},
+		May: []string{"std", "./internal/admin", "./internal/controller/silence", "./internal/pki", "./pkg/client",
+			"./test/e2e/history", "golang.org/x/sys/unix"},
 		Never: []Ban{{slices.Concat(consensus, badger, nodePackages), "a benchmark sees what a user sees"}},
 	},
 	"test/frameworks": {

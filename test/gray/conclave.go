@@ -22,7 +22,7 @@ var nodeTiming = map[string]time.Duration{
 	"drain-period":         drainPeriod,
 }
 
-// conclave implements system for three Conclave nodes without TLS.
+// conclave implements system for Conclave's nodes. They use TLS only in a scene.
 type conclave struct{ lab *lab }
 
 func (s conclave) command(m *member) []string {
@@ -31,7 +31,7 @@ func (s conclave) command(m *member) []string {
 		peers = append(peers, peer.name+"="+peer.address(peerPort))
 	}
 	command := []string{
-		s.lab.trial.Program,
+		m.program,
 		"--name", m.name,
 		"--data-dir", filepath.Join(m.volume, "data"),
 		"--initial-peers", strings.Join(peers, ","),
@@ -42,6 +42,9 @@ func (s conclave) command(m *member) []string {
 	}
 	for name, value := range nodeTiming {
 		command = append(command, "--"+name, value.String())
+	}
+	if s.lab.trial.Scene != nil {
+		command = append(command, s.sceneFlags(m)...)
 	}
 	return command
 }

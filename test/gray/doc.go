@@ -10,5 +10,10 @@
 // one row can be measured again without the others. A run fails if a history of Conclave isn't linearizable, or if
 // one of its members doesn't return to the Service. A missed target doesn't fail it.
 //
-// make bench-gray runs it, as root on Linux. docs/understand/performance.md has the method and the results.
+// A trial can play a scene instead of a fault (scenes.go). The members then have CPU quotas, and thousands of
+// readers wait for changes. A scene shows whether the cluster makes an overload worse. Unlike a fault, it has limits,
+// and a run fails unless Conclave stays within them.
+//
+// make bench-gray runs the faults, and make bench-overload the scenes, as root on Linux.
+// docs/understand/performance.md has the results, and docs/reference/benchmarks.md the method.
 package main

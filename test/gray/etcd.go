@@ -29,7 +29,7 @@ func parseBase64Value(body string) int64 {
 	return parseNumber(string(text))
 }
 
-// etcd implements system for three etcd servers with default timeouts, read through their HTTP gateway.
+// etcd implements system for etcd servers with default timeouts, read through their HTTP gateway.
 type etcd struct{ lab *lab }
 
 func (s etcd) command(m *member) []string {
@@ -37,16 +37,24 @@ func (s etcd) command(m *member) []string {
 	for _, peer := range s.lab.members {
 		peers = append(peers, peer.name+"="+peer.url(peerPort))
 	}
-	return []string{
-		s.lab.trial.Program,
+	clientURLs := m.url(clientPort)
+	if s.lab.trial.Scene != nil {
+		clientURLs += ",https://" + m.address(tlsPort)
+	}
+	command := []string{
+		m.program,
 		"--name", m.name,
 		"--data-dir", filepath.Join(m.volume, "data"),
-		"--listen-client-urls", m.url(clientPort),
+		"--listen-client-urls", clientURLs,
 		"--advertise-client-urls", m.url(clientPort),
 		"--listen-peer-urls", m.url(peerPort),
 		"--initial-advertise-peer-urls", m.url(peerPort),
 		"--initial-cluster", strings.Join(peers, ","),
 	}
+	if s.lab.trial.Scene != nil {
+		command = append(command, s.sceneFlags(m)...)
+	}
+	return command
 }
 
 // isLive probes /version, which needs neither a quorum nor the disk.

@@ -66,11 +66,7 @@ func TestFaultLostQuorum(t *testing.T) {
 // runTestTrial runs a trial on the work tree. The history must be linearizable, and all members must return.
 func runTestTrial(t *testing.T, planned trial) *result {
 	t.Helper()
-	tier.Program(t, "ip", "Debian: iproute2")
-	tier.Program(t, "nft", "Debian: nftables")
-	if err := execute("unshare", "--net", "--mount", "true"); err != nil {
-		tier.Missing(t, "needs root, for network and mount namespaces: %v", err)
-	}
+	requireNamespaces(t)
 	harness.Program(t, "conclave") // The trial finds it beside the node.
 	planned.Program = harness.Program(t, "node")
 	planned.System = conclaveName
@@ -86,6 +82,15 @@ func runTestTrial(t *testing.T, planned trial) *result {
 		t.Error(err)
 	}
 	return r
+}
+
+func requireNamespaces(t *testing.T) {
+	t.Helper()
+	tier.Program(t, "ip", "Debian: iproute2")
+	tier.Program(t, "nft", "Debian: nftables")
+	if err := execute("unshare", "--net", "--mount", "true"); err != nil {
+		tier.Missing(t, "needs root, for network and mount namespaces: %v", err)
+	}
 }
 
 func readerOf(t *testing.T, r *result, name string) readerStats {

@@ -57,8 +57,14 @@ func newLab(t trial) *lab {
 	l := &lab{trial: t}
 	l.system = newSystem(l)
 	l.service = &service{lab: l, endpoints: map[*member]bool{}}
-	for i, name := range memberNames {
-		m := &member{lab: l, name: name, ip: memberIP(i), namespace: memberNamespace(t.Namespace, name)}
+	for i, name := range t.memberNames() {
+		m := &member{
+			lab:       l,
+			name:      name,
+			ip:        memberIP(i),
+			namespace: memberNamespace(t.Namespace, name),
+			program:   t.Program,
+		}
 		l.members = append(l.members, m)
 	}
 	return l
@@ -80,7 +86,7 @@ func (l *lab) close() {
 	}
 }
 
-// run starts the cluster and the readers, applies the fault, and returns the measurements.
+// run starts the cluster, applies the fault or plays the scene, and returns the measurements.
 func (l *lab) run(ctx context.Context) (*result, error) {
 	var kubelets sync.WaitGroup
 	defer kubelets.Wait()
@@ -96,13 +102,23 @@ func (l *lab) run(ctx context.Context) (*result, error) {
 	if err := l.makeOperatorToken(); err != nil {
 		return nil, err
 	}
+	if l.trial.Scene != nil {
+		if err := l.prepareScene(); err != nil {
+			return nil, err
+		}
+	}
 	for _, m := range l.members {
 		kubelets.Go(func() { m.supervise(ctx) })
+	}
+	r := &result{trial: l.trial, Version: version}
+	if l.trial.Scene != nil {
+		err := l.playScene(ctx, r)
+		return r, errors.Join(err, context.Cause(ctx))
 	}
 	if err := l.setUp(ctx); err != nil {
 		return nil, fmt.Errorf("%w: %w", errSetup, errors.Join(err, context.Cause(ctx)))
 	}
-	r := &result{trial: l.trial, Version: version, Victim: l.victim.name}
+	r.Victim = l.victim.name
 	if err := l.measure(ctx, r); err != nil {
 		return nil, err
 	}
@@ -206,9 +222,7 @@ func (l *lab) measure(ctx context.Context, r *result) error {
 
 // holdFault applies the fault, and returns when its time is over.
 func (l *lab) holdFault(ctx context.Context) error {
-	l.mu.Lock()
-	l.faultStart = time.Now()
-	l.mu.Unlock()
+	l.markFaultStart()
 	ctx, cancel := context.WithTimeout(ctx, l.trial.Duration)
 	defer cancel()
 	if err := l.trial.fault().apply(ctx, l); err != nil {
@@ -216,6 +230,12 @@ func (l *lab) holdFault(ctx context.Context) error {
 	}
 	<-ctx.Done()
 	return nil
+}
+
+func (l *lab) markFaultStart() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.faultStart = time.Now()
 }
 
 // onHeal registers a step that undoes the fault.

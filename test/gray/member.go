@@ -38,7 +38,13 @@ type member struct {
 	// namespace is the pod's network namespace.
 	namespace string
 	// volume is the directory of its data.
-	volume  string
+	volume string
+	// program is the path of its server.
+	program string
+	// cgroup limits its CPU time. It is nil outside of a scene.
+	cgroup *cpuCgroup
+	// exits counts how often its process has exited.
+	exits   atomic.Int64
 	process atomic.Pointer[process]
 	// ready is the pod's Ready condition.
 	ready atomic.Bool
@@ -76,6 +82,7 @@ func (m *member) supervise(ctx context.Context) {
 	backoff := time.Second
 	for ctx.Err() == nil {
 		m.runContainer(ctx)
+		m.exits.Add(1)
 		m.lab.logEvent(m, "exited")
 		m.setReady(false)
 		if !m.down.Load() {
@@ -98,6 +105,12 @@ func (m *member) runContainer(ctx context.Context) {
 		return
 	}
 	m.process.Store(p)
+	if m.cgroup != nil {
+		if err := m.cgroup.add(p.Pid); err != nil {
+			m.lab.abort(err)
+			return
+		}
+	}
 	ctx, stopProbes := context.WithCancel(ctx)
 	defer stopProbes()
 	go m.runProbes(ctx, p)

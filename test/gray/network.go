@@ -19,11 +19,15 @@ const (
 	peerPort    = "32001"
 	opsPort     = "32002"
 	gossipPort  = "32003"
+	tlsPort     = "32004"
 	servicePort = "32100"
 	serviceURL  = "http://" + clientIP + ":" + servicePort
 )
 
-var memberNames = []string{"a", "b", "c"}
+// usualMembers is the size of a cluster, unless a scene has another.
+const usualMembers = 3
+
+var allMemberNames = []string{"a", "b", "c", "d", "e"}
 
 func memberIP(index int) string {
 	return fmt.Sprintf("10.77.0.%d", 11+index)
@@ -39,7 +43,7 @@ func bridgePort(name string) string {
 }
 
 // makeNetwork creates the clients' namespace, which holds the bridge, and a namespace for each member.
-func makeNetwork(clientNamespace string) error {
+func makeNetwork(clientNamespace string, memberNames []string) error {
 	err := addNamespace(clientNamespace,
 		"link add br0 address 02:00:00:00:00:01 type bridge",
 		"link set br0 up",
@@ -72,7 +76,7 @@ func addNamespace(namespace string, setup ...string) error {
 
 // removeNetwork deletes a trial's namespaces. It ignores errors, because a failed makeNetwork leaves only some
 // of them.
-func removeNetwork(clientNamespace string) {
+func removeNetwork(clientNamespace string, memberNames []string) {
 	for _, name := range memberNames {
 		_ = execute("ip", "netns", "delete", memberNamespace(clientNamespace, name))
 	}

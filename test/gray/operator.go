@@ -30,6 +30,7 @@ func (l *lab) makeOperatorToken() error {
 // Only the pods are simulated. It uses the readers' address, so a lost host or lost packets affect it too.
 func (l *lab) runOperator(ctx context.Context) {
 	httpClient := newKeepAliveClient(clientIP, 0 /* no timeout */)
+	memberNames := l.trial.memberNames()
 	// poll long-polls a member for its contacts with its peers.
 	poll := func(ctx context.Context, name, after string) (admin.Contacts, error) {
 		m := l.members[slices.Index(memberNames, name)]

@@ -31,6 +31,10 @@ func (l *lab) start(name string, command ...string) (*process, error) {
 	cmd.Stdout = log
 	cmd.Stderr = log
 	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + l.dataDir}
+	if l.trial.Scene != nil {
+		// Go chooses two threads under any quota below two cores, but a member starts without its quota.
+		cmd.Env = append(cmd.Env, "GOMAXPROCS=2")
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
 	if err := cmd.Start(); err != nil {
 		return nil, fmt.Errorf("start %s: %w", name, err)

@@ -42,6 +42,10 @@ type result struct {
 	// Events lists what happened to the members since the fault began, such as "6.2s a unready".
 	Events  []string
 	Readers []readerStats
+	// Counts holds a scene's measurements, by the names of its measures.
+	Counts map[string]int64 `json:",omitempty"`
+	// Leader is the name of the member that led when a scene began.
+	Leader string `json:",omitempty"`
 }
 
 // reader returns the statistics of a reader, and false if the system has no such reader.
@@ -63,8 +67,11 @@ func (r *result) secondsOutside() float64 {
 	return sum.Seconds()
 }
 
-// check returns an error if Conclave broke a guarantee.
+// check returns an error if Conclave broke a guarantee, or didn't pass a scene.
 func (r *result) check() error {
+	if r.Scene != nil {
+		return r.checkScene()
+	}
 	if r.History != nil && r.History.Violation != "" {
 		return fmt.Errorf("%s: the history in %s failed its check: %s", r.title(), r.Dir, r.History.Violation)
 	}
@@ -77,6 +84,9 @@ func (r *result) check() error {
 
 // details returns the result as text, with a line for each reader.
 func (r *result) details() string {
+	if r.Scene != nil {
+		return r.sceneDetails()
+	}
 	var text strings.Builder
 	fmt.Fprintf(&text, "%s (victim %s, jitter %.1f s, load %.1f, CPU %.1f s)\n",
 		r.title(), r.Victim, r.Jitter.Seconds(), r.LoadAverage, r.CPU.Seconds())
@@ -110,12 +120,12 @@ func (r *result) save() error {
 	return os.WriteFile(filepath.Join(r.Dir, resultFile), encoded, 0o644)
 }
 
-// makeTrialDirs gives each trial a new directory, ROOT/SYSTEM-FAULT-ROLE/RUN. Unless keepEarlier is set, it
+// makeTrialDirs gives each trial a new directory, ROOT/DIRNAME/RUN. Unless keepEarlier is set, it
 // first deletes the earlier runs of the same system and scenario.
 func makeTrialDirs(root string, trials []trial, keepEarlier bool) error {
 	cleared := map[string]bool{}
 	for i, t := range trials {
-		parent := filepath.Join(root, t.System+"-"+t.Fault+"-"+t.Role)
+		parent := filepath.Join(root, t.dirName())
 		if !keepEarlier && !cleared[parent] {
 			if err := os.RemoveAll(parent); err != nil {
 				return err
@@ -152,9 +162,6 @@ func loadResults(root string) (resultSet, error) {
 	if err != nil {
 		return nil, err
 	}
-	if len(paths) == 0 {
-		return nil, fmt.Errorf("%s has no results; name a fault to measure, or all", root)
-	}
 	var results resultSet
 	for _, path := range paths {
 		encoded, err := os.ReadFile(path)
@@ -163,7 +170,7 @@ func loadResults(root string) (resultSet, error) {
 		}
 		var r result
 		if err := json.Unmarshal(encoded, &r); err != nil {
-			return nil, fmt.Errorf("%s: %w; measure that fault again", path, err)
+			return nil, fmt.Errorf("%s: %w; run that trial again", path, err)
 		}
 		results = append(results, &r)
 	}

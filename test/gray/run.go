@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
@@ -17,28 +18,39 @@ import (
 const startInterval = 2 * time.Second
 
 // run runs the trials that the command line names, and prints the summary of all stored results. A trial applies
-// one fault to one new cluster.
+// one fault or scene to one new cluster.
 func run(ctx context.Context) error {
 	// Each trial runs in a child copy of this program, which takes this branch.
 	if encoded := os.Getenv(trialVariable); encoded != "" {
 		return runInNamespace(ctx, encoded)
 	}
 	o := parseOptions()
+	if len(o.arguments) == 0 {
+		return reportStored(o)
+	}
 	trials, err := planTrials(o)
 	if err != nil {
 		return err
 	}
-	if len(trials) > 0 && os.Geteuid() != 0 {
-		return errors.New("network namespaces and loop devices need root; run this with sudo")
+	if os.Geteuid() != 0 {
+		return errors.New("network namespaces, cgroups and loop devices need root; run this with sudo")
 	}
 	if err := makeTrialDirs(o.resultsDir, trials, o.add); err != nil {
 		return err
 	}
 	trialsErr := runTrials(ctx, o, trials)
-	return errors.Join(trialsErr, report(o))
+	if !o.namesScenes() {
+		return errors.Join(trialsErr, reportFaults(o))
+	}
+	// Each scene has printed its verdict, so the summary is needed only for the page.
+	if o.page == "" {
+		return trialsErr
+	}
+	return errors.Join(trialsErr, reportScenes(o))
 }
 
-// runTrials runs the trials, and prints each one's details to standard error as it ends.
+// runTrials runs the trials, and prints each one's details to standard error as it ends. It fails if a
+// trial has no result, or if Conclave doesn't pass a scene.
 func runTrials(ctx context.Context, o options, trials []trial) error {
 	ctx, stopLoad := context.WithCancel(ctx)
 	defer stopLoad()
@@ -59,6 +71,9 @@ func runTrials(ctx context.Context, o options, trials []trial) error {
 				return
 			}
 			fmt.Fprintf(os.Stderr, "[%d/%d] %s\n", i+1, len(trials), r.details())
+			if t.Scene != nil {
+				failures[i] = r.check()
+			}
 		})
 		if !sleep(ctx, startInterval) {
 			break
@@ -81,14 +96,27 @@ func startLoad(ctx context.Context, count int) error {
 	return nil
 }
 
-// report prints the summary, and writes it into the page. It fails if any stored result shows a violation.
-func report(o options) error {
-	results, err := loadResults(o.resultsDir)
-	if err != nil {
+// reportStored prints the summaries of all stored results, and writes them into the page.
+func reportStored(o options) error {
+	faultResults, faultsErr := loadResults(o.resultsDir)
+	sceneResults, scenesErr := loadResults(filepath.Join(o.resultsDir, scenesDir))
+	if err := errors.Join(faultsErr, scenesErr); err != nil {
 		return err
 	}
-	summary := results.summary()
-	fmt.Fprint(os.Stdout, summary)
+	if len(faultResults) == 0 && len(sceneResults) == 0 {
+		return fmt.Errorf("%s has no results; name a fault or a scene to measure (see -help)", o.resultsDir)
+	}
+	return errors.Join(reportFaults(o), reportScenes(o), sceneResults.check())
+}
+
+// reportFaults prints the summary of the faults, and writes it into the page. It fails if any stored result shows
+// a violation.
+func reportFaults(o options) error {
+	results, err := loadResults(o.resultsDir)
+	if err != nil || len(results) == 0 {
+		return err
+	}
+	fmt.Fprint(os.Stdout, faultSummary{resultSet: results}.markdown())
 	if err := results.check(); err != nil {
 		return err
 	}
@@ -101,5 +129,29 @@ func report(o options) error {
 			return nil
 		}
 	}
-	return writePage(o.page, summary)
+	_, earlier, _, err := faultsSection.read(o.page)
+	if err != nil {
+		return err
+	}
+	return faultsSection.write(o.page, faultSummary{results, parseEarlierSummary(earlier)}.markdown())
+}
+
+// reportScenes prints the summary of the scenes, and writes it into the page. The page shows failed scenes too.
+func reportScenes(o options) error {
+	results, err := loadResults(filepath.Join(o.resultsDir, scenesDir))
+	if err != nil || len(results) == 0 {
+		return err
+	}
+	summary := results.sceneSummary()
+	fmt.Fprint(os.Stdout, summary)
+	if o.page == "" {
+		return nil
+	}
+	for _, s := range scenes {
+		if len(results.ofSystem(conclaveName).ofScene(s.name)) == 0 {
+			fmt.Fprintf(os.Stderr, "%s is unchanged, because Conclave has no result for %s.\n", o.page, s.name)
+			return nil
+		}
+	}
+	return scenesSection.write(o.page, summary)
 }

@@ -4,6 +4,8 @@ package main
 
 import (
 	"fmt"
+	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -58,8 +60,23 @@ func (s *service) hasAllMembers() bool {
 	return len(s.outside()) == 0
 }
 
+// pick returns a random endpoint, or nil if there is none.
+func (s *service) pick() *member {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	endpoints := slices.DeleteFunc(slices.Clone(s.lab.members), func(m *member) bool { return !s.endpoints[m] })
+	if len(endpoints) == 0 {
+		return nil
+	}
+	return endpoints[rand.N(len(endpoints))]
+}
+
 // writeRules updates the nftables rules that implement the Service. The caller holds s.mu.
 func (s *service) writeRules() {
+	if s.lab.trial.Scene != nil {
+		// A scene's clients call pick, because they must know which member a failed connection went to.
+		return
+	}
 	var choices []string
 	for _, m := range s.lab.members {
 		if s.endpoints[m] && (s.pinned == nil || s.pinned == m) {

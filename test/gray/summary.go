@@ -4,7 +4,6 @@ package main
 
 import (
 	"fmt"
-	"os"
 	"runtime"
 	"slices"
 	"strings"
@@ -14,14 +13,31 @@ import (
 // while several kinds of reader follow a counter. A value's age is the time since a newer value was
 // acknowledged. The age is "unwarned" while the reader has had neither an error nor a staleness warning.
 
-// writePage replaces the text between these markers.
 const (
-	beginMarker = "<!-- make bench-gray: begin -->"
-	endMarker   = "<!-- make bench-gray: end -->"
+	// notMeasured fills a cell that has no result.
+	notMeasured       = "–"
+	failureTableTitle = "failed GETs on new connections"
+	// sameFaultPrefix starts the title of a row that shows another reader in the fault of the row above.
+	sameFaultPrefix = "The same, "
 )
 
-// notMeasured fills a cell that has no result.
-const notMeasured = "–"
+// A faultSummary formats the stored results, and keeps the earlier figures of each system that has none.
+type faultSummary struct {
+	resultSet
+	earlier earlierSummary
+}
+
+// isKept reports whether a system's figures come from the earlier summary.
+func (rs faultSummary) isKept(system string) bool {
+	return len(rs.ofSystem(system)) == 0 && slices.Contains(rs.earlier.systems, system)
+}
+
+// shownSystems returns the names of the systems that have a result or earlier figures.
+func (rs faultSummary) shownSystems() []string {
+	return slices.DeleteFunc(slices.Clone(systemNames), func(name string) bool {
+		return len(rs.ofSystem(name)) == 0 && !rs.isKept(name)
+	})
+}
 
 // A metric picks one number from a reader's statistics.
 type metric func(readerStats) float64
@@ -30,8 +46,8 @@ func failureCount(s readerStats) float64       { return float64(s.Failed) }
 func ageSeconds(s readerStats) float64         { return s.MaxAge.Seconds() }
 func unwarnedAgeSeconds(s readerStats) float64 { return s.MaxUnwarnedAge.Seconds() }
 
-// summary returns the results as Markdown.
-func (rs resultSet) summary() string {
+// markdown returns the whole summary.
+func (rs faultSummary) markdown() string {
 	parts := []string{rs.heading(), rs.failureTable(), rs.readerTable(), rs.totals()}
 	parts = slices.DeleteFunc(parts, func(part string) bool { return part == "" })
 	return strings.Join(parts, "\n")
@@ -43,30 +59,40 @@ func (rs resultSet) systems() []string {
 }
 
 // heading names every version and duration among the results, so that a mix of runs shows.
-func (rs resultSet) heading() string {
+func (rs faultSummary) heading() string {
 	var versions, durations []string
 	var loads, jitters []float64
-	for _, r := range rs {
+	for _, r := range rs.resultSet {
 		versions = append(versions, systemTitles[r.System]+" "+r.Version)
 		durations = append(durations, fmt.Sprintf("%.0f s", r.Duration.Seconds()))
 		loads = append(loads, r.LoadAverage)
 		jitters = append(jitters, r.Jitter.Seconds())
 	}
-	return fmt.Sprintf("%s on %d cores, at a mean load of %.1f. Each fault lasts %s. The jitter is at most %.1f s.\n",
+	heading := fmt.Sprintf("%s on %d cores, at a mean load of %.1f. Each fault lasts %s. The jitter is at most %.1f s.",
 		joinDistinct(versions, ", "), runtime.NumCPU(), mean(loads), joinDistinct(durations, " or "),
 		slices.Max(jitters))
+	var kept []string
+	for _, system := range rs.shownSystems() {
+		if rs.isKept(system) {
+			kept = append(kept, rs.earlier.version(system))
+		}
+	}
+	if len(kept) > 0 {
+		heading += " The figures of " + strings.Join(kept, " and ") + " are from an earlier run."
+	}
+	return heading + "\n"
 }
 
 // failureTable returns the table of failed requests, with a row for each scenario and a column for each system.
-func (rs resultSet) failureTable() string {
-	columns := []string{"failed GETs on new connections"}
-	for _, system := range rs.systems() {
+func (rs faultSummary) failureTable() string {
+	columns := []string{failureTableTitle}
+	for _, system := range rs.shownSystems() {
 		columns = append(columns, systemTitles[system])
 	}
 	columns = append(columns, "failed writes, %", "outside the Service, s")
 	table := tableHeader(columns)
 	for _, s := range allScenarios() {
-		if !slices.ContainsFunc(rs, func(r *result) bool { return r.scenario == s }) {
+		if !slices.ContainsFunc(rs.resultSet, func(r *result) bool { return r.scenario == s }) {
 			continue
 		}
 		title := "`" + s.label() + "`"
@@ -80,16 +106,20 @@ func (rs resultSet) failureTable() string {
 		}
 		// Without a quorum, also show the readers that accept stale values.
 		for _, reader := range []string{localReader, staleIfErrorReader} {
-			table += tableRow("The same, "+reader, append(rs.failureCells(s, reader), "", ""))
+			table += tableRow(sameFaultPrefix+reader, append(rs.failureCells(s, reader), "", ""))
 		}
 	}
 	return table
 }
 
 // failureCells returns each system's share of failed requests. Several runs give their mean and range.
-func (rs resultSet) failureCells(s scenario, reader string) []string {
+func (rs faultSummary) failureCells(s scenario, reader string) []string {
 	var cells []string
-	for _, system := range rs.systems() {
+	for _, system := range rs.shownSystems() {
+		if rs.isKept(system) {
+			cells = append(cells, rs.earlier.failureCell(system, s, reader))
+			continue
+		}
 		shares := rs.of(system, s).values(reader, readerStats.failedPercent)
 		cell := formatMean("%.1f %%", shares)
 		if len(shares) > 1 {
@@ -101,9 +131,15 @@ func (rs resultSet) failureCells(s scenario, reader string) []string {
 }
 
 // sideEffectCells returns one cell with the systems' failed writes, and one with their times outside the Service.
-func (rs resultSet) sideEffectCells(s scenario) []string {
+func (rs faultSummary) sideEffectCells(s scenario) []string {
 	var writes, outside []string
-	for _, system := range rs.systems() {
+	for _, system := range rs.shownSystems() {
+		if rs.isKept(system) {
+			keptWrites, keptOutside := rs.earlier.sideEffects(system, s)
+			writes = append(writes, keptWrites)
+			outside = append(outside, keptOutside)
+			continue
+		}
 		runs := rs.of(system, s)
 		writes = append(writes, formatMean("%.0f", runs.values(writerName, readerStats.failedPercent)))
 		var seconds []float64
@@ -117,13 +153,17 @@ func (rs resultSet) sideEffectCells(s scenario) []string {
 
 // readerTable returns the table of staleness, with a row for each reader that starts on the victim and a column
 // for each group of faults.
-func (rs resultSet) readerTable() string {
+func (rs faultSummary) readerTable() string {
 	readers := []string{
 		watchReader, leaderWatchReader, goCacheReader, longPollReader, agentReader, adapterReader,
 		keepAliveReader, goGetReader,
 	}
 	var rows string
-	for _, system := range rs.systems() {
+	for _, system := range rs.shownSystems() {
+		if rs.isKept(system) {
+			rows += rs.earlier.linesWith("| " + systemTitles[system] + ": ")
+			continue
+		}
 		for _, reader := range readers {
 			var cells []string
 			for _, group := range faultGroups {
@@ -170,9 +210,13 @@ func (rs resultSet) scenarioMeans(system, reader, group string, pick metric) []f
 
 // totals returns a list item for each system: how often all members returned to the Service, and the results of
 // the history checks.
-func (rs resultSet) totals() string {
+func (rs faultSummary) totals() string {
 	var text strings.Builder
-	for _, system := range rs.systems() {
+	for _, system := range rs.shownSystems() {
+		if rs.isKept(system) {
+			text.WriteString(rs.earlier.linesWith("- " + systemTitles[system] + ": "))
+			continue
+		}
 		runs := rs.ofSystem(system)
 		returned := 0
 		for _, r := range runs {
@@ -242,18 +286,4 @@ func tableHeader(columns []string) string {
 
 func tableRow(title string, cells []string) string {
 	return "| " + title + " | " + strings.Join(cells, " | ") + " |\n"
-}
-
-// writePage puts the summary between the page's markers.
-func writePage(path, summary string) error {
-	page, err := os.ReadFile(path)
-	if err != nil {
-		return err
-	}
-	before, rest, _ := strings.Cut(string(page), beginMarker)
-	_, after, found := strings.Cut(rest, endMarker)
-	if !found {
-		return fmt.Errorf("%s has no place for the results; add the lines %s and %s", path, beginMarker, endMarker)
-	}
-	return os.WriteFile(path, []byte(before+beginMarker+"\n\n"+summary+"\n"+endMarker+after), 0o644)
 }

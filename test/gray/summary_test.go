@@ -37,26 +37,61 @@ func TestSummaryAfterReruns(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := results.summary()
+	got := faultSummary{resultSet: results}.markdown()
 	for _, want := range []string{
 		"| `cut:leader` | 4.0 % (2 runs: 2.0–6.0) | 7.0 % |",
 		"| `reject:leader` | 3.0 % | – |",
 		"| Conclave: watch | 4 s (1) | – |",
 	} {
 		if !strings.Contains(got, want) {
-			t.Errorf("summary() =\n%s\nwant it to contain %q", got, want)
+			t.Errorf("markdown() =\n%s\nwant it to contain %q", got, want)
+		}
+	}
+}
+
+func TestSummaryKeepsUnmeasuredSystems(t *testing.T) {
+	run := func(system, version string, failed int) *result {
+		return &result{
+			trial:       trial{System: system, scenario: scenario{noQuorum, leaderRole}},
+			Version:     version,
+			TimeOutside: map[string]time.Duration{"a": time.Duration(failed+1) * time.Second},
+			Readers: []readerStats{
+				{Name: plainReader, Requests: 100, Failed: failed},
+				{Name: localReader, Requests: 100, Failed: failed + 2},
+				{Name: writerName, Requests: 100, Failed: failed + 3},
+			},
+		}
+	}
+	watched := &result{
+		trial:   trial{System: etcdName, scenario: scenario{"cut", leaderRole}},
+		Version: "3.7.3",
+		Readers: []readerStats{{Name: watchReader, MaxAge: time.Minute}},
+	}
+	others := resultSet{run(etcdName, "3.7.3", 20), run(consulName, "1.7.3", 30), watched}
+	fresh := resultSet{run(conclaveName, "new", 10), {trial: trial{System: conclaveName, scenario: watched.scenario}, Version: "new"}}
+	page := faultSummary{resultSet: append(resultSet{run(conclaveName, "old", 50)}, others...)}.markdown()
+	_, want, _ := strings.Cut(faultSummary{resultSet: append(others, fresh...)}.markdown(), "\n")
+	// The second round reads what the first has written.
+	for range 2 {
+		page = faultSummary{fresh, parseEarlierSummary(page)}.markdown()
+		heading, got, _ := strings.Cut(page, "\n")
+		if got != want {
+			t.Errorf("markdown() =\n%s\nwant\n%s", got, want)
+		}
+		if want := "etcd 3.7.3 and Consul 1.7.3 are from an earlier run."; !strings.HasSuffix(heading, want) {
+			t.Errorf("heading = %q, want it to end with %q", heading, want)
 		}
 	}
 }
 
 func TestWritePageKeepsOtherText(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "page.md")
-	os.WriteFile(path, []byte("before\n"+beginMarker+"\nold\n"+endMarker+"\nafter\n"), 0o600)
-	if err := writePage(path, "new\n"); err != nil {
+	os.WriteFile(path, []byte("before\n"+faultsSection.begin()+"\nold\n"+faultsSection.end()+"\nafter\n"), 0o600)
+	if err := faultsSection.write(path, "new\n"); err != nil {
 		t.Fatal(err)
 	}
 	got, _ := os.ReadFile(path)
-	if want := "before\n" + beginMarker + "\n\nnew\n\n" + endMarker + "\nafter\n"; string(got) != want {
+	if want := "before\n" + faultsSection.begin() + "\n\nnew\n\n" + faultsSection.end() + "\nafter\n"; string(got) != want {
 		t.Errorf("page = %q, want %q", got, want)
 	}
 }

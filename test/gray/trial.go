@@ -8,8 +8,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
+	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -23,9 +26,12 @@ const (
 	setupAttempts = 3
 )
 
-// A trial is one run of one scenario (a fault, on the leader or a follower) on one system.
+// A trial is one run of one scenario (a fault, on the leader or a follower) on one system, or one run of
+// a scene.
 type trial struct {
 	scenario
+	// Scene is nil unless the trial plays a scene. Its scenario is then the fault "none".
+	Scene  *sceneSetup `json:",omitempty"`
 	System string
 	// Program is the path of the system's server.
 	Program string
@@ -40,7 +46,25 @@ type trial struct {
 }
 
 func (t trial) title() string {
+	if t.Scene != nil {
+		return strings.Join(append([]string{t.System, t.Scene.Name}, t.Scene.labels()...), " ")
+	}
 	return t.System + " " + t.label()
+}
+
+// dirName returns the directory of all runs of the same trial, relative to the results directory.
+func (t trial) dirName() string {
+	if t.Scene != nil {
+		return filepath.Join(scenesDir, strings.ReplaceAll(t.title(), " ", "-"))
+	}
+	return t.System + "-" + t.Fault + "-" + t.Role
+}
+
+func (t trial) memberNames() []string {
+	if t.Scene != nil {
+		return allMemberNames[:t.Scene.Members]
+	}
+	return allMemberNames[:usualMembers]
 }
 
 // namespaceCount numbers the namespaces of this process.
@@ -74,14 +98,25 @@ func spawn(ctx context.Context, t trial) (*result, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer removeNetwork(t.Namespace)
-	if err := makeNetwork(t.Namespace); err != nil {
+	defer removeNetwork(t.Namespace, t.memberNames())
+	if err := makeNetwork(t.Namespace, t.memberNames()); err != nil {
 		return nil, err
 	}
 	var stderr bytes.Buffer
 	child := exec.CommandContext(ctx, "ip", "netns", "exec", t.Namespace, self)
 	child.Env = []string{"PATH=" + os.Getenv("PATH"), trialVariable + "=" + string(encoded)}
 	child.Stderr = &stderr
+	if t.Scene != nil {
+		hierarchy, err := openCPUHierarchy()
+		if err != nil {
+			return nil, err
+		}
+		defer hierarchy.Close()
+		child.ExtraFiles = []*os.File{hierarchy}
+		if t.Scene.PrintTimeline {
+			child.Stderr = io.MultiWriter(&stderr, os.Stderr)
+		}
+	}
 	// The child must unfreeze its file systems before it exits, so it never gets SIGKILL.
 	child.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGTERM, Setpgid: true}
 	child.Cancel = func() error { return child.Process.Signal(syscall.SIGTERM) }

@@ -45,7 +45,7 @@ func openCPUHierarchy() (*os.File, error) {
 	return dir, nil
 }
 
-// A cpuCgroup limits the CPU time of one member.
+// A cpuCgroup limits the CPU time of one process.
 type cpuCgroup struct {
 	dir string
 	v2  bool

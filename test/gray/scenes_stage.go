@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strings"
 	"syscall"
@@ -33,6 +34,13 @@ type stage struct {
 // prepareScene gives the members what they need before they start: certificates, cgroups and programs.
 func (l *lab) prepareScene() error {
 	syscall.CloseOnExec(inheritedHierarchyFD)
+	// The fleet, the probes and the operator run in this process. Its cgroup has no quota, and the members' weight.
+	clients := cpuCgroup{dir: filepath.Join(inheritedHierarchy, l.trial.Namespace)}
+	if err := clients.add(os.Getpid()); err != nil {
+		return err
+	}
+	// The fleet's garbage collections would otherwise take CPU time from the members.
+	debug.SetGCPercent(400)
 	for _, m := range l.members {
 		cgroup, err := newCPUCgroup(inheritedHierarchy, m.namespace)
 		if err != nil {

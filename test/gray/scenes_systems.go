@@ -107,8 +107,10 @@ func (w *etcdPrefixWatch) request() request {
 }
 
 func (w *etcdPrefixWatch) consume(line string) (time.Duration, bool) {
-	if revision := parseNumber(lastMatch(etcdRevisionPattern, line)); revision != 0 {
-		w.nextRevision = revision + 1
+	const field = `"mod_revision":"`
+	if last := strings.LastIndex(line, field); last >= 0 {
+		revision, _, _ := strings.Cut(line[last+len(field):], `"`)
+		w.nextRevision = parseNumber(revision) + 1
 	}
 	return 0, false
 }

@@ -113,6 +113,12 @@ func spawn(ctx context.Context, t trial) (*result, error) {
 		}
 		defer hierarchy.Close()
 		child.ExtraFiles = []*os.File{hierarchy}
+		// The child joins this cgroup, so it can't remove the cgroup itself.
+		clients, err := newCPUCgroup(cpuHierarchy(), t.Namespace)
+		if err != nil {
+			return nil, err
+		}
+		defer func() { _ = clients.remove() }()
 		if t.Scene.PrintTimeline {
 			child.Stderr = io.MultiWriter(&stderr, os.Stderr)
 		}

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/singleflight"
@@ -181,30 +180,46 @@ func (s *statusPoller) handleAnnouncement(_ context.Context, b wire.Bootstrap) w
 	return s.ownFrame()
 }
 
-// peersReportRemoval asks the other members for their memberships, and reports whether those lack this member. A
-// reply counts only if its sender lists itself. A lagging sender may have an old membership, so one reply that
-// lists this member outweighs all others.
-func (s *statusPoller) peersReportRemoval(ctx context.Context, membership *raft.Membership) bool {
+// peersReportRemoval asks the other members for their memberships, and reports whether those prove that this
+// member was removed. own is this member's latest membership.
+func (s *statusPoller) peersReportRemoval(ctx context.Context, own raft.MembershipAt) bool {
 	ctx, cancel := context.WithTimeout(ctx, announceTimeout)
 	defer cancel()
-	var omitted, listed atomic.Bool
+	members := own.Membership.Members
+	replies := make([]wire.Bootstrap, len(members))
 	var requests sync.WaitGroup
-	for _, m := range membership.Members {
+	for i, m := range members {
 		if m.ID == s.self.ID {
 			continue
 		}
 		requests.Go(func() {
 			reply, err := s.network.Transport.Announce(ctx, m.Name, m.Address, s.ownFrame())
-			if err != nil || reply.MemberID != m.ID || !containsMember(reply.Members, m.ID) {
-				return
-			}
-			if containsMember(reply.Members, s.self.ID) {
-				listed.Store(true)
-			} else {
-				omitted.Store(true)
+			if err == nil && reply.MemberID == m.ID {
+				replies[i] = reply
 			}
 		})
 	}
 	requests.Wait()
-	return omitted.Load() && !listed.Load()
+	return provesRemoval(replies, s.self.ID, own.Index)
+}
+
+// provesRemoval reports whether the peers' replies show that self was removed after the membership at ownIndex. A
+// reply counts only if its sender lists itself. One reply that lists self outweighs all others.
+func provesRemoval(replies []wire.Bootstrap, self raft.MemberID, ownIndex raft.Index) bool {
+	removed := false
+	for i := range replies {
+		reply := &replies[i]
+		if !containsMember(reply.Members, reply.MemberID) {
+			continue
+		}
+		if containsMember(reply.Members, self) {
+			return false
+		}
+		// A peer that was down while this member was added doesn't list it either. This member may then hold the
+		// only copy of some writes, and must not be told to empty its directory.
+		if raft.Index(reply.AppliedIndex) >= ownIndex {
+			removed = true
+		}
+	}
+	return removed
 }

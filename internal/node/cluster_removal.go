@@ -47,7 +47,7 @@ func (n *node) watchRemoval(ctx context.Context, running *replica.Replica) {
 			waitingSince = time.Now()
 			n.removal.reportedByPeers.Store(false)
 		} else if time.Since(waitingSince) >= askPeersAfter && n.removal.wasMember.Load() {
-			n.removal.reportedByPeers.Store(n.poller.peersReportRemoval(ctx, &at.Membership))
+			n.removal.reportedByPeers.Store(n.poller.peersReportRemoval(ctx, at))
 			waitingSince = time.Now()
 		}
 		lifecycle := n.lifecycleState()

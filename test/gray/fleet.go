@@ -27,14 +27,20 @@ const (
 	// maxLineBytes limits a line of a watch. etcd puts many events into one line for a watcher that lags.
 	maxLineBytes = 8 << 20
 
-	// The fleet follows the keys below watchedPrefix.
+	// Each watcher follows all watchedKeys keys below watchedPrefix. A long poll follows only one of them, because a
+	// change costs a member three to four times as much for a long poll as for a watch.
 	watchedPrefix = "app/"
-	watchedKey    = watchedPrefix + "key"
+	watchedKeys   = 4
 	unwatchedKey  = "other"
 
 	// fleetURL only names the host for TLS. The fleet's dialer chooses the member.
 	fleetURL = "https://" + clientIP
 )
+
+// watchedKey returns the watched keys in turn.
+func watchedKey(number int) string {
+	return fmt.Sprint(watchedPrefix, number%watchedKeys)
+}
 
 var errNoEndpoint = errors.New("the Service has no endpoint")
 
@@ -64,14 +70,14 @@ func newFleet(l *lab, store sceneSystem, roots *x509.CertPool) *fleet {
 
 // start starts the readers, and returns when all are open.
 func (f *fleet) start(ctx context.Context, longPolls bool) error {
-	follow := f.watch
-	if longPolls {
-		follow = f.longPoll
-	}
-	for range fleetSize {
+	for i := range fleetSize {
 		go func() {
 			sleep(ctx, rand.N(rampUp))
-			follow(ctx)
+			if longPolls {
+				f.longPoll(ctx, watchedKey(i))
+			} else {
+				f.watch(ctx)
+			}
 		}()
 	}
 	if !await(ctx, setupTimeout, f.isAllOpen) {
@@ -198,9 +204,9 @@ func (f *fleet) readWatch(ctx context.Context, c *http.Client, stream fleetStrea
 	return delay
 }
 
-// longPoll repeats a long poll for Conclave's render of the watched keys until ctx ends. The reader is open while
+// longPoll repeats a long poll for a key of Conclave until ctx ends. The reader is open while
 // it polls on one connection. It ends when a poll fails, or when it loses that connection.
-func (f *fleet) longPoll(ctx context.Context) {
+func (f *fleet) longPoll(ctx context.Context, key string) {
 	client := &http.Client{Timeout: pollWait + sceneRequestTimeout, Transport: f.newServiceTransport()}
 	var reader presence
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(info httptrace.GotConnInfo) {
@@ -209,8 +215,8 @@ func (f *fleet) longPoll(ctx context.Context) {
 		}
 		reader.enter(f.readersAt(info.Conn))
 	}})
-	renderURL := fleetURL + "/v1/render/" + storeNamespace + "?prefix=" + watchedPrefix
-	poll := request{url: renderURL} // The first request only fetches an ETag.
+	keyURL := conclaveKeyURL(fleetURL, key)
+	poll := request{url: keyURL} // The first request only fetches an ETag.
 	for ctx.Err() == nil {
 		incoming, err := poll.open(ctx, client)
 		if err == nil {
@@ -226,7 +232,7 @@ func (f *fleet) longPoll(ctx context.Context) {
 			reader.leave()
 		}
 		if incoming.StatusCode == http.StatusOK {
-			poll.url = renderURL + "&wait=" + pollWait.String()
+			poll.url = keyURL + "?wait=" + pollWait.String()
 			poll.header = http.Header{"If-None-Match": {incoming.Header.Get("ETag")}}
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -96,12 +97,11 @@ func (t *tally) add(m *member, err error) {
 	}
 }
 
-// startImporters starts four clients that write as fast as the cluster allows, up to ten times a second each.
-// Each write goes to the whole fleet, so the importers use up any quota.
+// startImporters starts a client for each watched key. Each writes as fast as the cluster allows, up to ten times
+// a second. The writes go to the fleet, so the importers use up any quota.
 func (s *stage) startImporters(ctx context.Context, duration time.Duration) *tally {
-	const importers = 4
 	puts := newTally()
-	for i := range importers {
+	for i := range watchedKeys {
 		m := s.members[i%len(s.members)]
 		client := newKeepAliveClient(kubeletIP, sceneRequestTimeout)
 		puts.running.Go(func() {
@@ -109,7 +109,7 @@ func (s *stage) startImporters(ctx context.Context, duration time.Duration) *tal
 			defer stop()
 			every(importing, 100*time.Millisecond, func() {
 				value := fmt.Sprintf("%02000d", rand.Int())
-				puts.add(m, s.store.put(ctx, client, m.url(clientPort), fmt.Sprint(watchedPrefix, i), value))
+				puts.add(m, s.store.put(ctx, client, m.url(clientPort), watchedKey(i), value))
 			})
 		})
 	}
@@ -123,10 +123,12 @@ func (s *stage) sampleGets(ctx context.Context, duration time.Duration) *tally {
 	})
 }
 
-// samplePuts writes a key that the fleet follows.
+// samplePuts writes the watched keys in turn.
 func (s *stage) samplePuts(ctx context.Context, duration time.Duration) *tally {
+	var writes atomic.Int64
 	return s.sample(ctx, duration, 2*time.Second, "write", func(c *http.Client, baseURL string) error {
-		return s.store.put(ctx, c, baseURL, watchedKey, time.Now().Format(time.RFC3339Nano))
+		key := watchedKey(int(writes.Add(1)))
+		return s.store.put(ctx, c, baseURL, key, time.Now().Format(time.RFC3339Nano))
 	})
 }
 

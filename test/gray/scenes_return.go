@@ -16,6 +16,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// renderedPrefix holds the keys of the document that the Go clients read.
+const renderedPrefix = "doc/"
+
 var waitingReadersPattern = regexp.MustCompile(`(?m)^conclave_http_watches (\d+)`)
 
 // playReturn connects many Go clients at once to one throttled member. It measures the pkg/client that this
@@ -30,7 +33,7 @@ func playReturn(ctx context.Context, s *stage) (counts, error) {
 	m := s.members[0]
 	plain := newKeepAliveClient(kubeletIP, sceneRequestTimeout)
 	for i := range keys {
-		key := fmt.Sprint(watchedPrefix, "key", i)
+		key := fmt.Sprint(renderedPrefix, "key", i)
 		if err := s.store.put(ctx, plain, m.url(clientPort), key, strings.Repeat("x", 40)); err != nil {
 			return nil, fmt.Errorf("%w: write %s: %w", errSetup, key, err)
 		}
@@ -88,7 +91,7 @@ func followRender(ctx context.Context, c *client.Client, served *atomic.Int64) {
 	etag := ""
 	backoff := minBackoff
 	for ctx.Err() == nil {
-		document, err := c.WaitRender(ctx, storeNamespace, client.RenderOptions{Prefix: watchedPrefix}, etag)
+		document, err := c.WaitRender(ctx, storeNamespace, client.RenderOptions{Prefix: renderedPrefix}, etag)
 		if err != nil {
 			sleep(ctx, backoff/2+rand.N(backoff/2))
 			backoff = min(2*backoff, maxBackoff)

@@ -148,7 +148,11 @@ func (s *stage) awaitCluster(ctx context.Context) error {
 		return fmt.Errorf("the members %v didn't become ready", s.service.outside())
 	}
 	client := newClient(kubeletIP, 2*time.Second)
-	for _, key := range []string{unwatchedKey, watchedKey} {
+	keys := []string{unwatchedKey}
+	for i := range watchedKeys {
+		keys = append(keys, watchedKey(i))
+	}
+	for _, key := range keys {
 		write := func() bool { return s.store.put(ctx, client, s.members[0].url(clientPort), key, "1") == nil }
 		if !await(ctx, setupTimeout, write) {
 			return errors.New("no write succeeded")

@@ -9,7 +9,54 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
 )
+
+// Of the three scenes, busy depends least on the machine's speed: its importers use up whatever CPU the quota gives.
+// The test isn't parallel, so that it has the machine to itself.
+func TestSceneBusy(t *testing.T) {
+	tier.Long(t)
+	requireNamespaces(t)
+	cgroup, err := newCPUCgroup(cpuHierarchy(), fmt.Sprint("gray", os.Getpid()))
+	if err != nil {
+		tier.Missing(t, "needs the cpu controller of cgroup v1 or v2: %v", err)
+	}
+	if err := cgroup.remove(); err != nil {
+		t.Fatal(err)
+	}
+	o := options{
+		programs: map[string]string{conclaveName: harness.Program(t, "node")},
+		variant:  plainVariant,
+		operator: true,
+	}
+	busy, _ := findScene("busy")
+	// On a fast machine, no member turns stale at the usual quotas.
+	for _, o.variant.CPUFactor = range []float64{1, 0.5, minCPUFactor} {
+		planned, err := o.sceneTrial(busy, conclaveName)
+		if err != nil {
+			t.Fatal(err)
+		}
+		planned.Dir, err = makeNumberedDir(t.ArtifactDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := runTrial(t.Context(), planned)
+		if err != nil {
+			t.Fatal(err)
+		}
+		t.Log(r.details())
+		if r.isTooMild() {
+			continue
+		}
+		if err := r.check(); err != nil {
+			t.Error(err)
+		}
+		return
+	}
+	t.Error("no member turned stale even at the lowest quota, so the scene proves nothing")
+}
 
 func sceneResult(system, name string, v variant, measured counts) *result {
 	return &result{trial: trial{System: system, Scene: &sceneSetup{Name: name, variant: v}}, Counts: measured}

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -120,7 +119,7 @@ func spawn(ctx context.Context, t trial) (*result, error) {
 		}
 		defer func() { _ = clients.remove() }()
 		if t.Scene.PrintTimeline {
-			child.Stderr = io.MultiWriter(&stderr, os.Stderr)
+			child.Stderr = os.Stderr
 		}
 	}
 	// The child must unfreeze its file systems before it exits, so it never gets SIGKILL.

@@ -72,7 +72,7 @@ func (r *Raft) planChange(change Change) (Membership, Reason) {
 	}
 	// The leader must first commit an entry of its own term. Otherwise two leaders could each commit a change
 	// that the other's majority knows nothing of.
-	if t, _ := r.log.term(r.log.committed); t != r.term {
+	if !r.hasCommittedInTerm() {
 		return Membership{}, ReasonNotReady
 	}
 	// Like an entry that frees space, a change is still allowed at SpaceLow.

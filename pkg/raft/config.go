@@ -36,8 +36,8 @@ type Config struct {
 	HeartbeatTicks int
 
 	// StallTicks is how long a Write may take before the disk counts as stalled. A leader
-	// with a stalled disk transfers leadership, and other members with one don't campaign.
-	// The default is ten heartbeat intervals: 500 ms.
+	// with a stalled disk transfers leadership if a quorum of the others syncs quickly. Other
+	// members with one don't campaign. The default is ten heartbeat intervals: 500 ms.
 	StallTicks int
 	// StallPauseTicks and FullPauseTicks are the minimum time between a member's attempts to
 	// transfer leadership because its disk is stalled or full. The defaults are 1000 and

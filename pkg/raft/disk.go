@@ -63,15 +63,9 @@ func (r *Raft) quorumHasSpace() bool {
 	if !slices.ContainsFunc(r.followers, func(p progress) bool { return p.diskFull }) {
 		return true
 	}
-	return r.isQuorumWithSpace(r.space != SpaceFull)
-}
-
-// isQuorumWithSpace reports whether the reachable voters whose disks aren't full form a quorum. This member
-// counts only if includeSelf is set.
-func (r *Raft) isQuorumWithSpace(includeSelf bool) bool {
 	return r.isQuorum(func(id MemberID) bool {
 		if id == r.id {
-			return includeSelf
+			return r.space != SpaceFull
 		}
 		p := r.follower(id)
 		return r.isReachablePeer(p) && !p.diskFull
@@ -176,8 +170,8 @@ func (b *transferBackoff) tick() {
 	b.stallTicks = max(b.stallTicks-1, 0)
 }
 
-// transferIfDiskUnhealthy starts a leadership transfer if this leader's disk is full or stalled. It then backs
-// off, so that leadership doesn't circulate endlessly.
+// transferIfDiskUnhealthy starts a leadership transfer if this leader's disk is full or stalled, and another
+// leader is likely to do better. It then backs off, so that leadership doesn't circulate endlessly.
 func (r *Raft) transferIfDiskUnhealthy() {
 	// A leader with a full disk transfers only once its whole log is committed. The successor's first commit
 	// needs a majority that has the whole log. If entries were still missing there, the other disks might fill
@@ -187,11 +181,17 @@ func (r *Raft) transferIfDiskUnhealthy() {
 	if r.transfer != nil || (!full && !stalled) {
 		return
 	}
-	to := r.healthiestSuccessor()
-	// A new leader serves reads only after it has committed an entry. If no quorum can commit without this disk,
-	// a transfer would gain nothing and stop reads.
-	const includeSelf = false
-	if to == NoMember || !r.isQuorumWithSpace(includeSelf) {
+	// A leader with a stalled disk still serves reads, and commits through its followers. An election on slow
+	// disks would stop both for seconds, so it is worthwhile only if this leader can accept no more writes.
+	acceptsSlowDisks := full || r.isBlockedByHungDisk()
+	isSuitable := func(p *progress) bool {
+		return r.isReachablePeer(p) && !p.diskFull && (acceptsSlowDisks || r.outpacesLeader(p))
+	}
+	to := r.healthiestSuccessor(isSuitable)
+	// A new leader serves reads only after a quorum has synced its vote and its first entry. If no quorum can do
+	// that without this disk, a transfer would gain nothing and stop reads.
+	hasQuorum := r.isQuorum(func(id MemberID) bool { return isSuitable(r.follower(id)) })
+	if to == NoMember || !hasQuorum {
 		return
 	}
 	if full {
@@ -204,16 +204,23 @@ func (r *Raft) transferIfDiskUnhealthy() {
 	r.continueTransfer()
 }
 
-// healthiestSuccessor returns the eligible voter with the highest match index, or NoMember. A voter is eligible
-// if it replied recently, is not parked (quarantined), has nearly the whole log, and its disk is neither full
-// nor slow. A slow disk shows in the follower's state: detectLostAppends ends stateReplicate when
-// acknowledgements stop.
-func (r *Raft) healthiestSuccessor() MemberID {
+// isBlockedByHungDisk reports whether this leader refuses proposals because of a Write that has taken longer than
+// any election may. Without new entries it can't measure its followers again, so it must not wait for better
+// measurements.
+func (r *Raft) isBlockedByHungDisk() bool {
+	isHung := r.writeTicks() > maxCampaignTimeouts*r.config.ElectionTicksMax
+	return isHung && r.log.exceedsCache(r.config.MaxUncommittedBytes)
+}
+
+// healthiestSuccessor returns the suitable voter with the highest match index, or NoMember. The voter must also
+// have replied recently, not be parked (quarantined), and have nearly the whole log. A follower whose disk hangs
+// drops out, because detectLostAppends ends stateReplicate when acknowledgements stop.
+func (r *Raft) healthiestSuccessor(isSuitable func(*progress) bool) MemberID {
 	best, match := NoMember, Index(0)
 	for i := range r.followers {
 		p := &r.followers[i]
 		keepsUp := p.state == stateReplicate && p.match+promoteLagEntries >= r.log.last
-		if !r.isEligibleSuccessor(p) || !keepsUp {
+		if !r.isEligibleSuccessor(p) || !keepsUp || !isSuitable(p) {
 			continue
 		}
 		if best == NoMember || p.match > match {

@@ -10,6 +10,7 @@
 //
 //	raft.go         terms, roles and dispatch                5.1, 5.5, figures 2 and 4
 //	election.go     pre-vote, votes, becoming a leader       5.2, 5.4.1, 5.6, thesis 9.6
+//	campaign.go     longer waits for elections on slow disks
 //	proposals.go    local and forwarded proposals            8
 //	replication.go  AppendEntries both ways, commit rule     5.3, 5.4.2, figures 7 and 8
 //	snapshot.go     InstallSnapshot both ways                7, figure 13
@@ -20,6 +21,7 @@
 //	transfer.go     leadership transfer                      thesis 3.10
 //	fault.go        recovery of lost, acknowledged entries
 //	disk.go         a disk that is full, or stalls
+//	latency.go      how quickly each follower syncs entries
 //	agreement.go    comparison of state hashes
 //	parking.go      a member whose state differs
 //	history.go      the leader's check of a member's history
@@ -72,7 +74,8 @@
 // They also hold if disks lose their log, provided that the storage sets State.Faulty.
 //
 // The cluster elects a leader and answers requests while a majority of the voters can
-// communicate, and the healthy ones can outvote the faulty ones. A read barrier covers
+// communicate, the healthy ones can outvote the faulty ones, and two syncs in a row take less
+// than eight election timeouts. A read barrier covers
 // everything that was committed before it was requested. A refused request gets a Reason and
 // has no effect; [ProposalResult] describes the one exception. Messages may be lost,
 // repeated, delayed or reordered.

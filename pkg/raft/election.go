@@ -96,7 +96,7 @@ func (r *Raft) startPreVote() {
 // The candidate's own vote counts only once it is durable; see Saved.
 func (r *Raft) startElection(isTransfer bool) {
 	r.counts.Elections++
-	r.term++
+	r.enterTerm(r.term + 1)
 	r.vote = r.id
 	r.role = Candidate
 	r.leader = NoMember
@@ -194,6 +194,10 @@ func (r *Raft) handleVoteReply(m *Message) {
 		if m.Term != r.term {
 			return
 		}
+		if m.Reason == ReasonVoted {
+			// The vote is split. A longer wait doesn't cure that, but the next random timeout does.
+			r.campaignBackoff.endWait()
+		}
 	default:
 		return
 	}
@@ -253,6 +257,7 @@ func (r *Raft) becomeLeader() {
 	r.ballots = nil
 	r.refusedStaleLog = false
 	r.leaderlessTimeouts = 0
+	r.campaignBackoff.endWait()
 	r.reads = readQueue{round: r.reads.round}
 	r.followers = nil
 	r.trackMembers()

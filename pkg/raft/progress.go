@@ -55,6 +55,8 @@ type progress struct {
 	// undeliveredTicks counts the ticks in which the member replies to heartbeats but seems to receive no
 	// entries. See delivery.go.
 	undeliveredTicks int
+	// ackTimer measures how quickly the member syncs entries. See latency.go.
+	ackTimer ackTimer
 	// diskFull is set if the member last reported a full disk. It then gets only the no-op entries that start a
 	// term.
 	diskFull bool

@@ -72,6 +72,8 @@ type Raft struct {
 	// heartbeatTicks counts the ticks since a leader's last heartbeats.
 	heartbeatTicks int
 
+	// campaignBackoff lengthens the time between campaigns. See campaign.go.
+	campaignBackoff campaignBackoff
 	// refusedStaleLog is set if this member has refused a candidate for an outdated log since it last heard from
 	// a leader. See learnerMustCampaign.
 	refusedStaleLog bool
@@ -83,6 +85,8 @@ type Raft struct {
 	followers []progress
 	// termStart is the index of the no-op that started this leader's term.
 	termStart Index
+	// lastAppend is the newest entry that this member has appended as leader. See latency.go.
+	lastAppend appendTime
 	// uncommittedBytes is the size of the uncommitted entries from termStart on.
 	uncommittedBytes int
 	reads            readQueue
@@ -150,10 +154,12 @@ func (r *Raft) Tick() {
 	if r.electionTicks >= r.timeoutTicks {
 		r.resetElectionTimer()
 		r.leaderlessTimeouts++
+		r.campaignBackoff.countTimeout()
 		// Forget the leader even if this member can't campaign. Otherwise it would keep refusing its vote to
 		// other candidates.
 		r.leader = NoMember
-		if r.mayCampaign() && r.ticks >= r.abstainUntil {
+		mustWait := r.ticks < r.abstainUntil || r.campaignBackoff.isWaiting()
+		if r.mayCampaign() && !mustWait {
 			r.startPreVote()
 		}
 	}
@@ -302,6 +308,7 @@ func (r *Raft) stepFromLeader(m *Message) {
 	r.electionTicks = 0
 	r.refusedStaleLog = false
 	r.leaderlessTimeouts = 0
+	r.campaignBackoff.endWait()
 	if r.park.forked() {
 		r.stepForked(m)
 		return
@@ -331,8 +338,7 @@ func (r *Raft) becomeFollower(term Term, leader MemberID) {
 	before := r.term
 	assert(term >= before, "term goes back from %d to %d", before, term)
 	if term > r.term {
-		r.term = term
-		r.vote = NoMember
+		r.enterTerm(term)
 	}
 	if r.role == Leader {
 		r.dropReads()

@@ -78,7 +78,7 @@ func (r *Raft) registerReads(ids []RequestID, from MemberID) {
 	read := pendingRead{ids: ids, from: from, index: r.log.committed}
 	// The leader's commit index may be stale until it has committed an entry of its own term (section 8). This
 	// also applies to a single voter after a restart.
-	if t, _ := r.log.term(r.log.committed); t != r.term {
+	if !r.hasCommittedInTerm() {
 		r.resolveReads(read, ReasonNotReady)
 		return
 	}

@@ -17,6 +17,7 @@ func (r *Raft) appendEntry(e Entry) Entry {
 	e.TimeMillis, e.ElapsedMillis = r.clock.stamp()
 	r.appendToLog(e)
 	r.uncommittedBytes += e.SizeBytes()
+	r.startAckTimers()
 	return e
 }
 
@@ -404,6 +405,7 @@ func (r *Raft) handleAcknowledgement(p *progress, m *Message) {
 	}
 	before := p.match
 	p.recordAck(m.LogIndex)
+	r.updateAckTimer(p)
 	switch {
 	case p.state == stateProbe:
 		p.becomeReplicate()

@@ -1,0 +1,50 @@
+package raft
+
+// An election takes two syncs in a row: the candidate's, and then a voter's. If all disks are slow, that exceeds
+// the election timeout, and each election would be interrupted by the next. So a member waits longer for each
+// election that follows a term without a commit.
+//
+// Only an election raises the term, and it needs a won pre-vote or a leader's request. So a partition or a lost
+// quorum never lengthens the wait. The wait delays nothing but this member's next campaign: the election timer,
+// leaderAlive and a leader's quorum check keep the configured timeouts.
+
+// maxCampaignTimeouts is the most election timeouts that a member waits for the result of an election.
+const maxCampaignTimeouts = 8
+
+// campaignBackoff delays a member's next campaign while an election may still be waiting for disks.
+type campaignBackoff struct {
+	// allowedTimeouts is how many election timeouts the current term's election got: 1, 2, 4 or 8. It is 0 until
+	// the first change of term.
+	allowedTimeouts int
+	// remainingTimeouts is how many of them have yet to pass.
+	remainingTimeouts int
+}
+
+// enterTerm moves this member to a later term, and starts the wait for that term's election. Voters wait as the
+// candidate does, because their campaigns would interrupt the election too.
+func (r *Raft) enterTerm(term Term) {
+	b := &r.campaignBackoff
+	if b.allowedTimeouts == 0 || r.hasCommittedInTerm() {
+		b.allowedTimeouts = 1
+	} else {
+		b.allowedTimeouts = min(2*b.allowedTimeouts, maxCampaignTimeouts)
+	}
+	b.remainingTimeouts = b.allowedTimeouts
+	r.term = term
+	r.vote = NoMember
+}
+
+// hasCommittedInTerm reports whether this member knows that an entry of the current term is committed.
+func (r *Raft) hasCommittedInTerm() bool {
+	term, _ := r.log.term(r.log.committed)
+	return term == r.term
+}
+
+// countTimeout records that an election timeout has passed.
+func (b *campaignBackoff) countTimeout() { b.remainingTimeouts = max(b.remainingTimeouts-1, 0) }
+
+// endWait lets this member campaign at its next election timeout, because the election has a result.
+func (b *campaignBackoff) endWait() { b.remainingTimeouts = 0 }
+
+// isWaiting reports whether the current term's election still has time.
+func (b *campaignBackoff) isWaiting() bool { return b.remainingTimeouts > 0 }

@@ -90,6 +90,7 @@ const (
 	ResyncsAfterPurges
 	CompressedCommands
 	ForksSaved
+	FaultAllDisksSlow
 	// numCounters is the number of counters.
 	numCounters
 )
@@ -112,6 +113,7 @@ var counterNames = [numCounters]string{
 	"adopted snapshots", "writes decided by replaced rules",
 	"reads of releases older than history", "reads of channels",
 	"purges", "floors raised by the size limit", "resyncs after purges", "compressed commands", "forks saved",
+	"phases with all disks slow",
 }
 
 // String is the counter's name.

@@ -11,6 +11,8 @@
 //  3. In the liveness phase, all faults end. Within livenessTimeouts election timeouts there must be
 //     a leader, every member must serve a write and a read, and all states must be equal.
 //  4. Some seeds add a restore phase: all disks are restored, a minority from a later moment (restore.go).
+//  5. Some seeds end with slow disks on all members. The cluster must keep its leader, and elect another
+//     after that leader's crash (slow_disks.go).
 //
 // Clients read, write, swap, delete and run transactions. Some use idempotency keys and resend a write
 // whose response was lost, usually to another node and sometimes much later. Watchers follow a prefix

@@ -58,6 +58,8 @@ type node struct {
 	stalledUntil time.Duration
 	// diskSlow is added to the duration of each disk write.
 	diskSlow time.Duration
+	// minSync is the shortest duration of a disk write while all disks are slow (see slow_disks.go).
+	minSync time.Duration
 	// applySlow is added to the duration of each apply step.
 	applySlow time.Duration
 	// space is the disk's level of free space.

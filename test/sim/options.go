@@ -79,6 +79,8 @@ type Options struct {
 	UncheckedNodes int
 	// RestoreDisks ends the run by restoring all disks from copies of different moments (restore.go).
 	RestoreDisks bool
+	// SlowSync, unless 0, ends the run with a phase in which every disk write takes this long (slow_disks.go).
+	SlowSync time.Duration
 
 	Clients int
 	Keys    int
@@ -135,6 +137,7 @@ func Draw(seed uint64) Options {
 	}
 	o.drawFloors()
 	o.drawForkChecks()
+	o.drawSlowDisks()
 	if o.AccessChanges > 0 && o.Floors == 0 {
 		o.LargeValues = pick(r, 0.1, 0.3)
 	}
@@ -274,7 +277,8 @@ func (o *Options) String() string {
 	}
 	text += fmt.Sprintf("; states compared every %d; access changes %v; releases %v; floors %v; large values %v",
 		o.HashEvery, o.AccessChanges, o.Releases, o.Floors, o.LargeValues)
-	text += fmt.Sprintf("; %d nodes without history checks; restore %t", o.UncheckedNodes, o.RestoreDisks)
+	text += fmt.Sprintf("; %d nodes without history checks; restore %t; slow syncs %v",
+		o.UncheckedNodes, o.RestoreDisks, o.SlowSync)
 	return text + fmt.Sprintf("; a change every %v\n%d clients, %d keys, think %v, request timeout %v, reads %v, transactions %v, deletes %v, swaps %v, keyed %v, values up to %d B, history of %d, %d watchers every %v",
 		o.ChangeEvery, o.Clients, o.Keys, o.Think, o.RequestTimeout, o.Reads, o.Transactions, o.Deletes,
 		o.Swaps, o.Keyed, o.ValueBytes, o.HistoryRevisions, o.Watchers, o.WatchEvery)

@@ -141,7 +141,7 @@ func (w *world) await(what string, done func() bool) {
 	deadline := w.now + 2*livenessTimeouts*w.options.Timeout() + w.catchUpTime()
 	for !done() {
 		if w.now >= deadline {
-			w.fail("the restore phase timed out waiting for %s:\n%s", what, w.describeNodes(nil))
+			w.fail("the run timed out waiting for %s:\n%s", what, w.describeNodes(nil))
 		}
 		w.runUntil(w.now + w.options.Tick)
 	}

@@ -22,7 +22,7 @@ func (n *node) write(w *raft.Write) {
 		return
 	}
 	d := n.w.randomUpTo(n.w.options.DiskDelay) + n.diskSlow
-	d = max(d, n.stalledUntil-n.w.now)
+	d = max(d, n.minSync, n.stalledUntil-n.w.now)
 	n.after(d, func() { n.finishWrite(w) })
 }
 

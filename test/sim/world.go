@@ -41,6 +41,9 @@ func Run(seed uint64, trace io.Writer) (report Report) {
 	if w.options.RestoreDisks {
 		w.restoreDisks()
 	}
+	if w.options.SlowSync > 0 {
+		w.slowAllDisks()
+	}
 	w.drainWatchers()
 	w.checkHistory()
 	return report

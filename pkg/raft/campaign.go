@@ -8,7 +8,7 @@ package raft
 // quorum never lengthens the wait. The wait delays nothing but this member's next campaign: the election timer,
 // leaderAlive and a leader's quorum check keep the configured timeouts.
 
-// maxCampaignTimeouts is the most election timeouts that a member waits for the result of an election.
+// maxCampaignTimeouts is the most election timeouts that a member waits for one of an election's two syncs.
 const maxCampaignTimeouts = 8
 
 // campaignBackoff delays a member's next campaign while an election may still be waiting for disks.
@@ -18,6 +18,8 @@ type campaignBackoff struct {
 	allowedTimeouts int
 	// remainingTimeouts is how many of them have yet to pass.
 	remainingTimeouts int
+	// restarted is set once restartWait has taken effect in the current term.
+	restarted bool
 }
 
 // enterTerm moves this member to a later term, and starts the wait for that term's election. Voters wait as the
@@ -30,6 +32,7 @@ func (r *Raft) enterTerm(term Term) {
 		b.allowedTimeouts = min(2*b.allowedTimeouts, maxCampaignTimeouts)
 	}
 	b.remainingTimeouts = b.allowedTimeouts
+	b.restarted = false
 	r.term = term
 	r.vote = NoMember
 }
@@ -42,6 +45,15 @@ func (r *Raft) hasCommittedInTerm() bool {
 
 // countTimeout records that an election timeout has passed.
 func (b *campaignBackoff) countTimeout() { b.remainingTimeouts = max(b.remainingTimeouts-1, 0) }
+
+// restartWait starts a running wait anew, once per term, when the candidate's sync has ended and the voters' syncs
+// begin. Each of the two syncs thus gets the whole wait.
+func (b *campaignBackoff) restartWait() {
+	if b.isWaiting() && !b.restarted {
+		b.remainingTimeouts = b.allowedTimeouts
+		b.restarted = true
+	}
+}
 
 // endWait lets this member campaign at its next election timeout, because the election has a result.
 func (b *campaignBackoff) endWait() { b.remainingTimeouts = 0 }

@@ -60,6 +60,39 @@ func TestCampaignBackoffDoublesUpToEightTimeouts(t *testing.T) {
 	}
 }
 
+func TestCampaignBackoffRestartsOnceForTheVotersSync(t *testing.T) {
+	passTimeouts := func(r *Raft, count int) {
+		for want := r.leaderlessTimeouts + count; r.leaderlessTimeouts < want; {
+			r.Tick()
+		}
+	}
+	t.Run("candidate", func(t *testing.T) {
+		r := afterUnansweredElections(t)
+		ready, err := r.Ready(true)
+		if err != nil {
+			t.Fatal(err)
+		}
+		passTimeouts(r, 5)
+		r.Saved(ready.Write.ID)
+		if got := timeoutsUntilPreVote(t, r); got != 8 {
+			t.Errorf("timeouts after its own vote was saved = %d, want 8", got)
+		}
+	})
+	t.Run("voter", func(t *testing.T) {
+		r := afterUnansweredElections(t)
+		// The voter learns of the term before the candidate's request arrives.
+		r.Step(Message{Kind: KindPreVoteReply, From: 2, To: 1, Term: r.term + 1, Reject: true})
+		request := Message{Kind: KindRequestVote, From: 2, To: 1, Term: r.term, LogIndex: 1}
+		passTimeouts(r, 5)
+		r.Step(request)
+		passTimeouts(r, 2)
+		r.Step(request)
+		if got := 2 + timeoutsUntilPreVote(t, r); got != 8 {
+			t.Errorf("timeouts after the first copy of the request = %d, want 8", got)
+		}
+	})
+}
+
 func TestCampaignBackoffIgnoresFailedPreVotes(t *testing.T) {
 	r := afterUnansweredElections(t)
 	timeoutsUntilPreVote(t, r)

@@ -74,8 +74,8 @@
 // They also hold if disks lose their log, provided that the storage sets State.Faulty.
 //
 // The cluster elects a leader and answers requests while a majority of the voters can
-// communicate, the healthy ones can outvote the faulty ones, and two syncs in a row take less
-// than eight election timeouts. A read barrier covers
+// communicate, the healthy ones can outvote the faulty ones, and a Write takes less than eight
+// election timeouts. A read barrier covers
 // everything that was committed before it was requested. A refused request gets a Reason and
 // has no effect; [ProposalResult] describes the one exception. Messages may be lost,
 // repeated, delayed or reordered.

@@ -172,6 +172,7 @@ func (r *Raft) handleRequestVote(m *Message) {
 	if reason == ReasonNone {
 		r.vote = m.From
 		r.resetElectionTimer()
+		r.campaignBackoff.restartWait()
 	}
 	// The vote must be durable before the reply leaves, or this member could restart and vote again in the same
 	// term.

@@ -273,6 +273,7 @@ func (r *Raft) Saved(id WriteID) {
 		// A candidate counts its own vote only now. Before the vote is durable, a restart would let it vote
 		// again in this term.
 		if r.role == Candidate && w.term == r.term && w.vote == r.id {
+			r.campaignBackoff.restartWait()
 			r.recordVote(r.id, true)
 			r.advanceElection()
 		}

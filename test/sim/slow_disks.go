@@ -11,8 +11,8 @@ import (
 // another one if that leader crashes.
 
 // slowElectionTimeouts is how long slow disks may delay a new leader's first commit, in maximum election timeouts.
-// The first three elections get 1, 2 and 4 timeouts, and may all be too short. That leaves six elections of 8
-// timeouts for split votes, and the time to notice the crash and to sync the first entry.
+// The first three elections get 1, 2 and 4 timeouts for each sync, and may all be too short. That leaves four
+// elections with the longest wait, and the time to notice the crash and to sync the first entry.
 const slowElectionTimeouts = 64
 
 // drawSlowDisks draws whether the run has a phase of slow disks, and how slow they are.

@@ -157,6 +157,9 @@ func (l *Log) loadSegments(dir string) error {
 	}
 	// Badger may skip a corrupt table and only log the error.
 	if err := l.failure.get(); err != nil {
+		if isSystemError(err) {
+			return err
+		}
 		return corruptf("%v", err)
 	}
 	if err := l.load(); err != nil {
@@ -214,16 +217,22 @@ func removeEmptyLogFiles(dir string) error {
 // errDirectoryLocked has the text of Badger's error for a directory that another process has locked.
 var errDirectoryLocked = errors.New("Cannot acquire directory lock") //nolint:staticcheck // the capital letter is Badger's
 
-// systemErrors lists failures of the machine or its configuration. They are not evidence of corruption.
-var systemErrors = []error{
-	unix.EACCES, unix.EPERM, unix.EROFS, unix.ENOSPC, unix.EDQUOT, unix.EMFILE, unix.ENFILE,
-	unix.ENOMEM, unix.EAGAIN, unix.EIO, errDirectoryLocked,
-}
+// damageErrnos lists the errors of system calls that a missing, misplaced or truncated file causes.
+var damageErrnos = []unix.Errno{unix.ENOENT, unix.EEXIST, unix.EISDIR, unix.ENOTDIR, unix.EINVAL, unix.EBADMSG}
 
-// isSystemError reports whether an error from Badger is one of systemErrors. It compares texts, because Badger
-// doesn't wrap errors.
+// maxErrno is above every error number of Linux and macOS.
+const maxErrno = 255
+
+// isSystemError reports whether an error from Badger is a failure of the machine or its configuration, such as a
+// resource limit or lost network storage. That is no evidence of corruption, and may affect all members at once.
+// So every failed system call counts, except for damageErrnos. It compares texts, because Badger doesn't wrap
+// errors.
 func isSystemError(err error) bool {
-	return slices.ContainsFunc(systemErrors, func(known error) bool {
-		return strings.Contains(err.Error(), known.Error())
-	})
+	text := err.Error()
+	for errno := unix.Errno(1); errno <= maxErrno; errno++ {
+		if !slices.Contains(damageErrnos, errno) && strings.Contains(text, errno.Error()) {
+			return true
+		}
+	}
+	return strings.Contains(text, errDirectoryLocked.Error())
 }

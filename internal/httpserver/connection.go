@@ -19,6 +19,8 @@ type limitedConnection struct {
 	// handshaking is set on a TLS connection until the server's first write, which follows the costly part of
 	// the handshake.
 	handshaking atomic.Bool
+	// sentHello is set once the client has begun a TLS handshake. Only readHello uses it.
+	sentHello bool
 	// permitRelease releases the semaphore permit that the connection holds, if any. Permits limit how many connections
 	// compute a handshake, or return to the server, at a time.
 	permitRelease atomic.Pointer[func()]
@@ -64,13 +66,12 @@ func (c *limitedConnection) Close() error {
 // Read implements net.Conn.
 func (c *limitedConnection) Read(p []byte) (int, error) {
 	if c.handshaking.Load() {
-		// Hold a handshake permit only while computing, not while waiting for the client. So release it for the
-		// read, and acquire it again afterwards.
-		c.releasePermit()
-		defer c.acquirePermit(c.connections.handshakes)
-		// The handshake has begun only once the client has sent something, so count it after the read.
-		defer c.connections.beginArrival(c)
+		return c.readHello(p)
 	}
+	return c.read(p)
+}
+
+func (c *limitedConnection) read(p []byte) (int, error) {
 	if len(p) == 1 {
 		// While a handler runs, net/http reads one byte in the background to notice a disconnect. Most requests
 		// end quickly, so delaying that read usually saves its system call.

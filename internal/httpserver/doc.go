@@ -6,6 +6,7 @@
 //     with a request in progress is closed only by ShedSlow or ShedAny.
 //   - A request that waits can be detached from net/http, after which it needs a third of the memory.
 //   - TLS handshakes use at most half of the CPUs, so a reconnecting fleet can't starve Raft.
+//     On Linux and macOS, the handshake of a client that has disconnected is skipped.
 //
 // What it never does: it parses no request and knows no route.
 //
@@ -16,6 +17,7 @@
 //	admission    whether a connection fits, and which one it replaces
 //	listener     accepting within those limits
 //	connection   one connection; deadline, unsent_*: its system calls
+//	handshake    a TLS handshake's wait for its turn; hangup_*: whether its client has gone
 //	detach       a request outside net/http
 //	reply        the reply to such a request
 //	readable_*   noticing input on a detached connection

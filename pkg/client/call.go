@@ -59,6 +59,11 @@ func (c call) repeatable() bool { return !c.writes() || c.header.Get(idempotency
 // describe names the call in errors.
 func (c call) describe() string { return c.method + " " + c.path }
 
+// rejected returns the error for a request that wasn't sent.
+func (c call) rejected(endpoint string, err error) *Error {
+	return &Error{Op: c.describe(), Endpoint: endpoint, Outcome: Rejected, Err: err}
+}
+
 // A reply is a successful response whose body has been read.
 type reply struct {
 	status   int
@@ -82,12 +87,16 @@ func (c *Client) do(ctx context.Context, call call) (*reply, error) {
 		return c.roundTrip(ctx, endpoint, call, &f.receiving)
 	}
 	result, err := f.run(ctx)
-	// A member that had to ask a peer shouldn't get the next call. send has already moved on from it, but the
-	// success has made it the preferred endpoint again.
-	if err == nil && wasForwarded(result.header) {
+	if err != nil {
+		return nil, err
+	}
+	// The success has made the endpoint the preferred one. But a member that had to ask a peer, or to fall back
+	// on its own state, shouldn't get the next call.
+	fellBack := call.mayFallBack() && readConsistency(result.header) == Local
+	if fellBack || wasForwarded(result.header) {
 		c.avoid(result.endpoint)
 	}
-	return result, err
+	return result, nil
 }
 
 // attemptTimeout returns how long one endpoint may take to answer a call.
@@ -114,13 +123,29 @@ func (r progressReader) Read(p []byte) (int, error) {
 
 // connTrace counts the connections that a request asked for and got. Both counts stay 0 with a transport that
 // doesn't report them.
-type connTrace struct{ wanted, got atomic.Int32 }
+type connTrace struct {
+	wanted, got atomic.Int32
+	// attempt, if not nil, is notified of both events.
+	attempt *readAttempt
+}
 
 func (c *connTrace) observe(ctx context.Context) context.Context {
-	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{
-		GetConn: func(string) { c.wanted.Add(1) },
-		GotConn: func(httptrace.GotConnInfo) { c.got.Add(1) },
-	})
+	c.attempt = attemptOf(ctx)
+	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: c.wantConn, GotConn: c.gotConn})
+}
+
+func (c *connTrace) wantConn(string) {
+	c.wanted.Add(1)
+	if c.attempt != nil {
+		c.attempt.wantConn()
+	}
+}
+
+func (c *connTrace) gotConn(httptrace.GotConnInfo) {
+	c.got.Add(1)
+	if c.attempt != nil {
+		c.attempt.gotConn()
+	}
 }
 
 // mayHaveSent reports whether the request may have left. It certainly hasn't only if the transport asked for a
@@ -159,10 +184,8 @@ func (c call) setHeaders(request *http.Request, token string) {
 
 // send makes one HTTP request. It returns a successful response, whose body the caller closes, or an *Error.
 func (c *Client) send(ctx context.Context, endpoint string, call call, token string) (*http.Response, error) {
-	failure := &Error{Op: call.describe(), Endpoint: endpoint, Outcome: Rejected}
-	failure.Err = ctx.Err()
-	if failure.Err != nil {
-		return nil, failure
+	if err := ctx.Err(); err != nil {
+		return nil, call.rejected(endpoint, err)
 	}
 	target := endpoint + call.path
 	if len(call.query) > 0 {
@@ -171,18 +194,22 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	var trace connTrace
 	request, err := http.NewRequestWithContext(trace.observe(ctx), call.method, target, bytes.NewReader(call.body))
 	if err != nil {
-		failure.Err = err
-		return nil, failure
+		return nil, call.rejected(endpoint, err)
 	}
 	call.setHeaders(request, token)
+	guard := c.newFallbackGuard(call)
 	response, err := c.http.Do(request)
 	if err != nil {
+		failure := call.rejected(endpoint, withoutURL(err))
 		if trace.mayHaveSent() {
 			failure.Outcome = outcomeWithoutResponse(call)
 		}
 		failure.Retryable = failure.Outcome == Rejected
-		failure.Err = withoutURL(err)
 		return nil, failure
+	}
+	if objection := guard.objection(response); objection != "" {
+		_ = response.Body.Close()
+		return nil, refusedFallback(endpoint, call, objection)
 	}
 	if err := c.checkCluster(endpoint, call, response); err != nil {
 		_ = response.Body.Close()

@@ -34,6 +34,12 @@
 // opens a new connection, which a Service may route to another member. The first reply
 // wins, and later calls start at the endpoint that sent it.
 //
+// If three attempts are silent, and one at each endpoint, the cluster is probably busy. The wait
+// then doubles with each further attempt, up to 8 s. A TLS handshake normally has 5 s. But while a
+// read has attempts left, its oldest handshake with each endpoint keeps its place in the node's
+// queue, up to Options.AttemptTimeout. Once the read has a connection, it closes its other dials.
+// These rules for handshakes need the default transport, or [TLSFiles.Secure].
+//
 // The client leaves a member that reports itself stale, and notices a vanished host by TCP
 // keep-alive ([NewDialer]). If every attempt fails, the call returns the last error that a node
 // sent, in preference to a later timeout or connection failure.

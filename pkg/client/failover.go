@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -18,6 +19,8 @@ const (
 	// hedgeDelayMin and hedgeDelayMax bound the wait before a call starts a parallel attempt; see hedgeDelay.
 	hedgeDelayMin = 50 * time.Millisecond
 	hedgeDelayMax = time.Second
+	// hedgeBackoffMax bounds that wait once it doubles; see seemsBusy.
+	hedgeBackoffMax = 8 * time.Second
 	// uploadBytesPerSecond is the upload speed that hedgeDelay allows for.
 	uploadBytesPerSecond = 128 << 10
 )
@@ -39,7 +42,7 @@ type failover[T any] struct {
 	// receiving is set by send whenever a part of a reply arrives.
 	receiving atomic.Bool
 
-	// permits is a semaphore. An attempt acquires it before it sends its request, and planRetry releases it. A
+	// permits is a semaphore. An attempt acquires it before it sends its request, and releases it if it fails. A
 	// write without an idempotency key has one permit, which is released only if the write was certainly not
 	// applied. That is why the client applies a write at most once.
 	permits chan struct{}
@@ -47,6 +50,8 @@ type failover[T any] struct {
 	results chan attempt[T]
 	// running has the endpoint index of each attempt in flight, oldest first.
 	running []int
+	// reads coordinates the dials of a read's attempts.
+	reads readAttempts
 	// next is the index of the next endpoint to try, and started counts the attempts so far.
 	next, started int
 	// hedgeAfter is how long the attempts may receive nothing before another attempt starts.
@@ -64,9 +69,11 @@ type failover[T any] struct {
 type attempt[T any] struct {
 	endpoint int
 	// sent is set if the attempt took a permit.
-	sent    bool
-	value   T
-	failure *Error
+	sent bool
+	// superseded is set if the attempt was cancelled in favor of another, and so says nothing about its endpoint.
+	superseded bool
+	value      T
+	failure    *Error
 }
 
 // run returns the first success or an *Error. No attempt outlives it. If one endpoint may have
@@ -84,8 +91,8 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	if f.call.staleIfError > 0 {
 		f.hedgeAfter = min(f.hedgeAfter, fallbackHedgeDelay)
 	}
-	ctx, cancel := context.WithCancel(ctx)
-	defer cancel()
+	ctx, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
 
 	// The first attempt runs on the caller's goroutine, because a handoff slows every call measurably. If the
 	// hedge timer fires first, its goroutine coordinates the attempts, and this goroutine only hands it the
@@ -115,10 +122,14 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 
 // finish calls race, then cancels the remaining attempts and waits for their results. A cancelled attempt may
 // still turn out to have succeeded, or to have an unknown outcome.
-func (f *failover[T]) finish(ctx context.Context, cancel func(), firstCheck time.Duration) (T, error) {
+func (f *failover[T]) finish(ctx context.Context, cancel context.CancelCauseFunc, firstCheck time.Duration) (T, error) {
 	value, won := f.race(ctx, firstCheck)
 	ctxErr := ctx.Err()
-	cancel()
+	if won {
+		cancel(errSuperseded) // This also closes the other attempts' dials.
+	} else {
+		cancel(nil)
+	}
 	for range f.running {
 		switch late := <-f.results; {
 		case late.failure != nil:
@@ -176,6 +187,10 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 			if result.failure == nil {
 				return result.value, true
 			}
+			if result.superseded {
+				f.releasePermit(result)
+				break
+			}
 			var backoff time.Duration
 			backoff, backingOff = f.planRetry(ctx, result)
 			if backingOff {
@@ -228,6 +243,15 @@ func (f *failover[T]) start(ctx context.Context) {
 	}
 	index, ping := f.chooseEndpoint()
 	go func() { f.results <- f.try(ctx, index, ping) }()
+	if f.seemsBusy(len(f.running) - 1) {
+		f.hedgeAfter = max(f.hedgeAfter, min(2*f.hedgeAfter, hedgeBackoffMax))
+	}
+}
+
+// seemsBusy reports whether so many attempts are silent that a busy cluster is a likelier cause than frozen
+// members. Further connections add to the load then, so each waits twice as long as the one before.
+func (f *failover[T]) seemsBusy(silent int) bool {
+	return silent >= max(2, len(f.client.options.Endpoints)-1)
 }
 
 // chooseEndpoint picks the endpoint of the next attempt and counts it as running. It skips
@@ -248,12 +272,35 @@ func (f *failover[T]) chooseEndpoint() (index int, ping bool) {
 	ping = c.pings.shouldPing(index, isHedge, f.call.writes())
 	f.next = (index + 1) % endpoints
 	f.started++
+	if f.started >= c.options.Attempts {
+		f.reads.markExhausted()
+	}
 	f.running = append(f.running, index)
 	return index, ping
 }
 
-// try makes one attempt: it pings the endpoint if ping is set, waits for a permit, and sends the request.
+// try makes one attempt. If it belongs to a read, another attempt may supersede it.
 func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] {
+	if f.call.writes() {
+		return f.pingAndSend(ctx, index, ping)
+	}
+	read := f.reads.begin(ctx, index)
+	result := f.pingAndSend(read, index, ping)
+	read.end()
+	if !read.isSuperseded() {
+		return result
+	}
+	// Even a success is unusable, because the cancellation also ends a stream.
+	if result.failure == nil && f.discard != nil {
+		f.discard(result.value)
+	}
+	failure := f.call.rejected(f.client.options.Endpoints[index], errSuperseded)
+	failure.Retryable = true
+	return attempt[T]{endpoint: index, sent: result.sent, superseded: true, failure: failure}
+}
+
+// pingAndSend pings the endpoint if ping is set, waits for a permit, and sends the request.
+func (f *failover[T]) pingAndSend(ctx context.Context, index int, ping bool) attempt[T] {
 	result := attempt[T]{endpoint: index}
 	endpoint := f.client.options.Endpoints[index]
 	err := ctx.Err()
@@ -270,10 +317,13 @@ func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] 
 			err = ctx.Err()
 		}
 	}
-	switch {
+	switch failure, isRequestError := errors.AsType[*Error](err); {
 	case !result.sent:
-		result.failure = &Error{Op: f.call.describe(), Endpoint: endpoint, Outcome: Rejected, Retryable: ctxWasLive, Err: err}
-	case err != nil && !errors.As(err, &result.failure):
+		result.failure = f.call.rejected(endpoint, err)
+		result.failure.Retryable = ctxWasLive
+	case isRequestError:
+		result.failure = failure
+	case err != nil:
 		result.failure = &Error{Op: f.call.describe(), Endpoint: endpoint, Outcome: outcomeWithoutResponse(f.call), Err: err}
 	}
 	return result
@@ -287,6 +337,10 @@ func (f *failover[T]) record(result attempt[T]) {
 	failure := result.failure
 	if failure == nil {
 		f.client.preferred.Store(int64(result.endpoint))
+		return
+	}
+	if result.superseded {
+		f.failure = cmp.Or(f.failure, failure)
 		return
 	}
 
@@ -321,14 +375,13 @@ func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff
 	if blockedByProxy || !failure.mayRetry(f.call) {
 		f.noMoreAttempts = true
 	}
-	// A non-repeatable write keeps its permit once retries are ruled out. It may have been applied, so an
-	// attempt that still waits for the permit must never send it.
-	keepsPermit := !f.call.repeatable() && f.noMoreAttempts
-	if result.sent && !keepsPermit {
-		<-f.permits
-	}
+	f.releasePermit(result)
 	// If all permits are taken, another attempt couldn't send its request.
 	if !f.hasAttemptsLeft(ctx) || !f.hasFreePermit() {
+		return 0, false
+	}
+	// The attempts that wait at busy nodes are the best hope, so leave the next attempt to the hedge timer.
+	if failure.Status == 0 && f.seemsBusy(len(f.running)) {
 		return 0, false
 	}
 	if f.started%len(o.Endpoints) == 0 {
@@ -345,6 +398,15 @@ func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff
 		o.OnRetry(failure, backoff)
 	}
 	return backoff, true
+}
+
+// releasePermit releases the permit of a failed attempt. A non-repeatable write keeps its permit once retries are
+// ruled out. It may have been applied, so an attempt that still waits for the permit must never send it.
+func (f *failover[T]) releasePermit(result attempt[T]) {
+	keepsPermit := !f.call.repeatable() && f.noMoreAttempts
+	if result.sent && !keepsPermit {
+		<-f.permits
+	}
 }
 
 // hasFailed reports whether the call's failure is final, so that there is no need to wait for running attempts.

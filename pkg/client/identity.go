@@ -13,6 +13,8 @@ import (
 // abandoned cluster may still run at some endpoints, where reads would be outdated and writes would be lost.
 // This file keeps a client that has seen the new cluster from failing over to them.
 
+const clusterIDHeader = "Conclave-Cluster-Id"
+
 // recoveryGap is the difference of revisions that marks one cluster as the successor of another.
 // A recovery or a restore advances the revision by at least twice as much.
 const recoveryGap = 500_000_000
@@ -72,6 +74,22 @@ func (i *clusterIdentity) observe(endpoint, id string, revision uint64) (warning
 	return warning, nil
 }
 
+// newestRevision returns the highest revision that the client has seen of its cluster.
+func (i *clusterIdentity) newestRevision() uint64 {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	return i.revision
+}
+
+// observeEvent records the revision of a watch's event, unless the client has moved on to another cluster.
+func (i *clusterIdentity) observeEvent(id string, revision uint64) {
+	i.mu.Lock()
+	defer i.mu.Unlock()
+	if id != "" && id == i.id {
+		i.revision = max(i.revision, revision)
+	}
+}
+
 // mayBeAbandoned reports whether the endpoint might still serve an old cluster: the client uses a recovered or
 // restored cluster, and hasn't yet seen that cluster at the endpoint.
 func (i *clusterIdentity) mayBeAbandoned(endpoint string) bool {
@@ -83,7 +101,7 @@ func (i *clusterIdentity) mayBeAbandoned(endpoint string) bool {
 
 // checkCluster returns an *Error if a response comes from an abandoned cluster.
 func (c *Client) checkCluster(endpoint string, call call, response *http.Response) error {
-	id := response.Header.Get("Conclave-Cluster-Id")
+	id := response.Header.Get(clusterIDHeader)
 	if id == "" || response.StatusCode >= http.StatusInternalServerError {
 		return nil
 	}

@@ -45,7 +45,11 @@ type ReadOptions struct {
 	// StaleIfError, if positive, lets a failing Linear read of a key, a listing or a render fall back to the
 	// node's own state. The value is the maximum age of that state, in whole seconds. The node first tries for 1
 	// s, so give the call a longer deadline. Standing.Consistency is Local for such a result. Access rules, and
-	// a channel's hold or withdrawal, are as old as the result.
+	// a channel's hold, are as old as the result.
+	//
+	// A fallback never takes a program back. The client refuses a state that is older than any revision it has
+	// seen, and a channel's candidate, which may have been withdrawn. It then tries other members, and at last
+	// returns CodeTooStale. Use one Client for all reads, because another doesn't know what the program has seen.
 	//
 	// Follow, Poll and WaitRender use it only for the first document. Other reads ignore it, as do
 	// nodes up to 0.5.0.

@@ -118,6 +118,8 @@ type Document struct {
 	Candidate bool
 	// Channel is set only by Report and Poll, and only if Verdict.Facts is set.
 	Channel ChannelAdvice
+	// ClusterID identifies the cluster that served the document, for NewCopy. It is empty from nodes up to 0.5.0.
+	ClusterID string
 }
 
 // Render returns the keys under a prefix as one document, read at one revision. It returns
@@ -220,10 +222,11 @@ func (o RenderOptions) parseDocument(render call, reply *reply) (*Document, erro
 		return nil, reply.decodeError(render, err)
 	}
 	d := &Document{
-		Type:     reply.header.Get("Content-Type"),
-		ETag:     documentETag(reply.header.Get("ETag")),
-		Bytes:    reply.body,
-		Revision: revision,
+		Type:      reply.header.Get("Content-Type"),
+		ETag:      documentETag(reply.header.Get("ETag")),
+		Bytes:     reply.body,
+		Revision:  revision,
+		ClusterID: reply.header.Get(clusterIDHeader),
 	}
 	if unchanged {
 		d.ETag = render.header.Get("If-None-Match")
@@ -248,11 +251,8 @@ func (o RenderOptions) parseDocument(render call, reply *reply) (*Document, erro
 	if render.query.Has("key") && d.Sources == nil && !unchanged {
 		return nil, reply.decodeError(render, errNoSources)
 	}
-	// The header is "NAME", or "NAME; candidate".
-	release, mark, _ := strings.Cut(reply.header.Get("Conclave-Release"), ";")
-	d.Release = release
-	d.Candidate = strings.TrimSpace(mark) == "candidate"
-	if o.Channel != "" && release == "" && !unchanged {
+	d.Release, d.Candidate = readRelease(reply.header)
+	if o.Channel != "" && d.Release == "" && !unchanged {
 		return nil, reply.decodeError(render, errNoReleaseHeader)
 	}
 	d.Warnings = reply.header.Values("Conclave-Warning")

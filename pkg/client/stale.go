@@ -10,22 +10,10 @@ import (
 )
 
 // A member's staleness is the time since it last confirmed that its data is current. This file reads it from
-// responses, and steers requests away from stale members. With stale-if-error (ReadOptions.StaleIfError), a
-// member that reaches no quorum answers from its own, possibly old state.
+// responses, and steers requests away from stale members.
 
-const (
-	// fallbackWait is how long a node tries a linearizable read before stale-if-error applies.
-	fallbackWait = time.Second
-	// fallbackHedgeDelay is how long a read with stale-if-error waits at most before it also asks another
-	// member. It is below fallbackWait, so that member can give a current value before the first falls back to
-	// an old one.
-	fallbackHedgeDelay = 600 * time.Millisecond
-	// staleAfter is the staleness from which a member considers itself stale.
-	staleAfter = 2 * time.Second
-)
-
-// errLocalState marks a key that a node found missing after stale-if-error applied.
-var errLocalState = errors.New("the member answered from its local state, which may be old")
+// staleAfter is the staleness from which a member considers itself stale.
+const staleAfter = 2 * time.Second
 
 // readStaleness returns the staleness in a response's header: 0 if there is none, and Unproven
 // if the node knows no bound.

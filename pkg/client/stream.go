@@ -41,8 +41,8 @@ func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Dur
 	f.send = func(attempt context.Context, endpoint string) (*stream, error) {
 		s := &stream{call: call, endpoint: endpoint, idleTimeout: idleTimeout}
 		// An open stream outlives its attempt, so the attempt's context can cancel it only until this function
-		// returns.
-		s.context, s.cancel = context.WithCancelCause(ctx)
+		// returns. The stream's dial still belongs to the attempt.
+		s.context, s.cancel = context.WithCancelCause(context.WithValue(ctx, attemptKey{}, attemptOf(attempt)))
 		detach := context.AfterFunc(attempt, func() { s.cancel(context.Cause(attempt)) })
 		defer detach()
 		s.idleTimer = time.AfterFunc(idleTimeout, func() { s.cancel(errIdleTimeout) })

@@ -11,11 +11,7 @@ import (
 	"net/http"
 	"os"
 	"strings"
-	"time"
 )
-
-// handshakeTimeout bounds the TLS handshake with an endpoint.
-const handshakeTimeout = 5 * time.Second
 
 // TLSFiles name the PEM files for https endpoints. The client reads them again for each
 // connection, so certificates and CAs can be replaced while a program runs. Connections
@@ -68,16 +64,18 @@ func (f TLSFiles) SecureWith(transport *http.Transport, readFile func(name strin
 		if dial == nil {
 			dial = new(net.Dialer).DialContext
 		}
+		ctx, cancelDial := untilSuperseded(ctx)
+		defer cancelDial()
 		conn, err := dial(ctx, network, address)
 		if err != nil {
 			return nil, err
 		}
-		ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
-		defer cancel()
+		ctx, cancelHandshake := withHandshakeTimeout(ctx)
+		defer cancelHandshake()
 		secured := tls.Client(conn, config)
 		if err := secured.HandshakeContext(ctx); err != nil {
 			_ = conn.Close()
-			return nil, explainTLS(err)
+			return nil, explainTLS(cmp.Or(context.Cause(ctx), err))
 		}
 		return secured, nil
 	}

@@ -131,6 +131,8 @@ type watch struct {
 	reconnectDelay time.Duration
 	// everConnected is set once any node has accepted the watch.
 	everConnected bool
+	// clusterID is the cluster of the last connection, or "" if its node didn't name it.
+	clusterID string
 	// currentAt is the last time at which the connection's member is known to have had every acknowledged write,
 	// or zero if unknown. After a sync or a bookmark, the caller has those writes too. Cache.Staleness relies on
 	// that.
@@ -211,6 +213,7 @@ func (w *watch) runConnection(ctx context.Context) error {
 func (w *watch) consume(ctx context.Context, lines *stream, began time.Time) error {
 	w.reconnectDelay = defaultReconnectDelay
 	w.everConnected = true
+	w.clusterID = lines.response.Header.Get(clusterIDHeader)
 	w.noteStaleness(began, provenStaleness(lines.response.Header))
 	err := w.read(lines)
 	lines.close()
@@ -412,6 +415,7 @@ func (w *watch) handleChange(event *serverEvent, changes []Change, lines *stream
 
 // deliver yields an event to the caller. It returns errStop if the caller has stopped iterating.
 func (w *watch) deliver(event *Event) error {
+	w.client.identity.observeEvent(w.clusterID, event.Revision)
 	if !w.yield(event, nil) {
 		return errStop
 	}

@@ -3,11 +3,14 @@
 package agent
 
 import (
+	"context"
 	"crypto/x509"
 	"io"
 	"log"
+	"net"
 	"net/http"
 	"net/http/httptest"
+	"syscall"
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
@@ -29,6 +32,43 @@ func TestWithdrawnCredentialsBlockTheCopyAfterARestart(t *testing.T) {
 		if got := second.copies.denial != nil; got != blocked {
 			t.Errorf("%s: blocked = %v", cause, got)
 		}
+	}
+}
+
+// A new http.Transport would lose the connections that the old one is still opening.
+func TestTransportSurvivesHedgeAndRefusedConnection(t *testing.T) {
+	builds := 0
+	refuse := func(context.Context, string, string) (net.Conn, error) { return nil, syscall.ECONNREFUSED }
+	c := http.Client{Transport: NewTransport(func() (*http.Transport, error) {
+		builds++
+		return &http.Transport{DialContext: refuse}, nil
+	})}
+	for range 2 {
+		_, err := c.Get("http://127.0.0.1:8400")
+		expectError(t, err, "refused")
+		c.CloseIdleConnections()
+	}
+	if builds != 1 {
+		t.Errorf("built %d transports, want 1", builds)
+	}
+}
+
+func TestClusterIDNeedsNoSecondRequest(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path != "/v1/render/pay" {
+			t.Errorf("the agent requested %s, want only the render", r.URL.Path)
+		}
+		w.Header().Set("Conclave-Cluster-Id", "c1")
+		w.Header().Set("Conclave-Revision", "1")
+		w.Header().Set("ETag", `"1"`)
+	}))
+	defer server.Close()
+	c, err := client.New(client.Options{Endpoints: []string{server.URL}, HTTPClient: server.Client()})
+	must(t, err)
+	document, err := c.Render(t.Context(), "pay", client.RenderOptions{})
+	must(t, err)
+	if got := clusterID(t.Context(), c, document); got != "c1" {
+		t.Errorf("clusterID = %q, want c1", got)
 	}
 }
 

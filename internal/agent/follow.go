@@ -60,7 +60,7 @@ func follow(ctx context.Context, c *client.Client, q request, verdicts *sharedVe
 			if !mustSend {
 				continue
 			}
-			result = q.newReadResult(clusterID(ctx, c), &p.last, meta)
+			result = q.newReadResult(clusterID(ctx, c, document), &p.last, meta)
 			p.lastIsLocal = result.local
 			p.backoff = 0
 		}
@@ -207,9 +207,14 @@ func (p *poller) finalVerdict(ctx context.Context) client.Verdict {
 	return tracker.VerdictOn(p.last.ETag)
 }
 
-// clusterID returns the store's cluster ID, or "" if the store doesn't respond quickly. The ID only helps to
-// compare copies.
-func clusterID(ctx context.Context, c *client.Client) string {
+// clusterID returns the ID of the cluster that served a document, or "". The ID only helps to compare copies.
+//
+// A node up to 0.5.0 has to be asked, and gets little time. A newer node isn't asked, because a timeout closes the
+// connection, and a busy node would get a handshake from every agent after each change.
+func clusterID(ctx context.Context, c *client.Client, document *client.Document) string {
+	if document.ClusterID != "" {
+		return document.ClusterID
+	}
 	ctx, cancel := context.WithTimeout(ctx, clusterIDTimeout)
 	defer cancel()
 	cluster, err := c.Cluster(ctx)

@@ -4,6 +4,7 @@ package agent
 
 import (
 	"errors"
+	"os"
 	"testing"
 	"time"
 
@@ -26,7 +27,8 @@ func TestLocalReadKeepsNewerCopy(t *testing.T) {
 		{"", 4, "copy"},
 		{"same", 5, "local"},
 		{"same", 6, "local"},
-		{"other", 4, "local"},
+		{"other", 4, "copy"},
+		{"other", 6, "copy"},
 	} {
 		dir := t.TempDir()
 		a, err := build(Options{To: dir + "/out", Copy: dir})
@@ -42,6 +44,53 @@ func TestLocalReadKeepsNewerCopy(t *testing.T) {
 			t.Errorf("%+v: started from %q and saved %q, want %q", c, a.status.From, saved.Document, c.want)
 		}
 	}
+}
+
+func TestLocalReadOfLaterClusterReplacesCopy(t *testing.T) {
+	dir := t.TempDir()
+	a, err := build(Options{To: dir + "/out", Copy: dir})
+	must(t, err)
+	saved := client.NewCopy(a.copies.source, "old", &client.Document{Revision: 5, Bytes: []byte("copy")})
+	saved.Time = time.Now().Add(-2 * time.Hour)
+	must(t, a.copies.save(saved))
+	if err := a.receive(t.Context(), localReadResult(a, "new", 1)); err != nil {
+		t.Errorf("receive = %v, want the read accepted", err)
+	}
+}
+
+func TestFallbackKeepsNewerDestination(t *testing.T) {
+	for _, c := range []struct {
+		content string
+		age     time.Duration
+		want    string
+		wantErr error
+	}{
+		{"newer", time.Minute, "newer", errBehindDestination},
+		{"local", time.Minute, "local", nil},
+		{"older", 2 * time.Hour, "local", nil},
+	} {
+		out := t.TempDir() + "/out"
+		must(t, os.WriteFile(out, []byte(c.content), 0o600))
+		must(t, os.Chtimes(out, time.Time{}, time.Now().Add(-c.age)))
+		a, err := build(Options{To: out, FirstRead: client.ReadOptions{StaleIfError: 24 * time.Hour}})
+		must(t, err)
+		err = a.receive(t.Context(), localReadResult(a, "", 1))
+		if !errors.Is(err, c.wantErr) || !fileHasContent(out, []byte(c.want)) {
+			t.Errorf("receive over a file %q = %v, want %v and a file %q", c.content, err, c.wantErr, c.want)
+		}
+	}
+}
+
+func TestFallbackKeepsNewerTree(t *testing.T) {
+	o := Options{ToDir: t.TempDir(), FirstRead: client.ReadOptions{StaleIfError: 24 * time.Hour}}
+	must(t, offer(t, treeAgent(t, o), archive(t, files{"app.conf": "newer"})))
+	restarted := treeAgent(t, o)
+	old := localReadResult(restarted, "", 1)
+	old.document.Document = []byte(archive(t, files{"app.conf": "older"}))
+	if err := restarted.receive(t.Context(), old); !errors.Is(err, errBehindDestination) {
+		t.Errorf("receive = %v, want %v", err, errBehindDestination)
+	}
+	expectFiles(t, o.ToDir, files{"app.conf": "newer"})
 }
 
 func TestLocalReadCountsAsStale(t *testing.T) {

@@ -1,13 +1,18 @@
 package agent
 
 import (
+	"crypto/tls"
+	"errors"
 	"net/http"
 	"sync"
 )
 
-// Transport builds its http.Transport on first use, and again after each failed
-// request. A CA file that appears or changes is therefore used without a restart,
-// also behind a proxy.
+// Transport builds its http.Transport on first use, and again after it has rejected a
+// server's certificate. A CA file that appears or changes is therefore used without a
+// restart, also behind a proxy.
+//
+// Nothing else replaces the http.Transport. A connection that is still being opened
+// belongs to the old one, and would be lost after its first request.
 type Transport struct {
 	build   func() (*http.Transport, error)
 	mu      sync.Mutex
@@ -27,8 +32,8 @@ func (t *Transport) RoundTrip(r *http.Request) (*http.Response, error) {
 		return nil, err
 	}
 	response, err := transport.RoundTrip(r)
-	if err != nil && r.Context().Err() == nil {
-		t.CloseIdleConnections()
+	if _, untrusted := errors.AsType[*tls.CertificateVerificationError](err); untrusted {
+		t.drop(transport)
 	}
 	return response, err
 }
@@ -42,12 +47,21 @@ func (t *Transport) get() (_ *http.Transport, err error) {
 	return t.current, err
 }
 
-// CloseIdleConnections drops the current http.Transport.
+// drop makes the next request build a new http.Transport, unless another request has already replaced old.
+func (t *Transport) drop(old *http.Transport) {
+	old.CloseIdleConnections()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.current == old {
+		t.current = nil
+	}
+}
+
+// CloseIdleConnections closes the idle connections of the current http.Transport.
 func (t *Transport) CloseIdleConnections() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.current != nil {
 		t.current.CloseIdleConnections()
-		t.current = nil
 	}
 }

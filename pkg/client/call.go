@@ -191,8 +191,12 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	if len(call.query) > 0 {
 		target += "?" + call.query.Encode()
 	}
+	body := io.Reader(http.NoBody)
+	if call.method != http.MethodGet {
+		body = bytes.NewReader(call.body)
+	}
 	var trace connTrace
-	request, err := http.NewRequestWithContext(trace.observe(ctx), call.method, target, bytes.NewReader(call.body))
+	request, err := http.NewRequestWithContext(trace.observe(ctx), call.method, target, body)
 	if err != nil {
 		return nil, call.rejected(endpoint, err)
 	}

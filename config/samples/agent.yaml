@@ -56,7 +56,7 @@ spec:
         - --to=/config/app.yaml
         - --copy=/copy
         - --fallback=/fallback/fallback
-        - --stale-if-error=24h # start without a quorum; omit it with --channel
+        - --stale-if-error=24h # start without a quorum
         - --status=:8403 # the kubelet probes the pod's IP, not 127.0.0.1
         - --endpoint=https://cfg:8443
         - --ca=/credentials/ca.crt

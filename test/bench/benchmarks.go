@@ -114,7 +114,7 @@ var benchmarks = []benchmark{
 		baseline:     reconnect{fleet: fleetOf(10_000), handshakeOnly: true}.run,
 		baselineName: "handshakes",
 		targets: []target{
-			{metric: lastReaderTime, bound: 2},
+			{metric: lastReaderTime, bound: 1.5},
 			{title: "elections meanwhile", metric: elections, bound: 0},
 		},
 	},

@@ -2,18 +2,23 @@ package main
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
+	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
+
+	goclient "github.com/conclave-dev/conclave/pkg/client"
 )
 
 // reconnect is a workload that kills the follower on which all readers wait. The readers then reconnect to the
-// other two members at once.
+// other two members at once. Each reader has its own pkg/client.
 type reconnect struct {
 	fleet fleet
 	// handshakeOnly makes each reader close its new connection after the TLS handshake. This is the baseline:
@@ -26,19 +31,21 @@ const reconnectDelay = 100 * time.Millisecond
 
 // reconnectRun is the state that the readers of one round share.
 type reconnectRun struct {
-	fleet         *fleetRun
-	handshakeOnly bool
+	fleet *fleetRun
 	// victim is the member that gets killed.
 	victim int
 	log    io.Writer
 	// reconnected counts the readers that a surviving member has served, and servedAt holds each reader's time.
 	reconnected atomic.Int64
 	servedAt    []time.Time
-	// failedPolls counts the polls that failed at a surviving member.
-	failedPolls atomic.Int64
+	// killedAt is nil until the victim is killed.
+	killedAt atomic.Pointer[time.Time]
+	// firstReads is a semaphore for the readers' first connections.
+	firstReads chan struct{}
+	logFailure sync.Once
 }
 
-// run measures the time from the kill until the last reader has the document again.
+// run measures the time from the kill until the last reader has confirmed its document at a survivor.
 func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
 	leader, err := d.leader(ctx)
 	if err != nil {
@@ -56,17 +63,22 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	r := &reconnectRun{
-		fleet:         readers,
-		handshakeOnly: l.handshakeOnly,
-		victim:        victim,
-		log:           p.log,
-		servedAt:      make([]time.Time, len(readers.clients)),
+		fleet:      readers,
+		firstReads: make(chan struct{}, maxConcurrentDials),
+		victim:     victim,
+		log:        p.log,
+		servedAt:   make([]time.Time, len(readers.clients)),
 	}
 	for number, c := range readers.clients {
-		polling.Go(func() {
-			_ = c.poll(ctx, readers.doc) // The poll fails when the victim is killed.
-			r.moveToSurvivor(ctx, number)
-		})
+		if l.handshakeOnly {
+			polling.Go(func() { r.repeatHandshake(ctx, number, c) })
+			continue
+		}
+		store, err := r.newStoreClient(number)
+		if err != nil {
+			return m, err
+		}
+		polling.Go(func() { r.follow(ctx, number, store) })
 	}
 
 	// Wait until every reader polls the victim. A reader that has already reconnected lost its poll before the
@@ -76,8 +88,11 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	}
 	before, errBefore := ours.status(ctx, leader)
 	began := time.Now()
+	r.killedAt.Store(&began)
 	ours.servers[victim].kill()
-	r.writeUntilReconnected(ctx)
+	if err := r.writeUntilReconnected(ctx); err != nil {
+		return m, err
+	}
 	if !l.handshakeOnly {
 		var noneEnded atomic.Int64 // Every reader must poll again.
 		_, err = readers.awaitReaders(ctx, &noneEnded)
@@ -92,73 +107,96 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 }
 
 // writeUntilReconnected writes an unrelated key until all readers have reconnected. These writes must succeed.
-func (r *reconnectRun) writeUntilReconnected(ctx context.Context) {
+func (r *reconnectRun) writeUntilReconnected(ctx context.Context) error {
 	for r.reconnected.Load() < int64(len(r.fleet.clients)) {
+		if ctx.Err() != nil {
+			return fmt.Errorf("%d of %d readers have reconnected: %w", r.reconnected.Load(), len(r.fleet.clients), ctx.Err())
+		}
 		if err := r.fleet.writer.put(ctx, "beside", []byte(time.Now().String())); err != nil {
 			r.fleet.served.recordFailure(err)
 		}
 		time.Sleep(10 * time.Millisecond)
 	}
+	return nil
 }
 
-// moveToSurvivor reconnects a reader that has lost its poll. Half of the readers go to each surviving member.
-func (r *reconnectRun) moveToSurvivor(ctx context.Context, number int) {
-	survivor := (r.victim + 1 + number%2) % clusterSize
-	c := r.connectUntilServed(ctx, number, survivor)
-	defer func() { c.close() }()
-	r.servedAt[number] = time.Now()
-	r.reconnected.Add(1)
-	if r.handshakeOnly {
-		return
+// newStoreClient returns the client of one reader. It starts at the victim, and half of the readers go on to each
+// surviving member.
+func (r *reconnectRun) newStoreClient(number int) (*goclient.Client, error) {
+	servers := r.fleet.cluster.processes()
+	var endpoints []string
+	for _, member := range []int{r.victim, r.survivor(number), r.survivor(number + 1)} {
+		endpoints = append(endpoints, "https://"+servers.https[member])
 	}
-	// Poll again, as a real reader would, so that the survivors keep carrying the load.
-	for {
-		err := c.poll(ctx, r.fleet.doc)
-		if err == nil || ctx.Err() != nil {
+	dialer := goclient.NewDialer()
+	transport := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
+		// A reader that moved early wouldn't notice the kill.
+		if address != servers.https[r.victim] && r.killedAt.Load() == nil {
+			return nil, errors.New("only the victim serves readers before the kill")
+		}
+		return dialer.DialContext(ctx, network, address)
+	}}
+	if err := (goclient.TLSFiles{CA: filepath.Join(servers.dir, "tls.crt")}).Secure(transport); err != nil {
+		return nil, err
+	}
+	return goclient.New(goclient.Options{
+		Endpoints:  endpoints,
+		HTTPClient: &http.Client{Transport: transport},
+		Token:      servers.credentials.tokens[number],
+	})
+}
+
+func (r *reconnectRun) survivor(number int) int { return (r.victim + 1 + number%2) % clusterSize }
+
+// follow polls the document until ctx ends, as Client.Follow and the agent do. The reader has reconnected when a
+// read succeeds after the kill. It then keeps polling, so that the survivors keep carrying the load.
+func (r *reconnectRun) follow(ctx context.Context, number int, c *goclient.Client) {
+	defer c.Close()
+	options := goclient.RenderOptions{Prefix: samplePrefix}
+	verdict := goclient.Verdict{ETag: r.fleet.doc.etag}
+	// The first read waits for its turn, because the victim isn't meant to be overloaded.
+	r.firstReads <- struct{}{}
+	_, err := c.Report(ctx, namespace, options, verdict)
+	<-r.firstReads
+	for ctx.Err() == nil {
+		read := c.Poll
+		if err != nil {
+			r.logFailure.Do(func() { fmt.Fprintln(r.log, "F4: the first read that is repeated:", err) })
+			time.Sleep(reconnectDelay)
+			read = c.Report // Unlike a poll, it succeeds as soon as a member responds.
+		}
+		var document *goclient.Document
+		document, err = read(ctx, namespace, options, verdict)
+		if err != nil || r.killedAt.Load() == nil || !r.servedAt[number].IsZero() {
+			continue
+		}
+		if document.ETag != verdict.ETag {
+			r.fleet.served.recordFailure(fmt.Errorf("a reader got the ETag %s, want %s", document.ETag, verdict.ETag))
+		}
+		r.markReconnected(number)
+	}
+}
+
+// repeatHandshake is the baseline's reader. When its poll fails, it completes one handshake with a survivor.
+func (r *reconnectRun) repeatHandshake(ctx context.Context, number int, c *httpClient) {
+	_ = c.poll(ctx, r.fleet.doc) // The poll fails when the victim is killed.
+	servers := r.fleet.cluster.processes()
+	dialer := tls.Dialer{Config: servers.credentials.client}
+	for ctx.Err() == nil {
+		conn, err := dialer.DialContext(ctx, "tcp", servers.https[r.survivor(number)])
+		if err == nil {
+			_ = conn.Close() // Nothing was sent.
+			r.markReconnected(number)
 			return
 		}
-		failures := r.failedPolls.Add(1)
-		if failures == 1 {
-			fmt.Fprintln(r.log, "F4: the first poll that is repeated:", err)
-		}
-		// A reader dials only once, so it needs a new client after a lost connection.
-		c.close()
-		c = r.connectUntilServed(ctx, number, survivor)
 		time.Sleep(reconnectDelay)
 	}
 }
 
-// connectUntilServed repeats connect with new clients until it succeeds or ctx ends. It returns the last client.
-func (r *reconnectRun) connectUntilServed(ctx context.Context, number, member int) *httpClient {
-	began := time.Now()
-	for {
-		c := r.fleet.reader(number, member, nil /* no limit on concurrent handshakes */)
-		if err := r.connect(ctx, c, member, began); err == nil {
-			return c
-		}
-		c.close()
-		if ctx.Err() != nil {
-			return c
-		}
-		time.Sleep(reconnectDelay)
+func (r *reconnectRun) markReconnected(number int) {
+	r.servedAt[number] = time.Now()
+	if killedAt := r.killedAt.Load(); killedAt != nil {
+		r.fleet.served.recordSuccess(time.Since(*killedAt))
 	}
-}
-
-// connect fetches the document, or with handshakeOnly just completes the handshake. If that succeeds, it records the
-// time since began.
-func (r *reconnectRun) connect(ctx context.Context, c *httpClient, member int, began time.Time) error {
-	if r.handshakeOnly {
-		conn, err := c.transport.DialTLSContext(ctx, "tcp", r.fleet.cluster.processes().https[member])
-		if err != nil {
-			return err
-		}
-		r.fleet.served.recordSuccess(time.Since(began))
-		_ = conn.Close() // nothing was sent
-		return nil
-	}
-	if _, err := c.do(ctx, http.MethodGet, c.base+r.fleet.doc.path, "", nil, ""); err != nil {
-		return err
-	}
-	r.fleet.verify(c, time.Since(began), nil)
-	return nil
+	r.reconnected.Add(1)
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/node/clientport"
+	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/internal/sizing"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -75,11 +76,12 @@ func fitsTwoStates(budgets sizing.Budgets, v *config.View) bool {
 func (m *memoryBudget) KernelBytes() int64 { return m.ports.Connections.KernelBytes() }
 
 // Shed implements memory.Load. It drops the caches and closes slow connections. It also closes healthy ones if
-// memory is critical, or if none was slow and the pressure has lasted for shedAnyAfter.
+// memory is critical, or if none was slow, the pressure has lasted for shedAnyAfter, and closing can end it.
 func (m *memoryBudget) Shed(lasted time.Duration, critical bool) {
 	m.ports.API.DropCaches()
 	closed := m.ports.Connections.ShedSlow()
-	if critical || (closed == 0 && lasted > shedAnyAfter) {
+	isLasting := closed == 0 && lasted > shedAnyAfter
+	if critical || (isLasting && !m.stateCausesPressure()) {
 		closed += m.ports.Connections.ShedAny()
 	}
 	m.shedConnections.Add(uint64(closed))
@@ -88,6 +90,14 @@ func (m *memoryBudget) Shed(lasted time.Duration, critical bool) {
 		m.options.Logger.Warn("memory is short, so the node closes client connections; raise the memory limit if this repeats",
 			"closed", closed, "limit", sizing.MiB(m.options.MemoryLimit))
 	}
+}
+
+// stateCausesPressure reports whether the pressure would last without any connection, as after the memory limit
+// was lowered below the store's size. All members hold the same state, so they would all close healthy connections
+// as fast as the clients reconnect, and gain nothing.
+func (m *memoryBudget) stateCausesPressure() bool {
+	budget := m.options.budgets().RuntimeBytes
+	return budget > 0 && idleBytes+m.state.View().StateBytes() > memory.PressureThreshold(budget)
 }
 
 // status returns the node's limits and usage.

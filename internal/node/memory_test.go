@@ -42,7 +42,8 @@ func TestARestoreInShortMemoryWaitsForTheSnapshotBeingWritten(t *testing.T) {
 
 // budgetWithIdleClients returns a memory budget whose client port is full of idle connections.
 func budgetWithIdleClients(t *testing.T, clients int) *memoryBudget {
-	store, err := config.NewStore(config.NewState(), new(replicator), config.StoreOptions{})
+	state := config.NewState()
+	store, err := config.NewStore(state, new(replicator), config.StoreOptions{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +65,7 @@ func budgetWithIdleClients(t *testing.T, clients int) *memoryBudget {
 	}
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
 		if open, _ := ports.Connections.Open(); open == clients {
-			return &memoryBudget{options: &Options{Logger: slog.New(slog.DiscardHandler)}, ports: ports}
+			return &memoryBudget{options: &Options{Logger: slog.New(slog.DiscardHandler)}, state: state, ports: ports}
 		} else if time.Now().After(deadline) {
 			t.Fatalf("the server accepted %d of %d connections", open, clients)
 		}
@@ -75,14 +76,20 @@ func TestIdleClientsAreShedOnlyUnderLastingOrCriticalPressure(t *testing.T) {
 	for name, c := range map[string]struct {
 		lasted   time.Duration
 		critical bool
-		closed   int
+		// limit is the memory limit. At 32 MiB, even an empty store causes pressure.
+		limit  int64
+		closed int
 	}{
-		"brief":    {lasted: shedAnyAfter},
-		"lasting":  {lasted: shedAnyAfter + time.Second, closed: 2},
-		"critical": {critical: true, closed: 2},
+		"brief":                           {lasted: shedAnyAfter},
+		"lasting":                         {lasted: shedAnyAfter + time.Second, closed: 2},
+		"critical":                        {critical: true, closed: 2},
+		"lasting, with a store that fits": {lasted: shedAnyAfter + time.Second, limit: 128 << 20, closed: 2},
+		"lasting, because of the store":   {lasted: shedAnyAfter + time.Second, limit: 32 << 20},
+		"critical, because of the store":  {critical: true, limit: 32 << 20, closed: 2},
 	} {
 		t.Run(name, func(t *testing.T) {
 			m := budgetWithIdleClients(t, 8)
+			m.options.MemoryLimit = c.limit
 			m.Shed(c.lasted, c.critical)
 			if open, _ := m.ports.Connections.Open(); open != 8-c.closed || m.shedConnections.Load() != uint64(c.closed) {
 				t.Errorf("%d of 8 connections are open and %d count as shed, want %d shed",

@@ -167,6 +167,9 @@ func (g *Guard) collect() {
 // Pressure reports whether live memory is close to the limit.
 func (g *Guard) Pressure() bool { return g != nil && g.pressure.Load() }
 
+// PressureThreshold returns the live memory above which a Guard with this budget always reports pressure.
+func PressureThreshold(budget int64) int64 { return budget / 100 * pressurePercent }
+
 // Throttle delays work that allocates bytes while there is pressure. The delay
 // is bounded, so the work always makes progress.
 func (g *Guard) Throttle(bytes int64) {

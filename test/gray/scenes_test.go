@@ -69,7 +69,8 @@ func TestSceneVerdict(t *testing.T) {
 		want          string
 		failsRun      bool
 	}{
-		{conclaveName, "busy", counts{staleCount: 1, endedCount: 300, failedGetsCount: 30, recoverySeconds: 10}, "PASS", false},
+		{conclaveName, "busy", counts{staleCount: 1, endedCount: 300, failedGetsCount: 30, recoverySeconds: 10},
+			"PASS", false},
 		{conclaveName, "busy", counts{staleCount: 1, endedCount: 301, failedGetsCount: 31, recoverySeconds: 11},
 			"FAIL: ended > 300, recovery-s > 10, failed-gets > 30", true},
 		{conclaveName, "busy", counts{staleCount: 1, endedCount + atBaseline: 1000}, "PASS", false},
@@ -78,7 +79,8 @@ func TestSceneVerdict(t *testing.T) {
 		{conclaveName, "busy", counts{failedGetsCount: 31}, "FAIL", true},
 		{etcdName, "busy", counts{}, "PASS", false},
 		{baselineName, "busy", counts{recoverySeconds: never}, "FAIL: recovery-s > 10", false},
-		{conclaveName, "cut-busy", counts{movedSeconds: 40, endedCount: 300, failedGetsCount: 45, failedPutsCount: 9}, "PASS", false},
+		{conclaveName, "cut-busy", counts{movedSeconds: 40, endedCount: 300, failedGetsCount: 45, failedPutsCount: 9},
+			"PASS", false},
 		{conclaveName, "cut-busy",
 			counts{movedSeconds: 41, notMovedCount: 1, endedCount: 301, failedGetsCount: 46, failedPutsCount: 10},
 			"FAIL: moved-s > 40, not-moved > 0, ended > 300, failed-gets > 45, failed-puts > 9", true},

@@ -68,7 +68,10 @@ func TestSummaryKeepsUnmeasuredSystems(t *testing.T) {
 		Readers: []readerStats{{Name: watchReader, MaxAge: time.Minute}},
 	}
 	others := resultSet{run(etcdName, "3.7.3", 20), run(consulName, "1.7.3", 30), watched}
-	fresh := resultSet{run(conclaveName, "new", 10), {trial: trial{System: conclaveName, scenario: watched.scenario}, Version: "new"}}
+	fresh := resultSet{
+		run(conclaveName, "new", 10),
+		{trial: trial{System: conclaveName, scenario: watched.scenario}, Version: "new"},
+	}
 	page := faultSummary{resultSet: append(resultSet{run(conclaveName, "old", 50)}, others...)}.markdown()
 	_, want, _ := strings.Cut(faultSummary{resultSet: append(others, fresh...)}.markdown(), "\n")
 	// The second round reads what the first has written.
@@ -91,7 +94,8 @@ func TestWritePageKeepsOtherText(t *testing.T) {
 		t.Fatal(err)
 	}
 	got, _ := os.ReadFile(path)
-	if want := "before\n" + faultsSection.begin() + "\n\nnew\n\n" + faultsSection.end() + "\nafter\n"; string(got) != want {
+	want := "before\n" + faultsSection.begin() + "\n\nnew\n\n" + faultsSection.end() + "\nafter\n"
+	if string(got) != want {
 		t.Errorf("page = %q, want %q", got, want)
 	}
 }

@@ -16,7 +16,13 @@ type semaphore chan struct{}
 // more than once is harmless.
 func (s semaphore) acquire() (release func()) {
 	s <- struct{}{}
-	lease := time.AfterFunc(permitLease, func() { <-s })
+	lease := time.AfterFunc(permitLease, func() {
+		// Without CPU, a lease also expires while its holder only waits to run. If each such lease admitted more
+		// work, the run queue would grow until Raft missed its heartbeats. A timer's goroutine runs first, so go
+		// to the back of the run queue before releasing the permit.
+		runtime.Gosched()
+		<-s
+	})
 	return func() {
 		// Stop succeeds at most once, and only if the timer hasn't released the permit.
 		if lease.Stop() {

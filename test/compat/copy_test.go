@@ -19,9 +19,9 @@ func TestACopyStaysOutOfAClusterOfTheRelease(t *testing.T) {
 	tier.Long(t)
 	released, current, base := release.V010.Program(t, "node"), program(t, "node"), t.TempDir()
 	// Each node has a peer port and an operations port.
-	peers, ops := freeAddresses(t), freeAddresses(t)
+	peers, ops := freeAddresses(t, portsPerNode), freeAddresses(t, portsPerNode)
 	for slices.ContainsFunc(ops, func(a string) bool { return slices.Contains(peers, a) }) {
-		ops = freeAddresses(t)
+		ops = freeAddresses(t, portsPerNode)
 	}
 	start := func(i int, path, name, dir string) (stop func() (log string)) {
 		cmd := exec.Command(path, "--name", name, "--data-dir", filepath.Join(base, dir),

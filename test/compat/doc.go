@@ -3,12 +3,14 @@
 //
 //	testdata/stores     data directories, with the answers and the state hash of their node
 //	testdata/backups    backup files, with the answers of the store that they hold
+//	testdata/forks      fork backups, with the answers of the member that saved them
 //	testdata/copies     the agent's copies, with what its program got
 //	testdata/renders    writes, and the bytes and ETags of their renders in every format
 //	testdata/contexts   the file of conclave context
 //	testdata/followers  the file of conclave log --follow --state, with its store
 //	testdata/exports    the status of a ConfigExport at each step of a rollout
 //	testdata/protect    the folder of conclave protect, with the manifests that it was generated for
+//	testdata/postrender the output of conclave protect --post-render, with its input
 //	testdata/surface    what programs, scripts and manifests may depend on, one fact a line
 //
 // A store measures age by the elapsed time in its log, so idempotency keys and
@@ -20,11 +22,11 @@
 // With -record, each test first records a new fixture. For a new feature level, add its
 // writes to writeScenario and record the work tree:
 //
-//	go test ./test/compat -short -record level8 -run 'Stores|Backups|Copies'
+//	go test ./test/compat -short -record level9 -run 'Stores|Backups|Copies'
 //
 // Right after a release, add it to release.All and record it with its own programs:
 //
-//	go test ./test/compat -short -record 0.5.0
+//	go test ./test/compat -short -record 0.6.0
 //
 // Clusters of mixed versions are tested in test/e2e/process/upgrade_test.go.
 package compat

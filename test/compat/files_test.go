@@ -73,12 +73,18 @@ func TestReleasedBackupsRestoreWhole(t *testing.T) {
 		mustRun(t, "conclave", "backup", "save", filepath.Join(dir, "cfg.backup.gz"), "--ops", n.ops, "--token-file", token)
 		n.recordReads(dir, reads)
 	}, func(t *testing.T, dir string) {
-		file, data, id := filepath.Join(dir, "cfg.backup.gz"), t.TempDir(), strings.Repeat("d1", 16)
-		mustRun(t, "conclave", "backup", "verify", file)
-		startNodeWith(t, program(t, "node"), data, func(peer string) []string {
-			mustRun(t, "node", "restore", file, "--name", "a", "--data-dir", data, "--address", peer, "--cluster-id", id)
-			return []string{"--initial-state", "existing", "--cluster-id", id, "--address", peer}
-		}).expectRecordedReads(dir, 40)
+		restoreBackup(t, filepath.Join(dir, "cfg.backup.gz")).expectRecordedReads(dir, 40)
+	})
+}
+
+// restoreBackup verifies a backup, and starts a new node from it.
+func restoreBackup(t *testing.T, file string) *node {
+	t.Helper()
+	data, id := t.TempDir(), strings.Repeat("d1", 16)
+	mustRun(t, "conclave", "backup", "verify", file)
+	return startNodeWith(t, program(t, "node"), data, func(peer string) []string {
+		mustRun(t, "node", "restore", file, "--name", "a", "--data-dir", data, "--address", peer, "--cluster-id", id)
+		return []string{"--initial-state", "existing", "--cluster-id", id, "--address", peer}
 	})
 }
 
@@ -135,7 +141,7 @@ func TestTheAgentStartsFromReleasedCopies(t *testing.T) {
 			maps.Copy(uses, level5AgentUses)
 		}
 		for name, use := range uses {
-			if got, want := runAgent(t, dir, "http://"+freeAddresses(t)[0], "200ms", use),
+			if got, want := runAgent(t, dir, "http://"+freeAddresses(t, 1)[0], "200ms", use),
 				readFile(t, dir, name+".txt"); got != want {
 				t.Errorf("%s: the program got %q, want %q", name, got, want)
 			}

@@ -22,7 +22,7 @@ const (
 	timeout = time.Minute
 )
 
-// A node is the process of a cluster with one member.
+// A node is the process of one member.
 type node struct {
 	t   *testing.T
 	cmd *exec.Cmd
@@ -33,9 +33,12 @@ type node struct {
 	exited      chan struct{}
 }
 
-// freeAddresses returns three loopback addresses. Their ports are below the
+// portsPerNode counts a node's client, operations and peer ports.
+const portsPerNode = 3
+
+// freeAddresses returns count loopback addresses. Their ports are below the
 // ephemeral range, so no outgoing connection takes one before the node listens.
-func freeAddresses(t *testing.T) (found []string) {
+func freeAddresses(t *testing.T, count int) (found []string) {
 	t.Helper()
 	for range 100 {
 		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 10_000+rand.N(2_000)))
@@ -43,11 +46,11 @@ func freeAddresses(t *testing.T) (found []string) {
 			continue
 		}
 		defer listener.Close()
-		if found = append(found, listener.Addr().String()); len(found) == 3 {
+		if found = append(found, listener.Addr().String()); len(found) == count {
 			return found
 		}
 	}
-	t.Fatal("found no three free ports from 10000 to 11999")
+	t.Fatalf("found no %d free ports from 10000 to 11999", count)
 	return nil
 }
 
@@ -67,11 +70,19 @@ func singleMemberFlags(peer string) []string {
 // startNodeWith starts a program with the flags that bootstrap returns for its peer address.
 func startNodeWith(t *testing.T, path, dir string, bootstrap func(peer string) []string) *node {
 	t.Helper()
+	at := freeAddresses(t, portsPerNode)
+	n := launchNode(t, path, dir, at, append(bootstrap(at[2]), "--name", "a"))
+	n.awaitReady()
+	return n
+}
+
+// launchNode starts a program and doesn't wait for it. at holds its client, operations and peer addresses.
+func launchNode(t *testing.T, path, dir string, at, flags []string) *node {
+	t.Helper()
 	token := filepath.Join(t.TempDir(), "token")
 	check(t, os.WriteFile(token, []byte(adminToken), 0o600))
-	at := freeAddresses(t)
 	n := &node{t: t, dir: dir, client: "http://" + at[0], ops: "http://" + at[1], exited: make(chan struct{})}
-	n.cmd = exec.Command(path, append(bootstrap(at[2]), "--name", "a", "--data-dir", dir, "--admin-token-file", token,
+	n.cmd = exec.Command(path, append(flags, "--data-dir", dir, "--admin-token-file", token,
 		"--http", at[0], "--ops", at[1], "--peer", at[2])...)
 	var log bytes.Buffer
 	n.cmd.Stderr = &log
@@ -85,10 +96,17 @@ func startNodeWith(t *testing.T, path, dir string, bootstrap func(peer string) [
 			t.Logf("log of the node:\n%s", &log)
 		}
 	})
+	return n
+}
+
+// awaitReady waits until the node reports ready.
+func (n *node) awaitReady() {
+	t := n.t
+	t.Helper()
 	for deadline := time.After(timeout); ; {
 		if reply, err := httpClient.Get(n.ops + "/readyz"); err == nil {
 			if reply.Body.Close(); reply.StatusCode == http.StatusOK {
-				return n
+				return
 			}
 		}
 		select {

@@ -1,16 +1,26 @@
 package compat
 
 import (
+	"maps"
 	"path/filepath"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
+
+	"sigs.k8s.io/yaml"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
 )
+
+// chartManifests has each kind of reference to a ConfigMap.
+const chartManifests = "internal/cli/protect/testdata/chart/templates/all.yaml"
 
 // Users commit the folder and run --check in CI, so a new version must accept an old folder.
 func TestProtectChecksReleasedFolder(t *testing.T) {
 	eachFixture(t, "protect", func(t *testing.T, dir string) {
 		manifests := filepath.Join(dir, "manifests.yaml")
-		writeFile(t, manifests, readFile(t, sourceRoot(t), "internal/cli/protect/testdata/chart/templates/all.yaml"))
+		writeFile(t, manifests, readFile(t, sourceRoot(t), chartManifests))
 		mustRun(t, "conclave", "protect", manifests, "--out", filepath.Join(dir, "conclave"),
 			"--raftcluster", "platform/cfg", "--name", "web", "-n", "shop")
 	}, func(t *testing.T, dir string) {
@@ -32,4 +42,44 @@ func TestProtectChecksReleasedFolder(t *testing.T) {
 			t.Errorf("plugin.yaml after regenerating: got:\n%s\nwant:\n%s", got, plugin)
 		}
 	})
+}
+
+// Helm runs the post-renderer in every upgrade. A changed workload would restart its pods, and Helm would delete
+// a resource that is missing or renamed. So only Conclave's resources may change, and only by gaining fields.
+func TestPostRenderKeepsReleasedResources(t *testing.T) {
+	postRender := func(t *testing.T, dir string) string {
+		return asUser(t, dir, "protect", "manifests.yaml", "--post-render",
+			"--raftcluster", "platform/cfg", "--name", "web", "-n", "shop", "--bake", "10m")
+	}
+	eachFixture(t, "postrender", func(t *testing.T, dir string) {
+		writeFile(t, filepath.Join(dir, "manifests.yaml"), readFile(t, sourceRoot(t), chartManifests))
+		writeFile(t, filepath.Join(dir, "protected.yaml"), postRender(t, dir))
+	}, func(t *testing.T, dir string) {
+		got := parseManifests(t, postRender(t, dir))
+		want := parseManifests(t, readFile(t, dir, "protected.yaml"))
+		if want["Deployment/web"] == nil || want["ConfigChannel/web"] == nil {
+			t.Fatalf("the fixture has %q, want a Deployment and its channel", slices.Sorted(maps.Keys(want)))
+		}
+		for name, released := range want {
+			if released["apiVersion"] == v1.GroupVersion.String() {
+				expectFieldsKept(t, compact(got[name]), compact(released))
+			} else if !reflect.DeepEqual(got[name], released) {
+				t.Errorf("%s has changed:\n got %s\nwant %s", name, compact(got[name]), compact(released))
+			}
+		}
+	})
+}
+
+// parseManifests returns the objects of a YAML stream by their KIND/NAME.
+func parseManifests(t *testing.T, text string) map[string]document {
+	t.Helper()
+	objects := map[string]document{}
+	for part := range strings.SplitSeq(text, "\n---\n") {
+		var manifest document
+		check(t, yaml.Unmarshal([]byte(part), &manifest))
+		kind, _ := manifest["kind"].(string)
+		name, _ := object(manifest, "metadata")["name"].(string)
+		objects[kind+"/"+name] = manifest
+	}
+	return objects
 }

@@ -23,7 +23,7 @@ type recordTarget struct {
 var recorded recordTarget
 
 func init() {
-	const usage = "first record the fixtures of a release, such as 0.5.0, or of the work tree's level, such as level8"
+	const usage = "first record the fixtures of a release, such as 0.6.0, or of the work tree's level, such as level9"
 	flag.Func("record", usage, recorded.set)
 }
 

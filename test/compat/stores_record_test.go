@@ -40,8 +40,7 @@ func recordStores(t *testing.T) {
 	for name, shape := range storeShapes {
 		dir := t.TempDir()
 		if shape.encrypted {
-			writeFile(t, filepath.Join(dir, keyFile),
-				"# Only for this fixture.\n"+base64.StdEncoding.EncodeToString([]byte("compatibility-fixture-not-secret"))+"\n")
+			writeKeyFile(t, dir)
 		}
 		n := beginStore(t, dir, shape)
 		probes, unblock := n.fill(shape)
@@ -55,6 +54,12 @@ func recordStores(t *testing.T) {
 
 		pack(t, dir, filepath.Join(storesDir, recorded.name+"-"+name+".zip"))
 	}
+}
+
+// writeKeyFile gives a fixture its encryption key.
+func writeKeyFile(t *testing.T, dir string) {
+	key := base64.StdEncoding.EncodeToString([]byte("compatibility-fixture-not-secret"))
+	writeFile(t, filepath.Join(dir, keyFile), "# Only for this fixture.\n"+key+"\n")
 }
 
 // replayedHash returns the state hash at hashIndex. It asks a node on a copy of the fixture,

@@ -91,11 +91,16 @@ func unpack(t *testing.T, fixture string) (dir string, r recording) {
 // openStore starts a node on the data directory of a fixture, with its key if it has one.
 func openStore(t *testing.T, dir string) *node {
 	t.Helper()
-	data, key := filepath.Join(dir, "data"), filepath.Join(dir, keyFile)
+	return startNode(t, filepath.Join(dir, "data"), keyFlags(dir)...)
+}
+
+// keyFlags returns the flags that pass a fixture's encryption key, or nil if it has none.
+func keyFlags(dir string) []string {
+	key := filepath.Join(dir, keyFile)
 	if _, err := os.Stat(key); err != nil {
-		return startNode(t, data)
+		return nil
 	}
-	return startNode(t, data, "--encryption-key-file", key)
+	return []string{"--encryption-key-file", key}
 }
 
 // unzip extracts a fixture into a temporary directory and returns it.

@@ -114,7 +114,7 @@ func exitCodeFacts(t *testing.T, _ string) facts {
 	n.expect(201, request{"PUT", "/v1/schemas/app/key", nil, `{"type":"number"}`})
 	damaged := filepath.Join(unzip(t, filepath.Join(storesDir, "0.1.0-log.zip")), "data")
 	writeFile(t, filepath.Join(damaged, "starts"), "damaged")
-	at := freeAddresses(t)
+	at := freeAddresses(t, portsPerNode)
 	client := func(endpoint string, args ...string) []string {
 		return append([]string{"conclave", "--endpoint", endpoint}, args...)
 	}

@@ -27,8 +27,9 @@ var (
 	V030 = Release{"0.3.0", "fd9ea61124434ec2904e151ffae693b01514b107", 5}
 	V040 = Release{"0.4.0", "fb3cae3eecf8629933ddcabde47317816a344e02", 6}
 	V050 = Release{"0.5.0", "fa75a137ce82b1d163586251a3cbae37e3a6fbf4", 7}
+	V060 = Release{"0.6.0", "e7cf30fdd0cbe554541b5bedbd728a91ad66b032", 8}
 	// All lists them, oldest first.
-	All = []Release{V010, V020, V030, V040, V050}
+	All = []Release{V010, V020, V030, V040, V050, V060}
 )
 
 // Last returns the newest release.

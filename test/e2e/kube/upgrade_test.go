@@ -35,6 +35,10 @@ var upgradeRows = []row{{
 }, {
 	name: "go back to 0.5.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo050,
 	expected: "After an upgrade at level 7, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
+}, {
+	name: "upgrade from 0.6.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom060,
+}, {
+	name: "go back to 0.6.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo060,
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
@@ -95,9 +99,21 @@ func (s *suite) upgradeFrom050(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V050)
 }
 
-// goBackTo050 follows the changelog's way back, for an installation that uses no new field.
+func (s *suite) upgradeFrom060(t *testing.T) {
+	s.upgradeDuringRollout(t, releases.V060)
+}
+
 func (s *suite) goBackTo050(t *testing.T) {
-	u := s.installRelease(t, releases.V050)
+	s.goBackTo(t, releases.V050)
+}
+
+func (s *suite) goBackTo060(t *testing.T) {
+	s.goBackTo(t, releases.V060)
+}
+
+// goBackTo follows the changelog's way back, for an installation that uses no new field.
+func (s *suite) goBackTo(t *testing.T, from releases.Release) {
+	u := s.installRelease(t, from)
 	u.upgradeChart()
 	u.change("howdy") // The old operator will find a status and annotations that the new one wrote.
 	before := u.applications()

@@ -1,0 +1,149 @@
+package compat
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// A fork backup may hold the only copy of some writes, and stays on a member's volume across upgrades.
+func TestReleasedForkBackupsRestoreWhole(t *testing.T) {
+	eachFixture(t, "forks", func(t *testing.T, dir string) {
+		recordFork(t, filepath.Join(dir, "plain"))
+		writeKeyFile(t, filepath.Join(dir, "encrypted"))
+		recordFork(t, filepath.Join(dir, "encrypted"))
+	}, func(t *testing.T, dir string) {
+		for _, name := range []string{"plain", "encrypted"} {
+			t.Run(name, func(t *testing.T) { expectForkBackup(t, filepath.Join(dir, name)) })
+		}
+	})
+}
+
+// expectForkBackup exports and restores the fork backup in dir. It then checks that a node lists the file, and
+// that a purge deletes it.
+func expectForkBackup(t *testing.T, dir string) {
+	files, err := filepath.Glob(filepath.Join(dir, "*.fork"))
+	if err != nil || len(files) != 1 {
+		t.Fatalf("the fixture has the fork backups %q, want one: %v", files, err)
+	}
+	var log strings.Builder
+	args := append([]string{"fork-backup", files[0]}, keyFlags(dir)...)
+	export := exec.CommandContext(t.Context(), program(t, "node"), args...)
+	export.Stderr = &log
+	exported, err := export.Output()
+	if err != nil {
+		t.Fatalf("%s: %v\n%s", export, err, &log)
+	}
+	backup := filepath.Join(t.TempDir(), "fork.backup")
+	writeFile(t, backup, string(exported))
+	restoreBackup(t, backup).expectRecordedReads(dir, len(forkReads))
+
+	n := openStore(t, dir)
+	onVolume := filepath.Join(n.dir, filepath.Base(files[0]))
+	check(t, os.Rename(files[0], onVolume))
+	if got := n.awaitForkBackups(1); got[0] != onVolume {
+		t.Errorf("the status names the fork backup %s, want %s", got[0], onVolume)
+	}
+	n.expect(201, request{"PUT", "/v1/kv/pay/db", nil, `"leaked"`})
+	n.expect(200, request{"POST", "/v1/purge/pay", asAdmin, ""})
+	n.awaitForkBackups(0)
+}
+
+// forkReads show the writes from before and after the fork.
+var forkReads = gets("/v1/kv/pay/db", "/v1/kv/pay/only-here", "/v1/history/pay/db")
+
+// recordFork restores two of three members from older copies, so that the third is forked. It saves the third
+// member's fork backup in dir, with that member's answers from before the restore.
+func recordFork(t *testing.T, dir string) {
+	c := newTrio(t, keyFlags(dir))
+	nodes := c.start("a", "b", "c")
+	nodes[0].expect(201, request{"PUT", "/v1/kv/pay/db", nil, `"shared"`})
+	stopAll(nodes)
+	restored := []string{"a", "b"}
+	for _, name := range restored {
+		check(t, os.CopyFS(c.dir(name)+".old", os.DirFS(c.dir(name))))
+	}
+
+	nodes = c.start("a", "b", "c")
+	nodes[2].expect(200, request{"PUT", "/v1/kv/pay/db", nil, `"lost"`})
+	nodes[2].expect(201, request{"PUT", "/v1/kv/pay/only-here", nil, `"lost"`})
+	nodes[2].recordReads(dir, forkReads)
+	stopAll(nodes)
+	for _, name := range restored {
+		check(t, os.RemoveAll(c.dir(name)))
+		check(t, os.Rename(c.dir(name)+".old", c.dir(name)))
+	}
+
+	nodes = c.start(restored...)
+	nodes[0].expect(200, request{"PUT", "/v1/kv/pay/db", nil, `"after the restore"`})
+	forked := c.start("c")[0]
+	file := forked.awaitForkBackups(1)[0]
+	writeFile(t, filepath.Join(dir, filepath.Base(file)), readFile(t, file))
+	stopAll(append(nodes, forked))
+}
+
+// A trio is a cluster of the members a, b and c.
+type trio struct {
+	t         *testing.T
+	base      string
+	flags     []string
+	addresses map[string][]string
+}
+
+// newTrio prepares a cluster whose members all get flags.
+func newTrio(t *testing.T, flags []string) *trio {
+	c := &trio{t: t, base: t.TempDir(), addresses: map[string][]string{}}
+	names := []string{"a", "b", "c"}
+	free := freeAddresses(t, len(names)*portsPerNode)
+	var peers []string
+	for i, name := range names {
+		at := free[i*portsPerNode : (i+1)*portsPerNode]
+		c.addresses[name] = at
+		peers = append(peers, fmt.Sprintf("%s=%s", name, at[2]))
+	}
+	// The long timeouts keep a busy machine from starting an election, which the forked member could win.
+	c.flags = append(flags, "--cluster-id", strings.Repeat("f0", 16), "--initial-peers", strings.Join(peers, ","),
+		"--election-timeout-min", "2s", "--election-timeout-max", "4s")
+	return c
+}
+
+func (c *trio) dir(name string) string { return filepath.Join(c.base, name) }
+
+// start starts members, and waits until they are ready.
+func (c *trio) start(names ...string) (nodes []*node) {
+	for _, name := range names {
+		flags := slices.Concat(c.flags, []string{"--name", name})
+		nodes = append(nodes, launchNode(c.t, program(c.t, "node"), c.dir(name), c.addresses[name], flags))
+	}
+	for _, n := range nodes {
+		n.awaitReady()
+	}
+	return nodes
+}
+
+func stopAll(nodes []*node) {
+	for _, n := range nodes {
+		n.stop(syscall.SIGTERM)
+	}
+}
+
+// awaitForkBackups waits until the node's status lists count fork backups, and returns their paths.
+func (n *node) awaitForkBackups(count int) []string {
+	n.t.Helper()
+	for deadline := time.Now().Add(timeout); ; time.Sleep(20 * time.Millisecond) {
+		status, err := n.admin().Status(n.t.Context())
+		check(n.t, err)
+		if len(status.ForkBackups) == count {
+			return status.ForkBackups
+		}
+		if time.Now().After(deadline) {
+			n.t.Fatalf("the node has the fork backups %q after %v, want %d", status.ForkBackups, timeout, count)
+		}
+	}
+}

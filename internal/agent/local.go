@@ -87,7 +87,7 @@ func (a *Agent) checkDestination(document *client.Copy) error {
 	}
 	written, err := os.Stat(a.destination.contentPath())
 	if err != nil || written.ModTime().Before(document.Time) {
-		return nil //nolint:nilerr // There is no content to lose.
+		return nil // There is no later content to lose.
 	}
 	next, err := a.toContent(receivedDocument{Copy: document, origin: fromLocal})
 	if err == nil && a.destination.hasContent(next) {

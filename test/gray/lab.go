@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -113,7 +114,8 @@ func (l *lab) run(ctx context.Context) (*result, error) {
 	r := &result{trial: l.trial, Version: version}
 	if l.trial.Scene != nil {
 		err := l.playScene(ctx, r)
-		return r, errors.Join(err, context.Cause(ctx))
+		// After Ctrl-C, the scene's own error would only mislead.
+		return r, cmp.Or(context.Cause(ctx), err)
 	}
 	if err := l.setUp(ctx); err != nil {
 		return nil, fmt.Errorf("%w: %w", errSetup, errors.Join(err, context.Cause(ctx)))

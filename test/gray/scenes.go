@@ -92,7 +92,7 @@ var scenes = []scene{
 			{endedCount, "ended at the healthy members", 300},
 			{redialsCount, "", noLimit},
 			{getsCount, "", noLimit},
-			{failedGetsCount, "failed GETs there, of about 157", 45},
+			{failedGetsCount, "failed GETs there, of about 150", 45},
 			{putsCount, "", noLimit},
 			{failedPutsCount, "failed writes there, of about 27", 9},
 			{staleCount, "", noLimit},

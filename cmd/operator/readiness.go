@@ -13,7 +13,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller"
 )
 
-// cacheReadiness makes the operator ready once the RaftCluster controller's cache has synced.
+// cacheReadiness makes the operator ready once the RaftCluster controller's cache has synced. It also
+// fills that cache, so a standby is prepared when it acquires the Lease.
 type cacheReadiness struct {
 	cache  cache.Cache
 	synced atomic.Bool

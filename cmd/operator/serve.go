@@ -15,10 +15,8 @@ import (
 	clientgoscheme "k8s.io/client-go/kubernetes/scheme"
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
-	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
-	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/healthz"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
@@ -31,13 +29,11 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
 	"github.com/conclave-dev/conclave/internal/controller/configset"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/controller/lease"
 	"github.com/conclave-dev/conclave/internal/controller/namespaces"
 )
 
-// leaseName names the Lease for leader election among an installation's replicas.
-const leaseName = "conclave-operator"
-
-// serve runs the operator until ctx ends, it loses its lease, or its permitted namespaces change.
+// serve runs the operator until ctx ends, or its permitted namespaces change.
 func serve(ctx context.Context, o options) error {
 	stderr := bounded.NewLogQueue(os.Stderr)
 	defer stderr.Flush()
@@ -50,6 +46,7 @@ func serve(ctx context.Context, o options) error {
 	if err != nil {
 		return fmt.Errorf("find the API server: %w", err)
 	}
+	kubeconfig.Wrap(lease.Fence)
 	api, err := newClient(kubeconfig)
 	if err != nil {
 		return err
@@ -97,18 +94,11 @@ func newManager(
 	kubeconfig *rest.Config, api client.WithWatch, o options, scope namespaces.Scope,
 ) (manager.Manager, error) {
 	mgr, err := ctrl.NewManager(kubeconfig, ctrl.Options{
-		Scheme:                  api.Scheme(),
-		Cache:                   controller.CacheOptions(scope.Clusters),
-		Client:                  controller.ClientOptions(),
-		Metrics:                 server.Options{BindAddress: o.metricsAddress},
-		HealthProbeBindAddress:  o.healthAddress,
-		LeaderElection:          o.leaderElection,
-		LeaderElectionID:        leaseName,
-		LeaderElectionNamespace: o.leaderNamespace,
-		// Releasing the Lease early is safe, because the process ends once it stops leading.
-		LeaderElectionReleaseOnCancel: true,
-		// A standby fills its cache while it waits for the Lease.
-		Controller: config.Controller{EnableWarmup: ptr.To(true)},
+		Scheme:                 api.Scheme(),
+		Cache:                  controller.CacheOptions(scope.Clusters),
+		Client:                 controller.ClientOptions(),
+		Metrics:                server.Options{BindAddress: o.metricsAddress},
+		HealthProbeBindAddress: o.healthAddress,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("make the manager: %w", err)
@@ -120,19 +110,41 @@ func newManager(
 	if err := mgr.AddReadyzCheck("caches", readiness.check); err != nil {
 		return nil, fmt.Errorf("add the readiness check: %w", err)
 	}
-	if o.finalizerRole != "" {
-		guard := &namespaces.FinalizerGuard{Client: api, Namespaces: o.namespaces, RoleName: o.finalizerRole}
-		if err := mgr.Add(guard); err != nil {
-			return nil, fmt.Errorf("add the finalizer guard: %w", err)
+	// Without a permitted namespace, the cache would read the empty list as "all namespaces". The operator then
+	// runs only the finalizer guard, and stays unready.
+	hasScope := len(o.namespaces) == 0 || len(scope.Clusters) > 0
+	if hasScope {
+		if err := mgr.Add(readiness); err != nil {
+			return nil, fmt.Errorf("add the wait for the caches: %w", err)
 		}
 	}
-	if len(o.namespaces) > 0 && len(scope.Clusters) == 0 {
-		return mgr, nil // The controllers would read an empty list as "all namespaces". The operator stays unready.
+	setup := func(mgr manager.Manager) error {
+		if err := addFinalizerGuard(mgr, api, o); err != nil || !hasScope {
+			return err
+		}
+		return addControllers(mgr, o, scope)
 	}
-	if err := mgr.Add(readiness); err != nil {
-		return nil, fmt.Errorf("add the wait for the caches: %w", err)
+	if !o.leaderElection {
+		return mgr, setup(mgr)
 	}
-	return mgr, addControllers(mgr, o, scope)
+	controllers := lease.Controllers{Setup: setup, Stopped: resetControllerGauges}
+	elector, err := lease.NewElector(mgr, o.leaderNamespace, controllers)
+	if err != nil {
+		return nil, err
+	}
+	return mgr, mgr.Add(elector)
+}
+
+// addFinalizerGuard registers the guard of --finalizer-role, if that is set.
+func addFinalizerGuard(mgr manager.Manager, api client.WithWatch, o options) error {
+	if o.finalizerRole == "" {
+		return nil
+	}
+	guard := &namespaces.FinalizerGuard{Client: api, Namespaces: o.namespaces, RoleName: o.finalizerRole}
+	if err := mgr.Add(guard); err != nil {
+		return fmt.Errorf("add the finalizer guard: %w", err)
+	}
+	return nil
 }
 
 // addControllers registers the controllers of all four resource kinds, and the RaftClusters' metrics.

@@ -155,9 +155,8 @@ func TestMetricsReportBackupsAndAccess(t *testing.T) {
 			},
 		},
 	}
-	elected, registry := make(chan struct{}), prometheus.NewPedanticRegistry()
-	close(elected)
-	registry.MustRegister(conditionCollector{clusterLister{clusters: []v1.RaftCluster{cluster}}, elected})
+	registry := prometheus.NewPedanticRegistry()
+	registry.MustRegister(conditionCollector{clusterLister{clusters: []v1.RaftCluster{cluster}}})
 	families, err := registry.Gather()
 	var got []string
 	for _, family := range families {

@@ -3,6 +3,7 @@ package controller
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"testing"
 
 	eventsv1 "k8s.io/api/events/v1"
@@ -18,7 +19,7 @@ import (
 
 // candidate is an operator that competes for the lease, and nothing else.
 type candidate struct {
-	manager.Manager
+	elected atomic.Bool
 	stop    context.CancelFunc
 	stopped chan error
 }
@@ -26,18 +27,18 @@ type candidate struct {
 func (e *environment) candidate(t *testing.T, namespace, account string) *candidate {
 	t.Helper()
 	mgr, err := ctrl.NewManager(e.operatorConfig(account), ctrl.Options{
-		Scheme:                        e.scheme,
-		Metrics:                       server.Options{BindAddress: "0"},
-		LeaderElection:                true,
-		LeaderElectionID:              "conclave-operator",
-		LeaderElectionNamespace:       namespace,
-		LeaderElectionReleaseOnCancel: true,
+		Scheme:  e.scheme,
+		Metrics: server.Options{BindAddress: "0"},
 	})
 	if err != nil {
 		t.Fatal(err)
 	}
 	ctx, cancel := context.WithCancel(t.Context())
-	c := &candidate{mgr, cancel, make(chan error, 1)}
+	c := &candidate{stop: cancel, stopped: make(chan error, 1)}
+	noError(t, addElector(mgr, namespace, func(manager.Manager) error {
+		c.elected.Store(true)
+		return nil
+	}))
 	go func() { c.stopped <- mgr.Start(ctx) }()
 	return c
 }
@@ -51,14 +52,7 @@ func (c *candidate) end(t *testing.T) {
 	}
 }
 
-func (c *candidate) leads() bool {
-	select {
-	case <-c.Elected():
-		return true
-	default:
-		return false
-	}
-}
+func (c *candidate) leads() bool { return c.elected.Load() }
 
 // The chart's permissions suffice to acquire the Lease, record its event and release it.
 func TestLeaderElectionWithChartPermissions(t *testing.T) {

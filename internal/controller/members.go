@@ -10,6 +10,7 @@ import (
 	"net/url"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/controller/lease"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 	"github.com/conclave-dev/conclave/internal/pki"
 )
@@ -29,7 +30,7 @@ const maxIdleConns = 64
 // member against its cluster's CAs and the URL's host name.
 func NewHTTPMembers() *HTTPMembers {
 	return &HTTPMembers{client: &http.Client{
-		Transport: &http.Transport{
+		Transport: lease.Fence(&http.Transport{
 			MaxIdleConnsPerHost: 1,
 			MaxIdleConns:        maxIdleConns,
 			IdleConnTimeout:     2 * plan.RequeueSettled,
@@ -38,7 +39,7 @@ func NewHTTPMembers() *HTTPMembers {
 			// A pod that was replaced has another address, and a connection to
 			// the old one may take minutes to fail by itself.
 			ResponseHeaderTimeout: changeTimeout,
-		},
+		}),
 	}}
 }
 

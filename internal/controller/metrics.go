@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -9,6 +10,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+	"sigs.k8s.io/controller-runtime/pkg/manager"
 	"sigs.k8s.io/controller-runtime/pkg/metrics"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -57,16 +59,20 @@ const collectTimeout = 5 * time.Second
 
 // conditionCollector exports the conditions of all RaftClusters. It reads the cache at each scrape, so a deleted
 // cluster leaves no series to clean up.
-type conditionCollector struct {
-	reader client.Reader
-	// elected is closed once this operator wins the leader election. A standby exports nothing.
-	elected <-chan struct{}
-}
+type conditionCollector struct{ reader client.Reader }
 
-// RegisterMetrics adds the operator's metrics to the manager's endpoint. The registry is global, so call it once
-// per process.
+// RegisterMetrics adds the operator's metrics to the manager's endpoint while the controllers run, so a standby
+// exports none. The registry is global, so only one manager of a process may have them at a time.
 func RegisterMetrics(mgr ctrl.Manager) error {
-	return metrics.Registry.Register(conditionCollector{reader: mgr.GetClient(), elected: mgr.Elected()})
+	collector := conditionCollector{reader: mgr.GetClient()}
+	return mgr.Add(manager.RunnableFunc(func(ctx context.Context) error {
+		if err := metrics.Registry.Register(collector); err != nil {
+			return fmt.Errorf("register the RaftClusters' metrics: %w", err)
+		}
+		defer metrics.Registry.Unregister(collector)
+		<-ctx.Done()
+		return nil
+	}))
 }
 
 // Describe implements prometheus.Collector.
@@ -79,11 +85,6 @@ func (c conditionCollector) Describe(descriptions chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (c conditionCollector) Collect(samples chan<- prometheus.Metric) {
-	select {
-	case <-c.elected:
-	default:
-		return
-	}
 	ctx, cancel := context.WithTimeout(context.Background(), collectTimeout)
 	defer cancel()
 	var clusters v1.RaftClusterList

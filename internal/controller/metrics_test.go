@@ -32,11 +32,9 @@ func TestMetricsExportConditions(t *testing.T) {
 	ill.Reports, ill.LeaderSeenLately = nil, false
 	ill.Cluster.Status = plan.Status(ill, plan.Decide(ill, fixture.Image))
 	ill.Cluster.Name = "ill"
-	elected := make(chan struct{})
 	registry := prometheus.NewPedanticRegistry()
 	registry.MustRegister(conditionCollector{
 		clusterLister{clusters: []v1.RaftCluster{*well.Cluster, *ill.Cluster}},
-		elected,
 	})
 	told := func() []string {
 		families, err := registry.Gather()
@@ -55,10 +53,6 @@ func TestMetricsExportConditions(t *testing.T) {
 		}
 		return lines
 	}
-	if lines := told(); len(lines) > 0 {
-		t.Errorf("an operator that only waits for its turn tells %q", lines)
-	}
-	close(elected)
 	want := []string{
 		"Available cfg prod 1", "Available ill prod -1",
 		"CapacityAtRisk cfg prod -1", "CapacityAtRisk ill prod -1",

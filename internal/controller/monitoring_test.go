@@ -57,8 +57,7 @@ func TestDashboardAndAlertsQueryWhatTheOperatorExports(t *testing.T) {
 
 	clusters := []v1.RaftCluster{{}, *observeSettled(t).Cluster}
 	noError(t, yaml.UnmarshalStrict([]byte(clusterWithOptionalSeries), &clusters[0]))
-	elected, registry := make(chan struct{}), prometheus.NewPedanticRegistry()
-	close(elected)
+	registry := prometheus.NewPedanticRegistry()
 	configsync.SyncedMetric.WithLabelValues("configset", namespace, "app").Set(1)
 	configchannel.StatusMetric.WithLabelValues(namespace, "live", v1.ReasonSynced).Set(1)
 	configchannel.StatusMetric.WithLabelValues(namespace, "next", v1.ReasonProgressing).Set(1)
@@ -67,7 +66,7 @@ func TestDashboardAndAlertsQueryWhatTheOperatorExports(t *testing.T) {
 		configexport.RolloutMetric.WithLabelValues(namespace, "web", reason).Set(1)
 	}
 	registry.MustRegister(configexport.RolloutMetric)
-	registry.MustRegister(conditionCollector{clusterLister{clusters: clusters}, elected},
+	registry.MustRegister(conditionCollector{clusterLister{clusters: clusters}},
 		configsync.SyncedMetric, configchannel.StatusMetric)
 	ofClusters, err := registry.Gather()
 	noError(t, err)

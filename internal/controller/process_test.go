@@ -25,11 +25,11 @@ import (
 	"k8s.io/client-go/rest"
 	"k8s.io/klog/v2"
 	ctrl "sigs.k8s.io/controller-runtime"
-	"sigs.k8s.io/controller-runtime/pkg/config"
 	"sigs.k8s.io/controller-runtime/pkg/metrics/server"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/internal/controller/lease"
 )
 
 // This file runs the operator as a process of its own: this test's program, started
@@ -86,18 +86,26 @@ func runProcess(ctx context.Context, in operatorInput) error {
 		},
 		Impersonate: rest.ImpersonationConfig{UserName: "system:serviceaccount:default:" + in.Account},
 	}
-	yes := true
+	apiServer.Wrap(lease.Fence)
 	mgr, err := ctrl.NewManager(apiServer, ctrl.Options{
 		Scheme: scheme, Cache: CacheOptions(nil), Client: ClientOptions(),
-		Metrics:        server.Options{BindAddress: in.MetricsAddress},
-		LeaderElection: in.LeaderNamespace != "", LeaderElectionID: "conclave-operator",
-		LeaderElectionNamespace:       in.LeaderNamespace,
-		LeaderElectionReleaseOnCancel: true,
-		Controller:                    config.Controller{EnableWarmup: &yes},
+		Metrics: server.Options{BindAddress: in.MetricsAddress},
 	})
 	if err != nil {
 		return err
 	}
+	if in.LeaderNamespace == "" {
+		err = setUpProcess(mgr)
+	} else {
+		err = addElector(mgr, in.LeaderNamespace, setUpProcess)
+	}
+	if err != nil {
+		return err
+	}
+	return mgr.Start(ctx)
+}
+
+func setUpProcess(mgr ctrl.Manager) error {
 	reconciler := &Reconciler{
 		Client: mgr.GetClient(), Live: mgr.GetAPIReader(), Members: NewHTTPMembers(), Contacts: NewHTTPContacts(),
 		Events: mgr.GetEventRecorder(operatorAccount), DefaultImage: fixture.Image,
@@ -105,10 +113,16 @@ func runProcess(ctx context.Context, in operatorInput) error {
 	if err := reconciler.SetupWithManager(mgr, Options{}); err != nil {
 		return err
 	}
-	if err := RegisterMetrics(mgr); err != nil {
+	return RegisterMetrics(mgr)
+}
+
+// addElector makes a manager campaign for the Lease in a namespace, and call setup for each term.
+func addElector(mgr ctrl.Manager, namespace string, setup func(ctrl.Manager) error) error {
+	elector, err := lease.NewElector(mgr, namespace, lease.Controllers{Setup: setup})
+	if err != nil {
 		return err
 	}
-	return mgr.Start(ctx)
+	return mgr.Add(elector)
 }
 
 // answerNames answers one question for the address of a name, as DNS over a stream

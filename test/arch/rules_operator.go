@@ -9,7 +9,7 @@ import "slices"
 // configControllerRule is the rule for the controllers that read and write a store's keys.
 var configControllerRule = Rule{
 	May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client",
-		"./pkg/config/document", "./internal/controller/configsync",
+		"./pkg/config/document", "./internal/controller/configsync", "./internal/controller/lease",
 		"./internal/controller/resources", "./internal/format/exchange", "./internal/pki"}, kubernetes, prometheus),
 	Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 }
@@ -76,7 +76,7 @@ var controlPlane = Rules{
 	},
 	"internal/controller": {
 		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources",
-			"./internal/admin", "./internal/pki",
+			"./internal/admin", "./internal/pki", "./internal/controller/lease",
 			"./internal/controller/plan", "./internal/controller/silence", "./pkg/diskkey"}, kubernetes, prometheus, goroutines),
 		Never: []Ban{
 			{slices.Concat(consensus, storePackages), remoteOnly},
@@ -89,6 +89,9 @@ var controlPlane = Rules{
 	},
 	"internal/controller/namespaces": {
 		May: slices.Concat([]string{"std", "./api/v1"}, kubernetes),
+	},
+	"internal/controller/lease": {
+		May: slices.Concat([]string{"std"}, kubernetes, goroutines),
 	},
 	"internal/crdschema": {
 		May: []string{"std", "sigs.k8s.io/yaml"},
@@ -121,7 +124,7 @@ var controlPlane = Rules{
 	},
 	"cmd/operator": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1",
-			"./internal/controller/namespaces",
+			"./internal/controller/namespaces", "./internal/controller/lease",
 			"./internal/controller/configsync", "./internal/controller/configset", "./internal/controller/configexport",
 			"./internal/controller/configchannel", "golang.org/x/crypto/x509roots/fallback"}, kubernetes, commands, prometheus),
 		Never: []Ban{{badger, remoteOnly}, {consensus, remoteOnly}},

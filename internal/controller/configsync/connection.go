@@ -15,6 +15,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/lease"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 	"github.com/conclave-dev/conclave/internal/pki"
 	"github.com/conclave-dev/conclave/pkg/access"
@@ -169,7 +170,7 @@ func (a assertingTransport) RoundTrip(request *http.Request) (*http.Response, er
 	request = request.Clone(request.Context())
 	request.Header.Set("Authorization", "Bearer "+token)
 	request.Header.Set(access.AssertionHeader, a.assertion)
-	response, err := a.connection.transport.RoundTrip(request)
+	response, err := lease.Fence(a.connection.transport).RoundTrip(request)
 	if err != nil {
 		return nil, err
 	}

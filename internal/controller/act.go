@@ -79,6 +79,8 @@ func (r *Reconciler) executeStep(ctx context.Context, o *plan.Observed, next pla
 		return r.setServiceAnnotation(ctx, o.Pods[step.Name], v1.AnnotationLeftService, o.Now)
 	case plan.RejoinService:
 		return r.setServiceAnnotation(ctx, o.Pods[step.Name], v1.AnnotationLeftService, time.Time{})
+	case plan.RestoreLabel:
+		return r.restoreLabel(ctx, o.Pods[step.Name], o.Now)
 	case plan.RestartPod:
 		return r.deleteByUID(ctx, named(&corev1.Pod{}, o.Cluster, step.Name), types.UID(step.UID))
 	case plan.DeletePod:

@@ -20,6 +20,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/controller/plan"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 	"github.com/conclave-dev/conclave/internal/controller/silence"
 	"github.com/conclave-dev/conclave/test/tier"
@@ -133,6 +134,70 @@ func TestServiceRestoresPodWithoutLeader(t *testing.T) {
 	c.awaitService("cfg-0 cfg-1 cfg-2")
 	if got := time.Since(lost); got < silence.LeaderTimeout {
 		t.Errorf("the pod returned after %v, want at least %v", got, silence.LeaderTimeout)
+	}
+}
+
+// backdateExclusion makes a pod's exclusion begin earlier.
+func (c *fakeCluster) backdateExclusion(name string, age time.Duration) {
+	c.t.Helper()
+	since := time.Now().Add(-age).Format(time.RFC3339Nano)
+	patch := fmt.Appendf(nil, `{"metadata":{"annotations":{%q:%q}}}`, v1.AnnotationSilentSince, since)
+	pod := &corev1.Pod{ObjectMeta: metav1.ObjectMeta{Namespace: c.namespace, Name: name}}
+	c.must(c.admin.Patch(c.t.Context(), pod, client.RawPatch(types.MergePatchType, patch)))
+}
+
+func TestServiceRestoresLabelForAWhile(t *testing.T) {
+	tier.Long(t)
+	c := apiServer(t).ready(t)
+	c.setSilence(0, 2, 3*time.Second)
+	c.awaitService("cfg-0 cfg-1")
+	c.backdateExclusion("cfg-2", 2*time.Minute)
+	pod := awaitObject(c, &corev1.Pod{}, "cfg-2", func(pod *corev1.Pod) bool {
+		return pod.Annotations[resources.AnnotationLabelRestored] != ""
+	})
+	c.awaitService("cfg-0 cfg-1")
+	lasted := time.Since(plan.AnnotatedTime(pod, resources.AnnotationLabelRestored))
+	if lasted < silence.RestorationTime {
+		t.Errorf("the restoration lasted %v, want at least %v", lasted, silence.RestorationTime)
+	}
+	t.Logf("EVIDENCE the restoration lasted %v", lasted.Round(100*time.Millisecond))
+	c.setSilence(0, 2, 0)
+	awaitObject(c, &corev1.Pod{}, "cfg-2", func(pod *corev1.Pod) bool {
+		return !plan.IsExcluded(pod) && pod.Annotations[resources.AnnotationLabelRestored] == ""
+	})
+}
+
+// The test plays a NetworkPolicy that selects the label: the member is unreachable until its pod has the label back.
+func TestServiceRestoresLabelBeforeReplacement(t *testing.T) {
+	tier.Long(t)
+	c := apiServer(t).ready(t)
+	patch := []byte(`{"spec":{"recovery":{"memberReplacement":{"afterSeconds":60}}}}`)
+	c.must(c.admin.Patch(t.Context(), c.resource(), client.RawPatch(types.MergePatchType, patch)))
+	c.members.set(c.url(2), nil)
+	c.setSilence(0, 2, time.Hour)
+	c.awaitService("cfg-0 cfg-1")
+	// The pod must be 60 s old to be replaced. The first periodic restoration would come a minute after that.
+	pod := &corev1.Pod{}
+	await(t, 100*time.Second, func() string {
+		c.must(c.get(pod, "cfg-2"))
+		if !plan.HasNormalLabel(pod) {
+			return "cfg-2 lacks its label"
+		}
+		return ""
+	})
+	if cluster := c.resource(); !plan.AwaitsReplacement(cluster, pod) {
+		t.Fatalf("status.operation = %+v, want the removal of cfg-2", cluster.Status.Operation)
+	}
+	c.lead(3)
+	c.setSilence(0, 2, 0)
+	c.awaitCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
+	c.awaitService("cfg-0 cfg-1 cfg-2")
+}
+
+func TestRestorationOutlastsReplacementsWait(t *testing.T) {
+	spare := silence.ReplacementRestorationTime - plan.RestorationBeforeReplacement
+	if want := 5 * (plan.RequeueStarting + statusTimeout); spare < want {
+		t.Errorf("a reconcile has %v to replace a member, want at least %v", spare, want)
 	}
 }
 

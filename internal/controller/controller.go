@@ -62,6 +62,14 @@ type Reconciler struct {
 	upgrades    upgradeLimiter
 }
 
+// now returns the time that decisions use.
+func (r *Reconciler) now() time.Time {
+	if r.Now != nil {
+		return r.Now()
+	}
+	return time.Now()
+}
+
 // Options tune the controller. The zero value works.
 type Options struct {
 	// Concurrency is the number of RaftClusters that are reconciled at a time. The default is 10.

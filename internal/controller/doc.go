@@ -16,7 +16,7 @@
 //
 // A second controller (service.go) takes silent members, which the leader no longer hears from, out of the
 // client Service. A long poll to each leader (contacts.go) triggers both controllers, and package silence makes
-// that decision.
+// that decision. It also restores such a pod's label now and then, in case a NetworkPolicy selects the label.
 //
 // cache.go selects the objects that the operator caches, and intern.go lets them share equal fields.
 //

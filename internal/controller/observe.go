@@ -91,10 +91,7 @@ func (r *Reconciler) observeThrough(
 	if err := reader.Get(ctx, key, cluster); err != nil {
 		return nil, client.IgnoreNotFound(err)
 	}
-	now := time.Now()
-	if r.Now != nil {
-		now = r.Now()
-	}
+	now := r.now()
 	observed := &plan.Observed{
 		Cluster:  cluster,
 		Now:      now,

@@ -52,6 +52,9 @@ func (m model) steps(step Step) []model {
 	case RejoinService:
 		ordinal, _ := resources.PodOrdinal("cfg", step.Name)
 		m.places[ordinal].clients = ledHere
+	case RestoreLabel:
+		ordinal, _ := resources.PodOrdinal("cfg", step.Name)
+		m.places[ordinal].clients = ledHere
 	case Resize:
 		m.recorded, m.seen = uint8(step.Pods), false
 	case DeleteClaim:

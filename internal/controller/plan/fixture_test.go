@@ -174,6 +174,8 @@ func (w *world) takeOnMembers(plan Plan, step Step) {
 		w.setServiceLabel(step.Name, resources.ComponentLeaving, w.Now.Add(-serviceDrainTime).Format(time.RFC3339Nano))
 	case RejoinService:
 		w.setServiceLabel(step.Name, resources.ComponentNode, "")
+	case RestoreLabel:
+		w.restoreLabel(step.Name)
 	case Resize:
 		w.apply(plan.Resized(step))
 		w.steps[len(w.steps)-1] = fmt.Sprintf("resize to %d", step.Pods)

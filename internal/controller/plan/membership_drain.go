@@ -29,6 +29,9 @@ func (p membershipPlanner) leaveService(op v1.Operation) (next memberAction, ok 
 	if op.Type != v1.OperationScaleIn || !PodReady(pod) {
 		return memberAction{}, false
 	}
+	if !IsExcluded(pod) && pod.Annotations[resources.AnnotationLabelRestored] != "" {
+		return memberAction{}, false // The cluster lost its leader when this pod last left. See findPodToRestore.
+	}
 	op.Step = v1.StepLeaveService
 	since, err := time.Parse(time.RFC3339Nano, pod.Annotations[v1.AnnotationLeftService])
 	if err != nil || since.After(p.o.Now) { // It hasn't left, or a wrong clock set the time.

@@ -158,6 +158,10 @@ func (p membershipPlanner) removeMember(op v1.Operation, ordinal int32) memberAc
 	if !p.isSafeToRemove(leaving) {
 		return p.waitUntilSafe(op, "the operator can't remove %s until the other voters have a quorum without it", op.Target)
 	}
+	if op.Type == v1.OperationReplace && p.needsRestoration(leaving) {
+		return p.wait(op, "before it replaces %s, the operator restores the pod's label %s, in case a NetworkPolicy selects it",
+			op.Target, resources.LabelComponent)
+	}
 	if next, ok := p.leaveService(op); ok {
 		return next
 	}

@@ -237,6 +237,11 @@ func decideOnObjects(o *Observed, plan Plan) Plan {
 			explainf(v1.ReasonApplyingObjects, "adding %s back to the client Service because it remains a member",
 				rejoin.Name))
 	}
+	if restore, ok := findPodToRestore(o, plan.view); ok {
+		return plan.do(restore,
+			explainf(v1.ReasonWaitingForLeader, "restoring the label of departing pod %s, in case a NetworkPolicy selects it",
+				restore.Name))
+	}
 	// Each call adds its step only if the plan has none yet, so this is the order of priority.
 	plan = decideOnMembers(o, plan, in)
 	plan = plan.expandNextClaim(o)

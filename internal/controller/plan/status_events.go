@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/runtime"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
 // Reasons of events that aren't a condition's reason.
@@ -19,6 +20,7 @@ const (
 	eventAdopted        = "Adopted"
 	eventExcluded       = "ExcludedFromService"
 	eventExclusionEnded = "ExclusionEnded"
+	eventLabelRestored  = "LabelRestored"
 )
 
 // Actions of events: what the operator was doing.
@@ -150,6 +152,15 @@ func ExclusionEvent(pod *corev1.Pod) Event {
 	return Event{
 		Type: corev1.EventTypeWarning, Reason: eventExcluded, Action: actionChangeService, Related: pod,
 		Message: fmt.Sprintf("took %s out of the client Service, because the leader doesn't hear from it; check its node and network", pod.Name),
+	}
+}
+
+// RestorationEvent returns the event for an excluded pod that has its normal label back for a while.
+func RestorationEvent(pod *corev1.Pod) Event {
+	return Event{
+		Type: corev1.EventTypeNormal, Reason: eventLabelRestored, Action: actionChangeService, Related: pod,
+		Message: fmt.Sprintf("restored the label %s of %s for a while; if the member returns now, check whether a NetworkPolicy selects that label",
+			resources.LabelComponent, pod.Name),
 	}
 }
 

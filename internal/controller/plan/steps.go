@@ -131,6 +131,11 @@ type RejoinService struct{ Name, UID string }
 
 func (RejoinService) info(*Observed) stepInfo { return stepInfo{confirmLive: true} }
 
+// RestoreLabel puts a departing pod back into the client Service, and marks it so that it doesn't leave again.
+type RestoreLabel struct{ Name, UID string }
+
+func (RestoreLabel) info(*Observed) stepInfo { return stepInfo{confirmLive: true} }
+
 // RestartPod deletes an outdated pod, so that the StatefulSet recreates it.
 type RestartPod struct{ Name, UID string }
 

@@ -26,6 +26,10 @@ const (
 	ComponentSilent  = "silent-node"
 )
 
+// AnnotationLabelRestored is the time when the operator last gave a pod ComponentNode back, to find out whether
+// the other value cuts its member off.
+const AnnotationLabelRestored = "conclave.dev/label-restored"
+
 // labelInstance holds the cluster's name.
 const labelInstance = "app.kubernetes.io/instance"
 

@@ -4,6 +4,7 @@
 //
 // A [Watcher] keeps one long poll open to a cluster's leader. [Decide] is a pure function of the
 // watcher's [Report] and the pods. It fails open: without a leader, every pod returns to the Service.
+// [Exclusion.WantsRestoration] returns an excluded pod for a moment, in case the exclusion keeps it silent.
 //
 // The package imports nothing of Kubernetes. internal/controller labels the pods.
 package silence

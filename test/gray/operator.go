@@ -47,6 +47,7 @@ func (l *lab) runOperator(ctx context.Context) {
 	})
 	watcher.SetMembers(memberNames)
 	go watcher.Run(ctx)
+	exclusions := map[string]silence.Exclusion{}
 	for {
 		select {
 		case <-ctx.Done():
@@ -54,22 +55,50 @@ func (l *lab) runOperator(ctx context.Context) {
 		case <-changed:
 		case <-time.After(decisionPeriod):
 		}
-		l.exclude(silence.Decide(watcher.Report(), l.pods()))
+		pods := l.pods(exclusions)
+		exclusions = nextExclusions(exclusions, pods, silence.Decide(watcher.Report(), pods))
+		l.exclude(exclusions)
 	}
 }
 
-func (l *lab) pods() []silence.Pod {
+// nextExclusions returns the history of each excluded pod, which the operator keeps in the pod's metadata.
+func nextExclusions(
+	previous map[string]silence.Exclusion, pods []silence.Pod, excluded []string,
+) map[string]silence.Exclusion {
+	now := time.Now()
+	next := map[string]silence.Exclusion{}
+	for _, pod := range pods {
+		if !slices.Contains(excluded, pod.Name) {
+			continue
+		}
+		exclusion := previous[pod.Name]
+		if !pod.Excluded {
+			exclusion.Since = now
+		}
+		restore := exclusion.WantsRestoration(now, pod.Ready)
+		if restore && !exclusion.Restored {
+			exclusion.RestoredAt = now
+		}
+		exclusion.Restored = restore
+		next[pod.Name] = exclusion
+	}
+	return next
+}
+
+func (l *lab) pods(exclusions map[string]silence.Exclusion) []silence.Pod {
 	var pods []silence.Pod
 	for _, m := range l.members {
-		pods = append(pods, silence.Pod{Name: m.name, Ready: m.ready.Load(), Excluded: m.excluded.Load()})
+		_, excluded := exclusions[m.name]
+		pods = append(pods, silence.Pod{Name: m.name, Ready: m.ready.Load(), Excluded: excluded})
 	}
 	return pods
 }
 
-// exclude takes the named members out of the Service, and puts all others back.
-func (l *lab) exclude(names []string) {
+// exclude takes the excluded members out of the Service, except during a restoration, and puts all others back.
+func (l *lab) exclude(exclusions map[string]silence.Exclusion) {
 	for _, m := range l.members {
-		excluded := slices.Contains(names, m.name)
+		exclusion, isSilent := exclusions[m.name]
+		excluded := isSilent && !exclusion.Restored
 		wasExcluded := m.excluded.Swap(excluded)
 		if excluded == wasExcluded {
 			continue

@@ -22,6 +22,7 @@ commonLabels: {}
 # The active one takes a cut-off or vanished member out of the client Service. If it is lost
 # with the same node, a second replica on another node takes over after the lease of 15 s.
 # With one replica, reads keep reaching that member until Kubernetes notices, after about 50 s.
+# values-production.yaml sets two replicas on different nodes.
 replicaCount: 1
 
 # Namespaces to manage, with Roles in each. An empty list means all namespaces,

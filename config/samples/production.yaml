@@ -1,5 +1,6 @@
 # A cluster with enforced access rules, encrypted volumes and nightly backups, and an
-# application that reads with its ServiceAccount token. Set your S3 location below, then:
+# application that reads with its ServiceAccount token. Install the operator with
+# charts/conclave/values-production.yaml. Set your S3 location below, then:
 #
 #   kubectl create namespace shop
 #   (umask 077; openssl rand -base64 32 > keys)   # Keep a copy outside the cluster.

@@ -1,12 +1,16 @@
 package controller
 
 import (
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -52,4 +56,22 @@ func TestChartMaxConcurrentUpgrades(t *testing.T) {
 			t.Errorf("%s: got %q, want %q", value, got, want)
 		}
 	}
+}
+
+func TestChartProductionValuesSpreadTwoReplicas(t *testing.T) {
+	tier.CI(t)
+	rendered := mustHelm(t, "template", "rel", chartDir, "--values", filepath.Join(chartDir, "values-production.yaml"))
+	deployment := documents[appsv1.Deployment](t, rendered, "Deployment")[0]
+	pod := deployment.Spec.Template
+	if *deployment.Spec.Replicas != 2 || len(pod.Spec.TopologySpreadConstraints) != 1 {
+		t.Fatalf("got %d replicas and %+v, want 2 and one constraint", *deployment.Spec.Replicas, pod.Spec)
+	}
+	spread := pod.Spec.TopologySpreadConstraints[0]
+	selects := labels.SelectorFromSet(spread.LabelSelector.MatchLabels).Matches(labels.Set(pod.Labels))
+	if !selects || spread.TopologyKey != corev1.LabelHostname || spread.WhenUnsatisfiable != corev1.DoNotSchedule {
+		t.Errorf("got %+v, want it to keep pods with the labels %v on different nodes", spread, pod.Labels)
+	}
+	e := apiServer(t)
+	deployment.Namespace = e.namespace(t)
+	noError(t, e.admin.Create(t.Context(), &deployment, client.DryRunAll))
 }

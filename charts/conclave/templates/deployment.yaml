@@ -94,6 +94,8 @@ spec:
               port: health
             periodSeconds: 10
             timeoutSeconds: 5
+            # Allow a minute, because a restart doesn't help an operator that only lacks CPU.
+            failureThreshold: 6
           readinessProbe:
             httpGet:
               path: /readyz

@@ -19,6 +19,7 @@ func TestBadgerVersionIsReviewed(t *testing.T) {
 - wal.go: the write-ahead files are NNNNN.mem, numbered in sequence and memory-mapped.
   A transaction lies in one file, and no value reaches the value log.
 - tables.go: the layout of a table's index and checksums, and the replay of the manifest.
+- level0.go: Badger runs without compactors, and Flatten then empties level 0.
 - space.go: the disk space that flushes and compactions need.
 Then run make test-long AREA="raft process", and update reviewedBadger.`, reviewedBadger)
 	}

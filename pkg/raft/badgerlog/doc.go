@@ -48,7 +48,7 @@
 // new segment starts in the background when the newest reaches a size limit, which is lower after a snapshot. A
 // segment whose entries all precede the base is removed as a whole. This avoids nearly all deletes and
 // compactions in Badger, whose bursts would slow a busy machine. With Options.LowMemory, a large write may have
-// to wait for a new segment; see small.go.
+// to wait for a new segment; see small.go. Badger's compactors are off; level0.go limits a segment's tables.
 //
 // Each segment records the first index that it covers. A truncation below that index lowers it. The entries from
 // there on in older segments are then obsolete.

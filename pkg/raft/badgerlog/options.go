@@ -3,6 +3,7 @@ package badgerlog
 import (
 	"fmt"
 	"log/slog"
+	"math"
 	"time"
 
 	"github.com/dgraph-io/badger/v4"
@@ -147,11 +148,10 @@ func badgerOptions(dir string, logger badger.Logger) badger.Options {
 	// Badger's process-wide expvar counters are unused.
 	o = o.WithMetricsEnabled(false)
 
-	// A segment is normally rotated before it has 24 level-0 tables, so Badger never compacts it. The exceptions
-	// are frequent restarts, which leave many small tables, and failed rotations. Writes stall at 32 tables.
-	o = o.WithNumLevelZeroTables(24).WithNumLevelZeroTablesStall(32)
-	// Two is the fewest that Badger accepts. That is enough, because a log is only written at its end.
-	o = o.WithNumCompactors(2)
+	// Log.limitTables replaces the compactors. Without them, nothing would end a stall of writes.
+	o = o.WithNumCompactors(0).WithNumLevelZeroTablesStall(math.MaxInt32)
+	// Flatten leaves a segment alone that has only level-0 tables, and no more than this number.
+	o = o.WithNumLevelZeroTables(1)
 	// A level-0 compaction rewrites the whole base level, so a small base level keeps compactions short. The
 	// cost is more levels, and Badger rewrites a record once for each level.
 	o = o.WithBaseTableSize(memTableBytes).WithBaseLevelSize(4 * memTableBytes)

@@ -43,6 +43,9 @@ func (l *Log) saveLocked(w *raft.Write) error {
 	if err := l.head.checkHardState(w.HardState); err != nil {
 		return err
 	}
+	if err := l.limitTables(); err != nil {
+		return err
+	}
 	switch {
 	case w.Snapshot == nil:
 		return l.append(w)

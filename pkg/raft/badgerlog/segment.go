@@ -32,6 +32,8 @@ type segment struct {
 	small bool
 	// hadLargeWrite keeps the next segment from being small. Log.mu guards it.
 	hadLargeWrite bool
+	// checkedMemtable is the position of wal at the last check of limitTables, or 0. Log.mu guards it.
+	checkedMemtable uint64
 	// inUse is read-locked by readers. close write-locks it to wait for them.
 	inUse sync.RWMutex
 	// reopenMu guards db against reopen, which closes Badger and opens it again.
@@ -45,8 +47,8 @@ type segment struct {
 }
 
 const (
-	// segmentBytes is the size at which a segment is rotated. It then still has too few tables for Badger to
-	// compact.
+	// segmentBytes is the size at which a segment is rotated. It then still has too few tables to need a
+	// compaction; see level0.go.
 	segmentBytes = 16 * memTableBytes
 	// snapshotRotationDivisor divides segmentBytes to give the rotation size right after a snapshot. The entries
 	// up to a snapshot become obsolete together, so later entries should go to a different segment.

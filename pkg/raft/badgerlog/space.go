@@ -15,7 +15,7 @@ const (
 	// spaceReserveBytes is the disk space that Badger may still need after the last accepted write. Badger
 	// crashes if the disk fills up meanwhile. The reserve covers:
 	//   - flushing 3 memtables and compacting 32 level-0 tables, each of up to 1.5 times memTableBytes (a
-	//     compaction writes its new files before it removes the old ones);
+	//     compaction starts at maxLevel0Bytes, and writes its new files before it removes the old ones);
 	//   - the tables of other levels that are compacted at the same time;
 	//   - the memtable that an older segment flushes when it is closed;
 	//   - an election's term, vote and no-op entry, which take a few hundred bytes.

@@ -81,6 +81,13 @@ func (w *wal) advance() (found bool, err error) {
 	return true, syncDirectory(w.dir)
 }
 
+// position returns a positive number that grows with each memtable that a synced transaction has reached.
+func (w *wal) position() uint64 {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.next
+}
+
 // sync makes the last transaction durable. All earlier transactions must be durable already. Syncing the newest
 // file is enough, because Badger never splits a transaction across files.
 func (w *wal) sync() error {

@@ -26,6 +26,7 @@
 //	parking.go      a member whose state differs
 //	history.go      the leader's check of a member's history
 //	fork.go         a member with another history
+//	quiet.go        the ticks that an idle member may sleep through
 //	quorum.go       the arithmetic of majorities
 //	log.go          the log: a tail in memory over the disk  figure 6
 //	progress.go     what a leader knows of each follower     figure 2

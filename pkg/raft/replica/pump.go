@@ -40,8 +40,8 @@ const maxDrain = 4096
 // runLoop is the loop's own goroutine. It delivers ticks, and handles the events that other
 // goroutines left. It holds loopMu on entry and on return.
 func (r *Replica) runLoop(ctx context.Context) error {
-	ticker := time.NewTicker(r.options.TickInterval)
-	defer ticker.Stop()
+	r.clock.start(r.options.TickInterval)
+	defer r.clock.timer.Stop()
 	r.performEffects()
 	for r.failure == nil {
 		r.unlockLoop()
@@ -49,16 +49,18 @@ func (r *Replica) runLoop(ctx context.Context) error {
 		case <-ctx.Done():
 			r.loopMu.Lock()
 			return context.Cause(ctx)
-		case <-ticker.C:
+		case <-r.clock.timer.C:
 			r.loopMu.Lock()
-			r.updateClock()
-			r.loop.Handle(Tick{})
+			r.clock.recordExpiry()
 			r.runPass()
 		case <-r.wake:
 			r.loopMu.Lock()
 			r.runPass()
 		case reply := <-r.statuses:
 			r.loopMu.Lock()
+			if r.clock.idle.Load() {
+				r.runPass() // The status has ages in ticks, so deliver the ticks that have passed.
+			}
 			reply <- r.loop.Status()
 		}
 	}
@@ -73,7 +75,10 @@ func (r *Replica) tryRun() {
 	}
 	// Yield, so that other goroutines can queue their events for the same pass. On a busy machine
 	// this may take long, so it happens before taking the lock, where it can't delay ticks.
-	runtime.Gosched()
+	// An idle member has nothing to batch, and a yield would wake another thread.
+	if !r.clock.idle.Load() {
+		runtime.Gosched()
+	}
 	r.passPending.Store(false)
 	if r.loopMu.TryLock() {
 		defer endProcessOnPanic()
@@ -105,14 +110,25 @@ func (r *Replica) unlockLoop() {
 	}
 }
 
-// runPass handles the queued events and performs their effects. The caller holds loopMu.
+// runPass handles the due ticks (see ticks.go) and the queued events, and performs their effects. The caller
+// holds loopMu.
 func (r *Replica) runPass() {
 	if r.failure != nil {
 		return
 	}
 	r.updateClock()
+	r.clock.countPass()
+	handlesTicks := r.clock.needsAttention()
+	if handlesTicks {
+		for range r.clock.takeTicks() {
+			r.loop.Handle(Tick{})
+		}
+	}
 	r.drain()
 	r.performEffects()
+	if handlesTicks {
+		r.clock.plan(r.loop.quietTicks())
+	}
 }
 
 // updateClock gives the loop the current time. It must precede all other events of a pass.
@@ -211,16 +227,19 @@ func (r *Replica) report(e Event) {
 // runStorage saves Writes, one at a time. The first error stops the replica, because after a failed
 // sync the storage may have lost data that it seems to hold.
 func (r *Replica) runStorage(ctx context.Context) error {
-	ticker := time.NewTicker(spaceInterval)
-	defer ticker.Stop()
+	timer := time.NewTimer(spaceInterval)
+	defer timer.Stop()
 	r.measureSpace()
 	for {
 		select {
 		case <-ctx.Done():
 			return context.Cause(ctx)
-		case <-ticker.C:
+		case <-timer.C:
 			r.measureSpace()
-			ticker.Reset(r.nextSpaceInterval())
+			// End at a multiple of the interval, when other periodic work may wake the process anyway.
+			interval := r.nextSpaceInterval()
+			now := time.Now()
+			timer.Reset(interval - now.Sub(now.Truncate(interval)))
 		case w := <-r.writes:
 			// The core may have issued this Write before it learned that the disk is full. The Write is saved
 			// anyway, because later changes of term and vote would be stuck behind it. It fits, because a disk

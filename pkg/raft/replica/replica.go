@@ -17,12 +17,13 @@ import (
 type Replica struct {
 	options Options
 	boot    uint64
-	// loopMu guards loop, waiters and failure. The goroutine that runs the loop holds it. It stays
-	// locked before and after Run, so the loop can't run then.
+	// loopMu guards loop, clock, waiters and failure. The goroutine that runs the loop holds it. It
+	// stays locked before and after Run, so the loop can't run then.
 	loopMu sync.Mutex
 	// passPending is true while a goroutine in tryRun is about to run the loop.
 	passPending atomic.Bool
 	loop        *Loop
+	clock       tickClock
 	// waiters holds the reply channel of each unanswered request.
 	waiters map[raft.RequestID]chan<- Answer
 	// failure is the loop's fatal error. Once it is set, the loop never runs again.
@@ -348,7 +349,7 @@ func (r *Replica) Applied() raft.Index { return raft.Index(r.applied.Load()) }
 // Dropped returns how many received messages were dropped because the queue was full.
 func (r *Replica) Dropped() uint64 { return r.dropped.Load() }
 
-// SinceWakeUp returns how long ago the loop last ran. It runs at every tick, so
+// SinceWakeUp returns how long ago the loop last ran. It runs at least every 50 ticks, so
 // anything much longer means that it is stuck.
 func (r *Replica) SinceWakeUp() time.Duration {
 	return time.Since(r.started) - time.Duration(r.lastWakeUp.Load())

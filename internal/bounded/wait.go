@@ -18,8 +18,13 @@ func Sleep(ctx context.Context, d time.Duration) bool {
 // SleepAligned waits for the next multiple of period on the clock. It returns false if ctx ends first.
 // Background loops use it to wake at the same time, because waking the process costs more than their work.
 func SleepAligned(ctx context.Context, period time.Duration) bool {
+	return Sleep(ctx, UntilAligned(period))
+}
+
+// UntilAligned returns the time that SleepAligned would wait.
+func UntilAligned(period time.Duration) time.Duration {
 	next := time.Now().Truncate(period).Add(period)
-	return Sleep(ctx, min(time.Until(next), period))
+	return min(time.Until(next), period)
 }
 
 // A Backoff computes the delays between attempts. They double from Min to Max.

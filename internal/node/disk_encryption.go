@@ -143,7 +143,7 @@ func (e *diskEncryption) watch(ctx context.Context) {
 	if e.file == "" {
 		return
 	}
-	for bounded.Sleep(ctx, keyFileInterval) {
+	for bounded.SleepAligned(ctx, keyFileInterval) {
 		e.refresh()
 	}
 }

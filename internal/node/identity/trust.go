@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/node/tokenfile"
 )
 
@@ -33,22 +34,18 @@ type trust struct {
 
 // Run reloads the files every second, and keeps the provider's keys current, until ctx ends.
 func (a *Authenticator) Run(ctx context.Context) {
-	ticker := time.NewTicker(reloadInterval)
-	defer ticker.Stop()
 	for {
 		p := a.trust.Load().provider
 		if p != nil {
 			p.refreshIfDue(a.options.Now())
 		}
-		select {
-		case <-ticker.C:
-			a.Reload()
-		case <-ctx.Done():
+		if !bounded.SleepAligned(ctx, reloadInterval) {
 			if p != nil {
 				p.stop()
 			}
 			return
 		}
+		a.Reload()
 	}
 }
 

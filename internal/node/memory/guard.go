@@ -119,7 +119,9 @@ func (g *Guard) awaitSample(ctx context.Context, collected <-chan struct{}) bool
 	isFarFromLimit := !g.Pressure() && measure().allocated < g.percentOfLimit(idlePercent)
 	interval := sampleInterval
 	if isFarFromLimit {
-		interval = idleInterval
+		// End at a multiple of the interval, when the node's other periodic work wakes the process anyway.
+		now := time.Now()
+		interval = idleInterval - now.Sub(now.Truncate(idleInterval))
 	} else {
 		// Under pressure, Run forces collections. If each woke it up, it would shed load again at once. So wait
 		// for the timer only: a nil channel never fires.

@@ -29,6 +29,9 @@ const (
 const (
 	// scanInterval is the time between two scans for rollouts whose decision is due.
 	scanInterval = 200 * time.Millisecond
+	// idleScanInterval replaces scanInterval while this member decides on no rollout. The member wakes at these
+	// times anyway, for its readers' reports.
+	idleScanInterval = reportInterval
 	// compareTimeout limits the time for renders in one scan, so that they can't delay a withdrawal for long.
 	compareTimeout = 500 * time.Millisecond
 )
@@ -137,7 +140,8 @@ func (r *rollouts) withRollout(start uint64, use func(*runningRollout)) *running
 
 // run decides on every running rollout whose decision is due, until ctx ends.
 func (r *rollouts) run(ctx context.Context) {
-	for bounded.Sleep(ctx, scanInterval) {
+	delay := scanInterval
+	for bounded.Sleep(ctx, delay) {
 		view := r.store.Current()
 		seen := map[uint64]bool{}
 		if r.calls.isLeader() && view.Settings.FeatureLevel >= config.ChannelLevel {
@@ -153,6 +157,10 @@ func (r *rollouts) run(ctx context.Context) {
 		r.mu.Lock()
 		maps.DeleteFunc(r.running, func(start uint64, _ *runningRollout) bool { return !seen[start] })
 		r.mu.Unlock()
+		delay = scanInterval
+		if len(seen) == 0 {
+			delay = bounded.UntilAligned(idleScanInterval)
+		}
 	}
 }
 

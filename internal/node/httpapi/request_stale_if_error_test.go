@@ -14,7 +14,8 @@ const staleIfError = "Cache-Control: stale-if-error=3600"
 func TestStaleIfErrorWithoutQuorum(t *testing.T) {
 	withPair(t, func(t *testing.T, p *pair) {
 		const header = "Cache-Control: no-cache, Stale-If-Error=60"
-		p.member.do(getOf("/v1/kv/pay/a", header)).wantHeader(t, map[string]string{"Conclave-Consistency": "linear", "Age": ""})
+		current := p.member.do(getOf("/v1/kv/pay/a", header))
+		current.wantHeader(t, map[string]string{"Conclave-Consistency": "linear", "Age": ""})
 		p.monitor.gone.Store(true)
 		p.cutOff(staleness.QuorumLost)
 		for i, target := range []string{"/v1/kv/pay/a", "/v1/keys/pay", "/v1/render/pay?consistency=linear"} {

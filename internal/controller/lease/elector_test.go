@@ -16,6 +16,8 @@ import (
 	"k8s.io/client-go/tools/leaderelection/resourcelock"
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/manager"
+
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // memoryLease is a Lease with an API server's optimistic lock. The tests of cmd/operator use a real one.
@@ -121,7 +123,7 @@ func mayWrite(ctx context.Context) bool {
 }
 
 func TestElectorCampaignsAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		only := new(memoryLease).start(t, "a", nil)
 		for term := int32(1); term <= 6; term++ {
 			ctx := *only.termCtx.Load()
@@ -143,7 +145,7 @@ func TestElectorCampaignsAgain(t *testing.T) {
 }
 
 func TestElectorSurvivesShortOutage(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		only := new(memoryLease).start(t, "a", nil)
 		only.cutOff.Store(true)
 		time.Sleep(9 * time.Second)
@@ -158,7 +160,7 @@ func TestElectorSurvivesShortOutage(t *testing.T) {
 // client-go alone would lead for 12 s after the response to the last renewal, however late that is.
 func TestElectorStopsBeforeStandbyLeads(t *testing.T) {
 	for _, delay := range []time.Duration{time.Millisecond, 4900 * time.Millisecond, 30 * time.Second} {
-		synctest.Test(t, func(t *testing.T) {
+		bubble.Test(t, func(t *testing.T) {
 			shared := new(memoryLease)
 			first := shared.start(t, "a", nil)
 			second := shared.start(t, "b", nil)
@@ -177,7 +179,7 @@ func TestElectorStopsBeforeStandbyLeads(t *testing.T) {
 }
 
 func TestElectorYieldsToOtherHolder(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		shared := new(memoryLease)
 		only := shared.start(t, "a", nil)
 		shared.mu.Lock()
@@ -195,7 +197,7 @@ func TestElectorYieldsToOtherHolder(t *testing.T) {
 }
 
 func TestElectorHoldsLeaseDuringShutdown(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		shared := new(memoryLease)
 		var first, second *replica
 		first = shared.start(t, "a", func() {
@@ -216,7 +218,7 @@ func TestElectorHoldsLeaseDuringShutdown(t *testing.T) {
 }
 
 func TestElectorFailsIfControllerHangs(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		unblock := make(chan struct{})
 		defer close(unblock)
 		only := new(memoryLease).start(t, "a", func() { <-unblock })
@@ -231,7 +233,7 @@ func TestElectorFailsIfControllerHangs(t *testing.T) {
 }
 
 func TestElectorReturnsControllerError(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		want := errors.New("the cache didn't sync")
 		setup := func(mgr manager.Manager) error {
 			return mgr.Add(manager.RunnableFunc(func(context.Context) error { return want }))
@@ -275,7 +277,7 @@ func (i *countingInformer) RemoveEventHandler(toolscache.ResourceEventHandlerReg
 }
 
 func TestTermInformerRemovesHandlers(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		ctx, endTerm := context.WithCancel(t.Context())
 		shared := new(countingInformer)
 		_, err := termInformer{Informer: shared, ctx: ctx}.AddEventHandlerWithOptions(nil, toolscache.HandlerOptions{})

@@ -98,7 +98,6 @@ func TestMonitorTurnsUnreadyOnlyWithCurrentPeer(t *testing.T) {
 		after(250*time.Millisecond, Stale, true)
 		member.peerReply.Store(nil)
 		after(4*time.Second, Stale, false)
-		member.peerReply.Store(&Peer{ID: 2}) // An older release states nothing.
 		after(10*time.Second, QuorumLost, false)
 		member.peerReply.Store(&Peer{ID: 2, Current: true, Ready: true})
 		after(3*time.Second, Stale, true)
@@ -142,6 +141,26 @@ func TestMonitorHoldsWhileVotersLag(t *testing.T) {
 		after(5*time.Second, Current, true)
 		after(time.Second, Current, false)
 	})
+}
+
+// A peer of 0.6.0 only says whether it is current.
+func TestPeerTableInfersLagging(t *testing.T) {
+	var table peerTable
+	for _, step := range []struct {
+		second           int64
+		current, lagging bool
+	}{
+		{second: 0, current: true, lagging: false},
+		{second: 1, current: false, lagging: true},
+		{second: 5, current: true, lagging: true},
+		{second: 6, current: true, lagging: false},
+	} {
+		now := time.Unix(step.second, 0)
+		table.record(Peer{ID: 2, Current: step.current}, now)
+		if got := len(table.laggingIDs(now)) == 1; got != step.lagging {
+			t.Errorf("second %d: lagging = %t, want %t", step.second, got, step.lagging)
+		}
+	}
 }
 
 func TestClusterIsMajority(t *testing.T) {

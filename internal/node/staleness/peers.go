@@ -44,7 +44,7 @@ type Peer struct {
 	Current bool
 	// Ready is set if the peer is also ready for clients.
 	Ready bool
-	// Lagging is set if the peer is stale, or recently was. Releases up to 0.6.0 never set it.
+	// Lagging is set if the peer is stale, or recently was.
 	Lagging bool
 }
 
@@ -71,6 +71,8 @@ type peerTable struct {
 type probeReply struct {
 	peer       Peer
 	receivedAt time.Time
+	// behindAt is when the peer last replied that it wasn't current.
+	behindAt time.Time
 }
 
 func (r probeReply) age(now time.Time) time.Duration { return now.Sub(r.receivedAt) }
@@ -83,7 +85,15 @@ func (t *peerTable) record(peer Peer, now time.Time) {
 		t.replies = make(map[uint64]probeReply)
 	}
 	maps.DeleteFunc(t.replies, func(_ uint64, r probeReply) bool { return r.age(now) >= laggingLifetime })
-	t.replies[peer.ID] = probeReply{peer: peer, receivedAt: now}
+	behindAt := t.replies[peer.ID].behindAt
+	if !peer.Current {
+		behindAt = now
+	}
+	// A peer of 0.6.0 never says that it lags, but its replies show it.
+	if now.Sub(behindAt) < laggingWindow {
+		peer.Lagging = true
+	}
+	t.replies[peer.ID] = probeReply{peer: peer, receivedAt: now, behindAt: behindAt}
 }
 
 // current returns the peers that have proved within currentLifetime that they are current.

@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/httpserver"
 	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
 )
 
 // shutdownGrace is the grace period of requests and watches at a stop.
@@ -52,7 +53,9 @@ func (p *Ports) serveListener(
 ) error {
 	server := httpserver.New(h, p.options.Logger)
 	server.TLSConfig = tlsConfig
-	server.ConnContext = identity.ConnContext
+	server.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
+		return staleness.ConnContext(identity.ConnContext(ctx, conn), conn)
+	}
 	server.Protocols = new(http.Protocols)
 	server.Protocols.SetHTTP1(true)
 	serveErr := make(chan error, 1)

@@ -49,6 +49,8 @@ type Wait struct {
 	startedAt time.Time
 	// departure ends the wait when the member sends its clients away.
 	departure staleness.Departure
+	// hadTurn is set if departure has ended the wait.
+	hadTurn bool
 }
 
 // Wait takes a watch slot and starts a wait. The wait ends early if another namespace needs the slot.
@@ -96,6 +98,7 @@ func (w *Wait) Sleep(ctx context.Context) {
 		case <-w.departure.PhaseChanged():
 			continue
 		case <-w.departure.Due():
+			w.hadTurn = true
 			w.expired = true
 		case <-w.watch.Changed(): // A change of the access rules fires it too.
 		case <-w.call.TrustChanged():
@@ -113,6 +116,12 @@ func (w *Wait) Sleep(ctx context.Context) {
 		}
 		return
 	}
+}
+
+// IsSentAway reports whether the wait has ended because it was its turn to leave, and the member still sends its
+// clients away. The response must then close its connection.
+func (w *Wait) IsSentAway() bool {
+	return w.hadTurn && w.call.gate.options.Staleness.Phase().MayBeCutOff()
 }
 
 // needsFreshness reports whether the member's staleness ends the wait. A local or session wait promises no

@@ -116,11 +116,9 @@ func (h *Handler) isDraining() bool {
 
 // closeIfLeaving makes a response close its connection if the node is stopping, or if the member is stale and it
 // is this client's turn to leave. Behind a Service, only a new connection can reach another member.
-func (h *Handler) closeIfLeaving(header http.Header) {
-	if header["Connection"] != nil {
-		return // The connection closes anyway, and needs no turn.
-	}
-	if h.isDraining() || h.Staleness.TakeCloseTurn() {
+func (h *Handler) closeIfLeaving(header http.Header, r *http.Request) {
+	// A connection that its client closes anyway takes no turn.
+	if h.isDraining() || (!r.Close && h.Staleness.TakeCloseTurn(r.Context())) {
 		header["Connection"] = closeConnection
 	}
 }
@@ -139,7 +137,7 @@ func (h *Handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		if len(r.TransferEncoding) > 0 {
 			w.Header()["Connection"] = closeConnection
 		}
-		h.closeIfLeaving(w.Header())
+		h.closeIfLeaving(w.Header(), r)
 	}
 	if err := h.serve(w, r); err != nil && !errors.Is(err, errDetached) {
 		h.writeError(w, r, err)

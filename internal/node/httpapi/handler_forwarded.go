@@ -63,7 +63,6 @@ func (h *Handler) writeForwarded(w http.ResponseWriter, response *forward.Respon
 	maps.DeleteFunc(header, func(name string, _ []string) bool { return name != "Connection" })
 	maps.Copy(header, response.Header)
 	header.Set("Conclave-Served-By", response.Peer)
-	h.closeIfLeaving(header)
 	if len(response.Body) == 0 {
 		w.WriteHeader(response.Status)
 		return nil

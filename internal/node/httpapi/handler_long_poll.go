@@ -163,7 +163,9 @@ func (p *longPoll) respondOrSleep(readAndCheck func(context.Context) (done bool,
 func (p *longPoll) respond(err error) {
 	w := p.conn.Detached
 	_ = w.SetWriteDeadline(time.Now().Add(replyGrace))
-	p.conn.handler.closeIfLeaving(w.Header())
+	if p.conn.handler.isDraining() || p.wait.IsSentAway() {
+		w.Header()["Connection"] = closeConnection
+	}
 	if err == nil {
 		err = p.read.reply(w)
 	} else if errors.Is(err, gate.ErrForwarded) {

@@ -1,6 +1,7 @@
 package httpapi_test
 
 import (
+	"net/http"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -59,6 +60,30 @@ func TestStaleMemberRelaysToDetachedPoll(t *testing.T) {
 	got.wantHeader(t, map[string]string{"Conclave-Served-By": "node-2"})
 	// This read isn't forwarded, so it outlasts the abandoned barrier.
 	p.member.do(getOf("/v1/history/pay/a")).wantProblem(t, 504, "not_caught_up")
+}
+
+func TestStaleMemberClosesWokenPoll(t *testing.T) {
+	p := newPair(t)
+	base := p.member.serve()
+	go func() {
+		for p.member.handler.Load().Waiting == 0 && t.Context().Err() == nil {
+			time.Sleep(time.Millisecond)
+		}
+		p.member.handler.Staleness.Set(staleness.Stale)
+	}()
+	request, err := http.NewRequestWithContext(t.Context(), http.MethodGet, base+"/v1/kv/pay/a?wait=50s", nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	request.Header.Set("If-None-Match", `"1"`)
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	if response.StatusCode != http.StatusNotModified || !response.Close {
+		t.Errorf("status %d, closes the connection: %t; want 304, true", response.StatusCode, response.Close)
+	}
 }
 
 func TestStaleMemberEndsWatches(t *testing.T) {

@@ -13,8 +13,6 @@ const (
 	turnInterval = 10 * time.Millisecond
 	// maxDepartureDelay limits the wait for a turn. A larger fleet leaves faster, but it also has larger members.
 	maxDepartureDelay = 30 * time.Second
-	// closeBurst is how far ahead of its turn a response may close its connection. A response can't wait.
-	closeBurst = time.Second
 )
 
 // pacer hands out one turn in each turnInterval. It is safe for concurrent use.
@@ -24,28 +22,18 @@ type pacer struct {
 	next time.Time
 }
 
-// reserve takes the first free turn, and returns the time until then. It takes none if that time exceeds limit.
-func (p *pacer) reserve(limit time.Duration) (delay time.Duration, ok bool) {
+// takeTurn takes the first free turn, and returns the time until then. If all turns within maxDepartureDelay are
+// taken, it returns a random delay below that limit.
+func (p *pacer) takeTurn() time.Duration {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	now := time.Now()
-	delay = max(p.next.Sub(now), 0)
-	if delay > limit {
-		return 0, false
+	delay := max(p.next.Sub(now), 0)
+	if delay > maxDepartureDelay {
+		return rand.N(maxDepartureDelay)
 	}
 	p.next = now.Add(delay + turnInterval)
-	return delay, true
-}
-
-// TakeCloseTurn takes a turn for a response to close its connection. It returns false if the member keeps its
-// clients, or if too many connections have just closed.
-func (s *Signal) TakeCloseTurn() bool {
-	latest := s.latest.Load()
-	if latest.phase != Stale {
-		return false
-	}
-	_, ok := latest.closes.reserve(closeBurst)
-	return ok
+	return delay
 }
 
 // Departure tells one watch or long poll when to leave the member. The zero value never fires.
@@ -67,11 +55,7 @@ func (d *Departure) Update(signal *Signal, minDelay time.Duration) Phase {
 	case Current, Waiting, Holding:
 		d.due = nil
 	case Stale:
-		turn, ok := latest.departures.reserve(maxDepartureDelay)
-		if !ok {
-			turn = rand.N(maxDepartureDelay)
-		}
-		d.Schedule(max(turn, minDelay))
+		d.Schedule(max(latest.turns.takeTurn(), minDelay))
 	case QuorumLost:
 		// The client keeps its turn. A member that is cut off assumes a lost quorum before a large fleet has left.
 	}

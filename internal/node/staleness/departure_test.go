@@ -1,6 +1,8 @@
 package staleness
 
 import (
+	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -45,25 +47,51 @@ func TestDepartureLimitsRateAndDelay(t *testing.T) {
 	}
 }
 
-func TestTakeCloseTurnLimitsRate(t *testing.T) {
+// pollAll sends a request on each connection, and returns those that stay open.
+func pollAll(signal *Signal, connections []context.Context) []context.Context {
+	return slices.DeleteFunc(connections, signal.TakeCloseTurn)
+}
+
+func TestTakeCloseTurnPacesConnections(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		signal := NewSignal()
-		for _, phase := range []Phase{Current, Waiting, Holding, QuorumLost} {
-			signal.Set(phase)
-			if signal.TakeCloseTurn() {
-				t.Errorf("TakeCloseTurn() in phase %d = true, want false", phase)
+		var open []context.Context
+		for range 5000 {
+			open = append(open, ConnContext(t.Context(), nil))
+		}
+		wantOpen := func(when string, least, most int) {
+			t.Helper()
+			open = pollAll(signal, open)
+			if len(open) < least || len(open) > most {
+				t.Errorf("%s: %d connections stay open, want %d to %d", when, len(open), least, most)
 			}
+		}
+		for _, phase := range []Phase{Current, Waiting, Holding} {
+			signal.Set(phase)
+			wantOpen("while the member keeps its clients", 5000, 5000)
 		}
 		signal.Set(Stale)
-		closed := 0
-		for range 10000 {
-			if signal.TakeCloseTurn() {
-				closed++
-			}
-			time.Sleep(time.Millisecond)
-		}
-		if closed != 1100 {
-			t.Errorf("%d connections closed in 10 s, want 1100", closed)
+		wantOpen("at first", 4750, 4900)
+		time.Sleep(10 * time.Second)
+		wantOpen("after 10 s", 3000, 3400)
+		signal.Set(QuorumLost)
+		time.Sleep(20 * time.Second)
+		wantOpen("after 30 s", 0, 0)
+		open = append(open, ConnContext(t.Context(), nil))
+		time.Sleep(time.Hour)
+		wantOpen("after a client has come back", 1, 1)
+	})
+}
+
+func TestTakeCloseTurnClosesRarelyUsedConnection(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		signal := NewSignal()
+		conn := ConnContext(t.Context(), nil)
+		signal.Set(Stale)
+		time.Sleep(10 * time.Second)
+		signal.Set(QuorumLost)
+		if !signal.TakeCloseTurn(conn) {
+			t.Error("TakeCloseTurn() of a connection from before the fault = false, want true")
 		}
 	})
 }

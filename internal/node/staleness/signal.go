@@ -1,6 +1,9 @@
 package staleness
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+	"time"
+)
 
 // Signal publishes a member's phase to its requests. One goroutine calls Set, and any may read.
 type Signal struct {
@@ -10,9 +13,11 @@ type Signal struct {
 type publishedPhase struct {
 	phase   Phase
 	changed chan struct{}
-	// departures paces the watches and long polls that end, and closes paces the connections that close. Both
-	// start empty in each phase, because a client drops its turn when the member recovers or holds.
-	departures, closes pacer
+	// since is when the phase began.
+	since time.Time
+	// turns paces the clients that leave. A client drops its turn when the member recovers or holds, so each phase
+	// has a new pacer. Only QuorumLost continues the turns of the phase before it.
+	turns *pacer
 }
 
 // NewSignal returns a Signal in the phase Current.
@@ -27,9 +32,14 @@ func (s *Signal) Phase() Phase { return s.latest.Load().phase }
 
 // Set publishes a phase.
 func (s *Signal) Set(phase Phase) {
-	if s.Phase() == phase {
+	previous := s.latest.Load()
+	if previous.phase == phase {
 		return
 	}
-	previous := s.latest.Swap(&publishedPhase{phase: phase, changed: make(chan struct{})})
+	next := &publishedPhase{phase: phase, changed: make(chan struct{}), since: time.Now(), turns: new(pacer)}
+	if previous.phase == Stale && phase == QuorumLost {
+		next.turns = previous.turns
+	}
+	s.latest.Store(next)
 	close(previous.changed)
 }

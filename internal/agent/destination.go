@@ -25,8 +25,6 @@ const (
 type destination interface {
 	// path returns the resolved path, which replaces {} in commands after a change.
 	path() string
-	// contentPath returns a path whose modification time is the time of the last change of content.
-	contentPath() string
 	// hasContent reports whether a reader of the path gets exactly this content.
 	hasContent(c *content) bool
 	// replace writes the content under a hidden name, calls check with that path unless check is nil, calls

@@ -76,8 +76,6 @@ func resolve(name string, linksLeft *int) string {
 	return resolve(link, linksLeft)
 }
 
-func (f *file) contentPath() string { return f.path() }
-
 func (f *file) hasContent(c *content) bool { return fileHasContent(f.path(), c.data) }
 
 // replace writes the content to a temporary file in the same directory, and renames that over the destination.

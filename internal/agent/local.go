@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -17,9 +16,6 @@ const fromLocal = "local"
 
 // errBehindCopy means that the agent ignores a local read, because its copy is newer.
 var errBehindCopy = errors.New("the member's local state is older than the agent's copy")
-
-// errBehindDestination means that the agent ignores a local read, because --to or --to-dir may be newer.
-var errBehindDestination = errors.New("the member's local state may be older than the program's configuration")
 
 // readFirst reads the first document, which alone may come from a member's local state. It also returns the
 // read's metadata (client.Standing), which says whether the read was local, and how stale it may be.
@@ -50,7 +46,8 @@ func (q request) newReadResult(clusterID string, document *client.Document, meta
 }
 
 // checkLocal returns an error if the document of a local read must not be used: the store has denied access, or
-// the agent or its program may already have a later one.
+// the agent already has a later one. The destination doesn't count, because nothing says who wrote it, or from
+// which revision.
 func (a *Agent) checkLocal(document *client.Copy) error {
 	if a.copies.denial != nil { // The member's access rules may predate the denial.
 		return a.copies.denial
@@ -72,27 +69,5 @@ func (a *Agent) checkLocal(document *client.Copy) error {
 				errBehindCopy, document.Revision, loaded.Revision)
 		}
 	}
-	// A failed read would leave the destination alone, unless the agent has a copy to start from.
-	if a.request.firstRead.StaleIfError > 0 && len(saved) == 0 {
-		return a.checkDestination(document)
-	}
 	return nil
-}
-
-// checkDestination returns an error if a fallback would replace content that an earlier run may have read later.
-// The destination has no revision, so its modification time is compared with when the member was last current.
-func (a *Agent) checkDestination(document *client.Copy) error {
-	if a.destination == nil {
-		return nil
-	}
-	written, err := os.Stat(a.destination.contentPath())
-	if err != nil || written.ModTime().Before(document.Time) {
-		return nil // There is no later content to lose.
-	}
-	next, err := a.toContent(receivedDocument{Copy: document, origin: fromLocal})
-	if err == nil && a.destination.hasContent(next) {
-		return nil
-	}
-	return fmt.Errorf("%w: %s changed after the member was last current; the agent waits for a quorum",
-		errBehindDestination, a.destination.path())
 }

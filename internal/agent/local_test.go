@@ -58,39 +58,28 @@ func TestLocalReadOfLaterClusterReplacesCopy(t *testing.T) {
 	}
 }
 
-func TestFallbackKeepsNewerDestination(t *testing.T) {
-	for _, c := range []struct {
-		content string
-		age     time.Duration
-		want    string
-		wantErr error
-	}{
-		{"newer", time.Minute, "newer", errBehindDestination},
-		{"local", time.Minute, "local", nil},
-		{"older", 2 * time.Hour, "local", nil},
-	} {
+// An init container may have just written a placeholder or a default.
+func TestFallbackReplacesRecentFile(t *testing.T) {
+	for _, content := range []string{"", "default"} {
 		out := t.TempDir() + "/out"
-		must(t, os.WriteFile(out, []byte(c.content), 0o600))
-		must(t, os.Chtimes(out, time.Time{}, time.Now().Add(-c.age)))
+		must(t, os.WriteFile(out, []byte(content), 0o600))
 		a, err := build(Options{To: out, FirstRead: client.ReadOptions{StaleIfError: 24 * time.Hour}})
 		must(t, err)
 		err = a.receive(t.Context(), localReadResult(a, "", 1))
-		if !errors.Is(err, c.wantErr) || !fileHasContent(out, []byte(c.want)) {
-			t.Errorf("receive over a file %q = %v, want %v and a file %q", c.content, err, c.wantErr, c.want)
+		if err != nil || !fileHasContent(out, []byte("local")) {
+			t.Errorf("receive over a file %q = %v, want the file replaced", content, err)
 		}
 	}
 }
 
-func TestFallbackKeepsNewerTree(t *testing.T) {
+func TestFallbackReplacesRecentTree(t *testing.T) {
 	o := Options{ToDir: t.TempDir(), FirstRead: client.ReadOptions{StaleIfError: 24 * time.Hour}}
-	must(t, offer(t, treeAgent(t, o), archive(t, files{"app.conf": "newer"})))
+	must(t, offer(t, treeAgent(t, o), archive(t, files{"app.conf": "default"})))
 	restarted := treeAgent(t, o)
-	old := localReadResult(restarted, "", 1)
-	old.document.Document = []byte(archive(t, files{"app.conf": "older"}))
-	if err := restarted.receive(t.Context(), old); !errors.Is(err, errBehindDestination) {
-		t.Errorf("receive = %v, want %v", err, errBehindDestination)
-	}
-	expectFiles(t, o.ToDir, files{"app.conf": "newer"})
+	fallback := localReadResult(restarted, "", 1)
+	fallback.document.Document = []byte(archive(t, files{"app.conf": "local"}))
+	must(t, restarted.receive(t.Context(), fallback))
+	expectFiles(t, o.ToDir, files{"app.conf": "local"})
 }
 
 func TestLocalReadCountsAsStale(t *testing.T) {

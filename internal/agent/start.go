@@ -31,7 +31,7 @@ func (a *Agent) awaitFirst(ctx context.Context, results <-chan readResult) error
 			return nil
 		case r := <-results:
 			failure = a.receive(ctx, r)
-			if isOutage(r.err) || errors.Is(failure, errBehindCopy) || errors.Is(failure, errBehindDestination) {
+			if isOutage(r.err) || errors.Is(failure, errBehindCopy) {
 				failure = fmt.Errorf("%w: %w", ErrUnavailable, failure)
 			}
 			// Try a copy before the deadline if the store offers a rollout's candidate with which the last run

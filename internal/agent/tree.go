@@ -55,8 +55,6 @@ func newTree(name string, mode fs.FileMode) (*tree, error) {
 
 func (t *tree) path() string { return resolve(t.dir, new(linksMax)) }
 
-func (t *tree) contentPath() string { return filepath.Join(t.path(), currentLink) }
-
 // pendingMarker returns the path of a file that exists while a change awaits its --on-change.
 func (t *tree) pendingMarker() string { return filepath.Join(t.path(), "..conclave-pending") }
 

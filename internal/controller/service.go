@@ -187,8 +187,10 @@ func exclusionOf(cluster *v1.RaftCluster, pod *corev1.Pod) silence.Exclusion {
 // by which the client Service selects the pod, so that the pod is selected only if it has neither annotation.
 func (r *Reconciler) setServiceAnnotation(ctx context.Context, pod *corev1.Pod, name string, since time.Time) error {
 	changed := pod.DeepCopy()
-	if name == v1.AnnotationSilentSince {
-		delete(changed.Annotations, resources.AnnotationLabelRestored) // Each exclusion has a backoff of its own.
+	// A restoration belongs to one exclusion or one scale-in. Only an exclusion that goes on keeps its backoff.
+	exclusionGoesOn := name != v1.AnnotationSilentSince && plan.IsExcluded(pod)
+	if !exclusionGoesOn {
+		delete(changed.Annotations, resources.AnnotationLabelRestored)
 	}
 	if since.IsZero() {
 		delete(changed.Annotations, name)

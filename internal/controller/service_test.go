@@ -13,6 +13,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
 	"github.com/conclave-dev/conclave/internal/controller/silence"
 )
 
@@ -65,5 +66,28 @@ func TestServiceRestorationsBackOff(t *testing.T) {
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestRejoinKeepsOnlyAnExclusionsRestoration(t *testing.T) {
+	o := observeSettled(t)
+	for _, excluded := range []bool{false, true} {
+		pod := o.Pods["cfg-2"].DeepCopy()
+		api := fake.NewClientBuilder().WithObjects(pod).Build()
+		r := &Reconciler{Client: api}
+		reload := func(err error) {
+			t.Helper()
+			noError(t, err)
+			noError(t, api.Get(t.Context(), client.ObjectKeyFromObject(pod), pod))
+		}
+		if excluded {
+			reload(r.setServiceAnnotation(t.Context(), pod, v1.AnnotationSilentSince, o.Now))
+		}
+		reload(r.setServiceAnnotation(t.Context(), pod, v1.AnnotationLeftService, o.Now))
+		reload(r.restoreLabel(t.Context(), pod, o.Now))
+		reload(r.setServiceAnnotation(t.Context(), pod, v1.AnnotationLeftService, time.Time{}))
+		if kept := pod.Annotations[resources.AnnotationLabelRestored] != ""; kept != excluded {
+			t.Errorf("excluded = %v: got the annotations %v", excluded, pod.Annotations)
+		}
 	}
 }

@@ -21,6 +21,12 @@ func IsExcluded(pod *corev1.Pod) bool {
 	return labelled || pod.Annotations[v1.AnnotationSilentSince] != ""
 }
 
+// skipsDrain reports whether a pod has left the client Service for a scale-in, and has got its label back. On an
+// excluded pod, the same annotation belongs to the exclusion.
+func skipsDrain(pod *corev1.Pod) bool {
+	return !IsExcluded(pod) && pod.Annotations[resources.AnnotationLabelRestored] != ""
+}
+
 // leaveService takes a member out of the client Service before a scale-in removes it, because a
 // removed member refuses clients. It returns false once the traffic has drained, or if the pod isn't
 // Ready and so gets none.
@@ -29,7 +35,7 @@ func (p membershipPlanner) leaveService(op v1.Operation) (next memberAction, ok 
 	if op.Type != v1.OperationScaleIn || !PodReady(pod) {
 		return memberAction{}, false
 	}
-	if !IsExcluded(pod) && pod.Annotations[resources.AnnotationLabelRestored] != "" {
+	if skipsDrain(pod) {
 		return memberAction{}, false // The cluster lost its leader when this pod last left. See findPodToRestore.
 	}
 	op.Step = v1.StepLeaveService
@@ -47,6 +53,8 @@ func (p membershipPlanner) leaveService(op v1.Operation) (next memberAction, ok 
 // findPodToRejoin finds a pod that left the client Service for a scale-in which the spec has since
 // reverted. It ignores status.operation, because another operation may have started since. It considers
 // only current members: a removed member serves no clients, and its pod gets replaced.
+//
+// It also finds a pod that already has its label back, so that the next scale-in drains that pod again.
 func findPodToRejoin(o *Observed, view raftView) (RejoinService, bool) {
 	if view.leader == nil || view.changeBlockedReason() != "" {
 		return RejoinService{}, false
@@ -58,7 +66,7 @@ func findPodToRejoin(o *Observed, view raftView) (RejoinService, bool) {
 		if !wanted || isGoneOrTerminating(pod) {
 			continue
 		}
-		if pod.Annotations[v1.AnnotationLeftService] != "" {
+		if pod.Annotations[v1.AnnotationLeftService] != "" || skipsDrain(pod) {
 			return RejoinService{Name: pod.Name, UID: string(pod.UID)}, true
 		}
 	}

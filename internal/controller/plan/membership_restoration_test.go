@@ -114,3 +114,19 @@ func TestScaleInSurvivesPolicyOnLabel(t *testing.T) {
 		t.Errorf("got steps %q, want the removal of cfg-1 without another drain", steps)
 	}
 }
+
+func TestScaleInDrainsAgainAfterRevertedRestoration(t *testing.T) {
+	w := shrink(t, leaves)
+	w.restoreLabel("cfg-4")
+	w.Cluster.Spec.Replicas = 5
+	w.expectMembers(w.run(), 5)
+
+	w.Cluster.Spec.Replicas = 3
+	next := w.until(func(step Step) bool {
+		_, removes := step.(ChangeMembership)
+		return removes || leaves(step)
+	})
+	if leave, ok := next.Step.(LeaveService); !ok || leave.Name != "cfg-4" {
+		t.Errorf("got the step %+v, want the drain of cfg-4", next.Step)
+	}
+}

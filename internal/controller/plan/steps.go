@@ -126,7 +126,7 @@ type LeaveService struct{ Name, UID string }
 
 func (LeaveService) info(*Observed) stepInfo { return stepInfo{confirmLive: true} }
 
-// RejoinService puts a pod back into the client Service.
+// RejoinService puts a pod back into the client Service, and removes the annotations of a reverted scale-in.
 type RejoinService struct{ Name, UID string }
 
 func (RejoinService) info(*Observed) stepInfo { return stepInfo{confirmLive: true} }

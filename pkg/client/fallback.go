@@ -33,12 +33,22 @@ func (c call) mayFallBack() bool {
 	return level == "" || level == Linear
 }
 
+// isPinned reports whether the call chooses the state that it reads: a release, a past revision, or the revision
+// of a listing's first page. The response then has the revision of that state, and not the member's. A channel
+// isn't pinned, because it moves from one release to another.
+func (c call) isPinned() bool {
+	return c.query.Has("release") || c.query.Has("revision") || c.query.Has("cursor")
+}
+
 // A fallbackGuard checks the response to one request. Its zero value accepts every response.
 type fallbackGuard struct {
 	// sentAt is zero unless the request may fall back.
 	sentAt time.Time
-	// seenRevision is the newest revision that the client had seen when it sent the request.
+	// seenCluster and seenRevision are the client's cluster and its newest known revision when the request was sent.
+	seenCluster  string
 	seenRevision uint64
+	// pinned is set if the request chooses the state that it reads.
+	pinned bool
 	// hasDocument is set if the caller already has a document, whose revision the client may not know.
 	hasDocument bool
 }
@@ -47,9 +57,12 @@ func (c *Client) newFallbackGuard(call call) fallbackGuard {
 	if !call.mayFallBack() {
 		return fallbackGuard{}
 	}
+	cluster, revision := c.identity.newestSeen()
 	return fallbackGuard{
 		sentAt:       time.Now(),
-		seenRevision: c.identity.newestRevision(),
+		seenCluster:  cluster,
+		seenRevision: revision,
+		pinned:       call.isPinned(),
 		hasDocument:  call.header.Get("If-None-Match") != "",
 	}
 }
@@ -73,8 +86,10 @@ func (g fallbackGuard) objection(response *http.Response) string {
 	if !g.isFallback(response) {
 		return ""
 	}
-	// The comparison ignores the cluster's ID, because a node that a recovery left behind falls back too.
-	if revision, err := readRevision(response.Header); err == nil && revision < g.seenRevision {
+	// A pinned read is old on purpose. Any response from another cluster is compared, because a node that a
+	// recovery left behind falls back too.
+	mayBeOld := g.pinned && response.Header.Get(clusterIDHeader) == g.seenCluster
+	if revision, err := readRevision(response.Header); err == nil && revision < g.seenRevision && !mayBeOld {
 		return fmt.Sprintf("it has revision %d, and this client has seen revision %d", revision, g.seenRevision)
 	}
 	if _, candidate := readRelease(response.Header); candidate {

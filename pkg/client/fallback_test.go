@@ -51,6 +51,10 @@ func TestFallbackNeverGoesBehindSeenRevision(t *testing.T) {
 		"older absence":        {6, fallsBack("c1", respondMissing), acceptOld, client.CodeTooStale},
 		"abandoned cluster":    {1_000_000_005, fallsBack("c0", respondFound), acceptOld, client.CodeTooStale},
 		"linearizable absence": {6, missingAtOnce, acceptOld, client.ErrNotFound},
+		"abandoned cluster's release": {
+			1_000_000_005, fallsBack("c0", respondFound), client.ReadOptions{Release: "r1", StaleIfError: time.Hour},
+			client.CodeTooStale,
+		},
 		"local read": {
 			6, fallsBack("c1", respondFound), client.ReadOptions{Consistency: client.Local, StaleIfError: time.Hour}, nil,
 		},

@@ -74,11 +74,11 @@ func (i *clusterIdentity) observe(endpoint, id string, revision uint64) (warning
 	return warning, nil
 }
 
-// newestRevision returns the highest revision that the client has seen of its cluster.
-func (i *clusterIdentity) newestRevision() uint64 {
+// newestSeen returns the ID of the client's cluster, and the highest revision that the client has seen of it.
+func (i *clusterIdentity) newestSeen() (id string, revision uint64) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	return i.revision
+	return i.id, i.revision
 }
 
 // observeEvent records the revision of a watch's event, unless the client has moved on to another cluster.

@@ -50,6 +50,8 @@ type ReadOptions struct {
 	// A fallback never takes a program back. The client refuses a state that is older than any revision it has
 	// seen, and a channel's candidate, which may have been withdrawn. It then tries other members, and at last
 	// returns CodeTooStale. Use one Client for all reads, because another doesn't know what the program has seen.
+	// A read with Revision, Release or a Cursor chooses its state, which may therefore be older. If a release's
+	// name was used again, the fallback may return the deleted release.
 	//
 	// Follow, Poll and WaitRender use it only for the first document. Other reads ignore it, as do
 	// nodes up to 0.5.0.

@@ -55,7 +55,7 @@ func (b *campaignBackoff) restartWait() {
 	}
 }
 
-// endWait lets this member campaign at its next election timeout, because the election has a result.
+// endWait lets this member campaign at its next election timeout, because waiting can't help the election.
 func (b *campaignBackoff) endWait() { b.remainingTimeouts = 0 }
 
 // isWaiting reports whether the current term's election still has time.

@@ -113,6 +113,18 @@ func TestCampaignBackoffEndsAtASplitVote(t *testing.T) {
 	}
 }
 
+func TestCampaignBackoffEndsForTheBetterLog(t *testing.T) {
+	r := afterUnansweredElections(t)
+	r.Step(appendFrom(2, r.term, 1))
+	r.Step(Message{Kind: KindRequestVote, From: 3, To: 1, Term: r.term + 1, LogIndex: 1, Transfer: true})
+	if r.vote != NoMember {
+		t.Fatalf("vote for a candidate with an older log = %s, want none", r.vote)
+	}
+	if got := timeoutsUntilPreVote(t, r); got != 1 {
+		t.Errorf("timeouts after refusing a candidate with an older log = %d, want 1", got)
+	}
+}
+
 func TestCampaignBackoffResetsOnceALeaderCommits(t *testing.T) {
 	for commit, want := range map[Index]int{1: 8, 2: 1} {
 		r := afterUnansweredElections(t)

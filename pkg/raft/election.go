@@ -174,6 +174,11 @@ func (r *Raft) handleRequestVote(m *Message) {
 		r.resetElectionTimer()
 		r.campaignBackoff.restartWait()
 	}
+	if reason == ReasonLogBehind {
+		// The candidate may have won its pre-vote through a member whose disk hangs, and whose vote will never
+		// arrive. This member has the better log, so it must not wait for that election.
+		r.campaignBackoff.endWait()
+	}
 	// The vote must be durable before the reply leaves, or this member could restart and vote again in the same
 	// term.
 	r.sendWhenDurable(Message{

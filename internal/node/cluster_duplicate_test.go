@@ -189,7 +189,7 @@ func TestMajorityOutlivesNodeOfEarlierCluster(t *testing.T) {
 	}
 	c.start(forgotten)
 
-	wantPeer := admin.UnknownPeer{MemberID: earlier.MemberID, Name: earlier.Name, Address: earlier.Address}
+	wantPeer := admin.UnknownPeer(earlier)
 	checkMajority := func() {
 		t.Helper()
 		for i := range 2 {

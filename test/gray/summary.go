@@ -78,7 +78,7 @@ func (rs faultSummary) heading() string {
 		}
 	}
 	if len(kept) > 0 {
-		heading += " The figures of " + strings.Join(kept, " and ") + " are from an earlier run."
+		heading += " The figures of " + strings.Join(kept, " and ") + " were measured separately."
 	}
 	return heading + "\n"
 }

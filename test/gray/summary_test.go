@@ -81,7 +81,7 @@ func TestSummaryKeepsUnmeasuredSystems(t *testing.T) {
 		if got != want {
 			t.Errorf("markdown() =\n%s\nwant\n%s", got, want)
 		}
-		if want := "etcd 3.7.3 and Consul 1.7.3 are from an earlier run."; !strings.HasSuffix(heading, want) {
+		if want := "etcd 3.7.3 and Consul 1.7.3 were measured separately."; !strings.HasSuffix(heading, want) {
 			t.Errorf("heading = %q, want it to end with %q", heading, want)
 		}
 	}

@@ -21,7 +21,7 @@ func resetControllerGauges() {
 }
 
 // resetQueueDepths resets workqueue_depth, which still counts the items that a stopped queue has dropped.
-// controller-runtime doesn't export that gauge, but the registry returns it to whoever registers an equal one.
+// controller-runtime doesn't export that gauge, but the registry returns it to a caller that registers an equal one.
 func resetQueueDepths() {
 	equal := prometheus.NewGaugeVec(prometheus.GaugeOpts{
 		Subsystem: metrics.WorkQueueSubsystem,

@@ -135,7 +135,7 @@ func newManager(
 	return mgr, mgr.Add(elector)
 }
 
-// addFinalizerGuard registers the guard of --finalizer-role, if that is set.
+// addFinalizerGuard registers the guard of --finalizer-role, if the flag is set.
 func addFinalizerGuard(mgr manager.Manager, api client.WithWatch, o options) error {
 	if o.finalizerRole == "" {
 		return nil

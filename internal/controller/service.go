@@ -187,7 +187,7 @@ func exclusionOf(cluster *v1.RaftCluster, pod *corev1.Pod) silence.Exclusion {
 // by which the client Service selects the pod, so that the pod is selected only if it has neither annotation.
 func (r *Reconciler) setServiceAnnotation(ctx context.Context, pod *corev1.Pod, name string, since time.Time) error {
 	changed := pod.DeepCopy()
-	// A restoration belongs to one exclusion or one scale-in. Only an exclusion that goes on keeps its backoff.
+	// A restoration belongs to one exclusion or one scale-in. Only a continuing exclusion keeps its backoff.
 	exclusionGoesOn := name != v1.AnnotationSilentSince && plan.IsExcluded(pod)
 	if !exclusionGoesOn {
 		delete(changed.Annotations, resources.AnnotationLabelRestored)
@@ -209,7 +209,7 @@ func (r *Reconciler) setServiceAnnotation(ctx context.Context, pod *corev1.Pod, 
 }
 
 // restoreLabel gives a silent or departing member's pod its normal label, and records when. A silent member's
-// exclusion goes on.
+// exclusion continues.
 func (r *Reconciler) restoreLabel(ctx context.Context, pod *corev1.Pod, now time.Time) error {
 	changed := pod.DeepCopy()
 	delete(changed.Annotations, v1.AnnotationLeftService)

@@ -23,7 +23,7 @@ const (
 
 // Exclusion is the history of a pod that is excluded from the Service.
 type Exclusion struct {
-	// Since is when the exclusion began, or zero if that is unknown.
+	// Since is when the exclusion began, or zero if the time is unknown.
 	Since time.Time
 	// RestoredAt is when the last restoration began, or zero if there was none.
 	RestoredAt time.Time
@@ -43,7 +43,7 @@ func (e Exclusion) WantsRestoration(now time.Time, ready bool) bool {
 		return !now.Before(e.nextRestoration())
 	}
 	if e.RestoredAt.IsZero() {
-		return false // Somebody else has changed the label.
+		return false // A user or another controller has changed the label.
 	}
 	length := RestorationTime
 	if e.AwaitsReplacement {

@@ -40,17 +40,13 @@ func checkIndexes(env *command.Env, w command.Conn, namespace, key string, index
 	return nil
 }
 
-// warnOfLookalikes warns of the added names that the file or its base spells differently.
-func warnOfLookalikes(env *command.Env, w command.Conn, namespace, key string, names filepatch.Names, patch []byte) {
-	added := names.Added(patch)
-	if len(added) == 0 {
-		return
-	}
+// warnOfLookalikes warns of the added names that the file or its base spells differently. base may be nil.
+func warnOfLookalikes(env *command.Env, base *client.Entry, names filepatch.Names, patch []byte) {
 	var baseNames filepatch.Names
-	if base, _ := readBase(env, w, namespace, key); base != nil {
+	if base != nil {
 		baseNames, _ = filepatch.NamesOf(fileOf(base)) // A base that can't be read has no names to compare.
 	}
-	found := filepatch.Lookalikes(added, names, baseNames)
+	found := filepatch.Lookalikes(names.Added(patch), names, baseNames)
 	for _, lookalike := range found[:min(len(found), namedFieldsMax)] {
 		env.Warnf("the new field %q differs from %q only in case or separators, and both stay; if it is misspelled, remove it with a null",
 			lookalike.New, lookalike.Existing)
@@ -60,14 +56,32 @@ func warnOfLookalikes(env *command.Env, w command.Conn, namespace, key string, n
 	}
 }
 
+// warnOfNesting warns of a field that the patched overlay nests differently from its base, such as db: {pool: 9}
+// over db.pool: 8.
+func warnOfNesting(env *command.Env, base *client.Entry, patched document.Part, patch []byte) {
+	if base == nil {
+		return
+	}
+	names, _ := filepatch.NamesOf(patched) // A file that can't be read has no names to compare.
+	baseNames, _ := filepatch.NamesOf(fileOf(base))
+	found := filepatch.NestedDifferently(patch, names, baseNames)
+	for _, field := range found[:min(len(found), namedFieldsMax)] {
+		env.Warnf("the field %q is nested as %q in %q, so both stay, and readers may get the base's value; nest it alike in both files",
+			field.New, field.Existing, base.Key)
+	}
+	if len(found) > namedFieldsMax {
+		env.Warnf("%d more fields are nested differently in %q", len(found)-namedFieldsMax, base.Key)
+	}
+}
+
 // warnOfRemovals warns of the nulls in a patch that take no field away from readers: the base of an overlay still
 // has the field, or the file never had it.
-func warnOfRemovals(env *command.Env, w command.Conn, namespace string, entry *client.Entry, patch []byte) {
+func warnOfRemovals(env *command.Env, base, entry *client.Entry, patch []byte) {
 	removed, absent := filepatch.Removals(fileOf(entry), patch)
 	if len(removed)+len(absent) == 0 {
 		return
 	}
-	if base, _ := readBase(env, w, namespace, entry.Key); base != nil {
+	if base != nil {
 		if inherited, _ := filepatch.Removals(fileOf(base), patch); len(inherited) > 0 {
 			env.Warnf("null removes a field only from %q, so readers get the base's value of %s from %q",
 				entry.Key, listFields(inherited), base.Key)

@@ -144,7 +144,11 @@ func writePatched(
 	for _, warning := range patched.Warnings {
 		env.Warnf("%s", warning)
 	}
-	warnOfLookalikes(env, w, opts.namespace, opts.key, names, patch)
-	warnOfRemovals(env, w, opts.namespace, entry, patch)
+	base, _ := readBase(env, w, opts.namespace, opts.key)
+	patchedFile := fileOf(entry)
+	patchedFile.Value = patched.Value
+	warnOfLookalikes(env, base, names, patch)
+	warnOfNesting(env, base, patchedFile, patch)
+	warnOfRemovals(env, base, entry, patch)
 	return revision, nil
 }

@@ -119,6 +119,10 @@ func TestPatchWarnsOfMisspelledNames(t *testing.T) {
 		{".env", "K=1", "DB_POOL=1", `{"db_pool": 3}`, `"db_pool" differs from "DB_POOL"`},
 		{"a.properties", "db.pool=1", "k=1", `{"db_pool": 3}`, `"db_pool" differs from "db.pool"`},
 		{"a.json", `{"Db": {"Pool": 1}}`, "{}", `{"Db": {"pool": 3}}`, `"Db.pool" differs from "Db.Pool"`},
+		{"c.yaml", "db: {host: a}\ndb.pool: 8", "k: 1", `{"db": {"pool": 9}}`, `"db/pool" is nested as "db.pool"`},
+		{"b.json", `{"db": {"pool": 8}}`, `{"db.pool": 1}`, `{"db.pool": 9}`, `"db.pool" is nested as "db/pool"`},
+		{"d.yaml", "db.pool: 8", "db.pool: 1", `{"db": {"pool": 9}}`, ""},
+		{"b.properties", "db.pool=8", "k=1", `{"db": {"pool": 9}}`, ""},
 		{"b.env", "http_proxy=a", "HTTP_PROXY=a", `{"http_proxy": "b", "HTTP_PROXY": "b"}`, ""},
 	} {
 		g.want("put shop base/"+c.name+" -", c.base, 0, "")

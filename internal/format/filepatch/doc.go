@@ -15,5 +15,5 @@
 //	tree, nested         JSON, YAML and TOML as a tree with offsets; the fields that a patch means
 //	editor, brackets     the edits that give such a tree new values
 //	json, toml*, yaml*   parsing and writing each of those formats
-//	flat, dotenv         properties and dotenv
+//	flat*, dotenv        properties and dotenv
 package filepatch

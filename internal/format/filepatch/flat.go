@@ -84,6 +84,9 @@ func patchFlat(text string, format document.Format, changes []change) (patched s
 		}
 		wanted = append(wanted, s.added...)
 	}
+	if err := checkGaps(f.statements, wanted); err != nil {
+		return "", nil, err
+	}
 	got, err := readStatements(patched, format)
 	if err != nil || !equalStatements(wanted, got) {
 		return "", nil, errUnverified

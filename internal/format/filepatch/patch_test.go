@@ -137,6 +137,8 @@ func TestApplyRefuses(t *testing.T) {
 		{tomlFileKey, "a = ['secret']", `{"a":[null]}`, "TOML has no null"},
 		{tomlFileKey, "a = 'secret'", `{"a":99999999999999999999}`, "after the patch"},
 		{propertiesKey, "a[0]=secret", `{"a":{"0":1}}`, "send the list"},
+		{propertiesKey, "a[0]=secret\na[1]=b", `{"a[0]":null}`, `the list "a" would lack its item 0`},
+		{propertiesKey, "a[0].n[0]=secret", `{"a[0].n[2]":1}`, `the list "a[0].n" would lack its item 1`},
 		{propertiesKey, "a.b=secret", `{"a":1}`, "parent or a child"},
 		{propertiesKey, "a=secret", `{"a":{"b":1}}`, "parent or a child"},
 		{propertiesKey, "a=secret", `{"a":[null]}`, "can't hold"},

@@ -189,11 +189,16 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 
 // settingName returns the name that all spellings of a flat name share.
 func (f *fileMerge) settingName(name string) string {
-	// Spring Boot takes a whole list from one source, so all its items count as one setting.
-	if f.framework == spring {
+	if f.listIsOneSetting() {
 		name = listItem.ReplaceAllString(name, "")
 	}
 	return tree.RelaxedName(name)
+}
+
+// listIsOneSetting reports whether all items of a list count as one setting. Spring Boot takes a whole list from one
+// source, and a file without a known framework may be for Spring Boot.
+func (f *fileMerge) listIsOneSetting() bool {
+	return f.framework == spring || f.framework == unknownFramework
 }
 
 // reconcileField gives field the value of latest, which is the same setting in the latest source that has it, or
@@ -203,7 +208,7 @@ func (f *fileMerge) reconcileField(field, latest flatField) error {
 	if !isOverridden || field.Kind == tree.KindDeleted || len(latest.name) > tree.MaxFlatNameBytes {
 		return nil
 	}
-	if f.framework == spring && listItem.MatchString(field.name+latest.name) {
+	if f.listIsOneSetting() && listItem.MatchString(field.name+latest.name) {
 		// One of the two names has an index. Copying a single value can't reconcile lists.
 		f.warn(latest.Node, warnItems)
 		return nil

@@ -31,6 +31,9 @@ type forkedDisk struct {
 // 100 ticks, so by then every member's disk has the final commit index.
 const idleTicks = 150
 
+// idleWaitsMax limits the wait for an idle cluster, in multiples of idleTicks.
+const idleWaitsMax = 20
+
 // drawForkChecks draws which nodes check for forked histories, and whether the run has a restore phase.
 func (o *Options) drawForkChecks() {
 	r := rand.New(rand.NewPCG(o.Seed, 0xf04c))
@@ -90,7 +93,7 @@ func (w *world) lostHistory() *world {
 	}
 	lost.writeAtLeader(pick(w.random, 1, 3, 20))
 	lost.await("equal logs", func() bool { return lost.leader() != nil && lost.settled(lost.leader()) })
-	lost.runUntil(lost.now + idleTicks*lost.options.Tick)
+	lost.idle()
 	for _, member := range lost.leader().loop.Membership().Membership.Members {
 		if saved := lost.oracle.disks[member.ID].hardState.Commit; saved != lost.oracle.commitIndex() {
 			w.fail("the idle %v has saved commit index %d, want %d", lost.node(member.ID), saved, lost.oracle.commitIndex())
@@ -98,6 +101,23 @@ func (w *world) lostHistory() *world {
 	}
 	lost.crashAll()
 	return lost
+}
+
+// idle runs until no entry has been committed for idleTicks. A client of the safety phase may still retry a write.
+func (w *world) idle() {
+	committed := w.oracle.commitIndex()
+	idleSince := w.now
+	deadline := w.now + idleWaitsMax*idleTicks*w.options.Tick
+	for w.now < idleSince+idleTicks*w.options.Tick {
+		if w.now >= deadline {
+			w.fail("the cluster keeps committing entries without clients:\n%s", w.describeNodes(nil))
+		}
+		w.runUntil(w.now + w.options.Tick)
+		if w.oracle.commitIndex() != committed {
+			committed = w.oracle.commitIndex()
+			idleSince = w.now
+		}
+	}
 }
 
 func (w *world) crashAll() {

@@ -25,6 +25,10 @@ const (
 	diagnosisTimeout = 200 * time.Millisecond
 	// slowWrite is the age of a pending log write from which the disk is the likely cause of staleness.
 	slowWrite = 500 * time.Millisecond
+	// hungWrite is the age of a pending log write from which the member is reported as stale, even if it is current.
+	hungWrite = 10 * time.Second
+
+	slowDiskCause = "its disk is slow or hung"
 )
 
 // monitoredMember implements staleness.Member.
@@ -43,11 +47,12 @@ func (m monitoredMember) Staleness() (age time.Duration, known bool) {
 func (m monitoredMember) ProbePeers(ctx context.Context, record func(staleness.Peer)) {
 	m.network.ProbeEach(ctx, m.replicator.Members(), func(peer raft.Member, reply wire.Gossip) {
 		record(staleness.Peer{
-			ID:      uint64(peer.ID),
-			Name:    peer.Name,
-			Current: reply.Current,
-			Ready:   reply.Ready,
-			Lagging: reply.Lagging,
+			ID:            uint64(peer.ID),
+			Name:          peer.Name,
+			Current:       reply.Current,
+			Ready:         reply.Ready,
+			Lagging:       reply.Lagging,
+			HasSteadyPeer: reply.HasSteadyPeer,
 		})
 	})
 }
@@ -86,7 +91,7 @@ func staleCause(s *raft.Status, peerCurrent bool) string {
 	case s.Space == raft.SpaceFull:
 		return "its disk is full"
 	case s.Stalled || time.Duration(s.WriteTicks)*replicator.Tick >= slowWrite:
-		return "its disk is slow or hung"
+		return slowDiskCause
 	case s.Leader == raft.NoMember && peerCurrent:
 		return "it is cut off from the leader"
 	case s.Leader == raft.NoMember:
@@ -110,19 +115,27 @@ func (n *node) isCurrent() bool {
 func (n *node) health() peers.Health {
 	current := n.isCurrent()
 	return peers.Health{
-		Current: current,
-		Ready:   current && n.ready.passedBarrier.Load() && !n.staleness.Status().Unready,
-		Lagging: n.lifecycleState() == admin.StateRunning && n.staleness.IsLagging(),
+		Current:       current,
+		Ready:         current && n.ready.passedBarrier.Load() && !n.staleness.Status().Unready,
+		Lagging:       n.lifecycleState() == admin.StateRunning && n.staleness.IsLagging(),
+		HasSteadyPeer: n.staleness.HasSteadyPeer(),
 	}
 }
 
-// reportedStaleness returns the staleness for the status and the metrics. A member whose data directory was
-// deleted falls behind only at the next write, which may be days away, so it is reported as stale at once.
+// reportedStaleness returns the staleness for the status and the metrics. A member that can't write is reported as
+// stale even while it is current, because the cluster can't count on it.
 func (n *node) reportedStaleness() staleness.Status {
 	status := n.staleness.Status()
-	if n.replicator.DataDirDeleted.Load() {
+	savingSince := n.replicator.SavingSince.Load()
+	switch {
+	case n.replicator.DataDirDeleted.Load():
+		// The member falls behind only at the next write, which may be days away.
 		status.Stale = true
 		status.Cause = replicator.DataDirDeletedCause
+	case savingSince != nil && time.Since(*savingSince) >= hungWrite:
+		// A leader stays current without its own disk, and keeps leading while no majority syncs quickly.
+		status.Stale = true
+		status.Cause = slowDiskCause
 	}
 	return status
 }

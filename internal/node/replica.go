@@ -41,11 +41,12 @@ func (n *node) runReplica(ctx context.Context) error {
 	}
 	g, ctx := errgroup.WithContext(ctx)
 	storage := disk.GuardedLog{
-		Log:       n.log,
-		Logger:    n.options.Logger,
-		Deleted:   &n.replicator.DataDirDeleted,
-		Stopping:  ctx.Done(),
-		StopError: errStopped,
+		Log:         n.log,
+		Logger:      n.options.Logger,
+		Deleted:     &n.replicator.DataDirDeleted,
+		SavingSince: &n.replicator.SavingSince,
+		Stopping:    ctx.Done(),
+		StopError:   errStopped,
 	}
 	running, err := replica.New(n.replicaOptions(state, storage))
 	if err != nil {

@@ -23,6 +23,8 @@ type GuardedLog struct {
 	Logger *slog.Logger
 	// Deleted holds the result of WatchDirectory's last check.
 	Deleted *atomic.Bool
+	// SavingSince holds the start of the running Save, or nil.
+	SavingSince *atomic.Pointer[time.Time]
 	// Stopping is closed when the node stops.
 	Stopping <-chan struct{}
 	// StopError is the result of a Save that Stopping ends.
@@ -32,6 +34,8 @@ type GuardedLog struct {
 // Save implements replica.Storage. While the data directory is missing, it blocks until the node stops or the
 // directory is back.
 func (g GuardedLog) Save(w *raft.Write) error {
+	g.SavingSince.Store(new(time.Now()))
+	defer g.SavingSince.Store(nil)
 	if g.Deleted.Load() && !g.awaitDirectory() {
 		return g.StopError
 	}

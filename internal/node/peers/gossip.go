@@ -28,9 +28,10 @@ const (
 
 // Health holds the flags of wire.Gossip that describe how well a member keeps up with its cluster.
 type Health struct {
-	Current bool
-	Ready   bool
-	Lagging bool
+	Current       bool
+	Ready         bool
+	Lagging       bool
+	HasSteadyPeer bool
 }
 
 // gossip is the state that a node shares with peers in each handshake.
@@ -62,12 +63,13 @@ func (n *Network) shareGossip(o *transport.Options) {
 		running := n.Replica.Load()
 		health := n.Health()
 		return wire.Gossip{
-			Process:   n.gossip.process,
-			HasLeader: running != nil && running.Leader() != raft.NoMember,
-			Locations: locations.all(),
-			Current:   health.Current,
-			Ready:     health.Ready,
-			Lagging:   health.Lagging,
+			Process:       n.gossip.process,
+			HasLeader:     running != nil && running.Leader() != raft.NoMember,
+			Locations:     locations.all(),
+			Current:       health.Current,
+			Ready:         health.Ready,
+			Lagging:       health.Lagging,
+			HasSteadyPeer: health.HasSteadyPeer,
 		}
 	}
 }

@@ -24,6 +24,8 @@ type Replicator struct {
 	Self *raft.Member
 	// DataDirDeleted is set by disk.GuardedLog while the data directory is missing. Propose then refuses writes.
 	DataDirDeleted atomic.Bool
+	// SavingSince is set by disk.GuardedLog to the start of the running log write, or to nil.
+	SavingSince atomic.Pointer[time.Time]
 }
 
 // Parked reports whether the replica is parked: quarantined, because its state can't be trusted.

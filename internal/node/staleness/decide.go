@@ -34,7 +34,8 @@ type observation struct {
 	stale bool
 	// peerCurrent is set if a peer has recently proved that it is current.
 	peerCurrent bool
-	// peerSteady is set if such a peer is also ready, and doesn't lag.
+	// peerSteady is set if a peer is steady: current, ready, and not lagging. Another peer's report counts too,
+	// because this member may be cut off from the only steady one.
 	peerSteady bool
 	// majorityServing is set if a majority of the voters is current and ready, not counting this member.
 	majorityServing bool

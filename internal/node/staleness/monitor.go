@@ -115,6 +115,10 @@ func (m *Monitor) IsLagging() bool {
 // CurrentPeers returns the peers that have recently proved that they are current.
 func (m *Monitor) CurrentPeers() []Peer { return m.peers.current(time.Now()) }
 
+// HasSteadyPeer reports whether a peer has recently proved that it is steady. Only the peer's own reply counts, so
+// that two members can't keep an outdated report alive by repeating it to each other.
+func (m *Monitor) HasSteadyPeer() bool { return slices.ContainsFunc(m.CurrentPeers(), Peer.isSteady) }
+
 // RequestProbe schedules a round of probes, which updates CurrentPeers. It returns at once.
 func (m *Monitor) RequestProbe() {
 	select {
@@ -209,7 +213,7 @@ func (m *Monitor) observe() observation {
 		now:             now,
 		stale:           known && age > m.threshold,
 		peerCurrent:     len(current) > 0,
-		peerSteady:      slices.ContainsFunc(current, Peer.isSteady),
+		peerSteady:      m.peers.knowsSteadyMember(now),
 		majorityServing: cluster.isMajority(readyIDs(current)),
 		majorityLagging: cluster.isMajority(append(m.peers.laggingIDs(now), cluster.Self)),
 		hearsLeader:     cluster.HearsLeader,

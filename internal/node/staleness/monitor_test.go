@@ -143,6 +143,26 @@ func TestMonitorHoldsWhileVotersLag(t *testing.T) {
 	})
 }
 
+// The member is cut off from a healthy leader, and reaches only peers with hung disks.
+func TestMonitorEndsHoldIfAPeerReachesASteadyMember(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		m, member := startMonitor(t)
+		member.cutOff.Store(true)
+		member.peerReply.Store(&Peer{ID: 2, Lagging: true, HasSteadyPeer: true})
+		time.Sleep(maxHold)
+		if got := m.Signal().Phase(); got != Holding {
+			t.Errorf("phase after %v = %d, want Holding", maxHold, got)
+		}
+		time.Sleep(5 * time.Second)
+		if got := m.Signal().Phase(); !got.MayBeCutOff() {
+			t.Errorf("phase after the hold = %d, want one that sends clients away", got)
+		}
+		if m.HasSteadyPeer() {
+			t.Error("HasSteadyPeer() = true on a peer's report, want false")
+		}
+	})
+}
+
 // A peer of 0.6.0 only says whether it is current.
 func TestPeerTableInfersLagging(t *testing.T) {
 	var table peerTable

@@ -46,6 +46,8 @@ type Peer struct {
 	Ready bool
 	// Lagging is set if the peer is stale, or recently was.
 	Lagging bool
+	// HasSteadyPeer is set if the peer has just probed a steady member, which this member may be unable to reach.
+	HasSteadyPeer bool
 }
 
 // isSteady reports whether the peer keeps up well enough to take more clients.
@@ -107,6 +109,20 @@ func (t *peerTable) current(now time.Time) []Peer {
 		}
 	}
 	return peers
+}
+
+// knowsSteadyMember reports whether a reply within currentLifetime came from a steady peer, or from a peer that
+// has one.
+func (t *peerTable) knowsSteadyMember(now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, reply := range t.replies {
+		isEvidence := reply.peer.isSteady() || reply.peer.HasSteadyPeer
+		if isEvidence && reply.age(now) < currentLifetime {
+			return true
+		}
+	}
+	return false
 }
 
 // laggingIDs returns the IDs of the peers whose last reply, within laggingLifetime, says that they lag.

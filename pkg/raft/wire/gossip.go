@@ -16,6 +16,8 @@ type Gossip struct {
 	Ready bool
 	// Lagging is set if the sender is stale, or recently was.
 	Lagging bool
+	// HasSteadyPeer is set if the sender has just probed a peer that is current and ready, and doesn't lag.
+	HasSteadyPeer bool
 }
 
 // Location is the IP address of a host, as the node on that host announced it.

@@ -114,13 +114,13 @@ func (p *planner) namesProtectedConfig(w *workload, annotation string) bool {
 	}
 	isNamed := func(object string) bool { return endsInWords(object, words) }
 	protected, skipped := p.partitionConfigMaps(w)
-	// checksum/web-config means the ConfigMap web-config rather than the Secret web. Only a post-renderer may rely
-	// on that, because it adds a checksum of the Secret.
-	isNamedInFull := func(object string) bool { return hasSuffix(splitWords(object), words) }
-	if p.Settings.PostRender && slices.ContainsFunc(protected, isNamedInFull) {
-		isNamed = isNamedInFull
-	}
 	unprotected := slices.Concat(skipped, w.references().secrets)
+	// checksum/web-config means the ConfigMap web or web-config rather than the Secret web. Only a post-renderer may
+	// rely on that, because it adds a checksum of the Secret.
+	if p.Settings.PostRender && slices.ContainsFunc(protected, isNamed) {
+		isNamedInFull := func(object string) bool { return hasSuffix(splitWords(object), words) }
+		return !slices.ContainsFunc(unprotected, isNamedInFull)
+	}
 	if slices.ContainsFunc(unprotected, isNamed) {
 		return false
 	}

@@ -217,16 +217,21 @@ func TestFolderKeepsDoubtfulChecksum(t *testing.T) {
 
 // The ConfigMap app-config and the Secret app differ only in a generic word.
 func TestPostRenderPrefersFullName(t *testing.T) {
-	for secret, wantKept := range map[string]bool{"app": false, "app-config": true} {
-		objects := strings.Replace(configMapInput, "name: in", "name: app-config", 1) + "\n---\n" +
+	for _, c := range []struct {
+		configMap, secret string
+		wantKept          bool
+	}{{"app-config", "app", false}, {"app", "app", false}, {"app-config", "app-config", true}} {
+		secret, wantKept := c.secret, c.wantKept
+		objects := strings.Replace(configMapInput, "name: in", "name: "+c.configMap, 1) + "\n---\n" +
 			strings.Replace(secretInput, "name: in", "name: "+secret, 1)
-		input := withChecksum("envFrom: [{configMapRef: {name: app-config}}, {secretRef: {name: "+secret+"}}]", objects)
+		references := "envFrom: [{configMapRef: {name: " + c.configMap + "}}, {secretRef: {name: " + secret + "}}]"
+		input := withChecksum(references, objects)
 		input = strings.Replace(input, "checksum/config", "checksum/app-config", 1)
 		s := settings
 		s.PostRender = true
 		before, after := podAnnotations(t, input, "a", s), podAnnotations(t, input, "b", s)
 		if got := strings.Contains(before, "checksum/app-config"); got != wantKept {
-			t.Errorf("with the Secret %s: got %s, want checksum/app-config: %v", secret, before, wantKept)
+			t.Errorf("with %+v: got %s, want checksum/app-config: %v", c, before, wantKept)
 		}
 		if before == after {
 			t.Errorf("with the Secret %s: got %s before and after its change, want a restart", secret, before)

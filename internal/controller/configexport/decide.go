@@ -35,6 +35,10 @@ func decide(g *group) []decision {
 		if o.seedsWithoutStore() {
 			g.seedWithoutStore(o, &d)
 		}
+		if o.seedRestartIsBlocked() {
+			g.restartForSeed(o, &d)
+		}
+		g.awaitSeedRestart(o, &d)
 		d.status.Unused = o.isUnused()
 		all = append(all, decision{delivery: d, rollout: rollout})
 	}

@@ -21,6 +21,8 @@ import (
 // noKeys is the mode of a release, or of a ConfigMap, that has no keys.
 const noKeys = "empty"
 
+var errNoRelease = &store.Error{Code: store.CodeNoRelease, Outcome: store.Rejected, Title: "no release"}
+
 func filesOfMode(mode string) files {
 	if mode == noKeys {
 		return files{}
@@ -38,6 +40,8 @@ type copyFixture struct {
 	clusterID string
 	// storeErr is why the store can't be opened, or nil.
 	storeErr error
+	// hasNoRelease is set while the channel has no stable release, as when the store refuses the keys.
+	hasNoRelease bool
 	// withholdsCandidate is set if the running rollout doesn't select the export.
 	withholdsCandidate bool
 	// history lists each new content that the operator has written to the copy.
@@ -62,6 +66,9 @@ func newCopyFixture(t *testing.T) *copyFixture {
 }
 
 func (f *copyFixture) read(_ context.Context, release string) (content, error) {
+	if f.hasNoRelease && release == "" {
+		return content{}, errNoRelease
+	}
 	all := filesOfMode(cmp.Or(release, f.stable))
 	return content{files: all, keyCounts: []int{len(all)}}, nil
 }
@@ -69,6 +76,9 @@ func (f *copyFixture) read(_ context.Context, release string) (content, error) {
 func (f *copyFixture) readLiveKeys(ctx context.Context) (content, error) { return f.read(ctx, f.keys) }
 
 func (f *copyFixture) report(ctx context.Context, v store.Verdict) (*store.Document, error) {
+	if f.hasNoRelease {
+		return nil, errNoRelease
+	}
 	reply, err := f.fixture.report(ctx, v)
 	if err == nil && f.withholdsCandidate {
 		reply.ETag, reply.Release, reply.Candidate = f.stable, f.stable, false

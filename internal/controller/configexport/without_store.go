@@ -8,7 +8,6 @@ import (
 	"slices"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -127,27 +126,6 @@ func (o *observed) recordSeed(d *delivery, seed files) {
 			d.toLabel = append(d.toLabel, name)
 		}
 	}
-}
-
-// restartForSeed restarts the pending workloads. If the export has created its copy, it skips those without a pod
-// from before the copy, whose optional reference let it start. If the pods are unknown, it waits for the store.
-func (g *group) restartForSeed(o *observed, d *delivery) {
-	if !o.rollout.podsListed {
-		return
-	}
-	created := o.object.GetCreationTimestamp().Time
-	startedWithoutCopy := func(pod corev1.Pod) bool {
-		// The timestamps have whole seconds, so a pod of the same second may be the older one.
-		isOlder := !pod.CreationTimestamp.After(created)
-		return isOlder && pod.DeletionTimestamp == nil && trial.UsesOptionally(&pod.Spec, o.export)
-	}
-	for _, name := range o.existingWorkloads() {
-		mayRunOtherContent := !o.hasCreatedObject() || slices.ContainsFunc(g.podsByWorkload[name], startedWithoutCopy)
-		if mayRunOtherContent && slices.Contains(d.status.PendingRestarts, name) {
-			d.toRestart = append(d.toRestart, name)
-		}
-	}
-	d.status.PendingRestarts = nil
 }
 
 // staysReady reports whether an export stays Ready despite a failure: the store is unavailable, but the pods have

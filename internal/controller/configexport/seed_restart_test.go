@@ -1,0 +1,41 @@
+package configexport
+
+import (
+	"strings"
+	"testing"
+)
+
+// newLeftoverFixture returns a new export whose pods have started on the copy of an earlier installation.
+func newLeftoverFixture(t *testing.T, stable string) *copyFixture {
+	f := newCopyFixture(t)
+	retain(f.fixture)
+	f.advance(tick)
+	f.redeploy(stable, "better")
+	f.step()
+	f.step()
+	f.require(f.runsOnly("good"), "want the new pods on the leftover")
+	return f
+}
+
+func TestSeedRestartNeedsNoRelease(t *testing.T) {
+	f := newLeftoverFixture(t, noKeys)
+	f.hasNoRelease = true
+	f.advance(2 * bake)
+	f.require(f.runsOnly("better"), "want all pods on the original's content")
+	f.require(strings.HasPrefix(f.ready(), "SourceEmpty"), "want Ready to name the missing release")
+	f.hasNoRelease = false
+	f.restoreStore()
+	f.expect("better")
+	f.expectCount("Restarted", 1)
+}
+
+func TestSeedRestartKeepsExportUnready(t *testing.T) {
+	f := newLeftoverFixture(t, "better")
+	for range 2 * bake / tick {
+		f.sync()
+		runsLeftover := strings.Contains(strings.Join(f.modes(), " "), "good")
+		f.require(!runsLeftover || !strings.HasPrefix(f.ready(), "Synced"), "want no Synced while a pod runs the leftover")
+		f.step()
+	}
+	f.expect("better")
+}

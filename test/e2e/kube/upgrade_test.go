@@ -37,8 +37,10 @@ var upgradeRows = []row{{
 	expected: "After an upgrade at level 7, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
 }, {
 	name: "upgrade from 0.6.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom060,
+	expected: "No application restarts. A running rollout completes with old and new agents and an export. No read or write fails.",
 }, {
 	name: "go back to 0.6.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo060,
+	expected: "After an upgrade, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
 }}
 
 // highestLevel is the highest feature level of the work tree's node.

@@ -53,6 +53,7 @@ func (m monitoredMember) ProbePeers(ctx context.Context, record func(staleness.P
 			Ready:         reply.Ready,
 			Lagging:       reply.Lagging,
 			HasSteadyPeer: reply.HasSteadyPeer,
+			HasLeader:     reply.HasLeader,
 		})
 	})
 }

@@ -11,7 +11,8 @@ const (
 	minThreshold = 2 * time.Second
 	// waitBeforeLeaving is the duration of the phase Waiting.
 	waitBeforeLeaving = 2 * time.Second
-	// maxHold is how long a member that is stale without a break keeps its clients from a steady peer.
+	// maxHold is how long a member that is stale without a break keeps its clients from a steady peer, or
+	// from a leader that it can't hear.
 	maxHold = 10 * time.Second
 	// quorumLostAfter is how long a member sends clients away without a current peer before it assumes a lost
 	// quorum.
@@ -43,6 +44,8 @@ type observation struct {
 	majorityLagging bool
 	// hearsLeader is set if the member leads, or follows a leader.
 	hearsLeader bool
+	// peerHasLeader is set if a peer has recently said that it leads, or follows a leader.
+	peerHasLeader bool
 }
 
 // state is the result of decide. The zero value is a current member.
@@ -56,6 +59,8 @@ type state struct {
 	waitingSince time.Time
 	// aloneSince is when the member last had a current peer, or else when it began to send clients away.
 	aloneSince time.Time
+	// cutOffSince is since when the member has heard no leader, while a peer has had one.
+	cutOffSince time.Time
 	// recoveredAt is when the member last became current again.
 	recoveredAt time.Time
 	// readyDelay is how long the member must stay current before it turns ready again.
@@ -84,6 +89,10 @@ func decideStale(s state, o observation) state {
 	if !s.phase.MayBeCutOff() || o.peerCurrent {
 		s.aloneSince = o.now
 	}
+	isCutOff := !o.hearsLeader && o.peerHasLeader
+	if s.phase == Current || !isCutOff {
+		s.cutOffSince = o.now
+	}
 	s.phase = stalePhase(s, o)
 	if s.phase == Holding {
 		// A hold makes no member unready. It doesn't cut the delay after an earlier relapse short either, as
@@ -104,7 +113,9 @@ func decideStale(s state, o observation) state {
 // isn't enough: a member behind a slow or one-way link hears its leader, but its probes fail.
 func stalePhase(s state, o observation) Phase {
 	peerKeepsUp := o.peerSteady && o.now.Sub(s.staleSince) >= maxHold
-	if o.majorityLagging && !peerKeepsUp {
+	// A peer that is still starting, or runs 0.6.0, doesn't say whether the leader is steady.
+	staysCutOff := o.now.Sub(s.cutOffSince) >= maxHold
+	if o.majorityLagging && !peerKeepsUp && !staysCutOff {
 		return Holding
 	}
 	isLeaving := s.phase.MayBeCutOff()

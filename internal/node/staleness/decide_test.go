@@ -15,6 +15,8 @@ func TestDecide(t *testing.T) {
 		probesFail         = observation{stale: true, hearsLeader: true}
 		allLag             = observation{stale: true, hearsLeader: true, majorityLagging: true, peerCurrent: true}
 		twoLag             = observation{stale: true, majorityLagging: true, peerCurrent: true, peerSteady: true}
+		noLeader           = observation{stale: true, majorityLagging: true}
+		onlyPeerHasLeader  = observation{stale: true, majorityLagging: true, peerHasLeader: true}
 	)
 	const ready, unready = false, true
 	type step struct {
@@ -67,6 +69,14 @@ func TestDecide(t *testing.T) {
 			{0, allLag, Holding, ready}, {20, slowDisk, Waiting, unready}, {22, slowDisk, Stale, unready},
 		},
 		"one peer keeps up": {{0, twoLag, Holding, ready}, {9, twoLag, Holding, ready}, {10, twoLag, Stale, unready}},
+		"cut off beside a lagging peer": {
+			{0, onlyPeerHasLeader, Holding, ready}, {9, onlyPeerHasLeader, Holding, ready},
+			{10, onlyPeerHasLeader, Stale, ready},
+		},
+		"a peer hears of a late election first": {
+			{0, noLeader, Holding, ready}, {60, noLeader, Holding, ready}, {61, onlyPeerHasLeader, Holding, ready},
+			{62, allLag, Holding, ready},
+		},
 		"a barrier renews the hold": {
 			{0, twoLag, Holding, ready}, {8, healthy, Current, ready}, {9, twoLag, Holding, ready},
 			{18, twoLag, Holding, ready},

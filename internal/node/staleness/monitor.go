@@ -213,10 +213,11 @@ func (m *Monitor) observe() observation {
 		now:             now,
 		stale:           known && age > m.threshold,
 		peerCurrent:     len(current) > 0,
-		peerSteady:      m.peers.knowsSteadyMember(now),
+		peerSteady:      m.peers.anyRecent(now, func(p Peer) bool { return p.isSteady() || p.HasSteadyPeer }),
 		majorityServing: cluster.isMajority(readyIDs(current)),
 		majorityLagging: cluster.isMajority(append(m.peers.laggingIDs(now), cluster.Self)),
 		hearsLeader:     cluster.HearsLeader,
+		peerHasLeader:   m.peers.anyRecent(now, func(p Peer) bool { return p.HasLeader }),
 	}
 }
 

@@ -48,6 +48,8 @@ type Peer struct {
 	Lagging bool
 	// HasSteadyPeer is set if the peer has just probed a steady member, which this member may be unable to reach.
 	HasSteadyPeer bool
+	// HasLeader is set if the peer leads, or follows a leader.
+	HasLeader bool
 }
 
 // isSteady reports whether the peer keeps up well enough to take more clients.
@@ -111,14 +113,12 @@ func (t *peerTable) current(now time.Time) []Peer {
 	return peers
 }
 
-// knowsSteadyMember reports whether a reply within currentLifetime came from a steady peer, or from a peer that
-// has one.
-func (t *peerTable) knowsSteadyMember(now time.Time) bool {
+// anyRecent reports whether a peer that has replied within currentLifetime matches.
+func (t *peerTable) anyRecent(now time.Time, match func(Peer) bool) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, reply := range t.replies {
-		isEvidence := reply.peer.isSteady() || reply.peer.HasSteadyPeer
-		if isEvidence && reply.age(now) < currentLifetime {
+		if match(reply.peer) && reply.age(now) < currentLifetime {
 			return true
 		}
 	}

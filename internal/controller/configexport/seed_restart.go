@@ -50,21 +50,11 @@ func (g *group) awaitSeedRestart(o *observed, d *delivery) {
 	if o.export.Spec.CopyOf == "" || d.status.Changes != 1 || d.ready.Reason != v1.ReasonSynced {
 		return
 	}
-	restarted := stamp.Value(o.export, &d.status)
-	isOlder := func(pod corev1.Pod) bool {
-		isRunning := pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning
-		isTrial := pod.Labels[v1.LabelTrial] != "" || pod.Labels[v1.LabelFailedTrial] != ""
-		return isRunning && !isTrial && pod.Annotations[stamp.Key(o.export)] != restarted
-	}
 	for _, name := range o.existingWorkloads() {
 		_, template := o.workloads[name].selectorAndTemplate()
-		wasRestarted := template != nil && template.Annotations[stamp.Key(o.export)] == restarted
+		wasRestarted := template != nil && hasRestartStamp(template.Annotations, o, d)
 		isRestarting := wasRestarted || slices.Contains(d.toRestart, name)
-		// A workload such as a paused Deployment never replaces its pods by itself.
-		replacesPods := g.anyWorkloadOf(o, func(w *trial.Workload) bool {
-			return w.Kind == name.Kind && w.Name == name.Name && w.GivesVerdict()
-		})
-		if isRestarting && replacesPods && slices.ContainsFunc(g.podsByWorkload[name], isOlder) {
+		if isRestarting && g.awaitsPodReplacement(name, o, d) {
 			d.ready = configsync.Reasonf(v1.ReasonSyncing,
 				"The %s is current, but %s %s still has pods from before its restart, which may run other values.",
 				o.target().kind, name.Kind, name.Name)
@@ -72,4 +62,27 @@ func (g *group) awaitSeedRestart(o *observed, d *delivery) {
 			return
 		}
 	}
+}
+
+// hasRestartStamp reports whether the annotations of a pod or template show the restart for a delivery's content.
+func hasRestartStamp(annotations map[string]string, o *observed, d *delivery) bool {
+	return annotations[stamp.Key(o.export)] == stamp.Value(o.export, &d.status)
+}
+
+// awaitsPodReplacement reports whether a workload runs a pod from before its restart, and will replace that pod.
+func (g *group) awaitsPodReplacement(name v1.Workload, o *observed, d *delivery) bool {
+	at := slices.IndexFunc(g.workloads, func(w trial.Workload) bool { return w.Kind == name.Kind && w.Name == name.Name })
+	// A workload such as a paused Deployment never replaces its pods by itself.
+	if at < 0 || !g.workloads[at].GivesVerdict() {
+		return false
+	}
+	// The workload's selector may also match trial pods, and the pods of a Job or of another workload.
+	isOwn := map[string]bool{}
+	for _, pod := range g.workloads[at].Pods {
+		isOwn[pod.Name] = true
+	}
+	return slices.ContainsFunc(g.podsByWorkload[name], func(pod corev1.Pod) bool {
+		isRunning := pod.Status.Phase == corev1.PodRunning
+		return isOwn[pod.Name] && isRunning && !hasRestartStamp(pod.Annotations, o, d)
+	})
 }

@@ -3,6 +3,9 @@ package configexport
 import (
 	"strings"
 	"testing"
+
+	batchv1 "k8s.io/api/batch/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
 // newLeftoverFixture returns a new export whose pods have started on the copy of an earlier installation.
@@ -38,4 +41,13 @@ func TestSeedRestartKeepsExportUnready(t *testing.T) {
 		f.step()
 	}
 	f.expect("better")
+}
+
+func TestSeedRestartIgnoresOthersPods(t *testing.T) {
+	f := newLeftoverFixture(t, "better")
+	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "migrate"}}
+	f.add(job)
+	f.addPod(job, &f.deployment().Spec.Template, "0") // It has the Deployment's labels.
+	f.advance(2 * bake)
+	f.require(strings.HasPrefix(f.ready(), "Synced"), "want Synced, although the Job's pod has no restart annotation")
 }

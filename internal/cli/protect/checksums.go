@@ -78,7 +78,7 @@ func (p *planner) chooseChecksums(w *workload) (c checksumChoice) {
 			c.removed = append(c.removed, name)
 		case !isChecksum:
 			continue
-		case !p.namesProtectedConfig(w, name):
+		case !p.namesProtectedConfig(w, name, c.inputs):
 			c.kept = append(c.kept, name)
 		case isCareful && w.readsAnnotation(name):
 			c.kept = append(c.kept, name)
@@ -107,17 +107,20 @@ func (w *workload) readsAnnotation(name string) (reads bool) {
 // namesProtectedConfig reports whether a checksum annotation seems to cover only protected ConfigMaps. Its name
 // must match one of them or have a generic word such as "config", and must not suggest a Secret or an
 // unprotected ConfigMap.
-func (p *planner) namesProtectedConfig(w *workload, annotation string) bool {
+func (p *planner) namesProtectedConfig(w *workload, annotation string, inputs []input) bool {
 	words := slices.DeleteFunc(splitWords(annotation), checksumWord.MatchString)
 	if len(words) == 0 || slices.ContainsFunc(words, secretName.MatchString) {
 		return false
 	}
 	isNamed := func(object string) bool { return endsInWords(object, words) }
 	protected, skipped := p.partitionConfigMaps(w)
-	unprotected := slices.Concat(skipped, w.references().secrets)
+	secrets := w.references().secrets
+	unprotected := slices.Concat(skipped, secrets)
 	// checksum/web-config means the ConfigMap web or web-config rather than the Secret web. Only a post-renderer may
-	// rely on that, because it adds a checksum of the Secret.
-	if p.Settings.PostRender && slices.ContainsFunc(protected, isNamed) {
+	// rely on that, and only if its own checksum covers the Secret.
+	uncovered := slices.Concat(withoutInputs(secrets, kindSecret, inputs), withoutInputs(skipped, kindConfigMap, inputs))
+	mayLoseRestart := slices.ContainsFunc(uncovered, isNamed)
+	if p.Settings.PostRender && !mayLoseRestart && slices.ContainsFunc(protected, isNamed) {
 		isNamedInFull := func(object string) bool { return hasSuffix(splitWords(object), words) }
 		return !slices.ContainsFunc(unprotected, isNamedInFull)
 	}
@@ -125,6 +128,14 @@ func (p *planner) namesProtectedConfig(w *workload, annotation string) bool {
 		return false
 	}
 	return slices.ContainsFunc(protected, isNamed) || slices.ContainsFunc(words, configWord.MatchString)
+}
+
+// withoutInputs returns the names of the objects of a kind that aren't inputs, because the manifests lack them.
+func withoutInputs(names []string, kind string, inputs []input) []string {
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		wanted := Object{Kind: kind, Name: name}
+		return slices.ContainsFunc(inputs, func(in input) bool { return in.asReference() == wanted })
+	})
 }
 
 // endsInWords reports whether an object's name ends in the given words. It ignores generic words such as

@@ -166,8 +166,14 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 	// settings holds the name of each field's setting. latestBySetting holds the field from the latest source.
 	settings := make([]string, len(fields))
 	latestBySetting := make(map[string]flatField, len(fields))
+	isList := map[string]bool{}
+	for _, field := range fields {
+		if field.Kind == tree.KindList && len(field.Children) > 0 {
+			isList[tree.RelaxedName(field.name)] = true
+		}
+	}
 	for i, field := range fields {
-		settings[i] = f.settingName(field.name)
+		settings[i] = f.settingName(field.name, isList)
 		latest, found := latestBySetting[settings[i]]
 		if !found || latest.From.Precedence < field.From.Precedence {
 			latestBySetting[settings[i]] = field
@@ -187,18 +193,18 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 	return nil
 }
 
-// settingName returns the name that all spellings of a flat name share.
-func (f *fileMerge) settingName(name string) string {
-	if f.listIsOneSetting() {
-		name = listItem.ReplaceAllString(name, "")
+// settingName returns the name that all spellings of a flat name share. isList has that name for each list.
+func (f *fileMerge) settingName(name string, isList map[string]bool) string {
+	// Spring Boot takes a whole list from one source, so all its items count as one setting. For other programs,
+	// hosts[0] is an ordinary name, unless the file also has the list hosts.
+	if !strings.Contains(name, "[") {
+		return tree.RelaxedName(name)
+	}
+	list := tree.RelaxedName(listItem.ReplaceAllString(name, ""))
+	if f.framework == spring || isList[list] {
+		return list
 	}
 	return tree.RelaxedName(name)
-}
-
-// listIsOneSetting reports whether all items of a list count as one setting. Spring Boot takes a whole list from one
-// source, and a file without a known framework may be for Spring Boot.
-func (f *fileMerge) listIsOneSetting() bool {
-	return f.framework == spring || f.framework == unknownFramework
 }
 
 // reconcileField gives field the value of latest, which is the same setting in the latest source that has it, or
@@ -208,7 +214,8 @@ func (f *fileMerge) reconcileField(field, latest flatField) error {
 	if !isOverridden || field.Kind == tree.KindDeleted || len(latest.name) > tree.MaxFlatNameBytes {
 		return nil
 	}
-	if f.listIsOneSetting() && listItem.MatchString(field.name+latest.name) {
+	concernsList := f.framework == spring || field.Kind == tree.KindList || latest.Kind == tree.KindList
+	if concernsList && listItem.MatchString(field.name+latest.name) {
 		// One of the two names has an index. Copying a single value can't reconcile lists.
 		f.warn(latest.Node, warnItems)
 		return nil

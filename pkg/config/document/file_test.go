@@ -205,6 +205,13 @@ func TestFileWarnings(t *testing.T) {
 	}
 }
 
+func TestFileDoesNotWarnOfBracketsInOrdinaryNames(t *testing.T) {
+	sources := files("a.json", `{"byte": 1, "filter[0].a": 1}`, "b.json", `{"byte[]": 2, "filter[0].b": 2}`)
+	if got, err := renderFile(sources, fileOptions{}); err != nil || len(got.Warnings) != 0 {
+		t.Errorf("got %q, %v; want no warning", got.Warnings, err)
+	}
+}
+
 func TestRendersWithoutKeyWarnWhereTheyChangeMeaning(t *testing.T) {
 	for _, c := range []struct {
 		layers []document.Layer

@@ -101,6 +101,8 @@ func TestPatchSetsAnIndexedPropertyThatHidesNoItems(t *testing.T) {
 	g.want("put shop prod/a.properties -", "own[0]=c\n", 0, "")
 	g.wantSilence("patch shop prod/a.properties - --if-match *", `{"own[0]": "d", "new[0]": "e"}`)
 	g.wantOutput("get shop prod/a.properties", 0, "own[0]=d\nnew[0]=e\n")
+	g.want("put shop codes.properties -", "codes[0]=a\ncodes[404]=b\n", 0, "")
+	g.wantSilence("patch shop codes.properties - --if-match *", `{"codes[500]": "c"}`)
 }
 
 func TestPatchWarnsOfAnIndexIfItCannotReadTheBase(t *testing.T) {

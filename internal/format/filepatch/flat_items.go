@@ -43,20 +43,29 @@ func itemSet(statements []*statement) map[listItem]bool {
 	return set
 }
 
-// checkGaps refuses a patch that leaves a new gap in a list. Indexes that didn't start at 0 are names, as in
-// codes[404].
+// followsGap reports whether a set lacks the item before this one.
+func (i listItem) followsGap(set map[listItem]bool) bool {
+	return i.index > 0 && !set[i.withIndex(i.index-1)]
+}
+
+// checkGaps refuses a patch that leaves a gap in a list. Indexes that had a gap before, or that have no 0, are
+// names, as in codes[404].
 func checkGaps(before, after []*statement) error {
 	had := itemSet(before)
 	has := itemSet(after)
+	hadGap := map[listItem]bool{}
+	for item := range had {
+		if item.followsGap(had) {
+			hadGap[item.withIndex(0)] = true
+		}
+	}
 	for _, s := range after {
 		for _, item := range itemsIn(s) {
-			previous := item.withIndex(item.index - 1)
-			isList := had[item.withIndex(0)]
-			hasGap := item.index > 0 && !has[previous]
-			hadGap := had[item] && !had[previous]
-			if isList && hasGap && !hadGap {
+			first := item.withIndex(0)
+			isList := (had[first] || has[first]) && !hadGap[first]
+			if isList && item.followsGap(has) {
 				return fmt.Errorf("the list %q would lack its item %d; send the list with all its items",
-					item.list, previous.index)
+					item.list, item.index-1)
 			}
 		}
 	}

@@ -139,6 +139,7 @@ func TestApplyRefuses(t *testing.T) {
 		{propertiesKey, "a[0]=secret", `{"a":{"0":1}}`, "send the list"},
 		{propertiesKey, "a[0]=secret\na[1]=b", `{"a[0]":null}`, `the list "a" would lack its item 0`},
 		{propertiesKey, "a[0].n[0]=secret", `{"a[0].n[2]":1}`, `the list "a[0].n" would lack its item 1`},
+		{propertiesKey, "k=secret", `{"a[0]":1,"a[2]":1}`, `the list "a" would lack its item 1`},
 		{propertiesKey, "a.b=secret", `{"a":1}`, "parent or a child"},
 		{propertiesKey, "a=secret", `{"a":{"b":1}}`, "parent or a child"},
 		{propertiesKey, "a=secret", `{"a":[null]}`, "can't hold"},

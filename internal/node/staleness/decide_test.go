@@ -5,19 +5,21 @@ import (
 	"time"
 )
 
+// The observations of TestDecide.
+var (
+	staleAlone         = observation{stale: true}
+	staleWithPeer      = observation{stale: true, peerCurrent: true, majorityServing: true}
+	healthy            = observation{peerCurrent: true, majorityServing: true}
+	healthyPeerUnready = observation{peerCurrent: true}
+	slowDisk           = observation{stale: true, hearsLeader: true, peerCurrent: true, peerSteady: true}
+	probesFail         = observation{stale: true, hearsLeader: true}
+	allLag             = observation{stale: true, hearsLeader: true, majorityLagging: true, peerCurrent: true}
+	twoLag             = observation{stale: true, majorityLagging: true, peerCurrent: true, peerSteady: true}
+	noLeader           = observation{stale: true, majorityLagging: true}
+	onlyPeerHasLeader  = observation{stale: true, majorityLagging: true, peerHasLeader: true}
+)
+
 func TestDecide(t *testing.T) {
-	var (
-		staleAlone         = observation{stale: true}
-		staleWithPeer      = observation{stale: true, peerCurrent: true, majorityServing: true}
-		healthy            = observation{peerCurrent: true, majorityServing: true}
-		healthyPeerUnready = observation{peerCurrent: true}
-		slowDisk           = observation{stale: true, hearsLeader: true, peerCurrent: true, peerSteady: true}
-		probesFail         = observation{stale: true, hearsLeader: true}
-		allLag             = observation{stale: true, hearsLeader: true, majorityLagging: true, peerCurrent: true}
-		twoLag             = observation{stale: true, majorityLagging: true, peerCurrent: true, peerSteady: true}
-		noLeader           = observation{stale: true, majorityLagging: true}
-		onlyPeerHasLeader  = observation{stale: true, majorityLagging: true, peerHasLeader: true}
-	)
 	const ready, unready = false, true
 	type step struct {
 		second   int64

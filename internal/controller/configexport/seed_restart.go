@@ -52,7 +52,7 @@ func (g *group) awaitSeedRestart(o *observed, d *delivery) {
 	}
 	for _, name := range o.existingWorkloads() {
 		_, template := o.workloads[name].selectorAndTemplate()
-		wasRestarted := template != nil && hasRestartStamp(template.Annotations, o, d)
+		wasRestarted := template != nil && hasRestartAnnotation(template.Annotations, o, d)
 		isRestarting := wasRestarted || slices.Contains(d.toRestart, name)
 		if isRestarting && g.awaitsPodReplacement(name, o, d) {
 			d.ready = configsync.Reasonf(v1.ReasonSyncing,
@@ -64,8 +64,8 @@ func (g *group) awaitSeedRestart(o *observed, d *delivery) {
 	}
 }
 
-// hasRestartStamp reports whether the annotations of a pod or template show the restart for a delivery's content.
-func hasRestartStamp(annotations map[string]string, o *observed, d *delivery) bool {
+// hasRestartAnnotation reports whether a pod or template was restarted for a delivery's content.
+func hasRestartAnnotation(annotations map[string]string, o *observed, d *delivery) bool {
 	return annotations[stamp.Key(o.export)] == stamp.Value(o.export, &d.status)
 }
 
@@ -83,6 +83,6 @@ func (g *group) awaitsPodReplacement(name v1.Workload, o *observed, d *delivery)
 	}
 	return slices.ContainsFunc(g.podsByWorkload[name], func(pod corev1.Pod) bool {
 		isRunning := pod.Status.Phase == corev1.PodRunning
-		return isOwn[pod.Name] && isRunning && !hasRestartStamp(pod.Annotations, o, d)
+		return isOwn[pod.Name] && isRunning && !hasRestartAnnotation(pod.Annotations, o, d)
 	})
 }

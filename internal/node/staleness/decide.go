@@ -11,8 +11,8 @@ const (
 	minThreshold = 2 * time.Second
 	// waitBeforeLeaving is the duration of the phase Waiting.
 	waitBeforeLeaving = 2 * time.Second
-	// maxHold is how long a member that is stale without a break keeps its clients from a steady peer, or
-	// from a leader that it can't hear.
+	// maxHold is how long a member that is stale without a break keeps its clients, if a peer is steady or only its
+	// peers have a leader.
 	maxHold = 10 * time.Second
 	// quorumLostAfter is how long a member sends clients away without a current peer before it assumes a lost
 	// quorum.
@@ -59,7 +59,7 @@ type state struct {
 	waitingSince time.Time
 	// aloneSince is when the member last had a current peer, or else when it began to send clients away.
 	aloneSince time.Time
-	// cutOffSince is since when the member has heard no leader, while a peer has had one.
+	// cutOffSince is the start of the period in which the member has had no leader, while a peer has had one.
 	cutOffSince time.Time
 	// recoveredAt is when the member last became current again.
 	recoveredAt time.Time

@@ -2,7 +2,6 @@ package admin
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"hash/fnv"
 	"io"
@@ -18,8 +17,11 @@ const (
 	// ContactsKeepAlive is how often a waiting long poll sends a newline. Without it, a caller couldn't
 	// tell a leader that has nothing to report from one that has vanished or is frozen.
 	ContactsKeepAlive = time.Second
-	// ContactsIdleTimeout is how long the client waits for the next byte of a long poll.
+	// ContactsIdleTimeout is how long the client waits for the next byte from a known leader.
 	ContactsIdleTimeout = 2 * ContactsKeepAlive
+	// ContactsSearchTimeout is how long the client waits for the next byte while it looks for a leader. A leader
+	// that lacks CPU needs that long. The wait delays nothing, because the caller polls all members at once.
+	ContactsSearchTimeout = 10 * time.Second
 
 	// A member is silent after silentElectionTimeouts maximum election timeouts, and at least minSilence.
 	silentElectionTimeouts = 3
@@ -93,22 +95,24 @@ func contactWith(member Member, electionTimeout time.Duration) Contact {
 	}
 }
 
-// errContactsIdle ends a long poll whose keep-alives have stopped.
-var errContactsIdle = errors.New("the node has sent nothing for " + ContactsIdleTimeout.String())
-
 // AwaitContacts returns the node's Contacts once their version differs from after, or unchanged when
 // the node ends the long poll. An empty version therefore waits until the node leads. It fails if the
-// node sends nothing for ContactsIdleTimeout. A node of 0.5.0 or older refuses with status 404.
+// node sends nothing for ContactsIdleTimeout, or for ContactsSearchTimeout if the version is empty.
+// A node of 0.5.0 or older refuses with status 404.
 func (c *Client) AwaitContacts(ctx context.Context, after string) (Contacts, error) {
+	timeout := ContactsIdleTimeout
+	if after == "" {
+		timeout = ContactsSearchTimeout
+	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
-	idle := time.AfterFunc(ContactsIdleTimeout, func() { cancel(errContactsIdle) })
+	idle := time.AfterFunc(timeout, func() { cancel(fmt.Errorf("the node has sent nothing for %s", timeout)) })
 	defer idle.Stop()
 
 	poll := request{
 		method: http.MethodGet,
 		path:   ContactsPath + "?after=" + url.QueryEscape(after),
-		onRead: func() { idle.Reset(ContactsIdleTimeout) },
+		onRead: func() { idle.Reset(timeout) },
 	}
 	var contacts Contacts
 	if err := c.send(ctx, poll, &contacts); err != nil {

@@ -41,7 +41,9 @@ func (c *fakeCluster) respond(ctx context.Context, member, after string) (admin.
 	for bounded.Sleep(ctx, 50*time.Millisecond) {
 		response, _ := c.responses.Load(member)
 		if err, failed := response.(error); failed {
-			if err == errVanished {
+			if err == errVanished && after == "" {
+				bounded.Sleep(ctx, admin.ContactsSearchTimeout)
+			} else if err == errVanished {
 				bounded.Sleep(ctx, admin.ContactsIdleTimeout)
 			}
 			return admin.Contacts{}, err

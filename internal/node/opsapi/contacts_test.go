@@ -96,6 +96,31 @@ func TestContactsLongPollEnds(t *testing.T) {
 	}
 }
 
+func TestContactsSearchWaitsForSlowLeader(t *testing.T) {
+	for name, test := range map[string]struct {
+		delay      time.Duration
+		wantAfter  time.Duration
+		wantLeader string
+	}{
+		"slow":   {9 * time.Second, 9 * time.Second, "a"},
+		"frozen": {time.Minute, 10 * time.Second, ""},
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) {
+				node := &fakeNode{status: admin.Status{Name: "a", Role: "Leader"}, hung: make(chan struct{})}
+				time.AfterFunc(test.delay, func() { close(node.hung) })
+				began := time.Now()
+				got, err := pipeClient(t, node).AwaitContacts(t.Context(), "")
+				if took := time.Since(began); took != test.wantAfter || got.Leader != test.wantLeader {
+					t.Errorf("got leader %q and error %v after %v, want %q after %v",
+						got.Leader, err, took, test.wantLeader, test.wantAfter)
+				}
+				<-node.hung // The handler must end before the test.
+			})
+		})
+	}
+}
+
 func TestContactsRefusesBadAndSurplusRequests(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		handler := port(t, options(t, &fakeNode{}))

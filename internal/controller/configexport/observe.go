@@ -84,6 +84,9 @@ func (r *reconciler) observe(ctx context.Context, g *group) error {
 		if err := r.observeOriginal(ctx, g, o); err != nil {
 			return err
 		}
+		if err := r.observeSeedRestart(ctx, g, o); err != nil {
+			return err
+		}
 		if !o.seedsWithoutStore() {
 			continue
 		}

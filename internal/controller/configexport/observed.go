@@ -46,6 +46,8 @@ type observed struct {
 	// unless copyState says otherwise.
 	stable  readResult
 	rollout observedRollout
+	// isInSeedRestart is set if the restart for the seed is unfinished. It is read only while the store fails.
+	isInSeedRestart bool
 
 	now time.Time
 	// mayRestart is set if the operator's settings allow it to restart workloads.

@@ -1,9 +1,13 @@
 package configexport
 
 import (
+	"context"
+	"fmt"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
@@ -52,9 +56,11 @@ func (g *group) awaitSeedRestart(o *observed, d *delivery) {
 	}
 	for _, name := range o.existingWorkloads() {
 		_, template := o.workloads[name].selectorAndTemplate()
-		wasRestarted := template != nil && hasRestartAnnotation(template.Annotations, o, d)
+		wasRestarted := template != nil && o.hasRestartAnnotation(template.Annotations, &d.status)
 		isRestarting := wasRestarted || slices.Contains(d.toRestart, name)
-		if isRestarting && g.awaitsPodReplacement(name, o, d) {
+		isNamed := func(w trial.Workload) bool { return w.Kind == name.Kind && w.Name == name.Name }
+		at := slices.IndexFunc(g.workloads, isNamed)
+		if isRestarting && at >= 0 && o.awaitsPodReplacement(&g.workloads[at], g.podsByWorkload[name], &d.status) {
 			d.ready = configsync.Reasonf(v1.ReasonSyncing,
 				"The %s is current, but %s %s still has pods from before its restart, which may run other values.",
 				o.target().kind, name.Kind, name.Name)
@@ -64,25 +70,62 @@ func (g *group) awaitSeedRestart(o *observed, d *delivery) {
 	}
 }
 
-// hasRestartAnnotation reports whether a pod or template was restarted for a delivery's content.
-func hasRestartAnnotation(annotations map[string]string, o *observed, d *delivery) bool {
-	return annotations[stamp.Key(o.export)] == stamp.Value(o.export, &d.status)
+// observeSeedRestart sets o.isInSeedRestart. While the store fails, a reconcile otherwise reads no pods, and the export
+// would turn Ready in the middle of that restart.
+func (r *reconciler) observeSeedRestart(ctx context.Context, g *group, o *observed) error {
+	status := &o.export.Status
+	storeFails := o.readFailure().Reason == v1.ReasonStoreUnavailable || g.unreadMember() != nil
+	wasReady := meta.IsStatusConditionTrue(status.Conditions, v1.ConditionReady)
+	if o.export.Spec.CopyOf == "" || status.Changes != 1 || !o.mayRestart || !storeFails || wasReady {
+		return nil
+	}
+	for _, name := range o.export.Spec.Restart {
+		w := readWorkload(ctx, r.driver.Live, o.export.Namespace, name)
+		if w.readFailed {
+			return fmt.Errorf("read %s %s: %w", name.Kind, name.Name, w.err)
+		}
+		if !w.canRestart() {
+			continue
+		}
+		_, template := w.selectorAndTemplate()
+		wasRestarted := template != nil && o.hasRestartAnnotation(template.Annotations, status)
+		if !wasRestarted && !slices.Contains(status.PendingRestarts, name) {
+			continue
+		}
+		sets, pods, err := r.listPods(ctx, o.export.Namespace, name, w)
+		if apierrors.IsForbidden(err) { // A role that is only for restarts may not list pods.
+			return nil
+		}
+		if err != nil {
+			return fmt.Errorf("list the pods of %s %s: %w", name.Kind, name.Name, err)
+		}
+		seen := trial.Observe([]*v1.ConfigExport{o.export}, w.object, trial.Objects{Sets: sets, Pods: pods})
+		if o.awaitsPodReplacement(&seen, pods, status) {
+			o.isInSeedRestart = true
+		}
+	}
+	return nil
+}
+
+// hasRestartAnnotation reports whether a pod or template was restarted for the content that a status records.
+func (o *observed) hasRestartAnnotation(annotations map[string]string, status *v1.ConfigExportStatus) bool {
+	return annotations[stamp.Key(o.export)] == stamp.Value(o.export, status)
 }
 
 // awaitsPodReplacement reports whether a workload runs a pod from before its restart, and will replace that pod.
-func (g *group) awaitsPodReplacement(name v1.Workload, o *observed, d *delivery) bool {
-	at := slices.IndexFunc(g.workloads, func(w trial.Workload) bool { return w.Kind == name.Kind && w.Name == name.Name })
+// selected has the pods that the workload's selector matches.
+func (o *observed) awaitsPodReplacement(w *trial.Workload, selected []corev1.Pod, status *v1.ConfigExportStatus) bool {
 	// A workload such as a paused Deployment never replaces its pods by itself.
-	if at < 0 || !g.workloads[at].GivesVerdict() {
+	if !w.GivesVerdict() {
 		return false
 	}
 	// The workload's selector may also match trial pods, and the pods of a Job or of another workload.
 	isOwn := map[string]bool{}
-	for _, pod := range g.workloads[at].Pods {
+	for _, pod := range w.Pods {
 		isOwn[pod.Name] = true
 	}
-	return slices.ContainsFunc(g.podsByWorkload[name], func(pod corev1.Pod) bool {
+	return slices.ContainsFunc(selected, func(pod corev1.Pod) bool {
 		isRunning := pod.Status.Phase == corev1.PodRunning
-		return isOwn[pod.Name] && isRunning && !hasRestartAnnotation(pod.Annotations, o, d)
+		return isOwn[pod.Name] && isRunning && !o.hasRestartAnnotation(pod.Annotations, status)
 	})
 }

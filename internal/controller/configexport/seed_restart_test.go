@@ -43,6 +43,25 @@ func TestSeedRestartKeepsExportUnready(t *testing.T) {
 	f.expect("better")
 }
 
+func TestSeedRestartKeepsExportUnreadyInOutage(t *testing.T) {
+	f := newLeftoverFixture(t, "better")
+	for steps := 0; !strings.Contains(f.ready(), "pods from before its restart"); steps++ {
+		f.require(steps < 20, "want the export to wait for the restart")
+		f.sync()
+		f.now = f.now.Add(tick)
+	}
+	f.sync() // This restarts the Deployment.
+	f.storeErr = errStoreDown
+	for range 3 {
+		f.now = f.now.Add(tick)
+		f.sync()
+		f.require(f.runsOnly("good"), "want the pods still on the leftover")
+		f.require(strings.HasPrefix(f.ready(), "StoreUnavailable"), "want no Ready while a pod runs the leftover")
+	}
+	f.advance(2 * bake)
+	f.expect("better")
+}
+
 func TestSeedRestartIgnoresOthersPods(t *testing.T) {
 	f := newLeftoverFixture(t, "better")
 	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "migrate"}}

@@ -129,7 +129,7 @@ func (o *observed) recordSeed(d *delivery, seed files) {
 }
 
 // staysReady reports whether an export stays Ready despite a failure: the store is unavailable, but the pods have
-// the original's content from a stable release, and no rollout or trial is under way.
+// the original's content from a stable release, and no rollout, trial or restart is under way.
 func (o *observed) staysReady(failure configsync.ConditionReason) bool {
 	if o.export.Spec.CopyOf == "" || failure.Reason != v1.ReasonStoreUnavailable {
 		return false
@@ -141,7 +141,7 @@ func (o *observed) staysReady(failure configsync.ConditionReason) bool {
 	isDelivered := o.hasWritten(o.object) && o.deliveredDigest() != ""
 	// An outage must not hide a failure that has nothing to do with the store.
 	workloadsFail := o.recordedRollout().FailsOnStable
-	if isInRollout || isUnreleased || !isDelivered || workloadsFail {
+	if isInRollout || o.isInSeedRestart || isUnreleased || !isDelivered || workloadsFail {
 		return false
 	}
 	if o.stable.failure.Reason == "" { // Only another member's read has failed.

@@ -130,11 +130,11 @@ func (p *planner) namesProtectedConfig(w *workload, annotation string, inputs []
 	return slices.ContainsFunc(protected, isNamed) || slices.ContainsFunc(words, configWord.MatchString)
 }
 
-// withoutInputs returns the names of the objects of a kind that aren't inputs, because the manifests lack them.
+// withoutInputs returns the names of the objects of a kind whose content the manifests lack. An ExternalSecret or the
+// like doesn't count as its Secret, because that Secret can change without it.
 func withoutInputs(names []string, kind string, inputs []input) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		wanted := Object{Kind: kind, Name: name}
-		return slices.ContainsFunc(inputs, func(in input) bool { return in.asReference() == wanted })
+		return slices.ContainsFunc(inputs, func(in input) bool { return in.Kind == kind && in.Metadata.Name == name })
 	})
 }
 

@@ -241,14 +241,17 @@ func TestPostRenderPrefersFullName(t *testing.T) {
 
 // The chart may hash such a Secret with Helm's lookup, and no checksum of the manifests could replace that.
 func TestPostRenderKeepsChecksumThatMayCoverOutsideSecret(t *testing.T) {
+	const external = "\n---\n{apiVersion: external-secrets.io/v1, kind: ExternalSecret, metadata: {name: app}, spec: {}}"
 	for _, configMap := range []string{"app", "app-config"} {
-		objects := strings.Replace(configMapInput, "name: in", "name: "+configMap, 1)
-		input := withChecksum("envFrom: [{configMapRef: {name: "+configMap+"}}, {secretRef: {name: app}}]", objects)
-		input = strings.Replace(input, "checksum/config", "checksum/app-config", 1)
-		s := settings
-		s.PostRender = true
-		if got := podAnnotations(t, input, "a", s); !strings.Contains(got, "checksum/app-config") {
-			t.Errorf("with the ConfigMap %s: got %s, want checksum/app-config", configMap, got)
+		for _, supplier := range []string{"", external} {
+			objects := strings.Replace(configMapInput, "name: in", "name: "+configMap, 1) + supplier
+			input := withChecksum("envFrom: [{configMapRef: {name: "+configMap+"}}, {secretRef: {name: app}}]", objects)
+			input = strings.Replace(input, "checksum/config", "checksum/app-config", 1)
+			s := settings
+			s.PostRender = true
+			if got := podAnnotations(t, input, "a", s); !strings.Contains(got, "checksum/app-config") {
+				t.Errorf("with the ConfigMap %s%s: got %s, want checksum/app-config", configMap, supplier, got)
+			}
 		}
 	}
 }

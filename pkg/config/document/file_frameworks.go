@@ -168,7 +168,7 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 	latestBySetting := make(map[string]flatField, len(fields))
 	isList := map[string]bool{}
 	for _, field := range fields {
-		if field.Kind == tree.KindList && len(field.Children) > 0 {
+		if field.Kind == tree.KindList {
 			isList[tree.RelaxedName(field.name)] = true
 		}
 	}

@@ -205,6 +205,19 @@ func TestFileWarnings(t *testing.T) {
 	}
 }
 
+func TestFileWarnsOfItemsBesideEmptyList(t *testing.T) {
+	for i, sources := range [][]document.Part{
+		files("a.yaml", "hosts[0]: a\nhosts[1]: b", "b.yaml", "hosts: []"),
+		files("a.yaml", "hosts: []", "b.yaml", "hosts[0]: c"),
+	} {
+		const want = `key "b.yaml" line 1: another source writes this list`
+		got, err := renderFile(sources, fileOptions{})
+		if err != nil || len(got.Warnings) != 1 || !strings.Contains(got.Warnings[0], want) {
+			t.Errorf("case %d: got %q, %v; want the warning %q", i, got.Warnings, err, want)
+		}
+	}
+}
+
 func TestFileDoesNotWarnOfBracketsInOrdinaryNames(t *testing.T) {
 	sources := files("a.json", `{"byte": 1, "filter[0].a": 1}`, "b.json", `{"byte[]": 2, "filter[0].b": 2}`)
 	if got, err := renderFile(sources, fileOptions{}); err != nil || len(got.Warnings) != 0 {

@@ -20,6 +20,8 @@ type campaignBackoff struct {
 	remainingTimeouts int
 	// restarted is set once restartWait has taken effect in the current term.
 	restarted bool
+	// yielded is set once yieldToPreCandidate has taken effect in the current term.
+	yielded bool
 }
 
 // enterTerm moves this member to a later term, and starts the wait for that term's election. Voters wait as the
@@ -33,8 +35,23 @@ func (r *Raft) enterTerm(term Term) {
 	}
 	b.remainingTimeouts = b.allowedTimeouts
 	b.restarted = false
+	b.yielded = false
 	r.term = term
 	r.vote = NoMember
+}
+
+// yieldToPreCandidate starts a wait when this member grants a pre-vote in a term without a commit.
+//
+// The candidate's request arrives only after its sync. If that takes longer than an election timeout, this member
+// would meanwhile campaign for the same term, and every election would end in a split vote. A member yields once
+// per term, so that a pre-candidate that can't win doesn't keep it from campaigning.
+func (r *Raft) yieldToPreCandidate() {
+	b := &r.campaignBackoff
+	if b.yielded || r.hasCommittedInTerm() {
+		return
+	}
+	b.remainingTimeouts = b.allowedTimeouts
+	b.yielded = true
 }
 
 // hasCommittedInTerm reports whether this member knows that an entry of the current term is committed.

@@ -113,6 +113,46 @@ func TestCampaignBackoffEndsAtASplitVote(t *testing.T) {
 	}
 }
 
+func TestCampaignBackoffYieldsToAPreCandidate(t *testing.T) {
+	preVote := func(r *Raft, logIndex Index) Message {
+		return Message{Kind: KindPreVote, From: 2, To: 1, Term: r.term + 1, LogIndex: logIndex, LogTerm: r.log.lastTerm()}
+	}
+	afterSplitVote := func() *Raft {
+		r := afterUnansweredElections(t)
+		r.Step(Message{Kind: KindRequestVoteReply, From: 2, To: 1, Term: r.term, Reject: true, Reason: ReasonVoted})
+		return r
+	}
+	t.Run("once per term", func(t *testing.T) {
+		r := afterSplitVote()
+		var got []int
+		for range 2 {
+			r.Step(preVote(r, r.log.last))
+			got = append(got, timeoutsUntilPreVote(t, r))
+		}
+		if want := []int{8, 1}; !slices.Equal(got, want) {
+			t.Errorf("timeouts after each granted pre-vote = %v, want %v", got, want)
+		}
+	})
+	t.Run("not after a refusal", func(t *testing.T) {
+		r := afterSplitVote()
+		r.Step(preVote(r, r.log.last-1))
+		if got := timeoutsUntilPreVote(t, r); got != 1 {
+			t.Errorf("timeouts after a refused pre-vote = %d, want 1", got)
+		}
+	})
+	t.Run("not after a commit", func(t *testing.T) {
+		r := afterUnansweredElections(t)
+		m := appendFrom(2, r.term, 1)
+		m.Commit = 2
+		r.Step(m)
+		timeoutsUntilPreVote(t, r)
+		r.Step(preVote(r, r.log.last))
+		if got := timeoutsUntilPreVote(t, r); got != 1 {
+			t.Errorf("timeouts after a granted pre-vote = %d, want 1", got)
+		}
+	})
+}
+
 func TestCampaignBackoffEndsForTheBetterLog(t *testing.T) {
 	r := afterUnansweredElections(t)
 	r.Step(appendFrom(2, r.term, 1))

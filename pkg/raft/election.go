@@ -143,6 +143,9 @@ func (r *Raft) handlePreVote(m *Message) {
 	default:
 		reason = r.checkCandidateLog(m)
 	}
+	if reason == ReasonNone {
+		r.yieldToPreCandidate()
+	}
 	// A grant repeats the term that was asked about. A refusal carries this member's own term, so that a sender
 	// that is behind learns it.
 	reply := Message{Kind: KindPreVoteReply, To: m.From, Term: m.Term}
@@ -201,7 +204,7 @@ func (r *Raft) handleVoteReply(m *Message) {
 			return
 		}
 		if m.Reason == ReasonVoted {
-			// The vote is split. A longer wait doesn't cure that, but the next random timeout does.
+			// The vote is split. Whoever times out first campaigns next, and the others yield to its pre-vote.
 			r.campaignBackoff.endWait()
 		}
 	default:

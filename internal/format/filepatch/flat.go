@@ -188,12 +188,26 @@ func (f *flatFile) soleUnconditionalDocument() int {
 // without a value covers the names below it instead.
 func (f *flatFile) find(c change) []*statement {
 	name := c.name()
-	found := slices.Concat(f.byName[name], f.byPrefix[name+"["])
+	items, children := f.statementsBelow(name)
+	found := slices.Concat(f.byName[name], items)
 	if len(f.byName[name]) == 0 && c.mayRemoveSection() {
-		found = append(found, f.byPrefix[name+"."]...)
+		found = append(found, children...)
 	}
 	slices.SortFunc(found, func(a, b *statement) int { return a.Line - b.Line })
 	return found
+}
+
+// statementsBelow returns the items of a name, such as a[0] and a[0].b, and its children, such as a.b and a[key].
+func (f *flatFile) statementsBelow(name string) (items, children []*statement) {
+	children = slices.Clone(f.byPrefix[name+"."])
+	for _, s := range f.byPrefix[name+"["] {
+		if leadingIndex.MatchString(s.Name[len(name):]) {
+			items = append(items, s)
+		} else {
+			children = append(children, s)
+		}
+	}
+	return items, children
 }
 
 func (f *flatFile) has(c change) bool { return len(f.find(c)) > 0 }
@@ -265,7 +279,7 @@ func (f *flatFile) assignmentsOf(c change, exists bool) ([]flatfile.Assignment, 
 // checkNewProperty refuses a change that would make one name a value, a list or a section at once. RFC 7396 would
 // drop the old one, but in properties both may be meant, as with log.app and log.app.sql. A dotted name means both.
 func (f *flatFile) checkNewProperty(c change) error {
-	others := f.byPrefix[c.name()+"."]
+	_, others := f.statementsBelow(c.name())
 	for i := 1; i < len(c.path); i++ {
 		parent := strings.Join(c.path[:i], ".")
 		if len(f.byPrefix[parent+"["]) > 0 && listIndex.MatchString(c.path[i]) {

@@ -204,7 +204,7 @@ func (r *Raft) handleVoteReply(m *Message) {
 			return
 		}
 		if m.Reason == ReasonVoted {
-			// The vote is split. Whoever times out first campaigns next, and the others yield to its pre-vote.
+			// The vote is split. The next member to time out campaigns, and the others yield to its pre-vote.
 			r.campaignBackoff.endWait()
 		}
 	default:

@@ -129,7 +129,7 @@ func (o *observed) recordSeed(d *delivery, seed files) {
 }
 
 // staysReady reports whether an export stays Ready despite a failure: the store is unavailable, but the pods have
-// the original's content from a stable release, and no rollout, trial or restart is under way.
+// the original's content from a stable release, and no rollout, trial or restart is in progress.
 func (o *observed) staysReady(failure configsync.ConditionReason) bool {
 	if o.export.Spec.CopyOf == "" || failure.Reason != v1.ReasonStoreUnavailable {
 		return false

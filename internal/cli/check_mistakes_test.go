@@ -4,11 +4,13 @@ import (
 	"archive/tar"
 	"bytes"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"maps"
 	"math/rand/v2"
 	"os"
+	"os/exec"
 	"path"
 	"slices"
 	"strings"
@@ -281,7 +283,23 @@ func runMistakes(t *testing.T, firstSeed, seeds uint64) {
 
 func TestGateCatchesOrdinaryMistakes(t *testing.T) { runMistakes(t, 0, 8) }
 
+// mistakesPerBatch is the number of seeds that one process runs. Cobra keeps every command that has a flag completion
+// in a global map, so a process holds about 7 MB for each seed that it has run.
+const mistakesPerBatch = 50
+
+var mistakesBatch = flag.Uint64("mistakes-batch", 0, "run only the batch of mistakes that starts at this seed")
+
 func TestGateCatchesOrdinaryMistakesWithManySeeds(t *testing.T) {
 	tier.Long(t)
-	runMistakes(t, 8, 1000)
+	if *mistakesBatch != 0 {
+		runMistakes(t, *mistakesBatch, mistakesPerBatch)
+		return
+	}
+	const firstSeed, seeds = 8, 1000
+	for seed := firstSeed; seed < firstSeed+seeds; seed += mistakesPerBatch {
+		batch := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", fmt.Sprint("-mistakes-batch=", seed))
+		if printed, err := batch.CombinedOutput(); err != nil {
+			t.Errorf("%s: %v\n%s", batch, err, printed)
+		}
+	}
 }

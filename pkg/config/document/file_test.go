@@ -1,6 +1,7 @@
 package document_test
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"reflect"
@@ -332,6 +333,7 @@ func FuzzTOML(f *testing.F) {
 	f.Add("\xfe\xff")
 	f.Add("\xff\xfe")
 	f.Add("\xff\xfea=1")
+	f.Add("\xff\xfe\xff\xfe")
 	f.Fuzz(func(t *testing.T, text string) {
 		// These meet the limits and the handling of encodings.
 		if len(text) > 60 || strings.ContainsAny(text, "\ufeff\r\x1a\x00") {
@@ -342,6 +344,8 @@ func FuzzTOML(f *testing.F) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		// A merge also drops repeated marks, and the library accepts none.
+		asUTF8 = bytes.TrimLeft(asUTF8, "\ufeff")
 		_, err = renderFile(files("a.toml", text, "b.toml", ""), fileOptions{})
 		if want := toml.Unmarshal(asUTF8, new(map[string]any)); (err == nil) != (want == nil) &&
 			!strings.Contains(fmt.Sprint(err), "number") {

@@ -50,14 +50,23 @@ func runFuzz(ctx context.Context, duration string, packages []string, out io.Wri
 // fuzz runs one fuzz test, and returns the number of inputs that it tried.
 func fuzz(ctx context.Context, test function, duration string) (int, error) {
 	// Without a limit, Go may spend the whole time on minimizing one new input.
-	goTest := command(ctx, "go", "test", test.pkg, "-vet=off", "-run", "^$", "-fuzz", "^"+test.name()+"$",
-		"-fuzztime", duration, "-fuzzminimizetime", "20x")
-	printed, err := goTest.CombinedOutput()
+	args := []string{
+		"test", test.pkg, "-vet=off", "-run", "^$", "-fuzz", "^" + test.name() + "$",
+		"-fuzztime", duration, "-fuzzminimizetime", "20x",
+	}
+	printed, err := command(ctx, "go", args...).CombinedOutput()
+	if err != nil && fuzzerDeadline.Match(printed) {
+		printed, err = command(ctx, "go", args...).CombinedOutput()
+	}
 	if err != nil {
 		return 0, fmt.Errorf("%s%s in %s: %w", printed, test.name(), test.pkg, err)
 	}
 	return triedInputs(string(printed)), nil
 }
+
+// fuzzerDeadline matches a failure that no input caused. On a busy machine, the fuzzer of Go 1.26 can report the end
+// of its own -fuzztime as an error (go.dev/issue/75804).
+var fuzzerDeadline = regexp.MustCompile(`(?m)^--- FAIL: \S+ \(\S+\)\n +context deadline exceeded\nFAIL$`)
 
 // progressLine matches a line such as "fuzz: elapsed: 3s, execs: 1234 (411/sec)".
 var progressLine = regexp.MustCompile(`(?m)^fuzz: elapsed: \S+ execs: (\d+)`)

@@ -157,6 +157,19 @@ func TestFuzzFailsWithoutAFuzzTest(t *testing.T) {
 	}
 }
 
+func TestFuzzerDeadlineMatchesNoFailingInput(t *testing.T) {
+	const header = "--- FAIL: FuzzParse (60.11s)\n"
+	for report, want := range map[string]bool{
+		"    context deadline exceeded\n": true,
+		"    --- FAIL: FuzzParse (0.00s)\n        parse_test.go:9: context deadline exceeded\n":   false,
+		"    context deadline exceeded\n    Failing input written to testdata/fuzz/FuzzParse/1\n": false,
+	} {
+		if got := fuzzerDeadline.MatchString(header + report + "FAIL\nexit status 1\n"); got != want {
+			t.Errorf("%q: matches is %v, want %v", report, got, want)
+		}
+	}
+}
+
 func TestTriedInputsUsesLastCount(t *testing.T) {
 	for printed, want := range map[string]int{
 		"fuzz: elapsed: 0s, gathering baseline coverage: 0/3 completed\nPASS\n":                            0,

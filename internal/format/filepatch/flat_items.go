@@ -12,8 +12,9 @@ import (
 // itemIndex captures an index in a property's name, such as the 1 in hosts[1].port.
 var itemIndex = regexp.MustCompile(`\[([0-9]{1,9})\]`)
 
-// leadingIndex matches the rest of an item's name after its list's name, such as [1] or [1].port.
-var leadingIndex = regexp.MustCompile(`^\[[0-9]+\]($|[.\[])`)
+// leadingIndex matches the rest of an item's name after its list's name, such as [1] or [1].port. It also
+// matches [], because Spring Boot reads hosts[]=a,b as a list.
+var leadingIndex = regexp.MustCompile(`^\[[0-9]*\]($|[.\[])`)
 
 // listItem identifies an item of a list in one document.
 type listItem struct {

@@ -106,6 +106,7 @@ var accepted = []struct{ name, key, text, patch, want string }{
 	{"remove a logger", propertiesKey, "l.a=1\nl.a.b=2\nl.c.d=3\n", `{"l":{"a":null},"l.c":null}`,
 		"l.a.b=2\nl.c.d=3\n"},
 	{"name in brackets", propertiesKey, "a=1\na[key]=2\nb[key]=3\n", `{"a":4,"b":null}`, "a=4\na[key]=2\n"},
+	{"list in one line", propertiesKey, "a[]=x,y\nb[]=x,y\n", `{"a":["z"],"b":null}`, "a[0]=z\n"},
 	{"list", propertiesKey, "l[0].a=1\nl[1].a=2\nm=a,b\nz=1\n", `{"l":[{"a":1,"b":2}],"m":["c"],"e":[]}`,
 		"l[0].a=1\nl[0].b=2\nm[0]=c\nz=1\ne=\n"},
 	{"profile", propertiesKey, "a=1\n#---\nspring.profiles=dev\n", `{"b":2}`, "a=1\nb=2\n#---\nspring.profiles=dev\n"},

@@ -20,12 +20,18 @@ type campaignBackoff struct {
 	remainingTimeouts int
 	// restarted is set once restartWait has taken effect in the current term.
 	restarted bool
-	// yielded is set once yieldToPreCandidate has taken effect in the current term.
+	// yielded is set once yieldToPreCandidate must not start another wait in the current term.
 	yielded bool
+	// preVotedTerm is the latest term for which this member has granted a pre-vote.
+	preVotedTerm Term
 }
 
 // enterTerm moves this member to a later term, and starts the wait for that term's election. Voters wait as the
 // candidate does, because their campaigns would interrupt the election too.
+//
+// No member waits for an election that is already abandoned: a pre-vote for a still later term came first. A
+// candidate of 0.6.0 with a slow disk abandons each of its elections like that. Waits for them would never end, and
+// would keep a quorum with fast disks from electing a leader.
 func (r *Raft) enterTerm(term Term) {
 	b := &r.campaignBackoff
 	if b.allowedTimeouts == 0 || r.hasCommittedInTerm() {
@@ -36,17 +42,22 @@ func (r *Raft) enterTerm(term Term) {
 	b.remainingTimeouts = b.allowedTimeouts
 	b.restarted = false
 	b.yielded = false
+	if isAbandoned := term < b.preVotedTerm; isAbandoned {
+		b.endWait()
+		b.yielded = true
+	}
 	r.term = term
 	r.vote = NoMember
 }
 
-// yieldToPreCandidate starts a wait when this member grants a pre-vote in a term without a commit.
+// yieldToPreCandidate records that this member grants a pre-vote. In a term without a commit, it also starts a wait.
 //
 // The candidate's request arrives only after its sync. If that takes longer than an election timeout, this member
 // would meanwhile campaign for the same term, and every election would end in a split vote. A member yields once
 // per term, so that a pre-candidate that can't win doesn't keep it from campaigning.
-func (r *Raft) yieldToPreCandidate() {
+func (r *Raft) yieldToPreCandidate(askedTerm Term) {
 	b := &r.campaignBackoff
+	b.preVotedTerm = max(b.preVotedTerm, askedTerm)
 	if b.yielded || r.hasCommittedInTerm() {
 		return
 	}

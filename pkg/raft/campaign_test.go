@@ -153,6 +153,25 @@ func TestCampaignBackoffYieldsToAPreCandidate(t *testing.T) {
 	})
 }
 
+// A candidate of 0.6.0 has no backoff. If its sync takes two election timeouts, each of its vote requests arrives
+// after its pre-vote for the next term.
+func TestCampaignBackoffSkipsAbandonedElections(t *testing.T) {
+	r := afterUnansweredElections(t)
+	for range 3 {
+		abandoned := r.term + 1
+		r.Step(Message{Kind: KindPreVote, From: 2, To: 1, Term: abandoned + 1, LogIndex: 1})
+		r.Step(Message{Kind: KindRequestVote, From: 2, To: 1, Term: abandoned, LogIndex: 1})
+		r.Step(Message{Kind: KindPreVote, From: 2, To: 1, Term: abandoned + 2, LogIndex: 1})
+		if got := timeoutsUntilPreVote(t, r); got != 1 {
+			t.Errorf("timeouts for the abandoned election of term %d = %d, want 1", abandoned, got)
+		}
+	}
+	r.Step(Message{Kind: KindRequestVote, From: 2, To: 1, Term: r.term + 2, LogIndex: 1})
+	if got := timeoutsUntilPreVote(t, r); got != 8 {
+		t.Errorf("timeouts for the election that follows the last pre-vote = %d, want 8", got)
+	}
+}
+
 func TestCampaignBackoffEndsForTheBetterLog(t *testing.T) {
 	r := afterUnansweredElections(t)
 	r.Step(appendFrom(2, r.term, 1))

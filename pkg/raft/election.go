@@ -144,7 +144,7 @@ func (r *Raft) handlePreVote(m *Message) {
 		reason = r.checkCandidateLog(m)
 	}
 	if reason == ReasonNone {
-		r.yieldToPreCandidate()
+		r.yieldToPreCandidate(m.Term)
 	}
 	// A grant repeats the term that was asked about. A refusal carries this member's own term, so that a sender
 	// that is behind learns it.

@@ -297,7 +297,8 @@ func TestGateCatchesOrdinaryMistakesWithManySeeds(t *testing.T) {
 	}
 	const firstSeed, seeds = 8, 1000
 	for seed := firstSeed; seed < firstSeed+seeds; seed += mistakesPerBatch {
-		batch := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", fmt.Sprint("-mistakes-batch=", seed))
+		batchFlag := fmt.Sprint("-mistakes-batch=", seed)
+		batch := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^"+t.Name()+"$", batchFlag)
 		if printed, err := batch.CombinedOutput(); err != nil {
 			t.Errorf("%s: %v\n%s", batch, err, printed)
 		}

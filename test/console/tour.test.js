@@ -140,7 +140,8 @@ test('any other node serves the scenes only, and the tour says when it is gone',
   const cluster = await startCluster();
   t.after(() => cluster.stop());
   assert.equal((await fetch(`${cluster.url}/console/tour-api/play`)).status, 404);
-  const page = await open(t, browser, `${cluster.url}/console/#/tour/26`, { failedRequests: /ERR_/ });
+  // The console keeps polling during the restart below, and a node answers 503 until it has caught up.
+  const page = await open(t, browser, `${cluster.url}/console/#/tour/26`, { failedRequests: /ERR_|status of 503/ });
   await page.getByText('The playground runs on your own computer only').waitFor();
   await cluster.members[0].kill();
   await page.getByText('All 25 scenes').click();

@@ -29,7 +29,8 @@ func CacheOptions(namespaces []string) cache.Options {
 		panic(fmt.Sprintf("controller: label %s: %v", v1.LabelCluster, err))
 	}
 	options := cache.Options{
-		DefaultTransform: cache.TransformStripManagedFields(),
+		// RaftClusters have their own pool, so that their changing messages don't evict other objects' labels.
+		DefaultTransform: newInternPool().transform,
 		ByObject: map[client.Object]cache.ByObject{
 			&appsv1.StatefulSet{}:           managed,
 			&corev1.Service{}:               managed,

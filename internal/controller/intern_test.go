@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/cache"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
@@ -31,18 +32,27 @@ func claimFromTemplate(in resources.Input) *corev1.PersistentVolumeClaim {
 // asCached returns an object as a cache with the given options stores it.
 func asCached[T client.Object](t *testing.T, options cache.Options, object T) T {
 	t.Helper()
+	transform := options.DefaultTransform
 	for kind, settings := range options.ByObject {
-		if reflect.TypeOf(kind) != reflect.TypeOf(object) {
-			continue
+		if reflect.TypeOf(kind) == reflect.TypeOf(object) {
+			transform = settings.Transform
 		}
-		stored, err := settings.Transform(object)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return stored.(T)
 	}
-	t.Fatalf("the cache has no settings for %T", object)
-	return object
+	stored, err := transform(object)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return stored.(T)
+}
+
+// withConditions returns a RaftCluster whose first message depends on the image, and whose second depends on its name.
+func withConditions(in resources.Input) *v1.RaftCluster {
+	cluster := in.Cluster.DeepCopy()
+	cluster.Status.Conditions = []metav1.Condition{
+		{Type: v1.ConditionReady, Status: metav1.ConditionTrue, Reason: "Ready", Message: "It runs " + in.DefaultImage},
+		{Type: v1.ConditionStalled, Status: metav1.ConditionFalse, Reason: "False", Message: cluster.Name + "-0 leads"},
+	}
+	return cluster
 }
 
 func TestInterningChangesOnlyManagedFields(t *testing.T) {
@@ -56,7 +66,7 @@ func TestInterningChangesOnlyManagedFields(t *testing.T) {
 		for _, object := range []client.Object{
 			resources.StatefulSet(in), resources.ClientService(in), resources.PeersService(in), resources.ConfigMap(in),
 			resources.ServiceAccount(in), resources.PodDisruptionBudget(in), resources.NetworkPolicy(in),
-			claimFromTemplate(in), &appsv1.StatefulSet{},
+			claimFromTemplate(in), withConditions(in), &appsv1.StatefulSet{},
 		} {
 			want = append(want, object.DeepCopyObject().(client.Object))
 			object.SetManagedFields([]metav1.ManagedFieldsEntry{{Manager: "kubectl"}})
@@ -80,12 +90,22 @@ func TestCachedObjectsShareEqualFields(t *testing.T) {
 	serviceA := asCached(t, options, resources.PeersService(a))
 	claimA := asCached(t, options, claimFromTemplate(a))
 	claimB := asCached(t, options, claimFromTemplate(b))
+	ruleA := asCached(t, options, resources.NetworkPolicy(a)).Spec.Ingress[0]
+	ruleB := asCached(t, options, resources.NetworkPolicy(b)).Spec.Ingress[0]
+	readyA := asCached(t, options, withConditions(a)).Status.Conditions[0]
+	readyB := asCached(t, options, withConditions(b)).Status.Conditions[0]
+	members := setA.Spec.Selector.MatchLabels
+	spread := setA.Spec.Template.Spec.TopologySpreadConstraints[0]
 	for field, pair := range map[string][2]any{
 		"labels":           {setA.Labels, serviceA.Labels},
 		"owner references": {setA.OwnerReferences, serviceA.OwnerReferences},
 		"containers":       {setA.Spec.Template.Spec.Containers, setB.Spec.Template.Spec.Containers},
 		"storage requests": {claimA.Spec.Resources.Requests, claimB.Spec.Resources.Requests},
 		"capacity":         {claimA.Status.Capacity, claimB.Status.Capacity},
+		"policy ports":     {ruleA.Ports, ruleB.Ports},
+		"peer selector":    {members, ruleA.From[0].PodSelector.MatchLabels},
+		"spread selector":  {members, spread.LabelSelector.MatchLabels},
+		"messages":         {readyA.Message, readyB.Message},
 	} {
 		first := reflect.ValueOf(pair[0])
 		second := reflect.ValueOf(pair[1])

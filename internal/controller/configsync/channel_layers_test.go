@@ -43,8 +43,11 @@ func (k *kube) channelLayers(t *testing.T) {
 	_, err := s.store.WithdrawRollout(t.Context(), s.pay, "live", "a bad value", store.RolloutOptions{})
 	must(t, err)
 	s.await(set, "KeysWithdrawn")
-	s.await(s.channel(s.pay, ""), "Progressing")
+	live = s.await(s.channel(s.pay, ""), "Progressing")
 	s.await(commit("base/a: one, prod/a: one, staging/a: one"), "Delivered")
+	// The ConfigSet can be Delivered before the channel has rolled out the revert. If the layers returned first, the
+	// revert would get a new release that records them, and its rollout would need a reader.
+	s.await(live, "Synced")
 	s.equal("the reverted layers", len(s.storedChannel().Policy.Layers), 0)
 	s.await(s.channel(s.pay, "layers: [app/base/, app/prod/]"), "Synced")
 

@@ -32,11 +32,17 @@ func claimFromTemplate(in resources.Input) *corev1.PersistentVolumeClaim {
 // asCached returns an object as a cache with the given options stores it.
 func asCached[T client.Object](t *testing.T, options cache.Options, object T) T {
 	t.Helper()
-	transform := options.DefaultTransform
+	var transform func(any) (any, error)
+	if _, isCluster := any(object).(*v1.RaftCluster); isCluster {
+		transform = options.DefaultTransform
+	}
 	for kind, settings := range options.ByObject {
 		if reflect.TypeOf(kind) == reflect.TypeOf(object) {
 			transform = settings.Transform
 		}
+	}
+	if transform == nil {
+		t.Fatalf("the cache has no settings for %T", object)
 	}
 	stored, err := transform(object)
 	if err != nil {

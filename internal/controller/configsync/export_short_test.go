@@ -36,22 +36,20 @@ func (k *kube) exportOfChannelLayers(t *testing.T) {
 	dotenv := s.await(s.export(s.pay, "dotenv", file+", format: Dotenv"), "Synced")
 	s.awaitData(files, "db.prod")
 	s.awaitData(dotenv, "db.prod")
-	typo := s.await(s.export(s.pay, "typo", "source: {channel: live, keys: [b.json]}"), "SourceEmpty", "in channel live")
-	s.removeExport(typo)
-	for name, format := range map[string]string{"base-files": "Files", "base-json": "JSON"} {
-		base := s.await(s.export(s.pay, name, "source: {channel: live, prefix: app/base/}, format: "+format),
-			"Synced", "Warning: this render differs from channel live")
-		s.removeExport(base)
-	}
 
 	s.drop(s.pay, "app/prod/a.json")
 	s.release(true)
 	s.awaitData(s.await(files, "SourceEmpty", `Overlay "app/prod/" was emptied`), "db.prod")
 	s.awaitData(s.await(dotenv, "SourceEmpty", `"app/prod/a.json" was deleted`), "db.prod")
 	s.release(true, "app/prod/a.json", `{"host": "db.prod"}`)
-	// awaitIdle counts the writes for all exports, so these two must have recovered by then.
+	// awaitIdle counts the writes for all exports, so each must have seen this release by then.
 	s.await(files, "Synced")
 	s.await(dotenv, "Synced")
+	s.await(s.export(s.pay, "typo", "source: {channel: live, keys: [b.json]}"), "SourceEmpty", "in channel live")
+	for name, format := range map[string]string{"base-files": "Files", "base-json": "JSON"} {
+		s.await(s.export(s.pay, name, "source: {channel: live, prefix: app/base/}, format: "+format),
+			"Synced", "Warning: this render differs from channel live")
+	}
 
 	// Another order of the layers changes no key, and still gets a trial.
 	s.apply(s.pay, `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {`+webSpec+`}}`)

@@ -224,17 +224,20 @@ func (d *decider) updateGroups() {
 
 // updateAwaited sets Awaited while the rollout must still hear from a reader of the group, such as a reader that
 // has the candidate. A new leader's table starts empty, which doesn't show that this reader has left. So the
-// flag is cleared only if the table has readers of the group.
+// flag is cleared only if the table has readers of the group, and the awaited reader has had time to report too.
+// If all of the group's readers in the table have announced their shutdown, the flag is cleared at once: they
+// won't tell the next leader, which would wait for them forever.
 //
 // It does nothing at a feature level that can't store the flag, or for the overflow entry, which blocks no step.
 func (d *decider) updateAwaited(group *readerGroup) {
 	if !d.features.recordAttempt || group.ID == overflowGroupID {
 		return
 	}
+	allDeparted := group.departed == group.readers
 	switch {
 	case group.owingVerdict > 0:
 		group.Awaited = true
-	case group.readers > 0:
+	case group.readers > 0 && (d.heardFromAll() || allDeparted):
 		group.Awaited = false
 	}
 }

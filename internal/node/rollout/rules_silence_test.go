@@ -90,6 +90,41 @@ var awaitedRules = []rule{
 		s.elect()
 		s.finish()
 	}, everyStepPassed + "; dropped after 10m0s without a working reader: shop"},
+	{"a group's last reader may also leave right between two elections", func(s *scenario) {
+		s.add("web", 2)
+		shop := s.addOne("shop")
+		s.untilBake(2)
+		s.elect()
+		s.leave(shop)
+		s.tick()
+		s.elect()
+		s.finish()
+	}, everyStepPassed + "; dropped after 10m0s without a working reader: shop"},
+	{"a new leader still awaits a canary if another reader of its group reports first", func(s *scenario) {
+		s.add("web", 2)
+		shop := s.add("shop", 2)
+		onCandidate(freezes, shop[0])
+		s.untilSecondHalf()
+		s.tick()
+		s.expectReached("shop-0 web-0")
+		s.elect()
+		s.tick()
+		shop[1].quiet = true
+		s.elect()
+		s.finish()
+	}, "step 1: " + awaitsShop},
+	{"the order of the first reports to a new leader doesn't change the record", func(s *scenario) {
+		canary := s.add("web", 2)[0]
+		s.untilBake(1)
+		s.expectCandidateReaders(canary.name)
+		before := *s.channel
+		s.elect()
+		canary.quiet = true
+		s.run(refill - time.Second)
+		s.equal("the record", *s.channel, before)
+		canary.quiet = false
+		s.finish()
+	}, everyStepPassed},
 }
 
 var restartRules = []rule{

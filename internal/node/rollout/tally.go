@@ -21,6 +21,8 @@ type tally struct {
 	allowingTrial, presentAllowingTrial int
 	// owingVerdict counts the readers that the rollout must wait for; see reader.owesVerdict.
 	owingVerdict int
+	// departed counts the readers that have announced their shutdown.
+	departed int
 	// working readers work on the stable release, or have shown that they work on the candidate.
 	working int
 
@@ -100,6 +102,9 @@ func (d *decider) count(r *reader, t *tally) {
 	}
 	if r.owesVerdict() {
 		t.owingVerdict++
+	}
+	if r.presence == departed {
+		t.departed++
 	}
 	if r.isExport() {
 		d.countExport(r, t)

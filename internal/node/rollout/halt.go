@@ -47,6 +47,9 @@ func (d *decider) candidateIsNeeded() bool {
 	if !d.features.rescue || d.channel.AwaitsApproval() {
 		return false
 	}
+	if slices.ContainsFunc(d.groups, d.awaitsRescuedReaders) {
+		return true
+	}
 	return slices.ContainsFunc(d.groups, (*readerGroup).mayNeedCandidate)
 }
 

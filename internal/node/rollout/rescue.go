@@ -33,7 +33,7 @@ func (d *decider) planRescues() {
 // candidateFixesGroup reports whether all of a group's failing readers should get the candidate. That begins
 // when one of them has worked on it for readertable.MinHealthyTime. It ends if some fail on it, and none works.
 func (d *decider) candidateFixesGroup(group *readerGroup) bool {
-	if group.failingOnBoth > 0 && group.rescued == 0 {
+	if group.failingOnBoth > 0 && group.rescued == 0 && !d.awaitsRescuedReaders(group) {
 		return false
 	}
 	if group.Rescued {
@@ -42,6 +42,12 @@ func (d *decider) candidateFixesGroup(group *readerGroup) bool {
 	return d.anyReader(func(r *reader) bool {
 		return r.group == group && r.class == rescued && d.now-r.acceptedAt() >= readertable.MinHealthyTime
 	})
+}
+
+// awaitsRescuedReaders reports whether the record says that the candidate has fixed readers of a group, and those
+// readers may not have reported to this leader yet.
+func (d *decider) awaitsRescuedReaders(group *readerGroup) bool {
+	return group.Rescued && !d.heardFromAll()
 }
 
 // nextRescueReader returns the hash of a group's rescue reader, or 0 if the group needs none.

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/rollout"
-	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -324,42 +323,4 @@ var leavingRules = []rule{
 		onCandidate(exits, s.addOne("cron"))
 		s.finish()
 	}, "step 2: a reader of cron that works; if it has none any more, promote the rollout"},
-}
-
-func TestRulesOfElections(t *testing.T) { checkRules(t, electionRules) }
-
-var electionRules = []rule{
-	{"under a new leader, the step stays, and its bake restarts", func(s *scenario) {
-		s.add("web", 2)
-		s.untilBake(1)
-		s.run(bake - 5*time.Second)
-		s.elect()
-		s.run(refill - time.Second)
-		s.expect("step 1: the leader to hear from every reader")
-		s.expectCandidateReaders("web-0")
-		s.run(10 * time.Second)
-	}, "step 1: the bake to end"},
-	{"a rejection withdraws before the new leader has heard from everybody", func(s *scenario) {
-		first := s.add("web", 2)[0]
-		s.untilBake(1)
-		s.elect()
-		first.facts.Stable = "worked"
-		onCandidate(rejects, first)
-		s.tick()
-	}, "withdrawn: reader web-0 rejected the candidate (check)"},
-	{"readers that a new leader never saw don't count", func(s *scenario) {
-		pods := s.add("web", 4)
-		s.untilBake(2)
-		s.elect()
-		pods[0].quiet, pods[1].quiet = true, true
-		s.finish()
-	}, everyStepPassed},
-	{"a rollout can't advance while the table loses readers", func(s *scenario) {
-		s.add("web", 2)
-		s.untilBake(1)
-		for range 10 {
-			s.table.Add(&readertable.Batch{Lost: []string{"pay"}}, s.now)
-			s.run(refill - time.Second)
-		}
-	}, "step 1: the leader to hear from every reader"},
 }

@@ -125,7 +125,7 @@ func (d *decider) tolerated() int { return int(d.rollout.Expected * d.policy.Tol
 // nil. Either all its readers that tried the candidate failed, or too many exited. The first rule doesn't apply
 // to the overflow group, which mixes the readers of many documents.
 func (d *decider) groupStopReason(group *readerGroup) *stopReason {
-	allFailed := group.regressed > 0 && group.trying == 0
+	allFailed := group.regressed > 0 && group.trying == 0 && !d.awaitsAcceptingReaders(group)
 	switch {
 	case allFailed && group.ID != overflowGroupID:
 		f := d.stopReasonFor(group.regressedExample)
@@ -143,6 +143,14 @@ func (d *decider) groupStopReason(group *readerGroup) *stopReason {
 	text := fmt.Sprintf("%d readers in a row left %s after they got the candidate; see their logs",
 		group.Exits, group.Name)
 	return &stopReason{text: text, cause: config.CauseInconclusive, group: group}
+}
+
+// awaitsAcceptingReaders reports whether a group of several readers has already passed a bake, and its working
+// readers may not have reported to a new leader yet. Unlike heardFromAll, the wait doesn't restart when the table
+// loses reports, so that a full table can't delay a withdrawal forever.
+func (d *decider) awaitsAcceptingReaders(group *readerGroup) bool {
+	leaderIsNew := d.now < timeToHearFromAll(d.policy)
+	return leaderIsNew && group.Passed && group.Several
 }
 
 // abandonedCheck returns a stop reason if a check that can time out hasn't run for the policy's silence, or else

@@ -226,7 +226,7 @@ func (d *decider) updateGroups() {
 // has the candidate. A new leader's table starts empty, which doesn't show that this reader has left. So the
 // flag is cleared only if the table has readers of the group, and the awaited reader has had time to report too.
 // If all of the group's readers in the table have announced their shutdown, the flag is cleared at once: they
-// won't tell the next leader, which would wait for them forever.
+// won't notify the next leader, which would wait for them forever.
 //
 // It does nothing at a feature level that can't store the flag, or for the overflow entry, which blocks no step.
 func (d *decider) updateAwaited(group *readerGroup) {

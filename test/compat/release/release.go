@@ -28,8 +28,9 @@ var (
 	V040 = Release{"0.4.0", "fb3cae3eecf8629933ddcabde47317816a344e02", 6}
 	V050 = Release{"0.5.0", "fa75a137ce82b1d163586251a3cbae37e3a6fbf4", 7}
 	V060 = Release{"0.6.0", "e7cf30fdd0cbe554541b5bedbd728a91ad66b032", 8}
+	V070 = Release{"0.7.0", "a00e0cf9d9816e44eb02d94619b7e36f06883bfc", 8}
 	// All lists them, oldest first.
-	All = []Release{V010, V020, V030, V040, V050, V060}
+	All = []Release{V010, V020, V030, V040, V050, V060, V070}
 )
 
 // Last returns the newest release.

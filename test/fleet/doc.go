@@ -20,7 +20,7 @@
 //  6. Floor. An export's workload isn't below both the baseline workload and its minimum for more than 90 s.
 //  7. Arrival. If the baseline workload ends healthy on the version in git, so does the protected workload.
 //
-// "Limits of the promises" in docs/reference/rollouts.md lists every exception that the checks
+// "Seven promises" in docs/reference/rollouts.md lists every exception that the checks
 // allow. Before you add one, look for a better rule in the product.
 //
 // After each decision of a ConfigExport, the simulator also calls trial.CheckInvariants.

@@ -10,7 +10,7 @@ import (
 // This file checks Conclave's promises against what really happened in a simulated run. For example, checkEvidence
 // fails the run if a rollout completed although no pod ran the candidate (the version being rolled out) for a whole
 // bake (the time for which a step watches its readers). Each check first returns in the cases that its promise
-// doesn't cover; see "Limits of the promises" in docs/reference/rollouts.md.
+// doesn't cover; see "Seven promises" in docs/reference/rollouts.md.
 //
 // w.change is the scenario's kind of change. A change that concerns one special app, such as a renamed key,
 // concerns w.apps[0]. Times are seconds since the run's start, and 0 means never.

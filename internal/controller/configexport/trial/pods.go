@@ -94,7 +94,7 @@ const (
 
 func (b Blocker) exists() bool { return b.Text != "" }
 
-// podState is a pod's health, as defined under "Pod states" in docs/reference/rollouts.md.
+// podState is a pod's health, as defined under "Pod states" in docs/reference/trials.md.
 type podState int
 
 const (

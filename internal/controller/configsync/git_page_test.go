@@ -49,9 +49,9 @@ func TestGitPagePipeline(t *testing.T) {
 	}
 	writeManifests(t, dir)
 	// The stores have no pods, so kubectl conclave couldn't reach them.
-	guard := strings.ReplaceAll(pageScript(t, "docs/use/git.md", "schema set"), "kubectl conclave", "conclave")
-	setSchema, _, _ := strings.Cut(guard, "\n")
-	check := pageScript(t, "docs/use/git.md", "conclave check")
+	const checkPage = "docs/use/pull-requests.md"
+	setSchema := strings.ReplaceAll(pageScript(t, checkPage, "schema set shop"), "kubectl conclave", "conclave")
+	check := pageScript(t, checkPage, "conclave check shop")
 	deploy := pageScript(t, "docs/reference/configsets.md", "for cluster in")
 	run(pageScript(t, "docs/use/git.md", "mkdir"), 0, "")
 	run(setSchema, 0, "")
@@ -80,7 +80,7 @@ func pageScript(t *testing.T, page, text string) string {
 	t.Helper()
 	content, err := os.ReadFile(root + page)
 	must(t, err)
-	for _, block := range regexp.MustCompile("(?s)```sh\n(.*?)```").FindAllStringSubmatch(string(content), -1) {
+	for _, block := range regexp.MustCompile("(?s)```sh(?:ell)?\n(.*?)```").FindAllStringSubmatch(string(content), -1) {
 		if strings.Contains(block[1], text) {
 			return block[1]
 		}

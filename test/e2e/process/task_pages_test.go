@@ -26,7 +26,8 @@ var (
 // The page on git needs an API server, and runs in internal/controller/configsync.
 func TestTaskPagesPrintWhatTheyShow(t *testing.T) {
 	runInParallel(t)
-	for _, name := range []string{"environments", "go-back", "import", "approvals", "many-services", "flags"} {
+	pages := []string{"environments", "go-back", "import", "pull-requests", "approvals", "many-services", "flags"}
+	for _, name := range pages {
 		t.Run(name, func(t *testing.T) {
 			runInParallel(t)
 			followTaskPage(t, name)

@@ -233,7 +233,8 @@ FUZZTIME ?= 1m
 sim: ## simulate Raft clusters; SEEDS=1000 FIRST=1
 	go test ./test/sim -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
 sim-mutants: ## check that the simulator catches each planted bug (10 minutes or more); MUTANTS=10,13
-	CONCLAVE_TIER=release go test ./test/sim/mutants -count=1 -timeout 0 -v -run '^TestHunt$$' -only '$(MUTANTS)' $(if $(MUTANTS),,-into RESULTS.md)
+	@mkdir -p bin
+	CONCLAVE_TIER=release go test ./test/sim/mutants -count=1 -timeout 0 -v -run '^TestHunt$$' -only '$(MUTANTS)' $(if $(MUTANTS),,-into $(CURDIR)/bin/sim-mutants.md)
 fleet: ## simulate rollouts in a fleet; SEEDS=1000 FIRST=1
 	go test ./test/fleet -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
 fleet-mutants: ## check that the tests of rollouts catch each planted bug

@@ -58,7 +58,6 @@ func (s *suite) rewriteLargeKey(t *testing.T) {
 			t.Fatalf("write %d of %d: %v; restarts: %v", i+1, writes, err, s.restarts(t))
 		}
 	}
-	s.current.writes = writes
 	s.recordMeasurement(fmt.Sprintf("%d writes of 500 KB to one key", writes), time.Since(began))
 	for i, pod := range s.memberPods(t, sampleCluster) {
 		if got, err := requestPod(t.Context(), &pod, http.MethodGet, path, nil); err != nil || !bytes.Equal(got, value) {

@@ -147,7 +147,6 @@ func (s *suite) paceUpgrade(t *testing.T) {
 		u.awaitImage(w.target, u.image, v1.ReasonAllGood)
 		s.expectNoFailedWrite(t, "paced upgrade of "+w.target, w.stop(t))
 		total.pause = max(total.pause, s.current.pause)
-		total.writes += s.current.writes
 	}
 	*s.current = total
 }

@@ -225,7 +225,7 @@ func (s *suite) expectNoFailedWrite(t *testing.T, what string, h *history.Histor
 	t.Helper()
 	at := h.At("asked")
 	count := h.Count(at)
-	s.current.pause, s.current.writes = h.LongestPause(at, h.At("stopped")).Length(), h.Count(0).Acknowledged
+	s.current.pause = h.LongestPause(at, h.At("stopped")).Length()
 	s.recordMeasurement(what+": longest pause of writes", s.current.pause)
 	s.recordMeasurement("  meanwhile", count)
 	if count.Rejected+count.Unknown > 0 {

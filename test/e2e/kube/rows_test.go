@@ -232,7 +232,8 @@ func (tr *faultRun) awaitRecovery(t *testing.T, replicas int) *history.History {
 	h := tr.stop(t)
 	struck := h.At("struck")
 	pause := h.LongestPause(struck, h.At("stopped")).Length()
-	tr.current.pause, tr.current.ready, tr.current.writes = pause, ready, h.Count(0).Acknowledged
+	tr.current.pause = pause
+	tr.current.ready = ready
 	tr.recordMeasurement(tr.name+": longest pause of writes", pause)
 	tr.recordMeasurement("  Ready again after", ready)
 	tr.recordMeasurement("  meanwhile", h.Count(struck))

@@ -17,8 +17,11 @@ var failuresFile = flag.String("failures", "", "on Kubernetes: write what came o
 const (
 	tableBegins = "<!-- rows: written by the test -->"
 	tableEnds   = "<!-- end of rows -->"
-	tableHead   = "| scenario | expected behaviour | result | writes pause | Ready again | writes checked |\n|---|---|---|---|---|---|\n"
+	tableHead   = "| scenario | expected behaviour | writes pause | Ready again |\n|---|---|---|---|\n"
 )
+
+// failedCell replaces the time to Ready in the line of a row that has failed.
+const failedCell = "FAILS"
 
 // outcome holds a row's measurements for the table.
 type outcome struct {
@@ -26,8 +29,6 @@ type outcome struct {
 	pause time.Duration
 	// ready is the time from the fault to the cluster's being Ready again.
 	ready time.Duration
-	// writes is the number of acknowledged writes in the checked history.
-	writes int
 }
 
 // addTableLine formats a row's line of the table, unless the row has none or was skipped.
@@ -35,12 +36,11 @@ func (s *suite) addTableLine(r row, ok, skipped bool) {
 	if r.expected == "" || skipped {
 		return
 	}
-	result := "passes"
+	ready := seconds(s.current.ready)
 	if !ok {
-		result = "FAILS"
+		ready = failedCell
 	}
-	s.lines[r.name] = fmt.Sprintf("| %s | %s | %s | %s | %s | %s |\n",
-		r.name, r.expected, result, seconds(s.current.pause), seconds(s.current.ready), count(s.current.writes))
+	s.lines[r.name] = fmt.Sprintf("| %s | %s | %s | %s |\n", r.name, r.expected, seconds(s.current.pause), ready)
 }
 
 // seconds prints a time for the table, and a dash for none.
@@ -49,14 +49,6 @@ func seconds(d time.Duration) string {
 		return "-"
 	}
 	return fmt.Sprintf("%.1f s", d.Seconds())
-}
-
-// count prints a number for the table, and a dash for none.
-func count(n int) string {
-	if n == 0 {
-		return "-"
-	}
-	return fmt.Sprint(n)
 }
 
 // writeTable updates the lines in failuresFile of the rows that have run. It keeps the lines of the other rows.
@@ -131,7 +123,9 @@ func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
 		if r.tier == nil {
 			t.Errorf("the row %q names no tier", r.name)
 		}
-		if r.expected != "" && !strings.HasPrefix(lines[r.name], fmt.Sprintf("| %s | %s | passes |", r.name, r.expected)) {
+		isListed := strings.HasPrefix(lines[r.name], fmt.Sprintf("| %s | %s |", r.name, r.expected))
+		hasPassed := isListed && !strings.Contains(lines[r.name], failedCell)
+		if r.expected != "" && !hasPassed {
 			t.Errorf("want a line that %q passes and must: %s\nhave %q\nrun it with CONCLAVE_TIER=release FAILURES=docs/contribute/testing.md test/e2e/kube.sh %q",
 				r.name, r.expected, lines[r.name], r.name)
 		}

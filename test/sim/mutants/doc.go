@@ -6,7 +6,7 @@
 //	make sim-mutants [MUTANTS=10,13]
 //
 // For each bug, it builds the simulator's test with go test -overlay and runs seeds until one fails.
-// A run over all bugs writes RESULTS.md.
+// A run over all bugs writes bin/sim-mutants.md.
 //
 // The patches are applied to copies, so the product contains none of them.
 package mutants

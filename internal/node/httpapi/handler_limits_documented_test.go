@@ -245,7 +245,7 @@ var testedElsewhere = map[string]string{
 	"connections per node":                    "TestIdleConnectionsAreDisplaced",
 	"concurrent requests per node":            "TestRequestsAtATimeAreLimited",
 	"streamed listings per node":              "TestStreamsDoNotCountAsRequests",
-	"watches and waiting reads per node":      "TestWatchSlotsAreLimitedAndReleased",
+	"watches and long polls per node":         "TestWatchSlotsAreLimitedAndReleased",
 	"concurrent renders and patches per node": "TestIdenticalRendersShareOneDocument",
 	"render cache per node":                   "TestRenderedPrefixesInMemoryAreLimitedTogether",
 	"buffered request bodies per node":        "TestBodiesInMemoryAreLimitedTogether",

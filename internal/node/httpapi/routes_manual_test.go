@@ -156,7 +156,7 @@ func apiLimits() []apiLimit {
 		{"searches per node", queued(config.MaxSearches)},
 		{"rollbacks, their dry runs and new releases per node", queued(config.MaxBulkWrites)},
 		{"reverts and their dry runs per node", queued(gate.MaxReverts)},
-		{"watches and waiting reads per node", config.DefaultMaxWatches},
+		{"watches and long polls per node", config.DefaultMaxWatches},
 		{"concurrent renders and patches per node", o.MaxDocuments},
 		{"render cache per node", size(o.MaxRenderedBytes)},
 		{"buffered request bodies per node", size(o.MaxBodyBytes)},

@@ -72,6 +72,7 @@ GENERATED += $(addprefix charts/conclave/files/,alerts.yaml monitors.yaml dashbo
 generate: ## regenerate the CRDs, chart files and reference pages
 	$(call generate-into,.)
 	go test ./internal/cli -count=1 -run '^TestCommandReference$$' -update
+	go run ./test/figures
 fresh:
 	@new=$$(mktemp -d) && trap 'rm -rf "$$new"' EXIT && $(call generate-into,$$new) \
 		&& for file in $(GENERATED); do cmp "$$file" "$$new/$$file" || { echo "stale: run make generate"; exit 1; }; done
@@ -116,7 +117,8 @@ bin/etcd: FORCE
 bench: bin/node bin/conclave bin/bench bin/etcd $(CONSUL_TOOLS) ## measure performance into docs/understand/performance.md (idle Linux, 40 minutes); BENCH='--only=R1,W2' prints a part
 	cd test/bench && go test .
 	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/bench --node bin/node --etcd bin/etcd --dir bin/bench-data \
-		--conclave bin/conclave --write docs/understand/performance.md $(BENCH)
+		--conclave bin/conclave --write test/bench/results.md $(BENCH)
+	go run ./test/figures
 soak: bin/node bin/bench ## run a 45-minute soak test at 70 % load into bin/soak.md (idle Linux, 70 minutes in all)
 	bin/bench soak --node bin/node --dir bin/bench-data --write bin/soak.md
 bench-quick:
@@ -138,9 +140,11 @@ OVERLOAD ?= scenes
 bin/gray: FORCE
 	go build -o $@ ./test/gray
 bench-gray: bin/node bin/conclave bin/gray bin/etcd $(CONSUL_TOOLS) ## measure reads while a member is broken (idle Linux, root, 40 minutes); GRAY='-runs 3 cut' repeats a fault
-	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/gray -write docs/understand/performance.md $(GRAY)
+	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/gray -write test/gray/results.md $(GRAY)
+	go run ./test/figures
 bench-overload: bin/node bin/gray bin/etcd ## measure reads while the members lack CPU (idle Linux, root, 7 minutes); OVERLOAD='-long-polls busy' runs a variant
-	bin/gray -write docs/understand/performance.md $(OVERLOAD)
+	bin/gray -write test/gray/results.md $(OVERLOAD)
+	go run ./test/figures
 bench-gray-load: bin/node bin/conclave bin/gray ## compare two builds' reads beside 40 busy loops (Linux, root); BASELINE=DIR has the other node and conclave
 	$(if $(BASELINE),,$(error set BASELINE to a directory with the node and conclave of another build))
 	bin/gray -systems conclave,baseline -baseline '$(BASELINE)/node' -load 40 -for 2m -runs 2 -results bin/gray-load none

@@ -71,6 +71,7 @@ var testSupport = Rules{
 			"./test/e2e/history", "golang.org/x/sys/unix"},
 		Never: []Ban{{slices.Concat(consensus, badger, nodePackages), "a benchmark sees what a user sees"}},
 	},
+	"test/figures": {May: []string{"std"}},
 	"test/frameworks": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "it holds only tests"}},

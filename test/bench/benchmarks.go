@@ -186,7 +186,7 @@ var benchmarks = []benchmark{
 			{metric: memory, bound: 0.2},
 			{title: "the same after a restart", metric: memoryAfterRestart, bound: 0.2},
 			// This bound is relative to Conclave's own memory before the restart.
-			{title: "the peak of that restart", metric: restartPeak, bound: 1.3},
+			{title: "peak of a restart with 5,000 versions", metric: restartPeak, bound: 1.3},
 		},
 	},
 	largeValueBenchmark("W3", "put 64 KiB of YAML, 64 clients", yamlCorpus, 1.5 /* minRatio */),

@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// A full run of the benchmarks replaces the text between these markers in a Markdown page of the manual.
+// A full run of the benchmarks replaces the text between these markers in results.md.
 const (
 	beginMarker = "<!-- make bench: begin -->"
 	endMarker   = "<!-- make bench: end -->"

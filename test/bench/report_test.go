@@ -171,7 +171,7 @@ func TestWrongRepliesFail(t *testing.T) {
 }
 
 func TestSaveReplacesOnlyTheMarkedText(t *testing.T) {
-	before, after, err := readPage("../../docs/understand/performance.md")
+	before, after, err := readPage("results.md")
 	path := filepath.Join(t.TempDir(), "page.md")
 	rows := benchmarks[0].rows(result{Series: []series{seriesOf("Conclave", 1, 9), seriesOf(oneValueLabel, 1, 10)}})
 	rep := report{rows: append(rows, benchmarks[1].rows(result{})...)}

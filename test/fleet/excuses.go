@@ -1,6 +1,6 @@
 package fleet
 
-// Conclave promises not to withdraw a good change, unless an external cause made it look bad (the promise Blame in
+// Conclave promises not to withdraw a good change, unless an external cause made it look bad (promise 3 in
 // docs/reference/rollouts.md). For example, a database outage may crash the only pod that runs the candidate, the
 // version being rolled out. The simulated pods report such events to this file, which decides whether they excuse
 // a withdrawal. checkBlame later fails the run for a withdrawal without an excuse.

@@ -15,5 +15,5 @@
 // and a run fails unless Conclave stays within them.
 //
 // make bench-gray runs the faults, and make bench-overload the scenes, as root on Linux.
-// docs/understand/performance.md has the results, and docs/contribute/benchmarks.md the method.
+// results.md has the results, and docs/contribute/benchmarks.md the method.
 package main

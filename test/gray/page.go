@@ -8,7 +8,7 @@ import (
 	"strings"
 )
 
-// A pageSection is a generated part of the performance page. It is named after the command that measures it.
+// A pageSection is a generated part of results.md. It is named after the command that measures it.
 type pageSection string
 
 const (

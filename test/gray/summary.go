@@ -3,6 +3,7 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"runtime"
 	"slices"
@@ -89,7 +90,7 @@ func (rs faultSummary) failureTable() string {
 	for _, system := range rs.shownSystems() {
 		columns = append(columns, systemTitles[system])
 	}
-	columns = append(columns, "failed writes, %", "outside the Service, s")
+	columns = append(columns, "failed writes, %", "outside the Service, s", "group")
 	table := tableHeader(columns)
 	for _, s := range allScenarios() {
 		if !slices.ContainsFunc(rs.resultSet, func(r *result) bool { return r.scenario == s }) {
@@ -100,13 +101,15 @@ func (rs faultSummary) failureTable() string {
 		if s.Role == followerRole {
 			title += " " + s.fault().description
 		}
-		table += tableRow(title, append(rs.failureCells(s, plainReader), rs.sideEffectCells(s)...))
+		// The manual shows the worst result of each group.
+		group := cmp.Or(s.fault().group, s.Fault)
+		table += tableRow(title, slices.Concat(rs.failureCells(s, plainReader), rs.sideEffectCells(s), []string{group}))
 		if s.Fault != noQuorum {
 			continue
 		}
 		// Without a quorum, also show the readers that accept stale values.
 		for _, reader := range []string{localReader, staleIfErrorReader} {
-			table += tableRow(sameFaultPrefix+reader, append(rs.failureCells(s, reader), "", ""))
+			table += tableRow(sameFaultPrefix+reader, append(rs.failureCells(s, reader), "", "", group+", "+reader))
 		}
 	}
 	return table
@@ -224,7 +227,7 @@ func (rs faultSummary) totals() string {
 				returned++
 			}
 		}
-		fmt.Fprintf(&text, "- %s: all members are back in the Service after %d of %d trials.%s\n",
+		fmt.Fprintf(&text, "- %s: all members are back in the Service after %d of %d runs.%s\n",
 			systemTitles[system], returned, len(runs), runs.historyTotals())
 	}
 	return text.String()

@@ -40,7 +40,7 @@ func TestSummaryAfterReruns(t *testing.T) {
 	got := faultSummary{resultSet: results}.markdown()
 	for _, want := range []string{
 		"| `cut:leader` | 4.0 % (2 runs: 2.0–6.0) | 7.0 % |",
-		"| `reject:leader` | 3.0 % | – |",
+		"| `reject:leader` | 3.0 % | – | – / – | 0 / – | cut off |",
 		"| Conclave: watch | 4 s (1) | – |",
 	} {
 		if !strings.Contains(got, want) {

@@ -1,0 +1,89 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"os"
+	"strings"
+)
+
+const (
+	benchRecord     = "test/bench/results.md"
+	grayRecord      = "test/gray/results.md"
+	performancePage = "docs/understand/performance.md"
+	benchmarksPage  = "docs/contribute/benchmarks.md"
+)
+
+func main() {
+	files, err := generate(os.DirFS("."))
+	for path, content := range files {
+		err = errors.Join(err, os.WriteFile(path, []byte(content), 0o644))
+	}
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "figures:", err)
+		os.Exit(1)
+	}
+}
+
+// generate returns the content of the pages and charts, by path.
+func generate(repository fs.FS) (map[string]string, error) {
+	texts := map[string]string{}
+	for _, path := range []string{benchRecord, grayRecord, performancePage, benchmarksPage} {
+		text, err := fs.ReadFile(repository, path)
+		if err != nil {
+			return nil, fmt.Errorf("%w; run this in the repository's root", err)
+		}
+		texts[path] = string(text)
+	}
+	bench := parseTables(texts[benchRecord])
+	if len(bench) != 1 {
+		return nil, fmt.Errorf("%s has %d tables instead of one; run make bench", benchRecord, len(bench))
+	}
+	// The tables of faults and of readers come first, and then one for each overload.
+	gray := parseTables(texts[grayRecord])
+	if len(gray) < 3 || len(gray[0].header) != groupColumn+1 {
+		return nil, fmt.Errorf("%s lacks a table or a system; run make bench-gray bench-overload", grayRecord)
+	}
+	_, machine, _ := strings.Cut(texts[benchRecord], "begin -->\n\n")
+	machine, _, _ = strings.Cut(machine, "|")
+	comparisons, baselines := splitWorkloads(bench[0])
+	faults := parseFaults(gray[0])
+	groups := worstOfGroups(faults)
+
+	performance, performanceErr := fill(performancePage, texts[performancePage], map[string]string{
+		"comparisons": machine + comparisons.markdown(),
+		"faults":      faultTable("group of faults", groups).markdown(),
+		"losses":      faultTable("scenario", losses(faults)).markdown(),
+		"readers":     gray[1].markdown(),
+		"overloads":   overloadTables(gray[2:]),
+	})
+	benchmarks, benchmarksErr := fill(benchmarksPage, texts[benchmarksPage], map[string]string{
+		"baselines": baselines.markdown(),
+	})
+	err := errors.Join(performanceErr, benchmarksErr)
+	if err != nil {
+		return nil, err
+	}
+	return map[string]string{
+		performancePage:              performance,
+		benchmarksPage:               benchmarks,
+		"docs/understand/speed.svg":  speedChart(comparisons).svg(),
+		"docs/understand/faults.svg": faultChart(groups).svg(),
+	}, nil
+}
+
+// fill replaces the text between each section's markers in a page.
+func fill(path, page string, sections map[string]string) (string, error) {
+	for name, text := range sections {
+		begin := "<!-- " + name + ": begin -->"
+		end := "<!-- " + name + ": end -->"
+		before, rest, _ := strings.Cut(page, begin)
+		_, after, found := strings.Cut(rest, end)
+		if !found {
+			return "", fmt.Errorf("%s has no place for a table; add the lines %s and %s", path, begin, end)
+		}
+		page = before + begin + "\n\n" + text + "\n" + end + after
+	}
+	return page, nil
+}

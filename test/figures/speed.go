@@ -1,0 +1,47 @@
+package main
+
+import "strings"
+
+// These are columns of the recorded table of workloads.
+const (
+	workloadColumn = 1
+	conclaveColumn = 2
+	baselineColumn = 3
+)
+
+// splitWorkloads separates the comparisons with etcd and Consul from the workloads with another baseline, or none.
+// It drops the workloads that weren't measured.
+func splitWorkloads(all table) (comparisons, baselines table) {
+	comparisons = table{header: all.header, alignment: all.alignment}
+	baselines = comparisons
+	for _, row := range all.rows {
+		if row[conclaveColumn] == "" {
+			continue
+		}
+		if strings.HasPrefix(row[baselineColumn], "etcd") || strings.HasPrefix(row[baselineColumn], "Consul") {
+			comparisons.rows = append(comparisons.rows, row)
+		} else {
+			baselines.rows = append(baselines.rows, row)
+		}
+	}
+	return comparisons, baselines
+}
+
+// speedChart shows each rate that was compared with etcd's.
+func speedChart(comparisons table) chart {
+	c := chart{title: "Operations a second (more is better; each pair has its own scale)"}
+	for _, row := range comparisons.rows {
+		system, cell, _ := strings.Cut(row[baselineColumn], ": ")
+		if !strings.HasPrefix(system, "etcd") || !strings.Contains(cell, "/s") {
+			continue
+		}
+		conclave := firstNumber(row[conclaveColumn])
+		etcd := firstNumber(cell)
+		faster := max(conclave, etcd)
+		c.groups = append(c.groups, barGroup{row[workloadColumn], []bar{
+			{conclave / faster, numberPattern.FindString(row[conclaveColumn])},
+			{etcd / faster, numberPattern.FindString(cell)},
+		}})
+	}
+	return c
+}

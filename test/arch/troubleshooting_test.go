@@ -100,15 +100,21 @@ func declaredReasons(t *testing.T) map[string][]string {
 	return reasons
 }
 
-// Each field of the types in api/v1 must be in its type's table. The page is generated, but the generator can be
-// configured to omit fields.
+// bookkeepingTypes lists the types that only the operator's bookkeeping uses. The reference has no tables for them.
+var bookkeepingTypes = []string{
+	"ExportHabit", "ExportOwnTrial", "ExportPod", "ExportProgress", "ExportShortage", "ExportUntried",
+}
+
+// Each field of the types in api/v1 must be in its type's table, or named below it as bookkeeping. The page is
+// generated, but the generator can be configured to omit fields.
 func TestReferenceListsEachField(t *testing.T) {
 	const page = "docs/reference/raftcluster.md"
 	told := map[string]string{}
-	for section := range strings.SplitSeq(readPage(t, page), "\n#### ") {
+	for _, section := range regexp.MustCompile(`\n#+ `).Split(readPage(t, page), -1) {
 		heading, table, _ := strings.Cut(section, "\n")
 		told[heading] = table
 	}
+	told["SyncStatus"] = told["ConfigSetStatus"] // SyncStatus is only embedded.
 	fields := 0
 	for _, f := range load(t).Files {
 		if f.Dir != "api/v1" {
@@ -116,11 +122,13 @@ func TestReferenceListsEachField(t *testing.T) {
 		}
 		ast.Inspect(f.syntax, func(node ast.Node) bool {
 			kind, ok := node.(*ast.TypeSpec)
-			if !ok || strings.HasSuffix(kind.Name.Name, "List") {
+			if !ok || strings.HasSuffix(kind.Name.Name, "List") || slices.Contains(bookkeepingTypes, kind.Name.Name) {
 				return true
 			}
+			table, bookkeeping, _ := strings.Cut(told[kind.Name.Name], "\nBookkeeping: ")
 			for _, name := range jsonNames(t, kind) {
-				if fields++; !strings.Contains(told[kind.Name.Name], "\n| `"+name+"` ") {
+				fields++
+				if !strings.Contains(table, "\n| `"+name+"` ") && !strings.Contains(bookkeeping, "`"+name+"`") {
 					t.Errorf("%s has no row for %s of %s", page, name, kind.Name.Name)
 				}
 			}

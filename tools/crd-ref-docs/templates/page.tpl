@@ -2,28 +2,73 @@
 {{- define "gvList" -}}
 # Resource fields
 
-The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`. `kubectl explain raftcluster` prints the same descriptions.
-Start at [RaftCluster](#raftclusterspec), [ConfigSet](#configsetspec), [ConfigExport](#configexportspec) or [ConfigChannel](#configchannelspec). [Install](../operate/install.md) has examples.
-{{ range . }}{{ range .SortedTypes }}
-{{- if .Members }}{{ template "struct" . }}{{ else if hasPrefix "Operation" .Name }}{{ template "enum" . }}{{ end }}
-{{- end }}{{ end }}
+The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`: [RaftCluster](#raftcluster), [ConfigSet](#configset), [ConfigChannel](#configchannel) and [ConfigExport](#configexport).
+`kubectl explain` prints the same descriptions, and also describes the status fields that this page lists as bookkeeping. [Install](../operate/install.md) has examples.
+{{ $page := dict "types" (first .).Types "shown" dict -}}
+
+{{- /* These fields only let the operator resume its work. The page names them, and omits their types. */ -}}
+{{- $_ := set $page "bookkeeping" (dict
+  "Operation" (list "targetMemberID" "podUID" "pvcUID" "clusterID" "fromClusterID")
+  "ConfigSetStatus" (list "observedClusterID" "appliedDigest" "observedDigest" "firstDigest" "deliveredDigest")
+  "ConfigChannelStatus" (list "caughtUpClusterID" "digest" "stableDigests" "awaited" "outageRetries")
+  "ChannelRollout" (list "digest" "guarded" "overrides" "scheduledRetries")
+  "ConfigExportStatus" (list "digest" "previousDigest" "changes" "filledOverlays" "sources" "sourceHash" "untried")
+  "ExportRolloutStatus" (list "digest" "rejectedSetup" "setupChanged" "failingTime" "rescueFailed" "setAside"
+    "startSeconds" "excused" "retries" "sharedTime" "progress" "failureTime" "returnTime" "noTrial" "habits" "pods"
+    "shortages" "stableHash" "ownTrial")
+) -}}
+
+{{- range list "RaftCluster" "ConfigSet" "ConfigChannel" "ConfigExport" }}
+{{- template "tables" (list $page (index $page.types .)) }}
+{{- end }}
 {{- end -}}
 
-{{- define "struct" }}
-#### {{ .Name }}
+{{- /* The table of a type of this API, unless the page has it already. The arguments are the page and the type. */ -}}
+{{- define "tables" }}
+{{- $page := first . }}
+{{- $type := last . }}
+{{- $isNew := and (hasSuffix "/conclave/api/v1" $type.Package) (not (hasKey $page.shown $type.Name)) }}
+{{- if and $isNew $type.Fields }}
+  {{- $_ := set $page.shown $type.Name true }}
+  {{- template "struct" . }}
+{{- else if and $isNew $type.EnumValues (hasPrefix "Operation" $type.Name) }}
+  {{- template "enum" $type }}
+{{- else if or $type.ValueType $type.UnderlyingType }}
+  {{- template "tables" (list $page (or $type.ValueType $type.UnderlyingType)) }}
+{{- end }}
+{{- end -}}
 
-{{ .Doc }}
+{{- /* The table of a struct, followed by the tables of its fields' types. */ -}}
+{{- define "struct" }}
+{{- $page := first . }}
+{{- $type := last . }}
+{{- $omitted := list }}
+{{- $fields := list }}
+{{- range $type.Fields }}
+  {{- if has .Name (get $page.bookkeeping $type.Name | default list) }}
+    {{- $omitted = append $omitted .Name }}
+  {{- else }}
+    {{- $fields = append $fields . }}
+  {{- end }}
+{{- end }}
+{{ if $type.GVK }}##{{ else }}###{{ end }} {{ $type.Name }}
+
+{{ $type.Doc }}
 
 | field | description | default and limits |
 |---|---|---|
-{{ range .Members -}}
+{{ range $fields -}}
 | `{{ .Name }}` {{ template "type" .Type }} | {{ template "text" .Doc }} |{{ template "limits" . }} |
 {{ end }}
+{{- with $omitted }}
+Bookkeeping: `{{ join "`, `" . }}`.
+{{ end }}
+{{- range $fields }}{{ template "tables" (list $page .Type) }}{{ end }}
 {{- end -}}
 
 {{- /* Only an operation's enums get a table. The others are explained at their fields. */ -}}
 {{- define "enum" }}
-#### {{ .Name }}
+### {{ .Name }}
 
 | value | description |
 |---|---|
@@ -32,9 +77,17 @@ Start at [RaftCluster](#raftclusterspec), [ConfigSet](#configsetspec), [ConfigEx
 {{ end }}
 {{- end -}}
 
-{{- define "type" -}}
-{{ $enum := or .EnumValues (and .UnderlyingType .UnderlyingType.EnumValues) -}}
-{{ if and $enum (not (hasPrefix "Operation" .Name)) }}string{{ else }}{{ markdownRenderType . }}{{ end }}
+{{- define "type" }}
+{{- $kind := toJson .Kind | trimAll `"` }}
+{{- if eq $kind "SLICE" }}
+  {{- template "type" .UnderlyingType }} array
+{{- else if eq $kind "POINTER" }}
+  {{- template "type" .UnderlyingType }}
+{{- else if and (eq $kind "ALIAS") .UnderlyingType .UnderlyingType.IsBasic (not (hasPrefix "Operation" .Name)) }}
+  {{- template "type" .UnderlyingType }}
+{{- else }}
+  {{- markdownRenderType . }}
+{{- end }}
 {{- end -}}
 
 {{- /* A Go comment on one line, without the name that it starts with. */ -}}
@@ -47,6 +100,6 @@ Start at [RaftCluster](#raftclusterspec), [ConfigSet](#configsetspec), [ConfigEx
 {{ if and .Default (not (hasPrefix "{" .Default)) }} Default: `{{ .Default }}`.{{ end -}}
 {{ range .Validation -}}
 {{ if regexMatch `^M..imum: ` . }} {{ trunc 8 . }} {{ splitList " " . | last | float64 | int64 }}.
-{{- else if not (hasPrefix "Optional" .) }} {{ replace "|" `\|` . }}.{{ end }}
+{{- else if not (regexMatch `^Optional|XValidation` .) }} {{ trimSuffix ": {}" . | replace "|" `\|` }}.{{ end }}
 {{- end }}
 {{- end -}}

@@ -30,7 +30,7 @@ func TestTaskPagesPrintWhatTheyShow(t *testing.T) {
 	for _, name := range pages {
 		t.Run(name, func(t *testing.T) {
 			runInParallel(t)
-			followTaskPage(t, name)
+			followTaskPage(t, name, "")
 		})
 	}
 }
@@ -38,15 +38,22 @@ func TestTaskPagesPrintWhatTheyShow(t *testing.T) {
 func TestRolloutsPagePrintsWhatItShows(t *testing.T) {
 	tier.Long(t)
 	runInParallel(t)
-	followTaskPage(t, "rollouts")
+	// The page only says how a good change ends.
+	const goodChange = "```sh\n" +
+		": > web-1.log; : > web-2.log\n" +
+		"conclave put search app/timeout --value 3 2> /dev/null\n" +
+		"conclave rollout start search live --check errors=./no-errors 2> /dev/null\n" +
+		"```\n```text\nrevision 12\nlive-r12 completed: every step passed\n```\n"
+	followTaskPage(t, "rollouts", goodChange)
 }
 
 // followTaskPage runs the commands of a page in one shell, as the admin of a new store. It compares the
-// whole output of each block with the page.
-func followTaskPage(t *testing.T, name string) {
+// whole output of each block with the page. The examples in sequel run after those of the page.
+func followTaskPage(t *testing.T, name, sequel string) {
 	needShell(t)
 	page, err := os.ReadFile("../../../docs/use/" + name + ".md")
 	mustSucceed(t, err)
+	page = append(page, sequel...)
 	examples := pageExample.FindAllStringSubmatch(string(page), -1)
 	if want := strings.Count(string(page), "```sh\n"); len(examples) != want || want == 0 {
 		t.Fatalf("found %d examples in %s.md, want %d, and at least one", len(examples), name, want)

@@ -94,12 +94,16 @@ func (o Options) Validate() error {
 }
 
 func checkEndpoint(endpoint string) error {
+	shown := fmt.Sprintf("%q", endpoint)
+	if strings.ContainsAny(endpoint, "@?#") {
+		shown = "with a user or a query" // Either may hold a credential, and programs log this error.
+	}
 	// An address without a scheme doesn't parse, and the parser's error wouldn't name that cause.
 	if u, err := url.Parse(endpoint); err == nil && isHTTPURL(u) {
 		base := strings.TrimSuffix(u.Path, "/")
 		if path.Base(base) == "v1" || base == "/console" {
-			return fmt.Errorf("client: endpoint %q: remove %s, because the client adds the API's paths itself",
-				endpoint, "/"+path.Base(base))
+			return fmt.Errorf("client: endpoint %s: remove %s, because the client adds the API's paths itself",
+				shown, "/"+path.Base(base))
 		}
 		// Accept only a scheme, a host and a clean path: no user, query, fragment, ".." or double slash.
 		bare := url.URL{Scheme: u.Scheme, Host: u.Host, Path: base}
@@ -109,7 +113,7 @@ func checkEndpoint(endpoint string) error {
 			return nil
 		}
 	}
-	return fmt.Errorf("client: endpoint %q: want scheme, host and port, such as http://127.0.0.1:8400", endpoint)
+	return fmt.Errorf("client: endpoint %s: want scheme, host and port, such as http://127.0.0.1:8400", shown)
 }
 
 func isHTTPURL(u *url.URL) bool { return (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" }

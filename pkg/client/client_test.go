@@ -298,6 +298,15 @@ func TestInvalidRequestsAreNotSent(t *testing.T) {
 	}
 }
 
+func TestNewRepeatsNoCredentialOfAnEndpoint(t *testing.T) {
+	for _, endpoint := range []string{"http://me:secret@a", "me:secret@a", "http://a/v1?token=secret"} {
+		_, err := client.New(client.Options{Endpoints: []string{endpoint}})
+		if err == nil || strings.Contains(err.Error(), "secret") {
+			t.Errorf("New with %q returned %v, want an error without the credential", endpoint, err)
+		}
+	}
+}
+
 func TestNewRejectsMalformedEndpoints(t *testing.T) {
 	for _, endpoint := range []string{
 		"", "localhost:8400", "ftp://a", "http://", "http://a/v1", "http://u@a", "http://a?q", "http://a\x7f",

@@ -125,6 +125,10 @@ func (a *Agent) warnOfUnusedNames(doc *client.Copy) {
 		Counts:   doc.Keys,
 		Sources:  doc.Sources,
 	}
+	readsRelease := doc.Source.Channel != "" || doc.Source.Release != ""
+	if readsRelease && len(coverage.Files) > 0 {
+		coverage.Counts = nil // Only the node knows whether a release's layer has other files.
+	}
 	for _, warning := range coverage.Warnings() {
 		a.Warn(warning)
 	}

@@ -192,8 +192,17 @@ func (p *poller) sendLastReport(ctx context.Context) {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
-	// If this fails, the leader sees the reader fall silent.
-	_, _ = p.client.Report(ctx, p.request.namespace, p.request.polledOptions(), v)
+	// The client's attempts run out long before an election ends. If all tries fail, the reader falls silent.
+	p.backoff = readBackoffMin
+	for ctx.Err() == nil {
+		_, err := p.client.Report(ctx, p.request.namespace, p.request.polledOptions(), v)
+		failure, failed := errors.AsType[*client.Error](err)
+		mustRetry := failed && failure.Retryable && p.request.render.Channel != ""
+		if !mustRetry {
+			return
+		}
+		p.sleepBackoff(ctx)
+	}
 }
 
 // finalVerdict returns the rejection that made the agent exit, or else the verdict that it is leaving.

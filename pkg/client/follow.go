@@ -13,8 +13,12 @@ import (
 )
 
 const (
-	// lastReportTimeout limits the report that Follow sends before it returns.
-	lastReportTimeout = 2 * time.Second
+	// These limit the report that Follow sends before it returns. On a channel, a lost report can withdraw a
+	// rollout, so the timeout must outlast an election. A test of internal/agent compares them with the agent's.
+	lastReportTimeout        = 2 * time.Second
+	lastChannelReportTimeout = 5 * time.Second
+	// lastReportInterval is the time between tries of the last report.
+	lastReportInterval = 250 * time.Millisecond
 	// applyingInterval is the time between reports while a document is being applied.
 	applyingInterval = time.Second
 )
@@ -198,9 +202,22 @@ func (c *Client) sendLastReport(ctx context.Context, namespace string, o RenderO
 	if v.ETag == "" {
 		return
 	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), lastReportTimeout)
+	timeout := lastReportTimeout
+	if o.Channel != "" {
+		timeout = lastChannelReportTimeout
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), timeout)
 	defer cancel()
-	_, _ = c.Report(ctx, namespace, o, v) // If this fails, the reader is later listed as silent.
+	// Options.Attempts may run out long before an election ends. If all tries fail, the reader is listed as silent.
+	for ctx.Err() == nil {
+		_, err := c.Report(ctx, namespace, o, v)
+		failure, failed := errors.AsType[*Error](err)
+		mustRetry := failed && failure.Retryable && o.Channel != ""
+		if !mustRetry {
+			return
+		}
+		sleep(ctx, lastReportInterval)
+	}
 }
 
 // whileReporting runs work, and meanwhile repeats a verdict, so that the reader isn't listed as silent.

@@ -24,7 +24,7 @@ const fastDecisionWindow = 2 * time.Second
 //  2. The step's readers accept the candidate, and so does a reader of each group that this step must test (its
 //     phase is due).
 //  3. The bake ends.
-//  4. These readers report again.
+//  4. These readers report again, and so do the readers that joined during the bake.
 //  5. Each check, an external test such as a Prometheus query, passes again.
 func (d *decider) planBake() *config.Channel {
 	if waitingFor := d.blockingSilence(); waitingFor != "" {
@@ -41,7 +41,7 @@ func (d *decider) planBake() *config.Channel {
 		// Show at least 1 ms, because 0 means that no bake is running.
 		d.progress.BakeLeftMillis = max(1, remaining.Milliseconds())
 		d.nextDecisionIn = min(d.nextDecisionIn, remaining)
-		return d.wait("the bake to end")
+		return d.wait("the bake to end" + d.prolongedBakeHint())
 	}
 	if d.now-end < fastDecisionWindow {
 		d.nextDecisionIn = fastDecideInterval
@@ -72,7 +72,7 @@ type stepEvidence struct {
 func (d *decider) stepEvidence() stepEvidence {
 	overall := d.all.evidence()
 	if !overall.begun {
-		return stepEvidence{missing: "a reader that works; if there is none, promote or withdraw the rollout"}
+		return stepEvidence{missing: d.awaitedReader()}
 	}
 	needed := stepEvidence{since: overall.since, baked: overall.baked}
 	for _, group := range d.groups {
@@ -115,8 +115,7 @@ func (d *decider) bakeStart(needed stepEvidence) time.Duration {
 // awaitedAcceptance describes the acceptance that the bake needs before it can start, or returns "".
 func (d *decider) awaitedAcceptance(needed stepEvidence) string {
 	const action = "accept the candidate"
-	// lateReadersAt(t) returns the awaited readers that have reported no acceptance since t. With the earliest
-	// possible t, those are the readers that haven't accepted at all.
+	// A reader that has reported no acceptance since the earliest possible time hasn't accepted at all.
 	const tableCreation time.Duration = 0
 	if needed.missing == "" {
 		// The required acceptances exist, so wait only for more late readers than the policy tolerates.
@@ -137,7 +136,7 @@ func (d *decider) awaitedAcceptance(needed stepEvidence) string {
 // awaitedReport describes the readers that must still report after the bake's end, or returns "".
 func (d *decider) awaitedReport(needed stepEvidence, end time.Duration) string {
 	const action = "report after the bake"
-	late := d.beyondTolerance(d.lateReadersAt(end))
+	late := d.beyondTolerance(d.lateReadersAfterBake(end))
 	// The policy may tolerate all late readers. Even then, one reader overall and one of each due group must have
 	// reported after a whole bake, counted from that reader's own start (bakeStartOf).
 	if late.count == 0 && !needed.baked {

@@ -98,11 +98,6 @@ func (group *readerGroup) isScaledToZero() bool {
 	return noneHasReplicas && group.owingVerdict == 0 && !group.Ended
 }
 
-// awaitedReader returns the status text for a wait on a group without a working reader.
-func (group *readerGroup) awaitedReader() string {
-	return "a reader of " + group.Name + " that works; if it has none any more, promote the rollout"
-}
-
 // scope returns the scope of the current step.
 func (d *decider) scope() evidenceScope {
 	// A step may wait for every group only if it gives the candidate to a reader of each. Either the feature

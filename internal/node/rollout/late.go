@@ -23,6 +23,18 @@ func (d *decider) lateReadersAt(at time.Duration) lateReaders {
 	return d.lateReaders(func(r *reader) bool { return r.lacksAcceptanceSince(at) && r.blocksStep(joinCutoff) })
 }
 
+// lateReadersAfterBake returns the readers of lateReadersAt, and the new readers that have the candidate and haven't
+// reported since the bake's end. The candidate may have killed a new reader, such as a server's replaced worker,
+// whose silence would count only after the rollout has completed. Readers that join after the end are never late,
+// so a fleet that keeps changing can't prolong this wait.
+func (d *decider) lateReadersAfterBake(end time.Duration) lateReaders {
+	joinCutoff := d.joinCutoff()
+	return d.lateReaders(func(r *reader) bool {
+		mayHaveDied := r.hasCandidate && r.stableHealth != fails && r.lastSeen < end
+		return r.lacksAcceptanceSince(end) && (r.blocksStep(joinCutoff) || mayHaveDied)
+	})
+}
+
 // lateReaders returns the readers that match isLate, and all suspects. A suspect has failed on the candidate,
 // and has yet to show whether it works on the stable release.
 func (d *decider) lateReaders(isLate func(*reader) bool) (late lateReaders) {

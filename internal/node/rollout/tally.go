@@ -46,6 +46,8 @@ type tally struct {
 
 	// exitedEarly counts the readers that ended by themselves as soon as they had the candidate.
 	exitedEarly int
+	// leftDuringBake counts the readers that shut down with the candidate before their bake in this step ended.
+	leftDuringBake int
 	// restarting readers have left and returned with the candidate more than once.
 	restarting int
 
@@ -93,6 +95,9 @@ func (d *decider) count(r *reader, t *tally) {
 	}
 	if r.exitedEarly() {
 		t.exitedEarly++
+	}
+	if d.leftDuringBake(r) {
+		t.leftDuringBake++
 	}
 	if r.keepsRestarting() {
 		t.restarting++

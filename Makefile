@@ -97,7 +97,7 @@ dist: build ## build a release into dist/; VERSION=v1.2.3 IMAGE=NAME:TAG
 	$(MAKE) install.yaml INSTALL=dist/install.yaml
 	$(MAKE) install.yaml INSTALL=dist/install-trials.yaml SET=rbac.restartWorkloads=true
 	HELM=$${HELM:-$$(command -v helm || echo "$$(bin/kube env HELM)")} \
-		DIST=dist VERSION='$(VERSION)' IMAGE='$(IMAGE)' PLATFORMS='$(PLATFORMS)' tools/dist.sh archives chart schemas image checksums
+		DIST=dist VERSION='$(VERSION)' IMAGE='$(IMAGE)' PLATFORMS='$(PLATFORMS)' tools/dist.sh archives chart schemas readers image checksums
 # The release workflow calls this. The Dockerfile cross-compiles, so it needs no emulator.
 image-push:
 	docker buildx build --platform linux/amd64,linux/arm64 --target source --build-arg VERSION='$(VERSION)' --tag '$(IMAGE)' --push .

@@ -36,6 +36,7 @@ updates:
 
   - package-ecosystem: npm
     directories:
+      - /examples
       - /internal/node/console
       - /test/console
       - /test/e2e/consul/flagd-node

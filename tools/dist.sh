@@ -5,6 +5,7 @@
 #   archives   node, conclave and kubectl-conclave for each of PLATFORMS; no node for Windows
 #   chart      the packaged chart, with IMAGE as its default image; needs HELM
 #   schemas    a JSON Schema of each resource, as KIND_v1.json
+#   readers    the Python and Node.js readers as packages; needs pip and npm
 #   image      the image of the programs in bin; needs Linux and buildah
 #   checksums  SHA256SUMS of everything in DIST
 set -eu
@@ -48,6 +49,25 @@ schemas() {
 	go run ./internal/crdschema "$DIST" config/crd/*.yaml
 }
 
+readers() {
+	if ! python3 -m pip --version >/dev/null 2>&1 || ! command -v npm >/dev/null; then
+		echo "SKIPPED: the readers' packages need pip and npm (Debian: python3-pip npm)"
+		[ "${STRICT:-}" != 1 ]
+		return
+	fi
+	# pip and npm must both accept the version. Any other name becomes a suffix of the source's version.
+	version=${VERSION#v}
+	if ! echo "$version" | grep -Eqx '[0-9]+\.[0-9]+\.[0-9]+(-(alpha|beta|rc)\.?[0-9]+)?'; then
+		suffix=$(printf %s "$VERSION" | tr -cs 'A-Za-z0-9' .)
+		version=$(sed -n 's/^  "version": "\(.*\)",$/\1/p' examples/package.json)+$suffix
+	fi
+	cp -R examples "$work/readers"
+	cp LICENSE "$work/readers"
+	sed "s/^  \"version\": .*/  \"version\": \"$version\",/" examples/package.json >"$work/readers/package.json"
+	python3 -m pip wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$DIST" "$work/readers"
+	npm pack --loglevel=error --offline --no-update-notifier --pack-destination "$DIST" "$work/readers" >/dev/null
+}
+
 image() {
 	if [ "$(uname -s)" != Linux ] || ! command -v buildah >/dev/null; then
 		echo "SKIPPED: the image needs Linux and buildah. Build it with: docker build --build-arg VERSION=$VERSION --tag $IMAGE ."
@@ -67,7 +87,7 @@ checksums() {
 
 for part; do
 	case $part in
-	archives | chart | schemas | image | checksums) "$part" ;;
-	*) echo "dist.sh: unknown part $part; use archives, chart, schemas, image or checksums" >&2 && exit 2 ;;
+	archives | chart | schemas | readers | image | checksums) "$part" ;;
+	*) echo "dist.sh: unknown part $part; use archives, chart, schemas, readers, image or checksums" >&2 && exit 2 ;;
 	esac
 done

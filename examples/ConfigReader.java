@@ -21,7 +21,10 @@ import javax.net.ssl.*;
  * The variables CONCLAVE_ENDPOINT, CONCLAVE_CLIENT_TOKEN_FILE, CONCLAVE_CA and POD_NAME configure the connection.
  */
 public final class ConfigReader {
-    /** Runs in a background thread, one call at a time. To reject a document, it throws before it changes anything. */
+    /**
+     * Runs in a background thread, one call at a time. To reject a document, it throws before it changes anything.
+     * Returning accepts the document, so it must join any future that it starts.
+     */
     public interface Apply {
         void apply(Properties config) throws Exception;
     }
@@ -33,6 +36,7 @@ public final class ConfigReader {
     }
 
     private static final int MAX_BYTES = 16 << 20;
+    private static final int LEAVE_SECONDS = 5; // The last report is retried for this long, which outlasts an election.
     private static final String CONDITION = "spring\\.config\\.activate\\..*|spring\\.profiles(\\[\\d+])?";
     private static final System.Logger LOG = System.getLogger("conclave");
 
@@ -42,6 +46,7 @@ public final class ConfigReader {
     private final Apply apply;
     private final CountDownLatch ready = new CountDownLatch(1);
     private final Thread thread = daemon("conclave-reader", this::follow);
+    private volatile boolean isLeaving;
     private HttpClient client;
     private String clientCAs;
     private String etag = ""; // It is empty until the first document arrives.
@@ -64,7 +69,7 @@ public final class ConfigReader {
             throw new IllegalArgumentException(
                 "set CONCLAVE_ENDPOINT to a URL such as http://cfg:8400, without a user, a query or /v1");
         }
-        name = env("POD_NAME").isEmpty() ? env("HOSTNAME") : env("POD_NAME");
+        name = env("POD_NAME").isEmpty() ? hostName() : env("POD_NAME");
         if (!name.matches("[\\w.:@/-]{1,253}")) {
             throw new IllegalArgumentException(
                 "POD_NAME must have 1 to 253 letters, digits and characters of . _ - : @ /");
@@ -93,8 +98,31 @@ public final class ConfigReader {
         return ready.await(timeout.toMillis(), TimeUnit.MILLISECONDS);
     }
 
-    /** Reports that this reader leaves, so that a rollout doesn't count it as failed. Waits up to 10 s. */
-    public synchronized void stop() {
+    /**
+     * Reports that this reader leaves, so that a rollout doesn't count it as failed. Waits up to 10 s.
+     * Call it only on an orderly end. A shutdown hook also runs after a crash, so call onShutdown there.
+     */
+    public void stop() {
+        isLeaving = true;
+        endThread();
+    }
+
+    /**
+     * Calls stop if a signal is ending the JVM. Otherwise, as after System.exit or a failed start, it ends the reader
+     * without a report, so that a rollout notices the failure. Call it from a shutdown hook or a PreDestroy method.
+     */
+    public void onShutdown() {
+        // No API tells a hook why it runs. But the thread that handles a signal lives until all hooks have ended.
+        boolean hasSignal = Thread.getAllStackTraces().keySet().stream()
+            .anyMatch(other -> other.getName().matches("SIG(TERM|INT|HUP) handler"));
+        if (hasSignal) {
+            stop();
+        } else {
+            endThread();
+        }
+    }
+
+    private synchronized void endThread() {
         thread.interrupt();
         try {
             thread.join(10_000);
@@ -128,19 +156,30 @@ public final class ConfigReader {
                 }
             }
         } catch (InterruptedException stop) {
-            leave();
+            if (isLeaving && !etag.isEmpty()) {
+                leave();
+            }
+            client = null; // Its threads end when it is collected.
         }
     }
 
     private void leave() {
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(LEAVE_SECONDS);
         try {
-            if (!etag.isEmpty()) {
-                request("leaving", 0);
+            while (deadline - System.nanoTime() > 0) {
+                try {
+                    var response = request("leaving", 0);
+                    if (response.status < 500) {
+                        return;
+                    }
+                } catch (IOException ignored) {
+                    // The next try may reach another member.
+                }
+                Thread.sleep(250);
             }
-        } catch (IOException | InterruptedException ignored) {
+        } catch (InterruptedException ignored) {
             // The reader will be listed as silent.
         }
-        client = null; // Its threads end when it is collected.
     }
 
     /** Reports the verdict, and returns whether a new document arrived. */
@@ -336,6 +375,19 @@ public final class ConfigReader {
         return context;
     }
 
+    private static String hostName() {
+        if (!env("HOSTNAME").isEmpty()) {
+            return env("HOSTNAME");
+        }
+        try {
+            // Prefer Linux's file, because getLocalHost fails if the name doesn't resolve.
+            var file = "/proc/sys/kernel/hostname";
+            return Files.isReadable(Path.of(file)) ? readFile(file).strip() : InetAddress.getLocalHost().getHostName();
+        } catch (IOException error) {
+            throw new IllegalArgumentException("set POD_NAME, because the host name is unknown", error);
+        }
+    }
+
     private static String readFile(String path) throws IOException {
         return new String(Files.readAllBytes(Path.of(path)), UTF_8);
     }
@@ -359,7 +411,7 @@ public final class ConfigReader {
             }
             System.out.println("pool size is " + poolSize);
         }, "prefix=app/");
-        Runtime.getRuntime().addShutdownHook(new Thread(demo::stop));
+        Runtime.getRuntime().addShutdownHook(new Thread(demo::onShutdown));
         demo.start();
         demo.thread.join();
     }

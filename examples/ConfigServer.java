@@ -44,7 +44,7 @@ public final class ConfigServer {
             }
         });
         Runtime.getRuntime().addShutdownHook(new Thread(() -> {
-            reader.stop();
+            reader.onShutdown();
             server.stop(1); // Running requests get a second.
         }));
         reader.start();

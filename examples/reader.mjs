@@ -1,5 +1,7 @@
-// Follows a Conclave channel, and reports whether each change works. Copy this file unchanged. Needs Node.js 18.3.
+// Follows a Conclave channel, and reports whether each change works. Needs Node.js 18.3.
+// Install it as the package conclave-reader, or copy this file unchanged.
 // The variables CONCLAVE_ENDPOINT, CONCLAVE_CLIENT_TOKEN_FILE, CONCLAVE_CA and POD_NAME configure the connection.
+import cluster from 'node:cluster';
 import { realpathSync } from 'node:fs';
 import { readFile } from 'node:fs/promises';
 import http from 'node:http';
@@ -7,8 +9,13 @@ import https from 'node:https';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { pathToFileURL } from 'node:url';
+import { isGeneratorObject } from 'node:util/types';
 
 const MAX_BYTES = 16 << 20;
+const LEAVE_MILLISECONDS = 5000; // The last report is retried for this long, which outlasts an election.
+// Connect as curl does: try each address of a host (from Node.js 18.13), and trust an intermediate CA without its
+// root (from Node.js 20.18 and 22.9).
+const CONNECTION = { agent: false, timeout: 5000, autoSelectFamily: true, allowPartialTrustChain: true };
 
 /** Calls apply with a file of a channel, parsed as JSON, and again after each change. */
 export class ConfigReader {
@@ -36,13 +43,14 @@ export class ConfigReader {
    *   throws before it changes anything.
    * @param {{query?: string, name?: string}} [options] query has further parameters of the render, such as
    *   "prefix=app/". name must be unique among the file's readers, and defaults to POD_NAME or the host name.
+   *   In a worker of node:cluster, the default ends with the process ID.
    */
   constructor(namespace, channel, file, apply, { query = '', name = '' } = {}) {
     const endpoint = (process.env.CONCLAVE_ENDPOINT ?? '').replace(/\/+$/, '');
     if (!/^https?:\/\/[^\s@?#]+$/.test(endpoint) || endpoint.endsWith('/v1')) {
       throw new Error('set CONCLAVE_ENDPOINT to a URL such as http://cfg:8400, without a user, a query or /v1');
     }
-    this.#name = name || process.env.POD_NAME || hostname();
+    this.#name = name || defaultName();
     if (!/^[\w.:@/-]{1,253}$/.test(this.#name)) {
       throw new Error('name or POD_NAME must have 1 to 253 letters, digits and characters of . _ - : @ /');
     }
@@ -74,7 +82,10 @@ export class ConfigReader {
     return this.#ready;
   }
 
-  /** Reports that this reader leaves, so that a rollout doesn't count it as failed. Waits up to 10 s. */
+  /**
+   * Reports that this reader leaves, so that a rollout doesn't count it as failed. Waits up to 10 s.
+   * Call it only on an orderly end. After an uncaught exception, it would hide the crash from the rollout.
+   */
   async stop() {
     this.#stopping.abort();
     const timer = new AbortController();
@@ -115,7 +126,19 @@ export class ConfigReader {
       }
     }
     if (this.#etag) {
-      await this.#request('leaving', 0).catch(() => {});
+      await this.#leave();
+    }
+  }
+
+  async #leave() {
+    const deadline = performance.now() + LEAVE_MILLISECONDS;
+    while (performance.now() < deadline) {
+      const result = await this.#request('leaving', 0).catch(() => null);
+      const status = result?.response.statusCode;
+      if (status && status < 500) {
+        return;
+      }
+      await sleep(250, null, { ref: false });
     }
   }
 
@@ -195,7 +218,10 @@ export class ConfigReader {
 
   async #tryApply() {
     try {
-      await this.#apply(JSON.parse(this.#document));
+      const result = await this.#apply(JSON.parse(this.#document));
+      if (isGeneratorObject(result)) {
+        throw new TypeError("apply is a generator, so its body didn't run; make it a plain or async function");
+      }
       this.#state = 'accepted';
       this.#ready = true;
     } catch (error) {
@@ -230,6 +256,16 @@ export class ConfigReader {
   }
 }
 
+function defaultName() {
+  const pod = process.env.POD_NAME || hostname();
+  if (!cluster.isWorker) {
+    return pod;
+  }
+  // Under a shared name, a healthy worker's reports would hide that another worker hangs.
+  const suffix = `-${process.pid}`;
+  return pod.slice(0, 253 - suffix.length) + suffix;
+}
+
 /**
  * Sends a request on a new connection, so that the Service can pick another member.
  * @param {URL} url
@@ -240,7 +276,7 @@ async function get(url, options, timeout) {
   const transport = url.protocol === 'http:' ? http : https;
   /** @type {http.IncomingMessage} */
   const response = await new Promise((resolve, reject) => {
-    const request = transport.get(url, { ...options, agent: false, timeout: 5000 }, resolve);
+    const request = transport.get(url, { ...options, ...CONNECTION }, resolve);
     request.setTimeout(timeout); // This replaces the 5 s once the socket has connected.
     request.on('socket', (socket) => socket.unref());
     request.on('timeout', () => request.destroy(new Error('the request timed out')));

@@ -1,11 +1,14 @@
-"""Follows a Conclave channel, and reports whether each change works. Copy this file unchanged. Needs Python 3.9.
+"""Follows a Conclave channel, and reports whether each change works. Needs Python 3.9.
 
+Install it as the package conclave-reader, or copy this file unchanged.
 The variables CONCLAVE_ENDPOINT, CONCLAVE_CLIENT_TOKEN_FILE, CONCLAVE_CA and POD_NAME configure the connection.
 """
 
 from __future__ import annotations
 
+import asyncio
 import http.client
+import inspect
 import json
 import logging
 import os
@@ -16,12 +19,16 @@ import socket
 import ssl
 import threading
 import time
+from concurrent.futures import Future
 from contextlib import closing, suppress
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any, Awaitable, Callable
 from urllib.parse import quote, urlsplit
 
 MAX_BYTES = 16 << 20
+_LEAVE_SECONDS = 5  # The last report is retried for this long, which outlasts an election.
+_VERIFY_PARTIAL_CHAIN = 0x80000  # Python 3.9 has no name for this flag of OpenSSL.
+_NEEDS_LOOP = "apply is async, so call start in a running event loop, such as in an ASGI lifespan handler"
 log = logging.getLogger("conclave")
 
 
@@ -29,22 +36,33 @@ class ConfigReader:
     """Calls apply with a file of a channel, parsed as JSON, and again after each change.
 
     apply runs in a background thread, one call at a time. To reject a document, it raises before it changes anything.
+    An async apply runs in the event loop that called start.
     An empty file selects all keys. query has further parameters of the render, such as "prefix=app/".
     name must be unique among the file's readers, and defaults to POD_NAME or the host name.
+    per_process appends the process ID to the name, for a server with several workers. A fork implies it.
     """
 
     def __init__(self, namespace: str, channel: str, file: str, apply: Callable[[Any], object],
-                 *, query: str = "", name: str = "") -> None:
+                 *, query: str = "", name: str = "", per_process: bool = False) -> None:
         endpoint = os.environ.get("CONCLAVE_ENDPOINT", "").rstrip("/")
         if not re.fullmatch(r"https?://[^\s@?#]+", endpoint) or endpoint.endswith("/v1"):
             raise ValueError("set CONCLAVE_ENDPOINT to a URL such as http://cfg:8400, without a user, a query or /v1")
-        self._name = name or os.environ.get("POD_NAME") or socket.gethostname()
-        if not re.fullmatch(r"[A-Za-z0-9._:@/-]{1,253}", self._name):
+        self._base_name = name or os.environ.get("POD_NAME") or socket.gethostname()
+        if not re.fullmatch(r"[A-Za-z0-9._:@/-]{1,253}", self._base_name):
             raise ValueError("name or POD_NAME must have 1 to 253 letters, digits and characters of . _ - : @ /")
         self._url = urlsplit(f"{endpoint}/v1/render/{quote(namespace)}?channel={quote(channel)}&format=json"
                              + (f"&key={quote(file)}" if file else "") + (f"&{query}" if query else ""))
         self._required_headers = ["Conclave-Release", "Conclave-Sources"] if file else ["Conclave-Release"]
         self._apply = apply
+        self._warned_pid = 0
+        self._reset(per_process)
+
+    def _reset(self, per_process: bool) -> None:
+        """Create the state that belongs to one process. A fork copies it, but not the thread that updates it."""
+        suffix = f"-{os.getpid()}" if per_process else ""
+        self._name = self._base_name[:253 - len(suffix)] + suffix
+        self._is_async = inspect.iscoroutinefunction(self._apply)
+        self._loop: asyncio.AbstractEventLoop | None = None
         self._ready = threading.Event()
         self._stopping = threading.Event()
         self._thread = threading.Thread(target=self._follow, name="conclave-reader", daemon=True)
@@ -56,17 +74,46 @@ class ConfigReader:
         self._in_outage = False
         self._state = "applying"
         self._facts = "kind=program"
+        self._pid = os.getpid()
+
+    def _is_inherited(self) -> bool:
+        """Return whether the state is a parent process's. os.register_at_fork would miss the forks of uWSGI."""
+        return self._pid != os.getpid()
 
     def start(self) -> None:
-        """Start to read in the background. Call it once, after any fork."""
+        """Start to read in the background. Call it once in each process that needs the values."""
+        if self._is_inherited():
+            self._reset(per_process=True)
+        self._loop = _running_loop()
+        if self._is_async and not self._loop:
+            raise TypeError(_NEEDS_LOOP)
         self._thread.start()
 
     def wait_ready(self, timeout: float) -> bool:
-        """Wait up to timeout seconds until apply has succeeded once, and return whether it has."""
+        """Wait up to timeout seconds until apply has succeeded once in this process, and return whether it has."""
+        if self._is_inherited():
+            self._warn_unready("this process was forked, and gets no changes until it calls start")
+            time.sleep(timeout)
+            return not self._is_inherited() and self._ready.is_set()
+        if self._thread.ident is None:
+            self._warn_unready("this process hasn't called start")
+        blocks_apply = self._is_async and self._loop and self._loop is _running_loop()
+        if blocks_apply and timeout and not self._ready.is_set():
+            raise RuntimeError("this wait would block the async apply; use await asyncio.to_thread(wait_ready, ...)")
         return self._ready.wait(timeout)
 
+    def _warn_unready(self, cause: str) -> None:
+        if self._warned_pid != os.getpid():
+            self._warned_pid = os.getpid()
+            log.warning("not ready: %s", cause)
+
     def stop(self) -> None:
-        """Report that this reader leaves, so that a rollout doesn't count it as failed. Waits up to 10 s."""
+        """Report that this reader leaves, so that a rollout doesn't count it as failed. Waits up to 10 s.
+
+        Call it only on an orderly end. In atexit or finally, it would also hide a crash from the rollout.
+        """
+        if self._is_inherited():  # The socket is the parent's long poll.
+            return
         self._stopping.set()
         if self._socket:
             with suppress(OSError):  # End the long poll. SSLSocket's own method isn't safe from another thread.
@@ -77,6 +124,7 @@ class ConfigReader:
     def _follow(self) -> None:
         backoff = 0.25
         while not self._stopping.is_set():
+            self._wait_for_loop()
             next_poll = time.monotonic() + 1
             changed = self._poll()
             must_retry = self._etag and not self._ready.is_set()
@@ -93,8 +141,26 @@ class ConfigReader:
             if not changed:  # A proxy may respond without waiting.
                 self._stopping.wait(next_poll - time.monotonic())
         if self._etag:
+            self._leave()
+
+    def _wait_for_loop(self) -> None:
+        """Stay silent while the event loop of an async apply is blocked, because the program then serves nothing."""
+        if not self._is_async or not self._loop:
+            return
+        responded = threading.Event()
+        with suppress(RuntimeError):  # A closed loop never responds.
+            self._loop.call_soon_threadsafe(responded.set)
+        while not responded.is_set() and not self._stopping.is_set():
+            responded.wait(0.1)
+
+    def _leave(self) -> None:
+        deadline = time.monotonic() + _LEAVE_SECONDS
+        while time.monotonic() < deadline:
             with suppress(Exception):
-                self._request("leaving", wait=0)
+                status, _, _ = self._request("leaving", wait=0)
+                if status < 500:
+                    return
+            time.sleep(0.25)
 
     def _poll(self) -> bool:
         """Report the verdict, and return whether a new document arrived."""
@@ -157,13 +223,28 @@ class ConfigReader:
 
     def _try_apply(self) -> None:
         try:
-            self._apply(json.loads(self._document))
+            result = self._apply(json.loads(self._document))
+            self._finish_apply(result)
         except BaseException as error:  # This includes the SystemExit of sys.exit.
             self._state = "rejected; reason=check"
             log.warning("rejected: %r", error)
         else:
             self._state = "accepted"
             self._ready.set()
+
+    def _finish_apply(self, result: object) -> None:
+        """Wait for any work that apply returned instead of doing it, and raise that work's error."""
+        if inspect.isgenerator(result) or inspect.isasyncgen(result):
+            raise TypeError("apply is a generator, so its body didn't run; remove its yield")
+        if isinstance(result, Future):
+            result.result()
+        elif inspect.isawaitable(result):
+            if not self._loop:
+                raise TypeError(_NEEDS_LOOP)
+            self._is_async = True
+            error = asyncio.run_coroutine_threadsafe(_error_of(result), self._loop).result()
+            if error is not None:
+                raise error
 
     def _request(self, state: str, wait: int) -> tuple[int, http.client.HTTPMessage, bytes]:
         """Report a state. The member waits up to wait seconds for a change."""
@@ -196,7 +277,26 @@ class ConfigReader:
         if self._url.scheme == "http":
             return http.client.HTTPConnection(self._url.netloc, timeout=5)
         context = ssl.create_default_context(cafile=os.environ.get("CONCLAVE_CA") or None)
+        # Verify as curl does: trust an intermediate CA without its root, and a CA without the keyUsage extension.
+        context.verify_flags |= _VERIFY_PARTIAL_CHAIN
+        context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         return http.client.HTTPSConnection(self._url.netloc, timeout=5, context=context)
+
+
+def _running_loop() -> asyncio.AbstractEventLoop | None:
+    try:
+        return asyncio.get_running_loop()
+    except RuntimeError:
+        return None
+
+
+async def _error_of(work: Awaitable[object]) -> BaseException | None:
+    """Await work, and return its error. Raising a SystemExit would end the event loop."""
+    try:
+        await work
+    except BaseException as error:
+        return error
+    return None
 
 
 def _read_token(path: str) -> str:

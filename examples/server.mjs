@@ -35,6 +35,6 @@ server.listen(Number(process.env.PORT || 8080), process.env.HOST);
 for (const signal of ['SIGTERM', 'SIGINT']) {
   process.once(signal, async () => {
     await reader.stop();
-    server.close();
+    server.close(() => process.disconnect?.()); // A worker of node:cluster must also leave its primary.
   });
 }

@@ -52,7 +52,7 @@ def main() -> None:
         with suppress(KeyboardInterrupt):
             reader.start()
             server.serve_forever()
-        reader.stop()
+        reader.stop()  # Only a signal leads here. A crash must skip this call, so that a rollout notices it.
 
 
 if __name__ == "__main__":

@@ -39,14 +39,17 @@ type exampleFixture struct {
 	// allCAs verifies every member. Each member has its own CA.
 	allCAs string
 	// env overrides the variables of the pods that start next.
-	env  []string
-	pods []*node
+	env []string
+	// silence is the silence and the accept timeout of the next policy. A pod may need the default to restart.
+	silence time.Duration
+	pods    []*node
 }
 
 func newExampleFixture(t *testing.T, members int, programs []exampleProgram) *exampleFixture {
 	// Long timeouts keep a busy machine from causing elections.
 	c := newCluster(t, members, append(tokenFile(t), "--election-timeout-min=1s", "--election-timeout-max=2s")...)
 	f := &exampleFixture{cluster: c, t: t, programs: programs, issuer: identitytest.New(t), volume: t.TempDir()}
+	f.silence = exampleTimeout
 	var endpoints []string
 	for _, n := range f.nodes {
 		f.allCAs += f.enableHTTPS(n)
@@ -146,7 +149,8 @@ func (f *exampleFixture) setPolicy(bake time.Duration, steps ...string) {
 		Layers:        []string{"base/", "prod/"},
 		Steps:         steps,
 		BakeMillis:    new(bake.Milliseconds()),
-		SilenceMillis: new(exampleTimeout.Milliseconds()), // A pod may need this long to restart.
+		SilenceMillis: new(f.silence.Milliseconds()),
+		TimeoutMillis: new(f.silence.Milliseconds()),
 	}
 	f.await("SetChannel", func() error {
 		_, err := f.admin.SetChannel(f.t.Context(), "pay", "live", policy, client.ChannelWriteOptions{})

@@ -83,18 +83,22 @@ func readExample(t *testing.T, name string) string {
 // withHook returns an example's source, with a hook after its only line that has the anchor.
 func withHook(t *testing.T, name, anchor, hook string) string {
 	t.Helper()
-	text := readExample(t, name)
+	return insertAfter(t, readExample(t, name), anchor, hook)
+}
+
+func insertAfter(t *testing.T, text, anchor, hook string) string {
+	t.Helper()
 	if got := strings.Count(text, anchor); got != 1 {
-		t.Fatalf("%s has %q %d times, want 1", name, anchor, got)
+		t.Fatalf("the example has %q %d times, want 1", anchor, got)
 	}
 	return strings.Replace(text, anchor, anchor+hook, 1)
 }
 
-// buildApps copies the three readers next to a main program for each, as a user does.
-func buildApps(t *testing.T, pythonMain, nodeMain, javaMain string) []exampleProgram {
-	python, node, java := interpreters(t)
+// buildWithReaders writes files next to copies of the three readers, as a user does, and compiles the file
+// ConfigServer.java. It returns the directory, with a final slash.
+func buildWithReaders(t *testing.T, files map[string]string) string {
+	_, _, java := interpreters(t)
 	dir := t.TempDir() + "/"
-	files := map[string]string{"app.py": pythonMain, "app.mjs": nodeMain, "ConfigServer.java": javaMain}
 	for _, reader := range []string{"reader.py", "reader.mjs", "ConfigReader.java"} {
 		files[reader] = readExample(t, reader)
 	}
@@ -103,6 +107,14 @@ func buildApps(t *testing.T, pythonMain, nodeMain, javaMain string) []examplePro
 	}
 	compiler := []string{"--module", "jdk.compiler/com.sun.tools.javac.Main", "-d", dir}
 	runBuild(t, slices.Concat(java, compiler, []string{dir + "ConfigReader.java", dir + "ConfigServer.java"})...)
+	return dir
+}
+
+// buildApps builds a main program for each of the three readers.
+func buildApps(t *testing.T, pythonMain, nodeMain, javaMain string) []exampleProgram {
+	python, node, java := interpreters(t)
+	files := map[string]string{"app.py": pythonMain, "app.mjs": nodeMain, "ConfigServer.java": javaMain}
+	dir := buildWithReaders(t, files)
 	return []exampleProgram{
 		{"python", append(python, dir+"app.py")},
 		{"node", append(node, dir+"app.mjs")},

@@ -9,6 +9,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,6 +30,8 @@ var exampleScenes = []struct {
 	{name: "good rollout", members: 1, run: (*exampleFixture).goodRollout},
 	{name: "bad rollout", members: 1, run: (*exampleFixture).badRollout, perLanguage: true},
 	{name: "stopped canary", members: 1, run: (*exampleFixture).stoppedCanary, perLanguage: true},
+	{name: "stop during an election", members: 1, run: (*exampleFixture).stopDuringElection},
+	{name: "no HOSTNAME", members: 1, run: (*exampleFixture).noHostname, perLanguage: true},
 	{name: "killed member and new CA", members: 3, run: (*exampleFixture).killedMember},
 	{name: "lost quorum", members: 3, run: (*exampleFixture).lostQuorum},
 	{name: "lost quorum in a rollout", members: 3, run: (*exampleFixture).lostQuorumInRollout},
@@ -279,6 +282,35 @@ func (f *exampleFixture) emptyVariables() {
 	f.env = []string{"CONCLAVE_CA=", "CONCLAVE_CLIENT_TOKEN_FILE="}
 	f.startPods()
 	f.awaitAccepted(1)
+}
+
+// noHostname has the variables of a systemd service.
+func (f *exampleFixture) noHostname() {
+	host, err := os.Hostname()
+	mustSucceed(f.t, err)
+	f.env = []string{"POD_NAME=", "HOSTNAME="}
+	f.startPods()[0].name = host
+	f.awaitAccepted(1)
+}
+
+// stopDuringElection fails each pod's last report as often as the Go server's client tries one call.
+func (f *exampleFixture) stopDuringElection() {
+	var failuresLeft atomic.Int64
+	f.startProxy("http", func(w http.ResponseWriter, r *http.Request, member http.Handler) {
+		isLeaving := strings.Contains(r.Header.Get("Conclave-Reader"), "leaving")
+		if isLeaving && failuresLeft.Load() > 0 {
+			failuresLeft.Add(-1)
+			w.WriteHeader(http.StatusServiceUnavailable)
+			return
+		}
+		member.ServeHTTP(w, r)
+	})
+	f.startPods()
+	f.awaitAccepted(1)
+	for _, pod := range f.pods {
+		failuresLeft.Store(3)
+		f.stopPods([]*node{pod})
+	}
 }
 
 func (f *exampleFixture) wrongSettings() {

@@ -7,12 +7,20 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// AccessSpec configures access control. The rules are in the store; see docs/access.md.
+// AccessSpec configures access control; see docs/access.md.
 type AccessSpec struct {
 	// mode is the minimum mode of every store namespace.
 	// Removing the field keeps the current minimum.
 	// +optional
 	Mode *AccessMode `json:"mode,omitempty"`
+
+	// rules replace the store-wide rules, which apply to all store namespaces. They
+	// need mode, which rises only after they are written. An empty list removes all
+	// store-wide rules. Removing the field leaves the rules in force.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1000
+	Rules *[]AccessRule `json:"rules,omitempty"`
 
 	// audience is the audience that a ServiceAccount token must name. It defaults
 	// to NAME.NAMESPACE.svc. Use a different audience for each cluster, and never

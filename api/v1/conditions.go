@@ -63,8 +63,8 @@ const (
 const (
 	// ReasonAllGood: every condition that Ready depends on is healthy.
 	ReasonAllGood = "AllGood"
-	// ReasonCatchingUp: readers of a restored store wait for its ConfigSets. Reconciling
-	// repeats it. Available stays True, because ConfigSets and admins are served.
+	// ReasonCatchingUp: readers of a new or restored store wait for its rules and ConfigSets.
+	// Reconciling repeats it. Available stays True, because ConfigSets and admins are served.
 	ReasonCatchingUp = "CatchingUp"
 )
 
@@ -290,7 +290,7 @@ const (
 	ReasonAccessReported = "AccessReported"
 	// ReasonAccessPending: the operator has yet to set spec.access.mode.
 	ReasonAccessPending = "AccessPending"
-	// ReasonAccessRefused: the leader refuses spec.access.mode.
+	// ReasonAccessRefused: the leader refuses spec.access.mode, or a declared rule that it waits for.
 	ReasonAccessRefused = "AccessRefused"
 	// ReasonFeatureLevelTooLow: spec.access.mode needs a higher feature level.
 	ReasonFeatureLevelTooLow = "FeatureLevelTooLow"

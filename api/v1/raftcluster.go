@@ -22,6 +22,7 @@ import (
 // +kubebuilder:printcolumn:name="Age",type=date,JSONPath=`.metadata.creationTimestamp`
 // +kubebuilder:printcolumn:name="Cluster ID",type=string,JSONPath=`.status.clusterID`,priority=1
 // +kubebuilder:printcolumn:name="Endpoint",type=string,JSONPath=`.status.endpoint`,priority=1
+// +kubebuilder:printcolumn:name="Access",type=string,JSONPath=`.status.conditions[?(@.type=="AccessGuarded")].reason`
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.size() <= 45",message="the name must have at most 45 characters: pods, Services and labels are named after it"
 // +kubebuilder:validation:XValidation:rule="self.metadata.name.matches('^[a-z]([-a-z0-9]*[a-z0-9])?$')",message="the name must be a DNS-1035 label: lower case letters, digits and '-', starting with a letter and not ending in '-'"
 // +kubebuilder:validation:XValidation:rule="!has(oldSelf.status) || !has(oldSelf.status.members) || oldSelf.status.members.size() == 0 || has(oldSelf.status.conditions) && oldSelf.status.conditions.exists(c, c.type == 'VolumesReady' && c.reason == 'StorageClassUnchangeable') || !has(self.spec) || !has(oldSelf.spec) || !has(self.spec.storage) || !has(oldSelf.spec.storage) || has(self.spec.storage.storageClassName) == has(oldSelf.spec.storage.storageClassName) && (!has(self.spec.storage.storageClassName) || self.spec.storage.storageClassName == oldSelf.spec.storage.storageClassName)",message="storageClassName can't be changed, set or removed once the cluster has members",fieldPath=".spec.storage.storageClassName"
@@ -58,6 +59,7 @@ type RaftClusterList struct {
 // RaftClusterSpec is the desired state of a cluster.
 //
 // +kubebuilder:validation:XValidation:rule="!has(self.client) || !has(self.client.plaintext) || self.client.plaintext != 'Disabled' || !has(self.tls) || !has(self.tls.mode) || self.tls.mode != 'Disabled'",message="client.plaintext can't be Disabled together with tls.mode, or no client gets in; enable one of them"
+// +kubebuilder:validation:XValidation:rule="(has(self.access) && has(self.access.mode)) || ((!has(self.access) || !has(self.access.rules)) && (!has(self.store) || !has(self.store.namespaces) || self.store.namespaces.all(n, !has(n.rules))))",message="rules need access.mode; set it to Enforced, or to Report to try them first"
 type RaftClusterSpec struct {
 	// replicas is the number of members. It is odd, because an even number
 	// tolerates no extra failure. The operator scales one member at a time and
@@ -98,8 +100,8 @@ type RaftClusterSpec struct {
 	// +kubebuilder:default={}
 	Storage StorageSpec `json:"storage,omitzero"`
 
-	// store sets the store's quota, history and feature level. A change restarts
-	// no pod.
+	// store sets the store's quota, history and feature level, and declares its
+	// namespaces. A change restarts no pod.
 	// +optional
 	Store StoreSpec `json:"store,omitzero"`
 
@@ -115,7 +117,8 @@ type RaftClusterSpec struct {
 	Client ClientSpec `json:"client,omitzero"`
 
 	// access makes members accept ServiceAccount tokens, and sets the minimum access
-	// mode. Adding it, even as {}, restarts the pods one by one. Later changes don't.
+	// mode and the store-wide rules. Adding it, even as {}, restarts the pods one by one.
+	// Later changes don't.
 	// +optional
 	Access *AccessSpec `json:"access,omitempty"`
 

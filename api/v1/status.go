@@ -5,7 +5,7 @@ import (
 )
 
 // RaftClusterStatus is the state that the operator last observed. The operator
-// can rebuild every field except operation, recovery, backup and restore.
+// can rebuild every field except access, operation, recovery, backup and restore.
 type RaftClusterStatus struct {
 	// observedGeneration is the generation of the spec that this status describes.
 	// +optional
@@ -76,6 +76,11 @@ type RaftClusterStatus struct {
 	// members' version doesn't report them.
 	// +optional
 	Store *StoreStatus `json:"store,omitempty"`
+
+	// access describes the declared rules. It is absent unless the spec has
+	// access.rules or store.namespaces.
+	// +optional
+	Access *AccessStatus `json:"access,omitempty"`
 
 	// operation is the membership or leadership change in progress. The operator
 	// records each step before taking it, so it can resume after a restart.

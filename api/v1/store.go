@@ -30,6 +30,14 @@ type StoreSpec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	FeatureLevel *int64 `json:"featureLevel,omitempty"`
+
+	// namespaces declares the rules, sensitive prefixes and quotas of store namespaces.
+	// Dropping an entry that has rules removes those rules, and an empty list drops all
+	// entries. Removing the whole field leaves everything in force.
+	// +optional
+	// +listType=atomic
+	// +kubebuilder:validation:MaxItems=1000
+	Namespaces *[]StoreNamespace `json:"namespaces,omitempty"`
 }
 
 // HistorySpec limits the past revisions that the store keeps. Lowering a limit

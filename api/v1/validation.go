@@ -39,6 +39,7 @@ func (c *RaftCluster) Validate() field.ErrorList {
 		c.Spec.TLS.validate(spec.Child("tls")),
 		c.Spec.validateClientPorts(spec.Child("client", "plaintext")),
 		c.Spec.Access.validate(spec.Child("access")),
+		c.Spec.validateDeclaredAccess(spec),
 		c.Spec.ConfigFrom.validate(spec.Child("configFrom")),
 		c.Spec.Backup.validate(spec.Child("backup")),
 		c.Spec.Encryption.validate(spec.Child("encryption")),

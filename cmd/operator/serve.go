@@ -149,10 +149,12 @@ func addFinalizerGuard(mgr manager.Manager, api client.WithWatch, o options) err
 
 // addControllers registers the controllers of all four resource kinds, and the RaftClusters' metrics.
 func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) error {
+	members := controller.NewHTTPMembers()
 	reconciler := &controller.Reconciler{
 		Client:       mgr.GetClient(),
 		Live:         mgr.GetAPIReader(),
-		Members:      controller.NewHTTPMembers(),
+		Members:      members,
+		Stores:       members,
 		Contacts:     controller.NewHTTPContacts(),
 		Events:       mgr.GetEventRecorder("conclave-operator"),
 		DefaultImage: o.nodeImage,

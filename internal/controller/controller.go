@@ -37,6 +37,8 @@ type Reconciler struct {
 	Live client.Reader
 	// Members asks members for their status.
 	Members MemberClient
+	// Stores reaches the leaders of clusters that declare rules or namespaces.
+	Stores StoreOpener
 	// Contacts asks leaders which members they hear from. If it is nil, silent members stay in the
 	// client Service.
 	Contacts ContactPoller
@@ -161,6 +163,7 @@ func (r *Reconciler) Reconcile(ctx context.Context, request ctrl.Request) (ctrl.
 		r.state.leaders.markSeen(request.NamespacedName, observed.Now)
 	}
 	r.watchers.setFallback(request.NamespacedName, next.LeaderContacts())
+	next = r.syncDeclared(ctx, observed, next)
 	requeueSoon := r.doIndependentWork(ctx, observed, next)
 	actErr := r.act(ctx, observed, next)
 	r.reportStep(ctx, observed, next, actErr)

@@ -8,14 +8,17 @@ import (
 	"net"
 	"net/http"
 	"net/url"
+	"strings"
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/lease"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
 	"github.com/conclave-dev/conclave/internal/pki"
+	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// HTTPMembers implements MemberClient over HTTP, or HTTPS for clusters with TLS.
+// HTTPMembers implements MemberClient and StoreOpener over HTTP, or HTTPS for clusters with TLS.
 type HTTPMembers struct{ client *http.Client }
 
 // accessKey is the context key that passes a request's Access to the dial. Each
@@ -100,6 +103,14 @@ func dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
 		NetDialer: &net.Dialer{Timeout: dialTimeout},
 		Config:    &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trusted, ServerName: name},
 	}
+	if strings.HasSuffix(address, fmt.Sprint(":", resources.PortClientTLS)) {
+		// On this port, the user's certificate of spec.tls.serverSecretName may cover the member's name. For
+		// localhost, a member always presents the certificate that the operator issued.
+		dialer.Config.ServerName = "localhost"
+		dialer.Config.VerifyConnection = func(state tls.ConnectionState) error {
+			return state.PeerCertificates[0].VerifyHostname(name)
+		}
+	}
 	return dialer.DialContext(ctx, network, target)
 }
 
@@ -134,4 +145,27 @@ func (m *HTTPMembers) ChangeStore(ctx context.Context, baseURL string, access Ac
 	ctx, client := m.clientFor(ctx, baseURL, access)
 	_, err := client.ChangeStore(ctx, change)
 	return err
+}
+
+// OpenStore implements StoreOpener. The client doesn't retry, because the next reconcile may find another leader.
+func (m *HTTPMembers) OpenStore(baseURL string, access Access) (*store.Client, error) {
+	return store.New(store.Options{
+		Endpoints:      []string{baseURL},
+		HTTPClient:     &http.Client{Transport: accessTransport{next: m.client.Transport, access: access}},
+		Token:          access.Token,
+		Attempts:       1,
+		AttemptTimeout: changeTimeout,
+	})
+}
+
+// accessTransport passes one Access to the dials of all its requests.
+type accessTransport struct {
+	next   http.RoundTripper
+	access Access
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t accessTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	ctx := context.WithValue(request.Context(), accessKey{}, t.access)
+	return t.next.RoundTrip(request.WithContext(ctx))
 }

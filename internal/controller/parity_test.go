@@ -28,10 +28,12 @@ update: {leaderTransferTimeoutSeconds: 10, memberReadyTimeoutSeconds: 300}
 recovery: {memberReplacement: {mode: Manual, afterSeconds: 600}, quorumLoss: {mode: Manual, survivor: cfg-1, confirmClusterID: 0123456789abcdef0123456789abcdef}}
 image: {reference: a/b:c, pullPolicy: Always, pullSecrets: [{name: a}]}
 storage: {size: 1Gi, storageClassName: fast, retention: {whenDeleted: Retain, whenScaled: Retain}}
-store: {quota: 64Mi, history: {size: 32Mi, ageSeconds: 60, revisions: 100}, featureLevel: 1}
+store: {quota: 64Mi, history: {size: 32Mi, ageSeconds: 60, revisions: 100}, featureLevel: 1,
+  namespaces: [{name: pay, quota: 8Mi, sensitive: [db/], rules: [{who: ["token:ci"], may: [read], keys: [""]}]}]}
 raft: {electionTimeoutMinMilliseconds: 500, electionTimeoutMaxMilliseconds: 1000, heartbeatIntervalMilliseconds: 100, snapshotThresholdEntries: 50000}
 tls: {mode: Operator, caSecretName: "", serverSecretName: "", certificatesRenewedTime: "2026-03-01T12:00:00Z", authorityReplacedTime: "2026-03-01T12:00:00Z"}
 access: {mode: Report, audience: a, tokenLifetimeMaxSeconds: 3600, plaintextTokens: Allowed, withdrawnKeysDroppedTime: "2026-03-01T12:00:00Z",
+  rules: [{who: ["team:a b"], may: [read], keys: [db/]}],
   oidc: {issuer: "https://login.test/realms/a", clientID: a, scopes: [email], nameClaim: a, groupsClaim: a, caConfigMap: a}}
 configFrom: {namespaces: [pay]}
 backup:
@@ -90,6 +92,9 @@ var rulesInCEL = map[string]map[string][]any{
 			map[string]any{"mode": "Disabled", "caSecretName": "a"},
 			map[string]any{"mode": "Operator", "caSecretName": "a"},
 		},
+	},
+	"rules need access.mode": {
+		"access": {nil, map[string]any{}, map[string]any{"mode": "Open"}, map[string]any{"rules": []any{}}},
 	},
 	"size must be above zero": {"storage.size": {"0", "-1Gi", "1m"}},
 	"annotations under conclave.dev/ belong to the operator": {

@@ -60,7 +60,15 @@ func TestSchemaRefusesNewResources(t *testing.T) {
 	e := apiServer(t)
 	namespace := e.namespace(t)
 	long := strings.Repeat("x", 600)
+	rule := func(who, may, key string) string {
+		return fmt.Sprintf("access: {mode: Enforced, rules: [{who: ['%s'], may: [%s], keys: [%s]}]}", who, may, key)
+	}
 	for name, test := range map[string]struct{ name, spec, want string }{
+		"rules without a mode":      {"", "access: {rules: []}", "rules need access.mode"},
+		"team rules without a mode": {"", "store: {namespaces: [{name: a, rules: []}]}", "rules need access.mode"},
+		"unknown right":             {"", rule("anonymous", "reed", "a"), "Unsupported value"},
+		"account without a name":    {"", rule("serviceaccount:shop", "read", "a"), "should match"},
+		"blank key":                 {"", rule("anonymous", "read", "null"), "must be of type string"},
 		"even":                      {"", "replicas: 2", "Unsupported value"},
 		"none":                      {"", "replicas: 0", "Unsupported value"},
 		"too many":                  {"", "replicas: 9", "Unsupported value"},

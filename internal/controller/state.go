@@ -24,6 +24,7 @@ type reconcileState struct {
 	storeFailures     objectResults[plan.StoreFailure]      // by the RaftCluster's UID
 	bundleChecks      objectResults[map[string]bundleCheck] // by the RaftCluster's UID, then by namespace
 	accessFailures    objectResults[plan.StoreFailure]      // by the RaftCluster's UID
+	syncs             objectResults[plan.SyncState]         // by the RaftCluster's UID
 }
 
 // addTo copies the remembered results for the observed objects into the observation.
@@ -34,6 +35,7 @@ func (s *reconcileState) addTo(o *plan.Observed) {
 	o.ApplyResults = s.applyResults.retain(key, uids(o.Owned))
 	o.RefusedService = s.refusedServices.ofCluster(o.Cluster)
 	o.StoreFailure = s.storeFailures.ofCluster(o.Cluster)
+	o.Sync = s.syncs.ofCluster(o.Cluster)
 	o.AccessFailure = s.accessFailures.ofCluster(o.Cluster)
 }
 
@@ -45,6 +47,7 @@ func (s *reconcileState) forget(cluster types.NamespacedName) {
 	s.refusedServices.forget(cluster)
 	s.storeFailures.forget(cluster)
 	s.accessFailures.forget(cluster)
+	s.syncs.forget(cluster)
 	s.bundleChecks.forget(cluster)
 }
 

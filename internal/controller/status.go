@@ -27,6 +27,7 @@ func (r *Reconciler) updateStatus(ctx context.Context, o *plan.Observed, next pl
 		return fmt.Errorf("write the status: %w", err)
 	}
 	r.recordEvents(after, plan.StatusEvents(before.Status, status)...)
+	r.recordEvents(after, plan.AccessEvents(o, status.Access)...)
 	return nil
 }
 

@@ -77,11 +77,17 @@ var controlPlane = Rules{
 	"internal/controller": {
 		May: slices.Concat([]string{"std", "./api/v1", "./internal/controller/resources",
 			"./internal/admin", "./internal/pki", "./internal/controller/lease",
+			"./internal/controller/declared", "./pkg/access", "./pkg/client",
 			"./internal/controller/plan", "./internal/controller/silence", "./pkg/diskkey"}, kubernetes, prometheus, goroutines),
 		Never: []Ban{
 			{slices.Concat(consensus, storePackages), remoteOnly},
 			{badger, remoteOnly},
 		},
+	},
+	"internal/controller/declared": {
+		May: []string{"std", "./api/v1", "./internal/controller/plan", "./pkg/access", "./pkg/client",
+			"k8s.io/apimachinery/pkg/api/resource"},
+		Never: []Ban{{slices.Concat(consensus, storePackages, badger), remoteOnly}},
 	},
 	"internal/controller/retry": {
 		May:       []string{"time", "./pkg/client"},

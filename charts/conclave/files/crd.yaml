@@ -57,6 +57,9 @@ spec:
       name: Endpoint
       priority: 1
       type: string
+    - jsonPath: .status.conditions[?(@.type=="AccessGuarded")].reason
+      name: Access
+      type: string
     name: v1
     schema:
       openAPIV3Schema:
@@ -86,7 +89,8 @@ spec:
               access:
                 description: |-
                   access makes members accept ServiceAccount tokens, and sets the minimum access
-                  mode. Adding it, even as {}, restarts the pods one by one. Later changes don't.
+                  mode and the store-wide rules. Adding it, even as {}, restarts the pods one by one.
+                  Later changes don't.
                 properties:
                   audience:
                     description: |-
@@ -164,6 +168,64 @@ spec:
                     - Refused
                     - Allowed
                     type: string
+                  rules:
+                    description: |-
+                      rules replace the store-wide rules, which apply to all store namespaces. They
+                      need mode, which rises only after they are written. An empty list removes all
+                      store-wide rules. Removing the field leaves the rules in force.
+                    items:
+                      description: AccessRule gives every subject in who every permission
+                        in may on all of keys.
+                      properties:
+                        keys:
+                          description: |-
+                            keys lists keys and prefixes. An entry that is empty or ends in "/" is a prefix.
+                            There are no wildcards.
+                          items:
+                            maxLength: 512
+                            type: string
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        may:
+                          description: may lists permissions. No permission implies
+                            another.
+                          items:
+                            description: AccessRight is a permission for one kind
+                              of operation.
+                            enum:
+                            - read
+                            - write
+                            - rollback
+                            - schemas
+                            - settings
+                            - access
+                            type: string
+                          maxItems: 6
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        who:
+                          description: |-
+                            who lists subjects, such as serviceaccount:shop/web, serviceaccounts:shop,
+                            team:platform or token:ci. The subject anonymous matches every caller.
+                          items:
+                            maxLength: 332
+                            pattern: ^(anonymous|serviceaccount:[-a-z0-9]+/[-a-z0-9.]+|(serviceaccounts|configsets|configexports|configchannels):[-a-z0-9]+|(token|user|group|person):\S+|team:.+)$
+                            type: string
+                          maxItems: 64
+                          minItems: 1
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - keys
+                      - may
+                      - who
+                      type: object
+                    maxItems: 1000
+                    type: array
+                    x-kubernetes-list-type: atomic
                   tokenLifetimeMaxSeconds:
                     description: |-
                       tokenLifetimeMaxSeconds is the longest accepted lifetime of a ServiceAccount
@@ -2384,8 +2446,8 @@ spec:
                 type: object
               store:
                 description: |-
-                  store sets the store's quota, history and feature level. A change restarts
-                  no pod.
+                  store sets the store's quota, history and feature level, and declares its
+                  namespaces. A change restarts no pod.
                 properties:
                   featureLevel:
                     description: |-
@@ -2432,6 +2494,104 @@ spec:
                             >= 0 && quantity(string(self)).compareTo(quantity('64Gi'))
                             <= 0
                     type: object
+                  namespaces:
+                    description: |-
+                      namespaces declares the rules, sensitive prefixes and quotas of store namespaces.
+                      Dropping an entry that has rules removes those rules, and an empty list drops all
+                      entries. Removing the whole field leaves everything in force.
+                    items:
+                      description: |-
+                        StoreNamespace declares the rules and limits of one store namespace. The operator
+                        enforces the fields that are set and leaves the others as they are.
+                      properties:
+                        name:
+                          description: name is the store namespace. List each name
+                            once.
+                          maxLength: 63
+                          pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?$
+                          type: string
+                        quota:
+                          anyOf:
+                          - type: integer
+                          - type: string
+                          description: |-
+                            quota limits the namespace's current keys and values, such as 8Mi. Lowering it
+                            deletes nothing.
+                          pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
+                          x-kubernetes-int-or-string: true
+                        rules:
+                          description: |-
+                            rules replace the namespace's access rules, and need spec.access.mode. An empty
+                            list removes all rules. Removing the field leaves the rules in force.
+                          items:
+                            description: AccessRule gives every subject in who every
+                              permission in may on all of keys.
+                            properties:
+                              keys:
+                                description: |-
+                                  keys lists keys and prefixes. An entry that is empty or ends in "/" is a prefix.
+                                  There are no wildcards.
+                                items:
+                                  maxLength: 512
+                                  type: string
+                                maxItems: 64
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              may:
+                                description: may lists permissions. No permission
+                                  implies another.
+                                items:
+                                  description: AccessRight is a permission for one
+                                    kind of operation.
+                                  enum:
+                                  - read
+                                  - write
+                                  - rollback
+                                  - schemas
+                                  - settings
+                                  - access
+                                  type: string
+                                maxItems: 6
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                              who:
+                                description: |-
+                                  who lists subjects, such as serviceaccount:shop/web, serviceaccounts:shop,
+                                  team:platform or token:ci. The subject anonymous matches every caller.
+                                items:
+                                  maxLength: 332
+                                  pattern: ^(anonymous|serviceaccount:[-a-z0-9]+/[-a-z0-9.]+|(serviceaccounts|configsets|configexports|configchannels):[-a-z0-9]+|(token|user|group|person):\S+|team:.+)$
+                                  type: string
+                                maxItems: 64
+                                minItems: 1
+                                type: array
+                                x-kubernetes-list-type: atomic
+                            required:
+                            - keys
+                            - may
+                            - who
+                            type: object
+                          maxItems: 1000
+                          type: array
+                          x-kubernetes-list-type: atomic
+                        sensitive:
+                          description: |-
+                            sensitive lists key prefixes that need a rule in every mode, and whose values
+                            clients hide. It needs spec.access. The operator adds prefixes and never removes one.
+                          items:
+                            maxLength: 512
+                            type: string
+                          maxItems: 16
+                          type: array
+                          x-kubernetes-list-type: atomic
+                      required:
+                      - name
+                      type: object
+                    maxItems: 1000
+                    type: array
+                    x-kubernetes-list-type: atomic
                   quota:
                     anyOf:
                     - type: integer
@@ -2535,6 +2695,11 @@ spec:
               rule: '!has(self.client) || !has(self.client.plaintext) || self.client.plaintext
                 != ''Disabled'' || !has(self.tls) || !has(self.tls.mode) || self.tls.mode
                 != ''Disabled'''
+            - message: rules need access.mode; set it to Enforced, or to Report to
+                try them first
+              rule: (has(self.access) && has(self.access.mode)) || ((!has(self.access)
+                || !has(self.access.rules)) && (!has(self.store) || !has(self.store.namespaces)
+                || self.store.namespaces.all(n, !has(n.rules))))
           status:
             default:
               learners: 0
@@ -2546,6 +2711,53 @@ spec:
               status is the state that the operator last observed. Until its first update,
               observedGeneration is -1, which Flux and Helm read as "in progress".
             properties:
+              access:
+                description: |-
+                  access describes the declared rules. It is absent unless the spec has
+                  access.rules or store.namespaces.
+                properties:
+                  awaitsRules:
+                    description: |-
+                      awaitsRules is true while the readers and ConfigSets of a new or restored cluster
+                      wait for the declared rules.
+                    type: boolean
+                  firstAppliedTime:
+                    description: firstAppliedTime is when the operator had first tried
+                      every declared entry.
+                    format: date-time
+                    type: string
+                  managedNamespaces:
+                    description: |-
+                      managedNamespaces names the store namespaces whose rules the operator manages. If
+                      the entry of such a namespace is dropped, the operator removes its rules.
+                    items:
+                      type: string
+                    maxItems: 8192
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  managesStoreRules:
+                    description: managesStoreRules is true while spec.access.rules
+                      is set.
+                    type: boolean
+                  missingSubjects:
+                    description: |-
+                      missingSubjects names up to 20 groups and tokens that a declared rule needs and the
+                      store lacks. An expired token counts as missing.
+                    items:
+                      type: string
+                    maxItems: 20
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  unmanagedNamespaces:
+                    description: |-
+                      unmanagedNamespaces names up to 20 store namespaces with rules that the spec
+                      doesn't declare. A rebuild without a backup loses those rules.
+                    items:
+                      type: string
+                    maxItems: 20
+                    type: array
+                    x-kubernetes-list-type: atomic
+                type: object
               backup:
                 description: backup describes the last verified backup. It is empty
                   until the first one.

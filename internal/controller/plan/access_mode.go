@@ -21,8 +21,9 @@ const accessLevel = 3
 
 // Access modes as nodes spell them.
 const (
-	modeOpen   = "open"
-	modeReport = "report"
+	modeOpen     = "open"
+	modeReport   = "report"
+	modeEnforced = "enforced"
 )
 
 func accessSpec(o *Observed) v1.AccessSpec { return ptr.Deref(o.Cluster.Spec.Access, v1.AccessSpec{}) }
@@ -39,10 +40,7 @@ func wantedMode(o *Observed) string {
 // would lock clients out before the store can hold rules that admit them.
 func initialAccessMode(o *Observed, id identity) string {
 	mode := wantedMode(o)
-	// A new RaftCluster on an earlier cluster's PVCs is bootstrapped too. It doesn't count as running, because
-	// it has no ConfigMap, StatefulSet or recorded member yet.
-	existedBefore := len(ownedConfigMapAndSet(o)) > 0 || len(o.Cluster.Status.Members) > 0
-	if id.bootstrapped && existedBefore {
+	if id.bootstrapped && existedBefore(o) {
 		before := recordedAnnotation(o, v1.AnnotationInitialAccessMode)
 		if before == "" {
 			return ""
@@ -53,6 +51,24 @@ func initialAccessMode(o *Observed, id identity) string {
 		return ""
 	}
 	return mode
+}
+
+// existedBefore reports whether the operator has set up this RaftCluster before. It is false for a new
+// RaftCluster on an earlier cluster's PVCs, although that is bootstrapped.
+func existedBefore(o *Observed) bool {
+	return len(ownedConfigMapAndSet(o)) > 0 || len(o.Cluster.Status.Members) > 0
+}
+
+// modeInForce returns a member's minimum mode. Its initial mode applies until the store has its own minimum.
+func modeInForce(member *admin.Access) string {
+	return cmp.Or(member.MinimumMode, member.InitialMode, modeOpen)
+}
+
+// lowersMode reports whether spec.access.mode is less strict than the mode in force.
+func lowersMode(o *Observed, member *admin.Access) bool {
+	order := []string{modeOpen, modeReport, modeEnforced}
+	wanted := wantedMode(o)
+	return wanted != "" && slices.Index(order, wanted) < slices.Index(order, modeInForce(member))
 }
 
 // planAccess returns the step that spec.access.mode needs now, if any, and the
@@ -71,14 +87,16 @@ func planAccess(o *Observed, plan Plan) (Step, explanation) {
 		}
 		return nil, describeModes(o, &admin.Access{DefaultMode: modeOpen})
 	}
-	// The leader's initial mode is in force until the store has its own minimum.
-	modeInForce := cmp.Or(leader.Access.MinimumMode, leader.Access.InitialMode, modeOpen)
-	if mode == "" || mode == modeInForce {
+	if mode == "" || mode == modeInForce(leader.Access) {
 		why := describeModes(o, leader.Access)
 		if restricts && leader.Store.FeatureLevel < accessLevel {
 			why.Message += ". To store rules, set spec.store.featureLevel to 3"
 		}
 		return nil, why
+	}
+	delay := explainModeDelay(o, plan)
+	if !lowersMode(o, leader.Access) && delay.Reason != "" {
+		return nil, delay
 	}
 	return planModeChange(o, plan, mode)
 }
@@ -92,8 +110,7 @@ func planModeChange(o *Observed, plan Plan, mode string) (Step, explanation) {
 	}
 	// A member without the signing keys can't verify ServiceAccount tokens. So a mode other than open waits for
 	// the rolling update that delivers the keys.
-	lacksKeys := func(status *admin.Status) bool { return status.Access == nil || len(status.Access.KeyIDs) == 0 }
-	if mode != modeOpen && !plan.update.done && slices.ContainsFunc(runningMembers(o, plan), lacksKeys) {
+	if mode != modeOpen && !plan.update.done && slices.ContainsFunc(runningMembers(o, plan), lacksSigningKeys) {
 		return nil, explainf(v1.ReasonAccessPending, "spec.access.mode waits for the rollout that gives every member the signing keys")
 	}
 	change := admin.StoreChange{AccessMode: mode}

@@ -54,6 +54,8 @@ type Observed struct {
 	StoreFailure StoreFailure
 	// AccessFailure is the last failed change of the minimum access mode.
 	AccessFailure StoreFailure
+	// Sync describes the last sync of the declared rules and namespaces.
+	Sync SyncState
 	// Issuer is set if UsesIdentity, Backups if UsesBackups, and Restore if FromBackup.
 	Issuer           Issuer
 	Backups, Restore Jobs

@@ -164,6 +164,7 @@ func inputOf(o *Observed, plan Plan) resources.Input {
 		Identity:          o.UsesIdentity(),
 		InitialAccessMode: initialAccessMode(o, plan.identity),
 		Restore:           restorePhase(o, plan),
+		HoldsForRules:     holdsForRules(o) && readersMustWait(o, plan),
 	}
 	// Members with empty volumes may form a cluster only until the first leader is seen, and never
 	// during a restore.
@@ -333,6 +334,9 @@ func decideToWait(o *Observed, plan Plan, in resources.Input) Plan {
 	plan.RequeueAfter = RequeueSettled
 	return plan
 }
+
+// managesObjects reports whether the operator may change the cluster: it is valid, and neither paused nor blocked.
+func (p Plan) managesObjects() bool { return p.input.Cluster != nil }
 
 // HasLeader reports whether a leader with a quorum responded.
 func (p Plan) HasLeader() bool { return p.view.leader != nil }

@@ -45,6 +45,7 @@ func Status(o *Observed, plan Plan) v1.RaftClusterStatus {
 	status.CurrentVersion = currentVersion(status.Members)
 	status.TargetVersion = targetVersion(o, plan.identity)
 	status.Store = storeStatus(o, plan)
+	status.Access = accessStatus(o, plan)
 	status.Backup = backupStatus(o)
 	status.Restore = restoreStatus(o, plan)
 	removeUnusedConditions(o, &status)

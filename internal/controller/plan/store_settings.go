@@ -93,8 +93,27 @@ func unlessEqual[N int64 | uint64](wanted, current N) N {
 }
 
 // planStore returns the step that spec.store needs now, if any, and the reason and message of
-// StoreConfigured.
+// StoreConfigured. That condition also covers the declared rules and namespaces.
 func planStore(o *Observed, plan Plan) (Step, explanation) {
+	step, why := planSettings(o, plan)
+	if !needsSync(o) {
+		return step, why
+	}
+	unsynced := explainSync(o, plan)
+	switch {
+	case why.Reason == v1.ReasonSettingsApplied && unsynced.Reason != "":
+		why = unsynced
+	case why.Reason == v1.ReasonSettingsApplied:
+		why.Message += "; the declared rules and namespaces are in force"
+	case unsynced.Reason == v1.ReasonSettingsRefused:
+		why.Message += "; " + unsynced.Message
+	}
+	why.Message += describeMissingSubjects(o, plan)
+	return step, why
+}
+
+// planSettings is planStore for the settings of the whole store.
+func planSettings(o *Observed, plan Plan) (Step, explanation) {
 	if o.Cluster.Spec.Store == (v1.StoreSpec{}) {
 		return nil, explainf(v1.ReasonSettingsApplied, "spec.store sets nothing")
 	}

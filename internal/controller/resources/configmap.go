@@ -137,8 +137,12 @@ func (c *nodeConfig) addFeatures(in Input) {
 		c.RestoreMember = PodName(in.Cluster.Name, 0)
 		c.RestoreTokenFile = configDir + "/" + Restore.tokenPath()
 	}
-	if in.Restore == RestorePending || in.Restore == RestoreCatchingUp {
+	if in.HoldsReaders() {
 		c.HoldReaders = "1m"
+		if in.HoldsForRules {
+			// Clients take a denial as final, so this hold must outlast a restart of the operator.
+			c.HoldReaders = "10m"
+		}
 		c.OptionalSettings = append(c.OptionalSettings, "hold-readers")
 	}
 	if in.Identity {

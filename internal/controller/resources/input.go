@@ -76,6 +76,16 @@ type Input struct {
 	InitialAccessMode string
 	// Restore is empty unless the cluster starts, or started, from a backup.
 	Restore RestorePhase
+	// HoldsForRules is set while a new or restored cluster with declared rules holds its readers.
+	HoldsForRules bool
+}
+
+// AnnotationHoldsForRules records Input.HoldsForRules on the ConfigMap and the StatefulSet.
+const AnnotationHoldsForRules = "conclave.dev/holds-for-rules"
+
+// HoldsReaders reports whether a member that starts now refuses readers until the operator releases them.
+func (in Input) HoldsReaders() bool {
+	return in.HoldsForRules || in.Restore == RestorePending || in.Restore == RestoreCatchingUp
 }
 
 // Plaintext reports whether clients are served over HTTP.
@@ -157,11 +167,19 @@ func OpsURL(cluster, namespace, pod string, secured bool) string {
 
 // ClientURL is the address for clients inside the Kubernetes cluster.
 func ClientURL(cluster, namespace string, secured bool) string {
-	port := PortClient
+	return fmt.Sprintf("%s://%s.%s.svc:%d", scheme(secured), cluster, namespace, clientPort(secured))
+}
+
+// MemberClientURL is the address of one member's client port.
+func MemberClientURL(cluster, namespace, pod string, secured bool) string {
+	return fmt.Sprintf("%s://%s:%d", scheme(secured), PodHost(cluster, namespace, pod), clientPort(secured))
+}
+
+func clientPort(secured bool) int {
 	if secured {
-		port = PortClientTLS
+		return PortClientTLS
 	}
-	return fmt.Sprintf("%s://%s.%s.svc:%d", scheme(secured), cluster, namespace, port)
+	return PortClient
 }
 
 // scheme returns the URL scheme, which is also the appProtocol of a Service port.

@@ -90,6 +90,9 @@ func identityAnnotations(in Input) map[string]string {
 	if in.InitialAccessMode != "" {
 		annotations[v1.AnnotationInitialAccessMode] = in.InitialAccessMode
 	}
+	if in.HoldsForRules {
+		annotations[AnnotationHoldsForRules] = "true"
+	}
 	if in.Restore != "" {
 		annotations[v1.AnnotationRestore] = string(in.Restore)
 	}

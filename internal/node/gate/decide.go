@@ -52,6 +52,11 @@ func (c *Call) Admit(ctx context.Context, needs []access.Need) error {
 		c.decision = undecided
 		return err
 	}
+	if err := c.checkReadsBlocked(); err != nil {
+		// The operator may be about to write the rule, or to deliver the key that verifies the caller's token.
+		c.decision = undecided
+		return err
+	}
 	return c.denialError()
 }
 
@@ -103,9 +108,9 @@ func (c *Call) decisionOf(d access.Decision) decision {
 	return denied
 }
 
-// checkReadsBlocked returns an error if the request needs the read permission while reads are blocked. After a
-// restore from a backup, Options.Hold blocks reads until the operator has written the contents of its ConfigSets
-// and ConfigChannels again. So the requests for those resources are exempt, and so are admins.
+// checkReadsBlocked returns an error if the request needs the read permission while reads are blocked. In a new
+// or restored store, Options.Hold blocks reads until the operator has written the declared rules, and the contents
+// of its ConfigSets and ConfigChannels. So the requests for those resources are exempt, and so are admins.
 func (c *Call) checkReadsBlocked() error {
 	hold := c.gate.options.Hold
 	if hold == nil {

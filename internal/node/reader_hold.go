@@ -13,13 +13,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// readerHold blocks the readers of a restored store until ConfigSets (Kubernetes resources whose values the
-// operator writes to the store) have replaced the backup's old values. The hold comes from Options.HoldReaders
-// and not from the log. So it applies before the node's first request, after each restart, and at every feature
-// level.
+// readerHold blocks the readers of a new or restored store until the operator has written the declared rules and
+// the values of its ConfigSets (Kubernetes resources). The hold comes from Options.HoldReaders and not from the
+// log. So it applies before the node's first request, after each restart, and at every feature level.
 type readerHold struct{ ended atomic.Bool }
 
-var errReadersHeld = fmt.Errorf("%w: the store was restored from a backup, and readers wait until its ConfigSets have caught up; retry shortly",
+var errReadersHeld = fmt.Errorf("%w: the store is new or was restored from a backup, and readers wait until its rules and ConfigSets have caught up; retry shortly",
 	config.ErrNotReady)
 
 // checkReaderHold returns the error that readers get, or nil once they may read.
@@ -45,7 +44,7 @@ func (n *node) expireHold(ctx context.Context) {
 		return
 	}
 	if alreadyEnded := n.hold.ended.Swap(true); !alreadyEnded {
-		n.options.Logger.Warn("nobody released the readers in time; they may now read values of the backup",
+		n.options.Logger.Warn("nobody released the readers in time; they may now read values of the backup, or lack their rules",
 			"waited", n.options.HoldReaders)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -14,15 +15,20 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// A backup may hold values that users have since changed in their ConfigSets. So the members of a restored
-// cluster hold back readers from their start, while the ConfigSets write their values again.
+// A backup may hold values that users have since changed in their ConfigSets, and a new store lacks the declared
+// rules. So the members of a restored cluster, and of a new one with declared rules, hold back readers from their
+// start. The operator first writes the rules, and then the ConfigSets write their values.
 //
-// The restore is done once every ConfigSet has caught up, or once any member serves readers anyway: after its
-// one-minute limit, or because its version can't hold them back. The operator then tells the other members to
+// The hold ends once every ConfigSet has caught up, or once any member serves readers anyway: after its own
+// time limit, or because its version can't hold them back. The operator then tells the other members to
 // serve readers too.
 
-// maxNamedConfigSets bounds the ConfigSets that a message names.
-const maxNamedConfigSets = 5
+const (
+	// maxNamed bounds the names in a message's list.
+	maxNamed = 5
+	// catchUpTimeout limits the wait for ConfigSets after the declared rules.
+	catchUpTimeout = time.Minute
+)
 
 // ConfigSets are the cluster's ConfigSets, without their values.
 type ConfigSets struct {
@@ -33,18 +39,31 @@ type ConfigSets struct {
 	Channels []v1.ConfigChannel
 }
 
-// AwaitsConfigSets reports whether the plan needs the list of ConfigSets. It does once a restored member runs,
-// until the restore is recorded as done.
+// AwaitsConfigSets reports whether the plan needs the list of ConfigSets. It does once a member runs,
+// until the end of the hold is recorded.
 func (o *Observed) AwaitsConfigSets() bool {
-	return restoreUnfinished(o) && slices.ContainsFunc(sortedNames(o.Reports), func(name string) bool {
+	return holdUnfinished(o) && slices.ContainsFunc(sortedNames(o.Reports), func(name string) bool {
 		status := o.Reports[name].Status
 		return status != nil && status.State == admin.StateRunning
 	})
 }
 
-func restoreUnfinished(o *Observed) bool {
+// holdsForRules reports whether the cluster starts with declared rules, and hasn't recorded the end of its hold.
+func holdsForRules(o *Observed) bool {
+	if !existedBefore(o) {
+		return declaresRules(o)
+	}
+	return recordedAnnotation(o, resources.AnnotationHoldsForRules) != ""
+}
+
+// awaitsRules reports whether readers and ConfigSets wait for the declared rules.
+func awaitsRules(o *Observed, plan Plan) bool {
+	return holdUnfinished(o) && declaresRules(o) && !triedEveryEntry(o, plan)
+}
+
+func holdUnfinished(o *Observed) bool {
 	phase := resources.RestorePhase(recordedAnnotation(o, v1.AnnotationRestore))
-	return phase == resources.RestorePending || phase == resources.RestoreCatchingUp
+	return phase == resources.RestorePending || phase == resources.RestoreCatchingUp || holdsForRules(o)
 }
 
 // resourcesBehind returns the sorted names of the ConfigSets and ConfigChannels that readers wait for.
@@ -92,10 +111,17 @@ func isBehind(set *v1.ConfigSet, clusterID string) bool {
 	return false
 }
 
-// readersMustWait reports whether the readers of a restored cluster must still wait.
+// readersMustWait reports whether the readers of a new or restored cluster must still wait.
 func readersMustWait(o *Observed, plan Plan) bool {
 	stoppedHolding := func(member *admin.Status) bool { return !member.HoldsReaders }
-	if !restoreUnfinished(o) || slices.ContainsFunc(runningMembers(o, plan), stoppedHolding) {
+	if !holdUnfinished(o) || slices.ContainsFunc(runningMembers(o, plan), stoppedHolding) {
+		return false
+	}
+	if awaitsRules(o, plan) {
+		return true
+	}
+	rulesTime := recordedAccess(o).FirstAppliedTime
+	if rulesTime != nil && o.Now.Sub(rulesTime.Time) >= catchUpTimeout {
 		return false
 	}
 	return !o.ConfigSets.Listed || len(resourcesBehind(o, plan.identity.clusterID)) > 0
@@ -105,11 +131,11 @@ func holdingMembers(o *Observed, plan Plan) []*admin.Status {
 	return slices.DeleteFunc(runningMembers(o, plan), func(member *admin.Status) bool { return !member.HoldsReaders })
 }
 
-// ReadersToRelease names the ready members that still refuse readers although the restore is done. The caller
+// ReadersToRelease names the ready members that still refuse readers although the hold has ended. The caller
 // tells them to stop. A member that starts with an outdated ConfigMap begins the hold again, so it may be named
 // again.
 func ReadersToRelease(o *Observed, plan Plan) (members []string) {
-	if plan.input.Restore != resources.RestoreDone || !plan.HasLeader() {
+	if !plan.servesReaders() || !plan.HasLeader() {
 		return nil
 	}
 	for _, member := range holdingMembers(o, plan) {
@@ -120,6 +146,9 @@ func ReadersToRelease(o *Observed, plan Plan) (members []string) {
 	return members
 }
 
+// servesReaders reports whether the plan wants the members to serve readers.
+func (p Plan) servesReaders() bool { return p.managesObjects() && !p.input.HoldsReaders() }
+
 // HoldsReaders reports whether any member refuses readers.
 func (p Plan) HoldsReaders(o *Observed) bool { return len(holdingMembers(o, p)) > 0 }
 
@@ -128,14 +157,22 @@ func explainReaderHold(o *Observed, plan Plan) explanation {
 	if !plan.HoldsReaders(o) {
 		return explanation{}
 	}
+	store := "new"
+	if o.FromBackup() {
+		store = "restored"
+	}
+	if awaitsRules(o, plan) {
+		return explainf(v1.ReasonCatchingUp, "readers of the %s store wait, for 10 minutes at most, for the declared rules; see StoreConfigured and IdentityReady",
+			store)
+	}
 	awaited := "the operator to release them"
 	if readersMustWait(o, plan) {
 		awaited = "the operator to list the ConfigSets"
 		if behind := resourcesBehind(o, plan.identity.clusterID); len(behind) > 0 {
-			awaited = "these ConfigSets to catch up: " + nameConfigSets(behind)
+			awaited = "these ConfigSets to catch up: " + nameSome(behind)
 		}
 	}
-	return explainf(v1.ReasonCatchingUp, "readers of the restored store wait, for a minute at most, for %s", awaited)
+	return explainf(v1.ReasonCatchingUp, "readers of the %s store wait, for a minute at most, for %s", store, awaited)
 }
 
 // readersServed is the part of Ready that is False while readers wait. The empty reason makes it True.
@@ -151,14 +188,18 @@ func describeWaitingReaders(o *Observed, plan Plan) string {
 	return ""
 }
 
-// HoldEvents returns a warning if the plan finishes the restore while ConfigSets are behind.
+// HoldEvents returns a warning if the plan ends the hold while ConfigSets are behind.
 func (p Plan) HoldEvents(o *Observed) []Event {
 	behind := resourcesBehind(o, p.identity.clusterID)
-	if p.input.Restore != resources.RestoreDone || !restoreUnfinished(o) || len(behind) == 0 {
+	if !p.servesReaders() || !holdUnfinished(o) || len(behind) == 0 {
 		return nil
 	}
-	message := fmt.Sprintf("readers may get values of the backup, because these ConfigSets have not caught up: %s. Check their conditions",
-		nameConfigSets(behind))
+	risk := "find keys missing"
+	if o.FromBackup() {
+		risk = "get values of the backup"
+	}
+	message := fmt.Sprintf("readers may %s, because these ConfigSets have not caught up: %s. Check their conditions",
+		risk, nameSome(behind))
 	return []Event{
 		{
 			Type:    corev1.EventTypeWarning,
@@ -169,9 +210,10 @@ func (p Plan) HoldEvents(o *Observed) []Event {
 	}
 }
 
-func nameConfigSets(names []string) string {
-	if more := len(names) - maxNamedConfigSets; more > 0 {
-		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamedConfigSets], ", "), more)
+// nameSome joins the first names, and counts the rest.
+func nameSome(names []string) string {
+	if more := len(names) - maxNamed; more > 0 {
+		return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNamed], ", "), more)
 	}
 	return strings.Join(names, ", ")
 }

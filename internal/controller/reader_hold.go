@@ -16,14 +16,14 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
-// A restored backup may hold older values than the ConfigSets and ConfigChannels now ask for. So the members
-// refuse clients' reads until those resources have synced again, for a minute at most. This file lists the
+// A new or restored store may lack the values that the ConfigSets and ConfigChannels ask for. So its members may
+// refuse clients' reads until those resources have synced; see plan/reader_hold.go. This file lists the
 // resources, and tells the members when to serve readers.
 
 // configSetPage bounds the ConfigSets whose values are in memory, at up to 1 MiB each.
 const configSetPage = 16
 
-// observeConfigSets lists a restored cluster's ConfigSets while its readers wait. It
+// observeConfigSets lists a cluster's ConfigSets while its readers wait. It
 // reads live, because a cache may lack a ConfigSet that was applied with the cluster.
 func (r *Reconciler) observeConfigSets(ctx context.Context, o *plan.Observed) {
 	if !o.AwaitsConfigSets() {
@@ -99,7 +99,7 @@ func (r *Reconciler) listConfigSets(
 	}
 }
 
-// releaseReaders lets the members serve the readers that waited during a restore, once the restore is done. It
+// releaseReaders lets the members serve the readers that waited, once the hold has ended. It
 // is independent of the plan's step, which may be blocked. The next reconcile retries a failure.
 func (r *Reconciler) releaseReaders(ctx context.Context, o *plan.Observed, next plan.Plan) {
 	r.recordEvents(o.Cluster, next.HoldEvents(o)...)

@@ -1,0 +1,102 @@
+package controller
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	ctrl "sigs.k8s.io/controller-runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/declared"
+	"github.com/conclave-dev/conclave/internal/controller/plan"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/pkg/access"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// syncTimeout limits how long a sync delays the rest of a reconcile. The next sync continues its work.
+const syncTimeout = 20 * time.Second
+
+// StoreOpener connects to a member's client port.
+type StoreOpener interface {
+	// OpenStore returns a client of the member at baseURL.
+	OpenStore(baseURL string, access Access) (*store.Client, error)
+}
+
+// syncDeclared syncs spec.access.rules and spec.store.namespaces if that is due. It returns the plan for the
+// state afterwards, in which the access mode may rise.
+func (r *Reconciler) syncDeclared(ctx context.Context, o *plan.Observed, next plan.Plan) plan.Plan {
+	request, due := plan.DueSync(o, next)
+	if due {
+		result, err := r.runSync(ctx, o, request)
+		if err != nil {
+			ctrl.LoggerFrom(ctx).Info("Could not finish the declared rules and namespaces", "error", err.Error())
+		}
+		r.recordEvents(o.Cluster, plan.SyncEvents(o, next, result.Changed)...)
+		o.Sync = o.Sync.After(request, result, err)
+		r.state.syncs.set(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, o.Sync)
+		next = plan.Decide(o, r.DefaultImage)
+	}
+	if request.Leader != "" && o.Sync.Failed() {
+		next.RequeueAfter = min(next.RequeueAfter, plan.RequeueStarting)
+	}
+	return next
+}
+
+// runSync runs a sync as the admin. The operator's own token may not change rules, and no rule binds the admin.
+func (r *Reconciler) runSync(ctx context.Context, o *plan.Observed, request plan.SyncRequest) (plan.SyncResult, error) {
+	ctx, cancel := context.WithTimeout(ctx, syncTimeout)
+	defer cancel()
+	// Rules from an outdated spec could bring back a revoked right.
+	if _, err := r.readUnchanged(ctx, o.Cluster); err != nil {
+		return plan.SyncResult{}, err
+	}
+	secretName := resources.AdminSecretName(o.Cluster.Name)
+	secret, err := r.observeSecret(ctx, o, secretName)
+	if err != nil {
+		return plan.SyncResult{}, err
+	}
+	if secret == nil || firstToken(secret) == "" {
+		return plan.SyncResult{}, plan.NoTokenError(secretName)
+	}
+	credentials := Access{Token: firstToken(secret), Authorities: string(o.Certificates.Bundle())}
+	url := resources.MemberClientURL(o.Cluster.Name, o.Cluster.Namespace, request.Leader, o.UsesTLS())
+	leader, err := r.Stores.OpenStore(url, credentials.forPod(o.Pods[request.Leader]))
+	if err != nil {
+		return plan.SyncResult{}, err
+	}
+	return declared.Sync(ctx, declared.Target{
+		Store:         leader,
+		RecordManaged: func(namespaces []string) error { return r.recordManaged(ctx, o, namespaces) },
+		LogReplaced: func(field plan.Field, rules []access.Rule) {
+			text, _ := json.Marshal(rules) // Lists of strings always encode.
+			ctrl.LoggerFrom(ctx).Info("Replacing access rules", "field", field.String(), "previous", string(text))
+		},
+	}, request)
+}
+
+// recordManaged adds namespaces to status.access.managedNamespaces.
+func (r *Reconciler) recordManaged(ctx context.Context, o *plan.Observed, namespaces []string) error {
+	live, err := r.readUnchanged(ctx, o.Cluster)
+	if err != nil {
+		return err
+	}
+	after := live.DeepCopy()
+	if after.Status.Access == nil {
+		after.Status.Access = &v1.AccessStatus{}
+	}
+	managed := slices.Concat(after.Status.Access.ManagedNamespaces, namespaces)
+	slices.Sort(managed)
+	after.Status.Access.ManagedNamespaces = slices.Compact(managed)
+	patch := client.MergeFromWithOptions(live, client.MergeFromWithOptimisticLock{})
+	if err := r.Client.Status().Patch(ctx, after, patch, client.FieldOwner(FieldManager)); err != nil {
+		return fmt.Errorf("record the managed namespaces: %w", err)
+	}
+	// The reconcile's final status patch must be based on this version.
+	o.Cluster = after
+	return nil
+}

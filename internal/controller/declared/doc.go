@@ -1,0 +1,7 @@
+// Package declared syncs a RaftCluster's declared access rules, sensitive prefixes and namespace quotas with its
+// store. The RaftCluster's controller calls it with the admin token, whenever package plan says that a sync is due.
+//
+// A sync writes only what differs, because an equal write takes a revision. Each write of an access document is
+// conditional, and keeps the parts that the spec can't declare, such as tokens. A sync may end after any write:
+// a permission that both the old and the new spec grant holds throughout, and the next sync finishes the work.
+package declared

@@ -1,0 +1,81 @@
+package declared
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"strings"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+// This file finds what a rebuild from the spec wouldn't bring back: other namespaces' rules, groups and tokens.
+
+const (
+	// maxListed limits each list in the status.
+	maxListed = 20
+	// maxInspected limits the undeclared namespaces whose document a sync reads.
+	maxInspected = 1000
+)
+
+// findUnmanaged lists the namespaces that have rules in the store, but not in the spec.
+func (r *run) findUnmanaged(ctx context.Context) error {
+	undeclared := maps.Clone(r.quotas)
+	for _, entry := range r.request.Namespaces {
+		if entry.Rules != nil {
+			delete(undeclared, entry.Name)
+		}
+	}
+	names := slices.Sorted(maps.Keys(undeclared))
+	for _, name := range names[:min(len(names), maxInspected)] {
+		document, err := r.read(ctx, name)
+		if err != nil {
+			return err
+		}
+		if len(document.Rules) > 0 {
+			r.result.UnmanagedNamespaces = append(r.result.UnmanagedNamespaces, name)
+		}
+		if len(r.result.UnmanagedNamespaces) == maxListed {
+			break
+		}
+	}
+	return nil
+}
+
+// findMissingSubjects lists the groups and tokens that declared rules name, and the store lacks.
+func (r *run) findMissingSubjects(ctx context.Context) error {
+	missing := map[string]bool{}
+	addStoredSubjects(missing, r.request.StoreRules)
+	for _, entry := range r.request.Namespaces {
+		addStoredSubjects(missing, entry.Rules)
+	}
+	document, err := r.read(ctx, "")
+	if err != nil {
+		return err
+	}
+	for name := range document.Groups {
+		delete(missing, "group:"+name)
+	}
+	for _, token := range document.Tokens {
+		if token.Expires.After(r.request.Now) {
+			delete(missing, "token:"+token.Name)
+		}
+	}
+	names := slices.Sorted(maps.Keys(missing))
+	r.result.MissingSubjects = names[:min(len(names), maxListed)]
+	return nil
+}
+
+// addStoredSubjects adds the rules' subjects that the store itself defines to a set.
+func addStoredSubjects(set map[string]bool, rules *[]v1.AccessRule) {
+	if rules == nil {
+		return
+	}
+	for _, rule := range *rules {
+		for _, subject := range rule.Who {
+			if strings.HasPrefix(subject, "group:") || strings.HasPrefix(subject, "token:") {
+				set[subject] = true
+			}
+		}
+	}
+}

@@ -1,0 +1,238 @@
+package plan
+
+import (
+	"slices"
+	"time"
+
+	"k8s.io/utils/ptr"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/admin"
+)
+
+// This file decides when the operator syncs spec.access.rules and spec.store.namespaces with the store. Package
+// declared runs the sync. A sync is no step of the plan, so that a right also ends while the operator is stalled
+// or restarts pods.
+
+// syncErrorGrace is how long the last result stands while syncs fail, as they do during an election.
+const syncErrorGrace = 30 * time.Second
+
+// SyncRequest is the input of one sync.
+type SyncRequest struct {
+	// Leader is the member to ask.
+	Leader string
+	// StoreRules is spec.access.rules.
+	StoreRules *[]v1.AccessRule
+	// Namespaces is spec.store.namespaces. Each dropped entry is added with an empty list of rules.
+	Namespaces []v1.StoreNamespace
+	// Managed names the namespaces that the status records as managed.
+	Managed []string
+	SyncVersion
+	// AppliedIndex is the leader's, from before the sync. Every write to the store raises it.
+	AppliedIndex uint64
+	Now          time.Time
+}
+
+// SyncVersion holds the inputs whose change invalidates the result of a sync.
+type SyncVersion struct {
+	Generation int64
+	ClusterID  string
+	// ReadOnly reports differences instead of correcting them.
+	ReadOnly bool
+	// HasSigningKeys is set if all members can verify ServiceAccount tokens.
+	HasSigningKeys bool
+}
+
+// Field names a declared field. Namespace is empty for spec.access.rules.
+type Field struct{ Namespace, Name string }
+
+// The names of declared fields.
+const (
+	FieldRules     = "rules"
+	FieldSensitive = "sensitive"
+	FieldQuota     = "quota"
+)
+
+// String returns the field's place in the spec.
+func (f Field) String() string {
+	if f.Namespace == "" {
+		return "spec.access." + f.Name
+	}
+	return "spec.store.namespaces[" + f.Namespace + "]." + f.Name
+}
+
+// SyncProblem says why a field isn't in force.
+type SyncProblem struct {
+	Field Field
+	Cause string
+	// Refused is false if the field only waits.
+	Refused bool
+}
+
+// SyncResult is the outcome of one sync.
+type SyncResult struct {
+	Changed  []Field
+	Problems []SyncProblem
+	// UnmanagedNamespaces and MissingSubjects are as in v1.AccessStatus.
+	UnmanagedNamespaces, MissingSubjects []string
+}
+
+// HasProblem reports whether a field isn't in force.
+func (r *SyncResult) HasProblem(field Field) bool {
+	return slices.ContainsFunc(r.Problems, func(p SyncProblem) bool { return p.Field == field })
+}
+
+// SyncState is what the operator remembers of a cluster's syncs.
+type SyncState struct {
+	// result is from the last sync that tried every entry. The next three fields are from its request.
+	result       *SyncResult
+	version      SyncVersion
+	appliedIndex uint64
+	at           time.Time
+	// failure is the error of the latest sync, or empty.
+	failure                string
+	failingSince, failedAt time.Time
+}
+
+// After returns the state after a sync.
+func (s SyncState) After(request SyncRequest, result SyncResult, err error) SyncState {
+	if err == nil {
+		return SyncState{result: &result, version: request.SyncVersion, appliedIndex: request.AppliedIndex, at: request.Now}
+	}
+	if s.failure == "" {
+		s.failingSince = request.Now
+	}
+	s.failure = err.Error()
+	s.failedAt = request.Now
+	return s
+}
+
+// Failed reports whether the latest sync ended early.
+func (s SyncState) Failed() bool { return s.failure != "" }
+
+func declaredNamespaces(o *Observed) []v1.StoreNamespace {
+	return ptr.Deref(o.Cluster.Spec.Store.Namespaces, nil)
+}
+
+// needsSync reports whether the spec has one of the two fields.
+func needsSync(o *Observed) bool {
+	return accessSpec(o).Rules != nil || o.Cluster.Spec.Store.Namespaces != nil
+}
+
+// declaresRules reports whether the spec has any list of rules.
+func declaresRules(o *Observed) bool {
+	hasRules := func(entry v1.StoreNamespace) bool { return entry.Rules != nil }
+	return accessSpec(o).Rules != nil || slices.ContainsFunc(declaredNamespaces(o), hasRules)
+}
+
+func recordedAccess(o *Observed) v1.AccessStatus {
+	return ptr.Deref(o.Cluster.Status.Access, v1.AccessStatus{})
+}
+
+// managedNamespaces holds the namespaces that the status records as managed, by what the spec now says of them.
+type managedNamespaces struct {
+	// declared still have rules in the spec. dropped have lost their entry, and so lose their rules. released
+	// keep their rules, because only the field rules or the whole list was removed.
+	declared, dropped, released []string
+}
+
+func classifyManaged(o *Observed) managedNamespaces {
+	hasRules := map[string]bool{}
+	for _, entry := range declaredNamespaces(o) {
+		hasRules[entry.Name] = hasRules[entry.Name] || entry.Rules != nil
+	}
+	var managed managedNamespaces
+	for _, name := range recordedAccess(o).ManagedNamespaces {
+		declared, listed := hasRules[name]
+		switch {
+		case declared:
+			managed.declared = append(managed.declared, name)
+		case listed || o.Cluster.Spec.Store.Namespaces == nil:
+			managed.released = append(managed.released, name)
+		default:
+			managed.dropped = append(managed.dropped, name)
+		}
+	}
+	return managed
+}
+
+// DueSync returns the sync to run now, if any.
+func DueSync(o *Observed, plan Plan) (request SyncRequest, due bool) {
+	leader := plan.view.leader
+	if !needsSync(o) || leader == nil || leader.Access == nil {
+		return SyncRequest{}, false
+	}
+	if plan.Step != nil && lowersMode(o, leader.Access) {
+		// The commit that reopens a cluster may also drop its rules, which readers need until the mode has fallen.
+		return SyncRequest{}, false
+	}
+	request = SyncRequest{
+		Leader:     leader.Name,
+		StoreRules: accessSpec(o).Rules,
+		Managed:    recordedAccess(o).ManagedNamespaces,
+		SyncVersion: SyncVersion{
+			Generation:     o.Cluster.Generation,
+			ClusterID:      plan.identity.clusterID,
+			ReadOnly:       !plan.managesObjects(),
+			HasSigningKeys: membersHaveSigningKeys(o, plan),
+		},
+		AppliedIndex: leader.AppliedIndex,
+		Now:          o.Now,
+	}
+	for _, name := range classifyManaged(o).dropped {
+		request.Namespaces = append(request.Namespaces, v1.StoreNamespace{Name: name, Rules: &[]v1.AccessRule{}})
+	}
+	request.Namespaces = append(request.Namespaces, declaredNamespaces(o)...)
+
+	last := o.Sync
+	switch {
+	case last.Failed():
+		return request, o.Now.Sub(last.failedAt) >= RequeueStarting
+	case last.result == nil || last.version != request.SyncVersion:
+		return request, true
+	}
+	mayDiffer := last.appliedIndex != request.AppliedIndex || len(last.result.Problems) > 0
+	return request, mayDiffer && o.Now.Sub(last.at) >= storeRetryAfter
+}
+
+// currentSync returns the result for the current spec and store, or nil.
+func currentSync(o *Observed, plan Plan) *SyncResult {
+	last := o.Sync
+	outdated := last.version.Generation != o.Cluster.Generation || last.version.ClusterID != plan.identity.clusterID
+	keepsFailing := last.Failed() && o.Now.Sub(last.failingSince) >= syncErrorGrace
+	if outdated || keepsFailing {
+		return nil
+	}
+	return last.result
+}
+
+func lacksSigningKeys(member *admin.Status) bool {
+	return member.Access == nil || len(member.Access.KeyIDs) == 0
+}
+
+// membersHaveSigningKeys reports whether every member that may serve a client can verify ServiceAccount tokens.
+func membersHaveSigningKeys(o *Observed, plan Plan) bool {
+	members := runningMembers(o, plan)
+	// During a rolling update, a member that didn't respond may still run without the keys.
+	knowsAll := plan.update.done || len(members) >= len(o.Pods)
+	return knowsAll && !slices.ContainsFunc(members, lacksSigningKeys)
+}
+
+// awaitsSigningKeys reports whether a member lacks signing keys that the operator is able to deliver.
+func awaitsSigningKeys(o *Observed, plan Plan) bool {
+	deliverable := o.UsesIdentity() && o.Issuer.ReadError == ""
+	return deliverable && !membersHaveSigningKeys(o, plan)
+}
+
+// triedEveryEntry reports whether a sync has applied all entries that the store accepts, now or earlier.
+func triedEveryEntry(o *Observed, plan Plan) bool {
+	if recordedAccess(o).FirstAppliedTime != nil {
+		return true
+	}
+	if currentSync(o, plan) == nil || o.Sync.version.ReadOnly {
+		return false
+	}
+	// Without the keys, the sync has left out the sensitive prefixes, and members would refuse valid tokens.
+	keysWontCome := !o.UsesIdentity() || o.Issuer.ReadError != ""
+	return o.Sync.version.HasSigningKeys || keysWontCome
+}

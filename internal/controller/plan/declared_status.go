@@ -1,0 +1,196 @@
+package plan
+
+import (
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+// This file reports the syncs of declared.go in conditions, in status.access and in events.
+
+// explainSync says why spec.access.rules or spec.store.namespaces isn't in force, with a reason of
+// StoreConfigured. It returns the zero value if both are.
+func explainSync(o *Observed, plan Plan) explanation {
+	if !needsSync(o) {
+		return explanation{}
+	}
+	result := currentSync(o, plan)
+	leader := plan.view.leader
+	switch {
+	case result != nil:
+		return explainProblems(result.Problems)
+	case leader == nil:
+		return explainf(v1.ReasonSettingsUnknown, "the declared rules and namespaces wait for a leader")
+	case leader.Access == nil:
+		return explainf(v1.ReasonSettingsUnsupported, "the leader %s runs version %q, which has no access control: upgrade spec.image",
+			leader.Name, leader.Version)
+	case o.Sync.Failed():
+		return explainf(v1.ReasonSettingsPending, "the operator retries the declared rules and namespaces at the leader's client port: %s",
+			o.Sync.failure)
+	}
+	return explainf(v1.ReasonSettingsPending, "applying the declared rules and namespaces")
+}
+
+// explainProblems describes the first refusal, or else the first problem, and names the other fields.
+func explainProblems(problems []SyncProblem) explanation {
+	if len(problems) == 0 {
+		return explanation{}
+	}
+	first := problems[0]
+	why := explainf(v1.ReasonSettingsPending, "%s %s", first.Field, first.Cause)
+	refused := slices.IndexFunc(problems, func(p SyncProblem) bool { return p.Refused })
+	if refused >= 0 {
+		first = problems[refused]
+		why = explainf(v1.ReasonSettingsRefused, "%s is refused, so the store keeps what it had: %s",
+			first.Field, first.Cause)
+	}
+	var others []string
+	for _, problem := range problems {
+		if problem.Field != first.Field {
+			others = append(others, problem.Field.String())
+		}
+	}
+	if len(others) > 0 {
+		why.Message += ". Also not in force: " + nameSome(others)
+	}
+	return why
+}
+
+// explainModeDelay says why a stricter mode would now lock out a declared reader, with a reason of
+// AccessGuarded. It returns the zero value if the mode may rise.
+func explainModeDelay(o *Observed, plan Plan) explanation {
+	if !declaresRules(o) {
+		return explanation{}
+	}
+	result := currentSync(o, plan)
+	if result == nil || o.Sync.Failed() {
+		return explainf(v1.ReasonAccessPending, "spec.access.mode waits until the declared rules are written; see StoreConfigured")
+	}
+	for _, problem := range result.Problems {
+		if problem.Field.Name == FieldRules && problem.Refused {
+			return explainf(v1.ReasonAccessRefused, "spec.access.mode waits, because %s is refused: %s",
+				problem.Field, problem.Cause)
+		}
+		if problem.Field.Name == FieldRules {
+			return explainf(v1.ReasonAccessPending, "spec.access.mode waits until %s is written", problem.Field)
+		}
+	}
+	if awaitsSigningKeys(o, plan) {
+		return explainf(v1.ReasonAccessPending, "spec.access.mode waits until every member has the signing keys; see IdentityReady")
+	}
+	return explanation{}
+}
+
+// accessStatus returns status.access. The sync itself adds managed namespaces, before it writes their rules.
+func accessStatus(o *Observed, plan Plan) *v1.AccessStatus {
+	if !needsSync(o) {
+		return nil
+	}
+	status := recordedAccess(o)
+	status.ManagesStoreRules = accessSpec(o).Rules != nil
+	result := currentSync(o, plan)
+	if result != nil {
+		status.UnmanagedNamespaces = result.UnmanagedNamespaces
+		status.MissingSubjects = result.MissingSubjects
+	}
+	managed := classifyManaged(o)
+	status.ManagedNamespaces = managed.declared
+	for _, name := range managed.dropped {
+		mayHaveRules := result == nil || result.HasProblem(Field{Namespace: name, Name: FieldRules})
+		if mayHaveRules {
+			status.ManagedNamespaces = append(status.ManagedNamespaces, name)
+		}
+	}
+	slices.Sort(status.ManagedNamespaces)
+	if status.FirstAppliedTime == nil && triedEveryEntry(o, plan) {
+		status.FirstAppliedTime = new(metav1.NewTime(o.Now).Rfc3339Copy())
+	}
+	status.AwaitsRules = awaitsRules(o, plan)
+	return status.DeepCopy()
+}
+
+// describeMissingSubjects returns a suffix for a condition's message if declared rules match nobody.
+func describeMissingSubjects(o *Observed, plan Plan) string {
+	result := currentSync(o, plan)
+	if result == nil || len(result.MissingSubjects) == 0 {
+		return ""
+	}
+	return "; " + missingSubjectsMessage(result.MissingSubjects)
+}
+
+func missingSubjectsMessage(subjects []string) string {
+	return "declared rules need " + nameSome(subjects) +
+		", which the store lacks. Create a token with conclave access token create, and a group with conclave access edit"
+}
+
+func storeEvent(severity, reason, format string, names []string) Event {
+	message := shorten(fmt.Sprintf(format, nameSome(names)), messageBytesMax)
+	return Event{Type: severity, Reason: reason, Action: actionChangeStore, Message: message}
+}
+
+// SyncEvents returns the events for the fields that a sync has changed. o.Sync is the state before that sync.
+func SyncEvents(o *Observed, plan Plan, changed []Field) []Event {
+	var applied, reverted []string
+	for _, field := range changed {
+		if wasInForce(o, plan, field) {
+			reverted = append(reverted, field.String())
+		} else {
+			applied = append(applied, field.String())
+		}
+	}
+	var events []Event
+	if len(applied) > 0 {
+		events = append(events, storeEvent(corev1.EventTypeNormal, "Applied", "applied %s", applied))
+	}
+	if len(reverted) > 0 {
+		events = append(events, storeEvent(corev1.EventTypeWarning, "DriftCorrected",
+			"reverted a manual change of %s; edit the RaftCluster instead", reverted))
+	}
+	return events
+}
+
+// wasInForce reports whether the store has had a field's current value before.
+func wasInForce(o *Observed, plan Plan, field Field) bool {
+	result := currentSync(o, plan)
+	if result != nil {
+		return !result.HasProblem(field)
+	}
+	configured := meta.FindStatusCondition(o.Cluster.Status.Conditions, v1.ConditionStoreConfigured)
+	return configured != nil && configured.Status == metav1.ConditionTrue &&
+		configured.ObservedGeneration == o.Cluster.Generation
+}
+
+// AccessEvents returns the events for a change from the observed status.access to after, which may be nil.
+func AccessEvents(o *Observed, after *v1.AccessStatus) []Event {
+	before := recordedAccess(o)
+	var events []Event
+	released := classifyManaged(o).released
+	if before.ManagesStoreRules && accessSpec(o).Rules == nil {
+		released = slices.Insert(released, 0, "the store")
+	}
+	if len(released) > 0 {
+		events = append(events, storeEvent(corev1.EventTypeWarning, "RulesUnmanaged",
+			"the spec no longer declares the rules of %s, but they stay in force; to remove them, declare rules: []", released))
+	}
+	if after == nil {
+		return events
+	}
+	justRestored := o.FromBackup() && holdUnfinished(o) && before.FirstAppliedTime == nil && after.FirstAppliedTime != nil
+	if justRestored && len(after.UnmanagedNamespaces) > 0 {
+		events = append(events, storeEvent(corev1.EventTypeWarning, "RulesRestored",
+			"the backup has brought back the rules of %s, which the spec doesn't declare; to remove them, add an entry with rules: [] to spec.store.namespaces",
+			after.UnmanagedNamespaces))
+	}
+	if len(after.MissingSubjects) > 0 && !slices.Equal(before.MissingSubjects, after.MissingSubjects) {
+		events = append(events, Event{
+			Type: corev1.EventTypeWarning, Reason: "SubjectsMissing", Action: actionObserve,
+			Message: shorten(missingSubjectsMessage(after.MissingSubjects), messageBytesMax),
+		})
+	}
+	return events
+}

@@ -208,6 +208,13 @@ spec:
       annotations:
         summary: "A certificate of {{ $labels.pod }} expires within a week"
         runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_certificate_expiry_seconds
+    - alert: ConclaveRequestsRefused
+      expr: 'sum by (namespace, job) (rate(conclave_access_decisions_total{decision="refused"}[5m])) > 2 * (sum by (namespace, job) (rate(conclave_access_decisions_total{decision="refused"}[1h] offset 1d)) or 0 * sum by (namespace, job) (conclave_access_decisions_total))'
+      for: 15m
+      labels: {severity: warning}
+      annotations:
+        summary: "The access rules keep refusing more requests than a day ago"
+        runbook_url: https://github.com/conclave-dev/conclave/blob/main/docs/troubleshooting.md#conclave_access_decisions_total
     - alert: ConclaveTokenExpires
       expr: 'max by (namespace, job) (conclave_tokens_expiring) > 0'
       labels: {severity: warning}

@@ -86,3 +86,16 @@ tests:
     eval_time: 5m
     exp_samples:
     - {labels: '{job="due"}', value: 1}
+- name: refused requests alert if they last and are new
+  interval: 1m
+  input_series:
+  - {series: 'conclave_access_decisions_total{job="lost-rule", decision="refused"}', values: 0x1499 1+2x30}
+  - {series: 'conclave_access_decisions_total{job="young", decision="refused"}', values: _x1500 1+2x30}
+  - {series: 'conclave_access_decisions_total{job="burst", decision="refused"}', values: 0x1509 500x20}
+  - {series: 'conclave_access_decisions_total{job="as-always", decision="refused"}', values: 0+2x1530}
+  promql_expr_test:
+  - expr: 'group by (job) (max_over_time(ALERTS{alertname="ConclaveRequestsRefused", alertstate="firing"}[30m]))'
+    eval_time: 1530m
+    exp_samples:
+    - {labels: '{job="lost-rule"}', value: 1}
+    - {labels: '{job="young"}', value: 1}

@@ -1,7 +1,7 @@
 # A password that goes from a Secret through the store into a pod, and into no
-# ConfigMap. Apply it in the namespace of production.yaml:
+# ConfigMap. In production.yaml, add {name: shop, sensitive: [db/password]} to
+# spec.store.namespaces and apply that file. Then:
 #
-#   kubectl conclave -n shop access sensitive add shop db/password
 #   kubectl -n shop create secret generic db-login --from-literal=password=...
 #   kubectl -n shop label secret db-login conclave.dev/import=true
 #   kubectl -n shop apply -f password.yaml

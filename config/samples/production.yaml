@@ -1,22 +1,16 @@
-# A cluster with enforced access rules, encrypted volumes and nightly backups, and an
-# application that reads with its ServiceAccount token. Install the operator with
-# charts/conclave/values-production.yaml. Set your S3 location below, then:
+# A cluster in the namespace shop, with enforced access rules, encrypted volumes and nightly
+# backups. An application in the namespace pay reads its keys with its ServiceAccount token.
+# docs/operate/production.md is the checklist. Set your S3 location below, then:
 #
 #   kubectl create namespace shop
+#   kubectl create namespace pay
 #   (umask 077; openssl rand -base64 32 > keys)   # Keep a copy outside the cluster.
 #   kubectl -n shop create secret generic cfg-keys --from-file=keys
 #   kubectl -n shop create secret generic cfg-s3 \
 #     --from-literal=AWS_ACCESS_KEY_ID=... --from-literal=AWS_SECRET_ACCESS_KEY=...
 #   kubectl apply -f production.yaml
 #   kubectl -n shop wait --for=condition=Ready --timeout=3m raftcluster/cfg
-#
-# Only the admin has access at first. Add a rule, a sensitive prefix and a value:
-#
-#   echo '{"rules": [{"who": ["serviceaccount:shop/checkout"], "may": ["read"], "keys": ["db/"]}]}' |
-#     kubectl conclave -n shop access set pay -
-#   kubectl conclave -n shop access sensitive add pay db/password
-#   kubectl conclave -n shop put pay db/url --value postgres://db
-#   kubectl -n shop logs checkout
+#   kubectl -n pay logs --follow checkout
 #
 # password.yaml fills a sensitive key from a Secret, and delivers it to a pod.
 apiVersion: conclave.dev/v1
@@ -42,12 +36,11 @@ spec:
   # With your own CA, clients keep trusting the cluster after a restore. The Secret
   # needs the CA's tls.crt and tls.key:
   # tls: {caSecretName: cfg-own-ca}
-  # To allow ConfigSets and ConfigExports in other namespaces, and copy cfg-ca there:
-  # configFrom: {namespaces: [pay]}
   access:
     mode: Enforced
     # To let people sign in with your company's login:
     # oidc: {issuer: "https://login.example.com", clientID: conclave}
+    # rules: [{who: ["team:platform"], may: [read, write, rollback, schemas, settings, access], keys: [""]}]
   encryption: {secretName: cfg-keys}
   backup:
     schedule: "17 3 * * *" # UTC
@@ -58,19 +51,46 @@ spec:
     # recipients: [age1...]
   # After a total loss, add this line to start from the newest backup:
   # bootstrap: {restore: {from: *backups}}
+
+  # Each team needs an entry in configFrom, in clientFrom and in store.namespaces.
+  configFrom: {namespaces: [pay]} # may have ConfigSets, and gets a copy of cfg-ca
+  networkPolicy:
+    clientFrom:
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: pay}}
+    monitoringFrom:
+    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
+  store:
+    namespaces:
+    - name: pay
+      quota: 8Mi
+      sensitive: [db/password]
+      rules:
+      - {who: ["serviceaccount:pay/checkout"], may: [read], keys: [db/]}
+      - {who: ["configsets:pay"], may: [schemas], keys: [""]}
+---
+apiVersion: conclave.dev/v1
+kind: ConfigSet
+metadata:
+  name: db
+  namespace: pay
+spec:
+  cluster: {name: cfg, namespace: shop}
+  prefix: db/
+  data:
+    url: postgres://db
 ---
 apiVersion: v1
 kind: ServiceAccount
 metadata:
   name: checkout
-  namespace: shop
+  namespace: pay
 automountServiceAccountToken: false
 ---
 apiVersion: v1
 kind: Pod
 metadata:
   name: checkout
-  namespace: shop
+  namespace: pay
 spec:
   serviceAccountName: checkout
   terminationGracePeriodSeconds: 1

@@ -118,11 +118,15 @@ func (p *fixture) edit(text string, pairs ...string) string {
 }
 
 // sample returns the sample for this namespace, with backups to a location. Its
-// schedule is too rare to interfere with a test.
+// schedule is too rare to interfere with a test. Its application runs beside the cluster,
+// and the test writes the rules and keys itself; see grant. declaredRows run the whole sample.
 func (p *fixture) sample(location string) string {
 	text, err := os.ReadFile("../../../config/samples/production.yaml")
 	p.must(err)
-	return p.edit(string(text), "shop", p.namespace, "curlimages/curl:8.17.0",
+	documents := strings.Split(string(text), "\n---\n")
+	cluster, _, _ := strings.Cut(documents[0], "\n\n  # Each team")
+	manual := strings.Join([]string{cluster, documents[2], documents[3]}, "\n---\n")
+	return p.edit(manual, "namespace: pay", "namespace: shop", "shop", p.namespace, "curlimages/curl:8.17.0",
 		"conclave-curl:e2e", "17 3 * * *", "17 3 29 2 *",
 		`s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}`, location)
 }
@@ -163,6 +167,11 @@ func (p *fixture) awaitReason(kind, reason, part string) (status v1.RaftClusterS
 func (p *fixture) connect() v1.RaftClusterStatus {
 	p.t.Helper()
 	p.awaitReason(v1.ConditionAccessGuarded, v1.ReasonAccessEnforced, "")
+	return p.connectInAnyMode()
+}
+
+func (p *fixture) connectInAnyMode() v1.RaftClusterStatus {
+	p.t.Helper()
 	p.awaitReason(v1.ConditionIdentityReady, v1.ReasonKeysCurrent, "")
 	status := p.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "")
 	var secret corev1.Secret
@@ -242,7 +251,7 @@ func (p *fixture) put(path, body string) {
 	p.expect(0, p.adminToken, "PUT "+path, body, "20")
 }
 
-// grant writes the rule, the sensitive prefix and the value from the sample's comment.
+// grant writes the rule, the sensitive prefix and the value that the sample declares.
 func (p *fixture) grant() {
 	p.put("/v1/access/pay", `{"sensitive": ["db/password"], "rules": [{"who": ["serviceaccount:`+
 		p.namespace+`/checkout"], "may": ["read"], "keys": ["db/"]}]}`)

@@ -31,12 +31,16 @@ func readmeCommands(t *testing.T) string {
 	return string(block[1])
 }
 
-// followReadme runs the README's commands with only the names of images replaced.
+// followReadme runs the README's commands with only the names of images and the namespace replaced.
 // It leaves a Kubernetes without the operator, as it found it.
 func (s *suite) followReadme(t *testing.T) {
 	p := s.newFixture(t, "readme")
 	name, tag, _ := splitImage(s.image) // newSuite has checked it.
 	commands := p.edit(readmeCommands(t), "=registry.example/conclave", "="+name, "image.tag=dev", "image.tag="+tag)
+	commands = p.edit(commands, "default", p.namespace)
+	// Before the pod is deleted, it also tries to write.
+	write := "kubectl exec client -- curl -sS -w ' HTTP %{http_code}' -X PUT -d stranger http://cfg:8400/v1/kv/"
+	commands = p.edit(commands, "kubectl delete pod", write+p.namespace+"/demo/greeting\nkubectl delete pod")
 	if s.ownKube {
 		commands = p.edit(commands, "curlimages/curl:8.17.0", "conclave-curl:e2e")
 	}
@@ -60,7 +64,10 @@ func (s *suite) followReadme(t *testing.T) {
 	s.recordMeasurement("README: helm -> read from a pod", time.Since(began))
 
 	if !strings.Contains(string(output), "\nHello\n") {
-		t.Error("the second curl didn't print Hello")
+		t.Error("curl didn't print Hello")
+	}
+	if !strings.Contains(string(output), " HTTP 401") {
+		t.Error("the pod's write wasn't refused with 401")
 	}
 	if got := p.ctl("get", "statefulset/cfg",
 		"--output=jsonpath={.status.readyReplicas} {.spec.serviceName}"); got != "3 cfg-peers" {
@@ -69,6 +76,7 @@ func (s *suite) followReadme(t *testing.T) {
 	if got := p.ctl("get", "service/cfg-peers", "--output=jsonpath={.spec.clusterIP}"); got != "None" {
 		t.Errorf("the Service cfg-peers has the address %q, but should be headless", got)
 	}
+	p.ctl("delete", "configset", "demo")
 	p.ctl("delete", "raftcluster", sampleCluster)
 	s.uninstallChart(t)
 }
@@ -83,13 +91,24 @@ func TestTheReadmeShowsTheSampleCluster(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	var got, want any
+	quickstart, err := os.ReadFile("../../../config/samples/quickstart.yaml")
+	if err != nil {
+		t.Fatal(err)
+	}
+	if !strings.HasSuffix(string(quickstart), "\n"+manifest[1]+"\n") {
+		t.Error("config/samples/quickstart.yaml differs from the README's manifest")
+	}
+	var got, want map[string]any
 	if err := yaml.Unmarshal([]byte(manifest[1]), &got); err != nil {
 		t.Fatal(err)
 	}
 	if err := yaml.Unmarshal(sample, &want); err != nil {
 		t.Fatal(err)
 	}
+	// The README's cluster is closed, and the sample is open.
+	spec := got["spec"].(map[string]any)
+	spec["access"] = map[string]any{}
+	delete(spec, "store")
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("the README shows\n%v\nbut config/samples/raftcluster.yaml is\n%v", got, want)
 	}

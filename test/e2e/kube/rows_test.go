@@ -84,6 +84,7 @@ var rows = slices.Concat(
 		{name: "delete the cluster with its volumes", tier: tier.Long, needs: aCluster, run: (*suite).deleteWithVolumes},
 	},
 	productionRows,
+	declaredRows,
 	configRows,
 	channelRows,
 	exportRows,

@@ -41,6 +41,12 @@ var upgradeRows = []row{{
 }, {
 	name: "go back to 0.6.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo060,
 	expected: "After an upgrade, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
+}, {
+	name: "upgrade from 0.7.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom070,
+	expected: "No application restarts. A running rollout completes with old and new agents and an export. No read or write fails.",
+}, {
+	name: "go back to 0.7.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo070,
+	expected: "The upgrade writes nothing to the store. After `helm rollback`, declared rules stay in force. No read or write fails.",
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
@@ -105,6 +111,10 @@ func (s *suite) upgradeFrom060(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V060)
 }
 
+func (s *suite) upgradeFrom070(t *testing.T) {
+	s.upgradeDuringRollout(t, releases.V070)
+}
+
 func (s *suite) goBackTo050(t *testing.T) {
 	s.goBackTo(t, releases.V050)
 }
@@ -117,6 +127,12 @@ func (s *suite) goBackTo060(t *testing.T) {
 func (s *suite) goBackTo(t *testing.T, from releases.Release) {
 	u := s.installRelease(t, from)
 	u.upgradeChart()
+	u.goBack()
+}
+
+// goBack rolls an upgraded chart back under load.
+func (u *installation) goBack() {
+	s, t := u.suite, u.t
 	u.change("howdy") // The old operator will find a status and annotations that the new one wrote.
 	before := u.applications()
 	w := u.startWriter(t, "while-going-back", "", "--attempts=2")

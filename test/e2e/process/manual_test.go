@@ -102,7 +102,7 @@ func readmeBlocks(t *testing.T) map[string]string {
 		blocks[word] = block
 		words = append(words, word)
 	}
-	if tested := []string{"make", "docker", "helm", "curl"}; !slices.Equal(words, tested) {
+	if tested := []string{"make", "curl", "docker", "helm"}; !slices.Equal(words, tested) {
 		t.Fatalf("the README's sh blocks start with %q, but tests run those with %q", words, tested)
 	}
 	return blocks

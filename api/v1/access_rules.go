@@ -49,11 +49,13 @@ type AccessRule struct {
 	// +kubebuilder:validation:items:Pattern=`^(anonymous|serviceaccount:[-a-z0-9]+/[-a-z0-9.]+|(serviceaccounts|configsets|configexports|configchannels):[-a-z0-9]+|(token|user|group|person):\S+|team:.+)$`
 	Who []string `json:"who"`
 
-	// may lists permissions. No permission implies another.
+	// may lists permissions: read, write, rollback, schemas, settings or access.
+	// No permission implies another.
 	// +listType=atomic
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=6
-	May []AccessRight `json:"may"`
+	// +kubebuilder:validation:items:Enum=read;write;rollback;schemas;settings;access
+	May []string `json:"may"`
 
 	// keys lists keys and prefixes. An entry that is empty or ends in "/" is a prefix.
 	// There are no wildcards.
@@ -63,10 +65,6 @@ type AccessRule struct {
 	// +kubebuilder:validation:items:MaxLength=512
 	Keys []string `json:"keys"`
 }
-
-// AccessRight is a permission for one kind of operation.
-// +kubebuilder:validation:Enum=read;write;rollback;schemas;settings;access
-type AccessRight string
 
 // AccessStatus describes the rules of spec.access.rules and spec.store.namespaces.
 type AccessStatus struct {

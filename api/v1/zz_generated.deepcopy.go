@@ -20,7 +20,7 @@ func (in *AccessRule) DeepCopyInto(out *AccessRule) {
 	}
 	if in.May != nil {
 		in, out := &in.May, &out.May
-		*out = make([]AccessRight, len(*in))
+		*out = make([]string, len(*in))
 		copy(*out, *in)
 	}
 	if in.Keys != nil {

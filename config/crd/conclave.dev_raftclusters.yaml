@@ -189,11 +189,10 @@ spec:
                           type: array
                           x-kubernetes-list-type: atomic
                         may:
-                          description: may lists permissions. No permission implies
-                            another.
+                          description: |-
+                            may lists permissions: read, write, rollback, schemas, settings or access.
+                            No permission implies another.
                           items:
-                            description: AccessRight is a permission for one kind
-                              of operation.
                             enum:
                             - read
                             - write
@@ -2539,11 +2538,10 @@ spec:
                                 type: array
                                 x-kubernetes-list-type: atomic
                               may:
-                                description: may lists permissions. No permission
-                                  implies another.
+                                description: |-
+                                  may lists permissions: read, write, rollback, schemas, settings or access.
+                                  No permission implies another.
                                 items:
-                                  description: AccessRight is a permission for one
-                                    kind of operation.
                                   enum:
                                   - read
                                   - write

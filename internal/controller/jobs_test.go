@@ -129,6 +129,8 @@ func TestAnOperatorWithTheReleasedRightsAndSchemaManagesClusters(t *testing.T) {
 
 	const schema = "/spec/versions/0/schema/openAPIV3Schema/properties/"
 	patch := []string{`{"op":"replace","path":"` + schema + `status/properties/conditions/maxItems","value":16}`}
+	// This validation rule refers to spec.access.
+	patch = append(patch, `{"op":"remove","path":"`+schema+`spec/x-kubernetes-validations/1"}`)
 	for _, field := range []string{
 		"spec.access", "spec.backup", "spec.bootstrap", "spec.client.console", "status.backup", "status.restore",
 	} {

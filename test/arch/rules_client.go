@@ -55,6 +55,10 @@ var clientSide = Rules{
 		May:   []string{"std"},
 		Never: []Ban{{project, "nodes and the operator share these names"}},
 	},
+	"internal/trialrule": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "the command line and the operator share this rule"}},
+	},
 	"internal/remedy": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "nodes and the command line share these texts"}},
@@ -93,6 +97,6 @@ var clientSide = Rules{
 	"internal/cli/schemacheck": {May: []string{"./pkg/config"}},
 	"internal/cli/backup":      {May: []string{"./pkg/config"}},
 	"internal/cli/localproxy":  {Never: []Ban{{project, "it forwards requests and holds no credential"}}},
-	"internal/cli/protect":     {May: []string{"go.yaml.in/yaml/v3"}},
+	"internal/cli/protect":     {May: []string{"go.yaml.in/yaml/v3", "./internal/trialrule"}},
 	"internal/cli/login":       {May: []string{"golang.org/x/oauth2", "golang.org/x/sys/windows"}},
 }

@@ -118,7 +118,7 @@ var controlPlane = Rules{
 	"internal/controller/configexport/trial": {
 		May: []string{"cmp", "crypto/sha256", "encoding/json", "errors", "fmt", "maps", "path",
 			"slices", "strings", "time", "./api/v1", "./pkg/client",
-			"./internal/controller/configexport/stamp", "k8s.io/api/...",
+			"./internal/controller/configexport/stamp", "./internal/trialrule", "k8s.io/api/...",
 			"k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
 			"k8s.io/apimachinery/pkg/util/intstr", "k8s.io/utils/ptr", "./internal/controller/retry"},
 		Never: []Ban{{[]string{"k8s.io/client-go/...", "sigs.k8s.io/controller-runtime/...", "context"}, decidesOnly}},

@@ -1,6 +1,10 @@
 package protect
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/conclave-dev/conclave/internal/trialrule"
+)
 
 // pvc is the part of a PersistentVolumeClaim that a plan depends on.
 type pvc struct {
@@ -20,22 +24,30 @@ type mount struct {
 	ReadOnly bool `yaml:"readOnly"`
 }
 
-// whyNoSharing explains which PVC a trial (canary) pod must not share with a Deployment's pods, or returns "".
-// accessModes is indexed by PVC name. The operator applies the same rule, and also sees PVCs that aren't among
-// the manifests.
-func (w *workload) whyNoSharing(accessModes map[string][]string) string {
-	onePod := w.Spec.Replicas == nil || *w.Spec.Replicas == 1
-	for _, v := range nonNil(w.Spec.Template.Spec.Volumes) {
-		modes := accessModes[v.Claim.Name]
-		oneWriter := slices.Contains(modes, "ReadWriteOnce") && !slices.Contains(modes, "ReadWriteMany")
-		switch {
-		case slices.Contains(modes, "ReadWriteOncePod"):
-			return "its claim " + v.Claim.Name + " is ReadWriteOncePod"
-		case oneWriter && onePod && !v.Claim.ReadOnly && w.writesTo(v.Name):
-			return "its only pod writes to the ReadWriteOnce claim " + v.Claim.Name
-		}
+// whyNoTrial says why the operator will run no trial (canary) pod for the workload, or returns "". accessModes is
+// indexed by PVC name. The operator also sees the access modes of PVCs that aren't among the manifests.
+func (w *workload) whyNoTrial(accessModes map[string][]string) string {
+	in := trialrule.Workload{
+		Kind:           w.Kind,
+		Replicas:       1,
+		Strategy:       w.Spec.Strategy.Type,
+		MaxSurge:       w.Spec.Strategy.RollingUpdate.MaxSurge,
+		MaxUnavailable: w.Spec.Strategy.RollingUpdate.MaxUnavailable,
 	}
-	return ""
+	if w.Spec.Replicas != nil {
+		in.Replicas = *w.Spec.Replicas
+	}
+	for _, v := range nonNil(w.Spec.Template.Spec.Volumes) {
+		if v.Claim.Name == "" {
+			continue
+		}
+		in.PVCs = append(in.PVCs, trialrule.PVC{
+			Name:        v.Claim.Name,
+			AccessModes: accessModes[v.Claim.Name],
+			IsWritten:   !v.Claim.ReadOnly && w.writesTo(v.Name),
+		})
+	}
+	return trialrule.WhyNoTrial(in).String()
 }
 
 // writesTo reports whether a container has write access to the volume.

@@ -375,7 +375,7 @@ func (p *planner) planWorkload(w *workload) {
 	finding.KeptChecksums = checksums.kept
 	finding.Originals = p.originalsReadBy(w.manifest, patch.Renames)
 	finding.Notes = slices.Concat(checksums.notes(), workloadNotes(w, checksums))
-	finding.Reason = cmp.Or(w.whyUpdateIsManual(), w.whyNoTrial(), w.whyNoSharing(p.accessModes))
+	finding.Reason = cmp.Or(w.whyUpdateIsManual(), w.whyNoTrial(p.accessModes))
 	if finding.Reason != "" {
 		finding.Protection = WithoutTrial
 	}

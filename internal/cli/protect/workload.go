@@ -36,8 +36,9 @@ type workload struct {
 type strategy struct {
 	Type          string
 	RollingUpdate struct {
-		MaxSurge  string `yaml:"maxSurge"`
-		Partition int
+		MaxSurge       string `yaml:"maxSurge"`
+		MaxUnavailable string `yaml:"maxUnavailable"`
+		Partition      int
 	} `yaml:"rollingUpdate"`
 }
 
@@ -195,19 +196,6 @@ func (w *workload) whyUpdateIsManual() string {
 		return "its strategy is OnDelete"
 	case spec.UpdateStrategy.RollingUpdate.Partition > 0:
 		return "its update has a partition"
-	}
-	return ""
-}
-
-// whyNoTrial says why the operator will run no trial (canary) pod for the workload, or returns "".
-func (w *workload) whyNoTrial() string {
-	switch update := &w.Spec.Strategy; {
-	case w.Kind != "Deployment":
-		return "a " + w.Kind + " allows no extra pod"
-	case update.Type == "Recreate":
-		return "its strategy is Recreate"
-	case strings.TrimSuffix(update.RollingUpdate.MaxSurge, "%") == "0":
-		return "its maxSurge is 0"
 	}
 	return ""
 }

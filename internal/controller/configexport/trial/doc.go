@@ -102,7 +102,7 @@
 //	how a pod's failures are counted               countFailures in history.go
 //	which exits are excused                        baseline_exits.go; baseline_learn.go
 //	whether a workload has an outage               stableHealthOf in stable.go; slow_start.go
-//	whether a workload can have a trial            what sets NoTrial in observe.go; allowsTrial
+//	whether a workload can have a trial            package trialrule; allowsTrial
 //	whether a failed trial rejects, and its cause  compareWithStable (only in Trial) and causeInTrial in try.go
 //	when a trial yields or is waived               mustYield and mayWaive in capacity.go
 //	how long a trial takes; what else must wait    requiredBake and bakeTrials in trial_bake.go

@@ -112,11 +112,11 @@ func TestWhichWorkloadsAllowATrialAndAVerdict(t *testing.T) {
 		deployment(template + `, paused: true`): "/it is paused",
 		deployment(""):                          "its pods don't refer to ConfigMap web/",
 		parse[appsv1.StatefulSet](t,
-			`{spec: {updateStrategy: {rollingUpdate: {partition: 1}}}}`): "it allows no extra pod/its update has a partition",
+			`{spec: {updateStrategy: {rollingUpdate: {partition: 1}}}}`): "a StatefulSet allows no extra pod/its update has a partition",
 		parse[appsv1.StatefulSet](t,
-			`{spec: {updateStrategy: {type: OnDelete}}}`): "it allows no extra pod/its strategy is OnDelete",
+			`{spec: {updateStrategy: {type: OnDelete}}}`): "a StatefulSet allows no extra pod/its strategy is OnDelete",
 		parse[appsv1.DaemonSet](t,
-			`{spec: {updateStrategy: {type: OnDelete}}}`): "it allows no extra pod/its strategy is OnDelete",
+			`{spec: {updateStrategy: {type: OnDelete}}}`): "a DaemonSet allows no extra pod/its strategy is OnDelete",
 		&metav1.ObjectMeta{}: "/Argo Rollouts judges its update",
 	} {
 		w := Observe(webExport(), object, Objects{})

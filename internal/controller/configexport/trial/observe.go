@@ -17,13 +17,12 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
+	"github.com/conclave-dev/conclave/internal/trialrule"
 )
 
 // This file converts Kubernetes workloads into the Workloads that Decide reads. It determines whether each
 // allows a trial, in which an extra pod runs new configuration next to the others, and whether it gives a
 // verdict, meaning that its pods' health counts in a rollout. NoTrial and NoVerdict hold the reason if not.
-
-const noExtraPod = "it allows no extra pod"
 
 // Objects holds the ReplicaSets and pods that a workload's selector matches, and the PVCs that its template
 // names.
@@ -118,15 +117,23 @@ func (w *Workload) setUpdateLimits(
 	update := ptr.Deref(o.Spec.Strategy.RollingUpdate, appsv1.RollingUpdateDeployment{})
 	// This is Kubernetes' default for maxUnavailable, which rounds down, and for maxSurge, which rounds up.
 	quarter := intstr.FromString("25%")
-	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, quarter), w.Replicas, roundDown)
+	maxSurge := ptr.Deref(update.MaxSurge, quarter)
+	maxUnavailable := ptr.Deref(update.MaxUnavailable, quarter)
+	reason := trialrule.WhyNoTrial(trialrule.Workload{
+		Kind:           w.Kind,
+		Replicas:       w.Replicas,
+		Strategy:       string(o.Spec.Strategy.Type),
+		MaxSurge:       maxSurge.String(),
+		MaxUnavailable: maxUnavailable.String(),
+		PVCs:           describePVCs(&o.Spec.Template.Spec, pvcs),
+	})
+	w.NoTrial = reason.String()
+	w.MaxUnavailable = podCount(maxUnavailable, w.Replicas, roundDown)
 	isUsed := func(export *v1.ConfigExport) bool { return Uses(&o.Spec.Template.Spec, export) }
 	switch {
-	case o.Spec.Strategy.Type == appsv1.RecreateDeploymentStrategyType:
-		w.NoTrial = "its strategy is Recreate"
+	case reason.Cause == trialrule.Recreate:
 		w.MaxUnavailable = 0
-	case podCount(ptr.Deref(update.MaxSurge, quarter), 1, roundUp) == 0:
-		// Any positive percentage rounds up to a pod, so testing with one replica finds exactly 0 and 0%.
-		w.NoTrial = "its maxSurge is 0"
+	case reason.Cause == trialrule.NoSurge:
 		// Without a surge, Kubernetes takes one pod away even if maxUnavailable rounds down to 0.
 		w.MaxUnavailable = max(w.MaxUnavailable, 1)
 	case !slices.ContainsFunc(exports, isUsed):
@@ -134,8 +141,6 @@ func (w *Workload) setUpdateLimits(
 		if len(exports) > 1 {
 			w.NoTrial += ", or to another object of its group"
 		}
-	default:
-		w.NoTrial = exclusivePVC(&o.Spec.Template.Spec, w, pvcs)
 	}
 }
 
@@ -145,34 +150,26 @@ func hasSharedCandidate(export *v1.ConfigExport) bool {
 	return export.Status.Rollout != nil && export.Status.Rollout.SharedTime != nil
 }
 
-// exclusivePVC returns why a trial pod must not share one of the Deployment's PVCs, or "".
-func exclusivePVC(pod *corev1.PodSpec, w *Workload, pvcs []corev1.PersistentVolumeClaim) string {
+// describePVCs returns the PVCs that a pod names, with the access modes of the existing PVCs.
+func describePVCs(pod *corev1.PodSpec, existing []corev1.PersistentVolumeClaim) (pvcs []trialrule.PVC) {
+	accessModes := map[string][]string{}
+	for _, pvc := range existing {
+		for _, mode := range pvc.Spec.AccessModes {
+			accessModes[pvc.Name] = append(accessModes[pvc.Name], string(mode))
+		}
+	}
 	for _, volume := range pod.Volumes {
 		source := volume.PersistentVolumeClaim
 		if source == nil {
 			continue
 		}
-		i := slices.IndexFunc(pvcs, func(c corev1.PersistentVolumeClaim) bool {
-			return c.Name == source.ClaimName
+		pvcs = append(pvcs, trialrule.PVC{
+			Name:        source.ClaimName,
+			AccessModes: accessModes[source.ClaimName],
+			IsWritten:   !source.ReadOnly && writesTo(pod, volume.Name),
 		})
-		if i < 0 {
-			continue
-		}
-		modes := pvcs[i].Spec.AccessModes
-		oneWriter := slices.Contains(modes, corev1.ReadWriteOnce) && !slices.Contains(modes, corev1.ReadWriteMany)
-		writesAlone := w.Replicas == 1 && !source.ReadOnly && writesTo(pod, volume.Name)
-		switch {
-		case slices.Contains(modes, corev1.ReadWriteOncePod):
-			return fmt.Sprintf("its claim %s is ReadWriteOncePod", source.ClaimName)
-		case writesAlone && oneWriter:
-			return fmt.Sprintf("its only pod writes to the ReadWriteOnce claim %s", source.ClaimName)
-		// The user lets the only pod stop before its successor starts. That suggests that the program locks its
-		// data, and can't run twice.
-		case writesAlone && w.MaxUnavailable > 0:
-			return fmt.Sprintf("its only pod writes to claim %s, and stops at the start of an update", source.ClaimName)
-		}
 	}
-	return ""
+	return pvcs
 }
 
 func writesTo(pod *corev1.PodSpec, volume string) bool {
@@ -189,8 +186,8 @@ func observeStatefulSet(o *appsv1.StatefulSet, pods []corev1.Pod) Workload {
 		Kind:     "StatefulSet",
 		Replicas: int(ptr.Deref(o.Spec.Replicas, 1)),
 		Stale:    o.Status.ObservedGeneration < o.Generation,
-		NoTrial:  noExtraPod,
 	}
+	w.NoTrial = trialrule.WhyNoTrial(trialrule.Workload{Kind: w.Kind}).String()
 	w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool {
 		return !w.Stale && p.Labels[appsv1.ControllerRevisionHashLabelKey] == o.Status.UpdateRevision
 	})
@@ -206,7 +203,8 @@ func observeStatefulSet(o *appsv1.StatefulSet, pods []corev1.Pod) Workload {
 }
 
 func observeDaemonSet(exports []*v1.ConfigExport, o *appsv1.DaemonSet, pods []corev1.Pod) Workload {
-	w := Workload{Kind: "DaemonSet", Replicas: int(o.Status.DesiredNumberScheduled), NoTrial: noExtraPod}
+	w := Workload{Kind: "DaemonSet", Replicas: int(o.Status.DesiredNumberScheduled)}
+	w.NoTrial = trialrule.WhyNoTrial(trialrule.Workload{Kind: w.Kind}).String()
 	// A pod counts as current if it has the template's restart annotation of every export.
 	w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool {
 		return !slices.ContainsFunc(exports, func(export *v1.ConfigExport) bool {

@@ -255,6 +255,10 @@ type ConfigChannelStatus struct {
 	// +kubebuilder:validation:MaxItems=20
 	OverriddenFields []string `json:"overriddenFields,omitempty"`
 
+	// untriedBy names the channel of spec.after if it passed the latest change while its workloads had no replicas.
+	// +optional
+	UntriedBy string `json:"untriedBy,omitempty"`
+
 	// step is the progress of a running rollout, such as 2/4.
 	// +optional
 	Step string `json:"step,omitempty"`

@@ -83,6 +83,7 @@ type ConfigExportList struct {
 // +kubebuilder:validation:XValidation:rule="!has(self.rollout) || !has(self.fallback) || !self.fallback",message="a fallback holds only the stable release; remove rollout, and give the agent --channel"
 // +kubebuilder:validation:XValidation:rule="!has(self.copyOf) || has(self.source.channel) && has(self.source.prefix) && self.format == 'Files' && !has(self.source.keys) && !has(self.source.overlays)",message="copyOf needs the keys unchanged, from a channel; set source.channel and source.prefix, and remove format, source.keys and source.overlays"
 // +kubebuilder:validation:XValidation:rule="!has(self.retention) || !has(self.retention.ownedByWorkloads) || !self.retention.ownedByWorkloads || has(self.restart) && size(self.restart) > 0",message="retention.ownedByWorkloads needs a workload; name one in restart"
+// +kubebuilder:validation:XValidation:rule="!has(self.templateHash) || has(self.copyOf) && has(self.rollout) && has(self.restart) && size(self.restart) == 1 && (!has(self.target) || self.target == 'ConfigMap')",message="templateHash is for one workload's copy of a ConfigMap; set copyOf and rollout, name one workload in restart, and remove target"
 type ConfigExportSpec struct {
 	// cluster is the RaftCluster to read from.
 	Cluster ClusterReference `json:"cluster"`
@@ -97,6 +98,13 @@ type ConfigExportSpec struct {
 	// +kubebuilder:validation:MaxLength=253
 	// +kubebuilder:validation:Pattern=`^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$`
 	CopyOf string `json:"copyOf,omitempty"`
+
+	// templateHash gives each pod template its own copy, named NAME-HASH. When the hash changes, that copy gets
+	// the original's content at once, without a trial. Earlier copies keep their content, and are deleted with
+	// the workload's revisions. conclave protect --copy-per-template sets it.
+	// +optional
+	// +kubebuilder:validation:Pattern=`^[0-9a-f]{10}$`
+	TemplateHash string `json:"templateHash,omitempty"`
 
 	// target is the kind of the copy. The default is ConfigMap. Sensitive keys need Secret.
 	// After a change, delete the copy of the other kind.
@@ -333,6 +341,23 @@ type ConfigExportStatus struct {
 	// older than the copy. The copy's own content then counts as stable.
 	// +optional
 	AwaitsRelease bool `json:"awaitsRelease,omitempty"`
+
+	// templateHash is spec.templateHash of the copy that this status describes.
+	// +optional
+	TemplateHash string `json:"templateHash,omitempty"`
+
+	// skippedTrial is set if the last change of the content came with another spec.templateHash, and so had no trial.
+	// +optional
+	SkippedTrial bool `json:"skippedTrial,omitempty"`
+
+	// pairedPodSpecs is a hash of the workloads' pod specs when the original last equaled the stable content.
+	// It is set with spec.copyOf, unless each template has its own copy.
+	// +optional
+	PairedPodSpecs string `json:"pairedPodSpecs,omitempty"`
+
+	// templateAhead is set while both a pod spec and the original have changed since then.
+	// +optional
+	TemplateAhead bool `json:"templateAhead,omitempty"`
 
 	// unused is set if the export has spec.rollout, and no pod template in spec.restart refers to the copy.
 	// +optional

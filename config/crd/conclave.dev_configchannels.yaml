@@ -508,6 +508,10 @@ spec:
               step:
                 description: step is the progress of a running rollout, such as 2/4.
                 type: string
+              untriedBy:
+                description: untriedBy names the channel of spec.after if it passed
+                  the latest change while its workloads had no replicas.
+                type: string
             type: object
         required:
         - spec

@@ -290,6 +290,13 @@ spec:
                 - ConfigMap
                 - Secret
                 type: string
+              templateHash:
+                description: |-
+                  templateHash gives each pod template its own copy, named NAME-HASH. When the hash changes, that copy gets
+                  the original's content at once, without a trial. Earlier copies keep their content, and are deleted with
+                  the workload's revisions. conclave protect --copy-per-template sets it.
+                pattern: ^[0-9a-f]{10}$
+                type: string
             required:
             - cluster
             - source
@@ -325,6 +332,11 @@ spec:
               rule: '!has(self.retention) || !has(self.retention.ownedByWorkloads)
                 || !self.retention.ownedByWorkloads || has(self.restart) && size(self.restart)
                 > 0'
+            - message: templateHash is for one workload's copy of a ConfigMap; set
+                copyOf and rollout, name one workload in restart, and remove target
+              rule: '!has(self.templateHash) || has(self.copyOf) && has(self.rollout)
+                && has(self.restart) && size(self.restart) == 1 && (!has(self.target)
+                || self.target == ''ConfigMap'')'
           status:
             default:
               observedGeneration: -1
@@ -418,6 +430,11 @@ spec:
                   describe.
                 format: int64
                 type: integer
+              pairedPodSpecs:
+                description: |-
+                  pairedPodSpecs is a hash of the workloads' pod specs when the original last equaled the stable content.
+                  It is set with spec.copyOf, unless each template has its own copy.
+                type: string
               pendingRestarts:
                 description: pendingRestarts lists the workloads that still need a
                   restart for digest.
@@ -808,6 +825,10 @@ spec:
                   while it exists.
                 maxLength: 63
                 type: string
+              skippedTrial:
+                description: skippedTrial is set if the last change of the content
+                  came with another spec.templateHash, and so had no trial.
+                type: boolean
               sourceHash:
                 description: sourceHash identifies the cluster, source, format and
                   target that the export last read.
@@ -819,6 +840,14 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
+              templateAhead:
+                description: templateAhead is set while both a pod spec and the original
+                  have changed since then.
+                type: boolean
+              templateHash:
+                description: templateHash is spec.templateHash of the copy that this
+                  status describes.
+                type: string
               untried:
                 description: |-
                   untried is set while the export withholds content of the stable release that no pod has tested, for

@@ -67,7 +67,7 @@ var controlPlane = Rules{
 	},
 	"internal/controller/configchannel/decision": {
 		May: []string{"cmp", "fmt", "slices", "strings", "time", "unicode", "./api/v1", "./pkg/client",
-			"./internal/controller/retry", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
+			"./internal/controller/retry", "./internal/remedy", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
 		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until|Sleep|After", noClock}},
 	},
 	"internal/controller/configchannel": {

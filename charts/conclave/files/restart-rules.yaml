@@ -14,3 +14,7 @@
 - apiGroups: [apps]
   resources: [replicasets]
   verbs: [list, create, patch, delete]
+# The copy for an old pod template is owned by that template's revisions.
+- apiGroups: [apps]
+  resources: [controllerrevisions]
+  verbs: [list]

@@ -40,6 +40,7 @@ func (r *reconciler) act(ctx context.Context, next decision.Next) (err error) {
 		if err == nil {
 			// The new rollout's release was made from the keys.
 			r.observed.MatchesLastRollout = true
+			r.observed.CopiesHaveKeys = false
 			next.Notices = append(next.Notices, decision.ConditionReason{
 				Reason:  "RolloutStarted",
 				Message: fmt.Sprintf("Rollout %d of release %s started.", channel.Rollout.ID, channel.Rollout.Release),

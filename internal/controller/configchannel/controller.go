@@ -40,8 +40,11 @@ func Setup(mgr manager.Manager, options configsync.Options, server PrometheusOpt
 		Watched:   watchedKinds,
 		NewList:   func() client.ObjectList { return new(v1.ConfigChannelList) },
 		Cluster:   func(o client.Object) v1.ClusterReference { return o.(*v1.ConfigChannel).Spec.Cluster },
-		Awaited:   map[client.Object]func(client.Object) string{&v1.ConfigSet{}: channelStalledBy},
-		Awaits:    client.Object.GetName,
+		Awaited: map[client.Object]func(client.Object) string{
+			&v1.ConfigSet{}:    channelStalledBy,
+			&v1.ConfigExport{}: channelBehindSeed,
+		},
+		Awaits: client.Object.GetName,
 	})
 }
 

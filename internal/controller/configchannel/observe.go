@@ -86,6 +86,10 @@ func (r *reconciler) read(ctx context.Context, state *channelState) (err error) 
 			return err
 		}
 	}
+	r.observed.CopiesHaveKeys, err = r.copiesHaveKeys(ctx)
+	if err != nil {
+		return err
+	}
 	return r.readBlockers(ctx, state)
 }
 

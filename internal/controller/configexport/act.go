@@ -56,7 +56,7 @@ func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 	outdated := r.sendVerdicts(ctx, g, next)
 	var failures error
 	for i, o := range g.members {
-		failures = errors.Join(failures, r.cleanUp(ctx, g, o, &next[i].rollout))
+		failures = errors.Join(failures, r.cleanUp(ctx, g, o, &next[i].rollout), r.deleteAbandonedPods(ctx, o))
 	}
 	requeueSoon, err := r.followPlan(ctx, g, next, outdated)
 	r.warnOfUnlistedUsers(ctx, g, next)

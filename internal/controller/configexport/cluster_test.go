@@ -52,6 +52,9 @@ func kindOf(object runtime.Object) string {
 	if partial, ok := object.(*metav1.PartialObjectMetadata); ok {
 		return partial.Kind
 	}
+	if partial, ok := object.(*metav1.PartialObjectMetadataList); ok {
+		return partial.Kind
+	}
 	return reflect.TypeOf(object).Elem().Name()
 }
 
@@ -98,6 +101,11 @@ func (c *cluster) List(_ context.Context, list client.ObjectList, options ...cli
 	for _, object := range all[client.Object](c) {
 		if kindOf(object)+"List" == kindOf(list) && selector.Matches(labels.Set(object.GetLabels())) {
 			items = append(items, clone(object))
+		}
+	}
+	if _, partial := list.(*metav1.PartialObjectMetadataList); partial {
+		for i, item := range items {
+			items[i] = meta.AsPartialObjectMetadata(item.(client.Object))
 		}
 	}
 	return meta.SetList(list, items)

@@ -208,11 +208,18 @@ func recordedReason(export *v1.ConfigExport) string {
 // sync observes, decides and acts for a group. It returns the first member's Ready reason, and the time until
 // the next reconcile.
 func (r *reconciler) sync(ctx context.Context, g *group) (reason string, wait time.Duration, _ error) {
+	switched, err := r.switchCopies(ctx, g)
+	if err != nil {
+		return "", never, err
+	}
+	if switched {
+		return v1.ReasonSyncing, settleTime, nil
+	}
 	if err := r.observe(ctx, g); err != nil {
 		return "", never, err
 	}
 	next := decide(g)
-	reason, wait, err := r.act(ctx, g, next)
+	reason, wait, err = r.act(ctx, g, next)
 	if wroteStatuses := reason != ""; wroteStatuses {
 		r.warnOfWithdrawal(ctx, g, next)
 		err = errors.Join(err, r.updateOwners(ctx, g, next))

@@ -30,7 +30,7 @@ type rolloutBlocker int
 const (
 	// notBlocked: the export can take part.
 	notBlocked rolloutBlocker = iota
-	// notWanted: the export has no spec.rollout, is paused, or doesn't own its object.
+	// notWanted: the export has no spec.rollout, is paused or on standby, or doesn't own its object.
 	notWanted
 	// noPermission: the operator may not restart workloads, or list trials.
 	noPermission
@@ -54,7 +54,7 @@ const (
 // complete, and then ignores whatever hasn't been read.
 func (o *observed) rolloutBlocker() rolloutBlocker {
 	switch {
-	case o.export.Spec.Rollout == nil || o.isPaused() || o.objectIsTaken():
+	case o.export.Spec.Rollout == nil || o.isPaused() || o.objectIsTaken() || o.standbyCondition().Reason != "":
 		return notWanted
 	case !o.mayRestart || o.rollout.forbidden:
 		return noPermission

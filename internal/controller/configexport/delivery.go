@@ -123,7 +123,7 @@ func (o *observed) deliveredCondition(r readResult) configsync.ConditionReason {
 		return o.syncedCondition(r.content)
 	}
 	return cmp.Or(o.contentProblem(o.stable),
-		configsync.Reasonf(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.export.Name))
+		configsync.Reasonf(v1.ReasonSynced, "%s %s keeps its old content.", o.target().kind, o.objectName()))
 }
 
 // blockedDelivery returns a delivery that changes no content, and reports condition as the cause. Under the retention
@@ -182,6 +182,7 @@ func recordChange(o *observed, status *v1.ConfigExportStatus, c content, digest 
 	status.Digest = digest
 	status.Revision = int64(c.revision)
 	status.Changes++
+	status.SkippedTrial = false
 }
 
 // deliveryBlocker returns why the object must stay unchanged, or the zero value.
@@ -189,6 +190,8 @@ func (o *observed) deliveryBlocker(chosen readResult) configsync.ConditionReason
 	switch {
 	case o.isPaused():
 		return configsync.Paused()
+	case o.standbyCondition().Reason != "":
+		return o.standbyCondition()
 	case o.wouldExposeSecrets():
 		return o.sensitiveKeysProblem()
 	case o.objectIsTaken():

@@ -24,7 +24,8 @@
 //
 // With spec.copyOf, original.go seeds a new object from the original, and decides whether an empty read counts.
 // If the store can't be read, without_store.go seeds the object from the original ConfigMap instead.
-// seed_restart.go restarts the pods that started before the seed.
+// seed_restart.go restarts the pods that started before the seed. With spec.templateHash, template_copy.go seeds
+// another object for each pod template, and old_copies.go lets Kubernetes delete the earlier objects.
 //
 // A group's first export owns each trial's ReplicaSet, and that owns the copies of the candidate, so
 // Kubernetes removes them all. The export also owns the failed trial pod that it keeps.

@@ -1,9 +1,6 @@
 package configexport
 
 import (
-	"crypto/sha256"
-	"encoding/hex"
-	"fmt"
 	"maps"
 	"slices"
 	"unicode/utf8"
@@ -72,15 +69,13 @@ func (f files) split() (data map[string]string, binaryData map[string][]byte) {
 // digest returns a SHA-256 hash of the names and values. It ignores the parts of an agent's fallback file that
 // differ between reads of the same document.
 func (f files) digest() string {
-	hash := sha256.New()
-	for _, name := range slices.Sorted(maps.Keys(f)) {
-		value := f[name]
-		if name == v1.FallbackKey {
-			value = sourcesAndDocument(value)
-		}
-		fmt.Fprintf(hash, "%q %d %s", name, len(value), value)
+	fallback, hasFallback := f[v1.FallbackKey]
+	if !hasFallback {
+		return configsync.DigestFiles(f)
 	}
-	return hex.EncodeToString(hash.Sum(nil))
+	reduced := maps.Clone(f)
+	reduced[v1.FallbackKey] = sourcesAndDocument(fallback)
+	return configsync.DigestFiles(reduced)
 }
 
 // check returns why a ConfigMap or Secret can't hold the files, or the zero value.

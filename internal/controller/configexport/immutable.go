@@ -26,5 +26,5 @@ func (o *observed) immutableProblem() configsync.ConditionReason {
 	kind := o.target().kind
 	return configsync.Reasonf(o.target().refusedReason,
 		"%s %s is immutable, so no change can reach it. Delete it, and the export creates a mutable one: %s",
-		kind, o.export.Name, o.deleteCommand(kind))
+		kind, o.objectName(), o.deleteCommand(kind))
 }

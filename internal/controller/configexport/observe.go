@@ -60,7 +60,7 @@ func (r *reconciler) observe(ctx context.Context, g *group) error {
 		if err := r.readPrevious(ctx, o); err != nil {
 			return err
 		}
-		mayDeliver := !o.isPaused() && (o.storeErr == nil || o.isAtSeed())
+		mayDeliver := !o.isPaused() && (o.storeErr == nil || o.isAtSeed() || o.hasCopyPerTemplate())
 		if mayDeliver && o.mayRestart {
 			o.workloads = workloads.readFor(ctx, o.export)
 		}
@@ -127,7 +127,8 @@ func (r *reconciler) observeTarget(ctx context.Context, o *observed) (err error)
 	if _, known := targets[o.target().kind]; !known {
 		return fmt.Errorf("this operator doesn't know target %s; upgrade it", o.export.Spec.Target)
 	}
-	o.object, err = r.readObject(ctx, o.key(), o.target().kind)
+	key := client.ObjectKey{Namespace: o.export.Namespace, Name: o.objectName()}
+	o.object, err = r.readObject(ctx, key, o.target().kind)
 	if err != nil {
 		return err
 	}

@@ -16,7 +16,7 @@ import (
 // observed holds the state of one export that a reconcile has read. Its methods do no I/O, and don't change it.
 type observed struct {
 	export *v1.ConfigExport
-	// object is the ConfigMap or Secret with the export's name, or nil.
+	// object is the ConfigMap or Secret that objectName names, or nil.
 	object client.Object
 	// previous is a second ConfigMap or Secret, or nil. After an edit of the export, it saves the old content
 	// for a rollback.
@@ -26,6 +26,8 @@ type observed struct {
 	original client.Object
 	// copyState says where the stable content of an export with spec.copyOf comes from.
 	copyState copyState
+	// switchProblem says why the export can't switch to the copy of spec.templateHash, or is the zero value.
+	switchProblem configsync.ConditionReason
 	// oldTargetRemains is set if an object is left from before spec.target changed, such as the ConfigMap of an
 	// export that now writes a Secret.
 	oldTargetRemains bool
@@ -105,6 +107,8 @@ func (r *observedRollout) hasTrialObjects() bool { return len(r.trialSets) > 0 |
 func (o *observed) isPaused() bool { return o.export.Spec.ReconcilePolicy == v1.ReconcilePaused }
 
 func (o *observed) key() client.ObjectKey { return client.ObjectKeyFromObject(o.export) }
+
+func (o *observed) objectName() string { return trial.ObjectName(o.export) }
 
 // candidateOf returns the content under test in a status.rollout. That is normally the channel's candidate.
 // After an edit or a takeover, the group tests the stable content instead, in its own trial.

@@ -40,18 +40,15 @@ const deployDuration = 10 * time.Second
 
 // observeOriginal reads the original if needed, and sets o.copyState. It also overwrites two earlier reads:
 // o.stable with the seed or the copy's own content, as that state says, and o.rollout.candidate if that
-// would wrongly empty the copy.
+// would wrongly empty the copy, or move it back.
 func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed) error {
 	hasCandidate := g.offeredRelease() != ""
 	if !o.needsOriginal(hasCandidate) {
 		return nil
 	}
-	key := client.ObjectKey{Namespace: o.export.Namespace, Name: o.export.Spec.CopyOf}
-	original, err := r.readObject(ctx, key, v1.TargetConfigMap)
-	if err != nil {
-		return fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", key.Name, err)
+	if err := r.readOriginal(ctx, o); err != nil {
+		return err
 	}
-	o.original = original
 	// copyMustAwaitRelease must know whether an undo has made the release empty again.
 	if o.stable.isEmpty() && o.wasEmptyBeforeLastChange() {
 		o.stable.undone = r.link(o).source.lastRollout(ctx).State == store.RolloutUndone
@@ -67,8 +64,21 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 			o.stable = o.oldContentResult()
 		}
 	}
-	if hasCandidate && o.candidateWronglyEmptiesCopy() {
+	if hasCandidate && (o.candidateWronglyEmptiesCopy() || o.candidateMayPredateSeed()) {
 		o.rollout.candidate = o.stable // The rollout changes nothing for this export.
+	}
+	return nil
+}
+
+// readOriginal sets o.original, if the export has spec.copyOf.
+func (r *reconciler) readOriginal(ctx context.Context, o *observed) (err error) {
+	key := client.ObjectKey{Namespace: o.export.Namespace, Name: o.export.Spec.CopyOf}
+	if key.Name == "" {
+		return nil
+	}
+	o.original, err = r.readObject(ctx, key, v1.TargetConfigMap)
+	if err != nil {
+		return fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", key.Name, err)
 	}
 	return nil
 }
@@ -86,8 +96,8 @@ func (o *observed) needsOriginal(hasCandidate bool) bool {
 	if o.export.Spec.CopyOf == "" || o.isPaused() {
 		return false
 	}
-	if hasCandidate || o.hasNewSource() {
-		return true // A rollout is running, or the export is new or was edited.
+	if hasCandidate || o.hasNewSource() || o.hasUnpairedPodSpecs() {
+		return true // A rollout is running, the export is new or was edited, or a workload has a new template.
 	}
 	if o.export.Status.AwaitsRelease {
 		return true // The stable release hadn't caught up with the copy at the last delivery.
@@ -150,7 +160,7 @@ func (o *observed) copyMustAwaitRelease() bool {
 		// There is no release to compare with, so a copy that was waiting goes on waiting.
 		return isUnreleased
 	case o.objectHasStableContent():
-		return false
+		return o.seedAwaitsRolloutEnd()
 	case !o.stable.isEmpty():
 		// The release's content differs from the copy's, which normally means that the release is newer. But a
 		// seed comes from the original, and so can be ahead of the release. After a seed, the release therefore
@@ -225,12 +235,21 @@ func (l *storeLink) readSeed(ctx context.Context, o *observed) readResult {
 	case err != nil:
 		return readResult{failure: explainReadError(err, &spec.Source, l.sensitive.Any())}
 	case o.original == nil && !o.wantsEmptyCopy():
-		return readResult{failure: configsync.Reasonf(v1.ReasonSourceEmpty,
-			"ConfigMap %s doesn't exist, so there is nothing to copy. Deploy it, or delete this ConfigExport.",
-			spec.CopyOf)}
+		return readResult{failure: o.missingOriginalProblem()}
 	}
 	live.files = filesOf(o.original)
 	return readResult{content: live}
+}
+
+func (o *observed) missingOriginalProblem() configsync.ConditionReason {
+	return configsync.Reasonf(v1.ReasonSourceEmpty,
+		"ConfigMap %s doesn't exist, so there is nothing to copy. Deploy it, or delete this ConfigExport.",
+		o.export.Spec.CopyOf)
+}
+
+// hasOnlySeed reports whether the export has delivered nothing but its seed, which no release has confirmed yet.
+func (o *observed) hasOnlySeed() bool {
+	return o.export.Status.AwaitsRelease && o.export.Status.Changes == 1
 }
 
 // recordCopyState sets a delivery's status.awaitsRelease and Ready condition from o.copyState.
@@ -244,8 +263,12 @@ func (o *observed) recordCopyState(d *delivery) {
 		return
 	}
 	d.status.AwaitsRelease = o.copyState != released
+	o.recordTemplateAhead(&d.status)
 	switch o.copyState {
 	case released:
+		if o.hasCopyPerTemplate() && o.hasOnlySeed() && o.objectHasStableContent() {
+			d.status.Revision = int64(o.stable.content.revision) // The seed was made without the store.
+		}
 	case unseeded:
 		createsCopyWithKeys := o.object == nil && len(o.stable.content.files) > 0
 		if createsCopyWithKeys && len(d.status.PendingRestarts) == 0 {
@@ -254,7 +277,7 @@ func (o *observed) recordCopyState(d *delivery) {
 			d.status.PendingRestarts = o.workloadsThat(trial.UsesOptionally)
 		}
 		if d.ready.Reason == v1.ReasonSynced { // The next reconcile looks at the channel and the pods.
-			d.ready = configsync.Reasonf(v1.ReasonSyncing, "%s %s was filled.", o.target().kind, o.export.Name)
+			d.ready = configsync.Reasonf(v1.ReasonSyncing, "%s %s was filled.", o.target().kind, o.objectName())
 			d.wait = settleTime
 		}
 	case awaitingRelease:

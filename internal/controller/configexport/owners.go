@@ -120,18 +120,28 @@ func (r *reconciler) updateOwners(ctx context.Context, g *group, next []decision
 		if o.isPaused() || !o.hasWritten(current) {
 			continue
 		}
-		desired := o.withOwners(current)
-		if equality.Semantic.DeepEqual(current, desired) {
-			continue
+		if err := r.patchOwners(ctx, o, current, o.withOwners(current)); err != nil {
+			return err
 		}
-		err := r.createOrPatch(ctx, current, desired)
-		if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
-			r.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("OwnersRefused",
-				"The operator can't set the owners of %s %s: %v. On OpenShift, grant it delete on that object.",
-				o.target().kind, o.export.Name, err))
-		} else if client.IgnoreNotFound(err) != nil {
-			return fmt.Errorf("set the owners of %s %s: %w", o.target().kind, o.export.Name, err)
+		if err := r.retireOldCopies(ctx, o); err != nil {
+			return err
 		}
+	}
+	return nil
+}
+
+// patchOwners writes an object's desired owners. A refusal only causes an event.
+func (r *reconciler) patchOwners(ctx context.Context, o *observed, current, desired client.Object) error {
+	if equality.Semantic.DeepEqual(current, desired) {
+		return nil
+	}
+	err := r.createOrPatch(ctx, current, desired)
+	if apierrors.IsForbidden(err) || apierrors.IsInvalid(err) {
+		r.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("OwnersRefused",
+			"The operator can't set the owners of %s %s: %v. On OpenShift, grant it delete on that object.",
+			o.target().kind, current.GetName(), err))
+	} else if client.IgnoreNotFound(err) != nil {
+		return fmt.Errorf("set the owners of %s %s: %w", o.target().kind, current.GetName(), err)
 	}
 	return nil
 }

@@ -55,15 +55,15 @@ func (o *observed) takenProblem() configsync.ConditionReason {
 		return configsync.Explain(o.storeErr)
 	}
 	kind := o.target().kind
-	name := o.export.Name
+	name := o.objectName()
 	condition := configsync.Reasonf(o.target().takenReason,
 		"%s %s doesn't belong to this ConfigExport. Delete it, or use another name.",
 		kind, name)
 	if !isAdoptable(o.object) {
 		return condition
 	}
-	return configsync.Reasonf(condition.Reason, "%s To let the export take it over, run: kubectl -n %s label --overwrite %s %s %s=%[4]s",
-		condition.Message, o.export.Namespace, strings.ToLower(string(kind)), name, v1.LabelAdopt)
+	return configsync.Reasonf(condition.Reason, "%s To let the export take it over, run: kubectl -n %s label --overwrite %s %s %s=%s",
+		condition.Message, o.export.Namespace, strings.ToLower(string(kind)), name, v1.LabelAdopt, o.export.Name)
 }
 
 // mustDisown reports whether the export must remove its owner reference from an object. With the policy Retain,

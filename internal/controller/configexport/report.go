@@ -42,6 +42,9 @@ func buildReport(g *group, o *observed, attempted *delivery, rollout *rolloutDec
 		sentences = append(sentences, fmt.Sprintf("Warning: the %s was missing, so it has the failed content, and any pod that starts gets that.",
 			o.target().kind))
 	}
+	if r.status.TemplateAhead && rollout.exportPlan.Status.Phase == v1.ExportRejected {
+		sentences = append(sentences, configsync.TemplateAheadWarning)
+	}
 	sentences = append(sentences, rolloutNotes(rollout, r.status.Rollout, condition)...)
 	if warning := o.unavailableWarning(&attempted.status); warning != "" && condition.Reason == v1.ReasonSynced {
 		sentences = append(sentences, warning)

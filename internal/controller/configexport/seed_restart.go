@@ -23,8 +23,7 @@ import (
 // its channel has no release. That lasts for as long as the store refuses the keys.
 func (o *observed) seedRestartIsBlocked() bool {
 	hasNoRelease := o.copyState == awaitingRelease && o.stable.failure.Reason == v1.ReasonSourceEmpty
-	hasOnlySeed := o.export.Status.AwaitsRelease && o.export.Status.Changes == 1
-	return hasNoRelease && hasOnlySeed && o.hasWritten(o.object) && !o.seedsWithoutStore()
+	return hasNoRelease && o.hasOnlySeed() && o.hasWritten(o.object) && !o.seedsWithoutStore()
 }
 
 // restartForSeed restarts the pending workloads. If the export has created its copy, it skips those without a pod

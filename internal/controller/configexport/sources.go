@@ -105,7 +105,7 @@ func (o *observed) partitionOverlays(c content) (filled, empty []string) {
 // which may be misspelled, and the render's warnings.
 func (o *observed) syncedCondition(c content) configsync.ConditionReason {
 	source := &o.export.Spec.Source
-	message := fmt.Sprintf("%s %s is current.", o.target().kind, o.export.Name)
+	message := fmt.Sprintf("%s %s is current.", o.target().kind, o.objectName())
 	_, empty := o.partitionOverlays(c)
 	if len(empty) > 0 && len(source.Keys) == 0 {
 		message += fmt.Sprintf(" The overlays %s have no keys.", configsync.QuoteSome(empty))

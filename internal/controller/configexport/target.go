@@ -115,7 +115,7 @@ func (o *observed) desiredObject(f files, digest string) client.Object {
 	if o.object != nil {
 		object = cloneObject(o.object)
 	} else {
-		object.SetName(o.export.Name)
+		object.SetName(o.objectName())
 		object.SetNamespace(o.export.Namespace)
 		o.takeControl(object)
 		object = o.withOwners(object)
@@ -140,7 +140,7 @@ func ownedBy(owner client.Object, kind schema.GroupVersionKind) []metav1.OwnerRe
 
 // deleteCommand returns the kubectl command that deletes the export's object of a kind.
 func (o *observed) deleteCommand(kind v1.ExportTarget) string {
-	return fmt.Sprintf("kubectl -n %s delete %s %s", o.export.Namespace, strings.ToLower(string(kind)), o.export.Name)
+	return fmt.Sprintf("kubectl -n %s delete %s %s", o.export.Namespace, strings.ToLower(string(kind)), o.objectName())
 }
 
 // sensitiveKeysProblem explains why no ConfigMap may get the content.

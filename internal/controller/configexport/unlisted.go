@@ -53,7 +53,7 @@ func (r *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []d
 			r.driver.Record(o.export, nil, corev1.EventTypeWarning, configsync.Reasonf("UnlistedUsers",
 				"The workloads %s use %s %s, but aren't in spec.restart, so they get this change untried. "+
 					"Add them there, except CronJobs, which you must check yourself.",
-				configsync.QuoteSome(names), o.target().kind, o.export.Name))
+				configsync.QuoteSome(names), o.target().kind, o.objectName()))
 		}
 	}
 }

@@ -33,15 +33,14 @@ const leftoverWindow = 30 * time.Second
 // isAtSeed reports whether an export has yet to seed its copy, or has delivered only that seed. A Secret doesn't
 // count, because the key for its digest comes from the RaftCluster.
 func (o *observed) isAtSeed() bool {
-	if o.export.Spec.CopyOf == "" || o.targetIsSecret() || o.isPaused() {
+	if o.export.Spec.CopyOf == "" || o.targetIsSecret() || o.isPaused() || o.needsSwitch() {
 		return false
 	}
 	status := &o.export.Status
 	if o.object == nil {
 		return status.Digest == "" && status.Changes == 0
 	}
-	hasOnlySeed := status.AwaitsRelease && status.Changes == 1
-	return (status.Digest == "" || hasOnlySeed) && (o.hasCreatedObject() || o.mayReplaceLeftover())
+	return (status.Digest == "" || o.hasOnlySeed()) && (o.hasCreatedObject() || o.mayReplaceLeftover())
 }
 
 // mayReplaceLeftover reports whether the copy is left from an earlier export, and the store is merely down. Only a
@@ -105,13 +104,18 @@ func (g *group) seedWithoutStore(o *observed, d *delivery) {
 	}
 }
 
-// recordSeed records the copy's first content in a delivery. From then on, the copy awaits a release.
-func (o *observed) recordSeed(d *delivery, seed files) {
-	status := &d.status
+// setSeedStatus records the copy's first content in a status. From then on, the copy awaits a release.
+func (o *observed) setSeedStatus(status *v1.ConfigExportStatus, seed files) {
 	status.Digest = o.digest(seed)
 	status.Changes = 1
 	status.SourceHash = o.sourceHash()
 	status.AwaitsRelease = true
+}
+
+// recordSeed adds the copy's first content to a delivery, with the workloads' restarts and labels.
+func (o *observed) recordSeed(d *delivery, seed files) {
+	status := &d.status
+	o.setSeedStatus(status, seed)
 	isLeftover := o.object != nil && !o.hasCreatedObject()
 	for _, name := range o.workloadsThat(trial.Uses) {
 		w := o.workloads[name]
@@ -137,7 +141,9 @@ func (o *observed) staysReady(failure configsync.ConditionReason) bool {
 	status := &o.export.Status
 	phase := o.recordedRollout().Phase
 	isInRollout := (phase != "" && phase != v1.ExportRejected) || o.podsMayRunCandidate()
-	isUnreleased := o.hasNewSource() || status.AwaitsRelease || status.Untried != nil
+	// Each new image brings a seed, which must count as delivered. If the keys have changed too, the ConfigSet waits.
+	isTemplateSeed := o.hasCopyPerTemplate() && o.hasOnlySeed()
+	isUnreleased := o.hasNewSource() || (!isTemplateSeed && (status.AwaitsRelease || status.Untried != nil))
 	isDelivered := o.hasWritten(o.object) && o.deliveredDigest() != ""
 	// An outage must not hide a failure that has nothing to do with the store.
 	workloadsFail := o.recordedRollout().FailsOnStable

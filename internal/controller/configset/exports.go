@@ -1,6 +1,7 @@
 package configset
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"regexp"
@@ -95,7 +96,8 @@ func (d delivery) unusedCopies() (names []string) {
 // exportBlocker says why keys that are in the stable release haven't reached an export's pods, or returns the
 // zero value. Content can be stable without a rollout having tested it: a channel's first release is, and so is
 // the new source of an edited export. The export then withholds the content (status.Untried) and tests it by
-// itself. A final rejection takes precedence over exports that are still waiting.
+// itself. A final rejection takes precedence over exports that are still waiting. If nothing blocks the keys,
+// but they have skipped a trial, the result is Delivered with a warning.
 func (d delivery) exportBlocker() configsync.ConditionReason {
 	var blocker configsync.ConditionReason
 	for i := range d.exports {
@@ -103,6 +105,7 @@ func (d delivery) exportBlocker() configsync.ConditionReason {
 		status := &export.Status
 		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
 		switch {
+		case configsync.IsOnStandby(export):
 		case ready == nil || status.ObservedGeneration != export.Generation:
 			blocker = configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
 		case ready.Reason == v1.ReasonContentRejected && isFinalRejection(status.Rollout, d.channel.Status.Stable):
@@ -112,7 +115,29 @@ func (d delivery) exportBlocker() configsync.ConditionReason {
 			blocker = configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
 		}
 	}
-	return blocker
+	return cmp.Or(blocker, d.deliveredUntried())
+}
+
+// deliveredUntried returns the verdict Delivered with a warning for each trial that the keys have skipped. It returns
+// the zero value if they have skipped none.
+func (d delivery) deliveredUntried() configsync.ConditionReason {
+	delivered := deliveredBy(d.channel.Name)
+	sentences := []string{delivered.Message}
+	if d.channel.Status.UntriedBy != "" {
+		sentences = append(sentences,
+			fmt.Sprintf("Channel %s passed the change untried, because its workloads had no replicas.", d.channel.Status.UntriedBy))
+	}
+	for i := range d.exports {
+		export := &d.exports[i]
+		warning := configsync.SkippedTrialWarning(export)
+		if export.Status.SkippedTrial && !slices.Contains(sentences, warning) {
+			sentences = append(sentences, warning)
+		}
+	}
+	if len(sentences) == 1 {
+		return configsync.ConditionReason{}
+	}
+	return configsync.Reasonf(delivered.Reason, "%s", strings.Join(sentences, " Warning: "))
 }
 
 // isFinalRejection reports whether a deploy tool should give up on a release that an export tests by itself
@@ -131,10 +156,19 @@ func isFinalRejection(r *v1.ExportRolloutStatus, release string) bool {
 	return attempt.Retries > 0 || !isRetried
 }
 
-// failedPodMessage returns the Ready message of an export that rejected the release of the channel's last
+// failedPodMessage says what a withdrawal means for the pods, or returns "".
+func (d delivery) failedPodMessage() string {
+	isAhead := func(export v1.ConfigExport) bool { return export.Status.TemplateAhead }
+	if slices.ContainsFunc(d.exports, isAhead) {
+		return strings.TrimSpace(configsync.TemplateAheadWarning + " " + d.rejectionMessage())
+	}
+	return d.rejectionMessage()
+}
+
+// rejectionMessage returns the Ready message of an export that rejected the release of the channel's last
 // rollout, or "". The channel's own message names only the export, whereas this one names the failed pod and the
 // command for its log. The text before the failure is cut off.
-func (d delivery) failedPodMessage() string {
+func (d delivery) rejectionMessage() string {
 	for i := range d.exports {
 		r := d.exports[i].Status.Rollout
 		ready := meta.FindStatusCondition(d.exports[i].Status.Conditions, v1.ConditionReady)

@@ -117,3 +117,30 @@ func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
 		}
 	}
 }
+
+func TestDeliveryConditionWarnsOfSkippedTrials(t *testing.T) {
+	export := v1.ConfigExport{
+		Spec:   v1.ConfigExportSpec{CopyOf: "web"},
+		Status: v1.ConfigExportStatus{Digest: "new", SkippedTrial: true},
+	}
+	export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: v1.ReasonSynced}}
+	channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{UntriedBy: "staging"}}
+	d := delivery{channel: channel, channelSawKeys: true, inStable: true, exports: []v1.ConfigExport{export, export}}
+	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+	got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
+	for _, want := range []string{"ConfigMap web went out untried", "staging passed the change untried"} {
+		if got.Reason != v1.ReasonDelivered || strings.Count(got.Message, want) != 1 {
+			t.Errorf("deliveryCondition = %+v, want Delivered, and %q once", got, want)
+		}
+	}
+}
+
+func TestWithdrawalMessageAdvisesRollback(t *testing.T) {
+	for _, isAhead := range []bool{true, false} {
+		exports := []v1.ConfigExport{{Status: v1.ConfigExportStatus{TemplateAhead: isAhead}}}
+		got := delivery{channel: new(v1.ConfigChannel), exports: exports}.withdrawalMessage()
+		if strings.Contains(got, "helm rollback") != isAhead {
+			t.Errorf("withdrawalMessage with templateAhead %t = %q", isAhead, got)
+		}
+	}
+}

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -170,19 +171,41 @@ func (o *Observed) ownChangeAdvice() string {
 		"Revert the shared change, or roll out both with: conclave rollout start %s .", o.After.OwnKey, o.CommandArgs())
 }
 
-// reportAfter sets status.overriddenFields, and adds those fields, or a mistake in spec.after, to Ready's message.
+// untriedBy returns the channel of spec.after if it has passed the shared change without any pod, or else "".
+func (o *Observed) untriedBy() string {
+	after := &o.After
+	if !after.MatchesStable || after.MatchesOwn || after.Channel.Rollout == nil {
+		return ""
+	}
+	if after.Channel.Rollout.Reason != remedy.CompletedWithoutReplicas {
+		return ""
+	}
+	return o.Resource.Spec.After
+}
+
+// reportAfter sets status.overriddenFields and status.untriedBy. It adds them, or a mistake in spec.after, to Ready's
+// message.
 func (o *Observed) reportAfter(n *Next) {
 	keysChanged := o.Status.Digest != o.Keys.Digest
 	// Once the change is stable, there is nothing left to compare. Keep its fields until the keys change again.
 	if !o.MatchesStable || keysChanged || o.Resource.Spec.After == "" {
 		n.Status.OverriddenFields = o.After.Overridden
+		n.Status.UntriedBy = o.untriedBy()
 	}
 	n.addToReady(o.afterMistake())
+	if n.Status.UntriedBy != "" {
+		n.warnOfGap(reasonf("ChangeUntried", "Channel %s passed the change untried, because its workloads had no replicas.",
+			n.Status.UntriedBy))
+	}
 	if len(n.Status.OverriddenFields) == 0 {
 		return
 	}
-	warning := reasonf("ChangeOverridden", "Channel %s overrides %s, so it doesn't try that part of the change.",
-		o.Resource.Spec.After, quoteSome(n.Status.OverriddenFields))
+	n.warnOfGap(reasonf("ChangeOverridden", "Channel %s overrides %s, so it doesn't try that part of the change.",
+		o.Resource.Spec.After, quoteSome(n.Status.OverriddenFields)))
+}
+
+// warnOfGap adds what the channel of spec.after hasn't tried to Ready's message, and to the events of a start.
+func (n *Next) warnOfGap(warning ConditionReason) {
 	n.addToReady(warning.Message)
 	if n.Action == Start {
 		n.Warnings = append(n.Warnings, warning)

@@ -34,6 +34,9 @@ type Observed struct {
 	// MatchesLastRollout is set if the release of the channel's last rollout has the content of the current
 	// keys, and MatchesStable if the stable release has.
 	MatchesLastRollout, MatchesStable bool
+	// CopiesHaveKeys is set if all readers are exports whose copies already have the keys, which came with new pod
+	// templates.
+	CopiesHaveKeys bool
 	// EmptiedLayers lists the layers that have keys in the stable release, and none now.
 	EmptiedLayers []string
 	// MatchesPrevious is set if the previous release has the content of the current keys. It is observed only with

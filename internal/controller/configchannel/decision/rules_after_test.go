@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -149,4 +150,16 @@ func TestSharedPrefixes(t *testing.T) {
 			t.Errorf("SharedPrefixes(%s, %s): got %q, want %q", row.own, row.other, got, row.want)
 		}
 	}
+}
+
+func TestRulesOfUntriedChange(t *testing.T) {
+	asleep := func(o *decision.Observed) { o.After.Channel.Rollout.Reason = remedy.CompletedWithoutReplicas }
+	matchesOwn := func(o *decision.Observed) { o.After.MatchesOwn = true }
+	warns := starts
+	warns.events = "ChangeUntried"
+	warns.says = "Channel staging passed the change untried"
+	checkRules(t, []rule{
+		{"staging had no replicas", given{inStaging(completed), asleep}, warns},
+		{"a change of the own layer isn't staging's to try", given{inStaging(completed), asleep, matchesOwn}, starts},
+	})
 }

@@ -274,3 +274,16 @@ func TestRulesOfTheColumns(t *testing.T) {
 		}
 	}
 }
+
+func TestRulesOfSeededCopies(t *testing.T) {
+	seeded := func(o *decision.Observed) { o.CopiesHaveKeys = true }
+	skipsSteps := want{action: decision.StartNow, ready: "Progressing"}
+	checkRules(t, []rule{
+		{"keys that all copies have need no steps", given{keys("b"), seeded}, skipsSteps},
+		{"they end an earlier rollout", given{keys("c"), rollout("b", running, "a"), waitWhileRunning, seeded}, skipsSteps},
+		{"they end their own withdrawal", given{keys("b"), rollout("b", withdrawn, "a"), seeded}, skipsSteps},
+		{"stable keys need no rollout", given{seeded}, want{ready: "Synced"}},
+		{"approvers get an ordinary rollout", given{keys("b"), withApprovers, seeded}, starts},
+		{"spec.after still applies", given{inStaging(running), seeded}, want{ready: "AwaitingChannel"}},
+	})
+}

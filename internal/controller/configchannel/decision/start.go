@@ -26,6 +26,11 @@ func (o *Observed) followKeys(n *Next) {
 		n.Status.StableDigests = o.stableDigestsAfter(r, n.Status.Rollout)
 		o.addRolloutEvent(n, n.Status.Rollout)
 	}
+	if o.hasNothingToTry() {
+		n.Action = StartNow
+		n.Ready = progressing("The operator is making the keys stable, because every copy already has them.")
+		return
+	}
 	if o.hasHandledKeys(n.Status.Rollout) {
 		o.describeOrRetry(n)
 		return
@@ -33,8 +38,18 @@ func (o *Observed) followKeys(n *Next) {
 	o.startWhenReady(n)
 }
 
+// hasNothingToTry reports whether the keys should become stable at once, because a rollout would change no copy.
+// That also holds for withdrawn keys, and ends the rollout of an earlier change.
+func (o *Observed) hasNothingToTry() bool {
+	if !o.CopiesHaveKeys || o.Channel.Stable == "" || o.Keys.Count == 0 || o.needsApproval() {
+		return false
+	}
+	isDone := o.MatchesStable && o.runningRollout() == nil
+	return !isDone && cmp.Or(o.emptiedLayerBlocker(), o.afterBlocker()).Reason == ""
+}
+
 // startWhenReady starts a rollout of the keys, or says what it waits for. Every Start goes through these cases,
-// in this order. Only the StartNow after a restore skips them.
+// in this order. Only StartNow skips them.
 func (o *Observed) startWhenReady(n *Next) {
 	blocker := cmp.Or(o.emptiedLayerBlocker(), o.afterBlocker())
 	// A deploy tool gives up on some blockers, so half of a change must not cause one. But a blocker that was

@@ -20,8 +20,9 @@ func Key(export *v1.ConfigExport) string {
 // Value returns the annotation's value for the change that a status describes. If content changes from A to B
 // and back before any restart, a pod may have started with B, although the digest is A's again. So the value
 // includes the count of changes. The UID makes the values of a re-created export differ from earlier ones.
+// So does spec.templateHash for each template's copy, whose count starts again.
 func Value(export *v1.ConfigExport, status *v1.ConfigExportStatus) string {
-	return fmt.Sprintf("%d%s%.8s", status.Changes, contentPart(status), export.UID)
+	return fmt.Sprintf("%d%s%.8s%s", status.Changes, contentPart(status), export.UID, export.Spec.TemplateHash)
 }
 
 // Exists reports whether the export has restarted the pods of a template.

@@ -81,8 +81,12 @@ type reference struct {
 
 // references returns a pod's references to an export's ConfigMap or Secret.
 func references(pod *corev1.PodSpec, export *v1.ConfigExport) []reference {
+	return referencesTo(pod, targetOf(export), ObjectName(export))
+}
+
+func referencesTo(pod *corev1.PodSpec, kind v1.ExportTarget, name string) []reference {
 	all := append(variableReferences(pod), volumeReferences(pod)...)
-	return slices.DeleteFunc(all, func(r reference) bool { return r.kind != targetOf(export) || *r.name != export.Name })
+	return slices.DeleteFunc(all, func(r reference) bool { return r.kind != kind || *r.name != name })
 }
 
 func variableReferences(pod *corev1.PodSpec) (all []reference) {

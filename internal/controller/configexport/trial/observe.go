@@ -56,7 +56,7 @@ func Observe(exports []*v1.ConfigExport, object metav1.Object, related Objects) 
 	// A pod that lacks a key counts against the configuration only if one of these exports writes that object.
 	blockOnForeignKeys(w.Pods, func(kind, name string) bool {
 		return slices.ContainsFunc(exports, func(export *v1.ConfigExport) bool {
-			return string(targetOf(export)) == kind && export.Name == name
+			return string(targetOf(export)) == kind && ObjectName(export) == name
 		})
 	})
 	containers := slices.Concat(template.Spec.Containers, template.Spec.InitContainers)
@@ -205,10 +205,11 @@ func observeStatefulSet(o *appsv1.StatefulSet, pods []corev1.Pod) Workload {
 func observeDaemonSet(exports []*v1.ConfigExport, o *appsv1.DaemonSet, pods []corev1.Pod) Workload {
 	w := Workload{Kind: "DaemonSet", Replicas: int(o.Status.DesiredNumberScheduled)}
 	w.NoTrial = trialrule.WhyNoTrial(trialrule.Workload{Kind: w.Kind}).String()
-	// A pod counts as current if it has the template's restart annotation of every export.
+	// A pod counts as current if it has the template's restart annotation and copy of every export.
 	w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool {
 		return !slices.ContainsFunc(exports, func(export *v1.ConfigExport) bool {
-			return p.Annotations[stamp.Key(export)] != o.Spec.Template.Annotations[stamp.Key(export)]
+			hasOldCopy := export.Spec.TemplateHash != "" && Uses(&o.Spec.Template.Spec, export) && !Uses(&p.Spec, export)
+			return hasOldCopy || p.Annotations[stamp.Key(export)] != o.Spec.Template.Annotations[stamp.Key(export)]
 		})
 	})
 	update := ptr.Deref(o.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateDaemonSet{})

@@ -315,6 +315,15 @@ func TestDecideOutdatedPods(t *testing.T) {
 	})
 }
 
+func TestDecideOutdatedPodsOfStatefulSet(t *testing.T) {
+	statefulSet := func(s *fixture) { s.workload().Kind = "StatefulSet" }
+	checkRows(t, steps{statefulSet, noTrial}, []row{
+		{"a pod that never got ready is deleted", steps{remaining(hangsFrom(-5)), until(5)}, "stuck=[old0]"},
+		{"its slow replacement stays", steps{until(5), remaining(hangsFrom(6)), until(90)}, "stuck=[]"},
+		{"a pod that has just lost its readiness stays", steps{remaining(healthy.unreadyFrom(2)), until(9)}, "stuck=[]"},
+	})
+}
+
 func TestDecideGroups(t *testing.T) {
 	join := func(s *fixture) {
 		second := *s.export()

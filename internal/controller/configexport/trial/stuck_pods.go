@@ -1,6 +1,12 @@
 package trial
 
-import "slices"
+import (
+	"slices"
+	"time"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+)
 
 // An update can be held up by old pods that are broken, which is likely if the candidate is their fix. This file
 // finds such pods, and the controller deletes them.
@@ -23,10 +29,33 @@ func (d *decider) stuckPods(w *Workload, newPods []trackedPod) (names []string) 
 
 // isBlockingUpdate reports whether w's update would wait forever for the outdated pod p. A StatefulSet doesn't
 // replace an unready pod, but waits for it to recover. No recovery is expected if the pod fails, or if the group
-// needs a rescue.
+// needs a rescue. A pod that was never ready may itself need the candidate, as when its template probes a new port.
 func (d *decider) isBlockingUpdate(w *Workload, p *Pod) bool {
 	state, _ := p.classify(d.criteriaFor(w))
-	return w.isStuckOn(p) && (d.state.needsRescue() || state == podFailing)
+	// The pod's replacement may be outdated too, but it doesn't predate the update. So a slow pod is deleted only once.
+	mayNeedCandidate := state == podStarting && !p.hasLostReadiness() && d.predatesUpdate(p)
+	return w.isStuckOn(p) && (d.state.needsRescue() || state == podFailing || mayNeedCandidate)
+}
+
+// AbandonedPods names a StatefulSet's broken pods whose template was replaced before its update had finished, as by
+// a rollback. The StatefulSet never creates such a pod again. timeout is how long a pod may take to get ready.
+func AbandonedPods(set *appsv1.StatefulSet, pods []corev1.Pod, now time.Time, timeout time.Duration) (names []string) {
+	w := observeStatefulSet(set, nil)
+	if !w.GivesVerdict() {
+		return nil // The user replaces its pods.
+	}
+	hasLiveRevision := func(pod *corev1.Pod) bool {
+		revision := pod.Labels[appsv1.ControllerRevisionHashLabelKey]
+		return revision == set.Status.CurrentRevision || revision == set.Status.UpdateRevision
+	}
+	for _, p := range podsOf(set, pods, hasLiveRevision) {
+		state, _ := p.classify(podCriteria{now: now, timeout: timeout})
+		isBroken := state == podFailing || (state == podBlocked && !p.Running)
+		if !p.Current && isBroken && w.isStuckOn(&p) {
+			names = append(names, p.Name)
+		}
+	}
+	return names
 }
 
 // failedPodsUsingCapacity names the outdated pods of a Deployment that have stopped working on the stable

@@ -9,6 +9,19 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
+// ObjectName returns the name of an export's ConfigMap or Secret.
+func ObjectName(export *v1.ConfigExport) string {
+	if export.Spec.TemplateHash == "" {
+		return export.Name
+	}
+	return export.Name + "-" + export.Spec.TemplateHash
+}
+
+// UsesConfigMap reports whether a pod takes variables or files from the named ConfigMap.
+func UsesConfigMap(pod *corev1.PodSpec, name string) bool {
+	return len(referencesTo(pod, v1.TargetConfigMap, name)) > 0
+}
+
 // Uses reports whether a pod takes variables or files from an export's object: its ConfigMap or Secret.
 func Uses(pod *corev1.PodSpec, export *v1.ConfigExport) bool { return len(references(pod, export)) > 0 }
 

@@ -1,0 +1,201 @@
+package configexport
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+// newTemplateFixture returns an idle fixture whose pods run the mode "good" from the copy of template "a".
+func newTemplateFixture(t *testing.T) *copyFixture {
+	f := newCopyFixture(t)
+	f.export().Spec.Retention.OwnedByWorkloads = true
+	f.deployPair("a", "good")
+	f.advance(2 * bake)
+	f.writes = 0
+	return f
+}
+
+// deployPair deploys a pod template together with a mode, as protect does.
+func (f *copyFixture) deployPair(hash, mode string) {
+	f.commit(mode)
+	f.export().Spec.TemplateHash = hash
+	f.export().Generation++
+	f.pointPodsAt(trial.ObjectName(f.export()))
+}
+
+func (f *copyFixture) pointPodsAt(name string) {
+	templateOf(f.objects[f.workload]).Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name = name
+}
+
+func (f *copyFixture) expectCopy(name, want string) {
+	f.t.Helper()
+	got := filesOf(f.objects["ConfigMap/"+name])["mode"]
+	f.require(got == want, fmt.Sprintf("copy %s has the mode %q, want %q", name, got, want))
+}
+
+func TestSwitchSeedsOnlyTheNewCopy(t *testing.T) {
+	for _, storeErr := range []error{nil, errStoreDown} {
+		for mode, warnings := range map[string]int{"good": 0, "paired": 1} {
+			f := newTemplateFixture(t)
+			f.storeErr = storeErr
+			f.deployPair("b", mode)
+			f.advance(3 * bake)
+			f.expectCopy("web-a", "good")
+			f.require(f.runsOnly(mode) && strings.HasPrefix(f.ready(), "Synced"), "want Synced, and all pods on "+mode)
+			f.expectCount("Restarted", 0)
+			f.expectCount("TrialStarted", 0)
+			f.expectCount("TrialSkipped", warnings)
+		}
+	}
+}
+
+func TestSwitchIgnoresAnEarlierRollout(t *testing.T) {
+	for _, mode := range []string{"good", "paired"} {
+		for _, phase := range []v1.ExportPhase{v1.ExportTrial, v1.ExportUpdated} {
+			f := newTemplateFixture(t)
+			f.commit("earlier")
+			f.start("earlier")
+			for f.export().Status.Rollout.Phase != phase {
+				f.require(f.candidate != "", "want the phase "+string(phase))
+				f.advance(tick)
+			}
+			f.deployPair("b", mode)
+			for range 4 * bake / tick {
+				f.advance(tick)
+				f.expectCopy("web-b", mode)
+			}
+			f.require(f.runsOnly(mode), "want all pods on "+mode)
+		}
+	}
+}
+
+func TestWithdrawalReturnsToTheLatestSeed(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.deployPair("b", "first")
+	f.advance(2 * bake)
+	f.deployPair("c", "second")
+	f.advance(2 * bake)
+	f.rollOut("outside")
+	f.require(f.result == "rejected" && f.runsOnly("second"), "want a rejection, and all pods on the seed")
+	f.rollOut("better")
+	f.require(f.runsOnly("better") && !f.export().Status.SkippedTrial, "want all pods on a change that was tried")
+}
+
+func TestRollbackReseedsItsCopy(t *testing.T) {
+	for killAt := range 6 {
+		f := newTemplateFixture(t)
+		f.rollOut("later")
+		f.deployPair("b", "later")
+		f.advance(2 * bake)
+		f.writes, f.killAt, f.downtime = 0, killAt, tick
+		f.storeErr = errStoreDown
+		f.deployPair("a", "good")
+		f.step() // A pod starts before the operator acts.
+		f.advance(3 * bake)
+		f.require(f.runsOnly("good"), "want all pods on the content of the rolled-back release")
+		f.expectCopy("web-b", "later")
+	}
+}
+
+func TestSwitchOverwritesNothingInARefusedNamespace(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.storeErr = errNotAllowed
+	f.deployPair("b", "paired")
+	f.advance(2 * bake)
+	f.expectCopy("web-b", "paired")
+	f.deployPair("a", "paired")
+	f.advance(bake)
+	f.expectCopy("web-a", "good")
+	f.expectBlocked()
+}
+
+func TestRecreatedExportKeepsItsTemplateCopy(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.rollOut("crash")
+	f.recreate()
+	f.advance(2 * bake)
+	f.expectCopy("web-a", "good")
+	f.expectCount("Restarted", 0)
+}
+
+func TestOldCopyBelongsToItsUsers(t *testing.T) {
+	f := newTemplateFixture(t)
+	expectOwners := func(want ...string) {
+		t.Helper()
+		var got []string
+		for _, owner := range f.objects["ConfigMap/web-a"].GetOwnerReferences() {
+			got = append(got, owner.Kind)
+			set, isSet := f.objects[owner.Kind+"/"+owner.Name].(*appsv1.ReplicaSet)
+			f.require(!isSet || trial.UsesConfigMap(&set.Spec.Template.Spec, "web-a"), "want only users as owners")
+		}
+		f.require(slices.Equal(got, want), fmt.Sprintf("the old copy has the owners %q, want %q", got, want))
+	}
+	f.deployPair("b", "paired")
+	f.advance(2 * bake)
+	expectOwners("ReplicaSet")
+
+	f.pointPodsAt("web-a") // kubectl rollout undo
+	f.rollOut("later")
+	expectOwners("ReplicaSet", "Deployment")
+	f.require(f.runsOnly("good") && configsync.IsOnStandby(f.export()), "want the old pair, and an export on standby")
+	f.expectCount("Restarted", 0)
+}
+
+func TestListRevisionsOfStatefulSet(t *testing.T) {
+	f := newFixture(t, "StatefulSet", "")
+	set := f.objects[f.workload]
+	const data = `{"spec":{"template":{"$patch":"replace","spec":{"volumes":[{"configMap":{"name":"web-a"}}]}}}}`
+	for name, owners := range map[string][]metav1.OwnerReference{
+		"own":     ownedBy(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")),
+		"foreign": nil,
+	} {
+		metadata := metav1.ObjectMeta{Name: name, Labels: templateOf(set).Labels, OwnerReferences: owners}
+		f.add(&appsv1.ControllerRevision{ObjectMeta: metadata, Data: runtime.RawExtension{Raw: []byte(data)}})
+	}
+	r := &reconciler{driver: &configsync.Driver{Live: f.cluster}}
+	got, err := r.listRevisions(t.Context(), "StatefulSet", workload{object: set})
+	if err != nil || len(got) != 1 || !trial.UsesConfigMap(got[0].pod, "web-a") {
+		t.Errorf("listRevisions = %+v, %v, want one revision that uses web-a", got, err)
+	}
+}
+
+func TestWithdrawalWarnsOfTemplateThatCameWithIt(t *testing.T) {
+	for _, together := range []bool{true, false} {
+		f := newCopyFixture(t)
+		f.advance(tick)
+		f.setImage("next")
+		if !together {
+			f.advance(bake)
+		}
+		f.rollOut("crash")
+		warns := strings.Contains(f.ready(), configsync.TemplateAheadWarning)
+		f.require(warns == together, fmt.Sprintf("Ready advises a rollback: %t, want %t", warns, together))
+	}
+}
+
+func TestRollbackReplacesBrokenPodOfStatefulSet(t *testing.T) {
+	for _, storeErr := range []error{nil, errStoreDown, errNotAllowed} {
+		f := &copyFixture{fixture: newFixture(t, "StatefulSet", ""), storeErr: storeErr}
+		f.export().Spec.CopyOf = "original"
+		f.commit("good")
+		f.setImage("needy")
+		f.advance(bake)
+		f.expectCount("PodDeleted", 0)
+		f.setImage("plain")
+		f.advance(bake)
+		got := isReady(f.objects["Pod/web-2"].(*corev1.Pod))
+		want := storeErr != errNotAllowed
+		f.require(got == want, fmt.Sprintf("with the error %v, the pod is ready: %t, want %t", storeErr, got, want))
+	}
+}

@@ -1,0 +1,38 @@
+package configsync
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"maps"
+	"slices"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+// This file has what several controllers must know about a ConfigExport's copy.
+
+// DigestFiles returns a SHA-256 hash of names and values. That is status.digest of an export that writes a ConfigMap.
+func DigestFiles(files map[string]string) string {
+	hash := sha256.New()
+	for _, name := range slices.Sorted(maps.Keys(files)) {
+		fmt.Fprintf(hash, "%q %d %s", name, len(files[name]), files[name])
+	}
+	return fmt.Sprintf("%x", hash.Sum(nil))
+}
+
+// IsOnStandby reports whether an export delivers nothing, because its copy is for a pod template that the workload
+// doesn't have.
+func IsOnStandby(export *v1.ConfigExport) bool {
+	isCurrent := export.Status.ObservedGeneration == export.Generation
+	return export.Spec.TemplateHash != "" && export.Status.Unused && isCurrent
+}
+
+// SkippedTrialWarning explains status.skippedTrial.
+func SkippedTrialWarning(export *v1.ConfigExport) string {
+	return fmt.Sprintf("The change of ConfigMap %s went out untried, because it came with another pod template. "+
+		"If you changed no image, pod spec or Secret, look for a value that differs in each render.", export.Spec.CopyOf)
+}
+
+// TemplateAheadWarning explains status.templateAhead after a withdrawal.
+const TemplateAheadWarning = "Warning: the pods have a new template, but run the old configuration. " +
+	"Roll the whole deploy back, as with helm rollback."

@@ -11,6 +11,7 @@ spec:
     - {name: release-name, title: "Helm release; the default is the Application's name"}
     - {name: values-files, title: Values files, collectionType: array}
     - {name: values, title: "Values as YAML, which override the files"}
+    - {name: copy-per-template, title: Start each new pod template on its own configuration, itemType: boolean}
     - {name: bake, title: Duration of each rollout step}
     - {name: policy, title: File with fields of the ConfigChannel's spec}
     - {name: skip, title: Comma-separated ConfigMaps to leave unprotected}
@@ -40,7 +41,7 @@ spec:
       }
 
       # Argo CD passes on any parameter, so a misspelled one would be ignored.
-      known='RAFTCLUSTER|RELEASE_NAME|VALUES_FILES_[0-9]+|VALUES|BAKE|POLICY|SKIP|KEEP_CHECKSUM|REMOVE_CHECKSUM'
+      known='RAFTCLUSTER|RELEASE_NAME|VALUES_FILES_[0-9]+|VALUES|COPY_PER_TEMPLATE|BAKE|POLICY|SKIP|KEEP_CHECKSUM|REMOVE_CHECKSUM'
       unknown=$(awk -v known="^PARAM_($known)\$" 'BEGIN { for (v in ENVIRON) if (v ~ /^PARAM_/ && v !~ known) print v }')
       [ -z "$unknown" ] || fail "the plugin doesn't take $unknown; correct the parameter's name, or its type (string or array)"
       [ -n "${PARAM_RAFTCLUSTER:-}" ] || fail "the parameter raftcluster is missing; add it to spec.source.plugin.parameters"
@@ -80,6 +81,7 @@ spec:
       [ -z "${PARAM_POLICY:-}" ] || policy=$(repository_file "$PARAM_POLICY")
       conclave protect --post-render --raftcluster="$PARAM_RAFTCLUSTER" --name="$release" --report="$work/report" \
         ${ARGOCD_APP_NAMESPACE:+"--namespace=$ARGOCD_APP_NAMESPACE"} \
+        ${PARAM_COPY_PER_TEMPLATE:+"--copy-per-template=$PARAM_COPY_PER_TEMPLATE"} \
         ${PARAM_BAKE:+"--bake=$PARAM_BAKE"} \
         ${policy:+"--policy=$policy"} \
         ${PARAM_SKIP:+"--skip=$PARAM_SKIP"} \

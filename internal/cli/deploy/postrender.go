@@ -42,6 +42,10 @@ func formatReport(plan *protect.Plan) string {
 	for _, warning := range plan.Warnings {
 		fmt.Fprintln(&report, "warning:", warning)
 	}
+	advice := plan.TimeoutAdvice()
+	if advice != "" {
+		fmt.Fprintln(&report, advice)
+	}
 	fmt.Fprintln(&report, plan.Total())
 	return report.String()
 }

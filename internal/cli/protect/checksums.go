@@ -164,10 +164,18 @@ func (w *workload) otherChecksums() (found []string) {
 			found = append(found, "label "+name)
 		}
 	}
+	for _, name := range w.checksumVariables() {
+		found = append(found, "variable "+name)
+	}
+	return sortedSet(found)
+}
+
+// checksumVariables names the variables that hold a checksum.
+func (w *workload) checksumVariables() (found []string) {
 	for _, c := range w.containers() {
 		for _, v := range nonNil(c.Env) {
 			if hasChecksumName(v.Name) && hashValue.MatchString(v.Value) {
-				found = append(found, "variable "+v.Name)
+				found = append(found, v.Name)
 			}
 		}
 	}

@@ -17,6 +17,7 @@
 //	policy.go      the ConfigChannel's policy
 //	namespace.go   the choice of the Kubernetes namespace
 //	plan.go        the choice of ConfigMaps and workloads
+//	per_template.go  an export for each workload, and a copy for each pod template
 //	checksums.go   the choice of pod annotations to remove
 //	inputs.go      the Secrets and ConfigMaps that still need a checksum
 //	findings.go    the report to the user

@@ -168,6 +168,14 @@ func workloadNotes(w *workload, checksums checksumChoice) (notes []string) {
 	return notes
 }
 
+// skippedTrialNotes names the checksums in a pod spec. With a copy for each template, they skip trials.
+func skippedTrialNotes(w *workload) (notes []string) {
+	for _, name := range w.checksumVariables() {
+		notes = append(notes, "a change that alters the variable "+name+" gets no trial; to try it, drop --copy-per-template")
+	}
+	return notes
+}
+
 func (p *planner) warnf(format string, args ...any) {
 	p.Warnings = append(p.Warnings, fmt.Sprintf(format, args...))
 }

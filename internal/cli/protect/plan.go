@@ -56,6 +56,8 @@ type Plan struct {
 	MayLoseRestart bool
 
 	manifests *Manifests
+	// workloadExports has an entry for each workload of each of Exports, with Settings.CopyPerTemplate.
+	workloadExports []Export
 }
 
 // Object names a Kubernetes object.
@@ -66,6 +68,8 @@ type Export struct {
 	Name, ConfigMap string
 	// Restart lists the workloads to restart when the copy changes.
 	Restart []Object
+	// TemplateHash is set if the export serves one pod template.
+	TemplateHash string
 
 	source *configMap
 }
@@ -141,6 +145,9 @@ func NewPlan(m *Manifests, s Settings) (_ *Plan, err error) {
 	}
 	if len(p.Exports) == 0 {
 		return nil, p.nothingToProtect()
+	}
+	if s.CopyPerTemplate {
+		p.splitExports()
 	}
 	p.warnOfSyncWaves()
 	p.warnOfUnknownChecksums("--keep-checksum", s.KeepChecksums)
@@ -302,8 +309,11 @@ func exportName(configMap string) string {
 func (p *planner) planConfigMap(name string) error {
 	export := exportName(name)
 	// If pods use web-live, but the manifests define no such ConfigMap, the manifests have been patched already.
-	if len(p.workloadsUsing[export]) > 0 && p.configMaps[export] == nil {
-		return fmt.Errorf("the pods already refer to %s; pipe in the manifests as they were before protect changed them", export)
+	for used := range p.workloadsUsing {
+		isCopy := strings.HasPrefix(used, export) && templateHashSuffix.ReplaceAllString(used, "") == export
+		if isCopy && p.configMaps[used] == nil {
+			return fmt.Errorf("the pods already refer to %s; pipe in the manifests as they were before protect changed them", used)
+		}
 	}
 	if reason := p.whyNoExport(name); reason != "" {
 		p.Findings = append(p.Findings, Finding{Object: "ConfigMap/" + name, Protection: Unprotected, Reason: reason})
@@ -375,6 +385,9 @@ func (p *planner) planWorkload(w *workload) {
 	finding.KeptChecksums = checksums.kept
 	finding.Originals = p.originalsReadBy(w.manifest, patch.Renames)
 	finding.Notes = slices.Concat(checksums.notes(), workloadNotes(w, checksums))
+	if p.Settings.CopyPerTemplate {
+		finding.Notes = append(finding.Notes, skippedTrialNotes(w)...)
+	}
 	finding.Reason = cmp.Or(w.whyUpdateIsManual(), w.whyNoTrial(p.accessModes))
 	if finding.Reason != "" {
 		finding.Protection = WithoutTrial

@@ -2,6 +2,7 @@ package protect
 
 import (
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -17,6 +18,9 @@ import (
 const MaxPolicyBytes = 1 << 20
 
 const maxBake = 168 * time.Hour
+
+// defaultTimeout is the default of a ConfigChannel's spec.timeout.
+const defaultTimeout = 5 * time.Minute
 
 // defaultPolicy is the end of the generated ConfigChannel's spec. Don't change it: the hashes in existing
 // folders cover this text (see sealOf).
@@ -133,4 +137,27 @@ func findPolicy(f file) (string, error) {
 		return formatPolicy(policy)
 	}
 	return defaultPolicy, nil
+}
+
+// TimeoutAdvice says how long Helm must wait for a change. Its default timeout is shorter than a default rollout, so
+// --rollback-on-failure would undo good changes. The result is "" for a malformed policy, which the API server reports.
+func (p *Plan) TimeoutAdvice() string {
+	policy := struct {
+		Steps         []string
+		Bake, Timeout time.Duration
+	}{Timeout: defaultTimeout}
+	text, err := p.Settings.Policy.applyTo(defaultPolicy)
+	if err == nil {
+		err = yaml.Unmarshal([]byte(text), &policy)
+	}
+	if err != nil {
+		return ""
+	}
+	bakes := len(policy.Steps)
+	if len(p.Patches) > 1 {
+		bakes++ // The first step runs for one workload, and then for the others.
+	}
+	// Before each bake, pods may take the policy's timeout to get ready.
+	longest := time.Duration(bakes) * (policy.Bake + policy.Timeout)
+	return fmt.Sprintf("If Helm waits for a change, pass it --timeout %.0fm or more.", math.Ceil(longest.Minutes()))
 }

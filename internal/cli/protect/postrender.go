@@ -25,6 +25,9 @@ func (p *Plan) PostRender() ([]byte, error) {
 	patched := map[*document]bool{}
 	for _, patch := range p.Patches {
 		patch.apply()
+		if p.Settings.CopyPerTemplate {
+			patch.requireCopies()
+		}
 		if p.Settings.ForArgoCD {
 			dropEmptyPodAnnotations(patch.workload.node)
 		}

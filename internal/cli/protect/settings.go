@@ -34,6 +34,8 @@ type Settings struct {
 	Policy Policy `yaml:"-"`
 	// PostRender is set if the plan is for Plan.PostRender, and not for a folder.
 	PostRender bool `yaml:"-"`
+	// CopyPerTemplate gives each pod template its own copies. It needs PostRender.
+	CopyPerTemplate bool `yaml:"-"`
 	// ForArgoCD is set if Argo CD applies the output of Plan.PostRender.
 	ForArgoCD bool `yaml:"-"`
 	// RemovesDoubtfulChecksums is set for a folder that version 0.6.0 wrote. Its patch removes a checksum even if

@@ -1,12 +1,16 @@
 package configsync_test
 
 import (
+	"fmt"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func (s *fixture) applyFile(path string) (objects []*unstructured.Unstructured) {
@@ -40,4 +44,37 @@ func (k *kube) protectedChart(t *testing.T) {
 		}
 	}
 	s.equal("the Deployment's generation", s.field(objects[2], "metadata.generation"), 1)
+}
+
+// pairManifests takes a mode and an image.
+const pairManifests = `{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, data: {MODE: %s}}
+---
+{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {replicas: 2, selector: {matchLabels: {app: web}},
+  template: {metadata: {labels: {app: web}},
+    spec: {containers: [{name: app, image: %s, envFrom: [{configMapRef: {name: web}}]}]}}}}
+`
+
+// With a bake of an hour, only a change that needs no trial can be delivered.
+func TestCopyPerTemplateBakesOnlyConfiguration(t *testing.T) {
+	tier.Long(t)
+	s := fixtureWithPods(t)
+	s.operate(quick, true)
+	deploy := func(mode, image string) (export *unstructured.Unstructured) {
+		path := filepath.Join(t.TempDir(), "web.yaml")
+		must(t, os.WriteFile(path, fmt.Appendf(nil, pairManifests, mode, image), 0o600))
+		protected, err := exec.CommandContext(t.Context(), filepath.Join(s.bin, "conclave"), "protect", path,
+			"--post-render", "--copy-per-template", "--raftcluster", s.home+"/cfg", "--name", "web", "--bake", "1h").Output()
+		must(t, err)
+		must(t, os.WriteFile(path, protected, 0o600))
+		objects := s.applyFile(path)
+		return objects[len(objects)-1]
+	}
+	deploy("first", "v1")
+	s.wait("web", 0, "has the keys")
+	deploy("second", "v2")
+	s.wait("web", 0, "went out untried")
+	export := deploy("third", "v2")
+	eventually(t, "Trial", func() string { return s.field(export, "status.rollout.phase") })
+	deploy("fourth", "v3")
+	s.wait("web", 0, "went out untried")
 }

@@ -40,7 +40,8 @@ func (s *suite) protectUnderArgo(t *testing.T) {
 	a.argo.create(protected)
 	a.awaitHealthy("moved in", true, "first")
 	a.awaitField("deployment/web", ".spec.template.spec.containers[0].envFrom", "web-live")
-	copyUID := a.ctl("get", "configmap/web-live", "--output=jsonpath={.metadata.uid}")
+	firstCopy := "configmap/" + a.ctl("get", "deployment/web", "--output=jsonpath={.spec..configMapRef.name}")
+	copyUID := a.ctl("get", firstCopy, "--output=jsonpath={.metadata.uid}")
 
 	a.commitValues("second", "v1", "old")
 	a.awaitHealthy("a good change", true, "second")
@@ -53,9 +54,13 @@ func (s *suite) protectUnderArgo(t *testing.T) {
 	a.expectUntouched(2, 0)
 
 	a.commitValues("second", "v2", "old")
-	a.expectNewPods("a new image")
+	a.expectNewPods("a new image", "second")
 	a.commitValues("second", "v2", "new")
-	a.expectNewPods("a new password")
+	a.expectNewPods("a new password", "second")
+	a.commitValues("third", "v1", "new")
+	a.expectNewPods("an image with its configuration", "third")
+	a.git("revert", "--no-edit", "HEAD")
+	a.expectNewPods("the revert of both", "second")
 
 	a.argo.create(plain)
 	a.awaitHealthy("moved out", false, "second")
@@ -66,7 +71,7 @@ func (s *suite) protectUnderArgo(t *testing.T) {
 	if got := a.ctl("get", "deployment/web", "--output=jsonpath={..envFrom}"); strings.Contains(got, "-live") {
 		t.Errorf("after moving out, the pods use %s, want the original", got)
 	}
-	if got := a.ctl("get", "configmap/web-live", "--output=jsonpath={.metadata.uid}"); got != copyUID {
+	if got := a.ctl("get", firstCopy, "--output=jsonpath={.metadata.uid}"); got != copyUID {
 		t.Errorf("the copy has the UID %s, want %s as after moving in", got, copyUID)
 	}
 	a.expectNoFailedRequest()
@@ -130,11 +135,11 @@ func (a *argoFixture) expectWithdrawn() {
 }
 
 // expectNewPods checks that the last commit replaces both pods, without a trial.
-func (a *argoFixture) expectNewPods(step string) {
+func (a *argoFixture) expectNewPods(step, mode string) {
 	a.t.Helper()
 	a.recordAllPods()
 	trials := len(a.pods(func(pod *corev1.Pod, _ bool) bool { return isTrialPod(pod) }))
-	a.awaitHealthy(step, true, "second")
+	a.awaitHealthy(step, true, mode)
 	trials = len(a.pods(func(pod *corev1.Pod, _ bool) bool { return isTrialPod(pod) })) - trials
 	if created := len(a.newPods()); created != 2 || trials != 0 {
 		a.t.Errorf("%s: got %d new pods and %d trial pods, want 2 and 0", step, created, trials)

@@ -1,0 +1,77 @@
+package protect
+
+import (
+	"cmp"
+	"crypto/sha256"
+	"fmt"
+	"path"
+	"regexp"
+	"slices"
+)
+
+// With --copy-per-template, each workload has its own export of a ConfigMap, and the copy's name ends in a hash of
+// the workload's pod spec. So a new template never reads the copy of an old one, and doesn't affect other workloads.
+// The export's own name has no such hash, so a tool that doesn't prune leaves no exports behind.
+
+// templateHashSuffix matches the end of a copy's name.
+var templateHashSuffix = regexp.MustCompile(`-[0-9a-f]{10}$`)
+
+// templateHash hashes the pod spec before the patch, and the checksum of the workload's other inputs. A change of
+// what it hashes restarts the users' pods at their next upgrade, and skips that upgrade's trial.
+func (p Patch) templateHash() string {
+	sum := sha256.New()
+	// The workload's name counts, because an export may pass to another workload with the same pod spec.
+	fmt.Fprintf(sum, "%q %q", p.workload, p.InputsChecksum)
+	hashNode(sum, nodeAt(p.workload.node, "/spec/template/spec"))
+	return fmt.Sprintf("%.5x", sum.Sum(nil))
+}
+
+// Resources returns the ConfigExports to generate.
+func (p *Plan) Resources() []Export {
+	if p.Settings.CopyPerTemplate {
+		return p.workloadExports
+	}
+	return p.Exports
+}
+
+// splitExports plans an export for each workload of each protected ConfigMap, and points the patches at their copies.
+func (p *planner) splitExports() {
+	for _, patch := range p.Patches {
+		user := Object{Kind: patch.Target.Kind, Name: patch.Target.Name}
+		hash := patch.templateHash()
+		for _, shared := range p.Exports {
+			if !slices.Contains(shared.Restart, user) {
+				continue
+			}
+			own := Export{Name: shared.nameFor(user), ConfigMap: shared.ConfigMap, Restart: []Object{user}, TemplateHash: hash}
+			p.workloadExports = append(p.workloadExports, own)
+			for i, rename := range patch.Renames {
+				if rename.From == own.ConfigMap {
+					patch.Renames[i].To = own.Name + "-" + hash
+				}
+			}
+		}
+	}
+}
+
+// nameFor returns the name of one workload's export. The workload with the shortest name keeps NAME-live, so adding or
+// removing the flag edits that export. A workload that is added later, such as web-worker, usually has a longer name.
+func (e Export) nameFor(user Object) string {
+	first := slices.MinFunc(e.Restart, func(a, b Object) int { return cmp.Compare(len(a.Name), len(b.Name)) })
+	if user == first {
+		return e.Name
+	}
+	return exportName(fmt.Sprintf("%s-%.3x", e.ConfigMap, sha256.Sum256([]byte(user.Kind+"/"+user.Name))))
+}
+
+// requireCopies removes "optional" from the references to a whole copy. The original is among the manifests, so it
+// is never missing. But each new template's copy comes a moment after its pods, which must not start without it.
+func (p Patch) requireCopies() {
+	for _, rename := range p.Renames {
+		reference := nodeAt(p.workload.node, path.Dir(rename.Pointer))
+		namesKeys := keyIndex(reference, "key") >= 0 || len(field(reference, "items").Content) > 0
+		if !namesKeys {
+			deleteField(reference, "optional")
+		}
+	}
+}

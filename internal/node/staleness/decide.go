@@ -15,8 +15,11 @@ const (
 	// peers have a leader.
 	maxHold = 10 * time.Second
 	// quorumLostAfter is how long a member sends clients away without a current peer before it assumes a lost
-	// quorum.
+	// quorum, if no client has to wait for its turn.
 	quorumLostAfter = 10 * time.Second
+	// departureRounds extends quorumLostAfter by this many times the longest wait for a turn. A member that is cut
+	// off stays ready, so a load balancer returns some of its clients, and each of them needs another turn.
+	departureRounds = 3
 	// A recovered member turns ready after a delay. Each relapse doubles the delay, within these bounds.
 	minReadyDelay = 5 * time.Second
 	maxReadyDelay = time.Minute
@@ -46,6 +49,8 @@ type observation struct {
 	hearsLeader bool
 	// peerHasLeader is set if a peer has recently said that it leads, or follows a leader.
 	peerHasLeader bool
+	// longestTurnDelay is the longest wait for a turn since the member began to send clients away.
+	longestTurnDelay time.Duration
 }
 
 // state is the result of decide. The zero value is a current member.
@@ -123,7 +128,9 @@ func stalePhase(s state, o observation) Phase {
 	if o.hearsLeader && !isLeaving && !hasWaited {
 		return Waiting
 	}
-	if o.now.Sub(s.aloneSince) >= quorumLostAfter {
+	fleetHadTime := o.now.Sub(s.aloneSince) >= quorumLostAfter+departureRounds*o.longestTurnDelay
+	isStillAlone := s.phase == QuorumLost && !o.peerCurrent
+	if fleetHadTime || isStillAlone {
 		return QuorumLost
 	}
 	return Stale

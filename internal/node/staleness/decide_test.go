@@ -15,6 +15,7 @@ var (
 	probesFail         = observation{stale: true, hearsLeader: true}
 	allLag             = observation{stale: true, hearsLeader: true, majorityLagging: true, peerCurrent: true}
 	twoLag             = observation{stale: true, majorityLagging: true, peerCurrent: true, peerSteady: true}
+	aloneWithFleet     = observation{stale: true, longestTurnDelay: 10 * time.Second}
 	noLeader           = observation{stale: true, majorityLagging: true}
 	onlyPeerHasLeader  = observation{stale: true, majorityLagging: true, peerHasLeader: true}
 )
@@ -31,6 +32,12 @@ func TestDecide(t *testing.T) {
 		"lost quorum": {
 			{0, staleAlone, Stale, ready}, {9, staleAlone, Stale, ready}, {10, staleAlone, QuorumLost, ready},
 			{11, healthy, Current, ready}, {12, staleAlone, Stale, ready},
+		},
+		"a fleet needs longer to leave": {
+			{0, staleAlone, Stale, ready}, {39, aloneWithFleet, Stale, ready}, {40, aloneWithFleet, QuorumLost, ready},
+		},
+		"late turns don't end a lost quorum": {
+			{0, staleAlone, Stale, ready}, {10, staleAlone, QuorumLost, ready}, {11, aloneWithFleet, QuorumLost, ready},
 		},
 		"late proof": {
 			{0, staleAlone, Stale, ready},

@@ -20,6 +20,8 @@ type pacer struct {
 	mu sync.Mutex
 	// next is the time of the first free turn.
 	next time.Time
+	// longest is the longest delay of a turn so far. It is at most maxDepartureDelay.
+	longest time.Duration
 }
 
 // takeTurn takes the first free turn, and returns the time until then. If all turns within maxDepartureDelay are
@@ -33,7 +35,15 @@ func (p *pacer) takeTurn() time.Duration {
 		return rand.N(maxDepartureDelay)
 	}
 	p.next = now.Add(delay + turnInterval)
+	p.longest = max(p.longest, delay)
 	return delay
+}
+
+// longestDelay returns the longest delay of a turn so far, which is how long the whole fleet needs to leave once.
+func (p *pacer) longestDelay() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.longest
 }
 
 // Departure tells one watch or long poll when to leave the member. The zero value never fires.
@@ -57,7 +67,7 @@ func (d *Departure) Update(signal *Signal, minDelay time.Duration) Phase {
 	case Stale:
 		d.Schedule(max(latest.turns.takeTurn(), minDelay))
 	case QuorumLost:
-		// The client keeps its turn. A member that is cut off assumes a lost quorum before a large fleet has left.
+		// The client keeps its turn, because the member may only be cut off.
 	}
 	return latest.phase
 }

@@ -218,6 +218,8 @@ func (m *Monitor) observe() observation {
 		majorityLagging: cluster.isMajority(append(m.peers.laggingIDs(now), cluster.Self)),
 		hearsLeader:     cluster.HearsLeader,
 		peerHasLeader:   m.peers.anyRecent(now, func(p Peer) bool { return p.HasLeader }),
+
+		longestTurnDelay: m.signal.latest.Load().turns.longestDelay(),
 	}
 }
 

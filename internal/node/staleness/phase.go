@@ -14,8 +14,8 @@ const (
 	Holding
 	// Stale means that the member sends its clients away, because another member may serve them.
 	Stale
-	// QuorumLost means that the member has sent clients away for 10 s without finding a current peer. It keeps
-	// the clients that come back, who would otherwise reconnect in a loop.
+	// QuorumLost means that the member has found no current peer, although each client has had several turns to
+	// leave. It keeps the clients that come back, who would otherwise reconnect in a loop.
 	QuorumLost
 )
 

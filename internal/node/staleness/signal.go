@@ -23,7 +23,7 @@ type publishedPhase struct {
 // NewSignal returns a Signal in the phase Current.
 func NewSignal() *Signal {
 	s := new(Signal)
-	s.latest.Store(&publishedPhase{phase: Current, changed: make(chan struct{})})
+	s.latest.Store(&publishedPhase{phase: Current, changed: make(chan struct{}), turns: new(pacer)})
 	return s
 }
 

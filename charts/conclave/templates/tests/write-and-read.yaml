@@ -29,7 +29,7 @@ spec:
     securityContext: {}
   {{- end }}
   storage:
-    size: 128Mi
+    size: 1Gi
     {{- if not (kindIs "invalid" .Values.test.storageClassName) }}
     storageClassName: {{ .Values.test.storageClassName | quote }}
     {{- end }}

@@ -3,20 +3,40 @@ package httpapi_test
 import (
 	"encoding/json"
 	"fmt"
+	"math"
+	"regexp"
 	"slices"
 	"testing"
 )
 
+// walkDocument calls visit for each JSON object in /openapi.json.
+func walkDocument(t *testing.T, visit func(at string, fields map[string]any)) {
+	var walk func(at string, value any)
+	walk = func(at string, value any) {
+		switch value := value.(type) {
+		case []any:
+			for i, item := range value {
+				walk(fmt.Sprint(at, "/", i), item)
+			}
+		case map[string]any:
+			visit(at, value)
+			for name, field := range value {
+				walk(at+"/"+name, field)
+			}
+		}
+	}
+	var document any
+	err := json.Unmarshal([]byte(newAPI(t, nil).do(request{method: "GET", target: "/openapi.json"}).body), &document)
+	if err != nil {
+		t.Fatal(err)
+	}
+	walk("#", document)
+}
+
 // Generators such as openapi-typescript make an empty type of an object without properties. They also
 // merge the forms of a reply, so one form without a schema hides the fields of the others.
 func TestTheDocumentGivesGeneratorsNoEmptyType(t *testing.T) {
-	var walk func(at string, value any)
-	walk = func(at string, value any) {
-		list, _ := value.([]any)
-		for i, item := range list {
-			walk(fmt.Sprint(at, "/", i), item)
-		}
-		fields, _ := value.(map[string]any)
+	walkDocument(t, func(at string, fields map[string]any) {
 		types, _ := fields["type"].([]any)
 		if (fields["type"] == "object" || slices.Contains(types, any("object"))) &&
 			fields["properties"] == nil && fields["additionalProperties"] == nil {
@@ -29,14 +49,34 @@ func TestTheDocumentGivesGeneratorsNoEmptyType(t *testing.T) {
 				t.Errorf("%s: %s needs a schema", at, mediaType)
 			}
 		}
-		for name, field := range fields {
-			walk(at+"/"+name, field)
+	})
+}
+
+// openapi-generator gives an integer 32 bits by default, but a restored store's revisions need 51.
+func TestTheDocumentSizesEachInteger(t *testing.T) {
+	mayBeLarge := regexp.MustCompile(`(?i)(revision|version|bytes|millis|index|term|next|floor|rollout)$|/parameters/`)
+	walkDocument(t, func(at string, fields map[string]any) {
+		if fields["type"] != "integer" || fields["format"] == "int64" {
+			return
 		}
-	}
-	var document any
-	if err := json.Unmarshal([]byte(newAPI(t, nil).do(request{method: "GET", target: "/openapi.json"}).body),
-		&document); err != nil {
-		t.Fatal(err)
-	}
-	walk("#", document)
+		maximum, hasMaximum := fields["maximum"].(float64)
+		if maximum > math.MaxInt32 || (!hasMaximum && mayBeLarge.MatchString(at)) {
+			t.Errorf("%s: got the format %v, want int64", at, fields["format"])
+		} else if fields["format"] != "int32" {
+			t.Errorf("%s: got no format, want int32 or int64", at)
+		}
+	})
+}
+
+// openapi-generator makes a union of each oneOf, and drops the properties beside it. A oneOf that only constrains
+// an object therefore stands under "if": {} and "then", which validators apply and generators skip.
+func TestTheDocumentUsesOneOfOnlyForTypes(t *testing.T) {
+	alternative := regexp.MustCompile(`(\w+)/oneOf/\d+$`)
+	walkDocument(t, func(at string, fields map[string]any) {
+		match := alternative.FindStringSubmatch(at)
+		isUnionMember := match != nil && match[1] != "then"
+		if isUnionMember && fields["type"] == nil && fields["$ref"] == nil {
+			t.Errorf("%s: got %v, want a type or a reference", at, fields)
+		}
+	})
 }

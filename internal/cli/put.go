@@ -59,7 +59,8 @@ value parses as that.
 
 put warns about a file that doesn't parse, by its media type or else by the key's
 extension, about a YAML number such as 0755, and about an empty file over one with fields.
---strict refuses such a value with exit status 2.
+--strict refuses such a value with exit status 2. Any other value that becomes empty,
+as after a failed command in a pipe, is written with a warning.
 --dry-run also warns if the key would break a render of its folder, or if a ConfigSet
 manages it. With --strict, a broken render gives exit status 2.`,
 		Example: `  conclave put pay db/url --value postgres://db

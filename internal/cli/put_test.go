@@ -5,6 +5,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
 	"regexp"
 	"strings"
 	"sync/atomic"
@@ -68,4 +69,25 @@ func TestAStrictValueMustFitTheKeysType(t *testing.T) {
 	wantRun(t, url, "", "get pay k --output json", exitOK, "application/json", "[1]")
 	wantRun(t, url, "", "put pay k --value [2] --strict", exitOK)
 	wantRun(t, url, "", "get pay k --output json", exitOK, "application/json", "[2]")
+}
+
+func TestEmptiedPlainValueGetsWarning(t *testing.T) {
+	g := newAPIFixture(t)
+	g.check(os.Mkdir("dir", 0o700))
+	g.save("dir/password", "")
+	const emptied = `key "password" is empty now`
+	for _, c := range []struct{ line, input, want string }{
+		{"put pay password -", "", emptied},
+		{"put pay password - --strict", "\n", emptied},
+		{"put pay password --value=", "", emptied},
+		{"import pay dir --strict", "", emptied},
+		{"txn pay -", `{"then":[{"op":"put","key":"password","text":""}]}`, emptied},
+		{"put pay password - --dry-run --strict", "", "would be empty"},
+	} {
+		g.wantSilence("put pay password --value secret", "")
+		g.want(c.line, c.input, exitOK, c.want)
+	}
+	// Neither a new key nor an empty key loses anything.
+	g.wantSilence("put pay marker -", "")
+	g.wantSilence("put pay marker -", "\n")
 }

@@ -1,6 +1,7 @@
 package gate
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"slices"
@@ -11,9 +12,12 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// warnOfSyntax adds a Conclave-Warning for each file of a revision that doesn't parse or was emptied. A file is
-// a value in a structured format, such as JSON or YAML. The write has already succeeded, so a node that is short
-// of parsers or memory skips the check.
+// emptiedValueRemedy ends each warning about an emptied value that has no structured format.
+const emptiedValueRemedy = "unless you meant that, check what produced the value"
+
+// warnOfSyntax adds a Conclave-Warning for each value of a revision that was emptied, and for each file that doesn't
+// parse. A file is a value in a structured format, such as JSON or YAML. The write has already succeeded, so a node
+// that is short of parsers or memory skips the check.
 func (c *Call) warnOfSyntax(ctx context.Context, revisionNumber uint64) {
 	header := c.request.ReplyHeader
 	view := c.gate.store.Current()
@@ -24,12 +28,20 @@ func (c *Call) warnOfSyntax(ctx context.Context, revisionNumber uint64) {
 	warnings := 0
 	for change := range revision.Changes() {
 		file := document.Part{Key: change.Entry.Key, MediaType: change.Entry.MediaType, Value: change.Entry.Value}
-		// PlainlyParses cheaply accepts valid JSON, and values without a structured format.
-		if change.Entry.Deleted() || document.PlainlyParses(file) {
+		if change.Entry.Deleted() {
 			continue
 		}
 		if warnings == maxWarnings {
 			return
+		}
+		if c.emptiesPlainValue(view, change.Namespace, file, revisionNumber-1) {
+			warnings++
+			header.Add("Conclave-Warning", fmt.Sprintf("key %+.100q is empty now; %s", file.Key, emptiedValueRemedy))
+			continue
+		}
+		// PlainlyParses cheaply accepts valid JSON, and values without a structured format.
+		if document.PlainlyParses(file) {
+			continue
 		}
 		if c.becameEmpty(view, change.Namespace, file, revisionNumber) {
 			warnings++
@@ -61,14 +73,36 @@ func (c *Call) becameEmpty(view *config.View, namespace string, file document.Pa
 	return document.IsEmptyFile(file) && c.May(read) && view.HadFields(namespace, file.Key, revision)
 }
 
-// findEmptied adds a warning for each file that a dry run's transaction would empty.
+// emptiesPlainValue reports whether a value without a structured format, such as a password, is blank, although its
+// key had content at a revision. A caller that may not read the key must learn nothing about the old value, so
+// every blank value counts for that caller.
+func (c *Call) emptiesPlainValue(view *config.View, namespace string, value document.Part, revision uint64) bool {
+	if !isBlank(value.Value) || document.IsEmptyFile(value) {
+		return false
+	}
+	if !c.May(access.Need{Right: access.Read, Namespace: namespace, Name: value.Key}) {
+		return true
+	}
+	old, err := view.GetAt(namespace, value.Key, revision)
+	return err == nil && old != nil && !isBlank(old.Value)
+}
+
+func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }
+
+// findEmptied adds a warning for each value that a dry run's transaction would empty.
 func (c *Call) findEmptied(view *config.View, txn config.Txn, found *Inspection) {
 	for _, o := range slices.Concat(txn.Then, txn.Else) {
 		file := document.Part{Key: o.Key, MediaType: o.MediaType, Value: o.Value}
-		if o.Kind == config.OperationPut && c.becameEmpty(view, txn.Namespace, file, view.Revision) &&
-			slices.Contains(found.Changed, o.Key) {
-			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: o.Key,
-				Message: "the file had fields, and would be empty; " + document.EmptiedRemedy})
+		var message string
+		switch {
+		case o.Kind != config.OperationPut:
+		case c.becameEmpty(view, txn.Namespace, file, view.Revision):
+			message = "the file had fields, and would be empty; " + document.EmptiedRemedy
+		case c.emptiesPlainValue(view, txn.Namespace, file, view.Revision):
+			message = "the value would be empty; " + emptiedValueRemedy
+		}
+		if message != "" && slices.Contains(found.Changed, o.Key) {
+			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: o.Key, Message: message})
 		}
 	}
 }

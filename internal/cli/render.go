@@ -233,6 +233,9 @@ func warnUnusedSources(env *command.Env, o client.RenderOptions, d *client.Docum
 		Counts:   d.Keys,
 		Sources:  d.Sources,
 	}
+	if o.Release != "" && len(coverage.Files) > 0 {
+		coverage.Counts = nil // Only the node knows whether a release's layer has other files.
+	}
 	for _, warning := range coverage.Warnings() {
 		env.WarnOnce(warning)
 	}

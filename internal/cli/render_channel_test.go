@@ -12,7 +12,6 @@ func TestRenderWithOnlyChannel(t *testing.T) {
 		t.Errorf("render --channel prod: got the warnings %q, want none", got.err)
 	}
 	g.want("render pay --channel prod --explain", "", 0, "app/prod/host")
-	g.want("render pay --channel prod --key pool", "", 0, `overlay "app/prod/" has none of the requested files`)
 	g.want("render pay --channel prod --prefix app/base/", "", 0, "name only the channel")
 
 	schema := filepath.Join(t.TempDir(), "schema.json")
@@ -20,4 +19,21 @@ func TestRenderWithOnlyChannel(t *testing.T) {
 		t.Fatal(err)
 	}
 	g.want("render pay --channel prod --format env --schema "+schema, "", 0, "HOST='db.prod'\nPOOL='8'\n")
+}
+
+func TestRenderOfChannelWarnsOnlyOfLikelyMistakes(t *testing.T) {
+	g := newPreviewStore(t)
+	for _, key := range []string{"base/log.yaml", "prod/only.yaml", "base/db.yaml", "prod/db.yml"} {
+		g.want("put pay "+key+" -", "a: 1", 0, "")
+	}
+	g.want("rollout start pay prod --now", "", 0, "")
+	g.want("release create pay v1", "", 0, "")
+	g.wantSilence("render pay --channel prod --key log.yaml", "")
+	g.wantSilence("render pay --channel prod --key only.yaml", "")
+	g.wantSilence("render pay --channel prod --prefix base/ --overlay prod/ --key log.yaml", "")
+	g.wantSilence("render pay --release v1 --prefix base --overlay prod --key log.yaml --explain", "")
+
+	g.want("render pay --channel prod --key db.yaml", "", 0, `overlay "prod/" has none of the requested files`)
+	g.want("render pay --release v1 --prefix base/ --overlay pro --key log.yaml", "", 0, `overlay "pro" has none`)
+	g.want("render pay --channel prod --key log.yaml --key ap.yaml", "", 0, `key "ap.yaml" is in no layer`)
 }

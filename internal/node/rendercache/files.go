@@ -3,6 +3,8 @@ package rendercache
 import (
 	"context"
 	"fmt"
+	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -22,14 +24,19 @@ func (k Key) Sources() (sources []string) {
 		return nil
 	}
 	for prefix := range strings.SplitSeq(k.Layers, LayerSeparator) {
-		if prefix != "" && !strings.HasSuffix(prefix, "/") {
-			prefix += "/"
-		}
 		for file := range strings.SplitSeq(k.Files, LayerSeparator) {
-			sources = append(sources, prefix+file)
+			sources = append(sources, asFolder(prefix)+file)
 		}
 	}
 	return sources
+}
+
+// asFolder returns a prefix with a final slash, unless it is empty.
+func asFolder(prefix string) string {
+	if prefix == "" || strings.HasSuffix(prefix, "/") {
+		return prefix
+	}
+	return prefix + "/"
 }
 
 // maxSourcesBytes limits the header Conclave-Sources. By default, nginx refuses a reply
@@ -59,7 +66,10 @@ func (doc *Document) layerWarnings(view *config.View, layers []document.Layer) [
 	}
 	if doc.key.Files != "" {
 		coverage.Files = strings.Split(doc.key.Files, LayerSeparator)
-		for _, layer := range layers {
+		for i, layer := range layers {
+			if len(layer.Parts) == 0 && doc.servesOtherFiles(view, layer.Prefix, coverage.Files) {
+				coverage.Counts[i] = 1 // Only a count of 0 gives a warning.
+			}
 			for _, part := range layer.Parts {
 				coverage.Sources = append(coverage.Sources, part.Key)
 			}
@@ -69,6 +79,29 @@ func (doc *Document) layerWarnings(view *config.View, layers []document.Layer) [
 		return view.HadFields(doc.key.Namespace, file.Key, file.Revision)
 	})
 	return append(emptied, coverage.Warnings()...)
+}
+
+// servesOtherFiles reports whether a layer of a release lacks the files on purpose: it has other keys, so it is spelled
+// right, and none of them is a near miss such as app.yml for app.yaml. It returns false for the live keys, because
+// a write to another key doesn't renew a cached document.
+func (doc *Document) servesOtherFiles(view *config.View, layer string, files []string) bool {
+	if doc.key.Release == 0 {
+		return false
+	}
+	hasKeyWith := func(start string) bool {
+		entries, err := view.Scan(doc.key.Namespace, asFolder(layer)+start, doc.Revision)
+		if err != nil {
+			return false
+		}
+		for range entries {
+			return true
+		}
+		return false
+	}
+	hasNearMiss := slices.ContainsFunc(files, func(file string) bool {
+		return hasKeyWith(strings.TrimSuffix(file, path.Ext(file)) + ".")
+	})
+	return hasKeyWith("") && !hasNearMiss
 }
 
 // truncateWarnings keeps the warnings that fit into maxBytes of headers, and replaces the rest with their count.

@@ -5,6 +5,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -245,5 +246,59 @@ func TestChannelListShowsKeysThatAreNotRolledOut(t *testing.T) {
 				t.Errorf("%s, with the route %v: got %q, want 2 keys for prod and none for staging", line, hasRoute, rows)
 			}
 		}
+	}
+}
+
+func TestPreviewMarksWhatStagingTookBack(t *testing.T) {
+	const badBase = "db: {host: localhost, pool: 0, timeout: 5}\nlog: info"
+	withdraw := func(g *apiFixture, layer, text string) {
+		g.putYAML(layer, text)
+		g.want("rollout start pay staging --no-wait", "", 0, "")
+		g.want("rollout withdraw pay staging", "", 0, "")
+	}
+	markPattern := regexp.MustCompile(`! tried in channel staging, and (\w+) there with staging-r\d+(.*)`)
+	for name, c := range map[string]struct {
+		prepare func(*apiFixture)
+		want    string
+	}{
+		"beside a later change": {want: "withdrawn: /db/pool", prepare: func(g *apiFixture) {
+			withdraw(g, "base", badBase)
+			g.putYAML("base", badBase+"\nretries: 3")
+		}},
+		"undone": {want: "undone: /db/pool", prepare: func(g *apiFixture) {
+			g.putYAML("base", badBase)
+			g.want("rollout start pay staging --now", "", 0, "")
+			g.want("rollout undo pay staging", "", 0, "")
+		}},
+		"copied between overlays": {want: "withdrawn: /db/pool", prepare: func(g *apiFixture) {
+			withdraw(g, "staging", "db: {host: db.staging, timeout: 60, pool: 0}")
+			g.putYAML("prod", "db: {host: db2.prod, pool: 0}")
+		}},
+		"during the next rollout": {want: "withdrawn: /db/pool", prepare: func(g *apiFixture) {
+			withdraw(g, "base", badBase)
+			g.putYAML("staging", "db: {host: db2.staging}")
+			g.want("rollout start pay staging --no-wait", "", 0, "")
+		}},
+		"corrected": {prepare: func(g *apiFixture) {
+			withdraw(g, "base", badBase)
+			g.putYAML("base", "db: {host: localhost, pool: 16, timeout: 5}\nlog: info")
+		}},
+		"passed on a retry": {prepare: func(g *apiFixture) {
+			withdraw(g, "base", badBase)
+			g.want("rollout start pay staging --now", "", 0, "")
+		}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			g := newPreviewStore(t)
+			c.prepare(g)
+			preview := g.want("rollout start pay prod --dry-run", "", 0, "/db/pool").out
+			got := ""
+			for _, match := range markPattern.FindAllStringSubmatch(preview, -1) {
+				got += match[1] + match[2]
+			}
+			if got != c.want {
+				t.Errorf("rollout start --dry-run marks %q, want %q:\n%s", got, c.want, preview)
+			}
+		})
 	}
 }

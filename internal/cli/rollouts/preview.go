@@ -158,9 +158,13 @@ func (p *preview) showFirst(changes []fileChange) error {
 	return nil
 }
 
-// urgency is highest for a file that can't be merged, and next for one with marks.
+// urgency is highest for a file that can't be merged, next for one with a value that another channel has taken
+// back, and then for one with other marks.
 func (c *fileChange) urgency() int {
 	if c.MergeError != "" {
+		return 3
+	}
+	if slices.ContainsFunc(c.Marks, func(m mark) bool { return m.Release != "" }) {
 		return 2
 	}
 	return min(len(c.Marks), 1)

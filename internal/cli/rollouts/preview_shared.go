@@ -23,19 +23,29 @@ const (
 	markMissing = "missing"
 	// markOverridden means that the other channel's own layers override the change.
 	markOverridden = "overridden"
+	// markWithdrawn and markUndone mean that the other channel has tried the new value, and has taken it back.
+	markWithdrawn = string(client.RolloutWithdrawn)
+	markUndone    = string(client.RolloutUndone)
 )
 
-// mark says that another channel hasn't run a change of a shared layer.
+// mark says that another channel hasn't run a change of a shared layer, or has taken a value back.
 type mark struct {
 	Channel string `json:"channel"`
 	Kind    string `json:"kind"`
+	// Release is the other channel's release that was withdrawn or undone.
+	Release string `json:"release,omitempty"`
 	// Fields are JSON pointers. The list is empty if the file has no fields, or is hidden.
 	Fields []string `json:"fields,omitempty"`
 }
 
 func (m mark) String() string {
-	text := "shared with channel " + m.Channel + ", but not in its stable release"
-	if m.Kind == markOverridden {
+	var text string
+	switch m.Kind {
+	case markMissing:
+		text = "shared with channel " + m.Channel + ", but not in its stable release"
+	case markWithdrawn, markUndone:
+		text = "tried in channel " + m.Channel + ", and " + m.Kind + " there with " + m.Release
+	case markOverridden:
 		text = "overridden in channel " + m.Channel + ", so never run there"
 	}
 	if len(m.Fields) == 0 {
@@ -44,15 +54,18 @@ func (m mark) String() string {
 	return text + ": " + strings.Join(m.Fields, ", ")
 }
 
-// addMarks compares the changes with each visible channel that shares a changed layer. The preview is useful
-// without marks, so a failure is only a warning.
+// addMarks compares the changes with each visible channel that shares a changed layer, or that shares any
+// layer and has just taken a release back. The preview is useful without marks, so a failure is only a warning.
 func (p *preview) addMarks(ctx context.Context, changes []fileChange) {
 	if len(changes) == 0 || len(p.channel.Policy.Layers) == 0 {
 		return
 	}
 	others := otherChannels(ctx, p.reader.client, p.reader.namespace, p.channel.Name)
 	others = slices.DeleteFunc(others, func(other client.Channel) bool {
-		return !p.changesAny(changes, p.sharedLayers(other.Policy.Layers))
+		shared := p.sharedLayers(other.Policy.Layers)
+		// Somebody may have copied a withdrawn value from the other channel's own layer.
+		mayHaveCopy := len(shared) > 0 && isReversed(other.Rollout)
+		return !mayHaveCopy && !p.changesAny(changes, shared)
 	})
 	if len(others) > maxComparedChannels {
 		p.env.Warnf("%d other channels share a changed layer, and the changes are compared with only the first %d",
@@ -64,6 +77,9 @@ func (p *preview) addMarks(ctx context.Context, changes []fileChange) {
 		for i := 0; err == nil && i < len(changes); i++ {
 			changes[i].Marks = append(changes[i].Marks, p.marksOf(&changes[i], other.Name, theirs)...)
 			err = ctx.Err()
+		}
+		if err == nil {
+			err = p.addReversalMarks(ctx, changes, &other, theirs)
 		}
 		if err != nil {
 			p.env.Warnf("can't tell whether channel %s has run these changes: %s", other.Name, command.Message(err))

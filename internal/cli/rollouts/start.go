@@ -32,8 +32,8 @@ named CHANNEL-rREVISION, and the newest five of those are kept. A channel's firs
 takes effect at once. If the channel has approvers, every release waits for "rollout approve".
 
 The command first prints up to 20 merged fields that will change, on standard error. A line
-with ! marks a change of a shared layer that another channel hasn't run. --dry-run prints
-all fields on standard output, and starts nothing.
+with ! marks a change of a shared layer that another channel hasn't run, or a value that
+it has withdrawn. --dry-run prints all fields on standard output, and starts nothing.
 
 A warning names a layer that loses all its keys, and a terminal then asks first. Another
 names the withdrawn or undone changes that the rollout brings back. With --now, a terminal

@@ -32,16 +32,18 @@ func (t *channelTarget) warnOfWithdrawn(env *command.Env, c *client.Client, sour
 // warned. It is the fallback for a node that can't list the withdrawn changes.
 func (t *channelTarget) warnOfLastWithdrawal(ctx context.Context, env *command.Env, c *client.Client) bool {
 	channel, err := t.read(ctx, c)
-	if err != nil || channel.Rollout == nil {
+	if err != nil || !isReversed(channel.Rollout) {
 		return false
 	}
 	last := channel.Rollout
-	if last.State != client.RolloutWithdrawn && last.State != client.RolloutUndone {
-		return false
-	}
 	env.Warnf("release %s of channel %s was %s, and a rollout may bring its changes back",
 		last.Release, t.name, last.State)
 	return true
+}
+
+// isReversed reports whether a rollout, which may be nil, was withdrawn or undone.
+func isReversed(r *client.Rollout) bool {
+	return r != nil && (r.State == client.RolloutWithdrawn || r.State == client.RolloutUndone)
 }
 
 // WarnOfWithdrawn warns if rolling out the live keys to a channel would bring back a withdrawn or undone change.

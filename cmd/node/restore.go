@@ -25,7 +25,8 @@ func newRestoreCommand() *cobra.Command {
 		Use:   "restore FILE",
 		Short: "Form a new cluster from a backup file",
 		Long: `Create the data directory of a new one-member cluster from a backup file.
-Then start the node and add members as usual.
+Run it on one node only, because each restore forms a cluster of its own. Then
+start that node, and add the other nodes with empty data directories.
 
 The cluster gets the backup's keys, history, schemas, settings and access rules.
 It has a new ID, and its revision jumps far ahead. The command checks the whole

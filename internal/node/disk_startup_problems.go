@@ -16,6 +16,7 @@ func (n *node) logStartupProblems() {
 	if state := n.log.State(); state.Faulty {
 		n.options.Logger.Error("the log is corrupt", "remedy", lostLogReason(state, n.self.ID))
 	}
+	n.logClusterProblems()
 }
 
 // isFaultySoleVoter reports whether the log has lost entries, and names no other voter that could resend them.

@@ -121,6 +121,7 @@ func Recover(ctx context.Context, o RecoverOptions) error {
 	if err != nil {
 		return err
 	}
+	warnOfWildcard(o.logger(), self.Name, self.Address)
 	// This command moves the store's revision far ahead, so that no lost revision is issued again.
 	command := config.Recover{TimeMicros: uint64(time.Now().UnixMicro())}
 	data, err := command.Encode()

@@ -52,6 +52,7 @@ func Restore(ctx context.Context, o Options, from *backup.Reader) (restored admi
 		return restored, fmt.Errorf("a restore needs an empty directory: %w", err)
 	}
 	n.self = raft.Member{ID: n.identity.Member, Name: o.Name, Address: o.Address}
+	warnOfWildcard(n.options.Logger, o.Name, o.Address)
 	n.log, err = disk.OpenWithKeys(o.DataDir, badgerlog.Options{Logger: n.options.Logger, LowMemory: true, Keys: keys})
 	if err != nil {
 		return restored, err

@@ -11,12 +11,14 @@ import (
 
 	// The image has no CA files, and a sign-in provider has a public certificate.
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	_ "golang.org/x/crypto/x509roots/fallback"
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/buildinfo"
 	"github.com/conclave-dev/conclave/internal/node"
+	"github.com/conclave-dev/conclave/internal/redact"
 )
 
 // version is set by the build.
@@ -33,15 +35,23 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // A second signal ends the process at once.
-	err := command().ExecuteContext(ctx)
+	called, err := command().ExecuteContextC(ctx)
 	if err != nil {
-		stderr := bounded.NewLogQueue(os.Stderr)       // A blocked output must not prevent the exit.
-		for line := range strings.Lines(err.Error()) { // A joined error has one line for each problem.
+		message := withoutCredentials(err, called, os.Args[1:])
+		stderr := bounded.NewLogQueue(os.Stderr)   // A blocked output must not prevent the exit.
+		for line := range strings.Lines(message) { // A joined error has one line for each problem.
 			fmt.Fprintln(stderr, admin.ExitMessagePrefix+strings.TrimSuffix(line, "\n"))
 		}
 		stderr.Flush()
 		os.Exit(node.ExitCode(err))
 	}
+}
+
+// withoutCredentials returns an error's text without the credentials in the arguments and the configuration file.
+func withoutCredentials(err error, called *cobra.Command, args []string) string {
+	var settings []string
+	called.Flags().Visit(func(f *pflag.Flag) { settings = append(settings, f.Name+"="+f.Value.String()) })
+	return redact.Typed(append(settings, args...)).Replace(err.Error())
 }
 
 func command() *cobra.Command {

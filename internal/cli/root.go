@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"github.com/conclave-dev/conclave/internal/cli/access"
 	"github.com/conclave-dev/conclave/internal/cli/backup"
@@ -18,12 +19,14 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/members"
 	"github.com/conclave-dev/conclave/internal/cli/rollouts"
 	"github.com/conclave-dev/conclave/internal/cli/transfer"
+	"github.com/conclave-dev/conclave/internal/redact"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
 // run executes one command line and returns the exit status.
 func run(ctx context.Context, p command.Program, args []string) int {
-	flushStreams := p.EscapeStreams()
+	credentials := typedCredentials(p, args)
+	flushStreams := p.EscapeStreams(credentials)
 	defer flushStreams()
 	p.Version = cmp.Or(p.Version, "dev")
 	raw := p.Getenv
@@ -39,6 +42,8 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	}
 	defer env.Kube.Close()
 	root := rootCommand(env)
+	// The help prints each flag's default, which may come from the environment.
+	root.PersistentFlags().VisitAll(func(f *pflag.Flag) { f.DefValue = credentials.Replace(f.DefValue) })
 	root.SetArgs(args)
 	root.SetIn(p.Stdin)
 	root.SetOut(p.RawOut)
@@ -52,6 +57,22 @@ func run(ctx context.Context, p command.Program, args []string) int {
 		return exitOK
 	}
 	return reportError(env, p.Stderr, called, err)
+}
+
+// credentialVariables lists the environment variables that may hold a credential, on purpose or by mistake.
+var credentialVariables = []string{
+	"CONCLAVE_ENDPOINT", "CONCLAVE_OPS", "CONCLAVE_CONTEXT", "CONCLAVE_CA", "CONCLAVE_CERT", "CONCLAVE_CERT_KEY",
+	"CONCLAVE_ADMIN_TOKEN", "CONCLAVE_ADMIN_TOKEN_FILE", "CONCLAVE_CLIENT_TOKEN", "CONCLAVE_CLIENT_TOKEN_FILE",
+	"AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN",
+}
+
+// typedCredentials returns a replacer that hides the credentials in the environment and the arguments.
+func typedCredentials(p command.Program, args []string) *strings.Replacer {
+	var words []string
+	for _, name := range credentialVariables {
+		words = append(words, name+"="+p.Getenv(name))
+	}
+	return redact.Typed(append(words, args...))
 }
 
 // reportError prints a command's error with advice, unless the error is only a status. It returns the exit status.
@@ -86,6 +107,12 @@ func rootCommand(env *command.Env) *cobra.Command {
 		Use:   "conclave",
 		Short: "Read and write the configuration in a Conclave cluster",
 		Long: `Read and write the configuration in a Conclave cluster.
+
+Each key belongs to a namespace of the store, such as one for each team or service. In the
+examples, "pay" is a namespace and "db/url" is a key. The first write creates a namespace.
+
+The manual is docs/README.md in the release archive, and at
+https://github.com/conclave-dev/conclave/blob/main/docs/README.md
 
 Results go to standard output; warnings and errors go to standard error.
 Exit status: 0 success, 1 failure, 2 invalid usage or input, 3 not found,

@@ -8,8 +8,8 @@ import "slices"
 
 // clientSide has the rules for the packages that call nodes.
 var clientSide = Rules{
-	"cmd/...":      {May: []string{"./internal/bounded"}},
-	"internal/...": {May: []string{"./internal/bounded", "./internal/releasename"}},
+	"cmd/...":      {May: []string{"./internal/bounded", "./internal/redact"}},
+	"internal/...": {May: []string{"./internal/bounded", "./internal/redact", "./internal/releasename"}},
 	"internal/buildinfo": {
 		May:   []string{"runtime/debug"},
 		Never: []Ban{{project, "all three programs link it"}},
@@ -17,6 +17,10 @@ var clientSide = Rules{
 	"internal/bounded": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "all three programs link it"}},
+	},
+	"internal/redact": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "the node and the command line link it"}},
 	},
 	"internal/admin": {
 		May:   []string{"std"},

@@ -34,7 +34,9 @@ func escapeLine(text string) string { return escape(text, "\t") }
 // escapingWriter applies escape to everything but newlines and tabs. It is safe for concurrent use.
 type escapingWriter struct {
 	to io.Writer
-	mu sync.Mutex
+	// credentials, unless nil, hides the credentials within each write.
+	credentials *strings.Replacer
+	mu          sync.Mutex
 	// partial is the start of a character that the next write completes.
 	partial string
 }
@@ -44,6 +46,9 @@ func (w *escapingWriter) Write(p []byte) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	text := w.partial + string(p)
+	if w.credentials != nil {
+		text = w.credentials.Replace(text)
+	}
 	end := len(text)
 	// Hold back an incomplete character at the end. It would be escaped as invalid UTF-8.
 	for at := max(0, end-utf8.UTFMax+1); at < end; at++ {
@@ -72,10 +77,10 @@ func (w *escapingWriter) flush() {
 func (w *escapingWriter) IsTerminal() bool { return IsTerminal(w.to) }
 
 // EscapeStreams escapes control characters on standard error, and on standard output if it is a terminal. Piped
-// output keeps its bytes. The caller must call flush at the end.
-func (p *Program) EscapeStreams() (flush func()) {
+// output keeps its bytes. Standard error also passes through credentials. The caller must call flush at the end.
+func (p *Program) EscapeStreams(credentials *strings.Replacer) (flush func()) {
 	p.RawOut, p.RawErr = p.Stdout, p.Stderr
-	stdout, stderr := &escapingWriter{to: p.Stdout}, &escapingWriter{to: p.Stderr}
+	stdout, stderr := &escapingWriter{to: p.Stdout}, &escapingWriter{to: p.Stderr, credentials: credentials}
 	p.Stderr = stderr
 	if IsTerminal(p.Stdout) {
 		p.Stdout = stdout

@@ -12,6 +12,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/redact"
 )
 
 // Limits of the files that hold credentials.
@@ -37,10 +38,14 @@ func ReadValue(env *Env, file, text string) (Input, error) {
 		return Input{Name: "--value", Data: []byte(text)}, nil
 	}
 	in, err := env.ReadInput(file, "a value", exchange.MaxValueBytes)
-	if errors.Is(err, os.ErrNotExist) {
-		err = fmt.Errorf("file %q doesn't exist; to pass a literal value, use --value", file)
+	if !errors.Is(err, os.ErrNotExist) {
+		return in, err
 	}
-	return in, err
+	if redact.LooksLikePath(file) {
+		return in, fmt.Errorf("file %q doesn't exist; to pass a literal value, use --value", file)
+	}
+	// The argument is probably the value itself, which may be a password.
+	return in, errors.New("the third argument names a file that doesn't exist; to pass a literal value, use --value")
 }
 
 // ReadInput reads a file, or standard input for "-". kind names the content in errors.

@@ -250,7 +250,7 @@ test('long layers are read by the page, and no key seems absent', async (t) => {
   assert.equal(await page.getByRole('rowheader', { name: 'k249' }).count(), 0);
   await click(page, 'Show more');
   await see(page, 'The first 200 keys');
-  await page.getByLabel('Keys that start with').fill('k24');
+  await page.getByLabel('Find a key, field or value').fill('k24');
   assert.deepEqual(await row(page, 'k249'), ['{"index": 249}', 'x (differs)']);
 });
 

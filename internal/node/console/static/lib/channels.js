@@ -1,6 +1,6 @@
 // Reads and changes channels and their rollouts.
 import { sleep } from './events.js';
-import { request } from './http.js';
+import { get, request } from './http.js';
 import { listOverlapping, readChanges } from './releases.js';
 import { may } from './rights.js';
 /** @import {Caller} from './rights.js' */
@@ -56,6 +56,28 @@ export function servedReleases(channel) {
 export function roleOf(channel, release) {
   if (release !== channel.stable) return 'Candidate';
   return servedReleases(channel).length > 1 ? 'Stable' : 'Running';
+}
+
+/**
+ * A release whose rollout ended in the `state` withdrawn or undone.
+ * @typedef {{release: string, state: string}} Reversal
+ */
+
+/** Returns a channel's last rollout if it was withdrawn or undone. @param {Channel} channel */
+export const lastReversal = ({ rollout }) =>
+  (rollout?.state === 'withdrawn' || rollout?.state === 'undone' ? rollout : undefined);
+
+/**
+ * Lists the keys that still have a change of a channel's withdrawn or undone rollouts. It returns undefined if the
+ * node can't tell. Without a release or a revision, it checks the stored keys.
+ * @param {{namespace: string, signal: AbortSignal}} viewScope
+ * @param {Channel} channel
+ * @param {{release?: string, revision?: number, prefix?: string}} source
+ * @returns {Promise<{changes: (Reversal & {key: string})[], more?: boolean} | undefined>}
+ */
+export function readWithdrawn({ namespace, signal }, { name, policy }, { release, revision, prefix = policy.prefix }) {
+  return get(`channels/${namespace}/${name}`, { prefix, release, revision, withdrawn: 1 }, signal)
+    .then(({ withdrawn }) => withdrawn, () => undefined);
 }
 
 /** Returns the diff parameters that select a channel's keys. @param {Policy} policy */

@@ -1,11 +1,12 @@
 // Finds the keys and fields for which a channel serves a value that differs from the stored value. The
 // Environments page calls readServed once for each load, and then runningIn for each cell of its table.
-import { roleOf, servedReleases } from './channels.js';
+import { lastReversal, readWithdrawn, roleOf, servedReleases } from './channels.js';
 import { fieldsOf, renderErrorMessage } from './fields.js';
 import { intersect, prefixesOf, readChanges } from './releases.js';
 import { commonFolder, folderOf } from './route.js';
 import { revealEntry } from './store.js';
 import { layersInUse, usedChannels } from './usage.js';
+/** @import {Reversal} from './channels.js' */
 /** @import {Row, Stack} from './layers.js' */
 /** @import {ViewScope} from './releases.js' */
 /** @import {Entry} from './store.js' */
@@ -24,6 +25,8 @@ import { layersInUse, usedChannels } from './usage.js';
  * @property {Map<string, Entry | undefined>} entries the release's entry for each differing key, or undefined if the
  *   release lacks the key
  * @property {boolean} more whether further keys differ
+ * @property {Map<string, Reversal>} reversals for a stable release, the differing keys whose stored value has a change
+ *   that the channel has taken back
  */
 /**
  * The value of one key that an environment's readers run, because a release serves it to them.
@@ -33,6 +36,8 @@ import { layersInUse, usedChannels } from './usage.js';
  * @property {string} role
  * @property {Entry} [entry] absent if the release lacks the key
  * @property {Record<string, string | null>} [fields] the JSON of each differing field, or null if the release lacks it
+ * @property {(Reversal & {pointers?: string[]})[]} reversals the rollouts that tried the stored value and were taken
+ *   back. `pointers` narrows one to some fields.
  */
 /**
  * @typedef {object} CompareOptions
@@ -67,7 +72,8 @@ async function readRelease({ namespace, signal }, channel, release, prefixes) {
   const { name, policy, usages } = channel;
   /** @type {Served} */
   const found = {
-    channel: { name, policy, usages }, release, role: roleOf(channel, release), entries: new Map(), more: false
+    channel: { name, policy, usages }, release, role: roleOf(channel, release), entries: new Map(), more: false,
+    reversals: new Map(),
   };
   // Narrow the shown prefixes to the channel's keys, and then to the layers that its readers merge.
   const covered = intersect(prefixes, prefixesOf(policy));
@@ -83,7 +89,29 @@ async function readRelease({ namespace, signal }, channel, release, prefixes) {
     }
     if (cursor) found.more = true;
   }
+  if (release === channel.stable && found.entries.size > 0) {
+    found.reversals = await readReversals({ namespace, signal }, channel, [...found.entries.keys()]);
+  }
   return found;
+}
+
+/**
+ * Returns, by key, the rollout that has taken back a change of the stored value.
+ * @param {{namespace: string, signal: AbortSignal}} viewScope @param {UsedChannel} channel
+ * @param {string[]} differingKeys
+ */
+async function readReversals(viewScope, channel, differingKeys) {
+  /** @type {Served['reversals']} */
+  const reversals = new Map();
+  const withdrawn = await readWithdrawn(viewScope, channel, {});
+  const last = lastReversal(channel);
+  const isIncomplete = !withdrawn || withdrawn.more;
+  if (isIncomplete && last) {
+    // Suspect every differing key, so that the page never offers a value that has just failed.
+    for (const key of differingKeys) reversals.set(key, { release: last.release, state: last.state });
+  }
+  for (const { key, release, state } of withdrawn?.changes ?? []) reversals.set(key, { release, state });
+  return reversals;
 }
 
 /**
@@ -141,7 +169,9 @@ async function differingValue(namespace, served, layers, row, { merges, open, re
   if (!differs) return undefined;
 
   const entry = lastReleased && reveal ? await revealEntry(namespace, lastReleased.key, lastReleased) : lastReleased;
-  const wholeValue = { channel, release, role, entry };
+  const effectiveKeys = merges || !lastStored ? layers.map((layer) => layer + row.name) : [lastStored.key];
+  const reversals = effectiveKeys.flatMap((key) => served.reversals.get(key) ?? []);
+  const wholeValue = { channel, release, role, entry, reversals };
   if (!open || !lastReleased || !lastStored) return wholeValue;
 
   // If the file can't be rendered, this gives a message. renderErrorMessage rethrows all other errors.
@@ -149,7 +179,23 @@ async function differingValue(namespace, served, layers, row, { merges, open, re
   if (typeof fields === 'string') return wholeValue;
   // Two versions can differ in text and still merge to the same fields.
   if (Object.keys(fields).length === 0) return undefined;
-  return { ...wholeValue, fields };
+  const reversedFields = await Promise.all(reversals.map(async (reversal) => {
+    // A field that was corrected since the reversal has a value that nobody has rejected.
+    const corrected = await differingFields(namespace, layers, row.name, reversal.release).catch(renderErrorMessage);
+    if (typeof corrected === 'string') return { ...reversal, pointers: Object.keys(fields) };
+    return { ...reversal, pointers: Object.keys(fields).filter((pointer) => corrected[pointer] === undefined) };
+  }));
+  return { ...wholeValue, fields, reversals: reversedFields.filter(({ pointers }) => pointers.length > 0) };
+}
+
+/**
+ * Returns the rollout that has taken back the stored value of a key, or of its field `pointer`, in one environment.
+ * @param {Running[]} servedValues @param {string} [pointer]
+ * @returns {Reversal | undefined}
+ */
+export function reversalOf(servedValues, pointer) {
+  return servedValues.flatMap(({ reversals }) => reversals)
+    .find(({ pointers }) => pointer === undefined || !pointers || pointers.includes(pointer));
 }
 
 /**

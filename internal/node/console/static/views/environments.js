@@ -16,6 +16,7 @@ import { icon } from '../ui/icons.js';
 import { liveView, runWithStatus } from '../ui/live.js';
 import { badge, bidiText, button, command, emptyState, loading } from '../ui/parts.js';
 import { layerName, layersButton, layersLink } from './layers.js';
+import { mayHaveMatch } from './matrix-search.js';
 import { Matrix } from './matrix.js';
 /** @import {FieldRow} from '../lib/fields.js' */
 /** @import {Row, Stack} from '../lib/layers.js' */
@@ -29,6 +30,10 @@ const PAGE_ROWS = 100;
 const MAX_ROWS = 500;
 /** This many files start expanded, if they are small. Each costs three renders per column. */
 const OPEN_FILES = 3;
+/** A search expands this many of the files that may match. */
+const SEARCHED_FILES = 10;
+/** With this many columns, the table takes the place of the key tree. */
+const WIDE_COLUMNS = 4;
 const MAX_OPEN_FILE_LENGTH = 64 * 1024;
 const FILTER_DELAY_MS = 200;
 
@@ -76,6 +81,8 @@ class Comparison {
   rows = [];
   // Whether the layers have keys beyond `rows`.
   more = false;
+  // The start of the names in `rows`, if the layers have too many keys to search them all.
+  namePrefix = '';
   /**
    * Caches the fields of expanded files. `id` identifies the entries that the fields came from.
    * @type {Map<string, {id: string, fields: FieldRow[] | string, warnings: string[]}>}
@@ -90,11 +97,11 @@ class Comparison {
   // Whether too many served keys differ to mark them all.
   runningIsPartial = false;
   /**
-   * The view's settings. `wanted` is the number of rows to load, `start` filters names by prefix, and `differing`
-   * hides equal rows. `open` lists the files that the user expanded or collapsed.
-   * @type {{wanted: number, start: string, differing: boolean, open: [string, boolean][]}}
+   * The view's settings. `wanted` is the number of rows to load, `search` filters keys and fields, `differing` hides
+   * equal rows, and `wraps` shows long values whole. `open` lists the files that the user expanded or collapsed.
+   * @type {{wanted: number, search: string, differing: boolean, wraps: boolean, open: [string, boolean][]}}
    */
-  state = visitState('environments') ?? { wanted: PAGE_ROWS, start: '', differing: false, open: [] };
+  state = { wanted: PAGE_ROWS, search: '', differing: false, wraps: false, open: [], ...visitState('environments') };
   // Chains the loads, so that they never overlap.
   queue = Promise.resolve(true);
   // The JSON of the data that the table shows.
@@ -112,24 +119,25 @@ class Comparison {
     });
     let timer = 0;
     const filter = h('input', {
-      'type': 'search', 'value': this.state.start, 'placeholder': 'Keys that start with…',
-      'aria-label': 'Keys that start with', 'spellcheck': 'false',
+      'type': 'search', 'value': this.state.search, 'placeholder': 'Find a key, field or value',
+      'aria-label': 'Find a key, field or value', 'spellcheck': 'false',
       'oninput': () => {
         clearTimeout(timer);
         timer = setTimeout(() => {
-          if (!signal.aborted) this.update({ start: filter.value, wanted: PAGE_ROWS });
+          if (!signal.aborted) this.update({ search: filter.value.trim() });
         }, FILTER_DELAY_MS);
       },
     });
-    const differing = h('input', {
-      type: 'checkbox', checked: this.state.differing,
-      onchange: (event) => this.update({ differing: event.target.checked })
+    const checkbox = (/** @type {'differing' | 'wraps'} */ setting) => h('input', {
+      type: 'checkbox', checked: this.state[setting],
+      onchange: (event) => this.update({ [setting]: event.target.checked })
     });
     refill(actions, layersButton('environments', namespace, root, stacks));
-    this.element = h('div', { class: 'stack' },
+    this.element = h('div', { class: stacks.length >= WIDE_COLUMNS ? 'stack wide-matrix' : 'stack' },
       h('div', { class: 'row spread matrix-tools' },
         h('div', { class: 'row' }, h('div', { class: 'search' }, icon('search'), filter),
-          h('label', { class: 'row' }, differing, 'Only differences')),
+          h('label', { class: 'row' }, checkbox('differing'), 'Only differences'),
+          h('label', { class: 'row' }, checkbox('wraps'), 'Wrap long values')),
         h('p', { class: 'row small muted legend' },
           h('span', { class: 'differs' }, 'Differs from the environment before it'),
           h('span', { class: 'inherited' }, 'Inherited'))),
@@ -156,19 +164,14 @@ class Comparison {
 
   // Reads the rows, the fields of expanded files and the served values, and redraws if any have changed.
   async load() {
-    const { namespace, signal } = this.context;
-    const { start: namePrefix, wanted } = this.state;
-    const layers = [...new Set(this.stacks.flat())];
-    const [listing, releases] = await Promise.all([
-      readRows(namespace, layers, namePrefix, wanted),
-      readServed(this.context, layers.map((layer) => layer + namePrefix))
-    ]);
-    const rows = withAbsent(listing, servedNames(releases, layers)); // Readers may still run a deleted key.
+    const { signal } = this.context;
+    const { rows, more, releases, namePrefix } = await this.readSearchedKeys();
     await this.fetchRevealed(rows);
     const files = await this.readExpandedFiles(rows);
     const running = await this.readRunning(rows, files, releases);
     this.rows = rows;
-    this.more = listing.more;
+    this.more = more;
+    this.namePrefix = namePrefix;
     this.files = files;
     this.running = running;
     this.runningIsPartial = releases.some((release) => release.more);
@@ -179,12 +182,37 @@ class Comparison {
     this.drawnState = newState;
   }
 
+  // Reads the keys that the search filters. If there are too many, it prefers those that start with the search.
+  async readSearchedKeys() {
+    const { search, wanted } = this.state;
+    if (!search) return this.readKeys('', wanted);
+    const first = await this.readKeys('', MAX_ROWS);
+    const isComplete = !first.more && !first.releases.some((release) => release.more);
+    if (isComplete) return first;
+    // The node refuses a text with which no key can start, such as a URL.
+    const starting = await this.readKeys(search, MAX_ROWS)
+      .catch((error) => (error.status === 400 ? first : Promise.reject(error)));
+    return starting.rows.length > 0 ? starting : first;
+  }
+
+  /** Reads the first rows, and how the served releases differ. @param {string} namePrefix @param {number} wanted */
+  async readKeys(namePrefix, wanted) {
+    const layers = [...new Set(this.stacks.flat())];
+    const [listing, releases] = await Promise.all([
+      readRows(this.context.namespace, layers, namePrefix, wanted),
+      readServed(this.context, layers.map((layer) => layer + namePrefix))
+    ]);
+    const rows = withAbsent(listing, servedNames(releases, layers)); // Readers may still run a deleted key.
+    return { rows, more: listing.more, releases, namePrefix };
+  }
+
   // Returns the JSON of the settings and the loaded data.
   fingerprint() {
     const entries = this.rows.flatMap((row) => Object.values(row.entries));
     const withSensitivity = entries.map((entry) => [entry, isSensitive(this.context.namespace, entry.key)]);
     return JSON.stringify([
-      this.state, [...this.matrix.revealed], this.more, [...this.running], this.runningIsPartial, withSensitivity
+      this.state, [...this.matrix.revealed], this.more, [...this.running], this.runningIsPartial, withSensitivity,
+      [...this.files.keys()],
     ]);
   }
 
@@ -201,7 +229,7 @@ class Comparison {
   /** Reads the fields of each expanded file, unless they are cached for the same entries. @param {Row[]} rows */
   async readExpandedFiles(rows) {
     const userChoices = new Map(this.state.open);
-    const expandedRows = rows.filter(hasFields)
+    const expandedRows = rows.filter((row) => hasFields(row) && mayHaveMatch(this.state.search, row))
       .filter((row, position) => userChoices.get(row.name) ?? this.startsExpanded(row, position));
     /** @type {Comparison['files']} */
     const files = new Map();
@@ -216,9 +244,10 @@ class Comparison {
 
   /** @param {Row} row @param {number} position among the files, from 0 */
   startsExpanded({ entries }, position) {
-    if (position >= OPEN_FILES) return false;
-    return Object.values(entries)
-      .every(({ key, text = '' }) => text.length <= MAX_OPEN_FILE_LENGTH && !isSensitive(this.context.namespace, key));
+    const sources = Object.values(entries);
+    if (sources.some(({ key }) => isSensitive(this.context.namespace, key))) return false;
+    if (this.state.search) return position < SEARCHED_FILES;
+    return position < OPEN_FILES && sources.every(({ text = '' }) => text.length <= MAX_OPEN_FILE_LENGTH);
   }
 
   /**
@@ -252,23 +281,26 @@ class Comparison {
   }
 
   draw() {
-    const { rows, more, state: { wanted, differing, start } } = this;
+    const { rows, more, state: { wanted, search, wraps } } = this;
     const lines = rows.flatMap((row) =>
-      this.matrix.lines(row, { ...this.files.get(row.name), running: this.running.get(row.name) ?? [] }, differing));
+      this.matrix.lines(row, { ...this.files.get(row.name), running: this.running.get(row.name) ?? [] }, this.state));
     if (this.runningIsPartial) {
       lines.push(
         this.matrix.note('Too many keys differ from what runs to mark them all. Type the start of their names.'));
     }
-    const emptyText = rows.length > 0
-      ? `No differences${more ? ' among these keys' : ''}.`
-      : `These layers have no keys${start && ' that start like this'}.`;
+    const absence = search ? 'No matches' : 'No differences';
+    const emptyText = rows.length > 0 ? `${absence}${more ? ' among these keys' : ''}.` : 'These layers have no keys.';
+    this.table.classList.toggle('one-line', !wraps);
     this.table.hidden = false;
     refill(this.table, h('table', { class: 'matrix' }, this.matrix.head(), h('tbody', {}, lines)),
       lines.length === 0 && h('p', { class: 'padded muted' }, emptyText));
     // With fewer rows than wanted, the listing hit its size limit, so asking for more rows wouldn't help.
-    const canExtend = more && rows.length >= wanted && wanted < MAX_ROWS;
-    if (!more) fill(this.end, count(rows.length, 'key'));
-    else {
+    const canExtend = more && !search && rows.length >= wanted && wanted < MAX_ROWS;
+    if (!more && this.namePrefix) {
+      fill(this.end, 'These layers have too many keys to search them all. These keys start with your text.');
+    } else if (!more) {
+      fill(this.end, search && 'Searched ', count(rows.length, 'key'));
+    } else {
       refill(this.end, `The first ${count(rows.length, 'key')}. To reach others, type the start of their names.`,
         canExtend && button('Show more', () => this.update({ wanted: wanted + PAGE_ROWS })));
     }

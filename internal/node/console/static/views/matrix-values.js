@@ -16,12 +16,15 @@ import { bidiText } from '../ui/parts.js';
 
 /**
  * One environment's value of a key or field. `from` is the stored entry that supplies it. `id` is the stored value as
- * text, by which cells are compared. If `pending` is set, `content` shows the tray's value instead.
- * @typedef {{from: Entry, id: string, content: Child, pending?: boolean}} Cell
+ * text, by which cells are compared. If `pending` is set, `content` shows the tray's value instead. `text` is the
+ * shown value, unless `content` only describes it.
+ * @typedef {{from: Entry, id: string, content: Child, text?: string, pending?: boolean}} Cell
  */
 /** The text of each field, for the files that are already parsed. @typedef {Map<Value, Map<string, string>>} Cache */
 
-const MAX_SHOWN_LENGTH = 160;
+const MAX_SHOWN_LENGTH = 2000;
+/** A shorter common start isn't worth an ellipsis. */
+const MIN_FOLDED_LENGTH = 6;
 
 /**
  * Returns one environment's cell for a whole key, or undefined if the key is neither stored nor pending there.
@@ -46,6 +49,7 @@ export function keyCell(namespace, key, sources, isFile) {
     from: stored ?? { ...value, key, revision: 0 },
     id: JSON.stringify(effectiveSources.map(({ type, text, base64 }) => [type, text ?? base64])),
     content: pending === null ? remark('Deleted') : content,
+    text: isFile || pending === null ? undefined : value.text,
     pending: pending !== undefined,
   };
 }
@@ -67,7 +71,7 @@ export function fieldCell(entries, field, pendingText) {
   const storedText = field?.json && displayJSON(field.json);
   const text = pendingText ?? storedText;
   const content = text === undefined ? remark('Deleted') : truncatedText(text);
-  return { from, id: field?.json ?? '', content, pending };
+  return { from, id: field?.json ?? '', content, text, pending };
 }
 
 /**
@@ -116,9 +120,39 @@ export function runningContent({ entry, fields }, row, pointer) {
   return hasFields(row) ? remark('Another version') : preview(entry);
 }
 
+/** Returns a value as the table shows it. @param {string} text */
+export const shownText = (text) =>
+  escapeInvisible(text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH)}…` : text);
+
 /** @param {string} text */
-const truncatedText = (text) =>
-  bidiText(escapeInvisible(text.length > MAX_SHOWN_LENGTH ? `${text.slice(0, MAX_SHOWN_LENGTH)}…` : text));
+const truncatedText = (text) => bidiText(shownText(text));
+
+/**
+ * Shows a long value so that its difference from the most similar value of its row is in view. The style sheet
+ * replaces their common start with an ellipsis: https://pay.example.org/eu/v2 becomes …eu/v2.
+ * @param {string} text @param {(Cell | undefined)[]} cells of the row
+ * @param {number} room about how many characters fit a cell
+ */
+export function foldedText(text, cells, room) {
+  const others = cells.flatMap((cell) => cell?.text ?? []).filter((other) => other !== text);
+  const commonLength = Math.max(0, ...others.map((other) => commonStartLength(text, other)));
+  const showsDifference = text.length <= room || commonLength < room / 2;
+  // Fold up to the start of the word that differs, but keep at most 8 equal characters.
+  const wordStart = text.slice(0, commonLength).search(/[\p{L}\p{N}_-]{0,8}$/u);
+  if (showsDifference || wordStart < MIN_FOLDED_LENGTH) return truncatedText(text);
+  const folded = h('span', { class: 'folded' }, h('span', {}, shownText(text.slice(0, wordStart))));
+  return h('bdi', {}, folded, shownText(text.slice(wordStart)));
+}
+
+/** Returns the length of the whole characters with which both texts start. @param {string} a @param {string} b */
+function commonStartLength(a, b) {
+  let length = 0;
+  for (const character of a.slice(0, MAX_SHOWN_LENGTH)) {
+    if (!b.startsWith(character, length)) break;
+    length += character.length;
+  }
+  return length;
+}
 
 /** @param {string} text */
 export const remark = (text) => h('span', { class: 'remark' }, text);

@@ -7,13 +7,16 @@ import { namesOf } from '../lib/outline.js';
 import { may } from '../lib/rights.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
+import { reversalOf } from '../lib/served.js';
 import { sameValue } from '../lib/value.js';
 import { icon } from '../ui/icons.js';
 import { badge, bidiText } from '../ui/parts.js';
 import { layerName, layersLink } from './layers.js';
-import { fieldCell, keyCell, pendingField, remark, runningContent } from './matrix-values.js';
+import { matches, mayHaveMatch } from './matrix-search.js';
+import { fieldCell, foldedText, keyCell, pendingField, remark, runningContent, shownText } from './matrix-values.js';
 import { Promotion } from './promotion.js';
 import { channelLink } from './rollout-summary.js';
+/** @import {Reversal} from '../lib/channels.js' */
 /** @import {FieldRow} from '../lib/fields.js' */
 /** @import {Row, Stack} from '../lib/layers.js' */
 /** @import {Running} from '../lib/served.js' */
@@ -31,12 +34,15 @@ import { channelLink } from './rollout-summary.js';
 
 /**
  * One table row: a whole key, or the field `selection` of a file. `cells` and `running` have an item for each column.
- * `highlight` allows marking the cells that differ.
+ * `highlight` allows marking the cells that differ. `reversals` has, for each column, the rollout that took the stored
+ * value back.
  * @typedef {{row: Row, selection?: FieldSelection, cells: (Cell | undefined)[], running: Running[][],
- *   isMasked: boolean, highlight: boolean}} Line
+ *   reversals: (Reversal | undefined)[], isMasked: boolean, highlight: boolean}} Line
  */
 
 const MAX_FIELDS = 500;
+/** About this many characters of values fit side by side on a laptop's screen. */
+const ROW_CHARACTERS = 90;
 
 const masked = () => h('span', { 'role': 'img', 'aria-label': 'Hidden' }, '••••••••');
 
@@ -90,9 +96,9 @@ export class Matrix {
    * the values that readers get from a release instead of the stored value.
    * @param {Row} row
    * @param {{fields?: FieldRow[] | string, warnings?: string[], running: Running[][]}} details
-   * @param {boolean} onlyDifferences
+   * @param {{differing: boolean, search: string}} filter
    */
-  lines(row, { fields, warnings = [], running }, onlyDifferences) {
+  lines(row, { fields, warnings = [], running }, { differing: onlyDifferences, search }) {
     const { namespace } = this.context;
     const isFile = hasFields(row);
     const sensitive = this.stacks.flat().some((layer) => isSensitive(namespace, layer + row.name));
@@ -103,7 +109,8 @@ export class Matrix {
     });
     const listsFields = Array.isArray(fields);
     const fieldLines = listsFields ? this.fieldLines(row, fields, running, isMasked) : [];
-    const shownFields = onlyDifferences ? fieldLines.filter((line) => this.hasDifference(line)) : fieldLines;
+    const shownFields = fieldLines.filter((line) => matches(search, searchedTexts(line)))
+      .filter((line) => !onlyDifferences || this.hasDifference(line));
 
     if (onlyDifferences) {
       const differs = listsFields ? shownFields.length > 0 : this.anyDiffers(cells);
@@ -113,11 +120,15 @@ export class Matrix {
 
     const keyLine = {
       row, cells, running,
+      reversals: running.map((servedValues) => reversalOf(servedValues)),
       // A file's own row shows only line counts, which need no mask.
       isMasked: isMasked && !isFile,
       // If a file's fields are listed, they carry the highlights.
       highlight: !listsFields && !hasUnfetchedValue(row),
     };
+    const hidesMatch = isFile && !listsFields && !isMasked && mayHaveMatch(search, row);
+    if (shownFields.length === 0 && !hidesMatch && !matches(search, searchedTexts(keyLine))) return [];
+
     const header = this.keyHeader(row.name, { isFile, expanded: fields !== undefined, sensitive, isMasked });
     const elements = [
       h('tr', { class: isFile && 'file' }, header, this.drawCells(keyLine)),
@@ -174,7 +185,9 @@ export class Matrix {
       });
       const differsInField = (/** @type {Running} */ served) => served.fields?.[pointer] !== undefined;
       const runningField = running.map((servedValues) => servedValues.filter(differsInField));
-      return { row, selection: { pointer, fields }, cells, running: runningField, isMasked, highlight: true };
+      const reversals = running.map((servedValues) => reversalOf(servedValues, pointer));
+      const selection = { pointer, fields };
+      return { row, selection, cells, running: runningField, reversals, isMasked, highlight: true };
     });
   }
 
@@ -212,12 +225,12 @@ export class Matrix {
   /** Draws the table rows of a file's first fields. @param {Required<Line>[]} lines */
   drawFields(lines) {
     const elements = lines.slice(0, MAX_FIELDS).map((line) => {
-      const name = namesOf(line.selection.pointer).join('.') || 'The value';
+      const name = fieldName(line) || 'The value';
       return h('tr', { class: 'member' }, h('th', { scope: 'row' }, bidiText(name)), this.drawCells(line));
     });
     const omitted = lines.length - MAX_FIELDS;
     if (omitted > 0) {
-      elements.push(this.note(`${count(omitted, 'more field')}. Show only differences, or compare the files.`));
+      elements.push(this.note(`${count(omitted, 'more field')}. Search for a field, or show only differences.`));
     }
     return elements;
   }
@@ -239,14 +252,18 @@ export class Matrix {
     let content;
     if (!cell) content = remark('Not set');
     else if (line.isMasked) content = masked();
+    else if (cell.text) content = foldedText(cell.text, line.cells, ROW_CHARACTERS / this.stacks.length);
     else content = cell.content;
-    const value = h('span', { class: 'value', title: inherited && `Inherited from ${cell.from.key}` },
+    const wholeText = !line.isMasked && cell?.text && shownText(cell.text);
+    const title = [wholeText, inherited && `Inherited from ${cell.from.key}`].filter(Boolean).join('\n');
+    const value = h('span', { class: 'value', title: title || undefined },
       content,
       h('span', { class: 'visually-hidden' }, inherited && ' (inherited)', differs && ' (differs)'));
+    const mark = cell?.pending ? badge('unpublished', 'accent') : drawReversal(line.reversals[column]);
     const buttons = h('span', { class: 'offers' }, this.editLink(line, column), this.promoteButton(line, column));
 
     return h('td', { 'class': classes.join(' '), 'data-layer': this.names[column] },
-      h('div', { class: 'cell' }, value, cell?.pending && badge('unpublished', 'accent'), buttons),
+      h('div', { class: 'cell' }, value, mark, buttons),
       line.running[column].map((served) => this.drawServed(line, served)));
   }
 
@@ -309,16 +326,17 @@ export class Matrix {
     return h('button', {
       'type': 'button', 'class': 'quiet promote', 'aria-label': label, 'title': label,
       'aria-disabled': alreadyStaged && 'true', onclick
-    }, isWholeFile ? 'Compare' : 'Promote', icon(alreadyStaged ? 'check' : 'arrow'));
+    }, h('span', {}, isWholeFile ? 'Compare' : 'Promote'), icon(alreadyStaged ? 'check' : 'arrow'));
   }
 
   /**
    * Reports whether a line has a value in `from` that the caller can usefully copy to `to`.
    * @param {Line} line @param {Environment} from @param {Environment} to
    */
-  canPromote({ row, cells, selection }, from, to) {
+  canPromote({ row, cells, selection, reversals }, from, to) {
     const source = row.entries[from.layer];
     if (!source || hasUnfetchedValue(row)) return false;
+    if (reversals[from.column]) return false;
     // The value must be stored in the environment's own layer, so neither inherited nor pending.
     const cell = cells[from.column];
     if (cell?.from !== source || cell.pending) return false;
@@ -339,7 +357,23 @@ export class Matrix {
 /** Reports whether an entry came without its sensitive value, so that the row can't be compared. @param {Row} row */
 const hasUnfetchedValue = (row) => Object.values(row.entries).some((entry) => entry.hidden);
 
+/** Says that a channel has tried a cell's value, and has taken it back. @param {Reversal} [reversal] */
+function drawReversal(reversal) {
+  if (!reversal) return undefined;
+  const title = `Release ${reversal.release} had this value, and was ${reversal.state}`;
+  return h('span', { class: 'reversal', title }, badge(reversal.state, 'danger'));
+}
+
+/** Returns a name such as db.host, or '' for a whole key. @param {Line} line */
+const fieldName = ({ selection }) => (selection ? namesOf(selection.pointer).join('.') : '');
+
+/** Returns a line's names and visible values. @param {Line} line */
+function searchedTexts(line) {
+  const values = line.isMasked ? [] : line.cells.flatMap((cell) => cell?.text ?? []);
+  return [line.row.name, fieldName(line), ...values];
+}
+
 /** Names a line in a button's label: "pool", or "db.host of app.yaml". @param {Line} line */
-function subjectOf({ row, selection }) {
-  return selection?.pointer ? `${namesOf(selection.pointer).join('.')} of ${row.name}` : row.name;
+function subjectOf(line) {
+  return line.selection?.pointer ? `${fieldName(line)} of ${line.row.name}` : line.row.name;
 }

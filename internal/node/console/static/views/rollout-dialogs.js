@@ -1,12 +1,13 @@
 // The dialogs that set up a channel, and start or end its rollouts.
 import {
-  DURATION_PATTERN, formatDuration, ifUnchanged, keysOf, parseDuration, runningRollout, sendRolloutAction
+  DURATION_PATTERN, formatDuration, ifUnchanged, keysOf, parseDuration, readWithdrawn, runningRollout,
+  sendRolloutAction, visibleChannels
 } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
 import { childController, emit } from '../lib/events.js';
-import { Problem, get, request } from '../lib/http.js';
+import { Problem, request } from '../lib/http.js';
 import { reasonHeader } from '../lib/publish.js';
-import { RELEASE_PATTERN } from '../lib/releases.js';
+import { RELEASE_PATTERN, containsPath, listReleases, readChanges } from '../lib/releases.js';
 import { openDialog } from '../ui/dialog.js';
 import { bidiText, command, field, notice, problemNotice, toast } from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
@@ -23,6 +24,9 @@ import { channelLink } from './rollout-summary.js';
  * @typedef {{lead?: Child, reason?: string}} Offer
  */
 
+/** Limits the other channels whose withdrawn changes a rollout is checked for. */
+const MAX_COMPARED_CHANNELS = 10;
+
 /** @param {string} text */
 const splitCommas = (text) => text.split(',').map((word) => word.trim()).filter(Boolean);
 
@@ -30,21 +34,50 @@ const splitCommas = (text) => text.split(',').map((word) => word.trim()).filter(
  * Warns if a rollout would bring back changes of an earlier rollout that was withdrawn or undone. Those actions leave
  * the change in the stored keys, so the next release has it again. Returns false if there are no such changes.
  * `prefix` must cover the keys of both the channel and the release.
- * @param {{namespace: string, signal: AbortSignal}} viewScope
+ * @param {ViewScope} viewScope
  * @param {Channel} channel
  * @param {{release?: string, revision?: number, prefix?: string}} source
  */
-export async function withdrawnNotice({ namespace, signal }, { name, policy },
-  { release, revision, prefix = policy.prefix }) {
-  /** @type {{changes: {key: string, release: string, state: string}[], more?: boolean} | undefined} */
-  const found = await get(`channels/${namespace}/${name}`, { prefix, release, revision, withdrawn: 1 }, signal)
-    .then(({ withdrawn }) => withdrawn, () => undefined);
+export async function withdrawnNotice(viewScope, channel, source) {
+  const found = await readWithdrawn(viewScope, channel, source);
   if (!found) return notice('warn', 'The rollout was not checked for withdrawn changes');
-  return found.changes.length > 0 && notice('danger', 'This brings back changes that were taken from the readers',
+  const changes = [
+    ...found.changes.map((change) => ({ ...change, place: '' })),
+    ...await withdrawnElsewhere(viewScope, channel, source).catch(() => []),
+  ];
+  return changes.length > 0 && notice('danger', 'This brings back changes that were taken from the readers',
     h('div', {},
-      found.changes.map((change) =>
-        h('p', {}, h('code', {}, bidiText(change.key)), ` was ${change.state} with ${change.release}.`))),
+      changes.map(({ key, state, place, release }) =>
+        h('p', {}, h('code', {}, bidiText(key)), ` was ${state}${place} with ${release}.`))),
     h('p', {}, found.more && 'There may be more. ', 'To leave them out, restore those keys first.'));
+}
+
+/**
+ * Returns the changes of shared layers that a rollout takes along, although another channel has taken them back.
+ * @param {ViewScope} viewScope
+ * @param {Channel} channel
+ * @param {{release?: string, revision?: number}} source
+ */
+async function withdrawnElsewhere(viewScope, channel, { release, revision }) {
+  const { layers } = channel.policy;
+  if (!layers || !channel.stable) return [];
+  const scope = { ...viewScope, path: channel.policy.prefix };
+  const others = (await visibleChannels(scope))
+    .filter(({ name, policy }) => name !== channel.name && policy.layers?.some((layer) => layers.includes(layer)));
+  if (others.length === 0) return [];
+  // This channel's release lacks the other channels' own layers, so they check the revision that it copied.
+  const keysRevision = release ? (await listReleases(scope)).find(({ name }) => name === release)?.revision : revision;
+  const changes = [];
+  for (const other of others.slice(0, MAX_COMPARED_CHANNELS)) {
+    const found = await readWithdrawn(scope, other, { revision: keysRevision });
+    const sharedChanges = found?.changes.filter(({ key }) => containsPath(channel.policy, key)) ?? [];
+    for (const change of sharedChanges) {
+      const sides = { ...keysOf(channel.policy), key: change.key, from: channel.stable, to: release, revision };
+      const { items } = await readChanges(scope.namespace, sides, undefined, scope.signal);
+      if (items.length > 0) changes.push({ ...change, place: ` in channel ${other.name}` });
+    }
+  }
+  return changes;
 }
 
 /** Creates a channel, or changes `old`. @param {string} namespace @param {string} folder @param {Channel} [old] */
@@ -109,7 +142,8 @@ async function writePolicy(namespace, name, policy, old) {
  * @param {Release} [source]
  * @param {Offer} [offer]
  */
-export async function startDialog({ namespace, signal }, channel, source, offer = {}) {
+export async function startDialog(viewScope, channel, source, offer = {}) {
+  const { namespace, signal } = viewScope;
   const release = source?.name;
   const { name, policy, stable } = channel;
   const title = `Roll out ${release ?? 'the live keys'} to channel ${name}`;
@@ -121,8 +155,7 @@ export async function startDialog({ namespace, signal }, channel, source, offer 
   if (reply instanceof Problem) return userMovedOn() ? undefined : openDialog(title, problemNotice(reply));
   // A named release never changes, so it needs no revision.
   const revision = release ? undefined : reply.revision;
-  const withdrawn =
-    await withdrawnNotice({ namespace, signal }, channel, { release, revision, prefix: source?.prefix });
+  const withdrawn = await withdrawnNotice(viewScope, channel, { release, revision, prefix: source?.prefix });
   if (userMovedOn()) return undefined;
 
   const lifetime = childController(signal);

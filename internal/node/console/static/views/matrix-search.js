@@ -1,0 +1,21 @@
+// Decides which rows of the Environments table match the text in its search box.
+/** @import {Row} from '../lib/layers.js' */
+
+/**
+ * Reports whether each word of a search occurs in one of the texts, in any letter case.
+ * @param {string} search @param {string[]} texts
+ */
+export function matches(search, texts) {
+  const all = texts.join('\n').toLowerCase();
+  return search.toLowerCase().split(/\s+/).every((word) => all.includes(word));
+}
+
+/**
+ * Reports whether a file may have a matching field, without rendering the file. YAML spreads a name such as db.pool
+ * over several lines, so this looks for each part of a word.
+ * @param {string} search @param {Row} row
+ */
+export function mayHaveMatch(search, { name, entries }) {
+  const parts = search.replace(/[^\p{L}\p{N}]+/gu, ' ');
+  return matches(parts, [name, ...Object.values(entries).map(({ text = '' }) => text)]);
+}

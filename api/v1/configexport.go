@@ -18,6 +18,9 @@ const (
 	// AnnotationExportPrefix and a ConfigExport's name form the pod template
 	// annotation that restarts a workload.
 	AnnotationExportPrefix = "export.conclave.dev/"
+	// AnnotationTemplatePrefix and a ConfigExport's name form the annotation on its original ConfigMap that
+	// overrides spec.templateHash.
+	AnnotationTemplatePrefix = "template.conclave.dev/"
 	// LabelDigestPrefix and a ConfigExport's name form the label on a workload that
 	// records which content its pods run. The label is outside the pod template.
 	LabelDigestPrefix = "digest.conclave.dev/"

@@ -238,6 +238,28 @@ func deleteField(mapping *yaml.Node, key string) {
 	}
 }
 
+// setField gives a key a value, at the end of a mapping.
+func setField(mapping *yaml.Node, key string, value *yaml.Node) {
+	keyNode := new(yaml.Node)
+	keyNode.SetString(key)
+	deleteField(mapping, key)
+	mapping.Content = append(mapping.Content, keyNode, value)
+}
+
+func setString(mapping *yaml.Node, key, value string) {
+	valueNode := new(yaml.Node)
+	valueNode.SetString(value)
+	setField(mapping, key, valueNode)
+}
+
+// ensureMapping returns the mapping under a key. It adds an empty mapping if the key is missing or null.
+func ensureMapping(parent *yaml.Node, key string) *yaml.Node {
+	if field(parent, key).Kind != yaml.MappingNode {
+		setField(parent, key, &yaml.Node{Kind: yaml.MappingNode})
+	}
+	return field(parent, key)
+}
+
 func encodeYAML(node *yaml.Node) ([]byte, error) {
 	var text bytes.Buffer
 	encoder := yaml.NewEncoder(&text)

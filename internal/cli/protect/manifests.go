@@ -37,6 +37,10 @@ func (m metadata) isHook() bool {
 func (m metadata) displayName() string { return cmp.Or(m.Name, m.GenerateName) }
 
 type configMap struct {
+	// document contains node, from which the other fields were decoded.
+	document *document
+	node     *yaml.Node
+
 	Metadata   metadata
 	Immutable  bool
 	Data       map[string]string
@@ -157,7 +161,7 @@ func (m *Manifests) addObject(d *document, object *yaml.Node) error {
 	group, _, _ := strings.Cut(head.APIVersion, "/")
 	switch {
 	case head.APIVersion == "v1" && head.Kind == "ConfigMap":
-		c := new(configMap)
+		c := &configMap{document: d, node: object}
 		m.configMaps = append(m.configMaps, c)
 		return decode(object, c)
 	case head.APIVersion == "v1" && head.Kind == "PersistentVolumeClaim":

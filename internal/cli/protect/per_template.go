@@ -13,6 +13,12 @@ import (
 // the workload's pod spec. So a new template never reads the copy of an old one, and doesn't affect other workloads.
 // The export's own name has no such hash, so a tool that doesn't prune leaves no exports behind.
 
+// These names are copied from api/v1, which the command line doesn't link.
+const (
+	templateAnnotationPrefix = "template.conclave.dev/"
+	watchedLabel             = "conclave.dev/watched"
+)
+
 // templateHashSuffix matches the end of a copy's name.
 var templateHashSuffix = regexp.MustCompile(`-[0-9a-f]{10}$`)
 
@@ -43,7 +49,10 @@ func (p *planner) splitExports() {
 			if !slices.Contains(shared.Restart, user) {
 				continue
 			}
-			own := Export{Name: shared.nameFor(user), ConfigMap: shared.ConfigMap, Restart: []Object{user}, TemplateHash: hash}
+			own := shared
+			own.Name = shared.nameFor(user)
+			own.Restart = []Object{user}
+			own.TemplateHash = hash
 			p.workloadExports = append(p.workloadExports, own)
 			for i, rename := range patch.Renames {
 				if rename.From == own.ConfigMap {
@@ -74,4 +83,12 @@ func (p Patch) requireCopies() {
 			deleteField(reference, "optional")
 		}
 	}
+}
+
+// markOriginal puts the template's hash on the original ConfigMap, which deploy tools write before the workload and
+// the export. The operator then never sees new content without knowing its template.
+func (e Export) markOriginal() {
+	metadata := field(e.source.node, "metadata")
+	setString(ensureMapping(metadata, "labels"), watchedLabel, "true")
+	setString(ensureMapping(metadata, "annotations"), templateAnnotationPrefix+e.Name, e.TemplateHash)
 }

@@ -1,8 +1,13 @@
 package protect
 
 import (
+	"maps"
 	"strings"
 	"testing"
+
+	kubeyaml "sigs.k8s.io/yaml"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
 const sharedMap = `{apiVersion: v1, kind: ConfigMap, metadata: {name: files}, data: {a: b}}
@@ -59,6 +64,8 @@ func TestPostRenderWithCopyPerTemplate(t *testing.T) {
 	for _, want := range []string{
 		"configMapRef: {name: files-live-920f9c3053}",
 		"configMapKeyRef: {name: files-ad551c-live-9bb2dabef8, key: a, optional: true}",
+		v1.AnnotationTemplatePrefix + "files-live: 920f9c3053",
+		v1.LabelWatched + `: "true"`,
 		`templateHash: "920f9c3053"`,
 	} {
 		if !strings.Contains(string(stream), want) {
@@ -68,6 +75,20 @@ func TestPostRenderWithCopyPerTemplate(t *testing.T) {
 	_, err = planOf(string(stream), postRenderSettings)
 	if err == nil || !strings.Contains(err.Error(), "already refer to") {
 		t.Errorf("protecting the output again: got %v, want a refusal", err)
+	}
+}
+
+func TestMarkOriginalKeepsData(t *testing.T) {
+	_, workloads, _ := strings.Cut(sharedMap, "\n")
+	const original = "apiVersion: v1\nkind: ConfigMap\nmetadata:\n  name: files\n  labels:\ndata:\n" +
+		"  a: |\n    trailing \n    \ttab 😀\n  b: >\n    folded\n      more\n  c: 'on'\n  d: |2\n\n     e\n  f: |+\n    g\n\n"
+	stream, err := perTemplatePlan(t, original+workloads).PostRender()
+	must(t, err)
+	var got, want struct{ Data map[string]string }
+	must(t, kubeyaml.Unmarshal(splitDocuments(stream)[0], &got))
+	must(t, kubeyaml.Unmarshal([]byte(original), &want))
+	if len(got.Data) != 5 || !maps.Equal(got.Data, want.Data) {
+		t.Errorf("the original has %q, want %q", got.Data, want.Data)
 	}
 }
 

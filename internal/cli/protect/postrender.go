@@ -33,6 +33,10 @@ func (p *Plan) PostRender() ([]byte, error) {
 		}
 		patched[patch.workload.document] = true
 	}
+	for _, export := range p.workloadExports {
+		export.markOriginal()
+		patched[export.source.document] = true
+	}
 	var stream bytes.Buffer
 	for _, d := range p.manifests.documents {
 		text := d.text
@@ -82,11 +86,7 @@ func (p Patch) apply() {
 		deleteField(annotations, name)
 	}
 	if p.InputsChecksum != "" {
-		var key, value yaml.Node
-		key.SetString(inputsAnnotation)
-		value.SetString(p.InputsChecksum)
-		deleteField(annotations, inputsAnnotation)
-		annotations.Content = append(annotations.Content, &key, &value)
+		setString(annotations, inputsAnnotation, p.InputsChecksum)
 	}
 	// A client-side apply of "annotations: null" deletes the operator's restart annotation, and so
 	// does dropping the field. An empty mapping leaves that annotation alone.

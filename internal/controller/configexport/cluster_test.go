@@ -75,6 +75,7 @@ func all[T client.Object](c *cluster) (found []T) {
 func (c *cluster) add(object client.Object) {
 	c.created++
 	object.SetUID(types.UID(fmt.Sprint("uid-", c.created)))
+	object.SetResourceVersion(fmt.Sprint(c.created))
 	object.SetCreationTimestamp(metav1.NewTime(c.now))
 	c.objects[keyOf(object)] = object
 }

@@ -60,6 +60,8 @@ func Setup(mgr manager.Manager, options configsync.Options, mayRestart bool) err
 		NameLabel: v1.LabelTrial,
 		Measure:   recordMetrics,
 		Watched:   watchedKinds,
+		Urgent:    []configsync.WatchedKind{watchedOriginals},
+		Awaits:    func(o client.Object) string { return o.(*v1.ConfigExport).Spec.CopyOf },
 	})
 }
 
@@ -185,9 +187,10 @@ func (c *controller) forget(ctx context.Context, d *configsync.Driver, key clien
 	c.readers.leaveDeleted(ctx, key)
 }
 
-// groupReconcileDelay returns how soon a member needs its group's reconcile. Only an edit is urgent.
+// groupReconcileDelay returns how soon a member needs its group's reconcile. An edit is urgent, and so is an
+// original that may name a new pod template.
 func groupReconcileDelay(export *v1.ConfigExport, period time.Duration) time.Duration {
-	if export.Status.ObservedGeneration != export.Generation {
+	if export.Status.ObservedGeneration != export.Generation || export.Spec.TemplateHash != "" {
 		return 0
 	}
 	return period

@@ -70,10 +70,10 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 	return nil
 }
 
-// readOriginal sets o.original, if the export has spec.copyOf.
+// readOriginal sets o.original, if the export has spec.copyOf, and followOriginal hasn't set it.
 func (r *reconciler) readOriginal(ctx context.Context, o *observed) (err error) {
 	key := client.ObjectKey{Namespace: o.export.Namespace, Name: o.export.Spec.CopyOf}
-	if key.Name == "" {
+	if key.Name == "" || o.original != nil {
 		return nil
 	}
 	o.original, err = r.readObject(ctx, key, v1.TargetConfigMap)

@@ -4,10 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
@@ -20,12 +22,41 @@ import (
 //
 // A switch is a reconcile of its own, which sends the store no request, because the new pods are already waiting.
 
-// restartDueAnnotation marks a copy whose pods may have started before its seed. Its value is the switchID. It is
-// written together with the seed, so the restart follows even if the operator dies before it has written the status.
-const restartDueAnnotation = "conclave.dev/restart-due"
+// These annotations say that a seed has created or overwritten a copy, and hold the original's resource version. They
+// are written together with the seed, so a due restart follows even if the operator dies in between.
+const (
+	createdAnnotation     = "conclave.dev/created-from"
+	overwrittenAnnotation = "conclave.dev/overwritten-from"
+)
 
-// switchID identifies the version of the spec that asks for a switch.
-func (o *observed) switchID() string { return fmt.Sprintf("%s/%d", o.export.UID, o.export.Generation) }
+// watchedOriginals selects the originals that name their pod templates.
+var watchedOriginals = configsync.WatchedKind{
+	Kind:  corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+	Label: v1.LabelWatched,
+}
+
+var templateHashPattern = regexp.MustCompile(`^[0-9a-f]{1,10}$`)
+
+// followOriginal reads the original, and lets its annotation override spec.templateHash for this reconcile.
+//
+// A deploy tool writes the original first, then the workload, and the export last, sometimes minutes apart. The
+// annotation arrives in one write with the content. So the old template's copy never gets the new template's
+// content, and the new copy is usually complete before its pods exist.
+func (r *reconciler) followOriginal(ctx context.Context, o *observed) error {
+	original := new(corev1.ConfigMap)
+	key := client.ObjectKey{Namespace: o.export.Namespace, Name: o.export.Spec.CopyOf}
+	// A missed event only delays the switch until the export's own edit, so an idle export needn't poll.
+	err := r.driver.Untracked().Get(ctx, key, original)
+	if err != nil {
+		return client.IgnoreNotFound(err)
+	}
+	o.original = original
+	hash := original.Annotations[v1.AnnotationTemplatePrefix+o.export.Name]
+	if templateHashPattern.MatchString(hash) {
+		o.export.Spec.TemplateHash = hash
+	}
+	return nil
+}
 
 func (o *observed) hasCopyPerTemplate() bool { return o.export.Spec.TemplateHash != "" }
 
@@ -38,6 +69,11 @@ func (o *observed) needsSwitch() bool {
 // member that can't switch.
 func (r *reconciler) switchCopies(ctx context.Context, g *group) (switched bool, _ error) {
 	for _, o := range g.members {
+		if o.hasCopyPerTemplate() {
+			if err := r.followOriginal(ctx, o); err != nil {
+				return false, fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", o.export.Spec.CopyOf, err)
+			}
+		}
 		if !o.needsSwitch() {
 			continue
 		}
@@ -96,9 +132,18 @@ func (r *reconciler) switchCopy(ctx context.Context, o *observed) error {
 
 // observeSwitch reads the objects that a switch depends on. alone is a group of only that export.
 func (r *reconciler) observeSwitch(ctx context.Context, alone *group, o *observed) error {
-	err := errors.Join(r.observeTarget(ctx, o), r.readOriginal(ctx, o), r.readPrevious(ctx, o))
-	if err != nil || !o.mayRestart {
+	err := errors.Join(r.observeTarget(ctx, o), r.readOriginal(ctx, o), r.readPrevious(ctx, o), r.readWorkloads(ctx, o))
+	isNew := o.export.Status.Digest == "" && !o.hasUnrecordedSeed()
+	if err != nil || !isNew {
 		return err
+	}
+	return r.observeSeedPods(ctx, alone, o)
+}
+
+// readWorkloads sets o.workloads, without the fields that depend on the status.
+func (r *reconciler) readWorkloads(ctx context.Context, o *observed) error {
+	if !o.mayRestart {
+		return nil
 	}
 	o.workloads = map[v1.Workload]workload{}
 	for _, name := range o.export.Spec.Restart {
@@ -107,9 +152,6 @@ func (r *reconciler) observeSwitch(ctx context.Context, alone *group, o *observe
 			return fmt.Errorf("read %s %s: %w", name.Kind, name.Name, w.err)
 		}
 		o.workloads[name] = w
-	}
-	if o.export.Status.Digest == "" && !o.hasUnrecordedSeed() {
-		return r.observeSeedPods(ctx, alone, o)
 	}
 	return nil
 }
@@ -139,12 +181,14 @@ func (r *reconciler) seedTemplateCopy(ctx context.Context, o *observed, d *deliv
 	digest := o.digest(seed)
 	if !o.isCurrent(seed, digest) {
 		desired := o.desiredObject(seed, digest)
-		// In a rollback, the copy exists, and may have other content. A missing copy holds its pods back, unless all
-		// their references are optional.
-		mayStartWithoutCopy := o.object == nil && len(seed) > 0 && len(o.workloadsThat(trial.Requires)) == 0
-		if o.objectDiffers(seed) || mayStartWithoutCopy {
-			desired.SetAnnotations(labels.Merge(desired.GetAnnotations(), labels.Set{restartDueAnnotation: o.switchID()}))
+		record := labels.Set{}
+		if o.objectDiffers(seed) { // A rollback finds its copy with other content.
+			record[overwrittenAnnotation] = o.original.GetResourceVersion()
 		}
+		if o.object == nil && len(seed) > 0 {
+			record[createdAnnotation] = o.original.GetResourceVersion()
+		}
+		desired.SetAnnotations(labels.Merge(desired.GetAnnotations(), record))
 		err := r.createOrPatch(ctx, o.object, desired)
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 			return err
@@ -156,7 +200,20 @@ func (r *reconciler) seedTemplateCopy(ctx context.Context, o *observed, d *deliv
 	}
 	o.setSeedStatus(&d.status, seed)
 	d.status.SkippedTrial = o.export.Status.Digest != "" && o.export.Status.Digest != digest
-	if o.object.GetAnnotations()[restartDueAnnotation] == o.switchID() {
+	return r.planSwitchRestart(ctx, o, d)
+}
+
+// planSwitchRestart restarts a workload whose pods may have started before the seed, and otherwise labels it.
+func (r *reconciler) planSwitchRestart(ctx context.Context, o *observed, d *delivery) error {
+	// Read again: a workload that still has its old template after the seed needs no restart.
+	if err := r.readWorkloads(ctx, o); err != nil {
+		return err
+	}
+	annotations := o.object.GetAnnotations()
+	version := o.original.GetResourceVersion()
+	// A missing copy holds its pods back, unless all their references are optional.
+	mayHaveLackedCopy := annotations[createdAnnotation] == version && len(o.workloadsThat(trial.Requires)) == 0
+	if annotations[overwrittenAnnotation] == version || mayHaveLackedCopy {
 		d.toRestart = o.workloadsThat(trial.Uses)
 	}
 	switch {
@@ -176,14 +233,15 @@ func (o *observed) isAdmitted() bool {
 }
 
 // standbyCondition returns Ready if the export must leave its copy and its workload alone, or else the zero value.
-// Either it couldn't switch, or its workload has another template, as after kubectl rollout undo.
+// Either it couldn't switch, or its workload has another template, as in the middle of a deploy, or after
+// kubectl rollout undo.
 func (o *observed) standbyCondition() configsync.ConditionReason {
 	hasOtherTemplate := o.hasCopyPerTemplate() && o.isUnused() && len(o.existingWorkloads()) > 0
 	if o.switchProblem.Reason != "" || !hasOtherTemplate {
 		return o.switchProblem
 	}
 	return configsync.Reasonf(v1.ReasonSynced,
-		"Warning: the workload's pod template doesn't use ConfigMap %s, so it gets no change. Deploy again, or delete this ConfigExport.",
+		"Warning: the workload's pod template doesn't use ConfigMap %s, so it gets no change. Unless a deploy is running, deploy again, or delete this ConfigExport.",
 		o.objectName())
 }
 

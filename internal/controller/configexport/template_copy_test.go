@@ -108,6 +108,34 @@ func TestRollbackReseedsItsCopy(t *testing.T) {
 	}
 }
 
+func TestSwitchFollowsTheOriginalInASlowDeploy(t *testing.T) {
+	f := newTemplateFixture(t)
+	for _, step := range []struct{ hash, mode, oldCopy, oldMode string }{
+		{"b", "paired", "web-a", "good"},
+		{"a", "earlier", "web-b", "paired"},
+	} {
+		f.commit(step.mode)
+		f.objects["ConfigMap/original"].SetAnnotations(map[string]string{v1.AnnotationTemplatePrefix + "web": step.hash})
+		f.start(step.mode)
+		f.advance(3 * bake)
+		f.expectCopy(step.oldCopy, step.oldMode)
+		f.expectCopy("web-"+step.hash, step.mode)
+		f.pointPodsAt("web-" + step.hash)
+		f.advance(3 * bake)
+		f.require(f.runsOnly(step.mode), "want all pods on "+step.mode)
+	}
+	f.expectCount("TrialStarted", 0)
+	f.expectCount("Restarted", 0)
+}
+
+func TestSwitchRestartsPodsThatNeedNoCopy(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.deployPair("b", "paired")
+	f.makeReferenceOptional()
+	f.advance(2 * bake)
+	f.expectCount("Restarted", 1)
+}
+
 func TestSwitchOverwritesNothingInARefusedNamespace(t *testing.T) {
 	f := newTemplateFixture(t)
 	f.storeErr = errNotAllowed

@@ -79,6 +79,9 @@ type Kind struct {
 	// spec.waitFor.
 	Awaited map[client.Object]func(client.Object) string
 	Awaits  func(client.Object) string
+	// Urgent selects uncached objects whose change triggers, at once, the resources for which Awaits returns the
+	// object's name. A change during a gap in the watch is missed.
+	Urgent []WatchedKind
 	// Watched lists the objects that an idle resource needn't poll.
 	Watched []WatchedKind
 	// Delay is the time from a change in the store to the reconcile.
@@ -234,7 +237,7 @@ func (d *Driver) run(ctx context.Context, mgr manager.Manager) error {
 	if err != nil {
 		return err
 	}
-	for _, s := range d.eventSources(mgr, kindCache) {
+	for _, s := range append(d.eventSources(mgr, kindCache), d.urgentSource(api)) {
 		if err := c.Watch(s); err != nil {
 			return fmt.Errorf("watch: %w", err)
 		}
@@ -269,6 +272,33 @@ func (d *Driver) eventSources(mgr manager.Manager, kindCache cache.Cache) []sour
 		sources = append(sources, source.Func(awaited.Start))
 	}
 	return sources
+}
+
+// urgentSource returns the source of the events of Kind.Urgent.
+func (d *Driver) urgentSource(api client.WithWatch) source.Func {
+	return func(ctx context.Context, queue workqueue.TypedRateLimitingInterface[reconcile.Request]) error {
+		changed := func(key client.ObjectKey) {
+			awaits := func(resource client.Object) bool { return d.kind.Awaits(resource) == key.Name }
+			for _, request := range d.requestsFor(ctx, key.Namespace, awaits) {
+				queue.Add(request)
+			}
+		}
+		for _, kind := range d.kind.Urgent {
+			for _, namespace := range d.scopes() {
+				f := &feed{WatchedKind: kind, namespace: namespace, api: api}
+				go f.run(ctx, d.Period, func() {}, changed)
+			}
+		}
+		return nil
+	}
+}
+
+// Untracked is like Live, but an idle resource doesn't poll the objects that it has read this way.
+func (d *Driver) Untracked() client.Reader {
+	if d.tracker == nil {
+		return d.Live
+	}
+	return d.tracker.Reader
 }
 
 // requestsForCached maps an object of Kind.Cached to the resource that it triggers.

@@ -3,16 +3,20 @@ package controller
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
 	eventsv1 "k8s.io/api/events/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/util/validation"
 	"k8s.io/utils/ptr"
 	ctrl "sigs.k8s.io/controller-runtime"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
@@ -31,12 +35,51 @@ func (r *Reconciler) observeJobs(ctx context.Context, o *plan.Observed) error {
 		podsErr := r.observeJobPods(ctx, o, resources.Backup, &o.Backups)
 		o.Backups.Error = persistentErrorText(cmp.Or(cronJobErr, podsErr))
 	}
+	if o.Cluster.Spec.Backup != nil {
+		o.Backups.Missing = r.missingForBackups(ctx, o.Cluster)
+	}
 	if o.FromBackup() {
 		jobErr := r.observeRestoreJob(ctx, o)
 		podsErr := r.observeJobPods(ctx, o, resources.Restore, &o.Restore)
 		o.Restore.Error = persistentErrorText(cmp.Or(jobErr, podsErr))
 	}
 	return nil
+}
+
+// missingForBackups describes the first object of spec.backup.to without which a backup's pod can't start, or returns
+// "". Kubernetes would report it only at the next scheduled run.
+func (r *Reconciler) missingForBackups(ctx context.Context, cluster *v1.RaftCluster) string {
+	to := cluster.Spec.Backup.To
+	s3 := ptr.Deref(to.S3, v1.S3Location{})
+	credentials := &corev1.Secret{}
+	for _, reference := range []struct {
+		kind, field, name string
+		object            client.Object
+	}{
+		{"PersistentVolumeClaim", "claimName", to.ClaimName, &corev1.PersistentVolumeClaim{}},
+		{"Secret", "s3.secretName", s3.SecretName, credentials},
+		{"ServiceAccount", "s3.serviceAccountName", s3.ServiceAccountName, &corev1.ServiceAccount{}},
+		{"ConfigMap", "s3.caConfigMapName", s3.CAConfigMapName, &corev1.ConfigMap{}},
+	} {
+		if reference.name == "" {
+			continue
+		}
+		err := r.Live.Get(ctx, client.ObjectKey{Namespace: cluster.Namespace, Name: reference.name}, reference.object)
+		hasInvalidName := len(validation.IsDNS1123Subdomain(reference.name)) > 0
+		if apierrors.IsNotFound(err) || hasInvalidName {
+			return fmt.Sprintf("%s %q not found in namespace %s. Create it, or correct spec.backup.to.%s",
+				reference.kind, reference.name, cluster.Namespace, reference.field)
+		}
+		if err != nil {
+			return "" // The object may exist. If it doesn't, the next reconcile or the Job reports that.
+		}
+	}
+	for _, key := range []string{"AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"} {
+		if s3.SecretName != "" && len(credentials.Data[key]) == 0 {
+			return fmt.Sprintf("Secret %q has no %s. Add that key, or correct spec.backup.to.s3.secretName", s3.SecretName, key)
+		}
+	}
+	return ""
 }
 
 // observeCronJob reads the backup CronJob and, if it exists, its Jobs.

@@ -12,6 +12,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	rbacv1 "k8s.io/api/rbac/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	"k8s.io/apimachinery/pkg/api/resource"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"k8s.io/utils/ptr"
@@ -44,10 +46,61 @@ func (c *fakeCluster) finishJob(job *batchv1.Job, code int32, message string) {
 	c.must(c.admin.Status().Update(c.t.Context(), pod))
 }
 
+func (c *fakeCluster) createBackupPVC() {
+	pvc := &corev1.PersistentVolumeClaim{}
+	pvc.Spec.AccessModes = []corev1.PersistentVolumeAccessMode{corev1.ReadWriteOnce}
+	pvc.Spec.Resources.Requests = corev1.ResourceList{corev1.ResourceStorage: resource.MustParse("1Gi")}
+	c.must(c.admin.Create(c.t.Context(), named(pvc, c.resource(), backupClaim.ClaimName)))
+}
+
+func TestBackupsCurrentNamesMissingObjectsBeforeAnyRun(t *testing.T) {
+	tier.CI(t)
+	e := apiServer(t)
+	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Backup: &v1.BackupSpec{Schedule: "@daily", To: backupClaim}})
+	awaitMessage := func(want string) {
+		t.Helper()
+		awaitObject(c, &v1.RaftCluster{}, "cfg", func(cluster *v1.RaftCluster) bool {
+			current := meta.FindStatusCondition(cluster.Status.Conditions, v1.ConditionBackupsCurrent)
+			return current != nil && current.Status == "False" && strings.Contains(current.Message, want)
+		})
+	}
+	// No watch covers these objects. An edit of the spec saves the wait for the next poll.
+	reconcile := func() { c.patchSpec(fmt.Sprintf(`{"backup": {"keepDays": %d}}`, c.resource().Generation)) }
+	create := func(object client.Object, name string) {
+		t.Helper()
+		c.must(c.admin.Create(t.Context(), named(object, c.resource(), name)))
+		reconcile()
+	}
+	c.start()
+	leader := c.reportOf(0)
+	leader.Access = &admin.Access{}
+	c.members.set(c.url(0), leader)
+	awaitMessage(`PersistentVolumeClaim "backups" not found`)
+	c.awaitCondition(v1.ConditionReady, "True", v1.ReasonAllGood)
+
+	c.patchSpec(`{"backup": {"to": {"claimName": null, "s3": {"endpoint": "http://127.0.0.1:1", "bucket": "b",
+		"secretName": "other/s3", "serviceAccountName": "role", "caConfigMapName": "s3-ca"}}}}`)
+	awaitMessage(`Invalid value: "other/s3"`) // The API server refuses the CronJob.
+	c.patchSpec(`{"backup": {"to": {"s3": {"secretName": "s3"}}}}`)
+	awaitMessage(`Secret "s3" not found`)
+	secret := &corev1.Secret{StringData: map[string]string{"AWS_ACCESS_KEY_ID": "id"}}
+	create(secret, "s3")
+	awaitMessage(`ServiceAccount "role" not found`)
+	create(&corev1.ServiceAccount{}, "role")
+	awaitMessage(`ConfigMap "s3-ca" not found`)
+	create(&corev1.ConfigMap{Data: map[string]string{"ca.crt": "PEM"}}, "s3-ca")
+	awaitMessage(`Secret "s3" has no AWS_SECRET_ACCESS_KEY`)
+	secret.Data["AWS_SECRET_ACCESS_KEY"] = []byte("key")
+	c.must(c.admin.Update(t.Context(), secret))
+	reconcile()
+	c.awaitCondition(v1.ConditionBackupsCurrent, "Unknown", v1.ReasonNoBackupYet)
+}
+
 func TestTheBackupCronJobFollowsTheSpec(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	c := e.create(t, e.namespace(t), v1.RaftClusterSpec{Backup: &v1.BackupSpec{Schedule: "@daily", To: backupClaim}})
+	c.createBackupPVC()
 	c.start()
 	leader := c.reportOf(0)
 	leader.Access = &admin.Access{}

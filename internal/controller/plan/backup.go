@@ -102,6 +102,8 @@ func backupBlocker(o *Observed, plan Plan) explanation {
 	case leader != nil && leader.Access == nil && plan.update.done: // One version added both backups and access control.
 		return explainf(v1.ReasonBackupNotScheduled, "the leader runs version %q, which has no backups. Upgrade spec.image",
 			leader.Version)
+	case o.Backups.Missing != "":
+		return explainf(v1.ReasonBackupFailed, "no backup can start: %s", o.Backups.Missing)
 	case live == nil:
 		return explainf(v1.ReasonBackupPending, "the operator creates CronJob %s once Available and MembersUpdated are True", name)
 	}

@@ -25,6 +25,8 @@ type Jobs struct {
 	Warnings map[string]string
 	// Error says why this reconcile could not read or write the CronJob or Job.
 	Error string
+	// Missing describes an object of spec.backup.to that doesn't exist, with the remedy. It is empty for a restore.
+	Missing string
 }
 
 // JobChange applies or deletes a CronJob or Job. Both are nil if nothing is due. It

@@ -95,6 +95,7 @@ func scanKeys(
 		sensitive := sensitivePrefixes.Covers(s.Namespace, entry.Key)
 		_, _ = fmt.Fprintf(writes, "%q %d %t\n", entry.Key, entry.Revision, sensitive)
 		if sensitive {
+			summary.HasSensitive = true
 			_, _ = fmt.Fprintf(content, "%q at %d\n", entry.Key, entry.Revision)
 		} else {
 			_, _ = fmt.Fprintf(content, "%q %q %d %s\n", entry.Key, entry.Type, len(entry.Value), entry.Value)

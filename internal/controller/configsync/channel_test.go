@@ -249,6 +249,11 @@ func (k *kube) channelMemory(t *testing.T) {
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 6}}`)
 	s.commit(live, "bad-at-last", "Withdrawn")
 	restore(live, "5", "StableLost")
+	s.commit(live, "three", "Synced")
+	s.equal("the hold after a revert", s.storedChannel().Held, "")
+
+	s.commit(live, "bad-at-last", "Withdrawn")
+	restore(live, "6", "StableLost")
 	held := s.storedChannel()
 	if !strings.Contains(held.Held, s.field(live, "status.rollout.stable")) {
 		t.Errorf("the channel is %+v, want it held for the lost release", held)

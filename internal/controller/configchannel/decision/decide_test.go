@@ -379,7 +379,7 @@ func TestOneResourceOwnsAChannel(t *testing.T) {
 func TestMessagesAndWarnings(t *testing.T) {
 	for _, c := range []struct{ story, says, warnings string }{
 		{"backup b wait complete c wait withdraw pass restore",
-			"lacks release b, which was stable. Readers keep what they run, and new pods without a fallback wait. " +
+			"lacks release b, which was stable. Readers keep what they run, and new pods without a fallback wait. A revert to the last stable keys ends the hold. " +
 				"The keys were not stable before the restore (release c: withdrawn), so check them first. " +
 				"To give all readers the keys, run: conclave rollout start pay live --now ; for the backup's values, add: --release a", ""},
 		{"level5 backup b wait complete c wait withdraw pass restore",

@@ -37,26 +37,44 @@ func (o *Observed) decideWhileHeld(n *Next) {
 	if inStore := o.lastRollout(); inStore != nil && !o.storeIsBehindStatus() {
 		n.Status.Rollout = o.rolloutStatusOf(inStore)
 	}
+	// If the recorded rollout made its keys stable, it has the lost release's digest.
+	knowsLostKeys := o.mayEndHold() && madeItsKeysStable(o.Status.Rollout)
+	isReverted := o.revertEndsHold() && o.keysAreLastStable()
 	switch {
-	case o.mayEndHold() && o.hasHandledKeys(o.Status.Rollout):
+	case knowsLostKeys && o.hasHandledKeys(o.Status.Rollout):
 		// The current keys have the lost release's content, which the readers already run.
 		makeStableAgain(n)
-	case o.mayEndHold() && o.untilQuiet() > 0:
-		// The keys differ from the lost release, but have changed recently. ConfigSets may still be rewriting
-		// them.
+	case (knowsLostKeys || isReverted) && o.untilQuiet() > 0:
+		// The keys have changed recently. ConfigSets may still be rewriting them.
 		n.Ready = progressing("The channel is held while the keys catch up with the restore.")
 		n.Wait = o.untilQuiet()
+	case isReverted:
+		makeStableAgain(n)
 	default:
 		n.Ready = o.describeHold()
 	}
 }
 
 // mayEndHold reports whether the operator may end a hold by itself, once the current keys have the lost
-// release's content. The status has the digest of that content only if its rollout made its keys stable. The
-// operator also must not act for a paused resource, or bypass approvers that the restore has removed.
+// release's content. The operator must not act for a paused resource, or bypass approvers that the restore has
+// removed.
 func (o *Observed) mayEndHold() bool {
-	knowsLostKeys := o.storeIsBehindStatus() && madeItsKeysStable(o.Status.Rollout)
-	return knowsLostKeys && !o.isPaused() && !o.hasLostApprovers()
+	return o.storeIsBehindStatus() && !o.isPaused() && !o.hasLostApprovers()
+}
+
+// revertEndsHold reports whether the operator would recognize a return to the last stable keys. It can't with a
+// sensitive key, because a rebuilt store may give that key's old revision to another value.
+func (o *Observed) revertEndsHold() bool {
+	return o.mayEndHold() && len(o.Status.StableDigests) > 0 && !o.Keys.HasSensitive
+}
+
+// keysAreLastStable reports whether git's keys have the last of status.stableDigests, which must not be empty.
+func (o *Observed) keysAreLastStable() bool {
+	// After a revert was undone, that digest is older than the stable release, and may be the backup's. So the
+	// backup's keys count only if a ConfigSet has written them since the restore.
+	mayBeFromBackup := o.MatchesStable && !o.Keys.FromConfigSets
+	digests := o.Status.StableDigests
+	return o.Keys.Digest == digests[len(digests)-1] && !mayBeFromBackup
 }
 
 func makeStableAgain(n *Next) {

@@ -65,6 +65,9 @@ func (o *Observed) describeHold() ConditionReason {
 		ready.Message += " " + o.describeRunning(r).Message
 		return ready
 	}
+	if o.revertEndsHold() && !o.MatchesStable {
+		ready.Message += " A revert to the last stable keys ends the hold."
+	}
 	// The advice below gives the keys to all readers. Warn if their recorded rollout never made them stable, as
 	// when it was withdrawn.
 	if inStatus := o.Status.Rollout; o.hasHandledKeys(inStatus) && !madeItsKeysStable(inStatus) {

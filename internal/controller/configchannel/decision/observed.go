@@ -59,6 +59,8 @@ type Keys struct {
 	Count            int
 	// Digest is a hash of their content.
 	Digest string
+	// HasSensitive is set if a key is sensitive. Digest then covers that key's revision instead of its value.
+	HasSensitive bool
 	// Changed is when the operator first saw these writes.
 	Changed time.Time
 	// FromConfigSets is set if those writes all came from ConfigSets.

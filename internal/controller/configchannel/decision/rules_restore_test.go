@@ -114,6 +114,8 @@ func TestRulesOfAStoreThatLacksTheLastRollout(t *testing.T) {
 
 func TestRulesOfHolds(t *testing.T) {
 	stillHeld := func(says string) want { return want{ready: "StableLost", says: says} }
+	held := all(cRanOnB, channelHeld, remembers("a b"))
+	ends := want{action: decision.StartNow, ready: "Progressing"}
 	checkRules(t, []rule{
 		{"a lost stable release holds the channel", given{cRanOnB}, holds},
 		{"also if the keys are that release", given{bBecameStable}, holds},
@@ -144,6 +146,15 @@ func TestRulesOfHolds(t *testing.T) {
 		{"nor does a paused resource", given{bBecameStable, channelHeld, paused}, stillHeld("")},
 		{"nor one whose approvers are lost", given{bBecameStable, channelHeld, hadApprovers},
 			stillHeld("The restore also removed the channel's approvers")},
+		{"a hold suggests a revert", given{held}, stillHeld("A revert to the last stable keys ends the hold.")},
+		{"a revert ends it", given{held, keys("b")}, ends},
+		{"once the keys are quiet", given{held, keys("b"), changedAgo(4 * time.Second)},
+			want{ready: "Progressing", wait: 6 * time.Second}},
+		{"but not with a sensitive key", given{held, keys("b"), func(o *decision.Observed) { o.Keys.HasSensitive = true }},
+			stillHeld("wait. To give all readers the keys")},
+		{"the backup's keys are no revert", given{held, remembers("a"), keys("a")}, stillHeld("")},
+		{"unless a ConfigSet wrote them",
+			given{held, remembers("a"), keys("a"), func(o *decision.Observed) { o.Keys.FromConfigSets = true }}, ends},
 		{"a start that awaits approval is recorded",
 			given{bBecameStable, channelHeld, inStore("c", running, "a"), withApprovers, unapproved},
 			want{ready: "StableLost", says: "Release c waits for approval", record: `c running, stable a, settles "", guarded`}},

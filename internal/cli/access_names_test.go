@@ -17,7 +17,8 @@ func TestAccessWarnsOfMistypedNames(t *testing.T) {
 	}
 	for _, who := range []string{"group:team", "token:app", "user:deploy"} {
 		g.want("access set pay -", "{}", 0, "")
-		if got := g.want("access set pay -", rule(who), 0, ""); got.err != "" {
+		got := g.want("access set pay -", rule(who), 0, "")
+		if got.err != `conclave: the file adds the rule {"who":["`+who+`"],"may":["read"],"keys":[""]}`+"\n" {
 			t.Errorf("access set for %s printed %q, want no warning", who, got.err)
 		}
 	}

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"math/rand/v2"
 	"slices"
 	"strings"
@@ -110,113 +109,6 @@ func showAccess(env *command.Env, d *access.Document) error {
 		encoder.SetEscapeHTML(false)
 		return encoder.Encode(d)
 	})
-}
-
-type setOptions struct {
-	client.AccessOptions
-	namespace, file string
-	yes             bool
-}
-
-func setCommand(env *command.Env) *cobra.Command {
-	var opts setOptions
-	cmd := &cobra.Command{
-		Use:   "set [NAMESPACE] FILE",
-		Short: "Replace an access document",
-		Long: `Replace an access document with a JSON or YAML file, or - for standard input. The fields
-mode, minimumMode, sensitive, tokens and revocations keep their values if the file omits them.
-
-` + accessExample,
-		Example: "  conclave access set pay pay.yaml",
-		Args:    accessArgs,
-		RunE:    withOptionalNamespace(command.RunE(env, runSet, &opts, &opts.namespace, &opts.file)),
-	}
-	cmd.Flags().BoolVar(&opts.DryRun, "dry-run", false, "check the document without storing it")
-	cmd.Flags().BoolVar(&opts.yes, "yes", false, "on a terminal, don't ask before enforcing access in the whole store")
-	return cmd
-}
-
-func runSet(ctx context.Context, env *command.Env, opts *setOptions) error {
-	namespace, file := opts.namespace, opts.file
-	d, err := readAccess(env, namespace, file)
-	if err != nil {
-		return err
-	}
-	if d.Tokens != nil || d.Revocations != nil {
-		env.Warnf("the file replaces the tokens or revocations; omit those fields to keep the current ones")
-	}
-	if namespace == "" && len(d.Rules) > 0 {
-		env.Warnf("without NAMESPACE, the rules apply to every namespace")
-	}
-	if namespace == "" && !opts.yes && !opts.DryRun {
-		if err := confirmStoreMode(env, d, file); err != nil {
-			return err
-		}
-	}
-	return env.Write(ctx, func(w command.Conn) (uint64, error) {
-		before, _ := w.Access(w.Ctx, namespace, client.ReadOptions{}) // only for the warning
-		revision, err := w.PutAccess(w.Ctx, namespace, d, opts.AccessOptions)
-		if err != nil {
-			return revision, err
-		}
-		if namespace == "" {
-			warnOfStoreMode(env, before, d)
-		}
-		warnOfRemovals(env, before, d, opts.DryRun)
-		warnOfUnknownNames(env, w, namespace, d)
-		return revision, nil
-	})
-}
-
-// warnOfRemovals reports the rules, group members, sensitive prefixes and auditing that the new document d
-// drops. before is the old document, or nil if it couldn't be read.
-func warnOfRemovals(env *command.Env, before *client.AccessState, d *access.Document, dryRun bool) {
-	if before == nil {
-		return
-	}
-	warnOfRemovedRules(env, before.Document.Rules, d.Rules, dryRun)
-	warnOfRemovedMembers(env, before.Document.Groups, d.Groups, dryRun)
-	for _, prefix := range before.Document.Sensitive {
-		if d.Sensitive != nil && !slices.Contains(d.Sensitive, prefix) {
-			env.Warnf("the file removes the sensitive prefix %q; to keep all of them, omit the field sensitive", prefix)
-		}
-	}
-	if before.Document.AuditReads && !d.AuditReads {
-		env.Warnf("the file turns off the audit of reads; to keep it, set auditReads: true")
-	}
-}
-
-// warnOfRemovedRules reports how many of the old rules are missing from the new rules.
-func warnOfRemovedRules(env *command.Env, oldRules, newRules []access.Rule, dryRun bool) {
-	removed := 0
-	for _, old := range oldRules {
-		equalsOld := func(r access.Rule) bool {
-			return slices.Equal(r.Who, old.Who) && slices.Equal(r.May, old.May) && slices.Equal(r.Keys, old.Keys)
-		}
-		if !slices.ContainsFunc(newRules, equalsOld) {
-			removed++
-		}
-	}
-	if removed > 0 {
-		env.Warnf("existing rules: %s, %d kept; to add a rule, use: %s access edit",
-			command.FormatCount(removed, "removed or changed", dryRun), len(oldRules)-removed, env.ProgramName())
-	}
-}
-
-// warnOfRemovedMembers reports each group that loses members.
-func warnOfRemovedMembers(env *command.Env, oldGroups, newGroups map[string][]string, dryRun bool) {
-	for _, group := range slices.Sorted(maps.Keys(oldGroups)) {
-		removed := 0
-		for _, who := range oldGroups[group] {
-			if !slices.Contains(newGroups[group], who) {
-				removed++
-			}
-		}
-		if removed > 0 {
-			env.Warnf("members of group %q: %s, %d kept",
-				group, command.FormatCount(removed, "removed", dryRun), len(oldGroups[group])-removed)
-		}
-	}
 }
 
 const accessExample = `  rules:

@@ -19,11 +19,8 @@ func confirmStoreMode(env *command.Env, d *access.Document, file string) error {
 }
 
 // warnOfStoreMode reports each mode of the store that d raises, with the command that
-// restores it. before is nil if it couldn't be read.
+// restores it.
 func warnOfStoreMode(env *command.Env, before *client.AccessState, d *access.Document) {
-	if before == nil {
-		return
-	}
 	warnIfRaised := func(oldMode, newMode access.Mode, scope, flag string) {
 		oldMode = cmp.Or(oldMode, access.Open)
 		if access.Stricter(oldMode, newMode) != oldMode {

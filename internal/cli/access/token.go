@@ -106,10 +106,20 @@ func runTokenCreate(ctx context.Context, env *command.Env, opts *tokenCreateOpti
 	})
 }
 
-func validTokenIDs(d *access.Document, name string, now time.Time) (ids []string) {
+// validTokens returns the tokens of d that are neither expired nor revoked.
+func validTokens(d *access.Document, now time.Time) (valid []access.Token) {
 	policy := new(access.Policy).With("", d)
 	for _, t := range d.Tokens {
-		if t.Name == name && describeToken(t, policy, now).State == "valid" {
+		if describeToken(t, policy, now).State == "valid" {
+			valid = append(valid, t)
+		}
+	}
+	return valid
+}
+
+func validTokenIDs(d *access.Document, name string, now time.Time) (ids []string) {
+	for _, t := range validTokens(d, now) {
+		if t.Name == name {
 			ids = append(ids, t.ID())
 		}
 	}

@@ -1,0 +1,155 @@
+package access
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+type setOptions struct {
+	namespace, file    string
+	dryRun, yes, force bool
+}
+
+func setCommand(env *command.Env) *cobra.Command {
+	var opts setOptions
+	cmd := &cobra.Command{
+		Use:   "set [NAMESPACE] FILE",
+		Short: "Replace an access document",
+		Long: `Replace an access document with a JSON or YAML file, or - for standard input. The fields
+mode, minimumMode, sensitive, tokens and revocations keep their values if the file omits them.
+
+An old file can undo later changes, so the command lists what changes. Without --force, it
+refuses a file that swaps a valid token for another of its name, drops a revocation, or
+takes the store's access permission from all who have it. A file that only brings back
+a deleted token gets a warning, so omit the field tokens from files that you keep.
+
+` + accessExample,
+		Example: "  conclave access set pay pay.yaml",
+		Args:    accessArgs,
+		RunE:    withOptionalNamespace(command.RunE(env, runSet, &opts, &opts.namespace, &opts.file)),
+	}
+	cmd.Flags().BoolVar(&opts.dryRun, "dry-run", false, "check the document without storing it")
+	cmd.Flags().BoolVar(&opts.force, "force", false, "allow swapping a token, dropping a revocation or removing all admins")
+	cmd.Flags().BoolVar(&opts.yes, "yes", false, "on a terminal, don't ask before enforcing access in the whole store")
+	return cmd
+}
+
+func runSet(ctx context.Context, env *command.Env, opts *setOptions) error {
+	d, err := readAccess(env, opts.namespace, opts.file)
+	if err != nil {
+		return err
+	}
+	if d.Tokens != nil || d.Revocations != nil {
+		env.Warnf("the file replaces the tokens or revocations; omit those fields to keep the current ones")
+	}
+	if opts.namespace == "" && len(d.Rules) > 0 {
+		env.Warnf("without NAMESPACE, the rules apply to every namespace")
+	}
+	if opts.namespace == "" && !opts.yes && !opts.dryRun {
+		err = confirmStoreMode(env, d, opts.file)
+		if err != nil {
+			return err
+		}
+	}
+	return env.Write(ctx, func(w command.Conn) (uint64, error) {
+		for { // The command's timeout limits the attempts.
+			revision, err := replaceDocument(env, w, d, opts)
+			if !errors.Is(err, client.ErrChanged) {
+				return revision, err
+			}
+			time.Sleep(rand.N(conflictBackoffMax))
+		}
+	})
+}
+
+// replaceDocument compares d with the stored document, and writes it. It returns client.ErrChanged if somebody changes
+// the document in between.
+func replaceDocument(env *command.Env, w command.Conn, d *access.Document, opts *setOptions) (uint64, error) {
+	state, err := w.Access(w.Ctx, opts.namespace, client.ReadOptions{})
+	if err != nil {
+		return 0, err
+	}
+	c := change{env: env, before: state.Document, after: *d.Inherit(&state.Document), now: state.Time, dryRun: opts.dryRun}
+	if opts.namespace == "" && !opts.force {
+		err = c.checkHarm()
+		if err != nil {
+			return 0, err
+		}
+	}
+	if opts.namespace != "" && c.before.Mode == "" && d.Mode != "" {
+		// The namespace has had the store's mode so far, which the file may lower.
+		me, err := w.WhoAmI(w.Ctx, opts.namespace)
+		if err != nil {
+			return 0, err
+		}
+		c.before.Mode = me.Mode
+	}
+	options := state.Unchanged()
+	options.DryRun = opts.dryRun
+	revision, err := w.PutAccess(w.Ctx, opts.namespace, d, options)
+	if err != nil {
+		return revision, err
+	}
+	if opts.namespace == "" {
+		warnOfStoreMode(env, state, d)
+	}
+	c.warnOfLosses()
+	if state.Revision != 0 || opts.dryRun { // A first document undoes nothing.
+		c.noteGrants()
+	}
+	warnOfUnknownNames(env, w, opts.namespace, d)
+	return revision, nil
+}
+
+// checkHarm returns an error if a change of the store's document looks like an outdated file, or like a namespace's
+// file.
+func (c *change) checkHarm() error {
+	var harms []string
+	addedTokens := without(c.after.Tokens, c.before.Tokens, isSameToken)
+	for _, removed := range c.removedTokens() {
+		for _, other := range c.after.Tokens {
+			if other.Name != removed.Name {
+				continue
+			}
+			// A rotation removes the older token, so removing the newer one undoes the rotation.
+			if other.Issued.Before(removed.Issued) || slices.Contains(addedTokens, other) {
+				harms = append(harms, fmt.Sprintf("swaps the valid token:%s with ID %s for ID %s (omit the field tokens to keep it)",
+					removed.Name, removed.ID(), other.ID()))
+				break
+			}
+		}
+	}
+	for _, r := range c.droppedRevocations() {
+		harms = append(harms, fmt.Sprintf("drops the revocation %s (omit the field revocations to keep it)", asJSON(r)))
+	}
+	admins := subjectsWithAccess(&c.before)
+	removedAdmins := without(admins, subjectsWithAccess(&c.after), isSameText)
+	if len(admins) > 0 && len(removedAdmins) == len(admins) {
+		harms = append(harms, "takes the store's access permission from all who have it (pass NAMESPACE if the file is for one namespace)")
+	}
+	if len(harms) == 0 {
+		return nil
+	}
+	return fmt.Errorf("nothing was changed, because the file %s; if you mean that, add --force",
+		strings.Join(harms, ", and "))
+}
+
+func subjectsWithAccess(d *access.Document) (subjects []string) {
+	for _, rule := range d.Rules {
+		if slices.Contains(rule.May, access.Access) {
+			subjects = append(subjects, rule.Who...)
+		}
+	}
+	return subjects
+}

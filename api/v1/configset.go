@@ -122,6 +122,14 @@ type ConfigSetSpec struct {
 	// +kubebuilder:validation:MaxProperties=500
 	MediaTypes map[string]string `json:"mediaTypes,omitempty"`
 
+	// schemas maps prefixes, relative to the ConfigSet's prefix, to JSON Schemas as JSON or YAML
+	// text. The prefix "" covers all keys. If a value fails one of them, nothing changes. Removing
+	// an entry removes its schema. configsets:NAMESPACE needs the schemas permission.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=32
+	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.matches('(^|/)[.]{0,2}/|[[:cntrl:]]'))",message="prefixes must have no control character and no empty, . or .. segment, such as base/"
+	Schemas map[string]string `json:"schemas,omitempty"`
+
 	// replaces names a ConfigSet of this Kubernetes namespace with an overlapping
 	// prefix. Unless that one is paused, it stops writing and deleting keys, and
 	// this one takes over.
@@ -242,6 +250,12 @@ type ConfigSetStatus struct {
 	// +listType=atomic
 	// +kubebuilder:validation:MaxItems=32
 	UnusedCopies []string `json:"unusedCopies,omitempty"`
+
+	// schemaDigests maps prefixes of spec.schemas to hashes of the schemas that the ConfigSet has
+	// attached there, or is about to attach. The operator removes only these schemas.
+	// +optional
+	// +kubebuilder:validation:MaxProperties=288
+	SchemaDigests map[string][]string `json:"schemaDigests,omitempty"`
 }
 
 // Reasons of Verdict, for the conditions Reconciling and Stalled of a ConfigSet with spec.waitFor.

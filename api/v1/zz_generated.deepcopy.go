@@ -720,6 +720,13 @@ func (in *ConfigSetSpec) DeepCopyInto(out *ConfigSetSpec) {
 			(*out)[key] = val
 		}
 	}
+	if in.Schemas != nil {
+		in, out := &in.Schemas, &out.Schemas
+		*out = make(map[string]string, len(*in))
+		for key, val := range *in {
+			(*out)[key] = val
+		}
+	}
 	out.Retention = in.Retention
 }
 
@@ -741,6 +748,22 @@ func (in *ConfigSetStatus) DeepCopyInto(out *ConfigSetStatus) {
 		in, out := &in.UnusedCopies, &out.UnusedCopies
 		*out = make([]string, len(*in))
 		copy(*out, *in)
+	}
+	if in.SchemaDigests != nil {
+		in, out := &in.SchemaDigests, &out.SchemaDigests
+		*out = make(map[string][]string, len(*in))
+		for key, val := range *in {
+			var outVal []string
+			if val == nil {
+				(*out)[key] = nil
+			} else {
+				inVal := (*in)[key]
+				in, out := &inVal, &outVal
+				*out = make([]string, len(*in))
+				copy(*out, *in)
+			}
+			(*out)[key] = outVal
+		}
 	}
 }
 

@@ -204,6 +204,19 @@ spec:
                     - Delete
                     type: string
                 type: object
+              schemas:
+                additionalProperties:
+                  type: string
+                description: |-
+                  schemas maps prefixes, relative to the ConfigSet's prefix, to JSON Schemas as JSON or YAML
+                  text. The prefix "" covers all keys. If a value fails one of them, nothing changes. Removing
+                  an entry removes its schema. configsets:NAMESPACE needs the schemas permission.
+                maxProperties: 32
+                type: object
+                x-kubernetes-validations:
+                - message: prefixes must have no control character and no empty, .
+                    or .. segment, such as base/
+                  rule: self.all(k, !k.matches('(^|/)[.]{0,2}/|[[:cntrl:]]'))
               secretData:
                 additionalProperties:
                   description: SecretEntry names one value of a Secret.
@@ -389,6 +402,16 @@ spec:
                   the operator synced.
                 format: int64
                 type: integer
+              schemaDigests:
+                additionalProperties:
+                  items:
+                    type: string
+                  type: array
+                description: |-
+                  schemaDigests maps prefixes of spec.schemas to hashes of the schemas that the ConfigSet has
+                  attached there, or is about to attach. The operator removes only these schemas.
+                maxProperties: 288
+                type: object
               unusedCopies:
                 description: |-
                   unusedCopies names up to 32 ConfigExports that try the keys on pods, if all of them have

@@ -40,7 +40,8 @@ directory as import reads it, or a file of Kubernetes manifests with ConfigSets 
 ConfigMaps. NAMESPACE applies to a ConfigSet only if its manifest names none.
 
 Every JSON, YAML, TOML, properties and dotenv file must parse, and every value must satisfy
-the store's schemas. A ConfigSet, ConfigChannel or ConfigExport must have no unknown field.
+the store's schemas. A ConfigSet's spec.schemas replace the stored schemas of their prefixes.
+A ConfigSet, ConfigChannel or ConfigExport must have no unknown field.
 check needs only the read permission, on the prefixes that it checks. It doesn't check
 quotas or the permission to write.
 
@@ -63,7 +64,7 @@ Exit status: 0 all keys are valid, 2 the input has a problem or no keys,
 	}
 	cmd.Flags().StringVar(&opts.prefix, "prefix", "", "prepend this to the name of each file of a directory")
 	cmd.Flags().BoolVar(&opts.prune, "prune", false, "predict the deletions of import --prune; a ConfigSet always prunes")
-	cmd.Flags().BoolVar(&opts.syntaxOnly, "syntax-only", false, "skip the schemas and the merges, and contact no node")
+	cmd.Flags().BoolVar(&opts.syntaxOnly, "syntax-only", false, "contact no node: skip the store's schemas and the merges, but apply spec.schemas")
 	cmd.Flags().BoolVar(&opts.strict, "strict", false, "fail whenever import --strict would")
 	cmd.MarkFlagsMutuallyExclusive("strict", "syntax-only")
 	cmd.MarkFlagsMutuallyExclusive("prune", "syntax-only")
@@ -84,6 +85,8 @@ type checkResult struct {
 	// Deleted lists the keys that would be pruned.
 	Deleted  []string `json:"deleted,omitempty"`
 	Problems []string `json:"problems"`
+	// onlyOwnSchemas is set if the ConfigSet's schemas were applied, and the store's were not.
+	onlyOwnSchemas bool
 }
 
 // lines returns the result as text.
@@ -99,9 +102,12 @@ func (r checkResult) lines() []string {
 		return lines
 	}
 	summary := fmt.Sprintf("%s: valid; keys: %d", r.Source, r.Keys)
-	if r.WithSchema == nil {
+	switch {
+	case r.onlyOwnSchemas:
+		summary += ", spec.schemas checked, but not the merges or the store's schemas"
+	case r.WithSchema == nil:
 		summary += ", schemas not checked"
-	} else {
+	default:
 		summary += fmt.Sprintf(", %d with a schema in namespace %s", *r.WithSchema, r.Namespace)
 	}
 	if r.Skipped > 0 {

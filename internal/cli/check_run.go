@@ -63,13 +63,7 @@ func (r *checkRun) checkAll(ctx context.Context) error {
 // checkNamespace checks the sets with the given indexes together, because readers may merge their keys.
 func (r *checkRun) checkNamespace(ctx context.Context, namespace string, sets []int) error {
 	in := r.inputOf(namespace, sets)
-	if r.client == nil {
-		for _, file := range in.Files {
-			r.record(file.CheckSyntax(false), sets)
-		}
-		return nil
-	}
-	report, err := schemacheck.Predict(ctx, r.env, r.client, in)
+	report, err := r.predict(ctx, in)
 	if err != nil {
 		return err
 	}
@@ -97,6 +91,13 @@ func (r *checkRun) checkNamespace(ctx context.Context, namespace string, sets []
 	return nil
 }
 
+func (r *checkRun) predict(ctx context.Context, in schemacheck.Input) (*schemacheck.Report, error) {
+	if r.client == nil {
+		return schemacheck.CheckOffline(ctx, r.env, in)
+	}
+	return schemacheck.Predict(ctx, r.env, r.client, in)
+}
+
 // inputOf collects what the sets would write and delete in a namespace. It also counts their skipped files.
 func (r *checkRun) inputOf(namespace string, sets []int) schemacheck.Input {
 	in := schemacheck.Input{Namespace: namespace}
@@ -105,6 +106,8 @@ func (r *checkRun) inputOf(namespace string, sets []int) schemacheck.Input {
 		if r.opts.prune || !r.input.isDirectory { // The operator deletes the undeclared keys of a ConfigSet's prefix.
 			in.Pruned = append(in.Pruned, set.Prefix)
 		}
+		in.Schemas = append(in.Schemas, set.Schemas...)
+		r.results[i].onlyOwnSchemas = r.client == nil && len(set.Schemas) > 0
 		for _, key := range set.SecretKeys {
 			in.Kept = append(in.Kept, set.Prefix+key)
 		}

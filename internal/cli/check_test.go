@@ -15,3 +15,10 @@ func TestCheckAppliesTheAPIServersRuleForNames(t *testing.T) {
 	check("metadata: {name: pay.app-1}, ", exitOK, "valid")
 	check("metadata: {generateName: pay-}, ", exitOK, "valid")
 }
+
+func TestCheckWarnsOfABlankedValue(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("put shop app/password --value example", "", 0, "")
+	g.saveConfig(map[string]string{"password": "\n"})
+	g.want("check"+gateFlags, "", exitOK, "config/password: the value would be empty")
+}

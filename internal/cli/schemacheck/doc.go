@@ -12,4 +12,5 @@
 //	merged.go     each merged document, before and after the change
 //	losses.go     sections, files and layers that readers would lose
 //	validate.go   applying the schemas; validate_node.go has a node apply them
+//	declared.go   the schemas of a ConfigSet, which replace the stored ones
 package schemacheck

@@ -1,6 +1,7 @@
 package schemacheck
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -120,10 +121,16 @@ func (p *prediction) checkFiles(ctx context.Context) ([]value, error) {
 			p.add(Strict, file.Key, "%s: key %q has fields, but its new value is empty; %s",
 				file.Name, file.Key, document.EmptiedRemedy)
 		}
+		becomesBlank := stored != nil && !isBlank(stored.Value) && isBlank(file.Value)
+		if becomesBlank && document.FileFormat(file.Part) == "" {
+			p.add(Warning, file.Key, "%s: the value would be empty; unless you meant that, check what produced the value", file.Name)
+		}
 		values = append(values, value{Part: file.Part, cause: file.Key})
 	}
 	return values, nil
 }
+
+func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }
 
 func partOf(entry *client.Entry) document.Part {
 	return document.Part{Key: entry.Key, MediaType: entry.Type, Value: entry.Value}

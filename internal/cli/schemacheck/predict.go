@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/format/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -22,6 +23,8 @@ type Input struct {
 	Kept []string
 	// Stacks are the layers that the input declares for its readers.
 	Stacks []Stack
+	// Schemas would replace the stored schemas of their prefixes.
+	Schemas []exchange.DeclaredSchema
 }
 
 // Severity says when a finding fails a command.
@@ -79,6 +82,8 @@ type prediction struct {
 	broken map[string]bool
 	// violated is the set of fields in which a file alone breaks a schema.
 	violated map[fieldOfKey]bool
+	// declared has the input's schemas by prefix. stored has the schemas that were read, and nil for an absent one.
+	declared, stored map[string]*document.Schema
 	// keysAfter lists the keys that would exist, sorted, in the folders that the caller may list.
 	keysAfter []string
 	// reported is the set of Findings. Several stacks may share a document.
@@ -89,9 +94,7 @@ type prediction struct {
 	hasUnvalidated bool
 }
 
-// Predict checks an input against the store. Its error means that the check couldn't be completed. If the caller
-// may not read the whole namespace, Predict prints a note about the channels that it can't see.
-func Predict(ctx context.Context, env *command.Env, c *client.Client, in Input) (*Report, error) {
+func newPrediction(env *command.Env, c *client.Client, in Input) (*prediction, error) {
 	p := &prediction{
 		env:      env,
 		store:    newStore(env, c, in.Namespace),
@@ -99,8 +102,20 @@ func Predict(ctx context.Context, env *command.Env, c *client.Client, in Input) 
 		files:    map[string]*File{},
 		broken:   map[string]bool{},
 		violated: map[fieldOfKey]bool{},
+		declared: map[string]*document.Schema{},
+		stored:   map[string]*document.Schema{},
 		reported: map[Finding]bool{},
 		writable: map[string]bool{},
+	}
+	return p, p.declareSchemas()
+}
+
+// Predict checks an input against the store. Its error means that the check couldn't be completed. If the caller
+// may not read the whole namespace, Predict prints a note about the channels that it can't see.
+func Predict(ctx context.Context, env *command.Env, c *client.Client, in Input) (*Report, error) {
+	p, err := newPrediction(env, c, in)
+	if err != nil {
+		return nil, err
 	}
 	values, err := p.checkFiles(ctx)
 	if err != nil {

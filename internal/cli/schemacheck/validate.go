@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/exchange"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -59,28 +60,55 @@ func (p *prediction) validateHere(ctx context.Context, values []value) error {
 	for _, entry := range listed {
 		p.Schemas = append(p.Schemas, entry.Prefix)
 	}
-	compiled := map[string]*document.Schema{}
+	p.Schemas = sortedSet(p.Schemas)
 	for _, v := range values {
-		var violations []violation
-		for _, prefix := range p.Schemas {
-			if !strings.HasPrefix(v.Key, prefix) {
-				continue
-			}
-			if compiled[prefix] == nil {
-				compiled[prefix], err = p.compile(ctx, prefix)
-				if err != nil {
-					return err
-				}
-			}
-			found, err := violationsOf(compiled[prefix], prefix, v.Part)
-			if err != nil {
-				return fmt.Errorf("key %q: %w", v.Key, err)
-			}
-			violations = append(violations, found...)
+		violations, err := p.applySchemas(ctx, v, p.Schemas)
+		if err != nil {
+			return err
 		}
 		p.reportViolations(v, violations)
 	}
 	return nil
+}
+
+// applySchemas validates a value against the schemas of those prefixes that cover its key. A declared schema replaces
+// the stored one.
+func (p *prediction) applySchemas(ctx context.Context, v value, prefixes []string) ([]violation, error) {
+	var violations []violation
+	for _, prefix := range prefixes {
+		if !strings.HasPrefix(v.Key, prefix) {
+			continue
+		}
+		var found []violation
+		var err error
+		if p.declared[prefix] != nil {
+			found, err = violationsIn(exchange.ValidateDeclared(p.declared[prefix], v.Part), prefix)
+		} else {
+			found, err = p.applyStored(ctx, v, prefix)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("key %q: %w", v.Key, err)
+		}
+		violations = append(violations, found...)
+	}
+	return violations, nil
+}
+
+// applyStored validates a value against the stored schema of a prefix, if there is one.
+func (p *prediction) applyStored(ctx context.Context, v value, prefix string) ([]violation, error) {
+	schema, isRead := p.stored[prefix]
+	if !isRead {
+		var err error
+		schema, err = p.compile(ctx, prefix)
+		if err != nil && !errors.Is(err, client.ErrNotFound) {
+			return nil, err
+		}
+		p.stored[prefix] = schema
+	}
+	if schema == nil {
+		return nil, nil
+	}
+	return violationsIn(schema.Validate(v.Value, document.TypeOf(v.Key, v.MediaType)), prefix)
 }
 
 func (p *prediction) compile(ctx context.Context, prefix string) (*document.Schema, error) {
@@ -98,8 +126,8 @@ func (p *prediction) compile(ctx context.Context, prefix string) (*document.Sche
 	return schema, nil
 }
 
-func violationsOf(schema *document.Schema, prefix string, part document.Part) ([]violation, error) {
-	err := schema.Validate(part.Value, document.TypeOf(part.Key, part.MediaType))
+// violationsIn returns the violations in the error of a validation against the schema of a prefix.
+func violationsIn(err error, prefix string) ([]violation, error) {
 	failure, ok := errors.AsType[*document.SchemaError](err)
 	if !ok {
 		return nil, err

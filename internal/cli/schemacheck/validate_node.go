@@ -22,14 +22,14 @@ const OverlayFinding = config.OverlayFinding
 // validateOnNode reports the violations that a node finds in the values, and the values that it can't validate.
 func (p *prediction) validateOnNode(ctx context.Context, values []value) error {
 	p.KnowsSchemas = true
-	for _, batch := range batches(values) {
+	for _, batch := range p.isolateDeclared(batches(values)) {
 		result, err := p.send(ctx, p.store.client.CheckSchemas, batch)
 		if errors.Is(err, client.CodeUnsupported) || errors.Is(err, client.CodeNoEndpoint) {
 			p.KnowsSchemas = false
 			err = p.validateByDryRun(ctx, batch)
 		} else if err == nil {
 			p.Schemas = sortedSet(append(p.Schemas, result.Schemas...))
-			p.reportResult(batch, result)
+			err = p.reportResult(ctx, batch, result)
 		}
 		if errors.Is(err, client.CodeTooLarge) { // A merged document may exceed the limit of a value.
 			p.add(Strict, batch[0].cause, "%s is too large for a node to check against its schemas; use credentials that read the whole namespace",
@@ -55,13 +55,17 @@ func (p *prediction) send(
 }
 
 // reportResult reports the schema findings of a node for a batch.
-func (p *prediction) reportResult(batch []value, result *client.CheckResult) {
+func (p *prediction) reportResult(ctx context.Context, batch []value, result *client.CheckResult) error {
 	for _, v := range batch {
 		var violations []violation
 		for _, finding := range result.Findings {
 			if finding.Key == v.Key && finding.Kind == string(config.FindingSchema) {
 				violations = append(violations, p.violationOf(finding))
 			}
+		}
+		violations, err := p.withDeclaredSchemas(ctx, v, violations)
+		if err != nil {
+			return err
 		}
 		p.reportViolations(v, violations)
 	}
@@ -70,6 +74,7 @@ func (p *prediction) reportResult(batch []value, result *client.CheckResult) {
 		p.add(Strict, batch[0].cause, "the node reports at most %d problems at once; correct these, and check again",
 			config.MaxFindings)
 	}
+	return nil
 }
 
 // violationOf converts a node's finding, whose message starts with the field, or with "the value".
@@ -93,7 +98,7 @@ func (p *prediction) validateByDryRun(ctx context.Context, batch []value) error 
 	// The store has validated the files that it already has.
 	batch = slices.DeleteFunc(slices.Clone(batch), func(v value) bool {
 		stored := p.store.entries[v.Key]
-		return v.sources == nil && stored != nil && isSamePart(partOf(stored), v.Part)
+		return v.sources == nil && stored != nil && isSamePart(partOf(stored), v.Part) && !p.hasDeclaredSchema(v.Key)
 	})
 	var writable []value
 	for _, v := range batch {
@@ -108,7 +113,7 @@ func (p *prediction) validateByDryRun(ctx context.Context, batch []value) error 
 	}
 	result, err := p.dryRun(ctx, writable)
 	if result != nil {
-		p.reportResult(writable, result)
+		return p.reportResult(ctx, writable, result)
 	}
 	return err
 }

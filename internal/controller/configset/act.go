@@ -3,6 +3,7 @@ package configset
 import (
 	"context"
 	"errors"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -13,31 +14,29 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// This file makes the writes of a reconcile, in this order: at most one transaction in the store, the ConfigSet's
+// This file makes the writes of a reconcile, in this order: the store's keys and schemas, the ConfigSet's
 // finalizer, and its status.
 
 // act executes a decision and writes the status. It returns Ready's reason.
 func act(ctx context.Context, d *configsync.Driver, s *configsync.Store, o *observed, next decision) (string, error) {
 	set := o.set
-	if next.writesKeys() {
-		o.sentTxn = true
-		result, err := s.Txn(store.WithReason(ctx, o.writeMessage(s.Level)), next.txn)
+	if next.writes() {
+		err := o.write(ctx, d, s, next)
 		switch {
 		case errors.Is(err, store.ErrChanged):
-			// A key has changed since the read. This reason causes another reconcile at once.
+			// A key or schema has changed since the read. This reason causes another reconcile at once.
 			return v1.ReasonSyncing, nil
 		case err != nil:
 			// The decision assumed that the transaction would succeed. Decide again to get the status for its
 			// failure.
 			o.storeFailure = o.explainTxnError(err)
 			next = decide(o)
-		default:
-			o.revision = result.Revision
-			for _, operation := range next.txn.Then {
-				o.revisions[operation.Key] = result.Revision
-			}
-			recordWrite(d, o, next.txn, result.Revision)
 		}
+	}
+	if next.ready.Reason == v1.ReasonSynced && len(o.schemas.abandoned) > 0 {
+		d.Record(set, nil, corev1.EventTypeWarning, configsync.Reasonf("SchemasLeft",
+			"The schemas of %s stay, because the ConfigSet lacks the schemas permission. An admin can run: conclave schema delete %s PREFIX",
+			configsync.QuoteSome(o.schemas.abandoned), s.Namespace))
 	}
 	if err := setFinalizer(ctx, d.Client, set, next.needsFinalizer); err != nil {
 		return "", err
@@ -61,10 +60,13 @@ func writeStatus(ctx context.Context, d *configsync.Driver, s *configsync.Store,
 		status.AppliedGeneration = 0
 		status.AppliedDigest = ""
 	}
-	if next.ready.Reason == v1.ReasonSynced && (next.writesKeys() || !o.wasApplied(status)) {
+	if next.ready.Reason == v1.ReasonSynced && (next.writes() || !o.wasApplied(status)) {
 		status.Revision = int64(o.revision)
 		status.AppliedGeneration = set.Generation
 		status.AppliedDigest = o.sourceDigest
+	}
+	if next.schemaDigests != nil {
+		status.SchemaDigests = next.schemaDigests
 	}
 	var delivered delivery
 	if set.Spec.WaitFor != "" && next.ready.Reason == v1.ReasonSynced {
@@ -74,6 +76,14 @@ func writeStatus(ctx context.Context, d *configsync.Driver, s *configsync.Store,
 		d.Enqueue(client.ObjectKeyFromObject(set), d.Period)
 	}
 	verdict := deliveryCondition(set, next.ready, delivered)
+	o.retries.recordReason(next.ready.Reason, time.Now())
+	if o.awaitsRules(s, d.Period) {
+		d.Enqueue(client.ObjectKeyFromObject(set), d.Period/10)
+		// The denial isn't final, so deploy tools go on waiting.
+		if verdict.Reason == v1.ReasonKeysRefused {
+			verdict.Reason = v1.ReasonDelivering
+		}
+	}
 	outage := o.outage(next, delivered)
 	switch {
 	case verdict.Reason == v1.ReasonDelivered:
@@ -114,22 +124,6 @@ func (o *observed) writeMessage(level int64) string {
 		return "a ConfigMap or Secret of the ConfigSet changed"
 	}
 	return o.set.Spec.Message
-}
-
-// recordWrite records an event for a transaction. It is a warning if the write only reverted a manual change.
-func recordWrite(d *configsync.Driver, o *observed, txn store.Txn, revision uint64) {
-	var keys []string
-	for _, operation := range txn.Then {
-		keys = append(keys, operation.Key)
-	}
-	eventType := corev1.EventTypeNormal
-	reason := "Applied"
-	if o.wasApplied(&o.set.Status) {
-		eventType = corev1.EventTypeWarning
-		reason = "DriftCorrected"
-	}
-	d.Record(o.set, nil, eventType,
-		configsync.Reasonf(reason, "Revision %d changed %s.", revision, configsync.QuoteSome(keys)))
 }
 
 func setFinalizer(ctx context.Context, c client.Client, set *v1.ConfigSet, wanted bool) error {

@@ -44,6 +44,8 @@ type controller struct {
 	// ownershipMu keeps two ConfigSets from taking overlapping prefixes at once. It is held from the search for
 	// other owners until the cache shows the new owner.
 	ownershipMu sync.Mutex
+	// retries maps the key of a ConfigSet that isn't synced to its *retries.
+	retries sync.Map
 }
 
 // reconcile reads a ConfigSet and its prefix, decides, and acts. It returns Ready's reason, or "" if the
@@ -55,6 +57,7 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 		return "", err
 	}
 	if isGone := err != nil || isFinalized(set); isGone {
+		c.retries.Delete(key)
 		return "", wakeWaiting(ctx, d, key)
 	}
 
@@ -74,6 +77,10 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	} else if configsync.WasDelivered(set) {
 		o.readSources(ctx, d.Live) // The ConfigSet may stay Ready if they haven't changed.
 	}
+	if err == nil {
+		err = o.planSchemas(ctx, s)
+	}
+	o.retries = c.loadRetries(o, s)
 	// An error of the store doesn't end the reconcile: decide reports it in the condition Ready.
 	o.storeFailure = configsync.Explain(err)
 	mayClaim := err == nil && set.Status.ClusterID != o.clusterID
@@ -102,6 +109,7 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	case v1.ReasonSyncing:
 		d.Enqueue(key, 0)
 	case v1.ReasonSynced:
+		c.retries.Delete(key)
 		idleWhileSynced(d, o)
 	}
 	return reason, err
@@ -150,7 +158,10 @@ func (o *observed) findNextOwners(ctx context.Context, d *configsync.Driver) err
 func keysOnly(ctx context.Context, live client.Reader, set *v1.ConfigSet) *v1.ConfigSet {
 	o := newObserved(set)
 	o.readSources(ctx, live)
-	spec := v1.ConfigSetSpec{Prefix: set.Spec.Prefix, Data: map[string]string{}}
+	spec := v1.ConfigSetSpec{Prefix: set.Spec.Prefix, Data: map[string]string{}, Schemas: map[string]string{}}
+	for name := range set.Spec.Schemas {
+		spec.Schemas[name] = ""
+	}
 	for key := range o.declared {
 		spec.Data[strings.TrimPrefix(key, spec.Prefix)] = ""
 	}
@@ -180,19 +191,29 @@ func wakeWaiting(ctx context.Context, d *configsync.Driver, gone client.ObjectKe
 // this check, the read permission would be enough to own a prefix.
 func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	prefix := o.set.Spec.Prefix
-	permission, err := s.CanI(ctx, access.Need{Right: access.Write, Namespace: s.Namespace, Name: prefix, Prefix: true},
-		store.CanIOptions{})
+	isAllowed, err := may(ctx, s, access.Write, prefix)
 	if err != nil {
 		return err
+	}
+	if !isAllowed {
+		return configsync.Reasonf(v1.ReasonForbidden, "configsets:%s needs read and write on prefix %q. "+
+			"An admin can add a rule to the RaftCluster's spec.store.namespaces, or with: conclave access edit %s",
+			o.set.Namespace, prefix, s.Namespace)
+	}
+	return o.checkSensitive(ctx, s)
+}
+
+// may reports whether the store would serve the ConfigSet's requests that need a permission on a prefix.
+func may(ctx context.Context, s *configsync.Store, right access.Right, prefix string) (bool, error) {
+	need := access.Need{Right: right, Namespace: s.Namespace, Name: prefix, Prefix: true}
+	permission, err := s.CanI(ctx, need, store.CanIOptions{})
+	if err != nil {
+		return false, err
 	}
 	// Access rules always bind a ConfigSet outside the RaftCluster's Kubernetes namespace. Inside it (s.Local),
 	// they bind only in the mode Enforced.
 	rulesBind := permission.Mode == access.Enforced || !s.Local()
-	if rulesBind && !permission.Allowed {
-		return configsync.Reasonf(v1.ReasonForbidden, "%s needs read and write on prefix %q. An admin can add a rule with: conclave access edit %s",
-			permission.Who, prefix, s.Namespace)
-	}
-	return o.checkSensitive(ctx, s)
+	return permission.Allowed || !rulesBind, nil
 }
 
 // readPrefix checks access, and records the stored keys of the prefix in o, all at one revision. It stops early
@@ -208,7 +229,7 @@ func (o *observed) readPrefix(ctx context.Context, s *configsync.Store) error {
 		Values:      true,
 		ReadOptions: store.ReadOptions{Standing: &readMeta},
 	}
-	for entry, err := range s.Entries(ctx, s.Namespace, options) {
+	for entry, err := range s.Entries(store.WithSensitive(ctx, &o.sensitive), s.Namespace, options) {
 		if err != nil {
 			return err
 		}

@@ -20,6 +20,10 @@ import (
 type decision struct {
 	// txn is sent only if it has operations.
 	txn store.Txn
+	// schemas are changed after txn.
+	schemas []schemaChange
+	// schemaDigests is the next status.schemaDigests, or nil to keep that field.
+	schemaDigests map[string][]string
 	// ready is the reason and message of the condition Ready.
 	ready configsync.ConditionReason
 	// ownedClusterID is the next status.clusterID: the cluster in which the ConfigSet owns its prefix, or "".
@@ -29,6 +33,8 @@ type decision struct {
 }
 
 func (d *decision) writesKeys() bool { return len(d.txn.Then) > 0 }
+
+func (d *decision) writes() bool { return d.writesKeys() || len(d.schemas) > 0 }
 
 // decide returns the next step, and whether the ConfigSet needs its finalizer. It does no I/O.
 func decide(o *observed) decision {
@@ -117,6 +123,12 @@ func decideClaim(o *observed) decision {
 // decideWrite plans the next transaction of a ConfigSet that owns its prefix.
 func decideWrite(o *observed) decision {
 	d := decision{ownedClusterID: o.clusterID}
+	if !o.schemas.isRecordedIn(&o.set.Status) {
+		// After a crash, only the status would show that an attached schema is the ConfigSet's.
+		d.schemaDigests = o.schemas.interimDigests
+		d.ready = configsync.Reasonf(v1.ReasonSyncing, "Attaching the schemas.")
+		return d
+	}
 	if o.exceedsOneTxn() {
 		batchSize := min(len(o.undeclared), maxOperations)
 		d.txn = o.syncTxn(o.undeclared[:batchSize])
@@ -125,8 +137,17 @@ func decideWrite(o *observed) decision {
 	}
 	declared := slices.Sorted(maps.Keys(o.declared))
 	d.txn = o.syncTxn(append(declared, o.undeclared...))
+	d.schemas = o.schemas.changes
+	d.schemaDigests = o.schemas.digests
 	d.ready = configsync.Reasonf(v1.ReasonSynced, "Prefix %q of store namespace %s matches the spec.",
 		o.set.Spec.Prefix, storeNamespace(o.set))
+	for _, name := range slices.Sorted(maps.Keys(o.schemas.digests)) {
+		prefix := o.set.Spec.Prefix + name
+		if len(o.keysUnder(prefix)) == 0 {
+			d.ready = configsync.Reasonf(v1.ReasonSynced, "%s spec.schemas[%q] covers no key, because none starts with %q.",
+				d.ready.Message, name, prefix)
+		}
+	}
 	if keys := o.invalidJSON(); len(keys) > 0 {
 		d.ready = configsync.Reasonf(v1.ReasonSynced, "%s The keys %s hold invalid JSON, so exports that parse them may fail. "+
 			"Format Files without overlays copies them as they are, and source.keys accepts comments. Otherwise correct them, or set spec.mediaTypes.",

@@ -20,11 +20,12 @@ var watchedKinds = []configsync.WatchedKind{
 }
 
 // idleWhileSynced replaces the polling of a synced ConfigSet with a cheaper periodic check. The check causes a
-// reconcile once the ConfigSet loses its prefix or its permission to write there, or a key changes.
+// reconcile once the ConfigSet loses its prefix or its permission to write there, or a key or schema changes.
 func idleWhileSynced(d *configsync.Driver, synced *observed) {
 	set := synced.set
 	clusterID := synced.clusterID
 	revisions := synced.revisions
+	schemaDigests := synced.schemas.digests
 	// The check keeps set in memory, so drop its configuration values.
 	configsync.DropValues(set)
 	d.Idle(configsync.IdleCheck{Unchanged: func(ctx context.Context) bool {
@@ -42,7 +43,7 @@ func idleWhileSynced(d *configsync.Driver, synced *observed) {
 		if err != nil || o.dataFailure.Reason != "" {
 			return false
 		}
-		return hasRevisions(ctx, s, set.Spec.Prefix, revisions)
+		return hasRevisions(ctx, s, set.Spec.Prefix, revisions) && hasSchemas(ctx, s, set.Spec.Prefix, schemaDigests)
 	}})
 }
 

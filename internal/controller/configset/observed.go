@@ -36,8 +36,8 @@ type observed struct {
 	storeFailure configsync.ConditionReason
 	// revision is the store's revision at the read, or after this reconcile's write.
 	revision uint64
-	// sentTxn is set once this reconcile has sent a transaction, which may have been applied even if it failed.
-	sentTxn bool
+	// sentWrite is set once this reconcile has sent a write, which may have been applied even if it failed.
+	sentWrite bool
 	// declared has a put for each key that the ConfigSet declares.
 	declared map[string]store.Operation
 	// dataFailure is why declared can't be used, such as a missing ConfigMap.
@@ -54,6 +54,12 @@ type observed struct {
 	// foreign lists the undeclared keys that the ConfigSet doesn't inherit from an earlier ConfigSet, such as a
 	// key that a person wrote. They keep it from taking ownership. The list is empty for an owner.
 	foreign []string
+	// sensitive has the sensitive prefixes that concern the ConfigSet's keys.
+	sensitive store.Sensitive
+	// schemas is valid unless dataFailure is set, or the ConfigSet is paused.
+	schemas schemaPlan
+	// retries outlives the reconcile. The decision doesn't use it.
+	retries *retries
 }
 
 // newObserved starts the observation of a ConfigSet. If the ConfigSet has sources (ConfigMaps or Secrets),

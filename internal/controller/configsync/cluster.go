@@ -29,6 +29,8 @@ type Store struct {
 	ClusterID, Namespace string
 	// Level is the store's feature level.
 	Level int64
+	// Cluster is the store's RaftCluster. It is read-only.
+	Cluster *v1.RaftCluster
 
 	connection *connection
 	assertion  access.Assertion
@@ -99,6 +101,7 @@ func (d *Driver) open(ctx context.Context, resource client.Object, namespace str
 		ClusterID: cluster.Status.ClusterID,
 		Namespace: namespace,
 		Level:     cluster.Status.Store.FeatureLevel,
+		Cluster:   cluster,
 		assertion: access.Assertion{
 			Kind:      d.kind.Plural,
 			Namespace: resource.GetNamespace(),

@@ -201,6 +201,7 @@ func DropValues(object client.Object) {
 		set.Spec.Data = nil
 		set.Spec.BinaryData = nil
 		set.Spec.MediaTypes = nil
+		set.Spec.Schemas = nil
 	}
 }
 

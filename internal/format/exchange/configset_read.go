@@ -30,7 +30,9 @@ type DeclaredSet struct {
 	Items []Item
 	// SecretKeys are the keys of spec.secretData, relative to Prefix.
 	SecretKeys []string
-	// Err is the mistake for which the operator would write none of the keys. If it is set, Items is empty.
+	// Schemas are the entries of spec.schemas.
+	Schemas []DeclaredSchema
+	// Err is the mistake for which the operator would write none of the keys.
 	Err error
 }
 
@@ -64,6 +66,7 @@ type declaredSpec struct {
 		Other     map[string]yaml.Node `yaml:",inline"`
 	} `yaml:"secretData"`
 	MediaTypes map[string]string `yaml:"mediaTypes"`
+	Schemas    map[string]yaml.Node
 }
 
 // Resources are the resources among Kubernetes manifests that declare or read keys.
@@ -106,6 +109,9 @@ func readConfigSet(o *kubeObject, configMaps map[string][]*kubeObject) DeclaredS
 		set.Err = fmt.Errorf("spec: %w", redactYAMLError(err))
 	} else {
 		set.Items, set.Err = spec.items(o.Metadata.Namespace, configMaps)
+	}
+	if set.Err == nil {
+		set.Schemas, set.Err = spec.schemas()
 	}
 	set.Namespace = cmp.Or(spec.Namespace, o.Metadata.Namespace)
 	set.Prefix = spec.Prefix

@@ -9,7 +9,7 @@ The fields of `conclave.dev/v1`, generated from `api/v1` by `make generate`: [Ra
 {{- /* These fields only let the operator resume its work. The page names them, and omits their types. */ -}}
 {{- $_ := set $page "bookkeeping" (dict
   "Operation" (list "targetMemberID" "podUID" "pvcUID" "clusterID" "fromClusterID")
-  "ConfigSetStatus" (list "observedClusterID" "appliedDigest" "observedDigest" "firstDigest" "deliveredDigest")
+  "ConfigSetStatus" (list "observedClusterID" "appliedDigest" "observedDigest" "firstDigest" "deliveredDigest" "schemaDigests")
   "ConfigChannelStatus" (list "caughtUpClusterID" "digest" "stableDigests" "awaited" "outageRetries")
   "ChannelRollout" (list "digest" "guarded" "overrides" "scheduledRetries")
   "ConfigExportStatus" (list "digest" "previousDigest" "changes" "filledOverlays" "sources" "sourceHash" "templateHash" "pairedPodSpecs" "untried")

@@ -341,7 +341,8 @@ type ConfigExportStatus struct {
 	SourceHash string `json:"sourceHash,omitempty"`
 
 	// awaitsRelease is set while the channel's stable release lacks the keys of spec.copyOf, or is
-	// older than the copy. The copy's own content then counts as stable.
+	// older than the copy. The copy's own content then counts as stable. With skippedTrial, it stays set until
+	// the new pods run.
 	// +optional
 	AwaitsRelease bool `json:"awaitsRelease,omitempty"`
 
@@ -358,7 +359,8 @@ type ConfigExportStatus struct {
 	// +optional
 	PairedPodSpecs string `json:"pairedPodSpecs,omitempty"`
 
-	// templateAhead is set while both a pod spec and the original have changed since then.
+	// templateAhead is set while a workload has a new pod spec, and the original's change that came with it
+	// isn't stable.
 	// +optional
 	TemplateAhead bool `json:"templateAhead,omitempty"`
 

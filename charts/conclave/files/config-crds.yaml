@@ -784,7 +784,8 @@ spec:
               awaitsRelease:
                 description: |-
                   awaitsRelease is set while the channel's stable release lacks the keys of spec.copyOf, or is
-                  older than the copy. The copy's own content then counts as stable.
+                  older than the copy. The copy's own content then counts as stable. With skippedTrial, it stays set until
+                  the new pods run.
                 type: boolean
               changes:
                 description: changes counts the changes of digest.
@@ -1280,8 +1281,9 @@ spec:
                 type: array
                 x-kubernetes-list-type: atomic
               templateAhead:
-                description: templateAhead is set while both a pod spec and the original
-                  have changed since then.
+                description: |-
+                  templateAhead is set while a workload has a new pod spec, and the original's change that came with it
+                  isn't stable.
                 type: boolean
               templateHash:
                 description: templateHash is spec.templateHash of the copy that this

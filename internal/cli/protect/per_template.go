@@ -1,7 +1,6 @@
 package protect
 
 import (
-	"cmp"
 	"crypto/sha256"
 	"fmt"
 	"path"
@@ -19,14 +18,14 @@ const (
 	watchedLabel             = "conclave.dev/watched"
 )
 
-// templateHashSuffix matches the end of a copy's name.
-var templateHashSuffix = regexp.MustCompile(`-[0-9a-f]{10}$`)
+// templateCopySuffix matches what the name of a template's copy adds to its ConfigMap's name.
+var templateCopySuffix = regexp.MustCompile(`^(-[0-9a-f]{6})?-live-[0-9a-f]{10}$`)
 
 // templateHash hashes the pod spec before the patch, and the checksum of the workload's other inputs. A change of
 // what it hashes restarts the users' pods at their next upgrade, and skips that upgrade's trial.
 func (p Patch) templateHash() string {
 	sum := sha256.New()
-	// The workload's name counts, because an export may pass to another workload with the same pod spec.
+	// The workload's name counts, so that the hash alone tells two workloads' copies apart.
 	fmt.Fprintf(sum, "%q %q", p.workload, p.InputsChecksum)
 	hashNode(sum, nodeAt(p.workload.node, "/spec/template/spec"))
 	return fmt.Sprintf("%.5x", sum.Sum(nil))
@@ -63,11 +62,10 @@ func (p *planner) splitExports() {
 	}
 }
 
-// nameFor returns the name of one workload's export. The workload with the shortest name keeps NAME-live, so adding or
-// removing the flag edits that export. A workload that is added later, such as web-worker, usually has a longer name.
+// nameFor returns the name of one workload's export. It must not depend on the other workloads, because a new name
+// means a new copy, which gets no trial.
 func (e Export) nameFor(user Object) string {
-	first := slices.MinFunc(e.Restart, func(a, b Object) int { return cmp.Compare(len(a.Name), len(b.Name)) })
-	if user == first {
+	if user.Kind == "Deployment" && user.Name == e.ConfigMap {
 		return e.Name
 	}
 	return exportName(fmt.Sprintf("%s-%.3x", e.ConfigMap, sha256.Sum256([]byte(user.Kind+"/"+user.Name))))

@@ -38,6 +38,7 @@ func TestTemplateHashInputs(t *testing.T) {
 		{"web:1", "web:2", "web"},
 		{"worker:1", "worker:2", "worker"},
 		{"password: old", "password: new", "web"},
+		{"name: worker", "name: a", "a"},
 		{"{a: b}", "{a: c}", ""},
 		{"abc", "def", ""},
 		{"replicas: 2", "replicas: 3", ""},
@@ -62,9 +63,9 @@ func TestPostRenderWithCopyPerTemplate(t *testing.T) {
 	stream, err := perTemplatePlan(t, sharedMap).PostRender()
 	must(t, err)
 	for _, want := range []string{
-		"configMapRef: {name: files-live-920f9c3053}",
+		"configMapRef: {name: files-55e00e-live-920f9c3053}",
 		"configMapKeyRef: {name: files-ad551c-live-9bb2dabef8, key: a, optional: true}",
-		v1.AnnotationTemplatePrefix + "files-live: 920f9c3053",
+		v1.AnnotationTemplatePrefix + "files-55e00e-live: 920f9c3053",
 		v1.LabelWatched + `: "true"`,
 		`templateHash: "920f9c3053"`,
 	} {

@@ -310,7 +310,8 @@ func (p *planner) planConfigMap(name string) error {
 	export := exportName(name)
 	// If pods use web-live, but the manifests define no such ConfigMap, the manifests have been patched already.
 	for used := range p.workloadsUsing {
-		isCopy := strings.HasPrefix(used, export) && templateHashSuffix.ReplaceAllString(used, "") == export
+		suffix, hasName := strings.CutPrefix(used, name)
+		isCopy := used == export || (hasName && templateCopySuffix.MatchString(suffix))
 		if isCopy && p.configMaps[used] == nil {
 			return fmt.Errorf("the pods already refer to %s; pipe in the manifests as they were before protect changed them", used)
 		}

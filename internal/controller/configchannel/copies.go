@@ -37,7 +37,9 @@ func (r *reconciler) copiesHaveKeys(ctx context.Context) (bool, error) {
 		return false, err
 	}
 	exports = slices.DeleteFunc(exports, func(export v1.ConfigExport) bool {
-		return export.Spec.Source.Channel != o.Resource.Name || configsync.IsOnStandby(&export)
+		isUnusedCopy := export.Spec.CopyOf != "" && export.Status.Unused
+		isCurrent := export.Status.ObservedGeneration == export.Generation
+		return export.Spec.Source.Channel != o.Resource.Name || (isUnusedCopy && isCurrent)
 	})
 	isSeeded := func(export v1.ConfigExport) bool { return channelBehindSeed(&export) != "" }
 	if !slices.ContainsFunc(exports, isSeeded) {

@@ -26,6 +26,9 @@ type observed struct {
 	original client.Object
 	// copyState says where the stable content of an export with spec.copyOf comes from.
 	copyState copyState
+	// isPerTemplateOriginal is set if some member copies the same original with spec.templateHash. That may be
+	// another member, because kubectl apply leaves the earlier export behind when protect gets --copy-per-template.
+	isPerTemplateOriginal bool
 	// switchProblem says why the export can't switch to the copy of spec.templateHash, or is the zero value.
 	switchProblem configsync.ConditionReason
 	// oldTargetRemains is set if an object is left from before spec.target changed, such as the ConfigMap of an

@@ -58,7 +58,7 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 	case g.needsSeed(o):
 		o.copyState = unseeded
 		o.stable = r.link(o).readSeed(ctx, o)
-	case o.copyMustAwaitRelease():
+	case o.copyMustAwaitRelease(), g.seedAwaitsPods(o):
 		o.copyState = awaitingRelease
 		if o.stable.failure.Reason == "" {
 			o.stable = o.oldContentResult()
@@ -294,6 +294,9 @@ func (o *observed) recordCopyState(d *delivery) {
 func (o *observed) awaitingMessage() string {
 	if o.original == nil {
 		return fmt.Sprintf("ConfigMap %s doesn't exist, so the copy keeps its content.", o.export.Spec.CopyOf)
+	}
+	if o.export.Status.SkippedTrial {
+		return "The copy came with its pod template. The export waits for the new pods, and for a release with those keys."
 	}
 	return fmt.Sprintf("The copy keeps its content until a release has the keys of ConfigMap %s.", o.export.Spec.CopyOf)
 }

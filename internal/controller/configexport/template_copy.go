@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -69,6 +70,9 @@ func (o *observed) needsSwitch() bool {
 // member that can't switch.
 func (r *reconciler) switchCopies(ctx context.Context, g *group) (switched bool, _ error) {
 	for _, o := range g.members {
+		o.isPerTemplateOriginal = slices.ContainsFunc(g.members, func(member *observed) bool {
+			return member.hasCopyPerTemplate() && member.export.Spec.CopyOf == o.export.Spec.CopyOf
+		})
 		if o.hasCopyPerTemplate() {
 			if err := r.followOriginal(ctx, o); err != nil {
 				return false, fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", o.export.Spec.CopyOf, err)
@@ -205,16 +209,29 @@ func (r *reconciler) seedTemplateCopy(ctx context.Context, o *observed, d *deliv
 
 // planSwitchRestart restarts a workload whose pods may have started before the seed, and otherwise labels it.
 func (r *reconciler) planSwitchRestart(ctx context.Context, o *observed, d *delivery) error {
-	// Read again: a workload that still has its old template after the seed needs no restart.
+	// Read again, because only a template or pod from before the seed needs the restart.
 	if err := r.readWorkloads(ctx, o); err != nil {
 		return err
 	}
 	annotations := o.object.GetAnnotations()
-	version := o.original.GetResourceVersion()
+	wasCreated := annotations[createdAnnotation] == o.original.GetResourceVersion()
+	wasOverwritten := annotations[overwrittenAnnotation] == o.original.GetResourceVersion()
+	alone := new(group)
+	if wasOverwritten {
+		if err := r.observeSeedPods(ctx, alone, o); err != nil {
+			return err
+		}
+	}
 	// A missing copy holds its pods back, unless all their references are optional.
-	mayHaveLackedCopy := annotations[createdAnnotation] == version && len(o.workloadsThat(trial.Requires)) == 0
-	if annotations[overwrittenAnnotation] == version || mayHaveLackedCopy {
-		d.toRestart = o.workloadsThat(trial.Uses)
+	mayHaveLackedCopy := wasCreated && len(o.workloadsThat(trial.Requires)) == 0
+	runsCopy := func(pod corev1.Pod) bool { return pod.DeletionTimestamp == nil && trial.Uses(&pod.Spec, o.export) }
+	for _, name := range o.existingWorkloads() {
+		hasTemplate := slices.Contains(o.workloadsThat(trial.Uses), name)
+		// After a stalled update, an earlier template's pods still run, and its return wouldn't replace them.
+		hasOldPods := slices.ContainsFunc(alone.podsByWorkload[name], runsCopy)
+		if hasOldPods || (hasTemplate && (wasOverwritten || mayHaveLackedCopy)) {
+			d.toRestart = append(d.toRestart, name)
+		}
 	}
 	switch {
 	case len(d.toRestart) > 0: // The restart also sets the label.
@@ -236,7 +253,7 @@ func (o *observed) isAdmitted() bool {
 // Either it couldn't switch, or its workload has another template, as in the middle of a deploy, or after
 // kubectl rollout undo.
 func (o *observed) standbyCondition() configsync.ConditionReason {
-	hasOtherTemplate := o.hasCopyPerTemplate() && o.isUnused() && len(o.existingWorkloads()) > 0
+	hasOtherTemplate := o.isPerTemplateOriginal && o.isUnused() && len(o.existingWorkloads()) > 0
 	if o.switchProblem.Reason != "" || !hasOtherTemplate {
 		return o.switchProblem
 	}
@@ -259,4 +276,11 @@ func (o *observed) candidateMayPredateSeed() bool {
 // seedAwaitsRolloutEnd reports whether a template's copy has only had its seed, and a rollout runs that may be older.
 func (o *observed) seedAwaitsRolloutEnd() bool {
 	return o.hasCopyPerTemplate() && o.hasOnlySeed() && o.rollout.reply.Channel.Rollout != 0
+}
+
+// seedAwaitsPods reports whether a seed has skipped its trial, and the workload doesn't run it yet. Such a seed
+// doesn't count as released, so that the ConfigSet reports no success for pods that crash.
+func (g *group) seedAwaitsPods(o *observed) bool {
+	isUpdating := func(w *trial.Workload) bool { return w.GivesVerdict() && !w.RunsCurrentTemplate(o.now) }
+	return o.export.Status.SkippedTrial && o.hasOnlySeed() && o.objectHasStableContent() && g.anyWorkloadOf(o, isUpdating)
 }

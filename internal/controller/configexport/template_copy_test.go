@@ -128,6 +128,30 @@ func TestSwitchFollowsTheOriginalInASlowDeploy(t *testing.T) {
 	f.expectCount("Restarted", 0)
 }
 
+func TestSwitchRestartsPodsThatOutlastedAStalledUpdate(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.deployPair("b", "crash")
+	f.advance(bake)
+	f.deployPair("a", "fixed")
+	f.pointPodsAt("web-b") // The workload changes only after the switch.
+	f.advance(2 * tick)
+	f.pointPodsAt("web-a")
+	f.advance(3 * bake)
+	f.require(f.runsOnly("fixed"), "want all pods on the new content")
+}
+
+func TestSwitchIsReleasedOnlyOnceItsPodsWork(t *testing.T) {
+	for mode, want := range map[string]bool{"paired": false, "crash": true} {
+		f := newTemplateFixture(t)
+		f.deployPair("b", mode)
+		f.stable = mode
+		f.advance(2 * bake)
+		f.require(f.export().Status.AwaitsRelease == want, fmt.Sprintf("with mode %s, want awaitsRelease %t", mode, want))
+		f.rollOut("better")
+		f.require(f.runsOnly("better") && !f.export().Status.AwaitsRelease, "want all pods on the next release")
+	}
+}
+
 func TestSwitchRestartsPodsThatNeedNoCopy(t *testing.T) {
 	f := newTemplateFixture(t)
 	f.deployPair("b", "paired")
@@ -176,7 +200,7 @@ func TestOldCopyBelongsToItsUsers(t *testing.T) {
 	f.pointPodsAt("web-a") // kubectl rollout undo
 	f.rollOut("later")
 	expectOwners("ReplicaSet", "Deployment")
-	f.require(f.runsOnly("good") && configsync.IsOnStandby(f.export()), "want the old pair, and an export on standby")
+	f.require(f.runsOnly("good") && f.export().Status.Unused, "want the old pair, and an export on standby")
 	f.expectCount("Restarted", 0)
 }
 

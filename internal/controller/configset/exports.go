@@ -105,11 +105,16 @@ func (d delivery) exportBlocker() configsync.ConditionReason {
 		status := &export.Status
 		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
 		switch {
-		case configsync.IsOnStandby(export):
 		case ready == nil || status.ObservedGeneration != export.Generation:
 			blocker = configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
+		case export.Spec.TemplateHash != "" && status.Unused:
+			// The workload has another template, so the export delivers nothing.
 		case ready.Reason == v1.ReasonContentRejected && isFinalRejection(status.Rollout, d.channel.Status.Stable):
 			return configsync.Reasonf(v1.ReasonContentRejected, "ConfigExport %s: %s", export.Name, ready.Message)
+		case status.SkippedTrial && status.AwaitsRelease && ready.Reason == v1.ReasonWorkloadFailing:
+			return configsync.Reasonf(v1.ReasonContentRejected,
+				"The change went out untried with a new pod template, and the pods fail. Roll the deploy back. ConfigExport %s: %s",
+				export.Name, ready.Message)
 		case status.Untried != nil, status.AwaitsRelease, status.Digest == "",
 			slices.Contains(unreadReasons, ready.Reason):
 			blocker = configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)

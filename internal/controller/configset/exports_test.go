@@ -13,6 +13,7 @@ import (
 
 func TestDeliveryConditionWaitsForExports(t *testing.T) {
 	type status = v1.ConfigExportStatus
+	seeded := status{Digest: "new", SkippedTrial: true, AwaitsRelease: true}
 	ended := new(metav1.Time)
 	tried := func(release, cause string, retries int32, rejected *metav1.Time) status {
 		attempt := &v1.ExportOwnTrial{Release: release, Cause: cause, Retries: retries, RejectedTime: rejected}
@@ -27,6 +28,8 @@ func TestDeliveryConditionWaitsForExports(t *testing.T) {
 		{"just edited", "Synced", "Delivering", status{Digest: "old", SyncStatus: v1.SyncStatus{ObservedGeneration: -1}}},
 		{"before a takeover", "ConfigMapTaken", "Delivering", status{}},
 		{"a renamed channel", "SourceEmpty", "Delivering", status{Digest: "old"}},
+		{"a new template's pods start", "Synced", "Delivering", seeded},
+		{"a new template's pods fail", "WorkloadFailing", "ContentRejected", seeded},
 		{"in its trial", "Progressing", "Delivering", tried("v2", "", 0, nil)},
 		{"before the first retry", "ContentRejected", "Delivering", tried("v2", "never-worked", 0, ended)},
 		{"in the first retry", "ContentRejected", "Delivering", tried("v2", "never-worked", 1, nil)},

@@ -20,13 +20,6 @@ func DigestFiles(files map[string]string) string {
 	return fmt.Sprintf("%x", hash.Sum(nil))
 }
 
-// IsOnStandby reports whether an export delivers nothing, because its copy is for a pod template that the workload
-// doesn't have.
-func IsOnStandby(export *v1.ConfigExport) bool {
-	isCurrent := export.Status.ObservedGeneration == export.Generation
-	return export.Spec.TemplateHash != "" && export.Status.Unused && isCurrent
-}
-
 // SkippedTrialWarning explains status.skippedTrial.
 func SkippedTrialWarning(export *v1.ConfigExport) string {
 	return fmt.Sprintf("The change of ConfigMap %s went out untried, because it came with another pod template. "+

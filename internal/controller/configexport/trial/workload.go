@@ -89,6 +89,11 @@ func (w *Workload) hasOutdatedPod(now time.Time) bool {
 	return w.hasPod(func(p *Pod) bool { return !p.Current && !p.isBlocked(now) })
 }
 
+// RunsCurrentTemplate reports whether a pod of the current template is ready, and no outdated pod runs.
+func (w *Workload) RunsCurrentTemplate(now time.Time) bool {
+	return w.hasPod(func(p *Pod) bool { return p.Current && p.Ready }) && !w.hasOutdatedPod(now)
+}
+
 // shortage returns why one of the workload's own pods finds no node or quota, or the zero value.
 func (w *Workload) shortage() Blocker {
 	if w.Blocked.Lacks == Quota {

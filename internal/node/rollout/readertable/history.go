@@ -89,6 +89,16 @@ func (h *History) HealthOn(stableSince uint64) Health {
 
 func (r *row) hasLeft() bool { return states[r.state] == Leaving }
 
+// isAbandonedPoll reports whether a report comes from the poll that a reader canceled in order to leave. The two
+// requests use separate connections, so a member may handle the poll last. The reader would then seem to return,
+// and to die. An agent or program that really returns first announces its start.
+func (r *row) isAbandonedPoll(report *Report, seen time.Duration) bool {
+	announcesStarts := r.Kind == Agent || r.Kind == Program
+	hasJustLeft := r.hasLeft() && seen-r.Since <= reportDelay
+	keepsRunning := !report.Started && (report.State == Accepted || report.State == Applying)
+	return announcesStarts && hasJustLeft && keepsRunning
+}
+
 // record adds the newest report to the row's history. Call it while the row's other fields, such as r.rollout
 // and r.seen, still describe the previous report. A row embeds its History.
 func (r *row) record(report *Report, seen time.Duration) {

@@ -147,6 +147,8 @@ func (t *Table) add(from uint32, report *Report, now time.Time) {
 	case !sameNode && seen < r.seen:
 		r.recordLate(report, seen)
 		return
+	case r.isAbandonedPoll(report, seen):
+		return
 	case report.Sent && (r.hasLeft() || r.rollout == report.Rollout):
 		// The member made this report itself, when it answered a poll with a candidate. The reader may have
 		// abandoned that poll. If it has left since, or has already reported under this rollout, its own report

@@ -250,6 +250,34 @@ func TestFullOutboxEvictsFromLargestNamespace(t *testing.T) {
 	}
 }
 
+func TestAbandonedPollDoesNotUndoLeaving(t *testing.T) {
+	for _, c := range []struct {
+		kind        string
+		after       time.Duration
+		started     bool
+		state, want readertable.State
+	}{
+		{"program", time.Millisecond, false, readertable.Accepted, readertable.Leaving},
+		{"agent", time.Millisecond, false, readertable.Applying, readertable.Leaving},
+		{"program", time.Millisecond, true, readertable.Applying, readertable.Applying},
+		{"program", time.Millisecond, false, readertable.Rejected, readertable.Rejected},
+		{"program", 2 * time.Second, false, readertable.Accepted, readertable.Accepted},
+		{"export", time.Millisecond, false, readertable.Accepted, readertable.Accepted},
+	} {
+		table := readertable.NewTable(1<<20, tableStart)
+		report := verdictOf("pay", "a", readertable.Leaving)
+		report.Facts.Kind = c.kind
+		addReports(table, time.Minute, report)
+		report.State = c.state
+		report.Started = c.started
+		addReports(table, time.Minute+c.after, report)
+		got := table.Channel("pay", "live").Rows[0].State
+		if got != c.want {
+			t.Errorf("%+v: the state is %s, want %s", c, got, c.want)
+		}
+	}
+}
+
 func TestOneNodesReportsKeepTheirOrder(t *testing.T) {
 	outbox, table := readertable.NewOutbox(1, 1<<20), readertable.NewTable(1<<20, tableStart)
 	report := verdictOf("pay", "a", readertable.Accepted)

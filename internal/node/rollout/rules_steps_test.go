@@ -248,7 +248,7 @@ var leavingRules = []rule{
 		s.untilBake(1)
 		s.leave(first)
 		s.run(silence)
-		s.expect("step 1: a reader that works; a canary left before its bake ended")
+		s.expect("step 1: a reader that works" + oneLeft)
 		s.expectCandidateReaders("nobody")
 		s.run(2 * time.Second)
 		s.expect("step 1: another reader to try the candidate")

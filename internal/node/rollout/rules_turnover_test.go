@@ -7,6 +7,8 @@ import (
 	"time"
 )
 
+const oneLeft = "; a canary left before its bake ended, and is replaced unless it returns within the channel's silence"
+
 const keepLeaving = "; readers keep leaving before their bake ends: see their logs, and if they are only recycled, let them run longer or set a shorter bake"
 
 // recycle replaces the readers of a document with readers of other names, each time after half a bake. It checks
@@ -62,6 +64,12 @@ var turnoverRules = []rule{
 		s.untilBake(2)
 		s.recycle("web", 5)
 	}, "step 2: the bake to end" + keepLeaving},
+	{"the gap before the only worker's successor gets no advice to promote", func(s *scenario) {
+		worker := s.addOne("web")
+		s.untilBake(1)
+		s.leave(worker)
+		s.run(5 * time.Second)
+	}, "step 1: a reader that works" + oneLeft},
 	{"one restart of all readers gets no hint", func(s *scenario) {
 		s.add("web", 2)
 		s.untilBake(2)

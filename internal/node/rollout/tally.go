@@ -23,6 +23,8 @@ type tally struct {
 	owingVerdict int
 	// departed counts the readers that have announced their shutdown.
 	departed int
+	// hasRecentDeparture is set if one of them did so within the policy's silence.
+	hasRecentDeparture bool
 	// working readers work on the stable release, or have shown that they work on the candidate.
 	working int
 
@@ -110,6 +112,7 @@ func (d *decider) count(r *reader, t *tally) {
 	}
 	if r.presence == departed {
 		t.departed++
+		t.hasRecentDeparture = t.hasRecentDeparture || !d.isSilent(r)
 	}
 	if r.isExport() {
 		d.countExport(r, t)

@@ -5,7 +5,7 @@ package rollout
 // not advise promoting then: the readers exist, and the candidate may be why they leave.
 
 const (
-	oneLeftHint  = "; a canary left before its bake ended"
+	oneLeftHint  = "; a canary left before its bake ended, and is replaced unless it returns within the channel's silence"
 	turnoverHint = "; readers keep leaving before their bake ends: see their logs, and if they are only recycled, let them run longer or set a shorter bake"
 )
 
@@ -23,11 +23,12 @@ func (d *decider) leftDuringBake(r *reader) bool {
 // missingReaderHint explains why no reader of a tally runs the candidate. It returns adviceIfGone unless departures
 // are the cause.
 func (t *tally) missingReaderHint(adviceIfGone string) string {
-	othersRemain := t.presentAllowingTrial > 0
+	// No reader is present between a worker's end and its successor's start, so a recent departure counts too.
+	mayHaveReaders := t.presentAllowingTrial > 0 || t.hasRecentDeparture
 	switch {
 	case t.leftDuringBake > 1:
 		return turnoverHint
-	case t.leftDuringBake == 1 && othersRemain:
+	case t.leftDuringBake == 1 && mayHaveReaders:
 		return oneLeftHint
 	}
 	return adviceIfGone

@@ -28,8 +28,11 @@ from urllib.parse import quote, urlsplit
 MAX_BYTES = 16 << 20
 _LEAVE_SECONDS = 5  # The last report is retried for this long, which outlasts an election.
 _VERIFY_PARTIAL_CHAIN = 0x80000  # Python 3.9 has no name for this flag of OpenSSL.
-_NEEDS_LOOP = "apply is async, so call start in a running event loop, such as in an ASGI lifespan handler"
+_NEEDS_LOOP = "apply is async, so call start in your program's running event loop, as in an ASGI lifespan handler"
+_FORKED_AFTER_START = ("a process forked after it started its reader. If it is a server's master, rollouts test "
+                       "changes in a process that serves nothing: call start only in each worker")
 log = logging.getLogger("conclave")
+_unforked_readers: set[ConfigReader] = set()  # These readers run, and their process hasn't forked since their start.
 
 
 class ConfigReader:
@@ -83,11 +86,14 @@ class ConfigReader:
     def start(self) -> None:
         """Start to read in the background. Call it once in each process that needs the values."""
         if self._is_inherited():
+            if self._thread.ident is not None:
+                log.warning(_FORKED_AFTER_START)
             self._reset(per_process=True)
         self._loop = _running_loop()
         if self._is_async and not self._loop:
             raise TypeError(_NEEDS_LOOP)
         self._thread.start()
+        _unforked_readers.add(self)
 
     def wait_ready(self, timeout: float) -> bool:
         """Wait up to timeout seconds until apply has succeeded once in this process, and return whether it has."""
@@ -114,6 +120,7 @@ class ConfigReader:
         """
         if self._is_inherited():  # The socket is the parent's long poll.
             return
+        _unforked_readers.discard(self)
         self._stopping.set()
         if self._socket:
             with suppress(OSError):  # End the long poll. SSLSocket's own method isn't safe from another thread.
@@ -150,7 +157,11 @@ class ConfigReader:
         responded = threading.Event()
         with suppress(RuntimeError):  # A closed loop never responds.
             self._loop.call_soon_threadsafe(responded.set)
+        warn_at = time.monotonic() + 5
         while not responded.is_set() and not self._stopping.is_set():
+            if time.monotonic() > warn_at:
+                log.warning("no changes or reports: the event loop that called start is blocked or has ended")
+                warn_at += 60
             responded.wait(0.1)
 
     def _leave(self) -> None:
@@ -281,6 +292,17 @@ class ConfigReader:
         context.verify_flags |= _VERIFY_PARTIAL_CHAIN
         context.verify_flags &= ~ssl.VERIFY_X509_STRICT
         return http.client.HTTPSConnection(self._url.netloc, timeout=5, context=context)
+
+
+def _warn_of_fork() -> None:
+    """Warn once, because a child that calls no method of the reader keeps its old values without notice."""
+    if _unforked_readers:
+        _unforked_readers.clear()
+        log.warning(_FORKED_AFTER_START)
+
+
+if hasattr(os, "register_at_fork"):  # Windows has no fork.
+    os.register_at_fork(after_in_parent=_warn_of_fork, after_in_child=_unforked_readers.clear)
 
 
 def _running_loop() -> asyncio.AbstractEventLoop | None:

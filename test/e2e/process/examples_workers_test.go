@@ -68,14 +68,17 @@ type workerServer struct {
 	recycles bool
 }
 
-const gunicorn = "gunicorn app:app --workers 2 --timeout 15 --bind $HOST:$PORT"
+const (
+	gunicorn = "gunicorn app:app --workers 2 --timeout 15 --bind $HOST:$PORT"
+	uwsgi    = "uwsgi_python3 --ini uwsgi.ini --harakiri 10 --min-worker-lifetime 1 --http-socket $HOST:$PORT"
+)
 
 var workerServers = []workerServer{
 	{"gunicorn", "gunicorn", gunicorn, 1, []string{"exit", "hang"}, false},
 	{"gunicorn-preload", "gunicorn", gunicorn + " --preload", 1, []string{"exit", "hang"}, false},
 	{"gunicorn-max-requests", "gunicorn", gunicorn + " --max-requests 20", 1, []string{"hang"}, true},
-	{"uwsgi", "uwsgi-plugin-python3", "uwsgi_python3 --ini uwsgi.ini --harakiri 10 --http-socket $HOST:$PORT " +
-		"--max-requests 20 --min-worker-lifetime 1", 1, []string{"exit", "hang"}, true},
+	{"uwsgi", "uwsgi-plugin-python3", uwsgi + " --max-requests 20", 1, []string{"exit", "hang"}, true},
+	{"uwsgi-lazy-apps", "uwsgi-plugin-python3", uwsgi + " --lazy-apps", 1, []string{"exit"}, false},
 	{"uvicorn", "uvicorn", "uvicorn asgi:app --workers 2 --host $HOST --port $PORT", 1, []string{"exit", "hang"}, false},
 	{"node-cluster", "nodejs", "node cluster.mjs", 1, []string{"exit", "hang"}, false},
 	{"jvm", "default-jdk-headless", "java -XX:TieredStopAtLevel=1 -cp . examples.ConfigServer",

@@ -42,7 +42,9 @@ async def exit_later(config: Any) -> None:
 
 class Fork(unittest.TestCase):
     def test_fork_in_python(self) -> None:
-        self.check_fork("python", os.fork)
+        with self.assertLogs("conclave") as logs:
+            self.check_fork("python", os.fork)
+        self.assertIn("only in each worker", logs.output[0])
 
     def test_fork_in_c(self) -> None:
         self.check_fork("c", ctypes.PyDLL(None).fork)
@@ -71,7 +73,9 @@ class Fork(unittest.TestCase):
         self.assertEqual(len(logs.output), 1)
         self.assertIn("forked", logs.output[0])
         reader.stop()
-        reader.start()
+        with self.assertLogs("conclave") as logs:
+            reader.start()
+        self.assertIn("only in each worker", logs.output[0])
         self.assertTrue(reader.wait_ready(TIMEOUT))
         await_state(f"{name}-{os.getpid()}", "accepted")
         reader.stop()
@@ -85,6 +89,18 @@ class WithoutLoop(unittest.TestCase):
     def test_returned_coroutine_is_rejected(self) -> None:
         reader = start("coroutine", lambda config: asyncio.sleep(0))
         await_state("coroutine", "rejected")
+        reader.stop()
+
+    def test_closed_loop_is_logged(self) -> None:
+        async def start_in_loop() -> ConfigReader:
+            return start("closed", exit_later)
+
+        with self.assertLogs("conclave") as logs:
+            reader = asyncio.run(start_in_loop())
+            deadline = time.monotonic() + TIMEOUT
+            while "has ended" not in str(logs.output):
+                self.assertLess(time.monotonic(), deadline, logs.output)
+                time.sleep(0.1)
         reader.stop()
 
     def test_returned_future_is_awaited(self) -> None:

@@ -22,8 +22,8 @@ func DigestFiles(files map[string]string) string {
 
 // SkippedTrialWarning explains status.skippedTrial.
 func SkippedTrialWarning(export *v1.ConfigExport) string {
-	return fmt.Sprintf("The change of ConfigMap %s went out untried, because it came with another pod template. "+
-		"If you changed no image, pod spec or Secret, look for a value that differs in each render.", export.Spec.CopyOf)
+	return fmt.Sprintf("The current content of ConfigMap %s went out untried, because it came with another pod template. "+
+		"If that deploy changed no image, pod spec or Secret, look for a value that differs in each render.", export.Spec.CopyOf)
 }
 
 // TemplateAheadWarning explains status.templateAhead after a withdrawal.

@@ -37,3 +37,19 @@ func TestRenderOfChannelWarnsOnlyOfLikelyMistakes(t *testing.T) {
 	g.want("render pay --release v1 --prefix base/ --overlay pro --key log.yaml", "", 0, `overlay "pro" has none`)
 	g.want("render pay --channel prod --key log.yaml --key ap.yaml", "", 0, `key "ap.yaml" is in no layer`)
 }
+
+func TestRenderOfChannelWarnsOfMisnamedOverlay(t *testing.T) {
+	g := newPreviewStore(t)
+	g.want("put pay base/log.yaml -", "a: 1", 0, "")
+	for _, name := range []string{"Log.yaml", "lo.yaml", "prod-log.yaml", "config/log.yaml"} {
+		g.want("put pay prod/"+name+" -", "a: 2", 0, "")
+		g.want("rollout start pay prod --now", "", 0, "")
+		g.want("render pay --channel prod --key log.yaml", "", 0, "check its spelling")
+		g.want("delete pay prod/"+name, "", 0, "")
+	}
+	// A similar name that the base has too is another file.
+	g.want("put pay base/login.yaml -", "a: 1", 0, "")
+	g.want("put pay prod/login.yaml -", "a: 2", 0, "")
+	g.want("rollout start pay prod --now", "", 0, "")
+	g.wantSilence("render pay --channel prod --key log.yaml", "")
+}

@@ -3,8 +3,6 @@ package rendercache
 import (
 	"context"
 	"fmt"
-	"path"
-	"slices"
 	"strconv"
 	"strings"
 
@@ -79,29 +77,6 @@ func (doc *Document) layerWarnings(view *config.View, layers []document.Layer) [
 		return view.HadFields(doc.key.Namespace, file.Key, file.Revision)
 	})
 	return append(emptied, coverage.Warnings()...)
-}
-
-// servesOtherFiles reports whether a layer of a release lacks the files on purpose: it has other keys, so it is spelled
-// right, and none of them is a near miss such as app.yml for app.yaml. It returns false for the live keys, because
-// a write to another key doesn't renew a cached document.
-func (doc *Document) servesOtherFiles(view *config.View, layer string, files []string) bool {
-	if doc.key.Release == 0 {
-		return false
-	}
-	hasKeyWith := func(start string) bool {
-		entries, err := view.Scan(doc.key.Namespace, asFolder(layer)+start, doc.Revision)
-		if err != nil {
-			return false
-		}
-		for range entries {
-			return true
-		}
-		return false
-	}
-	hasNearMiss := slices.ContainsFunc(files, func(file string) bool {
-		return hasKeyWith(strings.TrimSuffix(file, path.Ext(file)) + ".")
-	})
-	return hasKeyWith("") && !hasNearMiss
 }
 
 // truncateWarnings keeps the warnings that fit into maxBytes of headers, and replaces the rest with their count.

@@ -1,0 +1,56 @@
+package rendercache
+
+import (
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// A layer needn't have every file: prod/ may override app.yaml, and inherit log.yaml. But a misspelled layer or file
+// gives prod the values of the base. This file tells the two cases apart.
+
+// maxOtherFiles limits the keys of a layer that servesOtherFiles visits. A larger layer keeps its warning.
+const maxOtherFiles = 1000
+
+// servesOtherFiles reports whether a layer of a release lacks the requested files on purpose: it has other keys, and
+// none of them may be a requested file under a wrong name. It returns false for the live keys, because a write to
+// another key doesn't renew a cached document.
+func (doc *Document) servesOtherFiles(view *config.View, layer string, files []string) bool {
+	if doc.key.Release == 0 {
+		return false
+	}
+	entries, err := view.Scan(doc.key.Namespace, asFolder(layer), doc.Revision)
+	if err != nil {
+		return false
+	}
+	count := 0
+	for entry := range entries {
+		count++
+		name := strings.TrimPrefix(entry.Key, asFolder(layer))
+		isSimilar := slices.ContainsFunc(files, func(file string) bool { return resembles(name, file) })
+		mayBeMisnamed := isSimilar && !doc.isInOtherLayer(view, layer, name)
+		if mayBeMisnamed || count > maxOtherFiles {
+			return false
+		}
+	}
+	return count > 0
+}
+
+// isInOtherLayer reports whether another layer of the document has a file too, which confirms the file's name.
+func (doc *Document) isInOtherLayer(view *config.View, layer, name string) bool {
+	return slices.ContainsFunc(doc.prefixes, func(other string) bool {
+		entry, err := view.GetAt(doc.key.Namespace, asFolder(other)+name, doc.Revision)
+		return other != layer && err == nil && entry != nil
+	})
+}
+
+// resembles reports whether a name starts with a file's first two letters, or contains the file's name without its
+// extension. It ignores folders and letter case, so App.yml, apl.yaml and config/prod-app.yaml resemble app.yaml.
+func resembles(name, file string) bool {
+	name = strings.ToLower(path.Base(name))
+	file = strings.ToLower(path.Base(file))
+	stem, _, _ := strings.Cut(strings.TrimPrefix(file, "."), ".")
+	return strings.HasPrefix(name, file[:min(len(file), 2)]) || strings.Contains(name, stem)
+}

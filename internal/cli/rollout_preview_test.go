@@ -279,6 +279,11 @@ func TestPreviewMarksWhatStagingTookBack(t *testing.T) {
 			g.putYAML("staging", "db: {host: db2.staging}")
 			g.want("rollout start pay staging --no-wait", "", 0, "")
 		}},
+		"two withdrawals": {want: "withdrawn: /db/pool; withdrawn: /ttl", prepare: func(g *apiFixture) {
+			withdraw(g, "base", badBase)
+			withdraw(g, "base", "db: {host: localhost, pool: -1, timeout: 5}\nlog: info\nttl: 7")
+			g.putYAML("base", badBase+"\nttl: 7")
+		}},
 		"corrected": {prepare: func(g *apiFixture) {
 			withdraw(g, "base", badBase)
 			g.putYAML("base", "db: {host: localhost, pool: 16, timeout: 5}\nlog: info")
@@ -292,10 +297,11 @@ func TestPreviewMarksWhatStagingTookBack(t *testing.T) {
 			g := newPreviewStore(t)
 			c.prepare(g)
 			preview := g.want("rollout start pay prod --dry-run", "", 0, "/db/pool").out
-			got := ""
+			var marks []string
 			for _, match := range markPattern.FindAllStringSubmatch(preview, -1) {
-				got += match[1] + match[2]
+				marks = append(marks, match[1]+match[2])
 			}
+			got := strings.Join(marks, "; ")
 			if got != c.want {
 				t.Errorf("rollout start --dry-run marks %q, want %q:\n%s", got, c.want, preview)
 			}

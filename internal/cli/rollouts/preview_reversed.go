@@ -20,22 +20,35 @@ type reversal struct {
 	state   client.RolloutState
 }
 
-// reversalsOf returns a channel's last rollout if it was reversed, and the earlier reversals whose changes are still
-// in the keys.
+// reversalsOf returns a channel's reversals since its stable release, and the earlier reversals whose changes are
+// still in the keys. An old or busy node can't list them, but the channel's record always has the last rollout.
 func (p *preview) reversalsOf(ctx context.Context, other *client.Channel) (reversals []reversal) {
+	add := func(r reversal) {
+		if !slices.Contains(reversals, r) && len(reversals) < maxComparedReversals {
+			reversals = append(reversals, r)
+		}
+	}
 	if isReversed(other.Rollout) {
-		reversals = append(reversals, reversal{other.Rollout.Release, other.Rollout.State})
+		add(reversal{other.Rollout.Release, other.Rollout.State})
 	}
 	source := client.StartOptions{Revision: p.candidate.revision}
 	source.Prefix = other.Policy.Prefix
 	found, err := p.reader.client.Withdrawn(ctx, p.reader.namespace, other.Name, source)
 	if err != nil {
-		return reversals // An old or busy node can't search, but the channel's record has the last rollout.
+		return reversals
 	}
 	for _, change := range found.Changes {
-		earlier := reversal{change.Release, change.State}
-		if !slices.Contains(reversals, earlier) && len(reversals) < maxComparedReversals {
-			reversals = append(reversals, earlier)
+		add(reversal{change.Release, change.State})
+	}
+	// Withdrawn names one release for each key, but the fields of a file may come from several.
+	recent := client.ActivityOptions{Namespace: p.reader.namespace, Kind: markWithdrawn, After: other.StableSince}
+	page, err := p.reader.client.Activity(ctx, recent)
+	if err != nil {
+		return reversals
+	}
+	for _, revision := range page.Revisions {
+		if revision.Event != nil && revision.Event.Channel == other.Name {
+			add(reversal{revision.Event.Release, client.RolloutWithdrawn})
 		}
 	}
 	return reversals

@@ -12,6 +12,8 @@ import (
 const (
 	// placeholder stands for a credential in a message.
 	placeholder = "[redacted]"
+	// filePlaceholder stands for a credential that was typed in place of a file's name.
+	filePlaceholder = "[redacted: expected a file's name, but this looks like its content]"
 	// minSecretBytes is the length of the shortest token that a node accepts. Hiding shorter words would garble
 	// messages.
 	minSecretBytes = 16
@@ -30,7 +32,7 @@ var (
 	knownSecret     = regexp.MustCompile(`conclave_[-\w]{43}|eyJ[-\w]+\.eyJ[-\w.]+|AGE-SECRET-KEY-[-\w]+`)
 	secretParameter = regexp.MustCompile(`(?i)([?&#][-\w]*(?:token|password|secret|signature|api.?key)=)[^&\s]+`)
 	base64Line      = regexp.MustCompile(`[A-Za-z0-9+/=]{16,}`)
-	fileExtension   = regexp.MustCompile(`\.[a-z]{2,10}$`)
+	fileExtension   = regexp.MustCompile(`\.([a-z]{2,4}|properties|token)$`)
 )
 
 // replacement is a typed text that holds a credential, and the text to print instead.
@@ -69,7 +71,10 @@ func findInValue(name, value string) []replacement {
 		secrets = append(secrets, base64Line.FindAllString(value, -1)...)
 	}
 	replacesFile := secretFileSetting.MatchString(name) && !LooksLikePath(value)
-	if len(value) >= minSecretBytes && (replacesFile || secretSetting.MatchString(name)) {
+	if len(value) >= minSecretBytes && replacesFile {
+		return []replacement{{value, filePlaceholder}}
+	}
+	if len(value) >= minSecretBytes && secretSetting.MatchString(name) {
 		secrets = append(secrets, value)
 	}
 	found := findInURLs(name, value)

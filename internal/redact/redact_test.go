@@ -11,9 +11,9 @@ func TestTypedHidesCredentials(t *testing.T) {
 		"--ops me:pw@a:8402":                             "--ops [redacted]@a:8402",
 		"s3://AKIA:se/cret@bucket/x":                     "s3://[redacted]@bucket/x",
 		"http://a/?x=1&access_token=abc&y=2":             "http://a/?x=1&access_token=[redacted]&y=2",
-		"--admin-token-file q7/Zk3+Lm9Xw2Rt5Vb8N==":      "--admin-token-file [redacted]",
-		"--encryption-key-file=/7Zk3+Lm9Xw2Rt5Vb8N":      "--encryption-key-file=[redacted]",
-		"CONCLAVE_ADMIN_TOKEN_FILE=0123456789abcdef0123": "CONCLAVE_ADMIN_TOKEN_FILE=[redacted]",
+		"--admin-token-file q7/Zk3+Lm9Xw2Rt5Vb8N==":      "--admin-token-file " + filePlaceholder,
+		"--encryption-key-file=/7Zk3+Lm9Xw2Rt5Vb8N":      "--encryption-key-file=" + filePlaceholder,
+		"CONCLAVE_ADMIN_TOKEN_FILE=0123456789abcdef0123": "CONCLAVE_ADMIN_TOKEN_FILE=" + filePlaceholder,
 		"login eyJhbGc.eyJzdWI.c2ln":                     "login [redacted]",
 	} {
 		got := Typed(strings.Fields(line)).Replace(line)

@@ -38,6 +38,10 @@ func ArgsFromUsage(cmd *cobra.Command, args []string) error {
 		usage = "only flags"
 	}
 	if len(args) > len(names) {
+		if cmd.Flags().Changed("value") {
+			// The extra words are probably a part of the value, which may be a password.
+			return errors.New("too many arguments; put quotes around a --value that has spaces")
+		}
 		extra, remedy := args[len(names)], ""
 		if strings.HasSuffix(extra, "/") && cmd.Flag("prefix") != nil && !cmd.Flag("prefix").Changed {
 			remedy = "; for a prefix, use --prefix " + ShellWord(extra)
@@ -76,6 +80,10 @@ func ExplainFlag(cmd *cobra.Command, err error) error {
 	return fmt.Errorf("--%s %q: expected %s", invalid.GetFlag().Name, invalid.GetValue(), expected)
 }
 
+// maxQuotedFlagBytes limits an unknown flag that an error repeats, if it may be a value. A longer value may be a
+// password.
+const maxQuotedFlagBytes = 6
+
 // explainUnknownFlag returns a more helpful error than pflag's, or nil if it has none.
 func explainUnknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error {
 	letters := unknown.GetSpecifiedShortnames() // the text after a single dash
@@ -89,6 +97,9 @@ func explainUnknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error 
 	// The user may have meant a value that starts with a dash, such as -1.
 	word := ShellWord("-" + letters)
 	if cmd.Flag("value") != nil {
+		if len(letters) > maxQuotedFlagBytes {
+			return errors.New("unknown flag with a single dash; to pass it as the value, put --value before it")
+		}
 		return fmt.Errorf("unknown flag %s; to pass it as the value, use --value %[1]s", word)
 	}
 	return fmt.Errorf("unknown flag %s; to pass it as an argument, put the flags first, then -- and the arguments", word)

@@ -38,14 +38,15 @@ func ReadValue(env *Env, file, text string) (Input, error) {
 		return Input{Name: "--value", Data: []byte(text)}, nil
 	}
 	in, err := env.ReadInput(file, "a value", exchange.MaxValueBytes)
-	if !errors.Is(err, os.ErrNotExist) {
-		return in, err
+	_, isFileError := errors.AsType[*os.PathError](err)
+	if isFileError && file != "-" && !redact.LooksLikePath(in.Name) {
+		// The argument is probably the value itself, which may be a password.
+		return in, errors.New("the third argument names a file that doesn't exist; to pass a literal value, use --value")
 	}
-	if redact.LooksLikePath(file) {
-		return in, fmt.Errorf("file %q doesn't exist; to pass a literal value, use --value", file)
+	if errors.Is(err, os.ErrNotExist) {
+		err = fmt.Errorf("file %q doesn't exist; to pass a literal value, use --value", file)
 	}
-	// The argument is probably the value itself, which may be a password.
-	return in, errors.New("the third argument names a file that doesn't exist; to pass a literal value, use --value")
+	return in, err
 }
 
 // ReadInput reads a file, or standard input for "-". kind names the content in errors.

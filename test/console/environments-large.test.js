@@ -118,6 +118,17 @@ test('a withdrawn field is not offered for promotion until it is corrected', asy
   assert.equal(await page.locator('.reversal').count(), 0);
 });
 
+test('fields of two withdrawals are marked, and the search finds what only runs', async (t) => {
+  const file = (text) => ({ 'staging/app.yaml': text });
+  await createChannels('twice', { 'base/app.yaml': 'pool: 8\nttl: 5\n', 'prod-eu/app.yaml': 'pool: 9\n', ...file('table: orders_v1\n') });
+  await withdrawInStaging('twice', file('table: orders_v1\npool: 0\n'));
+  await withdrawInStaging('twice', file('table: orders_v1\npool: -1\nttl: 7\n'));
+  await commit(cluster, 'twice', file('pool: 0\nttl: 7\n'));
+  const page = await visit(t, 'twice');
+  await expectTexts(page.locator('tr:has(.reversal) th'), ['app.yaml', 'pool', 'ttl']);
+  await expectSearch(page, 'orders_v1', ['app.yaml', 'table']);
+});
+
 test('an undone key is not offered for promotion until a retry completes', async (t) => {
   await createChannels('undone', { 'base/pool': '8', 'staging/pool': '8', 'prod-eu/pool': '8' });
   await commit(cluster, 'undone', { 'staging/pool': '0' });

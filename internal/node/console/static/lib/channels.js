@@ -80,6 +80,23 @@ export function readWithdrawn({ namespace, signal }, { name, policy }, { release
     .then(({ withdrawn }) => withdrawn, () => undefined);
 }
 
+/** The store keeps this many generated releases of a channel. */
+const MAX_WITHDRAWALS = 5;
+
+/**
+ * Lists a channel's newest withdrawals since its stable release, or none if the node can't tell.
+ * @param {{namespace: string, signal: AbortSignal}} viewScope
+ * @param {Channel} channel
+ * @returns {Promise<Reversal[]>}
+ */
+export async function recentWithdrawals({ namespace, signal }, { name, stableSince }) {
+  /** @type {{event: {channel: string, release: string}}[]} */
+  const revisions = await get('activity', { namespace, kind: 'withdrawn', after: stableSince }, signal)
+    .then((page) => page.revisions, () => []);
+  return revisions.filter(({ event }) => event.channel === name).slice(0, MAX_WITHDRAWALS)
+    .map(({ event }) => ({ release: event.release, state: 'withdrawn' }));
+}
+
 /** Returns the diff parameters that select a channel's keys. @param {Policy} policy */
 export const keysOf = ({ prefix, layers }) => ({ prefix, layers });
 

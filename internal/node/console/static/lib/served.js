@@ -1,6 +1,6 @@
 // Finds the keys and fields for which a channel serves a value that differs from the stored value. The
 // Environments page calls readServed once for each load, and then runningIn for each cell of its table.
-import { lastReversal, readWithdrawn, roleOf, servedReleases } from './channels.js';
+import { lastReversal, readWithdrawn, recentWithdrawals, roleOf, servedReleases } from './channels.js';
 import { fieldsOf, renderErrorMessage } from './fields.js';
 import { intersect, prefixesOf, readChanges } from './releases.js';
 import { commonFolder, folderOf } from './route.js';
@@ -27,6 +27,8 @@ import { layersInUse, usedChannels } from './usage.js';
  * @property {boolean} more whether further keys differ
  * @property {Map<string, Reversal>} reversals for a stable release, the differing keys whose stored value has a change
  *   that the channel has taken back
+ * @property {Reversal[]} withdrawals the channel's recent withdrawals. `reversals` names one release for each key,
+ *   but the fields of a file may come from several.
  */
 /**
  * The value of one key that an environment's readers run, because a release serves it to them.
@@ -73,7 +75,7 @@ async function readRelease({ namespace, signal }, channel, release, prefixes) {
   /** @type {Served} */
   const found = {
     channel: { name, policy, usages }, release, role: roleOf(channel, release), entries: new Map(), more: false,
-    reversals: new Map(),
+    reversals: new Map(), withdrawals: [],
   };
   // Narrow the shown prefixes to the channel's keys, and then to the layers that its readers merge.
   const covered = intersect(prefixes, prefixesOf(policy));
@@ -92,6 +94,7 @@ async function readRelease({ namespace, signal }, channel, release, prefixes) {
   if (release === channel.stable && found.entries.size > 0) {
     found.reversals = await readReversals({ namespace, signal }, channel, [...found.entries.keys()]);
   }
+  if (found.reversals.size > 0) found.withdrawals = await recentWithdrawals({ namespace, signal }, channel);
   return found;
 }
 
@@ -179,10 +182,14 @@ async function differingValue(namespace, served, layers, row, { merges, open, re
   if (typeof fields === 'string') return wholeValue;
   // Two versions can differ in text and still merge to the same fields.
   if (Object.keys(fields).length === 0) return undefined;
-  const reversedFields = await Promise.all(reversals.map(async (reversal) => {
+  const otherWithdrawals = served.withdrawals.filter((other) => !reversals.some((r) => r.release === other.release));
+  const reversedFields = await Promise.all([...reversals, ...otherWithdrawals].map(async (reversal) => {
     // A field that was corrected since the reversal has a value that nobody has rejected.
     const corrected = await differingFields(namespace, layers, row.name, reversal.release).catch(renderErrorMessage);
-    if (typeof corrected === 'string') return { ...reversal, pointers: Object.keys(fields) };
+    if (typeof corrected === 'string') {
+      // The release can't be compared, so rely on what the node says about the whole file.
+      return { ...reversal, pointers: reversals.includes(reversal) ? Object.keys(fields) : [] };
+    }
     return { ...reversal, pointers: Object.keys(fields).filter((pointer) => corrected[pointer] === undefined) };
   }));
   return { ...wholeValue, fields, reversals: reversedFields.filter(({ pointers }) => pointers.length > 0) };

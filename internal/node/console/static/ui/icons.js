@@ -8,6 +8,7 @@ const PATHS = {
   chevron: 'M6 4l4 4-4 4',
   clock: 'M8 2a6 6 0 1 0 0 12A6 6 0 0 0 8 2M8 5v3.2l2 1.3',
   close: 'M4 4l8 8M12 4l-8 8',
+  columns: 'M2.5 3h11v10h-11zM8 3v10',
   copy: 'M6 6h7.5v7.5H6zM3.5 10h-1V2.5H10v1',
   download: 'M8 2.5V10M5 7l3 3 3-3M3 13h10',
   edit: 'M2.5 13.5l.7-3.2L11 2.5 13.5 5l-7.8 7.8zM9.5 4L12 6.5',

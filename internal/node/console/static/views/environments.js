@@ -139,6 +139,7 @@ class Comparison {
           h('label', { class: 'row' }, checkbox('differing'), 'Only differences'),
           h('label', { class: 'row' }, checkbox('wraps'), 'Wrap long values')),
         h('p', { class: 'row small muted legend' },
+          stacks.length >= WIDE_COLUMNS && h('span', { class: 'row action' }, icon('arrow'), 'Promote'),
           h('span', { class: 'differs' }, 'Differs from the environment before it'),
           h('span', { class: 'inherited' }, 'Inherited'))),
       this.status, this.table, this.end);
@@ -167,7 +168,7 @@ class Comparison {
     const { signal } = this.context;
     const { rows, more, releases, namePrefix } = await this.readSearchedKeys();
     await this.fetchRevealed(rows);
-    const files = await this.readExpandedFiles(rows);
+    const files = await this.readExpandedFiles(rows, releases);
     const running = await this.readRunning(rows, files, releases);
     this.rows = rows;
     this.more = more;
@@ -226,10 +227,15 @@ class Comparison {
     }
   }
 
-  /** Reads the fields of each expanded file, unless they are cached for the same entries. @param {Row[]} rows */
-  async readExpandedFiles(rows) {
+  /**
+   * Reads the fields of each expanded file, unless they are cached for the same entries.
+   * @param {Row[]} rows @param {Served[]} releases
+   */
+  async readExpandedFiles(rows, releases) {
+    const servedEntries = (/** @type {Row} */ row) =>
+      releases.flatMap(({ entries }) => this.stacks.flat().map((layer) => entries.get(layer + row.name)));
     const userChoices = new Map(this.state.open);
-    const expandedRows = rows.filter((row) => hasFields(row) && mayHaveMatch(this.state.search, row))
+    const expandedRows = rows.filter((row) => hasFields(row) && mayHaveMatch(this.state.search, row, servedEntries(row)))
       .filter((row, position) => userChoices.get(row.name) ?? this.startsExpanded(row, position));
     /** @type {Comparison['files']} */
     const files = new Map();
@@ -281,14 +287,15 @@ class Comparison {
   }
 
   draw() {
-    const { rows, more, state: { wanted, search, wraps } } = this;
+    const { rows, more, state: { wanted, search, differing, wraps } } = this;
     const lines = rows.flatMap((row) =>
       this.matrix.lines(row, { ...this.files.get(row.name), running: this.running.get(row.name) ?? [] }, this.state));
     if (this.runningIsPartial) {
       lines.push(
         this.matrix.note('Too many keys differ from what runs to mark them all. Type the start of their names.'));
     }
-    const absence = search ? 'No matches' : 'No differences';
+    let absence = 'No differences';
+    if (search) absence = differing ? 'No matches that differ' : 'No matches';
     const emptyText = rows.length > 0 ? `${absence}${more ? ' among these keys' : ''}.` : 'These layers have no keys.';
     this.table.classList.toggle('one-line', !wraps);
     this.table.hidden = false;

@@ -1,5 +1,6 @@
 // Decides which rows of the Environments table match the text in its search box.
 /** @import {Row} from '../lib/layers.js' */
+/** @import {Entry} from '../lib/store.js' */
 
 /**
  * Reports whether each word of a search occurs in one of the texts, in any letter case.
@@ -14,8 +15,10 @@ export function matches(search, texts) {
  * Reports whether a file may have a matching field, without rendering the file. YAML spreads a name such as db.pool
  * over several lines, so this looks for each part of a word.
  * @param {string} search @param {Row} row
+ * @param {(Entry | undefined)[]} [servedEntries] other versions of the file, which readers run
  */
-export function mayHaveMatch(search, { name, entries }) {
+export function mayHaveMatch(search, { name, entries }, servedEntries = []) {
   const parts = search.replace(/[^\p{L}\p{N}]+/gu, ' ');
-  return matches(parts, [name, ...Object.values(entries).map(({ text = '' }) => text)]);
+  const texts = [...Object.values(entries), ...servedEntries].map((entry) => entry?.text ?? '');
+  return matches(parts, [name, ...texts]);
 }

@@ -321,12 +321,13 @@ export class Matrix {
       if (isWholeFile) promotion.confirmWholeFile();
       else this.promotions = this.promotions.then(stageCopy);
     };
+    const actionIcon = isWholeFile ? 'columns' : 'arrow';
     const subject = subjectOf(line);
     const label = isWholeFile ? `Compare ${subject} with ${to.name}` : `Promote ${subject} to ${to.name}`;
     return h('button', {
       'type': 'button', 'class': 'quiet promote', 'aria-label': label, 'title': label,
       'aria-disabled': alreadyStaged && 'true', onclick
-    }, h('span', {}, isWholeFile ? 'Compare' : 'Promote'), icon(alreadyStaged ? 'check' : 'arrow'));
+    }, h('span', {}, isWholeFile ? 'Compare' : 'Promote'), icon(alreadyStaged ? 'check' : actionIcon));
   }
 
   /**
@@ -369,8 +370,12 @@ const fieldName = ({ selection }) => (selection ? namesOf(selection.pointer).joi
 
 /** Returns a line's names and visible values. @param {Line} line */
 function searchedTexts(line) {
-  const values = line.isMasked ? [] : line.cells.flatMap((cell) => cell?.text ?? []);
-  return [line.row.name, fieldName(line), ...values];
+  const { row, selection, cells, running, isMasked } = line;
+  const names = [row.name, fieldName(line)];
+  const showsValues = !isMasked && (selection || !hasFields(row));
+  if (!showsValues) return names;
+  const served = running.flat().map(({ entry, fields }) => (selection ? fields?.[selection.pointer] : entry?.text));
+  return [...names, ...cells.map((cell) => cell?.text), ...served].map((text) => text ?? '');
 }
 
 /** Names a line in a button's label: "pool", or "db.host of app.yaml". @param {Line} line */

@@ -5,7 +5,7 @@
 // At most 5 % of the sets may get a warning although the results are equal.
 //
 // testdata/answers has each reader's verdicts on the first sets, so go test needs no reader.
-// The release tier runs the readers themselves, and the recipes of the manual.
+// The release tier runs the readers themselves, the recipes of the manual, and clients from openapi-generator.
 // After a change to a generator or to a render's bytes, record the verdicts again:
 //
 //	CONCLAVE_TIER=release go test -timeout 1h ./test/frameworks -run RealReaders -record

@@ -32,6 +32,13 @@ func start(t *testing.T, dir string, line ...string) string {
 }
 
 func startNode(t *testing.T) (endpoint string) {
+	endpoint, _ = startNodeFrom(t, "")
+	return endpoint
+}
+
+// startNodeFrom starts a cluster of one, which is restored from backupFile unless that is empty. It returns the URLs
+// of the client port and the operations port.
+func startNodeFrom(t *testing.T, backupFile string, flags ...string) (endpoint, ops string) {
 	var at [3]string
 	var listeners []net.Listener
 	for i := range at {
@@ -43,13 +50,18 @@ func startNode(t *testing.T) (endpoint string) {
 	for _, listener := range listeners {
 		listener.Close()
 	}
-	start(t, "", program, "--name", "a", "--data-dir", t.TempDir(), "--http", at[0],
-		"--ops", at[1], "--peer", at[2], "--initial-peers", "a="+at[2])
+	dir := t.TempDir()
+	if backupFile != "" {
+		output(t, "", program, "restore", backupFile, "--name", "a", "--data-dir", dir, "--address", at[2])
+	}
+	line := []string{program, "--name", "a", "--data-dir", dir, "--http", at[0],
+		"--ops", at[1], "--peer", at[2], "--initial-peers", "a=" + at[2]}
+	start(t, "", append(line, flags...)...)
 	harness.Until(t, "the node is ready", func() bool {
 		reply, err := http.Get("http://" + at[1] + "/readyz")
 		return err == nil && reply.Body.Close() == nil && reply.StatusCode == http.StatusOK
 	})
-	return "http://" + at[0]
+	return "http://" + at[0], "http://" + at[1]
 }
 
 // Each application starts from its recipe in docs/use/recipes.md, and takes a change.

@@ -63,6 +63,7 @@ type AccessRule struct {
 	// +kubebuilder:validation:MinItems=1
 	// +kubebuilder:validation:MaxItems=64
 	// +kubebuilder:validation:items:MaxLength=512
+	// +kubebuilder:validation:items:Pattern=`^([^/*]+(/[^/*]+)*/?)?$`
 	Keys []string `json:"keys"`
 }
 
@@ -105,6 +106,7 @@ type AccessStatus struct {
 
 var (
 	storeNamespaceName = regexp.MustCompile(`^[a-z0-9]([-a-z0-9]*[a-z0-9])?$`)
+	ruleKey            = regexp.MustCompile(`^([^/*]+(/[^/*]+)*/?)?$`)
 	ruleSubject        = regexp.MustCompile(`^(anonymous|serviceaccount:[-a-z0-9]+/[-a-z0-9.]+|` +
 		`(serviceaccounts|configsets|configexports|configchannels):[-a-z0-9]+|(token|user|group|person):\S+|team:.+)$`)
 )
@@ -176,7 +178,9 @@ func (r *AccessRule) validate(path *field.Path) field.ErrorList {
 		errs = append(errs, oneOf(at, right, "read", "write", "rollback", "schemas", "settings", "access")...)
 	}
 	for i, key := range r.Keys {
-		errs = append(errs, maxLength(path.Child("keys").Index(i), key, 512)...)
+		at := path.Child("keys").Index(i)
+		errs = append(errs, maxLength(at, key, 512)...)
+		errs = append(errs, matches(at, key, ruleKey, "must be a key or prefix without wildcards, such as db/")...)
 	}
 	return errs
 }

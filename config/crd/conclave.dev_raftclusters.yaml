@@ -183,6 +183,7 @@ spec:
                             There are no wildcards.
                           items:
                             maxLength: 512
+                            pattern: ^([^/*]+(/[^/*]+)*/?)?$
                             type: string
                           maxItems: 64
                           minItems: 1
@@ -2532,6 +2533,7 @@ spec:
                                   There are no wildcards.
                                 items:
                                   maxLength: 512
+                                  pattern: ^([^/*]+(/[^/*]+)*/?)?$
                                   type: string
                                 maxItems: 64
                                 minItems: 1

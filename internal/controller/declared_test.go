@@ -20,7 +20,7 @@ func readRules(user string) string {
 }
 
 // wildcardRules passes the CRD, but not the store.
-const wildcardRules = `rules: [{who: ["user:ann"], may: [read], keys: ["db/*"]}]`
+const wildcardRules = `rules: [{who: ["user:ann"], may: [read], keys: ["db/+/"]}]`
 
 func namespacesSpec(entries ...string) string {
 	for i := range entries {
@@ -43,6 +43,7 @@ func TestSyncLeavesUnlistedNamespacesAlone(t *testing.T) {
 	f.expectServed("ann", "shop", true)
 	f.expectServed("ann", "own00", false)
 	f.expectServed("bob", "own00", true)
+	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "doesn't declare the rules of own00")
 	unmanaged := f.resource().Status.Access.UnmanagedNamespaces
 	f.expectText("the count and the first of the unmanaged namespaces", []any{len(unmanaged), unmanaged[0]}, "[20 own00]")
 }
@@ -164,6 +165,18 @@ func TestSyncAppliesTheOtherEntriesBesideARefusedOne(t *testing.T) {
 	f.commit(enforcedSpec("shop, rules: []", "shop, "+readRules("bob")))
 	f.expectReason(v1.ConditionStoreConfigured, v1.ReasonSettingsRefused, "listed twice")
 	f.expectServed("ann", "shop", true)
+}
+
+func TestSyncDelaysSensitivePrefixesForRefusedStoreRules(t *testing.T) {
+	f := newStoreFixture(t)
+	spec := "access: {mode: Enforced, " + wildcardRules + "}, " + namespacesSpec("shop, sensitive: [db/]")
+	f.commit(spec)
+	f.expectReason(v1.ConditionAccessGuarded, v1.ReasonAccessRefused, "spec.access.rules")
+	f.expectServed("ann", "shop", true)
+
+	f.commit(enforcedSpec())
+	f.commit(spec)
+	f.expectText("sensitive in an enforced store", f.document("shop").Sensitive, "[db/]")
 }
 
 func TestSyncCannotLockItselfOut(t *testing.T) {

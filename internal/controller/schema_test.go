@@ -68,6 +68,7 @@ func TestSchemaRefusesNewResources(t *testing.T) {
 		"team rules without a mode": {"", "store: {namespaces: [{name: a, rules: []}]}", "rules need access.mode"},
 		"unknown right":             {"", rule("anonymous", "reed", "a"), "Unsupported value"},
 		"account without a name":    {"", rule("serviceaccount:shop", "read", "a"), "should match"},
+		"wildcard":                  {"", rule("anonymous", "read", "app/*"), "should match"},
 		"blank key":                 {"", rule("anonymous", "read", "null"), "must be of type string"},
 		"even":                      {"", "replicas: 2", "Unsupported value"},
 		"none":                      {"", "replicas: 0", "Unsupported value"},

@@ -60,6 +60,12 @@ func (r *run) write(ctx context.Context, namespace string, document access.Docum
 	return err
 }
 
+// checkRules records a problem if the store would refuse some rules. It writes nothing.
+func (r *run) checkRules(ctx context.Context, namespace string, rules []access.Rule) error {
+	_, err := r.Store.PutAccess(ctx, namespace, &access.Document{Rules: rules}, client.AccessOptions{DryRun: true})
+	return r.recordRefusal(rulesOf(namespace), err)
+}
+
 // adoptNamespaces records the namespaces whose rules are declared for the first time. It leaves out those whose
 // rules the store refuses. Otherwise the revert of a mistyped entry would remove the rules that it never replaced.
 func (r *run) adoptNamespaces(ctx context.Context) error {
@@ -71,14 +77,11 @@ func (r *run) adoptNamespaces(ctx context.Context) error {
 		if entry.Rules == nil || slices.Contains(r.request.Managed, entry.Name) {
 			continue
 		}
-		field := rulesOf(entry.Name)
-		draft := &access.Document{Rules: convertRules(*entry.Rules)}
-		_, err := r.Store.PutAccess(ctx, entry.Name, draft, client.AccessOptions{DryRun: true})
-		if err == nil {
-			adopted = append(adopted, entry.Name)
-		}
-		if err := r.recordRefusal(field, err); err != nil {
+		if err := r.checkRules(ctx, entry.Name, convertRules(*entry.Rules)); err != nil {
 			return err
+		}
+		if !r.result.HasProblem(rulesOf(entry.Name)) {
+			adopted = append(adopted, entry.Name)
 		}
 	}
 	if len(adopted) == 0 {
@@ -103,7 +106,8 @@ func (r *run) addStoreRules(ctx context.Context) error {
 	document.Rules = slices.Concat(wanted, without(document.Rules, wanted))
 	err = r.write(ctx, "", document)
 	if refusalCause(err) != "" {
-		return nil // The new rules alone may fit the limits. If not, replaceStoreRules reports the refusal.
+		// The new rules alone may fit the limits.
+		return r.checkRules(ctx, "", wanted)
 	}
 	if err == nil {
 		r.result.Changed = append(r.result.Changed, rulesOf(""))
@@ -162,8 +166,13 @@ func (r *run) addSensitive(ctx context.Context, entry v1.StoreNamespace) error {
 		r.postpone(field, "waits until every member has the signing keys; set spec.access, and see IdentityReady")
 		return nil
 	}
-	if r.result.HasProblem(rulesOf(entry.Name)) {
-		r.postpone(field, "waits for the namespace's rules")
+	storeDocument, err := r.read(ctx, "")
+	if err != nil {
+		return err
+	}
+	lacksRules := r.result.HasProblem(rulesOf(entry.Name)) || r.result.HasProblem(rulesOf(""))
+	if lacksRules && storeDocument.MinimumMode != access.Enforced {
+		r.postpone(field, "waits for the rules")
 		return nil
 	}
 	document.Sensitive = prefixes

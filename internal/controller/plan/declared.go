@@ -218,10 +218,10 @@ func membersHaveSigningKeys(o *Observed, plan Plan) bool {
 	return knowsAll && !slices.ContainsFunc(members, lacksSigningKeys)
 }
 
-// awaitsSigningKeys reports whether a member lacks signing keys that the operator is able to deliver.
-func awaitsSigningKeys(o *Observed, plan Plan) bool {
-	deliverable := o.UsesIdentity() && o.Issuer.ReadError == ""
-	return deliverable && !membersHaveSigningKeys(o, plan)
+// canDeliverSigningKeys reports whether members will get signing keys. Keys from before a failed read are enough.
+func canDeliverSigningKeys(o *Observed) bool {
+	unreadable := o.Issuer.ReadError != "" && len(wantedKeyring(o).keys) == 0
+	return o.UsesIdentity() && !unreadable
 }
 
 // triedEveryEntry reports whether a sync has applied all entries that the store accepts, now or earlier.
@@ -233,6 +233,5 @@ func triedEveryEntry(o *Observed, plan Plan) bool {
 		return false
 	}
 	// Without the keys, the sync has left out the sensitive prefixes, and members would refuse valid tokens.
-	keysWontCome := !o.UsesIdentity() || o.Issuer.ReadError != ""
-	return o.Sync.version.HasSigningKeys || keysWontCome
+	return o.Sync.version.HasSigningKeys || !canDeliverSigningKeys(o)
 }

@@ -80,7 +80,7 @@ func explainModeDelay(o *Observed, plan Plan) explanation {
 			return explainf(v1.ReasonAccessPending, "spec.access.mode waits until %s is written", problem.Field)
 		}
 	}
-	if awaitsSigningKeys(o, plan) {
+	if canDeliverSigningKeys(o) && !membersHaveSigningKeys(o, plan) {
 		return explainf(v1.ReasonAccessPending, "spec.access.mode waits until every member has the signing keys; see IdentityReady")
 	}
 	return explanation{}
@@ -114,13 +114,19 @@ func accessStatus(o *Observed, plan Plan) *v1.AccessStatus {
 	return status.DeepCopy()
 }
 
-// describeMissingSubjects returns a suffix for a condition's message if declared rules match nobody.
-func describeMissingSubjects(o *Observed, plan Plan) string {
+// describeUndeclared returns a suffix for a condition's message that names what the spec can't bring about.
+func describeUndeclared(o *Observed, plan Plan) (suffix string) {
 	result := currentSync(o, plan)
-	if result == nil || len(result.MissingSubjects) == 0 {
+	if result == nil {
 		return ""
 	}
-	return "; " + missingSubjectsMessage(result.MissingSubjects)
+	if len(result.UnmanagedNamespaces) > 0 {
+		suffix += "; the spec doesn't declare the rules of " + nameSome(result.UnmanagedNamespaces)
+	}
+	if len(result.MissingSubjects) > 0 {
+		suffix += "; " + missingSubjectsMessage(result.MissingSubjects)
+	}
+	return suffix
 }
 
 func missingSubjectsMessage(subjects []string) string {
@@ -175,7 +181,7 @@ func AccessEvents(o *Observed, after *v1.AccessStatus) []Event {
 	}
 	if len(released) > 0 {
 		events = append(events, storeEvent(corev1.EventTypeWarning, "RulesUnmanaged",
-			"the spec no longer declares the rules of %s, but they stay in force; to remove them, declare rules: []", released))
+			"the spec no longer declares the rules of %s, but they stay in force; to remove them, declare rules: [] for each", released))
 	}
 	if after == nil {
 		return events

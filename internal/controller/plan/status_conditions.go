@@ -119,7 +119,7 @@ func explainReady(o *Observed, plan Plan, ready metav1.Condition, others []metav
 			ready.Reason = delay.Reason
 			ready.Message = delay.Message
 		}
-		ready.Message += remainingWarnings(others) + describeForkBackups(o) + describeMissingSubjects(o, plan)
+		ready.Message += remainingWarnings(others) + describeForkBackups(o) + describeUndeclared(o, plan)
 	case !plan.Stalled:
 		ready.Message = withBlockingCause(o, plan.identity, ready.Message)
 		if delay := plan.image.delay; delay.Reason != "" && !strings.Contains(ready.Message, delay.Message) {

@@ -108,7 +108,7 @@ func planStore(o *Observed, plan Plan) (Step, explanation) {
 	case unsynced.Reason == v1.ReasonSettingsRefused:
 		why.Message += "; " + unsynced.Message
 	}
-	why.Message += describeMissingSubjects(o, plan)
+	why.Message += describeUndeclared(o, plan)
 	return step, why
 }
 

@@ -217,7 +217,8 @@ func deniedAdvice(env *Env, failure *client.Error) string {
 		return "Your credential was revoked or removed, or the rules changed. Find out which with: {conclave} whoami NAMESPACE\n" +
 			"Then ask an admin for a new credential or a rule."
 	case failure.Code == client.CodeForbidden:
-		const rules = "Show your rights with: {conclave} whoami NAMESPACE\nAn admin can add a rule with: {conclave} access edit NAMESPACE"
+		const rules = "Show your rights with: {conclave} whoami NAMESPACE\nAn admin can add a rule with: {conclave} access edit NAMESPACE\n" +
+			"If the RaftCluster declares that namespace's rules, add the rule there instead."
 		if mayNeedPrefix(env) {
 			return prefixAdvice(env) + rules
 		}

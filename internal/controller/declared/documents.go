@@ -166,14 +166,17 @@ func (r *run) addSensitive(ctx context.Context, entry v1.StoreNamespace) error {
 		r.postpone(field, "waits until every member has the signing keys; set spec.access, and see IdentityReady")
 		return nil
 	}
-	storeDocument, err := r.read(ctx, "")
-	if err != nil {
-		return err
-	}
 	lacksRules := r.result.HasProblem(rulesOf(entry.Name)) || r.result.HasProblem(rulesOf(""))
-	if lacksRules && storeDocument.MinimumMode != access.Enforced {
-		r.postpone(field, "waits for the rules")
-		return nil
+	if lacksRules {
+		// The documents don't show a new cluster's initial mode, so ask for the mode in force.
+		identity, err := r.Store.WhoAmI(ctx, entry.Name)
+		if err != nil {
+			return err
+		}
+		if identity.Mode != access.Enforced {
+			r.postpone(field, "waits for the rules")
+			return nil
+		}
 	}
 	document.Sensitive = prefixes
 	return r.change(field, func() error { return r.write(ctx, entry.Name, document) })

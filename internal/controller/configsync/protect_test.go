@@ -10,6 +10,7 @@ import (
 
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
+	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -58,11 +59,12 @@ const pairManifests = `{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, 
 func TestCopyPerTemplateBakesOnlyConfiguration(t *testing.T) {
 	tier.Long(t)
 	s := fixtureWithPods(t)
+	conclave := harness.Program(t, "conclave")
 	s.operate(quick, true)
 	deploy := func(mode, image string) (export *unstructured.Unstructured) {
 		path := filepath.Join(t.TempDir(), "web.yaml")
 		must(t, os.WriteFile(path, fmt.Appendf(nil, pairManifests, mode, image), 0o600))
-		protected, err := exec.CommandContext(t.Context(), filepath.Join(s.bin, "conclave"), "protect", path,
+		protected, err := exec.CommandContext(t.Context(), conclave, "protect", path,
 			"--post-render", "--copy-per-template", "--raftcluster", s.home+"/cfg", "--name", "web", "--bake", "1h").Output()
 		must(t, err)
 		must(t, os.WriteFile(path, protected, 0o600))

@@ -33,6 +33,7 @@ func TestGeneratedClientsReadRestoredStore(t *testing.T) {
 			dir := t.TempDir()
 			output(t, dir, "java", "-XX:TieredStopAtLevel=1", "-cp", filepath.Join(generator, "*"),
 				"org.openapitools.codegen.OpenAPIGenerator", "generate",
+				"--model-name-mappings", "NewRelease=ReleaseRequest",
 				"--generator-name", language, "--input-spec", endpoint+"/openapi.json")
 			got := read(t, dir, endpoint)
 			if got != want {

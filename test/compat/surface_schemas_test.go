@@ -82,8 +82,13 @@ func (f facts) addSchema(name string, schema document, input bool) {
 	}
 	f.addSchema(name+"[]", object(schema, "items"), input)
 	f.addSchema(name+".*", object(schema, "additionalProperties"), input)
+	// Every value satisfies an empty "if", so its "then" constrains the field itself.
+	var unconditional document
+	if compact(schema["if"]) == "{}" {
+		unconditional = object(schema, "then")
+	}
 	for _, keyword := range []string{"allOf", "anyOf", "oneOf"} {
-		for i, child := range list(schema[keyword]) {
+		for i, child := range slices.Concat(list(schema[keyword]), list(unconditional[keyword])) {
 			f.addSchema(fmt.Sprintf("%s(%s %d)", name, keyword, i), object(child), input)
 		}
 	}

@@ -30,7 +30,7 @@ var (
 	// ignoring captures the labels of "ignoring (pod) group_left".
 	ignoring = regexp.MustCompile(`\bignoring *\(([^)]*)\) *group_left`)
 	// noMetric matches ranges, function calls and operators.
-	noMetric = regexp.MustCompile(`\[[^\]]*\]|\w+ *\(|\b(and|or|unless|bool)\b`)
+	noMetric = regexp.MustCompile(`\[[^\]]*\]|\w+ *\(|\b(and|or|unless|bool|offset)\b`)
 	// selector captures the name and the optional braces of up{job="a"}.
 	selector = regexp.MustCompile(`\b([a-zA-Z_]\w*)(\{[^}]*\})?`)
 	// templateLabel captures the label of {{pod}} or {{ $labels.pod }}.

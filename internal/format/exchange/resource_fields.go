@@ -33,7 +33,7 @@ var resourceFields = map[string]map[string][]string{
 	"ConfigExport": {
 		"spec": {
 			"cluster", "copyOf", "fallback", "fileName", "format", "names", "reconcilePolicy", "restart",
-			"retention", "rollout", "source", "target",
+			"retention", "rollout", "source", "target", "templateHash",
 		},
 		"spec.cluster":   {"name", "namespace"},
 		"spec.restart":   {"kind", "name"},

@@ -33,6 +33,7 @@ func (t *channelTarget) showRollback(env *command.Env, c *client.Client, channel
 	switch {
 	case byConfigSet:
 		fmt.Fprintln(env.Stderr, intro, "revert the change in git, because a ConfigSet manages them.")
+		fmt.Fprintln(env.Stderr, "With --copy-per-template, pods whose template came with the change keep it until then.")
 	case len(channel.Policy.Layers) == 0:
 		fmt.Fprintln(env.Stderr, intro, "run:", rollback(channel.Policy.Prefix))
 	case len(changed) == 0 && hasOtherLayers:

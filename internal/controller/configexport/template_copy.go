@@ -273,6 +273,13 @@ func (o *observed) candidateMayPredateSeed() bool {
 	return digest != o.digest(filesOf(o.original)) && digest != o.recordedRollout().Digest
 }
 
+// stableMayPredateSeed reports whether a template's copy still has its seed, and the stable release has other content,
+// which the original doesn't have either.
+func (o *observed) stableMayPredateSeed() bool {
+	hasSeed := o.hasCopyPerTemplate() && o.export.Status.Changes == 1
+	return hasSeed && o.stable.failure.Reason == "" && !o.objectHasStableContent() && !o.stableEqualsOriginal()
+}
+
 // seedAwaitsRolloutEnd reports whether a template's copy has only had its seed, and a rollout runs that may be older.
 func (o *observed) seedAwaitsRolloutEnd() bool {
 	return o.hasCopyPerTemplate() && o.hasOnlySeed() && o.rollout.reply.Channel.Rollout != 0

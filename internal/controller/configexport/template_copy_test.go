@@ -14,6 +14,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
 // newTemplateFixture returns an idle fixture whose pods run the mode "good" from the copy of template "a".
@@ -90,6 +91,29 @@ func TestWithdrawalReturnsToTheLatestSeed(t *testing.T) {
 	f.require(f.result == "rejected" && f.runsOnly("second"), "want a rejection, and all pods on the seed")
 	f.rollOut("better")
 	f.require(f.runsOnly("better") && !f.export().Status.SkippedTrial, "want all pods on a change that was tried")
+}
+
+func TestUndoKeepsContentOfTemplate(t *testing.T) {
+	f := newTemplateFixture(t)
+	undo := func(release string) {
+		f.stable = release
+		f.result = string(store.RolloutUndone)
+		f.advance(2 * bake)
+	}
+	f.deployPair("b", "paired")
+	f.stable = "paired"
+	f.advance(2 * bake)
+	undo("good")
+	f.require(f.runsOnly("paired"), "want all pods on the content of their template")
+	f.require(strings.Contains(f.ready(), configsync.KeptSeedWarning(f.export())), "want the advice to roll back")
+	f.expectCount("Restarted", 0)
+
+	f.rollOut("crash")
+	f.require(f.runsOnly("paired"), "after a withdrawal, want all pods on the content of their template")
+	f.rollOut("better")
+	f.rollOut("later")
+	undo("better")
+	f.require(f.runsOnly("better"), "want the undo of a change without a template to reach the pods")
 }
 
 func TestRollbackReseedsItsCopy(t *testing.T) {

@@ -167,6 +167,13 @@ func (d delivery) failedPodMessage() string {
 	if slices.ContainsFunc(d.exports, isAhead) {
 		return strings.TrimSpace(configsync.TemplateAheadWarning + " " + d.rejectionMessage())
 	}
+	for i := range d.exports {
+		export := &d.exports[i]
+		keepsSeed := export.Spec.TemplateHash != "" && export.Status.AwaitsRelease && !export.Status.Unused
+		if keepsSeed {
+			return strings.TrimSpace(configsync.KeptSeedWarning(export) + " " + d.rejectionMessage())
+		}
+	}
 	return d.rejectionMessage()
 }
 

@@ -138,6 +138,19 @@ func TestDeliveryConditionWarnsOfSkippedTrials(t *testing.T) {
 	}
 }
 
+func TestWithdrawalMessageNamesKeptSeed(t *testing.T) {
+	for _, keepsSeed := range []bool{true, false} {
+		export := v1.ConfigExport{
+			Spec:   v1.ConfigExportSpec{TemplateHash: "b"},
+			Status: v1.ConfigExportStatus{AwaitsRelease: keepsSeed},
+		}
+		got := delivery{channel: new(v1.ConfigChannel), exports: []v1.ConfigExport{export}}.withdrawalMessage()
+		if strings.Contains(got, configsync.KeptSeedWarning(&export)) != keepsSeed {
+			t.Errorf("withdrawalMessage with awaitsRelease %t = %q", keepsSeed, got)
+		}
+	}
+}
+
 func TestWithdrawalMessageAdvisesRollback(t *testing.T) {
 	for _, isAhead := range []bool{true, false} {
 		exports := []v1.ConfigExport{{Status: v1.ConfigExportStatus{TemplateAhead: isAhead}}}

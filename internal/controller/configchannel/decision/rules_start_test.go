@@ -282,6 +282,7 @@ func TestRulesOfSeededCopies(t *testing.T) {
 		{"keys that all copies have need no steps", given{keys("b"), seeded}, skipsSteps},
 		{"they end an earlier rollout", given{keys("c"), rollout("b", running, "a"), waitWhileRunning, seeded}, skipsSteps},
 		{"they end their own withdrawal", given{keys("b"), rollout("b", withdrawn, "a"), seeded}, skipsSteps},
+		{"undone keys stay undone", given{keys("b"), rollout("b", undone, "a"), seeded}, want{ready: "Undone"}},
 		{"stable keys need no rollout", given{seeded}, want{ready: "Synced"}},
 		{"approvers get an ordinary rollout", given{keys("b"), withApprovers, seeded}, starts},
 		{"spec.after still applies", given{inStaging(running), seeded}, want{ready: "AwaitingChannel"}},

@@ -26,7 +26,9 @@ func (o *Observed) followKeys(n *Next) {
 		n.Status.StableDigests = o.stableDigestsAfter(r, n.Status.Rollout)
 		o.addRolloutEvent(n, n.Status.Rollout)
 	}
-	if o.hasNothingToTry() {
+	// A template's copy keeps its keys after an undo. That must not make the undone keys stable again.
+	keysWereUndone := o.hasHandledKeys(n.Status.Rollout) && stateOf(n.Status.Rollout) == store.RolloutUndone
+	if o.hasNothingToTry() && !keysWereUndone {
 		n.Action = StartNow
 		n.Ready = progressing("The operator is making the keys stable, because every copy already has them.")
 		return

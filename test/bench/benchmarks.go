@@ -3,7 +3,7 @@ package main
 import "time"
 
 // benchmark measures Conclave under a workload, and compares the result with a baseline. By default, the
-// baseline is etcd under the same workload. The fields baseline, noBaseline and againstConsul each replace that
+// baseline is etcd under the same workload. The fields baseline, noBaseline and against each replace that
 // default.
 type benchmark struct {
 	id, title string
@@ -14,9 +14,9 @@ type benchmark struct {
 	baseline     workloadFunc
 	baselineName string
 	noBaseline   bool
-	// againstConsul compares with Consul instead of etcd.
-	againstConsul bool
-	cluster       clusterConfig
+	// against, if set, names the program to compare with instead of etcd. Without it, the benchmark is skipped.
+	against optionalProgram
+	cluster clusterConfig
 	// workersPerConn, if above 0, adds a second etcd baseline in which this many clients share each connection.
 	workersPerConn int
 	// long makes the benchmark run for all of --seconds, because memory and snapshots need time to build up.
@@ -27,6 +27,14 @@ type benchmark struct {
 	fixedWork bool
 	targets   []target
 }
+
+// optionalProgram names a baseline that the machine may lack.
+type optionalProgram string
+
+const (
+	consulProgram optionalProgram = "Consul"
+	nginxProgram  optionalProgram = "nginx"
+)
 
 // These are the values of workersPerConn for clients that read or write, and for clients that watch.
 const (
@@ -97,13 +105,13 @@ var benchmarks = []benchmark{
 	bareServerBenchmark("last of 5,000 readers of 200 keys", false /* secure */),
 	bareServerBenchmark("last of 5,000 readers over TLS", true /* secure */),
 	{
-		id:            "F3-consul",
-		title:         "last of 5,000 readers over TLS",
-		run:           fleetOf(5000).run,
-		fixedWork:     true,
-		againstConsul: true,
-		cluster:       clusterConfig{members: 1, secure: true},
-		targets:       []target{{metric: lastReaderTime}},
+		id:        "F3-consul",
+		title:     "last of 5,000 readers over TLS",
+		run:       fleetOf(5000).run,
+		fixedWork: true,
+		against:   consulProgram,
+		cluster:   clusterConfig{members: 1, secure: true},
+		targets:   []target{{metric: lastReaderTime}},
 	},
 	{
 		id:           "F4",
@@ -134,12 +142,19 @@ var benchmarks = []benchmark{
 		targets: []target{{metric: throughput}},
 	},
 	{
-		id:            "H1-consul",
-		title:         "plain HTTP get at one member, 64 connections",
-		run:           plainReads,
-		againstConsul: true,
-		cluster:       clusterConfig{members: 1},
-		targets:       []target{{metric: throughput}},
+		id:      "H1-nginx",
+		title:   "plain HTTP get at a follower, 64 connections",
+		run:     plainReads,
+		against: nginxProgram,
+		targets: minThroughputRatio(0.75),
+	},
+	{
+		id:      "H1-consul",
+		title:   "plain HTTP get at one member, 64 connections",
+		run:     plainReads,
+		against: consulProgram,
+		cluster: clusterConfig{members: 1},
+		targets: []target{{metric: throughput}},
 	},
 	{
 		id:      "I1",
@@ -283,14 +298,18 @@ func largeValueBenchmark(id, title string, corpus func() []byte, minRatio float6
 }
 
 // contenders returns the systems to measure, each with its workload. Conclave comes first, then its baselines.
-func (b benchmark) contenders(conclaveSystem conclave, etcdSystem etcd, consulProgram string) []contender {
+// path is the file of the program b.against.
+func (b benchmark) contenders(conclaveSystem conclave, etcdSystem etcd, path string) []contender {
 	conclaveSystem.clusterConfig = b.cluster
 	all := []contender{{system: conclaveSystem, work: b.run}}
 	if b.noBaseline {
 		return all
 	}
-	if b.againstConsul {
-		consulSystem := consul{program: consulProgram, dataDir: conclaveSystem.dataDir, secure: b.cluster.secure}
+	if b.against == nginxProgram {
+		return append(all, contender{system: nginx{program: path, dataDir: conclaveSystem.dataDir}, work: b.run})
+	}
+	if b.against == consulProgram {
+		consulSystem := consul{program: path, dataDir: conclaveSystem.dataDir, secure: b.cluster.secure}
 		return append(all, contender{system: consulSystem, work: b.run})
 	}
 	if b.baseline != nil {

@@ -25,7 +25,8 @@ type settings struct {
 	quick         bool
 	only          []string
 	keys, readers int
-	cli, consul   string
+	cli           string
+	consul, nginx string
 	node, etcd    string
 	dir, pagePath string
 }
@@ -56,6 +57,7 @@ func command() *cobra.Command {
 	flags.IntVar(&s.keys, "keys", 1_000_000, "keys of the workload large")
 	flags.IntVar(&s.readers, "readers", 0, "at most this many readers in R4 and F1 to F4, to try them out")
 	flags.StringVar(&s.consul, "consul", "consul", "the consul program; F3-consul is skipped without it")
+	flags.StringVar(&s.nginx, "nginx", "nginx", "the nginx program; H1-nginx is skipped without it")
 	flags.StringVar(&s.cli, "conclave", "bin/conclave", "the conclave program, for B1")
 	flags.StringVar(&s.node, "node", "", "the node program (required)")
 	flags.StringVar(&s.etcd, "etcd", "", "the etcd program (required)")

@@ -40,15 +40,19 @@ func (s settings) measure(ctx context.Context) (report, error) {
 		plan:     p,
 		versions: []string{"Conclave " + ours.version(), "etcd " + etcdSystem.version()},
 	}
+	paths := map[optionalProgram]string{consulProgram: s.consul, nginxProgram: findNginx(s.nginx)}
 	for _, bench := range selected {
-		if bench.againstConsul && !isInstalled(s.consul) {
+		path := paths[bench.against]
+		if bench.against != "" && !isInstalled(path) {
+			fmt.Fprintf(p.log, "%s is skipped, because %q wasn't found; install %s, or give its path with --%s\n",
+				bench.id, path, bench.against, strings.ToLower(string(bench.against)))
 			skipped := bench.rows(result{})[0]
 			skipped.skipped = true
-			skipped.theirs = "Consul is not installed"
+			skipped.theirs = string(bench.against) + " is not installed"
 			rep.rows = append(rep.rows, skipped)
 			continue
 		}
-		contenders := bench.contenders(ours, etcdSystem, s.consul)
+		contenders := bench.contenders(ours, etcdSystem, path)
 		r, failure := bench.scaleDurations(p).measure(ctx, bench, contenders)
 		if ctx.Err() != nil {
 			return rep, errors.Join(err, ctx.Err())

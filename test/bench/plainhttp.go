@@ -16,6 +16,12 @@ import (
 // plainConnections is the number of keep-alive connections in plainReads.
 const plainConnections = 64
 
+// plainKey and plainValue are what plainReads reads.
+var (
+	plainKey   = keyName(0)
+	plainValue = valueOfSize(256)
+)
+
 // plainRead is a linearizable read of one key over HTTP/1.1.
 type plainRead struct {
 	address string
@@ -24,7 +30,8 @@ type plainRead struct {
 	want []byte
 }
 
-// newPlainRead prepares the request in the API of d's system: etcd's JSON gateway, Consul or Conclave.
+// newPlainRead prepares the request in the API of d's system: etcd's JSON gateway, Consul or Conclave. nginx gets
+// the same request as Conclave.
 func newPlainRead(d deployment, member int, key string, value []byte) plainRead {
 	const get = "GET /v1/kv/%s/%s%s HTTP/1.1\r\nHost: localhost\r\n\r\n"
 	const post = "POST /v3/kv/range HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s"
@@ -83,18 +90,11 @@ func plainReads(ctx context.Context, d deployment, p plan) (measurement, error) 
 	if err != nil {
 		return measurement{}, err
 	}
-	writer, err := d.connect(leader)
-	if err != nil {
-		return measurement{}, err
-	}
-	defer writer.close()
-	key := keyName(0)
-	value := valueOfSize(256)
-	if err := writer.put(ctx, key, value); err != nil {
+	if err := storePlainValue(ctx, d, leader); err != nil {
 		return measurement{}, err
 	}
 	follower := (leader + 1) % len(d.processes().servers)
-	read := newPlainRead(d, follower, key, value)
+	read := newPlainRead(d, follower, plainKey, plainValue)
 	pool := make(chan *lightClient, plainConnections)
 	for range plainConnections {
 		conn, err := new(net.Dialer).DialContext(ctx, "tcp", read.address)
@@ -115,4 +115,17 @@ func plainReads(ctx context.Context, d deployment, p plan) (measurement, error) 
 	// load starts one worker for each client. These clients stay nil, because do uses the pool instead.
 	workers := make([]client, plainConnections)
 	return load{clients: workers, do: do, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}.run(ctx, d)
+}
+
+// storePlainValue writes the key that plainReads reads. nginx already has it in its configuration.
+func storePlainValue(ctx context.Context, d deployment, leader int) error {
+	if _, isNginx := d.(nginxServer); isNginx {
+		return nil
+	}
+	writer, err := d.connect(leader)
+	if err != nil {
+		return err
+	}
+	defer writer.close()
+	return writer.put(ctx, plainKey, plainValue)
 }

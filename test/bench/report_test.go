@@ -80,19 +80,25 @@ func TestFleetTargets(t *testing.T) {
 	}
 }
 
-func TestF3IsSkippedWithoutConsul(t *testing.T) {
+func TestAWorkloadIsSkippedWithoutItsBaseline(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
 	rep, err := settings{
 		rounds:  1,
 		seconds: 1,
-		only:    []string{"F3-consul"},
+		only:    []string{"F3-consul", "H1-nginx"},
 		dir:     t.TempDir(),
 		node:    missing,
 		etcd:    missing,
 		consul:  missing,
+		nginx:   missing,
 	}.measure(t.Context())
-	if err != nil || strings.Count(rep.String(), "| Consul is not installed | skipped | none | - |") != 1 {
-		t.Errorf("got %v and:\n%s", err, rep)
+	for _, want := range []string{
+		"| Consul is not installed | skipped | none | - |",
+		"| nginx is not installed | skipped | ≥ 0.75× | - |",
+	} {
+		if err != nil || strings.Count(rep.String(), want) != 1 {
+			t.Errorf("got %v, want no error and the row %q in:\n%s", err, want, rep)
+		}
 	}
 }
 

@@ -146,17 +146,6 @@ func (c *Connections) markDetached(lc *limitedConnection) {
 	}
 }
 
-// markDetachedIdle is markIdle for a detached connection. It returns false if the listener is closed.
-func (c *Connections) markDetachedIdle(lc *limitedConnection) bool {
-	c.markIdle(lc)
-	select {
-	case <-lc.listener.closed:
-		return false
-	default:
-		return true
-	}
-}
-
 // weight returns the weight of the open connections. The caller holds mu.
 func (c *Connections) weight() int {
 	return c.detachedCount*detachedWeight + c.servedCount()*servedWeight

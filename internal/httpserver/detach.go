@@ -1,10 +1,8 @@
 package httpserver
 
 import (
-	"bufio"
 	"context"
 	"crypto/tls"
-	"net"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -14,12 +12,9 @@ import (
 // keeps two deep stacks and three buffers for each request, and a waiting request needs none of them.
 //
 // Detached is the request's http.ResponseWriter. After Finish, the connection stays detached until the client's
-// next request arrives, and then returns to the server.
+// next request arrives. Direct or the server then serves that request.
 type Detached struct {
 	reply
-	limited *limitedConnection
-	// unread holds the bytes of the next request that were read already.
-	unread []byte
 
 	ctx    context.Context // Replaces the request's context, which ends when the handler returns.
 	cancel context.CancelFunc
@@ -36,55 +31,37 @@ func Detach(w http.ResponseWriter, r *http.Request) *Detached {
 	if lc == nil {
 		return nil
 	}
-	conn, buffered, err := http.NewResponseController(w).Hijack()
+	conn, err := hijack(w, lc)
 	if err != nil {
 		return nil
 	}
-	d := &Detached{limited: lc, reply: reply{
-		header:     w.Header(),
-		head:       r.Method == http.MethodHead,
-		http10:     !r.ProtoAtLeast(1, 1),
-		closeAfter: r.Close,
-	}}
+	d := &Detached{reply: newReply(conn, r, w.Header())}
 	d.observe = observerOf(w)
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.pending.Store(2)
-	d.takeOver(conn, buffered.Reader)
-	// A connection that has just returned to the server holds a permit that paces such returns.
+	// A connection that has just been resumed holds a permit that paces resumptions.
 	lc.releasePermit()
 	lc.connections.markDetached(lc)
 	d.watchInput()
 	return d
 }
 
-// takeOver saves a hijacked connection, and the input that was read from it but not consumed.
-func (d *Detached) takeOver(conn net.Conn, buffered *bufio.Reader) {
-	input, _ := buffered.Peek(buffered.Buffered()) // Peeking at buffered bytes can't fail.
-	d.unread = append(d.unread, input...)
-	// Unwrap a connection that was detached before, so that wrappers don't pile up.
-	if resumed, ok := conn.(interface{ unwrap() (net.Conn, []byte) }); ok {
-		conn, input = resumed.unwrap()
-		d.unread = append(d.unread, input...)
-	}
-	d.conn = conn
-}
-
 // watchInput makes pending count down when the client sends its next request or disconnects. It doesn't block.
 func (d *Detached) watchInput() {
-	if _, secure := d.conn.(*tls.Conn); secure && len(d.unread) == 0 {
+	if _, secure := d.conn.Conn.(*tls.Conn); secure && len(d.conn.unread) == 0 {
 		// The TLS layer may have buffered input, which polling the socket would miss. A read with an expired
 		// deadline returns that input without blocking.
-		_ = d.conn.SetReadDeadline(time.Unix(1, 0))
-		_ = d.read() // The next read repeats any error other than the timeout.
+		_ = d.conn.SetReadDeadline(longAgo)
+		_ = d.conn.readAhead() // The next read repeats any error other than the timeout.
 		_ = d.conn.SetReadDeadline(time.Time{})
 	}
-	if len(d.unread) > 0 {
+	if len(d.conn.unread) > 0 {
 		d.pending.Add(-1) // The input has already arrived.
 		return
 	}
 	// Run awaitInput when the socket has input. earlyRead lets Close and the idle timer run it earlier.
-	startNow := whenReadable(d.limited.Conn, d.awaitInput)
-	d.limited.earlyRead.Store(&startNow)
+	startNow := whenReadable(d.conn.limited.Conn, d.awaitInput)
+	d.conn.limited.earlyRead.Store(&startNow)
 }
 
 // Observer is a ResponseWriter that wants the status of a detached request.
@@ -106,19 +83,19 @@ func (d *Detached) Context() context.Context { return d.ctx }
 // Wake waits for a permit to work on the request. One change can wake all detached requests, and each needs a
 // deep stack while it works, so only a few may work at a time. The caller calls release when it waits again or
 // has replied.
-func (d *Detached) Wake() (release func()) { return d.limited.connections.waking.acquire() }
+func (d *Detached) Wake() (release func()) { return d.conn.limited.connections.waking.acquire() }
 
 // Write implements http.ResponseWriter.
 func (d *Detached) Write(data []byte) (int, error) {
-	d.limited.connections.beginDetachedWrite()
-	defer d.limited.connections.detachedWrites.Add(-1)
+	d.conn.limited.connections.beginDetachedWrite()
+	defer d.conn.limited.connections.detachedWrites.Add(-1)
 	return d.reply.Write(data)
 }
 
 // FlushError sends what was written. http.ResponseController calls it.
 func (d *Detached) FlushError() error {
-	d.limited.connections.beginDetachedWrite()
-	defer d.limited.connections.detachedWrites.Add(-1)
+	d.conn.limited.connections.beginDetachedWrite()
+	defer d.conn.limited.connections.detachedWrites.Add(-1)
 	return d.flush()
 }
 
@@ -131,14 +108,16 @@ func (d *Detached) Finish() {
 	d.cancel()
 	_ = d.conn.SetWriteDeadline(time.Time{})
 	_ = d.conn.SetReadDeadline(time.Now().Add(idleTimeout))
-	listenerOpen := d.limited.connections.markDetachedIdle(d.limited)
-	if !listenerOpen {
+	lc := d.conn.limited
+	lc.connections.markIdle(lc)
+	// Either this check sees a closed listener, or the listener's Close sees the idle connection.
+	if lc.listener.isClosed() {
 		d.Abort()
 		return
 	}
 	// The read deadline above affects only a running read, and an idle connection may have none. So the timer
 	// starts the read, which then fails and closes the connection.
-	d.idleTimer = time.AfterFunc(idleTimeout, d.limited.startRead)
+	d.idleTimer = time.AfterFunc(idleTimeout, lc.startRead)
 	if d.pending.Add(-1) == 0 {
 		go d.resume()
 	}
@@ -152,7 +131,7 @@ func (d *Detached) Abort() {
 
 // awaitInput waits until the client sends its next request or closes the connection.
 func (d *Detached) awaitInput() {
-	if d.read() != nil {
+	if d.conn.readAhead() != nil {
 		d.cancel() // Don't close: a client that has only half-closed still gets the reply.
 	}
 	if d.pending.Add(-1) == 0 {
@@ -162,16 +141,5 @@ func (d *Detached) awaitInput() {
 
 func (d *Detached) resume() {
 	d.idleTimer.Stop()
-	d.limited.listener.resume(d.limited, d.conn, d.unread)
-}
-
-// read appends a few bytes of input to unread. It returns an error only if it got none.
-func (d *Detached) read() error {
-	var buffer [16]byte
-	n, err := d.conn.Read(buffer[:])
-	d.unread = append(d.unread, buffer[:n]...)
-	if n > 0 {
-		return nil
-	}
-	return err
+	d.conn.limited.listener.resume(d.conn)
 }

@@ -31,7 +31,8 @@ func (c *Connections) Listen(server *http.Server, l net.Listener) net.Listener {
 		connections: c,
 		server:      server,
 		secure:      server.TLSConfig != nil,
-		resumed:     make(chan *resumedConn),
+		readmitting: make(chan struct{}, 1),
+		returning:   make(chan *hijackedConn),
 		closed:      make(chan struct{}),
 	}
 }
@@ -51,9 +52,11 @@ type limitedListener struct {
 	server      *http.Server
 	secure      bool
 
-	// resumed passes returning detached connections to resumeListener.
-	resumed      chan *resumedConn
-	serveResumed sync.Once
+	// readmitting is a lock that lets one detached connection at a time wait for a slot.
+	readmitting chan struct{}
+	// returning passes connections back to net/http, through returnListener.
+	returning      chan *hijackedConn
+	serveReturning sync.Once
 
 	closed    chan struct{}
 	closeOnce sync.Once
@@ -111,15 +114,25 @@ func (l *limitedListener) awaitSlot(lc *limitedConnection) error {
 	}
 }
 
-// Close closes the listener and its idle detached connections, which the server doesn't track.
+func (l *limitedListener) isClosed() bool {
+	select {
+	case <-l.closed:
+		return true
+	default:
+		return false
+	}
+}
+
+// Close closes the listener and its idle connections outside net/http, which the server doesn't track.
 func (l *limitedListener) Close() (err error) {
 	l.closeOnce.Do(func() {
 		close(l.closed)
 		err = l.Listener.Close()
-		idleDetached := l.connections.oldestFirst(func(lc *limitedConnection) bool {
-			return lc.listener == l && lc.detached && !lc.busy.Load()
+		idle := l.connections.oldestFirst(func(lc *limitedConnection) bool {
+			isOutside := lc.detached || lc.direct.Load()
+			return lc.listener == l && isOutside && !lc.busy.Load()
 		})
-		for _, lc := range idleDetached {
+		for _, lc := range idle {
 			_ = lc.Close()
 		}
 	})

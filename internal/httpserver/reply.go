@@ -4,116 +4,232 @@ import (
 	"bufio"
 	"errors"
 	"fmt"
-	"net"
 	"net/http"
 	"strconv"
 	"sync"
 	"time"
 )
 
-// reply writes the HTTP/1 reply to a detached request (RFC 9112). A body without a
-// Content-Length is chunked. Unlike net/http, reply never guesses a Content-Type.
+// maxHeldBytes is the size of the largest body that gets a Content-Length without its handler's help, as in
+// net/http.
+const maxHeldBytes = 2 << 10
+
+// reply writes an HTTP/1 reply outside net/http (RFC 9112). It frames and labels a body as net/http does, so that a
+// client can't tell the two apart. It sends neither informational (1xx) responses nor trailers.
+//
+// WriteHeader buffers the handler's header fields. The fields that depend on the body follow in endHeader, once the
+// body is complete, is flushed, or exceeds maxHeldBytes.
 type reply struct {
-	conn   net.Conn
+	conn   *hijackedConn
 	header http.Header
 	// out is taken from replyBuffers at the first write, and returned at the next flush.
-	out *bufio.Writer
+	out *replyBuffer
 	// observe, if not nil, is called once with the status, before the header is written.
 	observe func(status int)
-	// remaining is the number of body bytes still to write, or negative without a Content-Length.
-	remaining int64
+	// length is the Content-Length, or negative without one. written counts the bytes that the handler wrote.
+	length, written int64
 	// head is set for a HEAD request, and http10 for HTTP/1.0. closeAfter is set if the connection closes after
 	// the reply.
 	head, http10, closeAfter bool
-	// bodiless is set if the method or status allows no body, and chunked if the body is sent in chunks.
-	wroteHeader, bodiless, chunked bool
+	// wroteHeader is set by WriteHeader, and endedHeader by endHeader.
+	wroteHeader, endedHeader bool
+	// bodiless is set if the status allows no body, and chunked if the body is sent in chunks. needsType is set
+	// if the Content-Type must be detected.
+	bodiless, chunked, needsType bool
+}
+
+func newReply(conn *hijackedConn, r *http.Request, header http.Header) reply {
+	return reply{
+		conn:       conn,
+		header:     header,
+		head:       r.Method == http.MethodHead,
+		http10:     !r.ProtoAtLeast(1, 1),
+		closeAfter: r.Close,
+	}
+}
+
+// replyBuffer buffers a reply's output. It keeps its first error, so only the last of several writes needs a check.
+type replyBuffer struct {
+	*bufio.Writer
+	// held is the start of the body, until endHeader.
+	held []byte
 }
 
 // replyBuffers have the size of a TLS record, so that most replies take one write.
-var replyBuffers = sync.Pool{New: func() any { return bufio.NewWriterSize(nil, 16<<10) }}
+var replyBuffers = sync.Pool{New: func() any { return &replyBuffer{Writer: bufio.NewWriterSize(nil, 16<<10)} }}
 
-func (r *reply) buffer() *bufio.Writer {
+func (r *reply) buffer() *replyBuffer {
 	if r.out == nil {
-		r.out = replyBuffers.Get().(*bufio.Writer)
+		r.out = replyBuffers.Get().(*replyBuffer)
 		r.out.Reset(r.conn)
 	}
 	return r.out
 }
 
 // Header implements http.ResponseWriter.
-func (r *reply) Header() http.Header { return r.header }
+func (r *reply) Header() http.Header {
+	if r.header == nil {
+		return http.Header{} // The header is sent, so changes have no effect.
+	}
+	return r.header
+}
+
+// Only endHeader writes the fields that frame a reply, so they never contradict each other. A 304 has no
+// Content-Type either.
+var (
+	framingFields     = map[string]bool{"Connection": true, "Content-Length": true, "Transfer-Encoding": true}
+	notModifiedFields = map[string]bool{
+		"Connection": true, "Content-Length": true, "Transfer-Encoding": true, "Content-Type": true,
+	}
+)
 
 // WriteHeader implements http.ResponseWriter. The next flush reports a failed write.
 func (r *reply) WriteHeader(status int) {
 	if r.wroteHeader {
 		return
 	}
+	if status < 100 || status > 999 {
+		panic(fmt.Sprintf("invalid WriteHeader code %d", status))
+	}
+	if status < http.StatusOK {
+		return
+	}
 	r.wroteHeader = true
 	if r.observe != nil {
 		r.observe(status)
+		r.observe = nil // Free it, because the connection may live long.
 	}
-	r.chooseFraming(status)
-	version := "HTTP/1.1"
-	if r.http10 {
-		version = "HTTP/1.0"
+	r.readFraming(status)
+	r.writeStatusLine(status)
+	omitted := framingFields
+	if status == http.StatusNotModified {
+		omitted = notModifiedFields
 	}
+	// WriteSubset drops invalid names, and replaces line breaks in values. So no value can inject a field.
 	out := r.buffer()
-	_, _ = fmt.Fprintf(out, "%s %d %s\r\nDate: %s\r\n",
-		version, status, http.StatusText(status), time.Now().UTC().Format(http.TimeFormat))
-	_ = r.header.Write(out)
-	_, _ = out.WriteString("\r\n")
-	r.header, r.observe = nil, nil // Free both, because the connection may live long.
+	_ = r.header.WriteSubset(out.Writer, omitted)
+	if _, hasDate := r.header["Date"]; !hasDate {
+		line := append(out.AvailableBuffer(), "Date: "...)
+		line = time.Now().UTC().AppendFormat(line, http.TimeFormat)
+		_, _ = out.Write(append(line, "\r\n"...))
+	}
 }
 
-// chooseFraming decides how the client finds the end of the body.
-func (r *reply) chooseFraming(status int) {
-	r.bodiless = r.head || status == http.StatusNotModified || status == http.StatusNoContent
-	r.closeAfter = r.closeAfter || r.header.Get("Connection") == "close"
-	length, err := strconv.ParseInt(r.header.Get("Content-Length"), 10, 64)
-	r.remaining = -1
+// readFraming notes what the status and the handler's header say about the body and the connection.
+func (r *reply) readFraming(status int) {
+	r.bodiless = status == http.StatusNotModified || status == http.StatusNoContent
+	r.closeAfter = r.closeAfter || r.field("Connection") == "close"
+	_, hasType := r.header["Content-Type"]
+	r.needsType = !hasType && r.field("Content-Encoding") == ""
+	r.length = -1
+	if text := r.field("Content-Length"); text != "" && !r.bodiless {
+		if length, err := strconv.ParseInt(text, 10, 64); err == nil {
+			r.length = length
+		}
+	}
+}
+
+// field is Header.Get for a name that is canonical already.
+func (r *reply) field(name string) string {
+	if values := r.header[name]; len(values) > 0 {
+		return values[0]
+	}
+	return ""
+}
+
+func (r *reply) writeStatusLine(status int) {
+	version := "HTTP/1.1 "
+	if r.http10 {
+		version = "HTTP/1.0 "
+	}
+	out := r.buffer()
+	line := append(out.AvailableBuffer(), version...)
+	line = strconv.AppendInt(line, int64(status), 10)
+	line = append(line, ' ')
+	line = append(line, http.StatusText(status)...)
+	_, _ = out.Write(append(line, "\r\n"...))
+}
+
+// endHeader writes the fields that depend on the body, and then the held start of the body.
+func (r *reply) endHeader() {
+	r.endedHeader = true
+	out := r.buffer()
 	switch {
-	case r.bodiless:
-	case err == nil:
-		r.remaining = length
+	case r.length >= 0:
+		line := append(out.AvailableBuffer(), "Content-Length: "...)
+		line = strconv.AppendInt(line, r.length, 10)
+		_, _ = out.Write(append(line, "\r\n"...))
+	case r.bodiless || r.head:
 	case r.http10:
 		// HTTP/1.0 has no chunks, so closing the connection ends the body.
 		r.closeAfter = true
 	default:
 		r.chunked = true
-		r.header.Set("Transfer-Encoding", "chunked")
+		_, _ = out.WriteString("Transfer-Encoding: chunked\r\n")
 	}
+	if r.needsType && len(out.held) > 0 {
+		_, _ = out.WriteString("Content-Type: " + http.DetectContentType(out.held) + "\r\n")
+	}
+	r.closeAfter = r.closeAfter || r.conn.limited.listener.isClosed()
 	if r.closeAfter {
-		r.header.Set("Connection", "close")
+		_, _ = out.WriteString("Connection: close\r\n")
 	} else if r.http10 {
-		r.header.Set("Connection", "keep-alive")
+		_, _ = out.WriteString("Connection: keep-alive\r\n")
 	}
+	_, _ = out.WriteString("\r\n")
+	_, _ = r.writeBody(out.held)
+	out.held = out.held[:0]
 }
 
 // Write implements http.ResponseWriter.
 func (r *reply) Write(data []byte) (int, error) {
 	r.WriteHeader(http.StatusOK)
-	if r.bodiless || len(data) == 0 {
-		return len(data), nil
+	if len(data) == 0 {
+		return 0, nil
 	}
-	if r.remaining >= 0 && int64(len(data)) > r.remaining {
+	if r.bodiless {
+		return 0, http.ErrBodyNotAllowed
+	}
+	r.written += int64(len(data))
+	if r.length >= 0 && r.written > r.length {
 		return 0, http.ErrContentLength
 	}
+	held := 0
+	if !r.endedHeader {
+		out := r.buffer()
+		held = min(len(data), maxHeldBytes-len(out.held))
+		out.held = append(out.held, data[:held]...)
+		if held == len(data) {
+			return held, nil
+		}
+		r.endHeader()
+	}
+	n, err := r.writeBody(data[held:])
+	return held + n, err
+}
+
+// writeBody writes a part of the body after the header.
+func (r *reply) writeBody(data []byte) (int, error) {
+	if r.head || len(data) == 0 { // An empty chunk would end the body.
+		return len(data), nil
+	}
 	out := r.buffer()
-	if r.chunked {
-		_, _ = fmt.Fprintf(out, "%x\r\n", len(data)) // The writer keeps its first error.
+	if !r.chunked {
+		return out.Write(data)
 	}
-	n, err := out.Write(data)
-	if r.chunked {
-		_, err = out.WriteString("\r\n")
-	} else if r.remaining >= 0 {
-		r.remaining -= int64(n)
-	}
+	_, _ = fmt.Fprintf(out, "%x\r\n", len(data))
+	n, _ := out.Write(data)
+	_, err := out.WriteString("\r\n")
 	return n, err
 }
 
 // flush sends the buffered bytes, and returns the buffer to the pool.
 func (r *reply) flush() error {
 	r.WriteHeader(http.StatusOK)
+	if !r.endedHeader {
+		r.endHeader()
+	}
+	r.header = nil // Free it, because the connection may live long.
 	if r.out == nil {
 		return nil
 	}
@@ -129,19 +245,24 @@ func (r *reply) flush() error {
 // SetWriteDeadline limits the time of writes. Any goroutine may call it.
 func (r *reply) SetWriteDeadline(t time.Time) error { return r.conn.SetWriteDeadline(t) }
 
-var errShortBody = errors.New("the body is shorter than its Content-Length")
+var errWrongLength = errors.New("the body's size differs from its Content-Length")
 
-// end sends the rest of the reply.
+// end sends the rest of the reply. After an error, the caller must close the connection.
 func (r *reply) end() error {
 	r.WriteHeader(http.StatusOK)
+	// The handler of a HEAD request may have skipped a body that isn't empty.
+	sizeIsKnown := !r.bodiless && (!r.head || r.written > 0)
+	if !r.endedHeader && r.length < 0 && sizeIsKnown {
+		r.length = r.written
+	}
 	if r.chunked {
 		_, _ = r.buffer().WriteString("0\r\n\r\n")
 	}
 	if err := r.flush(); err != nil {
 		return err
 	}
-	if r.remaining > 0 {
-		return errShortBody
+	if !r.head && r.length >= 0 && r.written != r.length {
+		return errWrongLength
 	}
 	return nil
 }

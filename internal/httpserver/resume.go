@@ -6,81 +6,67 @@ import (
 	"time"
 )
 
-// Detach takes a connection out of net/http while its request waits, to save memory. This file gives it back
-// when the next request arrives. It then needs a permit, which paces a burst of returns, and a slot within the
-// limits on connections.
+// This file finds the next owner of a connection outside net/http. A detached connection counts for less memory,
+// so its next request first needs a permit, which paces a burst, and a slot within the limits on connections.
 
-// resume returns a detached connection to its server. unread is the start of the next request. If it is empty,
-// the client has disconnected or timed out, and resume closes the connection.
-func (l *limitedListener) resume(lc *limitedConnection, conn net.Conn, unread []byte) {
-	if len(unread) == 0 {
+// resume serves the next request of a detached connection. If none has begun to arrive, the client has
+// disconnected or timed out, and resume closes the connection.
+func (l *limitedListener) resume(conn *hijackedConn) {
+	if len(conn.unread) == 0 {
 		_ = conn.Close()
 		return
 	}
-	lc.busy.Store(true)
+	conn.limited.busy.Store(true)
+	if err := l.readmit(conn.limited); err != nil {
+		_ = conn.Close()
+		return
+	}
+	if direct, ok := l.server.Handler.(*Direct); ok {
+		direct.running.Add(1)
+		go direct.serve(conn, nil)
+		return
+	}
+	l.returnToServer(conn)
+}
+
+// readmit waits until a detached connection has a permit and a slot. Connections get them in order.
+func (l *limitedListener) readmit(lc *limitedConnection) error {
+	select {
+	case l.readmitting <- struct{}{}:
+		defer func() { <-l.readmitting }()
+	case <-l.closed:
+		return net.ErrClosed
+	}
+	lc.acquirePermit(l.connections.resuming)
+	return l.awaitSlot(lc)
+}
+
+// returnToServer gives a connection that has a slot back to net/http, which parses conn.unread anew.
+func (l *limitedListener) returnToServer(conn *hijackedConn) {
 	_ = conn.SetReadDeadline(time.Time{})
 	// net/http only takes connections from a listener, so serve a second listener that yields them.
-	l.serveResumed.Do(func() {
-		go func() { _ = l.server.Serve(resumeListener{l}) }() // It ends with l.
+	l.serveReturning.Do(func() {
+		go func() { _ = l.server.Serve(returnListener{l}) }() // It ends with l.
 	})
 	select {
-	case l.resumed <- &resumedConn{Conn: conn, limited: lc, unread: unread}:
+	case l.returning <- conn:
 	case <-l.closed:
 		_ = conn.Close()
 	}
 }
 
-// resumeListener accepts the detached connections that return to the server. They are past their TLS handshake.
-type resumeListener struct{ *limitedListener }
+// returnListener accepts the connections that return to net/http. They are past their TLS handshake.
+type returnListener struct{ *limitedListener }
 
-// Accept returns the next connection once it has a permit and a slot.
-func (l resumeListener) Accept() (net.Conn, error) {
+// Accept implements net.Listener.
+func (l returnListener) Accept() (net.Conn, error) {
 	select {
-	case conn := <-l.resumed:
-		conn.limited.acquirePermit(l.connections.resuming)
-		if err := l.awaitSlot(conn.limited); err != nil {
-			return nil, err
-		}
+	case conn := <-l.returning:
 		if secure, ok := conn.Conn.(*tls.Conn); ok {
-			return resumedTLS{resumedConn: conn, secure: secure}, nil
+			return hijackedTLS{hijackedConn: conn, secure: secure}, nil
 		}
 		return conn, nil
 	case <-l.closed:
 		return nil, net.ErrClosed
 	}
 }
-
-// resumedConn is a connection whose first bytes were read while it was detached.
-type resumedConn struct {
-	net.Conn
-	limited *limitedConnection
-	unread  []byte
-}
-
-// Read implements net.Conn.
-func (c *resumedConn) Read(p []byte) (int, error) {
-	if len(c.unread) == 0 {
-		return c.Conn.Read(p)
-	}
-	n := copy(p, c.unread)
-	c.unread = c.unread[n:]
-	return n, nil
-}
-
-// CloseWrite half-closes the connection. net/http calls this method if it exists.
-func (c *resumedConn) CloseWrite() error { return closeWrite(c.Conn) }
-
-// NetConn returns the connection below TLS, as tls.Conn does.
-func (c *resumedConn) NetConn() net.Conn { return c.limited }
-
-// unwrap returns the inner connection and its unread bytes, for the next Detach.
-func (c *resumedConn) unwrap() (net.Conn, []byte) { return c.Conn, c.unread }
-
-// resumedTLS makes net/http set Request.TLS.
-type resumedTLS struct {
-	*resumedConn
-	secure *tls.Conn
-}
-
-// ConnectionState returns the result of the handshake.
-func (c resumedTLS) ConnectionState() tls.ConnectionState { return c.secure.ConnectionState() }

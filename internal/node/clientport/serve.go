@@ -35,12 +35,14 @@ func (p *Ports) Serve(ctx context.Context) error {
 			g.Go(func() error { return p.serveListener(serving, graceCtx, l, connections, h, tlsConfig) })
 		}
 	}
-	clients := p.withMetrics(p.API)
+	clients := httpserver.NewDirect(p.withMetrics(p.API))
 	serve(p.listeners.http, p.Connections, clients, nil)
 	serve(p.listeners.https, p.Connections, clients, p.certificates.clientTLS())
 	serve(p.listeners.ops, p.opsConnections, p.ops, p.certificates.ops.serverTLS(tls.VerifyClientCertIfGiven))
 	err := g.Wait()
-	// Wait for the long polls and watches that have taken over their connections. Shutdown doesn't track those.
+	// Shutdown doesn't track requests outside net/http. Wait for the direct ones first, because they may still
+	// become long polls or watches.
+	clients.Wait(graceCtx, p.Connections)
 	p.API.End(graceCtx)
 	return err
 }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// The listener calls admit before it hands a connection to net/http. That is either a new connection, or a
-// detached one: Detach took it out of net/http during a long poll, and it returns with its next request. The
+// The listener calls admit before it hands a connection to net/http or Direct. That is either a new connection, or
+// a detached one: Detach took it out of net/http during a long poll, and it returns with its next request. The
 // weight of a connection stands for its memory, which is smaller while it is detached.
 
 // admit gives a new or detached connection a slot in its server, and evicts others if needed. The caller must

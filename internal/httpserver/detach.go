@@ -85,6 +85,14 @@ func (d *Detached) Context() context.Context { return d.ctx }
 // has replied.
 func (d *Detached) Wake() (release func()) { return d.conn.limited.connections.waking.acquire() }
 
+// Header implements http.ResponseWriter. It is empty once the reply's header is sent.
+func (d *Detached) Header() http.Header {
+	if d.header == nil {
+		return http.Header{}
+	}
+	return d.header
+}
+
 // Write implements http.ResponseWriter.
 func (d *Detached) Write(data []byte) (int, error) {
 	d.conn.limited.connections.beginDetachedWrite()
@@ -96,7 +104,9 @@ func (d *Detached) Write(data []byte) (int, error) {
 func (d *Detached) FlushError() error {
 	d.conn.limited.connections.beginDetachedWrite()
 	defer d.conn.limited.connections.detachedWrites.Add(-1)
-	return d.flush()
+	err := d.flush()
+	d.header = nil // Free it, because a stream may last long.
+	return err
 }
 
 // Finish ends the reply. The connection stays open if the client may send another request.
@@ -105,6 +115,7 @@ func (d *Detached) Finish() {
 		d.Abort()
 		return
 	}
+	d.header = nil // Free it, because the connection may stay idle for long.
 	d.cancel()
 	_ = d.conn.SetWriteDeadline(time.Time{})
 	_ = d.conn.SetReadDeadline(time.Now().Add(idleTimeout))

@@ -25,8 +25,8 @@ type Direct struct {
 	running atomic.Int64
 }
 
-// NewDirect returns a Direct for a handler. The handler must not depend on informational (1xx) responses or on
-// trailers, because Direct sends neither.
+// NewDirect returns a Direct for a handler. Outside net/http, the handler's informational (1xx) responses and
+// trailers are dropped, and its context lacks http.LocalAddrContextKey.
 func NewDirect(next http.Handler) *Direct { return &Direct{next: next} }
 
 // ServeHTTP implements http.Handler. net/http calls it for the requests that it has read itself.
@@ -54,7 +54,7 @@ func (d *Direct) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = lc.Close()
 		return
 	}
-	// A new goroutine lets net/http's end, which frees its buffers.
+	// Use a new goroutine, because net/http keeps its buffers until this one ends.
 	go d.serve(conn, r)
 }
 

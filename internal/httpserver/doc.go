@@ -5,10 +5,11 @@
 //   - At the limit, a new connection replaces the longest-idle one. A connection
 //     with a request in progress is closed only by ShedSlow or ShedAny.
 //   - A request that waits can be detached from net/http, after which it needs a third of the memory.
+//   - Behind Direct, repeated reads are served outside net/http's loop, with the same replies, timeouts and limits.
 //   - TLS handshakes use at most half of the CPUs, so a reconnecting fleet can't starve Raft.
 //     On Linux and macOS, the handshake of a client that has disconnected is skipped.
 //
-// What it never does: it parses no request and knows no route.
+// What it never does: it knows no route, and has no parser of its own. Only net/http refuses a malformed request.
 //
 // The files:
 //
@@ -18,10 +19,11 @@
 //	listener     accepting within those limits
 //	connection   one connection; deadline, unsent_*: its system calls
 //	handshake    a TLS handshake's wait for its turn; hangup_*: whether its client has gone
-//	detach       a request outside net/http
-//	reply        the reply to such a request
-//	readable_*   noticing input on a detached connection
-//	resume       returning a detached connection to its server
+//	hijack       a connection outside net/http
+//	reply        a reply on such a connection
+//	direct       repeated reads on it; direct_conn: their loop; simple: which requests qualify
+//	detach       a request that waits on it; readable_*: noticing its next input
+//	resume       a detached connection's next request, and the return to net/http
 //	semaphore    pacing of handshakes and of bursts
 //	shed         closing connections when memory is short
 //

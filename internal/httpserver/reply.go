@@ -67,12 +67,7 @@ func (r *reply) buffer() *replyBuffer {
 }
 
 // Header implements http.ResponseWriter.
-func (r *reply) Header() http.Header {
-	if r.header == nil {
-		return http.Header{} // The header is sent, so changes have no effect.
-	}
-	return r.header
-}
+func (r *reply) Header() http.Header { return r.header }
 
 // Only endHeader writes the fields that frame a reply, so they never contradict each other. A 304 has no
 // Content-Type either.
@@ -229,7 +224,6 @@ func (r *reply) flush() error {
 	if !r.endedHeader {
 		r.endHeader()
 	}
-	r.header = nil // Free it, because the connection may live long.
 	if r.out == nil {
 		return nil
 	}

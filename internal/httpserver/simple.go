@@ -19,12 +19,11 @@ var headerEnd = []byte("\r\n\r\n")
 
 // isSimple reports whether a request is a GET or HEAD without a body that keeps its connection, and that
 // net/http's server would pass to its handler unchanged. That server checks more than http.ReadRequest does: the
-// version, the host, the header's names and values, and Expect.
+// version, the host, and the header's fields.
 func isSimple(r *http.Request) bool {
 	isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
-	keepsConnection := r.Proto == "HTTP/1.1" && !r.Close
 	hasBody := r.ContentLength != 0 || len(r.TransferEncoding) > 0
-	if !isRead || !keepsConnection || hasBody {
+	if !isRead || r.Proto != "HTTP/1.1" || hasBody {
 		return false
 	}
 	// With an absolute URL, r.Host would hide a missing or malformed Host header.
@@ -32,16 +31,26 @@ func isSimple(r *http.Request) bool {
 		return false
 	}
 	for name, values := range r.Header {
-		if name == "Expect" || !isWord(name, "-_") {
-			return false
-		}
 		for _, value := range values {
-			if hasControl(value) {
+			if !isSimpleField(name, value) {
 				return false
 			}
 		}
 	}
 	return true
+}
+
+// isSimpleField reports whether net/http's server accepts a header field, and doesn't act on it.
+func isSimpleField(name, value string) bool {
+	switch name {
+	case "Expect":
+		return false
+	case "Connection":
+		// The server finds "close" in more spellings than Request.Close shows, such as "a close".
+		return strings.EqualFold(value, "keep-alive")
+	default:
+		return isWord(name, "-_") && !hasControl(value)
+	}
 }
 
 // isWord reports whether text is not empty, and has only ASCII letters, digits and the given punctuation.

@@ -1,0 +1,187 @@
+package httpapi_test
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"github.com/conclave-dev/conclave/internal/node/staleness"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// pathClient is a kept connection whose reads are all served inside net/http, or all by httpserver.Direct.
+type pathClient struct {
+	client
+	t      *testing.T
+	direct bool
+}
+
+// connectOnPath serves the API and connects to it. The test fails if a request takes the other path.
+func (a *api) connectOnPath(t *testing.T, direct bool) pathClient {
+	handler := func(w http.ResponseWriter, r *http.Request) {
+		if r.URL.Path == "/choose-path" {
+			return
+		}
+		// Only net/http's loop sets the local address.
+		if got := r.Context().Value(http.LocalAddrContextKey) == nil; got != direct {
+			t.Errorf("%s was served directly: %t, want %t", r.URL, got, direct)
+		}
+		a.handler.ServeHTTP(w, r)
+	}
+	address, _ := boundedServer(t, http.HandlerFunc(handler), 1)
+	return pathClient{client: dial(t, address), t: t, direct: direct}
+}
+
+// begin sends a request without a body. Repeated reads before it leave net/http, and a write returns there.
+func (c pathClient) begin(q request) {
+	c.t.Helper()
+	methods := []string{"DELETE"}
+	if c.direct {
+		methods = []string{"GET", "GET", "GET"}
+	}
+	for _, method := range methods {
+		c.sendText(c.t, method+" /choose-path HTTP/1.1\r\nHost: localhost\r\n\r\n")
+		c.readReply(c.t).want(c.t, 200, "")
+	}
+	text := q.method + " " + q.target + " HTTP/1.1\r\nHost: localhost\r\n"
+	for _, line := range q.header {
+		text += line + "\r\n"
+	}
+	c.sendText(c.t, text+"\r\n")
+}
+
+func (c pathClient) do(q request) reply {
+	c.t.Helper()
+	c.begin(q)
+	got := c.readReplyTo(c.t, q.method)
+	got.request = q
+	return got
+}
+
+func onBothPaths(t *testing.T, test func(t *testing.T, direct bool)) {
+	for _, direct := range []bool{false, true} {
+		t.Run(fmt.Sprint("direct=", direct), func(t *testing.T) { test(t, direct) })
+	}
+}
+
+func TestRoutesReplyAlikeOnBothPaths(t *testing.T) {
+	a := newAPI(t, nil)
+	a.put("large", strings.Repeat("value ", 20_000))
+	a.put("empty", "")
+	reads := []request{
+		getOf("/v1/kv/pay/large"), getOf("/v1/kv/pay/large?meta=1"), getOf("/v1/kv/pay/empty"),
+		getOf("/v1/kv/pay/absent"), getOf("/v1/kv/pay/large", "If-None-Match: *"), getOf("/nowhere"),
+		getOf("/v1/kv/pay/large?wait=1ms", "If-None-Match: *"), getOf("/v1/kv/pay/large", `If-Match: "999"`),
+		getOf("/v1/keys/pay"), getOf("/v1/keys/pay?values=1", "Accept-Encoding: gzip"),
+		getOf("/v1/keys/pay?values=1", "Accept: application/x-ndjson"), getOf("/v1/history/pay/large"),
+		getOf("/v1/render/pay"), getOf("/v1/render/pay", "Accept-Encoding: gzip"), getOf("/openapi.json"),
+		getOf("/v1/namespaces"), getOf("/v1/settings"), getOf("/v1/cluster"),
+	}
+	inside, outside := a.connectOnPath(t, false), a.connectOnPath(t, true)
+	// stable returns a reply without the parts that differ between any two replies.
+	stable := func(r reply) []any {
+		r.header.Del("Date")
+		if r.status >= 400 && r.body != "" {
+			r.body = strings.ReplaceAll(r.body, r.problem(t).RequestID, "")
+		}
+		r.header.Del("Conclave-Staleness-Ms")
+		return []any{r.status, r.header, r.body}
+	}
+	for _, q := range reads {
+		for _, q.method = range []string{"GET", "HEAD"} {
+			if diff := cmp.Diff(stable(inside.do(q)), stable(outside.do(q))); diff != "" {
+				t.Errorf("%s (-net/http +direct):\n%.2000s", q.describe(), diff)
+			}
+		}
+	}
+}
+
+func TestEachRequestHasItsOwnCallerOnBothPaths(t *testing.T) {
+	onBothPaths(t, func(t *testing.T, direct bool) {
+		a := newEnforcedAPI(t)
+		log := a.startAudit()
+		a.setAccess("pay", access.Document{Rules: appMay("a", access.Read), AuditReads: true})
+		c := a.connectOnPath(t, direct)
+		c.do(as(appToken, getOf("/v1/kv/pay/a"))).want(t, 200, "1")
+		c.do(as(adminToken, getOf("/v1/kv/pay/b"))).wantProblem(t, 404, "key_not_found")
+		c.do(as(appToken, getOf("/v1/kv/pay/b"))).wantProblem(t, 403, "forbidden")
+		c.do(as(appToken, getOf("/v1/kv/pay/a"))).want(t, 200, "1")
+		c.do(getOf("/v1/kv/pay/a")).want(t, 401, "-")
+		c.isClosed(t)
+		wantAudit(t, log(), "allowed token:app read pay/a ok", "allowed admin read pay/b key_not_found",
+			"refused token:app read pay/b forbidden", "allowed token:app read pay/a ok",
+			"refused anonymous read pay/a unauthenticated")
+		if d := a.handler.Decisions(); d.Allowed != 3 || d.Refused != 2 {
+			t.Errorf("Decisions() = %+v, want 3 allowed and 2 refused", d)
+		}
+	})
+}
+
+func TestLostAccessEndsReadsAndPollsOnBothPaths(t *testing.T) {
+	onBothPaths(t, func(t *testing.T, direct bool) {
+		for _, loss := range accessLosses() {
+			a := newAPI(t, nil)
+			a.put("a", "1")
+			a.protect(loss.mode, access.Read)
+			read := as(appToken, getOf("/v1/kv/pay/a"))
+			reading, polling := a.connectOnPath(t, direct), a.connectOnPath(t, direct)
+			reading.do(read).want(t, 200, "1")
+			polling.begin(as(appToken, getOf("/v1/kv/pay/a?wait=10m", `If-None-Match: "1"`)))
+			a.awaitWaiting(t, 1)
+			loss.apply(a)
+			reading.do(read).want(t, loss.status, "-")
+			polling.readReply(t).want(t, loss.status, "-")
+		}
+	})
+}
+
+func TestReadTimeoutOnBothPaths(t *testing.T) {
+	onBothPaths(t, func(t *testing.T, direct bool) {
+		t.Parallel()
+		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.ReadTimeout = shortTimeout })
+		got := a.connectOnPath(t, direct).do(getOf("/v1/kv/pay/a?consistency=session&min-revision=99"))
+		got.wantProblem(t, 504, "not_caught_up")
+	})
+}
+
+func TestHangUpFreesRequestSlotOnBothPaths(t *testing.T) {
+	onBothPaths(t, func(t *testing.T, direct bool) {
+		a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.MaxRequests, o.ReadTimeout = 1, time.Hour })
+		stuck := a.connectOnPath(t, direct)
+		stuck.begin(getOf("/v1/kv/pay/a?consistency=session&min-revision=99"))
+		waitFor(t, "the request", func() bool { return a.handler.Load().Requests == 1 })
+		a.connectOnPath(t, direct).do(getOf("/v1/kv/pay/a")).wantProblem(t, 503, "overloaded")
+		stuck.Close()
+		waitFor(t, "the request's end", func() bool { return a.handler.Load().Requests == 0 })
+		a.connectOnPath(t, direct).do(getOf("/v1/kv/pay/a")).wantProblem(t, 404, "key_not_found")
+	})
+}
+
+func TestClientsAreSentAwayOnBothPaths(t *testing.T) {
+	for cause, sendAway := range map[string]func(*httpapi.Handler){
+		"drain":        (*httpapi.Handler).Drain,
+		"stale member": func(h *httpapi.Handler) { h.Staleness.Set(staleness.Stale) },
+	} {
+		t.Run(cause, func(t *testing.T) {
+			onBothPaths(t, func(t *testing.T, direct bool) {
+				t.Parallel()
+				a := newAPI(t, nil)
+				a.put("a", "1")
+				reading, polling := a.connectOnPath(t, direct), a.connectOnPath(t, direct)
+				polling.begin(getOf("/v1/kv/pay/a?wait=10m", `If-None-Match: "1"`))
+				a.awaitWaiting(t, 1)
+				sendAway(a.handler)
+				reading.do(getOf("/v1/kv/pay/a?consistency=local")).want(t, 200, "1")
+				reading.isClosed(t)
+				polling.readReply(t).want(t, 304, "")
+				polling.isClosed(t)
+			})
+		})
+	}
+}

@@ -211,8 +211,12 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 			failure.Outcome = outcomeWithoutResponse(call)
 		}
 		failure.Retryable = failure.Outcome == Rejected
+		if trace.got.Load() > 0 {
+			c.noteBrokenConnection(ctx, failure.Err)
+		}
 		return nil, failure
 	}
+	c.lostMember.Store(false)
 	if objection := guard.objection(response); objection != "" {
 		_ = response.Body.Close()
 		return nil, refusedFallback(endpoint, call, objection)

@@ -29,15 +29,17 @@
 //
 // # Failover
 //
-// If an endpoint is slow, the client also tries the next one. It waits for an eighth of
-// the call's deadline, but at most 1 s plus time for the upload. With one endpoint it
-// opens a new connection, which a Service may route to another member. The first reply
-// wins, and later calls start at the endpoint that sent it.
+// If an endpoint is slow, the client also tries the next one. With one endpoint it opens a new
+// connection, which a Service may route to another member. The first reply wins, and later calls
+// start at the endpoint that sent it.
 //
-// If three attempts are silent, and one at each endpoint, the cluster is probably busy. The wait
-// then doubles with each further attempt, up to 8 s. A TLS handshake normally has 5 s. But while a
-// read has attempts left, its oldest handshake with each endpoint keeps its place in the node's
-// queue, up to Options.AttemptTimeout. Once the read has a connection, it closes its other dials.
+// Before each further attempt, a call waits as long as it has already waited, and at least 1 s. If a
+// member has just closed a connection without a response, its clients all queue at the other members,
+// and the call waits 15 s. No wait exceeds 15 s or an eighth of the call's timeout, plus time for the upload.
+//
+// A TLS handshake normally has 5 s. But while a read has attempts left, its oldest handshake with
+// each endpoint keeps its place in the node's queue, up to Options.AttemptTimeout. Once the read has a
+// connection, it closes its other dials.
 // These rules for handshakes need the default transport, or [TLSFiles.Secure].
 //
 // The client leaves a member that reports itself stale, and notices a vanished host by TCP

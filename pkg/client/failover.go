@@ -16,13 +16,6 @@ const (
 	// copiesMax bounds how many copies of one request are in flight, if the call is repeatable: a read, or a
 	// write with an idempotency key.
 	copiesMax = 3
-	// hedgeDelayMin and hedgeDelayMax bound the wait before a call starts a parallel attempt; see hedgeDelay.
-	hedgeDelayMin = 50 * time.Millisecond
-	hedgeDelayMax = time.Second
-	// hedgeBackoffMax bounds that wait once it doubles; see seemsBusy.
-	hedgeBackoffMax = 8 * time.Second
-	// uploadBytesPerSecond is the upload speed that hedgeDelay allows for.
-	uploadBytesPerSecond = 128 << 10
 )
 
 // A failover runs the attempts of one call. It starts with the preferred endpoint, and tries the next one if an
@@ -54,8 +47,10 @@ type failover[T any] struct {
 	reads readAttempts
 	// next is the index of the next endpoint to try, and started counts the attempts so far.
 	next, started int
-	// hedgeAfter is how long the attempts may receive nothing before another attempt starts.
-	hedgeAfter time.Duration
+	// timeout is the time that the caller gave the call.
+	timeout time.Duration
+	// silence is the sum of the hedge delays that have passed since the call last received anything.
+	silence time.Duration
 	// failure is the error that the call returns unless an attempt succeeds.
 	failure *Error
 	// lastNodeError is the last error that a node sent, or nil.
@@ -86,11 +81,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	f.permits = make(chan struct{}, copies)
 	f.results = make(chan attempt[T], 1)
 	f.next = int(f.client.preferred.Load())
-	f.hedgeAfter = hedgeDelay(ctx, len(f.call.body))
-	// A node without a quorum soon answers such a read with old data. Ask another node before that happens.
-	if f.call.staleIfError > 0 {
-		f.hedgeAfter = min(f.hedgeAfter, fallbackHedgeDelay)
-	}
+	f.timeout = timeoutOf(ctx)
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 
@@ -100,7 +91,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	index, ping := f.chooseEndpoint()
 	var coordinator sync.WaitGroup
 	coordinator.Add(1)
-	hedgeTimer := time.AfterFunc(f.hedgeAfter, func() {
+	hedgeTimer := time.AfterFunc(f.hedgeDelay(), func() {
 		defer coordinator.Done()
 		// The hedge delay has already passed, so the first check is due at once.
 		value, err = f.finish(ctx, cancel, 0)
@@ -117,7 +108,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 		return first.value, nil
 	}
 	f.results <- first
-	return f.finish(ctx, cancel, f.hedgeAfter)
+	return f.finish(ctx, cancel, f.hedgeDelay())
 }
 
 // finish calls race, then cancels the remaining attempts and waits for their results. A cancelled attempt may
@@ -182,7 +173,7 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 				f.hedgeIfSilent(ctx)
 			}
 			backingOff = false
-			timer.Reset(f.hedgeAfter)
+			timer.Reset(f.hedgeDelay())
 		case result := <-f.results:
 			f.record(result)
 			if result.failure == nil {
@@ -204,26 +195,15 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 	}
 }
 
-// hedgeDelay returns how long to wait for a response before starting a parallel attempt: an eighth of the time
-// left, within bounds, plus time for the upload.
-func hedgeDelay(ctx context.Context, bodyBytes int) time.Duration {
-	left := writeTimeout
-	if deadline, ok := ctx.Deadline(); ok {
-		left = time.Until(deadline)
-	}
-	upload := time.Duration(bodyBytes) * time.Second / uploadBytesPerSecond
-	upload = min(upload, left/4)
-	response := min(left/runningMax, hedgeDelayMax)
-	return max(upload+response, hedgeDelayMin)
-}
-
 // hedgeIfSilent starts a parallel attempt if the running attempts have received nothing since the last check, and
 // a permit is free. It also steers later calls away from the unresponsive endpoint.
 func (f *failover[T]) hedgeIfSilent(ctx context.Context) {
 	receivedData := f.receiving.Swap(false)
 	if receivedData {
+		f.silence = 0
 		return
 	}
+	f.silence += f.hedgeDelay()
 	newest := f.running[len(f.running)-1]
 	f.client.avoid(f.client.options.Endpoints[newest])
 	if f.hasFreePermit() {
@@ -244,15 +224,6 @@ func (f *failover[T]) start(ctx context.Context) {
 	}
 	index, ping := f.chooseEndpoint()
 	go func() { f.results <- f.try(ctx, index, ping) }()
-	if f.seemsBusy(len(f.running) - 1) {
-		f.hedgeAfter = max(f.hedgeAfter, min(2*f.hedgeAfter, hedgeBackoffMax))
-	}
-}
-
-// seemsBusy reports whether so many attempts are silent that a busy cluster is a likelier cause than frozen
-// members. Further connections add to the load then, so each waits twice as long as the one before.
-func (f *failover[T]) seemsBusy(silent int) bool {
-	return silent >= max(2, len(f.client.options.Endpoints)-1)
 }
 
 // chooseEndpoint picks the endpoint of the next attempt and counts it as running. It skips
@@ -345,6 +316,9 @@ func (f *failover[T]) record(result attempt[T]) {
 		return
 	}
 
+	if failure.Status != 0 {
+		f.silence = 0
+	}
 	fromNode := failure.Code != ""
 	permanentNodeError := fromNode && !failure.Retryable
 	if permanentNodeError && failure.Outcome == Rejected {
@@ -381,8 +355,9 @@ func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff
 	if !f.hasAttemptsLeft(ctx) || !f.hasFreePermit() {
 		return 0, false
 	}
-	// The attempts that wait at busy nodes are the best hope, so leave the next attempt to the hedge timer.
-	if failure.Status == 0 && f.seemsBusy(len(f.running)) {
+	// Without a response, the call is as silent as before, so the hedge timer starts the next attempt. Otherwise a
+	// dead endpoint would use up all attempts, while the running ones wait at busy members.
+	if failure.Status == 0 && len(f.running) > 0 {
 		return 0, false
 	}
 	if f.started%len(o.Endpoints) == 0 {

@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -26,6 +27,8 @@ const (
 	// handshakeRecheck is how often a handshake that has passed its timeout checks whether it may continue.
 	handshakeRecheck = 250 * time.Millisecond
 )
+
+var errHandshakeTimeout = fmt.Errorf("TLS handshake: %w", context.DeadlineExceeded)
 
 // errSuperseded cancels an attempt because another attempt of its call is further ahead.
 var errSuperseded = errors.New("another attempt got a connection first")
@@ -149,13 +152,13 @@ func untilSuperseded(ctx context.Context) (context.Context, context.CancelFunc) 
 func withHandshakeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	a := attemptOf(ctx)
 	if a == nil {
-		return context.WithTimeout(ctx, handshakeTimeout)
+		return context.WithTimeoutCause(ctx, handshakeTimeout, errHandshakeTimeout)
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {
 		for delay := handshakeTimeout; sleep(ctx, delay); delay = handshakeRecheck {
 			if !a.keepsHandshake() {
-				cancel(context.DeadlineExceeded)
+				cancel(errHandshakeTimeout)
 			}
 		}
 	}()

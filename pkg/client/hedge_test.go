@@ -9,8 +9,10 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -37,6 +39,8 @@ type pipeCluster struct {
 	// dials has the time of each dial, and open counts the connections that the client hasn't closed.
 	dials []time.Duration
 	open  int
+	// links has the connection of each dial that wasn't refused.
+	links []*link
 }
 
 func (p *pipeCluster) Accept() (net.Conn, error) {
@@ -55,14 +59,35 @@ func (p *pipeCluster) Close() error {
 
 func (p *pipeCluster) Addr() net.Addr { return &net.TCPAddr{} }
 
-type countedConn struct {
+// A link is the client's end of a connection.
+type link struct {
 	net.Conn
 	onClose func()
+	// failure, if set, replaces the error of a read.
+	failure atomic.Pointer[error]
 }
 
-func (c countedConn) Close() error {
-	c.onClose()
-	return c.Conn.Close()
+func (l *link) Read(p []byte) (int, error) {
+	n, err := l.Conn.Read(p)
+	if failure := l.failure.Load(); err != nil && failure != nil {
+		return n, *failure
+	}
+	return n, err
+}
+
+func (l *link) Close() error {
+	l.onClose()
+	return l.Conn.Close()
+}
+
+// breakLinks ends all connections, as the client's kernel does with the given error.
+func (p *pipeCluster) breakLinks(cause error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	for _, l := range p.links {
+		l.failure.Store(&cause)
+		l.Conn.Close()
+	}
 }
 
 func (p *pipeCluster) dial(_ context.Context, _, address string) (net.Conn, error) {
@@ -77,12 +102,14 @@ func (p *pipeCluster) dial(_ context.Context, _, address string) (net.Conn, erro
 	p.open++
 	here, there := net.Pipe()
 	queued := time.AfterFunc(wait, func() { p.accepted <- there })
-	return countedConn{here, sync.OnceFunc(func() {
+	l := &link{Conn: here, onClose: sync.OnceFunc(func() {
 		queued.Stop()
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.open--
-	})}, nil
+	})}
+	p.links = append(p.links, l)
+	return l, nil
 }
 
 // counts returns the dials' times and the number of open connections, once all goroutines are idle.
@@ -96,24 +123,36 @@ func (p *pipeCluster) counts() (dials []time.Duration, open int) {
 // wrappedTransport hides its *http.Transport, as the agent and the Consul adapter do. The client sends no pings then.
 type wrappedTransport struct{ *http.Transport }
 
+// serveOverPipe is the handler of a pipeCluster. A watch gets one event, and a long poll never ends.
+func serveOverPipe(w http.ResponseWriter, r *http.Request) {
+	if r.Header.Get("Accept") == "text/event-stream" {
+		last, _ := strconv.Atoi(r.Header.Get("Last-Event-ID"))
+		w.Header().Set("Conclave-Revision", "5")
+		w.Header().Set("Content-Type", "text/event-stream")
+		_, _ = io.WriteString(w, event(strconv.Itoa(last+1)+" put k"))
+		w.(http.Flusher).Flush()
+		hangs(w, r)
+		return
+	}
+	// The delay stands for the network's latency, during which a cancelled attempt leaves net/http's queue.
+	time.Sleep(time.Millisecond)
+	switch {
+	case r.URL.Query().Has("wait"):
+		hangs(w, r)
+	case r.Method == http.MethodPut:
+		respondWritten(w, r)
+	case r.Method == http.MethodGet:
+		w.Header().Set("ETag", `"5"`)
+		currentAt(5)(w, r)
+	}
+}
+
 // start serves the hosts a, b and c, and returns a client of the endpoints in o, or of the host a.
 func (p *pipeCluster) start(t *testing.T, o client.Options, pings bool) *client.Client {
 	p.began, p.accepted, p.closed = time.Now(), make(chan net.Conn), make(chan struct{})
 	shown := issue(t, nil, time.Now().Add(time.Hour), "a", "b", "c")
 	server := &http.Server{
-		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-			if r.Header.Get("Accept") == "text/event-stream" {
-				w.Header().Set("Conclave-Revision", "5")
-				w.Header().Set("Content-Type", "text/event-stream")
-				_, _ = io.WriteString(w, event("6 put k"))
-				return
-			}
-			// The delay stands for the network's latency, during which a cancelled attempt leaves net/http's queue.
-			time.Sleep(time.Millisecond)
-			if r.Method != http.MethodOptions {
-				currentAt(5)(w, r)
-			}
-		}),
+		Handler:                      http.HandlerFunc(serveOverPipe),
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     log.New(io.Discard, "", 0),
 		TLSConfig: &tls.Config{
@@ -122,7 +161,10 @@ func (p *pipeCluster) start(t *testing.T, o client.Options, pings bool) *client.
 		},
 	}
 	go server.ServeTLS(p, "", "")
-	t.Cleanup(func() { server.Close() })
+	t.Cleanup(func() {
+		server.Close()
+		time.Sleep(time.Minute) // The last dials and handlers end.
+	})
 
 	transport := &http.Transport{DialContext: p.dial}
 	ca, _ := shown.write(t, t.TempDir(), "node")
@@ -212,24 +254,19 @@ func TestDeadEndpointLeavesAttemptsForBusyOnes(t *testing.T) {
 	})
 }
 
-func TestReadPassesFrozenMembersWithoutBackoff(t *testing.T) {
+func TestReadPassesFrozenMembers(t *testing.T) {
 	service := []string{"https://a"}
 	five := []string{"https://a:1", "https://a:2", "https://a:3", "https://a:4", "https://a:5"}
 	for _, c := range []struct {
 		endpoints   []string
 		frozenDials int
-	}{{service, 1}, {service, 2}, {five, 4}} {
+		want        time.Duration
+	}{{service, 1, time.Second}, {service, 2, 2 * time.Second}, {five, 2, 2 * time.Second}, {five, 4, 8 * time.Second}} {
 		bubble.Test(t, func(t *testing.T) {
-			cluster := &pipeCluster{queueTime: func(number int, _ string) time.Duration {
-				if number < c.frozenDials {
-					return frozen
-				}
-				return 0
-			}}
+			cluster := &pipeCluster{queueTime: frozenFor(c.frozenDials)}
 			took, err := cluster.timeGet(t, cluster.start(t, client.Options{Endpoints: c.endpoints}, true))
-			want := time.Duration(c.frozenDials) * time.Second
-			if _, open := cluster.counts(); err != nil || took != want || open != 1 {
-				t.Errorf("%+v: Get = %v after %v with %d connections, want success after %v with 1", c, err, took, open, want)
+			if _, open := cluster.counts(); err != nil || took != c.want || open != 1 {
+				t.Errorf("%+v: Get = %v after %v with %d connections, want success with 1", c, err, took, open)
 			}
 		})
 	}

@@ -21,6 +21,7 @@ var errIdleTimeout = errors.New("the node stopped sending")
 // A stream is a response that is read line by line as it arrives. It fails if the node sends nothing for
 // idleTimeout.
 type stream struct {
+	client   *Client
 	call     call
 	endpoint string
 	response *http.Response
@@ -39,14 +40,14 @@ type stream struct {
 func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Duration) (*stream, error) {
 	f := &failover[*stream]{client: c, call: call, discard: (*stream).close}
 	f.send = func(attempt context.Context, endpoint string) (*stream, error) {
-		s := &stream{call: call, endpoint: endpoint, idleTimeout: idleTimeout}
+		s := &stream{client: c, call: call, endpoint: endpoint, idleTimeout: idleTimeout}
 		// An open stream outlives its attempt, so the attempt's context can cancel it only until this function
 		// returns. The stream's dial still belongs to the attempt.
 		s.context, s.cancel = context.WithCancelCause(context.WithValue(ctx, attemptKey{}, attemptOf(attempt)))
 		detach := context.AfterFunc(attempt, func() { s.cancel(context.Cause(attempt)) })
 		defer detach()
 		s.idleTimer = time.AfterFunc(idleTimeout, func() { s.cancel(errIdleTimeout) })
-		if err := s.connect(c); err != nil {
+		if err := s.connect(); err != nil {
 			err = s.explainIdleTimeout(err)
 			s.close()
 			return nil, err
@@ -63,8 +64,8 @@ func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Dur
 }
 
 // connect sends the stream's request, and checks that the response comes from a node.
-func (s *stream) connect(c *Client) (err error) {
-	s.response, s.token, err = c.open(s.context, s.endpoint, s.call) //nolint:bodyclose // stream.close closes the body
+func (s *stream) connect() (err error) {
+	s.response, s.token, err = s.client.open(s.context, s.endpoint, s.call) //nolint:bodyclose // closed by close
 	if err != nil {
 		return err
 	}
@@ -120,6 +121,7 @@ func (s *stream) readLine() ([]byte, error) {
 		case errors.Is(err, io.EOF):
 			return nil, s.readError(io.ErrUnexpectedEOF)
 		default:
+			s.client.noteBrokenConnection(s.context, err)
 			return nil, s.explainIdleTimeout(s.readError(err))
 		}
 	}

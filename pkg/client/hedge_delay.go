@@ -1,0 +1,63 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"net"
+	"time"
+)
+
+// This file decides when a call without a response starts another attempt. An early attempt gets past a frozen
+// member. But a busy member is just as silent, and each further attempt makes it busier.
+
+const (
+	// hedgeDelayFirst is how long a healthy member may be silent.
+	hedgeDelayFirst = time.Second
+	// hedgeDelayMin and hedgeDelayMax bound the delay, whatever the caller's deadline.
+	hedgeDelayMin = 50 * time.Millisecond
+	hedgeDelayMax = 15 * time.Second
+	// uploadBytesPerSecond is the upload speed that hedgeDelay allows for.
+	uploadBytesPerSecond = 128 << 10
+)
+
+// hedgeDelay returns how long to wait for a response before starting a parallel attempt. A call waits as long again as
+// it has already waited, so a busy cluster gets few attempts. But it waits for at most an eighth of its timeout, so
+// that eight attempts can look for a healthy member. The time for the upload comes on top.
+func (f *failover[T]) hedgeDelay() time.Duration {
+	response := max(f.silence, f.expectedSilence())
+	response = min(response, f.timeout/runningMax, hedgeDelayMax)
+	upload := time.Duration(len(f.call.body)) * time.Second / uploadBytesPerSecond
+	upload = min(upload, f.timeout/4)
+	return max(upload+response, hedgeDelayMin)
+}
+
+// expectedSilence returns how long a member may be silent before that suggests a fault.
+func (f *failover[T]) expectedSilence() time.Duration {
+	switch {
+	case f.client.lostMember.Load():
+		return hedgeDelayMax // All clients of that member now queue at the others.
+	case f.call.staleIfError > 0:
+		return fallbackHedgeDelay
+	}
+	return hedgeDelayFirst
+}
+
+// timeoutOf returns the time until the caller's deadline, or writeTimeout if there is none.
+func timeoutOf(ctx context.Context) time.Duration {
+	if deadline, ok := ctx.Deadline(); ok {
+		return time.Until(deadline)
+	}
+	return writeTimeout
+}
+
+// noteBrokenConnection sets lostMember if the other side has ended a request's connection. err is the request's error.
+// A timeout doesn't count: that member may be frozen or unreachable, and a Service may lead to it again.
+func (c *Client) noteBrokenConnection(ctx context.Context, err error) {
+	netErr, isNetErr := errors.AsType[net.Error](err)
+	timedOut := isNetErr && netErr.Timeout()
+	// net/http repeats a read whose reused connection has ended, and returns only the error of its new connection.
+	queuedAgain := errors.Is(err, errHandshakeTimeout)
+	if ctx.Err() == nil && (!timedOut || queuedAgain) {
+		c.lostMember.Store(true)
+	}
+}

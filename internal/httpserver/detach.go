@@ -3,6 +3,7 @@ package httpserver
 import (
 	"context"
 	"crypto/tls"
+	"maps"
 	"net/http"
 	"sync/atomic"
 	"time"
@@ -23,8 +24,8 @@ type Detached struct {
 	idleTimer *time.Timer
 }
 
-// Detach hijacks a request without a body from its server. The handler must return at once, and use neither w
-// nor r again. Another goroutine then calls Finish or Abort. Detach returns nil if the request didn't come
+// Detach hijacks a request without a body from its server. The handler must return at once, and not use w, its
+// header, or r again. Another goroutine then calls Finish or Abort. Detach returns nil if the request didn't come
 // through [Connections.Listen], or can't be hijacked.
 func Detach(w http.ResponseWriter, r *http.Request) *Detached {
 	lc, _ := r.Context().Value(connectionKey{}).(*limitedConnection)
@@ -35,7 +36,10 @@ func Detach(w http.ResponseWriter, r *http.Request) *Detached {
 	if err != nil {
 		return nil
 	}
-	d := &Detached{reply: newReply(conn, r, w.Header())}
+	// Keep a small copy of the header, because Direct's map may have grown for earlier replies.
+	header := http.Header{}
+	maps.Copy(header, w.Header())
+	d := &Detached{reply: newReply(conn, r, header)}
 	d.observe = observerOf(w)
 	d.ctx, d.cancel = context.WithCancel(context.Background())
 	d.pending.Store(2)

@@ -54,8 +54,8 @@ func (d *Direct) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		_ = lc.Close()
 		return
 	}
-	// Use a new goroutine, because net/http keeps its buffers until this one ends.
-	go d.serve(conn, r)
+	// Use a new goroutine, because net/http keeps its buffers until this one ends. serve changes its request.
+	go d.serve(conn, new(*r))
 }
 
 // serve serves first, unless it is nil, and the simple requests that follow it. The caller has incremented running.

@@ -38,6 +38,8 @@ type directConn struct {
 	buffer     *[maxSimpleBytes]byte
 	remoteAddr string
 	tlsState   *tls.ConnectionState
+	// header is the header of each reply in turn, because a new map would have to grow every time.
+	header http.Header
 
 	// cancel ends the context of the running request. It is nil between requests, and after stopHangUpWatch.
 	cancel context.CancelFunc
@@ -53,6 +55,7 @@ func newDirectConn(conn *hijackedConn, handler http.Handler) *directConn {
 		errorLog:   cmp.Or(conn.limited.listener.server.ErrorLog, log.Default()),
 		buffer:     inputBuffers.Get().(*[maxSimpleBytes]byte),
 		remoteAddr: conn.RemoteAddr().String(),
+		header:     http.Header{},
 		hangUpDone: make(chan struct{}, 1),
 	}
 	if secure, ok := conn.Conn.(*tls.Conn); ok {
@@ -115,16 +118,16 @@ func (c *directConn) fill() error {
 	return err
 }
 
-// respond runs the handler and sends its reply. It reports whether c may serve another request. Each request has
-// its own context, header and reply, so nothing passes from one caller to the next.
+// respond runs the handler and sends its reply. It reports whether c may serve another request. Each request gets
+// a new context and reply, and an empty header, so nothing passes from one caller to the next.
 func (c *directConn) respond(r *http.Request) (keepServing bool) {
 	lc := c.conn.limited
 	ctx, cancel := context.WithCancel(lc.ctx)
 	defer cancel()
-	r = r.WithContext(ctx)
+	*r = *r.WithContext(ctx) // Copying it back saves an allocation.
 	r.RemoteAddr = c.remoteAddr
 	r.TLS = c.tlsState
-	w := &directReply{owner: c, reply: newReply(c.conn, r, http.Header{})}
+	w := &directReply{owner: c, reply: newReply(c.conn, r, c.header)}
 
 	_ = c.conn.SetWriteDeadline(time.Now().Add(writeTimeout))
 	c.startHangUpWatch(cancel)
@@ -136,6 +139,7 @@ func (c *directConn) respond(r *http.Request) (keepServing bool) {
 	if err := w.end(); err != nil || w.closeAfter {
 		return false
 	}
+	clear(c.header)
 	_ = c.conn.SetWriteDeadline(time.Time{})
 	lc.releasePermit()
 	lc.connections.markIdle(lc)

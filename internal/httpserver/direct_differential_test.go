@@ -237,8 +237,8 @@ func parseReplies(output *bytes.Buffer) (replies []parsedReply, rest string) {
 			body, err := io.ReadAll(response.Body)
 			reply.Body, reply.IsIncomplete = string(body), err != nil
 		}
-		if reply.Header.Get("Date") != "" {
-			reply.Header.Set("Date", "present")
+		if _, err := http.ParseTime(reply.Header.Get("Date")); err == nil {
+			reply.Header.Set("Date", "valid")
 		}
 		if reply.Close {
 			reply.Header.Del("Connection") // In HTTP/1.0, "close" is the default.

@@ -2,6 +2,7 @@ package httpserver_test
 
 import (
 	"bufio"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -45,6 +46,10 @@ func bytesPerConnection(t testing.TB, state connectionState, count int) int {
 	waiting := make(chan *httpserver.Detached, count)
 	handler := func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
+		case "/":
+			for field := range 12 { // A read of a key has that many.
+				w.Header().Set(fmt.Sprint("X-", field), "value")
+			}
 		case "/poll":
 			go httpserver.Detach(w, r).Finish()
 		case "/wait":

@@ -164,6 +164,19 @@ func TestContextEndsWithItsRequestOnBothPaths(t *testing.T) {
 	})
 }
 
+func TestDateIsCurrentOnBothPaths(t *testing.T) {
+	onBothPaths(t, func(t *testing.T, p servingPath) {
+		c := p.connect(t, p.start(t, 10, sleepThenEcho))
+		for range 3 {
+			c.send(get("/?700ms"))
+			response, _ := c.receive()
+			if got, want := response.Header.Get("Date"), time.Now().UTC().Format(http.TimeFormat); got != want {
+				t.Errorf("Date = %q, want %q", got, want)
+			}
+		}
+	})
+}
+
 func TestPanicClosesOnlyItsConnectionOnBothPaths(t *testing.T) {
 	onBothPaths(t, func(t *testing.T, p servingPath) {
 		s := p.start(t, 10, func(w http.ResponseWriter, r *http.Request) {

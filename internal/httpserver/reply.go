@@ -53,6 +53,11 @@ type replyBuffer struct {
 	*bufio.Writer
 	// held is the start of the body, until endHeader.
 	held []byte
+	// names is appendFields' scratch space.
+	names []string
+	// date is the value of the Date field during the Unix second dateSecond.
+	date       []byte
+	dateSecond int64
 }
 
 // replyBuffers have the size of a TLS record, so that most replies take one write.
@@ -68,15 +73,6 @@ func (r *reply) buffer() *replyBuffer {
 
 // Header implements http.ResponseWriter.
 func (r *reply) Header() http.Header { return r.header }
-
-// Only endHeader writes the fields that frame a reply, so they never contradict each other. A 304 has no
-// Content-Type either.
-var (
-	framingFields     = map[string]bool{"Connection": true, "Content-Length": true, "Transfer-Encoding": true}
-	notModifiedFields = map[string]bool{
-		"Connection": true, "Content-Length": true, "Transfer-Encoding": true, "Content-Type": true,
-	}
-)
 
 // WriteHeader implements http.ResponseWriter. The next flush reports a failed write.
 func (r *reply) WriteHeader(status int) {
@@ -96,18 +92,8 @@ func (r *reply) WriteHeader(status int) {
 	}
 	r.readFraming(status)
 	r.writeStatusLine(status)
-	omitted := framingFields
-	if status == http.StatusNotModified {
-		omitted = notModifiedFields
-	}
-	// WriteSubset drops invalid names, and replaces line breaks in values. So no value can inject a field.
 	out := r.buffer()
-	_ = r.header.WriteSubset(out.Writer, omitted)
-	if _, hasDate := r.header["Date"]; !hasDate {
-		line := append(out.AvailableBuffer(), "Date: "...)
-		line = time.Now().UTC().AppendFormat(line, http.TimeFormat)
-		_, _ = out.Write(append(line, "\r\n"...))
-	}
+	_, _ = out.Write(out.appendFields(out.AvailableBuffer(), r.header, status))
 }
 
 // readFraming notes what the status and the handler's header say about the body and the connection.

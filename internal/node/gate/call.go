@@ -92,6 +92,9 @@ func (c *Call) needsNewestTokens() bool {
 	return identityMatters && c.request.Credentials.HasStoreToken()
 }
 
+// SetReplyHeader replaces Request.ReplyHeader, when the reply moves to another writer.
+func (c *Call) SetReplyHeader(header http.Header) { c.request.ReplyHeader = header }
+
 // promptRenewal sets the headers that make a client renew its credential.
 func (c *Call) promptRenewal() {
 	header := c.request.ReplyHeader

@@ -141,6 +141,20 @@ func TestLostAccessEndsReadsAndPollsOnBothPaths(t *testing.T) {
 	})
 }
 
+func TestPollReportsItsLastAccessDecisionOnBothPaths(t *testing.T) {
+	onBothPaths(t, func(t *testing.T, direct bool) {
+		a := newEnforcedAPI(t, access.Read)
+		c := a.connectOnPath(t, direct)
+		c.begin(as(appToken, getOf("/v1/kv/pay/a?wait=10m", `If-None-Match: "1"`)))
+		a.awaitWaiting(t, 1)
+		a.protect(access.Report)
+		a.put("a", "2")
+		got := c.readReply(t)
+		got.want(t, 200, "2")
+		got.wantHeader(t, map[string]string{"Conclave-Access": "would-refuse", "X-Content-Type-Options": "nosniff"})
+	})
+}
+
 func TestReadTimeoutOnBothPaths(t *testing.T) {
 	onBothPaths(t, func(t *testing.T, direct bool) {
 		t.Parallel()

@@ -86,6 +86,7 @@ type longPoll struct {
 
 // continueDetached hands the poll to a new goroutine. done and err are the result of its last readAndCheck.
 func (p *longPoll) continueDetached(done bool, err error) {
+	p.call.SetReplyHeader(p.conn.Header())
 	// Handler.serve stops counting the request against MaxRequests when it returns, so count it again for the
 	// new goroutine.
 	p.conn.handler.gate.Rejoin()

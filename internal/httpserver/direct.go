@@ -12,7 +12,7 @@ import (
 const directAfter = 3
 
 // Direct is a handler that serves repeated reads outside net/http's loop. For each request, that loop starts a
-// goroutine, copies the reply's header, and writes in pieces of 4 KiB, which costs more than reading a key.
+// goroutine, copies the reply's header, and writes in chunks of 4 KiB, which costs more than reading a key.
 //
 // A connection leaves net/http when it keeps sending simple requests (see isSimple), or through Detach. Direct then
 // serves it until a request isn't simple, and returns it to net/http for that request. Timeouts and the limits of

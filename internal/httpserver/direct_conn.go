@@ -19,7 +19,7 @@ import (
 const (
 	// requestStartBytes is how much of a request ends a connection's idle time, as in net/http.
 	requestStartBytes = 4
-	// headerRestTimeout is how long Direct waits for the second piece of a header. A slower or more fragmented
+	// headerRestTimeout is how long Direct waits in its second read of a header. A slower or more fragmented
 	// header goes to net/http, which applies readHeaderTimeout.
 	headerRestTimeout = 100 * time.Millisecond
 )

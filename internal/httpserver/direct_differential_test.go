@@ -55,7 +55,8 @@ type scriptedHandler struct {
 func (h *scriptedHandler) record(r *http.Request, body []byte, bodyErr error) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	h.requests = append(h.requests, fmt.Sprintf("%s %q %s %s host %q header %q length %d %q close %t body %q %t from %s %t %v",
+	h.requests = append(h.requests, fmt.Sprintf(
+		"%s %q %s %s host %q header %q length %d %q close %t body %q %t from %s %t %v",
 		r.Method, r.RequestURI, r.URL, r.Proto, r.Host, r.Header, r.ContentLength, r.TransferEncoding, r.Close,
 		body, bodyErr == nil, r.RemoteAddr, r.TLS != nil, r.Context().Value(connectionValue{})))
 	if isDirect(r) {
@@ -131,7 +132,7 @@ func replyAsScripted(w http.ResponseWriter, query url.Values) (aborted bool) {
 			w.Header().Set(name, query.Get(parameter))
 		}
 	}
-	if _, err := strconv.ParseUint(query.Get("length"), 10, 31); err != nil || strings.HasPrefix(query.Get("length"), "0") {
+	if strconv.Itoa(number("length", 1<<30)) != query.Get("length") {
 		w.Header().Del("Content-Length") // net/http would repeat a malformed one, or its leading zeros.
 	}
 	if query.Has("name") {
@@ -255,10 +256,12 @@ func comparePaths(t *testing.T, input []byte, seed uint64) (paths string) {
 		halfClose := random.IntN(2) == 0
 		input := append([]byte(warmUp), input...)
 		var want, got outcome
-		want, _ = exchange(t, serverOptions{bare: true, secure: secure}, input, halfClose, rand.New(rand.NewPCG(seed, 1)))
+		bare := serverOptions{bare: true, secure: secure}
+		want, _ = exchange(t, bare, input, halfClose, rand.New(rand.NewPCG(seed, 1)))
 		got, paths = exchange(t, serverOptions{secure: secure}, input, halfClose, rand.New(rand.NewPCG(seed, 2)))
 		if !reflect.DeepEqual(want, got) {
-			t.Errorf("seed %d, paths %s, input %.3000q\n(-net/http +Direct):\n%.3000s", seed, paths, input, cmp.Diff(want, got))
+			t.Errorf("seed %d, paths %s, input %.3000q\n(-net/http +Direct):\n%.3000s",
+				seed, paths, input, cmp.Diff(want, got))
 		}
 		if !strings.HasPrefix(paths, "nnd") {
 			t.Errorf("seed %d: paths = %s, want the third request served by Direct", seed, paths)
@@ -287,8 +290,10 @@ var unusualRequests = []string{
 	withFields("X: a\rb\r\n"), withFields("X: a\tb\xff\r\n"), withFields("X Y: z\r\n"), withFields(": z\r\n"),
 	withFields("no colon\r\n"), withFields("X!: z\r\n"), withFields("Pragma: no-cache\r\n"),
 	withFields("Expect: 100-continue\r\n"), withFields("Expect: more\r\n"),
-	withFields("Connection: close\r\n"), withFields("Connection: a close\r\n"), withFields("Connection: Keep-Alive\r\n"),
-	withFields("Connection: keep-alive\r\nConnection: close\r\n"), withFields("Connection: Upgrade\r\nUpgrade: h2c\r\n"),
+	withFields("Connection: close\r\n"), withFields("Connection: a close\r\n"),
+	withFields("Connection: Keep-Alive\r\n"),
+	withFields("Connection: keep-alive\r\nConnection: close\r\n"),
+	withFields("Connection: Upgrade\r\nUpgrade: h2c\r\n"),
 	withFields("X: " + strings.Repeat("x", 4061) + "\r\n"), withFields("X: " + strings.Repeat("x", 4062) + "\r\n"),
 	withFields("X: " + strings.Repeat("x", 32<<10) + "\r\n"),
 	"GET / HTTP/1.1\nHost: node\n\n", "GET / HTTP/1.1\r\nHost: node\n\r\n", "GET / HTTP/1.1\nHost: node\r\n\r\n",

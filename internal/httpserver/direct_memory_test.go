@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"runtime"
+	"slices"
 	"testing"
 	"time"
 
@@ -24,7 +25,7 @@ type connectionState struct {
 
 var (
 	idleInNetHTTP    = connectionState{name: "idle in net/http", answered: []string{get("/")}}
-	idleInDirect     = connectionState{name: "idle in Direct", answered: []string{get("/"), get("/"), get("/"), get("/")}}
+	idleInDirect     = connectionState{name: "idle in Direct", answered: slices.Repeat([]string{get("/")}, 5)}
 	waitsFromNetHTTP = connectionState{name: "waiting after net/http", answered: idleInNetHTTP.answered, waits: true}
 	waitsFromDirect  = connectionState{name: "waiting after Direct", answered: idleInDirect.answered, waits: true}
 	waitsAfterPoll   = connectionState{name: "waiting after a poll", answered: []string{get("/poll")}, waits: true}

@@ -305,7 +305,8 @@ func TestDirectDropsInformationalRepliesTrailersAndForeignFraming(t *testing.T) 
 			c.send(get("/"))
 			response, body := c.receive()
 			if response.StatusCode != http.StatusOK || body != "body" || response.ContentLength != 4 {
-				t.Errorf("reply = %d %q of length %d, want 200, body and 4", response.StatusCode, body, response.ContentLength)
+				t.Errorf("reply = %d %q of length %d, want 200, body and 4",
+					response.StatusCode, body, response.ContentLength)
 			}
 			if len(response.Header) != 3 || len(response.Trailer) != 0 {
 				t.Errorf("header %v, trailer %v; want only the date, length and type", response.Header, response.Trailer)

@@ -15,7 +15,7 @@ import (
 const maxHeldBytes = 2 << 10
 
 // reply writes an HTTP/1 reply outside net/http (RFC 9112). It frames and labels a body as net/http does, so that a
-// client can't tell the two apart. It sends neither informational (1xx) responses nor trailers.
+// client gets the same from both. It sends neither informational (1xx) responses nor trailers.
 //
 // WriteHeader buffers the handler's header fields. The fields that depend on the body follow in endHeader, once the
 // body is complete, is flushed, or exceeds maxHeldBytes.
@@ -26,7 +26,7 @@ type reply struct {
 	out *replyBuffer
 	// observe, if not nil, is called once with the status, before the header is written.
 	observe func(status int)
-	// length is the Content-Length, or negative without one. written counts the bytes that the handler wrote.
+	// length is the Content-Length, or negative if that is unknown. written counts the bytes that the handler wrote.
 	length, written int64
 	// head is set for a HEAD request, and http10 for HTTP/1.0. closeAfter is set if the connection closes after
 	// the reply.

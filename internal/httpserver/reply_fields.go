@@ -8,7 +8,7 @@ import (
 	"time"
 )
 
-// tokenPunctuation is what a field's name may have besides letters and digits (RFC 9110, section 5.6.2).
+// tokenPunctuation has the characters of a field's name besides letters and digits (RFC 9110, section 5.6.2).
 const tokenPunctuation = "-!#$%&'*+.^_`|~"
 
 var withoutLineBreaks = strings.NewReplacer("\r", " ", "\n", " ")

@@ -41,7 +41,7 @@ func (l *limitedListener) readmit(lc *limitedConnection) error {
 	return l.awaitSlot(lc)
 }
 
-// returnToServer gives a connection that has a slot back to net/http, which parses conn.unread anew.
+// returnToServer gives a connection that has a slot back to net/http, which parses conn.unread again.
 func (l *limitedListener) returnToServer(conn *hijackedConn) {
 	_ = conn.SetReadDeadline(time.Time{})
 	// net/http only takes connections from a listener, so serve a second listener that yields them.

@@ -26,12 +26,13 @@ func overBoth(t *testing.T, test func(t *testing.T, a *api, bounds *httpserver.C
 		t.Run(fmt.Sprint("TLS=", secure), func(t *testing.T) {
 			a, bounds := newAPI(t, nil), httpserver.NewConnectionsWithin(360, 120)
 			server := httptest.NewUnstartedServer(nil)
-			server.Config = httpserver.New(httpserver.NewDirect(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			handler := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				if (r.TLS != nil) != secure {
 					t.Errorf("the request's TLS state = %v, want TLS: %v", r.TLS, secure)
 				}
 				a.handler.ServeHTTP(w, r)
-			})), nil)
+			})
+			server.Config = httpserver.New(httpserver.NewDirect(handler), nil)
 			start := server.Start
 			if secure {
 				server.Config.TLSConfig, start = &tls.Config{MinVersion: tls.VersionTLS12}, server.StartTLS

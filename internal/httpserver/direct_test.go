@@ -309,7 +309,8 @@ func TestDirectDropsInformationalRepliesTrailersAndForeignFraming(t *testing.T) 
 					response.StatusCode, body, response.ContentLength)
 			}
 			if len(response.Header) != 3 || len(response.Trailer) != 0 {
-				t.Errorf("header %v, trailer %v; want only the date, length and type", response.Header, response.Trailer)
+				t.Errorf("header %v, trailer %v; want only the date, length and type",
+					response.Header, response.Trailer)
 			}
 		}
 	})

@@ -123,6 +123,7 @@ var benchmarks = []benchmark{
 		baselineName: "handshakes",
 		targets: []target{
 			{metric: lastReaderTime, bound: 1.5},
+			{title: "dials per reader", metric: dialsPerReader, bound: 1.3},
 			{title: "elections meanwhile", metric: elections, bound: 0},
 		},
 	},

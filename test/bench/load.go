@@ -43,6 +43,8 @@ type measurement struct {
 	Readers int
 	// Elections is by how much the Raft term rose.
 	Elections float64
+	// DialsPerReader is the mean number of dials with which a reader reconnected.
+	DialsPerReader float64
 	// Last is the time from a write or kill until the last waiting reader has its reply.
 	Last time.Duration
 	// Renders and Compressions are the highest counts of any node.

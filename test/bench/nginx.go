@@ -11,7 +11,7 @@ import (
 )
 
 // nginxConfig serves the value of plainReads from memory. Each process runs without a master, so that the benchmark
-// can measure and end it like any other server. Relative paths lie in the process's own directory.
+// can measure and end it like any other server. Relative paths start at the process's own directory.
 const nginxConfig = `daemon off;
 master_process off;
 pid nginx.pid;

@@ -8,10 +8,12 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"os"
 	"path/filepath"
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 	"time"
 
 	goclient "github.com/conclave-dev/conclave/pkg/client"
@@ -38,6 +40,8 @@ type reconnectRun struct {
 	// reconnected counts the readers that a surviving member has served, and servedAt holds each reader's time.
 	reconnected atomic.Int64
 	servedAt    []time.Time
+	// dials counts the readers' dials to the survivors. The dead victim refuses a dial at no cost.
+	dials atomic.Int64
 	// killedAt is nil until the victim is killed.
 	killedAt atomic.Pointer[time.Time]
 	// firstReads is a semaphore for the readers' first connections.
@@ -102,6 +106,7 @@ func (l reconnect) run(ctx context.Context, d deployment, p plan) (m measurement
 	m = readers.served.summary()
 	m.Last = slices.MaxFunc(r.servedAt, time.Time.Compare).Sub(began)
 	m.Took = m.Last
+	m.DialsPerReader = float64(r.dials.Load()) / float64(len(readers.clients))
 	m.Elections = float64(after.Term - before.Term)
 	return m, errors.Join(err, errBefore, errAfter)
 }
@@ -128,15 +133,9 @@ func (r *reconnectRun) newStoreClient(number int) (*goclient.Client, error) {
 	for _, member := range []int{r.victim, r.survivor(number), r.survivor(number + 1)} {
 		endpoints = append(endpoints, "https://"+servers.https[member])
 	}
-	dialer := goclient.NewDialer()
-	transport := &http.Transport{DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
-		// A reader that moved early wouldn't notice the kill.
-		if address != servers.https[r.victim] && r.killedAt.Load() == nil {
-			return nil, errors.New("only the victim serves readers before the kill")
-		}
-		return dialer.DialContext(ctx, network, address)
-	}}
-	if err := (goclient.TLSFiles{CA: filepath.Join(servers.dir, "tls.crt")}).Secure(transport); err != nil {
+	transport := &http.Transport{DialContext: r.dial}
+	files := goclient.TLSFiles{CA: filepath.Join(servers.dir, "tls.crt")}
+	if err := files.SecureWith(transport, r.readFile); err != nil {
 		return nil, err
 	}
 	return goclient.New(goclient.Options{
@@ -144,6 +143,35 @@ func (r *reconnectRun) newStoreClient(number int) (*goclient.Client, error) {
 		HTTPClient: &http.Client{Transport: transport},
 		Token:      servers.credentials.tokens[number],
 	})
+}
+
+// dial opens and counts a reader's connection.
+func (r *reconnectRun) dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if address != r.fleet.cluster.processes().https[r.victim] {
+		// A reader that moved early wouldn't notice the kill.
+		if r.killedAt.Load() == nil {
+			return nil, errors.New("only the victim serves readers before the kill")
+		}
+		r.dials.Add(1)
+	}
+	conn, err := goclient.NewDialer().DialContext(ctx, network, address)
+	r.checkFileLimit(err)
+	return conn, err
+}
+
+// readFile reads the CA file, as a reader does before each dial.
+func (r *reconnectRun) readFile(name string) ([]byte, error) {
+	content, err := os.ReadFile(name)
+	r.checkFileLimit(err)
+	return content, err
+}
+
+// checkFileLimit counts a lack of open files as a failure. The limit would otherwise spare the survivors some dials,
+// and improve the result.
+func (r *reconnectRun) checkFileLimit(err error) {
+	if errors.Is(err, syscall.EMFILE) {
+		r.fleet.served.recordFailure(fmt.Errorf("%w; raise the limit of open files, or use --readers", err))
+	}
 }
 
 func (r *reconnectRun) survivor(number int) int { return (r.victim + 1 + number%2) % clusterSize }

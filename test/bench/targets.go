@@ -13,6 +13,8 @@ import (
 type metric struct {
 	extract func(measurement) float64
 	unit    string
+	// decimals is the number of decimal places in tables.
+	decimals int
 	// higherIsBetter is set if more is better.
 	higherIsBetter bool
 	// isCount is set for a number of events. Its highest value in any round must equal the bound.
@@ -50,6 +52,11 @@ var (
 		extract:        func(m measurement) float64 { return float64(m.Readers) },
 		absolute:       true,
 		higherIsBetter: true,
+	}
+	dialsPerReader = metric{
+		extract:  func(m measurement) float64 { return m.DialsPerReader },
+		decimals: 2,
+		absolute: true,
 	}
 	kibPerReader = metric{
 		extract: func(m measurement) float64 { return float64(max(0, m.Resident-m.Idle)) / 1024 / float64(m.Readers) },
@@ -111,17 +118,17 @@ func (r *row) fill(all []series) {
 		}
 	}
 	ours := all[0].values(r.metric.extract)
-	r.ours = withSpread(ours, r.metric.unit)
+	r.ours = r.metric.withSpread(ours)
 	if r.metric.isCount {
 		r.value = slices.Max(ours)
 		return
 	}
 	if r.metric.absolute {
-		r.value = math.Round(median(ours)) // as the table shows it
+		r.value = r.metric.round(median(ours)) // as the table shows it
 		return
 	}
 	baselineName, theirs := r.metric.baseline(all)
-	r.theirs = baselineName + ": " + withSpread(theirs, r.metric.unit)
+	r.theirs = baselineName + ": " + r.metric.withSpread(theirs)
 	r.value = median(ours) / median(theirs)
 	r.margin = marginOf(ours, theirs)
 }
@@ -170,8 +177,8 @@ func (r row) texts() (value, goal string) {
 		value = withThousands(r.value)
 		goal = withThousands(r.bound)
 	case r.metric.absolute:
-		value = withThousands(r.value) + r.metric.unit
-		goal = sign + withThousands(r.bound) + r.metric.unit
+		value = r.metric.format(r.value) + r.metric.unit
+		goal = sign + r.metric.format(r.bound) + r.metric.unit
 	default:
 		value = fmt.Sprintf("%.2f×", r.value)
 		goal = fmt.Sprintf("%s%g×", sign, r.bound)
@@ -237,14 +244,28 @@ func writeResults(b *strings.Builder, rows []row) {
 }
 
 // withSpread formats the median, and the range if the values differ.
-func withSpread(values []float64, unit string) string {
-	text := withThousands(median(values)) + unit
-	lowest := withThousands(slices.Min(values))
-	highest := withThousands(slices.Max(values))
+func (m metric) withSpread(values []float64) string {
+	text := m.format(median(values)) + m.unit
+	lowest := m.format(slices.Min(values))
+	highest := m.format(slices.Max(values))
 	if lowest != highest {
 		text += " (" + lowest + "–" + highest + ")"
 	}
 	return text
+}
+
+// round rounds a value to the metric's decimal places.
+func (m metric) round(value float64) float64 {
+	scale := math.Pow10(m.decimals)
+	return math.Round(value*scale) / scale
+}
+
+// format formats a value without its unit.
+func (m metric) format(value float64) string {
+	if m.decimals > 0 {
+		return fmt.Sprintf("%.*f", m.decimals, value)
+	}
+	return withThousands(value)
 }
 
 // withThousands rounds a positive number and separates its thousands.

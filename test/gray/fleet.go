@@ -106,18 +106,18 @@ func (f *fleet) resetCounts() {
 	}
 }
 
-// newTransport returns a transport that trusts the members. The quotas are fitted to the cost of its key exchange.
-func (f *fleet) newTransport() *http.Transport {
+// newSceneTransport returns a transport that trusts roots. The quotas are fitted to the cost of its key exchange.
+func newSceneTransport(roots *x509.CertPool) *http.Transport {
 	return &http.Transport{
 		DialContext:         (&net.Dialer{Timeout: sceneRequestTimeout}).DialContext,
-		TLSClientConfig:     &tls.Config{RootCAs: f.roots, CurvePreferences: []tls.CurveID{tls.X25519}},
+		TLSClientConfig:     &tls.Config{RootCAs: roots, CurvePreferences: []tls.CurveID{tls.X25519}},
 		TLSHandshakeTimeout: sceneRequestTimeout,
 	}
 }
 
 // newServiceTransport returns a transport that sends each new connection to a random endpoint of the Service.
 func (f *fleet) newServiceTransport() *http.Transport {
-	transport := f.newTransport()
+	transport := newSceneTransport(f.roots)
 	dial := transport.DialContext
 	transport.DialContext = func(ctx context.Context, network, _ string) (net.Conn, error) {
 		m := f.lab.service.pick()

@@ -53,7 +53,7 @@ func parseOptions() options {
 	flag.BoolVar(&o.variant.PeerTLS, "peer-tls", false, "scenes: TLS between the members")
 	flag.StringVar(&o.variant.Mixed, "mixed", "",
 		`scenes: one member runs -baseline, either a "healthy" one or the one that is "cut" off`)
-	flag.Float64Var(&o.variant.CPUFactor, "cpu", 1, "scenes: factor for all CPU quotas; lower it on a fast machine")
+	flag.Float64Var(&o.variant.CPUFactor, "cpu", 1, "scenes: factor for all CPU quotas, on top of the machine factor")
 	flag.BoolVar(&o.timeline, "v", false, "scenes: print the timeline while they run")
 	flag.Usage = usage
 	flag.Parse()

@@ -35,6 +35,15 @@ func run(ctx context.Context) error {
 	if os.Geteuid() != 0 {
 		return errors.New("network namespaces, cgroups and loop devices need root; run this with sudo")
 	}
+	if o.namesScenes() {
+		cost, err := measureConnectionCost(ctx)
+		if err != nil {
+			return err
+		}
+		if err := fitQuotas(trials, cost); err != nil {
+			return err
+		}
+	}
 	if err := makeTrialDirs(o.resultsDir, trials, o.add); err != nil {
 		return err
 	}

@@ -139,7 +139,7 @@ type sendFunc func(c *http.Client, baseURL string) error
 // doesn't delay the next.
 func (s *stage) sample(ctx context.Context, duration, period time.Duration, kind string, send sendFunc) *tally {
 	requests := newTally()
-	transport := s.fleet.newTransport()
+	transport := newSceneTransport(s.fleet.roots)
 	transport.DisableKeepAlives = true
 	client := &http.Client{Timeout: sceneRequestTimeout, Transport: transport}
 	sendOne := func() {

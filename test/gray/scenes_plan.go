@@ -31,7 +31,7 @@ type variant struct {
 	PeerTLS   bool
 	// Mixed is mixedHealthy or mixedCut if the first member runs the baseline, and otherwise empty.
 	Mixed string
-	// CPUFactor scales the quotas.
+	// CPUFactor scales the quotas, after they are fitted to the machine.
 	CPUFactor float64
 }
 
@@ -75,6 +75,8 @@ func (v variant) validate() error {
 type sceneSetup struct {
 	Name string
 	variant
+	// MachineFactor scales the quotas to the machine's speed. fitQuotas sets it.
+	MachineFactor float64
 	// BaselineProgram is the node of the first member, if the versions are mixed.
 	BaselineProgram string
 	PrintTimeline   bool

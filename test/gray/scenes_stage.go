@@ -192,9 +192,9 @@ func (s *stage) begin(ctx context.Context, millicores float64) error {
 	return s.setQuota(millicores)
 }
 
-// setQuota gives each member a CPU quota, scaled by -cpu.
+// setQuota gives each member a CPU quota, scaled to the machine and by -cpu.
 func (s *stage) setQuota(millicores float64) error {
-	millicores *= s.setup.CPUFactor
+	millicores *= s.setup.quotaFactor()
 	s.timeline.printf("each member has %.0f millicores", millicores)
 	for _, m := range s.members {
 		if err := m.cgroup.setQuota(millicores); err != nil {

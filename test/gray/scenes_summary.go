@@ -71,8 +71,8 @@ func (r *result) sceneDetails() string {
 			}
 		}
 	}
-	fmt.Fprintf(&text, " %s\n  leader %s, victim %s, jitter %.1f s, load %.1f, logs in %s",
-		r.verdict(), r.Leader, cmp.Or(r.Victim, "none"), r.Jitter.Seconds(), r.LoadAverage, r.Dir)
+	fmt.Fprintf(&text, " %s\n  leader %s, victim %s, machine factor %.2f, jitter %.1f s, load %.1f, logs in %s",
+		r.verdict(), r.Leader, cmp.Or(r.Victim, "none"), r.Scene.MachineFactor, r.Jitter.Seconds(), r.LoadAverage, r.Dir)
 	if len(r.Events) > 0 {
 		text.WriteString("\n  events: " + strings.Join(r.Events, "; "))
 	}
@@ -85,14 +85,15 @@ func (rs resultSet) ofScene(name string) resultSet {
 
 // sceneSummary returns the results of scenes as Markdown, with a table for each scene.
 func (rs resultSet) sceneSummary() string {
-	var versions []string
+	var versions, factors []string
 	var loads []float64
 	for _, r := range rs {
 		versions = append(versions, systemTitles[r.System]+" "+r.Version)
+		factors = append(factors, fmt.Sprintf("%.2f", r.Scene.MachineFactor))
 		loads = append(loads, r.LoadAverage)
 	}
-	parts := []string{fmt.Sprintf("%s on %d cores, at a mean load of %.1f.\n",
-		joinDistinct(versions, ", "), runtime.NumCPU(), mean(loads))}
+	parts := []string{fmt.Sprintf("%s on %d cores, at a mean load of %.1f. Machine factor of the quotas: %s.\n",
+		joinDistinct(versions, ", "), runtime.NumCPU(), mean(loads), joinDistinct(factors, ", "))}
 	for _, s := range scenes {
 		if runs := rs.ofScene(s.name); len(runs) > 0 {
 			parts = append(parts, runs.sceneTable(s))

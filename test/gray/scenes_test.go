@@ -32,10 +32,17 @@ func TestSceneBusy(t *testing.T) {
 		operator: true,
 	}
 	busy, _ := findScene("busy")
-	// On a fast machine, no member turns stale at the usual quotas.
+	cost, err := measureConnectionCost(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	// The fit is approximate, so it may leave the members enough CPU to stay current.
 	for _, o.variant.CPUFactor = range []float64{1, 0.5, minCPUFactor} {
 		planned, err := o.sceneTrial(busy, conclaveName)
 		if err != nil {
+			t.Fatal(err)
+		}
+		if err := fitQuotas([]trial{planned}, cost); err != nil {
 			t.Fatal(err)
 		}
 		planned.Dir, err = makeNumberedDir(t.ArtifactDir())
@@ -59,7 +66,8 @@ func TestSceneBusy(t *testing.T) {
 }
 
 func sceneResult(system, name string, v variant, measured counts) *result {
-	return &result{trial: trial{System: system, Scene: &sceneSetup{Name: name, variant: v}}, Counts: measured}
+	setup := &sceneSetup{Name: name, variant: v, MachineFactor: 1.25}
+	return &result{trial: trial{System: system, Scene: setup}, Counts: measured}
 }
 
 func TestSceneVerdict(t *testing.T) {
@@ -167,6 +175,9 @@ func TestSceneSummaryFromStoredResults(t *testing.T) {
 		t.Fatal(err)
 	}
 	got := strings.Split(results.sceneSummary(), "\n")
+	if want := "Machine factor of the quotas: 1.25."; !strings.HasSuffix(got[0], want) {
+		t.Errorf("sceneSummary() starts with %q, want a line that ends with %q", got[0], want)
+	}
 	for _, want := range []string{
 		"| *Limit* | 300 | 10 | 30 |  |",
 		"| Conclave | 7–400 | 0–never | 0 | 1 of 2 |",

@@ -56,7 +56,8 @@ var storeLayers = Rules{
 		May: slices.Concat(pureStd, []string{"regexp", "github.com/aymanbagabas/go-udiff/lcs"}),
 	},
 	"pkg/config/document/internal/docmodel": {
-		May: slices.Concat(pureStd, layers("model"), []string{"encoding/json", "mime", "path", "regexp"}),
+		May: slices.Concat(pureStd, layers("model"),
+			[]string{"encoding/json", "path", "regexp", "./internal/format/textfile"}),
 	},
 	"pkg/config/document/internal/plain": {
 		May: slices.Concat(pureStd, documentLayers("docmodel"), yaml, []string{

@@ -89,7 +89,7 @@ func (env *Env) CheckValue(name, key string, value []byte, mediaType string, str
 	env.checksSyntax.Store(true)
 	warnings := exchange.CheckKey(key, value, mediaType)
 	for _, w := range warnings {
-		env.Warnf("%s, %v", name, w)
+		env.Warnf("%s, %v", name, w.WithoutNames()) // No node has said yet whether the key is sensitive.
 	}
 	if strict && len(warnings) > 0 {
 		return ErrStrict

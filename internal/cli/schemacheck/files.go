@@ -10,7 +10,6 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
-	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -54,30 +53,28 @@ func (f File) CheckSyntax(isSensitive bool) []Finding {
 	}
 	f.MediaType = f.TypeOver(nil)
 	severity := Strict
-	warnings := exchange.CheckKey(f.Key, f.Value, f.MediaType)
-	workspace := new(document.Workspace)
-	parseErr := workspace.CheckFile(f.Part)
+	parseErr := new(document.Workspace).CheckFile(f.Part)
 	// A merge skips an empty file, but a program that gets it as stored can't parse it as JSON.
 	isEmptyJSON := document.FileFormat(f.Part) == document.JSON && document.IsEmptyFile(f.Part)
 	if parseErr != nil || isEmptyJSON {
 		severity = Invalid
 	}
-	if severity == Invalid && len(warnings) == 0 {
-		warnings = []textfile.Warning{{Line: 1, Message: unreadableReason(parseErr)}}
-	}
 
 	var findings []Finding
-	for _, warning := range warnings {
-		message := fmt.Sprintf("%s, %v", f.Name, warning)
-		findings = append(findings, Finding{Severity: severity, Key: f.Key, Message: message})
+	add := func(mistake *document.DecodeError) {
+		findings = append(findings, Finding{Severity: severity, Key: f.Key, Message: f.Name + ", " + mistake.Error()})
+	}
+	for _, mistake := range exchange.CheckKey(f.Key, f.Value, f.MediaType) {
+		if isSensitive {
+			mistake = mistake.WithoutNames()
+		}
+		add(mistake)
+	}
+	if severity == Invalid && len(findings) == 0 {
+		add(&document.DecodeError{Line: 1, Reason: unreadableReason(parseErr)})
 	}
 	if len(findings) == 0 {
 		return nil
-	}
-	// CheckKey masks the field that the parser names, because it doesn't know whether the key is sensitive.
-	if mistake := workspace.Mistake(f.Part); mistake != nil && !isSensitive {
-		last := &findings[len(findings)-1]
-		last.Message = strings.Replace(last.Message, mistake.WithoutNames().Reason, mistake.Reason, 1)
 	}
 	if note := exchange.SkipNote(f.Key, f.Value, f.MediaType); note != "" {
 		findings = append(findings, Finding{Severity: Warning, Key: f.Key, Message: f.Name + " " + note})

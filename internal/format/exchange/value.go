@@ -15,23 +15,24 @@ import (
 // is JSON or YAML, the key's name decides the format. It skips problems that arise only when the value is
 // converted to another format, because that conversion warns of them.
 //
-// No warning names a field: the check runs before a node has said whether the key is sensitive.
-func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.Warning) {
+// A mistake may name a field. Print its WithoutNames, unless the key is known not to be sensitive.
+func CheckKey(key string, value []byte, mediaType string) []*document.DecodeError {
 	file := document.Part{Key: key, MediaType: mediaType, Value: value}
-	// textfile.Check gives the most precise causes, so it runs first. But it would refuse the comments that some
-	// JSON files may have.
+	// textfile.Check also finds an unusual encoding and all duplicate names, so it runs first. But it would refuse
+	// the comments that some JSON files may have.
+	var mistakes []*document.DecodeError
 	if !document.AllowsComments(file) {
-		warnings = textfile.Check(value, mediaType)
+		mistakes = asMistakes(textfile.Check(value, mediaType))
 	}
-	if len(warnings) > 0 {
-		return warnings
+	if len(mistakes) > 0 {
+		return mistakes
 	}
 	if document.FileFormat(file) == document.YAML {
-		warnings = textfile.AmbiguousNumbers(value)
+		mistakes = asMistakes(textfile.AmbiguousNumbers(value))
 	}
 	mistake, found := errors.AsType[*document.DecodeError](new(document.Workspace).CheckWrite(file))
 	if !found {
-		return warnings
+		return mistakes
 	}
 	// Say what the mistake would break. A key named like a file, such as app.yaml, is read in that format.
 	// Another key, such as db/pool with a JSON media type, is parsed when its folder is rendered as one
@@ -40,10 +41,14 @@ func CheckKey(key string, value []byte, mediaType string) (warnings []textfile.W
 	if HasSyntax(key, "") {
 		effect = fmt.Sprintf("can't be read as %s", document.FileFormat(file))
 	}
-	return append(warnings, textfile.Warning{
-		Line:    max(1, mistake.Line),
-		Message: effect + ": " + mistake.WithoutNames().Reason,
-	})
+	return append(mistakes, &document.DecodeError{Line: max(1, mistake.Line), Reason: effect + ": " + mistake.Reason})
+}
+
+func asMistakes(warnings []textfile.Warning) (mistakes []*document.DecodeError) {
+	for _, warning := range warnings {
+		mistakes = append(mistakes, &document.DecodeError{Line: warning.Line, Reason: warning.Message})
+	}
+	return mistakes
 }
 
 // HasSyntax reports whether CheckKey checks a key's value.

@@ -77,7 +77,7 @@ func TestCheckKeyQuotesNoValue(t *testing.T) {
 		{"a.properties", "", "hush=\\u12\n"},
 	} {
 		got := CheckKey(c.key, []byte(c.value), c.mediaType)
-		if len(got) != 1 || strings.Contains(got[0].Message, "hush") {
+		if len(got) != 1 || strings.Contains(got[0].WithoutNames().Reason, "hush") {
 			t.Errorf("%s %q: got %v", c.key, c.value, got)
 		}
 	}

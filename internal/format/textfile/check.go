@@ -2,7 +2,9 @@ package textfile
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"mime"
 	"strings"
 )
 
@@ -17,20 +19,23 @@ type Warning struct {
 
 func (w Warning) String() string { return fmt.Sprintf("line %d: %s", w.Line, w.Message) }
 
-// Syntax is the grammar that a media type declares.
+// Syntax says whether a media type declares JSON, YAML or neither.
 type Syntax int
 
-// The grammars that Check knows.
+// The syntaxes.
 const (
 	Other Syntax = iota
 	JSON
 	YAML
 )
 
-// SyntaxOf returns the grammar of a media type.
+// SyntaxOf returns the syntax of a media type. It recognizes application/json and +json (RFC 6839),
+// application/yaml and +yaml (RFC 9512), and the names that YAML had before it was registered.
 func SyntaxOf(mediaType string) Syntax {
-	name, _, _ := strings.Cut(strings.ToLower(mediaType), ";")
-	name = strings.TrimSpace(name)
+	name, _, err := mime.ParseMediaType(mediaType)
+	if err != nil && !errors.Is(err, mime.ErrInvalidMediaParameter) {
+		return Other
+	}
 	switch {
 	case name == "application/json", strings.HasSuffix(name, "+json"):
 		return JSON

@@ -59,15 +59,6 @@ func Comparable(data []byte) ([]byte, bool) {
 	return data, bytes.Contains(data, []byte("\n")) && !bytes.ContainsFunc(data, isBinary)
 }
 
-// Line returns the number, from 1, of the line that holds the byte at offset.
-func Line(text []byte, offset int) int {
-	end := []byte("\n")
-	if !bytes.Contains(text, end) {
-		end = []byte("\r")
-	}
-	return 1 + bytes.Count(text[:max(0, min(offset, len(text)))], end)
-}
-
 // unixLines converts CRLF to LF. It converts a lone CR only in a text without LF.
 func unixLines(text []byte) []byte {
 	switch {

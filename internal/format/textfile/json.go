@@ -8,7 +8,6 @@ import (
 	"io"
 	"regexp"
 	"strings"
-	"unicode"
 	"unicode/utf8"
 )
 
@@ -26,9 +25,8 @@ func DecodeJSON(name string, data []byte) ([]byte, error) {
 
 // checkJSON returns the first mistake in text. encoding/json limits the depth to 10,000.
 func checkJSON(text []byte) []Warning {
-	if at, err := FindJSONError(text); err != nil {
-		last := max(0, len(text)-1) // A final newline starts no line.
-		return []Warning{{Line(text, min(at, last)), "invalid JSON: " + jsonCause(text, at, err)}}
+	if syntax := DiagnoseJSON(text); syntax != nil {
+		return []Warning{{syntax.Line, syntax.Message}}
 	}
 	tokens := json.NewDecoder(bytes.NewReader(text))
 	tokens.UseNumber()
@@ -38,12 +36,23 @@ func checkJSON(text []byte) []Warning {
 	return nil
 }
 
-// FindJSONError returns the first syntax error of a JSON text, and the offset of the invalid character. If the
+// DiagnoseJSON returns the first syntax error of a JSON text, or nil.
+func DiagnoseJSON(text []byte) *SyntaxError {
+	offset, err := findJSONError(text)
+	if err == nil {
+		return nil
+	}
+	_, lastBytes := utf8.DecodeLastRune(text)
+	last := len(text) - lastBytes // A final newline starts no line.
+	return syntaxErrorAt(text, min(offset, last), "invalid JSON: "+jsonCause(text, offset, err))
+}
+
+// findJSONError returns the first syntax error of a JSON text, and the offset of the invalid character. If the
 // text ends early, that is the text's length. The error's message may quote the text.
 //
 // The offset is the same with every version of Go, unlike the offsets of encoding/json. For example, Go 1.26
 // stops at the first byte of an invalid character, and Go 1.27 at the last.
-func FindJSONError(text []byte) (offset int, err error) {
+func findJSONError(text []byte) (offset int, err error) {
 	syntax, isInvalid := errors.AsType[*json.SyntaxError](json.Unmarshal(text, new(json.RawMessage)))
 	if !isInvalid {
 		return 0, nil
@@ -76,9 +85,10 @@ func endsEarly(text []byte) bool {
 
 func isBadEscape(err error) bool { return strings.Contains(err.Error(), "escape") }
 
-// jsonCause explains a syntax error at text[at]. The library's message quotes one character at most.
+// jsonCause explains a syntax error at text[at]. It doesn't pass on the library's message, which quotes the text.
 func jsonCause(text []byte, at int, err error) string {
 	r, _ := utf8.DecodeRune(text[at:])
+	pasted := PastedCause(text[at:])
 	switch {
 	case len(bytes.TrimSpace(text)) == 0:
 		return "the text is empty"
@@ -88,16 +98,21 @@ func jsonCause(text []byte, at int, err error) string {
 		return fmt.Sprintf("a trailing comma before %c; remove it", r)
 	case isBadEscape(err):
 		return `an unknown escape sequence; write a backslash as \\`
+	case strings.Contains(err.Error(), "in string"):
+		return "a line break or a control character in a string; escape it, or close the string"
+	case strings.Contains(err.Error(), "max depth"):
+		return "the nesting exceeds the maximum depth"
 	case r == '/' || r == '#':
 		return "a comment or an unquoted string; remove or quote it"
-	case r != '"' && unicode.Is(unicode.Quotation_Mark, r):
-		return fmt.Sprintf("the quote %c; use straight double quotes", r)
-	case r >= utf8.RuneSelf && (unicode.IsSpace(r) || !unicode.IsPrint(r)):
-		return fmt.Sprintf("the invisible character %U; remove it", r)
-	case r >= utf8.RuneSelf:
-		return fmt.Sprintf("the character %#U outside a string", r)
+	case r == '\'':
+		return "a single quote; use double quotes"
+	case pasted != "":
+		return pasted
+	case json.Valid(text[:at]):
+		return "more text follows the document; remove it"
 	}
-	return err.Error()
+	// Most messages show only the line, and JSON often has just one.
+	return fmt.Sprintf("an unexpected character in column %d; check the commas, quotes and brackets", Column(text, at))
 }
 
 // hasDuplicate reads one value of valid JSON. It stops after the first repeated name.

@@ -18,8 +18,8 @@ func TestFindJSONErrorPointsToTheCharacter(t *testing.T) {
 		{"", ""},
 	} {
 		text := c.before + c.rest
-		if got, err := FindJSONError([]byte(text)); got != len(c.before) || err == nil {
-			t.Errorf("FindJSONError(%q) = %d, %v, want %d and an error", text, got, err, len(c.before))
+		if got, err := findJSONError([]byte(text)); got != len(c.before) || err == nil {
+			t.Errorf("findJSONError(%q) = %d, %v, want %d and an error", text, got, err, len(c.before))
 		}
 	}
 }

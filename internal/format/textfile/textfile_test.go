@@ -63,7 +63,7 @@ func TestCheckNamesLineAndCause(t *testing.T) {
 		{json, "", "line 1: invalid JSON: the text is empty"},
 		{json, "{\n\"a\":1,\n}", "line 3: invalid JSON: a trailing comma"},
 		{json, "{\n// c\n}", "line 2: invalid JSON: a comment"},
-		{json, "{\n“a”:1}", "line 2: invalid JSON: the quote “"},
+		{json, "{\n“a”:1}", "line 2: invalid JSON: a typographic quote"},
 		{json, "{\u00a0}", "U+00A0"},
 		{json, "[\n1\n", "line 2: invalid JSON: the text ends early"},
 		{json, "[{\"a\":1,\n\"a\":2}]", "line 2: a name appears twice"},

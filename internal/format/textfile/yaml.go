@@ -1,13 +1,9 @@
 package textfile
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
-	"io"
 	"regexp"
-	"sort"
-	"strings"
 
 	"go.yaml.in/yaml/v3"
 )
@@ -72,16 +68,23 @@ func findScalars(text []byte, matches func(scalar string) bool) (warnings []Warn
 			visit(child)
 		}
 	}
-	_ = eachDocument(text, visit) // Check reports a syntax error.
+	// Check reports a syntax error, so none is located here.
+	_ = EachYAMLDocument(text, 0, func(root *yaml.Node) error {
+		visit(root)
+		return nil
+	})
 	return warnings
 }
 
 // checkYAML returns the text's syntax error, or else its duplicate names.
 func checkYAML(text []byte) []Warning {
 	var warnings []Warning
-	err := eachDocument(text, func(root *yaml.Node) { warnings = appendDuplicates(warnings, root) })
-	if err != nil {
-		return []Warning{locateYAMLError(text, err)}
+	err := EachYAMLDocument(text, fileSearchBytes, func(root *yaml.Node) error {
+		warnings = appendDuplicates(warnings, root)
+		return nil
+	})
+	if syntax, isInvalid := errors.AsType[*SyntaxError](err); isInvalid {
+		return []Warning{{syntax.Line, syntax.Message}}
 	}
 	return warnings
 }
@@ -92,57 +95,11 @@ func DecodeYAML(name string, data []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if err := eachDocument(text, func(*yaml.Node) {}); err != nil {
-		mistake := locateYAMLError(text, err)
-		return nil, &Error{name, mistake.Line, mistake.Message}
+	err = EachYAMLDocument(text, fileSearchBytes, func(*yaml.Node) error { return nil })
+	if syntax, isInvalid := errors.AsType[*SyntaxError](err); isInvalid {
+		return nil, &Error{name, syntax.Line, syntax.Message}
 	}
 	return text, nil
-}
-
-func eachDocument(text []byte, visit func(*yaml.Node)) error {
-	parser := yaml.NewDecoder(bytes.NewReader(text))
-	for {
-		var root yaml.Node
-		if err := parser.Decode(&root); errors.Is(err, io.EOF) {
-			return nil
-		} else if err != nil {
-			return err
-		}
-		visit(&root)
-	}
-}
-
-var yamlErrorPrefix = regexp.MustCompile(`^yaml: (line \d+: )?`)
-
-// noBreakSpace finds U+00A0 where YAML needs a space, as in text copied from a web page.
-var noBreakSpace = regexp.MustCompile(`(?m)^[ -]*([\w./-]+:)?\x{a0}`)
-
-// locateYAMLError locates a syntax error. The library often names the start of the enclosing
-// block, or no line, so a binary search finds the first line that gives the same error.
-func locateYAMLError(text []byte, err error) Warning {
-	text = unixLines(text)
-	// starts has the offset of each line, and then the text's length. The search omits the last line, which is
-	// the result if no earlier line gives the error.
-	starts := []int{0}
-	for line := range bytes.Lines(text) {
-		starts = append(starts, starts[len(starts)-1]+len(line))
-	}
-	i := sort.Search(len(starts)-2, func(i int) bool {
-		partial := eachDocument(text[:starts[i+1]], func(*yaml.Node) {})
-		return partial != nil && partial.Error() == err.Error()
-	})
-	if at := noBreakSpace.FindIndex(text[:starts[i+1]]); at != nil {
-		return Warning{Line(text, at[0]), "invalid YAML: a no-break space (U+00A0); use a plain space"}
-	}
-	cause := yamlErrorPrefix.ReplaceAllString(err.Error(), "")
-	switch {
-	// The library's message quotes the name, which may be a secret.
-	case strings.HasPrefix(cause, "unknown anchor"):
-		cause = "an alias without an anchor; quote a string that starts with *"
-	case bytes.HasPrefix(bytes.TrimLeft(text[starts[i]:], " "), []byte("\t")):
-		cause = "a tab in the indentation; use spaces"
-	}
-	return Warning{i + 1, "invalid YAML: " + cause}
 }
 
 // appendDuplicates appends a warning for each duplicate name under n, up to MaxWarnings. It doesn't follow aliases, and

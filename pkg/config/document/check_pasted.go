@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"strings"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
 
@@ -20,7 +20,7 @@ const warnPastedName = "a no-break space or an invisible character is part of th
 // checkPastedNames warns of a pasted space around a field's name. It is for renders that don't otherwise parse
 // their values as files.
 func (w *Workspace) checkPastedNames(p Part, warns *warnings) {
-	if docmodel.SyntaxOf(p.MediaType) == docmodel.SyntaxOther || !bytes.ContainsAny(p.Value, pastedSpaces) {
+	if textfile.SyntaxOf(p.MediaType) == textfile.Other || !bytes.ContainsAny(p.Value, pastedSpaces) {
 		return
 	}
 	file := w.newFileParser()

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
@@ -23,8 +24,8 @@ import (
 // does, and any other value by its name, as RenderFile does. A value whose name implies no format either, such
 // as db/pool, always passes.
 func (w *Workspace) CheckSyntax(p Part) error {
-	valueSyntax := docmodel.SyntaxOf(p.MediaType)
-	if valueSyntax == docmodel.SyntaxOther {
+	valueSyntax := textfile.SyntaxOf(p.MediaType)
+	if valueSyntax == textfile.Other {
 		if docmodel.FormatOf(p) == "" {
 			return nil
 		}
@@ -37,14 +38,7 @@ func (w *Workspace) CheckSyntax(p Part) error {
 	// Run reserves the estimated memory while it calls the function.
 	return w.Run(memoryToDecode(text, valueSyntax), func() error {
 		_, err := plain.DecodeText(text, p.MediaType)
-		decodeErr, ok := errors.AsType[*DecodeError](err)
-		switch {
-		case !ok:
-			return err
-		case valueSyntax == docmodel.SyntaxJSON:
-			return plain.LocateJSONError(decodeErr, text)
-		}
-		return plain.ExplainYAML(decodeErr, text)
+		return err
 	})
 }
 
@@ -68,7 +62,7 @@ var pointerUnescapes = strings.NewReplacer("~1", "/", "~0", "~")
 // Lines returns the line of each violation in a value, or zeros if the value doesn't parse.
 func (w *Workspace) Lines(p Part, violations []Violation) []int {
 	lines := make([]int, len(violations))
-	if docmodel.SyntaxOf(p.MediaType) == docmodel.SyntaxOther {
+	if textfile.SyntaxOf(p.MediaType) == textfile.Other {
 		return lines
 	}
 	file := w.newFileParser()

@@ -16,7 +16,7 @@ func TestASyntaxErrorNamesAPastedCharacter(t *testing.T) {
 		{"a.toml", "", "pool = 8\u200b\n", "the invisible character U+200B"},
 		{"a.toml", "", "host = \u201cdb\u201d\n", "a typographic quote"},
 		{"a.toml", "", "a = \"x\u00a0y\" b\n", "invalid TOML"},
-		{"a.json", "", "{\n\u00a0\"a\": 1}", "line 2: a no-break space (U+00A0)"},
+		{"a.json", "", "{\n\u00a0\"a\": 1}", "line 2: invalid JSON: a no-break space (U+00A0)"},
 		{"a", "application/json", "{\"a\":\u00a01}", "a no-break space (U+00A0)"},
 	} {
 		err := new(document.Workspace).CheckSyntax(document.Part{Key: c[0], MediaType: c[1], Value: []byte(c[2])})

@@ -3,6 +3,7 @@ package document
 import (
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
@@ -22,10 +23,10 @@ const (
 )
 
 // IsJSON reports whether values of the media type are read as JSON.
-func IsJSON(mediaType string) bool { return docmodel.SyntaxOf(mediaType) == docmodel.SyntaxJSON }
+func IsJSON(mediaType string) bool { return textfile.SyntaxOf(mediaType) == textfile.JSON }
 
 // IsYAML reports whether values of the media type are read as YAML.
-func IsYAML(mediaType string) bool { return docmodel.SyntaxOf(mediaType) == docmodel.SyntaxYAML }
+func IsYAML(mediaType string) bool { return textfile.SyntaxOf(mediaType) == textfile.YAML }
 
 // Decode returns the document in value as nil, bool, string,
 // json.Number, []any and map[string]any. Numbers keep all their digits. Its

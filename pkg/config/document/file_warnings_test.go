@@ -52,11 +52,11 @@ func TestProbableMistakesInFilesCauseOneWarning(t *testing.T) {
 
 func TestYAMLErrorsNameTheUsualCauses(t *testing.T) {
 	for text, want := range map[string]string{
-		"a:\r\n\tb: 1\r\n":             "line 2: a tab in the indentation; use spaces",
-		"a: 1\nb:\u00a02\n":            "line 2: a no-break space",
-		"a: 1\n<<<<<<< HEAD\n":         "line 2: a marker of a merge conflict",
-		"a: 1\nv: @project.version@\n": "line 2: a value that starts with @",
-		"a: 1\nb: c: d\n":              "line 2: invalid YAML at or near this line; correct the file",
+		"a:\r\n\tb: 1\r\n":             "line 2: invalid YAML: a tab in the indentation; use spaces",
+		"a: 1\nb:\u00a02\n":            "line 2: invalid YAML: a no-break space",
+		"a: 1\n<<<<<<< HEAD\n":         "line 2: invalid YAML: a marker of a merge conflict",
+		"a: 1\nv: @project.version@\n": "line 2: invalid YAML: a value that starts with @",
+		"a: 1\nb: c: d\n":              "line 2: invalid YAML: mapping values are not allowed in this context; correct the file",
 	} {
 		if err := new(document.Workspace).CheckFile(files("a.yaml", text)[0]); !strings.Contains(fmt.Sprint(err), want) {
 			t.Errorf("%q: got %v, want %s", text, err, want)

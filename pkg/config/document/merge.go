@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
@@ -118,8 +119,8 @@ type undecoded struct{}
 
 // decode decodes a JSON or YAML value within the render's limits. It returns undecoded for any other value.
 func (m *keyMerge) decode(part Part) (value any, err error) {
-	valueSyntax := docmodel.SyntaxOf(part.MediaType)
-	if valueSyntax == docmodel.SyntaxOther {
+	valueSyntax := textfile.SyntaxOf(part.MediaType)
+	if valueSyntax == textfile.Other {
 		return undecoded{}, nil
 	}
 	if part.Value, err = plain.ToUTF8(m.workspace, part.Value, part.MediaType); err != nil {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
 
@@ -15,7 +15,7 @@ import (
 // It returns an InvalidError if the value or the patch isn't JSON or exceeds the limits of
 // documents, and ErrTooLarge if the result exceeds MaxValueBytes.
 func MergePatch(value []byte, mediaType string, patch []byte) ([]byte, error) {
-	if docmodel.SyntaxOf(mediaType) != docmodel.SyntaxJSON {
+	if textfile.SyntaxOf(mediaType) != textfile.JSON {
 		return nil, invalid("value", "a merge patch needs a JSON value, but the media type is %q", mediaType)
 	}
 	if err := CheckSize(patch); err != nil {
@@ -59,7 +59,7 @@ func mergePatch(target, patch any) any {
 
 // MergePatch is like the function MergePatch, but first reserves its memory in the workspace.
 func (w *Workspace) MergePatch(value []byte, mediaType string, patch []byte) (merged []byte, err error) {
-	size := memoryToDecode(value, docmodel.SyntaxJSON) + memoryToDecode(patch, docmodel.SyntaxJSON)
+	size := memoryToDecode(value, textfile.JSON) + memoryToDecode(patch, textfile.JSON)
 	err = w.Run(size+size/2, func() error {
 		merged, err = MergePatch(value, mediaType, patch)
 		return err

@@ -52,8 +52,8 @@ func TestMergePatchesAreRefused(t *testing.T) {
 		says                    string
 	}{
 		{`{}`, typeYAML, `{}`, document.ErrInvalid, `invalid value: a merge patch needs a JSON value, but the media type is "application/yaml"`},
-		{`{`, typeJSON, `{}`, document.ErrInvalid, "invalid value: line 1: invalid JSON at byte 1"},
-		{`{}`, typeJSON, `{"a":1,}`, document.ErrInvalid, "invalid merge patch: line 1: invalid JSON at byte"},
+		{`{`, typeJSON, `{}`, document.ErrInvalid, "invalid value: line 1: invalid JSON: the text ends early"},
+		{`{}`, typeJSON, `{"a":1,}`, document.ErrInvalid, "invalid merge patch: line 1: invalid JSON: a trailing comma"},
 		{`{}`, typeJSON, `{"a":1,"a":1}`, document.ErrInvalid, "invalid merge patch: line 1: duplicate name"},
 		{`{}`, typeJSON, strings.Repeat("[", 100), document.ErrInvalid, "nested deeper than 64"},
 		{`{"a":` + long + `}`, "application/vnd.x+json; v=1", `{"b":"12345"}`, document.ErrTooLarge, "the value has"},

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
@@ -228,7 +229,7 @@ func (w *Workspace) nest(entries []namedPart, nodes *int, warns *warnings) (map[
 	tree := keyTree{root: map[string]any{}, keyOf: map[string]string{}, isFolder: map[string]bool{}}
 	for _, e := range entries {
 		var value any
-		valueSyntax := docmodel.SyntaxOf(e.MediaType)
+		valueSyntax := textfile.SyntaxOf(e.MediaType)
 		segments := int64(1 + strings.Count(e.name, "/"))
 		size := memoryToDecode(e.Value, valueSyntax) + segments*(docmodel.ObjectBytes+docmodel.ItemBytes)
 		if err := w.Run(size, func() (err error) {
@@ -298,13 +299,13 @@ func bothLeafAndParent(leaf, below string) error {
 
 // decodePart returns an entry's value for embedding in a document: decoded JSON or YAML, a string, or an object
 // with base64 for binary data.
-func decodePart(e Part, valueSyntax docmodel.Syntax, warns *warnings) (any, error) {
+func decodePart(e Part, valueSyntax textfile.Syntax, warns *warnings) (any, error) {
 	switch valueSyntax {
-	case docmodel.SyntaxJSON, docmodel.SyntaxYAML:
+	case textfile.JSON, textfile.YAML:
 		// d records what decoding YAML loses, such as the order of fields. It stays zero for JSON.
 		var d plain.YAMLDecoder
 		decode := plain.DecodeJSON
-		if valueSyntax == docmodel.SyntaxYAML {
+		if valueSyntax == textfile.YAML {
 			decode = d.Stream
 		}
 		document, err := decode(e.Value)

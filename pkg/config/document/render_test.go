@@ -112,7 +112,7 @@ func TestEntriesThatCantBeRenderedAreNamed(t *testing.T) {
 		{document.JSON, entries("a", text, ""), `"a" equals the prefix`},
 		{document.Env, entries("a", text, ""), `"a" equals the prefix`},
 		{document.JSON, entries("a/x", "application/json", "secret"),
-			`"a/x" doesn't match its media type: line 1: invalid JSON at byte`},
+			`"a/x" doesn't match its media type: line 1: invalid JSON: an unexpected character in column 1`},
 		{document.Env, entries("a/db.url", text, "", "a/db/url", text, ""),
 			`"a/db.url" and "a/db/url" are both the variable DB_URL`},
 		{document.Env, entries("a/xé", text, "", "a/xü", text, ""), `are both the variable X_`},

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
@@ -118,7 +119,7 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 				fileFormat = ""
 			}
 			// Only values with a JSON or YAML media type merge, so this file replaces the earlier one.
-			if fileFormat != "" && earlierFiles[part.name] && docmodel.SyntaxOf(part.MediaType) == docmodel.SyntaxOther {
+			if fileFormat != "" && earlierFiles[part.name] && textfile.SyntaxOf(part.MediaType) == textfile.Other {
 				w.add(part.Key, warnUnmerged)
 			}
 			if fileFormat != "" && layer < len(layers)-1 {
@@ -126,7 +127,7 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 			}
 			if docmodel.IsFlat(format) {
 				w.checkAssignment(part, format, fileFormat, layer)
-			} else if docmodel.SyntaxOf(part.MediaType) != docmodel.SyntaxOther {
+			} else if textfile.SyntaxOf(part.MediaType) != textfile.Other {
 				w.checkEncrypted(part.Part)
 			}
 		}
@@ -199,10 +200,10 @@ func (w *warnings) checkAssignment(part namedPart, format, fileFormat Format, la
 	case fileFormat != "" && fileFormat != JSON: // Programs commonly read JSON from a variable.
 		w.add(part.Key, warnWholeFile)
 	case format == Properties && bytes.HasPrefix(value, []byte("[")) &&
-		docmodel.SyntaxOf(part.MediaType) != docmodel.SyntaxOther:
+		textfile.SyntaxOf(part.MediaType) != textfile.Other:
 		w.add(part.Key, warnList)
 	// A null in an overlay deletes the key, so only the base's null reaches the output.
-	case layer == 0 && string(value) == "null" && docmodel.SyntaxOf(part.MediaType) != docmodel.SyntaxOther:
+	case layer == 0 && string(value) == "null" && textfile.SyntaxOf(part.MediaType) != textfile.Other:
 		w.add(part.Key, warnNull)
 	}
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 	"golang.org/x/sync/semaphore"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
@@ -121,7 +122,7 @@ func (w *Workspace) Validate(s *Schema, value []byte, mediaType string) error {
 	_ = validationSemaphore.Acquire(context.Background(), weight) // Acquire can't fail, because the context never ends.
 	defer validationSemaphore.Release(weight)
 	var document any
-	if err := w.Run(memoryToDecode(value, docmodel.SyntaxOf(mediaType)), func() (err error) {
+	if err := w.Run(memoryToDecode(value, textfile.SyntaxOf(mediaType)), func() (err error) {
 		if document, err = plain.DecodeOne(value, mediaType); err != nil {
 			return &SchemaError{Violations: []Violation{{Message: err.Error()}}}
 		}

@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
@@ -74,7 +75,7 @@ func (w *warnings) breaksSchema() bool {
 
 // checkPart decodes a merged value and checks it.
 func (v *mergeValidator) checkPart(key string, merged Part) error {
-	valueSyntax := docmodel.SyntaxOf(TypeOf(merged.Key, merged.MediaType))
+	valueSyntax := textfile.SyntaxOf(TypeOf(merged.Key, merged.MediaType))
 	var value any
 	if err := v.workspace.Run(memoryToDecode(merged.Value, valueSyntax), func() error {
 		value, _ = decodePart(merged, valueSyntax, new(warnings)) // A value that doesn't parse is validated as null.
@@ -116,7 +117,7 @@ func (v *mergeValidator) collectOverlaid(earlier [][]namedPart, tree any, keys m
 			if !changed || hasEarlierKey {
 				continue
 			}
-			if v.hasSchema(part.Key) && docmodel.SyntaxOf(part.MediaType) != docmodel.SyntaxOther {
+			if v.hasSchema(part.Key) && textfile.SyntaxOf(part.MediaType) != textfile.Other {
 				keys[part.name] = part.Key
 			}
 		}

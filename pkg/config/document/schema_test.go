@@ -120,7 +120,8 @@ func TestSchemaTakesJSONAndYAML(t *testing.T) {
 			t.Errorf("%s: %q", mediaType, got)
 		}
 	}
-	if got := describeViolations(t, s.Validate([]byte(`{"port":1`), typeJSON)); got != "  line 1: invalid JSON at byte 9" {
+	const endsEarly = "  line 1: invalid JSON: the text ends early; look for a missing bracket or quote"
+	if got := describeViolations(t, s.Validate([]byte(`{"port":1`), typeJSON)); got != endsEarly {
 		t.Error(got)
 	}
 }
@@ -175,7 +176,7 @@ func TestViolationsAreFewAndShort(t *testing.T) {
 func TestBadSchemasAreRefusedWithAPointer(t *testing.T) {
 	const alone = "copy external schemas into this one"
 	for schema, says := range map[string]string{
-		``:                                       "invalid JSON at byte 0",
+		``:                                       "invalid JSON: the text is empty",
 		`{"type":"a","type":"b"}`:                "duplicate name",
 		`[]`:                                     `at "": is of type array and must be boolean or object`,
 		`{"type":"strin"}`:                       `at "/type": is not one of the 7 allowed values`,

@@ -3,6 +3,7 @@ package document
 import (
 	"bytes"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 )
 
@@ -42,7 +43,7 @@ func (w *Workspace) Run(size int64, step func() error) error {
 }
 
 // memoryToDecode estimates the peak memory of Decode from punctuation alone.
-func memoryToDecode(value []byte, valueSyntax docmodel.Syntax) int64 {
+func memoryToDecode(value []byte, valueSyntax textfile.Syntax) int64 {
 	count := func(marks string) (n int64) {
 		for i := range len(marks) {
 			n += int64(bytes.Count(value, []byte{marks[i]}))
@@ -52,9 +53,9 @@ func memoryToDecode(value []byte, valueSyntax docmodel.Syntax) int64 {
 	const largestTree = MaxNodes * docmodel.ObjectBytes
 	text := 4 * int64(len(value))
 	switch {
-	case valueSyntax == docmodel.SyntaxJSON:
+	case valueSyntax == textfile.JSON:
 		return text + min(count("{")*docmodel.ObjectBytes+count(",[")*docmodel.ItemBytes, largestTree)
-	case valueSyntax == docmodel.SyntaxYAML && len(value) <= MaxYAMLBytes:
+	case valueSyntax == textfile.YAML && len(value) <= MaxYAMLBytes:
 		marks := count(",:[{-?#")
 		tree := count(":{?")*docmodel.ObjectBytes + count(",[-")*docmodel.ItemBytes
 		if count("&") > 0 {

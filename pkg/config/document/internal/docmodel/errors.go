@@ -7,6 +7,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
@@ -50,6 +51,11 @@ func BadDocument(reason string, args ...any) error { return BadLine(0, reason, a
 // BadLine returns a *DecodeError for a line.
 func BadLine(line int, reason string, args ...any) error {
 	return &DecodeError{Line: line, Reason: fmt.Sprintf(reason, args...)}
+}
+
+// BadSyntax returns a syntax error as a *DecodeError.
+func BadSyntax(e *textfile.SyntaxError) error {
+	return &DecodeError{Line: e.Line, Column: e.Column, Reason: e.Message}
 }
 
 // Masking replaces quoted text, because a reason normally quotes only names. The reason noEquals quotes "="

@@ -1,38 +1,11 @@
 package docmodel
 
 import (
-	"errors"
-	"mime"
 	"path"
 	"strings"
+
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 )
-
-// Syntax says whether a value is parsed as JSON, as YAML or not at all.
-type Syntax uint8
-
-// The syntaxes.
-const (
-	SyntaxOther Syntax = iota
-	SyntaxJSON
-	SyntaxYAML
-)
-
-// SyntaxOf returns the syntax of a media type. It recognizes application/json and +json (RFC 6839),
-// application/yaml and +yaml (RFC 9512), and the names that YAML had before it was registered.
-func SyntaxOf(mediaType string) Syntax {
-	name, _, err := mime.ParseMediaType(mediaType)
-	if err != nil && !errors.Is(err, mime.ErrInvalidMediaParameter) {
-		return SyntaxOther
-	}
-	switch {
-	case name == "application/json", strings.HasSuffix(name, "+json"):
-		return SyntaxJSON
-	case name == "application/yaml", name == "application/x-yaml", name == "text/yaml", name == "text/x-yaml",
-		strings.HasSuffix(name, "+yaml"):
-		return SyntaxYAML
-	}
-	return SyntaxOther
-}
 
 // formatsByExtension is the one table of formats by file name.
 var formatsByExtension = map[string]Format{
@@ -52,10 +25,10 @@ func FormatByName(key string) Format {
 // FormatOf returns the format in which a source is parsed, or "" if it has no fields. A JSON or YAML media type
 // takes precedence over the name.
 func FormatOf(source Part) Format {
-	switch SyntaxOf(source.MediaType) {
-	case SyntaxJSON:
+	switch textfile.SyntaxOf(source.MediaType) {
+	case textfile.JSON:
 		return JSON
-	case SyntaxYAML:
+	case textfile.YAML:
 		return YAML
 	}
 	return FormatByName(source.Key)

@@ -12,6 +12,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 	"golang.org/x/text/encoding/unicode/utf32"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 )
 
@@ -35,7 +36,7 @@ var byteOrderMarks = []struct {
 func EncodingOf(value []byte, mediaType string) (encoding.Encoding, []byte) {
 	name, parameters, _ := mime.ParseMediaType(mediaType) // An invalid type declares nothing.
 	declared, _ := htmlindex.Get(parameters["charset"])   // An unknown charset counts as undeclared.
-	structured := docmodel.SyntaxOf(mediaType) != docmodel.SyntaxOther
+	structured := textfile.SyntaxOf(mediaType) != textfile.Other
 	if declared == nil && !structured && !strings.HasPrefix(name, "text/") {
 		return nil, value
 	}

@@ -23,7 +23,7 @@ const (
 
 // DecodeText is like Decode, for text that is already UTF-8.
 func DecodeText(text []byte, mediaType string) (any, error) {
-	if docmodel.SyntaxOf(mediaType) == docmodel.SyntaxYAML {
+	if textfile.SyntaxOf(mediaType) == textfile.YAML {
 		return new(YAMLDecoder).Stream(text)
 	}
 	return DecodeOne(text, mediaType)
@@ -32,10 +32,10 @@ func DecodeText(text []byte, mediaType string) (any, error) {
 // DecodeOne accepts exactly one document in UTF-8. Validation uses it, so that
 // members of all versions accept the same values.
 func DecodeOne(value []byte, mediaType string) (any, error) {
-	switch docmodel.SyntaxOf(mediaType) {
-	case docmodel.SyntaxJSON:
+	switch textfile.SyntaxOf(mediaType) {
+	case textfile.JSON:
 		return DecodeJSON(value)
-	case docmodel.SyntaxYAML:
+	case textfile.YAML:
 		return decodeYAML(value)
 	}
 	return nil, docmodel.BadDocument("needs a JSON or YAML media type, such as application/json or application/yaml")
@@ -53,13 +53,13 @@ func DecodeJSON(value []byte) (any, error) {
 	d.tokens.UseNumber()
 	document, err := d.value(0)
 	if errors.Is(err, errJSONToken) {
-		return nil, jsonSyntaxError(value, "invalid JSON")
+		return nil, JSONSyntaxError(value)
 	}
 	if err != nil {
 		return nil, docmodel.BadLine(1+bytes.Count(value[:d.tokens.InputOffset()], []byte("\n")), "%v", err)
 	}
 	if _, end := d.tokens.Token(); end != io.EOF {
-		return nil, jsonSyntaxError(value, "invalid JSON: extra data after the document,")
+		return nil, JSONSyntaxError(value)
 	}
 	return document, nil
 }
@@ -67,10 +67,13 @@ func DecodeJSON(value []byte) (any, error) {
 // errJSONToken replaces the library's syntax error, which may quote the value.
 var errJSONToken = errors.New("invalid JSON")
 
-// jsonSyntaxError adds the position of the first invalid character to a reason.
-func jsonSyntaxError(value []byte, reason string) error {
-	offset, _ := textfile.FindJSONError(value)
-	return docmodel.BadLine(1+bytes.Count(value[:offset], []byte("\n")), "%s at byte %d", reason, offset)
+// JSONSyntaxError returns the *DecodeError for a text in which a json.Decoder found an invalid or extra token.
+func JSONSyntaxError(text []byte) error {
+	syntax := textfile.DiagnoseJSON(text)
+	if syntax == nil { // The library disagrees with itself. The text must still be refused.
+		return docmodel.BadDocument("%v", errJSONToken)
+	}
+	return docmodel.BadSyntax(syntax)
 }
 
 // jsonDecoder builds a document from tokens. The standard library's own decoder accepts duplicate names, and

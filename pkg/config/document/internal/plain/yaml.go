@@ -1,7 +1,6 @@
 package plain
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"io"
@@ -11,6 +10,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 )
 
@@ -71,61 +71,15 @@ func EachYAMLDocument(value []byte, visit func(root *yaml.Node) error) error {
 	if err := checkUTF8(value); err != nil {
 		return err
 	}
-	unread := bytes.NewReader(value)
-	for parser := yaml.NewDecoder(unread); ; {
-		var root yaml.Node
-		if err := parser.Decode(&root); err == io.EOF {
-			return nil
-		} else if err != nil {
-			return locateYAMLError(value[:len(value)-unread.Len()], err)
-		}
-		if err := visit(&root); err != nil {
-			return err
-		}
-	}
-}
-
-// locateYAMLError returns a DecodeError with the line of a syntax error. read is the text that the parser has
-// consumed.
-//
-// The library's message is dropped: it may quote the value, and it names the start of the enclosing block
-// instead of the faulty line. A binary search finds the shortest run of whole lines that gives the same error.
-// If the search would parse more than 2 * MaxYAMLBytes, it stops and names the closest line found.
-func locateYAMLError(read []byte, err error) error {
-	// read[:high] gives the error, and read[:low] doesn't.
-	low, high := 0, len(read)
-	for budget := 2 * docmodel.MaxYAMLBytes; ; {
-		// start becomes the start of a line near the middle: the last before it, or else the first after it.
-		middle := (low + high) / 2
-		start := low + bytes.LastIndexByte(read[low:middle], '\n') + 1
-		if start == low {
-			start = middle + bytes.IndexByte(read[middle:high], '\n') + 1
-			if start == middle || start == high {
-				break // One line is left.
-			}
-		}
-		budget -= start
-		if budget < 0 {
-			break
-		}
-		if firstYAMLError(read[:start]).Error() == err.Error() {
-			high = start
-		} else {
-			low = start
-		}
-	}
-	return docmodel.BadLine(1+bytes.Count(read[:max(high-1, 0)], []byte("\n")), invalidYAML)
-}
-
-const invalidYAML = "invalid YAML at or near this line"
-
-// firstYAMLError returns the library's first error in text, or io.EOF if the text is valid.
-func firstYAMLError(text []byte) (err error) {
-	for parser := yaml.NewDecoder(bytes.NewReader(text)); err == nil; {
-		err = parser.Decode(new(yaml.Node))
+	err := textfile.EachYAMLDocument(value, errorSearchBytes, visit)
+	if syntax, isInvalid := errors.AsType[*textfile.SyntaxError](err); isInvalid {
+		return docmodel.BadSyntax(syntax)
 	}
 	return err
 }
+
+// errorSearchBytes limits the text that is parsed again to locate a syntax error.
+const errorSearchBytes = 2 * docmodel.MaxYAMLBytes
 
 // MaxAliasedBytes bounds the time that aliases of long scalars take.
 const MaxAliasedBytes = 2 * docmodel.MaxRenderBytes

@@ -2,7 +2,6 @@ package tree
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -10,7 +9,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
@@ -103,8 +101,7 @@ func (p *parser) parseJSON() error {
 		return err
 	}
 	if _, err := tokens.Token(); !errors.Is(err, io.EOF) {
-		offset, _ := textfile.FindJSONError(text)
-		return docmodel.BadLine(p.lineAt(offset), "more text follows the document; remove it")
+		return plain.JSONSyntaxError(text)
 	}
 	p.endDocument(root)
 	return nil
@@ -115,10 +112,7 @@ func (p *parser) parseJSON() error {
 func (p *parser) jsonToken(tokens *json.Decoder) (token json.Token, line int, err error) {
 	token, err = tokens.Token()
 	if err != nil {
-		offset, _ := textfile.FindJSONError(StrictJSON(p.text))
-		cause := plain.PastedCause(p.text[offset:])
-		return nil, 0, docmodel.BadLine(p.lineAt(offset), "%s",
-			cmp.Or(cause, "invalid JSON at or near this line; check its commas, quotes and brackets"))
+		return nil, 0, plain.JSONSyntaxError(StrictJSON(p.text))
 	}
 	return token, p.lineAt(int(tokens.InputOffset())), nil
 }

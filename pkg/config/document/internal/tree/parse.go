@@ -59,8 +59,6 @@ func (f *Forest) Parse(w docmodel.Runner, source *docmodel.Part, splitsAt SplitR
 		err = docmodel.BadLine(encoding.Line, "%s", encoding.Cause)
 	} else if syntax, ok := errors.AsType[*flatfile.Error](err); ok {
 		err = docmodel.BadLine(syntax.Line, "%v", syntax.Cause)
-	} else if decodeErr, ok := errors.AsType[*docmodel.DecodeError](err); ok {
-		err = plain.ExplainYAML(decodeErr, text)
 	}
 	return err
 }

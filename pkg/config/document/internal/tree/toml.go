@@ -13,6 +13,7 @@ import (
 	"github.com/pelletier/go-toml/v2/unstable"
 	"go.yaml.in/yaml/v3"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
@@ -62,8 +63,8 @@ func (p *parser) parseTOML() error {
 		if parserErr, ok := errors.AsType[*unstable.ParserError](err); ok && parserErr.Highlight != nil {
 			// Highlight is a subslice of the text, so the capacities give its offset.
 			offset := min(max(cap(p.text)-cap(parserErr.Highlight), 0), len(p.text))
-			decodeErr.Line, decodeErr.Column = p.lineAt(offset), plain.ColumnAfter(p.text[:offset])
-			decodeErr.Reason = cmp.Or(plain.PastedCause(p.text[offset:]), decodeErr.Reason)
+			decodeErr.Line, decodeErr.Column = p.lineAt(offset), textfile.Column(p.text, offset)
+			decodeErr.Reason = cmp.Or(textfile.PastedCause(p.text[offset:]), decodeErr.Reason)
 		}
 		return decodeErr
 	}

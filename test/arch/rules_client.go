@@ -35,14 +35,16 @@ var clientSide = Rules{
 		},
 	},
 	"internal/format/filepatch": {
-		May: slices.Concat([]string{"std", "./pkg/config/document",
+		May: slices.Concat([]string{"std", "./pkg/config/document", "./internal/format/jsonpointer",
 			"./internal/format/flatfile", "./internal/format/listmatch", "./internal/format/textfile",
 			"github.com/pelletier/go-toml/v2/unstable"}, yaml),
-		Never: []Ban{{network, "it edits bytes; its caller reads and writes the key"}},
+		Never: []Ban{{network, "it edits and compares bytes; its caller reads and writes the key"}},
 	},
-	"internal/format/listmatch": {May: []string{"std"}},
-	"internal/cli":              {May: []string{"./internal/format/filepatch"}},
-	"internal/cli/command":      {May: []string{"./internal/format/filepatch", "./internal/format/listmatch"}},
+	"internal/format/jsonpointer": {May: []string{"strings"}},
+	"internal/format/listmatch":   {May: []string{"std"}},
+	"internal/cli":                {May: []string{"./internal/format/filepatch"}},
+	"internal/cli/command":        {May: []string{"./internal/format/filepatch"}},
+	"internal/cli/rollouts":       {May: []string{"./internal/format/filepatch"}},
 	"pkg/atomicfile": {
 		May:   []string{"std"},
 		Never: []Ban{{project, "pkg/client imports it, so it must stay a leaf"}},
@@ -101,6 +103,8 @@ var clientSide = Rules{
 	"internal/cli/schemacheck": {May: []string{"./pkg/config"}},
 	"internal/cli/backup":      {May: []string{"./pkg/config"}},
 	"internal/cli/localproxy":  {Never: []Ban{{project, "it forwards requests and holds no credential"}}},
-	"internal/cli/protect":     {May: []string{"go.yaml.in/yaml/v3", "./internal/trialrule"}},
-	"internal/cli/login":       {May: []string{"golang.org/x/oauth2", "golang.org/x/sys/windows"}},
+	"internal/cli/protect": {
+		May: []string{"go.yaml.in/yaml/v3", "./internal/trialrule", "./internal/format/jsonpointer"},
+	},
+	"internal/cli/login": {May: []string{"golang.org/x/oauth2", "golang.org/x/sys/windows"}},
 }

@@ -75,7 +75,8 @@ var dataPlane = Rules{
 	},
 	"pkg/config/document": {
 		May: slices.Concat([]string{"std", "github.com/santhosh-tekuri/jsonschema/...", "./pkg/config/document/internal/...",
-			"./internal/format/flatfile", "./internal/format/textfile"}, layers("model"), yaml, goroutines),
+			"./internal/format/flatfile", "./internal/format/jsonpointer", "./internal/format/textfile"},
+			layers("model"), yaml, goroutines),
 		Never: []Ban{
 			{slices.Concat(consensus, []string{"./pkg/config", "net/http/..."}),
 				"it holds pure functions of values, shared by the store and the command line"},

@@ -71,7 +71,8 @@ var controlPlane = Rules{
 		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until|Sleep|After", noClock}},
 	},
 	"internal/controller/configchannel": {
-		May:   slices.Concat(configControllerRule.May, []string{"./internal/controller/configchannel/decision"}),
+		May: slices.Concat(configControllerRule.May,
+			[]string{"./internal/controller/configchannel/decision", "./internal/format/filepatch"}),
 		Never: configControllerRule.Never,
 	},
 	"internal/controller": {

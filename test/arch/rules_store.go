@@ -53,7 +53,8 @@ var storeLayers = Rules{
 	"pkg/config/internal/notify":  {May: slices.Concat(layers("model"), []string{"context", "sync/..."})},
 
 	"pkg/config/document/internal/threeway": {
-		May: slices.Concat(pureStd, []string{"regexp", "github.com/aymanbagabas/go-udiff/lcs"}),
+		May: slices.Concat(pureStd,
+			[]string{"regexp", "github.com/aymanbagabas/go-udiff/lcs", "./internal/format/listmatch"}),
 	},
 	"pkg/config/document/internal/docmodel": {
 		May: slices.Concat(pureStd, layers("model"),
@@ -72,7 +73,8 @@ var storeLayers = Rules{
 		}),
 	},
 	"pkg/config/document/internal/revert": {
-		May: slices.Concat(pureStd, documentLayers("docmodel", "plain", "tree", "threeway"), []string{"regexp"}),
+		May: slices.Concat(pureStd, documentLayers("docmodel", "plain", "tree", "threeway"),
+			[]string{"regexp", "./internal/format/listmatch"}),
 	},
 	"pkg/config/document/internal/summary": {
 		May: slices.Concat(pureStd, documentLayers("docmodel", "tree"),

@@ -3,9 +3,12 @@ package command
 import (
 	"cmp"
 	"encoding/json"
+	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/filepatch"
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // MergedDifference is the difference of one merged value between two environments.
@@ -13,8 +16,8 @@ type MergedDifference struct {
 	// Key is relative to the layers.
 	Key string `json:"key"`
 	// Change is created, deleted or modified.
-	Change string            `json:"change"`
-	Fields []FieldDifference `json:"fields,omitempty"`
+	Change string                      `json:"change"`
+	Fields []filepatch.FieldDifference `json:"fields,omitempty"`
 	// Before and After replace Fields for a value that has no fields.
 	Before *client.Entry `json:"before,omitempty"`
 	After  *client.Entry `json:"after,omitempty"`
@@ -25,20 +28,59 @@ type MergedDifference struct {
 	Hidden bool `json:"hidden,omitempty"`
 }
 
-// FieldDifference is a field that differs. A side is nil if it lacks the field.
-type FieldDifference struct {
-	// Field is a JSON pointer.
-	Field  string          `json:"field"`
-	Before json.RawMessage `json:"before,omitempty"`
-	After  json.RawMessage `json:"after,omitempty"`
-	// Item is the name or ID of the list item that holds the field.
-	Item string `json:"item,omitempty"`
-	// BeforeText and AfterText are set if the values are equal in JSON, but not to every program, such as no and
-	// "no" in YAML.
-	BeforeText string `json:"beforeText,omitempty"`
-	AfterText  string `json:"afterText,omitempty"`
-	// Note replaces the values. It describes a change of order or of encoding.
-	Note string `json:"note,omitempty"`
+// CompareMerged returns the result of filepatch.Compare, without fields and values if a source is sensitive.
+func CompareMerged(env *Env, name string, from, to []document.Part, profile string) (*MergedDifference, error) {
+	found, err := filepatch.Compare(from, to, profile)
+	if found == nil {
+		return nil, err
+	}
+	difference := newMergedDifference(env, name, from, to)
+	if !difference.Hidden {
+		difference.Fields = found.Fields
+		difference.Before, difference.After = entryOf(found.Before), entryOf(found.After)
+	}
+	return difference, nil
+}
+
+// CompareSources compares the sources of a file that can't be merged, layer by layer. cause is the merge's error.
+func CompareSources(env *Env, name string, from, to []document.Part, cause error) *MergedDifference {
+	difference := newMergedDifference(env, name, from, to)
+	difference.MergeError = strings.ReplaceAll(cause.Error(), "\n", "; ")
+	entryAt := func(sources []document.Part, i int) *client.Entry {
+		if i >= len(sources) {
+			return nil
+		}
+		return entryOf(&sources[i])
+	}
+	for i := 0; i < max(len(from), len(to)) && !difference.Hidden; i++ {
+		before, after := entryAt(from, i), entryAt(to, i)
+		if before != nil && after != nil && filepatch.EqualContent(from[i], to[i]) {
+			continue
+		}
+		source := client.Difference{Key: cmp.Or(after, before).Key, Before: before, After: after}
+		difference.Sources = append(difference.Sources, source)
+	}
+	return difference
+}
+
+// newMergedDifference returns a difference without fields and values.
+func newMergedDifference(env *Env, name string, from, to []document.Part) *MergedDifference {
+	isHidden := slices.ContainsFunc(slices.Concat(from, to), func(p document.Part) bool { return env.Hides(p.Key) })
+	difference := &MergedDifference{Key: name, Change: "modified", Hidden: isHidden}
+	switch {
+	case len(from) == 0:
+		difference.Change = "created"
+	case len(to) == 0:
+		difference.Change = "deleted"
+	}
+	return difference
+}
+
+func entryOf(file *document.Part) *client.Entry {
+	if file == nil {
+		return nil
+	}
+	return &client.Entry{Key: file.Key, Type: file.MediaType, Value: file.Value}
 }
 
 // PrintMerged prints one merged value's difference.
@@ -66,7 +108,7 @@ func (p *DiffPrinter) PrintMerged(d *MergedDifference) error {
 	return nil
 }
 
-func (p *DiffPrinter) printField(field FieldDifference) error {
+func (p *DiffPrinter) printField(field filepatch.FieldDifference) error {
 	label := field.Field
 	if field.Item != "" {
 		label += " (" + field.Item + ")"

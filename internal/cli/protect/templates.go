@@ -6,6 +6,8 @@ import (
 	"strconv"
 	"strings"
 	"text/template"
+
+	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
 )
 
 //go:embed templates
@@ -24,11 +26,9 @@ type templateData struct {
 	PluginName string
 }
 
-var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")
-
 // annotationPointer returns the JSON pointer to a pod annotation.
 func annotationPointer(name string) string {
-	return "/spec/template/metadata/annotations/" + pointerEscapes.Replace(name)
+	return jsonpointer.Child("/spec/template/metadata/annotations", name)
 }
 
 // render executes the template of the named file.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/format/filepatch"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -183,7 +184,7 @@ func (c *fileChange) shorten(env *command.Env, room int) (used, dropped int) {
 		c.Before, c.After, c.Sources = nil, nil, nil
 		return 1, 1
 	}
-	var kept []command.FieldDifference
+	var kept []filepatch.FieldDifference
 	for _, field := range c.Fields {
 		size := 1 + (len(field.Before)+len(field.After))/fieldBytes
 		if used+size <= room {

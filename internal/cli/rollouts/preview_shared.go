@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/format/filepatch"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -97,7 +98,8 @@ func (p *preview) sharedLayers(others []string) []string {
 // changesAny reports whether the rollout changes one of the files in one of the layers.
 func (p *preview) changesAny(changes []fileChange, layers []string) bool {
 	return slices.ContainsFunc(changes, func(c fileChange) bool {
-		return !slices.EqualFunc(p.stable.sources(c.Key, layers), p.candidate.sources(c.Key, layers), equalParts)
+		before, after := p.stable.sources(c.Key, layers), p.candidate.sources(c.Key, layers)
+		return !slices.EqualFunc(before, after, filepatch.EqualContent)
 	})
 }
 
@@ -105,7 +107,7 @@ func (p *preview) changesAny(changes []fileChange, layers []string) bool {
 func (p *preview) marksOf(change *fileChange, channel string, theirs *snapshot) (marks []mark) {
 	name, shared := change.Key, p.sharedLayers(theirs.layers)
 	newShared := p.candidate.sources(name, shared)
-	changedInShared := differingFields(name, p.stable.sources(name, shared), newShared)
+	changedInShared := differingFields(p.stable.sources(name, shared), newShared)
 	if len(changedInShared) == 0 {
 		return nil
 	}
@@ -121,10 +123,10 @@ func (p *preview) marksOf(change *fileChange, channel string, theirs *snapshot) 
 		return parts
 	}
 	merged := p.candidate.sources(name, p.candidate.layers)
-	changedHere := differingFields(name, p.stable.sources(name, p.stable.layers), merged)
-	missingThere := differingFields(name, theirs.sources(name, shared), newShared)
-	changedThere := differingFields(name, theirsWith(p.stable), theirsWith(p.candidate))
-	otherValueThere := differingFields(name, theirsWith(p.candidate), merged)
+	changedHere := differingFields(p.stable.sources(name, p.stable.layers), merged)
+	missingThere := differingFields(theirs.sources(name, shared), newShared)
+	changedThere := differingFields(theirsWith(p.stable), theirsWith(p.candidate))
+	otherValueThere := differingFields(theirsWith(p.candidate), merged)
 
 	var missing, overridden []string
 	for _, field := range changedHere {
@@ -160,8 +162,8 @@ var listItemPattern = regexp.MustCompile(`/\d+$`)
 type fieldList []string
 
 // differingFields merges two lists of sources, and returns the fields that differ, also in sensitive files.
-func differingFields(name string, from, to []document.Part) (fields fieldList) {
-	difference, err := command.CompareMerged(&command.Env{Reveal: true}, name, from, to, "")
+func differingFields(from, to []document.Part) (fields fieldList) {
+	difference, err := filepatch.Compare(from, to, "")
 	if err == nil && difference == nil {
 		return nil
 	}

@@ -1,7 +1,6 @@
 package rollouts
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"maps"
@@ -9,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/format/filepatch"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -127,9 +127,5 @@ func (s *snapshot) hasKeysIn(layer string) bool {
 // equal reports whether two snapshots have the same layers, keys and values.
 func (s *snapshot) equal(other *snapshot) bool {
 	hasSameLayers := s.refused == other.refused && slices.Equal(s.layers, other.layers)
-	return hasSameLayers && maps.EqualFunc(s.keys, other.keys, equalParts)
-}
-
-func equalParts(a, b document.Part) bool {
-	return a.MediaType == b.MediaType && bytes.Equal(a.Value, b.Value)
+	return hasSameLayers && maps.EqualFunc(s.keys, other.keys, filepatch.EqualContent)
 }

@@ -3,15 +3,13 @@ package configchannel
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
-	"maps"
-	"reflect"
 	"slices"
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/format/filepatch"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -98,9 +96,9 @@ func (r *reconciler) overriddenIn(ctx context.Context, change *store.Difference,
 		return nil, err
 	}
 
-	before, beforeErr := renderFields(ctx, s, layer, nil, file, store.ReadOptions{Release: release})
-	now, nowErr := renderFields(ctx, s, layer, nil, file, current)
-	merged, mergedErr := renderFields(ctx, s, layer, overlays, file, inOther)
+	before, beforeErr := renderJSON(ctx, s, layer, nil, file, store.ReadOptions{Release: release})
+	now, nowErr := renderJSON(ctx, s, layer, nil, file, current)
+	merged, mergedErr := renderJSON(ctx, s, layer, overlays, file, inOther)
 	for _, err := range []error{beforeErr, nowErr, mergedErr} {
 		switch {
 		case err == nil:
@@ -112,9 +110,14 @@ func (r *reconciler) overriddenIn(ctx context.Context, change *store.Difference,
 			return []string{change.Key}, nil // The overlay replaces the whole value.
 		}
 	}
+	changed, changedErr := filepatch.ChangedFields(before, now)
+	otherValueThere, otherErr := filepatch.ChangedFields(now, merged)
+	if errors.Join(changedErr, otherErr) != nil {
+		return []string{change.Key}, nil
+	}
 	var names []string
-	for _, pointer := range differingFields(before, now) {
-		if fieldDiffers(now, merged, pointer) {
+	for _, pointer := range changed {
+		if _, isOverridden := slices.BinarySearch(otherValueThere, pointer); isOverridden {
 			names = append(names, strings.TrimSpace(change.Key+" "+truncatePointer(pointer)))
 		}
 	}
@@ -150,13 +153,10 @@ func (r *reconciler) lastEntry(
 	return nil, nil
 }
 
-// fieldValues maps the JSON pointer of each scalar and list in a file to its value.
-type fieldValues map[string]any
-
-// renderFields returns the fields of a merged file. A missing file has none.
-func renderFields(
+// renderJSON returns a merged file as JSON, or nil if the file is missing.
+func renderJSON(
 	ctx context.Context, s *configsync.Store, layer string, overlays []string, file string, at store.ReadOptions,
-) (fieldValues, error) {
+) ([]byte, error) {
 	document, err := s.Render(ctx, s.Namespace, store.RenderOptions{
 		ReadOptions: at,
 		Prefix:      layer,
@@ -170,40 +170,7 @@ func renderFields(
 	if err != nil {
 		return nil, err
 	}
-	decoder := json.NewDecoder(bytes.NewReader(document.Bytes))
-	decoder.UseNumber() // A float64 would make large integers equal.
-	var root any
-	if err := decoder.Decode(&root); err != nil {
-		return nil, configsync.Reasonf(v1.ReasonRenderFailed, "%v", err)
-	}
-	fields := fieldValues{}
-	fields.add("", root)
-	return fields, nil
-}
-
-var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")
-
-func (f fieldValues) add(pointer string, value any) {
-	object, isObject := value.(map[string]any)
-	if !isObject {
-		f[pointer] = value
-	}
-	for name, member := range object {
-		f.add(pointer+"/"+pointerEscapes.Replace(name), member)
-	}
-}
-
-// differingFields returns the sorted pointers of the fields that differ between two files.
-func differingFields(a, b fieldValues) []string {
-	pointers := slices.AppendSeq(slices.Collect(maps.Keys(a)), maps.Keys(b))
-	slices.Sort(pointers)
-	return slices.DeleteFunc(slices.Compact(pointers), func(pointer string) bool { return !fieldDiffers(a, b, pointer) })
-}
-
-func fieldDiffers(a, b fieldValues, pointer string) bool {
-	valueInA, isInA := a[pointer]
-	valueInB, isInB := b[pointer]
-	return isInA != isInB || !reflect.DeepEqual(valueInA, valueInB)
+	return document.Bytes, nil
 }
 
 // truncatePointer keeps a long field name from filling the status.

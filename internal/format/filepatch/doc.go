@@ -1,16 +1,19 @@
 // Package filepatch applies a JSON merge patch (RFC 7396) to a JSON, YAML, TOML, properties or dotenv file in place.
+// It also compares two versions of such a file field by field, on the same tree.
 //
-// It rewrites only the text of the changed fields, so comments, order, quoting and line ends stay. It parses its
+// Apply rewrites only the text of the changed fields, so comments, order, quoting and line ends stay. It parses its
 // result, and returns it only if it has exactly the patched fields. Its time grows linearly with the file and the
 // patch.
 //
 // It never guesses which of several fields a name means, and quotes no value in an error or a warning.
 //
-// The patch command calls Apply. The diff command calls Spellings, which needs the same parsers.
+// The patch command calls Apply. The diff command and a rollout's preview call Compare, and the ConfigChannel
+// controller calls ChangedFields.
 //
 // # Files
 //
-//	patch, spelling      the entry points
+//	patch                the entry points of a patch
+//	compare*, spelling   the comparison of merged files, and of their fields
 //	text                 line ends, offsets and edits
 //	tree, nested         JSON, YAML and TOML as a tree with offsets; the fields that a patch means
 //	editor, brackets     the edits that give such a tree new values

@@ -189,7 +189,8 @@ func (e *editor) itemSteps(old, want *node) []step {
 			steps = append(steps, step{old: old.entries[next]})
 		}
 	}
-	for _, pair := range listmatch.Match(old.describeItems(), want.describeItems()) {
+	oldItems, wantedItems := old.describeItems((*node).itemName), want.describeItems((*node).itemName)
+	for _, pair := range listmatch.Match(oldItems, wantedItems) {
 		if pair.New == listmatch.Absent {
 			removeUpTo(pair.Old + 1)
 			continue

@@ -2,6 +2,7 @@ package filepatch
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -27,6 +28,19 @@ func parseJSON(text string) ([]*node, error) {
 	p := jsonParser{source: source{text: strict}, tokens: json.NewDecoder(strings.NewReader(strict))}
 	p.tokens.UseNumber()
 	return []*node{p.value()}, nil
+}
+
+// parseStrictJSON returns the value of a text that has no comments, and is within the limits of documents.
+func parseStrictJSON(text []byte) (*node, error) {
+	// Decode enforces the limits of size and depth. Its result lacks the order of the members.
+	if _, err := document.Decode(text, document.JSON.MediaType()); err != nil {
+		return nil, err
+	}
+	roots, err := parseJSON(string(text))
+	if err != nil || len(roots) != 1 {
+		return nil, errors.New("it must be one JSON value in UTF-8")
+	}
+	return roots[0], nil
 }
 
 // token returns the next token and its offset.

@@ -137,15 +137,11 @@ func checkPatchable(file document.Part) error {
 }
 
 func parsePatch(text []byte) (*node, error) {
-	// Decode enforces the limits of size and depth. Its result lacks the order of the members.
-	if _, err := document.Decode(text, document.JSON.MediaType()); err != nil {
+	patch, err := parseStrictJSON(text)
+	if err != nil {
 		return nil, fmt.Errorf("invalid patch: %w", err)
 	}
-	roots, err := parseJSON(string(text))
-	if err != nil || len(roots) != 1 {
-		return nil, errors.New("invalid patch: it must be one JSON value in UTF-8")
-	}
-	return roots[0], nil
+	return patch, nil
 }
 
 // changesOf returns the changes in an object of the patch, in order.

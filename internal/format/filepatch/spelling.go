@@ -1,26 +1,20 @@
 package filepatch
 
 import (
-	"strconv"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// pointerEscaper escapes a field's name for a JSON pointer (RFC 6901).
-var pointerEscaper = strings.NewReplacer("~", "~0", "/", "~1")
-
-// Pointer returns the JSON pointer of a member or an item. parent is the pointer of its collection.
-func Pointer(parent, name string) string { return parent + "/" + pointerEscaper.Replace(name) }
-
-// Spellings returns, by JSON pointer, the text of the values whose meaning a conversion to JSON may lose:
+// spellingsOf returns, by JSON pointer, the text of the values whose meaning a conversion to JSON may lose:
 //
 //   - an unquoted YAML scalar that parsers read differently, such as no or 0755
 //   - a TOML date
 //   - a variable with quotes or a comment, which Docker keeps as text, or with several assignments
 //
 // It returns none for a file that it can't read, or that has several documents.
-func Spellings(file document.Part) map[string]string {
+func spellingsOf(file document.Part) map[string]string {
 	spellings := map[string]string{}
 	format := document.FileFormat(file)
 	if format == "" || format == document.JSON || format == document.Properties || checkPatchable(file) != nil {
@@ -29,7 +23,11 @@ func Spellings(file document.Part) map[string]string {
 	text, _ := cutFrame(string(file.Value))
 	if format != document.Dotenv {
 		if roots, _ := parseRoots(text, format); len(roots) == 1 {
-			addSpellings(spellings, "", roots[0])
+			roots[0].walk("", func(pointer string, n *node) {
+				if n.kind == kindAmbiguous || n.isDate {
+					spellings[pointer] = n.text
+				}
+			})
 		}
 		return spellings
 	}
@@ -49,21 +47,8 @@ func Spellings(file document.Part) map[string]string {
 			spelling = strings.Join(texts, ", then ")
 		}
 		if spelling != last.Value {
-			spellings[Pointer("", name)] = spelling
+			spellings[jsonpointer.Child("", name)] = spelling
 		}
 	}
 	return spellings
-}
-
-func addSpellings(spellings map[string]string, pointer string, n *node) {
-	if n.kind == kindAmbiguous || n.isDate {
-		spellings[pointer] = n.text
-	}
-	for i, at := range n.entries {
-		name := at.name
-		if n.kind == kindList {
-			name = strconv.Itoa(i)
-		}
-		addSpellings(spellings, Pointer(pointer, name), at.value)
-	}
 }

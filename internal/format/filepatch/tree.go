@@ -4,8 +4,10 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
 	"github.com/conclave-dev/conclave/internal/format/listmatch"
 )
 
@@ -41,7 +43,7 @@ const (
 	layoutTableList
 )
 
-// node is a value in a patch or in a file of a nested format.
+// node is a value in a patch, in a file of a nested format, or in a merged file that is compared.
 type node struct {
 	kind kind
 	// text is a scalar's content. tag is a tag that a YAML file wrote.
@@ -49,6 +51,8 @@ type node struct {
 	// entries are a collection's members or items, as a program sees them.
 	entries []*entry
 	byName  map[string]*entry
+	// spelling is set in a comparison if some programs read a scalar differently than JSON shows it; see spellingsOf.
+	spelling string
 
 	// The remaining fields describe the text.
 	layout     layout
@@ -119,6 +123,18 @@ func (n *node) contains(matches func(*node) bool) bool {
 	return matches(n) || slices.ContainsFunc(n.entries, func(e *entry) bool { return e.value.contains(matches) })
 }
 
+// walk calls visit for n and for each value below it, with the value's JSON pointer.
+func (n *node) walk(pointer string, visit func(pointer string, n *node)) {
+	visit(pointer, n)
+	for i, at := range n.entries {
+		name := at.name
+		if n.kind == kindList {
+			name = strconv.Itoa(i)
+		}
+		at.value.walk(jsonpointer.Child(pointer, name), visit)
+	}
+}
+
 func isNull(n *node) bool { return n.kind == kindNull }
 
 // equalValues compares two values, ignoring their layout and the order of members.
@@ -162,17 +178,22 @@ func mergePatch(target, patch *node) *node {
 }
 
 // describeItems describes a list's items for listmatch.
-func (n *node) describeItems() []listmatch.Item {
+func (n *node) describeItems(nameOf func(item *node) string) []listmatch.Item {
 	items := make([]listmatch.Item, len(n.entries))
 	for i, item := range n.entries {
-		items[i].Content = item.value.digest()
-		for _, field := range slices.Backward(listmatch.NameFields) {
-			if name := item.value.member(field); name != nil {
-				items[i].Name = name.text
-			}
-		}
+		items[i] = listmatch.Item{Content: item.value.digest(), Name: nameOf(item.value)}
 	}
 	return items
+}
+
+// itemName returns the name or ID by which a patch recognizes a list item, or "".
+func (n *node) itemName() string {
+	for _, field := range listmatch.NameFields {
+		if name := n.member(field); name != nil {
+			return name.text
+		}
+	}
+	return ""
 }
 
 // digest returns a hash that is the same for equal values.

@@ -1,9 +1,6 @@
 package listmatch
 
-import (
-	"slices"
-	"sort"
-)
+import "slices"
 
 // Absent is the index of an item that one of the lists lacks.
 const Absent = -1
@@ -41,7 +38,10 @@ func Match(old, next []Item) []Pair {
 
 	var pairs []Pair
 	oldStart, nextStart := 0, 0
-	for _, j := range longestIncreasing(m.origins) {
+	for j, stays := range InOrder(m.origins) {
+		if !stays {
+			continue
+		}
 		i := m.origins[j]
 		pairs = m.appendGap(pairs, oldStart, i, nextStart, j)
 		pairs = append(pairs, Pair{Old: i, New: j})
@@ -129,26 +129,31 @@ func (m *matcher) appendGap(pairs []Pair, i, oldEnd, j, nextEnd int) []Pair {
 	return pairs
 }
 
-// longestIncreasing returns the indexes of a longest increasing subsequence of origins, ignoring Absent.
-func longestIncreasing(origins []int) []int {
-	// tails[n] is the index of the smallest value that ends a subsequence of n+1 values.
-	var tails []int
-	previous := make([]int, len(origins))
-	for j, origin := range origins {
-		if origin == Absent {
+// InOrder marks a longest increasing subsequence of partners. It skips Absent. Reverts depend on which of several
+// such subsequences it marks.
+func InOrder(partners []int) []bool {
+	var ends []int // ends[n] is the index of the smallest partner that ends a subsequence of length n+1.
+	// before[i] is the previous index in the subsequence that ends at i.
+	before := make([]int, len(partners))
+	for i, partner := range partners {
+		if partner == Absent {
 			continue
 		}
-		n := sort.Search(len(tails), func(n int) bool { return origins[tails[n]] > origin })
-		if n > 0 {
-			previous[j] = tails[n-1]
+		length, _ := slices.BinarySearchFunc(ends, partner, func(end, partner int) int { return partners[end] - partner })
+		before[i] = Absent
+		if length > 0 {
+			before[i] = ends[length-1]
 		}
-		if n == len(tails) {
-			tails = append(tails, j)
+		if length == len(ends) {
+			ends = append(ends, i)
 		}
-		tails[n] = j
+		ends[length] = i
 	}
-	for n := len(tails) - 1; n > 0; n-- {
-		tails[n-1] = previous[tails[n]]
+	marked := make([]bool, len(partners))
+	if len(ends) > 0 {
+		for i := ends[len(ends)-1]; i != Absent; i = before[i] {
+			marked[i] = true
+		}
 	}
-	return tails
+	return marked
 }

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
@@ -57,8 +58,6 @@ func (w *Workspace) newFileParser() *fileMerge {
 	return &fileMerge{workspace: w, warnings: new(warnings)}
 }
 
-var pointerUnescapes = strings.NewReplacer("~1", "/", "~0", "~")
-
 // Lines returns the line of each violation in a value, or zeros if the value doesn't parse.
 func (w *Workspace) Lines(p Part, violations []Violation) []int {
 	lines := make([]int, len(violations))
@@ -72,7 +71,7 @@ func (w *Workspace) Lines(p Part, violations []Violation) []int {
 	for i, v := range violations {
 		at := file.Documents[0].Root
 		for _, token := range strings.Split(v.InstancePointer, "/")[1:] {
-			child := childAt(at, pointerUnescapes.Replace(token))
+			child := childAt(at, jsonpointer.Unescape(token))
 			if child == nil { // A long pointer is truncated, so use the line of the deepest field found.
 				break
 			}

@@ -3,6 +3,7 @@ package document
 import (
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
@@ -51,9 +52,7 @@ func jsonPointer(tokens []string) string {
 	var out strings.Builder
 	for _, token := range tokens {
 		out.WriteByte('/')
-		out.WriteString(pointerEscapes.Replace(token))
+		out.WriteString(jsonpointer.Escape(token))
 	}
 	return docmodel.Clip(out.String())
 }
-
-var pointerEscapes = strings.NewReplacer("~", "~0", "/", "~1")

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
@@ -348,7 +349,7 @@ func explainFields(n *tree.Node, pointer []byte, yield func(explainedField) bool
 		return true
 	}
 	for _, member := range n.Children {
-		if !explainFields(member, append(append(pointer, '/'), pointerEscapes.Replace(member.Name)...), yield) {
+		if !explainFields(member, append(append(pointer, '/'), jsonpointer.Escape(member.Name)...), yield) {
 			return false
 		}
 	}

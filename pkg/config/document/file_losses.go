@@ -3,6 +3,7 @@ package document
 import (
 	"slices"
 
+	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
@@ -54,7 +55,7 @@ func (f *fileMerge) appendLosses(lost []LostField, parent *tree.Node, pointer st
 		return lost
 	}
 	for _, field := range parent.Children {
-		fieldPointer := pointer + "/" + pointerEscapes.Replace(field.Name)
+		fieldPointer := jsonpointer.Child(pointer, field.Name)
 		if reason, isLost := f.losses[field]; isLost {
 			lost = append(lost, LostField{
 				Key: field.From.Source.Key, Line: int(field.Line), Pointer: fieldPointer, Reason: reason,

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/jsonpointer"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 )
 
@@ -115,7 +116,7 @@ func walkFields(path []byte, value any, layers []layerCursor, yield func(explain
 		if !present && last.value != nil {
 			continue
 		}
-		pointer := append(append(path, '/'), pointerEscapes.Replace(name)...)
+		pointer := append(append(path, '/'), jsonpointer.Escape(name)...)
 		inner, _ := member.(map[string]any)
 		isLeaf := len(inner) == 0
 		if isLeaf && !yield(fieldOf(string(pointer), last.from, !present)) {

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/conclave-dev/conclave/internal/format/listmatch"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/threeway"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
@@ -45,7 +46,7 @@ func (f fieldRevert) revertList(path string, v threeway.Versions[*tree.Node]) (*
 		return nil, fmt.Errorf("the order of %s changed again", describeField(path))
 	}
 	// The longest sequence of items that kept their order counts as unmoved.
-	l.unmoved = threeway.InOrder(l.afterVsBefore.toRight)
+	l.unmoved = listmatch.InOrder(l.afterVsBefore.toRight)
 	hasNewItems, err := l.restoreRemoved()
 	if err != nil {
 		return nil, err

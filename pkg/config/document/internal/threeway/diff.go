@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/aymanbagabas/go-udiff/lcs"
+
+	"github.com/conclave-dev/conclave/internal/format/listmatch"
 )
 
 // edit replaces the tokens from start up to, but excluding, end. A token is a line or a smaller unit of a text.
@@ -28,7 +30,7 @@ func Align(a, b []string) []int {
 	}
 	aligned := slices.Repeat([]int{NoMatch}, len(a))
 	startA, startB := 0, 0
-	for i, stays := range InOrder(partners) {
+	for i, stays := range listmatch.InOrder(partners) {
 		if stays {
 			alignGap(aligned[startA:i], a[startA:i], b[startB:partners[i]], startB)
 			aligned[i] = partners[i]
@@ -63,34 +65,6 @@ func PositionsOf(texts []string) map[string][]int {
 		positions[text] = append(positions[text], i)
 	}
 	return positions
-}
-
-// InOrder marks a longest increasing subsequence of partners. It skips NoMatch.
-func InOrder(partners []int) []bool {
-	var ends []int // ends[n] is the index of the smallest partner that ends a subsequence of length n+1.
-	// before[i] is the previous index in the subsequence that ends at i.
-	before := make([]int, len(partners))
-	for i, partner := range partners {
-		if partner == NoMatch {
-			continue
-		}
-		length, _ := slices.BinarySearchFunc(ends, partner, func(end, partner int) int { return partners[end] - partner })
-		before[i] = NoMatch
-		if length > 0 {
-			before[i] = ends[length-1]
-		}
-		if length == len(ends) {
-			ends = append(ends, i)
-		}
-		ends[length] = i
-	}
-	marked := make([]bool, len(partners))
-	if len(ends) > 0 {
-		for i := ends[len(ends)-1]; i != NoMatch; i = before[i] {
-			marked[i] = true
-		}
-	}
-	return marked
 }
 
 // editsBetween returns the edits that turn a into b, in order.
@@ -173,4 +147,4 @@ func (e edit) firstToken(a []string) string {
 }
 
 // NoMatch is the index that means "no such token, line or item".
-const NoMatch = -1
+const NoMatch = listmatch.Absent

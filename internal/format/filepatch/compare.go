@@ -1,0 +1,141 @@
+package filepatch
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"unicode/utf8"
+
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// This file compares one file between two environments. On each side, the file's sources are its values in that
+// environment's layers, base first: for app.yaml, they may be base/app.yaml and prod/app.yaml.
+
+// Difference is the difference of one merged file. It has names and values, so the caller hides it if a source is
+// sensitive.
+type Difference struct {
+	Fields []FieldDifference
+	// Before and After replace Fields for a file that has no fields. A side without sources is nil.
+	Before, After *document.Part
+}
+
+// Compare merges the sources of each side, and compares the results: field by field if JSON can hold both,
+// and otherwise as whole values. It returns nil if they are equal. If a side can't be merged, it returns an error
+// that names no field.
+func Compare(from, to []document.Part, profile string) (*Difference, error) {
+	if slices.EqualFunc(from, to, EqualContent) {
+		return nil, nil
+	}
+	options := document.FileOptions{Profile: profile, FeatureLevel: document.NewestCorrections}
+	before, oldErr := mergedFile(from, options)
+	after, newErr := mergedFile(to, options)
+	if err := errors.Join(oldErr, newErr); err != nil {
+		return nil, err
+	}
+	onBothSides := before != nil && after != nil
+
+	oldTree, newTree := mergedTree(from, before, options), mergedTree(to, after, options)
+	if oldTree == nil || newTree == nil || oldTree.kind != newTree.kind {
+		if onBothSides && EqualContent(*before, *after) {
+			return nil, nil
+		}
+		return &Difference{Before: before, After: after}, nil
+	}
+	comparison := &fieldComparison{isDotenv: document.FileFormat(*cmp.Or(after, before)) == document.Dotenv}
+	comparison.compare("", "", oldTree, newTree)
+	if onBothSides {
+		comparison.compareTraits(*before, *after)
+	}
+	if onBothSides && len(comparison.fields) == 0 {
+		return nil, nil
+	}
+	return &Difference{Fields: comparison.fields}, nil
+}
+
+// EqualContent reports whether two files have the same media type and value.
+func EqualContent(a, b document.Part) bool {
+	return a.MediaType == b.MediaType && bytes.Equal(a.Value, b.Value)
+}
+
+// mergedFile merges sources in their own format. It returns nil if there are none.
+func mergedFile(sources []document.Part, options document.FileOptions) (*document.Part, error) {
+	if len(sources) == 0 {
+		return nil, nil
+	}
+	merged, err := new(document.Workspace).RenderFile(sources, options)
+	if conflict, ok := errors.AsType[*document.RenderError](err); ok {
+		return nil, conflict.WithoutNames()
+	}
+	return &document.Part{Key: sources[len(sources)-1].Key, MediaType: merged.MediaType, Value: merged.Bytes}, err
+}
+
+// mergedTree returns the tree of a merged file, or nil if its sources don't merge into a JSON object or list.
+// merged is the result in the sources' own format.
+func mergedTree(sources []document.Part, merged *document.Part, options document.FileOptions) *node {
+	if len(sources) == 0 {
+		return &node{kind: kindObject}
+	}
+	options.Format = document.JSON
+	converted, err := new(document.Workspace).RenderFile(sources, options)
+	if err != nil {
+		return nil
+	}
+	root, err := parseStrictJSON(converted.Bytes)
+	if err != nil || !root.isCollection() {
+		return nil
+	}
+	spellings := spellingsOf(*merged)
+	root.walk("", func(pointer string, n *node) {
+		if !n.isCollection() {
+			n.spelling = spellings[pointer]
+		}
+	})
+	return root
+}
+
+// compareTraits adds a note if two files differ in a way that concerns all their fields.
+func (c *fieldComparison) compareTraits(old, next document.Part) {
+	before, after := describeTraits(old), describeTraits(next)
+	if before != after {
+		c.fields = append(c.fields, FieldDifference{Note: fmt.Sprintf("the file is %s, was %s", after, before)})
+	}
+}
+
+// describeTraits returns a file's format, and what else changes how programs read it.
+func describeTraits(file document.Part) string {
+	format := document.FileFormat(file)
+	traits := []string{string(format)}
+	add := func(applies bool, trait string) {
+		if applies {
+			traits = append(traits, trait)
+		}
+	}
+	encoding := textfile.WideEncoding(file.Value)
+	add(encoding != "", "in "+encoding)
+	add(bytes.HasPrefix(file.Value, []byte("\ufeff")), "with a byte order mark")
+	switch format {
+	case document.Dotenv:
+		add(bytes.Contains(file.Value, []byte("\r\n")), "with CRLF")
+		add(strings.Contains("\n"+string(file.Value), "\nexport "), "with export")
+	case document.Properties:
+		add(!utf8.Valid(file.Value) && encoding == "", "in ISO 8859-1")
+		add(hasUnescapedUTF8(file.Value), "with unescaped UTF-8")
+	}
+	return strings.Join(traits, " ")
+}
+
+// hasUnescapedUTF8 reports whether properties have characters outside comments that Java may read as ISO 8859-1.
+func hasUnescapedUTF8(text []byte) bool {
+	for line := range bytes.Lines(text) {
+		line = bytes.TrimLeft(line, " \t\ufeff")
+		if utf8.RuneCount(line) < len(line) && line[0] != '#' && line[0] != '!' {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,55 @@
+package filepatch
+
+import (
+	"encoding/json"
+	"slices"
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+func TestCompare(t *testing.T) {
+	for _, c := range []struct{ before, after, want string }{
+		{"a: 1 # old", "a: 1 # new", ""},
+		{"a/b: {c: 1}", "a/b: {c: 2}", `[{"field":"/a~1b/c","before":1,"after":2}]`},
+		{"a: no", `a: "no"`, `[{"field":"/a","before":"no","after":"no","beforeText":"no","afterText":"\"no\""}]`},
+		{"l: [{id: x, v: 1}]", "l: [0, {id: x, v: 2}]",
+			`[{"field":"/l/0","after":0},{"field":"/l/1/v","before":1,"after":2,"item":"x"}]`},
+		{"{a: 1, b: 2}", "{b: 2, a: 1}", `[{"field":"","note":"the fields have another order"}]`},
+	} {
+		from := []document.Part{{Key: "app.yaml", Value: []byte(c.before)}}
+		to := []document.Part{{Key: "app.yaml", Value: []byte(c.after)}}
+		difference, err := Compare(from, to, "")
+		var got []byte
+		if difference != nil {
+			got, err = json.Marshal(difference.Fields)
+		}
+		if err != nil || string(got) != c.want {
+			t.Errorf("Compare(%q, %q) = %s, %v, want %s", c.before, c.after, got, err, c.want)
+		}
+	}
+}
+
+func TestChangedFields(t *testing.T) {
+	for _, c := range []struct {
+		before, after string
+		want          []string
+	}{
+		{`{"l":[1,{"a":2}]}`, `{"l":[1,{"a":3}]}`, []string{"/l"}},
+		{`{"a":1,"b":[{"c":1,"d":2}]}`, `{"b":[{"d":2,"c":1}],"a":1}`, nil},
+		{`{"a":{"b":1},"a-b":1}`, `{"a":null}`, []string{"/a", "/a-b", "/a/b"}},
+		{`{"a":{}}`, `{"a":{"b":1},"c":{}}`, []string{"/a/b"}},
+		{`{"n":9007199254740992}`, `{"n":9007199254740993}`, []string{"/n"}},
+		{``, `{"a":{"b":[]}}`, []string{"/a/b"}},
+		{`"text"`, `[]`, []string{""}},
+		{``, ``, nil},
+	} {
+		got, err := ChangedFields([]byte(c.before), []byte(c.after))
+		if err != nil || !slices.Equal(got, c.want) {
+			t.Errorf("ChangedFields(%s, %s) = %q, %v, want %q", c.before, c.after, got, err, c.want)
+		}
+	}
+	if got, err := ChangedFields([]byte(`{}`), []byte(`{`)); err == nil {
+		t.Errorf("ChangedFields({}, {) = %q, want an error", got)
+	}
+}

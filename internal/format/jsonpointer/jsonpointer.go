@@ -1,0 +1,17 @@
+package jsonpointer
+
+import "strings"
+
+var (
+	escaper   = strings.NewReplacer("~", "~0", "/", "~1")
+	unescaper = strings.NewReplacer("~1", "/", "~0", "~")
+)
+
+// Child returns the pointer of a member or an item. parent is the pointer of its collection.
+func Child(parent, name string) string { return parent + "/" + Escape(name) }
+
+// Escape returns a name as a step of a pointer.
+func Escape(name string) string { return escaper.Replace(name) }
+
+// Unescape returns the name in a step of a pointer.
+func Unescape(step string) string { return unescaper.Replace(step) }

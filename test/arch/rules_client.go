@@ -37,7 +37,7 @@ var clientSide = Rules{
 	"internal/format/filepatch": {
 		May: slices.Concat([]string{"std", "./pkg/config/document", "./internal/format/jsonpointer",
 			"./internal/format/flatfile", "./internal/format/listmatch", "./internal/format/textfile",
-			"github.com/pelletier/go-toml/v2/unstable"}, yaml),
+			"./internal/format/springboot", "github.com/pelletier/go-toml/v2/unstable"}, yaml),
 		Never: []Ban{{network, "it edits and compares bytes; its caller reads and writes the key"}},
 	},
 	"internal/format/jsonpointer": {May: []string{"strings"}},
@@ -67,7 +67,7 @@ var clientSide = Rules{
 	},
 	"internal/remedy": {
 		May:   []string{"std"},
-		Never: []Ban{{project, "nodes and the command line share these texts"}},
+		Never: []Ban{{project, "all three programs share these texts"}},
 	},
 	"internal/agent/verdict": {May: []string{"cmp", "time", "./pkg/client"}},
 	"internal/agent": {

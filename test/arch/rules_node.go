@@ -75,7 +75,8 @@ var dataPlane = Rules{
 	},
 	"pkg/config/document": {
 		May: slices.Concat([]string{"std", "github.com/santhosh-tekuri/jsonschema/...", "./pkg/config/document/internal/...",
-			"./internal/format/flatfile", "./internal/format/jsonpointer", "./internal/format/textfile"},
+			"./internal/format/flatfile", "./internal/format/jsonpointer", "./internal/format/springboot",
+			"./internal/format/textfile", "./internal/remedy"},
 			layers("model"), yaml, goroutines),
 		Never: []Ban{
 			{slices.Concat(consensus, []string{"./pkg/config", "net/http/..."}),
@@ -85,6 +86,10 @@ var dataPlane = Rules{
 	"internal/format/flatfile": {
 		May:   []string{"std", "github.com/magiconair/properties"},
 		Never: []Ban{{project, "import and renders share it"}},
+	},
+	"internal/format/springboot": {
+		May:   []string{"strings"},
+		Never: []Ban{{project, "patches and renders share it"}},
 	},
 	"internal/httpserver": {
 		May:   []string{"std", "golang.org/x/sys/..."},

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/conclave-dev/conclave/internal/format/springboot"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
@@ -23,10 +24,8 @@ var (
 	listIndex = regexp.MustCompile(`^\[?[0-9]+\]?$`)
 )
 
-// profileConditions are the properties that make Spring Boot skip a document.
-var profileConditions = []string{
-	"spring.config.activate.on-profile", "spring.config.activate.on-cloud-platform", "spring.profiles",
-}
+// profileConditions are the usual spellings of the properties that make Spring Boot skip a document.
+var profileConditions = []string{springboot.OnProfile, springboot.OnPlatform, springboot.LegacyOnProfile}
 
 // nestedFile is a parsed JSON, YAML or TOML file.
 type nestedFile struct {
@@ -169,13 +168,7 @@ func addChange(patch *node, c change) bool {
 // defaultRoot returns the document that gets new fields: the only one, or the only one without a profile
 // condition. Otherwise it returns nil.
 func (f *nestedFile) defaultRoot() *node {
-	isConditional := func(root *node) bool {
-		return slices.ContainsFunc(profileConditions, func(name string) bool {
-			same := findDotted(root, name)
-			// spring.profiles is also the parent of ordinary settings, such as active.
-			return len(same) > 0 && root.find(same[0]).kind != kindObject
-		})
-	}
+	isConditional := func(root *node) bool { return hasCondition(root, "") }
 	candidates := f.roots
 	if len(candidates) > 1 {
 		candidates = slices.DeleteFunc(slices.Clone(candidates), isConditional)
@@ -184,6 +177,19 @@ func (f *nestedFile) defaultRoot() *node {
 		return nil
 	}
 	return candidates[0]
+}
+
+// hasCondition reports whether an object has a profile condition, in any mix of dots and nesting. prefix is the
+// object's dotted name with a final dot, or "" for a root.
+func hasCondition(object *node, prefix string) bool {
+	return slices.ContainsFunc(object.entries, func(member *entry) bool {
+		name := prefix + member.name
+		// An object is no condition: spring.profiles is also the parent of ordinary settings, such as active.
+		if member.value.kind != kindObject {
+			return springboot.IsCondition(name)
+		}
+		return strings.HasPrefix(springboot.ActivatePrefix, name+".") && hasCondition(member.value, name+".")
+	})
 }
 
 func (f *nestedFile) has(c change) bool {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/springboot"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
@@ -61,7 +62,7 @@ func (f *fileMerge) findPastedName() *tree.Node {
 // lookalikeKey normalizes a key's name, so that names that are easily confused become equal, such as App.yml and
 // app.yaml.
 func lookalikeKey(name string) string {
-	name = tree.RelaxedName(strings.Trim(name, " "+pastedSpaces))
+	name = springboot.RelaxedName(strings.Trim(name, " "+pastedSpaces))
 	if stem, isShort := strings.CutSuffix(name, ".yml"); isShort {
 		return stem + ".yaml"
 	}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"unicode"
 
+	"github.com/conclave-dev/conclave/internal/format/springboot"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
@@ -131,7 +132,7 @@ func (f *fileMerge) recordValues(doc *tree.Document) error {
 			if f.sourceNameBytes > MaxRenderBytes {
 				continue // The map has used up its memory.
 			}
-			name := tree.RelaxedName(field.name)
+			name := springboot.RelaxedName(field.name)
 			isEmptyList := field.Kind == tree.KindList && len(field.Children) == 0
 			switch {
 			case field.Kind == tree.KindNull && f.framework == dotnet:
@@ -169,7 +170,7 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 	isList := map[string]bool{}
 	for _, field := range fields {
 		if field.Kind == tree.KindList {
-			isList[tree.RelaxedName(field.name)] = true
+			isList[springboot.RelaxedName(field.name)] = true
 		}
 	}
 	for i, field := range fields {
@@ -187,7 +188,7 @@ func (f *fileMerge) reconcileSpellings(fields []flatField) error {
 		// The setting is in the result, so its value isn't lost.
 		if latest.Kind != tree.KindDeleted {
 			delete(f.sourceValues, settings[i])
-			delete(f.sourceValues, tree.RelaxedName(field.name))
+			delete(f.sourceValues, springboot.RelaxedName(field.name))
 		}
 	}
 	return nil
@@ -198,13 +199,13 @@ func (f *fileMerge) settingName(name string, isList map[string]bool) string {
 	// Spring Boot takes a whole list from one source, so all its items count as one setting. For other programs,
 	// hosts[0] is an ordinary name, unless the file also has the list hosts.
 	if !strings.Contains(name, "[") {
-		return tree.RelaxedName(name)
+		return springboot.RelaxedName(name)
 	}
-	list := tree.RelaxedName(listItem.ReplaceAllString(name, ""))
+	list := springboot.RelaxedName(listItem.ReplaceAllString(name, ""))
 	if f.framework == spring || isList[list] {
 		return list
 	}
-	return tree.RelaxedName(name)
+	return springboot.RelaxedName(name)
 }
 
 // reconcileField gives field the value of latest, which is the same setting in the latest source that has it, or
@@ -310,7 +311,7 @@ func isUnbindable(name string) bool {
 	if rest, ok := strings.CutPrefix(name, "logging.level."); ok {
 		key = rest
 	}
-	return strings.Contains(name, ".[") || key != tree.RelaxedName(key) ||
+	return strings.Contains(name, ".[") || key != springboot.RelaxedName(key) ||
 		(strings.ContainsAny(name, "-_") && name != strings.ToLower(name))
 }
 

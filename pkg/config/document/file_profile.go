@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/springboot"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
@@ -45,7 +46,7 @@ func (f *fileMerge) selectDocuments() (active []*tree.Document, err error) {
 		if !isActive {
 			continue
 		}
-		if platform := doc.ActivationValues(tree.OnPlatform); len(platform) > 0 {
+		if platform := doc.ActivationValues(springboot.OnPlatform); len(platform) > 0 {
 			return nil, platform[0].Errorf("only the program knows its cloud platform; use on-profile instead")
 		}
 		// A condition that stayed in the merged file would apply to all of its fields.
@@ -118,7 +119,8 @@ func (f *fileMerge) checkProfileBytes() (err error) {
 		// VisitProperty doesn't descend below its prefix, so each level of nesting needs its own prefix. measure
 		// adds the length of the value to size.
 		for _, prefix := range []string{
-			tree.ActivatePrefix, tree.LegacyOnProfile, tree.LegacyOnProfile + ".", tree.LegacyOnProfile + ".group.",
+			springboot.ActivatePrefix, springboot.LegacyOnProfile, springboot.LegacyOnProfile + ".",
+			springboot.LegacyOnProfile + ".group.",
 		} {
 			doc.Root.VisitProperty(prefix, func(_ string, value *tree.Node) {
 				if err != nil {
@@ -305,7 +307,7 @@ func (f *fileMerge) chooseConditionRules() {
 // warnOfTwoConditions warns if a document spells its condition in two ways, which suggests two documents without a
 // valid separator.
 func (f *fileMerge) warnOfTwoConditions(doc *tree.Document) {
-	conditions := doc.ActivationValues(tree.OnProfile)
+	conditions := doc.ActivationValues(springboot.OnProfile)
 	for _, condition := range conditions {
 		isListItem := strings.Contains(condition.Name, "[") // as in on-profile[1]
 		if condition.Name != conditions[0].Name && !isListItem {

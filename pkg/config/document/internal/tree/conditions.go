@@ -4,32 +4,25 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/springboot"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 )
 
 // This file finds the conditions of a document: the fields that tie it to Spring profiles, such as
 // spring.config.activate.on-profile: prod. selectDocuments evaluates them.
 
-// The properties with which Spring Boot selects documents. Versions before 2.4 use LegacyOnProfile.
-const (
-	ActivatePrefix  = "spring.config.activate."
-	OnProfile       = ActivatePrefix + "on-profile"
-	LegacyOnProfile = "spring.profiles"
-	OnPlatform      = ActivatePrefix + "on-cloud-platform"
-)
-
 // CompareConditionRules reports whether Spring Boot's rules find other conditions in the document than the old rules,
 // which it still uses. It also returns the first condition under Spring Boot's rules.
 func (doc *Document) CompareConditionRules() (first *Node, differ bool) {
 	asSpring := *doc
 	asSpring.UsesSpringRules = true
-	platforms := asSpring.ActivationValues(OnPlatform)
+	platforms := asSpring.ActivationValues(springboot.OnPlatform)
 	conditions := slices.Concat(asSpring.AllConditions(), platforms)
 	if len(conditions) == 0 {
 		return nil, false
 	}
 	profilesDiffer := !slices.Equal(doc.EffectiveConditions(), asSpring.EffectiveConditions())
-	platformsDiffer := len(doc.ActivationValues(OnPlatform)) != len(platforms)
+	platformsDiffer := len(doc.ActivationValues(springboot.OnPlatform)) != len(platforms)
 	return conditions[0], profilesDiffer || platformsDiffer
 }
 
@@ -42,7 +35,7 @@ func (doc *Document) AllConditions() []*Node {
 	if !docmodel.HasProfiles(doc.Format) {
 		return nil
 	}
-	return slices.Concat(doc.ActivationValues(OnProfile), doc.Root.Property(LegacyOnProfile))
+	return slices.Concat(doc.ActivationValues(springboot.OnProfile), doc.Root.Property(springboot.LegacyOnProfile))
 }
 
 // EffectiveConditions returns the conditions that decide whether the document is active. A properties file may
@@ -60,15 +53,15 @@ func (doc *Document) EffectiveConditions() []*Node {
 	return slices.DeleteFunc(conditions, func(c *Node) bool { return lastByName[c.Name] != c })
 }
 
-// ActivationValues returns the values of the property OnProfile or OnPlatform. With UsesSpringRules, it accepts
-// every spelling that Spring Boot does, such as "OnProfile" for "on-profile". Otherwise it needs the exact name.
+// ActivationValues returns the values of springboot.OnProfile or springboot.OnPlatform. With UsesSpringRules, it
+// accepts every spelling that Spring Boot does, such as "OnProfile" for "on-profile". Otherwise it needs the exact
+// name.
 func (doc *Document) ActivationValues(name string) (values []*Node) {
 	if !doc.UsesSpringRules {
 		return doc.Root.Property(name)
 	}
-	doc.Root.VisitProperty(ActivatePrefix, func(rest string, value *Node) {
-		rest, _, _ = strings.Cut(rest, "[")
-		if RelaxedName(ActivatePrefix+rest) == RelaxedName(name) {
+	doc.Root.VisitProperty(springboot.ActivatePrefix, func(rest string, value *Node) {
+		if springboot.IsSpellingOf(springboot.ActivatePrefix+rest, name) {
 			values = append(values, value)
 		}
 	})
@@ -100,9 +93,3 @@ func (n *Node) VisitProperty(prefix string, visit func(rest string, value *Node)
 		}
 	}
 }
-
-var relaxations = strings.NewReplacer("__", ".", ".[", ".", "[", ".", ":", ".", "]", "", "-", "", "_", "")
-
-// RelaxedName normalizes a flat name, so that all spellings of a setting become equal, such as db.maxPool and
-// db.max-pool. Spring Boot calls this relaxed binding.
-func RelaxedName(name string) string { return relaxations.Replace(strings.ToLower(name)) }

@@ -1,0 +1,10 @@
+// Package springboot knows the names of Spring Boot's properties: which of them tie a document to a profile or a
+// platform, and which spellings mean the same.
+//
+// It promises one answer to renders, which select a file's documents, and to patches, which choose the document for
+// a new field.
+//
+// It never parses a file. The bytes of released renders depend on its results, so those must not change.
+//
+// pkg/config/document and internal/format/filepatch call it.
+package springboot

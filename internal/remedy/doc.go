@@ -1,9 +1,11 @@
-// Package remedy holds the advice that ends the error details of the client API.
+// Package remedy holds the advice that ends the error details of the client API, and the texts that one program writes
+// and another recognizes.
 //
-// It promises one text for each error code, and holds the phrases by which the command line recognizes advice.
+// It promises one text for each error code. Programs of different releases read each other's texts, so the recognized
+// parts never change.
 //
-// It never imports another package.
+// It never imports another package of the project.
 //
-// internal/node/httpapi appends the text. internal/cli and internal/consulapi replace it with advice about
-// their own flags.
+// internal/node/httpapi appends the advice. internal/cli and internal/consulapi replace it with advice about
+// their own flags. The node, the operator and the command line all write and recognize the other texts.
 package remedy

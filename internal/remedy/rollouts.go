@@ -3,3 +3,7 @@ package remedy
 // CompletedWithoutReplicas is the reason of a rollout that no pod has tried. The operator recognizes it in the channel
 // of a ConfigChannel's spec.after. Released nodes write the same text, so it must not change.
 const CompletedWithoutReplicas = "untried: no workload that it changes has replicas"
+
+// WasWithdrawn follows the release's name in a ConfigChannel's Ready message. A ConfigSet's status quotes that
+// message, and "conclave wait" recognizes it there.
+const WasWithdrawn = " was withdrawn"

@@ -1,9 +1,10 @@
 // Package trialrule decides whether a workload can have a trial pod: an extra (canary) pod that runs new
-// configuration next to the workload's own pods.
+// configuration next to the workload's own pods. It also decides whether a workload's update is manual, and writes
+// and parses the sentence that reports that.
 //
 // It promises one answer to "conclave protect", which reads manifests, and to the operator, which reads live objects.
 //
 // It never imports Kubernetes, which the command line doesn't link.
 //
-// internal/cli/protect and internal/controller/configexport/trial call it.
+// internal/cli/protect, internal/controller/configexport/trial and internal/controller/configset call it.
 package trialrule

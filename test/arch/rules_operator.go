@@ -10,7 +10,8 @@ import "slices"
 var configControllerRule = Rule{
 	May: slices.Concat([]string{"std", "./api/v1", "./pkg/access", "./pkg/client",
 		"./pkg/config/document", "./internal/controller/configsync", "./internal/controller/lease",
-		"./internal/controller/resources", "./internal/format/exchange", "./internal/pki"}, kubernetes, prometheus),
+		"./internal/controller/resources", "./internal/format/exchange", "./internal/pki", "./internal/remedy"},
+		kubernetes, prometheus),
 	Never: []Ban{{slices.Concat(consensus, badger), remoteOnly}},
 }
 
@@ -108,7 +109,10 @@ var controlPlane = Rules{
 		Never: []Ban{{kubernetes, "the benchmark of broken members runs it without Kubernetes"}},
 	},
 	"internal/controller/configsync": configControllerRule,
-	"internal/controller/configset":  configControllerRule,
+	"internal/controller/configset": {
+		May:   slices.Concat(configControllerRule.May, []string{"./internal/controller/retry", "./internal/trialrule"}),
+		Never: configControllerRule.Never,
+	},
 	"internal/controller/configexport": {
 		May: append([]string{"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial"},
 			configControllerRule.May...), Never: configControllerRule.Never,

@@ -68,7 +68,7 @@ type Env struct {
 	pending sync.Map
 	// checksSyntax is set once CheckValue has run. A node's warnings about syntax would then be duplicates.
 	checksSyntax atomic.Bool
-	// skipped is the set of keys passed to SkipCheck, formatted as in a node's warnings.
+	// skipped holds the remedy.KeyLabel of each key passed to SkipCheck.
 	skipped sync.Map
 	// noContext turns ApplyContext off: the saved context was already applied, or must not be used.
 	noContext bool

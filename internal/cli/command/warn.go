@@ -38,9 +38,9 @@ func (env *Env) WarnOnce(warning string) {
 // printNodeWarning prints a node's warning once. It drops the syntax warnings that CheckValue has already
 // covered or that SkipCheck has suppressed.
 func (env *Env) printNodeWarning(warning string) {
-	// A syntax warning starts like `key "app.yaml", line 3`.
-	keyLabel, _, _ := strings.Cut(warning, ", line ")
-	if _, isSkipped := env.skipped.Load(keyLabel); isSkipped {
+	keyLabel, hasLine := remedy.ParseLocation(warning)
+	_, isSkipped := env.skipped.Load(keyLabel)
+	if hasLine && isSkipped {
 		return
 	}
 	isSyntaxWarning := strings.Contains(warning, document.WrittenBroken)
@@ -100,8 +100,7 @@ func (env *Env) CheckValue(name, key string, value []byte, mediaType string, str
 // SkipCheck suppresses the nodes' syntax warnings for a key that the user has exempted from CheckValue.
 func (env *Env) SkipCheck(key string) {
 	env.checksSyntax.Store(true)
-	// Store the key as a node's warning quotes it, which is the form that printNodeWarning looks up.
-	env.skipped.Store(fmt.Sprintf("key %+.200q", key), true)
+	env.skipped.Store(remedy.KeyLabel(key), true)
 }
 
 // RefuseEmptying warns and returns ErrStrict if a file is empty, but its stored entry, which may

@@ -15,6 +15,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/cli/kubectl"
 	"github.com/conclave-dev/conclave/internal/cli/rollouts"
+	"github.com/conclave-dev/conclave/internal/remedy"
 )
 
 // This file is the wait command. It polls a ConfigSet, the Kubernetes resource that declares keys, until the
@@ -153,7 +154,7 @@ func (w *waiter) wait(ctx context.Context, env *command.Env) error {
 // progressLine returns the line to print for a status message. It omits the details of a withdrawal, which every
 // status repeats and which the final result shows.
 func progressLine(message string) string {
-	if strings.Contains(message, " was withdrawn") {
+	if strings.Contains(message, remedy.WasWithdrawn) {
 		return "A rollout failed. The verdict waits for the next one."
 	}
 	return message

@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/conclave-dev/conclave/internal/trialrule"
 )
 
 // workload is the part of an object with a pod template that a plan depends on.
@@ -189,15 +191,11 @@ func (w *workload) whyCannotTest(s Settings) string {
 
 // whyUpdateIsManual says why Kubernetes won't replace all pods after a change of the template, or returns "".
 func (w *workload) whyUpdateIsManual() string {
-	switch spec := &w.Spec; {
-	case spec.Paused:
-		return "it is paused"
-	case spec.UpdateStrategy.Type == "OnDelete":
-		return "its strategy is OnDelete"
-	case spec.UpdateStrategy.RollingUpdate.Partition > 0:
-		return "its update has a partition"
-	}
-	return ""
+	return trialrule.WhyUpdateIsManual(trialrule.Update{
+		IsPaused:  w.Spec.Paused,
+		Strategy:  w.Spec.UpdateStrategy.Type,
+		Partition: w.Spec.UpdateStrategy.RollingUpdate.Partition,
+	})
 }
 
 // flagValuePattern matches the rest of a flag's name, and captures its value after "=" or a space. It skips a

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -62,7 +63,7 @@ func (t *channelTarget) changedPrefixes(
 	for _, prefix := range channel.Policy.Prefixes() {
 		mayDiffer := false
 		for d, err := range c.Diff(ctx, t.namespace, client.DiffOptions{Prefix: prefix, FromRelease: channel.Stable}) {
-			if err == nil && strings.HasPrefix(cmp.Or(d.After, d.Before).Author, "configset:") {
+			if err == nil && strings.HasPrefix(cmp.Or(d.After, d.Before).Author, remedy.ConfigSetAuthor) {
 				return nil, true
 			}
 			mayDiffer = true

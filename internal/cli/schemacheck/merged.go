@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
@@ -120,12 +121,12 @@ func (p *prediction) checkRenderWarnings(m merge, before, after []document.Part)
 
 // withFileName names the file instead of the key in a render's warning that starts with a source and a line.
 func (p *prediction) withFileName(warning string, sources []document.Part) string {
-	for _, source := range sources {
-		if rest, isAbout := strings.CutPrefix(warning, fmt.Sprintf("key %+q line ", source.Key)); isAbout {
-			return p.place(source.Key, 0) + ", line " + rest
-		}
+	key, causeAtLine, hasLine := remedy.ParseLineWarning(warning)
+	isSource := slices.ContainsFunc(sources, func(source document.Part) bool { return source.Key == key })
+	if !hasLine || !isSource {
+		return warning
 	}
-	return warning
+	return p.place(key, 0) + ", " + causeAtLine
 }
 
 // tryMerge merges the sources of a document. It returns the profile under which to validate them, and the failure

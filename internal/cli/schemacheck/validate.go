@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -169,7 +170,7 @@ func (p *prediction) reportViolations(v value, violations []violation) {
 
 // remedy says how to correct a violation of a merged document. fields explains the merge.
 func (v value) remedy(found violation, fields []explainedField) string {
-	remedy := "correct the overlay"
+	advice := "correct the overlay"
 	// A null helps only if an object has too much, because it keeps earlier fields next to the overlay's.
 	setters := map[string]bool{}
 	for _, field := range fields {
@@ -177,14 +178,13 @@ func (v value) remedy(found violation, fields []explainedField) string {
 			setters[field.Key] = true
 		}
 	}
-	hasTooLittle := strings.Contains(found.Message, "lacks ") || strings.Contains(found.Message, "has fewer than ")
-	if len(setters) > 1 && !hasTooLittle {
-		remedy += ", or set the field that it replaces to null"
+	if len(setters) > 1 && !remedy.HasTooLittle(found.Message) {
+		advice += ", or set the field that it replaces to null"
 	}
 	if v.mayLackLayers {
-		remedy += ". If a layer that you may not read makes it valid, use credentials that read all layers of the channel"
+		advice += ". If a layer that you may not read makes it valid, use credentials that read all layers of the channel"
 	}
-	return remedy
+	return advice
 }
 
 // describe returns the field and what is wrong with it. If isSensitive is set, it masks the names that the schema

@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -31,9 +32,6 @@ type keySummary struct {
 	// emptyPrefixes lists the listed prefixes that have no key.
 	emptyPrefixes []string
 }
-
-// configSetAuthor is the prefix of the author of a ConfigSet's write.
-const configSetAuthor = "configset:"
 
 // readKeys returns a summary of the current keys. It reads their values only if a key was written or deleted
 // since previous.
@@ -89,7 +87,7 @@ func scanKeys(
 		hasEntry := func(prefix string) bool { return strings.HasPrefix(entry.Key, prefix) }
 		summary.emptyPrefixes = slices.DeleteFunc(summary.emptyPrefixes, hasEntry)
 		summary.Newest = max(summary.Newest, entry.Revision)
-		if !strings.HasPrefix(entry.Author, configSetAuthor) {
+		if !strings.HasPrefix(entry.Author, remedy.ConfigSetAuthor) {
 			summary.newestByOthers = max(summary.newestByOthers, entry.Revision)
 		}
 		sensitive := sensitivePrefixes.Covers(s.Namespace, entry.Key)

@@ -8,6 +8,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -84,7 +85,7 @@ func releaseOf(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 // other warnings concern the node's merge, which readFiles doesn't use.
 func channelWarnings(served *store.Document) []string {
 	return slices.DeleteFunc(served.Warnings, func(warning string) bool {
-		return !strings.HasPrefix(warning, "this render ")
+		return !remedy.IsLayersWarning(warning)
 	})
 }
 

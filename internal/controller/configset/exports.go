@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -13,6 +12,8 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/controller/retry"
+	"github.com/conclave-dev/conclave/internal/trialrule"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -156,9 +157,8 @@ func isFinalRejection(r *v1.ExportRolloutStatus, release string) bool {
 		// The attempt hasn't failed so far. But if it is the second retry or a later one, the first retry has.
 		return attempt.Retries > 1
 	}
-	// Only these causes get a scheduled retry, because the content may not be at fault.
-	isRetried := attempt.Cause == string(store.CauseNeverWorked) || attempt.Cause == string(store.CauseInconclusive)
-	return attempt.Retries > 0 || !isRetried
+	// Only a transient cause gets a scheduled retry, because the content may not be at fault.
+	return attempt.Retries > 0 || !retry.IsTransient(store.WithdrawalCause(attempt.Cause))
 }
 
 // failedPodMessage says what a withdrawal means for the pods, or returns "".
@@ -193,16 +193,11 @@ func (d delivery) rejectionMessage() string {
 	return ""
 }
 
-// noVerdictNote matches a sentence of an export's Ready message, such as "Deployment web gives no verdict,
-// because it is paused." It captures the workload and the cause. No status field has that cause, so it must be
-// parsed from the text, which package trial writes.
-var noVerdictNote = regexp.MustCompile(`(\w+ \S+) gives no verdict, because ([^.]+)\.`)
-
-// manualUpdateRemedies has the remedy for each cause in noVerdictNote that stops rolling updates.
+// manualUpdateRemedies has the remedy for each result of trialrule.WhyUpdateIsManual.
 var manualUpdateRemedies = map[string]string{
-	"it is paused":               "resume it",
-	"its strategy is OnDelete":   "set its strategy to RollingUpdate",
-	"its update has a partition": "remove the partition",
+	trialrule.Paused:    "resume it",
+	trialrule.OnDelete:  "set its strategy to RollingUpdate",
+	trialrule.Partition: "remove the partition",
 }
 
 // manualUpdateMessage names the first workload that can't test the running rollout because it gets no rolling
@@ -217,12 +212,10 @@ func (d delivery) manualUpdateMessage() string {
 		if ready == nil {
 			continue
 		}
-		for _, match := range noVerdictNote.FindAllStringSubmatch(ready.Message, -1) {
-			workload := match[1]
-			cause := match[2]
-			if remedy, ok := manualUpdateRemedies[cause]; ok {
+		for _, note := range trialrule.ParseNoVerdicts(ready.Message) {
+			if remedy, ok := manualUpdateRemedies[note.Cause]; ok {
 				return fmt.Sprintf("%s tests no change, because %s. If the rollout waits for that workload, %s; "+
-					"promoting would deliver the change untested.", workload, cause, remedy)
+					"promoting would deliver the change untested.", note.Workload, note.Cause, remedy)
 			}
 		}
 	}

@@ -4,9 +4,11 @@ import (
 	"strings"
 	"testing"
 
+	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -88,20 +90,40 @@ func TestFailedPodBeginsWithCause(t *testing.T) {
 	}
 }
 
+// readyNotes returns what package trial adds to the Ready message of an export that restarts the workloads.
+func readyNotes(workloads ...metav1.Object) string {
+	exports := []*v1.ConfigExport{{ObjectMeta: metav1.ObjectMeta{Name: "web"}}}
+	in := trial.Input{Exports: []trial.Export{{Name: "web"}}}
+	for _, object := range workloads {
+		in.Workloads = append(in.Workloads, trial.Observe(exports, object, trial.Objects{}))
+	}
+	return strings.Join(trial.Decide(&in).Notes, " ")
+}
+
 func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
 	const channelMessage = "ConfigChannel live: It has no status yet."
+	name := metav1.ObjectMeta{Name: "web.v2"}
+	idle := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "idle"}}
+	idle.Spec.Replicas = new(int32(0))
+	paused := &appsv1.Deployment{ObjectMeta: name, Spec: appsv1.DeploymentSpec{Paused: true}}
+	onDelete := &appsv1.DaemonSet{ObjectMeta: name}
+	onDelete.Spec.UpdateStrategy.Type = appsv1.OnDeleteDaemonSetStrategyType
+	partitioned := &appsv1.StatefulSet{ObjectMeta: name}
+	partitioned.Spec.UpdateStrategy.RollingUpdate = &appsv1.RollingUpdateStatefulSetStrategy{Partition: new(int32(1))}
 	for _, c := range []struct {
 		state         store.RolloutState
-		cause, remedy string
+		workload      metav1.Object
+		start, remedy string
 	}{
-		{store.RolloutRunning, "it is paused", "resume it"},
-		{store.RolloutRunning, "its strategy is OnDelete", "RollingUpdate"},
-		{store.RolloutRunning, "its update has a partition", "remove the partition"},
-		{store.RolloutRunning, "it has no replicas", ""},
-		{store.RolloutCompleted, "it is paused", ""},
+		{store.RolloutRunning, paused, "Deployment web.v2 tests no change, because it is paused", "resume it"},
+		{store.RolloutRunning, onDelete,
+			"DaemonSet web.v2 tests no change, because its strategy is OnDelete", "RollingUpdate"},
+		{store.RolloutRunning, partitioned,
+			"StatefulSet web.v2 tests no change, because its update has a partition", "remove the partition"},
+		{store.RolloutRunning, idle, channelMessage, ""},
+		{store.RolloutCompleted, paused, channelMessage, ""},
 	} {
-		message := "ConfigMap web is current. Deployment idle gives no verdict, because it has no replicas. " +
-			"Deployment web.v2 gives no verdict, because " + c.cause + "."
+		message := "ConfigMap web is current. " + readyNotes(idle, c.workload)
 		var export v1.ConfigExport
 		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Message: message}}
 		channel := new(v1.ConfigChannel)
@@ -110,13 +132,9 @@ func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
 		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
 
 		got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
-		start := channelMessage
-		if c.remedy != "" {
-			start = "Deployment web.v2 tests no change, because " + c.cause
-		}
-		isInOrder := strings.HasPrefix(got.Message, start) && strings.HasSuffix(got.Message, channelMessage)
+		isInOrder := strings.HasPrefix(got.Message, c.start) && strings.HasSuffix(got.Message, channelMessage)
 		if got.Reason != v1.ReasonDelivering || !isInOrder || !strings.Contains(got.Message, c.remedy) {
-			t.Errorf("%s, %s: got %+v", c.state, c.cause, got)
+			t.Errorf("%s, %s: got %+v", c.state, message, got)
 		}
 	}
 }

@@ -7,6 +7,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -86,7 +87,7 @@ func (o *observed) competesWith(other *v1.ConfigSet) bool {
 // authorConfigSet returns the name of the ConfigSet that last wrote a key. ok is false unless the author is a
 // ConfigSet of o.set's Kubernetes namespace.
 func (o *observed) authorConfigSet(e *store.Entry) (name string, ok bool) {
-	return strings.CutPrefix(e.Author, "configset:"+o.set.Namespace+"/")
+	return strings.CutPrefix(e.Author, remedy.ConfigSetAuthor+o.set.Namespace+"/")
 }
 
 // inherits reports whether o.set may claim its prefix although the prefix has the undeclared key e, which o.set

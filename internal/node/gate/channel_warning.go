@@ -9,6 +9,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readerdoc"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -64,7 +65,7 @@ func (c *Call) layerWarning(
 	}
 	if !c.mayRender(complete) {
 		// A comparison would tell the caller what the other layers override.
-		return fmt.Sprintf("this render omits layers of channel %s that the caller may not read, so it may lack their values; "+
+		return remedy.ThisRender + fmt.Sprintf("omits layers of channel %s that the caller may not read, so it may lack their values; "+
 			"get read on all layers, and name only the channel", channel.Name)
 	}
 	if !c.gate.releases.DocumentsDiffer(ctx, deadline, view, release, key, complete) {
@@ -74,12 +75,12 @@ func (c *Call) layerWarning(
 	if len(names) > maxNamedLayersBytes {
 		names = names[:maxNamedLayersBytes] + "..."
 	}
-	remedy := "name only the channel, without prefix and overlay"
+	advice := "name only the channel, without prefix and overlay"
 	if !readerdoc.IsJoined(complete.Layers, rendercache.LayerSeparator, channel.Policy.Layers) {
-		remedy = "name them all, in that order" // The short form can't select a folder within the layers.
+		advice = "name them all, in that order" // The short form can't select a folder within the layers.
 	}
-	return fmt.Sprintf("this render differs from channel %s, because it omits or reorders the layers %s; %s",
-		channel.Name, names, remedy)
+	return remedy.ThisRender + fmt.Sprintf("differs from channel %s, because it omits or reorders the layers %s; %s",
+		channel.Name, names, advice)
 }
 
 // mayRender reports whether the caller would be served a document.

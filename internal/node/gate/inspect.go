@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
@@ -127,15 +128,10 @@ func (c *Call) warnOfFindings(ctx context.Context, put config.Put, dryRunErr err
 		header.Add("Conclave-Warning", problem.ASCIILine("the syntax and the renders were not checked: "+failure.Error()))
 	}
 	for _, f := range inspection.Findings[:min(len(inspection.Findings), maxWarnings)] {
-		location := fmt.Sprintf("key %.200q", put.Key)
-		switch {
-		case f.Column > 0:
-			location += fmt.Sprintf(", line %d, column %d", f.Line, f.Column)
-		case f.Line > 0:
-			location += fmt.Sprintf(", line %d", f.Line)
-		case f.Kind == config.FindingSchema:
+		if f.Kind == config.FindingSchema && f.Line == 0 && f.Column == 0 {
 			continue // The put's error already reports this.
 		}
+		location := remedy.Location(put.Key, f.Line, f.Column)
 		header.Add("Conclave-Warning", problem.ASCIILine(fmt.Sprintf("%s: %.500s", location, f.Message)))
 	}
 }

@@ -10,8 +10,6 @@ import (
 )
 
 const (
-	// configSetAuthor is the prefix of the author name in a ConfigSet's writes.
-	configSetAuthor = "configset:"
 	// maxOwnerLookups limits the keys and directories that one write checks for an owner.
 	maxOwnerLookups = 2000
 	// maxNeighbors is how many keys under a directory are checked.
@@ -50,7 +48,8 @@ func (c *Call) warnOfOwner(revisionNumber uint64) {
 // needsOwnerWarnings reports whether the cluster has an operator, and the caller is not itself a ConfigSet.
 func (c *Call) needsOwnerWarnings() bool {
 	authenticator := c.gate.options.Identity
-	return authenticator != nil && authenticator.HasOperator() && !strings.HasPrefix(c.caller.Resource, configSetAuthor)
+	isConfigSet := strings.HasPrefix(c.caller.Resource, remedy.ConfigSetAuthor)
+	return authenticator != nil && authenticator.HasOperator() && !isConfigSet
 }
 
 // visibleOwner returns name if the caller may read the key, and otherwise "". Seeing a key's author needs the
@@ -85,7 +84,7 @@ type ownerSearch struct {
 func (s *ownerSearch) ownerOf(namespace, key string) (name string, ok bool) {
 	s.lookups++
 	if previous, _ := s.view.GetAt(namespace, key, s.before); previous != nil { // Pruned history has no owner.
-		if name, ok = strings.CutPrefix(previous.Author, configSetAuthor); ok {
+		if name, ok = strings.CutPrefix(previous.Author, remedy.ConfigSetAuthor); ok {
 			return name, true
 		}
 	}
@@ -113,7 +112,7 @@ func (s *ownerSearch) ownerOfDirectory(namespace, directory string) (name string
 	}
 	seen := 0
 	for entry := range entries {
-		configSet, byConfigSet := strings.CutPrefix(entry.Author, configSetAuthor)
+		configSet, byConfigSet := strings.CutPrefix(entry.Author, remedy.ConfigSetAuthor)
 		inSubdirectory := strings.Contains(strings.TrimPrefix(entry.Key, directory), "/")
 		if byConfigSet && !inSubdirectory {
 			return configSet, true

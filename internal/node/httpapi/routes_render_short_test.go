@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 
 	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
@@ -268,6 +269,9 @@ func TestLongFormWarnsOfOtherLayers(t *testing.T) {
 		check := func(where, got string) {
 			if !strings.HasPrefix(got, c.want) || (got == "") != (c.want == "") {
 				t.Errorf("%s of %s by %s: got the warning %q, want %q", where, c.query, c.who, got, c.want)
+			}
+			if got != "" && !remedy.IsLayersWarning(got) {
+				t.Errorf("IsLayersWarning(%q) = false, so an export would drop the warning", got)
 			}
 		}
 		name := fmt.Sprint("pod-", i)

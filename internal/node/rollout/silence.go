@@ -1,15 +1,16 @@
 package rollout
 
-import "strings"
+import (
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/remedy"
+)
 
 // A reader that falls silent may have been killed by the candidate, the release being rolled out. This file
 // handles the missing reports that can't be blamed on it. The Kubernetes operator reports for ConfigExports and
 // for a ConfigChannel's checks, and the candidate can't have stopped the operator. Likewise, a new leader can't
 // know why a document has lost its readers. Such silence only blocks the step, whose waiting time (the bake)
 // restarts afterwards.
-
-// operatorSubjectPrefix is the prefix of the subject under which the operator acts for a ConfigChannel.
-const operatorSubjectPrefix = "configchannel:"
 
 // blockingSilence describes the silent export, reader group or check that blocks the step, or returns "".
 func (d *decider) blockingSilence() string {
@@ -50,7 +51,7 @@ func (d *decider) silentCheck() string {
 }
 
 func (d *decider) operatorRunsChecks() bool {
-	return strings.HasPrefix(d.rollout.Starter, operatorSubjectPrefix)
+	return strings.HasPrefix(d.rollout.Starter, remedy.ConfigChannelAuthor)
 }
 
 // checksCanTimeOut reports whether a check without a result stops the rollout. It doesn't if the operator runs

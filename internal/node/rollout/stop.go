@@ -166,7 +166,8 @@ func (d *decider) abandonedCheck() *stopReason {
 
 // stopReasonFor describes the failure of a regressed or lost reader, and determines its cause.
 func (d *decider) stopReasonFor(r *reader) *stopReason {
-	// The console finds the failed reader by these first words.
+	// The console finds the failed reader by the words "reader NAME ": see failedOnFirstReader in
+	// views/rollout-progress.js. The record has no field for that, so they must not change.
 	stop := &stopReason{
 		text:  "reader " + r.name() + " " + d.describeFailure(r),
 		cause: config.CauseEvidence,

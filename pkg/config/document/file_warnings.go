@@ -1,13 +1,13 @@
 package document
 
 import (
-	"fmt"
 	"maps"
 	"path"
 	"slices"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
@@ -33,7 +33,7 @@ func (w *warnings) addAt(key string, line int, cause string) {
 			return
 		}
 	}
-	w.add(key, fmt.Sprintf("line %d: %s", line, cause))
+	w.add(key, remedy.AtLine(line, cause))
 }
 
 // checkAmbiguousScalars warns of YAML scalars whose type or value depends on the parser. A conversion to JSON or

@@ -2,13 +2,13 @@ package document
 
 import (
 	"bytes"
-	"fmt"
 	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
@@ -60,11 +60,7 @@ func (w *warnings) add(key, cause string) {
 
 func (w *warnings) lines() (lines []string) {
 	for _, one := range *w {
-		key := quoteKey(one.firstKey)
-		if one.moreKeys > 0 {
-			key += fmt.Sprintf(" (and %d more)", one.moreKeys)
-		}
-		lines = append(lines, "key "+key+" "+one.cause)
+		lines = append(lines, remedy.RenderWarning(quoteKey(one.firstKey), one.moreKeys, one.cause))
 	}
 	return lines
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/santhosh-tekuri/jsonschema/v6"
 	"github.com/santhosh-tekuri/jsonschema/v6/kind"
 
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/docmodel"
 )
 
@@ -150,11 +151,11 @@ func violationMessage(k jsonschema.ErrorKind) string {
 		}
 		return "satisfies more than one of the alternatives"
 	case *kind.Required:
-		return "lacks " + quoteNames(k.Missing)
+		return remedy.Lacks + quoteNames(k.Missing)
 	case *kind.DependentRequired:
-		return "lacks " + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
+		return remedy.Lacks + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
 	case *kind.Dependency:
-		return "lacks " + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
+		return remedy.Lacks + quoteNames(k.Missing) + fmt.Sprintf(", which %q requires", k.Prop)
 	case *kind.AdditionalItems:
 		return fmt.Sprintf("has %d more items than the schema lists", k.Count)
 	case *kind.Pattern:
@@ -173,11 +174,11 @@ func violationMessage(k jsonschema.ErrorKind) string {
 func countMessage(k jsonschema.ErrorKind) string {
 	switch k := k.(type) {
 	case *kind.MinProperties:
-		return fmt.Sprintf("has fewer than %d members", k.Want)
+		return remedy.HasFewerThan + fmt.Sprintf("%d members", k.Want)
 	case *kind.MaxProperties:
 		return fmt.Sprintf("has more than %d members", k.Want)
 	case *kind.MinItems:
-		return fmt.Sprintf("has fewer than %d items", k.Want)
+		return remedy.HasFewerThan + fmt.Sprintf("%d items", k.Want)
 	case *kind.MaxItems:
 		return fmt.Sprintf("has more than %d items", k.Want)
 	case *kind.UniqueItems:
@@ -185,11 +186,11 @@ func countMessage(k jsonschema.ErrorKind) string {
 	case *kind.Contains:
 		return "has no matching item"
 	case *kind.MinContains:
-		return fmt.Sprintf("has fewer than %d matching items", k.Want)
+		return remedy.HasFewerThan + fmt.Sprintf("%d matching items", k.Want)
 	case *kind.MaxContains:
 		return fmt.Sprintf("has more than %d matching items", k.Want)
 	case *kind.MinLength:
-		return fmt.Sprintf("has fewer than %d characters", k.Want)
+		return remedy.HasFewerThan + fmt.Sprintf("%d characters", k.Want)
 	case *kind.MaxLength:
 		return fmt.Sprintf("has more than %d characters", k.Want)
 	}

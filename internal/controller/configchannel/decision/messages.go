@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -127,8 +128,8 @@ func (o *Observed) describeAttempt(inStatus *v1.ChannelRollout, r *store.Rollout
 	if ready.Reason != v1.ReasonProgressing || !isUnprovenRetry(r) {
 		return ready
 	}
-	return reasonf(v1.ReasonWithdrawn, "Release %s was withdrawn: %s. The operator is trying it again. %s To end the retries, run: conclave rollout withdraw %s",
-		r.Release, cmp.Or(inStatus.EarlierReason, "see conclave log"), ready.Message, o.CommandArgs())
+	return reasonf(v1.ReasonWithdrawn, "Release %s%s: %s. The operator is trying it again. %s To end the retries, run: conclave rollout withdraw %s",
+		r.Release, remedy.WasWithdrawn, cmp.Or(inStatus.EarlierReason, "see conclave log"), ready.Message, o.CommandArgs())
 }
 
 // remedy says what to do about keys that were withdrawn or undone.
@@ -171,7 +172,7 @@ func withdrawalMessage(inStatus *v1.ChannelRollout) string {
 	if inStatus.EndedBy != "" {
 		by = " by " + inStatus.EndedBy
 	}
-	return fmt.Sprintf("Release %s was withdrawn%s: %s.", inStatus.Release, by, inStatus.Reason)
+	return fmt.Sprintf("Release %s%s%s: %s.", inStatus.Release, remedy.WasWithdrawn, by, inStatus.Reason)
 }
 
 func replacementsMessage(inStatus *v1.ChannelRollout) string {

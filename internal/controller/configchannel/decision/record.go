@@ -7,6 +7,7 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -16,9 +17,6 @@ import (
 // For example, a withdrawal leaves the bad values in the store's keys. They still differ from the stable
 // release, but the digest shows that they are no new change. Likewise, if a person rolls out an older release,
 // that choice overrides the current keys, and the operator must not roll them out again.
-
-// operatorSubject is the prefix of the subject under which the operator acts for a ConfigChannel.
-const operatorSubject = "configchannel:"
 
 func stateOf(inStatus *v1.ChannelRollout) store.RolloutState {
 	return store.RolloutState(inStatus.State)
@@ -105,7 +103,7 @@ func (o *Observed) handledKeysDigest(r *store.Rollout) (digest string, overrides
 		// The release is deleted, so it can't be compared. It may have had these keys and been withdrawn, so
 		// assume that it had them.
 		return o.Keys.Digest, false
-	case !strings.HasPrefix(r.By, operatorSubject):
+	case !strings.HasPrefix(r.By, remedy.ConfigChannelAuthor):
 		return o.Keys.Digest, true // A person chose it over these keys.
 	}
 	return "", false // The operator started it for other keys.

@@ -6,6 +6,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/releasename"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -36,7 +37,7 @@ func (r *Releases) Droppable() []store.Release {
 	// Check the author as well as the name, because a person may have chosen a name that looks generated, and
 	// pinned an agent to that release.
 	generated := slices.DeleteFunc(r.unused(), func(release store.Release) bool {
-		return generatorOf(release) == "" || !strings.HasPrefix(release.Author, "configchannel:")
+		return generatorOf(release) == "" || !strings.HasPrefix(release.Author, remedy.ConfigChannelAuthor)
 	})
 	orphans := slices.DeleteFunc(slices.Clone(generated), r.hasChannel)
 	if len(orphans) == 0 {

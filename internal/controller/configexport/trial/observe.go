@@ -81,11 +81,10 @@ func observeDeployment(exports []*v1.ConfigExport, o *appsv1.Deployment, related
 	// A paused Deployment replaces no pods, so it normally gives no verdict. But users often pause an update
 	// because it is failing. So if pods already run the new configuration, they still count.
 	updating := slices.ContainsFunc(exports, hasSharedCandidate) && w.hasPod(func(p *Pod) bool { return p.Current })
-	switch {
-	case o.Spec.Paused && updating:
+	if o.Spec.Paused && updating {
 		w.Blocked = Blocker{Text: fmt.Sprintf("Deployment %s is paused", o.Name)}
-	case o.Spec.Paused:
-		w.NoVerdict = "it is paused"
+	} else {
+		w.NoVerdict = trialrule.WhyUpdateIsManual(trialrule.Update{IsPaused: o.Spec.Paused})
 	}
 
 	w.setUpdateLimits(exports, o, related.Claims)
@@ -193,12 +192,10 @@ func observeStatefulSet(o *appsv1.StatefulSet, pods []corev1.Pod) Workload {
 	})
 	update := ptr.Deref(o.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateStatefulSetStrategy{})
 	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, intstr.FromInt32(1)), w.Replicas, roundUp)
-	switch {
-	case o.Spec.UpdateStrategy.Type == appsv1.OnDeleteStatefulSetStrategyType:
-		w.NoVerdict = "its strategy is OnDelete"
-	case ptr.Deref(update.Partition, 0) > 0:
-		w.NoVerdict = "its update has a partition"
-	}
+	w.NoVerdict = trialrule.WhyUpdateIsManual(trialrule.Update{
+		Strategy:  string(o.Spec.UpdateStrategy.Type),
+		Partition: int(ptr.Deref(update.Partition, 0)),
+	})
 	return w
 }
 
@@ -214,9 +211,7 @@ func observeDaemonSet(exports []*v1.ConfigExport, o *appsv1.DaemonSet, pods []co
 	})
 	update := ptr.Deref(o.Spec.UpdateStrategy.RollingUpdate, appsv1.RollingUpdateDaemonSet{})
 	w.MaxUnavailable = podCount(ptr.Deref(update.MaxUnavailable, intstr.FromInt32(1)), w.Replicas, roundUp)
-	if o.Spec.UpdateStrategy.Type == appsv1.OnDeleteDaemonSetStrategyType {
-		w.NoVerdict = "its strategy is OnDelete"
-	}
+	w.NoVerdict = trialrule.WhyUpdateIsManual(trialrule.Update{Strategy: string(o.Spec.UpdateStrategy.Type)})
 	return w
 }
 

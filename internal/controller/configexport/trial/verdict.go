@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/controller/retry"
+	"github.com/conclave-dev/conclave/internal/trialrule"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -188,8 +189,8 @@ func (d *decider) workingPodsNote() string {
 func (d *decider) workloadNotes(w *Workload) (notes []string) {
 	switch {
 	case !w.GivesVerdict():
-		// Package configset matches this sentence, and the texts of NoVerdict.
-		return []string{fmt.Sprintf("%s gives no verdict, because %s.", w, cmp.Or(w.NoVerdict, "it has no replicas"))}
+		note := trialrule.NoVerdict{Workload: w.String(), Cause: cmp.Or(w.NoVerdict, "it has no replicas")}
+		return []string{note.String()}
 	case !d.allowsTrial(w):
 		notes = append(notes, fmt.Sprintf("%s gets changes without a trial, because %s.",
 			w, cmp.Or(w.NoTrial, "trialPods is 0")))

@@ -65,7 +65,8 @@ function waitingText({ policy }, { awaitsApproval, progress }) {
 }
 
 /**
- * Reports whether the leader withdrew the rollout because of its first reader. Only the reason's text records that.
+ * Reports whether the leader withdrew the rollout because of its first reader. Only the reason's text records that,
+ * which stopReasonFor in internal/node/rollout/stop.go writes.
  * @param {Rollout} rollout
  */
 function failedOnFirstReader({ first, endedBy, reason = '' }) {

@@ -25,7 +25,11 @@ type decision struct {
 func decide(g *group) []decision {
 	var plan trial.Plan
 	if g.unreadMember() == nil && len(g.active()) > 0 {
-		plan = trial.Decide(g.trialInput())
+		in := g.trialInput()
+		plan = trial.Decide(in)
+		if g.checkPlan != nil {
+			g.checkPlan(in, &plan)
+		}
 	}
 	var all []decision
 	for _, o := range g.members {

@@ -30,6 +30,8 @@ type group struct {
 	pods []corev1.Pod
 	// podsByWorkload has the pods that each workload's selector matches. Selectors may overlap.
 	podsByWorkload map[v1.Workload][]corev1.Pod
+	// checkPlan sees each decision of package trial, before the reconciler acts on it. Only tests set it.
+	checkPlan func(*trial.Input, *trial.Plan)
 }
 
 // addPods records a workload's pods, while the group is being observed.

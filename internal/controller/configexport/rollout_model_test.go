@@ -20,6 +20,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -314,6 +315,11 @@ func (s *fixture) admit(old, object client.Object) error {
 	return nil
 }
 
+func (s *fixture) checkInvariants(in *trial.Input, plan *trial.Plan) {
+	err := trial.CheckInvariants(in, plan)
+	s.require(err == nil, fmt.Sprint("a plan breaks an invariant: ", err))
+}
+
 // reconcile reconciles all exports, and returns the time until the next.
 func (s *fixture) reconcile() time.Duration {
 	p := &reconciler{
@@ -321,7 +327,7 @@ func (s *fixture) reconcile() time.Duration {
 		readers: &s.controller.readers,
 	}
 	p.links = map[string]*storeLink{"web": {source: s}, secondName: {source: s.second}}
-	g := new(group)
+	g := &group{checkPlan: s.checkInvariants}
 	for _, export := range all[*v1.ConfigExport](s.cluster) {
 		o := &observed{
 			export:     export.DeepCopy(),

@@ -9,8 +9,8 @@ import (
 
 // This file learns and expires the baseline exits that baseline_exits.go describes.
 //
-// A container's run is long once it has lasted confirmTime (10 s). A pod is steady once it has been ready for
-// that time without a restart.
+// A container's run is long once it has lasted shortRunLimit (10 s). A pod is steady once it has been ready for
+// steadyTime (10 s) without a restart.
 
 // refreshBaselineExits learns and expires baseline exits while there is no candidate. Learning can't wait for a
 // candidate, because a pod's status has only each container's last exit, which an outage would overwrite.
@@ -93,7 +93,7 @@ func baselineExitsOf(w *Workload, p *Pod, now time.Time, grace time.Duration) (f
 // and is still down qualifies with a grace of 15 s, but not with a grace of 0.
 func (p *Pod) seemsToRecoverFrom(e *Exit, now time.Time, grace time.Duration) bool {
 	// A pod in a crash loop can be ready for a moment, so after a short run the pod must be steady.
-	longRun := e.runTime() >= confirmTime
+	longRun := e.runTime() >= shortRunLimit
 	if p.isSteady(now) || (p.Ready && longRun) {
 		return true
 	}
@@ -103,7 +103,7 @@ func (p *Pod) seemsToRecoverFrom(e *Exit, now time.Time, grace time.Duration) bo
 
 // seemsToRepeat reports whether the pod's exit e ended a long run, and looks periodic.
 func (p *Pod) seemsToRepeat(e *Exit, now time.Time) bool {
-	if e.runTime() < confirmTime {
+	if e.runTime() < shortRunLimit {
 		return false
 	}
 	// An exit after 60 s no longer looks periodic once the next run exceeds 120 s.
@@ -168,7 +168,7 @@ func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
 	d.state.baselineExits = d.state.baselineExits.merge(found)
 }
 
-// isLateCrash reports whether an exit has a nonzero code, and ended a run of at least confirmTime.
+// isLateCrash reports whether an exit has a nonzero code, and ended a run of at least shortRunLimit.
 func isLateCrash(exit v1.ExportHabit) bool {
-	return exit.ExitCode != 0 && exit.RunSeconds >= int64(confirmTime.Seconds())
+	return exit.ExitCode != 0 && exit.RunSeconds >= int64(shortRunLimit.Seconds())
 }

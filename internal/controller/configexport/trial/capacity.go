@@ -3,12 +3,16 @@ package trial
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
 // This file handles a cluster without room for trial pods. The trial yields, by scaling to zero, if the Deployment
 // needs the room, and may be waived (skipped) if the shortage lasts.
+
+// rescueCapacityWait is how long the trial of a failing workload waits for capacity before it is waived.
+const rescueCapacityWait = 10 * time.Second
 
 // planCapacity sets the number of a trial's pods, and records since when they have lacked a node, quota or
 // volume. If that lasts too long, it waives the trial: the update may begin without those pods.
@@ -67,7 +71,7 @@ func (d *decider) mayWaive(w *Workload, shortage *v1.ExportShortage) bool {
 	case d.requireTrial:
 		return false
 	case d.failsOnStable(w): // Its failing pods use the capacity, and the candidate may fix them.
-		return lasted >= confirmTime
+		return lasted >= rescueCapacityWait
 	}
 	// Otherwise, waive the trial after the timeout. But with a maxUnavailable of 0, the update would need the same
 	// extra capacity as the trial.

@@ -73,7 +73,7 @@
 //
 // The outage has its own stages, which evaluateStable advances in the steps of Idle and Trial:
 //
-//	None, Suspected       a workload fails                 Suspected; Ongoing after confirmTime  noteFailure
+//	None, Suspected       a workload fails                 Suspected; Ongoing after outageDelay  noteFailure
 //	Unresolved            a workload fails                 Ongoing                               noteFailure
 //	Suspected, Ongoing    none fails, but not all work     None, Unresolved                      interrupt
 //	any                   all work                         None                                  end
@@ -85,12 +85,19 @@
 //
 // # Timers
 //
-//	confirmTime, 10 s      until a restarted pod works again, and until an outage counts; a rescue's longest bake
-//	recoveryTime, 15 s     until a pod that ran well on the stable content, and then crashed, fails
-//	unreadyLimit, 30 s     until a pod that was ready fails
-//	failureInterval, 30 s  until a pod that keeps failing counts as another failure
-//	stallTime, 45 s        until an update without progress can count as blocked
-//	the offer's timeout    until a pod that was never ready fails, and until a trial without room may be waived
+//	steadyTime, 10 s          until a restarted pod works again, and until a working workload can be relied on
+//	shortRunLimit, 10 s       until a container's run no longer suggests a crash loop
+//	noticeTime, 10 s          until an exit or a failure is no longer recent
+//	startMargin, 10 s         from a pod's usual startup time until it is overdue
+//	outageDelay, 10 s         until an outage counts
+//	rescueBake, 10 s          a rescue's longest bake
+//	rescueCapacityWait, 10 s  until a rescue's trial without room is waived
+//	stuckTime, 10 s           until an old pod that lost its readiness may be deleted
+//	recoveryTime, 15 s        until a pod that ran well on the stable content, and then crashed, fails
+//	unreadyLimit, 30 s        until a pod that was ready fails
+//	failureInterval, 30 s     until a pod that keeps failing counts as another failure
+//	stallTime, 45 s           until an update without progress can count as blocked
+//	the offer's timeout       until a pod that was never ready fails, and until a trial without room may be waived
 //
 // A bake ends a second later than it says, because Kubernetes truncates times (workingFor).
 //
@@ -112,5 +119,5 @@
 //	what the channel and the user are told         verdictOf and notes in verdict.go
 //	something else to remember                     the part of groupState that lasts as long, and status.go
 //
-// Add a row for the rule to a table in rules_test.go.
+// Add a row for the rule to a table in rules_test.go, or for an edit in own_test.go.
 package trial

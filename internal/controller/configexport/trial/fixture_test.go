@@ -8,6 +8,8 @@ import (
 	"testing"
 	"time"
 
+	corev1 "k8s.io/api/core/v1"
+
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -123,8 +125,19 @@ func flapping(now int) Pod {
 
 func lacking(resource Resource) podTimeline {
 	return func(int) Pod {
-		return Pod{Started: at(0), Since: at(0), Blocked: Blocker{resource, "lacks something"}}
+		return Pod{Started: at(0), Since: at(0), Blocked: Blocker{Lacks: resource, Text: "lacks something"}}
 	}
+}
+
+// onLostNode is what ObservePod makes of a pod whose node has stopped responding.
+func onLostNode(int) Pod {
+	return ObservePod(&corev1.Pod{Status: corev1.PodStatus{
+		Phase: corev1.PodRunning,
+		Conditions: []corev1.PodCondition{
+			{Type: corev1.PodReady, Status: corev1.ConditionFalse},
+			{Type: corev1.ContainersReady, Status: corev1.ConditionTrue},
+		},
+	}})
 }
 
 // fixture is an export with a Deployment of three healthy pods, in the last step of a rollout.
@@ -190,6 +203,9 @@ func (s *fixture) reconcile() {
 		if s.plan.ShareCandidate {
 			e.Delivered = e.Candidate.Digest
 		}
+		if s.plan.ShareCandidate && IsOwn(&e.Status) {
+			e.Delivered = s.in.Wanted[i].Digest
+		}
 		e.Reply.Channel.Rescue = e.Reply.Candidate && NeedsRescue(&e.Status)
 	}
 }
@@ -227,15 +243,44 @@ func commit(s *fixture) {
 	s.export().Reply.Candidate, s.export().Candidate.Digest, s.advice().Rollout = true, "new", 8
 }
 
+// edit ends the rollout, and gives the export other content in the stable release r1, as an edit of its spec does.
+func edit(s *fixture) {
+	noCandidate(s)
+	s.export().Reply.Release = "r1"
+	s.advice().Level = s.in.Level
+	s.in.Wanted = []Content{{Digest: "edited"}}
+}
+
+// ownTrialSummary describes the trial of an edit.
+func (s *fixture) ownTrialSummary() string {
+	status := &s.plan.Exports[0].Status
+	own := status.OwnTrial
+	if own == nil {
+		return "edit=none"
+	}
+	stage := "suspended"
+	switch {
+	case own.Passed:
+		stage = "passed"
+	case own.RejectedTime != nil:
+		stage = "rejected"
+	case own.AcceptedTime != nil:
+		stage = "baking"
+	case IsOwn(status):
+		stage = "running"
+	}
+	return fmt.Sprintf("edit=%s; editCause=%s; editRetries=%d", stage, own.Cause, own.Retries)
+}
+
 // summary has all that a row may ask for.
 func (s *fixture) summary() string {
 	first, pods := s.plan.Exports[0], 0
 	for _, planned := range s.plan.Trials {
 		pods += planned.Pods
 	}
-	return fmt.Sprintf("phase=%s; state=%s; %s; trialPods=%d; retries=%d; keep=%s for %v; stop=%s; discard=%v; stuck=%v; %s: %s %s",
+	return fmt.Sprintf("phase=%s; state=%s; %s; trialPods=%d; retries=%d; keep=%s for %v; stop=%s; discard=%v; stuck=%v; %s; %s: %s %s",
 		first.Status.Phase, first.Verdict.State, first.Verdict.Facts, pods, first.Status.Retries,
-		s.plan.Keep, s.plan.KeepRunning, s.plan.Stop, s.plan.Discard, s.plan.Stuck,
+		s.plan.Keep, s.plan.KeepRunning, s.plan.Stop, s.plan.Discard, s.plan.Stuck, s.ownTrialSummary(),
 		s.plan.Reason, s.plan.Message, strings.Join(s.plan.Notes, " "))
 }
 

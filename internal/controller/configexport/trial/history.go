@@ -61,7 +61,7 @@ func (d *decider) trackPod(w *Workload, owner string, p *Pod) trackedPod {
 	return pod
 }
 
-// workedBeforeTurningUnready reports whether an unready pod had been ready for confirmTime (10 s), even if no
+// workedBeforeTurningUnready reports whether an unready pod had been ready for steadyTime (10 s), even if no
 // decision saw that moment. For example, it began to work at second 5, and turned unready at second 17.
 func (pod *trackedPod) workedBeforeTurningUnready() bool {
 	if pod.Ready || pod.history.WorkingTime == nil {
@@ -72,7 +72,7 @@ func (pod *trackedPod) workedBeforeTurningUnready() bool {
 		return false // The working time spans a baseline exit, so the pod wasn't ready all that time.
 	}
 	turnedUnready := pod.Since
-	return turnedUnready.Sub(beganToWork) >= confirmTime
+	return turnedUnready.Sub(beganToWork) >= steadyTime
 }
 
 // hasNewLapse reports whether the pod has a lapse that its history doesn't count yet. A lapse is a loss of
@@ -96,7 +96,7 @@ func (pod *trackedPod) trackBake(criteria podCriteria) {
 	}
 	recurring := criteria.baselineExits.recurring()
 	last := pod.lastExit()
-	afterRecurringExit := last != nil && recurring.isExcused(pod.Pod, last) && last.runTime() >= confirmTime
+	afterRecurringExit := last != nil && recurring.isExcused(pod.Pod, last) && last.runTime() >= shortRunLimit
 	// A pod that is restarting after a baseline exit has the state podWorking, although it is unready.
 	switch {
 	case history.WorkingTime != nil && pod.state != podBlocked && recurring.isUnreadinessExcused(pod.Pod):
@@ -113,26 +113,26 @@ func (pod *trackedPod) trackBake(criteria podCriteria) {
 	}
 }
 
-// shouldRestartBake reports whether a pod has just had an excused exit after a run of at least confirmTime, and
+// shouldRestartBake reports whether a pod has just had an excused exit after a run of at least shortRunLimit, and
 // that baseline exit isn't known to recur. Suppose that a pod on the stable content once crashed after 40 s, and
 // now this pod does. That is no failure, but only a whole bake without another crash rules out a crash loop.
 func (pod *trackedPod) shouldRestartBake(criteria podCriteria) bool {
 	last := pod.lastExit()
-	if last == nil || last.runTime() < confirmTime || pod.state == podBlocked {
+	if last == nil || last.runTime() < shortRunLimit || pod.state == podBlocked {
 		return false
 	}
-	isRecent := last.Down || criteria.now.Sub(last.Finished) < confirmTime
+	isRecent := last.Down || criteria.now.Sub(last.Finished) < noticeTime
 	isExcused := criteria.baselineExits.isExcused(pod.Pod, last)
 	return isRecent && isExcused && !criteria.baselineExits.recurring().isExcused(pod.Pod, last)
 }
 
 // hasUnwatchedExit reports whether a container exited while the operator wasn't watching. A running operator
 // records each exit within seconds. So it wasn't watching if the history lacks several exits, or an exit that is
-// older than confirmTime.
+// older than noticeTime.
 func (pod *trackedPod) hasUnwatchedExit(now time.Time) bool {
 	return slices.ContainsFunc(pod.Exits, func(e Exit) bool {
 		unseen := e.Count - pod.history.Exits[e.Container]
-		return unseen > 1 || (unseen == 1 && now.Sub(e.Finished) > confirmTime)
+		return unseen > 1 || (unseen == 1 && now.Sub(e.Finished) > noticeTime)
 	})
 }
 

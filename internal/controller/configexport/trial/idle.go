@@ -44,7 +44,7 @@ func (d *decider) decideWithoutCandidate() {
 // the old image.
 //
 // The user may have deployed corrected keys along with that image. So it waits until the workloads have worked
-// for confirmTime (10 s), which lets those keys replace the rejected keys before the retry.
+// for steadyTime (10 s), which lets those keys replace the rejected keys before the retry.
 func (d *decider) recordSetupChange() {
 	rejected := &d.state.rejection
 	setupDiffers := rejected.setup != "" && rejected.setup != d.in.setupHash()
@@ -54,7 +54,7 @@ func (d *decider) recordSetupChange() {
 		return
 	}
 	for _, w := range d.monitored {
-		if d.now.Sub(d.healthOnStable[w].workingSince) < confirmTime {
+		if d.now.Sub(d.healthOnStable[w].workingSince) < steadyTime {
 			d.plan.Busy = true // No event marks the end of this wait.
 			return
 		}

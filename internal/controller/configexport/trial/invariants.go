@@ -7,7 +7,7 @@ import (
 )
 
 // CheckInvariants returns an error if the plan that Decide made from in breaks a rule that every plan keeps. The fleet
-// simulator and the table tests call it after each decision.
+// simulator, the table tests and the model tests of package configexport call it after each decision.
 func CheckInvariants(in *Input, plan *Plan) error {
 	first := decode(&plan.Exports[0].Status)
 	for i := range plan.Exports {

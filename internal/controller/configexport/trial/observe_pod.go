@@ -14,8 +14,6 @@ import (
 // such as exits and missing keys, from blockers, such as a missing node or image. Only the former can reject a
 // change.
 
-const onLostNode = "is on a node that doesn't answer"
-
 // podsOf converts the pods that owner controls, except terminating and disrupted pods. current reports whether a
 // pod has the current template.
 func podsOf(owner metav1.Object, pods []corev1.Pod, current func(*corev1.Pod) bool) (own []Pod) {
@@ -245,7 +243,7 @@ func podBlocker(pod *corev1.Pod) Blocker {
 	}
 	// When a node stops responding, Kubernetes sets its pods' Ready to False, but leaves ContainersReady.
 	if condition(pod, corev1.ContainersReady).Status == corev1.ConditionTrue && !hasClosedGate(pod) {
-		return Blocker{Text: onLostNode}
+		return Blocker{IsOnLostNode: true, Text: "is on a node that doesn't answer"}
 	}
 	for _, c := range slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses) {
 		if c.State.Waiting != nil && strings.Contains(c.State.Waiting.Reason, "Image") {

@@ -12,9 +12,14 @@ import (
 // configuration that it runs. A blocked pod doesn't, because Kubernetes can't run it at all. Nor does a baseline exit.
 
 const (
-	// confirmTime is how long a state must last before it counts: a pod's readiness after an exit, a workload's
-	// failure on the stable content, and the shortened trial for such a workload.
-	confirmTime = 10 * time.Second
+	// steadyTime is how long a pod must stay ready, or a workload must work, to rule out a failure soon after the start.
+	steadyTime = 10 * time.Second
+	// shortRunLimit is the shortest run of a container that doesn't suggest a crash loop.
+	shortRunLimit = 10 * time.Second
+	// noticeTime is the time within which a running operator sees an exit or a failure, and reports it.
+	noticeTime = 10 * time.Second
+	// startMargin is how much longer than usual a pod may take to start before it is overdue.
+	startMargin = 10 * time.Second
 	// unreadyLimit is how long a pod that has been ready may be unready.
 	unreadyLimit = 30 * time.Second
 	// recoveryTime is how long a crashed container may be down before it looks like a crash loop. It covers the
@@ -79,7 +84,10 @@ type Exit struct {
 // blocks it.
 type Blocker struct {
 	Lacks Resource
-	Text  string
+	// IsOnLostNode is set if the pod's node doesn't answer.
+	IsOnLostNode bool
+	// Text is only for messages.
+	Text string
 }
 
 // Resource is a kind of capacity that a pod lacks. It is empty for other blockers, such as a missing image.
@@ -129,7 +137,7 @@ func (p *Pod) classify(criteria podCriteria) (podState, failure) {
 	crash := criteria.baselineExits.lastCrash(p)
 	unreadyFor := criteria.now.Sub(p.Since)
 	startingFor := criteria.now.Sub(latest(p.Started, criteria.notBefore))
-	crashedRecently := crash != nil && criteria.now.Sub(latest(crash.Finished, crash.Restarted)) < confirmTime
+	crashedRecently := crash != nil && criteria.now.Sub(latest(crash.Finished, crash.Restarted)) < steadyTime
 	staysUnready := unreadyFor >= unreadyLimit && startingFor >= unreadyLimit
 	switch {
 	case p.isBlocked(criteria.now):
@@ -201,12 +209,12 @@ func (p *Pod) hasRun() bool { return p.Ready || p.Running || len(p.Unready) > 0 
 // startDuration returns the longest stage of a ready pod's start: an init container, or the wait for readiness.
 func (p *Pod) startDuration() time.Duration { return max(p.InitTime, p.Since.Sub(p.Started)) }
 
-// mayBeCrashLooping reports whether the last run was shorter than confirmTime, and the current run still is. A
+// mayBeCrashLooping reports whether the last run was shorter than shortRunLimit, and the current run still is. A
 // container that exited after 3 s, and has now run for 2 s, may be about to exit again, even if its exit was a
 // baseline exit.
 func (p *Pod) mayBeCrashLooping(now time.Time) bool {
 	last := p.lastExit()
-	return last != nil && last.runTime() < confirmTime && now.Sub(p.Started) < confirmTime
+	return last != nil && last.runTime() < shortRunLimit && now.Sub(p.Started) < shortRunLimit
 }
 
 // lastExit returns the latest exit of any container, or nil.
@@ -223,17 +231,17 @@ func (p *Pod) lastExit() (last *Exit) {
 // Ready condition.
 func (p *Pod) readySince() time.Time { return latest(p.Since, p.Started) }
 
-// isSteady reports whether the pod has been ready for confirmTime.
-func (p *Pod) isSteady(now time.Time) bool { return p.Ready && now.Sub(p.readySince()) >= confirmTime }
+// isSteady reports whether the pod has been ready for steadyTime.
+func (p *Pod) isSteady(now time.Time) bool { return p.Ready && now.Sub(p.readySince()) >= steadyTime }
 
 // wasReadyUntil reports whether an unready pod was ready until about the exit e, which ended a run of at least
-// confirmTime.
+// shortRunLimit.
 func (p *Pod) wasReadyUntil(e *Exit) bool {
 	// Kubernetes records only the last change of readiness. Take a run from second 0 to 60. If the pod turned
 	// unready at second 58, it was ready until about the exit. If it has been unready since second 0, it never
 	// got ready, and if since second 20, its trouble began long before the exit.
-	turnedUnreadyLate := !p.Ready && p.Since.Sub(e.Started) >= confirmTime
-	return turnedUnreadyLate && e.runTime() >= confirmTime && e.Finished.Sub(p.Since).Abs() < unreadyLimit
+	turnedUnreadyLate := !p.Ready && p.Since.Sub(e.Started) >= steadyTime
+	return turnedUnreadyLate && e.runTime() >= shortRunLimit && e.Finished.Sub(p.Since).Abs() < unreadyLimit
 }
 
 // hasLostReadiness reports whether an unready pod was ready in this run or the one before.
@@ -261,7 +269,9 @@ func (p *Pod) exitFailure(e *Exit) failure {
 
 // blocker returns Blocked with the pod's name in its text.
 func (p *Pod) blocker() Blocker {
-	return Blocker{Lacks: p.Blocked.Lacks, Text: "pod " + p.Name + " " + p.Blocked.Text}
+	named := p.Blocked
+	named.Text = "pod " + p.Name + " " + named.Text
+	return named
 }
 
 func (e *Exit) runTime() time.Duration { return e.Finished.Sub(e.Started) }

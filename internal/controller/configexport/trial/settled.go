@@ -29,9 +29,9 @@ func BaselineExitMayExpire(status *v1.ExportRolloutStatus) bool {
 // baseline exit.
 func (w *Workload) IsSettled(now time.Time) bool {
 	mayChange := func(p *Pod) bool {
-		// An exit is learned once its pod has been ready again for confirmTime (10 s). Polling for twice that
+		// An exit is learned once its pod has been ready again for steadyTime (10 s). Polling for twice that
 		// time lets a decision see it.
-		isRecovering := len(p.Exits) > 0 && (p.isDown() || now.Sub(p.readySince()) < 2*confirmTime)
+		isRecovering := len(p.Exits) > 0 && (p.isDown() || now.Sub(p.readySince()) < 2*steadyTime)
 		return !p.Ready || p.Blocked.exists() || isRecovering
 	}
 	return !w.hasPod(mayChange)

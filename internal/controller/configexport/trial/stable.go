@@ -9,6 +9,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// outageDelay is how long a workload must fail on the stable content before that counts as an outage.
+const outageDelay = 10 * time.Second
+
 // stableHealth is a workload's health on the stable content.
 type stableHealth struct {
 	// working counts the pods that work. unhealthy counts the pods that fail or have lost their readiness.
@@ -105,9 +108,9 @@ func (d *decider) stableFailure(among []*Workload) failure {
 	return failure{}
 }
 
-// failsOnStable reports whether w fails on the stable content, and the group has been failing for confirmTime.
+// failsOnStable reports whether w fails on the stable content, and the group has been failing for outageDelay.
 func (d *decider) failsOnStable(w *Workload) bool {
-	return d.healthOnStable[w].failure.exists() && d.now.Sub(d.state.outage.since) >= confirmTime
+	return d.healthOnStable[w].failure.exists() && d.now.Sub(d.state.outage.since) >= outageDelay
 }
 
 // stableHealthOf evaluates w's pods on the stable content. One unhealthy pod among working pods doesn't fail the

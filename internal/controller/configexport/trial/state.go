@@ -134,7 +134,7 @@ type outageStage int
 
 const (
 	outageNone outageStage = iota
-	// outageSuspected means that a workload has failed for less than confirmTime.
+	// outageSuspected means that a workload has failed for less than outageDelay.
 	outageSuspected
 	// outageOngoing means that the outage is confirmed, and a workload failed when it was last evaluated.
 	outageOngoing
@@ -150,7 +150,7 @@ func (o *outage) noteFailure(now time.Time) {
 	if o.since.IsZero() {
 		o.since = statusTime(now).Time
 	}
-	if o.isConfirmed() || now.Sub(o.since) >= confirmTime {
+	if o.isConfirmed() || now.Sub(o.since) >= outageDelay {
 		o.stage = outageOngoing
 	} else {
 		o.stage = outageSuspected

@@ -11,6 +11,9 @@ import (
 // An update can be held up by old pods that are broken, which is likely if the candidate is their fix. This file
 // finds such pods, and the controller deletes them.
 
+// stuckTime is how long an old pod that has lost its readiness may hold up an update.
+const stuckTime = 10 * time.Second
+
 // stuckPods returns the names of the outdated pods that hold up a workload's update.
 func (d *decider) stuckPods(w *Workload, newPods []trackedPod) (names []string) {
 	for i := range w.Pods {
@@ -72,7 +75,7 @@ func (d *decider) failedPodsUsingCapacity(w *Workload) (names []string) {
 		}
 		state, _ := p.classify(d.criteriaFor(w))
 		// A pod that lost its readiness (at p.Since) counts as failing only after 30 s. Here, 10 s are enough.
-		staysUnready := state == podStarting && p.WasReady && d.now.Sub(p.Since) >= confirmTime
+		staysUnready := state == podStarting && p.WasReady && d.now.Sub(p.Since) >= stuckTime
 		if !p.Ready && (state == podFailing || staysUnready) {
 			names = append(names, p.Name)
 		}

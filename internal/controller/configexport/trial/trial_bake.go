@@ -9,6 +9,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// rescueBake is the longest bake of a trial in a rescue.
+const rescueBake = 10 * time.Second
+
 // maxNamedPods limits the pods in a message.
 const maxNamedPods = 10
 
@@ -66,17 +69,17 @@ func (d *decider) bakeTrials(trials []*trackedTrial) {
 // isStableHealthPending reports whether it is too early to tell if a workload without a trial works on the
 // stable content. If its pods have just begun to fail, an update would blame the candidate for that. If they
 // have all just started, an update would stop them before they serve. Pods that usually start in 20 s are given
-// up to 30 s, which is confirmTime more.
+// up to 30 s, which is startMargin more.
 func (d *decider) isStableHealthPending(w *Workload) bool {
 	pods := d.stablePods(w)
 	if d.allowsTrial(w) || len(pods) == 0 {
 		return false
 	}
 	if d.healthOnStable[w].failure.exists() {
-		return !d.state.outage.isConfirmed() // The failure is confirmed or gone within confirmTime.
+		return !d.state.outage.isConfirmed() // The failure is confirmed or gone within outageDelay.
 	}
 	hasHadTime := func(p *Pod) bool {
-		return p.isSteady(d.now) || len(p.Exits) > 0 || d.now.Sub(p.Started) >= confirmTime+d.usualStart()
+		return p.isSteady(d.now) || len(p.Exits) > 0 || d.now.Sub(p.Started) >= startMargin+d.usualStart()
 	}
 	return !slices.ContainsFunc(pods, hasHadTime)
 }
@@ -89,7 +92,7 @@ func (d *decider) requiredBake(w *Workload) time.Duration {
 	case d.failsOnStable(w) && !w.hasReadyPod():
 		return 0
 	case d.failsOnStable(w), d.keyOnlyInCandidate(w) != "":
-		return min(d.offer.bake, confirmTime)
+		return min(d.offer.bake, rescueBake)
 	case d.offer.isRevert:
 		return min(d.offer.bake, store.RevertBake)
 	}

@@ -186,7 +186,7 @@ func (d *decider) refreshTrial(w *Workload) *trackedTrial {
 func (d *decider) compareWithStable(trial *trackedTrial) trialOutcome {
 	health := d.healthOnStable[trial.workload]
 	// A stable pod that has only just started may be about to fail like the trial pod.
-	settled := d.now.Sub(health.workingSince) >= confirmTime
+	settled := d.now.Sub(health.workingSince) >= steadyTime
 	stableWorks := health.templateWorks && settled && !health.failure.exists()
 	workloadIsDown := health.working < trial.workload.minAvailable()
 	wasInconclusive := slices.Contains(d.state.attempt.inconclusive, trial.name)
@@ -263,9 +263,9 @@ func (trial *trackedTrial) workingPods() (names []string) {
 func (trial *trackedTrial) failedOnlyAtStartup(name string) bool {
 	return slices.ContainsFunc(trial.pods, func(pod trackedPod) bool {
 		// Assume that the failed run needed as long to get ready as the current run, say 20 s. If it exited
-		// after 25 s, it was ready for only 5 s, and a pod must be ready for confirmTime (10 s) to have worked.
+		// after 25 s, it was ready for only 5 s, and a pod must be ready for steadyTime (10 s) to have worked.
 		untilReady := pod.readySince().Sub(pod.Started)
-		endedEarly := func(e Exit) bool { return e.runTime()-untilReady < confirmTime }
+		endedEarly := func(e Exit) bool { return e.runTime()-untilReady < steadyTime }
 		return pod.Name == name && pod.state == podWorking && slices.ContainsFunc(pod.Exits, endedEarly)
 	})
 }

@@ -3,7 +3,6 @@ package trial
 import (
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -221,7 +220,7 @@ func (d *decider) isNormalWait(summary *updateSummary) bool {
 // recordOwnTrial for an edit. A report of WaitProgress restarts it, and WaitPods only delays its end.
 func (d *decider) reportLastBake(summary *updateSummary) {
 	failedAt := d.state.update.failedAt
-	justFailed := !failedAt.IsZero() && d.now.Sub(failedAt) < confirmTime
+	justFailed := !failedAt.IsZero() && d.now.Sub(failedAt) < noticeTime
 	// Below RetryLevel, the leader doesn't know WaitPods, and would restart the bake for each starting pod. So
 	// starting pods are ignored there, as long as enough others work.
 	canDelay := d.in.Level >= store.RetryLevel
@@ -235,7 +234,7 @@ func (d *decider) reportLastBake(summary *updateSummary) {
 			d.offer.release, summary.excusedExit.text)
 	case summary.belowMinimum && summary.starting == 0 && summary.blocker.exists():
 		// Kubernetes replaces a pod on a lost node by itself, so that pod only delays the update.
-		if !strings.HasSuffix(summary.blocker.Text, onLostNode) {
+		if !summary.blocker.IsOnLostNode {
 			d.verdict.Facts.Update = store.UpdateBlocked
 		}
 		d.reportWaiting(store.WaitPods, "The last bake of release %s can't end, because only %d of %d pods work: %s. Remove that cause, or lower the replicas.",

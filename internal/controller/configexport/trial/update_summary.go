@@ -17,7 +17,7 @@ type updateSummary struct {
 	// starting counts the new pods that neither work nor fail yet.
 	starting int
 	// startingOnTime counts the starting pods that have never exited, and aren't overdue. A pod is overdue
-	// confirmTime after the usual startup time.
+	// startMargin after the usual startup time.
 	startingOnTime int
 	// recovering counts the pods that have failed beyond the tolerance, and don't work yet.
 	recovering int
@@ -82,7 +82,7 @@ func (summary *updateSummary) addPods(w *Workload, pods []trackedPod, criteria p
 			summary.working = append(summary.working, pod.Name)
 		case podStarting:
 			summary.starting++
-			isOverdue := criteria.now.Sub(pod.Started) >= confirmTime+usualStart
+			isOverdue := criteria.now.Sub(pod.Started) >= startMargin+usualStart
 			if len(pod.Exits) == 0 && !isOverdue {
 				summary.startingOnTime++
 			}

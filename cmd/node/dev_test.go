@@ -7,8 +7,6 @@ import (
 	"crypto/x509"
 	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
@@ -23,30 +21,6 @@ import (
 )
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
-
-// freeBase returns a base port for node dev whose ports are all free, below the ephemeral range.
-func freeBase(t *testing.T) int {
-	t.Helper()
-	for range 1000 {
-		base := 20_000 + rand.IntN(10_000)
-		free := true
-		for member := range devNames {
-			for port := range 3 {
-				l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", base+10*member+port))
-				if err != nil {
-					free = false
-					continue
-				}
-				_ = l.Close()
-			}
-		}
-		if free {
-			return base
-		}
-	}
-	t.Fatal("no ports are free")
-	return 0
-}
 
 // outputBuffer collects the output of node dev.
 type outputBuffer struct {
@@ -117,7 +91,7 @@ func dev(t *testing.T, dir string, base int) {
 }
 
 func TestDevTLSSurvivesRestart(t *testing.T) {
-	dir, base := filepath.Join(t.TempDir(), "data"), freeBase(t)
+	dir, base := filepath.Join(t.TempDir(), "data"), harness.Ports(t, harness.DevPorts)
 	dev(t, dir, base)
 	authority := filepath.Join(dir, "tls", "authority", "tls.crt")
 	before, err := os.ReadFile(authority)
@@ -134,7 +108,7 @@ func TestDevTLSSurvivesRestart(t *testing.T) {
 func TestDevAnswersWaitingReadsWhenItStops(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
-	base, out, ended := freeBase(t), new(outputBuffer), make(chan error, 1)
+	base, out, ended := harness.Ports(t, harness.DevPorts), new(outputBuffer), make(chan error, 1)
 	c := command()
 	c.SetArgs([]string{"dev", "--dir", t.TempDir(), "--base-port", fmt.Sprint(base)})
 	c.SetOut(out)

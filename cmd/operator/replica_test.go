@@ -97,20 +97,12 @@ type replica struct {
 	health, metrics string
 }
 
-func freeAddress(t *testing.T) string {
-	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	must(t, err)
-	defer listener.Close()
-	return listener.Addr().String()
-}
-
 // startReplica starts an operator, and waits until it is ready.
 func startReplica(t *testing.T, apiServer *rest.Config) *replica {
 	t.Helper()
 	server, err := url.Parse(apiServer.Host)
 	must(t, err)
-	r := &replica{t: t, link: newLink(t, server.Host), health: freeAddress(t), metrics: freeAddress(t)}
+	r := &replica{t: t, link: newLink(t, server.Host), health: harness.Address(t), metrics: harness.Address(t)}
 	kubeconfig := filepath.Join(t.TempDir(), "kubeconfig")
 	must(t, clientcmd.WriteToFile(clientcmdapi.Config{
 		Clusters: map[string]*clientcmdapi.Cluster{

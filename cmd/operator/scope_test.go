@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -26,18 +25,14 @@ func TestAwaitScopeStaysLiveDuringOutage(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	free.Close()
+	address := harness.Address(t)
 	ctx, cancel := context.WithCancel(t.Context())
 	defer cancel()
 	prober := &namespaces.Prober{Client: api, Namespaces: []string{"a"}, ClusterKinds: controller.CachedKinds()}
-	go awaitScope(ctx, prober, free.Addr().String())
+	go awaitScope(ctx, prober, address)
 	harness.Until(t, "a retry", func() bool { return requests.Load() >= 2 })
 	for path, want := range map[string]int{"/healthz": 200, "/readyz": 404} {
-		response, err := http.Get("http://" + free.Addr().String() + path)
+		response, err := http.Get("http://" + address + path)
 		if err != nil {
 			t.Fatal(err)
 		}

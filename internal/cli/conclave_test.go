@@ -17,6 +17,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // asProgram is the environment variable that makes the test binary run as the conclave program.
@@ -316,14 +317,7 @@ func TestHelpUsesProgramName(t *testing.T) {
 }
 
 func TestACommandWaitsForANodeThatStarts(t *testing.T) {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := l.Addr().String()
-	if err := l.Close(); err != nil {
-		t.Fatal(err)
-	}
+	address := harness.Address(t)
 	var out bytes.Buffer
 	refused, say := io.Pipe()
 	p := command.Program{Name: "conclave", Getenv: environment("http://" + address), Stdout: &out, Stderr: say}

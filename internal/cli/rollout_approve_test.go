@@ -2,12 +2,13 @@ package cli
 
 import (
 	"io"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // answerAfter is a standard input that calls the function while the prompt is open, and then answers yes.
@@ -131,12 +132,10 @@ func TestAReleaseThatTakesAnApprovedNameReachesNoReader(t *testing.T) {
 
 // readThroughConsul returns the first value that the adapter serves.
 func readThroughConsul(g *apiFixture, flags string) (value string) {
-	free, err := net.Listen("tcp", "127.0.0.1:0")
-	g.check(err)
-	g.check(free.Close())
-	g.start("consul --listen " + free.Addr().String() + flags)
+	address := harness.Address(g.t)
+	g.start("consul --listen " + address + flags)
 	g.eventually("a value", func() bool {
-		reply, err := http.Get("http://" + free.Addr().String() + "/v1/kv/pay/app/pool?raw")
+		reply, err := http.Get("http://" + address + "/v1/kv/pay/app/pool?raw")
 		if err != nil {
 			return false
 		}

@@ -49,7 +49,7 @@ func (i watchingInstallation) startOperator(program string, flags ...string) (st
 	ctx, cancel := context.WithCancel(i.t.Context())
 	flags = append([]string{
 		"--node-image=" + fixture.Image, "--leader-elect=false", "--log-level=warn",
-		"--health-address=" + i.freeAddress(), "--metrics-address=0",
+		"--health-address=" + harness.Address(i.t), "--metrics-address=0",
 	}, flags...)
 	operator := exec.CommandContext(ctx, program, flags...)
 	operator.Env = []string{"KUBECONFIG=" + i.kubeconfig}

@@ -4,10 +4,8 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -62,44 +60,26 @@ func newStoreFixture(t *testing.T) *storeFixture {
 	}
 	var secret corev1.Secret
 	f.must(f.get(&secret, "cfg-admin"))
-	harness.Await(t, "a node", func() error { return f.startNode(firstToken(&secret)) })
+	f.startNode(firstToken(&secret))
 	f.restartOperator()
 	return f
 }
 
-// startNode returns an error if the node exits, as when another process has taken one of its ports.
-func (f *storeFixture) startNode(token string) error {
-	program := harness.Program(f.t, "node")
-	var addresses [3]string
-	for i := range addresses {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		f.must(err)
-		addresses[i] = listener.Addr().String()
-		listener.Close()
-	}
+// startNode starts a cluster of one, and waits until its store is set up.
+func (f *storeFixture) startNode(token string) {
 	tokenFile := filepath.Join(f.t.TempDir(), "token")
 	f.must(os.WriteFile(tokenFile, []byte(token), 0o600))
-	node := exec.CommandContext(f.t.Context(), program, "--name=a", "--data-dir", f.t.TempDir(),
-		"--admin-token-file", tokenFile, "--initial-peers", "a="+addresses[1],
-		"--http", addresses[0], "--peer", addresses[1], "--ops", addresses[2])
-	running, exit := context.WithCancelCause(context.Background())
-	go func() {
-		output, err := node.CombinedOutput()
-		exit(fmt.Errorf("the node ended with %v: %s", err, output))
-	}()
-	f.t.Cleanup(func() { <-running.Done() })
+	node := harness.StartNodes(f.t, harness.Program(f.t, "node"), 1, "--admin-token-file", tokenFile)[0]
 
-	f.endpoint = "http://" + addresses[0]
-	f.ops = &admin.Client{BaseURL: "http://" + addresses[2], Token: token}
+	f.endpoint = "http://" + node.HTTP
+	f.ops = &admin.Client{BaseURL: "http://" + node.Ops, Token: token}
 	var err error
 	f.store, err = store.New(store.Options{Endpoints: []string{f.endpoint}, Token: token})
 	f.must(err)
 	harness.Until(f.t, "the store's setup", func() bool {
-		status, err := f.ops.Status(running)
-		isSetUp := err == nil && status.Ready && status.Store.FeatureLevel > 1
-		return isSetUp || running.Err() != nil
+		status, err := f.ops.Status(f.t.Context())
+		return err == nil && status.Ready && status.Store.FeatureLevel > 1
 	})
-	return context.Cause(running)
 }
 
 func (f *storeFixture) restartOperator() {

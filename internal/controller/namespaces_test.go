@@ -3,7 +3,6 @@ package controller
 import (
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -92,13 +91,6 @@ func (i watchingInstallation) revoke(namespace, resource string) {
 	i.must(i.admin.Update(i.t.Context(), &role))
 }
 
-func (i watchingInstallation) freeAddress() string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	i.must(err)
-	defer listener.Close()
-	return listener.Addr().String()
-}
-
 func (i watchingInstallation) awaitResponse(url, want string) {
 	i.t.Helper()
 	harness.AwaitWithin(i.t, url, 2*time.Minute, func() error {
@@ -131,7 +123,7 @@ func TestOperatorSkipsForbiddenNamespaces(t *testing.T) {
 		i.create(&v1.RaftCluster{ObjectMeta: metaOf(namespace, "cfg")})
 	}
 	i.createConfigSet("good")
-	health, metrics := i.freeAddress(), i.freeAddress()
+	health, metrics := harness.Address(i.t), harness.Address(i.t)
 	operator := exec.CommandContext(t.Context(), harness.Program(t, "operator"),
 		"--node-image="+fixture.Image, "--leader-elect-namespace=default", "--log-level=warn",
 		"--watch-namespaces=gone,"+strings.Join(watched, ","), "--health-address="+health, "--metrics-address="+metrics)

@@ -30,6 +30,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/lease"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // This file runs the operator as a process of its own: this test's program, started
@@ -157,12 +158,7 @@ type process struct {
 // with none, acts at once.
 func (e *environment) startProcess(t *testing.T, leaderNamespace string) *process {
 	t.Helper()
-	listener, err := net.Listen("tcp", "127.0.0.1:0") // the address is free, and will be for a moment
-	if err != nil {
-		t.Fatal(err)
-	}
-	address := listener.Addr().String()
-	_ = listener.Close()
+	address := harness.Address(t)
 	input, err := json.Marshal(operatorInput{
 		Host: e.env.Config.Host, Account: operatorAccount,
 		CAData: e.env.Config.CAData, CertData: e.env.Config.CertData, KeyData: e.env.Config.KeyData,

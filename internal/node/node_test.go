@@ -7,14 +7,11 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -23,6 +20,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/cluster"
 	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
+	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -58,27 +56,8 @@ const adminToken = "admin-0123456789abcdef"
 
 func (c *testCluster) tokenFile() string { return filepath.Join(c.base, "token") }
 
-// givenPorts holds the ports that freePort has returned.
-var givenPorts sync.Map
-
-// freePort returns an unused port, and never the same one twice. The node binds it later, so the port is below
-// the ephemeral range and below the ports of test/e2e, which may run concurrently.
-func freePort(t *testing.T) int {
-	t.Helper()
-	for range 1000 {
-		port := 3_000 + rand.IntN(9_000)
-		if _, given := givenPorts.LoadOrStore(port, true); given {
-			continue
-		}
-		l, err := net.Listen("tcp", fmt.Sprintf("127.0.0.1:%d", port))
-		if err == nil {
-			l.Close()
-			return port
-		}
-	}
-	t.Fatal("no port is free")
-	return 0
-}
+// freePort reserves a port until the test ends.
+func freePort(t *testing.T) int { return harness.Ports(t, 1) }
 
 func (c *testCluster) at(i, port int) string { return fmt.Sprintf("127.0.0.1:%d", c.ports[i][port]) }
 func (c *testCluster) dir(i int) string      { return filepath.Join(c.base, fmt.Sprintf("n%d", i)) }

@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"reflect"
@@ -14,6 +13,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 func TestPutGetRoundTrip(t *testing.T) {
@@ -197,12 +197,8 @@ func TestRefusalsTellWhatBecameOfTheWrite(t *testing.T) {
 }
 
 func TestWriteWithoutConnectionIsRejected(t *testing.T) {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	if err != nil {
-		t.Fatal(err)
-	}
-	listener.Close() // Connections to the address are now refused.
-	c, err := client.New(client.Options{Endpoints: []string{"http://" + listener.Addr().String()}, Attempts: 1})
+	refusing := harness.Address(t)
+	c, err := client.New(client.Options{Endpoints: []string{"http://" + refusing}, Attempts: 1})
 	if err != nil {
 		t.Fatal(err)
 	}

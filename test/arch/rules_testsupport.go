@@ -95,7 +95,7 @@ var testSupport = Rules{
 		Never: []Ban{{product, "it must report on a product that doesn't compile"}},
 	},
 	"test/harness/s3": {
-		May:   []string{"std", "./test/tier"},
+		May:   []string{"std", "./test/harness", "./test/tier"},
 		Never: []Ban{{product, "it only builds and starts an S3 server"}},
 	},
 	"internal/node/identity/identitytest": {

@@ -12,6 +12,7 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -141,7 +142,7 @@ func TestTheAgentStartsFromReleasedCopies(t *testing.T) {
 			maps.Copy(uses, level5AgentUses)
 		}
 		for name, use := range uses {
-			if got, want := runAgent(t, dir, "http://"+freeAddresses(t, 1)[0], "200ms", use),
+			if got, want := runAgent(t, dir, "http://"+harness.Address(t), "200ms", use),
 				readFile(t, dir, name+".txt"); got != want {
 				t.Errorf("%s: the program got %q, want %q", name, got, want)
 			}

@@ -1,11 +1,9 @@
 package compat
 
 import (
-	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -45,7 +43,7 @@ func expectForkBackup(t *testing.T, dir string) {
 	restoreBackup(t, backup).expectRecordedReads(dir, len(forkReads))
 
 	n := openStore(t, dir)
-	onVolume := filepath.Join(n.dir, filepath.Base(files[0]))
+	onVolume := filepath.Join(n.Dir, filepath.Base(files[0]))
 	check(t, os.Rename(files[0], onVolume))
 	if got := n.awaitForkBackups(1); got[0] != onVolume {
 		t.Errorf("the status names the fork backup %s, want %s", got[0], onVolume)
@@ -63,70 +61,44 @@ var forkReads = gets("/v1/kv/pay/db", "/v1/kv/pay/only-here", "/v1/history/pay/d
 // recordFork restores two of three members from older copies, so that the third is forked. It saves the third
 // member's fork backup in dir, with that member's answers from before the restore.
 func recordFork(t *testing.T, dir string) {
-	c := newTrio(t, keyFlags(dir))
-	nodes := c.start("a", "b", "c")
+	// The long timeouts keep a busy machine from starting an election, which the forked member could win.
+	flags := append(keyFlags(dir), "--cluster-id", strings.Repeat("f0", 16),
+		"--election-timeout-min", "2s", "--election-timeout-max", "4s")
+	nodes := newNodes(t, program(t, "node"), 3, flags...)
+	restored, forked := nodes[:2], nodes[2]
+	startAll(nodes...)
 	nodes[0].expect(201, request{"PUT", "/v1/kv/pay/db", nil, `"shared"`})
 	stopAll(nodes)
-	restored := []string{"a", "b"}
-	for _, name := range restored {
-		check(t, os.CopyFS(c.dir(name)+".old", os.DirFS(c.dir(name))))
+	for _, n := range restored {
+		check(t, os.CopyFS(n.Dir+".old", os.DirFS(n.Dir)))
 	}
 
-	nodes = c.start("a", "b", "c")
-	nodes[2].expect(200, request{"PUT", "/v1/kv/pay/db", nil, `"lost"`})
-	nodes[2].expect(201, request{"PUT", "/v1/kv/pay/only-here", nil, `"lost"`})
-	nodes[2].recordReads(dir, forkReads)
+	startAll(nodes...)
+	forked.expect(200, request{"PUT", "/v1/kv/pay/db", nil, `"lost"`})
+	forked.expect(201, request{"PUT", "/v1/kv/pay/only-here", nil, `"lost"`})
+	forked.recordReads(dir, forkReads)
 	stopAll(nodes)
-	for _, name := range restored {
-		check(t, os.RemoveAll(c.dir(name)))
-		check(t, os.Rename(c.dir(name)+".old", c.dir(name)))
+	for _, n := range restored {
+		check(t, os.RemoveAll(n.Dir))
+		check(t, os.Rename(n.Dir+".old", n.Dir))
 	}
 
-	nodes = c.start(restored...)
+	startAll(restored...)
 	nodes[0].expect(200, request{"PUT", "/v1/kv/pay/db", nil, `"after the restore"`})
-	forked := c.start("c")[0]
+	startAll(forked)
 	file := forked.awaitForkBackups(1)[0]
 	writeFile(t, filepath.Join(dir, filepath.Base(file)), readFile(t, file))
-	stopAll(append(nodes, forked))
+	stopAll(nodes)
 }
 
-// A trio is a cluster of the members a, b and c.
-type trio struct {
-	t         *testing.T
-	base      string
-	flags     []string
-	addresses map[string][]string
-}
-
-// newTrio prepares a cluster whose members all get flags.
-func newTrio(t *testing.T, flags []string) *trio {
-	c := &trio{t: t, base: t.TempDir(), addresses: map[string][]string{}}
-	names := []string{"a", "b", "c"}
-	free := freeAddresses(t, len(names)*portsPerNode)
-	var peers []string
-	for i, name := range names {
-		at := free[i*portsPerNode : (i+1)*portsPerNode]
-		c.addresses[name] = at
-		peers = append(peers, fmt.Sprintf("%s=%s", name, at[2]))
-	}
-	// The long timeouts keep a busy machine from starting an election, which the forked member could win.
-	c.flags = append(flags, "--cluster-id", strings.Repeat("f0", 16), "--initial-peers", strings.Join(peers, ","),
-		"--election-timeout-min", "2s", "--election-timeout-max", "4s")
-	return c
-}
-
-func (c *trio) dir(name string) string { return filepath.Join(c.base, name) }
-
-// start starts members, and waits until they are ready.
-func (c *trio) start(names ...string) (nodes []*node) {
-	for _, name := range names {
-		flags := slices.Concat(c.flags, []string{"--name", name})
-		nodes = append(nodes, launchNode(c.t, program(c.t, "node"), c.dir(name), c.addresses[name], flags))
+// startAll starts members, and waits until they are ready.
+func startAll(nodes ...*node) {
+	for _, n := range nodes {
+		n.Start()
 	}
 	for _, n := range nodes {
-		n.awaitReady()
+		n.AwaitReady(n.t, n.Ops)
 	}
-	return nodes
 }
 
 func stopAll(nodes []*node) {

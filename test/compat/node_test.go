@@ -1,19 +1,16 @@
 package compat
 
 import (
-	"bytes"
 	"encoding/json"
-	"fmt"
 	"io"
-	"math/rand/v2"
-	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 const (
@@ -24,34 +21,23 @@ const (
 
 // A node is the process of one member.
 type node struct {
-	t   *testing.T
-	cmd *exec.Cmd
-	// dir is its data directory.
-	dir string
+	*harness.Node
+	t *testing.T
 	// client and ops are the base URLs of its ports.
 	client, ops string
-	exited      chan struct{}
 }
 
-// portsPerNode counts a node's client, operations and peer ports.
-const portsPerNode = 3
-
-// freeAddresses returns count loopback addresses. Their ports are below the
-// ephemeral range, so no outgoing connection takes one before the node listens.
-func freeAddresses(t *testing.T, count int) (found []string) {
+// newNodes configures a cluster with the admin token, and starts no member.
+func newNodes(t *testing.T, path string, count int, flags ...string) []*node {
 	t.Helper()
-	for range 100 {
-		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", 10_000+rand.N(2_000)))
-		if err != nil {
-			continue
-		}
-		defer listener.Close()
-		if found = append(found, listener.Addr().String()); len(found) == count {
-			return found
-		}
+	token := filepath.Join(t.TempDir(), "token")
+	writeFile(t, token, adminToken)
+	var nodes []*node
+	for _, member := range harness.NewNodes(t, path, count, flags...) {
+		member.Flags = append(member.Flags, "--admin-token-file", token)
+		nodes = append(nodes, &node{Node: member, t: t, client: "http://" + member.HTTP, ops: "http://" + member.Ops})
 	}
-	t.Fatalf("found no %d free ports from 10000 to 11999", count)
-	return nil
+	return nodes
 }
 
 // startNode starts a node on a data directory and waits until it is ready.
@@ -70,60 +56,16 @@ func singleMemberFlags(peer string) []string {
 // startNodeWith starts a program with the flags that bootstrap returns for its peer address.
 func startNodeWith(t *testing.T, path, dir string, bootstrap func(peer string) []string) *node {
 	t.Helper()
-	at := freeAddresses(t, portsPerNode)
-	n := launchNode(t, path, dir, at, append(bootstrap(at[2]), "--name", "a"))
-	n.awaitReady()
+	n := newNodes(t, path, 1)[0]
+	n.Dir = dir
+	n.InitialPeers = ""
+	n.Flags = append(n.Flags, bootstrap(n.Peer)...)
+	harness.StartAll(n.Node)
 	return n
-}
-
-// launchNode starts a program and doesn't wait for it. at holds its client, operations and peer addresses.
-func launchNode(t *testing.T, path, dir string, at, flags []string) *node {
-	t.Helper()
-	token := filepath.Join(t.TempDir(), "token")
-	check(t, os.WriteFile(token, []byte(adminToken), 0o600))
-	n := &node{t: t, dir: dir, client: "http://" + at[0], ops: "http://" + at[1], exited: make(chan struct{})}
-	n.cmd = exec.Command(path, append(flags, "--data-dir", dir, "--admin-token-file", token,
-		"--http", at[0], "--ops", at[1], "--peer", at[2])...)
-	var log bytes.Buffer
-	n.cmd.Stderr = &log
-	check(t, n.cmd.Start())
-	go func() {
-		n.cmd.Wait()
-		close(n.exited)
-	}()
-	t.Cleanup(func() {
-		if n.stop(os.Kill); t.Failed() {
-			t.Logf("log of the node:\n%s", &log)
-		}
-	})
-	return n
-}
-
-// awaitReady waits until the node reports ready.
-func (n *node) awaitReady() {
-	t := n.t
-	t.Helper()
-	for deadline := time.After(timeout); ; {
-		if reply, err := httpClient.Get(n.ops + "/readyz"); err == nil {
-			if reply.Body.Close(); reply.StatusCode == http.StatusOK {
-				return
-			}
-		}
-		select {
-		case <-n.exited:
-			t.Fatalf("the node ended: %v", n.cmd.ProcessState)
-		case <-deadline:
-			t.Fatalf("the node isn't ready after %v", timeout)
-		case <-time.After(10 * time.Millisecond):
-		}
-	}
 }
 
 // stop sends a signal and waits for the process to exit.
-func (n *node) stop(signal os.Signal) {
-	n.cmd.Process.Signal(signal)
-	<-n.exited
-}
+func (n *node) stop(signal os.Signal) { n.Stop(n.t, signal) }
 
 var httpClient = &http.Client{Timeout: timeout}
 

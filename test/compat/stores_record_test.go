@@ -155,7 +155,7 @@ func (n *node) fill(shape storeShape) (probes []request, unblock func()) {
 // blockSnapshots moves the directory of snapshots away. Otherwise a purge would replace
 // the log, whose commands the fixture must keep.
 func (n *node) blockSnapshots() (unblock func()) {
-	snapshots, away := filepath.Join(n.dir, "snapshots"), filepath.Join(n.t.TempDir(), "snapshots")
+	snapshots, away := filepath.Join(n.Dir, "snapshots"), filepath.Join(n.t.TempDir(), "snapshots")
 	check(n.t, os.Rename(snapshots, away))
 	writeFile(n.t, snapshots, "") // A node refuses writes while nothing has that name.
 	return func() {

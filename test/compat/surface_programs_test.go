@@ -12,6 +12,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // run runs a program with an empty environment and returns its output and exit code.
@@ -112,9 +114,9 @@ func exitCodeFacts(t *testing.T, _ string) facts {
 	n := startNode(t, t.TempDir())
 	n.expect(201, request{"PUT", "/v1/kv/app/key", nil, "1"})
 	n.expect(201, request{"PUT", "/v1/schemas/app/key", nil, `{"type":"number"}`})
-	damaged := filepath.Join(unzip(t, filepath.Join(storesDir, "0.1.0-log.zip")), "data")
-	writeFile(t, filepath.Join(damaged, "starts"), "damaged")
-	at := freeAddresses(t, portsPerNode)
+	damaged := harness.NewNodes(t, program(t, "node"), 1)[0]
+	damaged.Dir = filepath.Join(unzip(t, filepath.Join(storesDir, "0.1.0-log.zip")), "data")
+	writeFile(t, filepath.Join(damaged.Dir, "starts"), "damaged")
 	client := func(endpoint string, args ...string) []string {
 		return append([]string{"conclave", "--endpoint", endpoint}, args...)
 	}
@@ -129,8 +131,7 @@ func exitCodeFacts(t *testing.T, _ string) facts {
 			"delete", "app", "key", "--timeout", "3s"),
 		"failed verification": client(n.client, "members", "verify", "--token", adminToken,
 			"--ops", failWrites(t, n.ops, 409, "damaged", "rejected")),
-		"damaged data": {"node", "--name", "a", "--data-dir", damaged, "--initial-peers",
-			"a=" + at[0], "--peer", at[0], "--http", at[1], "--ops", at[2]},
+		"damaged data":   append([]string{"node"}, damaged.Args()...),
 		"unknown flag":   {"node", "--no-such-flag"},
 		"bad flag value": {"operator", "--concurrency", "many"},
 	} {

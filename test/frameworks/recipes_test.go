@@ -2,8 +2,6 @@ package frameworks
 
 import (
 	"fmt"
-	"net"
-	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -16,19 +14,14 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// start runs a program until the test ends, and returns the file with its output.
-func start(t *testing.T, dir string, line ...string) string {
-	log, err := os.Create(filepath.Join(t.TempDir(), "log"))
-	check(t, err)
+// start runs a program until the test ends.
+func start(t *testing.T, dir string, line ...string) *harness.Process {
 	cmd := exec.Command(line[0], line[1:]...)
-	cmd.Dir, cmd.Env, cmd.Stdout, cmd.Stderr = dir, append(os.Environ(), quiet...), log, log
-	check(t, cmd.Start())
-	t.Cleanup(func() {
-		cmd.Process.Signal(syscall.SIGTERM)
-		cmd.Wait()
-		log.Close()
-	})
-	return log.Name()
+	cmd.Dir = dir
+	cmd.Env = append(os.Environ(), quiet...)
+	p := harness.Start(t, cmd)
+	t.Cleanup(func() { p.Stop(t, syscall.SIGTERM) }) // This lets an agent stop its program.
+	return p
 }
 
 func startNode(t *testing.T) (endpoint string) {
@@ -39,29 +32,12 @@ func startNode(t *testing.T) (endpoint string) {
 // startNodeFrom starts a cluster of one, which is restored from backupFile unless that is empty. It returns the URLs
 // of the client port and the operations port.
 func startNodeFrom(t *testing.T, backupFile string, flags ...string) (endpoint, ops string) {
-	var at [3]string
-	var listeners []net.Listener
-	for i := range at {
-		listener, err := net.Listen("tcp", "127.0.0.1:0")
-		check(t, err)
-		at[i], listeners = listener.Addr().String(), append(listeners, listener)
-	}
-	program := harness.Program(t, "node")
-	for _, listener := range listeners {
-		listener.Close()
-	}
-	dir := t.TempDir()
+	n := harness.NewNodes(t, harness.Program(t, "node"), 1, flags...)[0]
 	if backupFile != "" {
-		output(t, "", program, "restore", backupFile, "--name", "a", "--data-dir", dir, "--address", at[2])
+		output(t, "", n.Program, "restore", backupFile, "--name", n.Name, "--data-dir", n.Dir, "--address", n.Peer)
 	}
-	line := []string{program, "--name", "a", "--data-dir", dir, "--http", at[0],
-		"--ops", at[1], "--peer", at[2], "--initial-peers", "a=" + at[2]}
-	start(t, "", append(line, flags...)...)
-	harness.Until(t, "the node is ready", func() bool {
-		reply, err := http.Get("http://" + at[1] + "/readyz")
-		return err == nil && reply.Body.Close() == nil && reply.StatusCode == http.StatusOK
-	})
-	return "http://" + at[0], "http://" + at[1]
+	harness.StartAll(n)
+	return "http://" + n.HTTP, "http://" + n.Ops
 }
 
 // Each application starts from its recipe in docs/use/recipes.md, and takes a change.
@@ -96,15 +72,15 @@ func TestRealRecipes(t *testing.T) {
 			if c.name == "dotnet" { // dotnet publish leaves the project's file next to the program.
 				writeFiles(t, home, file{c.base.Name, `{"Greeting": "shipped"}`})
 			}
-			log := ""
+			var agent *harness.Process
 			for _, pool := range []string{"32", "64"} {
 				writeFiles(t, sources, c.base, file{c.overlay.Name, strings.Replace(c.overlay.Text, "32", pool, 1)})
 				output(t, "", append(conclave, "import", "shop", sources, "--prefix", "app/")...)
-				if log == "" {
-					log = start(t, home, append(append(conclave, strings.Fields("agent shop "+c.recipe)...), program...)...)
+				if agent == nil {
+					agent = start(t, home, append(append(conclave, strings.Fields("agent shop "+c.recipe)...), program...)...)
 				}
 				harness.AwaitWithin(t, "the application has the pool "+pool, 3*time.Minute, func() error {
-					if text, _ := os.ReadFile(log); !strings.Contains(string(text), "started with Hello and "+pool) {
+					if text := agent.Output(); !strings.Contains(text, "started with Hello and "+pool) {
 						return fmt.Errorf("its output is:\n%s", text)
 					}
 					return nil

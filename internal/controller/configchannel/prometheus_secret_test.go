@@ -85,10 +85,7 @@ func startPrometheus(t *testing.T) (url, ca string) {
 	must(t, err)
 	pair, err := authority.Issue(pki.Request{IPs: []net.IP{net.IPv4(127, 0, 0, 1)}, NotBefore: from, NotAfter: until})
 	must(t, err)
-	listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", "127.0.0.1:0")
-	must(t, err)
-	address := listener.Addr().String()
-	must(t, listener.Close())
+	address := harness.Address(t)
 
 	server := exec.CommandContext(t.Context(), program,
 		"--config.file=config.yaml", "--web.config.file=web.yaml", "--storage.tsdb.path=data",

@@ -198,7 +198,7 @@ func (k *kube) refusedOwner(t *testing.T) {
 func (k *kube) channelMemory(t *testing.T) {
 	s := k.newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
-	dir, backup := strings.TrimPrefix(s.arguments[0][1], "--data-dir="), t.TempDir()+"/backup"
+	dir, backup := s.nodes[0].Dir, t.TempDir()+"/backup"
 	replace := func(from, to string) {
 		s.killNodes()
 		must(t, os.RemoveAll(to))

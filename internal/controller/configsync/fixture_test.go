@@ -2,10 +2,7 @@ package configsync_test
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -19,6 +16,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // fixture is three namespaces, with the RaftCluster cfg in home. Its members are processes.
@@ -31,11 +29,10 @@ type fixture struct {
 	// proxy is nil if the operator reaches the API server directly.
 	proxy *proxy
 
-	cluster   *unstructured.Unstructured
-	address   string
-	arguments [][]string
-	nodes     []*exec.Cmd
-	store     *store.Client
+	cluster *unstructured.Unstructured
+	address string
+	nodes   []*harness.Node
+	store   *store.Client
 }
 
 func (k *kube) emptyFixture(t testing.TB) *fixture {
@@ -55,25 +52,13 @@ func (k *kube) newFixture(t testing.TB, members int) *fixture {
 	for _, role := range []string{"admin", "operator"} {
 		must(t, os.WriteFile(filepath.Join(dir, role), []byte(role+"-token-of-this-test"), 0o600))
 	}
-	addresses := freeAddresses(t, 3*members)
-	var peers []string
-	for i := range members {
-		peers = append(peers, fmt.Sprintf("n%d=%s", i, addresses[3*i+1]))
-	}
-	for i := range members {
-		s.arguments = append(s.arguments, []string{
-			fmt.Sprint("--name=n", i), fmt.Sprint("--data-dir=", dir, "/", i),
-			"--initial-peers=" + strings.Join(peers, ","), "--hosts=cfg.*",
-			"--http=" + addresses[3*i], "--peer=" + addresses[3*i+1], "--ops=" + addresses[3*i+2],
-			"--admin-token-file=" + dir + "/admin", "--operator-token-file=" + dir + "/operator",
-		})
-	}
+	s.nodes = harness.StartNodes(t, filepath.Join(s.bin, "node"), members,
+		"--hosts=cfg.*", "--admin-token-file="+dir+"/admin", "--operator-token-file="+dir+"/operator")
 	var err error
-	s.address = addresses[0]
+	s.address = s.nodes[0].HTTP
 	s.store, err = store.New(store.Options{Endpoints: []string{"http://" + s.address}, Token: "admin-token-of-this-test"})
 	must(t, err)
-	t.Cleanup(s.killNodes)
-	s.startNodes()
+	t.Cleanup(s.store.Close)
 	s.put("setup", "done", "") // A write waits for the new store's own first revision.
 	s.allow(`["*"]`)
 	s.apply(s.home, fmt.Sprintf(`{apiVersion: v1, kind: Secret, stringData: {token: operator-token-of-this-test}, metadata: {name: cfg-operator,
@@ -82,41 +67,12 @@ func (k *kube) newFixture(t testing.TB, members int) *fixture {
 	return s
 }
 
-// freeAddresses returns ports below the ephemeral range and above those of other
-// test packages, so they stay free while a node is down.
-func freeAddresses(t testing.TB, count int) (addresses []string) {
-	for _, offset := range rand.Perm(700) {
-		listener, err := new(net.ListenConfig).Listen(t.Context(), "tcp", fmt.Sprint("127.0.0.1:", 32_000+offset))
-		if err != nil {
-			continue
-		}
-		defer listener.Close()
-		if addresses = append(addresses, listener.Addr().String()); len(addresses) == count {
-			return addresses
-		}
-	}
-	t.Fatalf("found no %d free ports from 32000 to 32699", count)
-	return nil
-}
-
-func (s *fixture) startNodes() {
-	for _, arguments := range s.arguments {
-		node := exec.CommandContext(s.t.Context(), filepath.Join(s.bin, "node"), arguments...)
-		must(s.t, node.Start())
-		s.nodes = append(s.nodes, node)
-	}
-	eventually(s.t, "Ready:true", func() string {
-		cluster, err := s.store.Cluster(s.t.Context())
-		return fmt.Sprintf("%+v %v", cluster, err)
-	})
-}
+func (s *fixture) startNodes() { harness.StartAll(s.nodes...) }
 
 func (s *fixture) killNodes() {
 	for _, node := range s.nodes {
-		_ = node.Process.Kill()
-		_ = node.Wait()
+		node.Kill()
 	}
-	s.nodes = nil
 	s.store.Close()
 }
 

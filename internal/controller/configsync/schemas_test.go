@@ -144,7 +144,7 @@ func (k *kube) declaredSchemas(t *testing.T) {
 	s.declare(withSchema("host", "host"), "Synced")
 	set := s.await(s.set(s.pay, "app", withSchema("hots", "host")), "SchemaViolation")
 	s.killNodes()
-	must(t, os.RemoveAll(strings.TrimPrefix(s.arguments[0][1], "--data-dir=")))
+	must(t, os.RemoveAll(s.nodes[0].Dir))
 	s.startNodes()
 	s.put("setup", "done", "")
 	s.permit(access.Schemas)

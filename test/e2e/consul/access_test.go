@@ -73,9 +73,9 @@ func TestAccessRulesApplyToSidecarAndGateway(t *testing.T) {
 	}
 	send(t, "GET "+sidecar.status+"/readyz", "").expect(t, "503 Permission denied")
 
-	s.nodes[0].kill()
+	s.nodes[0].Kill()
 	gateway.expect("GET pay/db/url?token="+writer, "", "503 unavailable")
-	if log := sidecar.output() + gateway.output(); !strings.Contains(log, "request failed") ||
+	if log := sidecar.Output() + gateway.Output(); !strings.Contains(log, "request failed") ||
 		strings.Contains(log, writer) || strings.Contains(log, app) {
 		t.Errorf("want a logged failure without a token:\n%s", log)
 	}
@@ -99,13 +99,13 @@ func TestTheGatewayServesTLSAndUsesNoTokenOfItsOwn(t *testing.T) {
 	lender.Close()
 	key, err := x509.MarshalPKCS8PrivateKey(lender.TLS.Certificates[0].PrivateKey)
 	must(t, err)
-	address, roots := newAddress(), x509.NewCertPool()
+	address, roots := newAddress(t), x509.NewCertPool()
 	roots.AddCert(lender.Certificate())
 	p := start(t, dir, s.env(), conclave(t), "consul", "--forward-tokens", "--listen", address,
 		"--tls-cert", writeFile(t, dir, "tls.crt",
 			string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: lender.Certificate().Raw}))),
 		"--tls-key", writeFile(t, dir, "tls.key", string(pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: key}))))
-	awaitText(t, p.output, "serving")
+	awaitText(t, p.Output, "serving")
 	secure := http.Client{
 		Transport: &http.Transport{
 			DisableKeepAlives: true, TLSClientConfig: &tls.Config{RootCAs: roots, ServerName: "example.com"},

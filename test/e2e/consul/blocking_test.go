@@ -44,9 +44,9 @@ func TestBlockingQueries(t *testing.T) {
 			poll(deleted, "100ms").expect(t, "404").expectIndex(t, deleted)
 
 			result = a.block(path, deleted)
-			must(t, a.cmd.Process.Signal(syscall.SIGTERM))
+			must(t, a.Signal(syscall.SIGTERM))
 			result().expect(t, "503 stopping")
-			must(t, a.ended())
+			must(t, a.Wait(t))
 		})
 	}
 }

@@ -103,7 +103,7 @@ func TestNodeJSClient(t *testing.T) {
 	o.put("pay/db/url", "one")
 	p := start(t, dir, nil, node,
 		writeFile(t, dir, "watch.js", snippet(t, "consul.md", `require("consul")`, o.addresses()...)))
-	o.follow("pay/db/url", "two", p.output, "pay/db/url=one\n", "pay/db/url=one\npay/db/url=two\n",
+	o.follow("pay/db/url", "two", p.Output, "pay/db/url=one\n", "pay/db/url=one\npay/db/url=two\n",
 		"pay/db/url=one\npay/db/url=two\nno keys\n")
 }
 
@@ -115,7 +115,7 @@ func TestPythonClient(t *testing.T) {
 	o.put("pay/db/url", "one")
 	p := start(t, dir, nil, python,
 		writeFile(t, dir, "watch.py", snippet(t, "consul.md", "import consul", o.addresses()...)))
-	o.follow("pay/db/url", "two", p.output, "pay/db/url=one\n", "pay/db/url=one\npay/db/url=two\n",
+	o.follow("pay/db/url", "two", p.Output, "pay/db/url=one\n", "pay/db/url=one\npay/db/url=two\n",
 		"pay/db/url=one\npay/db/url=two\nno keys\n")
 }
 
@@ -142,9 +142,9 @@ func TestConsulCommand(t *testing.T) {
 	program := tier.Program(t, "consul", "conda-forge: consul=1.7.3")
 	o := observe(t)
 	p := start(t, "", nil, "sh", "-ec", snippet(t, "consul.md", "consul watch", o.addresses()...))
-	awaitText(t, p.output, "Success! Data written to: pay/db/url\npay/db/url:postgres://db\n")
+	awaitText(t, p.Output, "Success! Data written to: pay/db/url\npay/db/url:postgres://db\n")
 	encode := func(text string) string { return base64.StdEncoding.EncodeToString([]byte(text)) }
-	o.follow("pay/db/url", "two", p.output, encode("postgres://db"), encode("two"), "\nnull\n")
+	o.follow("pay/db/url", "two", p.Output, encode("postgres://db"), encode("two"), "\nnull\n")
 
 	for _, step := range [][2]string{
 		{"put -cas -modify-index=1 pay/db/url one", "CAS failed"},
@@ -164,7 +164,7 @@ func TestConsulCommand(t *testing.T) {
 func TestTraefik(t *testing.T) {
 	tier.Release(t)
 	tier.Program(t, "traefik", "conda-forge: traefik=3.7.1")
-	o, web := observe(t), newAddress()
+	o, web := observe(t), newAddress(t)
 	backend := func(name string) string {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { fmt.Fprint(w, name) }))
 		t.Cleanup(server.Close)

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -177,10 +178,10 @@ func TestAdapterResponses(t *testing.T) {
 
 func TestConsulResponses(t *testing.T) {
 	tier.Release(t)
-	program, port := tier.Program(t, "consul", "conda-forge: consul=1.7.3"), newPort()
+	program, port := tier.Program(t, "consul", "conda-forge: consul=1.7.3"), harness.Ports(t, 3)
 	start(t, t.TempDir(), nil, program, "agent", "-dev", "-node=test", "-bind="+host, "-client="+host, "-hcl", fmt.Sprintf(
 		"disable_update_check = true\ndisable_anonymous_signature = true\nconnect { enabled = false }\n"+
-			"ports {\nhttp = %d\nserver = %d\nserf_lan = %d\nserf_wan = -1\ndns = -1\ngrpc = -1\n}", port, newPort(), newPort()))
+			"ports {\nhttp = %d\nserver = %d\nserf_lan = %d\nserf_wan = -1\ndns = -1\ngrpc = -1\n}", port, port+1, port+2))
 	r := &replayer{t: t, address: fmt.Sprintf("%s:%d", host, port)}
 	awaitText(t, func() string { return send(t, "GET http://"+r.address+"/v1/catalog/services", "").body }, `"consul"`)
 	for _, e := range sameAsConsul {

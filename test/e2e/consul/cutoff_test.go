@@ -6,7 +6,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"slices"
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/client"
@@ -16,13 +15,13 @@ import (
 // relayFirstMember restarts the first member as a follower behind a relay. Adapters ask that
 // member first. After cut, it still serves clients, but hears nothing from the leader.
 func (s *store) relayFirstMember() (cut func()) {
-	s.nodes[0].kill()
+	s.nodes[0].Kill()
 	s.put("pay/other", "elects another leader")
-	listener, err := net.Listen("tcp", s.args[0][slices.Index(s.args[0], "--peer")+1])
+	listener, err := net.Listen("tcp", s.nodes[0].Peer)
 	must(s.t, err)
 	ctx, cancel := context.WithCancel(s.t.Context())
 	context.AfterFunc(ctx, func() { _ = listener.Close() })
-	hidden := newAddress()
+	hidden := newAddress(s.t)
 	relay := func(from net.Conn) {
 		defer from.Close()
 		to, err := net.Dial("tcp", hidden)
@@ -39,7 +38,7 @@ func (s *store) relayFirstMember() (cut func()) {
 			go relay(from)
 		}
 	}()
-	s.startNode(0, "--peer", hidden)
+	s.nodes[0].Start("--peer", hidden)
 	awaitText(s.t, func() string { return send(s.t, "GET "+s.ops[0]+"/quorumz", "").String() }, "200 ")
 	return func() {
 		cancel()
@@ -70,7 +69,7 @@ func TestACutOffMemberHidesNoRolloutOrRelease(t *testing.T) {
 	result().expect(t, "200 two")
 
 	send(t, "GET "+probed.status+"/readyz", "").expect(t, "200")
-	s.nodes[1].kill()
+	s.nodes[1].Kill()
 	awaitText(t, func() string { return send(t, "GET "+probed.status+"/readyz", "").String() }, "503 ")
 }
 

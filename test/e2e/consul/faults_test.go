@@ -39,26 +39,26 @@ func TestConsulTemplateKeepsItsFileThroughFaults(t *testing.T) {
 	expect("start")
 
 	a.awaitWaiting(1)
-	s.nodes[0].kill()
+	s.nodes[0].Kill()
 	change("without-a-member")
 
-	s.nodes[1].kill()
+	s.nodes[1].Kill()
 	awaitRefusals(503)
 	a.expect("GET pay/db/none", "", "503 unavailable")
 	a.expectStaleReads()
-	s.startNode(0)
-	s.startNode(1)
+	s.nodes[0].Start()
+	s.nodes[1].Start()
 	change("with-a-quorum")
 
 	backups := t.TempDir()
 	s.cli("backup", "save", backups)
 	change("after-the-backup")
 	for _, n := range s.nodes {
-		n.kill()
+		n.Kill()
 	}
 	send(t, "GET "+a.status+"/readyz", "").expect(t, "503 unavailable")
 	send(t, "GET "+a.status+"/livez", "").expect(t, "200 ok")
-	s.startNode(0, "--data-dir", t.TempDir(), "--initial-state", "existing",
+	s.nodes[0].Start("--data-dir", t.TempDir(), "--initial-state", "existing",
 		"--cluster-id", strings.Repeat("ab", 16), "--restore-member", "a", "--hold-readers", "3s")
 	awaitRefusals(503)
 	s.cli("backup", "bootstrap", backups, "--ops", s.ops[0])

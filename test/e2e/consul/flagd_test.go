@@ -26,18 +26,18 @@ func TestFlagdTakesAChangeFromALayer(t *testing.T) {
 		`"interval"`, `"authHeader": "Bearer `+token+`", "interval"`)
 	program := build(t, "flagd", "flagd", ".")
 	flagd := start(t, "", nil, program, sources, "new-checkout")
-	awaitText(t, flagd.output, "new-checkout true <nil>\n")
+	awaitText(t, flagd.Output, "new-checkout true <nil>\n")
 	s.remove("pay/prod/flags/new-checkout")
-	awaitText(t, flagd.output, "new-checkout true <nil>\nnew-checkout false <nil>\n")
+	awaitText(t, flagd.Output, "new-checkout true <nil>\nnew-checkout false <nil>\n")
 
 	document := s.cli("render", "pay", "--prefix", "base/")
 	s.cli("put", "pay", "flags.json", "--type", "application/json", "--value", document)
 	whole := start(t, "", nil, program,
 		strings.Replace(sources, "render/pay?prefix=base/&overlay=prod/", "kv/pay/flags.json", 1), "new-checkout")
-	awaitText(t, whole.output, "new-checkout false <nil>\n")
+	awaitText(t, whole.Output, "new-checkout false <nil>\n")
 
 	s.cli("put", "pay", "prod/flags/new-checkout", "--type", "application/json", "--value", `{"defaultVariant": "none"}`)
-	awaitText(t, flagd.output, "false <nil>\nrejected: ")
+	awaitText(t, flagd.Output, "false <nil>\nrejected: ")
 }
 
 func TestFlagdsSchemaRefusesMalformedFlags(t *testing.T) {
@@ -78,9 +78,9 @@ func TestFlagdsNodeJSProviderReadsTheAgentsFile(t *testing.T) {
 	must(t, err)
 	writeFile(t, dir, "app.js", snippet(t, flagdReference, "FlagdProvider"))
 	app := start(t, dir, s.env(), "sh", "-ec", snippet(t, flagdReference, "conclave agent"))
-	awaitText(t, app.output, "new-checkout true\n")
+	awaitText(t, app.Output, "new-checkout true\n")
 	// The agent would reject this deletion if it emptied the layer.
 	_, err = run(t, "", s.env(), "sh", "-ec", snippet(t, "flags.md", "conclave delete"))
 	must(t, err)
-	awaitText(t, app.output, "new-checkout false\n")
+	awaitText(t, app.Output, "new-checkout false\n")
 }

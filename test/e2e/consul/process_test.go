@@ -5,14 +5,12 @@ package consul
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -26,9 +24,8 @@ const waitTimeout = 60 * time.Second
 var (
 	binDir string
 	builds sync.Map
-	// host is a loopback address that other runs are unlikely to use.
-	host     = fmt.Sprintf("127.%d.%d.%d", 1+rand.N(250), rand.N(250), 1+rand.N(250))
-	lastPort atomic.Int32
+	// host differs from the manual's 127.0.0.1, so that snippet finds an address that a test forgot to replace.
+	host = harness.RandomLoopback()
 )
 
 func TestMain(m *testing.M) {
@@ -47,9 +44,7 @@ func must(t *testing.T, err error) {
 	}
 }
 
-func newPort() int32 { return 19100 + lastPort.Add(1) }
-
-func newAddress() string { return fmt.Sprintf("%s:%d", host, newPort()) }
+func newAddress(t *testing.T) string { return harness.AddressOn(t, host) }
 
 var await = harness.Await
 
@@ -88,13 +83,6 @@ func conclave(t *testing.T) string {
 	return program
 }
 
-// process is a program that runs until the test ends.
-type process struct {
-	cmd   *exec.Cmd
-	log   string
-	ended func() error
-}
-
 // newCommand returns a command that inherits no variable but PATH, so that it finds no proxy, token or other
 // server.
 func newCommand(t *testing.T, dir string, env []string, line ...string) *exec.Cmd {
@@ -106,38 +94,10 @@ func newCommand(t *testing.T, dir string, env []string, line ...string) *exec.Cm
 	return cmd
 }
 
-func start(t *testing.T, dir string, env []string, line ...string) *process {
+// start runs a program until the test ends.
+func start(t *testing.T, dir string, env []string, line ...string) *harness.Process {
 	t.Helper()
-	p := &process{cmd: newCommand(t, dir, env, line...), log: filepath.Join(t.TempDir(), "log")}
-	log, err := os.Create(p.log)
-	must(t, err)
-	defer log.Close()
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	must(t, p.cmd.Start())
-	p.ended = sync.OnceValue(p.cmd.Wait)
-	t.Cleanup(func() {
-		p.kill()
-		if out := p.output(); t.Failed() {
-			t.Logf("%s:\n%s", line[0], out[max(0, len(out)-1500):])
-		}
-	})
-	return p
-}
-
-func (p *process) kill() {
-	if p.cmd.ProcessState == nil {
-		_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
-		_ = p.ended()
-	}
-}
-
-func (p *process) output() string { return readFile(p.log) }
-
-// memory returns a field of /proc/PID/status in MiB.
-func (p *process) memory(field string) (mib float64) {
-	_, rest, _ := strings.Cut(readFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid)), field+":")
-	_, _ = fmt.Sscan(rest, &mib)
-	return mib / 1024
+	return harness.Start(t, newCommand(t, dir, env, line...))
 }
 
 // run returns a program's standard output. Its error includes the standard error.

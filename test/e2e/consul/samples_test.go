@@ -38,8 +38,8 @@ func TestSamples(t *testing.T) {
 	sidecar, sample := startSample(s, "consul-sidecar.yaml", token)
 	script := regexp.MustCompile(`(?s)while sleep.*done 3>&1`).FindString(sample)
 	app := start(t, "", nil, "sh", "-c", strings.Replace(script, "127.0.0.1:8500", sidecar.address, 1))
-	awaitText(t, app.output, "b25l")
+	awaitText(t, app.Output, "b25l")
 	sidecar.awaitWaiting(1)
 	s.put("shop/app/greeting", "two")
-	awaitText(t, app.output, "dHdv")
+	awaitText(t, app.Output, "dHdv")
 }

@@ -40,8 +40,8 @@ func TestWhatSpringNeeds(t *testing.T) {
 	a.expect("GET pay/checkout/?recurse&wait=55s&index=-1", "", "200 db/url", token).expectIndex(t, 1)
 	a.expect("GET pay/checkout/?recurse&wait=55s&index=1", "", "200 db/url", token).expectIndex(t, index)
 
-	s.nodes[1].kill()
-	s.nodes[2].kill()
+	s.nodes[1].Kill()
+	s.nodes[2].Kill()
 	awaitText(t, func() string { return health("status/leader").String() }, "503 the store is unavailable")
 	a.expect("GET pay/checkout/?recurse", "", "429 unavailable", token, springAgent)
 	a.expect("GET pay/checkout/?recurse", "", "503 unavailable", token)
@@ -49,7 +49,7 @@ func TestWhatSpringNeeds(t *testing.T) {
 
 // springApp is spring/App.java with the libraries of one version.
 type springApp struct {
-	*process
+	*harness.Process
 	t              *testing.T
 	classPath, url string
 }
@@ -73,22 +73,20 @@ func buildSpringApp(t *testing.T, boot, cloud string) *springApp {
 
 // start runs the application with the manual's settings, and reports whether it came up.
 func (app *springApp) start(adapter, token string) bool {
-	t, dir, address := app.t, app.t.TempDir(), newAddress()
+	t, dir, address := app.t, app.t.TempDir(), newAddress(app.t)
 	adapterHost, adapterPort, _ := strings.Cut(adapter, ":")
 	_, port, _ := strings.Cut(address, ":")
 	writeFile(t, dir, "application.properties",
 		snippet(t, "consul.md", "spring.config.import", "127.0.0.1", adapterHost, "8500", adapterPort))
 	app.url = "http://" + address
-	app.process = start(t, dir, nil, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", app.classPath,
+	app.Process = start(t, dir, nil, "java", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-cp", app.classPath,
 		"app.App", "--server.address="+host,
 		"--server.port="+port, "--spring.cloud.consul.config.acl-token="+token,
 		"--management.endpoints.web.exposure.include=health,refresh",
 		"--management.endpoint.health.show-components=always")
-	ended := make(chan error, 1)
-	go func(p *process) { ended <- p.ended() }(app.process)
-	for deadline := time.Now().Add(5 * waitTimeout); !strings.Contains(app.output(),
+	for deadline := time.Now().Add(5 * waitTimeout); !strings.Contains(app.Output(),
 		"Started App"); time.Sleep(200 * time.Millisecond) {
-		if len(ended) > 0 {
+		if app.HasExited() {
 			return false
 		}
 		if time.Now().After(deadline) {
@@ -112,14 +110,14 @@ func TestSpringCloudConsul(t *testing.T) {
 			s.put("pay/checkout/db/url", "one")
 			a := s.startAdapter("--forward-tokens")
 
-			s.nodes[0].kill()
+			s.nodes[0].Kill()
 			if app.start(a.address, token) {
 				t.Fatalf("the application started during an outage, with %s", app.values())
 			}
 			if a.metric(`requests_total{code="503"}`)+a.metric(`requests_total{code="429"}`) == 0 {
 				t.Fatal("the application failed before it asked the adapter")
 			}
-			s.startNode(0)
+			s.nodes[0].Start()
 			s.put("pay/checkout/db/url", "two")
 			if !app.start(a.address, token) {
 				t.Fatal("the application didn't start after the outage")
@@ -131,13 +129,13 @@ func TestSpringCloudConsul(t *testing.T) {
 			awaitText(t, app.values, "[three eu]")
 			refreshed := time.Since(began)
 
-			s.nodes[0].kill()
+			s.nodes[0].Kill()
 			send(t, "POST "+app.url+"/actuator/refresh", "").expect(t, "500")
 			send(t, "GET "+app.url, "").expect(t, "200 [three eu]")
-			s.startNode(0)
+			s.nodes[0].Start()
 			s.put("pay/application/region", "us")
 			awaitText(t, app.values, "[three us]")
-			app.kill()
+			app.Kill()
 			if version[0] == "5.0" {
 				recoverBehindAProxy(t, app, a, token)
 			}

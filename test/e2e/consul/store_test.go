@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -23,8 +23,7 @@ const adminToken = "the-token-of-the-admin"
 type store struct {
 	*client.Client
 	t              *testing.T
-	nodes          []*process
-	args           [][]string
+	nodes          []*harness.Node
 	endpoints, ops []string
 }
 
@@ -33,21 +32,14 @@ func startStore(t *testing.T, size int, flags ...string) *store {
 	if !tier.Full() { // The release tier's measurements need an otherwise idle machine.
 		t.Parallel()
 	}
-	s, dir := &store{t: t, nodes: make([]*process, size)}, t.TempDir()
-	var peers []string
-	for i := range size {
-		name, api, peer, ops := string(rune('a'+i)), newAddress(), newAddress(), newAddress()
-		peers, s.endpoints, s.ops = append(peers, name+"="+peer),
-			append(s.endpoints, "http://"+api), append(s.ops, "http://"+ops)
-		s.args = append(s.args,
-			append([]string{harness.Program(t, "node"), "--name", name, "--data-dir", filepath.Join(dir, name),
-				"--http", api, "--peer", peer, "--ops", ops, "--admin-token-file", writeFile(t, dir, "token", adminToken)},
-				flags...))
+	flags = append([]string{"--admin-token-file", writeFile(t, t.TempDir(), "token", adminToken)}, flags...)
+	hosts := slices.Repeat([]string{host}, size)
+	s := &store{t: t, nodes: harness.NewNodesOn(t, harness.Program(t, "node"), hosts, flags...)}
+	for _, n := range s.nodes {
+		s.endpoints = append(s.endpoints, "http://"+n.HTTP)
+		s.ops = append(s.ops, "http://"+n.Ops)
 	}
-	for i := range size {
-		s.args[i] = append(s.args[i], "--initial-peers", strings.Join(peers, ","))
-		s.startNode(i)
-	}
+	harness.StartAll(s.nodes...)
 	var err error
 	s.Client, err = client.New(client.Options{Endpoints: s.endpoints, Token: adminToken, Attempts: 100})
 	must(t, err)
@@ -56,10 +48,6 @@ func startStore(t *testing.T, size int, flags ...string) *store {
 		awaitText(t, func() string { return send(t, "GET "+ops+"/quorumz", "").String() }, "200 ")
 	}
 	return s
-}
-
-func (s *store) startNode(i int, flags ...string) {
-	s.nodes[i] = start(s.t, "", nil, append(s.args[i], flags...)...)
 }
 
 // env makes conclave act as the admin.
@@ -103,18 +91,26 @@ func (s *store) setRules(rules string) {
 
 // adapter is a "conclave consul" process.
 type adapter struct {
-	*process
+	*harness.Process
 	t               *testing.T
 	address, status string
 }
 
 func (s *store) startAdapter(flags ...string) *adapter {
 	s.t.Helper()
-	a := &adapter{t: s.t, address: newAddress(), status: "http://" + newAddress()}
-	a.process = start(s.t, "", nil, append([]string{conclave(s.t), "consul", "--endpoint", strings.Join(s.endpoints, ","),
-		"--listen", a.address, "--status", strings.TrimPrefix(a.status, "http://")}, flags...)...)
-	awaitText(s.t, func() string { return send(s.t, "GET "+a.status+"/readyz", "").String() }, "200 ")
+	status := newAddress(s.t)
+	a := &adapter{t: s.t, address: newAddress(s.t), status: "http://" + status}
+	a.Process = start(s.t, "", nil, append([]string{conclave(s.t), "consul", "--endpoint", strings.Join(s.endpoints, ","),
+		"--listen", a.address, "--status", status}, flags...)...)
+	a.AwaitReady(s.t, status)
 	return a
+}
+
+// memory returns a field of /proc/PID/status in MiB.
+func (a *adapter) memory(field string) (mib float64) {
+	_, rest, _ := strings.Cut(readFile(fmt.Sprintf("/proc/%d/status", a.PID())), field+":")
+	_, _ = fmt.Sscan(rest, &mib)
+	return mib / 1024
 }
 
 // kv sends "METHOD PATH" to the KV route.

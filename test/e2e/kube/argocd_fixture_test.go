@@ -3,7 +3,6 @@ package kube
 import (
 	"context"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -14,6 +13,7 @@ import (
 
 	"sigs.k8s.io/yaml"
 
+	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -77,12 +77,7 @@ func (a *argoFixture) startArgo() {
 	a.git("init", "--initial-branch=main")
 }
 
-func (a *argoFixture) freePort() string {
-	listener, err := net.Listen("tcp", "127.0.0.1:0")
-	a.must(err)
-	defer listener.Close()
-	return fmt.Sprint(listener.Addr().(*net.TCPAddr).Port)
-}
+func (a *argoFixture) freePort() string { return fmt.Sprint(harness.Ports(a.t, 1)) }
 
 // serveProgram runs a server until the test ends, and prints the end of its log after a failure.
 func (a *argoFixture) serveProgram(name, program string, args ...string) {

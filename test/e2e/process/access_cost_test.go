@@ -90,7 +90,7 @@ func (c *cluster) cpuPerRead(b *testing.B, call apiCall) float64 {
 // cpuTime sums the nodes' CPU clocks, which are finer than the ticks in /proc.
 func (c *cluster) cpuTime(b *testing.B) (total time.Duration) {
 	for _, n := range c.nodes {
-		clock := int32(^n.process().cmd.Process.Pid<<3 | 2) // As clock_getcpuclockid(3) computes it.
+		clock := int32(^n.process().PID()<<3 | 2) // As clock_getcpuclockid(3) computes it.
 		var used unix.Timespec
 		if err := unix.ClockGettime(clock, &used); err != nil {
 			b.Fatal(err)

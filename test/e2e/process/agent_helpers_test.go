@@ -23,11 +23,12 @@ func (c *cluster) newAgent(args ...string) agentProcess {
 	c.t.Helper()
 	program, err := cliBinary()
 	mustSucceed(c.t, err)
-	ports, dir := freePorts(c.t, loopback(), 0), c.t.TempDir()
+	host, dir := harness.RandomLoopback(), c.t.TempDir()
+	status := harness.AddressOn(c.t, host)
 	a := agentProcess{&node{
 		t: c.t, name: "agent", program: program, dir: dir, env: []string{"DIR=" + dir},
-		log: filepath.Join(c.t.TempDir(), "log"), http: ports[0], ops: ports[1],
-		args: []string{"agent", namespace, "--prefix=app/", "--status", ports[1], "--timeout=1m", "--wait=1m"},
+		log: filepath.Join(c.t.TempDir(), "log"), http: harness.AddressOn(c.t, host), ops: status,
+		args: []string{"agent", namespace, "--prefix=app/", "--status", status, "--timeout=1m", "--wait=1m"},
 	}}
 	for _, n := range c.nodes {
 		a.args = append(a.args, "--endpoint=http://"+n.http)

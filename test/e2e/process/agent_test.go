@@ -279,7 +279,7 @@ func BenchmarkAgent(b *testing.B) {
 		a.awaitText("out", func() string { return a.read("out") }, strings.Contains, value)
 		delays = append(delays, time.Since(sent))
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.process().cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", a.process().PID()))
 	mustSucceed(b, err)
 	_, peak, _ := strings.Cut(string(status), "VmHWM:")
 	var kib float64

@@ -19,6 +19,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -187,7 +188,7 @@ func TestBackupDrillRunsFromThePage(t *testing.T) {
 	script := "exec > output 2>&1\n" + strings.Join(shellExamples(t, "../../../docs/operate/backups.md"), "")
 	// timeout ends the whole process group, even if this test is killed.
 	shell := exec.Command("timeout", "-s", "KILL", fmt.Sprint(2*waitTimeout.Seconds()),
-		"bash", "-ec", strings.ReplaceAll(script, "127.0.0.1", loopback()))
+		"bash", "-ec", strings.ReplaceAll(script, "127.0.0.1", harness.RandomLoopback()))
 	shell.Dir, shell.Env = dir, []string{"PATH=" + dir + "/bin:" + os.Getenv("PATH"), "TMPDIR=" + dir}
 	shell.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	mustSucceed(t, shell.Start())

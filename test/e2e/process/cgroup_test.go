@@ -47,7 +47,7 @@ func (n *node) anonymousBytes() int64 {
 	if p == nil {
 		return 0
 	}
-	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.cmd.Process.Pid))
+	status, _ := os.ReadFile(fmt.Sprintf("/proc/%d/status", p.PID()))
 	_, rest, _ := strings.Cut(string(status), "RssAnon:")
 	number, _, _ := strings.Cut(rest, "kB")
 	kib, _ := strconv.ParseInt(strings.TrimSpace(number), 10, 64)

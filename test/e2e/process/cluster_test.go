@@ -11,10 +11,11 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // A cluster is a set of nodes that are configured as each other's peers.
@@ -28,35 +29,21 @@ type cluster struct {
 // so on. Their processes are killed when the test ends.
 func newCluster(t testing.TB, size int, flags ...string) *cluster {
 	t.Helper()
-	host := loopback()
-	hosts := make([]string, size)
-	for i := range hosts {
-		hosts[i] = host
-	}
-	return newClusterAt(t, hosts, flags...)
+	return newClusterAt(t, slices.Repeat([]string{harness.RandomLoopback()}, size), flags...)
 }
 
 // newClusterAt configures one node at each of the hosts, and starts none.
 func newClusterAt(t testing.TB, hosts []string, flags ...string) *cluster {
 	t.Helper()
-	dir := t.TempDir()
 	c := &cluster{t: t, http: newHTTPClient()}
-	var peers []string
-	for i, host := range hosts {
-		ports := freePorts(t, host, i)
-		n := &node{
-			t: t, name: string(rune('a' + i)),
-			http: ports[0], peer: ports[1], ops: ports[2],
-		}
-		n.dir, n.log = filepath.Join(dir, n.name), filepath.Join(dir, n.name+".log")
-		c.nodes = append(c.nodes, n)
-		peers = append(peers, n.name+"="+n.peer)
-	}
-	for _, n := range c.nodes {
-		n.args = append([]string{
-			"--name", n.name, "--data-dir", n.dir, "--initial-peers", strings.Join(peers, ","),
-			"--http", n.http, "--peer", n.peer, "--ops", n.ops,
-		}, slices.Concat(encryptionFlags(t, dir), flags)...)
+	// The harness only configures the members. A node of this package starts its own process, because tests edit
+	// its arguments and wrap its command.
+	for _, member := range harness.NewNodesOn(t, "", hosts) {
+		c.nodes = append(c.nodes, &node{
+			t: t, name: member.Name, dir: member.Dir, log: member.Log,
+			http: member.HTTP, peer: member.Peer, ops: member.Ops,
+			args: slices.Concat(member.Args(), encryptionFlags(t, filepath.Dir(member.Dir)), flags),
+		})
 	}
 	t.Cleanup(c.tearDown)
 	return c
@@ -169,45 +156,6 @@ func (c *cluster) awaitAgreement() {
 		}
 		return nil
 	})
-}
-
-// loopback returns a random loopback address, which other tests are unlikely to use. On Linux, all of
-// 127.0.0.0/8 is local.
-func loopback() string {
-	return fmt.Sprintf("127.%d.%d.%d", 10+rand.N(240), rand.N(250), 1+rand.N(250))
-}
-
-// freePorts searches this range. It is below Linux's ephemeral ports, so that no outgoing connection takes a
-// node's port during a restart.
-const (
-	portMin = 12_000
-	portMax = 32_000
-	// nodesMax is the largest number of nodes, because each name is one letter.
-	nodesMax = 26
-)
-
-// freePorts returns three unused addresses of a host. Each node searches its own part of the range, because the
-// other nodes' ports look free until they start. The ports of a host outside 127.0.0.0/8 are assumed to be free.
-func freePorts(t testing.TB, host string, node int) [3]string {
-	t.Helper()
-	const part = (portMax - portMin) / nodesMax
-	for range 100 {
-		base := portMin + node*part + rand.N(part-2)
-		var found [3]string
-		free := 0
-		for i := range found {
-			found[i] = net.JoinHostPort(host, fmt.Sprint(base+i))
-			if listener, err := net.Listen("tcp", found[i]); err == nil {
-				listener.Close()
-				free++
-			}
-		}
-		if free == len(found) || !strings.HasPrefix(host, "127.") {
-			return found
-		}
-	}
-	t.Fatalf("%s has no three free ports in a row", host)
-	return [3]string{}
 }
 
 // requestTimeout is the default timeout of a request.

@@ -198,9 +198,9 @@ func (f *exampleFixture) awaitRollout(state client.RolloutState, reason string) 
 func (f *exampleFixture) startPods() []*node {
 	var started []*node
 	for _, program := range f.programs {
-		host := loopback()
+		host := harness.RandomLoopback()
 		pod := &node{
-			t: f.t, name: fmt.Sprint(program.language, "-", len(f.pods)), http: freePorts(f.t, host, 0)[0],
+			t: f.t, name: fmt.Sprint(program.language, "-", len(f.pods)), http: harness.AddressOn(f.t, host),
 			program: program.command[0], args: program.command[1:], log: filepath.Join(f.t.TempDir(), "log"),
 		}
 		pod.env = slices.Concat([]string{
@@ -324,7 +324,7 @@ func countLogged(pod *node, text string) int { return strings.Count(pod.logSince
 func (f *exampleFixture) awaitExit(pod *node) error {
 	f.t.Helper()
 	select {
-	case <-pod.process().ended:
+	case <-pod.process().Exited():
 	case <-time.After(exampleTimeout):
 		f.t.Fatalf("%s has not ended within %v", pod.name, exampleTimeout)
 	}

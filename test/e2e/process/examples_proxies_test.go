@@ -21,6 +21,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -121,7 +122,7 @@ func (p *exampleProxy) set(behavior proxyBehavior) {
 func (f *exampleFixture) startNginx(location, directives string) (requests func() int64) {
 	dir := f.t.TempDir()
 	proxy := &node{t: f.t, name: "nginx", program: needNginx(f.t), log: filepath.Join(dir, "log")}
-	proxy.http = freePorts(f.t, loopback(), 0)[0]
+	proxy.http = harness.AddressOn(f.t, harness.RandomLoopback())
 	proxy.args = []string{"-e", "stderr", "-p", dir, "-c", "nginx.conf"}
 	config := fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; events {}
 http {
@@ -287,7 +288,7 @@ type processUsage struct{ threads, descriptors int }
 // usageOf returns the lowest usage in some samples, so that a request in flight doesn't count.
 func (f *exampleFixture) usageOf(pod *node) processUsage {
 	count := func(folder string) int {
-		entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/%s", pod.process().cmd.Process.Pid, folder))
+		entries, err := os.ReadDir(fmt.Sprintf("/proc/%d/%s", pod.process().PID(), folder))
 		mustSucceed(f.t, err)
 		return len(entries)
 	}

@@ -210,7 +210,7 @@ func (f workerFixture) killPods() {
 	for _, pod := range f.pods {
 		running := pod.process()
 		if running != nil {
-			syscall.Kill(-running.cmd.Process.Pid, syscall.SIGKILL)
+			syscall.Kill(-running.PID(), syscall.SIGKILL)
 			pod.wait()
 		}
 	}

@@ -13,6 +13,8 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // A badStart is an invalid way to start a node.
@@ -249,7 +251,7 @@ func TestBadStartWithExistingData(t *testing.T) {
 	c := startCluster(t, 1)
 	owner := c.nodes[0]
 	c.put(owner, "kept", "value")
-	other := newClusterAt(t, []string{loopback()}).nodes[0] // for its ports
+	other := newClusterAt(t, []string{harness.RandomLoopback()}).nodes[0] // for its ports
 	elsewhere := []string{"--http", other.http, "--peer", other.peer, "--ops", other.ops, "--data-dir", owner.dir}
 	again := func(flags ...string) []string { return append(append([]string{}, flags...), elsewhere...) }
 

@@ -164,7 +164,7 @@ func (m *largeStoreFixture) memory() string {
 	if status, _ := m.node.health("/debug/pprof/heap?gc=1"); status != http.StatusOK { // Garbage doesn't count.
 		m.t.Fatalf("a profile of the heap: status %d", status)
 	}
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.node.process().cmd.Process.Pid))
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", m.node.process().PID()))
 	if err != nil {
 		m.t.Fatal(err)
 	}

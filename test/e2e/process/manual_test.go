@@ -4,8 +4,6 @@ package process
 
 import (
 	"fmt"
-	"math/rand/v2"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -15,6 +13,7 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -73,7 +72,7 @@ func TestExamplesOfTheNodesPageRun(t *testing.T) {
 	tier.Long(t)
 	runInParallel(t)
 	needShell(t)
-	dir, host := t.TempDir(), loopback()
+	dir, host := t.TempDir(), harness.RandomLoopback()
 	mustSucceed(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
 	mustSucceed(t, os.Symlink(buildCLI(t), filepath.Join(dir, "bin", "conclave")))
 	mustSucceed(t, os.Symlink(nodeBinary(t), filepath.Join(dir, "bin", "node")))
@@ -114,7 +113,7 @@ func TestTheReadmeRunsOnThisMachine(t *testing.T) {
 	runInParallel(t)
 	needShell(t)
 	tier.Program(t, "make", "Debian: make")
-	blocks, port := readmeBlocks(t), freeDevPort(t)
+	blocks, port := readmeBlocks(t), harness.Ports(t, harness.DevPorts)
 	dir := linkRepository(t, port)
 	ports := strings.NewReplacer(":8400", fmt.Sprint(":", port), ":8410", fmt.Sprint(":", port+10))
 
@@ -172,29 +171,4 @@ func linkRepository(t *testing.T, port int) string {
 	wrapper := fmt.Sprintf("#!/bin/sh\nexec bin/built-node \"$@\" --base-port %d\n", port)
 	mustSucceed(t, os.WriteFile(filepath.Join(dir, "bin", "node"), []byte(wrapper), 0o755))
 	return dir
-}
-
-// freeDevPort returns a first port for `node dev` such that all its ports are free.
-func freeDevPort(t *testing.T) int {
-	t.Helper()
-	const ports = 23
-	for range 100 {
-		first := portMin + rand.N(portMax-portMin-ports)
-		if portsAreFree(first, ports) {
-			return first
-		}
-	}
-	t.Fatalf("127.0.0.1 has no %d free ports in a row", ports)
-	return 0
-}
-
-func portsAreFree(first, count int) bool {
-	for port := first; port < first+count; port++ {
-		listener, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
-		if err != nil {
-			return false
-		}
-		listener.Close()
-	}
-	return true
 }

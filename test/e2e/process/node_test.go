@@ -3,13 +3,10 @@
 package process
 
 import (
-	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
-	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -46,49 +43,26 @@ type node struct {
 	http, peer, ops string
 
 	mu      sync.Mutex
-	running *process
-}
-
-// process is one run of a node.
-type process struct {
-	cmd *exec.Cmd
-	// ended is closed when the process has exited and err is set.
-	ended chan struct{}
-	err   error
+	running *harness.Process
 }
 
 // start starts the node's process and returns at once.
 func (n *node) start() {
 	n.t.Helper()
-	log, err := os.OpenFile(n.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o600)
-	if err != nil {
-		n.t.Fatal(err)
-	}
-	defer log.Close()
 	program := n.program
 	if program == "" {
 		program = nodeBinary(n.t)
 	}
 	line := append(append([]string{}, n.wrap...), program)
 	line = append(line, n.args...)
-	p := &process{cmd: exec.Command(line[0], line[1:]...), ended: make(chan struct{})}
-	p.cmd.Env = append(os.Environ(), n.env...)
-	p.cmd.Stdout, p.cmd.Stderr = log, log
-	// The process dies with the test, even if the test is killed.
-	p.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	cmd := exec.Command(line[0], line[1:]...)
+	cmd.Env = append(os.Environ(), n.env...)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.running != nil {
 		n.t.Fatalf("node %s runs already", n.name)
 	}
-	if err := p.cmd.Start(); err != nil {
-		n.t.Fatalf("start node %s: %v", n.name, err)
-	}
-	n.running = p
-	go func() {
-		p.err = p.cmd.Wait()
-		close(p.ended)
-	}()
+	n.running = harness.Launch(n.t, cmd, n.log)
 }
 
 // signal sends a signal to the running process.
@@ -99,7 +73,7 @@ func (n *node) signal(s syscall.Signal) {
 	if n.running == nil {
 		n.t.Fatalf("node %s doesn't run", n.name)
 	}
-	if err := n.running.cmd.Process.Signal(s); err != nil {
+	if err := n.running.Signal(s); err != nil {
 		n.t.Fatalf("send %v to node %s: %v", s, n.name, err)
 	}
 }
@@ -127,18 +101,14 @@ func (n *node) wait() error {
 	if p == nil {
 		return nil
 	}
-	select {
-	case <-p.ended:
-	case <-time.After(waitTimeout):
-		n.t.Fatalf("node %s has not ended within %v", n.name, waitTimeout)
-	}
+	err := p.Wait(n.t)
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.running = nil
-	return p.err
+	return err
 }
 
-func (n *node) process() *process {
+func (n *node) process() *harness.Process {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.running
@@ -147,8 +117,7 @@ func (n *node) process() *process {
 // discard kills the process, if there is one. It never fails the test, so it suits cleanups.
 func (n *node) discard() {
 	if p := n.process(); p != nil {
-		_ = p.cmd.Process.Kill() // It may have ended by itself.
-		<-p.ended
+		p.Kill()
 	}
 }
 
@@ -166,51 +135,22 @@ func (n *node) alive() error {
 	if p == nil {
 		return fmt.Errorf("node %s doesn't run", n.name)
 	}
-	select {
-	case <-p.ended:
-		return fmt.Errorf("node %s ended by itself: %v\n%s", n.name, p.err, n.logTail())
-	default:
-		return nil
+	if p.HasExited() {
+		return fmt.Errorf("node %s ended by itself: %v\n%s", n.name, p.Wait(n.t), n.logTail())
 	}
+	return nil
 }
 
 // awaitReady waits until /readyz returns 200.
 func (n *node) awaitReady() {
 	n.t.Helper()
-	await(n.t, "node "+n.name+" gets ready", func() error {
-		if err := n.alive(); err != nil {
-			n.t.Fatal(err)
-		}
-		status, text := n.health("/readyz")
-		if status != 200 {
-			return errors.New(text)
-		}
-		return nil
-	})
+	if err := n.alive(); err != nil {
+		n.t.Fatal(err)
+	}
+	n.process().AwaitReady(n.t, n.ops)
 }
-
-// logLinesShown is how much of each node's log a failing test shows.
-const logLinesShown = 40
 
 // logTail returns the end of the node's log.
 func (n *node) logTail() string {
-	text, err := os.ReadFile(n.log)
-	if err != nil {
-		return err.Error()
-	}
-	lines := strings.Split(strings.TrimSpace(string(text)), "\n")
-	// Show the crash, not the long goroutine dump after it.
-	if crash := slices.IndexFunc(lines, isCrashLine); crash >= 0 {
-		lines = lines[:min(len(lines), crash+logLinesShown/2)]
-	}
-	if more := len(lines) - logLinesShown; more > 0 {
-		lines = append([]string{fmt.Sprintf("(%d lines before)", more)}, lines[more:]...)
-	}
-	return "--- log of node " + n.name + ", " + filepath.Base(n.log) + "\n" + strings.Join(lines, "\n")
-}
-
-// isCrashLine reports whether a line starts a crash report of the Go runtime.
-func isCrashLine(line string) bool {
-	return strings.HasPrefix(line, "panic: ") || strings.HasPrefix(line, "fatal error: ") ||
-		strings.HasPrefix(line, "unexpected fault address ")
+	return "--- log of node " + n.name + ", " + filepath.Base(n.log) + "\n" + harness.LogTail(n.log)
 }

@@ -79,11 +79,9 @@ func (f *fleet) await(what string, done func() error) {
 	f.t.Helper()
 	await(f.t, what, func() error {
 		for _, a := range f.agents {
-			select {
-			case <-a.process().ended:
+			if a.process().HasExited() {
 				_ = a.wait()
 				a.start()
-			default:
 			}
 		}
 		err := done()

@@ -50,7 +50,7 @@ func startReaderSet(t *testing.T, o client.Options) *readerSet {
 	store, err := client.New(o)
 	mustSucceed(t, err)
 	t.Cleanup(store.Close)
-	dir, consul := t.TempDir(), freePorts(t, loopback(), 0)[0]
+	dir, consul := t.TempDir(), harness.AddressOn(t, harness.RandomLoopback())
 	s := &readerSet{
 		t: t, cache: store.NewCache(namespace, "app/"),
 		watch:   startCommand(t, env, "watch", namespace, "--initial", "--output=json"),

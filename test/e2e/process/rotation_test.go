@@ -118,8 +118,8 @@ func newRotationFixture(t *testing.T, flags ...string) *rotationFixture {
 		"--admin-token-file", f.dir + "/admin-tokens",
 		"--peer-tls", f.dir + "/{name}", "--client-tls", f.dir + "/{name}",
 	}, flags...)...)
-	for i, n := range f.nodes {
-		address := freePorts(t, f.host(), len(f.nodes)+i)[0]
+	for _, n := range f.nodes {
+		address := harness.AddressOn(t, f.host())
 		n.args = append(n.args, "--https", address)
 		f.endpoints = append(f.endpoints, "https://"+address)
 	}

@@ -18,7 +18,7 @@ import (
 
 // cpuTime returns the CPU time that the node's process has used.
 func (n *node) cpuTime() time.Duration {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.process().cmd.Process.Pid))
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", n.process().PID()))
 	mustSucceed(n.t, err)
 	_, rest, _ := strings.Cut(string(stat), ") ")
 	fields := strings.Fields(rest)

@@ -17,6 +17,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/harness"
 )
 
 // The server's bucket and its static keys.
@@ -60,7 +62,7 @@ func Start(tb testing.TB, o Options) *Server {
 	o.Host = cmp.Or(o.Host, "127.0.0.1")
 	o.Root = cmp.Or(o.Root, filepath.Join(dir, "data"))
 	if o.Port == 0 {
-		o.Port = freePort(tb)
+		o.Port = harness.Ports(tb, 1)
 	}
 	address := net.JoinHostPort(o.Host, strconv.Itoa(o.Port))
 	s := &Server{Endpoint: "http://" + address, Dir: filepath.Join(o.Root, Bucket), exited: make(chan struct{})}
@@ -99,16 +101,6 @@ func Start(tb testing.TB, o Options) *Server {
 		time.Sleep(20 * time.Millisecond)
 	}
 	return s
-}
-
-// freePort returns a port that is unused on loopback.
-func freePort(tb testing.TB) int {
-	tb.Helper()
-	listener, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
-	check(tb, err)
-	port := listener.Addr().(*net.TCPAddr).Port
-	check(tb, listener.Close())
-	return port
 }
 
 // listens reports whether the port is open. A wrapped server may be in another

@@ -10,6 +10,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // In a recorded contexts file, these placeholders replace the values that differ between runs.
@@ -21,10 +23,11 @@ const (
 // asUser runs the command line for a user whose files are in home, and returns its output.
 func asUser(t *testing.T, home string, args ...string) string {
 	t.Helper()
+	path := program(t, "conclave") // The build doesn't count against the timeout.
 	ctx, cancel := context.WithTimeout(t.Context(), timeout)
 	defer cancel()
 	var log strings.Builder
-	cmd := exec.CommandContext(ctx, program(t, "conclave"), args...)
+	cmd := exec.CommandContext(ctx, path, args...)
 	cmd.Dir = home
 	cmd.Env = []string{"XDG_CONFIG_HOME=" + home}
 	cmd.Stderr = &log
@@ -37,7 +40,7 @@ func asUser(t *testing.T, home string, args ...string) string {
 
 func TestReleasedContextsStillReachTheirCluster(t *testing.T) {
 	const file = "conclave/contexts.json"
-	eachFixture(t, "contexts", func(t *testing.T, dir string) {
+	eachFixture(t, "contexts", tier.CI, func(t *testing.T, dir string) {
 		home, err := filepath.EvalSymlinks(t.TempDir())
 		check(t, err)
 		for _, name := range []string{"token", "ca.crt", "tls.crt", "tls.key"} {
@@ -121,7 +124,7 @@ func TestAFollowerResumesFromAReleasedState(t *testing.T) {
 			n.expect(201, request{"PUT", "/v1/kv/pay/" + key, nil, "1"})
 		}
 	}
-	eachFixture(t, "followers", func(t *testing.T, dir string) {
+	eachFixture(t, "followers", tier.CI, func(t *testing.T, dir string) {
 		// The state identifies its store, so the fixture includes the data directory.
 		n := startNode(t, filepath.Join(dir, "data"))
 		put(n, "old", "delivered")

@@ -13,6 +13,9 @@
 //	testdata/postrender the output of conclave protect --post-render, with its input
 //	testdata/surface    what programs, scripts and manifests may depend on, one fact a line
 //
+// make test checks the fixtures of the newest release and every release's surface. make ci also checks the older
+// fixtures.
+//
 // A store measures age by the elapsed time in its log, so idempotency keys and
 // history don't expire in a fixture. An encrypted fixture holds its key.
 //

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // recordExports lets the controller of the source under test write the status of exports.
@@ -32,7 +33,7 @@ func recordExports(t *testing.T, dir string) {
 
 // The status is all that an upgraded operator knows of a running rollout.
 func TestReleasedRolloutStatusLosesNoField(t *testing.T) {
-	eachFixture(t, "exports", recordExports, func(t *testing.T, dir string) {
+	eachFixture(t, "exports", tier.CI, recordExports, func(t *testing.T, dir string) {
 		var statuses []json.RawMessage
 		check(t, json.Unmarshal([]byte(readFile(t, dir, "statuses.json")), &statuses))
 		phases := map[v1.ExportPhase]bool{}

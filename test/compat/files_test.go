@@ -63,7 +63,7 @@ func mustRun(t *testing.T, line ...string) {
 }
 
 func TestReleasedBackupsRestoreWhole(t *testing.T) {
-	eachFixture(t, "backups", func(t *testing.T, dir string) {
+	eachFixture(t, "backups", tier.CI, func(t *testing.T, dir string) {
 		n := startNode(t, t.TempDir())
 		probes := slices.Concat(n.writeLongLevel7Scenario(), n.writeScenario("saved"))
 		reads := slices.DeleteFunc(probes, func(r request) bool {
@@ -122,7 +122,7 @@ func runAgent(t *testing.T, dir, endpoint, wait string, use []string) string {
 func TestTheAgentStartsFromReleasedCopies(t *testing.T) {
 	tier.Program(t, "cat", "Debian: coreutils")
 	tier.Program(t, "printenv", "Debian: coreutils")
-	eachFixture(t, "copies", func(t *testing.T, dir string) {
+	eachFixture(t, "copies", tier.CI, func(t *testing.T, dir string) {
 		n := startNode(t, t.TempDir())
 		for key, value := range map[string]string{"base/db/host": `"größe"`, "base/db/pool": "8", "prod/db/pool": "32"} {
 			n.expect(201, request{"PUT", "/v1/kv/pay/" + key, nil, value})

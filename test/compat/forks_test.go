@@ -8,17 +8,22 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // A fork backup may hold the only copy of some writes, and stays on a member's volume across upgrades.
 func TestReleasedForkBackupsRestoreWhole(t *testing.T) {
-	eachFixture(t, "forks", func(t *testing.T, dir string) {
+	eachFixture(t, "forks", tier.CI, func(t *testing.T, dir string) {
 		recordFork(t, filepath.Join(dir, "plain"))
 		writeKeyFile(t, filepath.Join(dir, "encrypted"))
 		recordFork(t, filepath.Join(dir, "encrypted"))
 	}, func(t *testing.T, dir string) {
 		for _, name := range []string{"plain", "encrypted"} {
-			t.Run(name, func(t *testing.T) { expectForkBackup(t, filepath.Join(dir, name)) })
+			t.Run(name, func(t *testing.T) {
+				t.Parallel()
+				expectForkBackup(t, filepath.Join(dir, name))
+			})
 		}
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/yaml"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // chartManifests has each kind of reference to a ConfigMap.
@@ -18,7 +19,7 @@ const chartManifests = "internal/cli/protect/testdata/chart/templates/all.yaml"
 
 // Users commit the folder and run --check in CI, so a new version must accept an old folder.
 func TestProtectChecksReleasedFolder(t *testing.T) {
-	eachFixture(t, "protect", func(t *testing.T, dir string) {
+	eachFixture(t, "protect", tier.CI, func(t *testing.T, dir string) {
 		manifests := filepath.Join(dir, "manifests.yaml")
 		writeFile(t, manifests, readFile(t, sourceRoot(t), chartManifests))
 		mustRun(t, "conclave", "protect", manifests, "--out", filepath.Join(dir, "conclave"),
@@ -51,7 +52,7 @@ func TestPostRenderKeepsReleasedResources(t *testing.T) {
 		return asUser(t, dir, "protect", "manifests.yaml", "--post-render",
 			"--raftcluster", "platform/cfg", "--name", "web", "-n", "shop", "--bake", "10m")
 	}
-	eachFixture(t, "postrender", func(t *testing.T, dir string) {
+	eachFixture(t, "postrender", tier.CI, func(t *testing.T, dir string) {
 		writeFile(t, filepath.Join(dir, "manifests.yaml"), readFile(t, sourceRoot(t), chartManifests))
 		writeFile(t, filepath.Join(dir, "protected.yaml"), postRender(t, dir))
 	}, func(t *testing.T, dir string) {

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/compat/release"
@@ -33,7 +34,7 @@ func (s *recordTarget) set(name string) error {
 		*s = recordTarget{name: name, level: last.Level, release: &last}
 		return nil
 	}
-	if name == fmt.Sprint("level", last.Level+1) {
+	if name == unreleasedLevel() {
 		*s = recordTarget{name: name, level: last.Level + 1}
 		return nil
 	}
@@ -52,21 +53,42 @@ func (s *recordTarget) levelBefore(t *testing.T) release.Release {
 	return release.Release{}
 }
 
-// eachFixture runs a test on every fixture in a folder of testdata.
+// eachFixture runs a test on every fixture in a folder of testdata, as runFixtures does.
 // With -record, record first fills a directory, which becomes a new fixture.
-func eachFixture(t *testing.T, folder string, record, test func(t *testing.T, dir string)) {
+func eachFixture(t *testing.T, folder string, olderTier func(testing.TB), record, test func(t *testing.T, dir string)) {
 	if recorded.name != "" {
 		dir := t.TempDir()
 		record(t, dir)
 		pack(t, dir, filepath.Join("testdata", folder, recorded.name+".zip"))
 	}
 	fixtures, _ := filepath.Glob(filepath.Join("testdata", folder, "*.zip"))
-	if len(fixtures) == 0 {
-		t.Fatalf("testdata/%s has no fixtures", folder)
+	runFixtures(t, fixtures, olderTier, func(t *testing.T, fixture string) {
+		test(t, unzip(t, fixture))
+	})
+}
+
+// runFixtures runs a subtest for each fixture. Those of the newest release and of an unreleased feature level are
+// short, and the others call olderTier. The test passes tier.CI itself, because make ci picks its tests by that name.
+func runFixtures(t *testing.T, fixtures []string, olderTier func(testing.TB), test func(t *testing.T, fixture string)) {
+	if !slices.ContainsFunc(fixtures, isNewest) {
+		t.Fatalf("none of the fixtures %q is of %s: record it (see doc.go)", fixtures, release.Last().Version)
 	}
 	for _, fixture := range fixtures {
 		t.Run(filepath.Base(fixture), func(t *testing.T) {
-			test(t, unzip(t, fixture))
+			if !isNewest(fixture) {
+				olderTier(t)
+			}
+			test(t, fixture)
 		})
 	}
 }
+
+// isNewest reports whether the newest release, or the feature level after it, wrote a fixture such as 0.7.0-log.zip.
+func isNewest(fixture string) bool {
+	name := strings.TrimSuffix(filepath.Base(fixture), ".zip")
+	writer, _, _ := strings.Cut(name, "-")
+	return writer == release.Last().Version || writer == unreleasedLevel()
+}
+
+// unreleasedLevel names the fixtures of the feature level after the newest release's.
+func unreleasedLevel() string { return fmt.Sprint("level", release.Last().Level+1) }

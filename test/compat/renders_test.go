@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // Members of two versions answer in turn during an upgrade. If their bytes or
@@ -22,7 +24,7 @@ func TestReleasedRendersKeepTheirBytesAndETags(t *testing.T) {
 		}
 		return n
 	}
-	eachFixture(t, "renders", func(t *testing.T, dir string) {
+	eachFixture(t, "renders", tier.CI, func(t *testing.T, dir string) {
 		writes, reads := renderScenario()
 		writeFile(t, filepath.Join(dir, "writes.json"), compact(writes))
 		fill(startNode(t, t.TempDir()), dir).recordReads(dir, reads)

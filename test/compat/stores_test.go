@@ -13,6 +13,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const (
@@ -47,37 +48,35 @@ func TestRecordedStoresOpenWhole(t *testing.T) {
 	if err != nil || len(fixtures) < len(storeShapes) {
 		t.Fatalf("%s has the fixtures %q: %v", storesDir, fixtures, err)
 	}
-	for _, fixture := range fixtures {
-		t.Run(filepath.Base(fixture), func(t *testing.T) {
-			dir, want := unpack(t, fixture)
-			n := openStore(t, dir)
-			if want.Purged != "" {
-				n.awaitRewrite(want.Purged)
-			}
-			for _, difference := range n.replay(want.Exchanges) {
-				t.Error(difference)
-			}
-			got := n.verify()
-			if !slices.Contains(got.StateHashes, want.Hash) {
-				t.Errorf("the state hashes %+v lack %+v", got.StateHashes, want.Hash)
-			}
-			if want.Purged == "" && got.SnapshotIndex != want.SnapshotIndex {
-				t.Errorf("the snapshot is at index %d, want %d", got.SnapshotIndex, want.SnapshotIndex)
-			}
+	runFixtures(t, fixtures, tier.CI, func(t *testing.T, fixture string) {
+		dir, want := unpack(t, fixture)
+		n := openStore(t, dir)
+		if want.Purged != "" {
+			n.awaitRewrite(want.Purged)
+		}
+		for _, difference := range n.replay(want.Exchanges) {
+			t.Error(difference)
+		}
+		got := n.verify()
+		if !slices.Contains(got.StateHashes, want.Hash) {
+			t.Errorf("the state hashes %+v lack %+v", got.StateHashes, want.Hash)
+		}
+		if want.Purged == "" && got.SnapshotIndex != want.SnapshotIndex {
+			t.Errorf("the snapshot is at index %d, want %d", got.SnapshotIndex, want.SnapshotIndex)
+		}
 
-			n.snapshot()
-			n.stop(syscall.SIGTERM)
-			n = openStore(t, dir)
-			for _, difference := range n.replay(want.Exchanges) {
-				t.Error("after a new snapshot and a restart:", difference)
-			}
+		n.snapshot()
+		n.stop(syscall.SIGTERM)
+		n = openStore(t, dir)
+		for _, difference := range n.replay(want.Exchanges) {
+			t.Error("after a new snapshot and a restart:", difference)
+		}
 
-			n.expect(200, request{"PUT", "/v1/kv/early/db/url", nil, `"changed"`})
-			if len(n.replay(want.Exchanges)) == 0 {
-				t.Error("the comparison missed a changed value")
-			}
-		})
-	}
+		n.expect(200, request{"PUT", "/v1/kv/early/db/url", nil, `"changed"`})
+		if len(n.replay(want.Exchanges)) == 0 {
+			t.Error("the comparison missed a changed value")
+		}
+	})
 }
 
 // unpack returns a copy of a fixture, and its recording.

@@ -42,9 +42,9 @@ const Limit = moved.Limit
 	tryEdits(t, "package a"+movable+"type Store interface{ Get() []Entry }\n", func(text string, released facts) facts {
 		writeFile(t, filepath.Join(root, "a/a.go"), text)
 		if released == nil {
-			return goFacts(t, root, nil, "./a")
+			return goFacts(loadExports(t, root, "./a"), nil)
 		}
-		return goFacts(t, root, released, "./...")
+		return goFacts(loadExports(t, root, "./..."), released)
 	}, []edit{
 		{movable, forwarders, ""},
 		{movable, strings.Replace(forwarders, "Entry =", "Entry", 1), "changed: a.Parse"},

@@ -22,14 +22,16 @@ type goAPI struct {
 	names map[*types.TypeName]string
 }
 
-// goFacts describes the exported API of packages. released is nil when it is being recorded.
-func goFacts(t *testing.T, root string, released facts, patterns ...string) facts {
+// goExports maps each exported name, such as pkg/client.New, to its object.
+type goExports map[string]types.Object
+
+// loadExports returns the exported names of packages.
+func loadExports(t *testing.T, root string, patterns ...string) goExports {
 	t.Helper()
 	loaded, err := packages.Load(&packages.Config{Dir: root,
 		Mode: packages.NeedName | packages.NeedTypes | packages.NeedModule}, patterns...)
 	check(t, err)
-	api := goAPI{facts{}, map[*types.TypeName]string{}}
-	exported := map[string]types.Object{}
+	exported := goExports{}
 	for _, p := range loaded {
 		if len(p.Errors) > 0 {
 			t.Fatalf("load %s: %v", p.PkgPath, p.Errors)
@@ -40,6 +42,12 @@ func goFacts(t *testing.T, root string, released facts, patterns ...string) fact
 			}
 		}
 	}
+	return exported
+}
+
+// goFacts describes an exported API. released is nil when it is being recorded.
+func goFacts(exported goExports, released facts) facts {
+	api := goAPI{facts{}, map[*types.TypeName]string{}}
 	for name, object := range exported {
 		_, isType := object.(*types.TypeName)
 		named, isNamed := types.Unalias(object.Type()).(*types.Named)

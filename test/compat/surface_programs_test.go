@@ -41,13 +41,14 @@ func (f facts) addMatches(kind, pattern, text string) {
 // commandFacts describes the commands, flags and environment variables of the programs.
 func commandFacts(t *testing.T, root string) facts {
 	f := facts{}
+	topic, _ := run(t, "conclave", "help", "connection")
 	for queue := []string{"node", "conclave", "operator"}; len(queue) > 0; queue = queue[1:] {
 		help, code := run(t, strings.Fields(queue[0]+" --help")...)
 		if code != 0 {
 			t.Fatalf("%s --help: exit code %d\n%s", queue[0], code, help)
 		}
 		if strings.Contains(help, "run: conclave help connection") {
-			help = globalFlags(t, queue[0], help) + "\n\n" + help
+			help = globalFlags(t, topic, queue[0], help) + "\n\n" + help
 		}
 		queue = append(queue, f.addHelp(queue[0], help)...)
 	}
@@ -55,9 +56,8 @@ func commandFacts(t *testing.T, root string) facts {
 	return f
 }
 
-// globalFlags returns the lines of "conclave help connection" whose flags a command takes and doesn't list.
-func globalFlags(t *testing.T, command, help string) string {
-	topic, _ := run(t, "conclave", "help", "connection")
+// globalFlags returns the lines of a help topic whose flags a command takes and doesn't list.
+func globalFlags(t *testing.T, topic, command, help string) string {
 	taken, _ := run(t, strings.Fields(strings.Replace(command, "conclave", "conclave __complete", 1)+" --")...)
 	lines, listed := []string{"Global Flags:"}, facts{}
 	listed.addHelp(command, help)

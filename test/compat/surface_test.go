@@ -95,7 +95,8 @@ func TestReleasedSurfaceIsKept(t *testing.T) {
 			}
 		})
 	}
-	hold("go", func(t *testing.T, released facts) facts { return goFacts(t, root, released, "./pkg/...", "./api/...") })
+	exported := loadExports(t, root, "./pkg/...", "./api/...")
+	hold("go", func(_ *testing.T, released facts) facts { return goFacts(exported, released) })
 	for name, read := range map[string]func(*testing.T, string) facts{
 		"commands": commandFacts, "exit-codes": exitCodeFacts, "client-port": clientPortFacts, "ops-port": opsPortFacts,
 		"crd": crdFacts("raftclusters"), "crd-configset": crdFacts("configsets"),

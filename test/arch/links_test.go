@@ -42,10 +42,21 @@ func anchorsOf(page string) []string {
 	return anchors
 }
 
+// linesWithRootedLinks drops the lines that rootedLink can't match, because that pattern is too slow for all source.
+func linesWithRootedLinks(text string) string {
+	var kept strings.Builder
+	for line := range strings.Lines(text) {
+		if strings.Contains(line, "docs/") || strings.Contains(line, "/main/") {
+			kept.WriteString("\n" + line) // The pattern may need the previous line's end.
+		}
+	}
+	return kept.String()
+}
+
 // linksOf returns a file's link targets, relative to the repository's root.
 func linksOf(name, text string) []string {
 	var links []string
-	for _, match := range rootedLink.FindAllStringSubmatch(text, -1) {
+	for _, match := range rootedLink.FindAllStringSubmatch(linesWithRootedLinks(text), -1) {
 		links = append(links, strings.Join(match[1:], ""))
 	}
 	if path.Ext(name) == ".md" {

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/sim"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // pastBugs holds regression seeds, which once failed because of a bug that is now fixed. They run first.
@@ -40,6 +41,7 @@ func TestCorpusKeepsEveryPromise(t *testing.T) {
 
 // TestRunIsDeterministic runs each seed twice, and compares the reports and the full traces.
 func TestRunIsDeterministic(t *testing.T) {
+	tier.CI(t)
 	seedByTrace := map[string]uint64{}
 	for seed := uint64(1); seed <= 10; seed++ {
 		var traces [2]string

@@ -14,6 +14,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // setExited makes a pod's container wait for its next start, after the given exit and number of restarts.
@@ -225,6 +226,7 @@ func (w *world) runs(name string) {
 
 // The learner that comes first is the one that helps the quorum.
 func TestThereIsNeverASecondLearner(t *testing.T) {
+	tier.CI(t)
 	for _, lost := range []string{"cfg-0", "cfg-1", "cfg-2"} {
 		for steps := range 12 {
 			w := settledAt(t, 3)

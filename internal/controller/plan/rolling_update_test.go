@@ -14,6 +14,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // outdate changes the pod template without replacing any pod.
@@ -231,6 +232,7 @@ func TestSingleMemberIsRestartedWithoutAQuorumToSpare(t *testing.T) {
 // Whatever single pod is in whatever state, a rollout never deletes a pod that the
 // quorum needs, and always ends.
 func TestRolloutFromEveryStateOfOnePodKeepsTheQuorumAndEnds(t *testing.T) {
+	tier.CI(t)
 	for _, replicas := range []int32{3, 5, 7} {
 		for ordinal := range replicas {
 			for state, breakIt := range map[string]func(*world, string){

@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // streamed is a line of a stream: an entry or the end.
@@ -42,6 +43,7 @@ func ndjson(method, target string) request {
 }
 
 func TestAStreamHoldsTheWholeListingAndSaysSo(t *testing.T) {
+	tier.CI(t)
 	const n = config.MaxListLimit + 500
 	a := newAPI(t, nil)
 	for i := range n {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // page is a page of a listing as clients see it.
@@ -136,6 +137,7 @@ func TestACursorContinuesOnlyItsOwnListing(t *testing.T) {
 }
 
 func TestAPageWithValuesStaysWithinTheLimitOfAReply(t *testing.T) {
+	tier.CI(t)
 	const replyBytesMax = 16 << 20
 	a := newAPI(t, nil)
 	// JSON shows a control character as six bytes: nothing grows more.

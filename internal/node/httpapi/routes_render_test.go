@@ -13,6 +13,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // remove deletes a key directly in the store.
@@ -230,6 +231,7 @@ func TestIdenticalRendersShareOneDocument(t *testing.T) {
 }
 
 func TestRenderedPrefixesInMemoryAreLimitedTogether(t *testing.T) {
+	tier.CI(t)
 	a := newAPI(t, nil)
 	const most = 64 << 20
 	value := strings.Repeat("v", config.MaxValueBytes)

@@ -408,6 +408,7 @@ func TestAFailedPreconditionTellsTheCurrentETag(t *testing.T) {
 }
 
 func TestAQuotaThatIsFullIs507AndDeletesGoOn(t *testing.T) {
+	tier.CI(t)
 	a := newAPI(t, nil)
 	value := strings.Repeat("v", config.MaxValueBytes)
 	for i := range 127 {

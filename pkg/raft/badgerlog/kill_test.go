@@ -46,6 +46,7 @@ func TestSaveSurvivesKillDuringRotation(t *testing.T) {
 }
 
 func TestSaveSurvivesKill(t *testing.T) {
+	tier.CI(t)
 	outlivesKill(t, 10)
 }
 

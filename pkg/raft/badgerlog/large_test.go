@@ -12,6 +12,7 @@ import (
 	"github.com/dgraph-io/badger/v4"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // copyingLogger copies the directory whenever Badger is about to write a transaction,
@@ -41,6 +42,7 @@ func largeWrite() raft.Write {
 // A process that is killed within a large Write has saved the first of its entries, each
 // whole, and goes on after them.
 func TestAKillWithinALargeWriteLeavesItsFirstEntries(t *testing.T) {
+	tier.CI(t)
 	dir := filepath.Join(t.TempDir(), "data")
 	if err := Format(dir, owner1); err != nil {
 		t.Fatal(err)

@@ -95,7 +95,7 @@ func (n *Node) Args() []string {
 }
 
 // Start starts the node with an empty environment, and returns at once. The flags apply only to this run, and
-// override those of Args.
+// override the flags of Args.
 func (n *Node) Start(flags ...string) {
 	n.t.Helper()
 	if n.Process != nil && !n.HasExited() {

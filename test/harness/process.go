@@ -14,7 +14,7 @@ import (
 )
 
 // A Process is one run of a program. Its standard output and standard error go to a log file. On Linux, it dies with
-// the test's process, even if that is killed.
+// the test's process, even if the test is killed.
 type Process struct {
 	cmd *exec.Cmd
 	log string

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/format/flatfile"
+	"github.com/conclave-dev/conclave/internal/format/springboot"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -172,8 +173,8 @@ func (f *flatFile) soleUnconditionalDocument() int {
 		return 0
 	}
 	isConditional := make([]bool, f.statements[len(f.statements)-1].document+1)
-	for _, name := range profileConditions {
-		for _, s := range slices.Concat(f.byName[name], f.byPrefix[name+"["]) {
+	for _, s := range f.statements {
+		if springboot.IsCondition(s.Name) {
 			isConditional[s.document] = true
 		}
 	}

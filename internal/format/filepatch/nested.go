@@ -24,9 +24,6 @@ var (
 	listIndex = regexp.MustCompile(`^\[?[0-9]+\]?$`)
 )
 
-// profileConditions are the usual spellings of the properties that make Spring Boot skip a document.
-var profileConditions = []string{springboot.OnProfile, springboot.OnPlatform, springboot.LegacyOnProfile}
-
 // nestedFile is a parsed JSON, YAML or TOML file.
 type nestedFile struct {
 	source

@@ -110,6 +110,8 @@ var accepted = []struct{ name, key, text, patch, want string }{
 	{"list", propertiesKey, "l[0].a=1\nl[1].a=2\nm=a,b\nz=1\n", `{"l":[{"a":1,"b":2}],"m":["c"],"e":[]}`,
 		"l[0].a=1\nl[0].b=2\nm[0]=c\nz=1\ne=\n"},
 	{"profile", propertiesKey, "a=1\n#---\nspring.profiles=dev\n", `{"b":2}`, "a=1\nb=2\n#---\nspring.profiles=dev\n"},
+	{"profile in camel case", propertiesKey, "a=1\n#---\nspring.config.activate.onProfile=dev\n", `{"b":2}`,
+		"a=1\nb=2\n#---\nspring.config.activate.onProfile=dev\n"},
 	{"add and remove", dotenvKey, "a=\"1\n2\"\nexport b=\"2\"\n", `{"a":null,"c":3}`,
 		"export b=\"2\"\nexport c=\"3\"\n"},
 }

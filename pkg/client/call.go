@@ -212,7 +212,7 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 		}
 		failure.Retryable = failure.Outcome == Rejected
 		if trace.got.Load() > 0 {
-			c.noteBrokenConnection(ctx, failure.Err)
+			c.noteBrokenConnection(ctx, endpoint, failure.Err)
 		}
 		return nil, failure
 	}

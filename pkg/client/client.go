@@ -134,7 +134,7 @@ type Client struct {
 	http    http.Client
 	// preferred is the index of the endpoint that answered last.
 	preferred atomic.Int64
-	// lostMember is set from a connection that its member ended without a response, until the next response.
+	// lostMember is set from a TLS connection that its member ended without a response, until the next response.
 	lostMember atomic.Bool
 	// pings decides which attempts first check that the endpoint responds.
 	pings  pingLimiter

@@ -34,8 +34,8 @@
 // start at the endpoint that sent it.
 //
 // Before each further attempt, a call waits as long as it has already waited, and at least 1 s. If a
-// member has just closed a connection without a response, its clients all queue at the other members,
-// and the call waits 15 s. No wait exceeds 15 s or an eighth of the call's timeout, plus time for the upload.
+// member has just closed a TLS connection without a response, its clients all queue at the other members,
+// and the call waits 8 s. No wait exceeds 15 s or an eighth of the call's timeout, plus time for the upload.
 //
 // A TLS handshake normally has 5 s. But while a read has attempts left, its oldest handshake with
 // each endpoint keeps its place in the node's queue, up to Options.AttemptTimeout. Once the read has a

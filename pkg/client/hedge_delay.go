@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net"
+	"strings"
 	"time"
 )
 
@@ -13,6 +14,8 @@ import (
 const (
 	// hedgeDelayFirst is how long a healthy member may be silent.
 	hedgeDelayFirst = time.Second
+	// hedgeDelayQueued is how long a healthy member may be silent while another member's clients queue for handshakes.
+	hedgeDelayQueued = 8 * time.Second
 	// hedgeDelayMin and hedgeDelayMax bound the delay, whatever the caller's deadline.
 	hedgeDelayMin = 50 * time.Millisecond
 	hedgeDelayMax = 15 * time.Second
@@ -34,10 +37,10 @@ func (f *failover[T]) hedgeDelay() time.Duration {
 // expectedSilence returns how long a member may be silent before that suggests a fault.
 func (f *failover[T]) expectedSilence() time.Duration {
 	switch {
-	case f.client.lostMember.Load():
-		return hedgeDelayMax // All clients of that member now queue at the others.
 	case f.call.staleIfError > 0:
 		return fallbackHedgeDelay
+	case f.client.lostMember.Load():
+		return hedgeDelayQueued
 	}
 	return hedgeDelayFirst
 }
@@ -52,7 +55,10 @@ func timeoutOf(ctx context.Context) time.Duration {
 
 // noteBrokenConnection sets lostMember if the other side has ended a request's connection. err is the request's error.
 // A timeout doesn't count: that member may be frozen or unreachable, and a Service may lead to it again.
-func (c *Client) noteBrokenConnection(ctx context.Context, err error) {
+func (c *Client) noteBrokenConnection(ctx context.Context, endpoint string, err error) {
+	if !strings.HasPrefix(endpoint, "https:") {
+		return // Without TLS, the other members have no queue of handshakes.
+	}
 	netErr, isNetErr := errors.AsType[net.Error](err)
 	timedOut := isNetErr && netErr.Timeout()
 	// net/http repeats a read whose reused connection has ended, and returns only the error of its new connection.

@@ -117,7 +117,7 @@ func TestReaderOfDeadMemberWaitsForBusySurvivor(t *testing.T) {
 						return refused
 					}
 					survivorDials++
-					return 12 * time.Second
+					return 7 * time.Second
 				}}
 				c := cluster.start(t, client.Options{Endpoints: []string{"https://a", "https://b", "https://c"}}, true)
 				time.AfterFunc(time.Second, func() { cluster.breakLinks(cause) })
@@ -135,7 +135,7 @@ func TestReaderOfDeadMemberWaitsForBusySurvivor(t *testing.T) {
 func TestReaderBehindServiceWaitsForBusySurvivor(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := &pipeCluster{queueTime: func(number int, _ string) time.Duration {
-			return time.Duration(min(number, 1)) * 12 * time.Second
+			return time.Duration(min(number, 1)) * 7 * time.Second
 		}}
 		c := cluster.start(t, client.Options{}, true)
 		time.AfterFunc(time.Second, func() { cluster.breakLinks(io.EOF) })
@@ -155,7 +155,7 @@ func TestReaderLeavesFrozenMemberAfterLosingItsOwn(t *testing.T) {
 			deadline, want time.Duration
 		}{
 			{errVanished, time.Hour, time.Second},
-			{errReset, time.Hour, 15 * time.Second},
+			{errReset, time.Hour, 8 * time.Second},
 			{errReset, 18 * time.Second, 17 * time.Second / 8},
 		} {
 			bubble.Test(t, func(t *testing.T) {
@@ -174,6 +174,22 @@ func TestReaderLeavesFrozenMemberAfterLosingItsOwn(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestStaleIfErrorHedgesEarlyAfterLosingAMember(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := &pipeCluster{queueTime: func(number int, _ string) time.Duration {
+			return time.Duration(number%2) * frozen
+		}}
+		c := cluster.start(t, client.Options{}, true)
+		time.AfterFunc(time.Second, func() { cluster.breakLinks(errReset) })
+		_ = c.WaitKey(t.Context(), "pay", "k", 1, client.ReadOptions{})
+		began := time.Now()
+		_, err := c.Get(t.Context(), "pay", "k", client.ReadOptions{StaleIfError: time.Hour})
+		if took := time.Since(began); err != nil || took >= time.Second {
+			t.Errorf("Get = %v after %v, want success before a node would fall back, after 1s", err, took)
+		}
+	})
 }
 
 func TestClientHedgesEarlyAgainAfterAResponse(t *testing.T) {

@@ -121,7 +121,7 @@ func (s *stream) readLine() ([]byte, error) {
 		case errors.Is(err, io.EOF):
 			return nil, s.readError(io.ErrUnexpectedEOF)
 		default:
-			s.client.noteBrokenConnection(s.context, err)
+			s.client.noteBrokenConnection(s.context, s.endpoint, err)
 			return nil, s.explainIdleTimeout(s.readError(err))
 		}
 	}

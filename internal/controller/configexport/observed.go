@@ -29,8 +29,6 @@ type observed struct {
 	// isPerTemplateOriginal is set if some member copies the same original with spec.templateHash. That may be
 	// another member, because kubectl apply leaves the earlier export behind when protect gets --copy-per-template.
 	isPerTemplateOriginal bool
-	// undoPredatesSeed is set if an undo has returned the channel to a release from before the seed of a template's copy.
-	undoPredatesSeed bool
 	// switchProblem says why the export can't switch to the copy of spec.templateHash, or is the zero value.
 	switchProblem configsync.ConditionReason
 	// oldTargetRemains is set if an object is left from before spec.target changed, such as the ConfigMap of an

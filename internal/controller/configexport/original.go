@@ -49,13 +49,10 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 	if err := r.readOriginal(ctx, o); err != nil {
 		return err
 	}
-	// copyMustAwaitRelease must know whether an undo has made the release empty again, or older than the seed.
-	isEmptyAgain := o.stable.isEmpty() && o.wasEmptyBeforeLastChange()
-	mayPredateSeed := o.stableMayPredateSeed()
-	if isEmptyAgain || mayPredateSeed {
+	// copyMustAwaitRelease must know whether an undo has made the release empty again.
+	if o.stable.isEmpty() && o.wasEmptyBeforeLastChange() {
 		o.stable.undone = r.link(o).source.lastRollout(ctx).State == store.RolloutUndone
 	}
-	o.undoPredatesSeed = mayPredateSeed && o.stable.undone
 
 	switch {
 	case g.needsSeed(o):
@@ -168,7 +165,7 @@ func (o *observed) copyMustAwaitRelease() bool {
 		// The release's content differs from the copy's, which normally means that the release is newer. But a
 		// seed comes from the original, and so can be ahead of the release. After a seed, the release therefore
 		// counts as older until it equals the original.
-		mayBeAhead := status.AwaitsRelease || o.hasUnrecordedSeed() || o.undoPredatesSeed
+		mayBeAhead := status.AwaitsRelease || o.hasUnrecordedSeed() || o.hasTemplateSeed()
 		return mayBeAhead && !o.stableEqualsOriginal()
 	case o.wantsEmptyCopy():
 		// The release is empty, and the copy should be too.
@@ -297,9 +294,6 @@ func (o *observed) recordCopyState(d *delivery) {
 func (o *observed) awaitingMessage() string {
 	if o.original == nil {
 		return fmt.Sprintf("ConfigMap %s doesn't exist, so the copy keeps its content.", o.export.Spec.CopyOf)
-	}
-	if o.undoPredatesSeed {
-		return configsync.KeptSeedWarning(o.export)
 	}
 	if o.export.Status.SkippedTrial {
 		return "The copy came with its pod template. The export waits for the new pods, and for a release with those keys."

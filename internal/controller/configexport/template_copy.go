@@ -273,11 +273,10 @@ func (o *observed) candidateMayPredateSeed() bool {
 	return digest != o.digest(filesOf(o.original)) && digest != o.recordedRollout().Digest
 }
 
-// stableMayPredateSeed reports whether a template's copy still has its seed, and the stable release has other content,
-// which the original doesn't have either.
-func (o *observed) stableMayPredateSeed() bool {
-	hasSeed := o.hasCopyPerTemplate() && o.export.Status.Changes == 1
-	return hasSeed && o.stable.failure.Reason == "" && !o.objectHasStableContent() && !o.stableEqualsOriginal()
+// hasTemplateSeed reports whether a template's copy still has its seed. Even after a release has had that seed, an
+// undo or a restore can make an older release stable again.
+func (o *observed) hasTemplateSeed() bool {
+	return o.hasCopyPerTemplate() && o.export.Status.Changes == 1
 }
 
 // seedAwaitsRolloutEnd reports whether a template's copy has only had its seed, and a rollout runs that may be older.

@@ -14,7 +14,6 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
-	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
 // newTemplateFixture returns an idle fixture whose pods run the mode "good" from the copy of template "a".
@@ -97,7 +96,6 @@ func TestUndoKeepsContentOfTemplate(t *testing.T) {
 	f := newTemplateFixture(t)
 	undo := func(release string) {
 		f.stable = release
-		f.result = string(store.RolloutUndone)
 		f.advance(2 * bake)
 	}
 	f.deployPair("b", "paired")
@@ -105,7 +103,7 @@ func TestUndoKeepsContentOfTemplate(t *testing.T) {
 	f.advance(2 * bake)
 	undo("good")
 	f.require(f.runsOnly("paired"), "want all pods on the content of their template")
-	f.require(strings.Contains(f.ready(), configsync.KeptSeedWarning(f.export())), "want the advice to roll back")
+	f.require(f.export().Status.AwaitsRelease, "want awaitsRelease, by which the ConfigSet advises a rollback")
 	f.expectCount("Restarted", 0)
 
 	f.rollOut("crash")

@@ -171,10 +171,16 @@ func (d delivery) failedPodMessage() string {
 		export := &d.exports[i]
 		keepsSeed := export.Spec.TemplateHash != "" && export.Status.AwaitsRelease && !export.Status.Unused
 		if keepsSeed {
-			return strings.TrimSpace(configsync.KeptSeedWarning(export) + " " + d.rejectionMessage())
+			return strings.TrimSpace(keptSeedWarning(export) + " " + d.rejectionMessage())
 		}
 	}
 	return d.rejectionMessage()
+}
+
+// keptSeedWarning says that a withdrawal or an undo doesn't reach the copy of a pod template.
+func keptSeedWarning(export *v1.ConfigExport) string {
+	return fmt.Sprintf("Warning: the pods of ConfigExport %s keep the configuration that came with their template. "+
+		"To take it back, roll the whole deploy back, as with helm rollback.", export.Name)
 }
 
 // rejectionMessage returns the Ready message of an export that rejected the release of the channel's last

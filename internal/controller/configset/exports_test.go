@@ -163,7 +163,7 @@ func TestWithdrawalMessageNamesKeptSeed(t *testing.T) {
 			Status: v1.ConfigExportStatus{AwaitsRelease: keepsSeed},
 		}
 		got := delivery{channel: new(v1.ConfigChannel), exports: []v1.ConfigExport{export}}.withdrawalMessage()
-		if strings.Contains(got, configsync.KeptSeedWarning(&export)) != keepsSeed {
+		if strings.Contains(got, keptSeedWarning(&export)) != keepsSeed {
 			t.Errorf("withdrawalMessage with awaitsRelease %t = %q", keepsSeed, got)
 		}
 	}

@@ -26,12 +26,6 @@ func SkippedTrialWarning(export *v1.ConfigExport) string {
 		"If that deploy changed no image, pod spec or Secret, look for a value that differs in each render.", export.Spec.CopyOf)
 }
 
-// KeptSeedWarning says that a withdrawal or an undo doesn't reach the copy of a pod template.
-func KeptSeedWarning(export *v1.ConfigExport) string {
-	return fmt.Sprintf("Warning: the pods of ConfigExport %s keep the configuration that came with their template. "+
-		"To take it back, roll the whole deploy back, as with helm rollback.", export.Name)
-}
-
 // TemplateAheadWarning explains status.templateAhead after a withdrawal.
 const TemplateAheadWarning = "Warning: the pods have a new template, but run the old configuration. " +
 	"Roll the whole deploy back, as with helm rollback."

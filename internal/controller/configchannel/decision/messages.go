@@ -142,6 +142,9 @@ func (o *Observed) servedMessage() string {
 	if o.Channel.Stable == "" {
 		return "The channel has no release for its readers."
 	}
+	if o.CopiesHaveKeys {
+		return "The stable release is " + o.Channel.Stable + ", but the pods keep the keys, which came with their template."
+	}
 	return "Readers get release " + o.Channel.Stable + "."
 }
 

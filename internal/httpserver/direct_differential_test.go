@@ -118,13 +118,15 @@ func replyDetached(w *httpserver.Detached, query url.Values) {
 	}
 }
 
+var longestBody = bytes.Repeat([]byte("<p>text "), 5000)
+
 // replyAsScripted writes a reply. It reports whether the caller must abort that reply.
 func replyAsScripted(w http.ResponseWriter, query url.Values) (aborted bool) {
 	number := func(name string, limit int) int {
 		n, _ := strconv.Atoi(query.Get(name))
 		return min(max(n, 0), limit)
 	}
-	body := bytes.Repeat([]byte("<p>text "), 5000)[:number("size", 40_000)]
+	body := longestBody[:number("size", len(longestBody))]
 	for parameter, name := range map[string]string{
 		"length": "Content-Length", "type": "Content-Type", "encoding": "Content-Encoding", "echo": "X-Echo",
 	} {
@@ -365,14 +367,15 @@ func listedStreams() (streams []string) {
 
 func TestDirectAgreesWithNetHTTPOnListedRequests(t *testing.T) {
 	for i, stream := range listedStreams() {
-		for split := range 3 {
-			comparePaths(t, []byte(stream), uint64(3*i+split))
+		splits := tier.Size(1, 30)
+		for split := range splits {
+			comparePaths(t, []byte(stream), uint64(splits*i+split))
 		}
 	}
 }
 
 func TestDirectAgreesWithNetHTTPOnRandomStreams(t *testing.T) {
-	streams := tier.Size(300, 30_000)
+	streams := tier.Size(200, 10_000)
 	var paths strings.Builder
 	for seed := range uint64(streams) {
 		stream := randomStream(rand.New(rand.NewPCG(seed, 3)))

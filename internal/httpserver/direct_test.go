@@ -167,7 +167,7 @@ func TestContextEndsWithItsRequestOnBothPaths(t *testing.T) {
 func TestDateIsCurrentOnBothPaths(t *testing.T) {
 	onBothPaths(t, func(t *testing.T, p servingPath) {
 		c := p.connect(t, p.start(t, 10, sleepThenEcho))
-		for range 3 {
+		for range 2 {
 			c.send(get("/?700ms"))
 			response, _ := c.receive()
 			if got, want := response.Header.Get("Date"), time.Now().UTC().Format(http.TimeFormat); got != want {

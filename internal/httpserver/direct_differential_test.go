@@ -225,7 +225,7 @@ func parseReplies(output *bytes.Buffer) (replies []parsedReply, rest string) {
 	buffered := bufio.NewReader(output)
 	for {
 		unparsed := output.Len() + buffered.Buffered()
-		response, err := http.ReadResponse(buffered, nil) //nolint:bodyclose // Close would read a HEAD's absent body.
+		response, err := http.ReadResponse(buffered, nil)
 		if err != nil {
 			if unparsed > 0 {
 				rest = err.Error()

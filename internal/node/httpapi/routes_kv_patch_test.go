@@ -94,7 +94,7 @@ func TestARefusedPatchTellsWhyAndQuotesNothing(t *testing.T) {
 	a.putJSON("a", `{}`)
 	base := a.serve()
 	for key, says := range map[string]string{
-		"text": `"text/plain"`, "broken": "byte 13", "deep": "nested deeper than 64",
+		"text": `"text/plain"`, "broken": "line 1: invalid JSON: the text ends early", "deep": "nested deeper than 64",
 	} {
 		got := send(t, base, withTarget(patchOf(`{}`, "If-Match: *"), "/v1/kv/pay/"+key))
 		got.wantProblem(t, 409, "not_patchable")

@@ -7,7 +7,7 @@ var ByCode = map[string]string{
 	"invalid":                "Correct the name or field that detail names.",
 	"unauthenticated":        "Send a valid token as Authorization: Bearer TOKEN.",
 	"unknown_key":            "Retry. A new signing key reaches the nodes within minutes.",
-	"forbidden":              "Ask an admin for a rule under /v1/access.",
+	"forbidden":              "Ask an admin for an access rule.",
 	"cross_origin":           "Send the request from the same origin, or from outside a browser.",
 	"no_such_endpoint":       "GET /openapi.json lists the endpoints.",
 	"key_not_found":          "GET /v1/keys/{namespace} lists the keys.",

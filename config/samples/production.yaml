@@ -49,7 +49,8 @@ spec:
       s3: {endpoint: "https://s3.example.com", bucket: backups, prefix: cfg, secretName: cfg-s3}
     # To encrypt backups, list public keys from age-keygen:
     # recipients: [age1...]
-  # After a total loss, add this line to start from the newest backup:
+  # After a total loss, add this line to start from the newest backup. With recipients, also set
+  # the restore's identitySecretName to a Secret whose entry "identity" is the private key.
   # bootstrap: {restore: {from: *backups}}
 
   # Each team needs an entry in configFrom, in clientFrom and in store.namespaces.

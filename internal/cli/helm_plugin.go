@@ -20,6 +20,8 @@ func isHelmPlugin(p command.Program, args []string) bool {
 // Helm discards a post-renderer's standard error, and after a failure also its output. It does quote a
 // document of the output that is no Kubernetes object, and then fails before it changes anything. So the
 // message becomes a YAML string, and the status is 0. A comment wouldn't do: Helm would read an empty release.
+// Writing to Helm's own standard error through /proc would work only on Linux, and Helm would overwrite the text
+// in a redirected file.
 func runHelmPlugin(ctx context.Context, p command.Program, args []string) int {
 	var message strings.Builder
 	p.Stderr = io.MultiWriter(p.Stderr, &message)

@@ -135,10 +135,11 @@ func (o *kubeObject) checkName() error {
 
 // readObjects reads YAML or JSON documents, and the items of lists.
 func readObjects(data []byte, name string) (objects []*kubeObject, err error) {
-	if data, err = textfile.Decode(name, data); err != nil {
+	text, err := textfile.Decode(name, data)
+	if err != nil {
 		return nil, err
 	}
-	documents := yaml.NewDecoder(bytes.NewReader(data))
+	documents := yaml.NewDecoder(bytes.NewReader(text))
 	for number := 1; len(objects) <= manifestsMax; number++ {
 		notManifest := func(err error) error {
 			return fmt.Errorf("%s, document %d: not a Kubernetes manifest: %w", name, number, redactYAMLError(err))
@@ -149,7 +150,9 @@ func readObjects(data []byte, name string) (objects []*kubeObject, err error) {
 			return objects, nil
 		}
 		if err != nil {
-			return nil, notManifest(err)
+			// The library's message may quote a value, and often names the wrong line.
+			_, syntaxErr := textfile.DecodeYAML(name, data)
+			return nil, cmp.Or(syntaxErr, notManifest(err))
 		}
 		if err := prepareMappings(&node); err != nil {
 			return nil, fmt.Errorf("%s, document %d: %w", name, number, err)

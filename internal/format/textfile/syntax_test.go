@@ -54,7 +54,10 @@ func TestEachYAMLDocumentDiagnoses(t *testing.T) {
 		"a: 1\n<<<<<<< HEAD\nb: 1\n": "2:1 invalid YAML: a marker of a merge conflict",
 		"v: @Zulu@\n":                "1:4 invalid YAML: a value that starts with @",
 		"a: *Zulu\n":                 "1:8 invalid YAML: an alias without an anchor",
-		"a: !Zulu!x 1\n":             "1:10 invalid YAML at or near this line",
+		"a: !Zulu!x 1\n":             "1:10 invalid YAML: found undefined tag handle",
+		"a: !<Zulu 1\n":              "1:6 invalid YAML at or near this line",
+		`a: "C:\Users\Zulu"`:         `1:8 invalid YAML: \x, \u or \U without its digits`,
+		"%Zulu\n":                    "1:2 invalid YAML: found unknown directive name",
 		"a:\u00a0b\nc: d\n":          "1:3 invalid YAML: a no-break space",
 		// This no-break space is part of a string, and so not the cause.
 		"a: |\n  \u00a0b\nc: d: e\n": "3:5 invalid YAML: mapping values are not allowed",

@@ -157,11 +157,17 @@ var yamlProblems = []string{
 	"did not find expected comment or line break",
 	"did not find expected key",
 	"did not find expected node content",
+	"did not find expected tag URI",
+	"did not find expected whitespace or line break",
 	"exceeded max depth of 10000",
 	"found a tab character that violates indentation",
+	"found a tab character where an indentation space is expected",
 	"found character that cannot start any token",
+	"found invalid Unicode character escape code",
+	"found undefined tag handle",
 	"found unexpected document indicator",
 	"found unexpected end of stream",
+	"found unknown directive name",
 	"found unknown escape character",
 	"mapping keys are not allowed in this context",
 	"mapping values are not allowed in this context",
@@ -171,6 +177,9 @@ var yamlProblems = []string{
 func explainYAML(message string, line []byte) string {
 	if strings.Contains(message, "unknown anchor") {
 		return invalidYAML + "an alias without an anchor; quote a string that starts with *"
+	}
+	if strings.HasSuffix(message, "did not find expected hexdecimal number") {
+		return invalidYAML + `\x, \u or \U without its digits; put a path with backslashes in single quotes`
 	}
 	for _, mistake := range yamlMistakes {
 		if mistake.line.Match(line) {

@@ -176,6 +176,22 @@ func TestReaderLeavesFrozenMemberAfterLosingItsOwn(t *testing.T) {
 	}
 }
 
+func TestPlaintextClientHedgesEarlyAfterLosingAMember(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := &pipeCluster{plaintext: true, queueTime: func(number int, _ string) time.Duration {
+			return time.Duration(number%2) * frozen
+		}}
+		c := cluster.start(t, client.Options{Endpoints: []string{"http://a"}}, true)
+		time.AfterFunc(time.Second, func() { cluster.breakLinks(errReset) })
+		_ = c.WaitKey(t.Context(), "pay", "k", 1, client.ReadOptions{})
+		began := time.Now()
+		_, err := cluster.timeGet(t, c)
+		if took := time.Since(began).Truncate(time.Second); err != nil || took != time.Second {
+			t.Errorf("Get = %v after %v, want success after 1s", err, took)
+		}
+	})
+}
+
 func TestStaleIfErrorHedgesEarlyAfterLosingAMember(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := &pipeCluster{queueTime: func(number int, _ string) time.Duration {

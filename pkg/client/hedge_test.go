@@ -31,6 +31,8 @@ const (
 type pipeCluster struct {
 	// queueTime returns how long a dial waits until the server accepts it. number counts all dials from 0.
 	queueTime func(number int, host string) time.Duration
+	// plaintext turns the server's TLS off.
+	plaintext bool
 	began     time.Time
 	accepted  chan net.Conn
 	closed    chan struct{}
@@ -160,7 +162,11 @@ func (p *pipeCluster) start(t *testing.T, o client.Options, pings bool) *client.
 			SessionTicketsDisabled: true,
 		},
 	}
-	go server.ServeTLS(p, "", "")
+	if p.plaintext {
+		go server.Serve(p)
+	} else {
+		go server.ServeTLS(p, "", "")
+	}
 	t.Cleanup(func() {
 		server.Close()
 		time.Sleep(time.Minute) // The last dials and handlers end.

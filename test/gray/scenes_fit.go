@@ -25,11 +25,12 @@ import (
 // node, a slower build would get larger quotas, which would hide the regression.
 
 const (
-	// referenceCost estimates measureConnectionCost on a machine for which the scenes' quotas are right.
+	// referenceCost is the result of measureConnectionCost on a machine for which the scenes' quotas are right.
 	// There, a TLS connection costs a member of release 0.7.0 about 1.2 ms.
-	referenceCost = 1500 * time.Microsecond
-	// The measurement is the median of costBatches batches of connectionsPerBatch connections.
-	costBatches         = 9
+	referenceCost = 1200 * time.Microsecond
+	// The measurement is the median of costBatches batches of connectionsPerBatch connections. That takes about
+	// 10 s, because the speed of a shared host can halve for several seconds.
+	costBatches         = 51
 	connectionsPerBatch = 100
 )
 

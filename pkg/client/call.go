@@ -146,7 +146,7 @@ func (c *connTrace) wantConn(string) {
 func (c *connTrace) gotConn(httptrace.GotConnInfo) {
 	c.got.Add(1)
 	if c.attempt != nil {
-		c.attempt.gotConn()
+		c.attempt.claimConn()
 	}
 }
 
@@ -224,6 +224,9 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 	if err := c.checkCluster(endpoint, call, response); err != nil {
 		_ = response.Body.Close()
 		return nil, err
+	}
+	if trace.attempt != nil && !response.Close {
+		trace.attempt.claimConn() // The connection becomes idle at the end of the body.
 	}
 	noteSensitive(ctx, response.Header)
 	if wasForwarded(response.Header) {

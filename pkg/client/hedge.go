@@ -100,9 +100,10 @@ func (a *readAttempt) wantConn() {
 	a.waiting = true
 }
 
-// gotConn cancels the attempts that still wait for a connection to the same endpoint. net/http would give them
-// this connection next, so they couldn't reach another node anyway.
-func (a *readAttempt) gotConn() {
+// claimConn cancels the attempts that still wait for a connection to the same endpoint. net/http would give them
+// this attempt's connection next, so they couldn't reach another node anyway. An attempt calls it when it gets its
+// connection, and again with the response, for the attempts that have started meanwhile.
+func (a *readAttempt) claimConn() {
 	a.all.mu.Lock()
 	defer a.all.mu.Unlock()
 	a.waiting = false

@@ -33,9 +33,11 @@ type pipeCluster struct {
 	queueTime func(number int, host string) time.Duration
 	// plaintext turns the server's TLS off.
 	plaintext bool
-	began     time.Time
-	accepted  chan net.Conn
-	closed    chan struct{}
+	// responseTime delays each response, except to a ping.
+	responseTime time.Duration
+	began        time.Time
+	accepted     chan net.Conn
+	closed       chan struct{}
 
 	mu sync.Mutex
 	// dials has the time of each dial, and open counts the connections that the client hasn't closed.
@@ -154,7 +156,12 @@ func (p *pipeCluster) start(t *testing.T, o client.Options, pings bool) *client.
 	p.began, p.accepted, p.closed = time.Now(), make(chan net.Conn), make(chan struct{})
 	shown := issue(t, nil, time.Now().Add(time.Hour), "a", "b", "c")
 	server := &http.Server{
-		Handler:                      http.HandlerFunc(serveOverPipe),
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method != http.MethodOptions {
+				time.Sleep(p.responseTime)
+			}
+			serveOverPipe(w, r)
+		}),
 		DisableGeneralOptionsHandler: true,
 		ErrorLog:                     log.New(io.Discard, "", 0),
 		TLSConfig: &tls.Config{
@@ -230,6 +237,33 @@ func TestReadAtBusyNodeKeepsOneConnection(t *testing.T) {
 				}
 			}
 		})
+	}
+}
+
+// Each read starts further attempts while it waits for its response. One of them dials the winner's endpoint.
+func TestSlowResponseKeepsItsConnection(t *testing.T) {
+	for _, endpoints := range [][]string{{"https://a"}, {"https://a", "https://b", "https://c"}} {
+		for _, pings := range []bool{true, false} {
+			bubble.Test(t, func(t *testing.T) {
+				const responseTime = 1100 * time.Millisecond
+				cluster := &pipeCluster{responseTime: responseTime, queueTime: func(number int, _ string) time.Duration {
+					return time.Duration(min(number, 1)) * time.Second
+				}}
+				c := cluster.start(t, client.Options{Endpoints: endpoints}, pings)
+				for i := range 5 {
+					ctx, cancel := context.WithTimeout(t.Context(), 2*time.Second)
+					began := time.Now()
+					_, err := c.Get(ctx, "pay", "k", client.ReadOptions{})
+					cancel()
+					took := time.Since(began).Truncate(100 * time.Millisecond)
+					if err != nil || took != responseTime {
+						t.Fatalf("%v, pings %t: Get %d = %v after %v, want success after %v",
+							endpoints, pings, i, err, took, responseTime)
+					}
+					synctest.Wait()
+				}
+			})
+		}
 	}
 }
 

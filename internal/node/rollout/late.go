@@ -90,6 +90,8 @@ func (late lateReaders) describe(action string) string {
 	switch {
 	case late.count == 0:
 		return ""
+	case r.class == suspect && r.failure == fellSilent && !r.isReporting():
+		action = "return, after it fell silent on the candidate"
 	case r.class == suspect:
 		action = "show whether it works on the stable release, after it failed on the candidate"
 	case r.waitsForCapacity():

@@ -86,6 +86,8 @@ var turnoverRules = []rule{
 		s.joinLastBake(works).quiet = true
 		s.run(bake)
 		s.expect("step 2: web-2 to report after the bake")
+		s.run(silence)
+		s.expect("step 2: web-2 to return, after it fell silent on the candidate")
 		s.finish()
 	}, newWorkerDied},
 	{"a new reader that dies while it applies withdraws the change", func(s *scenario) {

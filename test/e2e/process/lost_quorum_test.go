@@ -90,8 +90,9 @@ func TestLostQuorumUnderManyWatchers(t *testing.T) {
 	tier.Long(t)
 	const (
 		watchers = 5000
-		// After firstPeriod, the member assumes a lost quorum, and keeps each new watch for 30 to 60 s.
-		firstPeriod  = 20 * time.Second
+		// The member may only be cut off, so it gives a fleet of this size 100 s to leave. After firstPeriod, it
+		// assumes a lost quorum, and keeps each new watch for 30 to 60 s.
+		firstPeriod  = 110 * time.Second
 		secondPeriod = 55 * time.Second
 	)
 	needFiles(t, watchers)
@@ -126,6 +127,10 @@ func TestLostQuorumUnderManyWatchers(t *testing.T) {
 		second := w.readWithoutQuorum(secondPeriod)
 		if got := w.byes.Load(); got < watchers {
 			t.Errorf("got %d bye events, want at least %d", got, watchers)
+		}
+		// A watcher of such a fleet waits about 15 s for its turn to leave.
+		if most := watchers * int64(firstPeriod/(10*time.Second)); first > most {
+			t.Errorf("got %d reconnects in the first %v, want at most %d", first, firstPeriod, most)
 		}
 		if second > 2*watchers {
 			t.Errorf("got %d reconnects in %v, want at most %d", second, secondPeriod, 2*watchers)

@@ -43,7 +43,8 @@ func decide(g *group) []decision {
 			g.restartForSeed(o, &d)
 		}
 		g.awaitSeedRestart(o, &d)
-		d.status.Unused = o.isUnused()
+		// If the template has returned since switchCopies read it, the next reconcile must still find the copy unused.
+		d.status.Unused = o.isUnused() || o.returnsToOutdatedCopy()
 		all = append(all, decision{delivery: d, rollout: rollout})
 	}
 	// If a member's content changes in this reconcile, its restarts are due only in the next one. The other

@@ -61,9 +61,29 @@ func (r *reconciler) followOriginal(ctx context.Context, o *observed) error {
 
 func (o *observed) hasCopyPerTemplate() bool { return o.export.Spec.TemplateHash != "" }
 
-// needsSwitch reports whether the status still describes the copy of another pod template.
+// needsSwitch reports whether the status still describes the copy of another pod template, or an outdated copy.
 func (o *observed) needsSwitch() bool {
-	return o.export.Spec.TemplateHash != o.export.Status.TemplateHash && !o.isPaused()
+	hasNewHash := o.export.Spec.TemplateHash != o.export.Status.TemplateHash
+	return (hasNewHash || o.returnsToOutdatedCopy()) && !o.isPaused()
+}
+
+// unusedCopyIsOutdated reports whether the workload didn't use the copy at the last reconcile, and the original has
+// other content.
+func (o *observed) unusedCopyIsOutdated() bool {
+	status := &o.export.Status
+	if !o.hasCopyPerTemplate() || !status.Unused || o.original == nil || o.targetIsSecret() {
+		return false
+	}
+	return status.Digest != "" && status.Digest != o.digest(filesOf(o.original))
+}
+
+// returnsToOutdatedCopy reports whether a deploy has brought the template of an unused copy together with other
+// content. That follows a refused or undone deploy of the same template, so the hash doesn't change.
+//
+// A workload that was only deleted and re-created doesn't count, because the original may hold a withdrawn change.
+func (o *observed) returnsToOutdatedCopy() bool {
+	wasEdited := func(name v1.Workload) bool { return o.workloads[name].object.GetGeneration() > 1 }
+	return o.unusedCopyIsOutdated() && slices.ContainsFunc(o.workloadsThat(trial.Uses), wasEdited)
 }
 
 // switchCopies switches each member that needs it, and reports whether any member did. It sets switchProblem in a
@@ -76,6 +96,11 @@ func (r *reconciler) switchCopies(ctx context.Context, g *group) (switched bool,
 		if o.hasCopyPerTemplate() {
 			if err := r.followOriginal(ctx, o); err != nil {
 				return false, fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", o.export.Spec.CopyOf, err)
+			}
+		}
+		if o.unusedCopyIsOutdated() {
+			if err := r.readWorkloads(ctx, o); err != nil {
+				return false, err
 			}
 		}
 		if !o.needsSwitch() {
@@ -203,7 +228,11 @@ func (r *reconciler) seedTemplateCopy(ctx context.Context, o *observed, d *deliv
 		o.object = desired
 	}
 	o.setSeedStatus(&d.status, seed)
-	d.status.SkippedTrial = o.export.Status.Digest != "" && o.export.Status.Digest != digest
+	old := &o.export.Status
+	hasNewContent := old.Digest != "" && old.Digest != digest
+	// The same content is still untried if the previous template's pods never ran it.
+	wasUntried := old.SkippedTrial && old.AwaitsRelease
+	d.status.SkippedTrial = hasNewContent || wasUntried
 	return r.planSwitchRestart(ctx, o, d)
 }
 

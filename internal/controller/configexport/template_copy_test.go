@@ -174,6 +174,59 @@ func TestSwitchIsReleasedOnlyOnceItsPodsWork(t *testing.T) {
 	}
 }
 
+func TestSwitchStaysUntriedUntilPodsHaveRunItsContent(t *testing.T) {
+	for _, hash := range []string{"c", "a"} { // Another image, and a rollback to a release with the same value.
+		f := newTemplateFixture(t)
+		f.deployPair("b", "crash")
+		f.stable = "crash"
+		f.advance(2 * bake)
+		f.deployPair(hash, "crash")
+		f.advance(2 * bake)
+		status := f.export().Status
+		f.require(status.SkippedTrial && status.AwaitsRelease, "template "+hash+": want skippedTrial and awaitsRelease")
+	}
+
+	f := newTemplateFixture(t)
+	f.deployPair("b", "paired")
+	f.stable = "paired"
+	f.advance(2 * bake)
+	f.deployPair("c", "paired")
+	f.advance(2 * bake)
+	f.require(!f.export().Status.SkippedTrial, "want no skippedTrial for content that pods have run")
+}
+
+func TestRepeatedDeployReseedsItsUnusedCopy(t *testing.T) {
+	for _, wasUndone := range []bool{false, true} {
+		for killAt := range 6 {
+			f := newTemplateFixture(t)
+			f.deployPair("b", "first")
+			if wasUndone {
+				f.advance(2 * bake)
+			}
+			f.pointPodsAt("web-a") // The API server has refused the workload, or somebody has undone its update.
+			f.advance(2 * bake)
+			f.writes, f.killAt, f.downtime = 0, killAt, tick
+			f.deployPair("b", "second")
+			f.objects[f.workload].SetGeneration(3)
+			f.advance(3 * bake)
+			f.require(f.runsOnly("second") && f.export().Status.SkippedTrial, "want all pods on the untried second value")
+			f.expectCopy("web-a", "good")
+			f.expectCount("TrialStarted", 0)
+		}
+	}
+}
+
+func TestRecreatedWorkloadKeepsItsTemplateCopy(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.rollOut("crash")
+	workload := f.objects[f.workload]
+	workload.SetGeneration(1)
+	f.export().Status.Unused = true // The last reconcile found no workload.
+	f.advance(2 * bake)
+	f.expectCopy("web-a", "good")
+	f.expectCount("Restarted", 0)
+}
+
 func TestSwitchRestartsPodsThatNeedNoCopy(t *testing.T) {
 	f := newTemplateFixture(t)
 	f.deployPair("b", "paired")

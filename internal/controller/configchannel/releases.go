@@ -15,7 +15,12 @@ import (
 )
 
 // Each rollout of the keys generates a release, a named snapshot of them. A store namespace is full when it has
-// its limit of releases, so this file deletes generated releases that nothing uses any more.
+// its limit of releases, or when they use up its quota. So this file deletes generated releases that nothing uses any
+// more.
+
+// maxCleanups limits how often one start deletes releases and tries again. A large release may need the space of
+// several small ones.
+const maxCleanups = 8
 
 // start starts a rollout of the keys. In a full namespace, it first makes room for their release.
 func (r *reconciler) start(ctx context.Context, options store.StartOptions) (*store.Channel, error) {
@@ -25,17 +30,25 @@ func (r *reconciler) start(ctx context.Context, options store.StartOptions) (*st
 		options.Revert = false // A store node of 0.6.0 doesn't know the field, and calls it malformed.
 		return r.start(ctx, options)
 	}
-	if !errors.Is(err, store.CodeTooMany) {
-		return channel, err
+	for cleanups := 0; cleanups < maxCleanups && lacksSpace(err); cleanups++ {
+		deleted, cleanupErr := r.makeRoomForRelease(ctx)
+		if cleanupErr != nil {
+			return nil, cleanupErr
+		}
+		if !deleted {
+			break
+		}
+		channel, err = s.StartRollout(ctx, s.Namespace, r.observed.Resource.Name, options)
 	}
-	if err := r.makeRoomForRelease(ctx); err != nil {
-		return nil, err
-	}
-	channel, err = s.StartRollout(ctx, s.Namespace, r.observed.Resource.Name, options)
 	if errors.Is(err, store.CodeTooMany) {
 		return nil, r.namespaceFull("release", err)
 	}
 	return channel, err
+}
+
+// lacksSpace reports whether the store has refused a release that it might accept after others are deleted.
+func lacksSpace(err error) bool {
+	return errors.Is(err, store.CodeTooMany) || errors.Is(err, store.CodeQuota)
 }
 
 // namespaceFull adds the remedy to the store's refusal of another "channel" or "release".
@@ -46,45 +59,45 @@ func (r *reconciler) namespaceFull(item string, err error) configsync.ConditionR
 
 // makeRoomForRelease deletes unused generated releases, with the resource's permissions. If those don't cover the
 // namespace, it stays within the resource's prefix.
-func (r *reconciler) makeRoomForRelease(ctx context.Context) error {
-	err := r.makeRoomUnder(ctx, "")
+func (r *reconciler) makeRoomForRelease(ctx context.Context) (deleted bool, _ error) {
+	deleted, err := r.makeRoomUnder(ctx, "")
 	if errors.Is(err, store.CodeForbidden) {
 		return r.makeRoomUnder(ctx, r.observed.Resource.Spec.Prefix)
 	}
-	return err
+	return deleted, err
 }
 
 // makeRoomUnder is like makeRoomForRelease, for the releases under one prefix.
-func (r *reconciler) makeRoomUnder(ctx context.Context, prefix string) error {
+func (r *reconciler) makeRoomUnder(ctx context.Context, prefix string) (deleted bool, _ error) {
 	exports, err := listExports(ctx, r.driver.ListCached, r.observed.Resource)
 	if err != nil {
-		return err
+		return false, err
 	}
 	releases, err := readReleases(ctx, r.store, prefix, exports)
 	if err != nil {
-		return err
+		return false, err
 	}
 	if len(releases.Droppable()) == 0 {
-		return nil
+		return false, nil
 	}
 	// The cache may lack a new export that reads one of these releases.
 	if releases.Exports, err = listExports(ctx, r.driver.ListLive, r.observed.Resource); err != nil {
-		return err
+		return false, err
 	}
 	dropped := releases.Droppable()
 	if len(dropped) == 0 {
-		return nil
+		return false, nil
 	}
 	if err := deleteReleases(ctx, r.store, dropped); err != nil {
-		return err
+		return false, err
 	}
 	var names []string
 	for _, release := range dropped {
 		names = append(names, release.Name)
 	}
 	r.driver.Record(r.observed.Resource, nil, corev1.EventTypeNormal, configsync.Reasonf("ReleasesDeleted",
-		"The store namespace had its limit of releases, so the operator deleted the unused %s.", configsync.QuoteSome(names)))
-	return nil
+		"The store namespace had no space for another release, so the operator deleted the unused %s.", configsync.QuoteSome(names)))
+	return true, nil
 }
 
 // readReleases lists the releases under a prefix. Only the channels under that prefix can serve them.

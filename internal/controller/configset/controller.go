@@ -197,7 +197,7 @@ func (o *observed) checkAccess(ctx context.Context, s *configsync.Store) error {
 	}
 	if !isAllowed {
 		return configsync.Reasonf(v1.ReasonForbidden, "configsets:%s needs read and write on prefix %q. "+
-			"An admin can add a rule to the RaftCluster's spec.store.namespaces, or with: conclave access edit %s",
+			"An admin can add a rule to the RaftCluster's spec.store.namespaces. Only if that declares no rules for the namespace, use: conclave access edit %s",
 			o.set.Namespace, prefix, s.Namespace)
 	}
 	return o.checkSensitive(ctx, s)

@@ -3,6 +3,7 @@ package configsync_test
 import (
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 
 	eventsv1 "k8s.io/api/events/v1"
@@ -77,6 +78,33 @@ func (k *kube) deletedChannels(t *testing.T) {
 		names = append(names, channel.Name)
 	}
 	s.equal("the remaining channels", names, "[live retained stranded]")
+}
+
+func (k *kube) releasesInQuota(t *testing.T) {
+	s := k.newFixture(t, 1)
+	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
+	s.operate(quick, false)
+	var orphans []string
+	for _, name := range []string{"first", "second", "third"} {
+		s.put(s.pay, "app/a", strings.Repeat(name[:1], 100_000))
+		resource, release := s.syncedChannel(name, "")
+		s.remove(resource)
+		_, err := s.store.DeleteChannel(t.Context(), s.pay, name, store.ChannelWriteOptions{})
+		must(t, err)
+		orphans = append(orphans, release)
+	}
+	s.put(s.pay, "app/a", strings.Repeat("x", 100_000))
+	settings := store.NamespaceSettings{QuotaBytes: 450_000}
+	_, err := s.store.PutNamespaceSettings(t.Context(), s.pay, settings, store.SettingsOptions{})
+	must(t, err)
+	_, live := s.syncedChannel("live", "")
+	s.awaitEventText("ReleasesDeleted")
+	s.equal("an unused release remains", s.hasRelease(orphans[0]), false)
+
+	// Without an unused release, the refusal stands.
+	s.put(s.pay, "other/a", strings.Repeat("y", 150_000))
+	s.await(s.apply(s.pay, s.manifest("ConfigChannel", "other", "prefix: other/")), "StoreRefused", "quota")
+	s.equal("the stable release remains", s.hasRelease(live), true)
 }
 
 func (k *kube) orphanedReleases(t *testing.T) {

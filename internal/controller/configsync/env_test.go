@@ -106,6 +106,7 @@ func TestWithAnAPIServerAndNodes(t *testing.T) {
 	t.Run("a channel whose owner is refused", k.refusedOwner)
 	t.Run("deleted channels", k.deletedChannels)
 	t.Run("orphaned releases", k.orphanedReleases)
+	t.Run("releases that fill a quota", k.releasesInQuota)
 	t.Run("a channel that retries", k.channelRetry)
 	t.Run("a channel with layers", k.channelLayers)
 	t.Run("an export of a channel's layers", k.exportOfChannelLayers)

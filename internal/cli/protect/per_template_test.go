@@ -58,6 +58,16 @@ func TestTemplateHashInputs(t *testing.T) {
 	}
 }
 
+func TestNewTemplateNeedsNewVerdict(t *testing.T) {
+	before := perTemplatePlan(t, sharedMap).checksum()
+	for from, wantNew := range map[string]bool{"web:1": true, "worker:1": true, "replicas: 2": false} {
+		after := perTemplatePlan(t, strings.Replace(sharedMap, from, from+"0", 1)).checksum()
+		if (after != before) != wantNew {
+			t.Errorf("%s0 changes the ConfigSet's checksum from %s to %s, want a new one: %t", from, before, after, wantNew)
+		}
+	}
+}
+
 // The names are fixed, because other names would restart the users' pods.
 func TestPostRenderWithCopyPerTemplate(t *testing.T) {
 	stream, err := perTemplatePlan(t, sharedMap).PostRender()

@@ -71,6 +71,10 @@ func (p *Plan) checksum() string {
 		// fmt prints maps in the order of their keys.
 		fmt.Fprintf(hash, "%q %+q %+q\n", export.ConfigMap, export.source.Data, export.source.BinaryData)
 	}
+	// A new pod template needs a new copy, so the previous deploy's verdict doesn't hold for it.
+	for _, export := range p.workloadExports {
+		fmt.Fprintln(hash, export.TemplateHash)
+	}
 	return fmt.Sprintf("%.8x", hash.Sum(nil))
 }
 

@@ -85,6 +85,8 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 		return configsync.Reasonf(v1.ReasonKeysWithdrawn, "The change was withdrawn. %s", d.withdrawalMessage())
 	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
 		return configsync.Reasonf(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawalMessage())
+	case d.switchBlocker().Reason != "":
+		return d.switchBlocker()
 	}
 	// The rollout is still to come or is running. Name the workload that may hold it up, such as a paused one.
 	if cause := d.manualUpdateMessage(); cause != "" {

@@ -28,6 +28,9 @@ import (
 // unreadReasons are the Ready reasons of an export that hasn't read its channel's stable release.
 var unreadReasons = []string{v1.ReasonSourceEmpty, v1.ReasonStoreRefused, v1.ReasonStoreUnavailable}
 
+// failedWriteReasons are the Ready reasons of an export that can't write its copy or its workload.
+var failedWriteReasons = []string{v1.ReasonConfigMapRefused, v1.ReasonConfigMapTaken, v1.ReasonRestartFailed}
+
 // listExports returns the namespace's exports that read the ConfigSet's keys through a channel and test them on
 // pods, sorted by name. They share memory with the cache, so they are read-only.
 func (o *observed) listExports(ctx context.Context, cache client.Reader, channel string) ([]v1.ConfigExport, error) {
@@ -75,7 +78,32 @@ func (o *observed) declaresKeyOf(export *v1.ConfigExport) bool {
 // has been dropped. The ConfigSet will never supply those keys, so it must not wait for that export.
 func (o *observed) isObsolete(export *v1.ConfigExport) bool {
 	hasNoRelease := export.Status.AwaitsRelease || export.Status.Digest == ""
-	return hasNoRelease && !o.declaresKeyOf(export)
+	podsLackCopy := failsToSwitch(export) && !export.Status.Unused // Pods need even an empty original's copy.
+	return hasNoRelease && !o.declaresKeyOf(export) && !podsLackCopy
+}
+
+// failsToSwitch reports whether an export can't switch to the copy of the deployed pod template, as when a quota
+// refuses that copy. Apart from Ready, the export's status then still describes the previous deploy.
+func failsToSwitch(export *v1.ConfigExport) bool {
+	status := &export.Status
+	ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
+	writeFails := ready != nil && slices.Contains(failedWriteReasons, ready.Reason)
+	hasNewTemplate := export.Spec.TemplateHash != status.TemplateHash
+	// If the template of an undone deploy returns, its copy counts as unused until the switch.
+	templateMayHaveReturned := export.Spec.TemplateHash != "" && status.Unused
+	return writeFails && (hasNewTemplate || templateMayHaveReturned)
+}
+
+// switchBlocker quotes the first export that fails to switch, or returns the zero value.
+func (d delivery) switchBlocker() configsync.ConditionReason {
+	for i := range d.exports {
+		export := &d.exports[i]
+		if failsToSwitch(export) {
+			ready := meta.FindStatusCondition(export.Status.Conditions, v1.ConditionReady)
+			return configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
+		}
+	}
+	return configsync.ConditionReason{}
 }
 
 // maxUnusedCopies is the limit of status.unusedCopies.
@@ -86,7 +114,8 @@ const maxUnusedCopies = 32
 func (d delivery) unusedCopies() (names []string) {
 	for i := range d.exports {
 		export := &d.exports[i]
-		if !export.Status.Unused || export.Status.ObservedGeneration != export.Generation {
+		isOutdated := export.Status.ObservedGeneration != export.Generation || failsToSwitch(export)
+		if !export.Status.Unused || isOutdated {
 			return nil
 		}
 		names = append(names, export.Name)
@@ -121,7 +150,7 @@ func (d delivery) exportBlocker() configsync.ConditionReason {
 			blocker = configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
 		}
 	}
-	return cmp.Or(blocker, d.deliveredUntried())
+	return cmp.Or(d.switchBlocker(), blocker, d.deliveredUntried())
 }
 
 // deliveredUntried returns the verdict Delivered with a warning for each trial that the keys have skipped. It returns

@@ -6,6 +6,8 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client/fake"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
@@ -46,6 +48,71 @@ func TestDeliveryConditionWaitsForExports(t *testing.T) {
 		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
 		if got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
 			t.Errorf("%s: got %s, want %s", c.name, got.Reason, c.want)
+		}
+	}
+}
+
+func TestDeliveryConditionWaitsForTemplateCopy(t *testing.T) {
+	for _, c := range []struct {
+		name, hash, ready string
+		unused            bool
+		want              string
+	}{
+		{"a quota refuses the new copy", "b", "ConfigMapRefused", false, "Delivering"},
+		{"the new copy has another owner", "b", "ConfigMapTaken", false, "Delivering"},
+		{"a rollback can't restart", "b", "RestartFailed", false, "Delivering"},
+		{"the one copy for all templates is refused", "", "ConfigMapRefused", false, "Delivering"},
+		{"a returning template's seed is refused", "a", "ConfigMapRefused", true, "Delivering"},
+		{"the copy is current, but restarts are off", "a", "RestartFailed", false, "Delivered"},
+		{"the workload has another template", "a", "Synced", true, "Delivered"},
+	} {
+		export := v1.ConfigExport{
+			Spec:   v1.ConfigExportSpec{TemplateHash: c.hash},
+			Status: v1.ConfigExportStatus{TemplateHash: "a", Digest: "old", Unused: c.unused},
+		}
+		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: c.ready, Message: "the cause"}}
+		d := delivery{channel: new(v1.ConfigChannel), channelSawKeys: true, inStable: true, exports: []v1.ConfigExport{export}}
+		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+		got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
+		if got.Reason != c.want {
+			t.Errorf("%s: got %s, want %s", c.name, got.Reason, c.want)
+		}
+		showsCause := strings.HasSuffix(got.Message, "the cause") && d.unusedCopies() == nil
+		if c.want == "Delivering" && !showsCause {
+			t.Errorf("%s: got %q and the unused copies %q, want only the cause", c.name, got.Message, d.unusedCopies())
+		}
+	}
+}
+
+func TestRefusedTemplateCopyBlocksInEveryState(t *testing.T) {
+	o := newObserved(&v1.ConfigSet{
+		Spec: v1.ConfigSetSpec{WaitFor: "live", DataFrom: []v1.DataSource{{ConfigMapName: "empty"}}},
+	})
+	channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Name: "live"}}
+	export := v1.ConfigExport{
+		ObjectMeta: metav1.ObjectMeta{Name: "web"},
+		Spec: v1.ConfigExportSpec{
+			CopyOf: "empty", TemplateHash: "b", Source: v1.ExportSource{Channel: "live"}, Rollout: new(v1.ExportRollout),
+		},
+	}
+	export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: "ConfigMapRefused", Message: "quota"}}
+
+	inRollout := delivery{channel: channel, channelSawKeys: true, exports: []v1.ConfigExport{export}}
+	got := deliveryCondition(o.set, configsync.ConditionReason{Reason: v1.ReasonSynced}, inRollout)
+	if want := "ConfigExport web: quota"; got.Message != want {
+		t.Errorf("before the keys are stable: got %q, want %q", got.Message, want)
+	}
+
+	scheme := runtime.NewScheme()
+	if err := v1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	o.set.Status.DeliveredDigest = o.deliveryDigest(channel)
+	for reason, want := range map[string]bool{"ConfigMapRefused": false, "Synced": true} {
+		export.Status.Conditions[0].Reason = reason
+		kube := fake.NewClientBuilder().WithScheme(scheme).WithObjects(channel, &export).Build()
+		if got := o.staysDelivered(t.Context(), kube, kube); got != want {
+			t.Errorf("in an outage with %s: staysDelivered() = %t, want %t", reason, got, want)
 		}
 	}
 }

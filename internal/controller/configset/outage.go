@@ -31,8 +31,8 @@ func (o *observed) outage(next decision, d delivery) configsync.ConditionReason 
 	return failure
 }
 
-// staysDelivered reports whether the ConfigSet declares the keys that were last delivered, and no rollout or trial
-// has begun since. It reads only from Kubernetes.
+// staysDelivered reports whether the ConfigSet declares the keys that were last delivered, no rollout or trial
+// has begun since, and no pod template lacks its copy. It reads only from Kubernetes.
 func (o *observed) staysDelivered(ctx context.Context, live, cache client.Reader) bool {
 	if !configsync.WasDelivered(o.set) || o.dataFailure.Reason != "" {
 		return false
@@ -43,8 +43,8 @@ func (o *observed) staysDelivered(ctx context.Context, live, cache client.Reader
 		return false
 	}
 	exports, err := o.listExports(ctx, cache, channel.Name)
-	hasUntriedContent := func(export v1.ConfigExport) bool { return export.Status.Untried != nil }
-	return err == nil && !slices.ContainsFunc(exports, hasUntriedContent)
+	isPending := func(export v1.ConfigExport) bool { return export.Status.Untried != nil || failsToSwitch(&export) }
+	return err == nil && !slices.ContainsFunc(exports, isPending)
 }
 
 // deliveryDigest returns a hash of the declared keys and the channel's last rollout. It doesn't use the generation,

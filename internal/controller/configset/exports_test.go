@@ -71,7 +71,8 @@ func TestDeliveryConditionWaitsForTemplateCopy(t *testing.T) {
 			Status: v1.ConfigExportStatus{TemplateHash: "a", Digest: "old", Unused: c.unused},
 		}
 		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: c.ready, Message: "the cause"}}
-		d := delivery{channel: new(v1.ConfigChannel), channelSawKeys: true, inStable: true, exports: []v1.ConfigExport{export}}
+		exports := []v1.ConfigExport{export}
+		d := delivery{channel: new(v1.ConfigChannel), channelSawKeys: true, inStable: true, exports: exports}
 		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
 		got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
 		if got.Reason != c.want {

@@ -66,7 +66,8 @@ var replyBuffers = sync.Pool{New: func() any { return &replyBuffer{Writer: bufio
 func (r *reply) buffer() *replyBuffer {
 	if r.out == nil {
 		r.out = replyBuffers.Get().(*replyBuffer)
-		r.out.Reset(r.conn)
+		// Bypass the wrapper, because its call frame would double the stack of every watch over TLS.
+		r.out.Reset(r.conn.Conn)
 	}
 	return r.out
 }

@@ -114,7 +114,7 @@ bin/bench: FORCE
 	cd test/bench && go build -o ../../$@ .
 bin/etcd: FORCE
 	cd test/bench && go build -o ../../$@ go.etcd.io/etcd/server/v3
-bench: bin/node bin/conclave bin/bench bin/etcd $(CONSUL_TOOLS) ## measure performance into docs/understand/performance.md (idle Linux, 40 minutes); BENCH='--only=R1,W2' prints a part
+bench: bin/node bin/conclave bin/bench bin/etcd $(CONSUL_TOOLS) ## measure performance into docs/understand/performance.md (idle Linux, up to an hour); BENCH='--only=R1,W2' prints a part
 	cd test/bench && go test .
 	PATH=$(CURDIR)/bin/consul-tools/bin:$$PATH bin/bench --node bin/node --etcd bin/etcd --dir bin/bench-data \
 		--conclave bin/conclave --write test/bench/results.md $(BENCH)

@@ -63,8 +63,9 @@ func writeDocument(stream *bytes.Buffer, text []byte) {
 	}
 }
 
-// checksum hashes the data of the protected ConfigMaps. The hash goes into the ConfigSet's message, so each
-// change gives the ConfigSet a new generation, and a deploy tool waits for the result of that change.
+// checksum hashes the data of the protected ConfigMaps, and each pod template that has its own copy. The hash goes
+// into the ConfigSet's message, so each change gives the ConfigSet a new generation, and a deploy tool waits for the
+// result of that change.
 func (p *Plan) checksum() string {
 	hash := sha256.New()
 	for _, export := range p.Exports {

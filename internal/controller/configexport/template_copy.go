@@ -269,6 +269,13 @@ func (r *reconciler) planSwitchRestart(ctx context.Context, o *observed, d *deli
 	default:
 		d.toLabel = o.workloadsThat(trial.Uses)
 	}
+	// A new image alone changes no label, so its deploy must not depend on a patch that a webhook may refuse.
+	hasLabels := func(name v1.Workload) bool {
+		current := o.workloads[name].object.GetLabels()
+		hasDigest := current[v1.LabelDigestPrefix+o.export.Name] == digestLabel(&d.status)
+		return hasDigest && current[v1.LabelWatched] == "true"
+	}
+	d.toLabel = slices.DeleteFunc(d.toLabel, hasLabels)
 	return nil
 }
 

@@ -1,6 +1,7 @@
 package configexport
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/runtime"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
@@ -57,6 +59,21 @@ func TestSwitchSeedsOnlyTheNewCopy(t *testing.T) {
 			f.expectCount("TrialStarted", 0)
 			f.expectCount("TrialSkipped", warnings)
 		}
+	}
+}
+
+func TestSwitchPatchesWorkloadOnlyForNewContent(t *testing.T) {
+	for mode, want := range map[string]string{"good": "Synced", "paired": "RestartFailed"} {
+		f := newTemplateFixture(t)
+		f.cluster.admit = func(_, object client.Object) error {
+			if object != nil && keyOf(object) == f.workload {
+				return errors.New("a webhook denies the patch")
+			}
+			return nil
+		}
+		f.deployPair("b", mode)
+		f.advance(2 * bake)
+		f.require(strings.HasPrefix(f.ready(), want), "want "+want+" with the mode "+mode)
 	}
 }
 

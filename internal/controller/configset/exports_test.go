@@ -118,6 +118,31 @@ func TestRefusedTemplateCopyBlocksInEveryState(t *testing.T) {
 	}
 }
 
+func TestOutageWaitsForSwitchToNewTemplate(t *testing.T) {
+	o := newObserved(&v1.ConfigSet{
+		Spec: v1.ConfigSetSpec{WaitFor: "live", DataFrom: []v1.DataSource{{ConfigMapName: "web"}}},
+	})
+	channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Name: "live"}}
+	o.set.Status.DeliveredDigest = o.deliveryDigest(channel)
+	scheme := runtime.NewScheme()
+	if err := v1.AddToScheme(scheme); err != nil {
+		t.Fatal(err)
+	}
+	for hash, want := range map[string]bool{"a": false, "b": true} {
+		export := &v1.ConfigExport{
+			ObjectMeta: metav1.ObjectMeta{Name: "web"},
+			Spec: v1.ConfigExportSpec{
+				CopyOf: "web", TemplateHash: "b", Source: v1.ExportSource{Channel: "live"}, Rollout: new(v1.ExportRollout),
+			},
+			Status: v1.ConfigExportStatus{TemplateHash: hash, Digest: "same"},
+		}
+		kube := fake.NewClientBuilder().WithScheme(scheme).WithObjects(channel, export).Build()
+		if got := o.staysDelivered(t.Context(), kube, kube); got != want {
+			t.Errorf("with the copy of template %s: staysDelivered() = %t, want %t", hash, got, want)
+		}
+	}
+}
+
 func TestDeliveryConditionSelectsExports(t *testing.T) {
 	type spec = v1.ConfigExportSpec
 	o := newObserved(&v1.ConfigSet{

@@ -43,7 +43,10 @@ func (o *observed) staysDelivered(ctx context.Context, live, cache client.Reader
 		return false
 	}
 	exports, err := o.listExports(ctx, cache, channel.Name)
-	isPending := func(export v1.ConfigExport) bool { return export.Status.Untried != nil || failsToSwitch(&export) }
+	isPending := func(export v1.ConfigExport) bool {
+		awaitsSwitch := export.Spec.TemplateHash != export.Status.TemplateHash
+		return export.Status.Untried != nil || awaitsSwitch || failsToSwitch(&export)
+	}
 	return err == nil && !slices.ContainsFunc(exports, isPending)
 }
 

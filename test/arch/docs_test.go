@@ -84,7 +84,7 @@ func TestEveryPageInstallsAsTheReadmeDoes(t *testing.T) {
 			}
 		}
 	}
-	if copies < 3 {
+	if copies < 2 {
 		t.Errorf("only %d pages install the chart: has the command changed?", copies)
 	}
 }

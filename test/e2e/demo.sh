@@ -13,11 +13,13 @@ show() { # prints a command, then runs it where the cluster is reachable
 	bin/kube exec -- "$@"
 }
 
-# The nodes reach no registry, so these commands replace the page's first block.
+# The nodes reach no registry, so these commands replace the README's installation.
 test/e2e/image.sh "$image" bin/conclave.tar
 bin/kube load "$image" bin/conclave.tar
 show helm upgrade --install conclave charts/conclave --namespace conclave-system --create-namespace \
 	--set image.tag="${image#*:}" --set rbac.restartWorkloads=true --wait
+show kubectl apply -f config/samples/quickstart.yaml
+show kubectl wait --for=condition=Ready raftcluster/cfg --timeout=3m
 
 # For the same reason, this machine's shell stands in for the sample's image.
 bin/kube image conclave-shell:demo $(image_files sh cat sleep)
@@ -30,7 +32,7 @@ awk -v work=$work '
 	/^```sh$/ { file = sprintf("%s/%02d.sh", work, ++n); next }
 	/^```text$/ { file = sprintf("%s/%02d.text", work, n); next }
 	/^```/ { file = "" }
-	file && n > 1 { print > file }' docs/learn/kubernetes.md
+	file { print > file }' docs/learn/kubernetes.md
 for step in "$work"/*.sh; do
 	echo
 	sed 's/^/$ /' "$step"

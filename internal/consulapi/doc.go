@@ -1,5 +1,5 @@
 // Package consulapi serves Consul's KV API from a Conclave store, for "conclave consul".
-// docs/reference/consul.md lists the routes and the differences from Consul.
+// docs/use/consul.md lists the routes and the differences from Consul.
 //
 // What it promises
 //   - A 404 means that the store was read and had no such key. A failure is never an empty reply.

@@ -165,8 +165,8 @@ func TestAdapterResponses(t *testing.T) {
 	}
 	for _, d := range differentFromConsul {
 		r.check(d.exchange)
-		if !strings.Contains(readFile("../../../docs/reference/consul.md"), "\n| "+d.row) {
-			t.Errorf("docs/reference/consul.md doesn't list the difference %q", d.row)
+		if !strings.Contains(readFile("../../../docs/use/consul.md"), "\n| "+d.row) {
+			t.Errorf("docs/use/consul.md doesn't list the difference %q", d.row)
 		}
 	}
 	for path, want := range map[string]string{

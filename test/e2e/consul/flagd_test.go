@@ -12,9 +12,6 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// flagdReference is the path of the reference page, relative to docs/use.
-const flagdReference = "../reference/flags.md"
-
 func TestFlagdTakesAChangeFromALayer(t *testing.T) {
 	tier.Release(t)
 	s := startStore(t, 1, "--initial-access-mode", "enforced")
@@ -50,7 +47,7 @@ func TestFlagdsSchemaRefusesMalformedFlags(t *testing.T) {
 	must(t, err)
 	must(t, os.CopyFS(dir, os.DirFS(filepath.Join(strings.TrimSpace(string(module)), "json"))))
 	_, err = run(t, dir, s.env(), "sh",
-		"-ec", snippet(t, flagdReference, "jq -s")+snippet(t, "flags.md", "put pay base/flags/"))
+		"-ec", snippet(t, "flags.md", "jq -s")+snippet(t, "flags.md", "put pay base/flags/"))
 	must(t, err)
 	for rest, valid := range map[string]bool{
 		`"state": "ENABLED", "targeting": {"if": [{"ends_with": [{"var": "email"}, "@example.com"]}, "on", null]}`: true,
@@ -76,8 +73,8 @@ func TestFlagdsNodeJSProviderReadsTheAgentsFile(t *testing.T) {
 	}
 	_, err := run(t, "", s.env(), "sh", "-ec", snippet(t, "flags.md", "put pay base/flags/"))
 	must(t, err)
-	writeFile(t, dir, "app.js", snippet(t, flagdReference, "FlagdProvider"))
-	app := start(t, dir, s.env(), "sh", "-ec", snippet(t, flagdReference, "conclave agent"))
+	writeFile(t, dir, "app.js", snippet(t, "flags.md", "FlagdProvider"))
+	app := start(t, dir, s.env(), "sh", "-ec", snippet(t, "flags.md", "conclave agent"))
 	awaitText(t, app.Output, "new-checkout true\n")
 	// The agent would reject this deletion if it emptied the layer.
 	_, err = run(t, "", s.env(), "sh", "-ec", snippet(t, "flags.md", "conclave delete"))

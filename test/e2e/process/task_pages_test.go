@@ -17,8 +17,8 @@ import (
 var (
 	// pageExample matches a block of commands, and the block with their output if one follows.
 	pageExample = regexp.MustCompile("```sh\n([^`]*)```\n(?:```text\n([^`]*)```)?")
-	// transientLine matches the lines that depend on timing: a rollout's progress, and the rows of readers.
-	transientLine = regexp.MustCompile(`(?m)^(live-r\d+ step |web-\d |NAME +REVISION |channel live, release ).*\n`)
+	// transientLine matches the lines that depend on timing: a rollout's progress.
+	transientLine = regexp.MustCompile(`(?m)^live-r\d+ step .*\n`)
 	// varyingValue matches what differs between two runs: times, token IDs, addresses and revisions.
 	varyingValue = regexp.MustCompile(`(?m)[\d-]{10} [\d:]{8}Z|ID \w+|http:\S+|-r\d+|revision \d+|^\d+$`)
 )
@@ -26,37 +26,68 @@ var (
 // The page on git needs an API server, and runs in internal/controller/configsync.
 func TestTaskPagesPrintWhatTheyShow(t *testing.T) {
 	runInParallel(t)
-	pages := []string{"environments", "go-back", "import", "pull-requests", "approvals", "many-services", "flags"}
+	pages := []string{"environments", "go-back", "import", "pull-requests", "flags"}
 	for _, name := range pages {
 		t.Run(name, func(t *testing.T) {
 			runInParallel(t)
-			followTaskPage(t, name, "")
+			followExamples(t, readTaskPage(t, name))
 		})
 	}
+	t.Run("approvals", func(t *testing.T) {
+		runInParallel(t)
+		_, approvals, _ := strings.Cut(readTaskPage(t, "rollouts"), approvalsHeading)
+		followExamples(t, approvals)
+	})
 }
+
+// approvalsHeading starts the part of the page on rollouts that needs no readers.
+const approvalsHeading = "\n## Require approval\n"
+
+// rolloutsSetup creates the channel and the readers that the page on rollouts describes.
+const rolloutsSetup = "```sh\n" + `conclave put search app/timeout --value 5
+conclave channel set search live --prefix app/ --steps 1,100% --bake 5s --silence 20s
+conclave rollout start search live
+cat > search <<'END'
+#!/bin/sh
+[ "$TIMEOUT" -ge 2 ] || echo "ERROR: the index didn't answer in ${TIMEOUT}s"
+exec sleep 3600
+END
+chmod +x search
+for name in web-1 web-2; do
+  conclave agent search --prefix app/ --channel live --reader $name --copy $name \
+    --on-change restart -- ./search > $name.log 2>&1 &
+done
+conclave readers wait search --prefix app/ --revision 1 --at-least 2
+` + "```\n```text\n[...]\nreaders that accepted revision 1: 2\n```\n"
 
 func TestRolloutsPagePrintsWhatItShows(t *testing.T) {
 	tier.Long(t)
 	runInParallel(t)
 	// The page only says how a good change ends.
 	const goodChange = "```sh\n" +
+		"sleep 5\n" + // The canary restarts on the stable release.
 		": > web-1.log; : > web-2.log\n" +
 		"conclave put search app/timeout --value 3 2> /dev/null\n" +
 		"conclave rollout start search live --check errors=./no-errors 2> /dev/null\n" +
 		"```\n```text\nrevision 12\nlive-r12 completed: every step passed\n```\n"
-	followTaskPage(t, "rollouts", goodChange)
+	checks, _, _ := strings.Cut(readTaskPage(t, "rollouts"), approvalsHeading)
+	followExamples(t, rolloutsSetup+checks+goodChange)
 }
 
-// followTaskPage runs the commands of a page in one shell, as the admin of a new store. It compares the
-// whole output of each block with the page. The examples in sequel run after those of the page.
-func followTaskPage(t *testing.T, name, sequel string) {
-	needShell(t)
+func readTaskPage(t *testing.T, name string) string {
+	t.Helper()
 	page, err := os.ReadFile("../../../docs/use/" + name + ".md")
 	mustSucceed(t, err)
-	page = append(page, sequel...)
-	examples := pageExample.FindAllStringSubmatch(string(page), -1)
-	if want := strings.Count(string(page), "```sh\n"); len(examples) != want || want == 0 {
-		t.Fatalf("found %d examples in %s.md, want %d, and at least one", len(examples), name, want)
+	return string(page)
+}
+
+// followExamples runs the commands of a page in one shell, as the admin of a new store. It compares the
+// whole output of each block with the page, where the line [...] stands for one or more lines.
+func followExamples(t *testing.T, page string) {
+	needShell(t)
+	examples := pageExample.FindAllStringSubmatch(page, -1)
+	if want := strings.Count(page, "```sh\n"); len(examples) != want || want == 0 {
+		t.Fatalf("found %d examples, want %d, and at least one", len(examples), want)
 	}
 	const separator = "end of the example\n"
 	script := "exec > output 2>&1\n"
@@ -82,7 +113,8 @@ func followTaskPage(t *testing.T, name, sequel string) {
 	}
 	for i, example := range examples {
 		got, want := withoutVarying(outputs[i]), withoutVarying(example[2])
-		if got != want {
+		pattern := strings.ReplaceAll(regexp.QuoteMeta(want), regexp.QuoteMeta("[...]\n"), `(.*\n)+`)
+		if !regexp.MustCompile("^" + pattern + "$").MatchString(got) {
 			t.Errorf("%sprinted:\n%s\nwant:\n%s", example[1], got, want)
 		}
 	}

@@ -56,6 +56,26 @@ console-bench: bin/node $(JS_TOOLS)
 screenshot: bin/node $(JS_TOOLS) ## update the screenshots in docs/use/ (Debian: fonts-inter fonts-jetbrains-mono)
 	$(NPM) run screenshot
 
+SITE_TOOLS := bin/site-tools
+$(SITE_TOOLS)/installed: tools/site/requirements.txt tools/site/package-lock.json
+	python3 -m venv --clear $(@D)
+	$(@D)/bin/pip install --quiet --disable-pip-version-check --requirement tools/site/requirements.txt
+	cp tools/site/package.json tools/site/package-lock.json $(@D)
+	npm --prefix $(@D) ci --ignore-scripts --no-audit --no-fund --no-update-notifier
+	touch $@
+.PHONY: site site-test
+site: $(SITE_TOOLS)/installed ## build the manual as a site with search into bin/site/html (Python 3.11 or later, npm)
+	rm -rf bin/site
+	mkdir -p bin/site/pages/scripts
+	cp tools/site/site.css bin/site/pages
+	cp $(SITE_TOOLS)/node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js bin/site/pages/scripts/mermaid.js
+	cp $(SITE_TOOLS)/node_modules/iframe-worker/shim/index.js bin/site/pages/scripts/iframe-worker.js
+	$(SITE_TOOLS)/bin/python tools/site/stage.py bin/site
+	$(SITE_TOOLS)/bin/zensical build --strict --config-file bin/site/zensical.yml
+	@echo "Open bin/site/html/index.html"
+site-test: site $(JS_TOOLS) ## test the site's search and diagrams in Chromium
+	node --test --test-reporter=spec tools/site/site.test.mjs
+
 CONFIG_CRDS := config/crd/conclave.dev_configsets.yaml config/crd/conclave.dev_configexports.yaml config/crd/conclave.dev_configchannels.yaml
 # generate-into writes the generated files below the directory $(1). A test writes and checks docs/reference/commands.md.
 generate-into = $(TOOL) controller-gen object crd paths=./api/... output:object:dir=$(1)/api/v1 output:crd:dir=$(1)/config/crd \

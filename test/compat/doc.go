@@ -11,6 +11,7 @@
 //	testdata/exports    the status of a ConfigExport at each step of a rollout
 //	testdata/protect    the folder of conclave protect, with the manifests that it was generated for
 //	testdata/postrender the output of conclave protect --post-render, with its input
+//	testdata/templates  the same with --copy-per-template
 //	testdata/surface    what programs, scripts and manifests may depend on, one fact a line
 //
 // make test checks the fixtures of the newest release and every release's surface. make ci also checks the older
@@ -29,7 +30,7 @@
 //
 // Right after a release, add it to release.All and record it with its own programs:
 //
-//	go test ./test/compat -short -record 0.7.0
+//	go test ./test/compat -short -record 0.8.0
 //
 // Clusters of mixed versions are tested in test/e2e/process/upgrade_test.go.
 package compat

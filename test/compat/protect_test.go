@@ -48,11 +48,22 @@ func TestProtectChecksReleasedFolder(t *testing.T) {
 // Helm runs the post-renderer in every upgrade. A changed workload would restart its pods, and Helm would delete
 // a resource that is missing or renamed. So only Conclave's resources may change, and only by gaining fields.
 func TestPostRenderKeepsReleasedResources(t *testing.T) {
+	checkPostRender(t, "postrender", tier.CI)
+}
+
+// A changed hash of the pod template would also give each workload a new copy, which skips its trial.
+func TestPostRenderKeepsReleasedCopiesPerTemplate(t *testing.T) {
+	checkPostRender(t, "templates", tier.CI, "--copy-per-template")
+}
+
+// checkPostRender compares the post-renderer's output with each fixture in a folder.
+func checkPostRender(t *testing.T, folder string, olderTier func(testing.TB), flags ...string) {
 	postRender := func(t *testing.T, dir string) string {
-		return asUser(t, dir, "protect", "manifests.yaml", "--post-render",
-			"--raftcluster", "platform/cfg", "--name", "web", "-n", "shop", "--bake", "10m")
+		args := []string{"protect", "manifests.yaml", "--post-render",
+			"--raftcluster", "platform/cfg", "--name", "web", "-n", "shop", "--bake", "10m"}
+		return asUser(t, dir, append(args, flags...)...)
 	}
-	eachFixture(t, "postrender", tier.CI, func(t *testing.T, dir string) {
+	eachFixture(t, folder, olderTier, func(t *testing.T, dir string) {
 		writeFile(t, filepath.Join(dir, "manifests.yaml"), readFile(t, sourceRoot(t), chartManifests))
 		writeFile(t, filepath.Join(dir, "protected.yaml"), postRender(t, dir))
 	}, func(t *testing.T, dir string) {

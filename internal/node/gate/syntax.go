@@ -5,6 +5,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
@@ -15,9 +16,14 @@ import (
 // emptiedValueRemedy ends each warning about an emptied value that has no structured format.
 const emptiedValueRemedy = "unless you meant that, check what produced the value"
 
+// warningBudget is how long the response to a write waits for its warnings. The write is already applied, and a
+// client that hears nothing would send it again, or report its outcome as unknown. A parser can't be interrupted, so
+// the file that is being parsed is finished.
+const warningBudget = 500 * time.Millisecond
+
 // warnOfSyntax adds a Conclave-Warning for each value of a revision that was emptied, and for each file that doesn't
 // parse. A file is a value in a structured format, such as JSON or YAML. The write has already succeeded, so a node
-// that is short of parsers or memory skips the check.
+// that is short of time, parsers or memory skips the rest of the check. A dry run checks everything.
 func (c *Call) warnOfSyntax(ctx context.Context, revisionNumber uint64) {
 	header := c.request.ReplyHeader
 	view := c.gate.store.Current()
@@ -25,45 +31,72 @@ func (c *Call) warnOfSyntax(ctx context.Context, revisionNumber uint64) {
 	if header == nil || revision == nil {
 		return
 	}
-	warnings := 0
-	for change := range revision.Changes() {
-		file := document.Part{Key: change.Entry.Key, MediaType: change.Entry.MediaType, Value: change.Entry.Value}
-		if change.Entry.Deleted() {
-			continue
-		}
-		if warnings == maxWarnings {
-			return
-		}
-		if c.emptiesPlainValue(view, change.Namespace, file, revisionNumber-1) {
-			warnings++
-			header.Add("Conclave-Warning", fmt.Sprintf("key %+.100q is empty now; %s", file.Key, emptiedValueRemedy))
-			continue
-		}
-		// PlainlyParses cheaply accepts valid JSON, and values without a structured format.
-		if document.PlainlyParses(file) {
-			continue
-		}
-		if c.becameEmpty(view, change.Namespace, file, revisionNumber) {
-			warnings++
-			header.Add("Conclave-Warning",
-				fmt.Sprintf("key %+.100q had fields, and is empty now; %s", file.Key, document.EmptiedRemedy))
-			continue
-		}
-		syntaxErr, err := c.findSyntaxError(ctx, file)
-		if err != nil {
-			return
-		}
-		if syntaxErr == nil {
-			continue
-		}
-		mayRead := c.May(access.Need{Right: access.Read, Namespace: change.Namespace, Name: file.Key})
-		if !mayRead || c.IsSensitive(change.Namespace, file.Key) { // A rollback writes values that the caller never sent.
-			syntaxErr = syntaxErr.WithoutNames()
-		}
-		warnings++
-		header.Add("Conclave-Warning", problem.ASCIILine(fmt.Sprintf("key %.100q %s %s: %.200s",
-			file.Key, document.WrittenBroken, document.FileFormat(file), syntaxErr.Error())))
+	deadline := time.Now().Add(warningBudget)
+	// Emptied values are cheap to find, so they come first.
+	checks := []func(namespace string, file document.Part) string{
+		func(namespace string, file document.Part) string {
+			return c.emptiedWarning(view, namespace, file, revisionNumber)
+		},
+		func(namespace string, file document.Part) string {
+			if c.becameEmpty(view, namespace, file, revisionNumber) {
+				return "" // The file has its warning.
+			}
+			return c.syntaxWarning(ctx, deadline, namespace, file)
+		},
 	}
+	warnings := 0
+	for _, check := range checks {
+		for change := range revision.Changes() {
+			if warnings == maxWarnings || time.Until(deadline) <= 0 {
+				return
+			}
+			if change.Entry.Deleted() {
+				continue
+			}
+			file := document.Part{Key: change.Entry.Key, MediaType: change.Entry.MediaType, Value: change.Entry.Value}
+			warning := check(change.Namespace, file)
+			if warning != "" {
+				warnings++
+				header.Add("Conclave-Warning", warning)
+			}
+		}
+	}
+}
+
+// emptiedWarning returns the warning for a value that a revision has emptied, or "".
+func (c *Call) emptiedWarning(view *config.View, namespace string, file document.Part, revision uint64) string {
+	if c.emptiesPlainValue(view, namespace, file, revision-1) {
+		return fmt.Sprintf("key %+.100q is empty now; %s", file.Key, emptiedValueRemedy)
+	}
+	if c.becameEmpty(view, namespace, file, revision) {
+		return fmt.Sprintf("key %+.100q had fields, and is empty now; %s", file.Key, document.EmptiedRemedy)
+	}
+	return ""
+}
+
+// syntaxWarning returns the warning for a file that doesn't parse. It returns "" if the file parses, or if no parser
+// becomes free before the deadline.
+func (c *Call) syntaxWarning(ctx context.Context, deadline time.Time, namespace string, file document.Part) string {
+	// PlainlyParses cheaply accepts valid JSON, and values without a structured format.
+	if document.PlainlyParses(file) {
+		return ""
+	}
+	ctx, cancel := context.WithDeadline(ctx, deadline)
+	defer cancel()
+	if err := c.gate.EnterParser(ctx); err != nil {
+		return ""
+	}
+	defer c.gate.LeaveParser()
+	syntaxErr := c.gate.store.Workspace().Mistake(file)
+	if syntaxErr == nil {
+		return ""
+	}
+	mayRead := c.May(access.Need{Right: access.Read, Namespace: namespace, Name: file.Key})
+	if !mayRead || c.IsSensitive(namespace, file.Key) { // A rollback writes values that the caller never sent.
+		syntaxErr = syntaxErr.WithoutNames()
+	}
+	return problem.ASCIILine(fmt.Sprintf("key %.100q %s %s: %.200s",
+		file.Key, document.WrittenBroken, document.FileFormat(file), syntaxErr.Error()))
 }
 
 // becameEmpty reports whether a file is empty, but had fields up to a revision. It returns false if the caller
@@ -105,18 +138,6 @@ func (c *Call) findEmptied(view *config.View, txn config.Txn, found *Inspection)
 			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: o.Key, Message: message})
 		}
 	}
-}
-
-// findSyntaxError returns a file's syntax error, or nil. It fails if no parser becomes free within
-// parserTimeout.
-func (c *Call) findSyntaxError(ctx context.Context, file document.Part) (*document.DecodeError, error) {
-	ctx, cancel := context.WithTimeout(ctx, parserTimeout)
-	defer cancel()
-	if err := c.gate.EnterParser(ctx); err != nil {
-		return nil, err
-	}
-	defer c.gate.LeaveParser()
-	return c.gate.store.Workspace().Mistake(file), nil
 }
 
 // writeValues calls write, and then warns of syntax errors in the written values.

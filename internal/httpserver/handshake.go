@@ -3,10 +3,15 @@ package httpserver
 import (
 	"errors"
 	"net"
+	"time"
 )
 
 // recordTypeHandshake is the first byte that a TLS client sends (RFC 8446, section 5.1).
 const recordTypeHandshake = 22
+
+// handshakeTimeout is how long a TLS handshake may take from the client's first byte. When a member dies, all its
+// clients queue at the others. A handshake that is discarded there has cost its CPU time, and its client queues again.
+const handshakeTimeout = 30 * time.Second
 
 var errClientGone = errors.New("the client disconnected while its TLS handshake was queued")
 
@@ -25,8 +30,9 @@ func (c *limitedConnection) readHello(p []byte) (int, error) {
 	}
 	c.connections.beginArrival(c)
 	// net/http answers a plain request to this port with an explanation, even after a half-close.
-	if n > 0 && p[0] == recordTypeHandshake {
+	if n > 0 && p[0] == recordTypeHandshake && !c.sentHello {
 		c.sentHello = true
+		c.extendHandshake()
 	}
 	c.acquirePermit(c.connections.handshakes)
 	if c.sentHello && hasHungUp(c.Conn) {
@@ -34,6 +40,14 @@ func (c *limitedConnection) readHello(p []byte) (int, error) {
 		return 0, errClientGone
 	}
 	return n, nil
+}
+
+// extendHandshake replaces the deadline that net/http derives from ReadHeaderTimeout. net/http clears the deadline
+// after the handshake, but only if it has set one itself.
+func (c *limitedConnection) extendHandshake() {
+	if c.listener.server.ReadHeaderTimeout > 0 {
+		_ = c.SetDeadline(time.Now().Add(handshakeTimeout)) // It fails only on a closed connection.
+	}
 }
 
 // hasHungUp reports whether the client is known to have closed its side of a connection.

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/conclave-dev/conclave/internal/httpserver"
 )
@@ -102,5 +103,30 @@ func TestHalfClosedPlainClientLearnsOfTLS(t *testing.T) {
 	server.StartTLS()
 	if reply, err := io.ReadAll(conn); !strings.Contains(string(reply), "HTTP request to an HTTPS server") {
 		t.Errorf("reply = %q, %v, want net/http's explanation", reply, err)
+	}
+}
+
+func TestBegunHandshakeOutlastsHeaderTimeout(t *testing.T) {
+	const headerTimeout = 500 * time.Millisecond
+	server, _ := newTLSServer(t)
+	server.Config.ReadHeaderTimeout = headerTimeout
+	server.TLS.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		time.Sleep(2 * headerTimeout) // The server lacks CPU.
+		return nil, nil
+	}
+	server.StartTLS()
+	silent, err := net.Dial("tcp", server.Listener.Addr().String())
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer silent.Close()
+	response, err := server.Client().Get(server.URL)
+	if err != nil {
+		t.Fatalf("Get = %v, want a response after the slow handshake", err)
+	}
+	response.Body.Close()
+	silent.SetReadDeadline(time.Now().Add(10 * time.Second))
+	if _, err := silent.Read(make([]byte, 1)); err != io.EOF {
+		t.Errorf("a client that sent nothing reads %v, want EOF after the header's timeout", err)
 	}
 }

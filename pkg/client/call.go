@@ -84,9 +84,7 @@ func (c *Client) do(ctx context.Context, call call) (*reply, error) {
 	call.addReason(ctx)
 	f := &failover[*reply]{client: c, call: call}
 	f.send = func(ctx context.Context, endpoint string) (*reply, error) {
-		ctx, cancel := context.WithTimeout(ctx, c.attemptTimeout(call))
-		defer cancel()
-		return c.roundTrip(ctx, endpoint, call, &f.receiving)
+		return c.roundTrip(ctx, endpoint, call, c.attemptTimeout(call))
 	}
 	result, err := f.run(ctx)
 	if err != nil {
@@ -101,7 +99,7 @@ func (c *Client) do(ctx context.Context, call call) (*reply, error) {
 	return result, nil
 }
 
-// attemptTimeout returns how long one endpoint may take to answer a call.
+// attemptTimeout returns how long one endpoint may be silent during a call.
 func (c *Client) attemptTimeout(call call) time.Duration {
 	switch {
 	case !call.repeatable():
@@ -112,27 +110,18 @@ func (c *Client) attemptTimeout(call call) time.Duration {
 	return c.options.AttemptTimeout + call.longPollWait
 }
 
-// progressReader sets a flag whenever a read returns.
-type progressReader struct {
-	from     io.Reader
-	progress *atomic.Bool
-}
-
-func (r progressReader) Read(p []byte) (int, error) {
-	defer r.progress.Store(true)
-	return r.from.Read(p)
-}
-
 // connTrace counts the connections that a request asked for and got. Both counts stay 0 with a transport that
 // doesn't report them.
 type connTrace struct {
 	wanted, got atomic.Int32
 	// attempt, if not nil, is notified of both events.
-	attempt *readAttempt
+	attempt  *readAttempt
+	progress *progress
 }
 
 func (c *connTrace) observe(ctx context.Context) context.Context {
 	c.attempt = attemptOf(ctx)
+	c.progress = progressOf(ctx)
 	return httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GetConn: c.wantConn, GotConn: c.gotConn})
 }
 
@@ -148,21 +137,40 @@ func (c *connTrace) gotConn(httptrace.GotConnInfo) {
 	if c.attempt != nil {
 		c.attempt.claimConn()
 	}
+	c.progress.noteConnection()
 }
 
 // mayHaveSent reports whether the request may have left. It certainly hasn't only if the transport asked for a
 // connection and got none.
 func (c *connTrace) mayHaveSent() bool { return c.wanted.Load() == 0 || c.got.Load() > 0 }
 
-// roundTrip sends a call to one endpoint and reads the whole response. It sets receiving whenever a part of the
-// body arrives.
-func (c *Client) roundTrip(ctx context.Context, endpoint string, call call, receiving *atomic.Bool) (*reply, error) {
+// roundTrip sends a call to one endpoint and reads the whole response. It gives up once no byte has moved for timeout.
+func (c *Client) roundTrip(ctx context.Context, endpoint string, call call, timeout time.Duration) (*reply, error) {
+	ctx, release := withSilenceTimeout(ctx, timeout)
+	defer release()
+	result, err := c.fetchReply(ctx, endpoint, call)
+	// net/http returns the context's cause, but another transport may return only that it was cancelled.
+	failure, failed := errors.AsType[*Error](err)
+	if failed && errors.Is(failure.Err, context.Canceled) && errors.Is(context.Cause(ctx), context.DeadlineExceeded) {
+		failure.Err = context.DeadlineExceeded
+	}
+	return result, err
+}
+
+// longPoll sends a long poll to one endpoint, as an attempt of its own.
+func (c *Client) longPoll(ctx context.Context, endpoint string, poll call) (*reply, error) {
+	ctx = withProgress(ctx, &progress{handshakeGrace: handshakeTimeoutQueued})
+	return c.roundTrip(ctx, endpoint, poll, renderWait+c.options.AttemptTimeout)
+}
+
+// fetchReply is roundTrip without the timeout.
+func (c *Client) fetchReply(ctx context.Context, endpoint string, call call) (*reply, error) {
 	response, err := c.openWithETag(ctx, endpoint, call)
 	if err != nil {
 		return nil, err
 	}
 	defer response.Body.Close()
-	body, err := readBody(progressReader{response.Body, receiving})
+	body, err := readBody(progressReader{response.Body, progressOf(ctx)})
 	if err != nil {
 		outcome := outcomeWithoutResponse(call)
 		return nil, &Error{Op: call.describe(), Endpoint: endpoint, Status: response.StatusCode, Outcome: outcome,
@@ -203,6 +211,7 @@ func (c *Client) send(ctx context.Context, endpoint string, call call, token str
 		return nil, call.rejected(endpoint, err)
 	}
 	call.setHeaders(request, token)
+	observeUpload(request, call.body)
 	guard := c.newFallbackGuard(call)
 	response, err := c.http.Do(request)
 	if err != nil {

@@ -43,7 +43,8 @@ type Options struct {
 	// PauseMax is the maximum backoff after every endpoint has failed, even if Retry-After asks for more. The
 	// default is 5 s.
 	PauseMax time.Duration
-	// AttemptTimeout limits one attempt of a read, or of a write with an idempotency key.
+	// AttemptTimeout limits the silence in one attempt of a read, or of a write with an idempotency key.
+	// An upload or download that keeps moving may take up to 2 min longer.
 	// The default, 15 s, exceeds the nodes' own timeouts. Other writes get 2 min. The client
 	// may try the next endpoint sooner; see the package comment. ReadOptions.StaleIfError adds 1 s.
 	AttemptTimeout time.Duration

@@ -15,7 +15,8 @@ const (
 
 // NewDialer returns the dialer of the default transport, for use in an Options.HTTPClient.
 // It has a timeout of 5 s. TCP keep-alive ends its connections 9 s after their host has
-// vanished. On Linux, they also end when sent data stays unacknowledged for 9 s.
+// vanished. On Linux, they also end when sent data stays unacknowledged for 9 s. Linux also
+// queues little unsent data, so the client can tell a slow upload from a stalled one.
 func NewDialer() *net.Dialer {
 	return &net.Dialer{
 		Timeout: dialTimeout,
@@ -25,6 +26,6 @@ func NewDialer() *net.Dialer {
 			Interval: keepAliveInterval,
 			Count:    keepAliveCount,
 		},
-		Control: setUserTimeout,
+		Control: setSocketOptions,
 	}
 }

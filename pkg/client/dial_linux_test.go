@@ -3,6 +3,8 @@ package client_test
 import (
 	"errors"
 	"net"
+	"net/http"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
@@ -58,5 +60,20 @@ func TestDialerDetectsVanishedHost(t *testing.T) {
 				t.Errorf("Read = %v, want ETIMEDOUT within 20 s", err)
 			}
 		})
+	}
+}
+
+// With the kernel's default buffers, the client would see the upload end at once, and then take its 6 s for silence.
+func TestDialerShowsProgressOfSlowUpload(t *testing.T) {
+	tier.Long(t)
+	var copies atomic.Int32
+	endpoint := serve(t, func(w http.ResponseWriter, r *http.Request) {
+		copies.Add(1)
+		readSlowly(r, 100*time.Millisecond)
+		respondWritten(w, r)
+	})
+	c := newClient(t, client.Options{Endpoints: []string{endpoint}, AttemptTimeout: 4 * time.Second})
+	if err := putLargeValue(t.Context(), c, 30*time.Second); err != nil || copies.Load() != 1 {
+		t.Errorf("Put = %v after %d copies, want success after one", err, copies.Load())
 	}
 }

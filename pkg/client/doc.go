@@ -29,9 +29,9 @@
 //
 // # Failover
 //
-// If an endpoint is slow, the client also tries the next one. With one endpoint it opens a new
+// If an endpoint is silent, the client also tries the next one. With one endpoint it opens a new
 // connection, which a Service may route to another member. The first reply wins, and later calls
-// start at the endpoint that sent it.
+// start at the endpoint that sent it. An endpoint isn't silent while bytes move in either direction.
 //
 // Before each further attempt, a call waits as long as it has already waited, and at least 1 s. If a
 // member has just closed a TLS connection without a response, its clients all queue at the other members,
@@ -39,7 +39,8 @@
 //
 // A TLS handshake normally has 5 s. But while a read has attempts left, its oldest handshake with
 // each endpoint keeps its place in the node's queue, up to Options.AttemptTimeout. Once the read has a
-// connection, it closes its other dials.
+// connection, it closes its other dials. After a member has closed its connection, a read waits up to 30 s
+// for that handshake before it dials again, but still at most an eighth of its timeout.
 // These rules for handshakes need the default transport, or [TLSFiles.Secure].
 //
 // The client leaves a member that reports itself stale, and notices a vanished host by TCP

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -32,24 +31,22 @@ type failover[T any] struct {
 	send func(ctx context.Context, endpoint string) (T, error)
 	// discard, if not nil, releases the result of an attempt that succeeded after another had won.
 	discard func(T)
-	// receiving is set by send whenever a part of a reply arrives.
-	receiving atomic.Bool
 
 	// permits is a semaphore. An attempt acquires it before it sends its request, and releases it if it fails. A
 	// write without an idempotency key has one permit, which is released only if the write was certainly not
 	// applied. That is why the client applies a write at most once.
 	permits chan struct{}
 	// results receives the result of each attempt.
-	results chan attempt[T]
-	// running has the endpoint index of each attempt in flight, oldest first.
-	running []int
+	results chan attemptResult[T]
+	// running has the attempts in flight, oldest first.
+	running []*attempt
 	// reads coordinates the dials of a read's attempts.
 	reads readAttempts
 	// next is the index of the next endpoint to try, and started counts the attempts so far.
 	next, started int
 	// timeout is the time that the caller gave the call.
 	timeout time.Duration
-	// silence is the sum of the hedge delays that have passed since the call last received anything.
+	// silence is the sum of the hedge delays that have passed since the call last made progress.
 	silence time.Duration
 	// failure is the error that the call returns unless an attempt succeeds.
 	failure *Error
@@ -60,9 +57,18 @@ type failover[T any] struct {
 	mayBeApplied, noMoreAttempts bool
 }
 
-// attempt is the result of trying one endpoint.
-type attempt[T any] struct {
+// An attempt tries one endpoint.
+type attempt struct {
+	// endpoint is an index into Options.Endpoints.
 	endpoint int
+	// ping is set if the attempt begins with a ping.
+	ping     bool
+	progress progress
+}
+
+// attemptResult says how an attempt ended.
+type attemptResult[T any] struct {
+	*attempt
 	// sent is set if the attempt took a permit.
 	sent bool
 	// superseded is set if the attempt was cancelled in favor of another, and so says nothing about its endpoint.
@@ -79,7 +85,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 		copies = copiesMax
 	}
 	f.permits = make(chan struct{}, copies)
-	f.results = make(chan attempt[T], 1)
+	f.results = make(chan attemptResult[T], 1)
 	f.next = int(f.client.preferred.Load())
 	f.timeout = timeoutOf(ctx)
 	ctx, cancel := context.WithCancelCause(ctx)
@@ -88,7 +94,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 	// The first attempt runs on the caller's goroutine, because a handoff slows every call measurably. If the
 	// hedge timer fires first, its goroutine coordinates the attempts, and this goroutine only hands it the
 	// first result.
-	index, ping := f.chooseEndpoint()
+	firstAttempt := f.planAttempt(ctx)
 	var coordinator sync.WaitGroup
 	coordinator.Add(1)
 	hedgeTimer := time.AfterFunc(f.hedgeDelay(), func() {
@@ -96,7 +102,7 @@ func (f *failover[T]) run(ctx context.Context) (value T, err error) {
 		// The hedge delay has already passed, so the first check is due at once.
 		value, err = f.finish(ctx, cancel, 0)
 	})
-	first := f.try(ctx, index, ping)
+	first := f.try(ctx, firstAttempt)
 	hedgeStarted := !hedgeTimer.Stop()
 	if hedgeStarted {
 		f.results <- first
@@ -169,11 +175,12 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 		case <-timer.C:
 			if backingOff {
 				f.start(ctx)
+				timer.Reset(f.hedgeDelay())
 			} else {
-				f.hedgeIfSilent(ctx)
+				nextCheck := f.hedgeIfSilent(ctx)
+				timer.Reset(nextCheck)
 			}
 			backingOff = false
-			timer.Reset(f.hedgeDelay())
 		case result := <-f.results:
 			f.record(result)
 			if result.failure == nil {
@@ -195,20 +202,24 @@ func (f *failover[T]) race(ctx context.Context, firstCheck time.Duration) (value
 	}
 }
 
-// hedgeIfSilent starts a parallel attempt if the running attempts have received nothing since the last check, and
-// a permit is free. It also steers later calls away from the unresponsive endpoint.
-func (f *failover[T]) hedgeIfSilent(ctx context.Context) {
-	receivedData := f.receiving.Swap(false)
-	if receivedData {
-		f.silence = 0
-		return
+// hedgeIfSilent starts a parallel attempt if no running attempt has made progress for the hedge delay, and a permit
+// is free. It also steers later calls away from the unresponsive endpoint. It returns the time until the next check.
+func (f *failover[T]) hedgeIfSilent(ctx context.Context) (nextCheck time.Duration) {
+	delay := f.hedgeDelay()
+	for _, running := range f.running {
+		nextCheck = max(nextCheck, running.progress.postponement(delay))
 	}
-	f.silence += f.hedgeDelay()
+	if nextCheck > 0 {
+		f.silence = 0
+		return min(nextCheck, f.hedgeDelay())
+	}
+	f.silence += delay
 	newest := f.running[len(f.running)-1]
-	f.client.avoid(f.client.options.Endpoints[newest])
+	f.client.avoid(f.client.options.Endpoints[newest.endpoint])
 	if f.hasFreePermit() {
 		f.start(ctx)
 	}
+	return f.hedgeDelay()
 }
 
 func (f *failover[T]) hasFreePermit() bool { return len(f.permits) < cap(f.permits) }
@@ -222,42 +233,48 @@ func (f *failover[T]) start(ctx context.Context) {
 	if !f.hasAttemptsLeft(ctx) || len(f.running) >= runningMax {
 		return
 	}
-	index, ping := f.chooseEndpoint()
-	go func() { f.results <- f.try(ctx, index, ping) }()
+	next := f.planAttempt(ctx)
+	go func() { f.results <- f.try(ctx, next) }()
 }
 
-// chooseEndpoint picks the endpoint of the next attempt and counts it as running. It skips
+func (f *failover[T]) hasAttemptAt(endpoint int) bool {
+	return slices.ContainsFunc(f.running, func(a *attempt) bool { return a.endpoint == endpoint })
+}
+
+// planAttempt picks the endpoint of the next attempt and counts it as running. It skips
 // endpoints that have an attempt running, unless all have.
-func (f *failover[T]) chooseEndpoint() (index int, ping bool) {
+func (f *failover[T]) planAttempt(ctx context.Context) *attempt {
 	c := f.client
 	endpoints := len(c.options.Endpoints)
-	index = f.next
-	for skipped := 0; skipped < endpoints && slices.Contains(f.running, index); skipped++ {
+	index := f.next
+	for skipped := 0; skipped < endpoints && f.hasAttemptAt(index); skipped++ {
 		index = (index + 1) % endpoints
 	}
-	if slices.Contains(f.running, index) {
+	if f.hasAttemptAt(index) {
 		// Every endpoint already has an attempt. An endpoint may be a Kubernetes Service, whose idle connections
 		// lead to the same silent node. A new connection has a chance to reach another node.
 		c.http.CloseIdleConnections()
 	}
 	isHedge := len(f.running) > 0
-	ping = c.pings.shouldPing(index, isHedge, f.call.writes())
+	next := &attempt{endpoint: index, ping: c.pings.shouldPing(index, isHedge, f.call.writes())}
+	next.progress.handshakeGrace = f.handshakeGrace(ctx)
 	f.next = (index + 1) % endpoints
 	f.started++
 	if f.started >= c.options.Attempts {
 		f.reads.markExhausted()
 	}
-	f.running = append(f.running, index)
-	return index, ping
+	f.running = append(f.running, next)
+	return next
 }
 
 // try makes one attempt. If it belongs to a read, another attempt may supersede it.
-func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] {
+func (f *failover[T]) try(ctx context.Context, a *attempt) attemptResult[T] {
+	ctx = withProgress(ctx, &a.progress)
 	if f.call.writes() {
-		return f.pingAndSend(ctx, index, ping)
+		return f.pingAndSend(ctx, a)
 	}
-	read := f.reads.begin(ctx, index)
-	result := f.pingAndSend(read, index, ping)
+	read := f.reads.begin(ctx, a.endpoint)
+	result := f.pingAndSend(read, a)
 	read.end()
 	if !read.isSuperseded() {
 		return result
@@ -266,19 +283,19 @@ func (f *failover[T]) try(ctx context.Context, index int, ping bool) attempt[T] 
 	if result.failure == nil && f.discard != nil {
 		f.discard(result.value)
 	}
-	failure := f.call.rejected(f.client.options.Endpoints[index], errSuperseded)
+	failure := f.call.rejected(f.client.options.Endpoints[a.endpoint], errSuperseded)
 	failure.Retryable = true
-	return attempt[T]{endpoint: index, sent: result.sent, superseded: true, failure: failure}
+	return attemptResult[T]{attempt: a, sent: result.sent, superseded: true, failure: failure}
 }
 
-// pingAndSend pings the endpoint if ping is set, waits for a permit, and sends the request.
-func (f *failover[T]) pingAndSend(ctx context.Context, index int, ping bool) attempt[T] {
-	result := attempt[T]{endpoint: index}
-	endpoint := f.client.options.Endpoints[index]
+// pingAndSend pings the endpoint if a.ping is set, waits for a permit, and sends the request.
+func (f *failover[T]) pingAndSend(ctx context.Context, a *attempt) attemptResult[T] {
+	result := attemptResult[T]{attempt: a}
+	endpoint := f.client.options.Endpoints[a.endpoint]
 	err := ctx.Err()
 	ctxWasLive := err == nil
-	if ctxWasLive && ping {
-		err = f.client.ping(ctx, index)
+	if ctxWasLive && a.ping {
+		err = f.client.ping(ctx, a.endpoint)
 	}
 	if err == nil {
 		select {
@@ -303,8 +320,8 @@ func (f *failover[T]) pingAndSend(ctx context.Context, index int, ping bool) att
 
 // record removes an ended attempt from f.running. It updates the client's preferred endpoint, and the error that
 // the call would return.
-func (f *failover[T]) record(result attempt[T]) {
-	i := slices.Index(f.running, result.endpoint)
+func (f *failover[T]) record(result attemptResult[T]) {
+	i := slices.Index(f.running, result.attempt)
 	f.running = slices.Delete(f.running, i, i+1)
 	failure := result.failure
 	if failure == nil {
@@ -342,7 +359,7 @@ func (f *failover[T]) record(result attempt[T]) {
 
 // planRetry decides whether to retry after a failed attempt, and returns the backoff. It backs off only after
 // each full round of the endpoints. It releases the attempt's permit if another copy of the request is safe.
-func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff time.Duration, retry bool) {
+func (f *failover[T]) planRetry(ctx context.Context, result attemptResult[T]) (backoff time.Duration, retry bool) {
 	o := &f.client.options
 	failure := result.failure
 	// A proxy's refusal won't go away, so it ends the call once there was an attempt for every endpoint.
@@ -378,7 +395,7 @@ func (f *failover[T]) planRetry(ctx context.Context, result attempt[T]) (backoff
 
 // releasePermit releases the permit of a failed attempt. A non-repeatable write keeps its permit once retries are
 // ruled out. It may have been applied, so an attempt that still waits for the permit must never send it.
-func (f *failover[T]) releasePermit(result attempt[T]) {
+func (f *failover[T]) releasePermit(result attemptResult[T]) {
 	keepsPermit := !f.call.repeatable() && f.noMoreAttempts
 	if result.sent && !keepsPermit {
 		<-f.permits

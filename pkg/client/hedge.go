@@ -24,6 +24,9 @@ import (
 const (
 	// handshakeTimeout bounds the TLS handshake with an endpoint, unless its attempt keepsHandshake.
 	handshakeTimeout = 5 * time.Second
+	// handshakeTimeoutQueued is how long a reader whose member has died waits for a handshake before it dials again.
+	// A node allows a handshake the same time.
+	handshakeTimeoutQueued = 30 * time.Second
 	// handshakeRecheck is how often a handshake that has passed its timeout checks whether it may continue.
 	handshakeRecheck = 250 * time.Millisecond
 )
@@ -152,8 +155,18 @@ func untilSuperseded(ctx context.Context) (context.Context, context.CancelFunc) 
 // withHandshakeTimeout returns the context for a TLS handshake. Its cause says why it ended.
 func withHandshakeTimeout(ctx context.Context) (context.Context, context.CancelFunc) {
 	a := attemptOf(ctx)
+	p := progressOf(ctx)
 	if a == nil {
-		return context.WithTimeoutCause(ctx, handshakeTimeout, errHandshakeTimeout)
+		timeout := handshakeTimeout
+		// net/http itself repeats a long poll whose member has died. Behind a Service, that dial queues at a survivor.
+		if p.handshakeGrace > 0 && p.wasConnected() {
+			timeout = p.handshakeGrace
+			p.noteHandshake()
+		}
+		return context.WithTimeoutCause(ctx, timeout, errHandshakeTimeout)
+	}
+	if a.keepsHandshake() {
+		p.noteHandshake()
 	}
 	ctx, cancel := context.WithCancelCause(ctx)
 	go func() {

@@ -23,15 +23,30 @@ const (
 	uploadBytesPerSecond = 128 << 10
 )
 
-// hedgeDelay returns how long to wait for a response before starting a parallel attempt. A call waits as long again as
+// hedgeDelay returns how long a call may be silent before it starts a parallel attempt. A call waits as long again as
 // it has already waited, so a busy cluster gets few attempts. But it waits for at most an eighth of its timeout, so
-// that eight attempts can look for a healthy member. The time for the upload comes on top.
+// that eight attempts can look for a healthy member. The time for the upload comes on top, because a proxy or a tunnel
+// may take the whole body at once, and the members must still replicate it.
 func (f *failover[T]) hedgeDelay() time.Duration {
 	response := max(f.silence, f.expectedSilence())
 	response = min(response, f.timeout/runningMax, hedgeDelayMax)
 	upload := time.Duration(len(f.call.body)) * time.Second / uploadBytesPerSecond
 	upload = min(upload, f.timeout/4)
 	return max(upload+response, hedgeDelayMin)
+}
+
+// handshakeGrace returns how much longer than the hedge delay the next attempt may wait for its TLS handshake. Only a
+// read whose member has died gets any, because all clients of that member now queue at the others. A read with
+// stale-if-error must not wait, and a deadline still leaves time for eight attempts.
+func (f *failover[T]) handshakeGrace(ctx context.Context) time.Duration {
+	if f.call.writes() || f.call.staleIfError > 0 || !f.client.lostMember.Load() {
+		return 0
+	}
+	wait := handshakeTimeoutQueued
+	if _, hasDeadline := ctx.Deadline(); hasDeadline {
+		wait = min(wait, f.timeout/runningMax)
+	}
+	return max(wait-hedgeDelayQueued, 0)
 }
 
 // expectedSilence returns how long a member may be silent before that suggests a fault.

@@ -117,7 +117,7 @@ func TestReaderOfDeadMemberWaitsForBusySurvivor(t *testing.T) {
 						return refused
 					}
 					survivorDials++
-					return 7 * time.Second
+					return 29 * time.Second
 				}}
 				c := cluster.start(t, client.Options{Endpoints: []string{"https://a", "https://b", "https://c"}}, true)
 				time.AfterFunc(time.Second, func() { cluster.breakLinks(cause) })
@@ -131,18 +131,37 @@ func TestReaderOfDeadMemberWaitsForBusySurvivor(t *testing.T) {
 }
 
 // net/http itself repeats a long poll whose connection had served a request before. Behind a Service, that copy
-// reaches a survivor, and fails with the handshake's timeout.
+// queues at a survivor.
 func TestReaderBehindServiceWaitsForBusySurvivor(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		cluster := &pipeCluster{queueTime: func(number int, _ string) time.Duration {
-			return time.Duration(min(number, 1)) * 7 * time.Second
+			return time.Duration(min(number, 1)) * 29 * time.Second
 		}}
 		c := cluster.start(t, client.Options{}, true)
 		time.AfterFunc(time.Second, func() { cluster.breakLinks(io.EOF) })
-		_, err := cluster.timeGet(t, c)
-		err = errors.Join(err, waitingReaders["Poll"](t.Context(), c))
-		if dials, _ := cluster.counts(); err != nil || !slices.Equal(dials, seconds(0, 1, 6)) {
-			t.Errorf("Poll = %v with dials at %v, want success with dials at 0, 1 and 6 s", err, dials)
+		if _, err := cluster.timeGet(t, c); err != nil {
+			t.Fatal(err)
+		}
+		// The survivor gets the poll after 30 s, and may hold it for another 30 s.
+		go waitingReaders["Poll"](t.Context(), c)
+		time.Sleep(time.Minute)
+		if dials, open := cluster.counts(); open != 1 || !slices.Equal(dials, seconds(0, 1)) {
+			t.Errorf("Poll has %d connections after dials at %v, want 1 after dials at 0 and 1 s", open, dials)
+		}
+	})
+}
+
+func TestReaderOfDeadMemberIsPatientOnlyForTheHandshake(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		cluster := &pipeCluster{responseTime: 20 * time.Second, queueTime: func(number int, _ string) time.Duration {
+			return time.Duration(min(number, 1)) * 10 * time.Second
+		}}
+		c := cluster.start(t, client.Options{}, true)
+		time.AfterFunc(time.Second, func() { cluster.breakLinks(errReset) })
+		go waitingReaders["Poll"](t.Context(), c)
+		time.Sleep(20 * time.Second)
+		if dials, _ := cluster.counts(); !slices.Equal(dials, seconds(0, 1, 19)) {
+			t.Errorf("dials at %v, want them at 0 and 1 s, and 8 s after the handshake has ended at 11 s", dials)
 		}
 	})
 }
@@ -155,7 +174,8 @@ func TestReaderLeavesFrozenMemberAfterLosingItsOwn(t *testing.T) {
 			deadline, want time.Duration
 		}{
 			{errVanished, time.Hour, time.Second},
-			{errReset, time.Hour, 8 * time.Second},
+			{errReset, time.Hour, 30 * time.Second},
+			{errReset, 65 * time.Second, 8 * time.Second},
 			{errReset, 18 * time.Second, 17 * time.Second / 8},
 		} {
 			bubble.Test(t, func(t *testing.T) {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"sync/atomic"
 	"time"
 )
 
@@ -26,10 +25,7 @@ func (c *Client) WaitKey(ctx context.Context, namespace, key string, revision ui
 	for {
 		endpoint := c.options.Endpoints[c.preferred.Load()]
 		next := time.Now().Add(time.Second) // Limit the rate, in case a proxy responds without waiting.
-		attempt, cancel := context.WithTimeout(ctx, renderWait+c.options.AttemptTimeout)
-		// roundTrip sets its last argument when a part of the body arrives, which doesn't matter here.
-		_, err := c.roundTrip(attempt, endpoint, poll, new(atomic.Bool))
-		cancel()
+		_, err := c.longPoll(ctx, endpoint, poll)
 		// Every response but a value comes back as an *Error, even "not found" and "not modified".
 		failure, failed := errors.AsType[*Error](err)
 		if !failed { // The node sent a value, so the revision differs. err is nil.

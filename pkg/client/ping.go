@@ -57,8 +57,8 @@ func (p *pingLimiter) shouldPing(index int, hedge, writes bool) bool {
 // without touching the store. It fails if the endpoint is unreachable or silent. The
 // transport reuses the newest idle connection, so the next request reaches the same member.
 func (c *Client) ping(ctx context.Context, index int) error {
-	ctx, cancel := context.WithTimeout(ctx, c.options.AttemptTimeout)
-	defer cancel()
+	ctx, release := withSilenceTimeout(ctx, c.options.AttemptTimeout)
+	defer release()
 	var trace connTrace
 	request, err := http.NewRequestWithContext(trace.observe(ctx), http.MethodOptions, c.options.Endpoints[index], nil)
 	if err != nil {

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"net/http"
 	"strings"
-	"sync/atomic"
 	"time"
 )
 
@@ -106,11 +105,8 @@ func (c *Client) pollRender(ctx context.Context, poll call, o RenderOptions) (*D
 }
 
 func (c *Client) sendPoll(ctx context.Context, poll call) (*reply, error) {
-	ctx, cancel := context.WithTimeout(ctx, renderWait+c.options.AttemptTimeout)
-	defer cancel()
 	endpoint := c.options.Endpoints[c.preferred.Load()]
-	// The last argument tells a failover that data is arriving, and is unused here.
-	reply, err := c.roundTrip(ctx, endpoint, poll, new(atomic.Bool))
+	reply, err := c.longPoll(ctx, endpoint, poll)
 	if failure, ok := errors.AsType[*Error](err); ok && failure.Status == http.StatusNotModified {
 		return nil, errNotModified
 	} else if ok && failure.Retryable && !errors.Is(err, context.Canceled) {

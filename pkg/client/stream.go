@@ -43,10 +43,12 @@ func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Dur
 		s := &stream{client: c, call: call, endpoint: endpoint, idleTimeout: idleTimeout}
 		// An open stream outlives its attempt, so the attempt's context can cancel it only until this function
 		// returns. The stream's dial still belongs to the attempt.
-		s.context, s.cancel = context.WithCancelCause(context.WithValue(ctx, attemptKey{}, attemptOf(attempt)))
+		dialCtx := withProgress(context.WithValue(ctx, attemptKey{}, attemptOf(attempt)), progressOf(attempt))
+		s.context, s.cancel = context.WithCancelCause(dialCtx)
 		detach := context.AfterFunc(attempt, func() { s.cancel(context.Cause(attempt)) })
 		defer detach()
-		s.idleTimer = time.AfterFunc(idleTimeout, func() { s.cancel(errIdleTimeout) })
+		stopTimer := progressOf(attempt).afterSilence(idleTimeout, s.expire)
+		defer stopTimer()
 		if err := s.connect(); err != nil {
 			err = s.explainIdleTimeout(err)
 			s.close()
@@ -58,7 +60,8 @@ func (c *Client) openStream(ctx context.Context, call call, idleTimeout time.Dur
 	if err != nil {
 		return nil, err
 	}
-	s.idleTimer.Stop()
+	s.idleTimer = time.AfterFunc(idleTimeout, s.expire)
+	s.idleTimer.Stop() // It runs only during readLine.
 	s.lines = bufio.NewReader(s.response.Body)
 	return s, nil
 }
@@ -82,9 +85,11 @@ func (s *stream) connect() (err error) {
 	return nil
 }
 
+// expire ends the stream because the node is silent.
+func (s *stream) expire() { s.cancel(errIdleTimeout) }
+
 // close ends the stream and releases its connection.
 func (s *stream) close() {
-	s.idleTimer.Stop()
 	s.cancel(nil)
 	if s.response != nil {
 		s.response.Body.Close()

@@ -1,6 +1,8 @@
 package config_test
 
 import (
+	"context"
+	"crypto/rand"
 	"errors"
 	"testing"
 
@@ -37,5 +39,39 @@ func TestAnIdempotencyKeyBelongsToOneWriteOfANamespace(t *testing.T) {
 	}
 	if v := fake.State.View(); v.Revision != 3 || v.KeptResults != 3 || string(v.Get("pay", "a").Value) != "2" {
 		t.Errorf("revision %d, %d results, %+v", v.Revision, v.KeptResults, v.Get("pay", "a"))
+	}
+}
+
+// countingReplicator counts the bytes that a store proposes.
+type countingReplicator struct {
+	config.Replicator
+	bytes int
+}
+
+func (r *countingReplicator) Propose(ctx context.Context, command []byte, freesSpace bool) (config.Result, error) {
+	r.bytes += len(command)
+	return r.Replicator.Propose(ctx, command, freesSpace)
+}
+
+func TestRetryOfLargeWriteStaysOutOfTheLog(t *testing.T) {
+	_, fake := newStore(t, config.StoreOptions{})
+	proposed := &countingReplicator{Replicator: fake}
+	store, err := config.NewStore(fake.State, proposed, config.StoreOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	write := config.Put{Namespace: "pay", Key: "a", Value: make([]byte, 1<<20), Idempotency: "k"}
+	rand.Read(write.Value)
+	for attempt := range 3 {
+		if result, err := store.Put(t.Context(), write); err != nil || result.Revision != 1 || result.Changes != 1 {
+			t.Fatalf("attempt %d: Put = %+v, %v, want one change at revision 1", attempt, result, err)
+		}
+	}
+	write.Key = "b"
+	if _, err := store.Put(t.Context(), write); !errors.Is(err, config.ErrIdempotencyReused) {
+		t.Errorf("Put of another key = %v, want ErrIdempotencyReused", err)
+	}
+	if limit := len(write.Value) + 1000; proposed.bytes > limit {
+		t.Errorf("the store proposed %d bytes, want at most %d", proposed.bytes, limit)
 	}
 }

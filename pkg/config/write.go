@@ -85,7 +85,7 @@ func (s *Store) submitOnce(
 		if attempt == 1 && hasIdempotencyKey {
 			resultBytes = s.memory.reserveResult(view, meta, command)
 			if resultBytes == 0 {
-				return s.lookUpStoredResult(ctx, permit, meta, command, effect)
+				return s.acceptOnlyRetry(ctx, permit, meta, effect)
 			}
 		}
 		if attempt == 1 && effect == addsData {
@@ -124,7 +124,7 @@ func (s *Store) submitOnce(
 		}
 
 		// 4. Propose. After a schema race, the local state has the new schemas for the next attempt.
-		result, err := s.propose(ctx, permit, meta, command, effect)
+		result, err := s.proposeUnlessApplied(ctx, permit, meta, command, effect)
 		if !errors.Is(err, ErrSchemaRace) {
 			return result, err
 		}
@@ -138,14 +138,46 @@ func (s *Store) submitOnce(
 	}
 }
 
-// lookUpStoredResult handles a write with an idempotency key when there is no memory to store another result. A
-// retry gets its stored result, and a new write fails with ErrIdempotencyFull.
-func (s *Store) lookUpStoredResult(
+// largeCommandBytes is the size from which a second copy of a command costs more than a further round of replication.
+const largeCommandBytes = 256 << 10
+
+// proposeUnlessApplied is like propose, but keeps the retry of a large write out of the log. A client retries when
+// replication is slow, and each copy would delay all later writes again.
+func (s *Store) proposeUnlessApplied(
 	ctx context.Context, permit logcmd.Permit, meta logcmd.WriteMeta, command []byte, effect spaceEffect,
 ) (Result, error) {
-	// With NeverValidated, Apply only looks the result up, and reports a schema race if there is none.
+	if meta.Idempotency != "" && len(command) >= largeCommandBytes {
+		result, err := s.lookUpStoredResult(ctx, permit, meta, effect)
+		isNewWrite := errors.Is(err, ErrSchemaRace)
+		if !isNewWrite || meta.Validated == logcmd.NeverValidated {
+			return result, err
+		}
+	}
+	return s.propose(ctx, permit, meta, command, effect)
+}
+
+// lookUpStoredResult returns the stored result of a write with an idempotency key, or ErrSchemaRace if there is none.
+// The question goes through the log, so it also finds an attempt that the leader is still replicating.
+func (s *Store) lookUpStoredResult(
+	ctx context.Context, permit logcmd.Permit, meta logcmd.WriteMeta, effect spaceEffect,
+) (Result, error) {
+	// With NeverValidated, Apply compares only the fingerprint in meta, and never executes the command. So a small
+	// read can stand in for the write.
 	meta.Validated = logcmd.NeverValidated
-	result, err := s.propose(ctx, permit, meta, command, effect)
+	read := Txn{Namespace: meta.Namespace, Then: []Operation{{Kind: OperationGet, Key: "k"}}}
+	standIn, err := read.Encode()
+	if err != nil {
+		return Result{}, err
+	}
+	return s.propose(ctx, permit, meta, standIn, effect)
+}
+
+// acceptOnlyRetry handles a write with an idempotency key when there is no memory to store another result. A
+// retry gets its stored result, and a new write fails with ErrIdempotencyFull.
+func (s *Store) acceptOnlyRetry(
+	ctx context.Context, permit logcmd.Permit, meta logcmd.WriteMeta, effect spaceEffect,
+) (Result, error) {
+	result, err := s.lookUpStoredResult(ctx, permit, meta, effect)
 	if errors.Is(err, ErrSchemaRace) {
 		return Result{}, s.memory.refuseIdempotencyKey(s.state.View(), meta.Namespace)
 	}

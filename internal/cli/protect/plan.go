@@ -20,7 +20,7 @@ import (
 
 // These are the limits of the resources in api/v1, which the command line doesn't link.
 const (
-	maxConfigMaps = 32
+	maxConfigMaps = 64
 	maxKeys       = 500
 	maxBytes      = 1 << 20
 	maxRestarts   = 16
@@ -412,28 +412,4 @@ func (p *planner) patchFor(w *workload, removals []string) Patch {
 		}
 	}
 	return patch
-}
-
-// checkLimits returns an error if the protected ConfigMaps don't fit into one ConfigSet.
-func (p *planner) checkLimits() error {
-	var keys, size int
-	if !p.Settings.Legacy {
-		// Count the placeholder key.
-		keys = 1
-		size = len(placeholderKey) + len(placeholderValue)
-	}
-	largest := p.Exports[0].source
-	for _, export := range p.Exports {
-		c := export.source
-		keys += c.keyCount()
-		size += c.size()
-		if c.size() > largest.size() {
-			largest = c
-		}
-	}
-	if len(p.Exports) <= maxConfigMaps && keys <= maxKeys && size <= maxBytes {
-		return nil
-	}
-	return fmt.Errorf("a ConfigSet holds %d ConfigMaps, %d keys and %d bytes, and these are %d, %d and %d; leave some out, such as the largest with --skip %s",
-		maxConfigMaps, maxKeys, maxBytes, len(p.Exports), keys, size, largest.Metadata.Name)
 }

@@ -68,7 +68,7 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 	const protected = "[Deployment/web: protected with a trial] []"
 	configMap, deployment, _ := strings.Cut(small, "---")
 	var manyUsers strings.Builder
-	for i := range maxConfigMaps + 1 {
+	for i := range maxRestarts + 1 {
 		manyUsers.WriteString("---" + strings.ReplaceAll(deployment, "web", fmt.Sprint("web", i)))
 	}
 	checkOutcomes(t, []outcomeCase{
@@ -107,7 +107,7 @@ func TestEachObjectIsProtectedOrSaysWhyNot(t *testing.T) {
 		{edited("args: []", "args: [--watch-config, --config-map, files]"), "through the API"},
 		{edited("args: []", "args: [files, --name=files, --config=/etc/files]"), protected},
 		{deployment, "files: it isn't among the manifests"},
-		{configMap + manyUsers.String(), "33 workloads use it"},
+		{configMap + manyUsers.String(), "17 workloads use it"},
 		{small + "---\n" + strings.ReplaceAll(configMap, "files", "files-live"), "has the name of its copy"},
 
 		{edited("metadata: {}", "metadata: {annotations: {checksum/config: a, checksum/secret: b, config-hash: c, git-sha: d, rollme: e}}"),
@@ -176,7 +176,7 @@ func TestPlanRejectsInput(t *testing.T) {
 		{small + "---\n" + strings.Replace(configMap, "a: b", "a: c", 1), "ConfigMap/files twice"},
 		{edited("files", "files-7g4h9mk2tb"), "kustomize's hash"},
 		{edited("files}}]", "files-live}}]"), "before protect changed them"},
-		{manyConfigMaps.String(), "these are 33, 34 and"},
+		{manyConfigMaps.String(), "these are 65, 66 and"},
 		{edited("a: b", "a: "+strings.Repeat("x", maxBytes)), "--skip files"},
 	})
 }

@@ -11,12 +11,13 @@
 //	snapshot  one snapshot, then its result  throttled, one per member
 //
 // A newer control message supersedes older ones. An append depends on the one before it,
-// so appends after a gap are useless.
+// so appends after a gap are useless, and the queue drops them too.
 //
 // A connection opens for its first message, or through KeepOpen, to the member's current
 // address. It closes when idle. Its goroutine writes all queued messages as one batch, and
 // redials with jittered exponential backoff. It sends a ping once a second, and drops the
 // connection if no pong arrives in time, because a machine that vanishes closes nothing.
+// The deadlines for bulk data move with its bytes, so a slow connection stays open.
 //
 // Every connection starts with a handshake: the protocol version, the cluster, both members
 // and the connection's purpose. A refused peer gets the reason, and both sides log it. Each
@@ -36,7 +37,7 @@
 // Send never blocks. Every queue, frame, handshake and wait has a limit, as has the number of
 // connections. Close waits for all goroutines.
 //
-// The package reads only a message's kind, and stores nothing. It doesn't check membership,
+// The package reads only a message's kind and log position, and stores nothing. It doesn't check membership,
 // because a lagging follower may not know its leader yet.
 //
 // The node creates the Transport and gives it to the replica as its Sender. It routes what

@@ -59,8 +59,9 @@ func (t *Transport) Exchange(ctx context.Context, to raft.MemberID, request []by
 func (t *Transport) exchange(
 	ctx context.Context, p *peer, c *exchangeConn, purpose wire.Purpose, request []byte,
 ) ([]byte, error) {
+	timeout := t.options.HandshakeTimeout
 	// The deadline starts before the dial, so a request that was held up is never sent.
-	deadline := time.Now().Add(t.options.HandshakeTimeout)
+	deadline := time.Now().Add(timeout)
 	if c.session == nil || time.Since(c.lastUsed) > t.options.IdleTimeout {
 		c.close()
 		to, err := t.destination(p)
@@ -71,14 +72,17 @@ func (t *Transport) exchange(
 			return nil, err
 		}
 		c.open.Store(true)
-		// Set no timeouts for each read and write, because deadline covers the whole exchange.
-		if err := c.session.finishHandshake(&p.traffic, wire.MaxExchangeBytes, 0, 0); err != nil {
+		c.session.stream.replyExtension = timeout
+		if err := c.session.finishHandshake(&p.traffic, wire.MaxExchangeBytes, 0, timeout); err != nil {
 			return nil, err
 		}
 	}
 	s := c.session
 	c.lastUsed = time.Now()
-	if err := s.stream.SetDeadline(deadline); err != nil {
+	if c.lastUsed.After(deadline) {
+		return nil, fmt.Errorf("no connection within %v: %w", timeout, os.ErrDeadlineExceeded)
+	}
+	if err := s.stream.expectReply(deadline); err != nil {
 		return nil, err
 	}
 	stop := context.AfterFunc(ctx, s.close)

@@ -235,6 +235,10 @@ func (l *link) dial(ctx context.Context) (*session, error) {
 		s.close()
 		return nil, err
 	}
+	if l.purpose == wire.PurposeLog {
+		// A ping may wait behind several MiB of entries.
+		s.stream.replyExtension = l.transport.options.PeerTimeout
+	}
 	return s, nil
 }
 

@@ -101,14 +101,15 @@ type Options struct {
 	MaxConnections int
 
 	// HandshakeTimeout bounds connecting and handshake together, on either
-	// side, and each Bootstrap or Exchange. Default 3 s.
+	// side, and each Bootstrap or Exchange. An Exchange gets that time again whenever it has moved 64 KiB in it.
+	// Default 3 s.
 	HandshakeTimeout time.Duration
-	// WriteTimeout bounds each write of at most 64 KiB or one larger block, and how
+	// WriteTimeout bounds the writing of each 64 KiB, and how
 	// long the sender of a snapshot may be silent. Default 10 s.
 	WriteTimeout time.Duration
 	// PeerTimeout is how long a peer may leave a ping unanswered before its
 	// connection is given up. Pings go once a second with other traffic.
-	// Default 5 s.
+	// A connection for entries gets that time again whenever it has moved 64 KiB in it. Default 5 s.
 	PeerTimeout time.Duration
 	// IdleTimeout closes a connection that carried no message for so long; the
 	// accepting side waits twice as long. Default 1 min.

@@ -66,6 +66,8 @@ type queue struct {
 	// bulkWaiting and bulkWriting are the bytes that count against the budget, in items and in the batch being
 	// written. Only "bulk" messages count, which are those with entries or proposals.
 	bulkWaiting, bulkWriting int
+	// gapEnd is the last entry of the previous append, if push has dropped that append. Otherwise it is zero.
+	gapEnd raft.LogPosition
 }
 
 func newQueue(maxMessages, maxBytes int, o overflowPolicy, b *budget) *queue {
@@ -86,7 +88,9 @@ func (q *queue) push(item queueItem) (dropped int, start bool) {
 			q.items = q.items[1:]
 		}
 	}
-	if q.full(item.bytes) || q.overBudget(&item) {
+	mustDrop := q.full(item.bytes) || q.overBudget(&item) || q.followsGap(&item.message)
+	q.recordGap(item.message.Entries, mustDrop)
+	if mustDrop {
 		return dropped + 1, false
 	}
 	q.items = append(q.items, item)
@@ -99,6 +103,25 @@ func (q *queue) push(item queueItem) (dropped int, start bool) {
 	start = !q.owned
 	q.owned = true
 	return dropped, start
+}
+
+// followsGap reports whether m's entries continue those of a dropped append. They would cross the link only to be
+// rejected. An empty append passes, so that its rejection tells the leader of the gap.
+func (q *queue) followsGap(m *raft.Message) bool {
+	prev := raft.LogPosition{Index: m.LogIndex, Term: m.LogTerm}
+	return len(m.Entries) > 0 && q.gapEnd.Index != 0 && prev == q.gapEnd
+}
+
+// recordGap updates gapEnd for a message with these entries.
+func (q *queue) recordGap(entries []raft.Entry, dropped bool) {
+	if len(entries) == 0 {
+		return
+	}
+	q.gapEnd = raft.LogPosition{}
+	if dropped {
+		last := &entries[len(entries)-1]
+		q.gapEnd = raft.LogPosition{Index: last.Index, Term: last.Term}
+	}
 }
 
 // requestConnection pushes an empty item, unless a message is queued already. It reports whether the caller must

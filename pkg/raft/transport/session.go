@@ -3,11 +3,9 @@ package transport
 import (
 	"bufio"
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"net"
-	"sync/atomic"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/raft/wire"
@@ -15,56 +13,6 @@ import (
 
 // bufferBytes is the size of the buffers on both sides of a connection.
 const bufferBytes = 64 << 10
-
-// traffic counts the bytes of a peer's connections.
-type traffic struct {
-	in, out atomic.Uint64
-}
-
-// stream wraps a connection to count its bytes, and to apply a timeout to each read and write.
-type stream struct {
-	net.Conn
-	traffic *traffic
-	// readTimeout and writeTimeout are the limits; 0 leaves the deadline alone.
-	readTimeout  time.Duration
-	writeTimeout time.Duration
-	// writeFailed is set once a write has failed.
-	writeFailed atomic.Bool
-}
-
-func (s *stream) Read(p []byte) (int, error) {
-	if s.readTimeout > 0 {
-		if err := s.SetReadDeadline(time.Now().Add(s.readTimeout)); err != nil {
-			return 0, err
-		}
-	}
-	n, err := s.Conn.Read(p)
-	s.traffic.in.Add(uint64(n))
-	return n, err
-}
-
-func (s *stream) Write(p []byte) (int, error) {
-	if s.writeTimeout > 0 {
-		if err := s.SetWriteDeadline(time.Now().Add(s.writeTimeout)); err != nil {
-			return 0, err
-		}
-	}
-	n, err := s.Conn.Write(p)
-	s.traffic.out.Add(uint64(n))
-	if err != nil {
-		s.writeFailed.Store(true)
-	}
-	return n, err
-}
-
-// Close closes the connection. After a failed write it skips TLS's close_notify alert, which could block for
-// seconds and delay the next dial.
-func (s *stream) Close() error {
-	if tlsConn, ok := s.Conn.(*tls.Conn); ok && s.writeFailed.Load() {
-		return tlsConn.NetConn().Close()
-	}
-	return s.Conn.Close()
-}
 
 // session is a connection with a peer, before or after the handshake. One
 // goroutine may read while another one writes.

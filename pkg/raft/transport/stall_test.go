@@ -86,6 +86,38 @@ func TestQueuesAreLimitedByBytesToo(t *testing.T) {
 	}
 }
 
+func TestQueueDropsEntriesAfterGap(t *testing.T) {
+	d := newDirectory()
+	release := make(chan struct{})
+	a := start(t, d, 1, func(o *transport.Options) {
+		o.Dial, o.QueueBytes, o.HandshakeTimeout = slowDial(release), 10_000, time.Minute
+	})
+	b := start(t, d, 2, nil)
+	send := func(index uint64, bytes int) {
+		m := appendTo(a, b, index, make([]byte, bytes))
+		m.LogTerm = 1
+		if bytes == 0 {
+			m.Entries = nil
+		}
+		a.Send([]raft.Message{m})
+	}
+	send(1, 1)
+	eventually(t, "it is taken", func() bool { return a.peer(2).QueuedMessages == 0 })
+	send(2, 1)
+	send(3, 20_000) // It doesn't fit.
+	send(4, 1)
+	send(5, 1)
+	send(6, 0)
+	send(3, 1)
+	send(4, 1)
+	close(release)
+	var indexes []uint64
+	for range 5 {
+		indexes = append(indexes, uint64(b.next(t).LogIndex)+1)
+	}
+	checkNumbers(t, "appends", indexes, 1, 2, 6, 3, 4)
+}
+
 func TestQueueOfUnreachablePeerIsDropped(t *testing.T) {
 	d := newDirectory()
 	release := make(chan struct{})

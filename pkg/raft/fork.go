@@ -77,6 +77,9 @@ func (r *Raft) detectFork(m *Message) {
 // provesFork reports whether a message shows that this member has another history than a leader.
 func (r *Raft) provesFork(m *Message) bool {
 	if isLeaderKind(m.Kind) && m.History.State == HistoryForked {
+		if r.mayBeLateVerdict(m) {
+			return false
+		}
 		// The leader's verdict counts only while the log has the entry that it names. A verdict that arrives
 		// after the repair must not park the member again.
 		entry := m.History.Entry
@@ -101,6 +104,19 @@ func (r *Raft) provesFork(m *Message) bool {
 	default:
 		return false
 	}
+}
+
+// lateVerdictTimeouts is how many election timeouts a member must have been without a leader, before a verdict from an
+// earlier term overrules the acceptance of its history.
+const lateVerdictTimeouts = 4
+
+// mayBeLateVerdict reports whether a verdict may come from a deposed leader. If this member's history has won an
+// election since, the sender's side is being repaired from it, and parking here would leave no member to lead.
+//
+// The term alone doesn't prove that. If a majority is restored while this member keeps running, the current leader
+// has an earlier term too. But that leader repeats its verdict, and this member hears from no other.
+func (r *Raft) mayBeLateVerdict(m *Message) bool {
+	return m.Term < r.term && r.historyAccepted && r.leaderlessTimeouts < lateVerdictTimeouts
 }
 
 // contradictsCommitted reports whether this member has committed an entry of another term at an index.

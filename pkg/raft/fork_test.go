@@ -268,3 +268,50 @@ func TestForkedVoteReplyKeepsLeader(t *testing.T) {
 		}
 	}
 }
+
+// Member 3 never gets the verdict of member 1, and wins the next election. The other two are then the forked ones.
+func TestLateVerdictDoesNotParkNewLeader(t *testing.T) {
+	c := forkCase{lostElections: 1, lostWrites: 5, newWrites: 1}.restore(t)
+	var verdicts []raft.Message
+	c.drops = func(m raft.Message) bool {
+		isVerdict := m.Kind == raft.KindHeartbeat && m.To == 3 && m.History.State == raft.HistoryForked
+		if isVerdict {
+			verdicts = append(verdicts, m)
+		}
+		return isVerdict
+	}
+	c.run(120)
+	c.restart(1, 2)
+	c.elect(3)
+	c.run(20)
+	if got := c.core(1).Parked(); got != raft.ParkForked || len(verdicts) == 0 {
+		t.Fatalf("member 1: Parked() = %q after %d verdicts, want a fork and a verdict", got, len(verdicts))
+	}
+	c.drops = nil
+	c.queue = append(c.queue, verdicts...)
+	c.settle()
+	if got := c.core(3).Parked(); got != raft.ParkNone {
+		t.Fatalf("the new leader: Parked() = %q, want not parked", got)
+	}
+	c.core(1).ForkBackupSaved()
+	c.core(2).ForkBackupSaved()
+	c.run(50)
+	c.wantOneHistory()
+}
+
+// Members 1 and 2 are restored to an earlier term, while the process of member 3 keeps running.
+func TestVerdictOfEarlierTermParksRunningMember(t *testing.T) {
+	lost := newForkCluster(t)
+	for range 4 {
+		lost.restart(1, 2, 3)
+		lost.elect(1)
+	}
+	lost.write(1, 1, "lost")
+	lost.run(20)
+	c := newForkCluster(t)
+	c.members[3] = lost.members[3]
+	c.run(300)
+	if got := c.core(3).Parked(); got != raft.ParkForked {
+		t.Errorf("Parked() = %q, want a fork", got)
+	}
+}

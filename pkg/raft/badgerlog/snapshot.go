@@ -39,6 +39,8 @@ func (l *Log) snapshotPath(meta raft.SnapshotMeta, suffix string) string {
 // the log up to the previous snapshot. It returns the log's first remaining index. If Save
 // has installed a newer snapshot meanwhile, this one is dropped without an error. A failure
 // to write the file leaves the log unchanged. A failure to compact stops the log.
+//
+// A snapshot at the newest one's index is accepted only if that file can't be read. It then replaces the file.
 func (l *Log) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) (first raft.Index, err error) {
 	if err := l.beginCall(); err != nil {
 		return 0, err
@@ -48,6 +50,12 @@ func (l *Log) SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) 
 		return 0, ErrSnapshotRunning
 	}
 	defer l.snapshotMu.Unlock()
+	if newest, installs := l.newestSnapshot(); newest.Index != 0 && isSameEntry(meta, newest) {
+		if err := l.replaceUnreadable(newest, installs, write); err != nil {
+			return 0, fmt.Errorf("replace the snapshot at %d: %w", meta.Index, err)
+		}
+		return l.view.Load().base + 1, nil
+	}
 	start := time.Now()
 	chain, installs, err := l.beginSnapshot(meta)
 	if err != nil {

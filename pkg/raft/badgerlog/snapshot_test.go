@@ -167,3 +167,27 @@ func TestCloseGivesUpASnapshotThatIsBeingWritten(t *testing.T) {
 		t.Errorf("the files %q are left", files)
 	}
 }
+
+func TestSaveSnapshotReplacesUnreadableFile(t *testing.T) {
+	for name, damage := range map[string]func(path string) error{
+		"truncated": func(path string) error { return os.Truncate(path, 20) },
+		"removed":   os.Remove,
+	} {
+		t.Run(name, func(t *testing.T) {
+			dir := snapshotLog(t)
+			l := openLog(t, dir)
+			if err := damage(filepath.Join(dir, "snapshots", snapshotFiles(t, dir)[1])); err != nil {
+				t.Fatal(err)
+			}
+			meta := l.State().Snapshot
+			meta.ChainHash = 0 // The replica leaves it to the storage.
+			_, err := l.SaveSnapshot(meta, writing("again"))
+			if err := errors.Join(err, l.Close()); err != nil {
+				t.Fatal(err)
+			}
+			if got := readSnapshot(t, openLog(t, dir)); got != "again" {
+				t.Errorf("the snapshot after a restart = %q, want %q", got, "again")
+			}
+		})
+	}
+}

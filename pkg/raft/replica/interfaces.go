@@ -21,6 +21,8 @@ type Storage interface {
 	// SaveSnapshot stores what write produces as the snapshot described by
 	// meta, then compacts the log. It returns the first index that the log
 	// still holds. meta.ChainHash is filled in by the storage.
+	// If the newest snapshot can't be read, meta may describe that snapshot again. A storage
+	// that refuses to replace it can't serve lagging followers until the log has grown.
 	SaveSnapshot(meta raft.SnapshotMeta, write func(io.Writer) error) (first raft.Index, err error)
 	// OpenSnapshot opens the newest snapshot. Closing the reader releases it;
 	// a later snapshot doesn't disturb it.

@@ -121,7 +121,7 @@ func (l *Loop) Handle(event Event) {
 	case ForkSaved:
 		l.handleForkSaved(e)
 	case SnapshotSent:
-		l.core.SnapshotSent(e.To, e.Err == nil)
+		l.handleSnapshotSent(e)
 	}
 }
 
@@ -199,6 +199,11 @@ func (l *Loop) isMember() bool {
 func (l *Loop) newID() raft.RequestID {
 	l.sequence++
 	return raft.RequestID{Boot: l.options.Boot, Sequence: l.sequence}
+}
+
+// isOwnID reports whether newID has returned id since this start.
+func (l *Loop) isOwnID(id raft.RequestID) bool {
+	return id.Boot == l.options.Boot && id.Sequence <= l.sequence
 }
 
 func (l *Loop) answer(a Answer) {

@@ -29,6 +29,8 @@ type proposals struct {
 	answeredUpTo uint64
 	// bytes is the size of the commands in byID.
 	bytes int
+	// newestReply is the highest sequence number of a request ID that a leader has replied to. See resend.go.
+	newestReply uint64
 
 	// ticks counts the ticks since the start.
 	ticks uint64
@@ -79,14 +81,6 @@ type proposal struct {
 // mayBeInLog reports whether an earlier attempt may have succeeded. If so, a refusal of the last
 // attempt doesn't prove that the proposal has no effect.
 func (prop *proposal) mayBeInLog() bool { return prop.maybeInSnapshot || prop.uncertainTerm != 0 }
-
-// resendTicks is how long a proposal waits for the leader's reply before it is sent again. A leader
-// replies at once, so silence means that the message or the reply was lost. A shorter wait would not
-// help, because a broken connection is not noticed sooner.
-const resendTicks = 100
-
-// resendScanTicks is the interval between scans for missing replies.
-const resendScanTicks = resendTicks / 10
 
 // A leader that is overloaded or out of disk space gets the proposal again after a backoff. The
 // backoff doubles from minBackoffTicks to maxBackoffTicks, because each attempt carries the whole
@@ -206,7 +200,8 @@ func (l *Loop) tickProposals() {
 	_, term := l.core.Leader()
 	retries := p.takeRefused(term)
 	if p.ticks%resendScanTicks == 0 {
-		retries = append(retries, p.takeTimedOut()...)
+		retries = append(retries, p.takeLost()...)
+		l.probeLeaderIfOverdue()
 	}
 	p.requeue(retries)
 }
@@ -229,18 +224,6 @@ func (p *proposals) takeRefused(currentTerm raft.Term) (retries []*proposal) {
 	return retries
 }
 
-// takeTimedOut ends the attempts that got no reply within resendTicks, and returns their proposals.
-func (p *proposals) takeTimedOut() (retries []*proposal) {
-	for _, prop := range p.numbered {
-		if prop.state == proposalSent && p.ticks-prop.attemptTick >= resendTicks {
-			// Perhaps only the reply was lost, so this attempt may be in the log.
-			prop.uncertainTerm = prop.term
-			retries = append(retries, p.endAttempt(prop))
-		}
-	}
-	return retries
-}
-
 // endAttempt ends a proposal's current attempt and marks it as queued. The caller adds it to a queue
 // or answers it.
 func (p *proposals) endAttempt(prop *proposal) *proposal {
@@ -255,6 +238,7 @@ func (p *proposals) endAttempt(prop *proposal) *proposal {
 // may have appended a duplicate of the message while it still led. The caller gets a refusal as an
 // error only if no attempt may be in the log. Otherwise the proposal is retried.
 func (l *Loop) handleProposalResult(r raft.ProposalResult) {
+	l.recordReply(r.ID)
 	prop := l.proposals.byAttempt[r.ID]
 	if prop == nil {
 		return

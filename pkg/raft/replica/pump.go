@@ -178,9 +178,7 @@ func (r *Replica) performEffects() {
 		r.options.Sender.Send(effects.Send)
 	}
 	for _, m := range effects.Stream {
-		r.options.Sender.SendSnapshot(m, r.options.Storage.OpenSnapshot, func(err error) {
-			r.report(SnapshotSent{To: m.To, Err: err})
-		})
+		r.streamSnapshot(m)
 	}
 	if effects.Write != nil {
 		r.writes <- effects.Write

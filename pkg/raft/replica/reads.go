@@ -6,38 +6,45 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// readers tracks the callers of ReadBarrier. All callers that are queued at one flushReads share one
-// ReadIndex request to the core.
+// readers tracks the callers of ReadBarrier. The answer to a ReadIndex request serves every caller that came before
+// the request was sent, however late it arrives. It must serve no later caller, because more writes may have been
+// acknowledged by then.
 type readers struct {
 	// byID holds the callers that have no answer yet.
 	byID map[raft.RequestID]*reader
-	// queued holds the callers for the next flushReads.
+	// queued holds the callers that came after the newest request.
 	queued []*reader
-	// refused holds the callers whose request the core refused, until the next tick.
-	refused []*reader
-	// awaitingIndex holds the ReadIndex requests that the core has not answered, oldest first.
-	awaitingIndex []readGroup
+	// awaitingIndex holds the other callers that have no read index, oldest first.
+	awaitingIndex []*reader
 	// awaitingApply holds the groups that have their read index and wait until it is applied, sorted by index.
 	awaitingApply []readGroup
-	// retryTicks is how long a ReadIndex request may stay unanswered before it is repeated.
+	// newest is the newest ReadIndex request.
+	newest readRequest
+	// retryTicks is how long that request may stay unanswered before another one follows.
 	retryTicks int
+}
+
+// readRequest is a ReadIndex request to the core.
+type readRequest struct {
+	id raft.RequestID
+	// ticks is the age of the request.
+	ticks   int
+	refused bool
 }
 
 // reader is one caller. It is confirmed once it has a read index, and done once it has its answer.
 type reader struct {
-	id        raft.RequestID
-	confirmed bool
-	done      bool
+	id raft.RequestID
+	// firstRequest is the sequence number of the first request that was sent after the caller came.
+	firstRequest uint64
+	confirmed    bool
+	done         bool
 }
 
-// readGroup holds the callers that share one ReadIndex request.
+// readGroup holds the callers that share one read index.
 type readGroup struct {
-	id      raft.RequestID
 	readers []*reader
-	// ticks is the age of the request.
-	ticks int
-	// index is the read index, once the core has answered.
-	index raft.Index
+	index   raft.Index
 }
 
 // minRetryTicks is the lower bound of readers.retryTicks. A reply should arrive within the minimum
@@ -63,45 +70,46 @@ func (l *Loop) requestRead(e ReadAsked) {
 	l.readers.queued = append(l.readers.queued, caller)
 }
 
-// flushReads sends one ReadIndex request for all queued callers. While a request is in flight, new
-// callers collect for the next one, but only until the next tick.
-func (l *Loop) flushReads() {
-	leader, _ := l.core.Leader()
-	if leader == raft.NoMember || len(l.readers.queued) == 0 {
-		return
-	}
-	if n := len(l.readers.awaitingIndex); n > 0 && l.readers.awaitingIndex[n-1].ticks == 0 {
-		return
-	}
-	group := readGroup{id: l.newID(), readers: l.readers.queued}
-	l.readers.queued = nil
-	l.readers.awaitingIndex = append(l.readers.awaitingIndex, group)
-	l.core.ReadIndex(group.id)
+// isRetryDue reports whether callers still wait, although the newest request was refused or has timed out.
+func (r *readers) isRetryDue() bool {
+	hasFailed := r.newest.refused || r.newest.ticks > r.retryTicks
+	return hasFailed && len(r.awaitingIndex) > 0
 }
 
-// tickReads queues the callers again whose request was refused or timed out. A removed member will
-// never have a leader, so it fails its queued callers.
+// flushReads sends one ReadIndex request if there are new callers, or a retry is due. While callers wait for a read
+// index, it sends at most one request in each tick.
+func (l *Loop) flushReads() {
+	r := &l.readers
+	needsRequest := len(r.queued) > 0 || r.isRetryDue()
+	hasJustAsked := len(r.awaitingIndex) > 0 && r.newest.ticks == 0
+	if !needsRequest || hasJustAsked || l.Leader() == raft.NoMember {
+		return
+	}
+	r.newest = readRequest{id: l.newID()}
+	for _, caller := range r.queued {
+		caller.firstRequest = r.newest.id.Sequence
+	}
+	r.awaitingIndex = append(r.awaitingIndex, r.queued...)
+	r.queued = nil
+	l.core.ReadIndex(r.newest.id)
+}
+
+// tickReads ages the newest request. A removed member will never have a leader, so it fails the callers that need
+// another request.
 //
-// It also drops cancelled callers. A member that gets read indexes but no entries never releases its
-// waiting groups, so they would otherwise grow without limit.
+// It also drops cancelled callers. A member that gets no read indexes or no entries never releases its
+// waiting callers, so they would otherwise accumulate without limit.
 func (l *Loop) tickReads() {
 	r := &l.readers
+	r.newest.ticks++
 	if !l.isMember() {
-		for _, caller := range append(r.queued, r.refused...) {
-			l.finishRead(caller, Answer{Err: ErrNoLeader})
+		l.failReads(r.queued, ErrNoLeader)
+		if r.isRetryDue() {
+			l.failReads(r.awaitingIndex, ErrNoLeader)
 		}
-		r.queued, r.refused = nil, nil
-	}
-	r.queued = append(r.queued, r.refused...)
-	r.refused = nil
-	for i := range r.awaitingIndex {
-		r.awaitingIndex[i].ticks++
-	}
-	for len(r.awaitingIndex) > 0 && r.awaitingIndex[0].ticks > r.retryTicks {
-		r.queued = append(r.queued, r.awaitingIndex[0].readers...)
-		r.awaitingIndex = r.awaitingIndex[1:]
 	}
 	r.queued = withoutDone(r.queued)
+	r.awaitingIndex = withoutDone(r.awaitingIndex)
 	for i := range r.awaitingApply {
 		r.awaitingApply[i].readers = withoutDone(r.awaitingApply[i].readers)
 	}
@@ -116,25 +124,33 @@ func withoutDone(readers []*reader) []*reader {
 // resolveRead handles the core's answer to a ReadIndex request.
 func (l *Loop) resolveRead(result raft.ReadResult) {
 	r := &l.readers
-	i := slices.IndexFunc(r.awaitingIndex, func(g readGroup) bool { return g.id == result.ID })
-	if i < 0 {
-		// The request has timed out, and tickReads has queued its callers again.
+	if !l.isOwnID(result.ID) {
 		return
 	}
-	group := r.awaitingIndex[i]
-	r.awaitingIndex = slices.Delete(r.awaitingIndex, i, i+1)
-	if result.Reason == raft.ReasonNotMember {
+	switch {
+	case result.Reason == raft.ReasonNone:
+		r.confirm(readGroup{readers: r.takeCallersBefore(result.ID), index: result.Index})
+	case result.Reason == raft.ReasonNotMember:
 		// This member was removed, so it won't get the entries up to any read index.
-		for _, caller := range group.readers {
-			l.finishRead(caller, Answer{Err: ErrNoLeader})
-		}
-		return
+		l.failReads(r.takeCallersBefore(result.ID), ErrNoLeader)
+	case result.ID == r.newest.id:
+		r.newest.refused = true
 	}
-	if result.Reason != raft.ReasonNone {
-		r.refused = append(r.refused, group.readers...)
-		return
+}
+
+// takeCallersBefore removes and returns the callers in awaitingIndex that came before a request was sent.
+func (r *readers) takeCallersBefore(request raft.RequestID) []*reader {
+	n := 0
+	for n < len(r.awaitingIndex) && r.awaitingIndex[n].firstRequest <= request.Sequence {
+		n++
 	}
-	group.index = result.Index
+	callers := r.awaitingIndex[:n:n]
+	r.awaitingIndex = r.awaitingIndex[n:]
+	return callers
+}
+
+// confirm makes a group's callers wait until its read index is applied.
+func (r *readers) confirm(group readGroup) {
 	for _, caller := range group.readers {
 		caller.confirmed = true
 	}
@@ -169,6 +185,13 @@ func (l *Loop) cancelRead(caller *reader) {
 		return
 	}
 	l.finishRead(caller, Answer{Err: ErrNoLeader})
+}
+
+// failReads answers callers with an error.
+func (l *Loop) failReads(callers []*reader, err error) {
+	for _, caller := range callers {
+		l.finishRead(caller, Answer{Err: err})
+	}
 }
 
 func (l *Loop) finishRead(caller *reader, a Answer) {

@@ -84,7 +84,7 @@ func (l *Loop) handleReady(ready raft.Ready) {
 func (l *Loop) send(messages []raft.Message) {
 	for _, m := range messages {
 		if m.Kind == raft.KindInstallSnapshot {
-			l.effects.Stream = append(l.effects.Stream, m)
+			l.stream(m)
 		} else {
 			l.effects.Send = append(l.effects.Send, m)
 		}

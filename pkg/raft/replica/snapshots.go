@@ -16,6 +16,8 @@ type snapshots struct {
 	// newestIndex and newestSizeBytes describe the newest snapshot.
 	newestIndex     raft.Index
 	newestSizeBytes int64
+	// unreadable is set if the newest snapshot could not be read for a follower. See streaming.go.
+	unreadable bool
 	// replayEnd is the log's last index at startup. A routine snapshot waits until that index is
 	// applied, because it would slow down the replay that clients are waiting for.
 	replayEnd raft.Index
@@ -32,7 +34,7 @@ type snapshots struct {
 	storageBusy bool
 	// view is the frozen view while it waits for the log to become durable.
 	view *Viewed
-	// backoffTicks counts down the backoff after a failed snapshot.
+	// backoffTicks counts down the backoff after a failed snapshot, or one that replaced an unreadable one.
 	backoffTicks int
 	// requests holds the callers of TakeSnapshot, oldest first.
 	requests []snapshotRequest
@@ -76,6 +78,7 @@ func (s *snapshots) countApplied(entries []raft.Entry, commandBytes func([]byte)
 // the old state, and the backoff from a failed snapshot of that state.
 func (s *snapshots) resetAfterRestore(index raft.Index) {
 	s.newestIndex = index
+	s.unreadable = false
 	s.logEntries, s.logBytes = 0, 0
 	s.savingEntries, s.savingBytes = 0, 0
 	s.backoffTicks = 0
@@ -91,7 +94,7 @@ func (s *snapshots) dropView() {
 }
 
 // due reports whether to start a snapshot: a caller needs one, a parked (quarantined) member needs one for its
-// repair, or the log has grown enough.
+// repair, the newest one is unreadable, or the log has grown enough.
 //
 // The log must pass a limit of the options, and also a quarter of the last snapshot's size. That
 // share is small because replaying the log at startup is slower than loading a snapshot. While a
@@ -107,7 +110,7 @@ func (s *snapshots) due(o *LoopOptions, core *raft.Raft, applied raft.Index) boo
 	if s.backoffTicks != 0 {
 		return false
 	}
-	if core.SnapshotWanted() {
+	if core.SnapshotWanted() || s.unreadable {
 		return true
 	}
 	minLogBytes := s.newestSizeBytes / 4
@@ -152,7 +155,7 @@ func (l *Loop) planSnapshot() {
 // maybeSaveView moves the waiting view to the storage, once the log is durable up to the view's index.
 func (l *Loop) maybeSaveView() {
 	s := &l.snapshots
-	if s.view.Index <= l.core.SnapshotIndex() {
+	if s.view.Index <= l.core.SnapshotIndex() && !l.replacesUnreadable(s.view) {
 		// A snapshot from the leader already covers the view.
 		s.dropView()
 		l.resolveSnapshotRequests(l.core.SnapshotIndex())
@@ -177,6 +180,11 @@ func (l *Loop) handleSnapshotSaved(e SnapshotSaved) {
 	s.inProgress, s.storageBusy = false, false
 	l.reclaim.failed = e.Err != nil
 	defer l.releaseHeldSnapshots()
+	if s.unreadable {
+		// The next stream shows whether this has helped. The backoff spares a disk that corrupts every file.
+		s.unreadable = false
+		s.backoffTicks = retrySnapshotTicks
+	}
 	if e.Err != nil {
 		s.backoffTicks = retrySnapshotTicks
 		s.logEntries += s.savingEntries

@@ -30,6 +30,8 @@ type Cluster struct {
 	quiet map[raft.MessageKind]bool
 	// observe, unless nil, receives every event.
 	observe func(Event)
+	// checkHistory is Runner.CheckHistory.
+	checkHistory bool
 	// mute omits all events from the transcript.
 	mute bool
 	// millis is the virtual time.
@@ -155,6 +157,9 @@ func (c *Cluster) Start(name string) error {
 	config.Boot = c.boots
 	config.Random = n.random
 	config.Log = n.disk
+	if c.checkHistory {
+		config.Chain = n.disk
+	}
 	n.core, err = raft.New(config, n.disk.state())
 	if err != nil {
 		return err

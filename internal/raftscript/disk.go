@@ -2,6 +2,7 @@ package raftscript
 
 import (
 	"fmt"
+	"hash/fnv"
 	"slices"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
@@ -114,6 +115,20 @@ func (d *disk) Entries(lo, hi raft.Index, maxBytes int) ([]raft.Entry, error) {
 		}
 	}
 	return entries, nil
+}
+
+// ChainHash implements raft.ChainReader.
+func (d *disk) ChainHash(index raft.Index) (uint64, bool) {
+	if index < d.base.Index || index > d.last() {
+		return 0, false
+	}
+	chain := d.base.ChainHash
+	for _, e := range d.entries[:index-d.base.Index] {
+		hash := fnv.New64a()
+		fmt.Fprintf(hash, "%d %d %d %s", chain, e.Term, e.Kind, e.Data)
+		chain = hash.Sum64()
+	}
+	return chain, true
 }
 
 // state returns the raft.State that a node starts from.

@@ -39,7 +39,10 @@ func ParseStep(line string) *Step {
 type Runner struct {
 	// Observe, if set before the first step, receives every event. It may call View.
 	Observe func(Event)
-	cluster *Cluster
+	// CheckHistory, if set before the first step, gives the cores a raft.Config.Chain, as real nodes have. The check
+	// adds a round trip that the paper doesn't have to each election and restart.
+	CheckHistory bool
+	cluster      *Cluster
 }
 
 // Run runs one step and returns its transcript. A broken safety rule is an error.
@@ -51,6 +54,7 @@ func (r *Runner) Run(step *Step) (string, error) {
 		}
 		r.cluster = c
 		c.observe = r.Observe
+		c.checkHistory = r.CheckHistory
 		return "ok\n", nil
 	}
 	c := r.cluster

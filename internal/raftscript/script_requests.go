@@ -120,6 +120,8 @@ func (c *Cluster) snapshot(n *node, args []string) error {
 	}
 	meta := n.core.SnapshotMeta(n.applied)
 	base := n.core.SnapshotMeta(n.applied - raft.Index(keep))
+	meta.ChainHash, _ = n.disk.ChainHash(meta.Index)
+	base.ChainHash, _ = n.disk.ChainHash(base.Index)
 	n.disk.saveSnapshot(meta, base, n.value, n.tampered)
 	n.core.SnapshotSaved(meta, base.Index)
 	c.logf("%s takes a snapshot at %s with %s, and compacts its log up to %d",

@@ -153,7 +153,7 @@ func (r *Raft) checkPromotion(p *progress) Reason {
 		return ReasonDiskFull
 	case p.parked:
 		return ReasonParked
-	case p.state != stateReplicate || p.match == 0 || p.match+promoteLagEntries < r.log.last:
+	case p.match == 0 || !p.keepsUp(r.log.last):
 		return ReasonNotCaughtUp
 	default:
 		return ReasonNone

@@ -1,12 +1,14 @@
 package raft
 
+import "slices"
+
 // A network can carry heartbeats and lose large messages, for example with a wrong MTU. The leader then hears
 // from a quorum but commits nothing, so it steps down. It can't transfer leadership, because no follower has the
 // end of its log.
 //
-// For each follower, undeliveredTicks counts how long it has lacked entries and answered only heartbeats. Load
-// and slow disks must not depose a leader. So any reply to an AppendEntries resets the count, and so does a
-// heartbeat reply that reports a busy or full disk.
+// For each follower, undeliveredTicks counts how long it has lacked entries and acknowledged none. Load and slow
+// disks must not depose a leader, so a reply that reports a busy or full disk resets the count too. Other replies
+// don't, because the empty AppendEntries of resend.go pass where entries are lost.
 
 // These durations are multiples of ElectionTicksMax.
 const (
@@ -17,13 +19,18 @@ const (
 	abstainTimeouts = 10
 )
 
+// slowLinkBytesPerTick is the rate of the slowest link that must not be mistaken for a lossy one: 2 Mbit/s at 10 ms a
+// tick. It extends the default timeouts only for a single entry of more than 1 MiB.
+const slowLinkBytesPerTick = 2500
+
 // diskReason returns what a heartbeat reply reports about this member's disk: ReasonDiskFull, ReasonOverloaded
 // while it is freeing space or has any unfinished write, or else ReasonNone.
 func (r *Raft) diskReason() Reason {
+	isWriting := slices.ContainsFunc(r.out.pending, func(w pendingWrite) bool { return w.needsDisk })
 	switch {
 	case r.space == SpaceFull:
 		return ReasonDiskFull
-	case r.reclaiming || len(r.out.pending) > 0 || r.log.durable < r.log.last:
+	case r.reclaiming || isWriting || r.log.durable < r.log.last:
 		return ReasonOverloaded
 	default:
 		return ReasonNone
@@ -33,7 +40,8 @@ func (r *Raft) diskReason() Reason {
 // recordDelivery resets undeliveredTicks if a reply shows that entries arrive, or that the follower's disk
 // causes the delay.
 func (p *progress) recordDelivery(m *Message) {
-	if m.Kind == KindAppendEntriesReply || m.Reason != ReasonNone {
+	hasNewEntries := m.Kind == KindAppendEntriesReply && !m.Reject && m.LogIndex > p.match
+	if hasNewEntries || m.Reason != ReasonNone {
 		p.undeliveredTicks = 0
 	}
 }
@@ -65,8 +73,16 @@ func (r *Raft) quorumReceivesEntries() bool {
 			return true
 		}
 		p := r.follower(id)
-		return r.isReachablePeer(p) && p.undeliveredTicks < limitTicks
+		return r.isReachablePeer(p) && p.undeliveredTicks < max(limitTicks, p.slowLinkTicks())
 	})
+}
+
+// slowLinkTicks returns how long a slow link needs for the oldest message in flight.
+func (p *progress) slowLinkTicks() int {
+	if len(p.inflight) == 0 {
+		return 0
+	}
+	return p.inflight[0].bytes / slowLinkBytesPerTick
 }
 
 // othersCanElect reports whether a quorum without this leader is reachable, has disk space and isn't quarantined.

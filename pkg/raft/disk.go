@@ -213,14 +213,12 @@ func (r *Raft) isBlockedByHungDisk() bool {
 }
 
 // healthiestSuccessor returns the suitable voter with the highest match index, or NoMember. The voter must also
-// have replied recently, not be parked (quarantined), and have nearly the whole log. A follower whose disk hangs
-// drops out, because detectLostAppends ends stateReplicate when acknowledgements stop.
+// have replied recently, not be parked (quarantined), and keep up with the log.
 func (r *Raft) healthiestSuccessor(isSuitable func(*progress) bool) MemberID {
 	best, match := NoMember, Index(0)
 	for i := range r.followers {
 		p := &r.followers[i]
-		keepsUp := p.state == stateReplicate && p.match+promoteLagEntries >= r.log.last
-		if !r.isEligibleSuccessor(p) || !keepsUp || !isSuitable(p) {
+		if !r.isEligibleSuccessor(p) || !p.keepsUp(r.log.last) || !isSuitable(p) {
 			continue
 		}
 		if best == NoMember || p.match > match {

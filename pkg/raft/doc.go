@@ -13,6 +13,7 @@
 //	campaign.go     longer waits for elections on slow disks
 //	proposals.go    local and forwarded proposals            8
 //	replication.go  AppendEntries both ways, commit rule     5.3, 5.4.2, figures 7 and 8
+//	resend.go       how a leader tells lost entries from late ones
 //	snapshot.go     InstallSnapshot both ways                7, figure 13
 //	read.go         linearizable reads without a log entry   8, thesis 6.4
 //	membership.go   configurations                           6

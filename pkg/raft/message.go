@@ -39,7 +39,8 @@ const (
 	// receiving core sees the message once the file is complete.
 	KindInstallSnapshot MessageKind = 9
 	// KindPropose forwards proposals to the leader of Term only. Proposal IDs increase
-	// within a message and across messages.
+	// within a message and across messages. Term 0 has no leader, so such a message is always refused. The
+	// sender uses that to learn whether its earlier messages are still on their way.
 	KindPropose MessageKind = 10
 	// KindProposeReply gives each proposal's position in the log, or the reason for its
 	// refusal.

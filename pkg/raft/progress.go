@@ -36,7 +36,7 @@ type progress struct {
 	match Index
 	// next is the index of the next entry to send.
 	next Index
-	// probePaused blocks further probes until the member replies, or the last probe is considered lost.
+	// probePaused blocks further probes until the member replies.
 	probePaused bool
 	// snapshotIndex is the index of the snapshot in flight.
 	snapshotIndex Index
@@ -60,10 +60,12 @@ type progress struct {
 	// diskFull is set if the member last reported a full disk. It then gets only the no-op entries that start a
 	// term.
 	diskFull bool
-	// progressed is set when match grows, or when entries are sent while none are in flight. detectLostAppends
-	// clears it, and considers the in-flight entries lost if it is still clear at the next check.
+	// progressed is set when match grows, or when entries are sent while none are in flight. checkForLoss clears
+	// it.
 	progressed bool
-	// lossCheckTicks counts the ticks since detectLostAppends last checked.
+	// overdue is set if checkForLoss has found no progress, until match grows or the state changes.
+	overdue bool
+	// lossCheckTicks counts the ticks since checkForLoss last checked.
 	lossCheckTicks int
 
 	// parked is set if the member last reported that it is quarantined. See parking.go.
@@ -112,6 +114,7 @@ func (p *progress) recordAck(index Index) {
 	if index > p.match {
 		p.match = index
 		p.progressed = true
+		p.overdue = false
 	}
 	p.next = max(p.next, p.match+1)
 	n := 0
@@ -127,19 +130,18 @@ func (p *progress) recordAck(index Index) {
 
 // recordSent records an AppendEntries whose entries end at index last.
 func (p *progress) recordSent(last Index, bytes int) {
-	switch p.state {
-	case stateProbe:
+	if p.state == stateProbe {
 		p.probePaused = true
-	case stateReplicate:
-		if bytes == 0 {
-			// A message without entries doesn't count towards the in-flight limits.
-			return
-		}
+	} else {
 		p.next = last + 1
-		p.progressed = p.progressed || len(p.inflight) == 0
-		p.inflight = append(p.inflight, inflightAppend{last: last, bytes: bytes})
-		p.inflightBytes += bytes
 	}
+	if bytes == 0 {
+		// A message without entries doesn't count towards the in-flight limits.
+		return
+	}
+	p.progressed = p.progressed || len(p.inflight) == 0
+	p.inflight = append(p.inflight, inflightAppend{last: last, bytes: bytes})
+	p.inflightBytes += bytes
 }
 
 // paused reports whether flow control forbids sending entries now.
@@ -154,25 +156,14 @@ func (p *progress) paused(c *Config) bool {
 	}
 }
 
-// detectLostAppends goes back to probing if the member replies to heartbeats but has acknowledged nothing since
-// the last check. In stateProbe it allows another probe.
-func (p *progress) detectLostAppends(c *Config) {
-	// Check at most twice per heartbeat interval. Reads trigger extra heartbeats at any rate, and the member's
-	// disk needs time to write.
-	if 2*p.lossCheckTicks < c.HeartbeatTicks {
-		return
-	}
-	switch {
-	case p.state == stateProbe:
-		p.probePaused = false
-	case p.state == stateReplicate && len(p.inflight) > 0 && !p.progressed:
-		p.becomeProbe()
-	}
-	p.progressed = false
-	p.lossCheckTicks = 0
+// keepsUp reports whether the member has nearly the whole log, which ends at last, and acknowledges new entries in
+// time. A member whose disk hangs doesn't.
+func (p *progress) keepsUp(last Index) bool {
+	return p.state == stateReplicate && !p.overdue && p.match+promoteLagEntries >= last
 }
 
 func (p *progress) clearInflight() {
 	p.inflight = nil
 	p.inflightBytes = 0
+	p.overdue = false
 }

@@ -72,6 +72,8 @@ type pendingWrite struct {
 	vote MemberID
 	// startTick is the tick at which Ready returned the Write.
 	startTick uint64
+	// needsDisk is false for a Write that holds only messages.
+	needsDisk bool
 }
 
 // Ready returns the pending work. A driver whose disk is busy passes false for write and
@@ -230,7 +232,7 @@ func (r *Raft) nextWrite() *Write {
 		r.out.unsavedCommitTicks = 0
 	}
 	r.out.pending = append(r.out.pending, pendingWrite{
-		id: w.ID, last: r.log.written, term: r.term, vote: r.vote, startTick: r.ticks,
+		id: w.ID, last: r.log.written, term: r.term, vote: r.vote, startTick: r.ticks, needsDisk: w.NeedsDisk(),
 	})
 	return w
 }

@@ -205,14 +205,19 @@ func (r *Raft) announceCommits() {
 		}
 		sentAllEntries := p.state == stateReplicate && p.next > r.log.last
 		if sentAllEntries && p.sentCommit < r.log.committed {
-			// Told suppresses the reply. The follower has acknowledged these entries, or is about to.
-			r.send(Message{
-				Kind: KindAppendEntries, To: p.id, Session: p.session,
-				LogIndex: r.log.last, LogTerm: r.log.lastTerm(), Commit: r.log.committed, Told: true,
-			})
-			p.sentCommit = r.log.committed
+			r.announceCommit(p, LogPosition{Index: r.log.last, Term: r.log.lastTerm()})
 		}
 	}
+}
+
+// announceCommit sends the commit index to a follower, after the last entry that the follower was sent.
+func (r *Raft) announceCommit(p *progress, last LogPosition) {
+	// Told suppresses the reply. The follower has acknowledged these entries, or is about to.
+	r.send(Message{
+		Kind: KindAppendEntries, To: p.id, Session: p.session,
+		LogIndex: last.Index, LogTerm: last.Term, Commit: r.log.committed, Told: true,
+	})
+	p.sentCommit = r.log.committed
 }
 
 // broadcastHeartbeat sends a heartbeat with the current read round to every other member.
@@ -369,7 +374,10 @@ func (r *Raft) handleHeartbeatReply(p *progress, m *Message) {
 	r.confirmReads()
 	p.diskFull = m.Reason == ReasonDiskFull
 	p.recordParkStatus(m)
-	p.detectLostAppends(&r.config)
+	if m.Reason == ReasonOverloaded {
+		r.announceProbeCommit(p)
+	}
+	r.checkForLoss(p)
 	if p.match < r.log.last {
 		r.sendAppends(p)
 	}

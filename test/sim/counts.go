@@ -91,6 +91,8 @@ const (
 	CompressedCommands
 	ForksSaved
 	FaultAllDisksSlow
+	FaultAllLinksNarrow
+	QueuesOverflowed
 	// numCounters is the number of counters.
 	numCounters
 )
@@ -113,7 +115,7 @@ var counterNames = [numCounters]string{
 	"adopted snapshots", "writes decided by replaced rules",
 	"reads of releases older than history", "reads of channels",
 	"purges", "floors raised by the size limit", "resyncs after purges", "compressed commands", "forks saved",
-	"phases with all disks slow",
+	"phases with all disks slow", "phases with all links narrow", "messages dropped by a full queue",
 }
 
 // String is the counter's name.

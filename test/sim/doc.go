@@ -13,6 +13,7 @@
 //  4. Some seeds add a restore phase: all disks are restored, a minority from a later moment (restore.go).
 //  5. Some seeds end with slow disks on all members. The cluster must keep its leader, and elect another
 //     after that leader's crash (slow_disks.go).
+//  6. Some seeds end with large values on narrow links, each of which must cross a link once (narrow_links.go).
 //
 // Clients read, write, swap, delete and run transactions. Some use idempotency keys and resend a write
 // whose response was lost, usually to another node and sometimes much later. Watchers follow a prefix

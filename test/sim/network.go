@@ -21,6 +21,8 @@ type link struct {
 	extraDelay time.Duration
 	// lastArrival is when the latest message will arrive. It is used only with Options.InOrder.
 	lastArrival time.Duration
+	// log is used only while the bandwidth is limited.
+	log logConnection
 }
 
 func (w *world) link(from, to *node) *link { return &w.links[from.slot][to.slot] }
@@ -69,6 +71,7 @@ func (w *world) send(from *node, m *raft.Message) {
 	if to == nil {
 		return
 	}
+	w.checkSentOnce(from, m)
 	l := w.link(from, to)
 	copies := 1
 	switch {
@@ -85,6 +88,10 @@ func (w *world) send(from *node, m *raft.Message) {
 		copies = 2
 	}
 	for range copies {
+		if w.isThrottled(m) {
+			w.sendThrottled(l, w.shorten(m))
+			continue
+		}
 		w.queue.push(event{at: w.now + w.delay(l), message: w.shorten(m)})
 	}
 }

@@ -66,6 +66,8 @@ type node struct {
 	space raft.Space
 	// base is the index after which the log begins.
 	base raft.Index
+	// restores counts the snapshots that the state machine has restored.
+	restores int
 	// notifiedRevision is the revision up to which watches have been notified.
 	notifiedRevision uint64
 	// notifyPending is set while the next notification is scheduled.
@@ -438,6 +440,7 @@ func (n *node) restore(want raft.SnapshotMeta) {
 			n, want.Index, want.Term, meta.Index, meta.Term)
 	}
 	n.must(n.machine.Restore(file))
+	n.restores++
 	n.tampered = false
 	n.hashes = nil
 	n.w.oracle.checkRestored(n, meta.Index)

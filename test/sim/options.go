@@ -58,6 +58,10 @@ type Options struct {
 	Shorten float64
 	// InOrder makes each link deliver its messages in order.
 	InOrder bool
+	// Bandwidth is how many bytes a link carries in an election timeout during the safety phase, or 0 for no limit.
+	Bandwidth int
+	// QueueBytes is how much may wait for such a link.
+	QueueBytes int
 	// FailStream is the probability that a snapshot transfer fails.
 	FailStream float64
 	// BatchChance is the probability that a node collects more events before it runs their effects.
@@ -81,6 +85,8 @@ type Options struct {
 	RestoreDisks bool
 	// SlowSync, unless 0, ends the run with a phase in which every disk write takes this long (slow_disks.go).
 	SlowSync time.Duration
+	// NarrowBandwidth, unless 0, ends the run with a phase of large values at this Bandwidth (narrow_links.go).
+	NarrowBandwidth int
 
 	Clients int
 	Keys    int
@@ -138,6 +144,7 @@ func Draw(seed uint64) Options {
 	o.drawFloors()
 	o.drawForkChecks()
 	o.drawSlowDisks()
+	o.drawBandwidth()
 	if o.AccessChanges > 0 && o.Floors == 0 {
 		o.LargeValues = pick(r, 0.1, 0.3)
 	}
@@ -269,6 +276,7 @@ func (o *Options) String() string {
 	text += fmt.Sprintf("delay %v, tail %v with %v, disk %v, apply %v, drop %v, repeat %v, shorten %v, in order %t, failing streams %v, gather %v\n",
 		o.Delay, o.TailDelay, o.TailChance, o.DiskDelay, o.ApplyDelay, o.Drop, o.Repeat,
 		o.Shorten, o.InOrder, o.FailStream, o.BatchChance)
+	text += fmt.Sprintf("bandwidth %d B, queue %d B, narrow phase %d B\n", o.Bandwidth, o.QueueBytes, o.NarrowBandwidth)
 	text += fmt.Sprintf("a fault every %v:", o.FaultEvery)
 	for kind, weight := range o.Faults {
 		if weight > 0 {

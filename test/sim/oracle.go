@@ -32,6 +32,7 @@ import (
 //   - The store's results match the reference implementation (model).
 //   - A member is parked (quarantined) if and only if its state is wrong, and then serves nothing (tamper.go).
 //   - A forked member is repaired, and no other member counts as forked (restore.go).
+//   - Without a loss or an election, a command crosses each link once (checkSentOnce).
 //   - Responses and watch events are correct (operation, watcher).
 type oracle struct {
 	w *world

@@ -24,6 +24,7 @@ const livenessTimeouts = 30
 func (w *world) heal() {
 	w.faultsEnded = true
 	w.links = [maxNodes][maxNodes]link{}
+	w.bandwidth = 0
 	o := &w.options
 	beat := time.Duration(o.HeartbeatTicks) * o.Tick
 	o.Delay = min(o.Delay, beat/4)

@@ -44,6 +44,9 @@ func Run(seed uint64, trace io.Writer) (report Report) {
 	if w.options.SlowSync > 0 {
 		w.slowAllDisks()
 	}
+	if w.options.NarrowBandwidth > 0 {
+		w.narrowAllLinks()
+	}
 	w.drainWatchers()
 	w.checkHistory()
 	return report
@@ -88,6 +91,10 @@ type world struct {
 	nodes []*node
 	// links is indexed by the slots of the sender and the receiver.
 	links [maxNodes][maxNodes]link
+	// bandwidth is how many bytes a link now carries in an election timeout, or 0 for no limit.
+	bandwidth int
+	// crossings holds the commands that links have carried in the phase of narrow links. Otherwise it is nil.
+	crossings map[crossing]bool
 	// oracle checks the invariants at every step.
 	oracle  oracle
 	clients []*client
@@ -106,7 +113,7 @@ type world struct {
 }
 
 func newWorld(o Options, trace io.Writer) *world {
-	w := &world{options: o, random: rand.New(rand.NewPCG(o.Seed, 0x5eed))}
+	w := &world{options: o, bandwidth: o.Bandwidth, random: rand.New(rand.NewPCG(o.Seed, 0x5eed))}
 	w.trace.world = w
 	w.trace.writer = trace
 	w.oracle.init(w)

@@ -84,7 +84,7 @@ func (n *node) replicaOptions(state raft.State, storage disk.GuardedLog) replica
 			CommandBytes:    config.PlainBytes,
 		},
 		Storage:      storage,
-		Sender:       n.network.Transport,
+		Sender:       n.network.Sender(),
 		StateMachine: lockedMachine{machine: n.machine(), backups: &n.backups},
 		SaveFork:     n.saveFork,
 		TickInterval: replicator.Tick,

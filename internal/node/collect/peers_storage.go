@@ -43,6 +43,8 @@ var (
 		"reason")
 	undeliveredSample = metric.Counter("conclave_peer_undelivered_total",
 		"Messages dropped because their recipient is no usable peer.")
+	resentSample = metric.Counter("conclave_peer_resent_bytes_total",
+		"Bytes of writes sent to the same peer again in one term, after a loss or a refusal.")
 )
 
 // Peers reports the transport's statistics. It omits former members, which limits the label values.
@@ -52,6 +54,7 @@ func Peers(ch chan<- prometheus.Metric, network *peers.Network, membership *raft
 	refusedSample.Emit(ch, float64(s.Refused), "handshake")
 	refusedSample.Emit(ch, float64(s.TurnedAway), "limit")
 	undeliveredSample.Emit(ch, float64(s.Undelivered))
+	resentSample.Emit(ch, float64(network.ResentBytes()))
 	for _, p := range s.Peers {
 		member, ok := membership.Member(p.Member)
 		if !ok {

@@ -28,7 +28,8 @@ type Network struct {
 	dialer    *dialer
 	gossip    gossip
 	// guard blocks connections if the node runs on a copy of another node's data directory.
-	guard copyGuard
+	guard       copyGuard
+	resentBytes atomic.Uint64
 }
 
 // Listen fills in the identity, callbacks and limits of o, and starts the transport.

@@ -7,7 +7,8 @@ cd "$(dirname "$0")/../.."
 name=$1 file=$2
 
 store=$(mktemp -d)
-trap 'rm -rf "$store"' EXIT
+# The vfs driver makes each layer's folder read-only, and only root can empty such a folder.
+trap 'chmod -R u+rwX "$store"; rm -rf "$store"' EXIT
 build() { buildah --root "$store/root" --runroot "$store/run" --storage-driver vfs "$@"; }
 
 rm -f "$file"

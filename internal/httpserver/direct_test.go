@@ -198,6 +198,9 @@ func TestPanicClosesOnlyItsConnectionOnBothPaths(t *testing.T) {
 		if log := s.log.String(); strings.Count(log, "panic serving") != 1 || !strings.Contains(log, "code 42") {
 			t.Errorf("log = %q, want only the panic about the status", log)
 		}
+		if log := s.log.String(); !strings.Contains(log, `level=ERROR msg="a request panicked"`) {
+			t.Errorf("log = %q, want the panic as an error", log)
+		}
 		other.send(get("/"))
 		other.wantBody("")
 	})

@@ -1,6 +1,7 @@
 package httpserver
 
 import (
+	"log"
 	"log/slog"
 	"net/http"
 	"time"
@@ -34,8 +35,7 @@ func New(handler http.Handler, logger *slog.Logger) *http.Server {
 		MaxHeaderBytes:    maxHeaderBytes,
 	}
 	if logger != nil {
-		// net/http mostly logs problems of clients' connections, so use the debug level.
-		server.ErrorLog = slog.NewLogLogger(logger.Handler(), slog.LevelDebug)
+		server.ErrorLog = log.New(errorLogWriter{logger}, "", 0)
 	}
 	return server
 }

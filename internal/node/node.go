@@ -193,7 +193,7 @@ func (n *node) prepare() (err error) {
 	if err != nil {
 		return err
 	}
-	return n.ports.Open(n.clientAPIOptions(), ops)
+	return n.ports.Open(n.clientAPIOptions(), ops, operations{n}.Ready)
 }
 
 // openDataDir loads the node's identity and opens its log. It formats an empty directory.

@@ -147,10 +147,12 @@ func TestClusterFormsAndSurvivesRestart(t *testing.T) {
 	c := newTestCluster(t)
 	c.start(0)
 	c.await(0, 2, "/readyz", http.StatusServiceUnavailable, "1 of 3 nodes have met")
+	c.await(0, 0, "/readyz", http.StatusServiceUnavailable, "not ready")
 	c.start(1)
 	c.start(2)
 	for i := range 3 {
 		c.await(i, 2, "/readyz", http.StatusOK, "")
+		c.await(i, 0, "/readyz", http.StatusOK, "ok")
 	}
 	for i := range 3 {
 		url := fmt.Sprintf("http://%s/v1/kv/test/key-%d", c.at(i, 0), i)

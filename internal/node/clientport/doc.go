@@ -10,5 +10,5 @@
 //	metrics.go       metrics of requests, connections, callers and certificates
 //
 // It opens all ports before it serves any, so a port in use fails the start. It
-// defines no route and knows nothing of Raft's state. Only internal/node calls it.
+// defines no route but /readyz, and knows nothing of Raft's state. Only internal/node calls it.
 package clientport

@@ -21,6 +21,8 @@ var (
 	displacedSample   = metric.Counter("conclave_http_connections_displaced_total",
 		"Connections closed at the connection limit because they had no request.",
 		"port")
+	panicsSample = metric.Counter("conclave_http_panics_total",
+		"Requests whose handler panicked. The log has each stack.")
 	servingSample      = metric.Gauge("conclave_http_requests", "Requests in progress, excluding waits and streams.")
 	httpWaitingSample  = metric.Gauge("conclave_http_watches", "Watches, and requests that wait for a change.")
 	waitingLimitSample = metric.Gauge("conclave_http_watches_limit",
@@ -45,6 +47,7 @@ func (p *Ports) Collect(ch chan<- prometheus.Metric) {
 		connectionsSample.Emit(ch, float64(open), port)
 		displacedSample.Emit(ch, float64(displaced), port)
 	}
+	panicsSample.Emit(ch, float64(httpserver.Panics()))
 	load := p.API.Load()
 	servingSample.Emit(ch, float64(load.Requests))
 	httpWaitingSample.Emit(ch, float64(load.Waiting))

@@ -44,6 +44,7 @@ type Ports struct {
 	certificates     certificates
 	listeners        listeners
 	ops              http.Handler
+	ready            func() (ready bool, reason string)
 	opsConnections   *httpserver.Connections
 	requestDurations *prometheus.HistogramVec
 }
@@ -64,9 +65,11 @@ func New(o Options) (_ *Ports, err error) {
 }
 
 // Open builds the client API, with this package's authenticator and audit log, and starts to listen.
-func (p *Ports) Open(api httpapi.Options, ops http.Handler) (err error) {
+// ready reports whether clients should be sent to the node.
+func (p *Ports) Open(api httpapi.Options, ops http.Handler, ready func() (ready bool, reason string)) (err error) {
 	p.setUpAuth()
 	p.ops = ops
+	p.ready = ready
 	api.Identity = p.Callers
 	api.Audit = p.Audit
 	if p.API, err = httpapi.New(api); err != nil {

@@ -35,7 +35,7 @@ func (p *Ports) Serve(ctx context.Context) error {
 			g.Go(func() error { return p.serveListener(serving, graceCtx, l, connections, h, tlsConfig) })
 		}
 	}
-	clients := httpserver.NewDirect(p.withMetrics(p.API))
+	clients := httpserver.NewDirect(p.withReadiness(p.withMetrics(p.API)))
 	serve(p.listeners.http, p.Connections, clients, nil)
 	serve(p.listeners.https, p.Connections, clients, p.certificates.clientTLS())
 	serve(p.listeners.ops, p.opsConnections, p.ops, p.certificates.ops.serverTLS(tls.VerifyClientCertIfGiven))
@@ -45,6 +45,27 @@ func (p *Ports) Serve(ctx context.Context) error {
 	clients.Wait(graceCtx, p.Connections)
 	p.API.End(graceCtx)
 	return err
+}
+
+// withReadiness wraps a handler to answer /readyz, for load balancers that check the port to which they send traffic.
+// Such a check has no credentials and any Host, so the reply omits the reason, which may name members and addresses.
+func (p *Ports) withReadiness(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		isRead := r.Method == http.MethodGet || r.Method == http.MethodHead
+		if r.URL.Path != "/readyz" || !isRead {
+			next.ServeHTTP(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "text/plain; charset=utf-8")
+		w.Header().Set("Cache-Control", "no-store")
+		ready, _ := p.ready()
+		if !ready {
+			w.WriteHeader(http.StatusServiceUnavailable)
+			fmt.Fprintln(w, "not ready")
+			return
+		}
+		fmt.Fprintln(w, "ok")
+	})
 }
 
 // serveListener serves one port until ctx ends, over TLS if tlsConfig is not nil. Running requests may continue

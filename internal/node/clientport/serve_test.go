@@ -14,6 +14,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"github.com/conclave-dev/conclave/internal/httpserver"
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/internal/node/replicator"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -45,7 +46,8 @@ func serveConsole(t *testing.T, console http.HandlerFunc) *servedPorts {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if err := p.Open(httpapi.Options{Store: store, Cluster: noCluster{}, Console: console}, nil); err != nil {
+	unready := func() (bool, string) { return false, "a reason that names members" }
+	if err := p.Open(httpapi.Options{Store: store, Cluster: noCluster{}, Console: console}, nil, unready); err != nil {
 		t.Fatal(err)
 	}
 	ctx, stop := context.WithCancel(t.Context())
@@ -142,4 +144,22 @@ func TestServeWaitsForDirectRequest(t *testing.T) {
 		open, _ := s.Connections.Open()
 		return open == 0
 	})
+}
+
+func TestReadyzTakesAnyHostAndHidesTheReason(t *testing.T) {
+	s := serveConsole(t, replyWithPath)
+	for range 4 { // The last two are direct.
+		fmt.Fprint(s.conn, "GET /readyz HTTP/1.1\r\nHost: balancer.example\r\n\r\n")
+		s.wantReply(t, "not ready\n")
+	}
+}
+
+func TestHandlerPanicIsCounted(t *testing.T) {
+	s := serveConsole(t, func(http.ResponseWriter, *http.Request) { panic("a bug") })
+	before := httpserver.Panics()
+	s.send("/console/")
+	reply, _ := io.ReadAll(s.replies)
+	if got := httpserver.Panics() - before; got != 1 || len(reply) > 0 {
+		t.Errorf("got %d panics and the reply %q, want 1 and none", got, reply)
+	}
 }

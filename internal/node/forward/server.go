@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"runtime/debug"
 	"sync/atomic"
+
+	"github.com/conclave-dev/conclave/internal/httpserver"
 )
 
 // maxServing limits the forwarded reads that a member serves at a time.
@@ -75,6 +77,7 @@ func (s *Server) handle(ctx context.Context, w http.ResponseWriter, request *Req
 		err = http.ErrAbortHandler
 		causeErr, _ := cause.(error)
 		if !errors.Is(causeErr, http.ErrAbortHandler) {
+			httpserver.CountPanic()
 			s.Logger.Error("a forwarded read panicked", "cause", cause, "stack", string(debug.Stack()))
 		}
 	}()

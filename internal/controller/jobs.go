@@ -36,7 +36,9 @@ func (r *Reconciler) observeJobs(ctx context.Context, o *plan.Observed) error {
 		o.Backups.Error = persistentErrorText(cmp.Or(cronJobErr, podsErr))
 	}
 	if o.Cluster.Spec.Backup != nil {
-		o.Backups.Missing = r.missingForBackups(ctx, o.Cluster)
+		var claim corev1.PersistentVolumeClaim
+		o.Backups.Missing = r.missingForBackups(ctx, o.Cluster, &claim)
+		o.Backups.ClaimCreated = claim.CreationTimestamp.Time
 	}
 	if o.FromBackup() {
 		jobErr := r.observeRestoreJob(ctx, o)
@@ -47,8 +49,10 @@ func (r *Reconciler) observeJobs(ctx context.Context, o *plan.Observed) error {
 }
 
 // missingForBackups describes the first object of spec.backup.to without which a backup's pod can't start, or returns
-// "". Kubernetes would report it only at the next scheduled run.
-func (r *Reconciler) missingForBackups(ctx context.Context, cluster *v1.RaftCluster) string {
+// "". Kubernetes would report it only at the next scheduled run. It reads the destination's PVC, if any, into claim.
+func (r *Reconciler) missingForBackups(
+	ctx context.Context, cluster *v1.RaftCluster, claim *corev1.PersistentVolumeClaim,
+) string {
 	to := cluster.Spec.Backup.To
 	s3 := ptr.Deref(to.S3, v1.S3Location{})
 	credentials := &corev1.Secret{}
@@ -56,7 +60,7 @@ func (r *Reconciler) missingForBackups(ctx context.Context, cluster *v1.RaftClus
 		kind, field, name string
 		object            client.Object
 	}{
-		{"PersistentVolumeClaim", "claimName", to.ClaimName, &corev1.PersistentVolumeClaim{}},
+		{"PersistentVolumeClaim", "claimName", to.ClaimName, claim},
 		{"Secret", "s3.secretName", s3.SecretName, credentials},
 		{"ServiceAccount", "s3.serviceAccountName", s3.ServiceAccountName, &corev1.ServiceAccount{}},
 		{"ConfigMap", "s3.caConfigMapName", s3.CAConfigMapName, &corev1.ConfigMap{}},

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 	"time"
@@ -46,7 +47,7 @@ func BackupChange(o *Observed, plan Plan) JobChange {
 	case live == nil && !mayCreateCronJob(o, plan):
 		return JobChange{}
 	}
-	if changed := changedObjects(o, []Object{resources.BackupCronJob(plan.input)}); len(changed) > 0 {
+	if changed := changedObjects(o, []Object{wantedCronJob(o, plan)}); len(changed) > 0 {
 		return JobChange{Apply: changed[0]}
 	}
 	return JobChange{}
@@ -68,7 +69,14 @@ func mayCreateCronJob(o *Observed, plan Plan) bool {
 // nil only once spec.backup is unset and the CronJob is known to be gone, because the operator then stops
 // reading CronJobs.
 func backupStatus(o *Observed) *v1.BackupStatus {
-	if live, _ := o.cronJob(); o.Cluster.Spec.Backup == nil && live == nil && o.Backups.Error == "" {
+	live, _ := o.cronJob()
+	switch {
+	case o.Backups.Error != "" && (live == nil || len(o.Backups.Jobs) == 0):
+		// Only the CronJob and the Jobs show where a pod's backup went.
+		return cmp.Or(o.Cluster.Status.Backup.DeepCopy(), &v1.BackupStatus{})
+	case o.Cluster.Spec.Backup != nil:
+		return newestBackupAtDestination(o)
+	case live == nil:
 		return nil
 	}
 	return o.Backups.newestBackup(o, o.Cluster.Status.Backup)
@@ -106,6 +114,8 @@ func backupBlocker(o *Observed, plan Plan) explanation {
 		return explainf(v1.ReasonBackupFailed, "no backup can start: %s", o.Backups.Missing)
 	case live == nil:
 		return explainf(v1.ReasonBackupPending, "the operator creates CronJob %s once Available and MembersUpdated are True", name)
+	case writesElsewhere(o, &live.Spec.JobTemplate.Spec):
+		return explainf(v1.ReasonBackupPending, "spec.backup.to has changed, and the operator hasn't updated CronJob %s yet", name)
 	}
 	return explanation{}
 }
@@ -115,11 +125,11 @@ func explainBackups(o *Observed) explanation {
 	live, _ := o.cronJob()
 	last := backupStatus(o)
 	schedule := o.Cluster.Spec.Backup.Schedule
-	// since is the time of the last good backup or, without one, of the CronJob's creation. Earlier failures
-	// don't count.
+	// since is the time of the last good backup or, without one, since which the CronJob has had its destination.
+	// Earlier failures don't count.
 	since := last.Time
 	if since.IsZero() {
-		since = live.CreationTimestamp
+		since = metav1.NewTime(latest(live.CreationTimestamp.Time, destinationSince(o)))
 	}
 	for _, job := range slices.Backward(o.Backups.Jobs) {
 		if why := o.Backups.failure(&job); why != "" && !job.CreationTimestamp.Before(&since) {
@@ -133,7 +143,7 @@ func explainBackups(o *Observed) explanation {
 		return explainf(v1.ReasonBackupOverdue, "no backup has succeeded since %s, although two were due. See `kubectl describe cronjob %s`",
 			timestamp, live.Name)
 	case last.Name == "":
-		return explainf(v1.ReasonNoBackupYet, "no backup has run yet. To take one now, run `kubectl create job --from=cronjob/%s %[1]s-now`", live.Name)
+		return explainf(v1.ReasonNoBackupYet, "no backup has run yet for the current spec.backup.to. To take one now, run `kubectl create job --from=cronjob/%s %[1]s-now`", live.Name)
 	case last.Warning != "":
 		return explainf(v1.ReasonBackupSucceeded, "the last backup was taken at %s, with a warning: %s",
 			timestamp, last.Warning)

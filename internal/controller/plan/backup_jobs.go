@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -27,6 +28,8 @@ type Jobs struct {
 	Error string
 	// Missing describes an object of spec.backup.to that doesn't exist, with the remedy. It is empty for a restore.
 	Missing string
+	// ClaimCreated is when the PVC of spec.backup.to was created, or the zero time.
+	ClaimCreated time.Time
 }
 
 // JobChange applies or deletes a CronJob or Job. Both are nil if nothing is due. It

@@ -54,7 +54,9 @@ func (j *Jobs) attempt(state corev1.ContainerState) {
 func (w *world) startBackup() *batchv1.Job {
 	w.Now = w.Now.Add(time.Minute)
 	name := fmt.Sprint("job", len(w.Backups.Jobs))
+	cron, _ := w.cronJob()
 	w.Backups.Jobs = append(w.Backups.Jobs, batchv1.Job{
+		Spec:       *cron.Spec.JobTemplate.Spec.DeepCopy(),
 		ObjectMeta: metav1.ObjectMeta{Name: name, UID: types.UID(name), CreationTimestamp: metav1.NewTime(w.Now)},
 	})
 	return &w.Backups.Jobs[len(w.Backups.Jobs)-1]
@@ -97,6 +99,44 @@ func TestBackupsCurrentFollowsTheJobs(t *testing.T) {
 	w.expectCondition(current, "True", v1.ReasonBackupSucceeded)
 	w.Now = w.Now.Add(time.Second)
 	w.expectCondition(current, "False", v1.ReasonBackupOverdue)
+}
+
+func TestBackupsCurrentCountsOnlyTheCurrentDestination(t *testing.T) {
+	const current = v1.ConditionBackupsCurrent
+	inS3 := func(endpoint, prefix, secret string) v1.BackupLocation {
+		return v1.BackupLocation{S3: &v1.S3Location{Endpoint: endpoint, Bucket: "b", Prefix: prefix, SecretName: secret}}
+	}
+	w := backupWorld(t)
+	backUp := func() {
+		w.Now = w.Now.Add(24 * time.Hour)
+		w.startBackup()
+		w.Backups.attempt(w.saved("id/one"))
+		w.run()
+		w.expectCondition(current, "True", v1.ReasonBackupSucceeded)
+	}
+	backUp()
+	w.Backups.ClaimCreated = w.Now.Add(time.Second)
+	w.expectCondition(current, "Unknown", v1.ReasonNoBackupYet)
+
+	for _, to := range []v1.BackupLocation{
+		{ClaimName: "moved"}, inS3("https://a", "x", "s"), inS3("https://a", "y", "s"), inS3("https://b", "y", "s"),
+	} {
+		backUp()
+		w.startBackup()
+		w.Cluster.Spec.Backup.To = to
+		w.apply(BackupChange(w.Observed, w.plan()).Apply)
+		w.Now = w.Now.Add(time.Minute)
+		w.Backups.attempt(w.saved("id/late"))
+		w.expectCondition(current, "Unknown", v1.ReasonNoBackupYet)
+		if change := BackupChange(w.Observed, w.plan()); change != (JobChange{}) {
+			t.Errorf("after the move to %+v: got %+v, want no further change", to, change)
+		}
+	}
+
+	backUp()
+	w.Cluster.Spec.Backup.To = inS3("https://b/", "y/", "new-credentials")
+	w.apply(BackupChange(w.Observed, w.plan()).Apply)
+	w.expectCondition(current, "True", v1.ReasonBackupSucceeded)
 }
 
 func TestBackupsThatNeverRunAreReported(t *testing.T) {

@@ -31,6 +31,7 @@ const JobContainerName = "conclave"
 
 const (
 	backupsDir      = "/backups/"
+	backupsVolume   = "backups"
 	defaultKeepDays = 30
 	// A Job has an hour for all its attempts.
 	jobDeadlineSeconds = 3600
@@ -104,6 +105,26 @@ func BackupCronJob(in Input) *batchv1.CronJob {
 			},
 		},
 	}
+}
+
+// BackupDestination identifies the place of a Job's backups, regardless of the credentials for it. It reads the Job's
+// command and volumes, so it also works for the Jobs of earlier releases.
+func BackupDestination(job *batchv1.JobSpec) string {
+	var parts []string
+	for _, volume := range job.Template.Spec.Volumes {
+		if volume.Name == backupsVolume && volume.PersistentVolumeClaim != nil {
+			parts = append(parts, volume.PersistentVolumeClaim.ClaimName)
+		}
+	}
+	for _, container := range job.Template.Spec.Containers {
+		for _, arg := range container.Args {
+			namesPlace := strings.HasPrefix(arg, "s3://") || strings.HasPrefix(arg, "--s3-endpoint=")
+			if container.Name == JobContainerName && namesPlace {
+				parts = append(parts, strings.TrimSuffix(arg, "/"))
+			}
+		}
+	}
+	return strings.Join(parts, " ")
 }
 
 // RestoreJob sends the backup of spec.bootstrap.restore, which must be set, to the first member.
@@ -221,11 +242,11 @@ func (c *jobCommand) jobSpec(in Input) batchv1.JobSpec {
 	volumes := []corev1.Volume{filesVolume(c.files)}
 	if c.claim != "" {
 		container.VolumeMounts = append(container.VolumeMounts, corev1.VolumeMount{
-			Name:      "backups",
+			Name:      backupsVolume,
 			MountPath: backupsDir,
 			ReadOnly:  c.kind == Restore,
 		})
-		volumes = append(volumes, corev1.Volume{Name: "backups", VolumeSource: corev1.VolumeSource{
+		volumes = append(volumes, corev1.Volume{Name: backupsVolume, VolumeSource: corev1.VolumeSource{
 			PersistentVolumeClaim: &corev1.PersistentVolumeClaimVolumeSource{ClaimName: c.claim},
 		}})
 	}

@@ -34,7 +34,8 @@ configNamespaces: []
 
 admissionPolicy:
   # Refuse a RaftCluster that adds a namespace to spec.configFrom, unless its author may create
-  # the CA's ConfigMap there. The policy is cluster-wide, so null installs it only together with
+  # the CA's ConfigMap there. Also warn of an edit that removes a mode, rules or a sensitive prefix
+  # without ending it. The two policies are cluster-wide, so null installs them only together with
   # the CRDs or with ClusterRoles.
   enabled: null
 

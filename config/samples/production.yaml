@@ -53,11 +53,12 @@ spec:
   # the restore's identitySecretName to a Secret whose entry "identity" is the private key.
   # bootstrap: {restore: {from: *backups}}
 
-  # Each team needs an entry in configFrom, in clientFrom and in store.namespaces.
+  # Each team needs its name in configFrom, in the values of clientFrom and in store.namespaces.
   configFrom: {namespaces: [pay]} # may have ConfigSets, and gets a copy of cfg-ca
   networkPolicy:
     clientFrom:
-    - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: pay}}
+    - namespaceSelector:
+        matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: [pay]}]
     monitoringFrom:
     - namespaceSelector: {matchLabels: {kubernetes.io/metadata.name: monitoring}}
   store:

@@ -248,3 +248,53 @@ func TestSyncNeverInterruptsADeclaredReader(t *testing.T) {
 		}
 	}
 }
+
+func TestReadyNamesWhatStaysInForceUntilItsRemedy(t *testing.T) {
+	f := newStoreFixture(t)
+	const rules, prefix = "the rules of shop,", `prefixes "db/" in shop,`
+	f.commit("access: {mode: Enforced, " + readRules("bob") + "}, " +
+		namespacesSpec("shop, sensitive: [db/], "+readRules("ann")))
+	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "match the spec")
+
+	before := f.revision()
+	f.commit("access: {}")
+	f.restartOperator()
+	f.poll()
+	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "members are ready", "mode enforced", "store-wide", rules, prefix)
+	f.expectText("new revisions", f.revision()-before, "0")
+
+	f.commit("access: {mode: Open, rules: []}, " + namespacesSpec("shop, rules: []"))
+	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, prefix)
+	f.commit("access: {}")
+	f.setByHand("shop", "sensitive: []")
+	f.poll()
+	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "match the spec")
+	f.expectText("status.access", f.resource().Status.Access, "<nil>")
+}
+
+func TestReadyNamesTeamsThatTheNetworkPolicyBlocks(t *testing.T) {
+	f := newStoreFixture(t)
+	own := f.resource().Namespace
+	spec := enforcedSpec(`pay, rules: [{may: [read], keys: [""], who: ["serviceaccounts:pay", "serviceaccount:web/a",
+		"configsets:ops", "serviceaccounts:` + own + `"]}]`)
+	const byName = "{namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: %s}]}}"
+	const both, none = "ServiceAccounts of pay, web, whose", "match the spec"
+	for peers, want := range map[string]string{
+		"":                                  both,
+		"{podSelector: {}}":                 both,
+		"{ipBlock: {cidr: 203.0.113.0/24}}": both,
+		"{ipBlock: {cidr: 0.0.0.0/0}}":      none,
+		"{namespaceSelector: {}}":           none,
+		"{namespaceSelector: {matchLabels: {team: a}}}": none,
+		fmt.Sprintf(byName, "In, values: [pay, web]"):   none,
+		fmt.Sprintf(byName, "In, values: [pay]"):        "ServiceAccounts of web, whose",
+		fmt.Sprintf(byName, "NotIn, values: [pay]"):     "ServiceAccounts of pay, whose",
+	} {
+		t.Log(peers)
+		f.edit(spec + ", networkPolicy: {clientFrom: null}") // Decoding would merge the old peers into the new ones.
+		f.commit(spec + ", networkPolicy: {clientFrom: [" + peers + "]}")
+		f.expectReason(v1.ConditionReady, v1.ReasonAllGood, want)
+	}
+	f.commit(spec + ", networkPolicy: {mode: Disabled, clientFrom: null}")
+	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, none)
+}

@@ -61,4 +61,66 @@ metadata:
 spec:
   policyName: {{ $name }}
   validationActions: [Deny]
+---
+{{- $name = printf "%s.%s.stays-in-force" (include "conclave.fullname" .) .Release.Namespace | quote }}
+# The operator leaves a setting alone once the spec omits it. This policy warns of such an edit, and never refuses it.
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicy
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "conclave.labels" . | nindent 4 }}
+spec:
+  # The API server skips a check that exceeds its cost limit. Ready still names the setting.
+  failurePolicy: Ignore
+  matchConstraints:
+    resourceRules:
+    - apiGroups: [conclave.dev]
+      apiVersions: ["*"]
+      operations: [UPDATE]
+      resources: [raftclusters]
+  variables:
+  - name: before
+    expression: "oldObject.?spec.?store.?namespaces.orValue([])"
+  - name: after
+    expression: "object.?spec.?store.?namespaces.orValue([])"
+  - name: names
+    expression: "variables.after.map(entry, entry.name)"
+  - name: namesWithoutRules
+    expression: "variables.after.filter(entry, !has(entry.rules)).map(entry, entry.name)"
+  # A dropped entry loses its rules, unless the whole list is dropped.
+  - name: keepRules
+    expression: >-
+      variables.before.filter(entry, size(entry.?rules.orValue([])) > 0 &&
+      (!object.?spec.?store.?namespaces.hasValue() || entry.name in variables.namesWithoutRules))
+  - name: keepPrefixes
+    expression: >-
+      variables.before.filter(entry, size(entry.?sensitive.orValue([])) > 0 && !(entry in variables.after) &&
+      (!(entry.name in variables.names) ||
+      !sets.contains(variables.after[variables.names.indexOf(entry.name)].?sensitive.orValue([]), entry.sensitive)))
+  validations:
+  - expression: "oldObject.?spec.?access.?mode.orValue('Open') == 'Open' || object.?spec.?access.?mode.hasValue()"
+    message: "The edit is accepted, but the removed mode stays in force. To end it, set spec.access.mode: Open"
+  - expression: "size(oldObject.?spec.?access.?rules.orValue([])) == 0 || object.?spec.?access.?rules.hasValue()"
+    message: "The edit is accepted, but the removed store-wide rules stay in force. To end them, set spec.access.rules: []"
+  - expression: "size(variables.keepRules) == 0"
+    messageExpression: >-
+      'The edit is accepted, but the removed rules of ' + string(variables.keepRules[0].name) +
+      (size(variables.keepRules) > 1 ? ' and ' + string(size(variables.keepRules) - 1) + ' more' : '') +
+      ' stay in force. To end them, set rules: [] for each in spec.store.namespaces'
+  - expression: "size(variables.keepPrefixes) == 0"
+    messageExpression: >-
+      'The edit is accepted, but removed sensitive prefixes stay in force, and Ready lists them. To end one, run: ' +
+      'kubectl conclave -n ' + request.namespace + ' access sensitive remove ' +
+      string(variables.keepPrefixes[0].name) + ' PREFIX'
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: ValidatingAdmissionPolicyBinding
+metadata:
+  name: {{ $name }}
+  labels:
+    {{- include "conclave.labels" . | nindent 4 }}
+spec:
+  policyName: {{ $name }}
+  validationActions: [Warn]
 {{- end }}

@@ -7,9 +7,10 @@ import (
 	"strings"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
-// This file finds what a rebuild from the spec wouldn't bring back: other namespaces' rules, groups and tokens.
+// This file finds what a rebuild from the spec wouldn't bring back: other rules, sensitive prefixes, groups and tokens.
 
 const (
 	// maxListed limits each list in the status.
@@ -18,28 +19,38 @@ const (
 	maxInspected = 1000
 )
 
-// findUnmanaged lists the namespaces that have rules in the store, but not in the spec.
+// findUnmanaged lists the rules and sensitive prefixes that are in the store, but not in the spec.
 func (r *run) findUnmanaged(ctx context.Context) error {
-	undeclared := maps.Clone(r.quotas)
+	entries := map[string]v1.StoreNamespace{}
 	for _, entry := range r.request.Namespaces {
-		if entry.Rules != nil {
-			delete(undeclared, entry.Name)
-		}
+		entries[entry.Name] = entry
 	}
-	names := slices.Sorted(maps.Keys(undeclared))
-	for _, name := range names[:min(len(names), maxInspected)] {
+	undeclared := 0
+	for _, name := range slices.Sorted(maps.Keys(r.quotas)) {
+		entry, listed := entries[name]
+		if !listed {
+			undeclared++
+		}
+		if !listed && undeclared > maxInspected {
+			continue
+		}
 		document, err := r.read(ctx, name)
 		if err != nil {
 			return err
 		}
-		if len(document.Rules) > 0 {
+		if entry.Rules == nil && len(document.Rules) > 0 && len(r.result.UnmanagedNamespaces) < maxListed {
 			r.result.UnmanagedNamespaces = append(r.result.UnmanagedNamespaces, name)
 		}
-		if len(r.result.UnmanagedNamespaces) == maxListed {
-			break
+		for _, prefix := range document.Sensitive {
+			if !slices.Contains(entry.Sensitive, prefix) && len(r.result.UnmanagedPrefixes) < maxListed {
+				unmanaged := plan.SensitivePrefix{Namespace: name, Prefix: prefix}
+				r.result.UnmanagedPrefixes = append(r.result.UnmanagedPrefixes, unmanaged)
+			}
 		}
 	}
-	return nil
+	document, err := r.read(ctx, "")
+	r.result.UnmanagedStoreRules = r.request.StoreRules == nil && len(document.Rules) > 0
+	return err
 }
 
 // findMissingSubjects lists the groups and tokens that declared rules name, and the store lacks.

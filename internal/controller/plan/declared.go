@@ -75,6 +75,18 @@ type SyncResult struct {
 	Problems []SyncProblem
 	// UnmanagedNamespaces and MissingSubjects are as in v1.AccessStatus.
 	UnmanagedNamespaces, MissingSubjects []string
+	// UnmanagedStoreRules is set if the store has store-wide rules, and spec.access.rules is absent.
+	UnmanagedStoreRules bool
+	// UnmanagedPrefixes lists sensitive prefixes that the store has and the spec lacks.
+	UnmanagedPrefixes []SensitivePrefix
+}
+
+// SensitivePrefix is a sensitive prefix of a store namespace.
+type SensitivePrefix struct{ Namespace, Prefix string }
+
+// hasUnmanaged reports whether the store has rules or sensitive prefixes that the spec doesn't declare.
+func (r *SyncResult) hasUnmanaged() bool {
+	return r.UnmanagedStoreRules || len(r.UnmanagedNamespaces) > 0 || len(r.UnmanagedPrefixes) > 0
 }
 
 // HasProblem reports whether a field isn't in force.
@@ -119,6 +131,12 @@ func needsSync(o *Observed) bool {
 	return accessSpec(o).Rules != nil || o.Cluster.Spec.Store.Namespaces != nil
 }
 
+// needsInspection reports whether the spec has lost both fields, and what they declared may still be in force.
+// Syncs then continue, but have nothing to write.
+func needsInspection(o *Observed) bool {
+	return !needsSync(o) && o.Cluster.Status.Access != nil
+}
+
 // declaresRules reports whether the spec has any list of rules.
 func declaresRules(o *Observed) bool {
 	hasRules := func(entry v1.StoreNamespace) bool { return entry.Rules != nil }
@@ -159,7 +177,8 @@ func classifyManaged(o *Observed) managedNamespaces {
 // DueSync returns the sync to run now, if any.
 func DueSync(o *Observed, plan Plan) (request SyncRequest, due bool) {
 	leader := plan.view.leader
-	if !needsSync(o) || leader == nil || leader.Access == nil {
+	isWanted := needsSync(o) || needsInspection(o)
+	if !isWanted || leader == nil || leader.Access == nil {
 		return SyncRequest{}, false
 	}
 	if plan.Step != nil && lowersMode(o, leader.Access) {

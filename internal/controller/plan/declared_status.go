@@ -88,6 +88,9 @@ func explainModeDelay(o *Observed, plan Plan) explanation {
 
 // accessStatus returns status.access. The sync itself adds managed namespaces, before it writes their rules.
 func accessStatus(o *Observed, plan Plan) *v1.AccessStatus {
+	if needsInspection(o) {
+		return inspectionStatus(o, plan)
+	}
 	if !needsSync(o) {
 		return nil
 	}
@@ -114,14 +117,60 @@ func accessStatus(o *Observed, plan Plan) *v1.AccessStatus {
 	return status.DeepCopy()
 }
 
+// inspectionStatus returns status.access for a spec that declares nothing any more. The field stays until a sync
+// finds nothing left, so that a restarted operator continues the inspection.
+func inspectionStatus(o *Observed, plan Plan) *v1.AccessStatus {
+	result := currentSync(o, plan)
+	switch {
+	case result == nil:
+		return &v1.AccessStatus{UnmanagedNamespaces: slices.Clone(recordedAccess(o).UnmanagedNamespaces)}
+	case result.hasUnmanaged():
+		return &v1.AccessStatus{UnmanagedNamespaces: slices.Clone(result.UnmanagedNamespaces)}
+	}
+	return nil
+}
+
+// describeUndeclaredMode returns a suffix for a condition's message if a minimum mode is in force without the spec.
+func describeUndeclaredMode(o *Observed, plan Plan) string {
+	if wantedMode(o) != "" {
+		return ""
+	}
+	// Any member will do, so that the message stays while the leader is briefly unreachable.
+	for _, member := range runningMembers(o, plan) {
+		if member.Access != nil && modeInForce(member.Access) != modeOpen {
+			return fmt.Sprintf("; the spec doesn't declare the minimum access mode %s, which stays in force until you set spec.access.mode: Open",
+				modeInForce(member.Access))
+		}
+	}
+	return ""
+}
+
+// prefixBytesShown limits a sensitive prefix in a message, so that the remedy still fits.
+const prefixBytesShown = 64
+
 // describeUndeclared returns a suffix for a condition's message that names what the spec can't bring about.
 func describeUndeclared(o *Observed, plan Plan) (suffix string) {
 	result := currentSync(o, plan)
+	if result == nil && needsInspection(o) {
+		return "; rules and sensitive prefixes that the spec no longer declares may still be in force"
+	}
 	if result == nil {
 		return ""
 	}
+	if result.UnmanagedStoreRules {
+		suffix += "; the spec doesn't declare the store-wide rules, which stay in force until you set spec.access.rules: []"
+	}
 	if len(result.UnmanagedNamespaces) > 0 {
-		suffix += "; the spec doesn't declare the rules of " + nameSome(result.UnmanagedNamespaces)
+		suffix += "; the spec doesn't declare the rules of " + nameSome(result.UnmanagedNamespaces) +
+			", which stay in force until you set rules: [] for each in spec.store.namespaces"
+	}
+	var prefixes []string
+	for _, sensitive := range result.UnmanagedPrefixes {
+		prefixes = append(prefixes, fmt.Sprintf("%q in %s", shorten(sensitive.Prefix, prefixBytesShown), sensitive.Namespace))
+	}
+	if len(prefixes) > 0 {
+		suffix += "; the spec doesn't declare the sensitive prefixes " + nameSome(prefixes) +
+			", which stay in force until you run `kubectl conclave access sensitive remove NAMESPACE PREFIX`"
 	}
 	if len(result.MissingSubjects) > 0 {
 		suffix += "; " + missingSubjectsMessage(result.MissingSubjects)

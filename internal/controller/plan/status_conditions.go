@@ -115,11 +115,15 @@ func membersUpdated(plan Plan) metav1.Condition {
 func explainReady(o *Observed, plan Plan, ready metav1.Condition, others []metav1.Condition) metav1.Condition {
 	switch {
 	case ready.Status == metav1.ConditionTrue:
+		accessGaps := describeUndeclaredMode(o, plan) + describeBlockedTeams(o) + describeUndeclared(o, plan)
+		if accessGaps != "" {
+			ready.Message = "the members are ready"
+		}
 		if delay := plan.image.delay; delay.Reason == v1.ReasonUpgradePending {
 			ready.Reason = delay.Reason
 			ready.Message = delay.Message
 		}
-		ready.Message += remainingWarnings(others) + describeForkBackups(o) + describeUndeclared(o, plan)
+		ready.Message += remainingWarnings(others) + describeForkBackups(o) + accessGaps
 	case !plan.Stalled:
 		ready.Message = withBlockingCause(o, plan.identity, ready.Message)
 		if delay := plan.image.delay; delay.Reason != "" && !strings.Contains(ready.Message, delay.Message) {

@@ -1,0 +1,70 @@
+package controller
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+// teamsSpec returns the manual's spec for a number of teams. last has the fields of the last team's entry.
+func teamsSpec(count int, last string) string {
+	var names, entries []string
+	for n := range count {
+		name := fmt.Sprint("payments-team-", n)
+		names = append(names, name)
+		entries = append(entries, name+", sensitive: [db/], "+readRules("ann"))
+	}
+	entries[count-1] = names[count-1] + ", " + last
+	return fmt.Sprintf(`%s, configFrom: {namespaces: [%s]}, networkPolicy: {clientFrom: [{namespaceSelector:
+  {matchExpressions: [{key: kubernetes.io/metadata.name, operator: In, values: [%[2]s]}]}}]}`,
+		enforcedSpec(entries...), strings.Join(names, ", "))
+}
+
+func TestApplyWarnsOfWhatStaysInForce(t *testing.T) {
+	tier.CI(t)
+	installWatching(t, "home").create(sharedCluster())
+	apply := func(spec string) string {
+		t.Helper()
+		kubectl := exec.CommandContext(t.Context(), filepath.Join(os.Getenv(assetsVariable), "kubectl"), "apply", "-f", "-")
+		kubectl.Stdin = strings.NewReader(
+			"apiVersion: conclave.dev/v1\nkind: RaftCluster\nmetadata: {name: cfg, namespace: home}\nspec: {" + spec + "}")
+		output, err := kubectl.CombinedOutput()
+		if err != nil {
+			t.Fatalf("applying %.200s: got %v, want no error: %s", spec, err, output)
+		}
+		return string(output)
+	}
+	const enforced = "access: {mode: Enforced}"
+	harness.Until(t, "the policy takes effect", func() bool {
+		apply(enforced)
+		return strings.Contains(apply("access: {}"), "Warning")
+	})
+	rules := readRules("ann")
+	whole := "sensitive: [db/], " + rules
+	for _, test := range []struct{ before, after, warning string }{
+		{enforced, "", "spec.access.mode: Open"},
+		{enforced, "access: {mode: Open}", ""},
+		{"access: {mode: Open, rules: []}", "", ""},
+		{"access: {mode: Enforced, " + rules + "}", enforced, "spec.access.rules: []"},
+		{enforcedSpec("pay, " + rules), enforcedSpec("pay, rules: null"), "rules of pay "},
+		{enforcedSpec("pay, "+rules, "web, "+rules), enforced, "rules of pay and 1 more"},
+		{enforcedSpec("pay, "+rules, "web, "+rules), enforcedSpec("pay, rules: []"), ""},
+		{enforcedSpec("pay, sensitive: [a/, b/]"), enforcedSpec("pay, sensitive: [a/]"), "sensitive remove pay"},
+		{enforcedSpec("pay, " + whole), enforcedSpec(), "sensitive remove pay"},
+		{teamsSpec(299, whole), teamsSpec(300, whole), ""},
+		{teamsSpec(300, whole), teamsSpec(300, rules), "sensitive remove payments-team-299"},
+		{teamsSpec(1000, whole), teamsSpec(1000, "sensitive: [db/]"), "rules of payments-team-999"},
+	} {
+		apply(test.before)
+		got := apply(test.after)
+		if strings.Contains(got, "Warning") != (test.warning != "") || !strings.Contains(got, test.warning) {
+			t.Errorf("from %.150s to %.150s: got %q, want the warning %q", test.before, test.after, got, test.warning)
+		}
+	}
+}

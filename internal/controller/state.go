@@ -24,6 +24,7 @@ type reconcileState struct {
 	storeFailures     objectResults[plan.StoreFailure]      // by the RaftCluster's UID
 	bundleChecks      objectResults[map[string]bundleCheck] // by the RaftCluster's UID, then by namespace
 	accessFailures    objectResults[plan.StoreFailure]      // by the RaftCluster's UID
+	pendingVolumes    objectResults[plan.PendingVolumes]    // by the RaftCluster's UID
 	syncs             objectResults[plan.SyncState]         // by the RaftCluster's UID
 }
 
@@ -47,6 +48,7 @@ func (s *reconcileState) forget(cluster types.NamespacedName) {
 	s.refusedServices.forget(cluster)
 	s.storeFailures.forget(cluster)
 	s.accessFailures.forget(cluster)
+	s.pendingVolumes.forget(cluster)
 	s.syncs.forget(cluster)
 	s.bundleChecks.forget(cluster)
 }

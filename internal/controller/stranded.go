@@ -1,10 +1,13 @@
 package controller
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"slices"
 
 	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/selection"
 	ctrl "sigs.k8s.io/controller-runtime"
@@ -13,32 +16,43 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 )
 
-// A volume is stranded if every Kubernetes node that could mount it is gone or unreachable. Package plan uses
-// that to decide whether an unschedulable member needs a new volume.
+// This file finds out whether any Kubernetes node can still mount the volume of an unschedulable member.
 
 // maxVolumeNodes limits a list of the nodes that can use a volume. A volume with more isn't stranded.
 const maxVolumeNodes = 100
 
-// observeStrandedVolumes notes the unschedulable members whose volumes no reachable node can use.
+// observeStrandedVolumes sets o.PendingVolumes. The times are kept only in memory, because a deleted Node leaves no
+// timestamp. So a restart of the operator or a failed read can delay a replacement, but never hasten it.
 func (r *Reconciler) observeStrandedVolumes(ctx context.Context, o *plan.Observed) {
 	ctx, cancel := context.WithTimeout(ctx, zonesTimeout)
 	defer cancel()
-	o.StrandedVolumes = map[string]bool{}
+	previous := r.state.pendingVolumes.ofCluster(o.Cluster)
+	o.PendingVolumes = plan.PendingVolumes{}
 	for member := range o.Pods {
 		name := o.UnscheduledVolume(member)
 		if name == "" {
 			continue
 		}
+		var volume plan.PendingVolume
 		stranded, err := r.isStranded(ctx, name)
-		if err != nil {
-			ctrl.LoggerFrom(ctx).V(1).Info("Could not read a volume's nodes", "volume", name, "error", err.Error())
+		switch {
+		case apierrors.IsForbidden(err) || errors.Is(err, errNoAffinity):
+			volume.NodesUnknown = true
+		case err != nil:
+			ctrl.LoggerFrom(ctx).Info("Could not read a volume's nodes", "volume", name, "error", err.Error())
 			continue
+		case stranded:
+			volume.StrandedSince = cmp.Or(previous[name].StrandedSince, o.Now)
 		}
-		o.StrandedVolumes[member] = stranded
+		o.PendingVolumes[name] = volume
 	}
+	r.state.pendingVolumes.set(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, o.PendingVolumes)
 }
 
-// isStranded reports whether all nodes in a PersistentVolume's node affinity are gone or unreachable.
+// errNoAffinity means that a volume doesn't name its nodes. An old volume may name its zone in a label instead.
+var errNoAffinity = errors.New("the volume has no node affinity")
+
+// isStranded reports whether all nodes in a PersistentVolume's node affinity are gone or lost.
 // A local volume has one such node, and a zonal disk has all nodes of its zone.
 func (r *Reconciler) isStranded(ctx context.Context, name string) (bool, error) {
 	var volume corev1.PersistentVolume
@@ -47,7 +61,7 @@ func (r *Reconciler) isStranded(ctx context.Context, name string) (bool, error) 
 	}
 	affinity := volume.Spec.NodeAffinity
 	if affinity == nil || affinity.Required == nil {
-		return false, nil
+		return false, errNoAffinity
 	}
 	for _, term := range affinity.Required.NodeSelectorTerms {
 		var nodes corev1.NodeList
@@ -56,28 +70,44 @@ func (r *Reconciler) isStranded(ctx context.Context, name string) (bool, error) 
 			return false, err
 		}
 		// A continue token means that more than maxVolumeNodes nodes match.
-		if nodes.Continue != "" || slices.ContainsFunc(nodes.Items, isReachable) {
+		if nodes.Continue != "" || slices.ContainsFunc(nodes.Items, mayRunPodsAgain) {
 			return false, nil
 		}
 	}
 	return true, nil
 }
 
-// selectorOfTerm returns a selector for the term's In requirements, which provisioners use. Omitting
+// labelOperators translates the operators of a node selector.
+var labelOperators = map[corev1.NodeSelectorOperator]selection.Operator{
+	corev1.NodeSelectorOpIn:           selection.In,
+	corev1.NodeSelectorOpNotIn:        selection.NotIn,
+	corev1.NodeSelectorOpExists:       selection.Exists,
+	corev1.NodeSelectorOpDoesNotExist: selection.DoesNotExist,
+	corev1.NodeSelectorOpGt:           selection.GreaterThan,
+	corev1.NodeSelectorOpLt:           selection.LessThan,
+}
+
+// selectorOfTerm returns a selector for the term's valid requirements on labels. Omitting
 // the other requirements selects more nodes, and so errs towards keeping the volume.
 func selectorOfTerm(term corev1.NodeSelectorTerm) labels.Selector {
 	selector := labels.NewSelector()
 	for _, expression := range term.MatchExpressions {
-		requirement, err := labels.NewRequirement(expression.Key, selection.In, expression.Values)
-		if err == nil && expression.Operator == corev1.NodeSelectorOpIn {
+		requirement, err := labels.NewRequirement(expression.Key, labelOperators[expression.Operator], expression.Values)
+		if err == nil {
 			selector = selector.Add(*requirement)
 		}
 	}
 	return selector
 }
 
-func isReachable(node corev1.Node) bool {
-	return !slices.ContainsFunc(node.Spec.Taints, func(taint corev1.Taint) bool {
-		return taint.Key == corev1.TaintNodeUnreachable || taint.Key == corev1.TaintNodeOutOfService
-	})
+// mayRunPodsAgain reports whether a member should wait for a node. A cordoned node is under maintenance, which may
+// include any time without power. So it is lost only once an admin declares it out of service.
+func mayRunPodsAgain(node corev1.Node) bool {
+	hasTaint := func(key string) bool {
+		return slices.ContainsFunc(node.Spec.Taints, func(taint corev1.Taint) bool { return taint.Key == key })
+	}
+	if hasTaint(corev1.TaintNodeOutOfService) {
+		return false
+	}
+	return node.Spec.Unschedulable || !hasTaint(corev1.TaintNodeUnreachable)
 }

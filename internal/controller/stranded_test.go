@@ -1,7 +1,9 @@
 package controller
 
 import (
+	"maps"
 	"testing"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -28,6 +30,7 @@ func TestObserveStrandedVolumes(t *testing.T) {
 	tier.CI(t)
 	e := apiServer(t)
 	o := observeSettled(t)
+	nodeOf := map[string]*corev1.Node{}
 	for member, taintsOfNodes := range map[string][]string{
 		"cfg-0": {corev1.TaintNodeUnreachable, "maintenance"}, // A toleration would reach the volume.
 		"cfg-1": {corev1.TaintNodeUnreachable},
@@ -42,13 +45,37 @@ func TestObserveStrandedVolumes(t *testing.T) {
 			node.Labels = map[string]string{rackLabel: member}
 			node.Spec.Taints = []corev1.Taint{{Key: taint, Effect: corev1.TaintEffectNoSchedule}}
 			noError(t, e.admin.Create(t.Context(), node))
+			nodeOf[member] = node
 			defer e.admin.Delete(t.Context(), node)
 		}
 	}
 	api, err := client.New(e.operator, client.Options{Scheme: e.scheme})
 	noError(t, err)
-	(&Reconciler{Live: api}).observeStrandedVolumes(t.Context(), o)
-	if got := o.StrandedVolumes; got["cfg-0"] || !got["cfg-1"] || !got["cfg-2"] {
-		t.Errorf("got stranded volumes %v, want cfg-1 and cfg-2", got)
+	r := &Reconciler{Live: api}
+	// expect observes a minute later, and checks for how many minutes each volume is stranded.
+	expect := func(want map[string]float64) {
+		t.Helper()
+		o.Now = o.Now.Add(time.Minute)
+		r.observeStrandedVolumes(t.Context(), o)
+		got := map[string]float64{}
+		for member := range o.Pods {
+			since := o.PendingVolumes[o.UnscheduledVolume(member)].StrandedSince
+			if !since.IsZero() {
+				got[member] = o.Now.Sub(since).Minutes()
+			}
+		}
+		if !maps.Equal(got, want) {
+			t.Errorf("got the stranded volumes %v, want %v", got, want)
+		}
 	}
+	expect(map[string]float64{"cfg-1": 0, "cfg-2": 0})
+
+	unreachable := nodeOf["cfg-1"]
+	unreachable.Spec.Unschedulable = true
+	noError(t, e.admin.Update(t.Context(), unreachable))
+	expect(map[string]float64{"cfg-2": 1})
+
+	unreachable.Spec.Taints[0].Key = corev1.TaintNodeOutOfService
+	noError(t, e.admin.Update(t.Context(), unreachable))
+	expect(map[string]float64{"cfg-1": 0, "cfg-2": 2})
 }

@@ -1,6 +1,7 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -100,34 +101,70 @@ var (
 	}
 	// lostNodeRejections are the taints of a node that is down.
 	lostNodeRejections = []string{corev1.TaintNodeUnreachable, corev1.TaintNodeNotReady, corev1.TaintNodeOutOfService}
-	// placementRejections mean that a taint or a selector keeps the pod off the node. Newer schedulers don't
-	// name the taint, so a node that is down may match only these.
-	placementRejections = []string{"untolerated taint", "didn't match Pod's node affinity/selector"}
 )
 
-// isPinnedByVolume reports whether an unschedulable pod would fit a node if its volume could move,
-// and can't return to the volume's node.
+// PendingVolumes holds each member's UnscheduledVolume by the volume's name. It omits a volume whose read failed.
+type PendingVolumes map[string]PendingVolume
+
+// PendingVolume describes the Kubernetes nodes that could mount a volume.
+type PendingVolume struct {
+	// NodesUnknown is set if the operator may not read the volume or the nodes, or if the volume names no nodes.
+	NodesUnknown bool
+	// StrandedSince is the time since which all those nodes have been gone or lost. It is zero while one is left.
+	StrandedSince time.Time
+}
+
+// isPinnedByVolume reports whether an unschedulable pod can't return to its volume.
 //
-// The scheduler gives one reason for each node, and doesn't say which node has the volume. So a node that it
-// rejects for a taint or a selector may be the volume's, and a corrected spec would bring the member back with
-// its data. Such a rejection is ignored only if the volume is stranded: all nodes that could mount it are gone
-// or unreachable.
+// The volume must be stranded for a whole timeout of its own. The member may have waited for hours for a full or
+// cordoned node, and a short absence of that node must not cost its data.
 func (p membershipPlanner) isPinnedByVolume(pod *corev1.Pod) bool {
-	stranded := p.o.StrandedVolumes[pod.Name]
+	volume := p.o.PendingVolumes[p.o.UnscheduledVolume(pod.Name)]
+	if volume.NodesUnknown {
+		return isRejectedOnlyForVolume(pod)
+	}
+	if volume.StrandedSince.IsZero() || p.isRecent(volume.StrandedSince) {
+		return false
+	}
+	if p.hasUnprovenTemplate(pod) {
+		// The template may fit no node, and an autoscaler may then have removed the idle nodes of the volume's zone.
+		// A corrected spec would bring them back. The scheduler checks the volume only on nodes that fit the pod.
+		return containsAny(schedulingFailure(pod).Message, volumeRejections)
+	}
+	return true
+}
+
+// isRejectedOnlyForVolume reports whether the scheduler rejects every node that is up because of the pod's volume.
+// The scheduler doesn't say which node has the volume. So any other reason, such as insufficient memory, may be all
+// that keeps the pod from its data.
+func isRejectedOnlyForVolume(pod *corev1.Pod) bool {
 	pinned := false
 	for _, rejection := range schedulerRejections(pod) {
-		switch {
-		case containsAny(rejection, volumeRejections):
+		if containsAny(rejection, volumeRejections) {
 			pinned = true
-		// These two cases neither prove nor disprove that the volume is the cause.
-		case containsAny(rejection, lostNodeRejections):
-		case stranded && containsAny(rejection, placementRejections):
-		default:
-			// A reason such as insufficient memory may be all that keeps the pod from its volume.
+		} else if !containsAny(rejection, lostNodeRejections) {
 			return false
 		}
 	}
 	return pinned
+}
+
+// describePendingVolume returns a suffix for the scheduler's message that says what happens to a member's volume.
+func describePendingVolume(o *Observed, member string) string {
+	name := o.UnscheduledVolume(member)
+	volume, observed := o.PendingVolumes[name]
+	switch {
+	case !observed:
+		return ""
+	case !volume.StrandedSince.IsZero():
+		return fmt.Sprintf(" No node can mount its volume %s since %s; spec.recovery.memberReplacement counts from then",
+			name, volume.StrandedSince.UTC().Format(time.RFC3339))
+	case !containsAny(schedulingFailure(o.Pods[member]).Message, volumeRejections):
+		return ""
+	case volume.NodesUnknown:
+		return fmt.Sprintf(" The operator can't see the nodes of its volume %s; if they are gone for good, delete the pod and its PVC", name)
+	}
+	return fmt.Sprintf(" It waits for a node of its volume %s; if that node is gone for good, delete the Node", name)
 }
 
 // schedulerRejections returns A and B of the message "0/3 nodes are available: A, B. preemption: C."

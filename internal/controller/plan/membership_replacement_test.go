@@ -2,10 +2,13 @@ package plan
 
 import (
 	"slices"
+	"strings"
 	"testing"
+	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
@@ -32,30 +35,60 @@ func TestReplacementSparesPodThatCannotStart(t *testing.T) {
 	}
 }
 
+const volumeConflict = "2 node(s) didn't match PersistentVolume's node affinity"
+
+// setPendingVolume binds the PVC of cfg-1 to a volume.
+func (w *world) setPendingVolume(volume PendingVolume) {
+	w.claimOf("cfg-1").Spec.VolumeName = "pvc-1"
+	w.PendingVolumes = PendingVolumes{"pvc-1": volume}
+}
+
 func TestReplacementOfUnschedulablePod(t *testing.T) {
-	const pinned = "2 node(s) didn't match PersistentVolume's node affinity"
-	for _, test := range []struct {
-		reasons            string
-		nodeLost, replaced bool
-	}{
-		{pinned, false, true},
-		{"2 node(s) had volume node affinity conflict", false, true},
-		{"1 node(s) had untolerated taint {node.kubernetes.io/unreachable: }, " + pinned, false, true},
-		{"1 node(s) had untolerated taint(s), " + pinned, true, true},
-		{"1 node(s) had untolerated taint(s), " + pinned, false, false},
-		{"1 node(s) didn't match Pod's node affinity/selector, " + pinned, false, false},
-		{"1 node(s) didn't match pod anti-affinity rules, " + pinned, false, false},
-		{"1 node(s) were unschedulable, " + pinned, true, false},
-		{"1 Insufficient memory, " + pinned, true, false},
-		{"3 node(s) had untolerated taint(s)", true, false},
-		{"a custom scheduler's text", true, false},
+	for reasons, namesOnlyVolume := range map[string]bool{
+		volumeConflict: true,
+		"2 node(s) had volume node affinity conflict":                                           true,
+		"1 node(s) had untolerated taint {node.kubernetes.io/unreachable: }, " + volumeConflict: true,
+		"1 node(s) had untolerated taint(s), " + volumeConflict:                                 false,
+		"1 node(s) didn't match Pod's node affinity/selector, " + volumeConflict:                false,
+		"1 node(s) didn't match pod anti-affinity rules, " + volumeConflict:                     false,
+		"1 node(s) were unschedulable, " + volumeConflict:                                       false,
+		"1 Insufficient memory, " + volumeConflict:                                              false,
+		"3 node(s) had untolerated taint(s)":                                                    false,
+		"a custom scheduler's text":                                                             false,
 	} {
-		t.Run(test.reasons, func(t *testing.T) {
-			w := settledAt(t, 3)
-			w.StrandedVolumes = map[string]bool{"cfg-1": test.nodeLost}
-			w.unschedule("cfg-1", test.reasons)
-			w.expectReplacement(test.replaced)
-		})
+		now := settledAt(t, 3).Now
+		for name, test := range map[string]struct {
+			volume   PendingVolume
+			replaced bool
+		}{
+			"a node is left": {PendingVolume{}, false},
+			"just stranded":  {PendingVolume{StrandedSince: now.Add(-9 * time.Minute)}, false},
+			"long stranded":  {PendingVolume{StrandedSince: now.Add(-10 * time.Minute)}, true},
+			"no permission":  {PendingVolume{NodesUnknown: true}, namesOnlyVolume},
+		} {
+			t.Run(name+"/"+reasons, func(t *testing.T) {
+				w := settledAt(t, 3)
+				w.setPendingVolume(test.volume)
+				w.unschedule("cfg-1", reasons)
+				if strings.Contains(reasons, volumeConflict) {
+					w.expectMessage(v1.ConditionMembersReady, "its volume pvc-1")
+				}
+				w.expectReplacement(test.replaced)
+			})
+		}
+	}
+}
+
+func TestReplacementSparesStrandedVolumeIfNewTemplateFitsNoNode(t *testing.T) {
+	for reasons, replaced := range map[string]bool{
+		"3 node(s) had untolerated taint(s)":       false,
+		"1 Insufficient memory, " + volumeConflict: true,
+	} {
+		w := settledAt(t, 3)
+		w.Cluster.Spec.Pod.Labels = map[string]string{"new": "template"}
+		w.runBreaking(func(w *world, name string) { w.unschedule(name, reasons) }, "cfg-1")
+		w.setPendingVolume(PendingVolume{StrandedSince: w.Now.Add(-time.Hour)})
+		w.expectReplacement(replaced)
 	}
 }
 

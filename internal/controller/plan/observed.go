@@ -65,8 +65,8 @@ type Observed struct {
 	KeySecret KeySecret
 	// Zones are the nodes' zones.
 	Zones Zones
-	// StrandedVolumes is true for each member whose UnscheduledVolume no reachable node can use.
-	StrandedVolumes map[string]bool
+	// PendingVolumes describes the volumes of unschedulable members.
+	PendingVolumes PendingVolumes
 	// UpgradeSlots paces the upgrade to a new default image.
 	UpgradeSlots UpgradeSlots
 	// Bundles is set if BundleNamespaces lists any.

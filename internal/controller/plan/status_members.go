@@ -61,6 +61,7 @@ func memberProblem(o *Observed, name string) explanation {
 	switch {
 	// MemberNotReady is podProblem's fallback. Any other reason already names the cause.
 	case problem.Reason != v1.ReasonMemberNotReady:
+		problem.Message += describePendingVolume(o, name)
 		return problem
 	case status == nil:
 		problem.Message += describeWarnings(o, []string{name})

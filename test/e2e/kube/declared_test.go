@@ -15,15 +15,21 @@ import (
 // declaredRows manage access only through manifests.
 var declaredRows = []row{
 	{name: "apply the production sample", tier: tier.Long, needs: anOperator | nodeControl, run: (*suite).applyProduction},
+	{name: "replace every node", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).replaceNodePool},
 	{name: "manage teams from git", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).manageTeams},
 	{name: "close an open cluster", tier: tier.Release, needs: anOperator | nodeControl, run: (*suite).closeOpenCluster},
 }
 
 func (s *suite) applyProduction(t *testing.T) {
-	shop, pay := s.newFixture(t, "platform"), s.newFixture(t, "pay")
+	s.startProduction(t, s.newFixture(t, "platform"), s.newFixture(t, "pay"))
+}
+
+// startProduction applies the whole sample, with some edits and an enforced NetworkPolicy, and awaits its reader.
+func (s *suite) startProduction(t *testing.T, shop, pay *fixture, edits ...string) {
 	shop.create()
 	pay.create()
-	sample := shop.configSample("production.yaml", "pay", pay.namespace, "17 3 * * *", "17 3 29 2 *")
+	shop.enforceNetworkPolicies()
+	sample := shop.configSample("production.yaml", append(edits, "pay", pay.namespace, "17 3 * * *", "17 3 29 2 *")...)
 	_, err := s.try(t.Context(), sample, "kubectl", "apply", "--filename=-")
 	shop.must(err)
 	log := pay.awaitOutput("checkout", "postgres://db")
@@ -31,6 +37,8 @@ func (s *suite) applyProduction(t *testing.T) {
 		t.Errorf("the application was denied, or saw an empty store:\n%s", log)
 	}
 	shop.connect()
+	shop.expectPeerPortsBlocked()
+	shop.awaitReason(v1.ConditionReady, v1.ReasonAllGood, "match the spec")
 }
 
 // sharedCluster returns a RaftCluster for some teams, with further fields of its spec.

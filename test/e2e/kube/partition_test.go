@@ -165,7 +165,8 @@ func (s *suite) forwardAroundPartition(t *testing.T) {
 	shop.create(shop.sample("claimName: unused"))
 	status := shop.connect()
 	shop.grant()
-	shop.enforceNetworkPolicy()
+	shop.enforceNetworkPolicies()
+	shop.expectPeerPortsBlocked()
 	token := strings.TrimSpace(shop.ctl("create", "token", "checkout", "--audience=cfg."+shop.namespace+".svc"))
 
 	var members []placement
@@ -179,7 +180,8 @@ func (s *suite) forwardAroundPartition(t *testing.T) {
 	shop.expect(leader, shop.adminToken, "PUT /v1/kv/pay/other", `"private"`, "20")
 	shop.awaitReason(v1.ConditionMembersReady, v1.ReasonMemberStale, members[lost].pod)
 	s.awaitEndpoints(t, shop.namespace, members[leader], members[peer])
-	shop.enforceNetworkPolicy() // The cut-off pod may have another label now.
+	time.Sleep(time.Second) // The cut-off pod may have another label now, which the enforcer must see.
+	shop.expectPeerPortsBlocked()
 
 	for _, path := range []string{"/v1/kv/pay/db/url", "/v1/render/pay?prefix=db/"} {
 		shop.expectForwarded(lost, token, path, members[peer].pod, "postgres://new")

@@ -14,8 +14,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// readmeTimeout covers the two waits in the README's commands.
-const readmeTimeout = 7 * time.Minute
+// readmeTimeout covers the three waits in the README's commands.
+const readmeTimeout = 8 * time.Minute
 
 // readmeCommands returns the README's sh block that starts with Helm.
 func readmeCommands(t *testing.T) string {
@@ -43,6 +43,7 @@ func (s *suite) followReadme(t *testing.T) {
 	commands = p.edit(commands, "kubectl delete pod", write+p.namespace+"/demo/greeting\nkubectl delete pod")
 	if s.ownKube {
 		commands = p.edit(commands, "curlimages/curl:8.17.0", "conclave-curl:e2e")
+		p.enforceNetworkPolicies()
 	}
 
 	// The commands name no namespace, so they get a kubeconfig whose default is a new one.
@@ -66,6 +67,9 @@ func (s *suite) followReadme(t *testing.T) {
 	if !strings.Contains(string(output), "\nHello\n") {
 		t.Error("curl didn't print Hello")
 	}
+	if !strings.Contains(string(output), "\nWelcome\n") {
+		t.Error("curl didn't print the changed value Welcome")
+	}
 	if !strings.Contains(string(output), " HTTP 401") {
 		t.Error("the pod's write wasn't refused with 401")
 	}
@@ -75,6 +79,9 @@ func (s *suite) followReadme(t *testing.T) {
 	}
 	if got := p.ctl("get", "service/cfg-peers", "--output=jsonpath={.spec.clusterIP}"); got != "None" {
 		t.Errorf("the Service cfg-peers has the address %q, but should be headless", got)
+	}
+	if s.ownKube {
+		p.expectOtherNamespaceBlocked()
 	}
 	p.ctl("delete", "configset", "demo")
 	p.ctl("delete", "raftcluster", sampleCluster)

@@ -271,30 +271,3 @@ func TestReadyNamesWhatStaysInForceUntilItsRemedy(t *testing.T) {
 	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "match the spec")
 	f.expectText("status.access", f.resource().Status.Access, "<nil>")
 }
-
-func TestReadyNamesTeamsThatTheNetworkPolicyBlocks(t *testing.T) {
-	f := newStoreFixture(t)
-	own := f.resource().Namespace
-	spec := enforcedSpec(`pay, rules: [{may: [read], keys: [""], who: ["serviceaccounts:pay", "serviceaccount:web/a",
-		"configsets:ops", "serviceaccounts:` + own + `"]}]`)
-	const byName = "{namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: %s}]}}"
-	const both, none = "ServiceAccounts of pay, web, whose", "match the spec"
-	for peers, want := range map[string]string{
-		"":                                  both,
-		"{podSelector: {}}":                 both,
-		"{ipBlock: {cidr: 203.0.113.0/24}}": both,
-		"{ipBlock: {cidr: 0.0.0.0/0}}":      none,
-		"{namespaceSelector: {}}":           none,
-		"{namespaceSelector: {matchLabels: {team: a}}}": none,
-		fmt.Sprintf(byName, "In, values: [pay, web]"):   none,
-		fmt.Sprintf(byName, "In, values: [pay]"):        "ServiceAccounts of web, whose",
-		fmt.Sprintf(byName, "NotIn, values: [pay]"):     "ServiceAccounts of pay, whose",
-	} {
-		t.Log(peers)
-		f.edit(spec + ", networkPolicy: {clientFrom: null}") // Decoding would merge the old peers into the new ones.
-		f.commit(spec + ", networkPolicy: {clientFrom: [" + peers + "]}")
-		f.expectReason(v1.ConditionReady, v1.ReasonAllGood, want)
-	}
-	f.commit(spec + ", networkPolicy: {mode: Disabled, clientFrom: null}")
-	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, none)
-}

@@ -368,6 +368,18 @@ type ConfigExportStatus struct {
 	// +optional
 	Unused bool `json:"unused,omitempty"`
 
+	// standby is set with spec.templateHash if the workload's pod template, when last seen, named another copy.
+	// +optional
+	Standby bool `json:"standby,omitempty"`
+
+	// adoptsCopy is set if a new export keeps the copy that it found, as after a restore, until digest is set.
+	// +optional
+	AdoptsCopy bool `json:"adoptsCopy,omitempty"`
+
+	// delivery says whether the pods run the stable release. It is set for an export of a channel.
+	// +optional
+	Delivery *ExportDelivery `json:"delivery,omitempty"`
+
 	// untried is set while the export withholds content of the stable release that no pod has tested, for
 	// example after an edit of spec.source.
 	// +optional

@@ -99,7 +99,7 @@ type ConfigSetSpec struct {
 	// While a required one is missing or empty, or a key is declared twice, no key changes.
 	// +optional
 	// +listType=atomic
-	// +kubebuilder:validation:MaxItems=32
+	// +kubebuilder:validation:MaxItems=64
 	DataFrom []DataSource `json:"dataFrom,omitempty"`
 
 	// secretData maps keys to entries of Secrets in this Kubernetes namespace. Each key must be
@@ -139,7 +139,7 @@ type ConfigSetSpec struct {
 	Replaces string `json:"replaces,omitempty"`
 
 	// waitFor names the ConfigChannel of this Kubernetes namespace that rolls out the keys. The
-	// ConfigSet is then Reconciling until they are stable, and Stalled if they are withdrawn or
+	// ConfigSet is then Reconciling until the pods run them, and Stalled if they are withdrawn or
 	// refused. Deploy tools read these conditions. Ready doesn't depend on them.
 	// +optional
 	// +kubebuilder:validation:MaxLength=63
@@ -244,6 +244,10 @@ type ConfigSetStatus struct {
 	// +kubebuilder:validation:MaxLength=64
 	DeliveredDigest string `json:"deliveredDigest,omitempty"`
 
+	// everDelivered is set from the first verdict Delivered on. Until then, failing pods stall nothing.
+	// +optional
+	EverDelivered bool `json:"everDelivered,omitempty"`
+
 	// unusedCopies names up to 32 ConfigExports that try the keys on pods, if all of them have
 	// status.unused. No rollout protects the pods then. It is set only with spec.waitFor.
 	// +optional
@@ -261,6 +265,7 @@ type ConfigSetStatus struct {
 // Reasons of Verdict, for the conditions Reconciling and Stalled of a ConfigSet with spec.waitFor.
 const (
 	ReasonDelivering      = "Delivering"
+	ReasonBaking          = "Baking"
 	ReasonDelivered       = "Delivered"
 	ReasonKeysWithdrawn   = "KeysWithdrawn"
 	ReasonKeysRefused     = "KeysRefused"

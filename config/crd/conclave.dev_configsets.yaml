@@ -138,7 +138,7 @@ spec:
                   required:
                   - configMapName
                   type: object
-                maxItems: 32
+                maxItems: 64
                 type: array
                 x-kubernetes-list-type: atomic
               mediaTypes:
@@ -253,7 +253,7 @@ spec:
               waitFor:
                 description: |-
                   waitFor names the ConfigChannel of this Kubernetes namespace that rolls out the keys. The
-                  ConfigSet is then Reconciling until they are stable, and Stalled if they are withdrawn or
+                  ConfigSet is then Reconciling until the pods run them, and Stalled if they are withdrawn or
                   refused. Deploy tools read these conditions. Ready doesn't depend on them.
                 maxLength: 63
                 pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
@@ -375,6 +375,10 @@ spec:
                   Delivered. While they stay the same, an unavailable store leaves the ConfigSet Ready.
                 maxLength: 64
                 type: string
+              everDelivered:
+                description: everDelivered is set from the first verdict Delivered
+                  on. Until then, failing pods stall nothing.
+                type: boolean
               firstDigest:
                 description: firstDigest is the first observedDigest of this generation.
                   Later content never sets Stalled.

@@ -39,6 +39,7 @@ func TestWaitFollowsInitialKeys(t *testing.T) {
 		{[]string{stale, set(3, 3, "reverted", "Delivered")}, exitWithdrawn, "Newer keys"},
 		{[]string{stale, set(3, 3, "x", "Delivered")}, exitOK, "Delivered"},
 		{[]string{stale, "cut off", set(2, 2, "x", "Delivered")}, exitOK, "will keep trying"},
+		{[]string{stale, set(2, 2, "x", "Baking"), set(2, 2, "x", "ContentRejected")}, exitWithdrawn, "Baking"},
 		{[]string{set(2, 2, "x", "KeysRefused")}, exitFailure, "KeysRefused"},
 		{[]string{"{}"}, exitFailure, "no spec.waitFor"},
 		{nil, exitNotFound, "doesn't exist"},

@@ -114,8 +114,17 @@ var controlPlane = Rules{
 		Never: configControllerRule.Never,
 	},
 	"internal/controller/configexport": {
-		May: append([]string{"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial"},
+		May: append([]string{"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial",
+			"./internal/controller/configexport/copystate", "./internal/controller/configexport/verdict"},
 			configControllerRule.May...), Never: configControllerRule.Never,
+	},
+	"internal/controller/configexport/copystate": {
+		May: []string{"cmp", "./api/v1"},
+	},
+	"internal/controller/configexport/verdict": {
+		May: []string{"fmt", "slices", "strings", "time", "./api/v1", "./pkg/client",
+			"./internal/controller/configexport/trial"},
+		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until", noClock}},
 	},
 	"internal/controller/configexport/stamp": {
 		May: []string{"fmt", "strings", "./api/v1", "k8s.io/api/core/v1"},

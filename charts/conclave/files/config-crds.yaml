@@ -138,7 +138,7 @@ spec:
                   required:
                   - configMapName
                   type: object
-                maxItems: 32
+                maxItems: 64
                 type: array
                 x-kubernetes-list-type: atomic
               mediaTypes:
@@ -253,7 +253,7 @@ spec:
               waitFor:
                 description: |-
                   waitFor names the ConfigChannel of this Kubernetes namespace that rolls out the keys. The
-                  ConfigSet is then Reconciling until they are stable, and Stalled if they are withdrawn or
+                  ConfigSet is then Reconciling until the pods run them, and Stalled if they are withdrawn or
                   refused. Deploy tools read these conditions. Ready doesn't depend on them.
                 maxLength: 63
                 pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
@@ -375,6 +375,10 @@ spec:
                   Delivered. While they stay the same, an unavailable store leaves the ConfigSet Ready.
                 maxLength: 64
                 type: string
+              everDelivered:
+                description: everDelivered is set from the first verdict Delivered
+                  on. Until then, failing pods stall nothing.
+                type: boolean
               firstDigest:
                 description: firstDigest is the first observedDigest of this generation.
                   Later content never sets Stalled.
@@ -781,6 +785,10 @@ spec:
               observedGeneration: -1
             description: status is the state that the operator last observed.
             properties:
+              adoptsCopy:
+                description: adoptsCopy is set if a new export keeps the copy that
+                  it found, as after a restore, until digest is set.
+                type: boolean
               awaitsRelease:
                 description: |-
                   awaitsRelease is set while the channel's stable release lacks the keys of spec.copyOf, or is
@@ -853,6 +861,184 @@ spec:
                 x-kubernetes-list-map-keys:
                 - type
                 x-kubernetes-list-type: map
+              delivery:
+                description: delivery says whether the pods run the stable release.
+                  It is set for an export of a channel.
+                properties:
+                  awaited:
+                    description: awaited lists the workloads whose pods haven't been
+                      seen running digest.
+                    items:
+                      description: Workload names an object with a pod template.
+                      properties:
+                        kind:
+                          description: kind is the workload's kind in apps/v1, or
+                            Argo's Rollout, which is only restarted.
+                          enum:
+                          - Deployment
+                          - StatefulSet
+                          - DaemonSet
+                          - Rollout
+                          type: string
+                        name:
+                          description: name is the workload's name.
+                          maxLength: 253
+                          pattern: ^[a-z0-9]([-.a-z0-9]*[a-z0-9])?$
+                          type: string
+                      required:
+                      - kind
+                      - name
+                      type: object
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  bake:
+                    description: bake is set while the operator watches content that
+                      came with a pod template.
+                    properties:
+                      digest:
+                        description: digest is a hash of that content, like status.digest.
+                        type: string
+                      failure:
+                        description: failure says why the bake has failed. It is set
+                          from the second failure on.
+                        type: string
+                      failures:
+                        description: failures counts the failures beyond the channel's
+                          tolerance.
+                        format: int32
+                        type: integer
+                      pods:
+                        description: pods has the history of up to 256 pods.
+                        items:
+                          description: ExportPod is the history of a pod that runs
+                            a candidate.
+                          properties:
+                            blocked:
+                              description: blocked is set while Kubernetes can't run
+                                the pod.
+                              type: boolean
+                            countedTime:
+                              description: countedTime is when the last failure was
+                                counted. It is set while the pod keeps failing.
+                              format: date-time
+                              type: string
+                            exits:
+                              additionalProperties:
+                                format: int32
+                                type: integer
+                              description: exits counts the exits of each container,
+                                including baseline exits (habits).
+                              type: object
+                            failure:
+                              description: failure describes the last failure.
+                              type: string
+                            failures:
+                              description: failures counts each exit that matches
+                                no entry of habits, and each 30 s for which the pod
+                                kept failing.
+                              format: int32
+                              type: integer
+                            lapses:
+                              description: |-
+                                lapses counts how often the pod has turned unready. It resets once the pod stays healthy for the bake
+                                time.
+                              format: int32
+                              type: integer
+                            name:
+                              description: name is the pod's name.
+                              type: string
+                            owner:
+                              description: owner is the name of its trial, or the
+                                kind and name of its workload.
+                              type: string
+                            reason:
+                              description: 'reason is the kind of the last failure:
+                                crash or probe.'
+                              type: string
+                            startTime:
+                              description: startTime is when the pod's timeout began.
+                                It is cleared once the pod stays healthy for the bake
+                                time.
+                              format: date-time
+                              type: string
+                            uid:
+                              description: uid distinguishes pods of the same name.
+                              type: string
+                            worked:
+                              description: worked is set once the pod has been ready
+                                for 10 s.
+                              type: boolean
+                            workingTime:
+                              description: workingTime is when the pod's current healthy
+                                period began.
+                              format: date-time
+                              type: string
+                          required:
+                          - name
+                          - owner
+                          type: object
+                        type: array
+                        x-kubernetes-list-type: atomic
+                      startTime:
+                        description: startTime is when the pods began to work without
+                          a failure.
+                        format: date-time
+                        type: string
+                      untilReady:
+                        description: untilReady ends the bake as soon as the pods
+                          run. It is set for proven content, and for an export's first.
+                        type: boolean
+                    required:
+                    - digest
+                    type: object
+                  digest:
+                    description: digest is the status.digest that this record describes.
+                    type: string
+                  message:
+                    description: message says which evidence is missing. In the state
+                      Complete, it names the workloads that were left behind.
+                    type: string
+                  proven:
+                    description: proven lists the last five digests that a copy has
+                      delivered. With a new pod template, they need no bake.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  release:
+                    description: release names the stable release that the export
+                      last read.
+                    type: string
+                  releaseDigest:
+                    description: releaseDigest is a hash of the export's content in
+                      that release, like status.digest.
+                    type: string
+                  state:
+                    description: state is Pending, Updating, Baking, Complete, Failed
+                      or Unused.
+                    type: string
+                  templateHash:
+                    description: templateHash is the status.templateHash that this
+                      record describes.
+                    type: string
+                  unproven:
+                    description: |-
+                      unproven lists a copy's last five digests that were withdrawn, or didn't finish their bake. A return to
+                      one of them gets a full trial.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                  withdrawn:
+                    description: withdrawn lists the digests in unproven that were
+                      withdrawn.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
+                required:
+                - state
+                type: object
               digest:
                 description: digest is a hash of the content. For a Secret the hash
                   is keyed, so it can't be used to guess values.
@@ -1280,6 +1466,10 @@ spec:
                   type: string
                 type: array
                 x-kubernetes-list-type: atomic
+              standby:
+                description: standby is set with spec.templateHash if the workload's
+                  pod template, when last seen, named another copy.
+                type: boolean
               templateAhead:
                 description: |-
                   templateAhead is set while a workload has a new pod spec, and the original's change that came with it

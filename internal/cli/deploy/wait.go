@@ -58,10 +58,12 @@ func WaitCommand(env *command.Env) *cobra.Command {
 		Use:   "wait configset/NAME",
 		Short: "Wait until a ConfigSet's keys are rolled out",
 		Long: `Wait until the ConfigChannel in a ConfigSet's spec.waitFor has rolled out what the
-ConfigSet and its sources hold now. Run it after helm upgrade or kubectl apply.
+ConfigSet and its sources hold now, and the pods run it. Run it after helm upgrade or kubectl
+apply. New values that came with a pod template had no trial, so it also waits until their pods
+have worked for one bake. A warning names each workload that was left behind, such as a paused one.
 
-It exits with status 8 if those keys are withdrawn, undone or replaced. It exits with 1 if they
-are refused, if the ConfigSet is otherwise Stalled, or if for 20 s no workload refers to an
+It exits with status 8 if those keys are withdrawn, undone or replaced, or fail that bake. It exits
+with 1 if they are refused, if the ConfigSet is otherwise Stalled, or if for 20 s no workload uses an
 exported copy. It prints progress on standard error. It waits through outages, and without a
 limit unless you pass --timeout. If it ends early, the rollout continues.
 

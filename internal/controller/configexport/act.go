@@ -37,11 +37,13 @@ func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 
 	wait = never
 	for i, o := range g.members {
-		report := buildReport(g, o, &next[i].delivery, &next[i].rollout)
+		next[i].withdrawal = r.link(o).readWithdrawal(ctx, o, &next[i].rollout)
+		report := buildReport(g, o, &next[i])
+		next[i].state = deliveryState(&report.status)
 		after := o.export.DeepCopy()
 		after.Status = report.status
 		writeStatus := r.driver.Report
-		if o.staysReady(report.ready) {
+		if o.staysReady(report.ready) && !o.isInSeedRestart(&report.status) {
 			writeStatus = r.driver.ReportOutage
 		}
 		if err := writeStatus(ctx, o.export, after, &after.Status.SyncStatus, report.ready); err != nil {

@@ -26,6 +26,8 @@ const maxVariableBytes = 128<<10 - 1
 type content struct {
 	files    files
 	revision uint64
+	// release names the release that was read, if any.
+	release string
 	// channelLayers are the layers that the channel chose, or nil if the spec names them.
 	channelLayers []string
 	// keyCounts holds the number of keys in each layer, base first.
@@ -115,6 +117,7 @@ func readContent(ctx context.Context, s *configsync.Store, spec *v1.ConfigExport
 	c := content{
 		files:         files{},
 		revision:      rendered.Revision,
+		release:       rendered.Release,
 		channelLayers: rendered.Layers,
 		keyCounts:     rendered.Keys,
 		sources:       rendered.Sources,

@@ -47,7 +47,7 @@ func readFiles(ctx context.Context, s *configsync.Store, source *v1.ExportSource
 			source.Channel)
 	}
 
-	c := content{files: files{}, revision: batch.Revision, keyCounts: make([]int, len(items))}
+	c := content{files: files{}, revision: batch.Revision, release: release, keyCounts: make([]int, len(items))}
 	c.channelLayers = served.Layers
 	layers := make([]document.Layer, len(items))
 	for i, result := range batch.Results {

@@ -211,20 +211,17 @@ func recordedReason(export *v1.ConfigExport) string {
 // sync observes, decides and acts for a group. It returns the first member's Ready reason, and the time until
 // the next reconcile.
 func (r *reconciler) sync(ctx context.Context, g *group) (reason string, wait time.Duration, _ error) {
-	switched, err := r.switchCopies(ctx, g)
+	seeded, err := r.observeOrSeed(ctx, g)
 	if err != nil {
 		return "", never, err
 	}
-	if switched {
+	if seeded {
 		return v1.ReasonSyncing, settleTime, nil
-	}
-	if err := r.observe(ctx, g); err != nil {
-		return "", never, err
 	}
 	next := decide(g)
 	reason, wait, err = r.act(ctx, g, next)
 	if wroteStatuses := reason != ""; wroteStatuses {
-		r.warnOfWithdrawal(ctx, g, next)
+		r.warnOfWithdrawal(g, next)
 		err = errors.Join(err, r.updateOwners(ctx, g, next))
 	}
 	// The group can't go idle if act has left work for the next reconcile, which act signals by a wait of
@@ -234,4 +231,17 @@ func (r *reconciler) sync(ctx context.Context, g *group) (reason string, wait ti
 	synced := err == nil && reason == v1.ReasonSynced
 	r.idle = synced && !requeuesSoon && groupCanIdle(g, next)
 	return reason, wait, err
+}
+
+// observeOrSeed fills g, unless it seeds a copy, which ends the reconcile. A pod template's copy is seeded before the
+// first request to the store, which may hang.
+func (r *reconciler) observeOrSeed(ctx context.Context, g *group) (seeded bool, err error) {
+	seeded, err = r.seedCopies(ctx, g, r.prepareTemplateSeed)
+	if seeded || err != nil {
+		return seeded, err
+	}
+	if err := r.observe(ctx, g); err != nil {
+		return false, err
+	}
+	return r.seedCopies(ctx, g, r.prepareFirstSeed)
 }

@@ -19,6 +19,9 @@ import (
 type decision struct {
 	delivery delivery
 	rollout  rolloutDecision
+	// act sets withdrawal and state, which is that of the next status.delivery.
+	withdrawal withdrawal
+	state      v1.DeliveryState
 }
 
 // decide chooses the content for each member's object, and how it reaches the workloads. It does no I/O.
@@ -36,15 +39,7 @@ func decide(g *group) []decision {
 		rollout := decideRollout(g, o, &plan)
 		d := decideDelivery(o, g.chooseContent(o, &rollout))
 		o.recordCopyState(&d)
-		if o.seedsWithoutStore() {
-			g.seedWithoutStore(o, &d)
-		}
-		if o.seedRestartIsBlocked() {
-			g.restartForSeed(o, &d)
-		}
-		g.awaitSeedRestart(o, &d)
-		// If the template has returned since switchCopies read it, the next reconcile must still find the copy unused.
-		d.status.Unused = o.isUnused() || o.returnsToOutdatedCopy()
+		o.repairCopy(&d)
 		all = append(all, decision{delivery: d, rollout: rollout})
 	}
 	// If a member's content changes in this reconcile, its restarts are due only in the next one. The other

@@ -44,8 +44,6 @@ const (
 	uncounted
 	// sensitiveSource: a ConfigMap would get sensitive keys.
 	sensitiveSource
-	// notSeeded: the object needs its first content, which no trial precedes.
-	notSeeded
 	// readFailed: a read of the stable content or of the candidate failed, for a reason other than the content.
 	readFailed
 )
@@ -68,8 +66,6 @@ func (o *observed) rolloutBlocker() rolloutBlocker {
 		return uncounted
 	case o.wouldExposeSecrets():
 		return sensitiveSource
-	case o.copyState == unseeded:
-		return notSeeded
 	case o.readFailure().Reason != "":
 		return readFailed
 	}
@@ -126,7 +122,7 @@ type rolloutDecision struct {
 func decideRollout(g *group, o *observed, plan *trial.Plan) rolloutDecision {
 	var d rolloutDecision
 	switch o.rolloutBlocker() {
-	case notWanted, sensitiveSource, notSeeded:
+	case notWanted, sensitiveSource:
 		d = rolloutDecision{mode: rolloutOff, leavesChannel: true}
 	case noPermission:
 		d = rolloutDecision{

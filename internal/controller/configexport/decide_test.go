@@ -183,7 +183,7 @@ func checkRows(t *testing.T, rows []row) {
 			o := r.given.observed()
 			before := fmt.Sprint(o.export.Status.Rollout, o.export.Status.PendingRestarts, o.export.Status.Digest, o.object)
 			d := decide(&o.group)[0]
-			report := buildReport(&o.group, o.observed, &d.delivery, &d.rollout)
+			report := buildReport(&o.group, o.observed, &d)
 			got := outcome{
 				does:  strings.Join(effects(o, &d), ", "),
 				ready: report.ready.Reason,

@@ -22,10 +22,11 @@
 // has run it. untried.go then holds it back for the group's own trial, and previous.go keeps the old content.
 // ownership.go says which objects an export may write, and owners.go sets their owner references.
 //
-// With spec.copyOf, original.go seeds a new object from the original, and decides whether an empty read counts.
-// If the store can't be read, without_store.go seeds the object from the original ConfigMap instead.
-// seed_restart.go restarts the pods that started before the seed. With spec.templateHash, template_copy.go seeds
-// another object for each pod template, and old_copies.go lets Kubernetes delete the earlier objects.
+// With spec.copyOf, the object is a copy of a user's ConfigMap, and package copystate says when it is written.
+// original.go collects the facts for that, and seed.go writes a deploy's content. With spec.templateHash, each pod
+// template has its own copy, and old_copies.go lets Kubernetes delete the earlier ones.
+//
+// Package verdict says when a change is delivered. evidence.go collects its input.
 //
 // A group's first export owns each trial's ReplicaSet, and that owns the copies of the candidate, so
 // Kubernetes removes them all. The export also owns the failed trial pod that it keeps.

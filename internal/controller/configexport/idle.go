@@ -57,7 +57,8 @@ func (o *observed) canIdle(d *decision) bool {
 	// Trial (canary) pods, a failed pod that is kept for its log, and content that awaits a trial all need
 	// polling.
 	hasTrial := o.rollout.hasTrialObjects() || o.export.Status.Untried != nil
-	if d.delivery.ready.Reason != v1.ReasonSynced || hasTrial {
+	hasVerdict := d.state == v1.DeliveryComplete || d.state == v1.DeliveryUnused
+	if d.delivery.ready.Reason != v1.ReasonSynced || hasTrial || !hasVerdict {
 		return false
 	}
 	if o.export.Spec.Rollout == nil {
@@ -93,7 +94,7 @@ func (o *observed) storeFingerprint() string {
 	reply := &o.rollout.reply
 	c := &o.stable.content
 	return fmt.Sprintln(o.level, reply.ETag, reply.Candidate, reply.Channel, o.sensitive,
-		o.stable.failure.Reason, c.files.digest(), c.keyCounts, c.sources, c.warnings)
+		o.stable.failure.Reason, c.release, c.files.digest(), c.keyCounts, c.sources, c.warnings)
 }
 
 // makeGroupIdle replaces a group's polling with a cheaper check of its members and their store. wait is the time

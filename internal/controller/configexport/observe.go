@@ -60,7 +60,7 @@ func (r *reconciler) observe(ctx context.Context, g *group) error {
 		if err := r.readPrevious(ctx, o); err != nil {
 			return err
 		}
-		mayDeliver := !o.isPaused() && (o.storeErr == nil || o.isAtSeed() || o.hasCopyPerTemplate())
+		mayDeliver := !o.isPaused() && (o.storeErr == nil || o.export.Spec.CopyOf != "")
 		if mayDeliver && o.mayRestart {
 			o.workloads = workloads.readFor(ctx, o.export)
 		}
@@ -81,16 +81,13 @@ func (r *reconciler) observe(ctx context.Context, g *group) error {
 	}
 	r.readStableAndCandidate(ctx, g)
 	for _, o := range g.members {
+		o.pods = nil
+		if o.needsPods() {
+			if err := r.observePods(ctx, g, o); err != nil {
+				return err
+			}
+		}
 		if err := r.observeOriginal(ctx, g, o); err != nil {
-			return err
-		}
-		if err := r.observeSeedRestart(ctx, g, o); err != nil {
-			return err
-		}
-		if !o.seedsWithoutStore() {
-			continue
-		}
-		if err := r.observeSeedPods(ctx, g, o); err != nil {
 			return err
 		}
 	}
@@ -107,6 +104,7 @@ func (r *reconciler) readStableAndCandidate(ctx context.Context, g *group) {
 	for _, o := range g.members {
 		l := r.link(o)
 		o.stable = l.readStable(ctx, o)
+		o.released = o.stable
 		switch {
 		case !slices.Contains(active, o):
 		case release != "":
@@ -216,7 +214,6 @@ func (r *reconciler) observeWorkloadPods(ctx context.Context, g *group) error {
 	var exports []*v1.ConfigExport
 	var names []v1.Workload
 	for _, o := range g.active() {
-		o.rollout.podsListed = true
 		exports = append(exports, o.export)
 		for _, name := range o.export.Spec.Restart {
 			if w := o.workloads[name]; w.readFailed {

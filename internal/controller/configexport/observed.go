@@ -24,18 +24,19 @@ type observed struct {
 	// original is the user's ConfigMap that spec.copyOf names. It is nil if it doesn't exist, or this reconcile
 	// didn't need to read it.
 	original client.Object
-	// copyState says where the stable content of an export with spec.copyOf comes from.
-	copyState copyState
+	copy     observedCopy
 	// isPerTemplateOriginal is set if some member copies the same original with spec.templateHash. That may be
 	// another member, because kubectl apply leaves the earlier export behind when protect gets --copy-per-template.
 	isPerTemplateOriginal bool
-	// switchProblem says why the export can't switch to the copy of spec.templateHash, or is the zero value.
-	switchProblem configsync.ConditionReason
+	// seedProblem says why the export can't seed its copy, or is the zero value.
+	seedProblem configsync.ConditionReason
 	// oldTargetRemains is set if an object is left from before spec.target changed, such as the ConfigMap of an
 	// export that now writes a Secret.
 	oldTargetRemains bool
 	// workloads has the entries of spec.restart, unless restarts are off.
 	workloads map[v1.Workload]workload
+	// pods has the pods of the existing workloads, if a seed or the verdict needs them.
+	pods map[v1.Workload]listedPods
 
 	// storeErr says why the store can't be opened, or didn't take the export's report.
 	storeErr error
@@ -47,12 +48,11 @@ type observed struct {
 	digestKey []byte
 	// sensitive lists the sensitive prefixes that the source overlaps.
 	sensitive []string
-	// stable is the content that the spec names. For a channel, that is its stable release,
-	// unless copyState says otherwise.
+	// released is the content that the spec names. For a channel, that is its stable release.
+	released readResult
+	// stable is the content for the object outside a rollout. That is released, unless a copy awaits a release.
 	stable  readResult
 	rollout observedRollout
-	// isInSeedRestart is set if the restart for the seed is unfinished. It is read only while the store fails.
-	isInSeedRestart bool
 
 	now time.Time
 	// mayRestart is set if the operator's settings allow it to restart workloads.
@@ -74,6 +74,12 @@ type readResult struct {
 	isOldContent bool
 }
 
+// hasContent reports whether the read was made, and succeeded.
+func (r readResult) hasContent() bool { return r.failure.Reason == "" && r.content.files != nil }
+
+// observedCopy holds the answers of package copystate. It is the zero value without spec.copyOf.
+type observedCopy struct{ isAdopted, awaitsRelease, isDamaged bool }
+
 // observedRollout holds the state that is read for spec.rollout. With a rolloutBlocker, all fields but
 // trialSets and keptPods may be unset.
 type observedRollout struct {
@@ -81,8 +87,6 @@ type observedRollout struct {
 	trialSets []appsv1.ReplicaSet
 	// forbidden is set if the operator may not list ReplicaSets.
 	forbidden bool
-	// podsListed is set if the group's pods include those of the export's workloads.
-	podsListed bool
 	// keptPods are the failed trial pods that the export owns.
 	keptPods []corev1.Pod
 	// trialErrors holds, by trial name, why the last reconcile couldn't write one of the trial's objects.

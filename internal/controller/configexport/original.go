@@ -3,70 +3,56 @@ package configexport
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/copystate"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
 // With spec.copyOf, a ConfigSet writes a user's ConfigMap (the original) to the store's live keys, and the
-// export's object is a copy that follows the channel's releases. To seed the copy is to give it its first
-// content straight from the original, without a rollout.
-//
-// A release has no keys under the export's prefix if the original is empty, but also if the original was added
-// later or deleted. Only the first case empties the copy.
-
-// copyState says where the copy (o.object) gets its stable content, which it has outside a rollout.
-type copyState int
-
-const (
-	// released: from the stable release. An export without spec.copyOf is always in this state.
-	released copyState = iota
-	// unseeded: no older content exists, so the copy is seeded from the original.
-	unseeded
-	// awaitingRelease: from the copy itself, until the stable release catches up.
-	awaitingRelease
-)
+// export's object is a copy that follows the channel's releases. This file collects the facts for package copystate,
+// and applies its answers, apart from the seed (seed.go).
 
 // deployDuration is the longest expected time between a deploy tool's writes of a workload and of its export.
 const deployDuration = 10 * time.Second
 
-// observeOriginal reads the original if needed, and sets o.copyState. It also overwrites two earlier reads:
-// o.stable with the seed or the copy's own content, as that state says, and o.rollout.candidate if that
-// would wrongly empty the copy, or move it back.
-func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed) error {
-	hasCandidate := g.offeredRelease() != ""
-	if !o.needsOriginal(hasCandidate) {
+// watchedOriginals selects the originals that name their pod templates.
+var watchedOriginals = configsync.WatchedKind{
+	Kind:  corev1.SchemeGroupVersion.WithKind("ConfigMap"),
+	Label: v1.LabelWatched,
+}
+
+func (o *observed) hasCopyPerTemplate() bool { return o.export.Spec.TemplateHash != "" }
+
+// followOriginal reads the original, and lets its annotation override spec.templateHash for this reconcile.
+//
+// A deploy tool writes the original first, then the workload, and the export last, sometimes minutes apart. The
+// annotation arrives in one write with the content. So the old template's copy never gets the new template's
+// content, and the new copy is usually complete before its pods exist.
+func (r *reconciler) followOriginal(ctx context.Context, g *group, o *observed) error {
+	o.isPerTemplateOriginal = slices.ContainsFunc(g.members, func(member *observed) bool {
+		return member.hasCopyPerTemplate() && member.export.Spec.CopyOf == o.export.Spec.CopyOf
+	})
+	if !o.hasCopyPerTemplate() {
 		return nil
 	}
-	if err := r.readOriginal(ctx, o); err != nil {
-		return err
+	original := new(corev1.ConfigMap)
+	key := client.ObjectKey{Namespace: o.export.Namespace, Name: o.export.Spec.CopyOf}
+	// A missed event only delays the switch until the export's own edit, so an idle export needn't poll.
+	err := r.driver.Untracked().Get(ctx, key, original)
+	if err != nil {
+		return client.IgnoreNotFound(err)
 	}
-	// copyMustAwaitRelease must know whether an undo has made the release empty again.
-	if o.stable.isEmpty() && o.wasEmptyBeforeLastChange() {
-		o.stable.undone = r.link(o).source.lastRollout(ctx).State == store.RolloutUndone
-	}
-
-	switch {
-	case g.needsSeed(o):
-		o.copyState = unseeded
-		o.stable = r.link(o).readSeed(ctx, o)
-	case o.copyMustAwaitRelease(), g.seedAwaitsPods(o):
-		o.copyState = awaitingRelease
-		if o.stable.failure.Reason == "" {
-			o.stable = o.oldContentResult()
-		}
-	}
-	if hasCandidate && (o.candidateWronglyEmptiesCopy() || o.candidateMayPredateSeed()) {
-		o.rollout.candidate = o.stable // The rollout changes nothing for this export.
-	}
+	o.original = original
+	o.export.Spec.TemplateHash = configsync.DeployedTemplate(o.export, original.Annotations)
 	return nil
 }
 
@@ -83,12 +69,6 @@ func (r *reconciler) readOriginal(ctx context.Context, o *observed) (err error) 
 	return nil
 }
 
-// candidateWronglyEmptiesCopy reports whether the candidate (the release being rolled out) would take away all keys,
-// although pods may still need them. That happens if the user deletes the original.
-func (o *observed) candidateWronglyEmptiesCopy() bool {
-	return o.rollout.candidate.isEmpty() && !o.wantsEmptyCopy() && !o.lastDeliveryWasEmpty()
-}
-
 // needsOriginal reports whether the original must be read, which is only the case if the copy may change. An
 // idle export polls each unwatched object that its last reconcile read, so a needless read would be repeated for
 // as long as it is idle.
@@ -103,117 +83,56 @@ func (o *observed) needsOriginal(hasCandidate bool) bool {
 		return true // The stable release hadn't caught up with the copy at the last delivery.
 	}
 	isCurrent := o.stable.failure.Reason == "" && o.objectHasStableContent()
-	return !isCurrent
+	return !isCurrent || o.digestOf(o.object) != o.export.Status.Digest
 }
 
-// isEmpty reports whether the read succeeded, and found no keys.
-func (r readResult) isEmpty() bool { return r.failure.Reason == "" && len(r.content.files) == 0 }
-
-// needsSeed reports whether the copy must be seeded, because it has no older content that its pods could stay
-// on. Either it doesn't exist, or it is left over from an earlier installation.
-func (g *group) needsSeed(o *observed) bool {
-	hasNoRelease := o.stable.failure.Reason == v1.ReasonSourceEmpty
-	if o.stable.failure.Reason != "" && !hasNoRelease {
-		// The read has failed, so it is unknown whether the stable release could fill the copy.
-		return false
+// copyFacts returns what this reconcile has read about a member's copy so far.
+func (g *group) copyFacts(o *observed) *copystate.Facts {
+	isUpdating := func(w *trial.Workload) bool { return w.GivesVerdict() && !w.RunsCurrentTemplate(o.now) }
+	facts := &copystate.Facts{
+		Export:          o.export,
+		Copy:            o.digestOf(o.object),
+		Original:        o.digestOf(o.original),
+		Empty:           o.digest(nil),
+		HasNoRelease:    o.released.failure.Reason == v1.ReasonSourceEmpty,
+		StoreIsDown:     o.released.failure.Reason == v1.ReasonStoreUnavailable,
+		RolloutRuns:     o.rollout.reply.Channel.Rollout != 0,
+		WasUndone:       o.released.undone,
+		HasNewSource:    o.hasNewSource(),
+		IsUsed:          len(o.workloadsThat(trial.Uses)) > 0,
+		MayBeEmpty:      o.wantsEmptyCopy(),
+		IsUpdating:      g.anyWorkloadOf(o, isUpdating),
+		MayRunCandidate: o.podsMayRunCandidate(),
+		IsLeftover:      o.hasWritten(o.object),
+		PodsAreKnown:    o.mayRestart,
 	}
-	// At a first use, this export has delivered nothing (it has no digest), and no older pod depends on the
-	// copy.
-	isFirstUse := o.export.Status.Digest == "" && !g.wasInUseBeforeExport(o)
-	if o.object == nil {
-		// At a first use, any keys in the stable release are from an earlier installation, so they don't count.
-		// Later, a deleted copy is seeded only if neither that release nor saved content can restore it.
-		return isFirstUse || (o.copyMustAwaitRelease() && !o.hasSavedPrevious())
+	if o.released.hasContent() {
+		facts.Stable = o.digest(o.released.content.files)
 	}
-	// A copy outlives the removal of its export or its original, and may be months old when it is used again. It
-	// counts as such a leftover only if the pods were listed, because isFirstUse is otherwise a guess.
-	isLeftover := isFirstUse && o.rollout.podsListed && o.hasWritten(o.object)
-	if !isLeftover {
-		return false
+	for _, listed := range o.pods {
+		facts.HasOlderPods = facts.HasOlderPods || slices.ContainsFunc(listed.pods, o.isOlderUser)
+		facts.PodsAreKnown = facts.PodsAreKnown && !listed.isForbidden
 	}
-	if hasNoRelease || o.stable.isEmpty() {
-		return true // The stable release has no keys for the leftover.
+	if o.object != nil {
+		owners := o.object.GetOwnerReferences()
+		facts.IsOwnSeed = o.hasOwnSeed()
+		facts.HasOwner = len(owners) > 0
+		facts.HasWorkloadOwner = slices.ContainsFunc(owners, func(owner metav1.OwnerReference) bool {
+			return slices.Contains(o.export.Spec.Restart, v1.Workload{Kind: owner.Kind, Name: owner.Name})
+		})
 	}
-	// In a reinstallation, the channel may release the original's keys just before this reconcile instead of just
-	// after it. Both orders must seed the copy.
-	return !o.objectHasStableContent() && o.stableEqualsOriginal()
+	return facts
 }
 
-// wasInUseBeforeExport reports whether a running pod has used the object since before the export was deployed.
-func (g *group) wasInUseBeforeExport(o *observed) bool {
-	deployed := o.export.CreationTimestamp.Add(-deployDuration)
-	return slices.ContainsFunc(g.pods, func(pod corev1.Pod) bool {
-		isRunning := pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning
-		return isRunning && pod.CreationTimestamp.Time.Before(deployed) && trial.Uses(&pod.Spec, o.export)
-	})
+// isOlderUser reports whether a running pod has used the object since before the export was deployed.
+func (o *observed) isOlderUser(pod corev1.Pod) bool {
+	isRunning := pod.DeletionTimestamp == nil && pod.Status.Phase == corev1.PodRunning
+	return isRunning && o.predatesExport(&pod) && trial.Uses(&pod.Spec, o.export)
 }
 
-// copyMustAwaitRelease reports whether the copy must keep its content, because the stable release is older than
-// the copy, or lacks the original's keys. The first matching case wins.
-func (o *observed) copyMustAwaitRelease() bool {
-	status := &o.export.Status
-	// No release is known to have had the copy's content if the last delivery already awaited one, or if the
-	// export is new or was edited.
-	isUnreleased := status.AwaitsRelease || o.hasNewSource()
-	switch {
-	case o.stable.failure.Reason != "":
-		// There is no release to compare with, so a copy that was waiting goes on waiting.
-		return isUnreleased
-	case o.objectHasStableContent():
-		return o.seedAwaitsRolloutEnd()
-	case !o.stable.isEmpty():
-		// The release's content differs from the copy's, which normally means that the release is newer. But a
-		// seed comes from the original, and so can be ahead of the release. After a seed, the release therefore
-		// counts as older until it equals the original.
-		mayBeAhead := status.AwaitsRelease || o.hasUnrecordedSeed() || o.hasTemplateSeed()
-		return mayBeAhead && !o.stableEqualsOriginal()
-	case o.wantsEmptyCopy():
-		// The release is empty, and the copy should be too.
-		return false
-	}
-	// The release is empty, although the pods need keys. observeOriginal ignores an empty candidate in that
-	// case, so possibly no pod has tried this release, and the copy normally keeps its content.
-	if isUnreleased || o.original == nil {
-		return true
-	}
-	// A copy that follows the releases of an existing original accepts an empty release in only two cases.
-	return !o.lastDeliveryWasEmpty() && !o.firstKeysWereRolledBack()
-}
-
-// firstKeysWereRolledBack reports whether an empty stable release is the result of a rollback: the copy was empty,
-// the user added a first key to the original, and that rollout was withdrawn or undone.
-func (o *observed) firstKeysWereRolledBack() bool {
-	return o.wasEmptyBeforeLastChange() && (o.podsMayRunCandidate() || o.stable.undone)
-}
-
-func (o *observed) stableEqualsOriginal() bool {
-	return maps.Equal(o.stable.content.files, filesOf(o.original))
-}
-
-// lastDeliveryWasEmpty reports whether the status has the digest of content without keys.
-func (o *observed) lastDeliveryWasEmpty() bool { return o.export.Status.Digest == o.digest(nil) }
-
-// wasEmptyBeforeLastChange reports whether the object was empty before its last change.
-func (o *observed) wasEmptyBeforeLastChange() bool {
-	return o.export.Status.PreviousDigest == o.digest(nil)
-}
-
-// hasUnrecordedSeed reports whether the export has created its object, and then failed to write its status.
-func (o *observed) hasUnrecordedSeed() bool {
-	return o.export.Status.Digest == "" && o.hasCreatedObject()
-}
-
-// hasCreatedObject reports whether the export has written its object, which is no older than the export.
-func (o *observed) hasCreatedObject() bool {
-	return o.hasWritten(o.object) && !o.export.CreationTimestamp.After(o.object.GetCreationTimestamp().Time)
-}
-
-// releaseDiffersFromSeed reports whether the first release that the export sees after its seed has other content.
-// That happens if the original changes while the store is down. A channel's first release has had no rollout.
-func (o *observed) releaseDiffersFromSeed() bool {
-	status := &o.export.Status
-	followsSeed := status.AwaitsRelease && status.Untried == nil
-	return followsSeed && o.copyState == released && o.objectDiffers(o.stable.content.files)
+// predatesExport reports whether an object comes from an earlier deploy than the export.
+func (o *observed) predatesExport(object client.Object) bool {
+	return object.GetCreationTimestamp().Add(deployDuration).Before(o.export.CreationTimestamp.Time)
 }
 
 // wantsEmptyCopy reports whether an empty copy is correct, because pods that used the original would also start
@@ -225,69 +144,110 @@ func (o *observed) wantsEmptyCopy() bool {
 	return len(o.workloadsThat(trial.UsesOptionally)) > 0 && len(o.workloadsThat(trial.Requires)) == 0
 }
 
-// readSeed returns the original's content. It doesn't wait until the live keys have that content, because the store
-// may refuse it, and no pod can start meanwhile. It reads them for their revision, and to learn if they are sensitive.
-func (l *storeLink) readSeed(ctx context.Context, o *observed) readResult {
-	spec := &o.export.Spec
-	live, err := l.source.readLiveKeys(store.WithSensitive(ctx, &l.sensitive))
-	o.sensitive = l.sensitive.Prefixes()
-	switch {
-	case err != nil:
-		return readResult{failure: explainReadError(err, &spec.Source, l.sensitive.Any())}
-	case o.original == nil && !o.wantsEmptyCopy():
-		return readResult{failure: o.missingOriginalProblem()}
+// observeOriginal reads the original if needed, and sets o.copy. It replaces o.stable with the copy's own content if
+// the copy awaits a release, and o.rollout.candidate with o.stable if the copy ignores the rollout.
+func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed) error {
+	if !o.needsOriginal(g.offeredRelease() != "") {
+		return nil
 	}
-	live.files = filesOf(o.original)
-	return readResult{content: live}
+	if err := r.readOriginal(ctx, o); err != nil {
+		return err
+	}
+	isEmpty := o.released.hasContent() && len(o.released.content.files) == 0
+	if isEmpty && o.export.Status.PreviousDigest == o.digest(nil) {
+		o.released.undone = r.link(o).source.lastRollout(ctx).State == store.RolloutUndone
+	}
+	facts := g.copyFacts(o)
+	o.copy = observedCopy{isAdopted: facts.Adopts(), awaitsRelease: facts.AwaitsRelease(), isDamaged: facts.IsDamaged()}
+	_, hasOwnContent := o.oldFiles()
+	switch {
+	case !o.copy.awaitsRelease || !o.released.hasContent():
+	case hasOwnContent:
+		o.stable = o.oldContentResult()
+	default:
+		o.stable = readResult{failure: configsync.Reasonf(v1.ReasonSourceEmpty,
+			"%s %s was deleted or edited, and neither the stable release nor ConfigMap %s has its content. "+
+				"Deploy that content again, or another change.", o.target().kind, o.objectName(), o.export.Spec.CopyOf)}
+	}
+	candidate := o.rollout.candidate
+	if candidate.hasContent() && facts.IgnoresCandidate(o.digest(candidate.content.files)) {
+		o.rollout.candidate = o.stable
+	}
+	return nil
 }
 
-func (o *observed) missingOriginalProblem() configsync.ConditionReason {
-	return configsync.Reasonf(v1.ReasonSourceEmpty,
-		"ConfigMap %s doesn't exist, so there is nothing to copy. Deploy it, or delete this ConfigExport.",
-		o.export.Spec.CopyOf)
-}
-
-// hasOnlySeed reports whether the export has delivered nothing but its seed, which no release has confirmed yet.
-func (o *observed) hasOnlySeed() bool {
-	return o.export.Status.AwaitsRelease && o.export.Status.Changes == 1
-}
-
-// recordCopyState sets a delivery's status.awaitsRelease and Ready condition from o.copyState.
-func (o *observed) recordCopyState(d *delivery) {
-	if !d.delivers {
-		// A missing original is no error once the workloads have stopped using its copy.
-		lacksOriginal := o.copyState == unseeded && o.original == nil && d.ready.Reason == v1.ReasonSourceEmpty
-		if lacksOriginal && o.isUnused() && len(o.existingWorkloads()) > 0 {
-			d.ready.Reason = v1.ReasonSynced
+// undamagedFiles returns the object's content. For a damaged copy, it returns the recorded content instead, from any
+// source that has it. known is false if there is no such content.
+func (o *observed) undamagedFiles() (_ files, known bool) {
+	if !o.copy.isDamaged {
+		return filesOf(o.object), o.object != nil
+	}
+	for _, source := range []files{o.released.content.files, filesOf(o.previous), filesOf(o.original)} {
+		if o.digest(source) == o.export.Status.Digest {
+			return source, true
 		}
+	}
+	return nil, false
+}
+
+// repairCopy adds the repair of a damaged copy to a blocked delivery, because no pod can start without the copy. Any
+// other delivery writes the copy anyway.
+func (o *observed) repairCopy(d *delivery) {
+	if d.delivers || !o.copy.isDamaged || o.wouldExposeSecrets() || o.lacksDigestKey() || o.seedProblem.Reason != "" {
 		return
 	}
-	d.status.AwaitsRelease = o.copyState != released
-	o.recordTemplateAhead(&d.status)
-	switch o.copyState {
-	case released:
-		if o.hasCopyPerTemplate() && o.hasOnlySeed() && o.objectHasStableContent() {
-			d.status.Revision = int64(o.stable.content.revision) // The seed was made without the store.
-		}
-	case unseeded:
-		createsCopyWithKeys := o.object == nil && len(o.stable.content.files) > 0
-		if createsCopyWithKeys && len(d.status.PendingRestarts) == 0 {
-			// A pod with a required reference has waited for the copy. A pod with an optional reference may have
-			// started without it, and so needs a restart.
-			d.status.PendingRestarts = o.workloadsThat(trial.UsesOptionally)
-		}
-		if d.ready.Reason == v1.ReasonSynced { // The next reconcile looks at the channel and the pods.
-			d.ready = configsync.Reasonf(v1.ReasonSyncing, "%s %s was filled.", o.target().kind, o.objectName())
-			d.wait = settleTime
-		}
-	case awaitingRelease:
-		if d.status.Untried != nil {
-			// This field should hold the stable release's digest, but o.stable is the copy's own content now.
-			d.status.Untried.Digest = ""
-		}
-		if d.ready.Reason == v1.ReasonSynced {
-			d.ready.Message = o.awaitingMessage()
-		}
+	recorded, known := o.undamagedFiles()
+	mayOverwrite := o.mayWrite(o.object) && o.isAdmitted() && !o.isImmutable()
+	if known && (o.object == nil || mayOverwrite) {
+		d.object = o.desiredObject(recorded, d.status.Digest)
+	}
+}
+
+// standbyCondition returns Ready if the export must leave its copy and its workload alone, or else the zero value.
+// Either it couldn't seed the copy, or its workload has another template.
+func (o *observed) standbyCondition() configsync.ConditionReason {
+	hasOtherTemplate := o.isPerTemplateOriginal && o.workloadsIgnoreCopy()
+	if o.seedProblem.Reason != "" || !hasOtherTemplate {
+		return o.seedProblem
+	}
+	return configsync.Reasonf(v1.ReasonSynced,
+		"Warning: the workload's pod template doesn't use ConfigMap %s, so it gets no change. Unless a deploy is running, deploy again, or delete this ConfigExport.",
+		o.objectName())
+}
+
+// releaseDiffersFromSeed reports whether the first release that the export sees after its seed has other content.
+// That happens if the original changes while the store is down. A channel's first release has had no rollout.
+func (o *observed) releaseDiffersFromSeed() bool {
+	status := &o.export.Status
+	followsSeed := status.AwaitsRelease && status.Untried == nil
+	return followsSeed && !o.copy.awaitsRelease && status.Digest != o.stableDigest()
+}
+
+// recordCopyState sets the fields of a delivery's status from which copystate.Of decodes the state.
+func (o *observed) recordCopyState(d *delivery) {
+	status := &d.status
+	status.Unused = o.isUnused()
+	if o.seedProblem.Reason != "" {
+		return // The next reconcile must find the seed still due.
+	}
+	status.AdoptsCopy = (status.AdoptsCopy || o.copy.isAdopted) && status.Digest == ""
+	if len(o.existingWorkloads()) > 0 {
+		status.Standby = o.hasCopyPerTemplate() && status.Unused
+	}
+	if !d.delivers {
+		return
+	}
+	if status.AwaitsRelease && !o.copy.awaitsRelease && o.objectHasStableContent() {
+		status.Revision = int64(o.stable.content.revision) // The seed was made without the store.
+	}
+	status.AwaitsRelease = o.copy.awaitsRelease
+	o.recordTemplateAhead(status)
+	if status.AwaitsRelease && status.Untried != nil {
+		// This field should hold the stable release's digest, but o.stable is the copy's own content now.
+		status.Untried.Digest = ""
+	}
+	if status.AwaitsRelease && d.ready.Reason == v1.ReasonSynced {
+		d.ready.Message = o.awaitingMessage()
 	}
 }
 

@@ -44,6 +44,8 @@ type copyFixture struct {
 	hasNoRelease bool
 	// withholdsCandidate is set if the running rollout doesn't select the export.
 	withholdsCandidate bool
+	// isRevert is set if the channel takes the candidate for a recent release.
+	isRevert bool
 	// history lists each new content that the operator has written to the copy.
 	history []string
 }
@@ -70,7 +72,7 @@ func (f *copyFixture) read(_ context.Context, release string) (content, error) {
 		return content{}, errNoRelease
 	}
 	all := filesOfMode(cmp.Or(release, f.stable))
-	return content{files: all, keyCounts: []int{len(all)}}, nil
+	return content{files: all, release: cmp.Or(release, f.stable), keyCounts: []int{len(all)}}, nil
 }
 
 func (f *copyFixture) readLiveKeys(ctx context.Context) (content, error) { return f.read(ctx, f.keys) }
@@ -80,6 +82,9 @@ func (f *copyFixture) report(ctx context.Context, v store.Verdict) (*store.Docum
 		return nil, errNoRelease
 	}
 	reply, err := f.fixture.report(ctx, v)
+	if err == nil {
+		reply.Channel.Revert = f.isRevert
+	}
 	if err == nil && f.withholdsCandidate {
 		reply.ETag, reply.Release, reply.Candidate = f.stable, f.stable, false
 	}
@@ -98,7 +103,7 @@ func (f *copyFixture) sync() {
 	p := &reconciler{driver: driver, readers: &f.controller.readers, links: map[string]*storeLink{"web": {source: f}}}
 	o := &observed{
 		export: f.export().DeepCopy(), clusterID: f.clusterID, level: int64(f.level),
-		now: f.now, mayRestart: true, period: 10 * time.Second,
+		now: f.now, mayRestart: f.controller.mayRestart, period: 10 * time.Second,
 	}
 	if f.storeErr != nil { // As openStore leaves them.
 		p.links["web"].source = nil

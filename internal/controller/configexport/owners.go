@@ -117,7 +117,8 @@ func (r *reconciler) updateOwners(ctx context.Context, g *group, next []decision
 		if written := next[i].delivery.object; written != nil {
 			current = written
 		}
-		if o.isPaused() || !o.hasWritten(current) {
+		mayBeForeign := o.export.Status.Digest == "" && !o.isAdmitted()
+		if o.isPaused() || mayBeForeign || !o.hasWritten(current) {
 			continue
 		}
 		if err := r.patchOwners(ctx, o, current, o.withOwners(current)); err != nil {

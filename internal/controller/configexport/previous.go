@@ -69,7 +69,8 @@ func (r *reconciler) savePrevious(ctx context.Context, o *observed, d *delivery)
 		return fmt.Errorf("it doesn't belong to ConfigExport %s; delete it", o.export.Name)
 	}
 	object.SetLabels(o.labelsForCopy(v1.LabelPrevious, o.export.Name))
-	filesOf(o.object).fill(object, false /* immutable */)
+	old, _ := o.undamagedFiles()
+	old.fill(object, false /* immutable */)
 	return r.createOrPatch(ctx, o.previous, object)
 }
 

@@ -2,6 +2,7 @@ package configexport
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -9,6 +10,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/copystate"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
@@ -30,10 +32,25 @@ type statusReport struct {
 }
 
 // buildReport returns the statusReport for a delivery whose writes have been attempted. It does no I/O.
-func buildReport(g *group, o *observed, attempted *delivery, rollout *rolloutDecision) statusReport {
+func buildReport(g *group, o *observed, d *decision) statusReport {
+	attempted := &d.delivery
+	rollout := &d.rollout
 	r := statusReport{status: attempted.status, wait: o.deliveryWait(attempted)}
 	r.status.Rollout = o.rolloutStatus(rollout, attempted.ready)
+	r.status.Delivery = o.judgeDelivery(&r.status, d)
+	stallIfFailed(&r.status, o.export.Generation)
 	condition := g.readyWithRollout(rollout, attempted.ready)
+	if condition.Reason == v1.ReasonSynced && o.isInSeedRestart(&r.status) {
+		condition = configsync.Reasonf(v1.ReasonSyncing,
+			"The %s is current, but a workload still has pods from before its restart, which may run other values.",
+			o.target().kind)
+	}
+	state := deliveryState(&r.status)
+	// A write counts as evidence once it was read back, and no watch reports the write of a Secret.
+	wroteSecret := o.targetIsSecret() && attempted.object != nil
+	if state == v1.DeliveryBaking || (state == v1.DeliveryPending && wroteSecret) {
+		r.wait = min(r.wait, o.busyPeriod())
+	}
 
 	sentences := []string{condition.Message}
 	// A trial has rejected the content that an edit or a takeover brought (status.untried). Normally the old
@@ -55,6 +72,37 @@ func buildReport(g *group, o *observed, attempted *delivery, rollout *rolloutDec
 	}
 	r.ready = configsync.Reasonf(condition.Reason, "%s", strings.Join(sentences, " "))
 	return r
+}
+
+// isInSeedRestart reports whether a copy's workloads were restarted for its first content, and don't run it yet. No
+// rollout watches that restart, so the export isn't Ready meanwhile.
+func (o *observed) isInSeedRestart(status *v1.ConfigExportStatus) bool {
+	wasRestarted := o.export.Spec.CopyOf != "" && status.Changes == 1 && status.RestartedTime != nil
+	return wasRestarted && deliveryState(status) == v1.DeliveryUpdating
+}
+
+// staysReady reports whether an export stays Ready despite a failure: the store is unavailable, but the pods have
+// the original's content from a stable release, and no rollout, trial or restart is in progress.
+func (o *observed) staysReady(failure configsync.ConditionReason) bool {
+	if o.export.Spec.CopyOf == "" || failure.Reason != v1.ReasonStoreUnavailable {
+		return false
+	}
+	status := &o.export.Status
+	phase := o.recordedRollout().Phase
+	isInRollout := (phase != "" && phase != v1.ExportRejected) || o.podsMayRunCandidate()
+	// Each new image brings a seed, which must count as delivered. If the keys have changed too, the ConfigSet waits.
+	isTemplateSeed := copystate.HasUnreleasedTemplateSeed(status)
+	isUnreleased := o.hasNewSource() || (!isTemplateSeed && (status.AwaitsRelease || status.Untried != nil))
+	isDelivered := o.hasWritten(o.object) && o.deliveredDigest() != ""
+	// An outage must not hide a failure that has nothing to do with the store.
+	workloadsFail := o.recordedRollout().FailsOnStable
+	if isInRollout || isUnreleased || !isDelivered || workloadsFail {
+		return false
+	}
+	if o.stable.failure.Reason == "" { // Only another member's read has failed.
+		return o.objectHasStableContent()
+	}
+	return maps.Equal(filesOf(o.object), filesOf(o.original))
 }
 
 // deliveryWait returns how soon a delivery needs another reconcile, or never if a watch will trigger it.

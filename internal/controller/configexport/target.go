@@ -76,6 +76,17 @@ func (o *observed) digest(f files) string {
 	return keyID + hexHMAC(o.digestKey, plain)[keyIDLength:]
 }
 
+// digestOf returns the digest of a ConfigMap or Secret, or "" for nil.
+func (o *observed) digestOf(object client.Object) string {
+	if object == nil {
+		return ""
+	}
+	return o.digest(filesOf(object))
+}
+
+// lacksDigestKey reports whether digests can't be computed, because a Secret's HMAC key wasn't read.
+func (o *observed) lacksDigestKey() bool { return o.targetIsSecret() && o.digestKey == nil }
+
 func hexHMAC(key []byte, text string) string {
 	mac := hmac.New(sha256.New, key)
 	mac.Write([]byte(text))

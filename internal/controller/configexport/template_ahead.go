@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
+	"maps"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
@@ -42,7 +43,7 @@ func (o *observed) recordTemplateAhead(status *v1.ConfigExportStatus) {
 	}
 	// A deploy tool writes the original before the workloads, and a reconcile reads them in the opposite order. So
 	// a new pod spec is never seen together with the original from before its deploy.
-	originalHasChange := o.original != nil && !o.stableEqualsOriginal()
+	originalHasChange := o.original != nil && !maps.Equal(o.stable.content.files, filesOf(o.original))
 	if originalHasChange && status.PairedPodSpecs != "" {
 		status.TemplateAhead = true
 		return

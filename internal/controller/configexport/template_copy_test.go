@@ -248,6 +248,7 @@ func TestSwitchRestartsPodsThatNeedNoCopy(t *testing.T) {
 	f := newTemplateFixture(t)
 	f.deployPair("b", "paired")
 	f.makeReferenceOptional()
+	f.step() // A pod starts before the operator acts.
 	f.advance(2 * bake)
 	f.expectCount("Restarted", 1)
 }

@@ -9,6 +9,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/verdict"
 )
 
 // This file builds the input of package trial, which decides how a group of ConfigExports (its members) tests a
@@ -82,6 +83,9 @@ func (o *observed) describeContent(e *trial.Export, offered bool) {
 	e.Reply = o.rollout.reply
 	e.Delivered = o.deliveredDigest()
 	e.Stable = o.stableDigest()
+	record := verdict.Recorded(&o.export.Status)
+	e.IsBaking = record.Bake != nil
+	e.Unproven = record.Unproven
 	// A failed trial pod is kept for its log until the user reverts the change. After a revert, the store's live
 	// keys yield the stable content again.
 	if live := o.rollout.liveContent; live != nil && live.failure.Reason == "" {

@@ -66,13 +66,17 @@ func (g *group) needsHold(o *observed) bool {
 	if !o.hasNewSource() && !o.releaseDiffersFromSeed() {
 		return isHolding && !g.holdHasEnded(o)
 	}
+	if o.copyLacksWorkload() {
+		return true // The workload will test the content once it is back.
+	}
 	// The export is new, was edited, or has only had its seed. That begins no hold if the pods already run its
 	// content, or if the object has the candidate of a running rollout.
 	if !isHolding && (o.podsRunNewSource() || o.inheritsCandidate()) {
 		return false
 	}
-	// Without a workload that can test the content, a hold would never end.
-	return g.anyWorkloadOf(o, (*trial.Workload).GivesVerdict)
+	// Without a workload that can test the content, a hold would never end. An adopted copy still waits for a paused
+	// workload, because the stable release may be a withdrawn change.
+	return g.anyWorkloadOf(o, (*trial.Workload).GivesVerdict) || (o.copy.isAdopted && g.copyAwaitsManualUpdate())
 }
 
 // holdsRestarts reports whether a status records holdRestarts. Only holdContent sets PreviousKind.
@@ -170,7 +174,7 @@ func (g *group) holdHasEnded(o *observed) bool {
 	attempt := o.recordedRollout().OwnTrial
 	wasRejected := attempt != nil && attempt.Failure != ""
 	hasReplicas := g.anyWorkloadOf(o, func(w *trial.Workload) bool { return w.Replicas > 0 })
-	if !hasReplicas && !wasRejected {
+	if !hasReplicas && !wasRejected && !o.copyLacksWorkload() {
 		return true // No pod is left to protect, and no trial speaks against the content.
 	}
 	return o.objectHasStableContent() && g.updateHasPassed()
@@ -218,7 +222,7 @@ func (o *observed) oldFiles() (_ files, known bool) {
 	if o.hasSavedPrevious() && o.export.Status.Untried.PreviousKind == o.target().kind {
 		return filesOf(o.previous), true
 	}
-	return filesOf(o.object), o.object != nil
+	return o.undamagedFiles()
 }
 
 // oldContentResult returns the content that a member delivers under holdContent.

@@ -2,6 +2,7 @@ package configexport
 
 import (
 	"slices"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -56,4 +57,20 @@ func (o *observed) isUnused() bool {
 		}
 	}
 	return len(o.workloadsThat(trial.Uses)) == 0
+}
+
+// workloadsIgnoreCopy reports whether the export has workloads, and none of them uses its object.
+func (o *observed) workloadsIgnoreCopy() bool { return o.isUnused() && len(o.existingWorkloads()) > 0 }
+
+// copyLacksWorkload reports whether a workload of an export with spec.copyOf is missing, as during a restore.
+func (o *observed) copyLacksWorkload() bool {
+	isMissing := func(name v1.Workload) bool { return o.workloads[name].missing }
+	return o.export.Spec.CopyOf != "" && slices.ContainsFunc(o.export.Spec.Restart, isMissing)
+}
+
+// hasRunSince reports whether a running container of a pod started before a time.
+func hasRunSince(pod *corev1.Pod, t time.Time) bool {
+	return slices.ContainsFunc(pod.Status.ContainerStatuses, func(c corev1.ContainerStatus) bool {
+		return c.State.Running != nil && c.State.Running.StartedAt.Time.Before(t)
+	})
 }

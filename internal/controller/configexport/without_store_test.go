@@ -169,7 +169,7 @@ func TestSeedWithoutStoreKeepsCopyOfRecreatedExport(t *testing.T) {
 	f.storeErr = errStoreDown
 	f.export().Status = v1.ConfigExportStatus{}
 	f.export().CreationTimestamp.Time = f.now
-	f.advance(2 * leftoverWindow)
+	f.advance(bake)
 	f.setImage("next") // No pod from before the export remains.
 	f.advance(2 * bake)
 	f.expectBlocked()
@@ -221,7 +221,7 @@ func TestCopyInOutage(t *testing.T) {
 		"a withdrawn change":  {before: func(f *copyFixture) { f.rollOut("crash") }},
 		"a trial":             {before: startRollout},
 		"an edited source":    {during: func(f *copyFixture) { f.export().Spec.Source.Prefix = "other/" }},
-		"a deleted copy":      {during: func(f *copyFixture) { delete(f.objects, "ConfigMap/web") }},
+		"a repaired copy":     {during: func(f *copyFixture) { delete(f.objects, "ConfigMap/web") }, wantReady: true},
 		"failing workloads":   {during: func(f *copyFixture) { f.export().Status.Rollout.FailsOnStable = true }},
 		"no copyOf":           {during: func(f *copyFixture) { f.export().Spec.CopyOf = "" }},
 		"a refused namespace": {during: func(f *copyFixture) { f.storeErr = errNotAllowed }},

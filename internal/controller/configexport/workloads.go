@@ -3,7 +3,6 @@ package configexport
 import (
 	"context"
 	"errors"
-	"slices"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -153,13 +152,10 @@ func (w workload) findStalePod(ctx context.Context, live client.Reader, export *
 	if err != nil && !apierrors.IsForbidden(err) { // A role that is only for restarts may not list pods.
 		return "", err
 	}
-	startedBefore := func(c corev1.ContainerStatus) bool {
-		return c.State.Running != nil && c.State.Running.StartedAt.Before(restarted)
-	}
 	for i := range pods.Items {
 		pod := &pods.Items[i]
 		usesObject := pod.DeletionTimestamp == nil && trial.Uses(&pod.Spec, export)
-		if usesObject && slices.ContainsFunc(pod.Status.ContainerStatuses, startedBefore) {
+		if usesObject && hasRunSince(pod, restarted.Time) {
 			return pod.Name, nil
 		}
 	}

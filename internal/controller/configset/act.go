@@ -3,6 +3,7 @@ package configset
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -71,6 +72,8 @@ func writeStatus(ctx context.Context, d *configsync.Driver, s *configsync.Store,
 	var delivered delivery
 	if set.Spec.WaitFor != "" && next.ready.Reason == v1.ReasonSynced {
 		delivered = o.readDelivery(ctx, d.Live, d.Cache, s)
+	} else if set.Spec.WaitFor != "" && slices.Contains(permanentFailures, next.ready.Reason) {
+		delivered = o.readExports(ctx, d.Cache, set.Spec.WaitFor)
 	}
 	if delivered.err != nil {
 		d.Enqueue(client.ObjectKeyFromObject(set), d.Period)
@@ -86,18 +89,23 @@ func writeStatus(ctx context.Context, d *configsync.Driver, s *configsync.Store,
 	}
 	outage := o.outage(next, delivered)
 	switch {
-	case verdict.Reason == v1.ReasonDelivered:
+	case podsRunKeys(verdict):
+		status.EverDelivered = true
 		status.DeliveredDigest = o.deliveryDigest(delivered.channel)
 	case outage.Reason == "":
 		status.DeliveredDigest = ""
-	case o.staysDelivered(ctx, d.Live, d.Cache):
+	default:
+		kept := o.verdictInOutage(ctx, d.Live, d.Cache)
+		if !podsRunKeys(kept) {
+			break
+		}
 		// Ready doesn't describe this cluster, so a restored one must still wait for the ConfigSet.
 		status.ObservedClusterID = ""
-		setDeliveryConditions(after, deliveredBy(set.Spec.WaitFor), o.sourceDigest)
+		setDeliveryConditions(after, kept, o.sourceDigest, false /* hasFailedBake */)
 		return d.ReportOutage(ctx, set, after, &status.SyncStatus, outage)
 	}
 	status.UnusedCopies = delivered.unusedCopies()
-	setDeliveryConditions(after, verdict, o.sourceDigest)
+	setDeliveryConditions(after, verdict, o.sourceDigest, delivered.hasFailedBake())
 	return d.Report(ctx, set, after, &status.SyncStatus, next.ready)
 }
 

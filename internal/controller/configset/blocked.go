@@ -43,8 +43,9 @@ func (o *observed) readBlocker(
 	if !isWithdrawn {
 		return none, err
 	}
-	exports, err := o.listExports(ctx, cache, first.Name)
-	return withdrawnEarlier(first.Name, delivery{channel: first, exports: exports}.failedPodMessage(), channel), err
+	earlier := o.readExports(ctx, cache, first.Name)
+	earlier.channel = first
+	return withdrawnEarlier(first.Name, earlier.failedPodMessage(), channel), earlier.err
 }
 
 // withdrawnEarlier returns the verdict on a change that was withdrawn before it reached the channel of

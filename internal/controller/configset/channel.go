@@ -24,7 +24,9 @@ func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, 
 		return delivery{err: client.IgnoreNotFound(err)}
 	}
 	status := &channel.Status
-	d := delivery{channel: channel}
+	d := o.readExports(ctx, cache, channel.Name)
+	d.channel = channel
+	d.wasDelivered = o.deliveryDigest(channel) == o.set.Status.DeliveredDigest
 	prefixes := configsync.RolledOutPrefixes(channel, o.set)
 	keys := o.declaredUnder(prefixes)
 	// A channel with layers rolls out only those sub-prefixes, such as app/eu/. If none of them has a declared
@@ -32,7 +34,6 @@ func (o *observed) readDelivery(ctx context.Context, live, cache client.Reader, 
 	// within one layer, because the channel would roll out any key that is added to it.
 	d.missesLayers = len(channel.Spec.Layers) > 0 && len(keys) == 0 && !slices.Contains(prefixes, o.set.Spec.Prefix)
 	d.channelSawKeys = status.ClusterID == o.clusterID && status.Revision >= int64(o.lastWrite(keys))
-	d.exports, d.err = o.listExports(ctx, cache, channel.Name)
 	if d.err != nil || !d.channelSawKeys || !rollsOutKeysOf(channel, o.set) {
 		return d
 	}

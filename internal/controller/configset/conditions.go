@@ -45,19 +45,28 @@ type delivery struct {
 	inStable, inCandidate bool
 	// blocker is the verdict if the channel starts no rollout until somebody acts, and otherwise the zero value.
 	blocker configsync.ConditionReason
-	// exports lists the ConfigExports that read the keys through the channel and test them on pods.
+	// exports lists the ConfigExports that read the keys through the channel. Their spec.templateHash is that of the
+	// deployed pod template.
 	exports []v1.ConfigExport
+	// missingExport is a ConfigExport that an original's annotation names, but that isn't deployed yet, or is "".
+	missingExport string
+	// isFirstInstall is set if the ConfigSet has never been Delivered.
+	isFirstInstall bool
+	// wasDelivered is set if the last verdict was Delivered or Baking, and neither keys nor rollout have changed.
+	wasDelivered bool
+	// storeIsDown is set if the stable release is unknown, and the exports' last records count.
+	storeIsDown bool
 }
 
 // deliveryCondition returns the reason and message of the conditions Reconciling and Stalled, on which deploy
-// tools wait. It returns the zero value if the ConfigSet has neither. d is used only if ready is Synced.
+// tools wait. It returns the zero value if the ConfigSet has neither. Unless ready is Synced, d has only exports.
 func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d delivery) configsync.ConditionReason {
 	name := set.Spec.WaitFor
 	switch {
 	case name == "", ready.Reason == v1.ReasonReplaced:
 		return configsync.ConditionReason{}
 	case slices.Contains(permanentFailures, ready.Reason):
-		return configsync.Reasonf(v1.ReasonKeysRefused, "%s", ready.Message)
+		return configsync.Reasonf(v1.ReasonKeysRefused, "%s", strings.TrimSpace(ready.Message+" "+d.keptSeedWarning()))
 	case ready.Reason != v1.ReasonSynced:
 		// Quote only the reason. Ready's message may hold a network error, which differs in each reconcile.
 		return configsync.Reasonf(v1.ReasonDelivering, "The keys aren't synced with the store: %s.", ready.Reason)
@@ -77,26 +86,26 @@ func deliveryCondition(set *v1.ConfigSet, ready configsync.ConditionReason, d de
 		return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s hasn't seen the keys yet. If that lasts, read its condition Ready.",
 			name)
 	case d.inStable && !d.otherKeysAreRollingOut():
-		// The channel has finished, but an export may still be testing the keys or may have rejected them.
-		return cmp.Or(d.exportBlocker(), deliveredBy(name))
+		return d.combineExports() // The channel has finished, but only the exports know what the pods run.
 	case d.blocker.Reason != "" && !d.inStable && !d.keysAreRollingOut():
 		return d.blocker
 	case d.inCandidate && isFinalWithdrawal(&d.channel.Status):
 		return configsync.Reasonf(v1.ReasonKeysWithdrawn, "The change was withdrawn. %s", d.withdrawalMessage())
 	case d.inCandidate && awaitsFirstRetry(&d.channel.Status):
 		return configsync.Reasonf(v1.ReasonDelivering, "The verdict waits for the first retry. %s", d.withdrawalMessage())
-	case d.switchBlocker().Reason != "":
-		return d.switchBlocker()
 	}
 	// The rollout is still to come or is running. Name the workload that may hold it up, such as a paused one.
-	if cause := d.manualUpdateMessage(); cause != "" {
+	cause := cmp.Or(d.missingCopyMessage(), d.manualUpdateMessage())
+	if cause != "" {
 		return configsync.Reasonf(v1.ReasonDelivering, "%s ConfigChannel %s: %s", cause, name, readyMessage(d.channel))
 	}
 	return configsync.Reasonf(v1.ReasonDelivering, "ConfigChannel %s: %s", name, readyMessage(d.channel))
 }
 
-func deliveredBy(channel string) configsync.ConditionReason {
-	return configsync.Reasonf(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", channel)
+// podsRunKeys reports whether a verdict ends the wait of deploy tools with success. Only conclave wait also waits
+// for the bake of untried content.
+func podsRunKeys(verdict configsync.ConditionReason) bool {
+	return verdict.Reason == v1.ReasonDelivered || verdict.Reason == v1.ReasonBaking
 }
 
 // withdrawalMessage describes the channel's withdrawal, beginning with the failed pod.
@@ -176,7 +185,7 @@ func readyMessage(channel *v1.ConfigChannel) string {
 // setDeliveryConditions sets Reconciling and Stalled from the result of deliveryCondition. Call it before
 // status.observedGeneration is updated, because it uses that field to detect a new generation. digest is the
 // hash of the ConfigSet's ConfigMaps and Secrets, and is empty if there are none or they weren't read.
-func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReason, digest string) {
+func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReason, digest string, hasFailedBake bool) {
 	status := &set.Status
 	if condition.Reason == "" {
 		status.ObservedDigest = ""
@@ -195,11 +204,12 @@ func setDeliveryConditions(set *v1.ConfigSet, condition configsync.ConditionReas
 	// doesn't raise the ConfigSet's generation. If such an edit caused Stalled, the tool would apply the revert,
 	// read the outdated Stalled before the operator has noticed, and fail again. So the ConfigSet stays
 	// Reconciling instead. The same goes for the reason ContentRejected, whose revert may change only a
-	// ConfigExport.
+	// ConfigExport, unless the content came with a pod template.
 	changedInPlace := digest != status.FirstDigest
 	keysFailed := condition.Reason == v1.ReasonKeysWithdrawn || condition.Reason == v1.ReasonKeysRefused
-	stalled := (keysFailed && !changedInPlace) || condition.Reason == v1.ReasonChannelMismatch
-	reconciling := !stalled && condition.Reason != v1.ReasonDelivered
+	podsFailed := condition.Reason == v1.ReasonContentRejected && hasFailedBake
+	stalled := ((keysFailed || podsFailed) && !changedInPlace) || condition.Reason == v1.ReasonChannelMismatch
+	reconciling := !stalled && !podsRunKeys(condition)
 	setCondition(set, v1.ConditionReconciling, reconciling, condition)
 	setCondition(set, v1.ConditionStalled, stalled, condition)
 }

@@ -100,9 +100,11 @@ func TestOnlyAGenerationsFirstContentStalls(t *testing.T) {
 		{3, "e", "ChannelMismatch", "Stalled"},
 		{4, "e", "", ""},
 		{5, "e", "ContentRejected", "Reconciling"},
+		{6, "e", "ContentRejected", "Stalled"}, // A bake has failed.
+		{7, "f", "Baking", ""},
 	} {
 		set.Generation = pass.generation
-		setDeliveryConditions(set, configsync.ConditionReason{Reason: pass.reason}, pass.digest)
+		setDeliveryConditions(set, configsync.ConditionReason{Reason: pass.reason}, pass.digest, pass.generation == 6)
 		set.Status.ObservedGeneration = pass.generation
 		for _, name := range []string{v1.ConditionReconciling, v1.ConditionStalled} {
 			if got := meta.IsStatusConditionTrue(set.Status.Conditions, name); got != (name == pass.want) {

@@ -25,7 +25,7 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 	digest := exchange.NewSourceDigest()
 	size := 0
 	for _, source := range o.set.Spec.DataFrom {
-		data, failure := readConfigMap(ctx, live, o.set.Namespace, source)
+		data, failure := o.readConfigMap(ctx, live, source)
 		for _, item := range data.Items() {
 			size += len(item.Key) + len(item.Value)
 		}
@@ -55,14 +55,14 @@ func (o *observed) readSources(ctx context.Context, live client.Reader) {
 }
 
 // readConfigMap returns the data of one entry of spec.dataFrom, and the reason why it is unusable, if any. A
-// missing optional ConfigMap counts as empty.
-func readConfigMap(ctx context.Context, live client.Reader, namespace string, source v1.DataSource) (
+// missing optional ConfigMap counts as empty. It also fills o.sourceAnnotations.
+func (o *observed) readConfigMap(ctx context.Context, live client.Reader, source v1.DataSource) (
 	exchange.ConfigData, configsync.ConditionReason,
 ) {
 	name := source.ConfigMapName
 	configMap := new(corev1.ConfigMap)
 	var failure configsync.ConditionReason
-	switch err := live.Get(ctx, client.ObjectKey{Namespace: namespace, Name: name}, configMap); {
+	switch err := live.Get(ctx, client.ObjectKey{Namespace: o.set.Namespace, Name: name}, configMap); {
 	case apierrors.IsNotFound(err) && source.Optional:
 	case apierrors.IsNotFound(err):
 		failure = configsync.Reasonf(v1.ReasonConfigMapMissing,
@@ -74,6 +74,8 @@ func readConfigMap(ctx context.Context, live client.Reader, namespace string, so
 	case configMap.Labels[v1.LabelExport] != "":
 		failure = configsync.Reasonf(v1.ReasonDataInvalid, "A ConfigExport writes ConfigMap %s, which could feed the keys back in a loop. "+
 			"Name another ConfigMap in spec.dataFrom.", name)
+	default:
+		o.sourceAnnotations[name] = configMap.Annotations
 	}
 	return exchange.ConfigData{Origin: "ConfigMap " + name, Prefix: source.Prefix,
 		Data: configMap.Data, BinaryData: configMap.BinaryData}, failure

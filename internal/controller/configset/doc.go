@@ -16,7 +16,7 @@
 //
 // channel.go observes the ConfigChannel of spec.waitFor, and conditions.go turns that into
 // the conditions Reconciling and Stalled.
-// exports.go adds what only the channel's exports know: untried content, and the failed pod.
+// exports.go adds what only the channel's exports know: whether the pods run the keys, and which pod failed.
 // blocked.go adds why the channel may never start a rollout: an emptied layer, or a failure in an earlier channel.
 // outage.go keeps the verdict Delivered while the store is unavailable.
 //

@@ -17,49 +17,45 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A ConfigSet with spec.waitFor reports when its keys have reached the pods. The channel's status alone can't
-// tell that, so this file also reads the ConfigExports that deliver the keys and test them on pods. With
-// spec.copyOf, an export writes a copy of a ConfigMap (the original) from the ConfigSet's spec.dataFrom.
-//
-// A release is a fixed copy of the keys, and the stable release is the one that the channel serves outside a
-// rollout. In an export's status, Digest is empty until the export has content, and AwaitsRelease means that the
-// stable release doesn't have the copy's keys yet.
+// A ConfigSet with spec.waitFor reports when its keys have reached the pods. Each ConfigExport judges that for its own
+// pods (package configexport/verdict), and records the result in status.delivery. This file combines those records.
+// With spec.copyOf, an export writes a copy of a ConfigMap (the original) from the ConfigSet's spec.dataFrom.
 
-// unreadReasons are the Ready reasons of an export that hasn't read its channel's stable release.
-var unreadReasons = []string{v1.ReasonSourceEmpty, v1.ReasonStoreRefused, v1.ReasonStoreUnavailable}
-
-// failedWriteReasons are the Ready reasons of an export that can't write its copy or its workload.
-var failedWriteReasons = []string{v1.ReasonConfigMapRefused, v1.ReasonConfigMapTaken, v1.ReasonRestartFailed}
-
-// listExports returns the namespace's exports that read the ConfigSet's keys through a channel and test them on
-// pods, sorted by name. They share memory with the cache, so they are read-only.
-func (o *observed) listExports(ctx context.Context, cache client.Reader, channel string) ([]v1.ConfigExport, error) {
+// readExports returns a delivery with the namespace's exports that read the ConfigSet's keys through a channel, sorted
+// by name. They share memory with the cache, so their maps, slices and pointers are read-only.
+func (o *observed) readExports(ctx context.Context, cache client.Reader, channel string) delivery {
 	var all v1.ConfigExportList
-	if err := cache.List(ctx, &all, client.InNamespace(o.set.Namespace), client.UnsafeDisableDeepCopy); err != nil {
-		return nil, err
+	d := delivery{isFirstInstall: !o.set.Status.EverDelivered}
+	d.err = cache.List(ctx, &all, client.InNamespace(o.set.Namespace), client.UnsafeDisableDeepCopy)
+	isDeployed := map[string]bool{}
+	for _, export := range all.Items {
+		deployed := configsync.DeployedTemplate(&export, o.sourceAnnotations[export.Spec.CopyOf])
+		// A deploy writes the original first, and the export last. In between, the new copy only looks unused.
+		isDeployed[export.Name] = deployed == export.Spec.TemplateHash || !export.Status.Unused
+		export.Spec.TemplateHash = deployed
+		if o.isReadBy(&export, channel) {
+			d.exports = append(d.exports, export)
+		}
 	}
-	exports := slices.DeleteFunc(all.Items, func(export v1.ConfigExport) bool {
-		return !o.isTestedBy(&export, channel) || o.isObsolete(&export)
-	})
-	slices.SortFunc(exports, func(a, b v1.ConfigExport) int { return strings.Compare(a.Name, b.Name) })
-	return exports, nil
+	slices.SortFunc(d.exports, func(a, b v1.ConfigExport) int { return strings.Compare(a.Name, b.Name) })
+	for _, annotations := range o.sourceAnnotations {
+		for key := range annotations {
+			name, namesExport := strings.CutPrefix(key, v1.AnnotationTemplatePrefix)
+			if namesExport && !isDeployed[name] {
+				d.missingExport = max(d.missingExport, name) // The order of a map varies, but the message must not.
+			}
+		}
+	}
+	return d
 }
 
-// isTestedBy reports whether an export has an active spec.rollout, and reads the ConfigSet's keys through a
-// channel.
-func (o *observed) isTestedBy(export *v1.ConfigExport, channel string) bool {
+// isReadBy reports whether an export reads the ConfigSet's keys through a channel. The copy of a dropped original
+// reads none.
+func (o *observed) isReadBy(export *v1.ConfigExport, channel string) bool {
 	spec := &export.Spec
-	isActive := spec.Rollout != nil && spec.ReconcilePolicy != v1.ReconcilePaused && export.DeletionTimestamp == nil
 	readsChannel := spec.Source.Channel == channel && sharesStore(o.set, export, spec.Cluster, spec.Source.Namespace)
-	if !isActive || !readsChannel {
-		return false
-	}
-	// Match the original by name, because an empty or missing ConfigMap declares no key.
-	isOriginal := func(source v1.DataSource) bool { return source.ConfigMapName == spec.CopyOf }
-	if slices.ContainsFunc(o.set.Spec.DataFrom, isOriginal) {
-		return true
-	}
-	return o.declaresKeyOf(export)
+	_, hasOriginal := o.sourceAnnotations[spec.CopyOf] // An empty original declares no key.
+	return readsChannel && export.DeletionTimestamp == nil && (hasOriginal || o.declaresKeyOf(export))
 }
 
 // declaresKeyOf reports whether the ConfigSet declares a key under one of the prefixes that an export reads.
@@ -74,48 +70,29 @@ func (o *observed) declaresKeyOf(export *v1.ConfigExport) bool {
 	return false
 }
 
-// isObsolete reports whether an export waits for keys that the ConfigSet doesn't declare, as when its original
-// has been dropped. The ConfigSet will never supply those keys, so it must not wait for that export.
-func (o *observed) isObsolete(export *v1.ConfigExport) bool {
-	hasNoRelease := export.Status.AwaitsRelease || export.Status.Digest == ""
-	podsLackCopy := failsToSwitch(export) && !export.Status.Unused // Pods need even an empty original's copy.
-	return hasNoRelease && !o.declaresKeyOf(export) && !podsLackCopy
+// isAwaited reports whether the verdict waits for an export. An export without spec.rollout may be in a later wave of
+// Argo CD, and a paused one delivers nothing. They only cause a warning.
+func isAwaited(export *v1.ConfigExport) bool {
+	return export.Spec.Rollout != nil && export.Spec.ReconcilePolicy != v1.ReconcilePaused
 }
 
-// failsToSwitch reports whether an export can't switch to the copy of the deployed pod template, as when a quota
-// refuses that copy. Apart from Ready, the export's status then still describes the previous deploy.
-func failsToSwitch(export *v1.ConfigExport) bool {
-	status := &export.Status
-	ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
-	writeFails := ready != nil && slices.Contains(failedWriteReasons, ready.Reason)
-	hasNewTemplate := export.Spec.TemplateHash != status.TemplateHash
-	// If the template of an undone deploy returns, its copy counts as unused until the switch.
-	templateMayHaveReturned := export.Spec.TemplateHash != "" && status.Unused
-	return writeFails && (hasNewTemplate || templateMayHaveReturned)
-}
-
-// switchBlocker quotes the first export that fails to switch, or returns the zero value.
-func (d delivery) switchBlocker() configsync.ConditionReason {
-	for i := range d.exports {
-		export := &d.exports[i]
-		if failsToSwitch(export) {
-			ready := meta.FindStatusCondition(export.Status.Conditions, v1.ConditionReady)
-			return configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
-		}
-	}
-	return configsync.ConditionReason{}
+// hasCurrentStatus reports whether an export's status describes its spec and the deployed pod template.
+func hasCurrentStatus(export *v1.ConfigExport) bool {
+	return export.Status.ObservedGeneration == export.Generation && export.Status.TemplateHash == export.Spec.TemplateHash
 }
 
 // maxUnusedCopies is the limit of status.unusedCopies.
 const maxUnusedCopies = 32
 
-// unusedCopies returns the exports' names if no workload refers to any of their copies, which means that no
+// unusedCopies returns the awaited exports' names if no workload refers to any of their copies, which means that no
 // rollout protects the pods. It returns nil if one copy is in use, or if one status is outdated.
 func (d delivery) unusedCopies() (names []string) {
 	for i := range d.exports {
 		export := &d.exports[i]
-		isOutdated := export.Status.ObservedGeneration != export.Generation || failsToSwitch(export)
-		if !export.Status.Unused || isOutdated {
+		if !isAwaited(export) {
+			continue
+		}
+		if !export.Status.Unused || !hasCurrentStatus(export) {
 			return nil
 		}
 		names = append(names, export.Name)
@@ -123,56 +100,105 @@ func (d delivery) unusedCopies() (names []string) {
 	return names[:min(len(names), maxUnusedCopies)]
 }
 
-// exportBlocker says why keys that are in the stable release haven't reached an export's pods, or returns the
-// zero value. Content can be stable without a rollout having tested it: a channel's first release is, and so is
-// the new source of an edited export. The export then withholds the content (status.Untried) and tests it by
-// itself. A final rejection takes precedence over exports that are still waiting. If nothing blocks the keys,
-// but they have skipped a trial, the result is Delivered with a warning.
-func (d delivery) exportBlocker() configsync.ConditionReason {
-	var blocker configsync.ConditionReason
-	for i := range d.exports {
-		export := &d.exports[i]
-		status := &export.Status
-		ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
-		switch {
-		case ready == nil || status.ObservedGeneration != export.Generation:
-			blocker = configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s hasn't read the keys yet.", export.Name)
-		case export.Spec.TemplateHash != "" && status.Unused:
-			// The workload has another template, so the export delivers nothing.
-		case ready.Reason == v1.ReasonContentRejected && isFinalRejection(status.Rollout, d.channel.Status.Stable):
-			return configsync.Reasonf(v1.ReasonContentRejected, "ConfigExport %s: %s", export.Name, ready.Message)
-		case status.SkippedTrial && status.AwaitsRelease && ready.Reason == v1.ReasonWorkloadFailing:
-			return configsync.Reasonf(v1.ReasonContentRejected,
-				"The change went out untried with a new pod template, and the pods fail. Roll the deploy back. ConfigExport %s: %s",
-				export.Name, ready.Message)
-		case status.Untried != nil, status.AwaitsRelease, status.Digest == "",
-			slices.Contains(unreadReasons, ready.Reason):
-			blocker = configsync.Reasonf(v1.ReasonDelivering, "ConfigExport %s: %s", export.Name, ready.Message)
-		}
-	}
-	return cmp.Or(d.switchBlocker(), blocker, d.deliveredUntried())
-}
-
-// deliveredUntried returns the verdict Delivered with a warning for each trial that the keys have skipped. It returns
-// the zero value if they have skipped none.
-func (d delivery) deliveredUntried() configsync.ConditionReason {
-	delivered := deliveredBy(d.channel.Name)
-	sentences := []string{delivered.Message}
+// combineExports returns the verdict on keys that are in the stable release. The worst result of an export counts.
+func (d delivery) combineExports() configsync.ConditionReason {
+	byReason := map[string]configsync.ConditionReason{}
+	var leftBehind, untried []string
 	if d.channel.Status.UntriedBy != "" {
-		sentences = append(sentences,
+		untried = append(untried,
 			fmt.Sprintf("Channel %s passed the change untried, because its workloads had no replicas.", d.channel.Status.UntriedBy))
 	}
 	for i := range d.exports {
 		export := &d.exports[i]
+		reason, message := d.resultOf(export)
+		switch {
+		case reason != v1.ReasonDelivered && !isAwaited(export):
+			leftBehind = append(leftBehind, notAwaitedWarning(export))
+		case reason != v1.ReasonDelivered:
+			byReason[reason] = configsync.Reasonf(reason, "ConfigExport %s: %s", export.Name, message)
+		case message != "":
+			leftBehind = append(leftBehind, fmt.Sprintf("ConfigExport %s: %s", export.Name, message))
+		}
 		warning := configsync.SkippedTrialWarning(export)
-		if export.Status.SkippedTrial && !slices.Contains(sentences, warning) {
-			sentences = append(sentences, warning)
+		if export.Status.SkippedTrial && !slices.Contains(untried, warning) {
+			untried = append(untried, warning)
 		}
 	}
-	if len(sentences) == 1 {
-		return configsync.ConditionReason{}
+	if d.missingExport != "" && !d.wasDelivered {
+		byReason[v1.ReasonDelivering] = configsync.Reasonf(v1.ReasonDelivering,
+			"ConfigExport %s is missing, or older than its ConfigMap. Unless a deploy is running, deploy again.", d.missingExport)
 	}
-	return configsync.Reasonf(delivered.Reason, "%s", strings.Join(sentences, " Warning: "))
+	success := cmp.Or(byReason[v1.ReasonBaking],
+		configsync.Reasonf(v1.ReasonDelivered, "The stable release of ConfigChannel %s has the keys.", d.channel.Name))
+	sentences := slices.Concat([]string{success.Message}, leftBehind, untried)
+	success = configsync.Reasonf(success.Reason, "%s", strings.Join(sentences, " Warning: "))
+	return cmp.Or(byReason[v1.ReasonContentRejected], byReason[v1.ReasonDelivering], success)
+}
+
+// resultOf compares an export's record with the stable release and the deployed pod template. With the reason
+// Delivered, the message is a warning or "".
+func (d delivery) resultOf(export *v1.ConfigExport) (reason, message string) {
+	status := &export.Status
+	record := status.Delivery
+	ready := meta.FindStatusCondition(status.Conditions, v1.ConditionReady)
+	switch {
+	case ready == nil || status.ObservedGeneration != export.Generation:
+		return v1.ReasonDelivering, "It hasn't read the keys yet."
+	case !hasCurrentStatus(export):
+		return v1.ReasonDelivering, "The new pod template has no copy yet. " + ready.Message
+	case record == nil && d.wasDelivered:
+		return v1.ReasonDelivered, "" // An operator of version 0.8.0 or older gave this verdict.
+	case record == nil:
+		return v1.ReasonDelivering, "It has no status.delivery. If that lasts, the CRDs are outdated: apply those of the operator's version."
+	case record.State == v1.DeliveryUnused:
+		return v1.ReasonDelivered, record.Message
+	case ready.Reason == v1.ReasonContentRejected && isFinalRejection(status.Rollout, d.channel.Status.Stable):
+		return v1.ReasonContentRejected, ready.Message
+	case record.Release != d.channel.Status.Stable && !d.storeIsDown:
+		return v1.ReasonDelivering, "It doesn't have the stable release yet. " + ready.Message
+	case record.State == v1.DeliveryComplete:
+		return v1.ReasonDelivered, record.Message
+	case record.State == v1.DeliveryBaking:
+		return v1.ReasonBaking, record.Message
+	case record.State == v1.DeliveryFailed && d.isFirstInstall && len(record.Proven) == 0:
+		return v1.ReasonDelivering, ready.Message // The pods may crash until their database runs.
+	case record.State == v1.DeliveryFailed:
+		return v1.ReasonContentRejected, record.Message
+	}
+	return v1.ReasonDelivering, strings.TrimSpace(record.Message + " " + ready.Message)
+}
+
+// hasFailedBake reports whether an export's pods fail on content that came with their template.
+func (d delivery) hasFailedBake() bool {
+	return slices.ContainsFunc(d.exports, func(export v1.ConfigExport) bool {
+		return export.Status.Delivery != nil && export.Status.Delivery.State == v1.DeliveryFailed
+	})
+}
+
+// notAwaitedWarning names an export that the verdict leaves behind, and its workloads.
+func notAwaitedWarning(export *v1.ConfigExport) string {
+	cause := "has no spec.rollout"
+	if export.Spec.ReconcilePolicy == v1.ReconcilePaused {
+		cause = "is paused"
+	}
+	var workloads []string
+	for _, w := range export.Spec.Restart {
+		workloads = append(workloads, w.Kind+" "+w.Name)
+	}
+	return fmt.Sprintf("ConfigExport %s %s, and %s may still run old values.",
+		export.Name, cause, cmp.Or(strings.Join(workloads, ", "), "its pods"))
+}
+
+// missingCopyMessage quotes an export whose new pod template has no copy, as when a quota refuses it, or returns "".
+func (d delivery) missingCopyMessage() string {
+	for i := range d.exports {
+		export := &d.exports[i]
+		if isAwaited(export) && export.Status.TemplateHash != export.Spec.TemplateHash {
+			_, message := d.resultOf(export)
+			return fmt.Sprintf("ConfigExport %s: %s", export.Name, message)
+		}
+	}
+	return ""
 }
 
 // isFinalRejection reports whether a deploy tool should give up on a release that an export tests by itself
@@ -196,20 +222,21 @@ func (d delivery) failedPodMessage() string {
 	if slices.ContainsFunc(d.exports, isAhead) {
 		return strings.TrimSpace(configsync.TemplateAheadWarning + " " + d.rejectionMessage())
 	}
-	for i := range d.exports {
-		export := &d.exports[i]
-		keepsSeed := export.Spec.TemplateHash != "" && export.Status.AwaitsRelease && !export.Status.Unused
-		if keepsSeed {
-			return strings.TrimSpace(keptSeedWarning(export) + " " + d.rejectionMessage())
-		}
-	}
-	return d.rejectionMessage()
+	return strings.TrimSpace(d.keptSeedWarning() + " " + d.rejectionMessage())
 }
 
-// keptSeedWarning says that a withdrawal or an undo doesn't reach the copy of a pod template.
-func keptSeedWarning(export *v1.ConfigExport) string {
-	return fmt.Sprintf("Warning: the pods of ConfigExport %s keep the configuration that came with their template. "+
-		"To take it back, roll the whole deploy back, as with helm rollback.", export.Name)
+// keptSeedWarning says that a refusal, a withdrawal or an undo doesn't reach the copy of a pod template, or is "".
+func (d delivery) keptSeedWarning() string {
+	for i := range d.exports {
+		export := &d.exports[i]
+		status := &export.Status
+		getsSeed := status.TemplateHash != export.Spec.TemplateHash || (status.AwaitsRelease && !status.Unused)
+		if export.Spec.TemplateHash != "" && isAwaited(export) && getsSeed {
+			return fmt.Sprintf("Warning: the pods of ConfigExport %s keep the configuration that came with their template. "+
+				"To take it back, roll the whole deploy back, as with helm rollback.", export.Name)
+		}
+	}
+	return ""
 }
 
 // rejectionMessage returns the Ready message of an export that rejected the release of the channel's last

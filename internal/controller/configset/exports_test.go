@@ -15,112 +15,110 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-func TestDeliveryConditionWaitsForExports(t *testing.T) {
-	type status = v1.ConfigExportStatus
-	seeded := status{Digest: "new", SkippedTrial: true, AwaitsRelease: true}
+// deliveredExport returns an export whose pods run release v2, from template a's copy of the ConfigMap "files".
+func deliveredExport() *v1.ConfigExport {
+	export := &v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}}
+	export.Spec = v1.ConfigExportSpec{
+		CopyOf: "files", TemplateHash: "a", Source: v1.ExportSource{Channel: "live"},
+		Rollout: new(v1.ExportRollout), Restart: []v1.Workload{{Kind: "Deployment", Name: "web"}},
+	}
+	export.Status.TemplateHash = "a"
+	export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: "Synced", Message: "the cause"}}
+	export.Status.Delivery = &v1.ExportDelivery{State: v1.DeliveryComplete, Release: "v2"}
+	return export
+}
+
+// stableDelivery returns a delivery whose keys are in the stable release v2.
+func stableDelivery(export *v1.ConfigExport) delivery {
+	channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{Stable: "v2"}}
+	return delivery{channel: channel, channelSawKeys: true, inStable: true, exports: []v1.ConfigExport{*export}}
+}
+
+func expectVerdict(t *testing.T, name string, d delivery, want, says string) {
+	t.Helper()
+	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
+	got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
+	if got.Reason != want || !strings.Contains(got.Message, says) {
+		t.Errorf("%s: got %s (%s), want %s and %q", name, got.Reason, got.Message, want, says)
+	}
+}
+
+func TestDeliveryConditionNeedsRecords(t *testing.T) {
+	for state, want := range map[v1.DeliveryState]string{
+		"Complete": "Delivered", "Unused": "Delivered", "Baking": "Baking", "Failed": "ContentRejected",
+		"Pending": "Delivering", "Updating": "Delivering", "FromALaterVersion": "Delivering",
+	} {
+		export := deliveredExport()
+		export.Status.Delivery.State = state
+		export.Status.Delivery.Message = "a detail"
+		d := stableDelivery(export)
+		d.exports = append(d.exports, *deliveredExport())
+		expectVerdict(t, string(state), d, want, "ConfigExport web: a detail")
+	}
+	type export = v1.ConfigExport
+	for _, c := range []struct {
+		name, want, says string
+		change           func(*export, *delivery)
+	}{
+		{"just edited", "Delivering", "hasn't read", func(e *export, _ *delivery) { e.Generation++ }},
+		{"an older release", "Delivering", "the cause", func(e *export, _ *delivery) { e.Status.Delivery.Release = "v1" }},
+		{"a failed switch from an unused copy", "Delivering", "the cause", func(e *export, _ *delivery) {
+			e.Spec.TemplateHash = "b"
+			e.Status.Delivery.State = v1.DeliveryUnused
+		}},
+		{"a failed switch before the keys are stable", "Delivering", "the cause", func(e *export, d *delivery) {
+			e.Spec.TemplateHash = "b"
+			d.inStable = false
+		}},
+		{"a paused export", "Delivered", "is paused, and Deployment web", func(e *export, _ *delivery) {
+			e.Spec.ReconcilePolicy = v1.ReconcilePaused
+			e.Status.Delivery.Release = "v1"
+		}},
+		{"no rollout", "Delivered", "no spec.rollout, and Deployment web", func(e *export, _ *delivery) {
+			e.Spec.Rollout = nil
+			e.Status.Delivery.State = v1.DeliveryUpdating
+		}},
+		{"a first install crashes", "Delivering", "the cause", func(e *export, d *delivery) {
+			e.Status.Delivery.State = v1.DeliveryFailed
+			d.isFirstInstall = true
+		}},
+		{"older CRDs", "Delivering", "CRDs are outdated", func(e *export, _ *delivery) { e.Status.Delivery = nil }},
+		{"an upgrade from 0.8.0", "Delivered", "", func(e *export, d *delivery) {
+			e.Status.Delivery = nil
+			d.wasDelivered = true
+		}},
+	} {
+		d := stableDelivery(deliveredExport())
+		c.change(&d.exports[0], &d)
+		expectVerdict(t, c.name, d, c.want, c.says)
+	}
+}
+
+func TestDeliveryConditionAfterOwnTrial(t *testing.T) {
+	type attempt = v1.ExportOwnTrial
 	ended := new(metav1.Time)
-	tried := func(release, cause string, retries int32, rejected *metav1.Time) status {
-		attempt := &v1.ExportOwnTrial{Release: release, Cause: cause, Retries: retries, RejectedTime: rejected}
-		return status{Digest: "old", Untried: new(v1.ExportUntried), Rollout: &v1.ExportRolloutStatus{OwnTrial: attempt}}
-	}
 	for _, c := range []struct {
-		name, ready, want string
-		status            status
+		name, want string
+		attempt    attempt
 	}{
-		{"synced", "Synced", "Delivered", status{Digest: "new"}},
-		{"its workload comes later", "WorkloadMissing", "Delivered", status{Digest: "new"}},
-		{"just edited", "Synced", "Delivering", status{Digest: "old", SyncStatus: v1.SyncStatus{ObservedGeneration: -1}}},
-		{"before a takeover", "ConfigMapTaken", "Delivering", status{}},
-		{"a renamed channel", "SourceEmpty", "Delivering", status{Digest: "old"}},
-		{"a new template's pods start", "Synced", "Delivering", seeded},
-		{"a new template's pods fail", "WorkloadFailing", "ContentRejected", seeded},
-		{"in its trial", "Progressing", "Delivering", tried("v2", "", 0, nil)},
-		{"before the first retry", "ContentRejected", "Delivering", tried("v2", "never-worked", 0, ended)},
-		{"in the first retry", "ContentRejected", "Delivering", tried("v2", "never-worked", 1, nil)},
-		{"after the first retry", "ContentRejected", "ContentRejected", tried("v2", "never-worked", 1, ended)},
-		{"in the second retry", "ContentRejected", "ContentRejected", tried("v2", "never-worked", 2, nil)},
-		{"without a retry", "ContentRejected", "ContentRejected", tried("v2", "evidence", 0, ended)},
-		{"just after a fix", "ContentRejected", "Delivering", tried("v1", "evidence", 0, ended)},
+		{"before the first retry", "Delivering", attempt{Release: "v2", Cause: "never-worked", RejectedTime: ended}},
+		{"in the first retry", "Delivering", attempt{Release: "v2", Cause: "never-worked", Retries: 1}},
+		{"after it", "ContentRejected", attempt{Release: "v2", Cause: "never-worked", Retries: 1, RejectedTime: ended}},
+		{"in the second retry", "ContentRejected", attempt{Release: "v2", Cause: "never-worked", Retries: 2}},
+		{"without a retry", "ContentRejected", attempt{Release: "v2", Cause: "evidence", RejectedTime: ended}},
+		{"just after a fix", "Delivering", attempt{Release: "v1", Cause: "evidence", RejectedTime: ended}},
 	} {
-		c.status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: c.ready}}
-		channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{Stable: "v2"}}
-		d := delivery{channel: channel, channelSawKeys: true, inStable: true, exports: []v1.ConfigExport{{Status: c.status}}}
-		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
-		if got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d); got.Reason != c.want {
-			t.Errorf("%s: got %s, want %s", c.name, got.Reason, c.want)
-		}
+		export := deliveredExport()
+		export.Status.Delivery.State = v1.DeliveryPending
+		export.Status.Conditions[0].Reason = v1.ReasonContentRejected
+		export.Status.Rollout = &v1.ExportRolloutStatus{OwnTrial: &c.attempt}
+		expectVerdict(t, c.name, stableDelivery(export), c.want, "the cause")
 	}
 }
 
-func TestDeliveryConditionWaitsForTemplateCopy(t *testing.T) {
-	for _, c := range []struct {
-		name, hash, ready string
-		unused            bool
-		want              string
-	}{
-		{"a quota refuses the new copy", "b", "ConfigMapRefused", false, "Delivering"},
-		{"the new copy has another owner", "b", "ConfigMapTaken", false, "Delivering"},
-		{"a rollback can't restart", "b", "RestartFailed", false, "Delivering"},
-		{"the one copy for all templates is refused", "", "ConfigMapRefused", false, "Delivering"},
-		{"a returning template's seed is refused", "a", "ConfigMapRefused", true, "Delivering"},
-		{"the copy is current, but restarts are off", "a", "RestartFailed", false, "Delivered"},
-		{"the workload has another template", "a", "Synced", true, "Delivered"},
-	} {
-		export := v1.ConfigExport{
-			Spec:   v1.ConfigExportSpec{TemplateHash: c.hash},
-			Status: v1.ConfigExportStatus{TemplateHash: "a", Digest: "old", Unused: c.unused},
-		}
-		export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: c.ready, Message: "the cause"}}
-		exports := []v1.ConfigExport{export}
-		d := delivery{channel: new(v1.ConfigChannel), channelSawKeys: true, inStable: true, exports: exports}
-		set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
-		got := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSynced}, d)
-		if got.Reason != c.want {
-			t.Errorf("%s: got %s, want %s", c.name, got.Reason, c.want)
-		}
-		showsCause := strings.HasSuffix(got.Message, "the cause") && d.unusedCopies() == nil
-		if c.want == "Delivering" && !showsCause {
-			t.Errorf("%s: got %q and the unused copies %q, want only the cause", c.name, got.Message, d.unusedCopies())
-		}
-	}
-}
-
-func TestRefusedTemplateCopyBlocksInEveryState(t *testing.T) {
+func TestVerdictFollowsTemplateOfOriginal(t *testing.T) {
 	o := newObserved(&v1.ConfigSet{
-		Spec: v1.ConfigSetSpec{WaitFor: "live", DataFrom: []v1.DataSource{{ConfigMapName: "empty"}}},
-	})
-	channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Name: "live"}}
-	export := v1.ConfigExport{
-		ObjectMeta: metav1.ObjectMeta{Name: "web"},
-		Spec: v1.ConfigExportSpec{
-			CopyOf: "empty", TemplateHash: "b", Source: v1.ExportSource{Channel: "live"}, Rollout: new(v1.ExportRollout),
-		},
-	}
-	export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: "ConfigMapRefused", Message: "quota"}}
-
-	inRollout := delivery{channel: channel, channelSawKeys: true, exports: []v1.ConfigExport{export}}
-	got := deliveryCondition(o.set, configsync.ConditionReason{Reason: v1.ReasonSynced}, inRollout)
-	if want := "ConfigExport web: quota"; got.Message != want {
-		t.Errorf("before the keys are stable: got %q, want %q", got.Message, want)
-	}
-
-	scheme := runtime.NewScheme()
-	if err := v1.AddToScheme(scheme); err != nil {
-		t.Fatal(err)
-	}
-	o.set.Status.DeliveredDigest = o.deliveryDigest(channel)
-	for reason, want := range map[string]bool{"ConfigMapRefused": false, "Synced": true} {
-		export.Status.Conditions[0].Reason = reason
-		kube := fake.NewClientBuilder().WithScheme(scheme).WithObjects(channel, &export).Build()
-		if got := o.staysDelivered(t.Context(), kube, kube); got != want {
-			t.Errorf("in an outage with %s: staysDelivered() = %t, want %t", reason, got, want)
-		}
-	}
-}
-
-func TestOutageWaitsForSwitchToNewTemplate(t *testing.T) {
-	o := newObserved(&v1.ConfigSet{
-		Spec: v1.ConfigSetSpec{WaitFor: "live", DataFrom: []v1.DataSource{{ConfigMapName: "web"}}},
+		Spec: v1.ConfigSetSpec{WaitFor: "live", DataFrom: []v1.DataSource{{ConfigMapName: "files"}}},
 	})
 	channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Name: "live"}}
 	o.set.Status.DeliveredDigest = o.deliveryDigest(channel)
@@ -128,19 +126,20 @@ func TestOutageWaitsForSwitchToNewTemplate(t *testing.T) {
 	if err := v1.AddToScheme(scheme); err != nil {
 		t.Fatal(err)
 	}
-	for hash, want := range map[string]bool{"a": false, "b": true} {
-		export := &v1.ConfigExport{
-			ObjectMeta: metav1.ObjectMeta{Name: "web"},
-			Spec: v1.ConfigExportSpec{
-				CopyOf: "web", TemplateHash: "b", Source: v1.ExportSource{Channel: "live"}, Rollout: new(v1.ExportRollout),
-			},
-			Status: v1.ConfigExportStatus{TemplateHash: hash, Digest: "same"},
-		}
-		kube := fake.NewClientBuilder().WithScheme(scheme).WithObjects(channel, export).Build()
-		if got := o.staysDelivered(t.Context(), kube, kube); got != want {
-			t.Errorf("with the copy of template %s: staysDelivered() = %t, want %t", hash, got, want)
+	kube := fake.NewClientBuilder().WithScheme(scheme).WithObjects(channel, deliveredExport()).Build()
+	if got := o.readExports(t.Context(), kube, "live").exports; len(got) > 0 {
+		t.Errorf("without the original: got the exports %v, want none", got)
+	}
+	for hash, want := range map[string]string{"a": "Delivered", "b": "Delivering"} {
+		o.sourceAnnotations["files"] = map[string]string{v1.AnnotationTemplatePrefix + "web": hash}
+		if got := o.verdictInOutage(t.Context(), kube, kube).Reason; got != want {
+			t.Errorf("template %s: verdictInOutage = %s, want %s", hash, got, want)
 		}
 	}
+	o.sourceAnnotations["files"] = map[string]string{v1.AnnotationTemplatePrefix + "worker": "a"}
+	d := stableDelivery(deliveredExport())
+	d.missingExport = o.readExports(t.Context(), kube, "live").missingExport
+	expectVerdict(t, "a missing export", d, "Delivering", "worker is missing")
 }
 
 func TestDeliveryConditionSelectsExports(t *testing.T) {
@@ -157,14 +156,14 @@ func TestDeliveryConditionSelectsExports(t *testing.T) {
 		"other keys":           {func(s *spec) { s.Source.Prefix = "app/old/" }, false},
 		"another channel":      {func(s *spec) { s.Source.Channel = "other" }, false},
 		"another cluster":      {func(s *spec) { s.Cluster.Name = "other" }, false},
-		"no rollout":           {func(s *spec) { s.Rollout = nil }, false},
-		"paused":               {func(s *spec) { s.ReconcilePolicy = v1.ReconcilePaused }, false},
+		"no rollout":           {func(s *spec) { s.Rollout = nil }, true},
+		"paused":               {func(s *spec) { s.ReconcilePolicy = v1.ReconcilePaused }, true},
 	} {
 		export := &v1.ConfigExport{
 			Spec: spec{Source: v1.ExportSource{Prefix: "app/web/", Channel: "live"}, Rollout: new(v1.ExportRollout)},
 		}
 		c.change(&export.Spec)
-		if o.isTestedBy(export, o.set.Spec.WaitFor) != c.counts {
+		if o.isReadBy(export, o.set.Spec.WaitFor) != c.counts {
 			t.Errorf("%s: want %t", name, c.counts)
 		}
 	}
@@ -235,7 +234,7 @@ func TestDeliveringBeginsWithManualUpdate(t *testing.T) {
 func TestDeliveryConditionWarnsOfSkippedTrials(t *testing.T) {
 	export := v1.ConfigExport{
 		Spec:   v1.ConfigExportSpec{CopyOf: "web"},
-		Status: v1.ConfigExportStatus{Digest: "new", SkippedTrial: true},
+		Status: v1.ConfigExportStatus{SkippedTrial: true, Delivery: &v1.ExportDelivery{State: v1.DeliveryComplete}},
 	}
 	export.Status.Conditions = []metav1.Condition{{Type: v1.ConditionReady, Reason: v1.ReasonSynced}}
 	channel := &v1.ConfigChannel{Status: v1.ConfigChannelStatus{UntriedBy: "staging"}}
@@ -249,15 +248,17 @@ func TestDeliveryConditionWarnsOfSkippedTrials(t *testing.T) {
 	}
 }
 
-func TestWithdrawalMessageNamesKeptSeed(t *testing.T) {
+func TestFailureNamesKeptSeed(t *testing.T) {
+	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
 	for _, keepsSeed := range []bool{true, false} {
-		export := v1.ConfigExport{
-			Spec:   v1.ConfigExportSpec{TemplateHash: "b"},
-			Status: v1.ConfigExportStatus{AwaitsRelease: keepsSeed},
-		}
-		got := delivery{channel: new(v1.ConfigChannel), exports: []v1.ConfigExport{export}}.withdrawalMessage()
-		if strings.Contains(got, keptSeedWarning(&export)) != keepsSeed {
-			t.Errorf("withdrawalMessage with awaitsRelease %t = %q", keepsSeed, got)
+		export := deliveredExport()
+		export.Status.AwaitsRelease = keepsSeed
+		d := stableDelivery(export)
+		refusal := deliveryCondition(set, configsync.ConditionReason{Reason: v1.ReasonSchemaViolation}, d)
+		for _, got := range []string{d.withdrawalMessage(), refusal.Message} {
+			if strings.Contains(got, "came with their template") != keepsSeed {
+				t.Errorf("with awaitsRelease %t, the message is %q", keepsSeed, got)
+			}
 		}
 	}
 }

@@ -44,6 +44,8 @@ type observed struct {
 	dataFailure configsync.ConditionReason
 	// sourceDigest is a hash of the ConfigMaps in spec.dataFrom, and of the versions of the Secrets in spec.secretData.
 	sourceDigest string
+	// sourceAnnotations has the annotations of each existing ConfigMap of spec.dataFrom, by its name.
+	sourceAnnotations map[string]map[string]string
 	// revisions has the revision of each key that was read.
 	revisions map[string]uint64
 	// upToDate is true for each key that is stored with its declared value and type.
@@ -70,6 +72,8 @@ func newObserved(set *v1.ConfigSet) *observed {
 		declared:  map[string]store.Operation{},
 		revisions: map[string]uint64{},
 		upToDate:  map[string]bool{},
+
+		sourceAnnotations: map[string]map[string]string{},
 	}
 	if set.DeletionTimestamp == nil && !hasSources(set) {
 		o.declare(nil)

@@ -5,7 +5,6 @@ import (
 	"crypto/sha256"
 	"encoding/json"
 	"fmt"
-	"slices"
 
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -31,23 +30,21 @@ func (o *observed) outage(next decision, d delivery) configsync.ConditionReason 
 	return failure
 }
 
-// staysDelivered reports whether the ConfigSet declares the keys that were last delivered, no rollout or trial
-// has begun since, and no pod template lacks its copy. It reads only from Kubernetes.
-func (o *observed) staysDelivered(ctx context.Context, live, cache client.Reader) bool {
+// verdictInOutage returns the exports' verdict if the ConfigSet declares the keys that were last delivered, and no
+// rollout has begun since. Otherwise it returns the zero value. It reads only from Kubernetes.
+func (o *observed) verdictInOutage(ctx context.Context, live, cache client.Reader) configsync.ConditionReason {
 	if !configsync.WasDelivered(o.set) || o.dataFailure.Reason != "" {
-		return false
+		return configsync.ConditionReason{}
 	}
-	channel := new(v1.ConfigChannel)
-	err := live.Get(ctx, client.ObjectKey{Namespace: o.set.Namespace, Name: o.set.Spec.WaitFor}, channel)
-	if err != nil || o.deliveryDigest(channel) != o.set.Status.DeliveredDigest {
-		return false
+	d := o.readExports(ctx, cache, o.set.Spec.WaitFor)
+	d.channel = new(v1.ConfigChannel)
+	err := live.Get(ctx, client.ObjectKey{Namespace: o.set.Namespace, Name: o.set.Spec.WaitFor}, d.channel)
+	if err != nil || d.err != nil || o.deliveryDigest(d.channel) != o.set.Status.DeliveredDigest {
+		return configsync.ConditionReason{}
 	}
-	exports, err := o.listExports(ctx, cache, channel.Name)
-	isPending := func(export v1.ConfigExport) bool {
-		awaitsSwitch := export.Spec.TemplateHash != export.Status.TemplateHash
-		return export.Status.Untried != nil || awaitsSwitch || failsToSwitch(&export)
-	}
-	return err == nil && !slices.ContainsFunc(exports, isPending)
+	d.wasDelivered = true
+	d.storeIsDown = true
+	return d.combineExports()
 }
 
 // deliveryDigest returns a hash of the declared keys and the channel's last rollout. It doesn't use the generation,

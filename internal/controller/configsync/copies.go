@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -18,6 +19,17 @@ func DigestFiles(files map[string]string) string {
 		fmt.Fprintf(hash, "%q %d %s", name, len(files[name]), files[name])
 	}
 	return fmt.Sprintf("%x", hash.Sum(nil))
+}
+
+var templateHashPattern = regexp.MustCompile(`^[0-9a-f]{1,10}$`)
+
+// DeployedTemplate returns an export's spec.templateHash, unless its original's annotations override that.
+func DeployedTemplate(export *v1.ConfigExport, annotations map[string]string) string {
+	hash := annotations[v1.AnnotationTemplatePrefix+export.Name]
+	if export.Spec.TemplateHash != "" && templateHashPattern.MatchString(hash) {
+		return hash
+	}
+	return export.Spec.TemplateHash
 }
 
 // SkippedTrialWarning explains status.skippedTrial.

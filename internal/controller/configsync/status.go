@@ -153,7 +153,8 @@ func (d *Driver) writeStatus(
 	if err := d.Client.Status().Patch(ctx, after, OptimisticPatch(before)); err != nil {
 		return fmt.Errorf("write the status: %w", err)
 	}
-	d.wroteStatus = true
+	// The patch changes nothing if it has only fields that an older CRD lacks.
+	d.wroteStatus = d.wroteStatus || after.GetResourceVersion() != before.GetResourceVersion()
 	if d.tracker != nil {
 		d.tracker.recordWrite(after)
 	}

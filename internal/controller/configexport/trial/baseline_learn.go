@@ -34,7 +34,7 @@ func (d *decider) refreshBaselineExits() {
 		}
 		all = all.merge(recorded)
 		for _, p := range steady {
-			all = all.merge(baselineExitsOf(w, p, d.now, 0))
+			all = all.merge(d.learnableExits(w, p, 0))
 		}
 	}
 	d.state.baselineExits = all
@@ -45,7 +45,7 @@ func (d *decider) refreshBaselineExits() {
 func (d *decider) provenBaselineExits(w *Workload) (proven baselineExits) {
 	for _, p := range d.stablePods(w) {
 		// With a grace period of 0, a crash doesn't qualify while its container is still down.
-		proven = proven.merge(baselineExitsOf(w, p, d.now, 0))
+		proven = proven.merge(d.learnableExits(w, p, 0))
 	}
 	for _, baseline := range d.likelyBaselineExits(w) {
 		if d.state.baselineExits.indexOf(baseline) >= 0 { // A pod has recovered from a similar exit before.
@@ -59,9 +59,18 @@ func (d *decider) provenBaselineExits(w *Workload) (proven baselineExits) {
 // about to recover.
 func (d *decider) likelyBaselineExits(w *Workload) (likely baselineExits) {
 	for _, p := range d.stablePods(w) {
-		likely = likely.merge(baselineExitsOf(w, p, d.now, recoveryTime))
+		likely = likely.merge(d.learnableExits(w, p, recoveryTime))
 	}
 	return likely
+}
+
+// learnableExits is like baselineExitsOf, but omits late crashes while untried content may be their cause.
+func (d *decider) learnableExits(w *Workload, p *Pod, grace time.Duration) baselineExits {
+	found := baselineExitsOf(w, p, d.now, grace)
+	if slices.ContainsFunc(d.exports, func(e *decodedExport) bool { return e.IsBaking }) {
+		return slices.DeleteFunc(found, isLateCrash)
+	}
+	return found
 }
 
 // baselineExitsOf returns the exits that can be learned from p. See seemsToRecoverFrom for grace.

@@ -201,6 +201,7 @@ func observeStatefulSet(o *appsv1.StatefulSet, pods []corev1.Pod) Workload {
 
 func observeDaemonSet(exports []*v1.ConfigExport, o *appsv1.DaemonSet, pods []corev1.Pod) Workload {
 	w := Workload{Kind: "DaemonSet", Replicas: int(o.Status.DesiredNumberScheduled)}
+	w.Stale = w.Replicas == 0 && o.Status.ObservedGeneration < o.Generation // Its nodes aren't counted yet.
 	w.NoTrial = trialrule.WhyNoTrial(trialrule.Workload{Kind: w.Kind}).String()
 	// A pod counts as current if it has the template's restart annotation and copy of every export.
 	w.Pods = podsOf(o, pods, func(p *corev1.Pod) bool {

@@ -86,6 +86,10 @@ type Export struct {
 	WriteRefused bool
 	// KeysAreStable is set if the store's current keys are known to give the stable content.
 	KeysAreStable bool
+	// IsBaking is set while pods may run content that had no trial, and hasn't passed BakeUntried.
+	IsBaking bool
+	// Unproven lists digests that were withdrawn, or never passed that bake. A return to them is no revert.
+	Unproven []string
 }
 
 // gotCandidate reports whether the channel's reply to this export is a candidate.

@@ -1,6 +1,7 @@
 package trial
 
 import (
+	"fmt"
 	"slices"
 	"time"
 )
@@ -89,9 +90,38 @@ func (w *Workload) hasOutdatedPod(now time.Time) bool {
 	return w.hasPod(func(p *Pod) bool { return !p.Current && !p.isBlocked(now) })
 }
 
-// RunsCurrentTemplate reports whether a pod of the current template is ready, and no outdated pod runs.
+// RunsCurrentTemplate reports whether a pod of the current template is ready, and no outdated pod runs. Without a
+// readiness probe, a pod in a crash loop is ready after each restart, which doesn't count.
 func (w *Workload) RunsCurrentTemplate(now time.Time) bool {
-	return w.hasPod(func(p *Pod) bool { return p.Current && p.Ready }) && !w.hasOutdatedPod(now)
+	isReady := func(p *Pod) bool { return p.Current && p.Ready && !p.mayBeCrashLooping(now) }
+	return w.hasPod(isReady) && !w.hasOutdatedPod(now)
+}
+
+// DescribeUpdate returns a sentence that says why RunsCurrentTemplate is false.
+func (w *Workload) DescribeUpdate(now time.Time) string {
+	blocker := w.blocker(now)
+	switch {
+	case blocker.exists():
+		return fmt.Sprintf("%s can't start its new pods: %s.", w, blocker.Text)
+	case w.hasOutdatedPod(now):
+		return fmt.Sprintf("%s still has old pods.", w)
+	}
+	return fmt.Sprintf("%s has no ready pod yet.", w)
+}
+
+// IsScaledToZero reports whether w wants no pods, and has none left.
+func (w *Workload) IsScaledToZero() bool {
+	return w.hasNoReplicas() && !w.Stale && !w.hasPod(func(*Pod) bool { return true })
+}
+
+// CurrentPodFrom names a ready pod of the current template that has run since before a time, or returns "".
+func (w *Workload) CurrentPodFrom(before time.Time) string {
+	for _, p := range w.Pods {
+		if p.Current && p.Ready && p.Started.Before(before) {
+			return p.Name
+		}
+	}
+	return ""
 }
 
 // shortage returns why one of the workload's own pods finds no node or quota, or the zero value.

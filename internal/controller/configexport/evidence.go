@@ -1,0 +1,169 @@
+package configexport
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/verdict"
+)
+
+// This file collects the evidence from which package verdict decides whether an export has delivered.
+
+// listedPods holds the pods of one workload.
+type listedPods struct {
+	// pods are those that the workload's selector matches.
+	pods     []corev1.Pod
+	workload *trial.Workload
+	// isForbidden is set if the operator may not list pods, as with a role that is only for restarts.
+	isForbidden bool
+}
+
+// needsPods reports whether an export's verdict or seed depends on pods, even if it follows no rollout now.
+func (o *observed) needsPods() bool {
+	record := verdict.Recorded(&o.export.Status)
+	isOpen := record.Digest == "" || len(record.Awaited) > 0 || record.Bake != nil
+	return o.export.Spec.Source.Channel != "" && isOpen
+}
+
+// observePods sets o.pods. It lists only the pods that the group doesn't have.
+func (r *reconciler) observePods(ctx context.Context, g *group, o *observed) error {
+	o.pods = map[v1.Workload]listedPods{}
+	for name, w := range o.workloads {
+		if w.readFailed && o.export.Spec.CopyOf != "" { // Its pods may use a copy that would look unused.
+			return fmt.Errorf("read %s %s: %w", name.Kind, name.Name, w.err)
+		}
+	}
+	for _, name := range o.existingWorkloads() {
+		isNamed := func(w trial.Workload) bool { return w.Kind == name.Kind && w.Name == name.Name }
+		at := slices.IndexFunc(g.workloads, isNamed)
+		if at >= 0 {
+			o.pods[name] = listedPods{pods: g.podsByWorkload[name], workload: &g.workloads[at]}
+			continue
+		}
+		w := o.workloads[name]
+		sets, pods, err := r.listPods(ctx, o.export.Namespace, name, w)
+		if err != nil && !apierrors.IsForbidden(err) {
+			return fmt.Errorf("list the pods of %s %s: %w", name.Kind, name.Name, err)
+		}
+		seen := trial.Observe([]*v1.ConfigExport{o.export}, w.object, trial.Objects{Sets: sets, Pods: pods})
+		if err != nil {
+			seen.NoVerdict = "the operator may not list its pods"
+		}
+		o.pods[name] = listedPods{pods: pods, workload: &seen, isForbidden: err != nil}
+	}
+	return nil
+}
+
+// judgeDelivery returns the next status.delivery, given the rest of the next status.
+func (o *observed) judgeDelivery(status *v1.ConfigExportStatus, d *decision) *v1.ExportDelivery {
+	switch {
+	case o.export.Spec.Source.Channel == "":
+		return nil
+	case o.wouldExposeSecrets():
+		return &v1.ExportDelivery{State: v1.DeliveryPending} // An unkeyed digest could confirm a guess of the values.
+	}
+	record := verdict.Recorded(&o.export.Status)
+	if d.withdrawal.digest != "" {
+		verdict.RecordWithdrawal(record, d.withdrawal.digest)
+	}
+	if o.export.Spec.Rollout == nil || d.rollout.noEffectCause != "" {
+		record.Bake = nil // No channel tells the export how long a bake takes.
+	}
+	record = verdict.Judge(record, o.evidence(status, &d.delivery))
+	if o.export.Spec.CopyOf == "" || o.targetIsSecret() {
+		// Only a copy's content can come with a template, and a Secret must not keep a ConfigMap's unkeyed digests.
+		record.Proven = nil
+		record.Unproven = nil
+		record.Withdrawn = nil
+	}
+	return record
+}
+
+// evidence describes the export as it was read. This reconcile's writes count once the next one has seen them.
+func (o *observed) evidence(status *v1.ConfigExportStatus, d *delivery) *verdict.Evidence {
+	hasSwitched := !o.needsSwitch() && o.seedProblem.Reason == ""
+	e := &verdict.Evidence{
+		Status:          status,
+		ObjectIsCurrent: hasSwitched && status.Digest != "" && o.digestOf(o.object) == status.Digest,
+		IsUnused:        !o.needsSwitch() && o.export.Spec.CopyOf != "" && o.workloadsIgnoreCopy(),
+		Stable:          new(verdict.Release),
+		Now:             o.now,
+	}
+	isUnread := o.isPaused() || o.released.failure.Reason == v1.ReasonStoreUnavailable
+	switch {
+	case isUnread && !o.hasNewSource():
+		e.Stable = nil
+	case o.released.hasContent() && o.contentProblem(o.released).Reason == "":
+		e.Stable = &verdict.Release{Name: o.released.content.release, Digest: o.digest(o.released.content.files)}
+	}
+	if o.rollout.reply.Channel.Level > 0 {
+		e.Policy = &o.rollout.reply.Channel
+	}
+	if !o.mayRestart {
+		return e
+	}
+	e.NeedsRestart = len(status.PendingRestarts) > 0 || len(d.toRestart) > 0 || holdsRestarts(status)
+	for _, name := range o.export.Spec.Restart {
+		e.NeedsRestart = e.NeedsRestart || (hasSwitched && o.isBehind(o.workloads[name], status))
+		e.Workloads = append(e.Workloads, o.workloadEvidence(name))
+	}
+	return e
+}
+
+func (o *observed) workloadEvidence(name v1.Workload) verdict.Workload {
+	w := o.workloads[name]
+	isDeleted := w.canRestart() && w.object.GetDeletionTimestamp() != nil
+	e := verdict.Workload{Name: name, IsMissing: w.missing || isDeleted, StalePod: w.stalePod}
+	_, template := w.selectorAndTemplate()
+	e.Observed = o.pods[name].workload
+	if !w.canRestart() || template == nil {
+		return e
+	}
+	status := &o.export.Status
+	e.IgnoresCopy = o.export.Spec.CopyOf != "" && !trial.Uses(&template.Spec, o.export)
+	// A copy that has been on standby since its seed only waits for the rest of its deploy.
+	e.HasLeftCopy = e.IgnoresCopy && !status.Standby
+	// After an undo of the restart, pods from before that restart have the current template again.
+	hasLostRestart := stamp.StateOf(o.export, w.object.GetAnnotations(), template) != stamp.Current
+	if hasLostRestart && status.RestartedTime != nil && e.Observed != nil {
+		e.StalePod = cmp.Or(e.StalePod, e.Observed.CurrentPodFrom(status.RestartedTime.Time))
+	}
+	return e
+}
+
+// stallIfFailed sets the condition Stalled while a bake has failed, and otherwise removes that condition. Helm waits
+// until each resource is ready or stalled. Only the ConfigSet knows whether an export's first content may stall.
+func stallIfFailed(status *v1.ConfigExportStatus, generation int64) {
+	record := status.Delivery
+	if record == nil || record.State != v1.DeliveryFailed || len(record.Proven) == 0 {
+		status.Conditions = slices.DeleteFunc(status.Conditions, func(c metav1.Condition) bool {
+			return c.Type == v1.ConditionStalled && c.Reason == v1.ReasonContentRejected
+		})
+		return
+	}
+	meta.SetStatusCondition(&status.Conditions, metav1.Condition{
+		Type:               v1.ConditionStalled,
+		Status:             metav1.ConditionTrue,
+		Reason:             v1.ReasonContentRejected,
+		Message:            record.Message,
+		ObservedGeneration: generation,
+	})
+}
+
+// deliveryState returns status.delivery.state. An export without a channel has nothing to prove.
+func deliveryState(status *v1.ConfigExportStatus) v1.DeliveryState {
+	if status.Delivery == nil {
+		return v1.DeliveryComplete
+	}
+	return status.Delivery.State
+}

@@ -1,0 +1,310 @@
+package configexport
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	apierrors "k8s.io/apimachinery/pkg/api/errors"
+	"k8s.io/apimachinery/pkg/labels"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/copystate"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/verdict"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	store "github.com/conclave-dev/conclave/pkg/client"
+)
+
+// To seed a copy is to give it the content of its original, the ConfigMap of spec.copyOf, without a trial. Package
+// copystate says when. With spec.templateHash, the export also switches to the new pod template's copy, and its status
+// starts again. Old pods keep their copy (old_copies.go).
+//
+// A seed is a reconcile of its own, and needs no store, because new pods are already waiting. Unless the RaftCluster
+// is known to allow the namespace, it overwrites no object.
+
+// These annotations say that a seed has created or overwritten a copy, and hold the seedID. They are written together
+// with the seed, so a due restart follows even if the operator dies in between.
+const (
+	createdAnnotation     = "conclave.dev/created-from"
+	overwrittenAnnotation = "conclave.dev/overwritten-from"
+)
+
+// seedID identifies the export and the version of its original.
+func (o *observed) seedID() string {
+	if o.original == nil {
+		return string(o.export.UID) + "/"
+	}
+	return string(o.export.UID) + "/" + o.original.GetResourceVersion()
+}
+
+// hasOwnSeed reports whether this export has seeded the existing copy, from any version of the original.
+func (o *observed) hasOwnSeed() bool {
+	isOwn := func(name string) bool {
+		return strings.HasPrefix(o.object.GetAnnotations()[name], string(o.export.UID)+"/")
+	}
+	return isOwn(createdAnnotation) || isOwn(overwrittenAnnotation)
+}
+
+// needsSwitch reports whether the status still describes the copy of another pod template.
+func (o *observed) needsSwitch() bool {
+	return o.export.Spec.TemplateHash != o.export.Status.TemplateHash
+}
+
+// needsSeed reports whether a member's copy must be seeded, and can be.
+func (g *group) needsSeed(o *observed) bool {
+	return o.export.Spec.CopyOf != "" && !o.lacksDigestKey() && g.copyFacts(o).NeedsSeed()
+}
+
+// seedCopies seeds or switches each member that needs it, and reports whether any member did. It sets seedProblem in a
+// member that can't. prepare makes a member's remaining reads, and says whether to go on with it.
+func (r *reconciler) seedCopies(
+	ctx context.Context, g *group, prepare func(context.Context, *group, *observed) (bool, error),
+) (seeded bool, _ error) {
+	for _, o := range g.members {
+		isDue, err := prepare(ctx, g, o)
+		if err != nil {
+			return false, err
+		}
+		if !isDue {
+			continue
+		}
+		err = r.switchCopy(ctx, g, o)
+		problem, isProblem := errors.AsType[configsync.ConditionReason](err)
+		switch {
+		case isProblem:
+			o.seedProblem = problem
+		case err != nil:
+			return false, err
+		default:
+			seeded = true
+		}
+	}
+	return seeded, nil
+}
+
+// prepareTemplateSeed finds a pod template that is new or has returned. It sends the store no request.
+func (r *reconciler) prepareTemplateSeed(ctx context.Context, g *group, o *observed) (isDue bool, _ error) {
+	if err := r.followOriginal(ctx, g, o); err != nil {
+		return false, fmt.Errorf("read ConfigMap %s of spec.copyOf: %w", o.export.Spec.CopyOf, err)
+	}
+	mayReturn := copystate.Of(o.export) == copystate.Standby && o.digestOf(o.original) != o.export.Status.Digest
+	if o.isPaused() || (!o.needsSwitch() && !mayReturn) {
+		return false, nil
+	}
+	err := errors.Join(r.observeTarget(ctx, o), r.readOriginal(ctx, o), r.readPrevious(ctx, o), r.readWorkloads(ctx, o))
+	if err == nil && o.export.Status.Digest == "" {
+		err = r.observePods(ctx, g, o)
+	}
+	return o.needsSwitch() || g.needsSeed(o), err
+}
+
+// prepareFirstSeed finds any other copy that needs a seed, once the group has been observed.
+func (r *reconciler) prepareFirstSeed(ctx context.Context, g *group, o *observed) (isDue bool, _ error) {
+	if o.isPaused() || o.standbyCondition().Reason != "" || !g.needsSeed(o) {
+		return false, nil
+	}
+	l := r.link(o)
+	if l.source != nil && o.stable.failure.Reason != v1.ReasonStoreUnavailable {
+		// Without a release, only this read shows whether the keys are sensitive. Pods need the copy even if it fails.
+		_, _ = l.source.readLiveKeys(store.WithSensitive(ctx, &l.sensitive))
+		o.sensitive = l.sensitive.Prefixes()
+	}
+	return !o.wouldExposeSecrets(), nil
+}
+
+// switchCopy writes the copy, the workloads and the status, in that order. Each write may be repeated. The error is a
+// configsync.ConditionReason if the user must act.
+func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed) error {
+	next := []decision{{delivery: delivery{status: o.statusAfterSwitch()}}}
+	d := &next[0].delivery
+	if g.needsSeed(o) {
+		if err := r.writeSeed(ctx, o); err != nil {
+			return err
+		}
+		d.status.Digest = o.digestOf(o.object)
+		if err := r.planSeedRestart(ctx, o, d); err != nil {
+			return err
+		}
+		o.recordSeed(d)
+	} else {
+		d.status.AdoptsCopy = g.copyFacts(o).Adopts()
+	}
+	d.status.Standby = o.hasCopyPerTemplate() && o.workloadsIgnoreCopy()
+	alone := &group{members: []*observed{o}}
+	r.labelWorkloads(ctx, alone, next)
+	r.restartWorkloads(ctx, alone, next)
+	if d.ready.Reason != "" {
+		return d.ready // With the label of the old copy, the workload would later restart for nothing.
+	}
+	if err := r.clearPrevious(ctx, o, d); err != nil {
+		return fmt.Errorf("empty %s: %w", o.previousName(), err)
+	}
+	after := o.export.DeepCopy()
+	after.Status = d.status
+	stallIfFailed(&after.Status, after.Generation)
+	ready := configsync.Reasonf(v1.ReasonSyncing, "The export has switched to %s %s.", o.target().kind, o.objectName())
+	if err := r.driver.Report(ctx, o.export, after, &after.Status.SyncStatus, ready); err != nil {
+		return err
+	}
+	if d.status.SkippedTrial {
+		event := configsync.Reasonf("TrialSkipped", "%s", configsync.SkippedTrialWarning(after))
+		r.driver.Record(o.export, o.object, corev1.EventTypeWarning, event)
+	}
+	return nil
+}
+
+// readWorkloads sets o.workloads, without the fields that depend on the status.
+func (r *reconciler) readWorkloads(ctx context.Context, o *observed) error {
+	if !o.mayRestart {
+		return nil
+	}
+	o.workloads = map[v1.Workload]workload{}
+	for _, name := range o.export.Spec.Restart {
+		w := readWorkload(ctx, r.driver.Live, o.export.Namespace, name)
+		if w.readFailed {
+			return fmt.Errorf("read %s %s: %w", name.Kind, name.Name, w.err)
+		}
+		o.workloads[name] = w
+	}
+	return nil
+}
+
+// statusAfterSwitch returns the status without everything that describes the old copy. What the export has learned
+// about its workload's pods, and about earlier content, stays.
+func (o *observed) statusAfterSwitch() v1.ConfigExportStatus {
+	old := o.export.Status.DeepCopy()
+	status := v1.ConfigExportStatus{SyncStatus: old.SyncStatus, TemplateHash: o.export.Spec.TemplateHash}
+	status.Delivery = verdict.Recorded(old)
+	status.Delivery.State = v1.DeliveryPending
+	status.Delivery.Message = ""
+	if old.Rollout != nil {
+		status.Rollout = &v1.ExportRolloutStatus{Habits: old.Rollout.Habits, StartSeconds: old.Rollout.StartSeconds}
+	}
+	return status
+}
+
+// writeSeed gives the copy the original's content, and updates o.object.
+func (r *reconciler) writeSeed(ctx context.Context, o *observed) error {
+	seed := filesOf(o.original)
+	digest := o.digest(seed)
+	// Without its store, the export can't tell a missing original from one that is about to be deployed.
+	mayStayEmpty := o.wantsEmptyCopy() && !o.needsSwitch() && o.readFailure().Reason == ""
+	switch {
+	case o.objectIsTaken():
+		return o.takenProblem()
+	case o.original == nil && !mayStayEmpty:
+		return cmp.Or(o.readFailure(), o.missingOriginalProblem())
+	case o.objectDiffers(seed) && !o.isAdmitted():
+		return configsync.Explain(o.storeErr)
+	case o.isCurrent(seed, digest):
+		return nil
+	}
+	desired := o.desiredObject(seed, digest)
+	record := labels.Set{}
+	if o.objectDiffers(seed) {
+		record[overwrittenAnnotation] = o.seedID()
+	}
+	if o.object == nil {
+		record[createdAnnotation] = o.seedID()
+	}
+	desired.SetAnnotations(labels.Merge(desired.GetAnnotations(), record))
+	err := r.createOrPatch(ctx, o.object, desired)
+	if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
+		return err
+	}
+	if err != nil {
+		return configsync.Reasonf(o.target().refusedReason, "%v", err)
+	}
+	o.object = desired
+	return nil
+}
+
+// missingOriginalProblem returns Ready for a copy that can't be seeded. That is no error if no workload uses the copy.
+func (o *observed) missingOriginalProblem() configsync.ConditionReason {
+	reason := v1.ReasonSourceEmpty
+	if o.workloadsIgnoreCopy() {
+		reason = v1.ReasonSynced
+	}
+	return configsync.Reasonf(reason,
+		"ConfigMap %s doesn't exist, so there is nothing to copy. Deploy it, or delete this ConfigExport.",
+		o.export.Spec.CopyOf)
+}
+
+// recordSeed completes the status of a delivery that has the seed's digest and restarts.
+func (o *observed) recordSeed(d *delivery) {
+	status := &d.status
+	status.Changes = 1
+	status.SourceHash = o.sourceHash()
+	status.AwaitsRelease = true
+	if o.targetIsSecret() {
+		status.SecretName = o.export.Name
+	}
+	isOlder := func(name v1.Workload) bool { return o.predatesExport(o.workloads[name].object) }
+	verdict.RecordSeed(status.Delivery, verdict.Seed{
+		Digest:           status.Digest,
+		RestartsPods:     len(d.toRestart) > 0,
+		HasOlderWorkload: slices.ContainsFunc(o.existingWorkloads(), isOlder),
+	})
+	old := &o.export.Status
+	hasNewContent := old.Digest != "" && old.Digest != status.Digest
+	status.SkippedTrial = hasNewContent || slices.Contains(status.Delivery.Unproven, status.Digest)
+}
+
+// planSeedRestart restarts each workload whose pods may have started before the seed, and labels the others.
+func (r *reconciler) planSeedRestart(ctx context.Context, o *observed, d *delivery) error {
+	// Read again, to see every template and pod from before the seed.
+	if err := errors.Join(r.readWorkloads(ctx, o), r.observePods(ctx, new(group), o)); err != nil {
+		return err
+	}
+	for _, name := range o.existingWorkloads() {
+		current := o.workloads[name].object.GetLabels()
+		hasDigest := current[v1.LabelDigestPrefix+o.export.Name] == digestLabel(&d.status)
+		switch {
+		case o.mayPredateSeed(name):
+			d.toRestart = append(d.toRestart, name) // The restart also sets the labels.
+		case hasDigest && current[v1.LabelWatched] == "true":
+			// A new image alone changes no label, so its deploy must not depend on a patch that a webhook may refuse.
+		case o.isAdmitted(), slices.Contains(o.workloadsThat(trial.Uses), name):
+			d.toLabel = append(d.toLabel, name)
+		}
+	}
+	return nil
+}
+
+// mayPredateSeed reports whether a pod of a workload may have started on the copy's earlier content, or without a copy.
+func (o *observed) mayPredateSeed(name v1.Workload) bool {
+	listed := o.pods[name]
+	users := slices.DeleteFunc(slices.Clone(listed.pods), func(pod corev1.Pod) bool {
+		return pod.DeletionTimestamp != nil || !trial.Uses(&pod.Spec, o.export)
+	})
+	annotations := o.object.GetAnnotations()
+	switch {
+	case annotations[overwrittenAnnotation] == o.seedID():
+		// After a stalled update, an earlier template's pods still run, and its return wouldn't replace them.
+		return len(users) > 0 || slices.Contains(o.workloadsThat(trial.Uses), name)
+	case annotations[createdAnnotation] != o.seedID(), len(filesOf(o.object)) == 0:
+		return false
+	case listed.isForbidden:
+		return slices.Contains(o.workloadsThat(trial.UsesOptionally), name)
+	}
+	created := o.object.GetCreationTimestamp().Time
+	return slices.ContainsFunc(users, func(pod corev1.Pod) bool {
+		if trial.Requires(&pod.Spec, o.export) {
+			return hasRunSince(&pod, created) // Otherwise, the missing copy has held the pod back.
+		}
+		// The timestamps have whole seconds, so a pod of the same second may be the older one.
+		return !pod.CreationTimestamp.After(created)
+	})
+}
+
+// isAdmitted reports whether the RaftCluster is known to allow the export's namespace. Only such a namespace learns of
+// an outage, or of a channel without a release.
+func (o *observed) isAdmitted() bool {
+	reason := explainReadError(o.storeErr, &o.export.Spec.Source, false /* sensitive */).Reason
+	return reason == "" || reason == v1.ReasonStoreUnavailable || reason == v1.ReasonSourceEmpty
+}

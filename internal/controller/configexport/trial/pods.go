@@ -102,7 +102,7 @@ const (
 
 func (b Blocker) exists() bool { return b.Text != "" }
 
-// podState is a pod's health, as defined under "Pod states" in docs/reference/trials.md.
+// podState is a pod's health, as defined under "Pod states" in docs/reference/exports.md.
 type podState int
 
 const (

@@ -175,7 +175,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 
 // startTracker loads the marker files that the last run left next to the copy, and starts the verdict tracker.
 func (a *Agent) startTracker() error {
-	if err := a.copies.loadMarkers(); err != nil {
+	if err := a.copies.openFolder(); err != nil {
 		return fmt.Errorf("--copy: %w", err)
 	}
 	setup := verdict.Setup{

@@ -2,7 +2,6 @@ package agent
 
 import (
 	"cmp"
-	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -27,8 +26,11 @@ const deniedSuffix = ".denied"
 // These suffixes name the two marker files that tell the next run how the program fared (verdict.SavedState).
 const (
 	// This file holds the ETag of the candidate, a release that is still being rolled out, while the program runs it.
+	// It stays after a crash or SIGKILL, and the next run then rejects that candidate and starts from the copy.
 	candidateSuffix = ".trial"
-	// This file holds the ETag of a stable (fully rolled out) document on which the program failed.
+	// This file holds the ETag of a stable (fully rolled out) document on which the program failed: after a
+	// rejection, a crash, a SIGKILL within client.RescueHold, or a stop before the program ever worked. It is
+	// removed once the program has worked for client.RescueHold, or the stable document changes.
 	failedSuffix = ".failed"
 )
 
@@ -40,7 +42,10 @@ type copies struct {
 	// options is not used.
 	source                client.CopySource
 	ownPath, fallbackPath string
-	// denial is the store's last 401 or 403. It forbids a start from either file until a read succeeds again.
+	name                  copyName
+	// otherPath is a copy of another name in the same folder, which the agent only reads. It may be empty.
+	otherPath string
+	// denial is the store's last 401 or 403. It forbids a start from any copy until a read succeeds again.
 	denial error
 	// savedState is the content of the marker files.
 	savedState verdict.SavedState
@@ -54,37 +59,39 @@ type loadedCopy struct {
 func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
 	c := copies{log: log, source: source, fallbackPath: o.Fallback}
 	if o.Copy != "" {
-		// Several agents may share the directory. So the file's name is a hash of what the agent reads, and of the
-		// path or program that receives it.
-		consumer := o.destination()
-		if consumer == "" {
-			consumer = filepath.Base(o.Program[0])
-		}
-		sum := sha256.Sum256([]byte(c.source.String() + consumer))
-		c.ownPath = filepath.Join(o.Copy, fmt.Sprintf("%x.copy", sum[:8]))
+		c.name = newCopyName(o, source)
+		c.ownPath = filepath.Join(o.Copy, c.name.fileName())
 	}
 	return c
 }
 
-// loadMarkers reads the marker files, and creates the copy's directory.
-func (c *copies) loadMarkers() error {
+// openFolder finds the agent's copies and reads its marker files. It creates the folder if that is missing.
+func (c *copies) openFolder() error {
 	if c.ownPath == "" {
 		return nil
 	}
-	if _, err := os.Stat(c.ownPath + deniedSuffix); err == nil {
-		c.denial = fmt.Errorf("%w: the store denied the last read (%s); the agent uses no copy until a read succeeds",
-			client.CodeForbidden, c.ownPath+deniedSuffix)
-	}
+	c.removeOldCopies()
+	c.findOtherCopy()
+	c.loadDenial(c.ownPath + deniedSuffix)
 	candidate, _ := os.ReadFile(c.ownPath + candidateSuffix) // A missing marker is empty.
 	failed, _ := os.ReadFile(c.ownPath + failedSuffix)
 	c.savedState = verdict.SavedState{CandidateETag: string(candidate), FailedETag: string(failed)}
 	return os.MkdirAll(filepath.Dir(c.ownPath), 0o700)
 }
 
+// loadDenial forbids a start from a copy if the marker file exists.
+func (c *copies) loadDenial(marker string) {
+	if _, err := os.Stat(marker); err == nil {
+		c.denial = fmt.Errorf("%w: the store denied the last read (%s); the agent uses no copy until a read succeeds",
+			client.CodeForbidden, marker)
+	}
+}
+
 // load returns the usable copies, newest first, and an error for each of the others.
 func (c *copies) load() (usable []loadedCopy, problems []error) {
 	for _, loaded := range []loadedCopy{
 		{receivedDocument{origin: "copy"}, c.ownPath},
+		{receivedDocument{origin: "copy"}, c.otherPath},
 		{receivedDocument{origin: "fallback"}, c.fallbackPath},
 	} {
 		if loaded.path == "" {
@@ -95,7 +102,10 @@ func (c *copies) load() (usable []loadedCopy, problems []error) {
 			err = loaded.CheckSource(c.source)
 		}
 		if loaded.path == c.ownPath && errors.Is(err, fs.ErrNotExist) {
-			err = errors.New("no copy was saved for this source with this --to or program; use the arguments of the last run")
+			if c.otherPath != "" {
+				continue
+			}
+			err = errors.New("no copy was saved for this source and store with this --to or program; use the arguments of the last run")
 		}
 		if err != nil {
 			problems = append(problems, fmt.Errorf("%s: %w", loaded.path, err))

@@ -34,6 +34,8 @@ type Options struct {
 	FirstRead client.ReadOptions
 	// Version is the agent's version, for its metrics.
 	Version string
+	// readerFlag is Render.Reader before it gets its default.
+	readerFlag string
 }
 
 var formats = []client.Format{
@@ -147,6 +149,7 @@ func (o *Options) checkRender() error {
 // if --reader gave a name, or with --once, which never reports.
 func (o *Options) completeReader() error {
 	r := &o.Render
+	o.readerFlag = r.Reader
 	switch {
 	case r.Channel != "" && r.Release != "":
 		return errors.New("--channel chooses the release; omit --release")

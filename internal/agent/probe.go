@@ -2,6 +2,7 @@ package agent
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"net/http"
@@ -89,7 +90,10 @@ func probe(ctx context.Context, address string, timeout time.Duration) error {
 	if err != nil {
 		return err
 	}
-	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	// Like the kubelet, verify no certificate: a program's certificate seldom names the probed address, and the
+	// probe sends no credentials.
+	transport := &http.Transport{DisableKeepAlives: true, TLSClientConfig: &tls.Config{InsecureSkipVerify: true}}
+	response, err := transport.RoundTrip(request)
 	if err != nil {
 		return fmt.Errorf("--probe: %w", err)
 	}

@@ -160,7 +160,7 @@ func TestTheFirstPollAnnouncesAStartUnlessItRejectsTheCandidate(t *testing.T) {
 		if got := a.verdicts.get(nil).VerdictOn(""); got.State != want {
 			t.Errorf("the first verdict is %+v, want %q", got, want)
 		}
-		must(t, os.WriteFile(a.copies.ownPath+".trial", []byte("new"), 0o600)) // as 0.3.0 writes it
+		must(t, os.WriteFile(a.copies.ownPath+".trial", []byte("new"), 0o600))
 	}
 }
 

@@ -145,6 +145,11 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 		return err
 	}
 	defer c.Close()
+	if env.Kube.Tunnel == nil {
+		a.SetStore(env.Endpoints...)
+	} else { // A tunnel has other ports in each run.
+		a.SetStore(env.Kube.Cluster.UID())
+	}
 	// Errors from here on are not usage errors.
 	env.Connected = true
 	signals := make(chan os.Signal, len(agent.Signals()))

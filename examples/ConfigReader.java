@@ -36,7 +36,9 @@ public final class ConfigReader {
     }
 
     private static final int MAX_BYTES = 16 << 20;
-    private static final int LEAVE_SECONDS = 5; // The last report is retried for this long, which outlasts an election.
+    // The last report and readOnce are retried for this long, which outlasts an election.
+    private static final int RETRY_SECONDS = 5;
+    private static final String NO_REPORT = ""; // A request with this state names no reader.
     private static final String CONDITION = "spring\\.config\\.activate\\..*|spring\\.profiles(\\[\\d+])?";
     private static final System.Logger LOG = System.getLogger("conclave");
 
@@ -47,8 +49,8 @@ public final class ConfigReader {
     private final CountDownLatch ready = new CountDownLatch(1);
     private final Thread thread = daemon("conclave-reader", this::follow);
     private volatile boolean isLeaving;
-    private HttpClient client;
-    private String clientCAs;
+    private volatile HttpClient client;
+    private volatile String clientCAs;
     private String etag = ""; // It is empty until the first document arrives.
     private byte[] document;
     private List<String> warnings = List.of();
@@ -81,6 +83,19 @@ public final class ConfigReader {
         requiredHeaders = file.isEmpty() ? List.of("Conclave-Release")
             : List.of("Conclave-Release", "Conclave-Sources");
         this.apply = apply;
+    }
+
+    /**
+     * Returns the stable release's file. It neither reports nor calls apply.
+     * Use it instead of start in a command or a migration, which a rollout must not take for a restarted server.
+     */
+    public Properties readOnce() throws IOException, InterruptedException {
+        var response = requestWithRetries(NO_REPORT);
+        checkResponse(response);
+        for (var warning : response.headers.allValues("Conclave-Warning")) {
+            LOG.log(WARNING, "warning: " + warning);
+        }
+        return parse(response.body);
     }
 
     /** Starts to read in a daemon thread. Call it once. */
@@ -164,21 +179,28 @@ public final class ConfigReader {
     }
 
     private void leave() {
-        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(LEAVE_SECONDS);
         try {
-            while (deadline - System.nanoTime() > 0) {
-                try {
-                    var response = request("leaving", 0);
-                    if (response.status < 500) {
-                        return;
-                    }
-                } catch (IOException ignored) {
-                    // The next try may reach another member.
-                }
-                Thread.sleep(250);
-            }
-        } catch (InterruptedException ignored) {
+            requestWithRetries("leaving");
+        } catch (IOException | InterruptedException ignored) {
             // The reader will be listed as silent.
+        }
+    }
+
+    /** Repeats a request while no member serves it. After RETRY_SECONDS, the last try decides. */
+    private Response requestWithRetries(String reportedState) throws IOException, InterruptedException {
+        long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(RETRY_SECONDS);
+        while (true) {
+            try {
+                var response = request(reportedState, 0);
+                if (response.status < 500 || System.nanoTime() - deadline >= 0) {
+                    return response;
+                }
+            } catch (IOException error) {
+                if (System.nanoTime() - deadline >= 0) {
+                    throw new IOException("read failed: " + url.getAuthority() + ": " + error.getMessage(), error);
+                }
+            }
+            Thread.sleep(250);
         }
     }
 
@@ -215,16 +237,7 @@ public final class ConfigReader {
             }
             return false;
         }
-        if (response.status != 200) {
-            var text = new String(response.body, 0, Math.min(response.body.length, 500), UTF_8);
-            throw new IOException("status " + response.status + ": " + text.replaceAll("\\p{Cc}", " "));
-        }
-        for (var header : requiredHeaders) {
-            if (response.header(header).isEmpty()) {
-                throw new IOException(
-                    "the response has no " + header + " header; check the endpoint, and any proxy before it");
-            }
-        }
+        checkResponse(response);
         if (offersCandidate && response.header("Conclave-Consistency").equals("local")) {
             throw new IOException("no quorum answered, and the member offers a candidate that may have been withdrawn");
         }
@@ -237,6 +250,20 @@ public final class ConfigReader {
             state = "applying";
         }
         return changed;
+    }
+
+    /** Throws unless the response is a document of the channel. */
+    private void checkResponse(Response response) throws IOException {
+        if (response.status != 200) {
+            var text = new String(response.body, 0, Math.min(response.body.length, 500), UTF_8);
+            throw new IOException("status " + response.status + ": " + text.replaceAll("\\p{Cc}", " "));
+        }
+        for (var header : requiredHeaders) {
+            if (response.header(header).isEmpty()) {
+                throw new IOException(
+                    "the response has no " + header + " header; check the endpoint, and any proxy before it");
+            }
+        }
     }
 
     private void logNewWarnings(Response response) {
@@ -255,13 +282,7 @@ public final class ConfigReader {
     /** Calls apply, and reports each second meanwhile, so that a slow reader isn't listed as silent. */
     private void applyWhileReporting() throws InterruptedException {
         var task = new FutureTask<Void>(() -> { // It catches every Throwable.
-            var config = new Properties();
-            config.load(new StringReader(decode(document)));
-            // Properties ignores #---, so the last document would win, whatever its profile.
-            if (config.stringPropertyNames().stream().anyMatch(key -> key.matches(CONDITION))) {
-                throw new IllegalArgumentException("the file has Spring profiles; pass a query such as profile=prod");
-            }
-            apply.apply(config);
+            apply.apply(parse(document));
             ready.countDown();
             return null;
         });
@@ -283,6 +304,16 @@ public final class ConfigReader {
             state = "rejected; reason=check";
             LOG.log(WARNING, "rejected: " + error.getCause());
         }
+    }
+
+    private static Properties parse(byte[] document) throws IOException {
+        var config = new Properties();
+        config.load(new StringReader(decode(document)));
+        // Properties ignores #---, so the last document would win, whatever its profile.
+        if (config.stringPropertyNames().stream().anyMatch(key -> key.matches(CONDITION))) {
+            throw new IllegalArgumentException("the file has Spring profiles; pass a query such as profile=prod");
+        }
+        return config;
     }
 
     /** Decodes properties. A file that needs no merge arrives as it was stored, in any of these encodings. */
@@ -324,9 +355,12 @@ public final class ConfigReader {
 
     private HttpRequest newRequest(String reportedState, int waitSeconds) throws IOException {
         var request = HttpRequest.newBuilder(url);
-        request.header("Conclave-Reader", name + "; state=" + reportedState);
-        request.header("Conclave-Reader-Facts", facts);
-        if (!etag.isEmpty()) {
+        boolean reports = !reportedState.equals(NO_REPORT);
+        if (reports) {
+            request.header("Conclave-Reader", name + "; state=" + reportedState);
+            request.header("Conclave-Reader-Facts", facts);
+        }
+        if (reports && !etag.isEmpty()) {
             request.header("If-None-Match", etag);
         } else { // Without a quorum, start from values that are up to a day old.
             request.header("Cache-Control", "stale-if-error=86400");

@@ -14,6 +14,12 @@ export class ConfigReader {
         query?: string;
         name?: string;
     });
+    /**
+     * Returns the stable release's file, parsed as JSON, or throws. It neither reports nor calls apply.
+     * Use it instead of start in a command or a migration, which a rollout must not take for a restarted server.
+     * @returns {Promise<any>}
+     */
+    readOnce(): Promise<any>;
     /** Starts to read in the background, which keeps no process alive. */
     start(): void;
     /** Whether apply has succeeded once. */

@@ -12,7 +12,8 @@ import { pathToFileURL } from 'node:url';
 import { isGeneratorObject } from 'node:util/types';
 
 const MAX_BYTES = 16 << 20;
-const LEAVE_MILLISECONDS = 5000; // The last report is retried for this long, which outlasts an election.
+const RETRY_MILLISECONDS = 5000; // The last report and readOnce are retried for this long, which outlasts an election.
+const NO_REPORT = ''; // A request with this state names no reader.
 // Connect as curl does: try each address of a host (from Node.js 18.13), and trust an intermediate CA without its
 // root (from Node.js 20.18 and 22.9).
 const CONNECTION = { agent: false, timeout: 5000, autoSelectFamily: true, allowPartialTrustChain: true };
@@ -58,6 +59,21 @@ export class ConfigReader {
     this.#url = new URL(`${endpoint}/v1/render/${encodeURIComponent(namespace)}?${parameters}${query && `&${query}`}`);
     this.#requiredHeaders = file ? ['Conclave-Release', 'Conclave-Sources'] : ['Conclave-Release'];
     this.#apply = apply;
+  }
+
+  /**
+   * Returns the stable release's file, parsed as JSON, or throws. It neither reports nor calls apply.
+   * Use it instead of start in a command or a migration, which a rollout must not take for a restarted server.
+   * @returns {Promise<any>}
+   */
+  async readOnce() {
+    const keepAlive = setInterval(() => {}, 60_000); // The reader's sockets and timers keep no process alive.
+    const { response, body } = await this.#requestWithRetries(NO_REPORT).finally(() => clearInterval(keepAlive));
+    this.#checkResponse(response, body);
+    for (const warning of response.headersDistinct['conclave-warning'] ?? []) {
+      console.warn(`conclave: warning: ${warning}`);
+    }
+    return JSON.parse(body);
   }
 
   /** Starts to read in the background, which keeps no process alive. */
@@ -126,17 +142,26 @@ export class ConfigReader {
       }
     }
     if (this.#etag) {
-      await this.#leave();
+      await this.#requestWithRetries('leaving').catch(() => {});
     }
   }
 
-  async #leave() {
-    const deadline = performance.now() + LEAVE_MILLISECONDS;
-    while (performance.now() < deadline) {
-      const result = await this.#request('leaving', 0).catch(() => null);
-      const status = result?.response.statusCode;
-      if (status && status < 500) {
-        return;
+  /**
+   * Repeats a request while no member serves it. After RETRY_MILLISECONDS, the last try decides.
+   * @param {string} state
+   */
+  async #requestWithRetries(state) {
+    const deadline = performance.now() + RETRY_MILLISECONDS;
+    while (true) {
+      try {
+        const result = await this.#request(state, 0);
+        if (Number(result.response.statusCode) < 500 || performance.now() >= deadline) {
+          return result;
+        }
+      } catch (error) {
+        if (performance.now() >= deadline) {
+          throw error;
+        }
       }
       await sleep(250, null, { ref: false });
     }
@@ -167,7 +192,8 @@ export class ConfigReader {
 
   /** @param {number} wait in seconds */
   async #read(wait) {
-    const { response: { statusCode, headers, headersDistinct }, body } = await this.#request(this.#state, wait);
+    const { response, body } = await this.#request(this.#state, wait);
+    const { statusCode, headers, headersDistinct } = response;
     const isCandidate = String(headers['conclave-release']).endsWith('; candidate');
     if (statusCode === 304 && this.#etag) {
       if (headers['conclave-release']) { // The candidate may have become the stable release.
@@ -175,13 +201,7 @@ export class ConfigReader {
       }
       return false;
     }
-    if (statusCode !== 200) {
-      throw new Error(`status ${statusCode}: ${body.slice(0, 500).replace(/\p{Cc}/gu, ' ')}`);
-    }
-    const missing = this.#requiredHeaders.find((header) => !headers[header.toLowerCase()]);
-    if (missing) {
-      throw new Error(`the response has no ${missing} header; check the endpoint, and any proxy before it`);
-    }
+    this.#checkResponse(response, body);
     if (isCandidate && headers['conclave-consistency'] === 'local') {
       throw new Error('no quorum answered, and the member offers a candidate that may have been withdrawn');
     }
@@ -203,6 +223,21 @@ export class ConfigReader {
       this.#state = 'applying';
     }
     return changed;
+  }
+
+  /**
+   * Throws unless the response is a document of the channel.
+   * @param {http.IncomingMessage} response
+   * @param {string} body
+   */
+  #checkResponse({ statusCode, headers }, body) {
+    if (statusCode !== 200) {
+      throw new Error(`status ${statusCode}: ${body.slice(0, 500).replace(/\p{Cc}/gu, ' ')}`);
+    }
+    const missing = this.#requiredHeaders.find((header) => !headers[header.toLowerCase()]);
+    if (missing) {
+      throw new Error(`the response has no ${missing} header; check the endpoint, and any proxy before it`);
+    }
   }
 
   /** Calls apply, and reports each second meanwhile, so that a slow reader isn't listed as silent. */
@@ -237,8 +272,12 @@ export class ConfigReader {
    */
   async #request(state, wait) {
     /** @type {Record<string, string>} */
-    const headers = { 'Conclave-Reader': `${this.#name}; state=${state}`, 'Conclave-Reader-Facts': this.#facts };
-    if (this.#etag) {
+    const headers = {};
+    if (state !== NO_REPORT) {
+      headers['Conclave-Reader'] = `${this.#name}; state=${state}`;
+      headers['Conclave-Reader-Facts'] = this.#facts;
+    }
+    if (state !== NO_REPORT && this.#etag) {
       headers['If-None-Match'] = this.#etag;
     } else { // Without a quorum, start from values that are up to a day old.
       headers['Cache-Control'] = 'stale-if-error=86400';
@@ -251,7 +290,7 @@ export class ConfigReader {
       headers.Authorization = `Bearer ${await readToken(CONCLAVE_CLIENT_TOKEN_FILE)}`;
     }
     const ca = CONCLAVE_CA ? await readFile(CONCLAVE_CA) : undefined;
-    const signal = state === 'leaving' ? undefined : this.#stopping.signal;
+    const signal = ['leaving', NO_REPORT].includes(state) ? undefined : this.#stopping.signal;
     return get(this.#url, { headers, ca, signal }, (wait + 10) * 1000);
   }
 }

@@ -26,7 +26,8 @@ from typing import Any, Awaitable, Callable
 from urllib.parse import quote, urlsplit
 
 MAX_BYTES = 16 << 20
-_LEAVE_SECONDS = 5  # The last report is retried for this long, which outlasts an election.
+_RETRY_SECONDS = 5  # The last report and read_once are retried for this long, which outlasts an election.
+_NO_REPORT = ""  # A request with this state names no reader.
 _VERIFY_PARTIAL_CHAIN = 0x80000  # Python 3.9 has no name for this flag of OpenSSL.
 _NEEDS_LOOP = "apply is async, so call start in your program's running event loop, as in an ASGI lifespan handler"
 _FORKED_AFTER_START = ("a process forked after it started its reader. If it is a server's master, rollouts test "
@@ -82,6 +83,17 @@ class ConfigReader:
     def _is_inherited(self) -> bool:
         """Return whether the state is a parent process's. os.register_at_fork would miss the forks of uWSGI."""
         return self._pid != os.getpid()
+
+    def read_once(self) -> Any:
+        """Return the stable release's file, parsed as JSON, or raise an OSError. It neither reports nor calls apply.
+
+        Use it instead of start in a command or a migration, which a rollout must not take for a restarted server.
+        """
+        status, headers, body = self._request_with_retries(_NO_REPORT)
+        self._check_response(status, headers, body)
+        for warning in headers.get_all("Conclave-Warning", []):
+            log.warning("warning: %s", warning)
+        return json.loads(body)
 
     def start(self) -> None:
         """Start to read in the background. Call it once in each process that needs the values."""
@@ -148,7 +160,8 @@ class ConfigReader:
             if not changed:  # A proxy may respond without waiting.
                 self._stopping.wait(next_poll - time.monotonic())
         if self._etag:
-            self._leave()
+            with suppress(Exception):
+                self._request_with_retries("leaving")
 
     def _wait_for_loop(self) -> None:
         """Stay silent while the event loop of an async apply is blocked, because the program then serves nothing."""
@@ -164,13 +177,17 @@ class ConfigReader:
                 warn_at += 60
             responded.wait(0.1)
 
-    def _leave(self) -> None:
-        deadline = time.monotonic() + _LEAVE_SECONDS
-        while time.monotonic() < deadline:
-            with suppress(Exception):
-                status, _, _ = self._request("leaving", wait=0)
-                if status < 500:
-                    return
+    def _request_with_retries(self, state: str) -> tuple[int, http.client.HTTPMessage, bytes]:
+        """Repeat a request while no member serves it. After _RETRY_SECONDS, the last try decides."""
+        deadline = time.monotonic() + _RETRY_SECONDS
+        while True:
+            try:
+                status, headers, body = self._request(state, wait=0)
+                if status < 500 or time.monotonic() >= deadline:
+                    return status, headers, body
+            except (OSError, http.client.HTTPException) as error:
+                if time.monotonic() >= deadline:
+                    raise OSError(f"read failed: {self._url.netloc}: {type(error).__name__}: {error}") from error
             time.sleep(0.25)
 
     def _poll(self) -> bool:
@@ -199,11 +216,7 @@ class ConfigReader:
             if "Conclave-Release" in headers:  # The candidate may have become the stable release.
                 self._is_candidate = is_candidate
             return False
-        if status != 200:
-            raise OSError(f"status {status}: {body[:500].decode(errors='replace')!r}")
-        for header in self._required_headers:
-            if header not in headers:
-                raise OSError(f"the response has no {header} header; check the endpoint, and any proxy before it")
+        self._check_response(status, headers, body)
         if is_candidate and headers.get("Conclave-Consistency") == "local":
             raise OSError("no quorum answered, and the member offers a candidate that may have been withdrawn")
         warnings: list[str] = headers.get_all("Conclave-Warning", [])
@@ -220,6 +233,14 @@ class ConfigReader:
         if changed:
             self._state = "applying"
         return changed
+
+    def _check_response(self, status: int, headers: http.client.HTTPMessage, body: bytes) -> None:
+        """Raise an OSError unless the response is a document of the channel."""
+        if status != 200:
+            raise OSError(f"status {status}: {body[:500].decode(errors='replace')!r}")
+        for header in self._required_headers:
+            if header not in headers:
+                raise OSError(f"the response has no {header} header; check the endpoint, and any proxy before it")
 
     def _apply_while_reporting(self) -> None:
         """Call apply, and report each second meanwhile, so that a slow reader isn't listed as silent."""
@@ -259,8 +280,11 @@ class ConfigReader:
 
     def _request(self, state: str, wait: int) -> tuple[int, http.client.HTTPMessage, bytes]:
         """Report a state. The member waits up to wait seconds for a change."""
-        headers = {"Conclave-Reader": f"{self._name}; state={state}", "Conclave-Reader-Facts": self._facts}
-        if self._etag:
+        headers = {}
+        if state != _NO_REPORT:
+            headers["Conclave-Reader"] = f"{self._name}; state={state}"
+            headers["Conclave-Reader-Facts"] = self._facts
+        if state != _NO_REPORT and self._etag:
             headers["If-None-Match"] = self._etag
         else:  # Without a quorum, start from values that are up to a day old.
             headers["Cache-Control"] = "stale-if-error=86400"
@@ -272,7 +296,7 @@ class ConfigReader:
         with closing(self._new_connection()) as connection:
             connection.connect()
             connection.sock.settimeout(wait + 10)
-            if state != "leaving":
+            if state not in ("leaving", _NO_REPORT):
                 self._socket = connection.sock  # Set this before the check, so that stop can't miss the request.
                 if self._stopping.is_set():
                     raise OSError("the reader has stopped")

@@ -20,6 +20,11 @@ const SEPARATORS = { yaml: /\S\s*\n---(\s|$)/, properties: /^[#!]---/m };
 const BLOCK = /^\s*(?:[!&]\S*\s+)*[|>]\d?(\+?)/;
 /** Matches a YAML value that defines an anchor, such as "&defaults", and captures the name. */
 const ANCHOR = /^\s*(?:!\S*\s+)?&([^\s,[\]{}]+)/;
+/** The checksum of a SOPS file, which covers all its values. */
+const SOPS_MAC = /mac["']?\s*[:=]\s*["']?ENC\[AES256_GCM,/;
+
+/** @param {{text?: string}} file */
+export const isEncrypted = (file) => SOPS_MAC.test(file.text ?? '');
 
 /**
  * Returns target with the field copied from source, in the source's formatting. Returns undefined if the copy would

@@ -16,6 +16,8 @@ export const MAX_COLUMNS = 8;
 const MAX_FOLDERS = 200;
 /** How many folders are searched for environments one level down. */
 const MAX_PROBES = 12;
+/** How many enclosing folders are searched for the environment of a path. */
+const MAX_PARENTS = 4;
 /** Limits the listing of one layer. A page holds up to 2 MiB of values. */
 const MAX_PAGES = 4;
 /** Matches the name of a base: a layer that environments inherit from. */
@@ -31,8 +33,10 @@ const STAGES = [
 ]
   .map((names) => RegExp(`^(${names})([-_.].*|\\d+)?/$`, 'i'));
 
+/** Adds a missing final slash, unless the text is empty. @param {string} text */
+export const asFolder = (text) => text.replace(/[^/]$/, '$&/');
 /** Returns a folder's last segment: prod/ for app/prod/. @param {string} folder */
-const nameOf = (folder) => folder.slice(folderOf(folder.slice(0, -1)).length);
+export const nameOf = (folder) => folder.slice(folderOf(folder.slice(0, -1)).length);
 /** Returns a folder's index in STAGES, or -1. @param {string} folder */
 const stageOf = (folder) => STAGES.findIndex((stage) => stage.test(nameOf(folder)));
 /** @param {string} folder */
@@ -85,17 +89,48 @@ export function guessStacks(folders, knownStacks = []) {
   const base = folders.filter(isBase).slice(0, 1);
   const knownStackOf = (/** @type {string} */ folder) =>
     knownStacks.find((layers) => layers.length > 1 && ownLayer(layers) === folder);
-  const recognized = folders.filter((folder) => stageOf(folder) >= 0 || knownStackOf(folder))
-    .sort((a, b) => stageOf(a) - stageOf(b) || a.length - b.length);
-  // If there is a base but no recognized environment, every other folder counts as an environment.
-  const environments = recognized.length > 0 || base.length === 0
-    ? recognized
-    : folders.filter((folder) => folder !== base[0]);
+  // Beside a base, a folder of any name is an environment, unless it is known to be a shared layer.
+  const isShared = (/** @type {string} */ folder) =>
+    isBase(folder) || knownStacks.some((layers) => layers.slice(0, -1).includes(folder));
+  const isEnvironment = (/** @type {string} */ folder) =>
+    stageOf(folder) >= 0 || knownStackOf(folder) || (base.length > 0 && !isShared(folder));
+  // Unknown names come first, so that none stands between staging and prod.
+  const environments = folders.filter(isEnvironment).sort((a, b) => stageOf(a) - stageOf(b) || a.length - b.length);
   const stacks = environments.map((folder) => knownStackOf(folder) ?? [...base, folder]);
   // Each base gets a column of its own, before the environments.
   const inheritedLayers = new Set(stacks.filter((stack) => stack.length > 1).map((stack) => stack[0]));
   const baseStacks = [...inheritedLayers].filter((layer) => !environments.includes(layer)).map((layer) => [layer]);
-  return [...baseStacks, ...stacks].slice(0, MAX_COLUMNS);
+  return [...baseStacks, ...stacks];
+}
+
+/** Returns the stacks that fit a table. It leaves out environments of unknown names first. @param {Stack[]} stacks */
+export function fitColumns(stacks) {
+  const isUnknown = (/** @type {Stack} */ stack) => stack.length > 1 && stageOf(ownLayer(stack)) < 0;
+  const kept = [...stacks.filter((stack) => !isUnknown(stack)), ...stacks.filter(isUnknown)].slice(0, MAX_COLUMNS);
+  return stacks.filter((stack) => kept.includes(stack));
+}
+
+/**
+ * Finds the environments for a page's path, and the folder `root` that holds them. With fewer than two, `below`
+ * lists the subfolders that have some.
+ * @param {ViewScope} viewScope
+ */
+export async function findEnvironments(viewScope) {
+  const { namespace, path } = viewScope;
+  const root = rootOf(path);
+  const { folders, stacks } = await discoverEnvironments(viewScope, root);
+  const below = stacks.length > 1 ? [] : await withEnvironments(namespace, folders);
+  if (stacks.length > 0 || below.length > 0) return { root, stacks, below };
+
+  // rootOf knows only the usual names, so the path may still lie in an environment such as sandbox/.
+  let parent = root;
+  for (let depth = 0; parent && depth < MAX_PARENTS; depth++) {
+    parent = folderOf(parent.slice(0, -1));
+    const around = await discoverEnvironments(viewScope, parent);
+    const holdsPath = around.stacks.some((stack) => path.startsWith(ownLayer(stack)));
+    if (holdsPath) return { root: parent, stacks: around.stacks, below };
+  }
+  return { root, stacks, below };
 }
 
 /**
@@ -103,14 +138,15 @@ export function guessStacks(folders, knownStacks = []) {
  * @param {ViewScope} viewScope
  * @param {string} root
  */
-export async function discoverEnvironments(viewScope, root) {
+async function discoverEnvironments(viewScope, root) {
   const { namespace, caller } = viewScope;
   // A channel, which serves releases to readers, may name the layers of an environment in its policy.
   const declared = (await visibleChannels({ ...viewScope, path: root })).map(({ policy }) => policy.layers ?? []);
   // A caller who may not read root can't list its folders, so take the folders from the caller's grants.
   if (!may(caller, 'read', root)) {
     const readable = scopes(caller, 'read', root).filter(isPrefix);
-    return { folders: readable, stacks: guessStacks(readable.filter((folder) => rootOf(folder) === root), declared) };
+    const layers = readable.filter((folder) => rootOf(folder) === root || folder === root + nameOf(folder));
+    return { folders: readable, stacks: guessStacks(layers, declared) };
   }
   const [folders, readers] = await Promise.all([
     candidateLayers(namespace, root),
@@ -126,7 +162,7 @@ export async function discoverEnvironments(viewScope, root) {
  * @param {string} namespace
  * @param {string[]} folders
  */
-export async function withEnvironments(namespace, folders) {
+async function withEnvironments(namespace, folders) {
   const found = await Promise.all(folders.slice(0, MAX_PROBES)
     .map(async (folder) => ({ folder, stacks: guessStacks(await candidateLayers(namespace, folder)) })));
   return found.filter(({ stacks }) => stacks.length > 1);

@@ -5,6 +5,7 @@ import { drafts, setDraft } from '../lib/drafts.js';
 import { childController, keepFresh, on, sleep } from '../lib/events.js';
 import { Problem, connection } from '../lib/http.js';
 import { lineAt, namesOf, nearestSpan, outline, syntaxOf } from '../lib/outline.js';
+import { withInheritedField } from '../lib/override.js';
 import { checkItems } from '../lib/publish.js';
 import { may, scopes } from '../lib/rights.js';
 import { isPrefix, link } from '../lib/route.js';
@@ -20,7 +21,7 @@ import { ownerNotice, ownerOf } from '../ui/owner.js';
 import { bidiText, button, emptyState, field, noAccess, notice, toast } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { conflictPanel } from './conflict.js';
-import { EditorSidebar, promotedField } from './editor-sidebar.js';
+import { EditorSidebar, sourceField } from './editor-sidebar.js';
 import { valueCard } from './value.js';
 /** @import {Draft} from '../lib/drafts.js' */
 /** @import {Finding as NodeFinding} from '../lib/publish.js' */
@@ -51,17 +52,29 @@ const TITLES = {
 const isMalformed = (key) => key.split('/').some((segment) => /^\.{0,2}$/.test(segment));
 
 /**
- * Opens the editor with the key's draft, or else its staged value, or else its stored value.
+ * Opens the editor with the key's draft, or else its staged value, or else its stored value. With the URL parameters
+ * `inherits` and `field`, it adds that field of that key.
  * @param {Context} context
  */
 export function editView(context) {
-  const { namespace, path, caller, signal } = context;
+  const { namespace, path, query, caller, signal } = context;
   const draft = drafts.get(link('edit', namespace, path));
-  if (draft) return openEditor(context, { key: draft.key, base: draft.base, value: draft, isDraft: true });
+  const drafted = draft && { key: draft.key, base: draft.base, value: draft, isDraft: true };
+  const inheritedKey = query.get('inherits');
+  if (drafted && !inheritedKey) return openEditor(context, drafted);
   const mayWrite = isPrefix(path) ? scopes(caller, 'write', path).length > 0 : may(caller, 'write', path);
-  if (!mayWrite) return noAccess('write');
+  if (!mayWrite && !drafted) return noAccess('write');
+  async function load() {
+    const contents = drafted ?? await readContents(context);
+    if (!inheritedKey) return contents;
+    // A draft must open even while the node is away.
+    const value = await withInheritedField(namespace, contents, inheritedKey, query.get('field') ?? '')
+      .catch(() => contents.value);
+    const isPrefilled = !drafted && value !== contents.value;
+    return { ...contents, value, isPrefilled };
+  }
   const opening = childController(signal);
-  return liveView(opening.signal, () => readContents(context), (contents) => {
+  return liveView(opening.signal, load, (contents) => {
     opening.abort(); // Later changes must not replace the editor.
     return openEditor(context, contents);
   });
@@ -69,7 +82,7 @@ export function editView(context) {
 
 /**
  * What the editor starts with: the `value` to edit, and the stored entry `base` that it will replace.
- * @typedef {{key: string, base: Entry | null, value: Value | null, isDraft?: boolean}} Contents
+ * @typedef {{key: string, base: Entry | null, value: Value | null, isDraft?: boolean, isPrefilled?: boolean}} Contents
  */
 
 /** Returns the key's staged value, or else its stored value. @param {Context} context @returns {Promise<Contents>} */
@@ -102,10 +115,10 @@ function openEditor(context, contents) {
 }
 
 /** Returns the editor, or a read-only card for a binary value. @param {Context} context @param {Contents} contents */
-function drawEditor(context, { key, base, value, isDraft }) {
+function drawEditor(context, { key, base, value, isDraft, isPrefilled }) {
   if (value && !isDraft && !isText(value)) return valueCard({ key, revision: 0, ...value });
   const type = value?.type ?? context.query.get('type') ?? typeFor(context.path);
-  return new Editor(context, { key, type, text: value?.text ?? '', base }).element;
+  return new Editor(context, { key, type, text: value?.text ?? '', base }, isPrefilled).element;
 }
 
 // The editing form. It saves and checks the draft as the user types, and watches the key for other writes.
@@ -143,8 +156,10 @@ class Editor {
    */
   theirs;
 
-  /** @param {Context} context @param {Draft} draft */
-  constructor(context, draft) {
+  /** @param {Context} context @param {Draft} draft @param {boolean} [isPrefilled] with an inherited field */
+  constructor(context, draft, isPrefilled) {
+    // A field that the user only looked at must not stay as a draft, or a later edit would publish it.
+    this.prefilled = isPrefilled ? draft : undefined;
     this.context = context;
     const { namespace, path, signal } = context;
     this.address = link('edit', namespace, path);
@@ -155,10 +170,10 @@ class Editor {
     isPrefix(path) && field('Key', this.key), field('Media type', this.type),
     h('datalist', { id: 'media-types' }, MEDIA_TYPES.map((value) => h('option', { value }))));
     this.element = h('div', { class: 'editing' },
-      h('div', { class: 'stack' }, this.owner, this.conflict, promotedField(context), isPrefix(path) && this.fields,
-        this.code.element, this.reloadWarning),
+      h('div', { class: 'stack' }, this.owner, this.conflict, sourceField(context, 'from'),
+        isPrefix(path) && this.fields, this.code.element, this.reloadWarning),
       h('aside', { 'class': 'stack', 'aria-label': 'About this key' },
-        !isPrefix(path) && this.fields, this.sidebar.element,
+        sourceField(context, 'inherits'), !isPrefix(path) && this.fields, this.sidebar.element,
         h('p', { class: 'muted small shortcuts' }, h('kbd', {}, 'Ctrl/⌘ S'), ' adds to your changes.', h('br'),
           h('kbd', {}, 'Ctrl/⌘ Enter'), ' reviews them.')));
     addEventListener('keydown', (event) => this.shortcut(event), { signal });
@@ -236,7 +251,7 @@ class Editor {
   // Saves and returns the draft. A draft that equals the staged or stored value is removed instead.
   saveDraft() {
     const { draft, context: { namespace, path } } = this;
-    const baseline = staged(namespace, draft.key)?.value ?? draft.base;
+    const baseline = this.prefilled ?? staged(namespace, draft.key)?.value ?? draft.base;
     const dirty = baseline ? !sameValue(draft, baseline) : draft.text !== '' || draft.key !== path;
     const survivesReload = setDraft(this.address, dirty ? draft : undefined);
     this.reloadWarning.hidden = survivesReload || !dirty;
@@ -375,6 +390,7 @@ class Editor {
       return false;
     }
     this.added = { key, ...value };
+    this.prefilled = undefined;
     this.saveDraft();
     // stage drops a change that equals the stored value.
     const isStaged = Boolean(staged(namespace, key));

@@ -1,4 +1,4 @@
-// The panels around the editor: the key's schemas, its readers, and a value to promote by hand.
+// The panels around the editor: the key's schemas, its readers, and a value to promote or override.
 import { fill, h } from '../lib/dom.js';
 import { childController } from '../lib/events.js';
 import { fieldsOf } from '../lib/fields.js';
@@ -69,11 +69,15 @@ export class EditorSidebar {
 }
 
 /**
- * Shows the value that Promote couldn't copy. The URL parameters `from` and `field` name its key and field.
+ * Shows the value that Promote couldn't copy, or that the user overrides. The URL parameter `from` or `inherits`
+ * names its key, and `field` its field.
  * @param {Context} context
+ * @param {'from' | 'inherits'} parameter
  */
-export function promotedField({ namespace, query, signal }) {
-  const key = query.get('from');
+export function sourceField({ namespace, query, signal }, parameter) {
+  const isInherited = parameter === 'inherits';
+  const key = query.get(parameter);
+  const label = isInherited ? 'Inherited value' : 'Value to promote';
   const field = query.get('field');
   if (!key || !field) return undefined;
   const load = async () => {
@@ -84,8 +88,9 @@ export function promotedField({ namespace, query, signal }) {
   };
   const draw = () => liveView(signal, load, (json) => command(json));
   return liveView(signal, () => peekKey(namespace, key),
-    (entry) => entry && h('section', { 'class': 'card padded stack tight', 'aria-label': 'Value to promote' },
-      h('p', { class: 'small' }, h('code', {}, bidiText(namesOf(field).join('.'))), ' in ',
+    (entry) => entry && h('section', { 'class': 'card padded stack tight', 'aria-label': label },
+      h('p', { class: 'small' }, h('code', {}, bidiText(namesOf(field).join('.'))),
+        isInherited ? ' is inherited unless this file sets it. Its value in ' : ' in ',
         h('a', { href: link('keys', namespace, key) }, bidiText(key)), ', as JSON:'),
       entry.hidden ? revealOnClick(key, draw) : draw()));
 }

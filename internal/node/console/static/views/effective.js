@@ -4,7 +4,7 @@ import { h, refill } from '../lib/dom.js';
 import { childController } from '../lib/events.js';
 import { watchChanges } from '../lib/follow.js';
 import { get } from '../lib/http.js';
-import { discoverEnvironments, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
+import { findEnvironments, fitColumns, ownLayer, rootOf, stacksOf } from '../lib/layers.js';
 import { syntaxOf } from '../lib/outline.js';
 import { containsPath } from '../lib/releases.js';
 import { commandsFor } from '../lib/render.js';
@@ -62,16 +62,19 @@ export function effectiveView(context) {
 /** @param {Context} context @returns {Promise<Environment>} */
 async function readEnvironment(context) {
   const { namespace, path, query, caller } = context;
-  const root = rootOf(path);
-  let stacks = query.has('env') ? stacksOf(query) : (await discoverEnvironments(context, root)).stacks;
+  const found = query.has('env') ? { root: rootOf(path), stacks: stacksOf(query) } : await findEnvironments(context);
+  const { root } = found;
+  let stacks = fitColumns(found.stacks);
+  // The path's own environment always gets a place.
+  const ownStack = found.stacks.find((stack) => path.startsWith(ownLayer(stack)));
+  if (ownStack && !stacks.includes(ownStack)) stacks = [...stacks.slice(0, -1), ownStack];
   if (stacks.length === 0) {
     // Without environments, show one layer: the path's folder, or the first folder in it that the caller may read.
     const folder = scopes(caller, 'read', folderOf(path)).find(isPrefix) ?? folderOf(path);
     stacks = [[folder]];
   }
   const namedInURL = stacks.find((stack) => ownLayer(stack) === query.get('of'));
-  const containingPath = stacks.find((stack) => path.startsWith(ownLayer(stack)));
-  const layers = namedInURL ?? containingPath ?? stacks[stacks.length - 1];
+  const layers = namedInURL ?? ownStack ?? stacks[stacks.length - 1];
 
   const namesByLayer = await Promise.all(layers.map(async (prefix) => {
     /** @type {{entries: Entry[]}} */

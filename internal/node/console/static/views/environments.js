@@ -4,9 +4,7 @@ import { childController, keepFresh, on } from '../lib/events.js';
 import { compareFields, hasFields, mergeWarnings } from '../lib/fields.js';
 import { watchChanges } from '../lib/follow.js';
 import { count } from '../lib/format.js';
-import {
-  discoverEnvironments, ownLayer, readRows, rootOf, stacksOf, withAbsent, withEnvironments
-} from '../lib/layers.js';
+import { findEnvironments, fitColumns, ownLayer, readRows, rootOf, stacksOf, withAbsent } from '../lib/layers.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
 import { readServed, runningIn, servedNames } from '../lib/served.js';
@@ -43,19 +41,19 @@ const FILTER_DELAY_MS = 200;
  */
 export function environmentsView(context) {
   const { namespace, path, query, signal, actions } = context;
-  const root = rootOf(path);
-  const show = (/** @type {Stack[]} */ stacks) => new Comparison(context, root, stacks).element;
-  if (query.has('env')) return show(stacksOf(query));
+  if (query.has('env')) return new Comparison(context, rootOf(path), stacksOf(query)).element;
   const discovery = childController(signal);
-  async function load() {
-    const { folders, stacks } = await discoverEnvironments(context, root);
-    return { stacks, below: stacks.length > 1 ? [] : await withEnvironments(namespace, folders) };
-  }
-  return liveView(discovery.signal, load, ({ stacks, below }) => {
+  return liveView(discovery.signal, () => findEnvironments(context), ({ root, stacks, below }) => {
     if (stacks.length > 1) {
       // The table keeps itself current. Stop the discovery, so that a later change doesn't replace the table.
       discovery.abort();
-      return show(stacks);
+      const shown = fitColumns(stacks);
+      const omitted = stacks.filter((stack) => !shown.includes(stack)).map((stack) => layerName(ownLayer(stack), root));
+      return [
+        omitted.length > 0 && h('p', { class: 'muted small' },
+          'The table has no room for ', bidiText(omitted.join(', ')), '. Choose its columns under Layers.'),
+        new Comparison(context, root, shown).element,
+      ];
     }
     refill(actions, layersButton('environments', namespace, root, stacks));
     if (below.length === 0) {

@@ -1,7 +1,7 @@
 // Lets the user choose the layers (folders) of the Environments and Effective pages. The choice is stored in the URL.
 import { fill, h } from '../lib/dom.js';
 import { Problem } from '../lib/http.js';
-import { MAX_COLUMNS, candidateLayers, ownLayer } from '../lib/layers.js';
+import { MAX_COLUMNS, asFolder, candidateLayers, ownLayer } from '../lib/layers.js';
 import { link } from '../lib/route.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
@@ -81,9 +81,6 @@ function chooseLayers(root, stacks, folders, onChosen) {
     },
   });
 }
-
-/** Adds a missing final slash, unless the text is empty. @param {string} text */
-const asFolder = (text) => text.replace(/[^/]$/, '$&/');
 
 /**
  * Returns a layer after its ancestors, base first. It throws on a cycle.

@@ -244,8 +244,7 @@ export class Matrix {
   drawCell(line, column) {
     const cell = line.cells[column];
     const key = this.layers[column] + line.row.name;
-    // For example, prod's cell is inherited if base/db supplies the value, and not prod/db.
-    const inherited = cell && !cell.pending && cell.from.key !== key;
+    const inherited = cell && isInherited(cell, key);
     const differs = line.highlight && this.differs(line.cells, column);
     const classes = [inherited && 'inherited', differs && 'differs', cell?.pending && 'pending'].filter(Boolean);
 
@@ -286,9 +285,11 @@ export class Matrix {
     /** @type {Record<string, string>} */
     const query = {};
     if (selection?.pointer) query.field = selection.pointer;
+    const cell = cells[column];
+    if (query.field && cell && isInherited(cell, key)) query.inherits = cell.from.key;
     if (!row.entries[this.layers[column]]) {
       // A new override needs the media type of the other layers: as text, 8 would be a string.
-      const otherEntry = cells[column]?.from ?? Object.values(row.entries)[0];
+      const otherEntry = cell?.from ?? Object.values(row.entries)[0];
       if (otherEntry?.type) query.type = otherEntry.type;
     }
     query.back = this.page.here;
@@ -354,6 +355,9 @@ export class Matrix {
     return { column, name: this.names[column], layer: this.layers[column] };
   }
 }
+
+/** Reports whether base/db supplies prod's cell, and not its `key` prod/db. @param {Cell} cell @param {string} key */
+const isInherited = (cell, key) => !cell.pending && cell.from.key !== key;
 
 /** Reports whether an entry came without its sensitive value, so that the row can't be compared. @param {Row} row */
 const hasUnfetchedValue = (row) => Object.values(row.entries).some((entry) => entry.hidden);

@@ -7,7 +7,7 @@ import { syntaxOf } from '../lib/outline.js';
 import { checkItems, isSyntaxError } from '../lib/publish.js';
 import { link } from '../lib/route.js';
 import { isSensitive } from '../lib/sensitive.js';
-import { copyField } from '../lib/copy-field.js';
+import { copyField, isEncrypted } from '../lib/copy-field.js';
 import { stage, staged } from '../lib/tray.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
@@ -18,7 +18,6 @@ import { pendingField } from './matrix-values.js';
 /** @import {Row} from '../lib/layers.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Proposal} from '../lib/tray.js' */
-/** @import {Value} from '../lib/value.js' */
 /** @import {Context} from './workspace.js' */
 
 /** A field, and all fields of its file. @typedef {{pointer: string, fields: FieldRow[]}} FieldSelection */
@@ -26,9 +25,6 @@ import { pendingField } from './matrix-values.js';
  * An environment: its column in the table, its display name, and its own layer (folder), such as prod/.
  * @typedef {{column: number, name: string, layer: string}} Environment
  */
-
-/** The checksum of a SOPS file, which covers all its values. */
-const SOPS_MAC = /mac["']?\s*[:=]\s*["']?ENC\[AES256_GCM,/;
 
 /** The copy of one key, or of a field in it, between two environments. */
 export class Promotion {
@@ -147,9 +143,6 @@ export class Promotion {
     });
   }
 }
-
-/** @param {Value} file */
-const isEncrypted = (file) => SOPS_MAC.test(file.text ?? '');
 
 /** @param {string} text */
 const unquoted = (text) => text.replace(/^(["'])(.*)\1$/s, '$2');

@@ -1,4 +1,5 @@
 // Restores the live keys to a release.
+import { keysOf } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
 import { Problem, post } from '../lib/http.js';
@@ -8,9 +9,11 @@ import { revealEntry } from '../lib/store.js';
 import { MAX_ITEMS, stage } from '../lib/tray.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
+import { liveView } from '../ui/live.js';
 import { button, field, problemNotice } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { announceWrite } from './running.js';
+/** @import {Channel} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
 /** @import {ViewScope, Sides} from '../lib/releases.js' */
 /** @import {Change} from '../lib/store.js' */
@@ -40,15 +43,50 @@ const mayRestore = (viewScope, part) =>
  * @param {string} release
  * @param {Sides} sides
  * @param {Child} label for a prefix or key
+ * @param {string[]} [offeredLayers] the layers that get a button, in this order
  */
-export function restoreButtons(viewScope, release, sides, label) {
-  const layers = sides.key ? undefined : sides.layers;
+export function restoreButtons(viewScope, release, sides, label, offeredLayers = sides.layers) {
+  const layers = sides.key ? undefined : offeredLayers;
   const parts = layers?.map((prefix) => ({ prefix })) ?? [sides];
   return parts.filter((part) => mayRestore(viewScope, part)).map((part) => {
     // The last layer, such as prod/, is the environment's own. Earlier layers, such as base/, are labelled as shared.
-    const sharing = part === parts.at(-1) ? '' : ' for every environment';
+    const sharing = part.prefix === sides.layers?.at(-1) ? '' : ' for every environment';
     return button(layers ? `Restore ${part.prefix}${sharing}` : label, () => restoreRelease(viewScope, release, part));
   });
+}
+
+/**
+ * Returns the buttons that restore a channel's stable release after a withdrawal or an undo. Only a layer that still
+ * differs gets one. The layers that the rollout changed come first, and an environment's own before a shared one.
+ * @param {ViewScope} viewScope
+ * @param {Channel} channel
+ * @param {AbortSignal} signal ends the buttons' updates
+ */
+export function restoreChangedButtons(viewScope, { policy, stable = '', rollout }, signal) {
+  /** @param {string} prefix @param {string} [to] a release, instead of the live keys */
+  async function differs(prefix, to) {
+    const { items, next } = await readChanges(viewScope.namespace, { prefix, from: stable, to }, undefined, signal);
+    return items.length > 0 || Boolean(next);
+  }
+  async function changedLayers() {
+    const byRollout = [];
+    const afterwards = [];
+    for (const layer of policy.layers ?? []) {
+      // The node refuses a layer that the stable release lacks. There is nothing to restore it to.
+      const isChanged = await differs(layer).catch((error) => (error.status === 400 ? false : Promise.reject(error)));
+      if (!isChanged) continue;
+      // The rollout's release may have been deleted.
+      const wasRolledOut = await differs(layer, rollout?.release).catch(() => false);
+      if (wasRolledOut) byRollout.unshift(layer);
+      else afterwards.unshift(layer);
+    }
+    return [...byRollout, ...afterwards];
+  }
+  const draw = (/** @type {string[] | undefined} */ layers) =>
+    h('div', { class: 'stack tight' },
+      restoreButtons(viewScope, stable, keysOf(policy), 'Restore the live keys', layers));
+  if (!policy.layers) return draw(undefined);
+  return liveView(signal, changedLayers, draw);
 }
 
 /**

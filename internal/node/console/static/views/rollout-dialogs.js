@@ -1,13 +1,12 @@
-// The dialogs that set up a channel, and start or end its rollouts.
+// The dialogs that start or end a channel's rollouts.
 import {
-  DURATION_PATTERN, formatDuration, ifUnchanged, keysOf, parseDuration, readWithdrawn, runningRollout,
-  sendRolloutAction, visibleChannels
+  ifUnchanged, keysOf, readWithdrawn, runningRollout, sendRolloutAction, visibleChannels
 } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
 import { childController, emit } from '../lib/events.js';
 import { Problem, request } from '../lib/http.js';
 import { reasonHeader } from '../lib/publish.js';
-import { RELEASE_PATTERN, containsPath, listReleases, readChanges } from '../lib/releases.js';
+import { containsPath, listReleases, readChanges } from '../lib/releases.js';
 import { openDialog } from '../ui/dialog.js';
 import { bidiText, command, field, notice, problemNotice, toast } from '../ui/parts.js';
 import { releaseChanges } from './release-changes.js';
@@ -26,9 +25,6 @@ import { channelLink } from './rollout-summary.js';
 
 /** Limits the other channels whose withdrawn changes a rollout is checked for. */
 const MAX_COMPARED_CHANNELS = 10;
-
-/** @param {string} text */
-const splitCommas = (text) => text.split(',').map((word) => word.trim()).filter(Boolean);
 
 /**
  * Warns if a rollout would bring back changes of an earlier rollout that was withdrawn or undone. Those actions leave
@@ -78,61 +74,6 @@ async function withdrawnElsewhere(viewScope, channel, { release, revision }) {
     }
   }
   return changes;
-}
-
-/** Creates a channel, or changes `old`. @param {string} namespace @param {string} folder @param {Channel} [old] */
-export function channelDialog(namespace, folder, old) {
-  const policy = old?.policy ?? {
-    prefix: folder, steps: ['1', '10%', '50%', '100%'], bakeMillis: 300_000, approvers: []
-  };
-  const name = h('input', {
-    class: 'mono', required: true, pattern: RELEASE_PATTERN, placeholder: 'live',
-    title: 'Letters, digits, ".", "_" and "-"'
-  });
-  const prefix = h('input', { class: 'mono', value: policy.prefix, placeholder: 'the whole namespace' });
-  const steps = h('input', { class: 'mono', required: true, value: policy.steps.join(', ') });
-  const bake = h('input', {
-    class: 'mono', required: true, pattern: DURATION_PATTERN, value: formatDuration(policy.bakeMillis),
-    title: 'Such as 30s, 5m or 1h'
-  });
-  const approvers = h('input', { class: 'mono', value: policy.approvers.join(', '), placeholder: 'no approval' });
-  openDialog(old ? `Policy of channel ${old.name}` : 'New channel', [
-    !old && h('p', { class: 'muted' }, 'Programs that read through a channel get a change only in a rollout.'),
-    !old && field('Name', name), !old && field('Prefix', prefix),
-    h('div', { class: 'row fields' }, field('Steps', steps), field('Bake time of each step', bake)),
-    field('Approvers', approvers),
-    h('p', { class: 'muted small' },
-      'Subjects such as team:pay or group:on-call, separated by commas. They need the mode enforced, and you need the access right.'),
-  ], {
-    label: old ? 'Save policy' : 'Create channel',
-    async run() {
-      const channel = old ?? { name: name.value, policy: { ...policy, prefix: prefix.value } };
-      const newPolicy = {
-        ...channel.policy,
-        steps: splitCommas(steps.value),
-        bakeMillis: parseDuration(bake.value),
-        approvers: splitCommas(approvers.value),
-      };
-      await writePolicy(namespace, channel.name, newPolicy, old);
-      emit('change');
-      location.assign(channelLink(namespace, channel));
-    },
-  });
-}
-
-/**
- * Stores a channel's policy, provided that the channel still equals `old`. Without `old`, the name must be free.
- * @param {string} namespace @param {string} name @param {object} policy @param {Channel} [old]
- */
-async function writePolicy(namespace, name, policy, old) {
-  const condition = old ? ifUnchanged(old) : { 'If-None-Match': '*' };
-  const headers = { 'Content-Type': 'application/json', ...condition };
-  const body = JSON.stringify(policy);
-  await request(`channels/${namespace}/${name}`, { method: 'PUT', headers, body }).catch((error) => {
-    const nameTaken = !old && error.status === 412;
-    if (nameTaken) throw new Problem({ status: 409, title: 'The channel exists', detail: 'Choose another name.' });
-    throw error;
-  });
 }
 
 /**

@@ -11,10 +11,11 @@ import { runWithStatus } from '../ui/live.js';
 import {
   badge, bidiText, button, detailList, emptyState, loading, notice, permissionBadge, problemNotice, toast
 } from '../ui/parts.js';
+import { channelDialog } from './channel-dialog.js';
 import { readerList } from './reader-list.js';
 import { releaseChanges } from './release-changes.js';
-import { restoreButtons } from './release-restore.js';
-import { channelDialog, endDialog, startDialog, withdrawnNotice } from './rollout-dialogs.js';
+import { restoreChangedButtons } from './release-restore.js';
+import { endDialog, startDialog, withdrawnNotice } from './rollout-dialogs.js';
 import { progressCard } from './rollout-progress.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
@@ -102,6 +103,7 @@ class ChannelPage {
   progress = new Region();
   changes = new Region();
   decision = new Region();
+  decisionLifetime = new AbortController();
   // Whether the diff has loaded completely.
   diffLoaded = false;
   // The channel's revision when the page first showed the pending approval request, or 0.
@@ -168,10 +170,10 @@ class ChannelPage {
 
   drawHead() {
     const { name, policy, stable, previous } = this.channel;
-    const { namespace, caller } = this.context;
+    const { caller } = this.context;
     const guarded = policy.approvers.length > 0;
     const mayEdit = may(caller, 'write', policy.prefix) && (!guarded || may(caller, 'access', ''));
-    const editPolicy = () => channelDialog(namespace, policy.prefix, this.channel);
+    const editPolicy = () => channelDialog(this.context, policy.prefix, this.channel);
     return [
       h('div', { class: 'row spread' },
         h('div', { class: 'row' },
@@ -236,6 +238,8 @@ class ChannelPage {
   }
 
   drawDecision() {
+    this.decisionLifetime.abort();
+    this.decisionLifetime = childController(this.context.signal);
     const actions = runningRollout(this.channel) ? this.rolloutActions() : this.idleActions();
     return h('section', { 'class': 'card padded stack tight decision', 'aria-label': 'Decision' }, actions);
   }
@@ -285,12 +289,12 @@ class ChannelPage {
     const start = () => startDialog(this.context, this.channel);
     const startStyle = rolledBack ? '' : 'primary';
     // A withdrawal or undo leaves the unwanted change in the live keys, so offer to restore them too.
-    const restore = rolledBack ? restoreButtons(this.context, stable, keysOf(policy), 'Restore the live keys') : [];
+    const restore = rolledBack && restoreChangedButtons(this.context, this.channel, this.decisionLifetime.signal);
     return [
       h('h3', {}, 'Next rollout'),
       hint(explanation),
+      restore,
       mayWrite ? button([icon('rocket'), 'Start rollout'], start, startStyle) : permissionBadge('write'),
-      ...restore,
       canUndo && button([icon('undo'), 'Undo'], () => endDialog(this.context, this.channel, 'undo')),
     ];
   }

@@ -8,7 +8,7 @@ import { pollReaders } from '../lib/failures.js';
 import { icon } from '../ui/icons.js';
 import { liveView } from '../ui/live.js';
 import { button, emptyState, linkButton, noAccess, permissionBadge } from '../ui/parts.js';
-import { channelDialog } from './rollout-dialogs.js';
+import { channelDialog } from './channel-dialog.js';
 import { channelRow, listWithFailures, withDrift } from './rollout-summary.js';
 import { channelView } from './rollout.js';
 /** @import {Summary} from './rollout-summary.js' */
@@ -23,7 +23,7 @@ export function rolloutsView(context) {
   fill(actions, linkButton([icon('pulse'), 'Readers'], link('readers', namespace, path)),
     writable === undefined
       ? permissionBadge('write')
-      : button([icon('plus'), 'New channel'], () => channelDialog(namespace, writable), 'primary'));
+      : button([icon('plus'), 'New channel'], () => channelDialog(context, writable), 'primary'));
   watchChanges(signal); // The workspace's watch reports only key changes.
 
   // Loads each channel with its failing readers and its drift: the stored keys that differ from its stable release.

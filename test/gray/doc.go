@@ -12,7 +12,8 @@
 //
 // A trial can play a scene instead of a fault (scenes.go). The members then have CPU quotas, and thousands of
 // readers wait for changes. A scene shows whether the cluster makes an overload worse. Unlike a fault, it has limits,
-// and a run fails unless Conclave stays within them.
+// and a run fails unless Conclave stays within them. Two scenes instead write large values beside a slow follower, and
+// count the bytes that the members send (scenes_large.go).
 //
 // make bench-gray runs the faults, and make bench-overload the scenes, as root on Linux.
 // results.md has the results, and docs/contribute/benchmarks.md the method.

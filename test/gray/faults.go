@@ -150,6 +150,13 @@ var faults = []fault{
 		apply:       losePackets,
 	},
 	{
+		name:        "mtu",
+		description: "Large packets between the member and its peers are dropped, while 32 KiB/s are written",
+		group:       lossGroup,
+		apply:       dropLargePackets,
+		bulkWrites:  true,
+	},
+	{
 		name:        "crash",
 		description: "The process is killed, and stays down",
 		group:       restartGroup,

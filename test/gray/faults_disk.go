@@ -34,7 +34,7 @@ func (l *lab) makeVolumes() error {
 		if err := os.Mkdir(m.volume, 0o700); err != nil {
 			return err
 		}
-		if !l.trial.fault().loopDevices {
+		if !l.trial.needsLoopDevices() {
 			continue
 		}
 		if err := l.mountLoopDevice(m.volume); err != nil {

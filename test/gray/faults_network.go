@@ -125,13 +125,24 @@ func losePackets(_ context.Context, l *lab) error {
 	return l.filterHost("numgen random mod 100 < 30 drop")
 }
 
-// slowLink limits the traffic from the peers to the victim to 128 kbit/s. Client traffic isn't limited.
+// dropLargePackets acts like a tunnel with a wrong MTU: heartbeats pass, but a large entry never arrives.
+func dropLargePackets(_ context.Context, l *lab) error {
+	const action = "meta length > 1400 drop"
+	return errors.Join(l.filterInbound(action), l.filterOutbound(action))
+}
+
+// slowLink limits the traffic from the peers to the victim to 128 kbit/s.
 func slowLink(_ context.Context, l *lab) error {
+	return l.limitInbound(128, 4500)
+}
+
+// limitInbound limits the rate and the queue of the traffic from the peers to the victim. Client traffic isn't limited.
+func (l *lab) limitInbound(kilobits, queueBytes int) error {
 	device := bridgePort(l.victim.name)
 	script := []string{
 		"qdisc add dev " + device + " root handle 1: htb",
-		"class add dev " + device + " parent 1: classid 1:1 htb rate 128kbit",
-		"qdisc add dev " + device + " parent 1:1 bfifo limit 4500",
+		fmt.Sprintf("class add dev %s parent 1: classid 1:1 htb rate %dkbit", device, kilobits),
+		fmt.Sprintf("qdisc add dev %s parent 1:1 bfifo limit %d", device, queueBytes),
 	}
 	for _, peer := range l.peersOf(l.victim) {
 		script = append(script,

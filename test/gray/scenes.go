@@ -20,6 +20,10 @@ type scene struct {
 	cutsMember bool
 	// needsStaleness is set if the scene proves nothing unless a member turns stale.
 	needsStaleness bool
+	// slowsMember is set if the scene writes large values beside a slow follower. It has no fleet and no CPU quotas.
+	slowsMember bool
+	// loopDevices gives each member its own file system on a block device.
+	loopDevices bool
 }
 
 // counts holds measurements by the names of their measures.
@@ -57,6 +61,8 @@ const (
 	unservedCount      = "unserved"
 	allPollingSeconds  = "all-polling-s"
 	dialsPerReaderMean = "dials-per-reader"
+	sentPercent        = "sent-percent"
+	caughtUpMillis     = "caught-up-ms"
 )
 
 // atBaseline ends the name of a count at the one member that runs the baseline. Such a count has no limit.
@@ -111,6 +117,28 @@ var scenes = []scene{
 			{exitsCount, "", 0},
 		},
 	},
+	{
+		name:        "narrow-link",
+		description: "A follower receives 20 Mbit/s, while 16 values of 512 KiB are written",
+		play:        playNarrowLink,
+		slowsMember: true,
+		measures:    largeValueMeasures,
+	},
+	{
+		name:        "narrow-disk",
+		description: "A follower's disk writes 2.5 MB/s, while 16 values of 512 KiB are written",
+		play:        playNarrowDisk,
+		slowsMember: true,
+		loopDevices: true,
+		measures:    largeValueMeasures,
+	},
+}
+
+var largeValueMeasures = []measure{
+	{sentPercent, "bytes sent, % of those needed", 120},
+	{caughtUpMillis, "until the follower has all, ms", catchUpTimeout.Milliseconds()},
+	{failedPutsCount, "failed writes", 0},
+	{exitsCount, "", 0},
 }
 
 // findScene reports false if no scene has the name.

@@ -93,6 +93,9 @@ func (s scene) appliesTo(system string, v variant) bool {
 	if s.soleMember && (changesNodeOrFleet || v.Members != usualMembers) {
 		return false
 	}
+	if s.slowsMember && v.LongPolls {
+		return false
+	}
 	if v.Mixed == mixedCut && !s.cutsMember {
 		return false
 	}

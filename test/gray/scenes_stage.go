@@ -116,7 +116,8 @@ func (s *stage) setUp(ctx context.Context, r *result) error {
 	if s.trial.Operator {
 		go s.runOperator(ctx)
 	}
-	if !s.setup.scene().soleMember {
+	played := s.setup.scene()
+	if !played.soleMember && !played.slowsMember {
 		if err := s.fleet.start(ctx, s.setup.LongPolls); err != nil {
 			return err
 		}
@@ -126,7 +127,7 @@ func (s *stage) setUp(ctx context.Context, r *result) error {
 		return err
 	}
 	r.Leader = leader.name
-	if !s.setup.scene().cutsMember {
+	if !played.cutsMember && !played.slowsMember {
 		return nil
 	}
 	// The baseline is the first member, so the last follower never runs it.

@@ -3,6 +3,7 @@
 package main
 
 import (
+	"context"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -18,6 +19,8 @@ type sceneSystem interface {
 	// getRequest returns a default read of a key.
 	getRequest(baseURL, key string) request
 	newFleetStream() fleetStream
+	// hasApplied reports whether a member's own state has a key.
+	hasApplied(ctx context.Context, c *http.Client, m *member, key string) bool
 }
 
 // A fleetStream holds the protocol and the position of one watch of the fleet. Unlike a watchStream, it parses no
@@ -43,6 +46,11 @@ func (s conclave) sceneFlags(m *member) []string {
 
 func (conclave) getRequest(baseURL, key string) request {
 	return request{url: conclaveKeyURL(baseURL, key)}
+}
+
+func (conclave) hasApplied(ctx context.Context, c *http.Client, m *member, key string) bool {
+	_, err := get(ctx, c, conclaveKeyURL(m.url(clientPort), key)+"?consistency=local")
+	return err == nil
 }
 
 func (conclave) newFleetStream() fleetStream {
@@ -82,6 +90,12 @@ func (etcd) sceneFlags(m *member) []string {
 
 func (etcd) getRequest(baseURL, key string) request {
 	return request{method: http.MethodPost, url: baseURL + "/v3/kv/range", body: fmt.Sprintf(`{"key":%q}`, toBase64(key))}
+}
+
+func (etcd) hasApplied(ctx context.Context, c *http.Client, m *member, key string) bool {
+	body := fmt.Sprintf(`{"key":%q,"serializable":true}`, toBase64(key))
+	got, err := request{method: http.MethodPost, url: m.url(clientPort) + "/v3/kv/range", body: body}.send(ctx, c)
+	return err == nil && etcdRevisionPattern.MatchString(got.body)
 }
 
 func (etcd) newFleetStream() fleetStream {

@@ -14,8 +14,8 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// Of the three scenes, busy depends least on the machine's speed: its importers use up whatever CPU the quota gives.
-// The test isn't parallel, so that it has the machine to itself.
+// Of the scenes with quotas, busy depends least on the machine's speed: its importers use up whatever CPU the quota
+// gives. The test isn't parallel, so that it has the machine to itself.
 func TestSceneBusy(t *testing.T) {
 	tier.Long(t)
 	requireNamespaces(t)
@@ -116,7 +116,8 @@ func TestPlanScenes(t *testing.T) {
 		change    func(*variant)
 		want      string
 	}{
-		{"scenes", func(*variant) {}, "conclave busy, etcd busy, conclave cut-busy, etcd cut-busy, conclave return"},
+		{"scenes", func(*variant) {}, "conclave busy, etcd busy, conclave cut-busy, etcd cut-busy, conclave return, " +
+			"conclave narrow-link, etcd narrow-link, conclave narrow-disk, etcd narrow-disk"},
 		{"scenes", func(v *variant) { v.Mixed = mixedCut }, "conclave cut-busy mixed=cut"},
 		{"busy return", func(v *variant) { v.Members = 5 }, "conclave busy members=5, etcd busy members=5"},
 		{"busy", func(v *variant) { v.LongPolls = true }, "conclave busy long-polls"},

@@ -66,6 +66,13 @@ func (t trial) memberNames() []string {
 	return allMemberNames[:usualMembers]
 }
 
+func (t trial) needsLoopDevices() bool {
+	if t.Scene != nil {
+		return t.Scene.scene().loopDevices
+	}
+	return t.fault().loopDevices
+}
+
 // namespaceCount numbers the namespaces of this process.
 var namespaceCount atomic.Int64
 

@@ -118,15 +118,3 @@ func faultChart(groups []fault) chart {
 	}
 	return c
 }
-
-// overloadTables returns the tables of the overloads, without their variants and older builds.
-func overloadTables(recorded []table) string {
-	var tables []string
-	for _, t := range recorded {
-		t.rows = slices.DeleteFunc(slices.Clone(t.rows), func(row []string) bool {
-			return !slices.Contains(systems[:], row[0])
-		})
-		tables = append(tables, t.markdown())
-	}
-	return strings.Join(tables, "\n")
-}

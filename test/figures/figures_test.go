@@ -41,7 +41,7 @@ func TestFaultGroupsKeepWorstResultsAndLosses(t *testing.T) {
 }
 
 func TestSpeedChartShowsOnlyRatesAgainstEtcd(t *testing.T) {
-	comparisons, _ := splitWorkloads(parseTables(`| header |
+	comparisons := selectComparisons(parseTables(`| header |
 |---|
 | W | put | 1,000/s (900–1,100) | etcd shared: 4,000/s | 0.25× |
 | M | memory | 9 MiB | etcd: 3 MiB | 3.00× |

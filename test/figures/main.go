@@ -12,7 +12,6 @@ const (
 	benchRecord     = "test/bench/results.md"
 	grayRecord      = "test/gray/results.md"
 	performancePage = "docs/understand/performance.md"
-	benchmarksPage  = "docs/contribute/benchmarks.md"
 )
 
 func main() {
@@ -26,10 +25,10 @@ func main() {
 	}
 }
 
-// generate returns the content of the pages and charts, by path.
+// generate returns the content of the page and charts, by path.
 func generate(repository fs.FS) (map[string]string, error) {
 	texts := map[string]string{}
-	for _, path := range []string{benchRecord, grayRecord, performancePage, benchmarksPage} {
+	for _, path := range []string{benchRecord, grayRecord, performancePage} {
 		text, err := fs.ReadFile(repository, path)
 		if err != nil {
 			return nil, fmt.Errorf("%w; run this in the repository's root", err)
@@ -40,37 +39,35 @@ func generate(repository fs.FS) (map[string]string, error) {
 	if len(bench) != 1 {
 		return nil, fmt.Errorf("%s has %d tables instead of one; run make bench", benchRecord, len(bench))
 	}
-	// The tables of faults and of readers come first, and then one for each overload.
+	// The table of faults comes first.
 	gray := parseTables(texts[grayRecord])
-	if len(gray) < 3 || len(gray[0].header) != groupColumn+1 {
-		return nil, fmt.Errorf("%s lacks a table or a system; run make bench-gray bench-overload", grayRecord)
+	if len(gray) == 0 || len(gray[0].header) != groupColumn+1 {
+		return nil, fmt.Errorf("%s lacks a table or a system; run make bench-gray", grayRecord)
 	}
-	_, machine, _ := strings.Cut(texts[benchRecord], "begin -->\n\n")
-	machine, _, _ = strings.Cut(machine, "|")
-	comparisons, baselines := splitWorkloads(bench[0])
+	comparisons := selectComparisons(bench[0])
 	faults := parseFaults(gray[0])
 	groups := worstOfGroups(faults)
 
-	performance, performanceErr := fill(performancePage, texts[performancePage], map[string]string{
-		"comparisons": machine + comparisons.markdown(),
-		"faults":      faultTable("group of faults", groups).markdown(),
+	performance, err := fill(performancePage, texts[performancePage], map[string]string{
+		"comparisons": heading(texts[benchRecord]) + comparisons.markdown(),
+		"faults":      heading(texts[grayRecord]) + faultTable("group of faults", groups).markdown(),
 		"losses":      faultTable("scenario", losses(faults)).markdown(),
-		"readers":     gray[1].markdown(),
-		"overloads":   overloadTables(gray[2:]),
 	})
-	benchmarks, benchmarksErr := fill(benchmarksPage, texts[benchmarksPage], map[string]string{
-		"baselines": baselines.markdown(),
-	})
-	err := errors.Join(performanceErr, benchmarksErr)
 	if err != nil {
 		return nil, err
 	}
 	return map[string]string{
 		performancePage:              performance,
-		benchmarksPage:               benchmarks,
 		"docs/understand/speed.svg":  speedChart(comparisons).svg(),
 		"docs/understand/faults.svg": faultChart(groups).svg(),
 	}, nil
+}
+
+// heading returns the text above a record's first table, which names the versions and the machine.
+func heading(record string) string {
+	_, text, _ := strings.Cut(record, "begin -->\n\n")
+	text, _, _ = strings.Cut(text, "|")
+	return text
 }
 
 // fill replaces the text between each section's markers in a page.

@@ -9,22 +9,18 @@ const (
 	baselineColumn = 3
 )
 
-// splitWorkloads separates the comparisons with etcd and Consul from the workloads with another baseline, or none.
-// It drops the workloads that weren't measured.
-func splitWorkloads(all table) (comparisons, baselines table) {
-	comparisons = table{header: all.header, alignment: all.alignment}
-	baselines = comparisons
+// selectComparisons returns the measured workloads whose baseline is etcd or Consul.
+func selectComparisons(all table) table {
+	comparisons := table{header: all.header, alignment: all.alignment}
 	for _, row := range all.rows {
 		if row[conclaveColumn] == "" {
 			continue
 		}
 		if strings.HasPrefix(row[baselineColumn], "etcd") || strings.HasPrefix(row[baselineColumn], "Consul") {
 			comparisons.rows = append(comparisons.rows, row)
-		} else {
-			baselines.rows = append(baselines.rows, row)
 		}
 	}
-	return comparisons, baselines
+	return comparisons
 }
 
 // speedChart shows each rate that was compared with etcd's.

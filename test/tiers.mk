@@ -191,6 +191,7 @@ NO_GOROUTINES := api/% pkg/raft pkg/raft/rafttest pkg/raft/wire pkg/diskkey pkg/
 NO_GOROUTINES += internal/node/tour internal/controller/plan internal/controller/resources
 NO_GOROUTINES += internal/agent/verdict internal/controller/configchannel/decision internal/controller/configexport/trial
 NO_GOROUTINES += internal/controller/configexport/stamp internal/controller/configexport internal/controller/configset
+NO_GOROUTINES += internal/controller/configexport/verdict internal/controller/configexport/copystate
 CONCURRENT = $(filter-out $(addprefix ./,$(NO_GOROUTINES)),$(call list-packages,./cmd/... ./internal/... ./pkg/...))
 .PHONY: race-packages
 race-packages:

@@ -32,6 +32,9 @@ type listedPods struct {
 func (o *observed) needsPods() bool {
 	record := verdict.Recorded(&o.export.Status)
 	isOpen := record.Digest == "" || len(record.Awaited) > 0 || record.Bake != nil
+	for _, w := range o.workloads {
+		isOpen = isOpen || w.isUnlabeled()
+	}
 	return o.export.Spec.Source.Channel != "" && isOpen
 }
 
@@ -132,7 +135,8 @@ func (o *observed) workloadEvidence(name v1.Workload) verdict.Workload {
 	status := &o.export.Status
 	e.IgnoresCopy = o.export.Spec.CopyOf != "" && !trial.Uses(&template.Spec, o.export)
 	// A copy that has been on standby since its seed only waits for the rest of its deploy.
-	e.HasLeftCopy = e.IgnoresCopy && !status.Standby
+	hasLeftCopy := e.IgnoresCopy && !status.Standby
+	e.NeedsNewEvidence = hasLeftCopy || w.isUnlabeled()
 	// After an undo of the restart, pods from before that restart have the current template again.
 	hasLostRestart := stamp.StateOf(o.export, w.object.GetAnnotations(), template) != stamp.Current
 	if hasLostRestart && status.RestartedTime != nil && e.Observed != nil {

@@ -78,6 +78,16 @@ func TestDeliveryAfterUndoneRestart(t *testing.T) {
 	f.expectDelivery(v1.DeliveryUpdating, "rollout restart")
 }
 
+func TestDeliveryWaitsForAddedWorkload(t *testing.T) {
+	f := newCopyFixture(t)
+	worker := &appsv1.Deployment{ObjectMeta: metav1.ObjectMeta{Name: "worker"}, Spec: *f.deployment().Spec.DeepCopy()}
+	worker.Spec.Template.Spec.Containers[0].Image = "broken"
+	f.add(worker)
+	f.export().Spec.Restart = append(f.export().Spec.Restart, v1.Workload{Kind: "Deployment", Name: "worker"})
+	f.advance(bake)
+	f.expectDelivery(v1.DeliveryUpdating, "Deployment worker")
+}
+
 func TestDeliveryStaysComplete(t *testing.T) {
 	for name, disturb := range map[string]func(*copyFixture){
 		"a later failure":   func(f *copyFixture) { f.revoked = "good" },
@@ -205,6 +215,15 @@ func TestCrashingFirstContent(t *testing.T) {
 		f.expectDelivery(want, "")
 		f.require(!f.isStalled(), "want no Stalled")
 	}
+}
+
+func TestSecondContentOfNewExportBakes(t *testing.T) {
+	f := newCopyFixture(t)
+	f.install("crash", "crash")
+	f.advance(bake)
+	f.releasePair("b", "paired")
+	f.advance(bake)
+	f.expectDelivery(v1.DeliveryBaking, "")
 }
 
 func (f *copyFixture) isStalled() bool {

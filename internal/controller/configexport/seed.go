@@ -248,6 +248,7 @@ func (o *observed) recordSeed(d *delivery) {
 	verdict.RecordSeed(status.Delivery, verdict.Seed{
 		Digest:           status.Digest,
 		RestartsPods:     len(d.toRestart) > 0,
+		IsFirst:          o.export.Status.Digest == "" && !o.export.Status.AdoptsCopy,
 		HasOlderWorkload: slices.ContainsFunc(o.existingWorkloads(), isOlder),
 	})
 	old := &o.export.Status

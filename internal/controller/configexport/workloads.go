@@ -38,6 +38,9 @@ type workload struct {
 // canRestart reports whether the workload was read, exists, and has no error that prevents a restart.
 func (w workload) canRestart() bool { return w.object != nil && !w.missing && w.err == nil }
 
+// isUnlabeled reports whether the workload exists, and has no record of the content that it runs.
+func (w workload) isUnlabeled() bool { return w.canRestart() && w.digest == "" }
+
 // emptyWorkload returns an object to read a workload into. Any kind outside apps/v1 is taken as Argo's Rollout.
 func emptyWorkload(kind string) client.Object {
 	switch kind {

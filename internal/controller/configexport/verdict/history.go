@@ -34,21 +34,22 @@ type Seed struct {
 	Digest string
 	// RestartsPods is set if a pod may have started before the copy had that content.
 	RestartsPods bool
+	// IsFirst is set if the export had no content before.
+	IsFirst bool
 	// HasOlderWorkload is set if a workload existed before the export.
 	HasOlderWorkload bool
 }
 
 // RecordSeed begins the bake of a seed. Proven content and an export's first content are watched only until the pods
-// run. A new workload's first content isn't watched at all, because its pods may crash until their database runs.
+// run. A new workload isn't watched before its first delivery, because its pods may crash until their database runs.
 func RecordSeed(record *v1.ExportDelivery, seed Seed) {
 	if seed.RestartsPods || seed.Digest != record.Digest {
 		record.Digest = "" // Judge then asks all workloads again.
 	}
-	isFirstContent := len(record.Proven) == 0
 	switch {
-	case isFirstContent && !seed.HasOlderWorkload:
+	case len(record.Proven) == 0 && !seed.HasOlderWorkload:
 		record.Bake = nil
-	case isFirstContent, slices.Contains(record.Proven, seed.Digest):
+	case seed.IsFirst, slices.Contains(record.Proven, seed.Digest):
 		record.Bake = &v1.ExportBake{Digest: seed.Digest, UntilReady: true}
 	default:
 		record.Bake = &v1.ExportBake{Digest: seed.Digest}

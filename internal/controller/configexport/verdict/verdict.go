@@ -54,8 +54,8 @@ type Workload struct {
 	IsMissing bool
 	// IgnoresCopy is set if the object is a copy, and the pod template doesn't refer to it.
 	IgnoresCopy bool
-	// HasLeftCopy is set if the pods may therefore have other content, as after kubectl rollout undo.
-	HasLeftCopy bool
+	// NeedsNewEvidence is set if the workload is new to the export, or has left the copy, as in kubectl rollout undo.
+	NeedsNewEvidence bool
 	// StalePod names a pod from before the last restart that no update will replace, or is "".
 	StalePod string
 	// Observed has the workload's pods. It is nil if they weren't read.
@@ -144,8 +144,8 @@ func (e *Evidence) checkPods(last *v1.ExportDelivery) (check podCheck) {
 		if w.IgnoresCopy {
 			check.warnings = append(check.warnings, name+" doesn't refer to the current copy, so it gets no change.")
 		}
-		hasRunContent := !isReopened && !w.HasLeftCopy && w.StalePod == "" && !slices.Contains(last.Awaited, w.Name)
-		if hasRunContent || (e.newPodsGetContent() && w.hasReplacedPods(e.Now)) {
+		isAsked := isReopened || w.NeedsNewEvidence || slices.Contains(last.Awaited, w.Name)
+		if !isAsked || (e.newPodsGetContent() && w.hasReplacedPods(e.Now)) {
 			continue
 		}
 		check.awaited = append(check.awaited, w.Name)

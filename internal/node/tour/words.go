@@ -186,6 +186,9 @@ func describeMessage(m *raft.Message) messageWords {
 		return reply("vote", "vote", "[votes|vote] for $whom and [restarts its timeout|restart their timeouts]",
 			"[refuses|refuse] to vote for $whom")
 	case raft.KindAppendEntries:
+		if len(m.Entries) == 0 && !m.Told {
+			return request("log", "check", fmt.Sprintf("asks $whom to confirm entry %d", m.LogIndex))
+		}
 		if len(m.Entries) == 0 {
 			return request("log", "commit", fmt.Sprintf("tells $whom that the log is committed up to entry %d", m.Commit))
 		}
@@ -198,7 +201,7 @@ func describeMessage(m *raft.Message) messageWords {
 		return request("log", label, "sends "+describeEntries(m.Entries)+" to $whom")
 	case raft.KindAppendEntriesReply:
 		return reply("log", "stored", fmt.Sprintf("[confirms|confirm] to $whom that entry %d is on disk", m.LogIndex),
-			"[rejects|reject] the entries from $whom")
+			"[rejects|reject] the request from $whom")
 	case raft.KindHeartbeat:
 		return request("heartbeat", "beat", fmt.Sprintf("sends a heartbeat for term %d to $whom", m.Term))
 	case raft.KindHeartbeatReply:

@@ -87,9 +87,11 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 	if c.hold == holdContent {
 		c.readResult = o.oldContentResult()
 	}
-	// During a hold, pods that still run the old content have no reason to restart. That doesn't apply if the
-	// old content only stands in for a release (see above), which follows the usual rules for restarts.
-	c.noRestart = !o.stable.isOldContent && o.podsStillRunOldContent(c.hold)
+	// During a hold, pods that still run the old content have no reason to restart. But they may have read an edit
+	// that was made during a pause, and that the old content now replaces.
+	recorded := o.export.Status.Digest
+	revertsEdit := o.stable.isOldContent && recorded != "" && recorded != o.digest(c.content.files)
+	c.noRestart = !revertsEdit && o.podsStillRunOldContent(c.hold)
 	return c
 }
 

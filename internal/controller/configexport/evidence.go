@@ -28,9 +28,19 @@ type listedPods struct {
 	isForbidden bool
 }
 
+// lastDelivery returns a copy of status.delivery. If the operator has missed a whole deploy, pods may have started on
+// another template's copy, so the result describes no content.
+func (o *observed) lastDelivery() *v1.ExportDelivery {
+	record := verdict.Recorded(&o.export.Status)
+	if o.hasCopyPerTemplate() && o.export.Generation > o.export.Status.ObservedGeneration+1 {
+		record.Digest = ""
+	}
+	return record
+}
+
 // needsPods reports whether an export's verdict or seed depends on pods, even if it follows no rollout now.
 func (o *observed) needsPods() bool {
-	record := verdict.Recorded(&o.export.Status)
+	record := o.lastDelivery()
 	isOpen := record.Digest == "" || len(record.Awaited) > 0 || record.Bake != nil
 	for _, w := range o.workloads {
 		isOpen = isOpen || w.isUnlabeled()
@@ -75,7 +85,7 @@ func (o *observed) judgeDelivery(status *v1.ConfigExportStatus, d *decision) *v1
 	case o.wouldExposeSecrets():
 		return &v1.ExportDelivery{State: v1.DeliveryPending} // An unkeyed digest could confirm a guess of the values.
 	}
-	record := verdict.Recorded(&o.export.Status)
+	record := o.lastDelivery()
 	if d.withdrawal.digest != "" {
 		verdict.RecordWithdrawal(record, d.withdrawal.digest)
 	}
@@ -118,7 +128,9 @@ func (o *observed) evidence(status *v1.ConfigExportStatus, d *delivery) *verdict
 	e.NeedsRestart = len(status.PendingRestarts) > 0 || len(d.toRestart) > 0 || holdsRestarts(status)
 	for _, name := range o.export.Spec.Restart {
 		e.NeedsRestart = e.NeedsRestart || (hasSwitched && o.isBehind(o.workloads[name], status))
-		e.Workloads = append(e.Workloads, o.workloadEvidence(name))
+		w := o.workloadEvidence(name)
+		w.NeedsNewEvidence = w.NeedsNewEvidence || !hasSwitched // Pods may start on the unseeded copy.
+		e.Workloads = append(e.Workloads, w)
 	}
 	return e
 }

@@ -177,6 +177,25 @@ func TestDeliveryOfUnusedCopy(t *testing.T) {
 	f.expectDelivery(v1.DeliveryComplete, "")
 }
 
+func TestDeliveryAfterUnrecordedRollback(t *testing.T) {
+	for _, isOperatorDown := range []bool{true, false} {
+		f := newTemplateFixture(t)
+		f.releasePair("b", "paired")
+		f.advance(3 * bake)
+		if isOperatorDown {
+			f.downUntil = f.now.Add(bake)
+		} else {
+			f.storeErr = errNotAllowed // The old copy can't be overwritten.
+		}
+		f.deployPair("a", "other")
+		f.advance(bake)
+		f.storeErr = nil
+		f.deployPair("b", "paired")
+		f.advanceChecking(bake)
+		f.expectDelivery(v1.DeliveryComplete, "")
+	}
+}
+
 func TestDeliveryNeedsCopy(t *testing.T) {
 	f := newTemplateFixture(t)
 	f.cluster.admit = func(old, _ client.Object) error {

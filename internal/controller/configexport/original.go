@@ -197,7 +197,9 @@ func (o *observed) repairCopy(d *delivery) {
 		return
 	}
 	recorded, known := o.undamagedFiles()
-	mayOverwrite := o.mayWrite(o.object) && o.isAdmitted() && !o.isImmutable()
+	// During an update, other content may be the operator's own write, made just before it died. The update or its
+	// rollback overwrites that, and restarts the pods that may have read it.
+	mayOverwrite := o.mayWrite(o.object) && o.isAdmitted() && !o.isImmutable() && !o.podsMayRunCandidate()
 	if known && (o.object == nil || mayOverwrite) {
 		d.object = o.desiredObject(recorded, d.status.Digest)
 	}

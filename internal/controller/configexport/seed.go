@@ -179,7 +179,7 @@ func (r *reconciler) readWorkloads(ctx context.Context, o *observed) error {
 func (o *observed) statusAfterSwitch() v1.ConfigExportStatus {
 	old := o.export.Status.DeepCopy()
 	status := v1.ConfigExportStatus{SyncStatus: old.SyncStatus, TemplateHash: o.export.Spec.TemplateHash}
-	status.Delivery = verdict.Recorded(old)
+	status.Delivery = o.lastDelivery()
 	status.Delivery.State = v1.DeliveryPending
 	status.Delivery.Message = ""
 	if old.Rollout != nil {

@@ -182,10 +182,7 @@ func (f *Facts) IgnoresCandidate(digest string) bool {
 // IsDamaged reports whether the copy lacks its recorded content. The repair takes that content from any source with
 // the recorded digest. If none has it, the next release or deploy fills the copy.
 func (f *Facts) IsDamaged() bool {
-	// During an update, other content may be the operator's own write, made just before it died. The update or its
-	// rollback overwrites that, and restarts the pods that may have read it.
-	isEdited := f.Copy != f.Export.Status.Digest && !f.MayRunCandidate
-	return Of(f.Export) != Absent && (f.Copy == "" || isEdited)
+	return Of(f.Export) != Absent && f.Copy != f.Export.Status.Digest
 }
 
 func (f *Facts) hasNewTemplate() bool {

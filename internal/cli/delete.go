@@ -23,9 +23,8 @@ type deleteOptions struct {
 func deleteCommand(env *command.Env) *cobra.Command {
 	var opts deleteOptions
 	cmd := &cobra.Command{
-		Use:        "delete NAMESPACE [KEY]",
-		SuggestFor: []string{"rm", "remove"},
-		Short:      "Delete a key, or all keys under a prefix",
+		Use:   "delete NAMESPACE [KEY]",
+		Short: "Delete a key, or all keys under a prefix",
 		Long: `Delete a key and print the new revision. The key's history is kept.
 
 With --prefix, list the keys under the prefix and ask before deleting them. Each

@@ -16,7 +16,7 @@ func TestBackupSaveRefusesATerminal(t *testing.T) {
 
 func TestAWrongGuessNamesTheRightCommand(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("rm pay a", "", exitUsage, "\tdelete\n")
+	g.want("rm pay a", "", exitUsage, "conclave delete NAMESPACE KEY")
 	g.want("release ls pay", "", exitUsage, "use one of: create, delete, list")
 	g.want("list pay db/", "", exitUsage, "use --prefix db/")
 	g.want("diff pay", "", exitUsage, "--from-release")

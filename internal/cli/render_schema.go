@@ -1,13 +1,16 @@
 package cli
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"os"
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/format/schemalint"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -18,7 +21,7 @@ func checkRender(ctx context.Context, env *command.Env, c *client.Client, opts *
 	if opts.Format == client.FormatTree {
 		return errors.New("--schema checks one document, not a tree; name a file with --key, and omit --format")
 	}
-	schema, err := readRenderSchema(opts.schema)
+	schema, err := readRenderSchema(env, opts.schema)
 	if err != nil {
 		return fmt.Errorf("--schema: %w", err)
 	}
@@ -47,7 +50,7 @@ func checkRender(ctx context.Context, env *command.Env, c *client.Client, opts *
 	return fmt.Errorf("%s\nfind the key of each field with: %s render --explain", text, env.ProgramName())
 }
 
-func readRenderSchema(name string) (*document.Schema, error) {
+func readRenderSchema(env *command.Env, name string) (*document.Schema, error) {
 	file, err := os.Open(name)
 	if err != nil {
 		return nil, err
@@ -57,8 +60,21 @@ func readRenderSchema(name string) (*document.Schema, error) {
 	if err != nil {
 		return nil, err
 	}
-	if text, err = exchange.ObjectAsJSON(name, text, document.MaxSchemaBytes); err != nil {
+	text, err = exchange.SchemaAsJSON(name, text)
+	if err != nil {
 		return nil, err
 	}
-	return document.CompileSchema(text)
+	// The schema isn't stored, so its indentation needn't count against the size limit.
+	var compact bytes.Buffer
+	if err := json.Compact(&compact, text); err != nil {
+		return nil, err
+	}
+	schema, err := document.CompileSchema(compact.Bytes())
+	if err != nil {
+		return nil, err
+	}
+	for _, warning := range schemalint.Warnings(text) {
+		env.Warnf("%s: %s", name, warning)
+	}
+	return schema, nil
 }

@@ -56,7 +56,7 @@ func run(ctx context.Context, p command.Program, args []string) int {
 	if err == nil {
 		return exitOK
 	}
-	return reportError(env, p.Stderr, called, err)
+	return reportError(env, p.Stderr, called, args, err)
 }
 
 // credentialVariables lists the environment variables that may hold a credential, on purpose or by mistake.
@@ -76,7 +76,7 @@ func typedCredentials(p command.Program, args []string) *strings.Replacer {
 }
 
 // reportError prints a command's error with advice, unless the error is only a status. It returns the exit status.
-func reportError(env *command.Env, stderr io.Writer, called *cobra.Command, err error) int {
+func reportError(env *command.Env, stderr io.Writer, called *cobra.Command, args []string, err error) int {
 	if status, ok := errors.AsType[exitError](err); ok {
 		return int(status)
 	}
@@ -86,7 +86,7 @@ func reportError(env *command.Env, stderr io.Writer, called *cobra.Command, err 
 	if errors.Is(err, rollouts.ErrWithdrawn) {
 		return exitWithdrawn
 	}
-	fmt.Fprintf(stderr, "%s: %v\n", env.ProgramName(), command.Message(err))
+	fmt.Fprintf(stderr, "%s: %v\n", env.ProgramName(), command.ExplainGuess(called, args, err))
 	if hint := command.NamespaceHint(env, called, err); hint != "" {
 		fmt.Fprintln(stderr, hint)
 	}

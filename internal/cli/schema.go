@@ -40,7 +40,8 @@ func schemaPutCommand(env *command.Env) *cobra.Command {
 		Short:   "Attach a schema to a prefix",
 		Long: `Attach a schema from a file or standard input (-) to a prefix and print the new revision.
 It replaces the prefix's current schema. All existing values under the prefix must
-satisfy it. The file must be JSON; it is stored as UTF-8 without a byte order mark.`,
+satisfy it. The file is JSON or YAML, and is stored as JSON. An unknown keyword checks
+nothing, and gets a warning unless its name starts with x-.`,
 		Example: `  conclave schema set pay app/ app.schema.json
   echo '{"type":"object"}' | conclave schema set pay app/ - --if-absent`,
 		ValidArgsFunction: func(cmd *cobra.Command, args []string, toComplete string) (
@@ -67,18 +68,22 @@ func runSchemaPut(ctx context.Context, env *command.Env, opts *schemaPutOptions)
 	}
 	opts.IfRevision, opts.IfExists = opts.ifMatch.Revision, opts.ifMatch.Exists
 	return env.Write(ctx, env.WithKey(&opts.IdempotencyKey, func(w command.Conn) (uint64, error) {
-		document, err := textfile.DecodeJSON(in.Name, in.Data)
+		document, err := schemaToStore(in)
 		if err != nil {
 			return 0, err
-		}
-		// DecodeJSON normalizes the text. If the file is valid as it is, store its own bytes, to keep its line
-		// ends.
-		if json.Valid(in.Data) {
-			document = in.Data
 		}
 		env.WarnIfMatchesSiblings(w.Ctx, w.Client, opts.namespace, opts.prefix, client.ReadOptions{})
 		return w.AttachSchema(w.Ctx, opts.namespace, opts.prefix, document, opts.SchemaOptions)
 	}))
+}
+
+// schemaToStore returns a schema file as JSON. JSON keeps its layout, also if it needs another encoding.
+func schemaToStore(in command.Input) ([]byte, error) {
+	decoded, err := textfile.DecodeJSON(in.Name, in.Data)
+	if err == nil && !json.Valid(in.Data) {
+		return decoded, nil
+	}
+	return exchange.SchemaAsJSON(in.Name, in.Data)
 }
 
 type schemaGetOptions struct {

@@ -1,5 +1,5 @@
 // Package remedy holds the advice that ends the error details of the client API, and the texts that one program writes
-// and another recognizes.
+// and another recognizes. It also has the hints for wrong guesses at commands, flags and URLs.
 //
 // It promises one text for each error code. Programs of different releases read each other's texts, so the recognized
 // parts never change.

@@ -61,3 +61,18 @@ func ParseLineWarning(warning string) (key, causeAtLine string, ok bool) {
 	key, err := strconv.Unquote(match[1])
 	return key, match[2], err == nil
 }
+
+// TruncateWarnings keeps the warnings that fit into maxBytes of headers, and replaces the rest with their count.
+// advice says how to see them.
+func TruncateWarnings(warnings []string, maxBytes int, advice string) []string {
+	const header = len("Conclave-Warning: \r\n")
+	const summary = "%d more warnings don't fit into the headers; %s, or fix the others"
+	maxBytes -= header + len(fmt.Sprintf(summary, len(warnings), advice))
+	for i, warning := range warnings {
+		maxBytes -= header + len(warning)
+		if maxBytes < 0 {
+			return append(warnings[:i:i], fmt.Sprintf(summary, len(warnings)-i, advice))
+		}
+	}
+	return warnings
+}

@@ -28,7 +28,7 @@ var clientSide = Rules{
 	},
 	"internal/format/exchange": {
 		May: slices.Concat([]string{"std", "./pkg/client", "./pkg/config/document", "./internal/format/textfile",
-			"github.com/go-json-experiment/json/jsontext", "./internal/format/flatfile"}, yaml),
+			"github.com/go-json-experiment/json/jsontext", "./internal/format/flatfile", "./internal/format/schemalint"}, yaml),
 		Never: []Ban{
 			{commands, "file formats don't depend on the command line, so that the operator can use them too"},
 			{consensus, remoteOnly},
@@ -41,8 +41,9 @@ var clientSide = Rules{
 		Never: []Ban{{network, "it edits and compares bytes; its caller reads and writes the key"}},
 	},
 	"internal/format/jsonpointer": {May: []string{"strings"}},
+	"internal/format/schemalint":  {May: []string{"std", "./internal/format/jsonpointer", "./internal/remedy"}},
 	"internal/format/listmatch":   {May: []string{"std"}},
-	"internal/cli":                {May: []string{"./internal/format/filepatch"}},
+	"internal/cli":                {May: []string{"./internal/format/schemalint", "./internal/format/filepatch"}},
 	"internal/cli/command":        {May: []string{"./internal/format/filepatch"}},
 	"internal/cli/rollouts":       {May: []string{"./internal/format/filepatch"}},
 	"pkg/atomicfile": {

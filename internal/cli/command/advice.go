@@ -60,6 +60,9 @@ func Advice(env *Env, called *cobra.Command, err error) string {
 	case env.Advise != nil:
 		text = env.Advise(err)
 	}
+	if proxy := env.proxyAdvice(err); proxy != "" {
+		text = strings.TrimSpace(proxy + "\n" + text)
+	}
 	pairs := placeholders(called)
 	pairs = append(pairs, "{conclave}", env.ProgramName(), "{command}", called.CommandPath())
 	return strings.NewReplacer(pairs...).Replace(text)

@@ -46,7 +46,8 @@ func ArgsFromUsage(cmd *cobra.Command, args []string) error {
 		if strings.HasSuffix(extra, "/") && cmd.Flag("prefix") != nil && !cmd.Flag("prefix").Changed {
 			remedy = "; for a prefix, use --prefix " + ShellWord(extra)
 		}
-		return fmt.Errorf("unexpected argument %q: expected %s%s", extra, strings.TrimSuffix(usage, " [flags]"), remedy)
+		usage = strings.TrimSuffix(usage, " [flags]")
+		return argumentError{fmt.Errorf("unexpected argument %q: expected %s%s", extra, usage, remedy)}
 	}
 	for _, name := range names[len(args):] {
 		if !strings.HasPrefix(name, "[") {
@@ -57,7 +58,7 @@ func ArgsFromUsage(cmd *cobra.Command, args []string) error {
 }
 
 // ExplainFlag replaces the errors of Go's number and duration parsers with the expected form.
-// It also says how to pass an argument that starts with a dash, and what replaces git's --message.
+// It also says what replaces an unknown flag, or how to pass an argument that starts with a dash.
 func ExplainFlag(cmd *cobra.Command, err error) error {
 	if unknown, ok := errors.AsType[*pflag.NotExistError](err); ok {
 		if explained := explainUnknownFlag(cmd, unknown); explained != nil {
@@ -91,16 +92,27 @@ func explainUnknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error 
 	if isGitMessageFlag && cmd.Flag("reason") != nil {
 		return errors.New("there is no flag -m or --message; to record why you write, use --reason")
 	}
+	typed := "--" + unknown.GetSpecifiedName()
+	if letters != "" {
+		typed = "-" + flagName(letters)
+	}
+	if hint := flagHint(cmd, flagName(typed)); hint != "" {
+		return fmt.Errorf("unknown flag: %s\n%s", typed, hint)
+	}
 	if letters == "" {
 		return nil
 	}
-	// The user may have meant a value that starts with a dash, such as -1.
 	word := ShellWord("-" + letters)
 	if cmd.Flag("value") != nil {
-		if len(letters) > maxQuotedFlagBytes {
-			return errors.New("unknown flag with a single dash; to pass it as the value, put --value before it")
+		// Only a negative number is likely to be the value. After --value, a mistaken flag would be stored.
+		isNumber := letters[0] >= '0' && letters[0] <= '9'
+		switch {
+		case len(letters) > maxQuotedFlagBytes:
+			return argumentError{errors.New("unknown flag with a single dash")}
+		case isNumber:
+			return fmt.Errorf("unknown flag %s; to pass it as the value, use --value %[1]s", word)
 		}
-		return fmt.Errorf("unknown flag %s; to pass it as the value, use --value %[1]s", word)
+		return argumentError{fmt.Errorf("unknown flag %s", word)}
 	}
 	return fmt.Errorf("unknown flag %s; to pass it as an argument, put the flags first, then -- and the arguments", word)
 }

@@ -94,6 +94,7 @@ func (env *Env) Transport() (*http.Transport, error) {
 	if env.Kube.Tunnel != nil {
 		transport.Proxy, transport.DialContext = nil, env.Kube.Tunnel.DialContext
 	}
+	env.recordProxy(transport)
 	if err := env.TLS.SecureWith(transport, env.Kube.readPEM); err != nil {
 		return nil, fmt.Errorf("--ca, --cert, --cert-key: %w", err)
 	}
@@ -156,7 +157,13 @@ func OpenForAgent(env *Env, hasCopies bool, a *agent.Agent) (*client.Client, err
 	return env.Login.newClient(client.Options{
 		Endpoints: env.Endpoints, HTTPClient: &http.Client{Transport: transport},
 		Attempts: 2 * len(env.Endpoints), PauseMax: backoffMax,
-		OnWarning: a.Warn, OnRetry: a.NoteRetry,
+		OnWarning: a.Warn,
+		OnRetry: func(failure *client.Error, delay time.Duration) {
+			a.NoteRetry(failure, delay)
+			if advice := env.proxyAdvice(failure); advice != "" {
+				a.Warn(advice)
+			}
+		},
 	})
 }
 

@@ -35,6 +35,8 @@ type Env struct {
 	Sensitive client.Sensitive
 	// Reveal is set by --reveal, and by commands that print a value that the user named.
 	Reveal bool
+	// proxyRoute is nil before the first request.
+	proxyRoute atomic.Pointer[proxyRoute]
 	// RetryNote replaces "retrying for TIMEOUT" in the first retry message.
 	RetryNote string
 	// Connected is set once the arguments are valid. Earlier errors are usage errors.

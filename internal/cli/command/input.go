@@ -33,12 +33,16 @@ func ReadValue(env *Env, file, text string) (Input, error) {
 	hasFile := env.NArg() == 3 // NAMESPACE KEY FILE
 	switch {
 	case hasValueFlag == hasFile: // both or neither
-		return Input{}, errors.New("give the value once: as FILE, as - for standard input, or with --value")
+		return Input{}, argumentError{errors.New("give the value once: as FILE, as - for standard input, or with --value")}
 	case hasValueFlag:
+		warnOfLiteral(env, text)
 		return Input{Name: "--value", Data: []byte(text)}, nil
 	}
 	in, err := env.ReadInput(file, "a value", exchange.MaxValueBytes)
 	_, isFileError := errors.AsType[*os.PathError](err)
+	if isFileError && isFileReference(file) {
+		return in, fmt.Errorf("name the file without @: %s", ShellWord(file[1:]))
+	}
 	if isFileError && file != "-" && !redact.LooksLikePath(in.Name) {
 		// The argument is probably the value itself, which may be a password.
 		return in, errors.New("the third argument names a file that doesn't exist; to pass a literal value, use --value")
@@ -47,6 +51,27 @@ func ReadValue(env *Env, file, text string) (Input, error) {
 		err = fmt.Errorf("file %q doesn't exist; to pass a literal value, use --value", file)
 	}
 	return in, err
+}
+
+// isFileReference reports whether an argument names an existing file or standard input as curl, consul and vault
+// do, after an @.
+func isFileReference(arg string) bool {
+	name, hasMark := strings.CutPrefix(arg, "@")
+	if !hasMark {
+		return false
+	}
+	_, err := os.Stat(name)
+	return err == nil || name == "-"
+}
+
+// warnOfLiteral warns of a --value that is probably not meant as text.
+func warnOfLiteral(env *Env, text string) {
+	switch {
+	case text == "-" || isFileReference(text):
+		env.Warnf("--value takes its text literally; to read a file, or - for standard input, name it after KEY, without --value and @")
+	case strings.HasPrefix(text, "--") && env.Cmd.Flag(flagName(text)) != nil:
+		env.Warnf("--value takes the flag --%s as its text; put the value directly after --value", flagName(text))
+	}
 }
 
 // ReadInput reads a file, or standard input for "-". kind names the content in errors.

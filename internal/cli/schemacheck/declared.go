@@ -33,7 +33,7 @@ func CheckOffline(ctx context.Context, env *command.Env, in Input) (*Report, err
 	return &p.Report, nil
 }
 
-// declareSchemas compiles the input's schemas, and warns of each one that covers no key.
+// declareSchemas compiles the input's schemas, and warns of unknown keywords and of a schema that covers no key.
 func (p *prediction) declareSchemas() error {
 	keys := slices.Clone(p.in.Kept)
 	for _, file := range p.in.Files {
@@ -47,8 +47,11 @@ func (p *prediction) declareSchemas() error {
 		}
 		p.declared[schema.Prefix] = compiled
 		p.Schemas = append(p.Schemas, schema.Prefix)
+		for _, warning := range schema.Warnings() {
+			p.add(Warning, schema.Prefix, "%s", warning)
+		}
 		if !hasKeyUnder(keys, schema.Prefix) {
-			p.add(Warning, schema.Prefix, "spec.schemas[%q] covers no key, because none starts with %q; write it relative to spec.prefix",
+			p.add(Warning, schema.Prefix, "spec.schemas[%q] covers no key, because none starts with %q; write it relative to spec.prefix, or \".\" for all keys",
 				schema.Name, schema.Prefix)
 		}
 	}

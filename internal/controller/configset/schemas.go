@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -42,6 +41,8 @@ type schemaChange struct {
 	prefix string
 	// stored is nil if the prefix has no schema, and wanted is nil if it should have none.
 	stored, wanted []byte
+	// warnings describes the unknown keywords of wanted.
+	warnings []string
 	// isForeign is set if somebody else attached stored.
 	isForeign bool
 	// revision is the revision of the prefix's schema, or 0 while it has none.
@@ -119,9 +120,12 @@ func (o *observed) planDroppedSchemas(ctx context.Context, s *configsync.Store) 
 // does.
 func (o *observed) keepsSchema(prefix string) bool {
 	declares := func(set *v1.ConfigSet) bool {
-		name, isInside := strings.CutPrefix(prefix, set.Spec.Prefix)
-		_, hasEntry := set.Spec.Schemas[name]
-		return isInside && hasEntry
+		for name := range set.Spec.Schemas {
+			if set.Spec.Prefix+exchange.SchemaPrefix(name) == prefix {
+				return true
+			}
+		}
+		return false
 	}
 	if o.set.DeletionTimestamp != nil {
 		return slices.ContainsFunc(o.nextOwners, declares)
@@ -151,9 +155,11 @@ func (o *observed) planDeclaredSchema(ctx context.Context, s *configsync.Store, 
 	if err != nil {
 		return err
 	}
+	// The status has one name for both spellings of all keys, so a change of the spelling changes nothing.
+	name := exchange.SchemaPrefix(schema.Name)
 	digest := schemaDigest(schema.Document)
-	o.schemas.digests[schema.Name] = []string{digest}
-	o.schemas.interimDigests[schema.Name] = []string{digest}
+	o.schemas.digests[name] = []string{digest}
+	o.schemas.interimDigests[name] = []string{digest}
 	keys := o.keysUnder(schema.Prefix)
 	if bytes.Equal(change.stored, schema.Document) {
 		// The store has validated the values that it has.
@@ -163,14 +169,17 @@ func (o *observed) planDeclaredSchema(ctx context.Context, s *configsync.Store, 
 		}
 		return nil
 	}
-	if o.hasAttached(schema.Name, change.stored) {
-		o.schemas.interimDigests[schema.Name] = []string{digest, schemaDigest(change.stored)}
+	if o.hasAttached(name, change.stored) {
+		o.schemas.interimDigests[name] = []string{digest, schemaDigest(change.stored)}
 	} else {
 		change.isForeign = change.stored != nil
 	}
 	change.wanted = schema.Document
-	o.schemas.changes = append(o.schemas.changes, change)
 	o.dataFailure = o.validate(ctx, schema, keys)
+	if o.dataFailure.Reason == "" {
+		change.warnings = schema.Warnings()
+	}
+	o.schemas.changes = append(o.schemas.changes, change)
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/conclave-dev/conclave/internal/format/schemalint"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -24,10 +25,22 @@ const (
 
 // DeclaredSchema is an entry of a ConfigSet's spec.schemas.
 type DeclaredSchema struct {
-	// Name is the entry's key, and Prefix is the ConfigSet's prefix followed by Name.
+	// Name is the entry's key, and Prefix is the ConfigSet's prefix followed by SchemaPrefix(Name).
 	Name, Prefix string
 	// Document is the schema as JSON.
 	Document []byte
+}
+
+// allKeys names the entry of spec.schemas that covers all keys. So does "", but kustomize can't patch a map with an
+// empty key. Unlike "*", it was never a valid prefix, so an older operator refuses it instead of checking nothing.
+const allKeys = "."
+
+// SchemaPrefix returns the prefix that an entry of spec.schemas covers, relative to the ConfigSet's prefix.
+func SchemaPrefix(name string) string {
+	if name == allKeys {
+		return ""
+	}
+	return name
 }
 
 // DeclareSchemas converts the spec.schemas of a ConfigSet with a prefix. The result is sorted by prefix.
@@ -36,14 +49,20 @@ func DeclareSchemas(prefix string, texts map[string]string) ([]DeclaredSchema, e
 		return nil, fmt.Errorf("spec.schemas has %d entries, and the limit is %d; split the prefix",
 			len(texts), declaredSchemasMax)
 	}
+	_, hasEmptyName := texts[""]
+	_, hasAllKeys := texts[allKeys]
+	if hasEmptyName && hasAllKeys {
+		return nil, fmt.Errorf(`spec.schemas has both "" and %q, which each cover all keys; keep only %[1]q`, allKeys)
+	}
 	var schemas []DeclaredSchema
 	size := 0
 	for _, name := range slices.Sorted(maps.Keys(texts)) {
-		err := checkKey(strings.TrimSuffix(prefix+name, "/"))
+		covered := prefix + SchemaPrefix(name)
+		err := checkKey(strings.TrimSuffix(covered, "/"))
 		if err != nil {
 			return nil, fmt.Errorf("%s: %w", schemaField(name), err)
 		}
-		text, err := schemaAsJSON(name, []byte(texts[name]))
+		text, err := SchemaAsJSON(schemaField(name), []byte(texts[name]))
 		if err != nil {
 			return nil, err
 		}
@@ -51,22 +70,23 @@ func DeclareSchemas(prefix string, texts map[string]string) ([]DeclaredSchema, e
 		if size > configMapBytesMax {
 			return nil, fmt.Errorf("spec.schemas exceeds %d bytes as JSON; split the prefix", configMapBytesMax)
 		}
-		schemas = append(schemas, DeclaredSchema{Name: name, Prefix: prefix + name, Document: text})
+		schemas = append(schemas, DeclaredSchema{Name: name, Prefix: covered, Document: text})
 	}
+	slices.SortFunc(schemas, func(a, b DeclaredSchema) int { return strings.Compare(a.Prefix, b.Prefix) })
 	return schemas, nil
 }
 
 func schemaField(name string) string { return fmt.Sprintf("spec.schemas[%q]", shorten(name)) }
 
-// schemaAsJSON returns JSON unchanged, and converts YAML.
-func schemaAsJSON(name string, text []byte) ([]byte, error) {
+// SchemaAsJSON returns a schema in JSON unchanged, and converts YAML. Errors start with name.
+func SchemaAsJSON(name string, text []byte) ([]byte, error) {
 	if json.Valid(text) {
 		return text, nil
 	}
 	if len(bytes.TrimSpace(text)) == 0 {
-		return nil, fmt.Errorf("%s is empty; write a schema, or remove the entry", schemaField(name))
+		return nil, fmt.Errorf("%s is empty; write a schema, or {} to accept any document", name)
 	}
-	return ObjectAsJSON(schemaField(name), text, document.MaxSchemaBytes)
+	return ObjectAsJSON(name, text, document.MaxSchemaBytes)
 }
 
 // Compile compiles the schema. Its error names the entry.
@@ -76,6 +96,15 @@ func (s DeclaredSchema) Compile() (*document.Schema, error) {
 		return nil, fmt.Errorf("%s: %w", schemaField(s.Name), err)
 	}
 	return compiled, nil
+}
+
+// Warnings describes the unknown keywords of a schema that compiles. Each warning names the entry.
+func (s DeclaredSchema) Warnings() []string {
+	warnings := schemalint.Warnings(s.Document)
+	for i, warning := range warnings {
+		warnings[i] = schemaField(s.Name) + ": " + warning
+	}
+	return warnings
 }
 
 // largeValidationMu lets only one validation at a time use much memory.
@@ -124,7 +153,7 @@ func (spec *declaredSpec) schemas() ([]DeclaredSchema, error) {
 func (spec *declaredSpec) checkSecretTypes(schema DeclaredSchema) error {
 	for _, key := range slices.Sorted(maps.Keys(spec.SecretData)) {
 		mediaType := document.TypeOf(key, cmp.Or(spec.MediaTypes[key], GuessType(key, []byte("{}"))))
-		if strings.HasPrefix(key, schema.Name) && textfile.SyntaxOf(mediaType) == textfile.Other {
+		if strings.HasPrefix(key, SchemaPrefix(schema.Name)) && textfile.SyntaxOf(mediaType) == textfile.Other {
 			return fmt.Errorf("%s covers spec.secretData[%q], which is neither JSON nor YAML; use a longer prefix, or set spec.mediaTypes",
 				schemaField(schema.Name), shorten(key))
 		}

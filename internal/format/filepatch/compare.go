@@ -50,6 +50,7 @@ func Compare(from, to []document.Part, profile string) (*Difference, error) {
 	comparison.compare("", "", oldTree, newTree)
 	if onBothSides {
 		comparison.compareTraits(*before, *after)
+		comparison.compareTypes(from, to)
 	}
 	if onBothSides && len(comparison.fields) == 0 {
 		return nil, nil
@@ -103,6 +104,19 @@ func (c *fieldComparison) compareTraits(old, next document.Part) {
 	before, after := describeTraits(old), describeTraits(next)
 	if before != after {
 		c.fields = append(c.fields, FieldDifference{Note: fmt.Sprintf("the file is %s, was %s", after, before)})
+	}
+}
+
+// compareTypes adds a note for each source that gains or loses a JSON or YAML media type. The merged file goes by the
+// name then, but a render of the folder has an untyped file as a string.
+func (c *fieldComparison) compareTypes(from, to []document.Part) {
+	isUntyped := func(source document.Part) bool { return textfile.SyntaxOf(source.MediaType) == textfile.Other }
+	for _, next := range to {
+		at := slices.IndexFunc(from, func(old document.Part) bool { return old.Key == next.Key })
+		if at >= 0 && isUntyped(from[at]) != isUntyped(next) {
+			note := fmt.Sprintf("the media type of %s is %s, was %s", next.Key, next.MediaType, from[at].MediaType)
+			c.fields = slices.Insert(c.fields, 0, FieldDifference{Note: note})
+		}
 	}
 }
 

@@ -42,7 +42,7 @@ func (c *Call) Inspect(ctx context.Context, txn config.Txn) (Inspection, config.
 }
 
 // inspect does the dry run against a view. It redacts the store's findings for the caller, and adds warnings for
-// emptied files and for keys that a ConfigSet manages.
+// emptied files, for probable mistakes and for keys that a ConfigSet manages.
 func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (Inspection, error) {
 	ctx, cancel := context.WithTimeout(config.WithAuthority(ctx, config.Authority{Reason: c.request.Reason}),
 		c.gate.options.WriteTimeout)
@@ -67,6 +67,7 @@ func (c *Call) inspect(ctx context.Context, view *config.View, txn config.Txn) (
 		}
 	}
 	c.findEmptied(view, txn, &inspection)
+	c.findMistakes(view, txn, &inspection)
 	if c.needsOwnerWarnings() {
 		c.findOwners(view, txn, &inspection)
 	}

@@ -56,8 +56,8 @@ func (c *Call) author() string {
 }
 
 // write passes a change to a method of the store, with the call's access check and timeout. If keys have
-// changed, it adds response headers that tell the writer if the operator will revert them, or if readers get
-// them only after a rollout. writeValues does the same, and also warns of syntax errors.
+// changed, it adds response headers that tell the writer if the operator will revert them, if a value looks
+// like a mistake, or if readers get them only after a rollout. writeValues also warns of syntax errors.
 func write[T any](
 	ctx context.Context, c *Call, change T, method func(context.Context, T) (config.Result, error),
 ) (config.Result, error) {
@@ -66,6 +66,7 @@ func write[T any](
 	result, err := method(ctx, change)
 	if err == nil && result.Changes > 0 {
 		c.warnOfOwner(result.Revision)
+		c.warnOfMeaning(result.Revision)
 		c.addPendingHeaders(result.Revision)
 	}
 	return result, problem.WithResult(result, err)
@@ -123,7 +124,11 @@ func (c *Call) AttachSchema(ctx context.Context, change config.AttachSchema) (co
 		return config.Result{}, err
 	}
 	defer c.gate.LeaveParser()
-	return write(ctx, c, change, c.gate.store.AttachSchema)
+	result, err := write(ctx, c, change, c.gate.store.AttachSchema)
+	if err == nil {
+		c.warnOfKeywords(change)
+	}
+	return result, err
 }
 
 // TryAttachSchema returns the result that AttachSchema would have now.
@@ -135,6 +140,9 @@ func (c *Call) TryAttachSchema(ctx context.Context, change config.AttachSchema) 
 	}
 	defer c.gate.LeaveParser()
 	result, err := c.gate.store.TryAttachSchema(ctx, change)
+	if err == nil {
+		c.warnOfKeywords(change)
+	}
 	return result, problem.NotApplied(err)
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"slices"
 	"sync"
 
 	"golang.org/x/sync/semaphore"
@@ -162,7 +163,12 @@ func (h *Handler) serve(w http.ResponseWriter, r *http.Request) error {
 	}
 	row, to, err := findRoute(r)
 	if err != nil {
-		return err
+		return withHint(r, err)
+	}
+	if !slices.Contains(readMethods, r.Method) {
+		w = warningLimiter{w}
+		// The headers of an error, or of an empty response with status 200, are sent after the return.
+		defer limitWarnings(w.Header())
 	}
 	err = h.authorizeAndServe(row, w, r, to)
 	if err != nil && row.path == watchPath {

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -151,7 +152,7 @@ func (doc *Document) setResult(result *document.Result) {
 		// A channel's response either names its layers, or may warn of them.
 		room -= max(len(doc.Layers[0]), layerWarningBytes)
 	}
-	doc.Warnings = truncateWarnings(result.Warnings, room)
+	doc.Warnings = remedy.TruncateWarnings(result.Warnings, room, "render fewer keys")
 	// The ETag is the first 16 bytes of a SHA-256.
 	sum := sha256.New()
 	if doc.Sources != nil { // A reader must learn that a source is gone, even if the bytes stay.

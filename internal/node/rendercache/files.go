@@ -79,20 +79,6 @@ func (doc *Document) layerWarnings(view *config.View, layers []document.Layer) [
 	return append(emptied, coverage.Warnings()...)
 }
 
-// truncateWarnings keeps the warnings that fit into maxBytes of headers, and replaces the rest with their count.
-func truncateWarnings(warnings []string, maxBytes int) []string {
-	const header = len("Conclave-Warning: \r\n")
-	const summary = "%d more warnings don't fit into the headers; render fewer keys, or fix the others"
-	maxBytes -= header + len(summary)
-	for i, warning := range warnings {
-		maxBytes -= header + len(warning)
-		if maxBytes < 0 {
-			return append(warnings[:i:i], fmt.Sprintf(summary, len(warnings)-i))
-		}
-	}
-	return warnings
-}
-
 // CheckSources returns an error if the sources wouldn't fit into the header Conclave-Sources. The header lists
 // only those that exist, but the check counts all. Otherwise a working request could start to fail when a
 // missing source is written.

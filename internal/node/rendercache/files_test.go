@@ -6,16 +6,17 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 func TestWarningsAndSourcesFitHeaderLimit(t *testing.T) {
 	warnings := slices.Repeat([]string{strings.Repeat("w", 300)}, 20)
 	for sources, kept := range map[int]int{0: 9, maxSourcesBytes: 0} {
-		got := truncateWarnings(warnings, maxListedBytes-sources)
+		got := remedy.TruncateWarnings(warnings, maxListedBytes-sources, "render fewer keys")
 		size := sources + len(strings.Join(got, "")) + len(got)*len("Conclave-Warning: \r\n")
 		if len(got) != kept+1 || size > maxListedBytes || !strings.Contains(got[kept], "more warnings") {
-			t.Errorf("truncateWarnings beside %d bytes of sources = %.40q, %d bytes in all; want %d warnings and a count of the rest, in %d bytes",
+			t.Errorf("TruncateWarnings beside %d bytes of sources = %.40q, %d bytes in all; want %d warnings and a count of the rest, in %d bytes",
 				sources, got, size, kept, maxListedBytes)
 		}
 	}

@@ -111,6 +111,9 @@ type fileMerge struct {
 // render implements RenderFile. It returns the last source unchanged where it can't or needn't merge.
 func (f *fileMerge) render(sources []Part) (Result, error) {
 	o, last := &f.options, &sources[len(sources)-1]
+	for _, source := range sources {
+		f.warnings.checkLineBreaks(source)
+	}
 	// A source without a format, such as a certificate, has no fields to merge. The last source then replaces
 	// all others.
 	if at := slices.IndexFunc(sources, func(p Part) bool { return docmodel.FormatOf(p) == "" }); at >= 0 {

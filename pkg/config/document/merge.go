@@ -39,6 +39,11 @@ func (w *Workspace) MergeWithWarnings(layers []Layer) ([]Part, []string, error) 
 		return nil, nil, err
 	}
 	warns := new(warnings)
+	for _, layer := range layers {
+		for _, part := range layer.Parts {
+			warns.checkLineBreaks(part)
+		}
+	}
 	merged.checkEncrypted(warns)
 	_ = w.checkOverlayNames(named, RenderOptions{}, warns) // The merge is valid even if this check gets no memory.
 	parts := make([]Part, 0, len(merged.values))

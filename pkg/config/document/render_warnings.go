@@ -91,6 +91,16 @@ func (w *warnings) checkYAML(key string, d *plain.YAMLDecoder) {
 	}
 }
 
+// checkLineBreaks warns of a file that has lost its line breaks.
+func (w *warnings) checkLineBreaks(p Part) {
+	if !textfile.MayBeJoined(p.Value) {
+		return // FormatOf would parse the media type of each of many keys.
+	}
+	if textfile.LooksJoined(p.Key, string(docmodel.FormatOf(p)), p.MediaType, p.Value) {
+		w.add(p.Key, textfile.JoinedWarning)
+	}
+}
+
 // checkVariable warns of a variable that controls glibc's loader.
 func (w *warnings) checkVariable(key, name string, format Format) {
 	if format.HasVariables() && (name == "GLIBC_TUNABLES" || name == "GCONV_PATH") {
@@ -109,6 +119,7 @@ func (w *warnings) checkLayers(layers [][]namedPart, format Format) {
 	earlierFiles := map[string]bool{}
 	for layer, parts := range layers {
 		for _, part := range parts {
+			w.checkLineBreaks(part.Part)
 			fileFormat := docmodel.FormatByName(part.name)
 			// A plain key may only look like a file: spring.env with the value prod.
 			if !bytes.ContainsAny(part.Value, "=:") {

@@ -64,6 +64,19 @@ func (b *Budget) Summarize(w docmodel.Runner, before, after *docmodel.Part) (sum
 		}
 		return summary
 	}
+	// A value means something else once it gains or loses the type JSON or YAML, so that change comes first.
+	if textfile.SyntaxOf(before.MediaType) != textfile.SyntaxOf(after.MediaType) {
+		summary.addTexts("media type", before.MediaType, after.MediaType)
+	}
+	content := b.summarizeContent(w, before, after)
+	content.ChangedFields += summary.ChangedFields
+	fields := slices.Concat(summary.Fields, content.Fields)
+	content.Fields = fields[:min(len(fields), MaxFields)]
+	return content
+}
+
+// summarizeContent compares two different values by their fields, as a whole, or by their lines.
+func (b *Budget) summarizeContent(w docmodel.Runner, before, after *docmodel.Part) (summary Summary) {
 	old, next := b.documents(w, before), b.documents(w, after)
 	if len(old) == len(next) {
 		for i := range old {

@@ -1,0 +1,117 @@
+package gate
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"path"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/format/schemalint"
+	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/remedy"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// This file warns of writes that the store accepts, but that probably don't mean what their author intended.
+
+// warnOfMeaning adds a Conclave-Warning for each probable mistake in a revision's values.
+func (c *Call) warnOfMeaning(revisionNumber uint64) {
+	view := c.gate.store.Current()
+	revision := view.RevisionAt(revisionNumber)
+	if c.request.ReplyHeader == nil || revision == nil {
+		return
+	}
+	warnings := 0
+	for change := range revision.Changes() {
+		entry := change.Entry
+		if entry.Deleted() {
+			continue
+		}
+		old, _ := view.GetAt(change.Namespace, entry.Key, revisionNumber-1) // Pruned history counts as no value.
+		value := document.Part{Key: entry.Key, MediaType: entry.MediaType, Value: entry.Value}
+		for _, mistake := range c.probableMistakes(change.Namespace, old, value) {
+			c.request.ReplyHeader.Add("Conclave-Warning", fmt.Sprintf("key %+.100q %s", entry.Key, mistake))
+			warnings++
+		}
+		if warnings >= maxWarnings {
+			return
+		}
+	}
+}
+
+// findMistakes adds the warnings of warnOfMeaning to a dry run.
+func (c *Call) findMistakes(view *config.View, txn config.Txn, found *Inspection) {
+	for _, o := range slices.Concat(txn.Then, txn.Else) {
+		if o.Kind != config.OperationPut || !slices.Contains(found.Changed, o.Key) {
+			continue
+		}
+		value := document.Part{Key: o.Key, MediaType: o.MediaType, Value: o.Value}
+		for _, mistake := range c.probableMistakes(txn.Namespace, view.Get(txn.Namespace, o.Key), value) {
+			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: o.Key, Message: "the key " + mistake})
+		}
+	}
+}
+
+// probableMistakes describes what is suspect about a value that replaces old, which may be nil. Each text completes a
+// sentence that starts with the key.
+func (c *Call) probableMistakes(namespace string, old *config.Entry, value document.Part) (mistakes []string) {
+	format := document.FileFormat(value)
+	looksJoined := textfile.LooksJoined(value.Key, string(format), value.MediaType, value.Value)
+	if looksJoined || c.joinsLines(namespace, old, value) {
+		mistakes = append(mistakes, textfile.JoinedWarning)
+	}
+	if mistake := wrappedValueMistake(value, format); mistake != "" {
+		mistakes = append(mistakes, mistake)
+	}
+	changesType := old != nil && old.MediaType != value.MediaType
+	if changesType && isStructured(old.MediaType) && !isStructured(value.MediaType) {
+		lost := document.FileFormat(document.Part{MediaType: old.MediaType})
+		mistakes = append(mistakes, fmt.Sprintf("loses the media type %s, so a render of its folder has the value as a string; "+
+			"to keep the type, write valid %s, and name the type in Content-Type or --type",
+			lost.MediaType(), strings.ToUpper(string(lost))))
+	}
+	return mistakes
+}
+
+// joinsLines reports whether curl -d replaces several lines with one, in any format but JSON. It returns false if the
+// caller may not read the key.
+func (c *Call) joinsLines(namespace string, old *config.Entry, value document.Part) bool {
+	if old == nil || value.MediaType != textfile.FormType || textfile.HasLineBreak(value.Value) {
+		return false
+	}
+	if isBlank(value.Value) || json.Valid(value.Value) {
+		return false
+	}
+	hadSeveralLines := textfile.HasLineBreak(bytes.TrimSpace(old.Value))
+	return hadSeveralLines && c.May(access.Need{Right: access.Read, Namespace: namespace, Name: value.Key})
+}
+
+// wrappedValueMistake describes a body that wraps or names the intended value, or returns "".
+func wrappedValueMistake(value document.Part, format document.Format) string {
+	isForm := value.MediaType == textfile.FormType && format == ""
+	switch {
+	case strings.HasPrefix(value.MediaType, "multipart/form-data"):
+		return remedy.Hint(remedy.Body, "", "multipart")
+	case isForm && bytes.HasPrefix(value.Value, []byte("value=")):
+		return remedy.Hint(remedy.Body, "", "value=")
+	case isForm && bytes.HasPrefix(value.Value, []byte(`{"data":`)):
+		return remedy.Hint(remedy.Body, "", "data")
+	case format != "" && string(value.Value) == path.Base(value.Key):
+		return remedy.Hint(remedy.Body, "", "name")
+	}
+	return ""
+}
+
+// warnOfKeywords adds a Conclave-Warning for each unknown keyword of a valid schema.
+func (c *Call) warnOfKeywords(schema config.AttachSchema) {
+	if c.request.ReplyHeader == nil {
+		return
+	}
+	for _, warning := range schemalint.Warnings(schema.Document) {
+		c.request.ReplyHeader.Add("Conclave-Warning", fmt.Sprintf("prefix %+.60q: %s", schema.Prefix, warning))
+	}
+}

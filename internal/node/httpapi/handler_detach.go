@@ -38,6 +38,7 @@ func (h *Handler) detach(w http.ResponseWriter, r *http.Request) *detachedConn {
 func (c *detachedConn) release(panicValue any) {
 	if panicValue != nil {
 		c.Abort()
+		httpserver.CountPanic()
 		c.handler.Logger.Error("a waiting request panicked", "cause", panicValue, "stack", string(debug.Stack()))
 	}
 	c.stopAbort()

@@ -188,7 +188,8 @@ func (l *Loop) flushProposals() {
 func (l *Loop) tickProposals() {
 	p := &l.proposals
 	p.ticks++
-	if !l.isMember() {
+	isRemoved := !l.isMember()
+	if isRemoved {
 		// A removed member will never have a leader.
 		for _, prop := range p.queued {
 			if prop.state != proposalDone {
@@ -200,7 +201,7 @@ func (l *Loop) tickProposals() {
 	_, term := l.core.Leader()
 	retries := p.takeRefused(term)
 	if p.ticks%resendScanTicks == 0 {
-		retries = append(retries, p.takeLost()...)
+		retries = append(retries, p.takeLost(isRemoved)...)
 		l.probeLeaderIfOverdue()
 	}
 	p.requeue(retries)

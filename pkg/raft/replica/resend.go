@@ -41,10 +41,12 @@ func (p *proposals) needsProbe(prop *proposal) bool {
 	return isOverdue && !p.isLost(prop)
 }
 
-// takeLost ends the lost attempts that are at least resendTicks old, and returns their proposals.
-func (p *proposals) takeLost() (retries []*proposal) {
+// takeLost ends the lost attempts that are at least resendTicks old, and returns their proposals. A removed
+// member may have no leader to probe, so all its unanswered attempts count as lost.
+func (p *proposals) takeLost(isRemoved bool) (retries []*proposal) {
 	for _, prop := range p.numbered {
-		if p.isLost(prop) && p.ticks-prop.attemptTick >= resendTicks {
+		getsNoReply := p.isLost(prop) || (isRemoved && prop.state == proposalSent)
+		if getsNoReply && p.ticks-prop.attemptTick >= resendTicks {
 			// Perhaps only the reply was lost, so this attempt may be in the log.
 			prop.uncertainTerm = prop.term
 			retries = append(retries, p.endAttempt(prop))

@@ -60,6 +60,25 @@ func TestProposalIsResentOnlyIfLost(t *testing.T) {
 	}
 }
 
+func TestRemovedMemberGivesUpUnansweredProposal(t *testing.T) {
+	w := newWorld(t, 0, 3)
+	n := scriptedMember{w.nodes[0], t}
+	id := n.propose(1, []byte("x"))
+	n.follow(1, raft.KindPropose)
+	others := raft.NewMembership(w.nodes[1].member(), w.nodes[2].member())
+	n.receive(raft.Message{
+		Kind: raft.KindAppendEntries, From: 2, Term: 1, LogIndex: 1, Commit: 2,
+		Entries: []raft.Entry{{Index: 2, Term: 1, Kind: raft.EntryMembership, Membership: &others}},
+	})
+	n.work()
+	for range 200 {
+		n.loop.Handle(replica.Tick{})
+	}
+	if err := n.onlyAnswer(id); err != replica.ErrOutcomeUnknown {
+		t.Errorf("the answer is %v, want %v", err, replica.ErrOutcomeUnknown)
+	}
+}
+
 func TestLateReadIndexServesOnlyEarlierReads(t *testing.T) {
 	n := newScriptedMember(t)
 	earlier := raft.RequestID{Boot: 1, Sequence: 1<<63 + 1}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
@@ -50,6 +51,10 @@ func (o *observed) write(ctx context.Context, d *configsync.Driver, s *configsyn
 			ctrl.LoggerFrom(ctx).Info("Replaced a schema", "prefix", change.prefix, "old", string(change.stored))
 			d.Record(o.set, nil, corev1.EventTypeWarning, configsync.Reasonf("SchemaReplaced",
 				"Prefix %q had a schema that this ConfigSet didn't attach. The operator's log has its text.", change.prefix))
+		}
+		if len(change.warnings) > 0 {
+			d.Record(o.set, nil, corev1.EventTypeWarning,
+				configsync.Reasonf("UnknownSchemaKeyword", "%s", strings.Join(change.warnings, "\n")))
 		}
 		o.revision = max(o.revision, revision)
 		prefixes = append(prefixes, change.prefix)

@@ -16,6 +16,7 @@ PACKAGES += python3-consul
 PACKAGES += flake8 mypy
 # The servers that run the Python reader, and the tools that build and install its package.
 PACKAGES += gunicorn uwsgi-plugin-python3 uvicorn python3-flask python3-starlette python3-hatchling python3-venv
+PACKAGES += python3-django python3-celery python3-uwsgidecorators
 # The console's tools and browser, and the fonts that its layout checks measure.
 PACKAGES += $(shell command -v npm >/dev/null || echo npm) chromium fonts-inter fonts-jetbrains-mono
 

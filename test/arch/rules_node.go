@@ -123,7 +123,8 @@ var dataPlane = Rules{
 	"internal/node/...": {
 		May: slices.Concat([]string{"std", "./internal/node/...", "./pkg/access", "./pkg/atomicfile",
 			"./pkg/config/...", "./internal/admin", "./internal/httpserver",
-			"./internal/pki", "./internal/remedy", "./internal/sizing", "./internal/format/textfile"}, goroutines),
+			"./internal/pki", "./internal/remedy", "./internal/sizing", "./internal/format/textfile",
+			"./internal/format/schemalint"}, goroutines),
 		Never: []Ban{
 			{kubernetes, notKube},
 			{badger, oneStorage},

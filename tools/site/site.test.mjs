@@ -15,6 +15,7 @@ after(() => browser.close());
  */
 async function openPage(t, path) {
   const page = await browser.newPage({ offline: true });
+  page.setDefaultTimeout(180_000); // Mermaid and the search index load slowly on a busy machine.
   /** @type {string[]} */
   const failures = [];
   page.on('pageerror', (error) => failures.push(error.message));

@@ -73,7 +73,9 @@ func TestPutRetrySurvivesAChangeOfTheType(t *testing.T) {
 }
 
 func TestJoinedLinesWarnInWritesAndRenders(t *testing.T) {
-	for name, joined := range map[string]string{"a.yaml": "# prodhost: db", "a.env": "A=1B=2", "a.conf": "# prodlisten 80;"} {
+	for name, joined := range map[string]string{
+		"a.yaml": "# prodhost: db", "a.env": "A=1B=2", "a.conf": "# prodlisten 80;",
+	} {
 		a := newAPI(t, nil)
 		a.do(upload("prod/"+name, textfile.FormType, joined)).wantWarning(t, "curl -T")
 		for _, query := range []string{"", "&format=tree", "&key=" + name} {
@@ -131,7 +133,8 @@ func TestGuessedURLsGetAHint(t *testing.T) {
 func TestHintedReadsWork(t *testing.T) {
 	a := newAPI(t, nil)
 	revision := a.put("db/a.yaml", "a: 1\n")
-	fill := strings.NewReplacer("{namespace}", "pay", "{key}", "db/a.yaml", "{prefix}", "db/", "REVISION", fmt.Sprint(revision))
+	fill := strings.NewReplacer("{namespace}", "pay", "{key}", "db/a.yaml", "{prefix}", "db/",
+		"REVISION", fmt.Sprint(revision))
 	for _, habit := range remedy.Habits {
 		for _, match := range regexp.MustCompile(`GET (/v1/[^ ;,]+)`).FindAllStringSubmatch(habit.Hint, -1) {
 			if got := a.do(request{method: "HEAD", target: fill.Replace(match[1])}); got.status != 200 {

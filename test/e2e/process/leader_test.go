@@ -12,6 +12,9 @@ import (
 // slowDisk is how long each write of a slow node takes at least.
 const slowDisk = 50 * time.Millisecond
 
+// slowDiskEnv names the variable that gives a slow node another delay than slowDisk.
+const slowDiskEnv = "SLOW_DISK_DELAY"
+
 // slowNode has a slow disk.
 var slowNode = &overlayBuild{
 	name: "node-slow",
@@ -21,10 +24,13 @@ var slowNode = &overlayBuild{
 	}},
 	common: `
 import (
+	"cmp"
+	"os"
 	"time"
 )
 
-const slowDisk = ` + "50 * time.Millisecond\n",
+var slowDisk, _ = time.ParseDuration(cmp.Or(os.Getenv("` + slowDiskEnv + `"), "` + slowDisk.String() + `"))
+`,
 }
 
 func TestKilledLeaderIsReplaced(t *testing.T) {

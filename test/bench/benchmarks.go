@@ -123,7 +123,7 @@ var benchmarks = []benchmark{
 		baselineName: "handshakes",
 		targets: []target{
 			{metric: lastReaderTime, bound: 1.5},
-			{title: "dials per reader", metric: dialsPerReader, bound: 1.3},
+			{title: "dials per reader", metric: dialsPerReader, bound: 1.2},
 			{title: "elections meanwhile", metric: elections, bound: 0},
 		},
 	},
@@ -193,6 +193,15 @@ var benchmarks = []benchmark{
 		}),
 	},
 	{
+		id:             "W2-go",
+		title:          "put 256 B, 256 Go clients",
+		run:            workload{clients: 256, size: 256, do: put}.run,
+		cluster:        clusterConfig{goClient: true},
+		workersPerConn: sharedWorkers,
+		long:           true,
+		targets:        minThroughputRatio(0.85),
+	},
+	{
 		id:        "M2",
 		title:     "memory of 50 files with 100 versions each",
 		fixedWork: true,
@@ -213,6 +222,14 @@ var benchmarks = []benchmark{
 		workersPerConn: sharedWorkers,
 		run:            workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
 		targets:        minThroughputRatio(1.1),
+	},
+	{
+		id:             "W4-go",
+		title:          "linearizable get, 256 Go clients",
+		cluster:        clusterConfig{goClient: true},
+		workersPerConn: sharedWorkers,
+		run:            workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
+		targets:        []target{{metric: throughput}},
 	},
 	{
 		id:             "W5",

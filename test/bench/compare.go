@@ -25,7 +25,7 @@ func compareCommand() *cobra.Command {
 	var o compareOptions
 	c := &cobra.Command{
 		Use: "compare NODE...", Short: "Compare several builds of the node",
-		Args: cobra.MinimumNArgs(2),
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, programs []string) error { return o.run(c.Context(), programs) },
 	}
 	flags := c.Flags()

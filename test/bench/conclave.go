@@ -36,6 +36,8 @@ type clusterConfig struct {
 	podTiming bool
 	// quota is the size limit of keys and values in bytes, or 0 for the default.
 	quota int64
+	// goClient gives each worker a pkg/client instead of a plain HTTP client.
+	goClient bool
 }
 
 func (s conclave) name() string { return s.label }
@@ -56,6 +58,8 @@ type conclaveCluster struct {
 	peer []string
 	// ops holds the address of each member's operations port.
 	ops []string
+	// goClient is clusterConfig.goClient.
+	goClient bool
 }
 
 // adminToken is the admin token of all benchmark clusters.
@@ -68,7 +72,7 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &conclaveCluster{cluster: c}
+	d := &conclaveCluster{cluster: c, goClient: s.goClient}
 	token := filepath.Join(c.dir, "token")
 	if err := os.WriteFile(token, []byte(adminToken), 0o600); err != nil {
 		return nil, err
@@ -212,7 +216,12 @@ func (d *conclaveCluster) status(ctx context.Context, member int) (status cluste
 	return status, json.Unmarshal(c.body.Bytes(), &status)
 }
 
-func (d *conclaveCluster) connect(member int) (client, error) { return d.admin(member), nil }
+func (d *conclaveCluster) connect(member int) (client, error) {
+	if d.goClient {
+		return newGoClient(d.admin(member))
+	}
+	return d.admin(member), nil
+}
 
 // admin returns a plain HTTP client that may do everything.
 func (d *conclaveCluster) admin(member int) *httpClient {

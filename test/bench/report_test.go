@@ -67,8 +67,8 @@ func TestFleetTargets(t *testing.T) {
 		{"F1", measurement{Idle: 50 << 20, Resident: 72 << 20, Readers: 1024}, "| 22 KiB | ≤ 21 KiB | **no** |"},
 		{"F2", measurement{Readers: 11_999}, "| 11,999 | ≥ 12,000 | **no** |"},
 		{"F4", measurement{}, "| elections meanwhile | 0 |  | 0 | 0 | yes |"},
-		{"F4", measurement{DialsPerReader: 1.304}, "| dials per reader | 1.30 |  | 1.30 | ≤ 1.30 | yes |"},
-		{"F4", measurement{DialsPerReader: 1.31}, "| 1.31 | ≤ 1.30 | **no** |"},
+		{"F4", measurement{DialsPerReader: 1.204}, "| dials per reader | 1.20 |  | 1.20 | ≤ 1.20 | yes |"},
+		{"F4", measurement{DialsPerReader: 1.21}, "| 1.21 | ≤ 1.20 | **no** |"},
 		{"F4", measurement{Elections: 1}, "| 1 | 0 | **no** |"},
 	} {
 		selected, err := selectBenchmarks([]string{c.id})

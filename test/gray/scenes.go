@@ -136,7 +136,7 @@ var scenes = []scene{
 
 var largeValueMeasures = []measure{
 	{sentPercent, "bytes sent, % of those needed", 120},
-	{caughtUpMillis, "until the follower has all, ms", catchUpTimeout.Milliseconds()},
+	{caughtUpMillis, "until the follower serves all, ms", catchUpTimeout.Milliseconds()},
 	{failedPutsCount, "failed writes", 0},
 	{exitsCount, "", 0},
 }

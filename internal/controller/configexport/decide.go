@@ -74,11 +74,6 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 	}
 	// There is no restartGap, because a rollback must not wait.
 	c := contentChoice{readResult: o.stable, hold: g.chooseHold(o)}
-	// With spec.copyOf, the object mirrors a user's ConfigMap. Until a release has that ConfigMap's keys, the
-	// object's own old content stands in for the stable content.
-	if o.stable.isOldContent {
-		c.hold = holdContent // No release can bring that content back, so it must be saved for a rollback.
-	}
 	// The plan gives the workloads the candidate, and the candidate changes this member's content.
 	if rollout.plan.ShareCandidate && rollout.exportPlan.Changed {
 		c.readResult = o.candidateOf(&rollout.exportPlan.Status)

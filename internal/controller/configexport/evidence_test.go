@@ -277,6 +277,17 @@ func TestFailedBakeLastsUntilRollback(t *testing.T) {
 	}
 }
 
+func TestPauseHidesNoBake(t *testing.T) {
+	for mode, want := range map[string]v1.DeliveryState{"crash": v1.DeliveryFailed, "paired": v1.DeliveryComplete} {
+		f := newTemplateFixture(t)
+		f.releasePair("b", mode)
+		f.advance(bake + 2*tick)
+		f.deployment().Spec.Paused = true
+		f.advance(bake)
+		f.expectDelivery(want, "web")
+	}
+}
+
 func TestFailedBakeCanStillPass(t *testing.T) {
 	f := newTemplateFixture(t)
 	f.revoked = "paired"

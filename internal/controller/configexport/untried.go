@@ -41,6 +41,11 @@ const unknownDigest = "unknown"
 // chooseHold returns how a member holds back its stable content. The kind depends on where the old content still
 // exists: in an object, or only in running pods.
 func (g *group) chooseHold(o *observed) holdKind {
+	// Until a release has its original's keys, a copy's own content stands in for the stable content. No release can
+	// bring that content back, so it must be saved for a rollback.
+	if o.stable.isOldContent {
+		return holdContent
+	}
 	if !g.needsHold(o) {
 		return noHold
 	}
@@ -279,8 +284,8 @@ func (o *observed) presentOldContentAsStable(e *trial.Export, hold holdKind) {
 		e.Stable = unknownDigest
 	}
 	// KeysAreStable would mean that the user has reverted the change. But it was computed for the held content,
-	// not for the old one.
-	e.KeysAreStable = false
+	// which is the old one only for a copy that awaits a release.
+	e.KeysAreStable = e.KeysAreStable && o.stable.isOldContent
 	// Package trial begins a trial only once the workloads run the stable content, that is, once Delivered
 	// equals Stable. Pods that weren't restarted during the hold do run the old content, but after a takeover,
 	// for example, no label or digest says so. Once an update has begun and its delivery is complete, Delivered

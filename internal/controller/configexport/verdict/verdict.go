@@ -89,12 +89,13 @@ func Judge(last *v1.ExportDelivery, e *Evidence) *v1.ExportDelivery {
 func (e *Evidence) stateOf(record *v1.ExportDelivery, pods podCheck, isBaking bool) (v1.DeliveryState, string) {
 	isStable := record.Digest == record.ReleaseDigest
 	awaitsBake := isBaking && slices.ContainsFunc(e.Workloads, Workload.canBake)
+	hasFailed := isBaking && record.Bake.Failure != "" && slices.ContainsFunc(e.Workloads, Workload.mayHavePods)
 	switch {
 	case e.IsUnused:
 		return v1.DeliveryUnused, strings.Join(pods.warnings, " ")
 	case !e.newPodsGetContent():
 		return v1.DeliveryPending, "" // The condition Ready has the cause.
-	case isStable && awaitsBake && record.Bake.Failure != "":
+	case isStable && hasFailed:
 		return v1.DeliveryFailed, fmt.Sprintf("%s The pods fail: %s. Roll the deploy back.",
 			describeUntried(record), record.Bake.Failure)
 	case pods.blocker != "":
@@ -106,6 +107,12 @@ func (e *Evidence) stateOf(record *v1.ExportDelivery, pods podCheck, isBaking bo
 		return v1.DeliveryPending, describeUntried(record) + " The pods run it, and must work for a whole bake."
 	case awaitsBake:
 		return v1.DeliveryBaking, describeUntried(record) + " The pods run it, and must work for a whole bake."
+	}
+	for _, w := range e.Workloads {
+		if isBaking && w.mayHavePods() {
+			warning := fmt.Sprintf("%s hasn't passed the bake, because %s.", w.Observed, w.Observed.NoVerdict)
+			pods.warnings = append(pods.warnings, warning)
+		}
 	}
 	return v1.DeliveryComplete, strings.Join(pods.warnings, " ")
 }
@@ -174,9 +181,14 @@ func (w Workload) hasReplacedPods(now time.Time) bool {
 	return w.Observed != nil && !w.IgnoresCopy && w.StalePod == "" && w.Observed.RunsCurrentTemplate(now)
 }
 
-// canBake reports whether the workload may have pods that test the content.
+// mayHavePods reports whether the workload uses the object, and isn't known to have no replicas.
+func (w Workload) mayHavePods() bool {
+	return !w.IsMissing && !w.IgnoresCopy && (w.Observed == nil || w.Observed.Replicas > 0)
+}
+
+// canBake reports whether the workload may have pods, and isn't known to be updated by hand.
 func (w Workload) canBake() bool {
-	return !w.IsMissing && !w.IgnoresCopy && (w.Observed == nil || w.Observed.GivesVerdict())
+	return w.mayHavePods() && (w.Observed == nil || w.Observed.NoVerdict == "")
 }
 
 // advanceBake counts the new pods' failures, and clears record.Bake once the bake has passed. A failed bake holds

@@ -54,6 +54,8 @@ type oracle struct {
 	applications []application
 	// votes holds the candidate for which each member voted in each term.
 	votes map[ballot]raft.MemberID
+	// preVotes holds the terms for which each member has sent a PreVote.
+	preVotes map[ballot]bool
 	// voteRequests holds the last log position that each candidate announced in each term.
 	voteRequests map[ballot]position
 	// commands maps the address of a command's first byte to its operation. This works because a run never
@@ -110,6 +112,7 @@ func (o *oracle) init(w *world) {
 	o.w = w
 	o.disks = map[raft.MemberID]*shadowDisk{}
 	o.byTerm = map[raft.Term]*leadership{}
+	o.preVotes = map[ballot]bool{}
 	o.votes = map[ballot]raft.MemberID{}
 	o.voteRequests = map[ballot]position{}
 	o.commands = map[*byte]*operation{}
@@ -267,7 +270,7 @@ func (o *oracle) checkMessage(n *node, disk *shadowDisk, m *raft.Message) {
 			o.w.fail("%v stands for election, and is parked: %v", n, cause)
 		}
 		o.checkCandidacy(n, disk)
-		disk.preVoteTerm = m.Term
+		o.preVotes[ballot{member: n.id, term: m.Term}] = true
 	case raft.KindPreVoteReply:
 		disk.recordVoteRejection(m)
 	case raft.KindRequestVote, raft.KindRequestVoteReply:

@@ -242,8 +242,9 @@ func (o *oracle) checkVote(n *node, disk *shadowDisk, m *raft.Message) {
 // checkVoteRequest checks that the sender of a RequestVote may campaign, and records the log position that it
 // announces.
 func (o *oracle) checkVoteRequest(n *node, disk *shadowDisk, m *raft.Message) {
-	// A candidacy that began with a PreVote was checked then.
-	if m.Term != disk.preVoteTerm {
+	// A candidacy that began with a PreVote was checked then. The request waits for the disk, so a PreVote for the
+	// next term may have overtaken it.
+	if !o.preVotes[ballot{member: n.id, term: m.Term}] {
 		o.checkCandidacy(n, disk)
 	}
 	// beforeLoss is set from a disk fault that removed entries until the node has caught up. Some of those

@@ -30,8 +30,6 @@ type shadowDisk struct {
 	// heardLeaderSinceRejection is set once a leader's message has arrived after that rejection. A reply doesn't
 	// prove that: it waits for the disk, so it may answer an append from before the rejection.
 	heardLeaderSinceRejection bool
-	// preVoteTerm is the term of the member's last PreVote.
-	preVoteTerm raft.Term
 	// logUnchangedSinceVote is set while the log is unchanged since the last vote.
 	logUnchangedSinceVote bool
 	// beforeLoss is the log from before a fault removed entries, or nil. The member may have acknowledged those

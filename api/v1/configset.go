@@ -123,7 +123,7 @@ type ConfigSetSpec struct {
 	MediaTypes map[string]string `json:"mediaTypes,omitempty"`
 
 	// schemas maps prefixes, relative to the ConfigSet's prefix, to JSON Schemas as JSON or YAML
-	// text. The prefix "" covers all keys. If a value fails one of them, nothing changes. Removing
+	// text. The prefix "." covers all keys. If a value fails one of them, nothing changes. Removing
 	// an entry removes its schema. configsets:NAMESPACE needs the schemas permission.
 	// +optional
 	// +kubebuilder:validation:MaxProperties=32

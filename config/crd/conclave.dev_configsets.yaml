@@ -209,7 +209,7 @@ spec:
                   type: string
                 description: |-
                   schemas maps prefixes, relative to the ConfigSet's prefix, to JSON Schemas as JSON or YAML
-                  text. The prefix "" covers all keys. If a value fails one of them, nothing changes. Removing
+                  text. The prefix "." covers all keys. If a value fails one of them, nothing changes. Removing
                   an entry removes its schema. configsets:NAMESPACE needs the schemas permission.
                 maxProperties: 32
                 type: object

@@ -119,7 +119,7 @@ var controlPlane = Rules{
 			configControllerRule.May...), Never: configControllerRule.Never,
 	},
 	"internal/controller/configexport/copystate": {
-		May: []string{"cmp", "./api/v1"},
+		May: []string{"cmp", "slices", "./api/v1"},
 	},
 	"internal/controller/configexport/verdict": {
 		May: []string{"fmt", "slices", "strings", "time", "./api/v1", "./pkg/client",

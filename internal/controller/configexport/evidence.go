@@ -8,8 +8,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
-	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/stamp"
@@ -155,25 +153,6 @@ func (o *observed) workloadEvidence(name v1.Workload) verdict.Workload {
 		e.StalePod = cmp.Or(e.StalePod, e.Observed.CurrentPodFrom(status.RestartedTime.Time))
 	}
 	return e
-}
-
-// stallIfFailed sets the condition Stalled while a bake has failed, and otherwise removes that condition. Helm waits
-// until each resource is ready or stalled. Only the ConfigSet knows whether an export's first content may stall.
-func stallIfFailed(status *v1.ConfigExportStatus, generation int64) {
-	record := status.Delivery
-	if record == nil || record.State != v1.DeliveryFailed || len(record.Proven) == 0 {
-		status.Conditions = slices.DeleteFunc(status.Conditions, func(c metav1.Condition) bool {
-			return c.Type == v1.ConditionStalled && c.Reason == v1.ReasonContentRejected
-		})
-		return
-	}
-	meta.SetStatusCondition(&status.Conditions, metav1.Condition{
-		Type:               v1.ConditionStalled,
-		Status:             metav1.ConditionTrue,
-		Reason:             v1.ReasonContentRejected,
-		Message:            record.Message,
-		ObservedGeneration: generation,
-	})
 }
 
 // deliveryState returns status.delivery.state. An export without a channel has nothing to prove.

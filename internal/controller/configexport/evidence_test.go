@@ -9,7 +9,6 @@ import (
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
-	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -232,7 +231,6 @@ func TestCrashingFirstContent(t *testing.T) {
 		}
 		f.advance(3 * bake)
 		f.expectDelivery(want, "")
-		f.require(!f.isStalled(), "want no Stalled")
 	}
 }
 
@@ -243,10 +241,6 @@ func TestSecondContentOfNewExportBakes(t *testing.T) {
 	f.releasePair("b", "paired")
 	f.advance(bake)
 	f.expectDelivery(v1.DeliveryBaking, "")
-}
-
-func (f *copyFixture) isStalled() bool {
-	return meta.IsStatusConditionTrue(f.export().Status.Conditions, v1.ConditionStalled)
 }
 
 func TestUntriedContentBakes(t *testing.T) {
@@ -268,12 +262,10 @@ func TestFailedBakeLastsUntilRollback(t *testing.T) {
 			f.releasePair(hash, mode)
 			f.advance(3 * bake)
 			f.expectDelivery(v1.DeliveryFailed, "pod web-")
-			f.require(f.isStalled(), "want Stalled")
 		}
 		f.releasePair("a", "good")
 		f.advance(bake)
 		f.expectDelivery(v1.DeliveryComplete, "")
-		f.require(!f.isStalled(), "want no Stalled after the rollback")
 	}
 }
 
@@ -285,6 +277,41 @@ func TestPauseHidesNoBake(t *testing.T) {
 		f.deployment().Spec.Paused = true
 		f.advance(bake)
 		f.expectDelivery(want, "web")
+	}
+}
+
+func TestBakeCountsNoTimeWithoutPods(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.releasePair("b", "paired")
+	f.advance(bake)
+	*f.deployment().Spec.Replicas = 0
+	f.advance(2 * bake)
+	*f.deployment().Spec.Replicas = 1
+	f.advance(bake / 2)
+	f.expectDelivery(v1.DeliveryBaking, "")
+}
+
+func TestBakeInOutage(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.releasePair("b", "paired")
+	f.advance(bake)
+	f.storeErr = errStoreDown
+	f.advance(2 * bake)
+	f.expectDelivery(v1.DeliveryBaking, "until the store answers")
+	f.revoked = "paired"
+	f.advance(bake)
+	f.expectDelivery(v1.DeliveryFailed, "")
+}
+
+func TestSecondUndoBringsNoWithdrawnChange(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.releasePair("b", "good")
+	f.advance(bake)
+	f.rollOut("late")
+	for _, name := range []string{"web-a", "web-b"} {
+		f.pointPodsAt(name)
+		f.advance(bake)
+		f.expectCopy("web-b", "good")
 	}
 }
 
@@ -319,6 +346,8 @@ func TestBakeLearnsNoLateCrash(t *testing.T) {
 
 func TestWithdrawnContentKeepsToolsWaiting(t *testing.T) {
 	f := newTemplateFixture(t)
+	f.rollOut("paired") // Even content that once worked needs the bake.
+	f.rollOut("good")
 	f.revoked = "paired"
 	f.rollOut("paired")
 	f.revoked = ""

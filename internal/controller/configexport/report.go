@@ -38,7 +38,6 @@ func buildReport(g *group, o *observed, d *decision) statusReport {
 	r := statusReport{status: attempted.status, wait: o.deliveryWait(attempted)}
 	r.status.Rollout = o.rolloutStatus(rollout, attempted.ready)
 	r.status.Delivery = o.judgeDelivery(&r.status, d)
-	stallIfFailed(&r.status, o.export.Generation)
 	condition := g.readyWithRollout(rollout, attempted.ready)
 	if condition.Reason == v1.ReasonSynced && o.isInSeedRestart(&r.status) {
 		condition = configsync.Reasonf(v1.ReasonSyncing,

@@ -146,7 +146,6 @@ func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed) erro
 	}
 	after := o.export.DeepCopy()
 	after.Status = d.status
-	stallIfFailed(&after.Status, after.Generation)
 	ready := configsync.Reasonf(v1.ReasonSyncing, "The export has switched to %s %s.", o.target().kind, o.objectName())
 	if err := r.driver.Report(ctx, o.export, after, &after.Status.SyncStatus, ready); err != nil {
 		return err

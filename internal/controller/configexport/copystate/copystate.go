@@ -2,6 +2,7 @@ package copystate
 
 import (
 	"cmp"
+	"slices"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
@@ -101,8 +102,11 @@ func (f *Facts) NeedsSeed() bool {
 	case Absent:
 		return f.needsFirstSeed()
 	case Standby:
-		// A deploy has brought the template back, together with other content.
-		return f.IsUsed && f.Original != "" && f.Original != f.Export.Status.Digest
+		// A deploy has brought the template back, together with other content. A second kubectl rollout undo looks the
+		// same, and must not bring in a withdrawn change.
+		status := &f.Export.Status
+		wasWithdrawn := status.Delivery != nil && slices.Contains(status.Delivery.Withdrawn, f.Original)
+		return f.IsUsed && f.Original != "" && f.Original != status.Digest && !wasWithdrawn
 	default:
 		return false
 	}

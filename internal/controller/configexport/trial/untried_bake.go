@@ -11,12 +11,16 @@ import (
 // Content that comes with a new pod template skips its trial. It still gets the last bake of an update, but only as a
 // verdict: the new template has no other content to return to.
 
+// unknownPolicy ends no bake, and counts only the failures that any policy would count.
+var unknownPolicy = policy{bake: 365 * 24 * time.Hour, timeout: 365 * 24 * time.Hour, tolerancePercent: 100}
+
 // BakeInput is everything that BakeUntried depends on.
 type BakeInput struct {
 	Workloads []*Workload
 	// Rollout has the known baseline exits. It may be nil.
 	Rollout *v1.ExportRolloutStatus
-	Policy  *store.ChannelAdvice
+	// Policy is nil while the store is down.
+	Policy *store.ChannelAdvice
 	// PodsRun is set once the workloads have replaced their pods. Failures count before that too.
 	PodsRun bool
 	Now     time.Time
@@ -25,7 +29,10 @@ type BakeInput struct {
 // BakeUntried returns the next state of a bake, and whether the pods have now worked for the whole bake time. Each
 // failure beyond the tolerance restarts that time, and the second sets Failure.
 func BakeUntried(bake v1.ExportBake, in BakeInput) (_ v1.ExportBake, hasPassed bool) {
-	d := &decider{group: &group{now: in.Now}, offer: offer{policy: policyOf(in.Policy)}}
+	d := &decider{group: &group{now: in.Now}, offer: offer{policy: unknownPolicy}}
+	if in.Policy != nil {
+		d.offer.policy = policyOf(in.Policy)
+	}
 	d.state.attempt.histories = bake.Pods
 	if in.Rollout != nil {
 		d.state.baselineExits = in.Rollout.Habits
@@ -48,7 +55,7 @@ func BakeUntried(bake v1.ExportBake, in BakeInput) (_ v1.ExportBake, hasPassed b
 	}
 	bake.StartTime = cmp.Or(bake.StartTime, statusTime(in.Now))
 	podsWork := !summary.belowMinimum && summary.starting == 0 && summary.flapping*2 <= summary.replicas
-	return bake, podsWork && in.Now.Sub(bake.StartTime.Time) > in.Policy.Bake
+	return bake, podsWork && in.Now.Sub(bake.StartTime.Time) > d.offer.bake
 }
 
 // harmlessExits returns the exits of w's new pods that a new image may have by design: those with code 0, and

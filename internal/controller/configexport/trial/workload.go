@@ -97,7 +97,7 @@ func (w *Workload) RunsCurrentTemplate(now time.Time) bool {
 	return w.hasPod(isReady) && !w.hasOutdatedPod(now)
 }
 
-// DescribeUpdate returns a sentence that says why RunsCurrentTemplate is false.
+// DescribeUpdate returns a sentence that says why w is blocked, or why RunsCurrentTemplate is false.
 func (w *Workload) DescribeUpdate(now time.Time) string {
 	blocker := w.blocker(now)
 	switch {
@@ -108,6 +108,9 @@ func (w *Workload) DescribeUpdate(now time.Time) string {
 	}
 	return fmt.Sprintf("%s has no ready pod yet.", w)
 }
+
+// IsBlocked reports whether Kubernetes can't run a pod of the current template.
+func (w *Workload) IsBlocked(now time.Time) bool { return w.blocker(now).exists() }
 
 // IsScaledToZero reports whether w wants no pods, and has none left.
 func (w *Workload) IsScaledToZero() bool {

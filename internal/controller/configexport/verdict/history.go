@@ -46,10 +46,12 @@ func RecordSeed(record *v1.ExportDelivery, seed Seed) {
 	if seed.RestartsPods || seed.Digest != record.Digest {
 		record.Digest = "" // Judge then asks all workloads again.
 	}
+	// Content that once worked may have been withdrawn since, as when its password has expired.
+	isProven := slices.Contains(record.Proven, seed.Digest) && !slices.Contains(record.Unproven, seed.Digest)
 	switch {
 	case len(record.Proven) == 0 && !seed.HasOlderWorkload:
 		record.Bake = nil
-	case seed.IsFirst, slices.Contains(record.Proven, seed.Digest):
+	case seed.IsFirst, isProven:
 		record.Bake = &v1.ExportBake{Digest: seed.Digest, UntilReady: true}
 	default:
 		record.Bake = &v1.ExportBake{Digest: seed.Digest}

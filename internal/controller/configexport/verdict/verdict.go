@@ -79,7 +79,8 @@ func Judge(last *v1.ExportDelivery, e *Evidence) *v1.ExportDelivery {
 		isBaking = record.Bake != nil
 	}
 	record.State, record.Message = e.stateOf(record, pods, isBaking)
-	if record.State == v1.DeliveryComplete && !isBaking {
+	somePodsRanIt := len(record.Awaited) < len(e.Workloads)
+	if record.State == v1.DeliveryComplete && somePodsRanIt && !isBaking {
 		markProven(record)
 	}
 	return record
@@ -104,9 +105,9 @@ func (e *Evidence) stateOf(record *v1.ExportDelivery, pods podCheck, isBaking bo
 		return v1.DeliveryPending, ""
 	case awaitsBake && wasWithdrawn(record):
 		// Deploy tools wait for Pending, but not for Baking, because Helm's default timeout equals the default bake.
-		return v1.DeliveryPending, describeUntried(record) + " The pods run it, and must work for a whole bake."
+		return v1.DeliveryPending, e.describeBake(record)
 	case awaitsBake:
-		return v1.DeliveryBaking, describeUntried(record) + " The pods run it, and must work for a whole bake."
+		return v1.DeliveryBaking, e.describeBake(record)
 	}
 	for _, w := range e.Workloads {
 		if isBaking && w.mayHavePods() {
@@ -115,6 +116,20 @@ func (e *Evidence) stateOf(record *v1.ExportDelivery, pods podCheck, isBaking bo
 		}
 	}
 	return v1.DeliveryComplete, strings.Join(pods.warnings, " ")
+}
+
+// describeBake explains a running bake, and anything that keeps it from ending.
+func (e *Evidence) describeBake(record *v1.ExportDelivery) string {
+	message := describeUntried(record) + " The pods run it, and must work for a whole bake."
+	if e.Policy == nil {
+		return message + " That can't end until the store answers."
+	}
+	for _, w := range e.Workloads {
+		if w.Observed != nil && w.Observed.IsBlocked(e.Now) {
+			return message + " " + w.Observed.DescribeUpdate(e.Now)
+		}
+	}
+	return message
 }
 
 func describeUntried(record *v1.ExportDelivery) string {
@@ -204,7 +219,8 @@ func (e *Evidence) advanceBake(record *v1.ExportDelivery, podsRun bool) {
 			in.Workloads = append(in.Workloads, w.Observed)
 		}
 	}
-	if e.Policy == nil || len(in.Workloads) == 0 {
+	if len(in.Workloads) == 0 {
+		record.Bake.StartTime = nil // Time without pods proves nothing.
 		return
 	}
 	next, hasPassed := trial.BakeUntried(*record.Bake, in)

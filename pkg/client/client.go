@@ -44,7 +44,8 @@ type Options struct {
 	// default is 5 s.
 	PauseMax time.Duration
 	// AttemptTimeout limits the silence in one attempt of a read, or of a write with an idempotency key.
-	// An upload or download that keeps moving may take up to 2 min longer.
+	// An upload or download that keeps moving may take up to 2 min longer, but a node itself
+	// allows an upload 30 s, and a response a minute.
 	// The default, 15 s, exceeds the nodes' own timeouts. Other writes get 2 min. The client
 	// may try the next endpoint sooner; see the package comment. ReadOptions.StaleIfError adds 1 s.
 	AttemptTimeout time.Duration

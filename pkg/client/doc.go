@@ -32,6 +32,7 @@
 // If an endpoint is silent, the client also tries the next one. With one endpoint it opens a new
 // connection, which a Service may route to another member. The first reply wins, and later calls
 // start at the endpoint that sent it. An endpoint isn't silent while bytes move in either direction.
+// But an upload that is too slow for the call's deadline gets one parallel attempt.
 //
 // Before each further attempt, a call waits as long as it has already waited, and at least 1 s. If a
 // member has just closed a TLS connection without a response, its clients all queue at the other members,

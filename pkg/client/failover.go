@@ -209,7 +209,9 @@ func (f *failover[T]) hedgeIfSilent(ctx context.Context) (nextCheck time.Duratio
 	for _, running := range f.running {
 		nextCheck = max(nextCheck, running.progress.postponement(delay))
 	}
-	if nextCheck > 0 {
+	// An upload that can't finish has nothing to lose from one competitor, which may have a faster link.
+	isHopeless := len(f.running) == 1 && f.running[0].progress.uploadsTooSlowly(ctx)
+	if nextCheck > 0 && !isHopeless {
 		f.silence = 0
 		return min(nextCheck, f.hedgeDelay())
 	}

@@ -18,6 +18,8 @@ const (
 	unsentBytes = 32 << 10
 	// extensionMax bounds the time that progress can add to an attempt's timeout.
 	extensionMax = writeTimeout
+	// nodeReadTimeout is how long a node waits for a request's body.
+	nodeReadTimeout = 30 * time.Second
 )
 
 // A progress records when an attempt last advanced.
@@ -31,6 +33,9 @@ type progress struct {
 	silentFrom time.Time
 	// connected is set once the attempt has had a connection.
 	connected bool
+	// uploadBegan is when the upload started. uploadTime is how long all of it takes at its rate so far.
+	uploadBegan time.Time
+	uploadTime  time.Duration
 }
 
 type progressKey struct{}
@@ -48,11 +53,33 @@ func progressOf(ctx context.Context) *progress {
 	return new(progress)
 }
 
-// noteBytes notes that a part of the request has left, or that a part of the response has arrived.
+// noteBytes notes that a part of the response has arrived.
 func (p *progress) noteBytes() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.silentFrom = time.Now()
+}
+
+// noteUpload notes that the first sent bytes of a request's body have left.
+func (p *progress) noteUpload(sent, size int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.silentFrom = time.Now()
+	if sent == 0 {
+		p.uploadBegan = p.silentFrom
+		p.uploadTime = 0
+		return
+	}
+	p.uploadTime = time.Since(p.uploadBegan) / time.Duration(sent) * time.Duration(size)
+}
+
+// uploadsTooSlowly reports whether the caller's deadline or the node will end the upload, unless it gets faster.
+func (p *progress) uploadsTooSlowly(ctx context.Context) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	deadline, hasDeadline := ctx.Deadline()
+	missesDeadline := hasDeadline && p.uploadBegan.Add(p.uploadTime).After(deadline)
+	return missesDeadline || p.uploadTime > nodeReadTimeout
 }
 
 // noteHandshake starts the handshakeGrace.
@@ -128,7 +155,7 @@ func withSilenceTimeout(ctx context.Context, limit time.Duration) (_ context.Con
 	}
 }
 
-// A progressReader notes each part of a body that is read.
+// A progressReader notes each part of a response's body that arrives.
 type progressReader struct {
 	from     io.Reader
 	progress *progress
@@ -142,6 +169,17 @@ func (r progressReader) Read(p []byte) (int, error) {
 	return n, err
 }
 
+// An uploadReader notes the progress of a request's body. The transport reads a part once it has sent the last one.
+type uploadReader struct {
+	body     *bytes.Reader
+	progress *progress
+}
+
+func (r uploadReader) Read(p []byte) (int, error) {
+	r.progress.noteUpload(r.body.Size()-int64(r.body.Len()), r.body.Size())
+	return r.body.Read(p)
+}
+
 // observeUpload makes a request note the progress of its body. The kernel takes a small body at once, even for a
 // frozen member, so such a body shows no progress.
 func observeUpload(request *http.Request, body []byte) {
@@ -149,7 +187,7 @@ func observeUpload(request *http.Request, body []byte) {
 		return
 	}
 	p := progressOf(request.Context())
-	open := func() io.ReadCloser { return io.NopCloser(progressReader{bytes.NewReader(body), p}) }
+	open := func() io.ReadCloser { return io.NopCloser(uploadReader{bytes.NewReader(body), p}) }
 	request.Body = open()
 	request.GetBody = func() (io.ReadCloser, error) { return open(), nil }
 }

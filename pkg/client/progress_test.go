@@ -29,14 +29,15 @@ func putLargeValue(ctx context.Context, c *client.Client, timeout time.Duration)
 	return errorOf(c.Put(ctx, "pay", "k", make([]byte, 2<<20), client.PutOptions{IdempotencyKey: "one"}))
 }
 
-func TestSlowUploadIsSentOnce(t *testing.T) {
+func TestSlowUploadIsSentOnceIfItCanFinish(t *testing.T) {
 	for _, c := range []struct {
 		upload, timeout time.Duration
 		want            error
+		copies          int32
 	}{
-		{8 * time.Second, 10 * time.Second, nil},
-		{25 * time.Second, time.Minute, nil},
-		{25 * time.Second, 10 * time.Second, context.DeadlineExceeded},
+		{8 * time.Second, 10 * time.Second, nil, 1},
+		{25 * time.Second, time.Minute, nil, 1},
+		{25 * time.Second, 10 * time.Second, context.DeadlineExceeded, 2},
 	} {
 		bubble.Test(t, func(t *testing.T) {
 			defer time.Sleep(time.Second) // The handler ends.
@@ -49,8 +50,28 @@ func TestSlowUploadIsSentOnce(t *testing.T) {
 			began := time.Now()
 			err := putLargeValue(t.Context(), members{"a": slow, "b": slow}.client(t, client.Options{}), c.timeout)
 			took := time.Since(began)
-			if !errors.Is(err, c.want) || copies.Load() != 1 || took != min(c.upload, c.timeout) {
-				t.Errorf("%v: Put = %v after %v and %d copies, want one copy", c, err, took, copies.Load())
+			if !errors.Is(err, c.want) || copies.Load() != c.copies || took != min(c.upload, c.timeout) {
+				t.Errorf("%v: Put = %v after %v and %d copies, want %d", c, err, took, copies.Load(), c.copies)
+			}
+		})
+	}
+}
+
+func TestUploadLeavesLinkThatIsTooSlow(t *testing.T) {
+	for _, c := range []struct{ upload, timeout, want time.Duration }{
+		{16 * time.Second, 10 * time.Second, 3500 * time.Millisecond},
+		{time.Minute, time.Hour, 17 * time.Second},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			defer time.Sleep(time.Second) // The handler ends.
+			slow := func(w http.ResponseWriter, r *http.Request) {
+				readSlowly(r, c.upload/64)
+				respondWritten(w, r)
+			}
+			began := time.Now()
+			err := putLargeValue(t.Context(), members{"a": slow, "b": respondWritten}.client(t, client.Options{}), c.timeout)
+			if took := time.Since(began); err != nil || took != c.want {
+				t.Errorf("upload of %v: Put = %v after %v, want success after %v", c.upload, err, took, c.want)
 			}
 		})
 	}

@@ -27,7 +27,7 @@ func teamsSpec(count int, last string) string {
 }
 
 func TestApplyWarnsOfWhatStaysInForce(t *testing.T) {
-	tier.CI(t)
+	tier.Long(t)
 	installWatching(t, "home").create(sharedCluster())
 	apply := func(spec string) string {
 		t.Helper()

@@ -93,9 +93,13 @@ spec:
     expression: >-
       variables.before.filter(entry, size(entry.?rules.orValue([])) > 0 &&
       (!object.?spec.?store.?namespaces.hasValue() || entry.name in variables.namesWithoutRules))
+  # Unchanged entries are found by these strings. Comparing the entries themselves would slow each apply by seconds.
+  - name: namesWithPrefixes
+    expression: "variables.after.map(entry, ([entry.name] + entry.?sensitive.orValue([])).join('//'))"
   - name: keepPrefixes
     expression: >-
-      variables.before.filter(entry, size(entry.?sensitive.orValue([])) > 0 && !(entry in variables.after) &&
+      variables.before.filter(entry, size(entry.?sensitive.orValue([])) > 0 &&
+      !(([entry.name] + entry.sensitive).join('//') in variables.namesWithPrefixes) &&
       (!(entry.name in variables.names) ||
       !sets.contains(variables.after[variables.names.indexOf(entry.name)].?sensitive.orValue([]), entry.sensitive)))
   validations:
@@ -111,8 +115,8 @@ spec:
   - expression: "size(variables.keepPrefixes) == 0"
     messageExpression: >-
       'The edit is accepted, but removed sensitive prefixes stay in force, and Ready lists them. To end one, run: ' +
-      'kubectl conclave -n ' + request.namespace + ' access sensitive remove ' +
-      string(variables.keepPrefixes[0].name) + ' PREFIX'
+      'kubectl conclave -n ' + request.namespace + ' --cluster ' + request.name +
+      ' access sensitive remove ' + string(variables.keepPrefixes[0].name) + ' PREFIX'
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

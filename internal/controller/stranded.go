@@ -28,7 +28,7 @@ func (r *Reconciler) observeStrandedVolumes(ctx context.Context, o *plan.Observe
 	defer cancel()
 	previous := r.state.pendingVolumes.ofCluster(o.Cluster)
 	o.PendingVolumes = plan.PendingVolumes{}
-	for member := range o.Pods {
+	for member, pod := range o.Pods {
 		name := o.UnscheduledVolume(member)
 		if name == "" {
 			continue
@@ -38,10 +38,12 @@ func (r *Reconciler) observeStrandedVolumes(ctx context.Context, o *plan.Observe
 		switch {
 		case apierrors.IsForbidden(err) || errors.Is(err, errNoAffinity):
 			volume.NodesUnknown = true
+			stranded = plan.IsRejectedOnlyForVolume(pod)
 		case err != nil:
 			ctrl.LoggerFrom(ctx).Info("Could not read a volume's nodes", "volume", name, "error", err.Error())
 			continue
-		case stranded:
+		}
+		if stranded {
 			volume.StrandedSince = cmp.Or(previous[name].StrandedSince, o.Now)
 		}
 		o.PendingVolumes[name] = volume
@@ -49,8 +51,9 @@ func (r *Reconciler) observeStrandedVolumes(ctx context.Context, o *plan.Observe
 	r.state.pendingVolumes.set(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, o.PendingVolumes)
 }
 
-// errNoAffinity means that a volume doesn't name its nodes. An old volume may name its zone in a label instead.
-var errNoAffinity = errors.New("the volume has no node affinity")
+// errNoAffinity means that a volume doesn't name its nodes. An old volume may name its zone in a label instead,
+// or by a deprecated key that the scheduler translates and nodes no longer have.
+var errNoAffinity = errors.New("the volume has no usable node affinity")
 
 // isStranded reports whether all nodes in a PersistentVolume's node affinity are gone or lost.
 // A local volume has one such node, and a zonal disk has all nodes of its zone.
@@ -64,6 +67,9 @@ func (r *Reconciler) isStranded(ctx context.Context, name string) (bool, error) 
 		return false, errNoAffinity
 	}
 	for _, term := range affinity.Required.NodeSelectorTerms {
+		if slices.ContainsFunc(term.MatchExpressions, hasDeprecatedKey) {
+			return false, errNoAffinity
+		}
 		var nodes corev1.NodeList
 		options := &client.ListOptions{LabelSelector: selectorOfTerm(term), Limit: maxVolumeNodes}
 		if err := r.Live.List(ctx, &nodes, options); err != nil {
@@ -75,6 +81,10 @@ func (r *Reconciler) isStranded(ctx context.Context, name string) (bool, error) 
 		}
 	}
 	return true, nil
+}
+
+func hasDeprecatedKey(requirement corev1.NodeSelectorRequirement) bool {
+	return requirement.Key == corev1.LabelFailureDomainBetaZone || requirement.Key == corev1.LabelFailureDomainBetaRegion
 }
 
 // labelOperators translates the operators of a node selector.
@@ -109,5 +119,9 @@ func mayRunPodsAgain(node corev1.Node) bool {
 	if hasTaint(corev1.TaintNodeOutOfService) {
 		return false
 	}
-	return node.Spec.Unschedulable || !hasTaint(corev1.TaintNodeUnreachable)
+	isNotReady := slices.ContainsFunc(node.Status.Conditions, func(condition corev1.NodeCondition) bool {
+		return condition.Type == corev1.NodeReady && condition.Status == corev1.ConditionFalse
+	})
+	isDown := isNotReady || hasTaint(corev1.TaintNodeUnreachable)
+	return node.Spec.Unschedulable || !isDown
 }

@@ -78,4 +78,18 @@ func TestObserveStrandedVolumes(t *testing.T) {
 	unreachable.Spec.Taints[0].Key = corev1.TaintNodeOutOfService
 	noError(t, e.admin.Update(t.Context(), unreachable))
 	expect(map[string]float64{"cfg-1": 0, "cfg-2": 2})
+
+	broken := nodeOf["cfg-0"]
+	broken.Status.Conditions = []corev1.NodeCondition{{Type: corev1.NodeReady, Status: corev1.ConditionFalse}}
+	noError(t, e.admin.Status().Update(t.Context(), broken))
+	expect(map[string]float64{"cfg-0": 0, "cfg-1": 1, "cfg-2": 3})
+
+	// Only the scheduler knows the nodes of a volume with a deprecated key.
+	old := volumeInRack("old")
+	old.Spec.NodeAffinity.Required.NodeSelectorTerms[0].MatchExpressions[0].Key = corev1.LabelFailureDomainBetaZone
+	noError(t, e.admin.Create(t.Context(), old))
+	o.Claims["data-cfg-2"].Spec.VolumeName = old.Name
+	expect(map[string]float64{"cfg-0": 1, "cfg-1": 2})
+	o.Pods["cfg-2"].Status.Conditions[0].Message = "0/2 nodes are available: 2 node(s) had volume node affinity conflict."
+	expect(map[string]float64{"cfg-0": 2, "cfg-1": 3, "cfg-2": 0})
 }

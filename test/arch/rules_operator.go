@@ -46,7 +46,7 @@ var controlPlane = Rules{
 			"strconv", "strings", "time", "./api/v1", "./internal/controller/resources", "./internal/admin", "./internal/pki",
 			"./internal/sizing", "k8s.io/api/...", "k8s.io/apimachinery/pkg/api/...", "k8s.io/apimachinery/pkg/apis/meta/...",
 			"k8s.io/apimachinery/pkg/runtime", "k8s.io/apimachinery/pkg/types",
-			"k8s.io/apimachinery/pkg/util/version", "k8s.io/utils/ptr",
+			"k8s.io/apimachinery/pkg/labels", "k8s.io/apimachinery/pkg/util/version", "k8s.io/utils/ptr",
 			"github.com/robfig/cron/v3"},
 		Never: []Ban{
 			{

@@ -143,7 +143,7 @@ func explainBackups(o *Observed) explanation {
 		return explainf(v1.ReasonBackupOverdue, "no backup has succeeded since %s, although two were due. See `kubectl describe cronjob %s`",
 			timestamp, live.Name)
 	case last.Name == "":
-		return explainf(v1.ReasonNoBackupYet, "no backup has run yet for the current spec.backup.to. To take one now, run `kubectl create job --from=cronjob/%s %[1]s-now`", live.Name)
+		return explainf(v1.ReasonNoBackupYet, "no backup has run yet since spec.backup.to was last set. To take one now, run `kubectl create job --from=cronjob/%s %[1]s-now`", live.Name)
 	case last.Warning != "":
 		return explainf(v1.ReasonBackupSucceeded, "the last backup was taken at %s, with a warning: %s",
 			timestamp, last.Warning)

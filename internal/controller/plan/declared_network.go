@@ -1,7 +1,6 @@
 package plan
 
 import (
-	"net/netip"
 	"slices"
 	"strings"
 
@@ -24,7 +23,7 @@ func describeBlockedTeams(o *Observed) string {
 	}
 	blocked := otherNamespacesInRules(o)
 	for _, peer := range policy.ClientFrom {
-		admitted := namespacesOfPeer(o, peer)
+		admitted := namespacesOfPeer(peer)
 		blocked = slices.DeleteFunc(blocked, func(namespace string) bool {
 			return admitted.Matches(labels.Set{corev1.LabelMetadataName: namespace})
 		})
@@ -59,9 +58,9 @@ func otherNamespacesInRules(o *Observed) []string {
 
 // namespacesOfPeer selects, by their name label, the other namespaces whose pods a peer may admit. The operator has no
 // permission to read Namespaces, so it assumes that a requirement on any other label is met.
-func namespacesOfPeer(o *Observed, peer v1.NetworkPeer) labels.Selector {
-	if peer.IPBlock != nil && coversPodNetwork(o, peer.IPBlock) {
-		return labels.Everything()
+func namespacesOfPeer(peer v1.NetworkPeer) labels.Selector {
+	if peer.IPBlock != nil {
+		return labels.Everything() // The pods may have such addresses, or connect through a load balancer that has.
 	}
 	selector, err := metav1.LabelSelectorAsSelector(peer.NamespaceSelector)
 	if peer.NamespaceSelector == nil || err != nil {
@@ -75,16 +74,4 @@ func namespacesOfPeer(o *Observed, peer v1.NetworkPeer) labels.Selector {
 		}
 	}
 	return byName
-}
-
-// coversPodNetwork reports whether a block has a member's address, and so probably those of other pods too.
-func coversPodNetwork(o *Observed, block *v1.IPBlock) bool {
-	cidr, _ := netip.ParsePrefix(block.CIDR) // An invalid prefix contains no address.
-	for _, pod := range o.Pods {
-		address, err := netip.ParseAddr(pod.Status.PodIP)
-		if err == nil && cidr.Contains(address) {
-			return true
-		}
-	}
-	return false
 }

@@ -18,16 +18,14 @@ func TestReadyNamesTeamsThatTheNetworkPolicyBlocks(t *testing.T) {
 	w.sync(SyncResult{})
 	w.run()
 	w.Reports["cfg-0"].Status.HoldsReaders = false
-	w.Pods["cfg-0"].Status.PodIP = "10.244.1.2"
 	policy := &w.Cluster.Spec.NetworkPolicy
 	const byName = "{namespaceSelector: {matchExpressions: [{key: kubernetes.io/metadata.name, operator: %s}]}}"
 	const both, none = "ServiceAccounts of pay, web, whose", "match the spec"
 	for peers, want := range map[string]string{
-		"":                                  both,
-		"{podSelector: {}}":                 both,
-		"{ipBlock: {cidr: 203.0.113.0/24}}": both,
-		"{ipBlock: {cidr: 10.0.0.0/8}}":     none,
-		"{namespaceSelector: {}}":           none,
+		"":                              both,
+		"{podSelector: {}}":             both,
+		"{ipBlock: {cidr: 10.0.0.0/8}}": none,
+		"{namespaceSelector: {}}":       none,
 		"{namespaceSelector: {matchLabels: {team: a}}}": none,
 		fmt.Sprintf(byName, "In, values: [pay, web]"):   none,
 		fmt.Sprintf(byName, "In, values: [pay]"):        "ServiceAccounts of web, whose",

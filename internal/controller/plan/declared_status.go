@@ -170,7 +170,8 @@ func describeUndeclared(o *Observed, plan Plan) (suffix string) {
 	}
 	if len(prefixes) > 0 {
 		suffix += "; the spec doesn't declare the sensitive prefixes " + nameSome(prefixes) +
-			", which stay in force until you run `kubectl conclave access sensitive remove NAMESPACE PREFIX`"
+			fmt.Sprintf(", which stay in force until you run `kubectl conclave -n %s --cluster %s access sensitive remove NAMESPACE PREFIX`",
+				o.Cluster.Namespace, o.Cluster.Name)
 	}
 	if len(result.MissingSubjects) > 0 {
 		suffix += "; " + missingSubjectsMessage(result.MissingSubjects)

@@ -109,6 +109,7 @@ type PendingVolumes map[string]PendingVolume
 // PendingVolume describes the Kubernetes nodes that could mount a volume.
 type PendingVolume struct {
 	// NodesUnknown is set if the operator may not read the volume or the nodes, or if the volume names no nodes.
+	// IsRejectedOnlyForVolume then says whether the volume is stranded.
 	NodesUnknown bool
 	// StrandedSince is the time since which all those nodes have been gone or lost. It is zero while one is left.
 	StrandedSince time.Time
@@ -120,9 +121,6 @@ type PendingVolume struct {
 // cordoned node, and a short absence of that node must not cost its data.
 func (p membershipPlanner) isPinnedByVolume(pod *corev1.Pod) bool {
 	volume := p.o.PendingVolumes[p.o.UnscheduledVolume(pod.Name)]
-	if volume.NodesUnknown {
-		return isRejectedOnlyForVolume(pod)
-	}
 	if volume.StrandedSince.IsZero() || p.isRecent(volume.StrandedSince) {
 		return false
 	}
@@ -134,10 +132,10 @@ func (p membershipPlanner) isPinnedByVolume(pod *corev1.Pod) bool {
 	return true
 }
 
-// isRejectedOnlyForVolume reports whether the scheduler rejects every node that is up because of the pod's volume.
+// IsRejectedOnlyForVolume reports whether the scheduler rejects every node that is up because of the pod's volume.
 // The scheduler doesn't say which node has the volume. So any other reason, such as insufficient memory, may be all
 // that keeps the pod from its data.
-func isRejectedOnlyForVolume(pod *corev1.Pod) bool {
+func IsRejectedOnlyForVolume(pod *corev1.Pod) bool {
 	pinned := false
 	for _, rejection := range schedulerRejections(pod) {
 		if containsAny(rejection, volumeRejections) {

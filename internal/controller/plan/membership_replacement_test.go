@@ -64,12 +64,15 @@ func TestReplacementOfUnschedulablePod(t *testing.T) {
 			"a node is left": {PendingVolume{}, false},
 			"just stranded":  {PendingVolume{StrandedSince: now.Add(-9 * time.Minute)}, false},
 			"long stranded":  {PendingVolume{StrandedSince: now.Add(-10 * time.Minute)}, true},
-			"no permission":  {PendingVolume{NodesUnknown: true}, namesOnlyVolume},
+			"no permission":  {PendingVolume{NodesUnknown: true}, false},
 		} {
 			t.Run(name+"/"+reasons, func(t *testing.T) {
 				w := settledAt(t, 3)
 				w.setPendingVolume(test.volume)
 				w.unschedule("cfg-1", reasons)
+				if got := IsRejectedOnlyForVolume(w.Pods["cfg-1"]); got != namesOnlyVolume {
+					t.Errorf("IsRejectedOnlyForVolume() = %t, want %t", got, namesOnlyVolume)
+				}
 				if strings.Contains(reasons, volumeConflict) {
 					w.expectMessage(v1.ConditionMembersReady, "its volume pvc-1")
 				}

@@ -242,6 +242,6 @@ sim-mutants: ## check that the simulator catches each planted bug (10 minutes or
 fleet: ## simulate rollouts in a fleet; SEEDS=1000 FIRST=1
 	go test ./test/fleet -count=1 -timeout 0 -v -run '^TestSeeds$$' -seeds $(SEEDS) -first $(FIRST)
 fleet-mutants: ## check that the tests of rollouts catch each planted bug
-	CONCLAVE_TIER=release go test ./test/fleet -count=1 -timeout 0 -v -run '^TestPlantedBugs$$'
+	CONCLAVE_TIER=release go test ./test/fleet -count=1 -timeout 0 -v -run '^TestPlantedBugs'
 fuzz: bin/runner ## run each fuzz test for FUZZTIME=1m, and for at least 10,000 inputs
 	bin/runner fuzz $(FUZZTIME) ./...

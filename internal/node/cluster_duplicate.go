@@ -18,7 +18,8 @@ import (
 // random, and the transport refuses a handshake that asks for another member, so the clusters never exchange data.
 //
 // A refused handshake doesn't show which of the two clusters the user wants. A member therefore keeps running,
-// and reports the peer (cluster.UnknownPeers). The only exception is a sole initial member, which stops.
+// and reports the peer (cluster.UnknownPeers). The only exception is a sole initial member, which stops. The price
+// is that several initial members that all lose their disks serve an empty store until somebody stops them.
 
 // handleWrongMember implements transport.Options.OnWrongMember. The transport calls it concurrently.
 func (n *node) handleWrongMember(hello wire.Hello) {

@@ -9,6 +9,9 @@ import "slices"
 // For each follower, undeliveredTicks counts how long it has lacked entries and acknowledged none. Load and slow
 // disks must not depose a leader, so a reply that reports a busy or full disk resets the count too. Other replies
 // don't, because the empty AppendEntries of resend.go pass where entries are lost.
+//
+// A leader that can't send log entries keeps leading while it has nothing to commit. A successor with the same
+// fault couldn't commit its first entry, so reads would stop too.
 
 // These durations are multiples of ElectionTicksMax.
 const (

@@ -182,7 +182,8 @@ func (r *Raft) transferIfDiskUnhealthy() {
 		return
 	}
 	// A leader with a stalled disk still serves reads, and commits through its followers. An election on slow
-	// disks would stop both for seconds, so it is worthwhile only if this leader can accept no more writes.
+	// disks would stop both for seconds, so it is worthwhile only if this leader can accept no more writes. Such a
+	// leader accepts a slow successor. It gets no new measurements, and would otherwise lead forever.
 	acceptsSlowDisks := full || r.isBlockedByHungDisk()
 	isSuitable := func(p *progress) bool {
 		return r.isReachablePeer(p) && !p.diskFull && (acceptsSlowDisks || r.outpacesLeader(p))

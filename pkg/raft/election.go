@@ -35,7 +35,7 @@ const learnerWaitTimeouts = 3
 //
 // The election is safe, because D needs a majority of the voters without itself. D
 // leads until an entry of its term is committed, and then steps down like a leader that
-// was removed.
+// was removed. Voting for the older log instead could lose committed entries.
 func (r *Raft) learnerMustCampaign() bool {
 	return r.refusedStaleLog && r.leaderlessTimeouts >= learnerWaitTimeouts &&
 		slices.Contains(r.membership().Learners, r.id)

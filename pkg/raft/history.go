@@ -19,7 +19,7 @@ package raft
 // A member without Config.Chain ignores the check, and its leader trusts it.
 
 // ChainReader reads a log's chain hashes. The chain hash at an index covers all entries up to it, and
-// is computed in the same way on every member.
+// is computed in the same way on every member. Keeping the hashes costs 8 bytes of memory for each entry.
 type ChainReader interface {
 	// ChainHash returns the chain hash at a durable index, or false if that index lies before the
 	// log's base. It must not wait for the disk.

@@ -59,7 +59,8 @@ func (r *Raft) ackTicks(p *progress) int {
 // a time far below the election timeout.
 //
 // A pending Write of only the commit index never satisfies this. The followers have had nothing to acknowledge
-// since it began, so their measurements may be older than a slowdown that affects all disks.
+// since it began, so their measurements may be older than a slowdown that affects all disks. The next entry settles
+// the question within a round trip.
 func (r *Raft) outpacesLeader(p *progress) bool {
 	isAhead := p.match > r.log.durable
 	isQuick := quickAcksPerTimeout*r.ackTicks(p) <= r.config.ElectionTicksMin

@@ -18,6 +18,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/diskkey"
 )
 
+// The log encrypts its own bytes. Badger's encryption is unauthenticated and misses snapshots. Encrypting values in
+// the state would make Apply depend on local keys.
+
 // ErrKeyMissing means that the directory is encrypted with a key that the options lack.
 // It never wraps ErrDamaged: the data is intact, and opens with the right key.
 var ErrKeyMissing = errors.New("an encryption key is missing")
@@ -152,7 +155,8 @@ func encodeLabel(l label) []byte {
 	return putChecksum(append(append(v, 0, 0), l[:]...))
 }
 
-// readLabel reads a segment's label without opening Badger, which would change its files.
+// readLabel reads a segment's label without opening Badger, which would change its files. The labels are also the
+// only record of a key rotation, so a crash can't leave a wrong one.
 func readLabel(dir string) (label, error) {
 	path := filepath.Join(dir, labelFile)
 	v, err := os.ReadFile(path)

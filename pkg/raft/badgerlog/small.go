@@ -12,7 +12,8 @@ import (
 // Options.LowMemory, a new segment is therefore small: its memtables have a quarter of the
 // usual size. Their transactions can't hold a large record, so a large write first begins a
 // normal segment. A small memtable can't replay a normal one's write-ahead log either, so Open
-// treats every segment that it finds as normal. Nothing on disk tells the two kinds apart.
+// treats every segment that it finds as normal. Nothing on disk tells the two kinds apart. Reopening Badger within
+// a save would block the log's readers, and add a mechanism to the path to durability.
 const (
 	smallTableBytes = memTableBytes / 4
 	// smallSegmentBytes is the rotation size of a small segment. It gives as many tables as a normal segment

@@ -18,7 +18,8 @@ import (
 //
 // Badger creates each file sparse. On a full disk, writing to an unallocated page of a mapping kills the process
 // with SIGBUS, even for a vote of a few bytes. So the file is preallocated as soon as the disk has enough space.
-// Writes to it then survive another program filling the disk.
+// Writes to it then survive another program filling the disk. Syncing the file here, and adviseRandom, avoid a fork
+// of Badger but rely on its internals. So rerun the power-cut tests after upgrading it.
 type wal struct {
 	dir string
 

@@ -2,6 +2,8 @@ package replica
 
 import "github.com/conclave-dev/conclave/pkg/raft"
 
+// Low disk space triggers a snapshot, since refused writes would never reach the usual threshold.
+
 // reclaim frees disk space on a storage that is a Trimmer. It takes snapshots and trims, that is, removes what
 // the newest snapshot replaces. As the disk fills:
 //

@@ -99,7 +99,8 @@ func (s *snapshots) dropView() {
 // The log must pass a limit of the options, and also a quarter of the last snapshot's size. That
 // share is small because replaying the log at startup is slower than loading a snapshot. While a
 // follower catches up, the log may grow to twice the snapshot's size. Otherwise compaction would
-// make the follower need one snapshot after another.
+// make the follower need one snapshot after another. With that quarter, a large store writes up to four bytes of
+// snapshot per byte of log.
 func (s *snapshots) due(o *LoopOptions, core *raft.Raft, applied raft.Index) bool {
 	if s.inProgress {
 		return false

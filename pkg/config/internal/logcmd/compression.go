@@ -9,6 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// Snapshot triggers and the memory guard count uncompressed bytes, because 1 MiB of entries can hold a gigabyte of
+// values. The codec is S2, which gives up quickly on random bytes.
+
 // compressFromBytes is the size of the smallest command that a Store compresses.
 const compressFromBytes = 4 << 10
 

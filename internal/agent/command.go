@@ -10,6 +10,8 @@ import (
 	"strings"
 )
 
+// The agent warns of $NAME and * in commands instead of refusing them, because released versions accepted them.
+
 // parseCommand splits a command at white space outside quotes, and looks up its program.
 // A backslash is an ordinary character, as in Windows paths.
 func parseCommand(line string) ([]string, error) {

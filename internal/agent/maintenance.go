@@ -5,6 +5,9 @@ import (
 	"time"
 )
 
+// The agent polls its destination and template every 2 s. Unlike file events, this also sees a replaced parent
+// directory.
+
 // Each round of maintenance compares the destination (--to or --to-dir) with the content that the agent wrote.
 // The next round follows after 100 times the duration of that comparison, within these bounds. So a large
 // directory takes about 1 % of a CPU.

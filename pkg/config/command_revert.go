@@ -14,6 +14,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
 
+// A revert is a command, not a client's transaction, so it handles 10,000 keys and a retry gets its first result.
+// It compares content, so two changes of a key can be reverted in reverse order.
+
 // maxConflictKeys limits the keys that the error of a revert names.
 const maxConflictKeys = 5
 

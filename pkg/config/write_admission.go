@@ -12,6 +12,9 @@ import (
 
 // This file refuses writes that this member's memory can't hold, before they are proposed. A write needs memory
 // for its data. With an idempotency key, it also needs memory for its result, which the store keeps for retries.
+//
+// Memory for idempotency records is reserved in advance, because evicting one would let a retry apply twice. A
+// share that follows the free memory needs no count of teams.
 
 // MemoryOptions fit a Store to its member's memory. They are local: a Store
 // checks them before it proposes a write, and Apply never does. The zero value

@@ -82,7 +82,8 @@ var storeLayers = Rules{
 	},
 }
 
-// A deterministic layer may store a time and reuse a buffer. It may not read a clock or wait.
+// A deterministic layer may store a time and reuse a buffer. It may not read a clock or wait. A channel's policy
+// stores durations, the codec pools buffers, and mvcc shares its blocks with concurrent readers.
 var (
 	onlyTimeValues = NameBan{"time", "Now|Since|Until|Sleep|After.*|Tick|New.*|Local|LoadLocation.*", deterministic}
 	onlyPools      = NameBan{"sync", ".*Mutex|.*Cond|Once.*|WaitGroup|Map", deterministic}

@@ -35,6 +35,11 @@ func (s *statement) hasNextAssignment() bool {
 }
 
 // fileQuoting says what the values of a .env file show about its readers.
+//
+// A new value stays unquoted if the old value has spaces and no quotes. Otherwise it is quoted if the file has
+// quotes or export. In a file without quotes it stays unquoted, with a warning for shells if all other values are
+// simple. A value with $, #, a backslash, a backtick or outer spaces always gets quotes. In a file without quotes,
+// patch warns of that.
 type fileQuoting struct {
 	// hasQuotes is set if a value is quoted, or a line starts with export, which Docker refuses.
 	hasQuotes bool

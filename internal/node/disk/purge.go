@@ -16,6 +16,13 @@ import (
 // A purge removes a namespace's history, for example after a secret was written by mistake. The log and the
 // snapshots still hold those values, so each member then rewrites its files. Fork backups may hold them too:
 // those are copies of the state that a member saves when its committed log contradicts the leader's.
+//
+// No file records that a member must rewrite its disk after a purge. A rewrite is due if its first log segment
+// began before the purge ended, so downtime and crashes need no special case.
+//
+// A purge keeps set-aside directories and idempotency records. A directory may be the last copy of a corrupt log,
+// so the status names it instead. An idempotency record holds only a hash, and must still prevent a retry from
+// applying twice.
 
 const (
 	// purgeInterval is how often a member checks for a new purge.

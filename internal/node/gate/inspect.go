@@ -15,6 +15,9 @@ import (
 // A dry run checks a write without applying it. Its findings are the errors and warnings that the write would
 // cause, such as a schema violation, or a change to a key that a ConfigSet (a Kubernetes resource that the
 // operator syncs to the store) would revert.
+//
+// A check parses only the written values, and visits at most 2,000 stored keys, because an editor calls it while
+// the user types. Released dry runs keep their status and body, and get its findings as Conclave-Warning.
 
 // FindingOwner is the kind of the warning for a key that a ConfigSet manages.
 const FindingOwner config.FindingKind = "owner"

@@ -12,6 +12,9 @@ import (
 
 // A release is a named, immutable copy of some keys. All environments of a namespace, such as staging and prod,
 // share the releases' names and their limit. This file keeps one environment from blocking another unnoticed.
+//
+// Permissions are checked against the request's prefix. If the release's own prefix decided, a 403 would reveal
+// that the release exists.
 
 // MakeRelease creates a release.
 func (c *Call) MakeRelease(ctx context.Context, change config.MakeRelease) (config.Result, error) {

@@ -55,6 +55,8 @@ func (h *Handler) getPurge(w http.ResponseWriter, r *http.Request, to target) er
 	// release stays in the files until the next purge of any namespace rewrites them.
 	//   - If the store's last purge was at 70, it erases the release too. Ask whether the disks are rewritten up to 60.
 	//   - If it is still the one at 50, ask about 50. Even a rewritten disk may then hold the release.
+	//
+	// A later write of a key doesn't count as a removal, or a busy namespace would never report success.
 	lastRemoval := view.LastRemoval(to.namespace)
 	lastPurgeOfStore := view.Purged.Revision
 	removalsPurgedUpTo := min(lastRemoval, lastPurgeOfStore)

@@ -35,7 +35,8 @@ const (
 	restartID = "initial"
 	// cursorTimeHeader carries the time of the revision that a watch resumes from, or 0. A store that was
 	// deleted and recreated reuses revision numbers, and the time tells the two apart. A client that sends the
-	// header gets the revision's time with each server-sent event that has an ID.
+	// header gets the revision's time with each server-sent event that has an ID. The cluster ID wouldn't do,
+	// because a recreated cluster has the same default ID. The time also needs no stored ID and no feature level.
 	cursorTimeHeader = "Conclave-Cursor-Time"
 )
 

@@ -8,6 +8,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
 
+// A render searches history to find out whether a file was emptied. A flag on the entry would outlast history, but
+// Apply would have to parse values. The warning is no part of the ETag, so its end restarts nothing.
+
 // EmptiedRemedy is the end of each warning about a file that had fields and is now empty.
 const EmptiedRemedy = "check what produced it. To empty it on purpose, write a comment, or {} in JSON"
 

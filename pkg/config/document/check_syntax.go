@@ -148,7 +148,8 @@ func AllowsComments(p Part) bool {
 //
 // A key such as app.yaml reaches its program as a file, so it may use syntax that only the program understands,
 // such as a YAML tag. A key such as db/pool is read in a render of its folder, so it must pass the stricter
-// CheckSyntax. So must a file with a JSON media type, unless its program is known to accept comments.
+// CheckSyntax. So must a file with a JSON media type, unless its program is known to accept comments. A conversion
+// can misread more, such as YAML's no, but only the render knows that it converts.
 func (w *Workspace) CheckWrite(p Part) error {
 	isStrictJSON := IsJSON(p.MediaType) && !AllowsComments(p)
 	if docmodel.FormatByName(p.Key) == "" || isStrictJSON {

@@ -9,6 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// Some of this package's exported types are aliases, because its internal packages need them too. Godoc shows no
+// fields of an alias, so each one's comment lists them.
+
 var (
 	// ErrInvalid matches every InvalidError.
 	ErrInvalid = model.ErrInvalid

@@ -128,7 +128,8 @@ func (f *fileMerge) render(sources []Part) (Result, error) {
 		return f.storedResult(last)
 	}
 	// A merge of encrypted files couldn't be decrypted. If all sources are encrypted, the last one replaces the
-	// others too.
+	// others too. If one source is plain, taking the last would drop either the secrets or the settings. That merge
+	// stays, and warns.
 	if lastReplacesEncrypted(sources, o.Format) {
 		firstLine := &tree.Node{From: &tree.Document{Source: last}, Line: 1}
 		if f.fixEnabledElseWarn(firstLine, fixEncrypted) {

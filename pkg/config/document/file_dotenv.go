@@ -13,6 +13,9 @@ import (
 // This file handles what is special about .env files in a merge: variables can refer to each other, and parsers
 // disagree on quoting. The line A="x y" is a node with the name A, the text x y, and the spelling "x y" with its
 // quotes.
+//
+// A .env line that uses a variable sees a later source's value, with a warning: the earlier value is usually that
+// of development.
 
 const (
 	warnEarlyUse = "this uses a variable that a later line overrides, and gets the new value; repeat this line in the later source"

@@ -13,6 +13,9 @@ import (
 
 // This file turns the flat names of properties and dotenv files into a tree, so that they can merge with other
 // files: a.b[0]=x becomes {a: {b: [x]}}.
+//
+// All five formats are parsed into one ordered tree. A flat source takes the path of the earlier field with its
+// flat name, so one merge serves every mix of formats.
 
 // maxIndexedNodes limits the nodes that are indexed for all flat sources of a file together.
 const maxIndexedNodes = 8 * MaxNodes

@@ -64,7 +64,8 @@ func (f *fileMerge) resolveNewNull(null *tree.Node) {
 	}
 }
 
-// resolveOverridingNull handles a null over the earlier field old. By default, the merge deletes the field.
+// resolveOverridingNull handles a null over the earlier field old. By default, the merge deletes the field. So an
+// empty "db:" in an overlay works as in Helm.
 func (f *fileMerge) resolveOverridingNull(old, null *tree.Node) {
 	if old.Kind == tree.KindNull || (old.Kind == tree.KindDeleted && !f.usesSpringNulls()) {
 		return // The null changes nothing.

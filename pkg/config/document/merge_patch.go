@@ -8,6 +8,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
 
+// A patch must keep producing the same bytes, so that a retry matches its idempotency record across an upgrade.
+//
+// Merge patch is our own, because evanphx/json-patch drops nulls inside arrays.
+
 // MergePatch applies a JSON merge patch (RFC 7396) to a JSON value and returns the new
 // value. Numbers keep all their digits. The result is compact and its members are sorted,
 // so equal documents have equal bytes.

@@ -32,7 +32,7 @@ const (
 	Properties Format = docmodel.Properties
 	// TOML is a format of RenderFile only.
 	TOML Format = docmodel.TOML
-	// Tree is the tar archive that RenderTree returns.
+	// Tree is the tar archive that RenderTree returns. So "curl | tar -x" reads it.
 	Tree Format = docmodel.Tree
 )
 

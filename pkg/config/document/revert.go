@@ -20,7 +20,7 @@ func (w *Workspace) Revert(before, after, current Part) (merged []byte) {
 //
 // If all versions parse, exactly the fields that the revision changed are reverted. An item of a list is found
 // by its content or its name, never by its position. Other texts merge by lines, and the result must parse if
-// the current version does.
+// the current version does. The client writes the result in a transaction, so Apply parses nothing.
 func (w *Workspace) MergeRevert(before, after, current Part) (Part, error) {
 	return revert.Merge(w, before, after, current)
 }

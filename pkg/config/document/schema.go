@@ -209,6 +209,9 @@ type schemaCompiler struct {
 }
 
 // compile compiles a decoded schema and its negation. It returns the library's error, or an InvalidError.
+//
+// The library compares numbers exactly, and loads nothing unasked. Older schema drafts aren't translated, because
+// that would change the stored schema and its error pointers.
 func compile(document any) (*Schema, error) {
 	c := schemaCompiler{steps: new(stepBudget), patterns: map[string]*pattern{}}
 	library := jsonschema.NewCompiler()

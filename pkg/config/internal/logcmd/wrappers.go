@@ -9,6 +9,9 @@ import (
 
 // A wrapper is a command that holds another encoded command, and adds data to it. Each is optional. From the
 // outside in, they nest as Compressed, WithPermit, WithReason, WithMeta.
+//
+// A reason wraps any command, so old commands keep their bytes and a retry may reword it. If the feature level is
+// too low, the write is refused, because a dropped reason can't be added later.
 
 // WriteMeta holds a write's idempotency key, and the revision at which the write was validated.
 type WriteMeta struct {

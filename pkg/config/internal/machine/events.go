@@ -11,7 +11,9 @@ import (
 )
 
 // An event describes a change to a channel, a schema or access rules, for the activity log. It has no storage of
-// its own: its fields are appended to the revision's reason (the writer's comment), and are pruned with it.
+// its own: its fields are appended to the revision's reason (the writer's comment), and are pruned with it. A
+// channel keeps only its last rollout, so its events can't be computed later. Steps aren't events, because they
+// would hide the important ones.
 
 const (
 	// eventSeparator precedes each stored field of an event. No reason, name or prefix has it.

@@ -9,6 +9,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// An idempotency record stores errors too. Otherwise a retry could apply a write that was already refused.
+
 const (
 	// MaxKeptResults limits the idempotency records of one namespace.
 	MaxKeptResults = 65_536

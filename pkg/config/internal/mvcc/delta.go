@@ -7,6 +7,11 @@ import (
 	"weak"
 )
 
+// An old version of a file is a delta against an earlier, whole one. A chain of deltas would make old reads slow
+// and pruning hard. Splitting versions into shared chunks costs more than it saves if a file changes in many
+// places. A version stays whole unless its delta is at most a quarter of it. That choice needs only earlier
+// versions, so a restart makes it while it reads the snapshot.
+
 const (
 	// deltaFromBytes is the size of the smallest entry that can have a delta, or be its base.
 	deltaFromBytes = 4 << 10

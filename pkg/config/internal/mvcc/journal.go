@@ -14,7 +14,7 @@ import (
 // Revisions are stored in blocks of up to 64. New ones are appended to the tail block, which is sealed and moved
 // into a tree when it is full. Namespaces are pruned separately, so a revision may be removed from any block.
 // Readers use copies from Freeze, which share the blocks, so a removal replaces its block instead of changing
-// it.
+// it. A separate tree of old entries would speed up old reads and slow every write.
 type Journal struct {
 	// sealed holds all blocks but the tail, by the number of their first revision. Change it only through
 	// mutableBlocks.
@@ -83,7 +83,8 @@ func (j *Journal) linkNextChange(p PackedEntry, revision uint64, changeIndex int
 	}
 }
 
-// remove takes a revision out of the journal. r is invalid afterwards.
+// remove takes a revision out of the journal. r is invalid afterwards. Removed revisions leave no record, so a
+// flood of small writes costs the other namespaces nothing.
 func (j *Journal) remove(r Revision) {
 	j.Length--
 	// rest is a copy of the block. It usually still contains r, and only marks it in the bit mask removed.

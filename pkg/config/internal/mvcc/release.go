@@ -38,7 +38,8 @@ func ReleaseContent(r *Release) *Namespace { return r.content }
 func (r *Release) Keys() int { return r.content.Entries.Len() }
 
 // Bytes returns the release's quota charge: a full copy. It shares
-// values with the live keys, but only until they change or a snapshot is loaded.
+// values with the live keys, but only until they change or a snapshot is loaded. If only its difference from the
+// live keys counted, an overwrite would raise usage and a delete would free nothing.
 func (r *Release) Bytes() int64 {
 	return r.content.Bytes + model.ReleaseOverheadBytes + int64(len(r.Name)+len(r.Prefix)+len(r.Author)+len(r.Layers))
 }

@@ -215,7 +215,7 @@ func Merge(base, over *Node) error {
 	overIsScalar := over.Kind != KindObject && over.Kind != KindList
 	switch {
 	// A null over a null stays, so that a later source that repeats the base changes nothing. So does a null
-	// that is marked KeepsNull.
+	// that is marked KeepsNull. Helm charts repeat their defaults in production files in that way.
 	case over.Kind == KindNull && (base.Kind == KindNull || over.KeepsNull):
 		base.Replace(over)
 	case over.Kind == KindNull:

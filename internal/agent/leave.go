@@ -8,6 +8,9 @@ import (
 	"net/http"
 )
 
+// A sidecar learns of a drain from a command in its own pod. A preStop hook of type httpGet would need a route that
+// any pod could call to mute a reader.
+
 // handleLeave serves PUT /leave. The port has no authentication, and rollouts ignore the health of a leaving
 // reader. So the request must be local: its source address must equal its destination address.
 func (s *status) handleLeave(w http.ResponseWriter, r *http.Request) {

@@ -35,7 +35,9 @@ type Setup struct {
 // agent may be killed without warning.
 type SavedState struct {
 	// CandidateETag is the ETag of the candidate that the program is running. A clean shutdown clears it. So if
-	// a run finds it at its start, the previous run crashed or failed with that candidate.
+	// a run finds it at its start, the previous run crashed or failed with that candidate. It is saved before the
+	// candidate takes effect, because an out-of-memory kill leaves no time afterwards. A lost machine therefore
+	// rejects a good candidate, which is the safe mistake.
 	CandidateETag string
 	// FailedETag is the ETag of the stable document on which the program failed.
 	FailedETag string

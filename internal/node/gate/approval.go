@@ -15,6 +15,10 @@ import (
 // A rollout moves a channel's readers to a new release. If the channel's policy lists approvers
 // (Channel.Guarded), the rollout waits until one of them approves it. This file ensures that the approver is a
 // second person, and that a writer can't simply remove the approvers.
+//
+// Approval is part of the channel's record, so it needs no second store of changes. The member that receives the
+// request authorizes the approver, and Apply compares the channel's revision. Authors come from the candidate, so
+// pruning can't hide them.
 
 // WithApproval returns a copy of a channel with the caller's approval, or an error that says why the caller
 // can't approve. It writes nothing: pass the copy to SetChannel.

@@ -21,6 +21,9 @@ import (
 // From there on, it is the long form: it has the same permissions, cache key and group of readers.
 //
 // A caller that may not read the layers gets what it would get if the channel didn't exist.
+//
+// A release of another channel can serve a channel with fewer layers. The short form refuses it with 409, because
+// merging its extra layers would give prod another environment's values, and would bypass the approvers.
 
 // AdmitShortForm is the first permission check of a short form, whose key has no layers. It uses this member's
 // state, which may be old, so RenderChannel checks the layers that it merges again.
@@ -72,7 +75,8 @@ func appendRenderNeeds(needs []access.Need, key rendercache.Key) []access.Need {
 	return needs
 }
 
-// admitWithoutChannel checks a short form as a render of the empty prefix, which reveals nothing about a channel.
+// admitWithoutChannel checks a short form as a render of the empty prefix, which reveals nothing about a channel. A
+// reader with permissions only on the layers therefore gets 403, not 404, for a misspelled or deleted channel.
 func (c *Call) admitWithoutChannel(ctx context.Context, key rendercache.Key, name string) error {
 	c.tryLayers(key, "")
 	err := c.Admit(ctx, c.needs)

@@ -11,7 +11,8 @@ import (
 )
 
 // This file lists the channels of all namespaces. Every open console repeats that request, so a page costs one
-// call to the leader, and compares keys only for the channels that have changed.
+// call to the leader, and compares keys only for the channels that have changed. /v1/channels says only that layers
+// are pending, not which, because the caller may not be allowed to read a dropped one.
 
 const (
 	// maxComparedKeys ends a page early, once it has compared releases with that many keys.

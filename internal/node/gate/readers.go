@@ -28,7 +28,7 @@ type Readers interface {
 // render, or 0 if the reader's document is outdated. That is too high for a reader of a release (a named copy of
 // the keys), so Report corrects it. For example, if the store is at 90 and the release copied revision 40, the
 // reader is at 40. If the keys are known to have had the same values at revision 70, stableThrough is 70, and so
-// is the result.
+// is the result. With the store's revision, "readers wait" would succeed for a change that the reader never got.
 func (c *Call) Report(r readertable.Report, release string, stableThrough uint64) {
 	if c.gate.options.Readers == nil || c.accessErrorOr(nil) != nil {
 		return

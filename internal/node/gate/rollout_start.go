@@ -17,6 +17,9 @@ import (
 // asks for the keys at a revision, which are then copied into one.
 //
 // queryPrefix is the request's ?prefix=, under which the caller was given access to the channel.
+//
+// The node that takes a start generates and prunes releases, so the command line, the operator and curl behave
+// alike. A start reuses a release with equal values, so it is safe to repeat.
 
 // startRollout returns the channel with a rollout of the requested release or keys.
 func (c *Call) startRollout(

@@ -12,6 +12,9 @@ import (
 // This file has a channel's state transitions, which both API requests and Decide use. A channel serves its
 // stable release, and a rollout moves its readers in steps to another release, the candidate. No function
 // modifies the channel that it is given: a change is returned as a copy.
+//
+// A withdrawal changes only the channel's record. Live keys are never rolled back automatically, because that would
+// fight ConfigSets.
 
 // ErrState means that the channel's state doesn't allow an action.
 var ErrState = errors.New("not possible in the channel's state")

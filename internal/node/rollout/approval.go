@@ -11,6 +11,10 @@ import (
 // This file has the approval rules that need no credentials. A channel with approvers (Channel.Guarded) serves
 // only approved releases, and the release that was stable when the approvers were added. The candidate is the
 // release of the running rollout.
+//
+// Adding approvers drops the channel's previous release, so undo can't reach unreviewed content. With a stable
+// release or a running rollout, the prefix can only narrow, because the approved diff covered no more. A
+// ConfigChannel has no field for approvers, since its editor could remove them.
 
 // SetPolicy returns the channel with a new policy. It creates the channel if c is nil, and returns c itself if
 // the policy is unchanged. A running rollout keeps the steps that it began with. stableLayers comes from

@@ -12,6 +12,9 @@ import (
 // at 68 s, and the step passes once both have reported again.
 //
 // Times are durations since the leader created its table of readers.
+//
+// After a bake, the leader writes the channel's record, which ends the readers' polls and so brings new reports.
+// Followers don't know the leader's timers, and every member already watches the record.
 
 // fastDecisionWindow is how long after a bake's end the leader decides more often, because it expects reports.
 const fastDecisionWindow = 2 * time.Second

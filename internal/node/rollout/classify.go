@@ -1,7 +1,8 @@
 package rollout
 
 // A rollout moves readers from the stable release to a new one, the candidate. A failure on the candidate counts
-// against it only if the reader works on the stable release, so a reader's class combines its health on both.
+// against it only if the reader works on the stable release, so a reader's class combines its health on both. When
+// a reader leaves, its failure still counts, but its acceptance doesn't.
 
 // readerClass says whether a reader counts for the candidate, against it, or not at all.
 type readerClass uint8

@@ -11,6 +11,9 @@ import (
 // stable release. But some readers may work only on the candidate: after a key is renamed, new pods need the new
 // name, and old pods the old one. The rollout then halts, so that both keep the release that they need. A reader
 // is rescued if it fails on the stable release, and works on the candidate.
+//
+// A halt with the cause inconclusive or never-worked ends by itself once all readers have worked for 3 minutes.
+// That happens only three times under one leader, because each time risks another reader.
 
 const (
 	// maxRescueAttempts is how many readers of a group must fail on both releases before the leader stops

@@ -26,7 +26,8 @@ func StableLayers(view *config.View, namespace string, c *config.Channel) []stri
 }
 
 // checkLayerChange returns an ErrState unless a channel can take the layers of a new policy.
-// The store also refuses a policy that the stable release can't serve.
+// The store also refuses a policy that the stable release can't serve. A channel may take back the layers that its
+// own stable release records, because readers of the short form still get them.
 func checkLayerChange(c *config.Channel, next *config.ChannelPolicy, stableLayers []string) error {
 	old := &c.Policy
 	switch {

@@ -10,6 +10,14 @@ import (
 // (the release being rolled out), and is it still there? A reader is silent once it hasn't reported for
 // policy.Silence. A suspect failed on the candidate before it was seen on the stable release, and gets that
 // release to compare. An export is a ConfigExport, for whose pods the operator reports.
+//
+// Only an observed failure counts against a candidate. A reader that a new leader never saw doesn't count, because
+// a drain removes pods and the leader together.
+//
+// If a new reader falls silent on the candidate, the leader waits for the kubelet to restart it: for the policy's
+// silence, and then for its accept timeout, but at most 4 minutes more. If the reader doesn't return, its failure
+// counts as inconclusive. If a program exits with status 0 by itself, another reader tries the candidate. The third
+// such exit in a group withdraws the candidate; in step 1, the second does.
 
 // maxSuspectWait limits how long the leader expects a suspect back after it fell silent.
 // The table forgets a silent reader after ForgetAfter, so the wait must be shorter than that.

@@ -10,7 +10,8 @@ import (
 // A rescue gives the candidate (the release being rolled out) early to readers that fail on the stable release,
 // such as a new image that needs a new key. The leader picks one failing reader of each reader group (all
 // readers of one document): the rescue reader, whose hash is RolloutDocument.Rescuer. Once the candidate has
-// fixed a reader, the group is Rescued, and all its failing readers get the candidate.
+// fixed a reader, the group is Rescued, and all its failing readers get the candidate. A rescue can begin at any
+// time, because a reader group that has passed can still get a pod that needs the candidate.
 
 // alternateAfter is how long a reader that fails on both releases stays with one of them.
 const alternateAfter = 2 * time.Minute

@@ -13,6 +13,10 @@ import (
 
 // With spec.after, a channel such as prod leaves it to another, such as staging, to try each change of the layers
 // that both share. This file decides whether the current keys wait for that other channel.
+//
+// The rules apply in the order of the table in docs/reference/configchannels.md. So a mistake in "after" doesn't
+// block a change of prod's own layer, a first release or a rescue, though the message of Ready names it. Retries
+// wait too, or a release that staging has undone would return to prod.
 
 // After compares the keys at Keys.Revision with the channel of spec.after. The comparisons are made only while the
 // keys differ from this channel's stable release.

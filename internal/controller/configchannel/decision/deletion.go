@@ -8,6 +8,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// Deleting a ConfigChannel keeps its channel by default, or a prune would take the configuration from every new
+// pod.
+
 // Deletion is the input for deciding whether a channel is deleted together with its ConfigChannel.
 type Deletion struct {
 	// Resource, Others, Failure, ClusterID and Channel are as in Observed.

@@ -4,6 +4,9 @@ package decision
 // but the ConfigChannel's status shows that B replaced it later, so the readers run B. The operator then holds the
 // channel: it serves no release, and the readers keep B. Once ConfigSets have written B's values to the store's keys
 // again, the operator makes those keys stable, which ends the hold.
+//
+// Clearing the stable release instead would make an untried change the first release. The operator holds only
+// before it has caught up with the new cluster; later, readers already have the old values.
 
 // holdLevel is the feature level at which a channel can be held.
 const holdLevel = 6

@@ -141,6 +141,9 @@ func (r *Round) Finish(queries []QueryResult, previous *Round) {
 //   - A sample that was already 0 has sampleTimeout to become 1. The candidate may be the fix, but the query's
 //     window still includes the old errors.
 //   - A reader without a sample has sampleTimeout to get one.
+//
+// The operator asks Prometheus for a check's result at the rollout's start, so it needs no memory across restarts
+// to tell new errors from old ones.
 func (r *Round) evaluateCheck(check string, query QueryResult) checkResult {
 	result := checkResult{check: check, query: query}
 	if query.BadSample {

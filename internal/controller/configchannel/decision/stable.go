@@ -13,7 +13,11 @@ import (
 //
 // The list is a stack, with the current stable release on top. Suppose that it is A, B, C, and the keys return to A.
 // Somebody has then reverted B and C, so they leave the list. Whenever the operator can't tell what happened to a
-// release, it forgets the whole list, which only costs a whole bake.
+// release, it forgets the whole list, which only costs a whole bake. Digests don't depend on which releases the
+// store has pruned.
+//
+// The ConfigChannel forgets its earlier releases if a person rolls out a release that differs from the keys, and it
+// doesn't recognize one if a sensitive key has been written since.
 
 // maxStableDigests is the limit of status.stableDigests.
 const maxStableDigests = 5

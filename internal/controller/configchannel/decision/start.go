@@ -11,6 +11,9 @@ import (
 // This file decides when the keys (the store's current keys under the channel's prefix) get a rollout. They must
 // first be quiet, that is, unchanged for a while. A new rollout replaces a running one, whose release is the
 // candidate. An outage is a failure of readers on the stable release.
+//
+// New keys wait for an export's rescue, although they normally roll out at once while readers fail. Replacing the
+// rollout would return the recovered pods to the release on which they fail.
 
 // followKeys decides an ordinary reconcile. It copies the store's last rollout into the next status. It then starts
 // a new rollout, unless the last one has already delivered, tried or overridden the current keys.

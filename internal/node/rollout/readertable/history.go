@@ -12,6 +12,9 @@ import "time"
 //	Applying, Started                   it starts without having reported Leaving, so it died on the candidate
 //
 // seen is a report's time. An export is a ConfigExport, for whose pods the operator reports.
+//
+// A first poll announces a start. A killed reader sends no last report, and could accept the candidate again after
+// each restart. So the leader counts a failure when a reader that had the candidate starts again.
 
 const (
 	// MinHealthyTime is how long a program must run after a failure to count as working again.

@@ -39,7 +39,8 @@ type Request struct {
 	Format, Profile, Separator string
 	KeepCase                   bool
 	// ShortForm is set if each release chooses the layers. Reports and the table never set it, so that the short
-	// and the long form are one request. Only a rollout that changes the layers must tell them apart.
+	// and the long form are one request. Only a rollout that changes the layers must tell them apart. Otherwise a
+	// reader of the long form could vouch for a change that it never gets.
 	ShortForm bool `json:"-"`
 }
 

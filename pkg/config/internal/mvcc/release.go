@@ -9,6 +9,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
+// A release records its layers, so that a rollback doesn't delete another environment's keys, which the release
+// lacks.
+
 // Release is a named copy of the keys under a prefix at one revision. It is read-only, and doesn't depend on
 // history.
 type Release struct {

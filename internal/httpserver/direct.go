@@ -19,6 +19,9 @@ const directAfter = 3
 // Connections are the same on both paths.
 //
 // Direct must be the Handler of a server from New that listens through [Connections.Listen].
+//
+// Another server than net/http would be faster, but far less proven. Direct makes plain reads of one key about a
+// fifth faster; for less, a second path wouldn't be worth its code.
 type Direct struct {
 	next http.Handler
 	// running counts the goroutines of serve.

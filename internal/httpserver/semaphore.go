@@ -5,6 +5,12 @@ import (
 	"time"
 )
 
+// Semaphores limit handshakes, wake-ups and returning connections, so a fleet can't starve Raft or grow all its
+// stacks at once.
+//
+// After a change, a node answers 64 polls at a time. If too many readers don't read their response (2,048 at 512
+// MiB), it resets the older half of their connections.
+
 // permitLease is the time after which a permit is released automatically, so that a stalled client can't block
 // others.
 const permitLease = 100 * time.Millisecond

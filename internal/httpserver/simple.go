@@ -10,6 +10,8 @@ import (
 
 // This file decides which requests Direct may serve. It refuses nothing: whatever isn't simple goes to net/http
 // byte for byte. So every check here may be stricter than net/http's, and none may be more lenient.
+// FuzzDirectAgreesWithNetHTTP compares the two paths. Run it after an upgrade of Go, which may add a check to the
+// server.
 
 // maxSimpleBytes limits the header of a simple request that is parsed outside net/http's server.
 const maxSimpleBytes = 4 << 10

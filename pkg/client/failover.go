@@ -9,6 +9,11 @@ import (
 	"time"
 )
 
+// The client hedges: it retries without cancelling a slow attempt, with at most three in flight. A short timeout
+// would fail calls that are merely slow.
+//
+// Automatic idempotency keys in the library would cap a namespace near 109 writes a second.
+
 const (
 	// runningMax bounds the concurrent attempts of one call, including attempts that still wait for their ping.
 	runningMax = 8

@@ -8,6 +8,13 @@ import (
 	"sync"
 )
 
+// No namespace has reserved slots for waiting. A displaced waiter resumes without loss, so a lone team can use
+// every slot. The gap that TakePlace requires keeps two namespaces from displacing each other in turn. The new
+// request gets the slot at once, so it never waits for a stalled client.
+//
+// An evicted watch stays open until its client has read the bye. While such watches hold a tenth of the slots, the
+// node evicts no more.
+
 // Place is a reservation of watch slots for a client that waits for changes in a namespace. Namespaces share
 // StoreOptions.MaxWatches slots. Unlike a plain Watch, a Place can be evicted in favor of another namespace.
 type Place struct {

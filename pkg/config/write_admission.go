@@ -15,6 +15,9 @@ import (
 //
 // Memory for idempotency records is reserved in advance, because evicting one would let a retry apply twice. A
 // share that follows the free memory needs no count of teams.
+//
+// A node can't count writes that other nodes haven't committed yet, so a burst at several nodes can exceed a share
+// until its records expire.
 
 // MemoryOptions fit a Store to its member's memory. They are local: a Store
 // checks them before it proposes a write, and Apply never does. The zero value

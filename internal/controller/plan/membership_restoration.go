@@ -53,6 +53,9 @@ func (p membershipPlanner) needsRestoration(member admin.Member) bool {
 // findPodToRestore finds a pod that has left the client Service for a scale-in, in a cluster that has since lost
 // its leader. The pod's label may be the cause, as when the second of two voters leaves, and without a leader
 // the scale-in can neither finish nor be reverted.
+//
+// The pod then keeps its label until the member is removed. If the user reverts the scale-in, the operator removes
+// the annotation, and the next scale-in drains the pod again.
 func findPodToRestore(o *Observed, view raftView) (RestoreLabel, bool) {
 	if view.leader != nil || view.followedLeaderMayHaveQuorum() || o.LeaderSeenLately {
 		return RestoreLabel{}, false

@@ -7,6 +7,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/admin"
 )
 
+// The operator excludes a pod by a label, because a readiness gate would keep every new pod out while the operator
+// is down.
+
 // LeaderTimeout is how long pods stay excluded while no leader responds. It is long, so that
 // a leader which is only slow doesn't put a broken member back.
 const LeaderTimeout = 15 * time.Second

@@ -6,6 +6,9 @@ import "time"
 // itself cuts the member off, and the leader would never hear from it again. So the operator restores the label
 // now and then. During such a restoration the pod is in the Service, and a member that really is cut off fails
 // its share of the new connections. That is why restorations are short and become rarer.
+//
+// Users' Services select that label too, so another label can't replace it. The first restoration comes after two
+// minutes, so a short partition costs readers nothing more.
 
 const (
 	// minRestorationDelay and maxRestorationDelay bound the time between the starts of two restorations.

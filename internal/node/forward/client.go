@@ -23,7 +23,8 @@ const (
 	maxAttempts = 3
 	// retryInterval is the delay before another attempt, or another look for a current peer.
 	retryInterval = 100 * time.Millisecond
-	// backoff is how long a current member forwards nothing after an attempt that didn't help.
+	// backoff is how long a current member forwards nothing after an attempt that didn't help. So a cluster that is
+	// merely busy gets little extra load.
 	backoff = time.Second
 )
 

@@ -18,6 +18,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// httpapi keeps some types that resemble those of pkg/client. They differ in field order, omitempty or the format
+// of times, so sharing them would change the bytes of released responses.
+
 // Handler serves the API. Create one with New.
 type Handler struct {
 	Options
@@ -29,7 +32,9 @@ type Handler struct {
 	eventCache *eventCache
 	// forwardedPolls enforces maxForwardedPolls.
 	forwardedPolls *semaphore.Weighted
-	// originCheck refuses writes from web pages of other origins.
+	// originCheck refuses writes from web pages of other origins. Any web page can reach a loopback port. Content
+	// types alone can't protect a PUT that accepts every type. Host checks and the absence of CORS headers protect
+	// reads.
 	originCheck http.CrossOriginProtection
 
 	// detached counts the long polls and watches that have taken over their connections from net/http. Their

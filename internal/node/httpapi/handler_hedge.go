@@ -19,6 +19,9 @@ import (
 // this member's local value too, if the member was up to date within that time.
 //
 // A member is current if it has recently passed a read barrier, and stale if it can't keep up with the cluster.
+//
+// A member forwards the whole read. Relaying only the barrier isn't enough, because the member usually lacks the
+// entries too. The response is buffered, so a slow client holds no peer connection.
 
 const (
 	// forwardAfter is how long a read waits for its barrier before a current member also asks a peer.
@@ -105,7 +108,8 @@ func (hg *hedge) releaseRequest() {
 
 // Await implements config.Hedge. It returns nil if the barrier finishes first, gate.ErrForwarded if a peer
 // responds first, and errUseLocal if stale-if-error applies. A failed alternative doesn't fail the read, which
-// keeps waiting for its barrier until ctx ends.
+// keeps waiting for its barrier until ctx ends. Under load, or during an election, a member looks stale and then
+// recovers. Failing fast would lose those reads.
 func (hg *hedge) Await(ctx context.Context, barrierDone <-chan struct{}) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()

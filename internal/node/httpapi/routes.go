@@ -11,6 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
+// The OpenAPI document is not generated. Go types can't express statuses or headers, and generated routers clean
+// paths and ignore unknown parameters. Tests validate requests and replies against it with kin-openapi, which
+// supports 3.1 with few dependencies.
+
 // route is one row of the route table. A request is refused before the handler runs if it has a method, a query
 // parameter or one of semanticHeaders that the row doesn't list.
 type route struct {

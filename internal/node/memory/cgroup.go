@@ -8,6 +8,9 @@ import (
 	"strings"
 )
 
+// This file reads cgroups itself. The library automemlimit ignores memory.high, and reads fixed paths that tests
+// can't replace.
+
 // unlimited stands for no limit. cgroup v1 shows an even larger number for that, so min reduces it to this
 // value.
 const unlimited = 1 << 60

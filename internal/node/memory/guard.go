@@ -11,6 +11,9 @@ import (
 	"time"
 )
 
+// Large allocations are planned. A parsed document takes up to 100 times its text, so parsing and encoding reserve
+// an estimate first. A snapshot install keeps the old state only if both fit.
+
 const (
 	mib = 1 << 20
 	// sampleInterval is how often a Guard measures the heap.

@@ -37,7 +37,8 @@ const (
 // each other while DNS is down: the leader's failed machine may have run a DNS server too, and before an
 // election followers have no connections to each other except those from keepOpen. So the dialer caches
 // addresses, refreshes them, and falls back on them. A cached address that now belongs to another pod is
-// harmless, because each handshake checks the peer's identity.
+// harmless, because each handshake checks the peer's identity. A member doesn't remember which search domain
+// resolved a name, because Go's resolver doesn't return it with the addresses.
 type dialer struct {
 	lookup  func(ctx context.Context, host string) ([]string, error)
 	connect func(ctx context.Context, network, address string) (net.Conn, error)

@@ -10,6 +10,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
+// The journal validates the render cache. One request reads the revisions since the last check, on behalf of all.
+// Apply does no extra work, and the cache pins no old state. Loading a snapshot invalidates every document.
+
 // Key identifies a document in the cache.
 type Key struct {
 	Namespace string

@@ -12,6 +12,9 @@ import (
 
 // A document stays in memory while it is being sent, so clients that stop reading could fill the cache. When a
 // render needs that memory, the cache sheds those stalled readers: it aborts their responses.
+//
+// A full render cache disconnects readers by progress, not by age. A limit on a reply's duration would keep a slow
+// link from ever finishing a large document.
 
 const (
 	// A reader is stalled once the write of one chunk of sendChunkBytes has taken stallAfter.

@@ -9,6 +9,9 @@ import (
 
 // A client that sends plain requests on a kept connection leaves when a response closes that connection. A
 // response can't wait for its turn, so the connection remembers the turn, and a later response closes it.
+//
+// A read that times out closes its connection without waiting for a turn. If all members are slow, the connection
+// stays open, because the other members would fail too.
 
 // closeAhead is how long before its turn a connection may close. It lets a small fleet leave with its first
 // responses.

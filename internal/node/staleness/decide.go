@@ -5,6 +5,14 @@ import "time"
 // A member is current if it has recently passed a read barrier, which proves that it is up to date. Otherwise it
 // is stale. This file decides from that, and from the peers' states, whether the member keeps its clients and
 // stays in the Kubernetes Service.
+//
+// A lost quorum still sends clients away. A member that reaches no peer can't tell a partition from dead peers, not
+// even by refused connections, which a firewall can produce too. Staying would strand its clients during every
+// partition. Leaving costs the survivor at most the paced handshakes, and it serves no linearizable read meanwhile.
+//
+// A member lags while it is stale, and for 5 s afterwards. A peer that replies but isn't current, such as one that
+// is starting, lags too. The only voter of a cluster is a majority, so it always keeps its clients. Learners count
+// towards no majority.
 
 const (
 	// minThreshold is the least staleness at which a member is stale.
@@ -18,7 +26,8 @@ const (
 	// quorum, if no client has to wait for its turn.
 	quorumLostAfter = 10 * time.Second
 	// departureRounds extends quorumLostAfter by this many times the longest wait for a turn. A member that is cut
-	// off stays ready, so a load balancer returns some of its clients, and each of them needs another turn.
+	// off stays ready, so a load balancer returns some of its clients, and each of them needs another turn. The
+	// member can't wait until no client is left: after a real loss of the quorum, all of them come back.
 	departureRounds = 3
 	// A recovered member turns ready after a delay. Each relapse doubles the delay, within these bounds.
 	minReadyDelay = 5 * time.Second

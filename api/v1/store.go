@@ -7,6 +7,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
+// The list spec.store.namespaces is atomic, so [] means the same under every kind of apply.
+
 // StoreSpec holds the store's replicated settings. The operator enforces the
 // fields that are set and leaves the other settings as they are.
 type StoreSpec struct {

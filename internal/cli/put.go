@@ -17,6 +17,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
+// put can keep a key's media type by a conditional write, which works with older members.
+
 const (
 	textType   = "text/plain; charset=utf-8"
 	binaryType = "application/octet-stream"

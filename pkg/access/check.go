@@ -139,7 +139,8 @@ func (d *Document) CheckWildcards(current *Document) error {
 	return nil
 }
 
-// hasWildcard reports whether a key has a "*" anywhere, or a "+" as a whole segment.
+// hasWildcard reports whether a key has a "*" anywhere, or a "+" as a whole segment. Wildcards in rules are refused
+// only when they are new. "access revoke" rewrites the whole document, so refusing stored rules would block it.
 func hasWildcard(key string) bool {
 	return strings.Contains(key, "*") || strings.Contains("/"+key+"/", "/+/")
 }

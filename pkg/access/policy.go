@@ -94,7 +94,9 @@ func (p *Policy) Token(sum [32]byte) (Caller, bool) {
 }
 
 // Revoked reports whether a revocation matches the caller's credential. It ignores the
-// letter case of people and teams, because an admin may not know the provider's spelling.
+// letter case of people and teams, because an admin may not know the provider's spelling. Only revocations ignore
+// letter case. A revocation that matches too much costs a new sign-in. A rule that matches too much gives away a
+// permission.
 func (p *Policy) Revoked(c Caller) bool {
 	for i := range p.store.Revocations {
 		if p.store.Revocations[i].matches(&c) {

@@ -15,6 +15,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/backup"
 )
 
+// A marker completes a backup. S3 has no rename. A checksum file written after the read-back excludes killed
+// uploads, and lets retention check encrypted backups without a key.
+
 // cleanupTimeout bounds the removal of a failed upload.
 const cleanupTimeout = 10 * time.Second
 

@@ -75,7 +75,8 @@ func (c *Contexts) Find(name string) (int, error) {
 
 // ApplyContext fills in the connection settings that no flag or variable sets from the selected context. If a
 // flag or variable names the cluster, it ignores the context, so that the context's token never goes to another
-// cluster.
+// cluster. A saved context has no flag. --context already names a kubeconfig context, and one name in both files
+// must not choose between two clusters.
 func (env *Env) ApplyContext() error {
 	hasEndpoint := env.Changed("endpoint") || env.Getenv("CONCLAVE_ENDPOINT") != ""
 	usesKubectl := env.kubeRequested() || strings.HasPrefix(env.Name, "kubectl-")

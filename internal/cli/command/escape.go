@@ -78,6 +78,9 @@ func (w *escapingWriter) IsTerminal() bool { return IsTerminal(w.to) }
 
 // EscapeStreams escapes control characters on standard error, and on standard output if it is a terminal. Piped
 // output keeps its bytes. Standard error also passes through credentials. The caller must call flush at the end.
+//
+// The output streams escape text, so a new command can't forget to. Diffs escape each line themselves, because they
+// add colour and are often piped to a pager.
 func (p *Program) EscapeStreams(credentials *strings.Replacer) (flush func()) {
 	p.RawOut, p.RawErr = p.Stdout, p.Stderr
 	stdout, stderr := &escapingWriter{to: p.Stdout}, &escapingWriter{to: p.Stderr, credentials: credentials}

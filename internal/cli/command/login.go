@@ -12,6 +12,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// An ended sign-in is an error, because falling back to the admin Secret would change the author.
+
 const tokenBytesMax = 8 << 10
 
 // Credentials holds the token for the client ports.

@@ -13,6 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// Pruning lists first and deletes last, each key on condition of its listed revision. It can't delete a value that
+// it hasn't seen, and needs no new log command. A prune that exceeds one transaction is not atomic.
+
 // Pruner deletes listed keys, for import --prune and delete --prefix.
 type Pruner struct {
 	*Env

@@ -15,6 +15,8 @@ import (
 	"time"
 )
 
+// The plugin runs kubectl. Credential plugins then work, and the binary doesn't link client-go.
+
 const (
 	// commandTimeout leaves time for a login in a browser.
 	commandTimeout = 3 * time.Minute

@@ -15,6 +15,9 @@ import (
 
 // This file merges each document that the input affects as a node would, before and after the change. The result
 // must satisfy the schemas of its first source.
+//
+// The prediction merges on the client, because a node's dry run sees only one transaction, and an import may be
+// larger.
 
 // defaultProfile is the Spring profile of a program that starts without one.
 const defaultProfile = "default"

@@ -15,6 +15,10 @@ import (
 
 // This file applies the store's schemas to the input's files and to the merged documents. A caller that may read
 // the whole namespace gets the schemas, and applies them here. For any other caller, see validate_node.go.
+//
+// Only the schemas may be out of the caller's reach: one on "" covers app/, but reading it needs the whole
+// namespace, and it may describe the passwords. So a node applies them, in a dry run that needs only read, and
+// never sends their text.
 
 // value is a file or a merged document to validate. The Key of a merged document is that of its first source.
 type value struct {

@@ -43,7 +43,7 @@ func Sync(ctx context.Context, target Target, request plan.SyncRequest) (plan.Sy
 	r := &run{Target: target, request: request, quotas: map[string]int64{}, documents: map[string]*client.AccessState{}}
 	r.refuseDuplicates()
 	// The store-wide rules gain their new grants first, and lose their old ones last. So a grant that moves
-	// between them and a namespace's rules never lapses.
+	// between them and a namespace's rules never lapses. For the same reason, a lower mode is set before the rules.
 	steps := []func(context.Context) error{
 		r.listNamespaces,
 		r.adoptNamespaces,

@@ -9,4 +9,7 @@
 // It never guesses a legacy code page, changes its input, or quotes text that may be a secret.
 //
 // The command line and cmd/node call it for the files that they parse, and package document for stored values.
+//
+// Parsed files are decoded, but values never are. A byte order mark in a value may be intended. Legacy code pages
+// are refused, because a wrong guess changes text silently.
 package textfile

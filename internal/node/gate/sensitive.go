@@ -12,6 +12,12 @@ import (
 
 // An access document may mark prefixes as sensitive, such as secrets/. A request that overlaps one needs a
 // matching rule in every access mode, and its errors must not reveal the values' field names.
+//
+// The API returns sensitive values unmasked, because released clients would write masks back. The gate derives
+// Conclave-Sensitive from a request's required permissions, and the command line masks in its two printers, so no
+// new route or command can forget either.
+//
+// A sensitive prefix needs no final slash, so "secrets" protects too much instead of nothing.
 
 // setSensitiveHeader lists in Conclave-Sensitive the sensitive prefixes that the request overlaps. It runs after
 // each access decision, so the header is at least as new as the response's data.

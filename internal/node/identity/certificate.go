@@ -75,7 +75,8 @@ func (a *Authenticator) verifyCertificate(t *trust, chain []*x509.Certificate, n
 		TokenID: fmt.Sprintf("certificate:%.64s:%.40s", id.Name, leaf.SerialNumber.Text(16)),
 		Issued:  leaf.NotBefore,
 	}
-	// Only the admin CAs may issue an admin's certificate. A user's may come from either set.
+	// Only the admin CAs may issue an admin's certificate. A user's may come from either set. The users' CA may be
+	// company-wide, so it must not be able to create an admin.
 	roots := []*x509.CertPool{t.adminCAs}
 	flag := "--ops-tls"
 	if id.Role == pki.RoleUser {

@@ -12,6 +12,7 @@ import (
 const (
 	maxTeams = 200
 	// addClaim is the remedy for a missing claim. Nodes don't read UserInfo, because they get no access token.
+	// Other services may accept a person's access token, and each new token would need a working provider.
 	addClaim = "have the provider put it into the ID token, not only into UserInfo " +
 		`(Keycloak: the mapper's "Add to ID token"; Okta: "Include in token type"; oidc-provider: conformIdTokenClaims: false)`
 )

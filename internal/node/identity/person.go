@@ -12,6 +12,9 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
+// Nodes verify ID tokens and keep no login state, so a sign-in needs no quorum. The provider's keys form their own
+// set and people have their own subjects, so the provider can't obtain a pod's permissions.
+
 const (
 	// maxIDTokenSeconds limits an ID token's lifetime. It is 25 hours, because some providers issue tokens for a
 	// day.

@@ -6,6 +6,9 @@ import { readStorage, writeStorage } from './storage.js';
 import { peekKey, valueAt } from './store.js';
 import { sameValue } from './value.js';
 /** @import {Entry} from './store.js' */
+// Browsers write session storage to disk, so the tray stores a value only after a read has shown that its key isn't
+// sensitive.
+
 /** @import {Value} from './value.js' */
 
 /**

@@ -8,6 +8,8 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
+// configFrom lists names, because a selector needs a cluster-wide permission to read Namespaces.
+
 // ConfigFromSpec selects the ConfigSets, ConfigExports and ConfigChannels that may use a cluster.
 type ConfigFromSpec struct {
 	// namespaces lists Kubernetes namespaces, in addition to the RaftCluster's. "*"

@@ -4,6 +4,9 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 )
 
+// Media types are a spec field, so a change raises the generation. Schemas are text, so Kubernetes tools pass them
+// on unchanged.
+
 const (
 	// KindConfigSet is the kind of ConfigSet.
 	KindConfigSet = "ConfigSet"

@@ -13,7 +13,7 @@ import (
 
 // This file long-polls the store for the rendered configuration. Each poll also reports whether the agent has
 // accepted or rejected the last document. By these verdicts, the leader continues or withdraws the rollout of a
-// new release, the candidate.
+// new release, the candidate. The node renders the document, so layers have one implementation.
 
 const (
 	readBackoffMin   = 200 * time.Millisecond

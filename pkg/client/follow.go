@@ -12,6 +12,9 @@ import (
 	"time"
 )
 
+// Follow passes on a panic. Recovering would hide a half-applied configuration from a program without a logger.
+// examples/go/server shows how to recover.
+
 const (
 	// These limit the report that Follow sends before it returns. On a channel, a lost report can withdraw a
 	// rollout, so the timeout must outlast an election. A test of internal/agent compares them with the agent's.

@@ -13,6 +13,12 @@ import (
 
 // A chart's checksum may cover more than the protected ConfigMaps, whatever its name. This file finds a
 // workload's other inputs, whose changes reach its pods only through a restart, and hashes them.
+//
+// The hash covers what the workload may use, and errs toward a restart: a needless restart costs a rolling update,
+// but a lost one leaves an old password in use. It includes a protected ConfigMap that the workload can read only
+// through the API, as Dex does in Argo CD's chart. A ConfigMap that nothing names counts only for the workloads
+// that may read it, if there are any. Otherwise each Grafana dashboard would restart the database next to it. It
+// doesn't hash the whole chart, or one subchart's random certificate would restart every workload at each upgrade.
 
 // inputsAnnotation is the pod annotation with the checksum of a workload's inputs. A new name, or a change of
 // what checksumOf hashes, restarts the users' pods at their next upgrade.

@@ -20,7 +20,8 @@ import (
 // ConfigSet writes its declared keys in one transaction, so the wait is shorter then.
 
 // keySummary describes a channel's keys, without their values. For a sensitive key, Digest
-// covers the revision, because a hash of the value could confirm a guess.
+// covers the revision, because a hash of the value could confirm a guess. So marking a prefix sensitive counts as a
+// change of its keys.
 type keySummary struct {
 	decision.Keys
 	// revisionsHash is a hash of the keys' names and revisions. It changes with every write or deletion.

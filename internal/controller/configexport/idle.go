@@ -23,6 +23,9 @@ import (
 
 // watchedKinds lists the objects whose changes wake an idle export. Pods aren't needed, because a workload's
 // status changes with their readiness.
+//
+// Watching all pods would cache the whole cluster. In a rollout, each report follows a fresh look at the pods, so
+// an operator that can't see them stops reporting.
 var watchedKinds = []configsync.WatchedKind{
 	{Kind: v1.GroupVersion.WithKind(v1.KindConfigExport), Cached: true},
 	{Kind: corev1.SchemeGroupVersion.WithKind("ConfigMap"), Label: v1.LabelExport, Cached: true},

@@ -31,7 +31,7 @@ type observed struct {
 	// seedProblem says why the export can't seed its copy, or is the zero value.
 	seedProblem configsync.ConditionReason
 	// oldTargetRemains is set if an object is left from before spec.target changed, such as the ConfigMap of an
-	// export that now writes a Secret.
+	// export that now writes a Secret. The operator doesn't delete it, because pods may still read it.
 	oldTargetRemains bool
 	// workloads has the entries of spec.restart, unless restarts are off.
 	workloads map[v1.Workload]workload

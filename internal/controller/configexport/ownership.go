@@ -68,6 +68,9 @@ func (o *observed) takenProblem() configsync.ConditionReason {
 
 // mustDisown reports whether the export must remove its owner reference from an object. With the policy Retain,
 // the object must outlive the export, but Kubernetes would delete it together with its owner.
+//
+// A retained object never gets its owner reference back. It looks like an adopted one, and an export's editor could
+// otherwise delete an object that was only offered for writing.
 func (o *observed) mustDisown(object client.Object) bool {
 	return o.export.Spec.Retention.WhenDeleted == v1.RetentionRetain && o.owns(object)
 }

@@ -17,7 +17,9 @@ import (
 //   - It is filled before the export's own object changes, so the old content is never lost.
 //   - It is emptied before the status forgets it, so no values are left behind.
 //
-// The operator has no permission to delete it, so the empty object stays until its export is deleted.
+// The operator has no permission to delete it, so the empty object stays until its export is deleted. The status
+// can't hold that content, which may be sensitive or large. After an edit during an update, a rollback returns to
+// that update's content.
 
 // previousName returns the name of the object with the old content. It includes the UID, so that a re-created
 // export doesn't find its predecessor's object.

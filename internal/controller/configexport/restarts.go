@@ -16,6 +16,8 @@ import (
 // This file decides which workloads of an export need a restart. A restart sets an annotation on the pod
 // template (see package stamp), and a label on the workload with the digest of the content. A candidate is
 // content that a rollout is still testing, and an undo is a kubectl rollout undo.
+//
+// A restart doesn't wait for the previous rolling update, because a stuck one would block its own fix.
 
 // workloadNeeds lists the workloads that need a restart, or only labels, to match the content in a status.
 type workloadNeeds struct {

@@ -26,6 +26,8 @@ import (
 //
 // A seed is a reconcile of its own, and needs no store, because new pods are already waiting. Unless the RaftCluster
 // is known to allow the namespace, it overwrites no object.
+//
+// The first copy doesn't wait for the live keys, because the store may refuse them while no pod can start.
 
 // These annotations say that a seed has created or overwritten a copy, and hold the seedID. They are written together
 // with the seed, so a due restart follows even if the operator dies in between.

@@ -22,7 +22,8 @@ import (
 type workload struct {
 	object client.Object
 	// digest is the workload's record of the content that it runs, if it has one. The
-	// record is a label, because a Deployment copies annotations to its ReplicaSets.
+	// record is a label, because a Deployment copies annotations to its ReplicaSets. "kubectl rollout undo" would
+	// bring an old annotation back.
 	digest  string
 	missing bool
 	// stalePod names a pod that missed the last restart, because the workload wasn't listed then.

@@ -15,6 +15,9 @@ import (
 // A deploy that changes only an image needs no store, but the deploy tool still waits for the ConfigSet. So the
 // verdict Delivered outlasts an outage of the store. status.deliveredDigest records what that verdict was about. It
 // is kept while a change waits for the store, so that the rollback of that change is Ready again.
+//
+// Without the store, only the ConfigSet compares its sources with the delivered ones. The channel and the exports
+// ask only whether its last verdict was Delivered. So the result doesn't depend on the order of the reconciles.
 
 // outage returns the failure of this reconcile if the store was unavailable, and the last verdict may still hold.
 // Otherwise it returns the zero value.

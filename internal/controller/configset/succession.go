@@ -17,6 +17,12 @@ import (
 //
 // A ConfigSet owns its prefix while its status.clusterID is the store's ID, o.clusterID. o.set is the ConfigSet
 // that is being reconciled.
+//
+// The first ConfigSet that is allowed to write owns a prefix. If the oldest did, a forbidden resource could block
+// others. The prefix is immutable and empty data is refused, so a typo can't empty a prefix.
+//
+// A ConfigSet never deletes the keys of another that still declares the prefix; otherwise it could delete the
+// owner's keys after a restore. A paused ConfigSet is not replaced, so an emergency edit survives a rename.
 
 func isOlder(a, b *v1.ConfigSet) bool {
 	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.UID, b.UID)) < 0

@@ -21,7 +21,8 @@ const (
 //
 // The store doesn't know the ConfigSets, only the authors of its keys. So a key counts as
 // managed if a ConfigSet wrote its previous value, or a key directly in a directory above it.
-// A ConfigSet's prefix ends in "/", so it covers all of such a directory.
+// A ConfigSet's prefix ends in "/", so it covers all of such a directory. A stored record would need a feature
+// level, and could outlive its ConfigSet.
 func (c *Call) warnOfOwner(revisionNumber uint64) {
 	header := c.request.ReplyHeader
 	if header == nil || !c.needsOwnerWarnings() {

@@ -2,7 +2,8 @@ package rollout
 
 // A step passes only if one reader runs the candidate for a whole bake. If every reader shuts down sooner, as the
 // recycled workers of a server may, the step never passes. This file explains that in the status. The status must
-// not advise promoting then: the readers exist, and the candidate may be why they leave.
+// not advise promoting then: the readers exist, and the candidate may be why they leave. The bakes of short-lived
+// workers don't add up, because a fault may need a whole bake in one process.
 
 const (
 	oneLeftHint  = "; a canary left before its bake ended, and is replaced unless it returns within the channel's silence"

@@ -10,6 +10,9 @@ import (
 
 // Deleting a ConfigChannel keeps its channel by default, or a prune would take the configuration from every new
 // pod.
+//
+// A channel's finalizer gives up after "silence", since a leftover channel does less harm than a deletion that
+// hangs.
 
 // Deletion is the input for deciding whether a channel is deleted together with its ConfigChannel.
 type Deletion struct {

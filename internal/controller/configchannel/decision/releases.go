@@ -12,6 +12,9 @@ import (
 
 // Each rollout of a channel's keys generates a release, a snapshot with a name such as live-r42. A store namespace
 // holds only a limited number of releases. This file chooses which ones the operator may delete.
+//
+// The operator, not the node, deletes the releases of deleted channels, because only it knows which releases
+// exports name.
 
 // maxDropped is the number of releases that one start deletes from a full namespace.
 const maxDropped = 16

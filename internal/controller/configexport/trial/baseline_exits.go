@@ -19,6 +19,9 @@ import (
 //     status shows the exit.
 //
 // This file matches exits against that list. baseline_learn.go learns and expires its entries.
+//
+// A recurring exit is excused however often it happens, because a worker that ends every minute would soon exceed
+// any limit.
 
 const (
 	// maxBaselineExits limits the length of status.rollout.habits.

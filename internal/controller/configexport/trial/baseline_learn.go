@@ -11,6 +11,8 @@ import (
 //
 // A container's run is long once it has lasted shortRunLimit (10 s). A pod is steady once it has been ready for
 // steadyTime (10 s) without a restart.
+//
+// A first crash joins the baseline only once its pod has recovered, because an outage begins the same way.
 
 // refreshBaselineExits learns and expires baseline exits while there is no candidate. Learning can't wait for a
 // candidate, because a pod's status has only each container's last exit, which an outage would overwrite.

@@ -10,6 +10,12 @@ import (
 
 // This file handles a cluster without room for trial pods. The trial yields, by scaling to zero, if the Deployment
 // needs the room, and may be waived (skipped) if the shortage lasts.
+//
+// A failing Deployment waits only 10 s for capacity for its trial, whatever its strategy. Its own failing pods use
+// that capacity, and a plain Deployment would replace them.
+//
+// A retry waits for replicas and capacity, even if that delays a good change. The last trial failed, so an untried
+// update would probably deliver a crash.
 
 // rescueCapacityWait is how long the trial of a failing workload waits for capacity before it is waived.
 const rescueCapacityWait = 10 * time.Second

@@ -17,6 +17,10 @@ import (
 //
 // A pod template may also need a key that only the candidate has, as when one deploy adds both the key and its
 // mount. The workload then gets a rescue, without waiting for its pods to fail: with a subPath, they may never do.
+//
+// Such a template doesn't set failsOnStable, though. That flag also makes a failed trial inconclusive, and lets a
+// workload without a trial alternate between both contents. A pod without its subPath file may be serving, so a
+// crashing candidate must still be withdrawn. Hence the separate field missingKey.
 
 // withMissingKey returns a copy of p, a pod on the candidate. It sets MissingKeyMessage if w's volumes require a
 // key that the candidate lacks.

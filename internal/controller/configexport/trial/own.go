@@ -18,6 +18,9 @@ import (
 //
 // The phases are those of any candidate. This file adds what the channel does in a rollout: it makes the offer,
 // times the last bake, and retries after a rejection.
+//
+// The update waits 20 s for a rollout of the same commit's keys, or a workload without a trial would get half a
+// commit. The export uses the default number of retries, because spec.retries is not in the store.
 
 // rolloutGracePeriod is how long the workloads' update waits for a rollout to start, in case new keys were
 // deployed together with the edit.

@@ -115,6 +115,9 @@ func (d *decider) failsOnStable(w *Workload) bool {
 
 // stableHealthOf evaluates w's pods on the stable content. One unhealthy pod among working pods doesn't fail the
 // workload.
+//
+// A plain Deployment's restart may fix such a pod by luck. To match that, the operator would have to restart a
+// workload for one unhealthy pod, or skip a trial for it.
 func (d *decider) stableHealthOf(w *Workload) stableHealth {
 	criteria := d.criteriaFor(w)
 	criteria.baselineExits = criteria.baselineExits.merge(d.likelyBaselineExits(w))

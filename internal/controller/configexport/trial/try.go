@@ -8,6 +8,9 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
+// A trial that failed together with its Deployment starts again once the Deployment works. Its restart count would
+// otherwise blame the change for a past outage.
+
 // maxBackOff is how long a trial pod may stay in crash back-off while its workload is down too. The trial is
 // then replaced, because a new pod starts at once.
 const maxBackOff = 30 * time.Second

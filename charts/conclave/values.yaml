@@ -135,6 +135,7 @@ resources:
 # Set no user or group ID on the operator's pod and the pods of helm test, for a
 # platform that assigns them, such as OpenShift. Otherwise both IDs are 65532.
 # A RaftCluster has its own setting: spec.pod.securityContext: {}
+# It is off unless set, so an upgrade with --reuse-values keeps the old IDs.
 platformAssignsIDs: false
 
 # Metadata and scheduling of the operator's pod. For members, set spec.pod.

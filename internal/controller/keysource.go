@@ -21,6 +21,9 @@ import (
 
 // Members verify ServiceAccount tokens without calling the API server. This file fetches what they need for
 // that: the issuer's name and its public signing keys, the key set.
+//
+// jwksURL is a setting of the operator. The issuer belongs to the Kubernetes cluster, and a tenant must not choose
+// addresses that the operator calls.
 
 // Limits of one read of the issuer and its keys.
 const (

@@ -26,7 +26,8 @@ type HTTPMembers struct{ client *http.Client }
 type accessKey struct{}
 
 // maxIdleConns limits the idle connections to all members. Each takes 50 KiB with TLS. An operator with more
-// members than that opens a new connection for most status requests.
+// members than that opens a new connection for most status requests. The limit leaves memory for the long polls of
+// 1,000 clusters.
 const maxIdleConns = 64
 
 // NewHTTPMembers returns a MemberClient that reuses connections across reconciles. With TLS, it verifies each

@@ -6,6 +6,12 @@ import (
 	"testing"
 )
 
+// A test names its own tier. A list of names in the Makefile goes stale without a sign, and a reader of the test
+// can't see it.
+//
+// The long tier runs the short tests again. Several of them have a longer form, and a second marker for those would
+// be easy to forget.
+
 // Variable is the environment variable that names the tier of a run.
 const Variable = "CONCLAVE_TIER"
 

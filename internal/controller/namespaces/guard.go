@@ -32,7 +32,8 @@ var finalizerByKind = map[string]string{"ConfigSet": v1.FinalizerKeys, "ConfigCh
 //
 // Kubernetes deletes a namespace's Roles together with its resources, so the controllers can't finish.
 // The chart therefore has a second, small Role in each namespace. The guard retains that Role, with a
-// finalizer, for as long as any resource has a finalizer of the operator.
+// finalizer, for as long as any resource has a finalizer of the operator. A ClusterRole would let the operator edit
+// every tenant's ConfigSets.
 type FinalizerGuard struct {
 	// Client must read from the API server, not from a cache.
 	Client     client.WithWatch

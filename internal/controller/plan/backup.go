@@ -153,7 +153,8 @@ func explainBackups(o *Observed) explanation {
 
 // nextRun returns a CronJob schedule's first run after a time, or the zero time if the
 // schedule is invalid or never runs. Kubernetes runs the schedule, with the same parser.
-// The operator reads it only to notice that backups have stopped.
+// The operator reads it only to notice that backups have stopped. It can't rely on the CronJob for that, because a
+// suspended one reports nothing.
 func nextRun(schedule string, after time.Time) time.Time {
 	if strings.Contains(schedule, "TZ=") { // Kubernetes refuses it, and the parser would read zone files.
 		return time.Time{}

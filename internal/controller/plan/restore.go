@@ -11,6 +11,9 @@ import (
 // A restore starts one member that may not form a cluster. A Job sends it the
 // backup. Once that member leads, the cluster exists and scales out as usual. The
 // Job's outcome decides nothing, because its last reply may be lost.
+//
+// The restore is recorded before any pod exists, so neither a removed field nor an old image can produce an empty
+// store.
 
 // FromBackup reports whether the cluster starts, or started, from a backup. spec.bootstrap.restore decides that
 // only for a new cluster, which has no ConfigMap or StatefulSet and never had a leader. From then on, an

@@ -16,6 +16,8 @@ import (
 // This file applies spec.store: the quota, the history limits and the feature level, which enables newer
 // features and never falls. These settings are replicated state, so the operator changes them through the
 // leader.
+//
+// spec.store.featureLevel is a minimum, because a new cluster may start higher.
 
 // storeRetryAfter is the delay after a failed change of the store's settings.
 const storeRetryAfter = 10 * time.Second

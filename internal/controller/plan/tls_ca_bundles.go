@@ -13,6 +13,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
+// The operator never copies the key of a user's CA. "configFrom: ["*"]" gets no copies of the CA bundle, since that
+// would write into every namespace.
+
 // Bundles is the state of the CA bundle's copies. A namespace that doesn't exist needs none.
 type Bundles struct {
 	// Pending lists the namespaces whose copy the operator has yet to check or write.

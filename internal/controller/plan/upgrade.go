@@ -257,6 +257,10 @@ func (p Plan) takeUpgradeSlot(o *Observed) Plan {
 // withImage returns a cluster from which package resources builds pods with the given image.
 // spec.image.reference would override that image, so if the field names another, withImage replaces it in a
 // copy.
+//
+// A cluster that waits for its upgrade pins only its image. A frozen template would also block the edit or recovery
+// that makes it healthy. So a release must build the same template and configuration for an unchanged spec, as
+// spec.image.reference already demands.
 func withImage(cluster *v1.RaftCluster, image string) *v1.RaftCluster {
 	if reference := cluster.Spec.Image.Reference; reference == "" || reference == image {
 		return cluster

@@ -11,8 +11,10 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// claimTemplate returns the StatefulSet's PVC template, or nil. The template never changes: see
-// docs/contribute/design.md#operator.
+// claimTemplate returns the StatefulSet's PVC template, or nil. The template never changes.
+//
+// A StatefulSet's PVC template is immutable, and recreating the StatefulSet could leave pods without a controller.
+// The operator patches one PVC at a time, so a failing provisioner can't affect a quorum.
 func (o *Observed) claimTemplate() *corev1.PersistentVolumeClaim {
 	if set := o.StatefulSet(); set != nil && len(set.Spec.VolumeClaimTemplates) > 0 {
 		return &set.Spec.VolumeClaimTemplates[0]

@@ -13,7 +13,12 @@ import (
 )
 
 // This file decides which PVCs get an owner reference to the RaftCluster, and so are
-// deleted with it. The StatefulSet never owns a PVC: see docs/contribute/design.md#operator.
+// deleted with it. The StatefulSet never owns a PVC.
+//
+// If the StatefulSet owned them, deleting it would erase a live cluster. A finalizer would block namespace deletion
+// while the operator is down. The operator adds an owner only when idle and removes it before anything else. An
+// annotation announces the addition, so a late request fails once the policy is reverted. One race remains: with
+// "whenDeleted: Delete", such a request can still erase a PVC after "kubectl delete --cascade=orphan".
 
 // Ownership says whether a PVC is deleted with the RaftCluster.
 type Ownership string

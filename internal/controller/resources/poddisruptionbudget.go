@@ -44,7 +44,7 @@ const allPods = "100%"
 // nothing.
 type EvictionGuard struct {
 	// Excluded names pods that the PDB doesn't select. They don't count as
-	// available, and they can be evicted.
+	// available, and they can be evicted. Raising minAvailable instead would block draining the broken pod itself.
 	Excluded []string
 	// Closed blocks all evictions.
 	Closed bool

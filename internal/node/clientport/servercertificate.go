@@ -19,7 +19,8 @@ const (
 )
 
 // serverCertificate is a second certificate of the HTTPS port, which clients select by SNI.
-// The node starts without it, because one missing Secret would otherwise stop every member.
+// The node starts without it, because one missing Secret would otherwise stop every member. With SNI, the operator
+// sends its token only to holders of the cluster's own certificates.
 type serverCertificate struct {
 	nodeName string
 	options  pki.Options

@@ -216,7 +216,7 @@ long-console: $(CONSOLE_TOOLS)
 	@$(call console,$(filter-out $(CONSOLE_CI),$(CONSOLE_FILES)))
 release-console: $(CONSOLE_TOOLS)
 	@$(call console,$(CONSOLE_FILES))
-release-kube: export FAILURES = docs/contribute/testing.md
+release-kube: export FAILURES = test/e2e/kube/results.md
 $(call in-both,kube): build bin/writer $(KUBE)
 	test/e2e/kube.sh
 $(call in-both,demos): $(KUBE)

@@ -8,7 +8,7 @@
 #   CONCLAVE_TIER    ci or long runs that tier's rows, and release all rows in their full form; default: ci and long
 #   STRICT=1         fails instead of skipping
 #   TEST_EVENTS      names a file that gets the events of `go test -json` appended
-#   FAILURES         names docs/contribute/testing.md, whose table gets each row's result
+#   FAILURES         names test/e2e/kube/results.md, whose table gets each row's result
 #   KUBECONFIG       with CONCLAVE_IMAGE, selects another Kubernetes and an image that its nodes can pull;
 #                    CONCLAVE_WRITER_IMAGE then names an image of test/e2e/writer
 set -eu

@@ -24,7 +24,7 @@ type row struct {
 	tier  func(testing.TB)
 	needs needs
 	run   func(*suite, *testing.T)
-	// expected is the expected behaviour, for the table in docs/contribute/testing.md. A row without it has no
+	// expected is the expected behaviour, for the table in test/e2e/kube/results.md. A row without it has no
 	// line there.
 	expected string
 }

@@ -11,9 +11,9 @@ import (
 )
 
 // failuresFile is where the table of failures goes.
-var failuresFile = flag.String("failures", "", "on Kubernetes: write what came of each row of the failure matrix into this file, docs/contribute/testing.md")
+var failuresFile = flag.String("failures", "", "on Kubernetes: write what came of each row of the failure matrix into this file, test/e2e/kube/results.md")
 
-// These markers enclose the table in docs/contribute/testing.md.
+// These markers enclose the table in test/e2e/kube/results.md.
 const (
 	tableBegins = "<!-- rows: written by the test -->"
 	tableEnds   = "<!-- end of rows -->"
@@ -102,10 +102,10 @@ func tableLines(table string) map[string]string {
 	return lines
 }
 
-// TestEveryFailureOnKubernetesIsInItsTable compares the rows with the table in docs/contribute/testing.md. Each
+// TestEveryFailureOnKubernetesIsInItsTable compares the rows with the table in test/e2e/kube/results.md. Each
 // row with an expected behaviour must have a passing line with the same text, and each line must have a row.
 func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
-	page, err := os.ReadFile("../../../docs/contribute/testing.md")
+	page, err := os.ReadFile("results.md")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -126,7 +126,7 @@ func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
 		isListed := strings.HasPrefix(lines[r.name], fmt.Sprintf("| %s | %s |", r.name, r.expected))
 		hasPassed := isListed && !strings.Contains(lines[r.name], failedCell)
 		if r.expected != "" && !hasPassed {
-			t.Errorf("want a line that %q passes and must: %s\nhave %q\nrun it with CONCLAVE_TIER=release FAILURES=docs/contribute/testing.md test/e2e/kube.sh %q",
+			t.Errorf("want a line that %q passes and must: %s\nhave %q\nrun it with CONCLAVE_TIER=release FAILURES=test/e2e/kube/results.md test/e2e/kube.sh %q",
 				r.name, r.expected, lines[r.name], r.name)
 		}
 	}

@@ -19,7 +19,8 @@ const (
 )
 
 // LogQueue protects a program from a blocked log output. It queues lines while the
-// output blocks, and drops and counts the lines that exceed its limit. It is safe for concurrent use.
+// output blocks, and drops and counts the lines that exceed its limit. It is safe for concurrent use. The node, the
+// operator, the agent and the Consul adapter each put one in front of standard error.
 type LogQueue struct {
 	out io.Writer
 

@@ -124,7 +124,8 @@ func (a *readAttempt) claimConn() {
 func (a *readAttempt) isSuperseded() bool { return errors.Is(context.Cause(a), errSuperseded) }
 
 // keepsHandshake reports whether the attempt's handshake may exceed handshakeTimeout. That holds for the oldest
-// attempt that waits for the endpoint, as long as further attempts can get past a frozen node.
+// attempt that waits for the endpoint, as long as further attempts can get past a frozen node. The attempt's own
+// timeout still applies.
 func (a *readAttempt) keepsHandshake() bool {
 	a.all.mu.Lock()
 	defer a.all.mu.Unlock()

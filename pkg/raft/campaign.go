@@ -8,7 +8,9 @@ package raft
 // quorum never lengthens the wait. The wait delays nothing but this member's next campaign: the election timer,
 // leaderAlive and a leader's quorum check keep the configured timeouts.
 
-// maxCampaignTimeouts is the most election timeouts that a member waits for one of an election's two syncs.
+// maxCampaignTimeouts is the most election timeouts that a member waits for one of an election's two syncs. The wait
+// doubles up to this limit. Saving a vote takes two fsyncs, so an fsync must take less than about three election
+// timeouts.
 const maxCampaignTimeouts = 8
 
 // campaignBackoff delays a member's next campaign while an election may still be waiting for disks.

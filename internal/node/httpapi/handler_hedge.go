@@ -29,7 +29,7 @@ const (
 	// staleFallbackAfter is how long a read with stale-if-error waits before it takes the local value.
 	staleFallbackAfter = time.Second
 	// maxForwardedPolls limits the long polls in the forwarding queue. A stale member wakes all its polls
-	// together, and plain reads must not wait behind thousands of them.
+	// together, and plain reads must not wait behind thousands of them. Further polls wait for their turn.
 	maxForwardedPolls = 32
 )
 

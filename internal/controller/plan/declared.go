@@ -12,7 +12,8 @@ import (
 
 // This file decides when the operator syncs spec.access.rules and spec.store.namespaces with the store. Package
 // declared runs the sync. A sync is no step of the plan, so that a right also ends while the operator is stalled
-// or restarts pods.
+// or restarts pods. An entry that the store refuses isn't InvalidSpec, because that would stop the renewal of
+// certificates.
 
 // syncErrorGrace is how long the last result stands while syncs fail, as they do during an election.
 const syncErrorGrace = 30 * time.Second

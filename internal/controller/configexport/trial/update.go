@@ -15,7 +15,8 @@ const (
 	// stallTime is how long an update may make no progress before it can count as blocked. Old pods take time to
 	// free their capacity.
 	stallTime = 45 * time.Second
-	// A workload without a trial that fails on both contents alternates between them, for these times.
+	// A workload without a trial that fails on both contents alternates between them, for these times. Staying on
+	// either would keep it down when only the other begins to work.
 	candidateTurn = 2 * time.Minute
 	stableTurn    = 30 * time.Second
 )

@@ -29,7 +29,7 @@ type Version struct {
 
 // Delta is a large value as edits of its base, an earlier version of the key that is kept
 // whole. Deltas form no chains, so every read takes one step. A base stays in memory until
-// its last delta is pruned.
+// its last delta is pruned. So a key's oldest base may outlive its own pruning, but never a purge.
 //
 // Only this process's memory depends on deltas: snapshots, hashes and limits see whole entries.
 type Delta struct {

@@ -8,7 +8,8 @@ import (
 )
 
 // PackedEntry is the in-memory form of an entry, without its key. A store holds millions, so each is one
-// allocation without pointers, which the garbage collector needn't scan. Nil is no entry.
+// allocation without pointers, which the garbage collector needn't scan. A higher GOGC would cost memory
+// instead. Nil is no entry.
 //
 //	ModRevision | ModRevision - CreateRevision | Version | TimeMillis | position | length of MediaType | MediaType | Value
 //

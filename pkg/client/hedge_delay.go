@@ -38,7 +38,7 @@ func (f *failover[T]) hedgeDelay() time.Duration {
 // handshakeGrace returns how much longer than the hedge delay the next attempt may wait for its TLS handshake. Only a
 // read whose member has died gets any, because all clients of that member now queue at the others. A read with
 // stale-if-error must not wait, and a deadline still leaves time for eight attempts. The price is a wait of up to
-// hedgeDelayQueued if the read then meets a frozen member.
+// handshakeTimeoutQueued if the read then meets a frozen member.
 func (f *failover[T]) handshakeGrace(ctx context.Context) time.Duration {
 	if f.call.writes() || f.call.staleIfError > 0 || !f.client.lostMember.Load() {
 		return 0

@@ -10,8 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
-// The node keeps a key's type for "put --value". A read by the command line would need the permission to read, and
-// would fill the audit log with refusals.
+// The node keeps a key's type for "put --value" and for curl. A read by the client would need the permission to
+// read, and would fill the audit log with refusals.
 
 // A retry searches replayVersionsMax versions of its key, and tries up to replayTypesMax media types.
 const (

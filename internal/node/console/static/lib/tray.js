@@ -6,10 +6,10 @@ import { readStorage, writeStorage } from './storage.js';
 import { peekKey, valueAt } from './store.js';
 import { sameValue } from './value.js';
 /** @import {Entry} from './store.js' */
+/** @import {Value} from './value.js' */
+
 // Browsers write session storage to disk, so the tray stores a value only after a read has shown that its key isn't
 // sensitive.
-
-/** @import {Value} from './value.js' */
 
 /**
  * A change to one key.

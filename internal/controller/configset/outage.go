@@ -16,8 +16,9 @@ import (
 // verdict Delivered outlasts an outage of the store. status.deliveredDigest records what that verdict was about. It
 // is kept while a change waits for the store, so that the rollback of that change is Ready again.
 //
-// Without the store, only the ConfigSet compares its sources with the delivered ones. The channel and the exports
-// ask only whether its last verdict was Delivered. So the result doesn't depend on the order of the reconciles.
+// Without the store, only the ConfigSet compares its sources with the delivered ones. The channel asks only
+// whether the ConfigSet's last verdict was Delivered, and an export compares its copy with its original. So the
+// result doesn't depend on the order of the reconciles.
 
 // outage returns the failure of this reconcile if the store was unavailable, and the last verdict may still hold.
 // Otherwise it returns the zero value.

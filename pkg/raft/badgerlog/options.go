@@ -118,7 +118,7 @@ func badgerOptions(dir string, logger badger.Logger) badger.Options {
 	o := badger.DefaultOptions(dir).WithLogger(logger)
 
 	// Where a file sync covers mapped writes, wal.sync provides durability more cheaply than Badger does. SyncWrites
-	// also syncs the empty value log, which doubles the cost of a write.
+	// also syncs the empty value log, which doubles the cost of a small write.
 	o = o.WithSyncWrites(!syncCoversMmap)
 	// A single writer can't conflict, and conflict detection costs memory for each written key.
 	o = o.WithDetectConflicts(false)

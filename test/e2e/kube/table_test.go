@@ -11,7 +11,8 @@ import (
 )
 
 // failuresFile is where the table of failures goes.
-var failuresFile = flag.String("failures", "", "on Kubernetes: write what came of each row of the failure matrix into this file, test/e2e/kube/results.md")
+var failuresFile = flag.String("failures", "",
+	"on Kubernetes: write what came of each row of the failure matrix into this file, test/e2e/kube/results.md")
 
 // These markers enclose the table in test/e2e/kube/results.md.
 const (
@@ -126,7 +127,8 @@ func TestEveryFailureOnKubernetesIsInItsTable(t *testing.T) {
 		isListed := strings.HasPrefix(lines[r.name], fmt.Sprintf("| %s | %s |", r.name, r.expected))
 		hasPassed := isListed && !strings.Contains(lines[r.name], failedCell)
 		if r.expected != "" && !hasPassed {
-			t.Errorf("want a line that %q passes and must: %s\nhave %q\nrun it with CONCLAVE_TIER=release FAILURES=test/e2e/kube/results.md test/e2e/kube.sh %q",
+			t.Errorf("want a line that %q passes and must: %s\nhave %q\n"+
+				"run it with CONCLAVE_TIER=release FAILURES=test/e2e/kube/results.md test/e2e/kube.sh %q",
 				r.name, r.expected, lines[r.name], r.name)
 		}
 	}

@@ -31,7 +31,7 @@ export async function readSchema(namespace, prefix) {
 }
 
 /**
- * Writes a schema if it is still at `revision`, where 0 means absent.
+ * Writes a schema if it is still at `revision`, where 0 means absent. Returns the node's warnings.
  * @param {string} namespace
  * @param {Schema} schema
  * @param {{dryRun?: boolean, signal?: AbortSignal}} [options]
@@ -40,8 +40,9 @@ export async function writeSchema(namespace, { prefix, revision, text }, { dryRu
   const headers = {
     'Content-Type': 'application/json', ...(revision ? { 'If-Match': `"${revision}"` } : { 'If-None-Match': '*' })
   };
-  await request(schemaPath(namespace, prefix),
+  const { warnings } = await request(schemaPath(namespace, prefix),
     { method: 'PUT', headers, query: dryRun ? { 'dry-run': 1 } : {}, body: text, signal });
+  return warnings;
 }
 
 /** @param {string} namespace @param {{prefix: string, revision: number}} schema */

@@ -155,10 +155,13 @@ class SchemaEditor {
     await sleep(CHECK_DELAY_MS);
     if (signal.aborted) return;
     setVisitState('schema', this.draft);
-    const problem = await writeSchema(this.context.namespace, this.draft, { dryRun: true, signal }).catch(Problem.from);
+    const result = await writeSchema(this.context.namespace, this.draft, { dryRun: true, signal }).catch(Problem.from);
     if (signal.aborted) return;
-    this.code.report(problem ? this.findingsOf(problem) : [],
-      !connection.stale && notice('ok', 'No stored key violates this schema.'));
+    /** @type {Finding[]} */
+    const findings = result instanceof Problem
+      ? this.findingsOf(result)
+      : result.map((message) => ({ tone: 'warn', title: 'Unknown keyword', message }));
+    this.code.report(findings, !connection.stale && notice('ok', 'No stored key violates this schema.'));
   }
 
   async save() {
@@ -167,16 +170,16 @@ class SchemaEditor {
     const { draft } = this;
     this.saveButton.ariaDisabled = 'true';
     this.checking.abort();
-    const problem = await writeSchema(namespace, draft).catch(Problem.from);
+    const result = await writeSchema(namespace, draft).catch(Problem.from);
     this.saveButton.ariaDisabled = null;
-    if (problem) {
-      const title = problem.outcome === 'unknown' ? 'The schema may have been saved' : 'Not saved';
+    if (result instanceof Problem) {
+      const title = result.outcome === 'unknown' ? 'The schema may have been saved' : 'Not saved';
       return this.code.report([
-        { tone: 'danger', title, message: 'This page keeps your text.' }, ...this.findingsOf(problem)
+        { tone: 'danger', title, message: 'This page keeps your text.' }, ...this.findingsOf(result)
       ]);
     }
     emit('change');
-    toast('Schema saved');
+    toast(result.length > 0 ? 'Schema saved with unknown keywords. Edit it to see them.' : 'Schema saved');
     if (!signal.aborted) {
       location.replace(link('schemas', namespace, draft.prefix.slice(0, draft.prefix.lastIndexOf('/') + 1)));
     }

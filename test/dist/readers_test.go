@@ -70,12 +70,15 @@ func TestReaderPackagesReadAValue(t *testing.T) {
 		run(t, dist, "mypy", "--strict", "--python-executable", "python3", "-c", pythonProgram)
 		run(t, app, "pip", "uninstall", "--yes", "conclave-reader")
 	}
-	for source, version := range map[string]string{
-		dist + "/conclave-reader-9.8.7.tgz": "9.8.7",
-		root + "/examples":                  sourceVersion,
-	} {
+	for row, version := range map[string]string{"An archive": "9.8.7", "A clone": sourceVersion} {
 		app := t.TempDir()
-		run(t, app, "npm", "install", "--prefix", app, "--install-links", source)
+		run(t, app, "ln", "-s", root, "CLONE")
+		run(t, app, "cp", dist+"/conclave-reader-9.8.7.tgz", "conclave-reader-VERSION.tgz")
+		run(t, app, "npm", "init", "--yes")
+		run(t, app, "sh", "-c", npmCommand(t, row))
+		// An image's build has the application's files, but not the clone.
+		run(t, app, "rm", "CLONE")
+		run(t, app, "npm", "ci")
 		checkOutput(t, "8", app, "node", "--input-type=module", "--eval", nodeProgram)
 		installed := filepath.Join(app, "node_modules", "conclave-reader")
 		checkOutput(t, version, installed, "node", "--print", "require('./package.json').version")
@@ -85,6 +88,17 @@ func TestReaderPackagesReadAValue(t *testing.T) {
 	run(t, checkout, "env", "DIST="+dist, "VERSION=v1.2.3-4-gabc-dirty", "tools/dist.sh", "readers")
 	untagged := sourceVersion + "+v1.2.3.4.gabc.dirty"
 	run(t, dist, "ls", "conclave_reader-"+untagged+"-py3-none-any.whl", "conclave-reader-"+untagged+".tgz")
+}
+
+// npmCommand returns the command in a row of the table of examples/README.md.
+func npmCommand(t *testing.T, row string) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(checkout, "examples/README.md"))
+	match := regexp.MustCompile(`(?m)^\| ` + row + " .*`(npm [^`]+)`").FindSubmatch(text)
+	if match == nil {
+		t.Fatalf("examples/README.md has no npm command for %q: %v", row, err)
+	}
+	return string(match[1])
 }
 
 func checkOutput(t *testing.T, want, dir, program string, args ...string) {

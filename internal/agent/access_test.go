@@ -28,7 +28,7 @@ func TestWithdrawnCredentialsBlockTheCopyAfterARestart(t *testing.T) {
 		})
 		second, err := build(o)
 		must(t, err)
-		must(t, second.copies.openFolder())
+		must(t, second.copies.openFolder(false))
 		if got := second.copies.denial != nil; got != blocked {
 			t.Errorf("%s: blocked = %v", cause, got)
 		}

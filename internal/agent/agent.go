@@ -128,6 +128,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 	if err := a.startTracker(); err != nil {
 		return 0, err
 	}
+	defer a.copies.unlock()
 	if a.destination != nil {
 		a.destination.removeStaged()
 	}
@@ -175,7 +176,7 @@ func (a *Agent) Run(ctx context.Context, c *client.Client, signals <-chan os.Sig
 
 // startTracker loads the marker files that the last run left next to the copy, and starts the verdict tracker.
 func (a *Agent) startTracker() error {
-	if err := a.copies.openFolder(); err != nil {
+	if err := a.copies.openFolder(a.options.Once); err != nil {
 		return fmt.Errorf("--copy: %w", err)
 	}
 	setup := verdict.Setup{

@@ -21,6 +21,8 @@ type receivedDocument struct {
 	// candidate is set if the document belongs to a release that is still being rolled out, and may be
 	// withdrawn.
 	candidate bool
+	// isDoubtful is set for a copy that may be from another store. It never becomes the agent's own copy.
+	isDoubtful bool
 }
 
 // apply validates a document, delivers it, schedules --on-change and updates the status.

@@ -45,6 +45,10 @@ type copies struct {
 	name                  copyName
 	// otherPath is a copy of another name in the same folder, which the agent only reads. It may be empty.
 	otherPath string
+	// otherIsDoubtful is set if otherPath may be from another store.
+	otherIsDoubtful bool
+	// unlock tells the other agents of the folder that this one has stopped.
+	unlock func()
 	// denial is the store's last 401 or 403. It forbids a start from any copy until a read succeeds again.
 	denial error
 	// savedState is the content of the marker files.
@@ -57,7 +61,7 @@ type loadedCopy struct {
 }
 
 func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
-	c := copies{log: log, source: source, fallbackPath: o.Fallback}
+	c := copies{log: log, source: source, fallbackPath: o.Fallback, unlock: func() {}}
 	if o.Copy != "" {
 		c.name = newCopyName(o, source)
 		c.ownPath = filepath.Join(o.Copy, c.name.fileName())
@@ -66,9 +70,18 @@ func newCopies(o Options, source client.CopySource, log *slog.Logger) copies {
 }
 
 // openFolder finds the agent's copies and reads its marker files. It creates the folder if that is missing.
-func (c *copies) openFolder() error {
+// With once, as in an init container, it leaves the markers of other names to the agent that reports.
+func (c *copies) openFolder(once bool) error {
 	if c.ownPath == "" {
 		return nil
+	}
+	if err := os.MkdirAll(filepath.Dir(c.ownPath), 0o700); err != nil {
+		return err
+	}
+	isNewName := lastWritten(c.ownPath).IsZero()
+	c.unlock = holdLock(c.ownPath + lockSuffix)
+	if isNewName && !once {
+		c.inheritMarkers()
 	}
 	c.removeOldCopies()
 	c.findOtherCopy()
@@ -76,7 +89,7 @@ func (c *copies) openFolder() error {
 	candidate, _ := os.ReadFile(c.ownPath + candidateSuffix) // A missing marker is empty.
 	failed, _ := os.ReadFile(c.ownPath + failedSuffix)
 	c.savedState = verdict.SavedState{CandidateETag: string(candidate), FailedETag: string(failed)}
-	return os.MkdirAll(filepath.Dir(c.ownPath), 0o700)
+	return nil
 }
 
 // loadDenial forbids a start from a copy if the marker file exists.
@@ -91,7 +104,7 @@ func (c *copies) loadDenial(marker string) {
 func (c *copies) load() (usable []loadedCopy, problems []error) {
 	for _, loaded := range []loadedCopy{
 		{receivedDocument{origin: "copy"}, c.ownPath},
-		{receivedDocument{origin: "copy"}, c.otherPath},
+		{receivedDocument{origin: "copy", isDoubtful: c.otherIsDoubtful}, c.otherPath},
 		{receivedDocument{origin: "fallback"}, c.fallbackPath},
 	} {
 		if loaded.path == "" {

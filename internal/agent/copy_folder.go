@@ -21,8 +21,15 @@ import (
 
 const copySuffix = ".copy"
 
-// copiesPerStoreMax limits the other agents' copies of one document and store that a starting agent keeps.
-const copiesPerStoreMax = 32
+// lockSuffix names an empty file next to the copy, which the agent locks for as long as it runs.
+const lockSuffix = ".lock"
+
+// A starting agent keeps the files of stoppedAgentsMax stopped agents of its document and store. It also keeps
+// those of every agent that runs, or has written within restartAllowance, and so may only be restarting.
+const (
+	stoppedAgentsMax = 32
+	restartAllowance = time.Hour
+)
 
 // A copyName identifies an agent's copy. Each field is a hash.
 type copyName struct {
@@ -80,8 +87,13 @@ func (n copyName) sameReaderFlag() string {
 	return n.fileName()
 }
 
-// unnamed returns the file that all agents up to 0.8.0 share. Its markers of a crash are ignored, because they may
-// belong to an agent that still runs.
+// sameArguments returns the pattern for the copies that were saved with this store and --reader on any host.
+func (n copyName) sameArguments() string {
+	n.reader = "*"
+	return n.fileName()
+}
+
+// unnamed returns the file that all agents up to 0.8.0 share.
 func (n copyName) unnamed() string { return n.document + copySuffix }
 
 // findOtherCopy chooses the copy of another name that the agent may start from. It never chooses a copy whose
@@ -90,7 +102,8 @@ func (c *copies) findOtherCopy() {
 	own, err := client.ReadCopy(c.ownPath)
 	if err == nil {
 		// An init container and a sidecar write the same file, and neither must take it back to older values.
-		for _, other := range c.readOthers(c.name.sameStore()) {
+		// Nor must an agent that has run as 0.8.0 in between.
+		for _, other := range c.readOthers(c.name.sameStore(), c.name.unnamed()) {
 			if other.ClusterID == own.ClusterID && other.Revision > own.Revision {
 				c.otherPath = other.path
 				return
@@ -100,7 +113,7 @@ func (c *copies) findOtherCopy() {
 	}
 
 	// A change of name must not lift a denial. So take over the inherited copy's denial, and any later one.
-	c.otherPath = c.inheritedCopy()
+	c.otherPath, c.otherIsDoubtful = c.inheritedCopy()
 	if c.otherPath != "" {
 		c.loadDenial(c.otherPath + deniedSuffix)
 	}
@@ -113,28 +126,83 @@ func (c *copies) findOtherCopy() {
 	}
 }
 
-// inheritedCopy returns the path of the copy that stands in for the agent's missing one, or "".
-func (c *copies) inheritedCopy() string {
+// inheritedCopy returns the path of the copy that stands in for the agent's missing one, or "". The copy is
+// doubtful if it may be another store's: while no node answers, nothing tells that from changed endpoints.
+func (c *copies) inheritedCopy() (path string, isDoubtful bool) {
 	others := c.readOthers(c.name.sameStore())
 	if len(others) > 0 {
-		return others[0].path
+		return others[0].path, false
 	}
-	others = c.readOthers(c.name.sameReaderFlag())
-	if len(others) == 0 {
+	// An agent that still runs with other endpoints is a neighbour, and not this agent's earlier run.
+	isNeighbour := func(other loadedCopy) bool { return isLocked(other.path + lockSuffix) }
+	others = c.readOthers(c.name.sameReaderFlag(), c.name.unnamed())
+	if slices.ContainsFunc(others, isNeighbour) {
 		others = c.readOthers(c.name.unnamed())
 	}
-	// If the copies are from several clusters, nothing says to which of them the agent's endpoints lead.
-	isOtherCluster := func(other loadedCopy) bool { return other.ClusterID != others[0].ClusterID }
-	if len(others) == 0 || slices.ContainsFunc(others, isOtherCluster) {
-		return ""
+	// If the copies are from several clusters, nothing says to which of them the agent's endpoints lead. The oldest
+	// releases recorded no cluster.
+	isOtherCluster := func(other loadedCopy) bool {
+		return other.ClusterID != "" && other.ClusterID != others[0].ClusterID
 	}
-	return others[0].path
+	if len(others) == 0 || slices.ContainsFunc(others, isOtherCluster) {
+		return "", false
+	}
+	return others[0].path, true
+}
+
+// inheritMarkers takes over the record of a crash from an earlier run under another name: from 0.8.0, or from a
+// container with another host name. It moves the files, so that one crash counts against only one agent.
+// 0.8.0 holds no lock, so its markers count even while it runs, as they do for another agent of 0.8.0.
+func (c *copies) inheritMarkers() {
+	earlierRuns := c.stoppedAgents(c.name.sameArguments())
+	earlierRuns = append(earlierRuns, filepath.Join(filepath.Dir(c.ownPath), c.name.unnamed()))
+	for _, path := range earlierRuns {
+		failedErr := os.Rename(path+failedSuffix, c.ownPath+failedSuffix)
+		candidateErr := os.Rename(path+candidateSuffix, c.ownPath+candidateSuffix)
+		if failedErr == nil || candidateErr == nil {
+			return
+		}
+	}
+}
+
+// stoppedAgents returns the copies' paths for the agents that match a pattern and no longer run, the most recently
+// active first. An agent that has only run a candidate has no file at that path.
+func (c *copies) stoppedAgents(pattern string) []string {
+	var paths []string
+	written := map[string]time.Time{}
+	for _, lock := range c.listFiles(pattern + lockSuffix) {
+		path := strings.TrimSuffix(lock, lockSuffix)
+		if path != c.ownPath && !isLocked(lock) {
+			paths = append(paths, path)
+			written[path] = lastWritten(path)
+		}
+	}
+	slices.SortFunc(paths, func(a, b string) int { return written[b].Compare(written[a]) })
+	return paths
+}
+
+// filesOf returns a copy and the files next to it. It omits the marker of a denial, which must outlast them.
+func filesOf(copyPath string) []string {
+	return []string{copyPath, copyPath + candidateSuffix, copyPath + failedSuffix, copyPath + lockSuffix}
+}
+
+// lastWritten returns when an agent last wrote one of its files, or the zero time if it has none.
+func lastWritten(copyPath string) time.Time {
+	var times []time.Time
+	for _, path := range filesOf(copyPath) {
+		times = append(times, modTime(path))
+	}
+	return slices.MaxFunc(times, time.Time.Compare)
 }
 
 // readOthers returns the intact copies of other names that match a pattern, newest first, without their documents.
-func (c *copies) readOthers(pattern string) []loadedCopy {
+func (c *copies) readOthers(patterns ...string) []loadedCopy {
+	var paths []string
+	for _, pattern := range patterns {
+		paths = append(paths, c.listFiles(pattern)...)
+	}
 	var others []loadedCopy
-	for _, path := range c.listFiles(pattern) {
+	for _, path := range paths {
 		saved, err := client.ReadCopy(path)
 		if err != nil {
 			continue
@@ -146,12 +214,21 @@ func (c *copies) readOthers(pattern string) []loadedCopy {
 	return others
 }
 
-// removeOldCopies keeps changing names from filling the folder. An agent whose copy is removed inherits a newer one.
+// removeOldCopies keeps changing names from filling the folder. An agent whose copy is removed inherits the newest
+// one, which always stays.
 func (c *copies) removeOldCopies() {
-	others := c.readOthers(c.name.sameStore())
-	for _, old := range others[min(len(others), copiesPerStoreMax):] {
-		for _, suffix := range []string{"", candidateSuffix, failedSuffix} {
-			_ = os.Remove(old.path + suffix) // A file that stays only takes space.
+	stopped := c.stoppedAgents(c.name.sameStore())
+	if len(stopped) <= stoppedAgentsMax {
+		return
+	}
+	saved := c.readOthers(c.name.sameStore())
+	for _, old := range stopped[stoppedAgentsMax:] {
+		isNewestCopy := len(saved) > 0 && saved[0].path == old
+		if isNewestCopy || time.Since(lastWritten(old)) < restartAllowance {
+			continue
+		}
+		for _, path := range filesOf(old) {
+			_ = os.Remove(path) // A file that stays only takes space.
 		}
 	}
 }

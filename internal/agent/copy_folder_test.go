@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/conclave-dev/conclave/internal/agent/verdict"
 	"github.com/conclave-dev/conclave/pkg/client"
@@ -25,6 +26,7 @@ func (id agentIdentity) start(t *testing.T, folder string) *copies {
 	}
 	a.SetStore(id.store)
 	must(t, a.startTracker())
+	t.Cleanup(a.copies.unlock)
 	return &a.copies
 }
 
@@ -64,7 +66,7 @@ func TestSharedFolderChoosesCopy(t *testing.T) {
 	} {
 		folder := filepath.Join(t.TempDir(), "[copies]")
 		for revision, id := range c.earlier {
-			id.save(t, folder, revision)
+			id.save(t, folder, revision).unlock()
 		}
 		if got := newestDocument(c.next.start(t, folder)); got != c.want {
 			t.Errorf("%s: the agent starts from %q, want %q", name, got, c.want)
@@ -114,17 +116,79 @@ func TestNamedAgentStartsFromUnnamedCopy(t *testing.T) {
 	}
 }
 
+func TestRenamedAgentRemembersCrash(t *testing.T) {
+	state := verdict.SavedState{CandidateETag: "candidate", FailedETag: "stable"}
+	for _, isUpgrade := range []bool{false, true} {
+		folder := t.TempDir()
+		onHost := func(host string) *copies { return agentIdentity{"prod", "", host}.start(t, folder) }
+		first := onHost("first")
+		if isUpgrade {
+			first.ownPath = filepath.Join(folder, first.name.unnamed())
+		}
+		must(t, first.saveState(state))
+		first.unlock()
+		if got := onHost("second").savedState; got != state {
+			t.Errorf("upgrade %v: the next run starts with %v, want %v", isUpgrade, got, state)
+		}
+		if got := onHost("third").savedState; got != (verdict.SavedState{}) {
+			t.Errorf("upgrade %v: a neighbour starts with %v, want no crash", isUpgrade, got)
+		}
+	}
+}
+
+func TestSharedFolderDoubtsOtherEndpoints(t *testing.T) {
+	folder := t.TempDir()
+	prod := agentIdentity{"prod", "", ""}
+	neighbour := agentIdentity{"test", "", ""}.save(t, folder, 1)
+	if got := newestDocument(prod.start(t, folder)); got != "" {
+		t.Errorf("the agent starts from its running neighbour's copy %q", got)
+	}
+	neighbour.unlock()
+	a := &Agent{copies: *prod.start(t, folder)}
+	saved, _ := a.copies.load()
+	if len(saved) != 1 || !saved[0].isDoubtful {
+		t.Fatalf("got the copies %v, want a doubtful one", saved)
+	}
+	must(t, a.saveDocument(saved[0].receivedDocument))
+	if exists(a.copies.ownPath) {
+		t.Error("the doubtful copy became the agent's own")
+	}
+}
+
+func TestSecondUpgradeStartsFromNewerCopy(t *testing.T) {
+	folder := t.TempDir()
+	id := agentIdentity{"prod", "a", ""}
+	c := id.save(t, folder, 2)
+	must(t, os.Rename(c.ownPath, filepath.Join(folder, c.name.unnamed())))
+	id.save(t, folder, 1)
+	if got := newestDocument(id.start(t, folder)); got != "prod 2" {
+		t.Errorf("the agent starts from %q, want prod 2", got)
+	}
+}
+
 func TestChangingNamesLeaveLimitedCopies(t *testing.T) {
 	folder := t.TempDir()
 	otherStore := agentIdentity{"test", "", ""}.save(t, folder, 1)
-	for revision := range copiesPerStoreMax + 3 {
-		agentIdentity{"prod", "", fmt.Sprint(revision)}.save(t, folder, revision)
+	otherStore.unlock()
+	running := agentIdentity{"prod", "running", ""}.save(t, folder, 0)
+	const stopped = stoppedAgentsMax + 3
+	for revision := range stopped {
+		agentIdentity{"prod", "", fmt.Sprint(revision)}.save(t, folder, revision).unlock()
 	}
-	c := agentIdentity{"prod", "", "0"}.start(t, folder)
-	if got := len(c.listFiles(c.name.sameStore())); got != copiesPerStoreMax || !exists(otherStore.ownPath) {
-		t.Errorf("%d copies remain, want %d and the other store's", got, copiesPerStoreMax)
+	if got := len(running.listFiles(running.name.sameStore())); got != stopped {
+		t.Errorf("%d recent copies remain, want all %d", got, stopped)
 	}
-	if got, want := newestDocument(c), fmt.Sprint("prod ", copiesPerStoreMax+2); got != want {
+	for _, path := range append(running.listFiles("*"), running.ownPath) {
+		must(t, os.Chtimes(path, time.Time{}, modTime(path).Add(-2*restartAllowance)))
+	}
+	c := agentIdentity{"prod", "", "new"}.start(t, folder)
+	if got := len(running.listFiles(c.name.sameStore())); got != stoppedAgentsMax {
+		t.Errorf("%d old copies remain, want %d", got, stoppedAgentsMax)
+	}
+	if !exists(otherStore.ownPath) || !exists(running.ownPath) {
+		t.Error("the copy of another store or of a running agent is gone")
+	}
+	if got, want := newestDocument(c), fmt.Sprint("prod ", stopped-1); got != want {
 		t.Errorf("the agent starts from %q, want %q", got, want)
 	}
 }

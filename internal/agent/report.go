@@ -136,7 +136,7 @@ func (a *Agent) reportStartFailure() {
 // rollout's candidate may still be withdrawn, so it must not replace that copy. Only its ETag is saved, with the
 // tracker's state, so that the next run can tell if this one crashed with it.
 func (a *Agent) saveDocument(document receivedDocument) error {
-	if !document.candidate {
+	if !document.candidate && !document.isDoubtful {
 		if err := a.copies.save(document.Copy); err != nil {
 			return err
 		}

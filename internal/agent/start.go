@@ -112,6 +112,10 @@ func (a *Agent) applyCopy(ctx context.Context) bool {
 		})
 		if err == nil {
 			a.log.Warn("starting from a copy", "file", loaded.path, "age", time.Since(loaded.Time).Round(time.Second))
+			if loaded.isDoubtful {
+				a.log.Warn("the copy was saved with other endpoints or by an older agent, so it may be another store's; "+
+					"if so, stop the agent, and give it its own --copy folder", "cluster", loaded.ClusterID)
+			}
 			return true
 		}
 		a.log.Warn("ignoring a copy", "error", fmt.Errorf("%s: %w", loaded.path, err))

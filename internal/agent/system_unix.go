@@ -46,6 +46,33 @@ func lockDirectory(name string) (unlock func()) {
 	return func() { _ = dir.Close() }
 }
 
+// holdLock creates a file, and holds a shared lock on it until unlock is called or the process ends. If that
+// fails, as in a read-only folder, it continues without the lock.
+func holdLock(name string) (unlock func()) {
+	file, err := os.OpenFile(name, os.O_RDONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return func() {}
+	}
+	_ = syscall.Flock(int(file.Fd()), syscall.LOCK_SH)
+	return func() { closeLock(file) }
+}
+
+// isLocked reports whether a process may be holding the lock of holdLock.
+func isLocked(name string) bool {
+	file, err := os.OpenFile(name, os.O_RDWR, 0) // NFS grants an exclusive lock only to a writer.
+	if err != nil {
+		return os.IsPermission(err) // The file is another user's.
+	}
+	defer closeLock(file)
+	return syscall.Flock(int(file.Fd()), syscall.LOCK_EX|syscall.LOCK_NB) != nil
+}
+
+// closeLock unlocks a file before it closes it, because a child that is just starting shares the descriptor.
+func closeLock(file *os.File) {
+	_ = syscall.Flock(int(file.Fd()), syscall.LOCK_UN)
+	_ = file.Close()
+}
+
 // reapOrphans reaps every exited child until stop is called, if the agent is PID 1.
 func (s *processes) reapOrphans() (stop func()) {
 	if os.Getpid() != 1 {

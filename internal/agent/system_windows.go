@@ -21,6 +21,29 @@ func (*process) groupRuns() bool { return false }
 
 func lockDirectory(string) (unlock func()) { return func() {} }
 
+// holdLock creates a file, and keeps it open until unlock is called or the process ends.
+func holdLock(name string) (unlock func()) {
+	file, err := os.OpenFile(name, os.O_RDONLY|os.O_CREATE, 0o600)
+	if err != nil {
+		return func() {}
+	}
+	return func() { _ = file.Close() }
+}
+
+// isLocked reports whether a process may have a file open, by opening it without sharing.
+func isLocked(name string) bool {
+	path, err := syscall.UTF16PtrFromString(name)
+	if err != nil {
+		return false
+	}
+	handle, err := syscall.CreateFile(path, syscall.GENERIC_READ, 0, nil, syscall.OPEN_EXISTING, 0, 0)
+	if err != nil {
+		return !os.IsNotExist(err)
+	}
+	_ = syscall.CloseHandle(handle)
+	return false
+}
+
 // terminal needs no state, because all processes of a console can read it.
 type terminal struct{}
 

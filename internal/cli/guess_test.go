@@ -31,6 +31,7 @@ func TestGuessedCommandsGetAHint(t *testing.T) {
 		"delete pay db/ --prefix": "conclave delete NAMESPACE --prefix PREFIX/",
 		"apply -f a.yaml":         "conclave import NAMESPACE PATH",
 		"import pay -f a.yaml":    "conclave import NAMESPACE PATH",
+		"rollout undo pay":        "conclave revert NAMESPACE",
 		"rollout history pay":     "conclave log",
 	} {
 		got := g.want(guess, "", exitUsage, hint)
@@ -38,6 +39,8 @@ func TestGuessedCommandsGetAHint(t *testing.T) {
 			t.Errorf("%s prints %q, want neither the value nor advice to store a flag", guess, got.err)
 		}
 	}
+	g.want("put pay/color blue --value x", "", exitOK, "warning: NAMESPACE has a slash")
+	g.want("put pay/a -5", "", exitUsage, "conclave put NAMESPACE KEY --value VALUE")
 	for _, value := range []string{"@a.yaml", "-", "--dry-run"} {
 		g.want("put pay a --value "+value, "", exitOK, "warning: --value takes")
 	}
@@ -87,6 +90,9 @@ func TestSchemaCommandsTakeYAMLAndWarn(t *testing.T) {
 	g.save("schema.yaml", schema)
 	g.want("schema set pay app/ schema.yaml", "", exitOK, warning)
 	g.want("schema set pay app/ -", schema, exitOK, warning)
+	for _, failedDownload := range []string{"404: Not Found", "error: not found"} {
+		g.want("schema set pay app/ -", failedDownload, exitFailure, "no keyword of a schema")
+	}
 	g.want("put pay app/a.yaml -", "size: 0", exitOK, "")
 	g.want("render pay --key app/a.yaml --schema schema.yaml", "", exitOK, warning)
 	g.want("check shop - --strict", setWithSchemas("a.yaml: 'size: 0'", ".: '"+schema+"'"), exitOK, warning)

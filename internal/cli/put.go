@@ -89,6 +89,9 @@ func runPut(ctx context.Context, env *command.Env, opts *putOptions) (err error)
 	if p.source, err = command.ReadValue(env, opts.file, opts.value); err != nil {
 		return err
 	}
+	if strings.Contains(opts.namespace, "/") {
+		env.Warnf("NAMESPACE has a slash, so the rest of it becomes the start of KEY; separate the two with a space")
+	}
 	if opts.key != command.Trim(opts.key) {
 		env.Warnf("key %q starts or ends with white space", opts.key)
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/cli/command"
 	"github.com/conclave-dev/conclave/internal/format/exchange"
+	"github.com/conclave-dev/conclave/internal/format/schemalint"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
@@ -79,11 +80,23 @@ func runSchemaPut(ctx context.Context, env *command.Env, opts *schemaPutOptions)
 
 // schemaToStore returns a schema file as JSON. JSON keeps its layout, also if it needs another encoding.
 func schemaToStore(in command.Input) ([]byte, error) {
+	if json.Valid(in.Data) {
+		return in.Data, nil
+	}
 	decoded, err := textfile.DecodeJSON(in.Name, in.Data)
-	if err == nil && !json.Valid(in.Data) {
+	if err == nil {
 		return decoded, nil
 	}
-	return exchange.SchemaAsJSON(in.Name, in.Data)
+	converted, err := exchange.SchemaAsJSON(in.Name, in.Data)
+	if err != nil {
+		return nil, err
+	}
+	// A failed download, such as "404: Not Found", is valid YAML. It must not replace a schema.
+	if schemalint.HasOnlyUnknownKeywords(converted) {
+		return nil, fmt.Errorf(`%s has no keyword of a schema at its top level, such as "type"; check what produced it`,
+			in.Name)
+	}
+	return converted, nil
 }
 
 type schemaGetOptions struct {

@@ -95,6 +95,7 @@ var Habits = []Habit{
 	{Command, "conclave", "watch tail follow", toWatch},
 	{Command, "conclave", "history versions revisions", toHistory},
 	{Command, "conclave", "undelete undo restore rollback", toUndo + "\n" + toRollBack},
+	{Command, "rollout", "undo", "Without a channel, undo the write itself. " + toUndo},
 	{Command, "conclave", "destroy", toDelete + "\nTo erase old values too, see: {conclave} purge --help"},
 	{Command, "conclave", "cp copy mv move rename",
 		"To copy a key, run: {conclave} get NAMESPACE KEY > FILE && {conclave} put NAMESPACE NEW_KEY FILE"},
@@ -157,6 +158,10 @@ var Habits = []Habit{
 	{Path, "PUT,POST", "kv keys secret v2/keys", putURL},
 	{Path, "DELETE", "kv keys secret v2/keys", deleteURL},
 	{Path, "", "kv keys secret v2/keys list", listURL + "; " + getURL + "; list the namespaces with GET /v1/namespaces"},
+	{Path, "PUT,POST", "namespaces", "the first write creates a namespace; " + putURL +
+		"; attach a schema with PUT /v1/schemas/{namespace}/{prefix} and Content-Type: application/json"},
+	{Path, "DELETE", "namespaces", deleteURL},
+	{Path, "", "namespaces", listURL + "; " + watchURL + "; list revisions with GET /v1/history/{namespace}/{key}"},
 	{Path, "", "v3/kv", putURL + "; " + listURL},
 	{Path, "", "render", "read one file with GET /v1/render/{namespace}?key={key}; " + renderURL},
 	{Path, "", "watch v3/watch", watchURL},

@@ -110,7 +110,7 @@ func explainUnknownFlag(cmd *cobra.Command, unknown *pflag.NotExistError) error 
 		case len(letters) > maxQuotedFlagBytes:
 			return argumentError{errors.New("unknown flag with a single dash")}
 		case isNumber:
-			return fmt.Errorf("unknown flag %s; to pass it as the value, use --value %[1]s", word)
+			return argumentError{fmt.Errorf("unknown flag %s; to pass it as the value, use --value %[1]s", word)}
 		}
 		return argumentError{fmt.Errorf("unknown flag %s", word)}
 	}

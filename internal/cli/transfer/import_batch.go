@@ -173,6 +173,8 @@ func (i *importer) stopAdvice(err error) string {
 		return "this dry run wrote nothing and checked no later key"
 	case command.IsPermanentRejection(err) && !errors.Is(err, client.ErrChanged):
 		return "earlier writes stay. Fix the cause, check with --dry-run, and import again; --atomic writes all keys or none"
+	case errors.Is(err, context.DeadlineExceeded):
+		return "run it again to go on; on a slow link, raise --timeout"
 	}
 	return "run it again to go on"
 }

@@ -33,6 +33,16 @@ func Warnings(schemaJSON []byte) []string {
 	return l.warnings
 }
 
+// HasOnlyUnknownKeywords reports whether a JSON object has members, of which none is a keyword.
+func HasOnlyUnknownKeywords(schemaJSON []byte) bool {
+	var root map[string]json.RawMessage
+	if json.Unmarshal(schemaJSON, &root) != nil {
+		return false
+	}
+	isPresent := func(keyword string) bool { return root[keyword] != nil }
+	return len(root) > 0 && !slices.ContainsFunc(keywords, isPresent)
+}
+
 // linter holds the state of one call of Warnings.
 type linter struct {
 	// referenced has each name in the path of a $ref. It is true if a path ends with the name.

@@ -23,6 +23,8 @@ type Request struct {
 	AllowAnonymous bool
 	// Changes is set if the request may change the store. It is false for reads and dry runs.
 	Changes bool
+	// IsFormPut is set for a PUT with the media type that curl -d sends. The key may be stored with another type.
+	IsFormPut bool
 	// Reason goes into the history of a write.
 	Reason string
 	// Release or Channel names what the request changes. The audit log records it with Method.

@@ -80,7 +80,7 @@ func (c *Call) probableMistakes(namespace string, old *config.Entry, value docum
 // joinsLines reports whether curl -d replaces several lines with one, in any format but JSON. It returns false if the
 // caller may not read the key.
 func (c *Call) joinsLines(namespace string, old *config.Entry, value document.Part) bool {
-	if old == nil || value.MediaType != textfile.FormType || textfile.HasLineBreak(value.Value) {
+	if old == nil || !c.request.IsFormPut || textfile.HasLineBreak(value.Value) {
 		return false
 	}
 	if isBlank(value.Value) || json.Valid(value.Value) {

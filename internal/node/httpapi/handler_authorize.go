@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/identity"
 	"github.com/conclave-dev/conclave/internal/node/problem"
@@ -67,6 +68,7 @@ func newGateRequest(row *route, w http.ResponseWriter, r *http.Request, to targe
 		return request, nil
 	}
 
+	request.IsFormPut = r.Method == http.MethodPut && r.Header.Get("Content-Type") == textfile.FormType
 	var err error
 	if request.Reason, err = readReason(r.Header); err != nil {
 		return request, err

@@ -85,6 +85,13 @@ func TestJoinedLinesWarnInWritesAndRenders(t *testing.T) {
 	a := newAPI(t, nil)
 	a.put("hosts", "a\nb\n")
 	a.do(upload("hosts", textfile.FormType, "ab")).wantWarning(t, "curl -T")
+	// These still parse as YAML, so the key keeps its type.
+	for _, file := range []string{"debug: false\n# for now\n", "hosts:\n- a\n"} {
+		a.do(upload("kept.yaml", "application/yaml", file))
+		joined := strings.ReplaceAll(file, "\n", "")
+		a.do(upload("kept.yaml?dry-run=1", textfile.FormType, joined)).wantWarning(t, "curl -T")
+		a.do(upload("kept.yaml", textfile.FormType, joined)).wantWarning(t, "curl -T")
+	}
 }
 
 func TestWriteWarningsFitTheBufferOfNginx(t *testing.T) {
@@ -120,6 +127,9 @@ func TestGuessedURLsGetAHint(t *testing.T) {
 		"GET /v1/render/pay/app.yaml":  "GET /v1/render/pay?key=app.yaml",
 		"GET /v1/watch/pay/db/":        "GET /v1/watch/pay?prefix=db/",
 		"GET /v1/secret/data/a":        "GET /v1/kv/{namespace}/{key}",
+		"POST /v1/namespaces":          "the first write creates",
+		"GET /v1/namespaces/a/keys":    "GET /v1/keys/{namespace}",
+		"PUT /v1/namespaces/a/schema":  "PUT /v1/schemas/",
 		"GET /v1/status/leader":        "GET /v1/cluster",
 		"GET /v1/schema/pay":           "/v1/schemas/{namespace}",
 	} {

@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -64,10 +65,10 @@ func (c *Call) probableMistakes(namespace string, old *config.Entry, value docum
 	if looksJoined || c.joinsLines(namespace, old, value) {
 		mistakes = append(mistakes, textfile.JoinedWarning)
 	}
-	if mistake := wrappedValueMistake(value, format); mistake != "" {
+	changesType := old != nil && old.MediaType != value.MediaType
+	if mistake := wrappedValueMistake(value, format, old == nil || changesType); mistake != "" {
 		mistakes = append(mistakes, mistake)
 	}
-	changesType := old != nil && old.MediaType != value.MediaType
 	if changesType && isStructured(old.MediaType) && !isStructured(value.MediaType) {
 		lost := document.FileFormat(document.Part{MediaType: old.MediaType})
 		mistakes = append(mistakes, fmt.Sprintf("loses the media type %s, so a render of its folder has the value as a string; "+
@@ -90,20 +91,37 @@ func (c *Call) joinsLines(namespace string, old *config.Entry, value document.Pa
 	return hadSeveralLines && c.May(access.Need{Right: access.Read, Namespace: namespace, Name: value.Key})
 }
 
-// wrappedValueMistake describes a body that wraps or names the intended value, or returns "".
-func wrappedValueMistake(value document.Part, format document.Format) string {
+// wrappedValueMistake describes a body that wraps or names the intended value, or returns "". isNewType is set if
+// the key is new or changes its media type, so a JSON value that is meant to look like a wrapper gets one warning.
+func wrappedValueMistake(value document.Part, format document.Format, isNewType bool) string {
 	isForm := value.MediaType == textfile.FormType && format == ""
 	switch {
 	case strings.HasPrefix(value.MediaType, "multipart/form-data"):
 		return remedy.Hint(remedy.Body, "", "multipart")
 	case isForm && bytes.HasPrefix(value.Value, []byte("value=")):
 		return remedy.Hint(remedy.Body, "", "value=")
-	case isForm && bytes.HasPrefix(value.Value, []byte(`{"data":`)):
+	case isForm && wrapperStart.Match(value.Value), isNewType && isOnlyWrapper(value):
 		return remedy.Hint(remedy.Body, "", "data")
 	case format != "" && string(value.Value) == path.Base(value.Key):
 		return remedy.Hint(remedy.Body, "", "name")
 	}
 	return ""
+}
+
+// wrapperStart matches the start of the JSON objects in which other stores' APIs take a value.
+var wrapperStart = regexp.MustCompile(`^\{\s{0,16}"(data|value)" ?:`)
+
+// maxWrapperBytes bounds the values that isOnlyWrapper parses.
+const maxWrapperBytes = 4 << 10
+
+// isOnlyWrapper reports whether a key that isn't named like a file holds a wrapper with no other field.
+func isOnlyWrapper(value document.Part) bool {
+	if len(value.Value) > maxWrapperBytes || path.Ext(value.Key) != "" || !wrapperStart.Match(value.Value) {
+		return false
+	}
+	var fields map[string]json.RawMessage
+	err := json.Unmarshal(value.Value, &fields)
+	return err == nil && len(fields) == 1
 }
 
 // warnOfKeywords adds a Conclave-Warning for each unknown keyword of a valid schema.

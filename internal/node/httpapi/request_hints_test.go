@@ -43,6 +43,10 @@ func TestPutKeepsTheTypeOrWarns(t *testing.T) {
 		{"text", "text/plain", form, "false", form, ""},
 		{"text", "text/plain", form, "value=1", form, "including value="},
 		{"text", "text/plain", form, `{"data":{}}`, form, "wrapper"},
+		{"text", "text/plain", form, `{ "value": "blue" }`, form, "wrapper"},
+		{"text", "text/plain", json, `{"value":"blue"}`, json, "wrapper"},
+		{"text", "text/plain", json, `{"value":1,"unit":"s"}`, json, ""},
+		{"flag", json, json, `{"value":true}`, json, ""},
 		{"text", "text/plain", "multipart/form-data", "--x", "multipart/form-data", "curl -F"},
 		{"a.yaml", yaml, form, "a.yaml", yaml, "a file's name"},
 	} {

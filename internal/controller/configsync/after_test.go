@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // environments is a fixture with the ConfigChannels staging and prod, and one ConfigSet that waits for prod.
@@ -114,9 +115,10 @@ func (e *environments) read(t *testing.T, name string, log *deliveries) {
 	})
 }
 
-// afterStaging follows a good and a bad change of base/, with a reader in each environment.
-func (k *kube) afterStaging(t *testing.T) {
-	e := k.newEnvironments(t, firstKeys)
+// TestAfterWaitsForStaging follows a good and a bad change of base/, with a reader in each environment.
+func TestAfterWaitsForStaging(t *testing.T) {
+	tier.Long(t)
+	e := sharedKube(t).newEnvironments(t, firstKeys)
 	log := new(deliveries)
 	for _, name := range []string{"staging", "prod"} {
 		e.read(t, name, log)
@@ -137,8 +139,9 @@ func (k *kube) afterStaging(t *testing.T) {
 	e.equal("prod got the bad value", strings.Contains(log.String(), "prod A=bad"), false)
 }
 
-func (k *kube) afterRows(t *testing.T) {
-	e := k.newEnvironments(t, firstKeys)
+func TestAfterWithEachKindOfChange(t *testing.T) {
+	tier.Long(t)
+	e := sharedKube(t).newEnvironments(t, firstKeys)
 	// A change of prod's own layer doesn't wait.
 	set := e.push("base/a: one, staging/s: one, prod/p: two")
 	e.promote("prod")
@@ -190,8 +193,9 @@ func (k *kube) afterRows(t *testing.T) {
 	e.await(set, "Delivered")
 }
 
-func (k *kube) afterMistakes(t *testing.T) {
-	e := k.newEnvironments(t, firstKeys)
+func TestAfterReportsMistakes(t *testing.T) {
+	tier.Long(t)
+	e := sharedKube(t).newEnvironments(t, firstKeys)
 	e.prod = e.await(e.environment("prod", "after: preview"), "Synced", "preview")
 	set := e.push("base/a: two, staging/s: one, prod/p: one")
 	e.await(e.prod, "AfterInvalid", "preview", "doesn't have")
@@ -213,8 +217,9 @@ func (k *kube) afterMistakes(t *testing.T) {
 	e.await(outsider, "Synced", "may not read")
 }
 
-func (k *kube) afterChain(t *testing.T) {
-	e := k.newEnvironments(t, firstKeys)
+func TestAfterInChainOfThree(t *testing.T) {
+	tier.Long(t)
+	e := sharedKube(t).newEnvironments(t, firstKeys)
 	e.await(e.environment("dev", ""), "Synced")
 	e.await(e.environment("staging", "after: dev"), "Synced")
 	set := e.push("base/a: bad, staging/s: one, prod/p: one")
@@ -228,10 +233,11 @@ func (k *kube) afterChain(t *testing.T) {
 	e.await(set, "Delivered")
 }
 
-func (k *kube) overriddenFields(t *testing.T) {
+func TestAfterReportsOverriddenFields(t *testing.T) {
+	tier.Long(t)
 	const overlays = `staging/app.yaml: "db: {pool: 4, tls: null, retries: 5}", staging/app.properties: "log.level=debug",
 		staging/motd: staging, staging/secret/db.json: '{"name": 1}', prod/p: one, `
-	e := k.newEnvironments(t, overlays+`base/app.yaml: "db: {pool: 8, host: a, tls: {version: 2}, retries: 1}",
+	e := sharedKube(t).newEnvironments(t, overlays+`base/app.yaml: "db: {pool: 8, host: a, tls: {version: 2}, retries: 1}",
 		base/app.properties: "log.level=info", base/motd: hello, base/secret/db.json: '{"name": 2}'`)
 	_, err := e.store.PutAccess(t.Context(), e.pay, &access.Document{Sensitive: []string{"app/base/secret/"}},
 		store.AccessOptions{})
@@ -254,8 +260,9 @@ func (k *kube) overriddenFields(t *testing.T) {
 	eventually(t, "app/base/app.yaml /db/retries", fields)
 }
 
-func (k *kube) emptiedLayer(t *testing.T) {
-	e := k.newEnvironments(t, firstKeys)
+func TestChannelRefusesEmptiedLayer(t *testing.T) {
+	tier.Long(t)
+	e := sharedKube(t).newEnvironments(t, firstKeys)
 	first := e.inStore("prod").Rollout.ID
 	for _, data := range []string{"base/a: one, staging/s: one, production/p: one", "staging/s: one, prod/p: one"} {
 		set := e.push(data)

@@ -11,6 +11,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // syncedChannel applies a ConfigChannel of app/, and returns it with its stable release.
@@ -35,9 +36,10 @@ func (s *fixture) awaitEventText(text string) {
 	})
 }
 
-func (k *kube) deletedChannels(t *testing.T) {
+func TestChannelDeletion(t *testing.T) {
+	tier.Long(t)
 	const deletes = "retention: {whenDeleted: Delete}, "
-	s := k.newFixture(t, 1)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	s.put(s.pay, "app/a", "one")
@@ -80,8 +82,9 @@ func (k *kube) deletedChannels(t *testing.T) {
 	s.equal("the remaining channels", names, "[live retained stranded]")
 }
 
-func (k *kube) releasesInQuota(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestChannelFreesReleaseQuota(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	var orphans []string
@@ -107,8 +110,9 @@ func (k *kube) releasesInQuota(t *testing.T) {
 	s.equal("the stable release remains", s.hasRelease(live), true)
 }
 
-func (k *kube) orphanedReleases(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestChannelDeletesOrphanedReleases(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	s.put(s.pay, "app/a", "one")

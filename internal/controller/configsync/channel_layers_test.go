@@ -8,11 +8,13 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// channelLayers gives layers to a channel that has a release, and follows a ConfigSet's waitFor.
-func (k *kube) channelLayers(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestChannelWithLayers gives layers to a channel that has a release, and follows a ConfigSet's waitFor.
+func TestChannelWithLayers(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, false)
 	for layers, want := range map[string]string{

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// channelRetry reports as an export whose password is committed before the database takes it.
-func (k *kube) channelRetry(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestChannelRetriesWithdrawnRelease reports as an export whose password is committed before the database takes it.
+func TestChannelRetriesWithdrawnRelease(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, false)
 	live := s.channel(s.pay, "")

@@ -22,6 +22,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // channel applies the ConfigChannel live, with one short step.
@@ -66,8 +67,9 @@ func (s *fixture) commit(live *unstructured.Unstructured, value, reason string, 
 	s.await(live, reason, parts...)
 }
 
-func (k *kube) channelChecks(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestChannelWithChecksAndExports(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	var running atomic.Pointer[atomic.Value]
 	prometheus := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		samples := `{"value": [1, "1"]}`
@@ -121,8 +123,9 @@ func (k *kube) channelChecks(t *testing.T) {
 	}
 }
 
-func (k *kube) guardedChannel(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestChannelWithApprovers(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	secret, token := access.NewToken("reviewer", time.Now(), time.Now().Add(time.Hour))
 	_, err := s.store.PutAccess(t.Context(), "", &access.Document{Tokens: []access.Token{token}}, store.AccessOptions{})
@@ -163,9 +166,10 @@ func (k *kube) guardedChannel(t *testing.T) {
 	s.awaitData(export, "a:one")
 }
 
-// refusedOwner moves a channel from shop to pay, whose team can't delete shop's ConfigChannel.
-func (k *kube) refusedOwner(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestChannelWithRefusedOwner moves a channel from shop to pay, whose team can't delete shop's ConfigChannel.
+func TestChannelWithRefusedOwner(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	setRules := func(rules ...access.Rule) {
 		_, err := s.store.PutAccess(t.Context(), s.pay, &access.Document{Rules: rules}, store.AccessOptions{})
@@ -194,9 +198,10 @@ func (k *kube) refusedOwner(t *testing.T) {
 	}
 }
 
-// channelMemory restores the node's data directory from a copy.
-func (k *kube) channelMemory(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestChannelSurvivesRestartsAndRestores restores the node's data directory from a copy.
+func TestChannelSurvivesRestartsAndRestores(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	dir, backup := s.nodes[0].Dir, t.TempDir()+"/backup"
 	replace := func(from, to string) {
@@ -283,10 +288,11 @@ func (s *fixture) awaitChannelMetric(reason string) {
 	})
 }
 
-// reusedReleaseName moves the channel between an export's question for its release and the
+// TestExportWithReusedReleaseName moves the channel between an export's question for its release and the
 // read of that release. Other content then takes the release's name.
-func (k *kube) reusedReleaseName(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportWithReusedReleaseName(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	release := func(name, value string) error {
 		_, put := s.store.Put(t.Context(), s.pay, "app/a", []byte(value), store.PutOptions{Type: "text/plain"})

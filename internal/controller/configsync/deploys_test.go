@@ -7,12 +7,14 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// earlierRelease returns to keys that were stable before the previous release. With a bake of an hour, only a
-// revert gets beyond its first step.
-func (k *kube) earlierRelease(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestChannelRevertsToEarlierRelease returns to keys that were stable before the previous release. With a bake of an
+// hour, only a revert gets beyond its first step.
+func TestChannelRevertsToEarlierRelease(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, false)
 	live := s.apply(s.pay, s.manifest("ConfigChannel", "live", `prefix: app/, steps: ["50%", "100%"], bake: 1h, silence: 15s`))
@@ -35,9 +37,10 @@ func (k *kube) earlierRelease(t *testing.T) {
 	s.equal("the bake is whole", s.storedChannel().Rollout.Progress.BakeLeftMillis > store.RevertBake.Milliseconds(), true)
 }
 
-// storeDown follows what a deploy tool sees of a delivered change while the store is down.
-func (k *kube) storeDown(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestVerdictWhileStoreIsDown follows what a deploy tool sees of a delivered change while the store is down.
+func TestVerdictWhileStoreIsDown(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, false)
 	deploy := func(value, message string) *unstructured.Unstructured {

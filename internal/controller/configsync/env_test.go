@@ -50,8 +50,28 @@ type kube struct {
 	bin string
 }
 
-// startKube installs only the CRD of RaftCluster.
+// shared is the API server of sharedKube, or nil before its first use. runTests stops it.
+var shared *kube
+
+// sharedKube returns an API server with all CRDs. Tests use it one after another, each in its own namespaces.
+func sharedKube(t testing.TB) *kube {
+	if shared == nil {
+		shared = launchKube(t, "")
+		shared.installCRDs(t)
+		harness.Program(t, "conclave")
+	}
+	return shared
+}
+
+// startKube starts an API server for a test that restarts it, or changes its CRDs.
 func startKube(t testing.TB) *kube {
+	k := launchKube(t, t.TempDir())
+	t.Cleanup(func() { must(t, k.env.Stop()) })
+	return k
+}
+
+// launchKube starts an API server with only the CRD of RaftCluster. With a certDir, its certificates outlast a restart.
+func launchKube(t testing.TB, certDir string) *kube {
 	if os.Getenv("KUBEBUILDER_ASSETS") == "" {
 		tier.Missing(t, "needs a real API server: make ci builds one and sets KUBEBUILDER_ASSETS")
 	}
@@ -60,84 +80,14 @@ func startKube(t testing.TB) *kube {
 		ControlPlaneStartTimeout: 2 * time.Minute, ControlPlaneStopTimeout: time.Minute,
 	}}
 	// These two let a test restart the API server under its clients.
-	k.env.ControlPlane.GetAPIServer().CertDir = t.TempDir()
+	k.env.ControlPlane.GetAPIServer().CertDir = certDir
 	k.env.ControlPlane.GetAPIServer().Configure().Set("shutdown-watch-termination-grace-period", "1s")
 	must(t, v1.AddToScheme(scheme.Scheme))
 	admin, err := k.env.Start()
 	must(t, err)
-	t.Cleanup(func() { must(t, k.env.Stop()) })
 	k.api, err = client.New(admin, client.Options{})
 	must(t, err)
 	return k
-}
-
-// TestWithAnAPIServerAndNodes runs its rows on one API server. The first installs the CRDs.
-func TestWithAnAPIServerAndNodes(t *testing.T) {
-	tier.Long(t)
-	k := startKube(t)
-	harness.Program(t, "conclave")
-	t.Run("without CRDs or rights", k.withoutCRDsOrRights)
-	k.installCRDs(t)
-	t.Run("validation", k.validation)
-	t.Run("from a ConfigSet to a Deployment", k.story)
-	t.Run("isolation", k.isolation)
-	t.Run("ownership of a prefix", k.ownership)
-	t.Run("failed reads", k.failedReads)
-	t.Run("formats, layers and releases", k.formats)
-	t.Run("restarts of each kind of workload", k.workloadKinds)
-	t.Run("restarts of Argo's Rollout", k.argoRollout)
-	t.Run("what a rollout of an export needs", k.rolloutNeeds)
-	t.Run("two exports of one Deployment", k.exportGroup)
-	t.Run("an undo that removes a file", k.undoneFile)
-	t.Run("refused restarts", k.refusedRestarts)
-	t.Run("a restored cluster", k.restored)
-	t.Run("renames", k.renames)
-	t.Run("misspelled names", k.misspellings)
-	t.Run("re-created exports", k.recreatedExports)
-	t.Run("a paused export", k.pausedExport)
-	t.Run("an oversized variable", k.oversizedVariable)
-	t.Run("the README and the samples", k.readmeThenSamples)
-	t.Run("files from kustomize", k.filesSample)
-	t.Run("files in ConfigMaps", k.dataFromConfigMaps)
-	t.Run("files in exports", k.exportedFiles)
-	t.Run("a channel with checks and exports", k.channelChecks)
-	t.Run("a channel through restarts and restores", k.channelMemory)
-	t.Run("a guarded channel", k.guardedChannel)
-	t.Run("a channel whose owner is refused", k.refusedOwner)
-	t.Run("deleted channels", k.deletedChannels)
-	t.Run("orphaned releases", k.orphanedReleases)
-	t.Run("releases that fill a quota", k.releasesInQuota)
-	t.Run("a channel that retries", k.channelRetry)
-	t.Run("a channel with layers", k.channelLayers)
-	t.Run("an export of a channel's layers", k.exportOfChannelLayers)
-	t.Run("a channel's layers change", k.changedLayers)
-	t.Run("prod after staging", k.afterStaging)
-	t.Run("what prod waits for", k.afterRows)
-	t.Run("mistakes in after", k.afterMistakes)
-	t.Run("a chain of three channels", k.afterChain)
-	t.Run("fields that staging overrides", k.overriddenFields)
-	t.Run("an emptied layer", k.emptiedLayer)
-	t.Run("a return to an earlier release", k.earlierRelease)
-	t.Run("a delivered change while the store is down", k.storeDown)
-	t.Run("a release that is re-created under its name", k.reusedReleaseName)
-	t.Run("ConfigMaps and workloads without polling", k.wokenByInputs)
-	t.Run("a resting channel that a ConfigSet awaits", k.awaitedAtRest)
-	t.Run("verdicts for deploy tools", k.verdicts)
-	t.Run("verdicts without polling", k.wokenByChannel)
-	t.Run("optional sources", k.optionalSources)
-	t.Run("a stalled channel", k.stalledChannel)
-	t.Run("a protected chart", k.protectedChart)
-	t.Run("schemas with their values", k.declaredSchemas)
-	t.Run("schemas and refused writes", k.schemasAndRefusals)
-	t.Run("schemas and interruptions", k.interruptedSchemas)
-	t.Run("schemas and permissions", k.schemaPermissions)
-	t.Run("schemas of renamed and deleted sets", k.schemaSuccession)
-	t.Run("schemas of Secrets", k.secretSchemas)
-	t.Run("messages in history", k.messages)
-	t.Run("a password from Secret to Secret", k.password)
-	t.Run("a change of target", k.changedTarget)
-	t.Run("limits", k.limits)
-	t.Run("many resources", k.many)
 }
 
 func (k *kube) installCRDs(t testing.TB) {

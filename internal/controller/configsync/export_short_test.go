@@ -8,6 +8,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // setLayers gives the channel live layers, and starts a rollout.
@@ -21,9 +22,10 @@ func (s *fixture) setLayers(now bool, layers ...string) {
 	s.release(now)
 }
 
-// exportOfChannelLayers runs exports that name only their channel, next to two that omit its overlay.
-func (k *kube) exportOfChannelLayers(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestExportOfChannelLayers runs exports that name only their channel, next to two that omit its overlay.
+func TestExportOfChannelLayers(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, true)
@@ -70,9 +72,10 @@ func (k *kube) exportOfChannelLayers(t *testing.T) {
 	s.awaitData(web, "HOST:db.prod")
 }
 
-// changedLayers edits spec.layers of a ConfigChannel, which changes no key but needs a rollout.
-func (k *kube) changedLayers(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestChannelRollsOutChangedLayers edits spec.layers of a ConfigChannel, which changes no key but needs a rollout.
+func TestChannelRollsOutChangedLayers(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.operate(quick, false)
 	s.set(s.pay, "app", "prefix: app/, data: {base/a: base, eu/a: eu, prod/a: prod}")

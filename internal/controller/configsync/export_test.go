@@ -9,6 +9,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 const webSpec = `selector: {matchLabels: {a: b}}, template: {metadata: {labels: {a: b}}, spec: {containers: [{name: app, image: app, envFrom: [{configMapRef: {name: web}}]}]}}`
@@ -35,10 +36,11 @@ func (s *fixture) setReporters(reporters ...string) {
 	must(s.t, err)
 }
 
-// rolloutNeeds supplies the prerequisites of spec.rollout one by one, until a trial starts with the chart's
-// permissions.
-func (k *kube) rolloutNeeds(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestExportRolloutPrerequisites supplies the prerequisites of spec.rollout one by one, until a trial starts with
+// the chart's permissions.
+func TestExportRolloutPrerequisites(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, true)
 	s.setReporters("serviceaccount:other/app")
 	s.release(true, "app/a", "one")
@@ -74,9 +76,10 @@ func (k *kube) rolloutNeeds(t *testing.T) {
 	s.awaitData(s.await(export, "Synced"), "A:two")
 }
 
-// exportGroup checks that two exports find each other, and that a pause takes one out of their trial.
-func (k *kube) exportGroup(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestExportsShareOneTrial checks that two exports find each other, and that a pause takes one out of their trial.
+func TestExportsShareOneTrial(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.operate(quick, true)
@@ -109,8 +112,9 @@ func (k *kube) exportGroup(t *testing.T) {
 	eventually(t, "trials read [map[B:one] map[A:two]]", trialsRead)
 }
 
-func (k *kube) undoneFile(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportFollowsUndoThatRemovesFile(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	s.setReporters()
 	s.release(true, "app/a.yaml", "a: 1")
@@ -123,8 +127,11 @@ func (k *kube) undoneFile(t *testing.T) {
 	s.await(export, "Synced")
 }
 
-// argoRollout uses a CRD with the name of Argo's, and no schema.
-func (k *kube) argoRollout(t *testing.T) {
+// TestExportRestartsArgoRollout uses a CRD with the name of Argo's, and no schema.
+func TestExportRestartsArgoRollout(t *testing.T) {
+	tier.Long(t)
+	k := startKube(t)
+	k.installCRDs(t)
 	s := k.newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)

@@ -10,15 +10,18 @@ import (
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func (s *fixture) configMap(name, content string) *unstructured.Unstructured {
 	return s.apply(s.pay, "{apiVersion: v1, kind: ConfigMap, metadata: {name: "+name+"}, "+content+"}")
 }
 
-// filesSample applies config/samples/files as kustomize builds it. No pod runs here, so it promotes the change.
-func (k *kube) filesSample(t *testing.T) {
-	s, dir := k.newFixture(t, 1), t.TempDir()
+// TestFilesSampleFromKustomize applies config/samples/files as kustomize builds it. No pod runs here, so it promotes
+// the change.
+func TestFilesSampleFromKustomize(t *testing.T) {
+	tier.Long(t)
+	s, dir := sharedKube(t).newFixture(t, 1), t.TempDir()
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 8}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
@@ -50,8 +53,9 @@ func (k *kube) filesSample(t *testing.T) {
 	s.awaitRestarts(objects["Deployment"], 1)
 }
 
-func (k *kube) dataFromConfigMaps(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestConfigSetReadsConfigMaps(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	const spec = "prefix: app/, retention: {whenDeleted: Delete}, dataFrom: [{configMapName: one}, {configMapName: two, prefix: d/}], "
 	const keys = "app/a=2 app/d/b=\xff app/own=x"
@@ -97,8 +101,9 @@ func (k *kube) dataFromConfigMaps(t *testing.T) {
 	s.awaitKeys(s.pay, keys+" db/adopted=z")
 }
 
-func (k *kube) exportedFiles(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportOfFiles(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(slow, false)
 	const layers = "source: {prefix: base/, overlays: [prod/]"
 	const settings = layers + ", keys: [app.json, app.Production.json]"

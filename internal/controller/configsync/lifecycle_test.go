@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func (s *fixture) deployment(name string) *unstructured.Unstructured {
@@ -34,9 +35,10 @@ func (s *fixture) removeExport(export *unstructured.Unstructured) {
 	s.remove(configMapOf(export))
 }
 
-// restored gives the cluster a new ID, while its keys are behind the ConfigSet.
-func (k *kube) restored(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestConfigSetAfterClusterRestore gives the cluster a new ID, while its keys are behind the ConfigSet.
+func TestConfigSetAfterClusterRestore(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(slow, false)
 	s.await(s.set(s.pay, "app", `prefix: app/, data: {greeting: OLD, legacy: "on"}`), "Synced")
 	manual := s.await(s.set(s.pay, "db", "prefix: db/, data: {a: b}"), "Synced")
@@ -54,9 +56,10 @@ func (k *kube) restored(t *testing.T) {
 	s.equal("revision", s.revision(), before+1)
 }
 
-// renames proves that there is no gap by counting: each rename is one revision.
-func (k *kube) renames(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestConfigSetRenameLeavesNoGap proves that there is no gap by counting: each rename is one revision.
+func TestConfigSetRenameLeavesNoGap(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(slow, false)
 	for _, policy := range []string{"Delete", "Retain"} {
 		for _, replaces := range []string{"", ", replaces: old"} {
@@ -83,8 +86,9 @@ func (k *kube) renames(t *testing.T) {
 	}
 }
 
-func (k *kube) misspellings(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestResourcesReportMisspelledNames(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	right := s.manifest("ConfigSet", "app", "prefix: app/, data: {a: b}")
@@ -103,8 +107,9 @@ func (k *kube) misspellings(t *testing.T) {
 	s.await(export, "WorkloadMissing", "Deployment/app")
 }
 
-func (k *kube) recreatedExports(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportAfterRecreation(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	s.put(s.home, "one/a", "1")
@@ -150,8 +155,9 @@ func (k *kube) recreatedExports(t *testing.T) {
 	s.awaitRestarts(worker, 1)
 }
 
-func (k *kube) pausedExport(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportWhilePaused(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	s.put(s.home, "app/a", "1")
@@ -172,8 +178,9 @@ func (k *kube) pausedExport(t *testing.T) {
 	s.awaitRestarts(deployment, 1)
 }
 
-func (k *kube) oversizedVariable(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportRefusesOversizedVariable(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	s.put(s.pay, "app/a", "small")
 	export := s.await(s.export(s.pay, "app", "source: {prefix: app/}, format: Env"), "Synced")
@@ -182,11 +189,12 @@ func (k *kube) oversizedVariable(t *testing.T) {
 	s.await(s.export(s.pay, "app", "source: {prefix: app/}, format: Files"), "Synced")
 }
 
-// readmeThenSamples runs the operator with the chart values of the README's install command.
-func (k *kube) readmeThenSamples(t *testing.T) {
+// TestSamplesWorkWithReadmeInstall runs the operator with the chart values of the README's install command.
+func TestSamplesWorkWithReadmeInstall(t *testing.T) {
+	tier.Long(t)
 	readme, err := os.ReadFile(root + "README.md")
 	must(t, err)
-	s, mayRestart := k.newFixture(t, 1), strings.Contains(string(readme), "--set rbac.restartWorkloads=true")
+	s, mayRestart := sharedKube(t).newFixture(t, 1), strings.Contains(string(readme), "--set rbac.restartWorkloads=true")
 	if mayRestart {
 		s.grant("restart-rules.yaml")
 	}
@@ -199,8 +207,9 @@ func (k *kube) readmeThenSamples(t *testing.T) {
 	s.awaitData(s.await(s.export(s.home, "files", "source: {prefix: app/}"), "Synced"), "greeting:hello")
 }
 
-func (k *kube) messages(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestConfigSetMessagesInHistory(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	expect := func(value, message string) {
 		t.Helper()

@@ -42,5 +42,13 @@ func runTests(m *testing.M) int {
 	everything := slog.NewTextHandler(log, &slog.HandlerOptions{Level: slog.LevelDebug})
 	klog.SetSlogLogger(slog.New(slog.NewMultiHandler(errorsOnly, everything)))
 	ctrl.SetLogger(klog.Background())
-	return m.Run()
+	status := m.Run()
+	if shared == nil {
+		return status
+	}
+	if err := shared.env.Stop(); err != nil {
+		fmt.Fprintln(os.Stderr, "stop the shared API server:", err)
+		return 1
+	}
+	return status
 }

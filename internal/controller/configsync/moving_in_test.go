@@ -18,17 +18,6 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// TestMovingIn applies the resources of a protected chart under bad conditions.
-func TestMovingIn(t *testing.T) {
-	tier.Long(t)
-	k := startKube(t)
-	k.installCRDs(t)
-	t.Run("a refused namespace", k.movingInRefused)
-	t.Run("refused keys", k.movingInWithRefusedKeys)
-	t.Run("a store that is down", k.movingInWithoutStore)
-	t.Run("many ConfigMaps and a slow API server", k.movingInSlowly)
-}
-
 // newChartFixture returns a fixture whose store and rules allow trials. Its operator isn't running yet.
 func (k *kube) newChartFixture(t *testing.T) *fixture {
 	s := k.newFixture(t, 1)
@@ -72,8 +61,9 @@ func (s *fixture) awaitVerdicts(resources []*unstructured.Unstructured, want str
 	}
 }
 
-func (k *kube) movingInRefused(t *testing.T) {
-	s := k.newChartFixture(t)
+func TestMovingInToRefusedNamespace(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newChartFixture(t)
 	s.allow("[other]")
 	s.operate(quick, true)
 	resources := s.moveIn(2)
@@ -89,8 +79,9 @@ func (k *kube) movingInRefused(t *testing.T) {
 	s.awaitVerdicts(resources, "Current")
 }
 
-func (k *kube) movingInWithRefusedKeys(t *testing.T) {
-	s := k.newChartFixture(t)
+func TestMovingInWithRefusedKeys(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newChartFixture(t)
 	_, err := s.store.AttachSchema(t.Context(), s.pay, "web/m0/", []byte(`{"type": "object"}`), store.SchemaOptions{})
 	must(t, err)
 	s.operate(quick, true)
@@ -101,8 +92,9 @@ func (k *kube) movingInWithRefusedKeys(t *testing.T) {
 	s.awaitVerdicts(resources[:1], "Failed")
 }
 
-func (k *kube) movingInWithoutStore(t *testing.T) {
-	s := k.newChartFixture(t)
+func TestMovingInWithoutStore(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newChartFixture(t)
 	s.killNodes()
 	s.operate(quick, true)
 	resources := s.moveIn(2)
@@ -132,7 +124,9 @@ func (s slowTransport) RoundTrip(r *http.Request) (*http.Response, error) {
 }
 
 // One reconcile handles all exports of a Deployment, so its requests add up.
-func (k *kube) movingInSlowly(t *testing.T) {
+func TestMovingInWithSlowAPIServer(t *testing.T) {
+	tier.Long(t)
+	k := sharedKube(t)
 	const configMaps = 25
 	s := k.newChartFixture(t)
 	direct := k.env.Config

@@ -5,11 +5,14 @@ import (
 
 	kstatus "github.com/fluxcd/cli-utils/pkg/kstatus/status"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// optionalSources follows a ConfigMap that comes and goes, while no workload refers to its copy.
-func (k *kube) optionalSources(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestCopyOfOptionalSource follows a ConfigMap that comes and goes, while no workload refers to its copy.
+func TestCopyOfOptionalSource(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 7}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
@@ -34,8 +37,9 @@ func (k *kube) optionalSources(t *testing.T) {
 	s.awaitData(export, "map[a:one]")
 }
 
-func (k *kube) stalledChannel(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestVerdictStallsChannel(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(quick, false)
 	live := s.channel(s.pay, "")

@@ -168,9 +168,10 @@ func TestWithoutPermissionToWatchWorkloads(t *testing.T) {
 	s.await(web.export, "WorkloadFailing")
 }
 
-// wokenByInputs runs an operator that never polls.
-func (k *kube) wokenByInputs(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestResourcesWakeOnChangedInputs runs an operator that never polls.
+func TestResourcesWakeOnChangedInputs(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(slow, true)
 	set := s.await(s.set(s.pay, "app", "prefix: app/, dataFrom: [{configMapName: files}]"), "ConfigMapMissing")

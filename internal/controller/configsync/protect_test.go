@@ -23,10 +23,12 @@ func (s *fixture) applyFile(path string) (objects []*unstructured.Unstructured) 
 	return objects
 }
 
-// protectedChart checks that the output of conclave protect becomes Ready before the patch, with exact copies.
-func (k *kube) protectedChart(t *testing.T) {
+// TestProtectedChartGetsExactCopies checks that the output of conclave protect becomes Ready before the patch, with
+// exact copies.
+func TestProtectedChartGetsExactCopies(t *testing.T) {
+	tier.CI(t)
 	const chart = root + "internal/cli/protect/testdata/chart/templates/all.yaml"
-	s, dir := k.newFixture(t, 1), t.TempDir()
+	s, dir := sharedKube(t).newFixture(t, 1), t.TempDir()
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 6}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
@@ -57,7 +59,7 @@ const pairManifests = `{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, 
 
 // With a bake of an hour, only a change that needs no trial can be delivered.
 func TestCopyPerTemplateBakesOnlyConfiguration(t *testing.T) {
-	tier.Long(t)
+	tier.CI(t)
 	s := fixtureWithPods(t)
 	conclave := harness.Program(t, "conclave")
 	s.operate(quick, true)

@@ -12,9 +12,12 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller"
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
-func (k *kube) withoutCRDsOrRights(t *testing.T) {
+func TestOperatorWithoutCRDsOrPermissions(t *testing.T) {
+	tier.Long(t)
+	k := startKube(t)
 	s := k.emptyFixture(t)
 	s.grant("rules.yaml")
 	mgr := s.operate(quick, false)
@@ -40,8 +43,9 @@ func (k *kube) withoutCRDsOrRights(t *testing.T) {
 	s.await(export, "ClusterMissing")
 }
 
-func (k *kube) validation(t *testing.T) {
-	s := k.emptyFixture(t)
+func TestCRDsRejectInvalidSpecs(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).emptyFixture(t)
 	s.set(s.pay, "old", "prefix: db/, data: {a: b}")
 	for _, c := range [][4]string{
 		{"ConfigSet", "old", "prefix: other/, data: {a: b}", "immutable"},
@@ -95,8 +99,9 @@ func (k *kube) validation(t *testing.T) {
 	}
 }
 
-func (k *kube) story(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestConfigSetReachesDeployment(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.protect("", access.Enforced)
 	s.operate(slow, true)
@@ -142,8 +147,9 @@ func (k *kube) story(t *testing.T) {
 	})
 }
 
-func (k *kube) isolation(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestNamespaceIsolation(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	s.put(s.pay, "db/url", "secret")
 	write, read := "namespace: "+s.pay+", prefix: db/, data: {url: shop}, retention: {whenDeleted: Delete}",
@@ -179,8 +185,9 @@ func (k *kube) isolation(t *testing.T) {
 	s.await(younger, "ClusterTooOld")
 }
 
-func (k *kube) ownership(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestConfigSetPrefixOwnership(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	twins := []string{"a", "b", "c", "d"}
 	for _, name := range twins {
 		s.set(s.shop, name, "prefix: db/, data: {owner: "+name+"}")
@@ -225,8 +232,9 @@ func (k *kube) ownership(t *testing.T) {
 	s.remove(s.await(set, "ClusterMissing"))
 }
 
-func (k *kube) failedReads(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportAfterFailedReads(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	set := s.await(s.set(s.pay, "db", "prefix: db/, data: {a: b}, retention: {whenDeleted: Delete}"), "Synced")
 	export := s.await(s.export(s.pay, "db", "source: {prefix: db/}"), "Synced")
@@ -251,8 +259,9 @@ func (k *kube) failedReads(t *testing.T) {
 	s.equal("version of the foreign ConfigMap", s.field(foreign, "metadata.resourceVersion"), version)
 }
 
-func (k *kube) formats(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportFormatsLayersAndReleases(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	s.await(s.set(s.pay, "base", `prefix: app/base/, data: {a.json: '{"x":1,"z":1}', b: "it's"}`), "Synced")
 	s.remove(s.await(s.set(s.pay, "prod", `prefix: app/prod/, data: {a.json: '{"z":2}'}`), "Synced"))
@@ -288,8 +297,9 @@ func (k *kube) formats(t *testing.T) {
 	}
 }
 
-func (k *kube) workloadKinds(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportRestartsEachWorkloadKind(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
 	for _, kind := range []string{"Deployment", "StatefulSet", "DaemonSet"} {
@@ -306,9 +316,10 @@ func (k *kube) workloadKinds(t *testing.T) {
 	}
 }
 
-func (k *kube) refusedRestarts(t *testing.T) {
+func TestExportReportsRefusedRestarts(t *testing.T) {
+	tier.Long(t)
 	for mayRestart, want := range map[bool]string{false: "rbac.restartWorkloads", true: "forbidden"} {
-		s := k.newFixture(t, 1)
+		s := sharedKube(t).newFixture(t, 1)
 		s.operate(quick, mayRestart)
 		app := s.sample("configexport.yaml")
 		deployment, export := s.apply(s.home, app[1]), s.apply(s.home, app[0])

@@ -17,6 +17,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 func requires(field string) string { return `{"required":["` + field + `"]}` }
@@ -109,8 +110,9 @@ func (s *schemaFixture) awaitMore(counter *atomic.Int64, more int64) {
 	eventually(s.t, "true", func() string { return fmt.Sprint(counter.Load() >= want) })
 }
 
-func (k *kube) declaredSchemas(t *testing.T) {
-	s := k.newSchemaFixture(t, quick)
+func TestSchemasChangeWithTheirValues(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newSchemaFixture(t, quick)
 	s.attach("app/other/", "{}")
 	s.declare(withSchema("host", "host")+", message: first", "Synced")
 	s.awaitSchemas("app/=" + requires("host") + " app/other/={}")
@@ -156,8 +158,9 @@ func (k *kube) declaredSchemas(t *testing.T) {
 	s.awaitSchemas("app/=" + requires("host"))
 }
 
-func (k *kube) schemasAndRefusals(t *testing.T) {
-	s := k.newSchemaFixture(t, quick)
+func TestSchemasAfterRefusedWrites(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newSchemaFixture(t, quick)
 	const noURL = `{"properties":{"url":false}}`
 	s.attach("", noURL)
 	s.attach("app/", requires("host"))
@@ -190,10 +193,11 @@ func (k *kube) schemasAndRefusals(t *testing.T) {
 	eventually(t, "SchemaReplaced", s.public)
 }
 
-// interruptedSchemas cuts the operator off after each write of a rename: the refused transaction, the detach, the
-// transaction and the attach. Git then stays, is reverted, or drops the schema.
-func (k *kube) interruptedSchemas(t *testing.T) {
-	s := k.newSchemaFixture(t, quick)
+// TestSchemasAfterInterruptions cuts the operator off after each write of a rename: the refused transaction, the
+// detach, the transaction and the attach. Git then stays, is reverted, or drops the schema.
+func TestSchemasAfterInterruptions(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newSchemaFixture(t, quick)
 	for writes := range int64(4) {
 		for _, next := range []struct{ spec, field, schemas string }{
 			{withSchema("url", "url"), "url", "app/=" + requires("url")},
@@ -212,7 +216,9 @@ func (k *kube) interruptedSchemas(t *testing.T) {
 	}
 }
 
-func (k *kube) schemaPermissions(t *testing.T) {
+func TestSchemaPermissions(t *testing.T) {
+	tier.Long(t)
+	k := sharedKube(t)
 	// The period is longer than a test waits, so only the quick retries find a new rule.
 	s := k.newSchemaFixture(t, 65*time.Second)
 	s.permit(access.Read)
@@ -246,8 +252,9 @@ func (k *kube) schemaPermissions(t *testing.T) {
 	s.equal("the verdict if no rule comes", s.awaitFinalStatus(set), kstatus.FailedStatus)
 }
 
-func (k *kube) schemaSuccession(t *testing.T) {
-	s := k.newSchemaFixture(t, quick)
+func TestSchemasOfRenamedAndDeletedSets(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newSchemaFixture(t, quick)
 	spec := withSchema("host", "host") + ", retention: {whenDeleted: Delete}"
 	s.remove(s.await(s.set(s.pay, "retained", withSchema("host", "host")), "Synced"))
 	s.awaitSchemas("app/=" + requires("host"))
@@ -262,8 +269,9 @@ func (k *kube) schemaSuccession(t *testing.T) {
 	s.awaitSchemas("")
 }
 
-func (k *kube) secretSchemas(t *testing.T) {
-	s := k.newSchemaFixture(t, quick)
+func TestSchemasOfSecrets(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newSchemaFixture(t, quick)
 	s.permit(access.Schemas, "app/")
 	s.secret("login", `conclave.dev/import: "true"`, `json: '{"`+marker+`": 1}'`)
 	s.declare(`prefix: app/, secretData: {db.json: {name: login, key: json}}, schemas: {"": 'additionalProperties: false'}`,

@@ -14,6 +14,7 @@ import (
 
 	"github.com/conclave-dev/conclave/pkg/access"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // marker is part of every sensitive value.
@@ -74,9 +75,10 @@ func (s *fixture) expectNoLeak(hashed ...string) {
 	}
 }
 
-func (k *kube) password(t *testing.T) {
+func TestPasswordFromSecretToSecret(t *testing.T) {
+	tier.Long(t)
 	const imported = `conclave.dev/import: "true"`
-	s := k.newFixture(t, 1)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.grant("restart-rules.yaml")
 	s.operate(quick, true)
@@ -149,8 +151,9 @@ func (s *fixture) failuresQuoteNoValue() {
 	}
 }
 
-func (k *kube) changedTarget(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestExportChangesTarget(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(quick, false)
 	s.put(s.pay, "db/password", "old")
 	export := s.await(s.export(s.pay, "db", "source: {prefix: db/}"), "Synced")

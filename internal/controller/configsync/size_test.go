@@ -45,8 +45,9 @@ func (s *fixture) awaitIdle(resources ...*unstructured.Unstructured) {
 	s.equal("writes at rest", s.writes.Load()-writes, 0)
 }
 
-func (k *kube) limits(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestResourceSizeLimits(t *testing.T) {
+	tier.Long(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(5*quick, false)
 	before := s.revision()
 	for _, stem := range []string{"a", "b"} {
@@ -82,12 +83,13 @@ func liveMiB() float64 {
 	return float64(m.HeapAlloc+m.StackInuse) / (1 << 20)
 }
 
-func (k *kube) many(t *testing.T) {
+func TestOperatorWithManyResources(t *testing.T) {
+	tier.Long(t)
 	count, changes, members, period := 10, 3, 1, quick
 	if tier.Full() { // at the default periods
 		count, changes, members, period = 500, 100, 3, 0
 	}
-	s := k.newFixture(t, members)
+	s := sharedKube(t).newFixture(t, members)
 	s.protect("", access.Enforced)
 	memory := liveMiB()
 	s.operate(period, false)

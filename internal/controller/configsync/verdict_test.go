@@ -12,6 +12,8 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/conclave-dev/conclave/test/tier"
 )
 
 // awaitFinalStatus follows every status of an applied ConfigSet, as Flux and Helm 4 do, and returns
@@ -57,8 +59,9 @@ func (s *fixture) wait(name string, status int, says string) {
 	}
 }
 
-func (k *kube) verdicts(t *testing.T) {
-	s := k.newFixture(t, 1)
+func TestVerdictsForDeployTools(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(quick, false)
 	commit := func(data string) *unstructured.Unstructured {
@@ -106,9 +109,10 @@ func (k *kube) verdicts(t *testing.T) {
 	s.wait("app", 1, "under no sensitive prefix")
 }
 
-// wokenByChannel runs an operator that never polls.
-func (k *kube) wokenByChannel(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestVerdictWithoutPolling runs an operator that never polls.
+func TestVerdictWithoutPolling(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.operate(slow, false)
 	set := s.await(s.set(s.pay, "app", "prefix: other/, waitFor: live, data: {a: b}"), "ChannelMissing")
 	live := s.channel(s.pay, "")
@@ -117,9 +121,10 @@ func (k *kube) wokenByChannel(t *testing.T) {
 	s.await(set, "ChannelMissing")
 }
 
-// awaitedAtRest edits waitFor, which changes neither the keys nor the ConfigChannel.
-func (k *kube) awaitedAtRest(t *testing.T) {
-	s := k.newFixture(t, 1)
+// TestIdleChannelNoticesWaitFor edits waitFor, which changes neither the keys nor the ConfigChannel.
+func TestIdleChannelNoticesWaitFor(t *testing.T) {
+	tier.CI(t)
+	s := sharedKube(t).newFixture(t, 1)
 	s.patchStatus(s.cluster, `{"store": {"featureLevel": 5}}`)
 	s.operate(5*quick, false)
 	s.set(s.pay, "app", "prefix: app/, data: {a: b}")

@@ -1,0 +1,249 @@
+package configexport
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+)
+
+// This file checks the promises of TestRandomDeploys. It reads no status but the verdict that it checks.
+
+// deployFacts records what has really happened in a run.
+type deployFacts struct {
+	// isDelivered is set while conclave wait would succeed.
+	isDelivered bool
+	// mayBeSeeded has the copies whose templates a deploy has brought, until they have got that deploy's value.
+	mayBeSeeded map[string]bool
+	// written has the operator's last value for each copy.
+	written map[string]string
+	// wasSettled has an entry "COPY VALUE" for each value that a copy has had other than as a candidate.
+	wasSettled map[string]bool
+	// hasHadValue has the UIDs of the exports whose copy has had a value.
+	hasHadValue map[types.UID]bool
+	// cameWithTemplate has the copies whose current value came with their template.
+	cameWithTemplate map[string]bool
+	// wasReady has an entry "WORKLOAD VALUE" once a regular pod was ready with the value, or no pod could be asked.
+	wasReady map[string]bool
+	// wasTried has the values with which a trial pod was ready.
+	wasTried map[string]bool
+	// needsNoBake has the values that may reach the pods without a whole bake, such as a promoted one.
+	needsNoBake map[string]bool
+	// isInstalled says for each workload whether the current ConfigSet has ever delivered to it.
+	isInstalled [2]bool
+}
+
+func newDeployFacts() deployFacts {
+	return deployFacts{
+		mayBeSeeded: map[string]bool{}, written: map[string]string{}, wasSettled: map[string]bool{},
+		wasReady: map[string]bool{}, wasTried: map[string]bool{}, needsNoBake: map[string]bool{},
+		cameWithTemplate: map[string]bool{}, hasHadValue: map[types.UID]bool{},
+	}
+}
+
+// endSeeding ends mayBeSeeded for the copies that the operator has been able to fill. A new export's first value
+// needs no bake.
+func (r *deployRun) endSeeding() {
+	if r.refusedKind != "" {
+		return
+	}
+	for i := range r.workloads {
+		name := r.declaredCopy(i)
+		isFilled := r.usedCopy(i) == name && r.valueIn(name) == r.chart.value
+		export := r.objects["ConfigExport/"+r.exportName(i)]
+		if export == nil || r.exportIsPaused(i) {
+			continue
+		}
+		if !r.hasHadValue[export.GetUID()] && r.valueIn(name) != "" {
+			r.hasHadValue[export.GetUID()] = true
+			r.needsNoBake[r.valueIn(name)] = true
+		}
+		if r.mayBeSeeded[name] && isFilled {
+			delete(r.mayBeSeeded, name)
+			r.wasSettled[name+" "+r.chart.value] = true
+		}
+	}
+}
+
+// recordRestore records that the restored copies are all that is known of the past.
+func (r *deployRun) recordRestore() {
+	r.isDelivered = false
+	r.isInstalled = [2]bool{}
+	for name := range r.written {
+		r.written[name] = r.valueIn(name)
+		r.wasSettled[name+" "+r.valueIn(name)] = true
+		if r.valueIn(name) == "" {
+			r.mayBeSeeded[name] = true
+		}
+	}
+}
+
+// recordPods records what the pods show after each tick.
+func (r *deployRun) recordPods() {
+	for _, pod := range all[*corev1.Pod](r.cluster) {
+		value := r.runs[pod.UID]
+		switch {
+		case !isReady(pod):
+		case onTrial(pod):
+			r.wasTried[value] = true
+		default:
+			r.wasReady[pod.Labels["app"]+" "+value] = true
+		}
+	}
+}
+
+func (r *deployRun) exportIsPaused(workload int) bool {
+	export, exists := r.objects["ConfigExport/"+r.exportName(workload)].(*v1.ConfigExport)
+	return exists && export.Spec.ReconcilePolicy == v1.ReconcilePaused
+}
+
+func (r *deployRun) deploymentIsPaused(workload int) bool {
+	deployment, ok := r.workloadAt(workload).(*appsv1.Deployment)
+	return ok && deployment.Spec.Paused
+}
+
+// recordWaivers records the values that get no bake, because they come with a first install or meet no replicas.
+func (r *deployRun) recordWaivers() {
+	for i, workload := range r.workloads {
+		value := r.valueIn(r.usedCopy(i))
+		hasNoReplicas := r.workloadAt(i) != nil && *replicasField(r.workloadAt(i)) == 0
+		isEmergencyEdit := value == editedValue && r.exportIsPaused(i)
+		if isEmergencyEdit || value == r.store.stableKeys().value {
+			r.wasSettled[r.usedCopy(i)+" "+value] = true
+		}
+		if hasNoReplicas {
+			r.wasReady[workload.Name+" "+value] = true
+		}
+		if hasNoReplicas || !r.isInstalled[i] {
+			r.needsNoBake[value] = true
+		}
+	}
+}
+
+// verdict returns the ConfigSet's condition Reconciling, unless conclave wait would ignore it.
+func (r *deployRun) verdict() metav1.Condition {
+	set, exists := r.objects["ConfigSet/"+chartName].(*v1.ConfigSet)
+	if !exists || set.Status.ObservedGeneration != set.Generation || len(set.Status.UnusedCopies) > 0 {
+		return metav1.Condition{}
+	}
+	return *cmp.Or(meta.FindStatusCondition(set.Status.Conditions, v1.ConditionReconciling), new(metav1.Condition))
+}
+
+// checkVerdict checks promises 1 and 4 when the verdict turns Delivered, or is Delivered after a deploy.
+func (r *deployRun) checkVerdict() {
+	r.recordWaivers()
+	verdict := r.verdict()
+	wasDelivered := r.isDelivered
+	r.isDelivered = verdict.Reason == v1.ReasonDelivered
+	if !r.isDelivered || wasDelivered || r.isDeploying {
+		return
+	}
+	for i, workload := range r.workloads {
+		isNamed := strings.Contains(verdict.Message, workload.Name) || strings.Contains(verdict.Message, r.exportName(i))
+		isLeftBehind := isNamed && (r.deploymentIsPaused(i) || r.exportIsPaused(i))
+		if r.usedCopy(i) == r.declaredCopy(i) && !isLeftBehind {
+			r.checkDeliveredTo(i)
+			r.isInstalled[i] = r.isInstalled[i] || !r.exportIsPaused(i)
+		}
+	}
+	r.deliveries++
+}
+
+func (r *deployRun) checkDeliveredTo(workload int) {
+	want := r.chart.value
+	name := r.workloads[workload].Name
+	if got := r.valueIn(r.usedCopy(workload)); got != want {
+		r.failf("promise 1: Delivered, but a copy differs: %s has %q, want %q", r.usedCopy(workload), got, want)
+	}
+	for _, pod := range r.regularPods(r.workloadAt(workload)) {
+		got := r.runs[pod.UID]
+		if got == editedValue {
+			return // The pod has started before the repair of its copy, which restarts nothing.
+		}
+		isRunning := pod.Status.ContainerStatuses[0].State.Running != nil
+		if isRunning && got != want {
+			r.failf("promise 1: Delivered, but a pod differs: %s runs %q, want %q", pod.Name, got, want)
+		}
+	}
+	if !r.wasReady[name+" "+want] {
+		r.failf("promise 1: Delivered, but no pod was ready: %s with %q", name, want)
+	}
+	if kindOfValue(want) == lateValue && r.cameWithTemplate[r.usedCopy(workload)] && !r.needsNoBake[want] {
+		r.failf("promise 4: Delivered, but the pods crash within a bake: %s with %q", name, want)
+	}
+}
+
+// checkWrite checks promise 2 before a write of the operator.
+func (r *deployRun) checkWrite(old, object client.Object) {
+	switch object := object.(type) {
+	case *corev1.ConfigMap:
+		isCopy := !onTrial(object) && !strings.Contains(object.Name, "-previous-")
+		if isCopy && (old == nil || filesOf(old)["mode"] != object.Data["mode"]) {
+			r.checkNewValue(object)
+		}
+	case *appsv1.Deployment, *appsv1.StatefulSet:
+		name := configMapIn(&templateOf(object).Spec)
+		isDamaged := r.valueIn(name) == editedValue && !r.wasSettled[name+" "+editedValue]
+		if isDamaged && revisionName(old) != revisionName(object) {
+			r.failf("promise 2: a restart spreads an edit: %s reads %s", object.GetName(), name)
+		}
+	}
+}
+
+func (r *deployRun) checkNewValue(configMap *corev1.ConfigMap) {
+	name := configMap.Name
+	value := configMap.Data["mode"]
+	original, _, _ := strings.Cut(name, "-")
+	r.logf("  the operator writes %q to %s", value, name)
+	isStable := value == r.store.stableKeys().valueFor(original)
+	isCandidate := r.store.isRollingOut() && value == r.store.lastRolloutKeys().valueFor(original)
+	isMissing := r.valueIn(name) == ""
+	// Pods can't start without their copy, so the original may fill it if no release can.
+	hasNoOtherSource := isMissing && r.store.stableKeys().valueFor(original) == ""
+	export := r.objects["ConfigExport/"+configMap.Labels[v1.LabelExport]]
+	isInstall := isMissing && !r.hasHadValue[export.GetUID()]
+	// A first release has had no rollout, so it replaces other content only after a trial.
+	needsTrial := r.store.isAtFirstRelease && !isMissing
+	switch {
+	case (r.mayBeSeeded[name] || isInstall || hasNoOtherSource) && value == r.valueIn(original):
+		r.wasSettled[name+" "+value] = true
+		r.cameWithTemplate[name] = r.hasCopyPerTemplate
+	case value == r.written[name], r.wasSettled[name+" "+value]:
+	case isStable && !needsTrial:
+		r.wasSettled[name+" "+value] = true
+		r.cameWithTemplate[name] = false
+	case isStable, isCandidate:
+		r.checkTrial(name, value)
+		r.cameWithTemplate[name] = false
+	default:
+		r.failf("promise 2: a copy gets a value from nowhere: %q in %s", value, name)
+	}
+	r.written[name] = value
+}
+
+// checkTrial checks that a candidate has passed its trial, if a user of the copy can have one.
+func (r *deployRun) checkTrial(name, value string) {
+	for i, workload := range r.workloads {
+		isUser := r.usedCopy(i) == name && workload.Kind == "Deployment"
+		if !isUser || r.deploymentIsPaused(i) || *replicasField(r.workloadAt(i)) == 0 {
+			continue
+		}
+		if !r.wasTried[value] {
+			r.failf("promise 2: a copy gets a value without a trial: %q in %s", value, name)
+		}
+		// A trial is short if the workload fails without the candidate.
+		mayFail := func(pod *corev1.Pod) bool { return kindOfValue(r.runs[pod.UID]) != goodValue }
+		isRescue := slices.ContainsFunc(r.regularPods(r.workloadAt(i)), mayFail)
+		if kindOfValue(value) == lateValue && !isRescue && !r.needsNoBake[value] {
+			r.failf("promise 4: an unproven value gets a short trial: %q in %s", value, name)
+		}
+	}
+}

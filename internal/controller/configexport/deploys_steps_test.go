@@ -1,0 +1,248 @@
+package configexport
+
+import (
+	"fmt"
+	"maps"
+	"strconv"
+	"strings"
+
+	appsv1 "k8s.io/api/apps/v1"
+	corev1 "k8s.io/api/core/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/node/rollout"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// This file has the steps of TestRandomDeploys: what people do, and what breaks.
+
+// A value is one of these kinds and a serial number, such as "late-7".
+const (
+	goodValue     = "good"
+	crashingValue = "crash"
+	lateValue     = "late"
+	unreadyValue  = "unready"
+	// editedValue is what a person writes into a copy. It works.
+	editedValue = "edited"
+)
+
+func kindOfValue(value string) string {
+	kind, _, _ := strings.Cut(value, "-")
+	return kind
+}
+
+// exitCodeOf gives each value its own exit code, so that one value's crashes are no known habit of the next.
+func exitCodeOf(value string) int32 {
+	_, serial, _ := strings.Cut(value, "-")
+	number, _ := strconv.Atoi(serial)
+	return int32(number + 1)
+}
+
+func (r *deployRun) withValue(values chartValues, kind string) chartValues {
+	values.value = fmt.Sprint(kind, "-", len(r.history))
+	return values
+}
+
+func (r *deployRun) withAnyValue(values chartValues) chartValues {
+	kind := pickOne(r, goodValue, goodValue, goodValue, goodValue, crashingValue, lateValue, lateValue, unreadyValue)
+	return r.withValue(values, kind)
+}
+
+// withNewImage gives one workload a new image, or all of them.
+func (r *deployRun) withNewImage(values chartValues) chartValues {
+	image := fmt.Sprint("v", len(r.history))
+	values.images[r.anyWorkload()] = image
+	if r.chance(60) {
+		values.images = [2]string{image, image}
+	}
+	return values
+}
+
+func (r *deployRun) anyWorkload() int { return r.random.IntN(len(r.workloads)) }
+
+// chooseSteps returns the steps that a run draws from. It leaves out about half of the kinds of step, so that some
+// runs get far without a fault, and others repeat a few faults often.
+func (r *deployRun) chooseSteps() []func() {
+	deployValue := func() { r.deploy(r.withAnyValue(r.chart)) }
+	deployImage := func() { r.deploy(r.withNewImage(r.chart)) }
+	deployBoth := func() { r.deploy(r.withNewImage(r.withAnyValue(r.chart))) }
+	steps := []func(){deployValue, deployValue, deployImage, deployBoth, r.rollBack, r.endFaults, r.endFaults}
+	for _, step := range []func(){
+		r.deployEarlierValue, r.renameOriginal, r.promote, r.undoRollout, r.undoDeployment, r.scale, r.pauseDeployment,
+		r.pauseExport, r.editCopy, r.deleteCopy, r.restore, r.refuseWrites, r.stopStore, r.killOperator,
+	} {
+		if r.chance(40) {
+			steps = append(steps, step)
+		}
+	}
+	return steps
+}
+
+func (r *deployRun) recentVersion() chartValues {
+	return pickOne(r, r.history[max(len(r.history)-4, 0):]...)
+}
+
+func (r *deployRun) rollBack() { r.deploy(r.recentVersion()) }
+
+func (r *deployRun) deployEarlierValue() {
+	values := r.chart
+	values.value = r.recentVersion().value
+	r.deploy(values)
+}
+
+func (r *deployRun) renameOriginal() {
+	values := r.chart
+	values.original = pickOne(r, "settings", "options")
+	r.deploy(values)
+}
+
+func (r *deployRun) promote() {
+	if r.store.isDown || !r.store.isRollingOut() {
+		return
+	}
+	r.logf("PROMOTE")
+	r.needsNoBake[r.store.lastRolloutKeys().value] = true
+	r.store.putChannel(rollout.Complete(r.store.channel, "it was promoted on request"))
+}
+
+// undoRollout is conclave rollout undo.
+func (r *deployRun) undoRollout() {
+	previous := r.store.channel.Previous
+	releases := []*config.Release{{Name: previous.Name, CreateRevision: previous.CreateRevision}}
+	undone, err := rollout.Undo(r.store.channel, releases)
+	if err != nil || r.store.isDown {
+		return
+	}
+	r.logf("UNDO the rollout")
+	r.store.putChannel(undone)
+	r.needsNoBake[r.store.stableKeys().value] = true
+}
+
+// undoDeployment is kubectl rollout undo.
+func (r *deployRun) undoDeployment() {
+	index := r.anyWorkload()
+	history := r.revisions[r.workloads[index].Name]
+	deployment, ok := r.workloadAt(index).(*appsv1.Deployment)
+	if !ok || deployment.Spec.Paused || len(history) < 2 {
+		return
+	}
+	earlierCopy := r.usedCopy(index)
+	previous := history[len(history)-2].(*appsv1.ReplicaSet)
+	deployment.Spec.Template = *previous.Spec.Template.DeepCopy()
+	deployment.Annotations = maps.Clone(previous.Annotations)
+	r.edit("UNDO", deployment)
+	if r.usedCopy(index) != earlierCopy {
+		r.mayBeSeeded[r.usedCopy(index)] = true // The manual says that a second undo counts as a deploy.
+	}
+}
+
+// edit saves a person's change of an object.
+func (r *deployRun) edit(action string, object client.Object) {
+	r.logf("%s %s", action, keyOf(object))
+	r.saveSpec(object)
+	r.hasUnseenEdit = true
+}
+
+func (r *deployRun) scale() {
+	workload := r.workloadAt(r.anyWorkload())
+	count := r.random.Int32N(4)
+	*replicasField(workload) = count
+	r.edit(fmt.Sprint("SCALE to ", count), workload)
+}
+
+func (r *deployRun) pauseDeployment() {
+	if deployment, ok := r.workloadAt(r.anyWorkload()).(*appsv1.Deployment); ok {
+		deployment.Spec.Paused = true
+		r.edit("PAUSE", deployment)
+	}
+}
+
+func (r *deployRun) pauseExport() {
+	export := r.objects["ConfigExport/"+r.exportName(r.anyWorkload())].(*v1.ConfigExport)
+	export.Spec.ReconcilePolicy = v1.ReconcilePaused
+	r.edit("PAUSE", export)
+}
+
+func (r *deployRun) editCopy() {
+	if configMap, exists := r.objects["ConfigMap/"+r.declaredCopy(r.anyWorkload())].(*corev1.ConfigMap); exists {
+		configMap.Data = filesOfMode(editedValue)
+		r.edit("EDIT", configMap)
+	}
+}
+
+func (r *deployRun) deleteCopy() {
+	key := "ConfigMap/" + r.declaredCopy(r.anyWorkload())
+	r.logf("DELETE %s", key)
+	delete(r.objects, key)
+	r.hasUnseenEdit = true
+}
+
+// restore deletes the chart's objects, and creates them again as Velero does: without statuses, UIDs and owners, and
+// with Conclave's resources last. The store has lost the chart too if the finalizers have run.
+func (r *deployRun) restore() {
+	losesKeys := r.chance(50) && !r.store.isDown
+	r.logf("RESTORE; the store loses the keys: %t", losesKeys)
+	backup := all[client.Object](r.cluster)
+	clear(r.objects)
+	clear(r.revisions)
+	r.memory = newOperatorMemory()
+	r.store.isAtFirstRelease = false // The restored exports can't know how the stable release came about.
+	if losesKeys {
+		r.store.reset()
+	}
+	var resources []client.Object
+	for _, object := range backup {
+		object.SetOwnerReferences(nil)
+		object.SetGeneration(1)
+		if status := structField(object, "Status"); status.IsValid() {
+			status.SetZero()
+		}
+		switch object.(type) {
+		case *v1.ConfigSet, *v1.ConfigChannel, *v1.ConfigExport:
+			resources = append(resources, object)
+		case *corev1.ConfigMap, *appsv1.Deployment, *appsv1.StatefulSet:
+			if !onTrial(object) {
+				r.add(object)
+			}
+		}
+	}
+	r.recordRestore()
+	r.advance(pickOne(r, 0, tick, 4*tick))
+	for _, resource := range resources {
+		r.add(resource)
+	}
+}
+
+func (r *deployRun) refuseWrites() {
+	r.refusedKind = pickOne(r, "ConfigMap", r.workloads[r.anyWorkload()].Kind)
+	r.logf("REFUSE the operator's writes of each %s", r.refusedKind)
+}
+
+func (r *deployRun) stopStore() {
+	r.logf("STOP the store")
+	r.store.isDown = true
+}
+
+func (r *deployRun) killOperator() { r.writesUntilKill = 1 + r.random.IntN(8) }
+
+func (r *deployRun) endFaults() {
+	r.logf("END the faults")
+	r.refusedKind = ""
+	if r.store.isDown {
+		r.store.isDown = false
+		r.store.elect()
+	}
+	for _, deployment := range all[*appsv1.Deployment](r.cluster) {
+		if deployment.Spec.Paused {
+			deployment.Spec.Paused = false
+			r.edit("RESUME", deployment)
+		}
+	}
+	for _, export := range all[*v1.ConfigExport](r.cluster) {
+		if export.Spec.ReconcilePolicy == v1.ReconcilePaused {
+			export.Spec.ReconcilePolicy = ""
+			r.edit("RESUME", export)
+		}
+	}
+}

@@ -129,6 +129,11 @@ func TestSchemasChangeWithTheirValues(t *testing.T) {
 
 	s.declare(withSchema("url", "url"), "Synced")
 	s.equal("the revisions of a rename", s.revision()-before, 3)
+	s.declare(withField("url")+`, schemas: {.: 'required: [url]'}`, "Synced")
+	s.equal("the revisions after respelling the prefix", s.revision()-before, 3)
+	s.declare(withField("url")+`, schemas: {.: 'require: [url]'}`, "Synced")
+	eventually(t, "UnknownSchemaKeyword", s.public)
+	s.declare(withSchema("url", "url"), "Synced")
 	s.awaitKeys(s.pay, `app/db.json={"url":1}`)
 	s.attach("app/", "{}")
 	s.awaitSchemas("app/=" + requires("url") + " app/other/={}")

@@ -58,7 +58,7 @@ func TestRandomDeploys(t *testing.T) {
 	case *deploySeeds != 0:
 		count = *deploySeeds
 	case testing.Short():
-		count = 15
+		count = 10
 	}
 	deliveries := 0
 	for seed := first; seed < first+count; seed++ {

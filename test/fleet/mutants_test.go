@@ -19,14 +19,16 @@ import (
 )
 
 func TestEachPlantedBugFitsTheSource(t *testing.T) {
-	bugs, _ := plantedBugs(t)
-	plant(t, bugs)
+	for _, folder := range []string{"mutants", "mutants/deploys"} {
+		bugs, _ := plantedBugs(t, folder)
+		plant(t, bugs)
+	}
 }
 
 // TestPlantedBugs switches each bug on, and expects the simulator or a table test to catch it.
 func TestPlantedBugs(t *testing.T) {
 	tier.Release(t)
-	bugs, budget := plantedBugs(t)
+	bugs, budget := plantedBugs(t, "mutants")
 	overlay := plant(t, bugs)
 	binaries := map[string]string{}
 	for _, bug := range bugs {
@@ -43,6 +45,32 @@ func TestPlantedBugs(t *testing.T) {
 				catchBySeeds(t, run, budget)
 			} else {
 				catchByTables(t, run)
+			}
+		})
+	}
+}
+
+// TestPlantedBugsOfDeploys switches each bug on, and expects TestRandomDeploys to catch it.
+func TestPlantedBugsOfDeploys(t *testing.T) {
+	tier.Release(t)
+	bugs, budget := plantedBugs(t, "mutants/deploys")
+	binary := buildTests(t, "../../internal/controller/configexport", plant(t, bugs))
+	runSeeds := func(bug string, args ...string) ([]byte, error) {
+		run := exec.CommandContext(t.Context(), binary, append(args, "-test.run", "^TestRandomDeploys$")...)
+		run.Env = append(os.Environ(), "PLANTED_BUG="+bug)
+		return run.CombinedOutput()
+	}
+	for _, bug := range bugs {
+		t.Run(bug.Name, func(t *testing.T) {
+			t.Parallel()
+			out, err := runSeeds(bug.Name, "-test.failfast", "-seeds", strconv.Itoa(budget))
+			catch := regexp.MustCompile(`FAILED seed=(\d+): promise .*`).FindSubmatch(out)
+			if catch == nil {
+				t.Fatalf("not caught within %d seeds: %v\n%s", budget, err, out)
+			}
+			t.Logf("%s", catch[0])
+			if _, err := runSeeds("", "-seed", string(catch[1])); err != nil {
+				t.Errorf("seed %s fails without the bug too: %v", catch[1], err)
 			}
 		})
 	}
@@ -101,9 +129,9 @@ func catchBySeeds(t *testing.T, run *exec.Cmd, budget int) {
 	}
 }
 
-// plantedBugs returns the bugs, and the number of seeds within which each must be caught.
-func plantedBugs(t *testing.T) (bugs []mutants.Bug, budget int) {
-	bugs, budget, err := mutants.List("mutants")
+// plantedBugs returns a folder's bugs, and the number of seeds within which each must be caught.
+func plantedBugs(t *testing.T, folder string) (bugs []mutants.Bug, budget int) {
+	bugs, budget, err := mutants.List(folder)
 	if err != nil || len(bugs) == 0 {
 		t.Fatalf("%d bugs, %v", len(bugs), err)
 	}

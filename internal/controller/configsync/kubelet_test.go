@@ -51,6 +51,17 @@ func (k kubelet) Reconcile(ctx context.Context, d *appsv1.Deployment) (reconcile
 	if err := k.cache.Get(ctx, client.ObjectKeyFromObject(d), new(corev1.ConfigMap)); err != nil {
 		return reconcile.Result{RequeueAfter: time.Second}, client.IgnoreNotFound(err)
 	}
+	return reconcile.Result{}, k.replacePods(ctx, d)
+}
+
+// startPodsOf starts the pods of a Deployment in pay, in a test without runKubelet.
+func (s *fixture) startPodsOf(name string) {
+	d := new(appsv1.Deployment)
+	must(s.t, s.api.Get(s.t.Context(), client.ObjectKey{Namespace: s.pay, Name: name}, d))
+	must(s.t, kubelet{api: s.api}.replacePods(s.t.Context(), d))
+}
+
+func (k kubelet) replacePods(ctx context.Context, d *appsv1.Deployment) error {
 	set := &appsv1.ReplicaSet{
 		ObjectMeta: metav1.ObjectMeta{
 			Namespace: d.Namespace, Name: fmt.Sprint(d.Name, "-", d.Generation), Labels: d.Spec.Template.Labels,
@@ -61,13 +72,13 @@ func (k kubelet) Reconcile(ctx context.Context, d *appsv1.Deployment) (reconcile
 		*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment")),
 	}
 	if err := k.api.Create(ctx, set); err != nil {
-		return reconcile.Result{}, client.IgnoreAlreadyExists(err)
+		return client.IgnoreAlreadyExists(err)
 	}
 	err := k.startPods(ctx, set)
 	if d.Generation > 1 {
 		err = errors.Join(err, k.deletePods(ctx, d.Namespace, fmt.Sprint(d.Name, "-", d.Generation-1)))
 	}
-	return reconcile.Result{}, errors.Join(err, k.showReady(ctx, d, *d.Spec.Replicas))
+	return errors.Join(err, k.showReady(ctx, d, *d.Spec.Replicas))
 }
 
 func (k kubelet) showReady(ctx context.Context, d *appsv1.Deployment, ready int32) error {

@@ -179,6 +179,7 @@ func (r *deployRun) checkDeliveredTo(workload int) {
 	if kindOfValue(want) == lateValue && r.cameWithTemplate[r.usedCopy(workload)] && !r.needsNoBake[want] {
 		r.failf("promise 4: Delivered, but the pods crash within a bake: %s with %q", name, want)
 	}
+	r.needsNoBake[want] = true // A delivered value is proven, even if it passed only as the lesser evil in a rescue.
 }
 
 // checkWrite checks promise 2 before a write of the operator.

@@ -57,13 +57,13 @@ const pairManifests = `{apiVersion: v1, kind: ConfigMap, metadata: {name: web}, 
     spec: {containers: [{name: app, image: %s, envFrom: [{configMapRef: {name: web}}]}]}}}}
 `
 
-// With a bake of an hour, only a change that needs no trial can be delivered.
+// With a bake of an hour, only a change that needs no trial reaches the pods. Deploy tools then finish.
 func TestCopyPerTemplateBakesOnlyConfiguration(t *testing.T) {
 	tier.CI(t)
 	s := fixtureWithPods(t)
 	conclave := harness.Program(t, "conclave")
 	s.operate(quick, true)
-	deploy := func(mode, image string) (export *unstructured.Unstructured) {
+	deploy := func(mode, image string) (set, export *unstructured.Unstructured) {
 		path := filepath.Join(t.TempDir(), "web.yaml")
 		must(t, os.WriteFile(path, fmt.Appendf(nil, pairManifests, mode, image), 0o600))
 		protected, err := exec.CommandContext(t.Context(), conclave, "protect", path,
@@ -71,14 +71,18 @@ func TestCopyPerTemplateBakesOnlyConfiguration(t *testing.T) {
 		must(t, err)
 		must(t, os.WriteFile(path, protected, 0o600))
 		objects := s.applyFile(path)
-		return objects[len(objects)-1]
+		return objects[len(objects)-3], objects[len(objects)-1]
 	}
 	deploy("first", "v1")
 	s.wait("web", 0, "has the keys")
-	deploy("second", "v2")
-	s.wait("web", 0, "went out untried")
-	export := deploy("third", "v2")
+	deploy("first", "v2")
+	s.wait("web", 0, "has the keys")
+	set, _ := deploy("second", "v3")
+	s.equal("a value with an image", s.kstatus(s.await(set, "Baking", "went out untried")), "Current")
+	_, export := deploy("third", "v3")
 	eventually(t, "Trial", func() string { return s.field(export, "status.rollout.phase") })
-	deploy("fourth", "v3")
-	s.wait("web", 0, "went out untried")
+	set, _ = deploy("fourth", "v4")
+	s.equal("a value with an image during a trial", s.kstatus(s.await(set, "Baking", "went out untried")), "Current")
+	deploy("first", "v2")
+	s.wait("web", 0, "has the keys")
 }

@@ -54,6 +54,7 @@ func TestExportRolloutPrerequisites(t *testing.T) {
 	s.release(true, "app/a", "two")
 	s.awaitData(export, "A:two")
 	s.setReporters("configexports:" + s.pay)
+	s.awaitMissingPods(export)
 	s.awaitIdle(s.await(export, "Synced", "Deployment web has no readiness probe"))
 	s.release(false, "app/a", "three")
 	trials := func() string {
@@ -89,7 +90,8 @@ func TestExportsShareOneTrial(t *testing.T) {
 	s.apply(s.pay, `{apiVersion: apps/v1, kind: Deployment, metadata: {name: web}, spec: {`+spec+`}}`)
 	const protected = "format: Env, source: {prefix: app/%s/, channel: live}, restart: [{kind: Deployment, name: web}], rollout: {}"
 	web := s.export(s.pay, "web", fmt.Sprintf(protected, "web"))
-	s.await(s.export(s.pay, "db", fmt.Sprintf(protected, "db")), "Synced", "db, web form a group")
+	s.awaitMissingPods(s.await(s.export(s.pay, "db", fmt.Sprintf(protected, "db")), "Synced", "db, web form a group"))
+	s.awaitMissingPods(web)
 	s.awaitIdle(s.await(web, "Synced", "db, web form a group"))
 
 	trialsRead := func() string {

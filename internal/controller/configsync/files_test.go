@@ -49,6 +49,8 @@ func TestFilesSampleFromKustomize(t *testing.T) {
 	})
 	s.awaitData(objects["ConfigExport"], "greeting: Hello\ndb:\n  host: localhost\n  pool: 64\n]")
 	s.awaitRestarts(objects["Deployment"], 1)
+	s.awaitMissingPods(objects["ConfigExport"])
+	s.await(objects["ConfigSet"], "Delivering", "has no ready pod")
 	s.awaitIdle(s.await(objects["ConfigExport"], "Synced"), objects["ConfigSet"])
 	s.awaitRestarts(objects["Deployment"], 1)
 }

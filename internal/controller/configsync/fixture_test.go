@@ -140,6 +140,13 @@ func (s *fixture) await(object *unstructured.Unstructured, reason string, parts 
 	return object
 }
 
+// awaitMissingPods waits until an export's delivery lacks only the pods, which envtest doesn't start. The export
+// records that one reconcile after its last write.
+func (s *fixture) awaitMissingPods(export *unstructured.Unstructured) {
+	s.t.Helper()
+	eventually(s.t, "has no ready pod", func() string { return s.field(export, "status.delivery") })
+}
+
 func (s *fixture) remove(object *unstructured.Unstructured) {
 	s.t.Helper()
 	must(s.t, client.IgnoreNotFound(s.api.Delete(s.t.Context(), object)))

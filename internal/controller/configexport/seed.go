@@ -67,26 +67,43 @@ func (g *group) needsSeed(o *observed) bool {
 func (r *reconciler) seedCopies(
 	ctx context.Context, g *group, prepare func(context.Context, *group, *observed) (bool, error),
 ) (seeded bool, _ error) {
+	// A pod may need the copies of all members, so write those before the slower rest of any switch.
+	var due []*observed
+	hasSeed := map[*observed]bool{}
 	for _, o := range g.members {
 		isDue, err := prepare(ctx, g, o)
 		if err != nil {
 			return false, err
 		}
-		if !isDue {
-			continue
+		hasSeed[o] = isDue && g.needsSeed(o)
+		if hasSeed[o] {
+			err = r.writeSeed(ctx, o)
 		}
-		err = r.switchCopy(ctx, g, o)
-		problem, isProblem := errors.AsType[configsync.ConditionReason](err)
-		switch {
-		case isProblem:
-			o.seedProblem = problem
-		case err != nil:
+		if isDue && err == nil {
+			due = append(due, o)
+		}
+		if err := o.recordSeedProblem(err); err != nil {
 			return false, err
-		default:
-			seeded = true
+		}
+	}
+	for _, o := range due {
+		err := r.switchCopy(ctx, g, o, hasSeed[o])
+		seeded = seeded || err == nil
+		if err := o.recordSeedProblem(err); err != nil {
+			return false, err
 		}
 	}
 	return seeded, nil
+}
+
+// recordSeedProblem sets o.seedProblem if the user must act on err. It returns any other error.
+func (o *observed) recordSeedProblem(err error) error {
+	problem, isProblem := errors.AsType[configsync.ConditionReason](err)
+	if !isProblem {
+		return err
+	}
+	o.seedProblem = problem
+	return nil
 }
 
 // prepareTemplateSeed finds a pod template that is new or has returned. It sends the store no request.
@@ -119,15 +136,12 @@ func (r *reconciler) prepareFirstSeed(ctx context.Context, g *group, o *observed
 	return !o.wouldExposeSecrets(), nil
 }
 
-// switchCopy writes the copy, the workloads and the status, in that order. Each write may be repeated. The error is a
+// switchCopy writes the workloads and then the status, after any seed. Each write may be repeated. The error is a
 // configsync.ConditionReason if the user must act.
-func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed) error {
+func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed, hasSeed bool) error {
 	next := []decision{{delivery: delivery{status: o.statusAfterSwitch()}}}
 	d := &next[0].delivery
-	if g.needsSeed(o) {
-		if err := r.writeSeed(ctx, o); err != nil {
-			return err
-		}
+	if hasSeed {
 		d.status.Digest = o.digestOf(o.object)
 		if err := r.planSeedRestart(ctx, o, d); err != nil {
 			return err

@@ -41,15 +41,18 @@ type Seed struct {
 }
 
 // RecordSeed begins the bake of a seed. Proven content and an export's first content are watched only until the pods
-// run. A new workload isn't watched before its first delivery, because its pods may crash until their database runs.
+// run. A new workload isn't watched before its pods have run, because they may crash until their database runs.
 func RecordSeed(record *v1.ExportDelivery, seed Seed) {
+	// A restored workload is as new as its export, and may run content that no release has, which is never proven.
+	podsRanOtherContent := record.Digest != "" && record.Digest != seed.Digest && len(record.Awaited) == 0
+	isWatched := len(record.Proven) > 0 || podsRanOtherContent || record.Bake != nil || seed.HasOlderWorkload
 	if seed.RestartsPods || seed.Digest != record.Digest {
 		record.Digest = "" // Judge then asks all workloads again.
 	}
 	// Content that once worked may have been withdrawn since, as when its password has expired.
 	isProven := slices.Contains(record.Proven, seed.Digest) && !slices.Contains(record.Unproven, seed.Digest)
 	switch {
-	case len(record.Proven) == 0 && !seed.HasOlderWorkload:
+	case !isWatched:
 		record.Bake = nil
 	case seed.IsFirst, isProven:
 		record.Bake = &v1.ExportBake{Digest: seed.Digest, UntilReady: true}

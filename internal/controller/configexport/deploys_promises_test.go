@@ -211,8 +211,8 @@ func (r *deployRun) checkNewValue(configMap *corev1.ConfigMap) {
 	hasNoOtherSource := isMissing && r.store.stableKeys().valueFor(original) == ""
 	export := r.objects["ConfigExport/"+configMap.Labels[v1.LabelExport]]
 	isInstall := isMissing && !r.hasHadValue[export.GetUID()]
-	// A first release has had no rollout, so it replaces other content only after a trial.
-	needsTrial := r.store.isAtFirstRelease && !isMissing
+	// A first release has had no rollout, so it replaces an undamaged copy only after a trial.
+	needsTrial := r.store.isAtFirstRelease && !isMissing && r.valueIn(name) != editedValue
 	switch {
 	case (r.mayBeSeeded[name] || isInstall || hasNoOtherSource) && value == r.valueIn(original):
 		r.wasSettled[name+" "+value] = true

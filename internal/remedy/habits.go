@@ -194,5 +194,6 @@ var Habits = []Habit{
 	{Body, "", "multipart", "holds a whole form with its boundaries, as from curl -F; upload a file with curl -T FILE"},
 	{Body, "", "value=", "holds the whole body, including value=; send the bare value, or name a Content-Type"},
 	{Body, "", "data", `holds the whole body, including the wrapper "data" or "value"; unless you meant that, send the bare value`},
+	{Body, "", "urlencode", "seems to be URL-encoded, and the store doesn't decode it; send the value with curl --data-binary"},
 	{Body, "", "name", "holds a file's name instead of its content; use curl -T FILE, or put NAMESPACE KEY FILE"},
 }

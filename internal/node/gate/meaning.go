@@ -62,6 +62,9 @@ func (c *Call) findMistakes(view *config.View, txn config.Txn, found *Inspection
 func (c *Call) probableMistakes(namespace string, old *config.Entry, value document.Part) (mistakes []string) {
 	format := document.FileFormat(value)
 	looksJoined := textfile.LooksJoined(value.Key, string(format), value.MediaType, value.Value)
+	if format == "" && value.MediaType == textfile.FormType {
+		looksJoined = looksJoined || looksJoinedInAnyFormat(value)
+	}
 	if looksJoined || c.joinsLines(namespace, old, value) {
 		mistakes = append(mistakes, textfile.JoinedWarning)
 	}
@@ -76,6 +79,14 @@ func (c *Call) probableMistakes(namespace string, old *config.Entry, value docum
 			lost.MediaType(), strings.ToUpper(string(lost))))
 	}
 	return mistakes
+}
+
+// looksJoinedInAnyFormat is for a key whose name and media type show no format. The guess is too weak to repeat in
+// every render, so only the write warns.
+func looksJoinedInAnyFormat(value document.Part) bool {
+	return slices.ContainsFunc([]string{"yaml", "properties", "json"}, func(format string) bool {
+		return textfile.LooksJoined(value.Key, format, "", value.Value)
+	})
 }
 
 // joinsLines reports whether curl -d replaces several lines with one, in any format but JSON. It returns false if the
@@ -102,6 +113,8 @@ func wrappedValueMistake(value document.Part, format document.Format, isNewType 
 		return remedy.Hint(remedy.Body, "", "value=")
 	case isForm && wrapperStart.Match(value.Value), isNewType && isOnlyWrapper(value):
 		return remedy.Hint(remedy.Body, "", "data")
+	case value.MediaType == textfile.FormType && looksURLEncoded(value.Value):
+		return remedy.Hint(remedy.Body, "", "urlencode")
 	case format != "" && string(value.Value) == path.Base(value.Key):
 		return remedy.Hint(remedy.Body, "", "name")
 	}
@@ -111,8 +124,15 @@ func wrappedValueMistake(value document.Part, format document.Format, isNewType 
 // wrapperStart matches the start of the JSON objects in which other stores' APIs take a value.
 var wrapperStart = regexp.MustCompile(`^\{\s{0,16}"(data|value)" ?:`)
 
-// maxWrapperBytes bounds the values that isOnlyWrapper parses.
+// urlEncoded matches text with an escape, and with no character that URL encoding would have escaped.
+var urlEncoded = regexp.MustCompile(`^[\w.~+=-]*%[0-9A-F]{2}[\w.~+%-]*$`)
+
+// maxWrapperBytes bounds how much of a value is searched for a wrapper or an encoding.
 const maxWrapperBytes = 4 << 10
+
+func looksURLEncoded(value []byte) bool {
+	return urlEncoded.Match(value[:min(len(value), maxWrapperBytes)])
+}
 
 // isOnlyWrapper reports whether a key that isn't named like a file holds a wrapper with no other field.
 func isOnlyWrapper(value document.Part) bool {

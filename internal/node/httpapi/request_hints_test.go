@@ -47,6 +47,11 @@ func TestPutKeepsTheTypeOrWarns(t *testing.T) {
 		{"text", "text/plain", json, `{"value":"blue"}`, json, "wrapper"},
 		{"text", "text/plain", json, `{"value":1,"unit":"s"}`, json, ""},
 		{"flag", json, json, `{"value":true}`, json, ""},
+		{"text", "text/plain", form, "a: 1b: 2", form, "line breaks"},
+		{"text", "text/plain", form, "A=1B=2", form, "line breaks"},
+		{"text", "text/plain", form, "a+b%26c", form, "URL-encoded"},
+		{"text", "text/plain", form, "postgres://u:p%26@db?a=1&b=2", form, ""},
+		{"text", "text/plain", form, "50%", form, ""},
 		{"text", "text/plain", "multipart/form-data", "--x", "multipart/form-data", "curl -F"},
 		{"a.yaml", yaml, form, "a.yaml", yaml, "a file's name"},
 	} {

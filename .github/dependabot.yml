@@ -41,6 +41,7 @@ updates:
       - /test/console
       - /test/e2e/consul/flagd-node
       - /test/e2e/consul/nodejs
+      - /tools/site
     schedule: {interval: monthly}
     groups:
       npm: {patterns: ["*"]}

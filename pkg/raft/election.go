@@ -270,6 +270,7 @@ func (r *Raft) becomeLeader() {
 	r.reads = readQueue{round: r.reads.round}
 	r.followers = nil
 	r.trackMembers()
+	r.largeAppends = nil
 	r.uncommittedBytes = 0
 	r.termStart = r.log.last + 1
 	r.clock.restart()

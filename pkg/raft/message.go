@@ -143,7 +143,8 @@ const (
 	// so it may not answer reads (section 8). For a proposal: the leader is
 	// freeing disk space, and the proposer should retry.
 	ReasonNotReady Reason = 3
-	// ReasonOverloaded: the leader has too many uncommitted or unwritten entries.
+	// ReasonOverloaded: the leader has too many uncommitted or unwritten entries, or has been replicating the same
+	// large command for an election timeout.
 	ReasonOverloaded Reason = 4
 	// ReasonTooLarge: the command exceeds the limit of one entry.
 	ReasonTooLarge Reason = 5

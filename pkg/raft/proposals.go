@@ -64,8 +64,11 @@ func (r *Raft) appendProposals(proposals []Proposal) []ProposalResult {
 			// The local disk is slow. Followers can commit entries without it, but they stay in memory until it
 			// has written them.
 			results[i].Reason = ReasonOverloaded
+		case r.repeatsSlowEntry(&p):
+			results[i].Reason = ReasonOverloaded
 		default:
 			e := r.appendEntry(Entry{Kind: EntryCommand, Data: p.Data, Origin: p.Origin})
+			r.recordIfLarge(&e)
 			results[i].Index = e.Index
 			results[i].Term = e.Term
 			r.out.announceEntries = true

@@ -87,6 +87,8 @@ type Raft struct {
 	termStart Index
 	// lastAppend is the newest entry that this member has appended as leader. See latency.go.
 	lastAppend appendTime
+	// largeAppends includes all large uncommitted entries of this leader's term. See slow_entries.go.
+	largeAppends []appendTime
 	// uncommittedBytes is the size of the uncommitted entries from termStart on.
 	uncommittedBytes int
 	reads            readQueue

@@ -169,8 +169,9 @@ func (c *slowCluster) startSmallRequests() (stop func()) {
 }
 
 // expectSent checks the bytes that a write has cost, that it was applied once, and that no election happened.
-func (c *slowCluster) expectSent(key string, sent int64, needed int, maxRatio float64) {
+func (c *slowCluster) expectSent(key string, sent int64, needed int) {
 	c.t.Helper()
+	const maxRatio = 1.2
 	ratio := float64(sent) / float64(needed)
 	c.t.Logf("EVIDENCE %s, %s: the members sent %.2f times the bytes needed", c.t.Name(), key, ratio)
 	if ratio < 1 || ratio > maxRatio {
@@ -215,7 +216,7 @@ func TestSlowLinkOrDiskGetsEachByteOnce(t *testing.T) {
 				if err != nil {
 					t.Fatalf("%s: %v", w.key, err)
 				}
-				c.expectSent(w.key, c.drain()-before, w.links*w.size, 1.2)
+				c.expectSent(w.key, c.drain()-before, w.links*w.size)
 			}
 		})
 	}
@@ -226,14 +227,12 @@ func TestWriteThatOutlastsItsTimeoutLeavesNoCopies(t *testing.T) {
 	tier.Long(t)
 	c := startSlowCluster(t, slowness{megabits: 5})
 	for _, w := range []struct {
-		key      string
-		members  []*node
-		maxRatio float64
+		key     string
+		members []*node
 	}{
-		{"one-endpoint", []*node{c.follower}, 1.2},
-		// To the client, the follower looks frozen. Its hedge reaches the leader before the first copy does, so both
-		// get into the log, which makes 5/3 of the bytes. All later attempts find one of them there.
-		{"all-endpoints", append([]*node{c.follower, c.leader}, c.without(c.follower.name, c.leader.name)...), 1.8},
+		{"one-endpoint", []*node{c.follower}},
+		// To the client, the follower looks frozen. Its hedge reaches the leader before the first copy does.
+		{"all-endpoints", append([]*node{c.follower, c.leader}, c.without(c.follower.name, c.leader.name)...)},
 	} {
 		before := c.drain()
 		err := c.writeLarge(w.members, w.key, largestTxnBytes)
@@ -241,6 +240,6 @@ func TestWriteThatOutlastsItsTimeoutLeavesNoCopies(t *testing.T) {
 			t.Errorf("%s: Txn = %v, want an unknown outcome", w.key, err)
 		}
 		t.Logf("%s: the error is: %v", w.key, err)
-		c.expectSent(w.key, c.drain()-before, 3*largestTxnBytes, w.maxRatio)
+		c.expectSent(w.key, c.drain()-before, 3*largestTxnBytes)
 	}
 }

@@ -54,7 +54,8 @@
 // Before a write the client pings the endpoint with OPTIONS *, so that a frozen member
 // doesn't receive the write. The client sends up to 10 pings a second, in bursts of 16,
 // and further writes go without a ping. If a write without an idempotency key does reach
-// a frozen member, its outcome is Unknown.
+// a frozen member, its outcome is Unknown. A write of up to 32 KiB with an idempotency key
+// starts without a ping.
 //
 // The package depends only on the standard library and pkg/access. None of its goroutines
 // outlives the call that started it.

@@ -246,3 +246,29 @@ func TestTagsThatAProxyWeakenedStillWork(t *testing.T) {
 		t.Errorf("Render = %+v, %v, want a strong tag", document, err)
 	}
 }
+
+func TestOnlySmallKeyedWriteSkipsItsPing(t *testing.T) {
+	var pings atomic.Int32
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if r.RequestURI == "*" {
+			pings.Add(1)
+			return
+		}
+		io.Copy(io.Discard, r.Body)
+		respondWritten(w, r)
+	}))
+	server.Config.DisableGeneralOptionsHandler = true
+	server.Start()
+	defer server.Close()
+	for _, c := range []struct {
+		key  string
+		size int
+		want bool
+	}{{"one", 256, false}, {"", 256, true}, {"one", 1 << 20, true}} {
+		store := newClient(t, client.Options{Endpoints: []string{server.URL}})
+		_, err := store.Put(t.Context(), "pay", "k", make([]byte, c.size), client.PutOptions{IdempotencyKey: c.key})
+		if pinged := pings.Swap(0) > 0; err != nil || pinged != c.want {
+			t.Errorf("%+v: Put = %v, pinged %t", c, err, pinged)
+		}
+	}
+}

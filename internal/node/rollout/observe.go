@@ -207,7 +207,7 @@ func (d *decider) presenceOf(r *reader) presence {
 	// counting that reader even after an announced shutdown, and treats it as silent.
 	countsAfterLeaving := r.failedOnCandidate() && !d.features.pinToStable
 	switch {
-	case leaving && !countsAfterLeaving:
+	case leaving && !countsAfterLeaving, d.wasDeletedSilently(r):
 		return departed
 	case !leaving && !d.isSilent(r):
 		return reporting

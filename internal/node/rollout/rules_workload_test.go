@@ -100,6 +100,11 @@ var replicaRules = []rule{
 		deleteExport(s.addExport("shop"))
 		s.run(refill + 3*bake)
 	}, everyStepPassed + "; dropped with its deleted export: shop"},
+	{"a rename completes untried if the new export has no replicas", func(s *scenario) {
+		deleteExport(s.addExport("shop"))
+		scaleToZero(s.addExport("web"))
+		s.run(refill + bake)
+	}, untried},
 	{"but deleting the only reader completes nothing", func(s *scenario) {
 		deleteExport(s.addExport("shop"))
 		s.run(refill + 3*bake)

@@ -1,8 +1,11 @@
 package rollout
 
 import (
+	"slices"
 	"strings"
+	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/internal/remedy"
 )
 
@@ -24,6 +27,25 @@ func (d *decider) blockingSilence() string {
 		return checkToPass(check) + "; see whether the operator and its Prometheus run"
 	}
 	return ""
+}
+
+// maxExportSilence is how long an export may be silent while its operator runs. The table must not have forgotten the
+// export by then.
+const maxExportSilence = readertable.ForgetAfter - 2*time.Minute
+
+// wasDeletedSilently reports whether an export seems to have been deleted while the operator was down, so that nobody
+// will report its deletion. The export has long been silent, although the operator reports for another export of the
+// same namespace. An export that has failed, or has given its workloads the candidate, still owes its verdict.
+func (d *decider) wasDeletedSilently(r *reader) bool {
+	isLongSilent := d.isSilent(r) && d.now-r.lastSeen > maxExportSilence
+	hasUpdatedWorkloads := r.hasCandidate && r.row.History.Update != readertable.NoUpdate
+	if !r.isExport() || !isLongSilent || hasUpdatedWorkloads || r.failedOnCandidate() {
+		return false
+	}
+	return slices.ContainsFunc(d.in.Readers.Rows, func(other readertable.Row) bool {
+		isNeighbor := other.History.Kind == readertable.Export && other.Identity == r.row.Identity
+		return isNeighbor && d.now-d.tableTime(other.Seen) <= d.policy.Silence
+	})
 }
 
 // groupWithMissingReader returns a reader group (all readers of one document) that the channel's record says to

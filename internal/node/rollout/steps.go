@@ -107,10 +107,17 @@ func (d *decider) onlyBrokenReadersAllowTrial() bool {
 	return d.anyReader(awaitsLastStep) && !d.anyReader(mayGiveEvidence) && !slices.ContainsFunc(d.groups, endedOnCandidate)
 }
 
-// allScaledToZero reports whether the candidate changes only workloads that are scaled to zero.
+// allScaledToZero reports whether the candidate changes only workloads that are scaled to zero. It ignores groups that
+// are gone, such as that of a renamed ConfigMap.
 func (d *decider) allScaledToZero() bool {
-	hasReplicas := func(group *readerGroup) bool { return !group.isScaledToZero() }
-	return len(d.groups) > 0 && !slices.ContainsFunc(d.groups, hasReplicas)
+	mayHaveReplicas := func(group *readerGroup) bool { return !group.isScaledToZero() && !d.isGone(group) }
+	return slices.ContainsFunc(d.groups, (*readerGroup).isScaledToZero) && !slices.ContainsFunc(d.groups, mayHaveReplicas)
+}
+
+// isGone reports whether a group's readers were deleted or have left long ago, and the candidate can't be the cause.
+func (d *decider) isGone(group *readerGroup) bool {
+	isForgotten := group.readers == 0 && d.now-d.timers.stepSince >= dropAfter
+	return (group.isDeleted() || isForgotten) && group.mayBeDropped() && !d.isRetry()
 }
 
 // passStep ends a step whose bake has passed. It begins the next step, or completes the rollout.

@@ -73,6 +73,25 @@ func TestRandomDeploys(t *testing.T) {
 	t.Logf("%d seeds have checked %d verdicts Delivered", count, deliveries)
 }
 
+// TestDeployRegressions replays seeds of TestRandomDeploys that have each found a bug.
+func TestDeployRegressions(t *testing.T) {
+	tier.Long(t)
+	for name, seed := range map[string]int{
+		"a return to a release that no pod has run":     200117,
+		"an export is deleted while no operator runs":   200293,
+		"a rename without replicas":                     200349,
+		"a rename without replicas, with pruning":       200796,
+		"a paused export is behind in an outage":        200493,
+		"new content after a delivery without replicas": 200985,
+		"new content after another export's delivery":   201024,
+		"a change during an unfinished seed":            201081,
+	} {
+		t.Run(name, func(t *testing.T) {
+			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })
+		})
+	}
+}
+
 // deployRun is the state of one seed.
 type deployRun struct {
 	*deployCluster

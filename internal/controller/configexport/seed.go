@@ -11,6 +11,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
 	"k8s.io/apimachinery/pkg/labels"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/copystate"
@@ -36,8 +37,25 @@ const (
 	overwrittenAnnotation = "conclave.dev/overwritten-from"
 )
 
-// seedID identifies the export and the version of its original.
-func (o *observed) seedID() string {
+// seedsOnlyOnce reports whether the export has one copy for all pod templates, so that no later deploy seeds it.
+func (o *observed) seedsOnlyOnce() bool { return !o.hasCopyPerTemplate() && !o.needsSwitch() }
+
+// hasFinalSeed reports whether the export's only seed is written and undamaged, even if the status doesn't say so yet.
+// Pods may run that seed, so a later change of the original needs a trial.
+func (o *observed) hasFinalSeed() bool {
+	if !o.seedsOnlyOnce() || o.object == nil {
+		return false
+	}
+	annotations := o.object.GetAnnotations()
+	return cmp.Or(annotations[overwrittenAnnotation], annotations[createdAnnotation]) == o.seedID(o.object)
+}
+
+// seedID identifies the export and one seed. An export's only seed is known by its content, and any other seed by the
+// version of the original, because a template may return with the same content.
+func (o *observed) seedID(seeded client.Object) string {
+	if o.seedsOnlyOnce() {
+		return string(o.export.UID) + "/" + o.digestOf(seeded)
+	}
 	if o.original == nil {
 		return string(o.export.UID) + "/"
 	}
@@ -146,7 +164,11 @@ func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed, hasS
 		if err := r.planSeedRestart(ctx, o, d); err != nil {
 			return err
 		}
-		o.recordSeed(d)
+		followsDelivery, err := r.followsDelivery(ctx, o)
+		if err != nil {
+			return err
+		}
+		o.recordSeed(d, followsDelivery)
 	} else {
 		d.status.AdoptsCopy = g.copyFacts(o).Adopts()
 	}
@@ -216,16 +238,16 @@ func (r *reconciler) writeSeed(ctx context.Context, o *observed) error {
 		return cmp.Or(o.readFailure(), o.missingOriginalProblem())
 	case o.objectDiffers(seed) && !o.isAdmitted():
 		return configsync.Explain(o.storeErr)
-	case o.isCurrent(seed, digest):
+	case o.isCurrent(seed, digest), o.hasFinalSeed():
 		return nil
 	}
 	desired := o.desiredObject(seed, digest)
 	record := labels.Set{}
 	if o.objectDiffers(seed) {
-		record[overwrittenAnnotation] = o.seedID()
+		record[overwrittenAnnotation] = o.seedID(desired)
 	}
 	if o.object == nil {
-		record[createdAnnotation] = o.seedID()
+		record[createdAnnotation] = o.seedID(desired)
 	}
 	desired.SetAnnotations(labels.Merge(desired.GetAnnotations(), record))
 	err := r.createOrPatch(ctx, o.object, desired)
@@ -250,8 +272,30 @@ func (o *observed) missingOriginalProblem() configsync.ConditionReason {
 		o.export.Spec.CopyOf)
 }
 
+// hasHadContent reports whether the export has recorded or adopted any content.
+func (o *observed) hasHadContent() bool {
+	return o.export.Status.Digest != "" || o.export.Status.AdoptsCopy
+}
+
+// followsDelivery reports whether an export has had content, and a ConfigSet of its channel was once Delivered.
+func (r *reconciler) followsDelivery(ctx context.Context, o *observed) (bool, error) {
+	if !o.hasHadContent() {
+		return false, nil
+	}
+	if len(o.lastDelivery().Proven) > 0 {
+		return true, nil // That saves a request in nearly every deploy.
+	}
+	var sets v1.ConfigSetList
+	if err := r.driver.Untracked().List(ctx, &sets, client.InNamespace(o.export.Namespace)); err != nil {
+		return false, fmt.Errorf("list the ConfigSets: %w", err)
+	}
+	return slices.ContainsFunc(sets.Items, func(set v1.ConfigSet) bool {
+		return set.Spec.WaitFor == o.export.Spec.Source.Channel && set.Status.EverDelivered
+	}), nil
+}
+
 // recordSeed completes the status of a delivery that has the seed's digest and restarts.
-func (o *observed) recordSeed(d *delivery) {
+func (o *observed) recordSeed(d *delivery, followsDelivery bool) {
 	status := &d.status
 	status.Changes = 1
 	status.SourceHash = o.sourceHash()
@@ -263,7 +307,8 @@ func (o *observed) recordSeed(d *delivery) {
 	verdict.RecordSeed(status.Delivery, verdict.Seed{
 		Digest:           status.Digest,
 		RestartsPods:     len(d.toRestart) > 0,
-		IsFirst:          o.export.Status.Digest == "" && !o.export.Status.AdoptsCopy,
+		IsFirst:          !o.hasHadContent(),
+		FollowsDelivery:  followsDelivery,
 		HasOlderWorkload: slices.ContainsFunc(o.existingWorkloads(), isOlder),
 	})
 	old := &o.export.Status
@@ -300,10 +345,10 @@ func (o *observed) mayPredateSeed(name v1.Workload) bool {
 	})
 	annotations := o.object.GetAnnotations()
 	switch {
-	case annotations[overwrittenAnnotation] == o.seedID():
+	case annotations[overwrittenAnnotation] == o.seedID(o.object):
 		// After a stalled update, an earlier template's pods still run, and its return wouldn't replace them.
 		return len(users) > 0 || slices.Contains(o.workloadsThat(trial.Uses), name)
-	case annotations[createdAnnotation] != o.seedID(), len(filesOf(o.object)) == 0:
+	case annotations[createdAnnotation] != o.seedID(o.object), len(filesOf(o.object)) == 0:
 		return false
 	case listed.isForbidden:
 		return slices.Contains(o.workloadsThat(trial.UsesOptionally), name)

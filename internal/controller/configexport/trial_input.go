@@ -85,7 +85,9 @@ func (o *observed) describeContent(e *trial.Export, offered bool) {
 	e.Stable = o.stableDigest()
 	record := verdict.Recorded(&o.export.Status)
 	e.IsBaking = record.Bake != nil
-	e.Unproven = record.Unproven
+	if offered && o.export.Spec.CopyOf != "" && !o.targetIsSecret() {
+		e.CandidateIsUnproven = !verdict.HasWorked(&o.export.Status, o.digest(o.rollout.candidate.content.files))
+	}
 	// A failed trial pod is kept for its log until the user reverts the change. After a revert, the store's live
 	// keys yield the stable content again.
 	if live := o.rollout.liveContent; live != nil && live.failure.Reason == "" {

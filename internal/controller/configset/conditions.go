@@ -54,7 +54,7 @@ type delivery struct {
 	isFirstInstall bool
 	// wasDelivered is set if the last verdict was Delivered or Baking, and neither keys nor rollout have changed.
 	wasDelivered bool
-	// storeIsDown is set if the stable release is unknown, and the exports' last records count.
+	// storeIsDown is set if the last statuses of the channel and the exports count.
 	storeIsDown bool
 }
 

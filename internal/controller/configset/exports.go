@@ -154,7 +154,7 @@ func (d delivery) resultOf(export *v1.ConfigExport) (reason, message string) {
 		return v1.ReasonDelivered, record.Message
 	case ready.Reason == v1.ReasonContentRejected && isFinalRejection(status.Rollout, d.channel.Status.Stable):
 		return v1.ReasonContentRejected, ready.Message
-	case record.Release != d.channel.Status.Stable && !d.storeIsDown:
+	case !d.describesStableRelease(record):
 		return v1.ReasonDelivering, "It doesn't have the stable release yet. " + ready.Message
 	case record.State == v1.DeliveryComplete:
 		return v1.ReasonDelivered, record.Message
@@ -166,6 +166,12 @@ func (d delivery) resultOf(export *v1.ConfigExport) (reason, message string) {
 		return v1.ReasonContentRejected, record.Message
 	}
 	return v1.ReasonDelivering, strings.TrimSpace(record.Message + " " + ready.Message)
+}
+
+// describesStableRelease reports whether an export's record is about the channel's stable release. After an upgrade
+// from 0.8.0, a record names no release until the store has answered.
+func (d delivery) describesStableRelease(record *v1.ExportDelivery) bool {
+	return record.Release == d.channel.Status.Stable || (record.Release == "" && d.storeIsDown)
 }
 
 // hasFailedBake reports whether an export's pods fail on content that came with their template.

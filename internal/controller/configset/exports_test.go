@@ -74,6 +74,11 @@ func TestDeliveryConditionNeedsRecords(t *testing.T) {
 			e.Spec.ReconcilePolicy = v1.ReconcilePaused
 			e.Status.Delivery.Release = "v1"
 		}},
+		{"a paused export in an outage", "Delivered", "is paused, and Deployment web", func(e *export, d *delivery) {
+			e.Spec.ReconcilePolicy = v1.ReconcilePaused
+			e.Status.Delivery.Release = "v1"
+			d.storeIsDown = true
+		}},
 		{"no rollout", "Delivered", "no spec.rollout, and Deployment web", func(e *export, _ *delivery) {
 			e.Spec.Rollout = nil
 			e.Status.Delivery.State = v1.DeliveryUpdating
@@ -121,6 +126,7 @@ func TestVerdictFollowsTemplateOfOriginal(t *testing.T) {
 		Spec: v1.ConfigSetSpec{WaitFor: "live", DataFrom: []v1.DataSource{{ConfigMapName: "files"}}},
 	})
 	channel := &v1.ConfigChannel{ObjectMeta: metav1.ObjectMeta{Name: "live"}}
+	channel.Status.Stable = "v2"
 	o.set.Status.DeliveredDigest = o.deliveryDigest(channel)
 	scheme := runtime.NewScheme()
 	if err := v1.AddToScheme(scheme); err != nil {

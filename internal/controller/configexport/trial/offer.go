@@ -64,7 +64,7 @@ func (g *group) channelOffer() offer {
 	}
 	for _, e := range g.exports {
 		o.contents[e.Name] = e.Candidate
-		if o.changes(e) && slices.Contains(e.Unproven, e.Candidate.Digest) {
+		if o.changes(e) && e.CandidateIsUnproven {
 			o.isRevert = false
 		}
 		// Replies about the same rollout can differ, and a flag in any of them holds for the group.

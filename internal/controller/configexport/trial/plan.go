@@ -88,8 +88,9 @@ type Export struct {
 	KeysAreStable bool
 	// IsBaking is set while pods may run content that had no trial, and hasn't passed BakeUntried.
 	IsBaking bool
-	// Unproven lists digests that were withdrawn, or never passed that bake. A return to them is no revert.
-	Unproven []string
+	// CandidateIsUnproven is set if no pod is known to have worked on a copy's candidate. The candidate then gets a
+	// whole trial, even if it was stable before.
+	CandidateIsUnproven bool
 }
 
 // gotCandidate reports whether the channel's reply to this export is a candidate.

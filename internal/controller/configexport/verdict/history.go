@@ -36,16 +36,20 @@ type Seed struct {
 	RestartsPods bool
 	// IsFirst is set if the export had no content before.
 	IsFirst bool
+	// FollowsDelivery is set if the export had content before, and its ConfigSet was once Delivered. The export itself
+	// may have proven nothing, as when its workloads had no replicas.
+	FollowsDelivery bool
 	// HasOlderWorkload is set if a workload existed before the export.
 	HasOlderWorkload bool
 }
 
 // RecordSeed begins the bake of a seed. Proven content and an export's first content are watched only until the pods
-// run. A new workload isn't watched before its pods have run, because they may crash until their database runs.
+// run. A new workload isn't watched before its first delivery, because its pods may crash until their database runs.
 func RecordSeed(record *v1.ExportDelivery, seed Seed) {
 	// A restored workload is as new as its export, and may run content that no release has, which is never proven.
 	podsRanOtherContent := record.Digest != "" && record.Digest != seed.Digest && len(record.Awaited) == 0
-	isWatched := len(record.Proven) > 0 || podsRanOtherContent || record.Bake != nil || seed.HasOlderWorkload
+	isInstalled := len(record.Proven) > 0 || seed.FollowsDelivery || podsRanOtherContent
+	isWatched := isInstalled || record.Bake != nil || seed.HasOlderWorkload
 	if seed.RestartsPods || seed.Digest != record.Digest {
 		record.Digest = "" // Judge then asks all workloads again.
 	}
@@ -66,6 +70,14 @@ func RecordSeed(record *v1.ExportDelivery, seed Seed) {
 func RecordWithdrawal(record *v1.ExportDelivery, digest string) {
 	record.Withdrawn = withNewest(record.Withdrawn, digest)
 	setUnproven(record, withNewest(record.Unproven, digest))
+}
+
+// HasWorked reports whether a copy has had some content, which neither was withdrawn nor missed its bake.
+func HasWorked(status *v1.ConfigExportStatus, digest string) bool {
+	record := Recorded(status)
+	// After an upgrade from 0.8.0, only status.previousDigest remembers earlier content.
+	hasHadContent := slices.Contains(record.Proven, digest) || digest == status.PreviousDigest
+	return hasHadContent && !slices.Contains(record.Unproven, digest)
 }
 
 func wasWithdrawn(record *v1.ExportDelivery) bool {

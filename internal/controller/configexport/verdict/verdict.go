@@ -18,6 +18,7 @@ import (
 //  3. Each workload has replaced its pods, and one of them is ready. A workload that is missing or has no replicas
 //     needs no pods. A workload that doesn't update by itself, such as a paused one, is named in a warning.
 //  4. If new content came with a pod template, and so had no trial, the pods have worked for the channel's bake time.
+//     An export's first content needs no bake, and neither does content among its last five deliveries (RecordSeed).
 //
 // A workload that has run the content isn't asked again until its pods may have other content. So a later crash,
 // scaling, or a new image alone doesn't reopen the verdict. A digest is a hash of content.

@@ -122,11 +122,11 @@ console-test: $(CONSOLE_TOOLS) ## test the console in Chromium against real node
 
 # lint-with runs the command $(3) if the program $(1) works. Otherwise it reports a skip that names the Debian package $(2).
 lint-with = if $(1) --version >/dev/null 2>&1; then set -x; $(3); else $(call skip,$@: needs $(1) (Debian: $(2))); fi
-# make lint covers the Go example.
+# make lint covers the Go example. The site's scripts need the same linters as the other examples.
 .PHONY: examples-lint
 examples-lint: $(if $(shell command -v npm),$(JS_TOOLS))
-	@$(call lint-with,flake8,flake8,flake8 --max-line-length 120 examples)
-	@$(call lint-with,mypy,mypy,mypy --strict --cache-dir bin/examples/mypy examples/*.py)
+	@$(call lint-with,flake8,flake8,flake8 --max-line-length 120 examples tools/site)
+	@$(call lint-with,mypy,mypy,mypy --strict --cache-dir bin/examples/mypy examples/*.py tools/site/*.py)
 	@$(call lint-with,npm,nodejs npm,$(NPM) run lint-examples && $(NPM) run types-examples)
 	@$(call lint-with,javac,default-jdk-headless,javac --release 17 -Xlint:all -Werror -d bin/examples examples/*.java)
 
@@ -219,7 +219,7 @@ release-console: $(CONSOLE_TOOLS)
 release-kube: export FAILURES = test/e2e/kube/results.md
 $(call in-both,kube): build bin/writer $(KUBE)
 	test/e2e/kube.sh
-$(call in-both,demos): $(KUBE)
+$(call in-both,demos): $(KUBE) site-test
 	test/e2e/check-demo.sh demo
 	test/e2e/check-demo.sh kube-demo
 	test/e2e/source-image.sh

@@ -28,5 +28,5 @@ export default [
         (property) => ({ property, message: 'Build elements with lib/dom.js, so that text stays text.' }))],
     },
   },
-  { files: ['test/**/*.js', 'examples/*.mjs'], languageOptions: { globals: globals.node } },
+  { files: ['test/**/*.js', 'examples/*.mjs', 'tools/site/*.mjs'], languageOptions: { globals: globals.node } },
 ];

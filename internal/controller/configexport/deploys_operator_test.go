@@ -62,10 +62,12 @@ func (r *deployRun) admitWrite(old, object client.Object) error {
 	}
 	switch {
 	case r.operatorIsDown():
+		r.recordDelayedWrite(object)
 		return errKilled
 	case object == nil:
 		return nil
 	case kindOf(object) == r.refusedKind:
+		r.recordDelayedWrite(object)
 		return errWriteRefused
 	}
 	r.checkWrite(old, object)

@@ -35,6 +35,9 @@ type deployFacts struct {
 	wasReady map[string]bool
 	// wasTried has the values with which a trial pod was ready.
 	wasTried map[string]bool
+	// trialWasWaived has an entry "WORKLOAD VALUE" if the workload could have no trial when its export was due to get
+	// the value. A refused write may delay the value until the workload could have one.
+	trialWasWaived map[string]bool
 	// needsNoBake has the values that may reach the pods without a whole bake, such as a promoted one.
 	needsNoBake map[string]bool
 	// isInstalled says for each workload whether the current ConfigSet has ever delivered to it.
@@ -45,7 +48,7 @@ func newDeployFacts() deployFacts {
 	return deployFacts{
 		mayBeSeeded: map[string]bool{}, written: map[string]string{}, wasSettled: map[string]bool{},
 		wasReady: map[string]bool{}, wasTried: map[string]bool{}, needsNoBake: map[string]bool{},
-		cameWithTemplate: map[string]bool{}, hasHadValue: map[types.UID]bool{},
+		cameWithTemplate: map[string]bool{}, hasHadValue: map[types.UID]bool{}, trialWasWaived: map[string]bool{},
 	}
 }
 
@@ -187,6 +190,22 @@ func (r *deployRun) checkDeliveredTo(workload int) {
 	r.needsNoBake[want] = true // A delivered value is proven, even if it passed only as the lesser evil in a rescue.
 }
 
+// allowsTrial reports whether a workload can have a trial pod now.
+func (r *deployRun) allowsTrial(workload int) bool {
+	deployment, ok := r.workloadAt(workload).(*appsv1.Deployment)
+	return ok && !deployment.Spec.Paused && *deployment.Spec.Replicas > 0
+}
+
+// recordDelayedWrite records the waivers that apply to a write which a fault has stopped.
+func (r *deployRun) recordDelayedWrite(object client.Object) {
+	configMap, ok := object.(*corev1.ConfigMap)
+	for i, workload := range r.workloads {
+		if ok && r.usedCopy(i) == configMap.Name && !r.allowsTrial(i) {
+			r.trialWasWaived[workload.Name+" "+configMap.Data["mode"]] = true
+		}
+	}
+}
+
 // checkWrite checks promise 2 before a write of the operator.
 func (r *deployRun) checkWrite(old, object client.Object) {
 	switch object := object.(type) {
@@ -238,8 +257,7 @@ func (r *deployRun) checkNewValue(configMap *corev1.ConfigMap) {
 // checkTrial checks that a candidate has passed its trial, if a user of the copy can have one.
 func (r *deployRun) checkTrial(name, value string) {
 	for i, workload := range r.workloads {
-		isUser := r.usedCopy(i) == name && workload.Kind == "Deployment"
-		if !isUser || r.deploymentIsPaused(i) || *replicasField(r.workloadAt(i)) == 0 {
+		if r.usedCopy(i) != name || !r.allowsTrial(i) || r.trialWasWaived[workload.Name+" "+value] {
 			continue
 		}
 		if !r.wasTried[value] {

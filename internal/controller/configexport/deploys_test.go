@@ -85,6 +85,7 @@ func TestDeployRegressions(t *testing.T) {
 		"new content after a delivery without replicas": 200985,
 		"new content after another export's delivery":   201024,
 		"a change during an unfinished seed":            201081,
+		"a candidate interrupts a bake":                 201901,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

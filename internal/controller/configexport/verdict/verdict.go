@@ -78,6 +78,8 @@ func Judge(last *v1.ExportDelivery, e *Evidence) *v1.ExportDelivery {
 	if isBaking && e.newPodsGetContent() && !e.IsUnused {
 		e.advanceBake(record, pods.blocker == "")
 		isBaking = record.Bake != nil
+	} else if record.Bake != nil {
+		record.Bake.StartTime = nil // Time in which the pods may run other content proves nothing.
 	}
 	record.State, record.Message = e.stateOf(record, pods, isBaking)
 	somePodsRanIt := len(record.Awaited) < len(e.Workloads)

@@ -50,8 +50,9 @@ func (c *controller) observe(
 		err = r.read(ctx, state)
 	}
 	r.observed.Failure = decision.ConditionReason(configsync.Explain(err))
-	// Only the decision to retry a withdrawn rollout needs the exports.
-	if record := resource.Status.Rollout; record != nil && record.State == string(store.RolloutWithdrawn) {
+	// Only the decisions to retry a withdrawn rollout, and to replace a running one, need the exports.
+	needExports := []store.RolloutState{store.RolloutWithdrawn, store.RolloutRunning}
+	if record := resource.Status.Rollout; record != nil && slices.Contains(needExports, store.RolloutState(record.State)) {
 		r.observed.Exports, err = listExports(ctx, d.ListCached, resource)
 		return r, err
 	}

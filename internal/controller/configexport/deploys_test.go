@@ -77,15 +77,18 @@ func TestRandomDeploys(t *testing.T) {
 func TestDeployRegressions(t *testing.T) {
 	tier.Long(t)
 	for name, seed := range map[string]int{
-		"a return to a release that no pod has run":     200117,
-		"an export is deleted while no operator runs":   200293,
-		"a rename without replicas":                     200349,
-		"a rename without replicas, with pruning":       200796,
-		"a paused export is behind in an outage":        200493,
-		"new content after a delivery without replicas": 200985,
-		"new content after another export's delivery":   201024,
-		"a change during an unfinished seed":            201081,
-		"a candidate interrupts a bake":                 201901,
+		"a return to a release that no pod has run":       200117,
+		"an export is deleted while no operator runs":     200293,
+		"a rename without replicas":                       200349,
+		"a rename without replicas, with pruning":         200796,
+		"a paused export is behind in an outage":          200493,
+		"new content after a delivery without replicas":   200985,
+		"new content after another export's delivery":     201024,
+		"a change during an unfinished seed":              201081,
+		"a candidate interrupts a bake":                   201901,
+		"a seed's restart is refused":                     202250,
+		"a workload is undone while its export is paused": 204647,
+		"a rename during an update and an outage":         204269,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

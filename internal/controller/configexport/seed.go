@@ -176,7 +176,9 @@ func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed, hasS
 	alone := &group{members: []*observed{o}}
 	r.labelWorkloads(ctx, alone, next)
 	r.restartWorkloads(ctx, alone, next)
-	if d.ready.Reason != "" {
+	// A refused restart stays pending. Without a record of this seed, the seed would later look like damage.
+	retriesRestart := len(d.status.PendingRestarts) > 0 && copystate.Of(o.export) == copystate.Standby
+	if d.ready.Reason != "" && !retriesRestart {
 		return d.ready // With the label of the old copy, the workload would later restart for nothing.
 	}
 	if err := r.clearPrevious(ctx, o, d); err != nil {

@@ -111,8 +111,10 @@ func (d delivery) combineExports() configsync.ConditionReason {
 	for i := range d.exports {
 		export := &d.exports[i]
 		reason, message := d.resultOf(export)
+		// A paused export doesn't look at its workloads, so its record may be outdated.
+		isPaused := export.Spec.ReconcilePolicy == v1.ReconcilePaused
 		switch {
-		case reason != v1.ReasonDelivered && !isAwaited(export):
+		case isPaused, reason != v1.ReasonDelivered && !isAwaited(export):
 			leftBehind = append(leftBehind, notAwaitedWarning(export))
 		case reason != v1.ReasonDelivered:
 			byReason[reason] = configsync.Reasonf(reason, "ConfigExport %s: %s", export.Name, message)

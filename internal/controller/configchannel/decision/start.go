@@ -136,7 +136,7 @@ func (o *Observed) mustWaitForRunningRollout() bool {
 func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
 	// From this feature level on, exports report the state of their update, and the store records it.
 	if o.Level >= store.RetryLevel {
-		return r.Shared
+		return r.Shared && !o.updatedExportsAreGone()
 	}
 	// Below that level, infer it. An export that gets the candidate lists the pods that work with it in Pods. They
 	// are extra trial (canary) pods if Trial is set, and otherwise the workloads' regular pods.
@@ -144,6 +144,21 @@ func (o *Observed) workloadsHaveCandidate(r *store.Rollout) bool {
 		inRegularPods := !reader.Trial && len(reader.Pods) > 0
 		return reader.Kind == store.KindExport && reader.Candidate && inRegularPods
 	})
+}
+
+// updatedExportsAreGone reports whether exports exist, but none whose workloads may run the candidate. That
+// happens if a ConfigMap is renamed during an update. A leader that has missed the old export's last report would
+// wait for that export forever.
+func (o *Observed) updatedExportsAreGone() bool {
+	mayRunCandidate := func(export v1.ConfigExport) bool {
+		status := &export.Status
+		if export.Spec.Source.Channel != o.Resource.Name {
+			return false
+		}
+		isUnread := status.ObservedGeneration == 0
+		return isUnread || (!status.Unused && status.Rollout != nil && status.Rollout.SharedTime != nil)
+	}
+	return len(o.Exports) > 0 && !slices.ContainsFunc(o.Exports, mayRunCandidate)
 }
 
 // needsAnotherFix reports whether a reader group fails on the stable release, and the candidate has fixed none

@@ -68,6 +68,7 @@ func (r *deployRun) admitWrite(old, object client.Object) error {
 		return nil
 	case kindOf(object) == r.refusedKind:
 		r.recordDelayedWrite(object)
+		r.lastRefusal = r.now
 		return errWriteRefused
 	}
 	r.checkWrite(old, object)

@@ -55,7 +55,8 @@ func newDeployFacts() deployFacts {
 // endSeeding ends mayBeSeeded for the copies that the operator has been able to fill. A new export's first value
 // needs no bake.
 func (r *deployRun) endSeeding() {
-	if r.refusedKind != "" {
+	retryIsPending := r.now.Sub(r.lastRefusal) < deployPeriod
+	if r.refusedKind != "" || retryIsPending {
 		return
 	}
 	for i := range r.workloads {

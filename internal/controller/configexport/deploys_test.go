@@ -89,6 +89,7 @@ func TestDeployRegressions(t *testing.T) {
 		"a seed's restart is refused":                     202250,
 		"a workload is undone while its export is paused": 204647,
 		"a rename during an update and an outage":         204269,
+		"a new image directly after an undo":              210002,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })
@@ -119,6 +120,7 @@ type deployRun struct {
 
 	// refusedKind is the kind of object that the operator can't write, or "".
 	refusedKind       string
+	lastRefusal       time.Time
 	writesUntilKill   int
 	operatorDownUntil time.Time
 	// hasUnseenEdit is set from a person's change of an object until the exports' next reconcile.

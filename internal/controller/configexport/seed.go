@@ -308,7 +308,7 @@ func (o *observed) recordSeed(d *delivery, followsDelivery bool) {
 	isOlder := func(name v1.Workload) bool { return o.predatesExport(o.workloads[name].object) }
 	verdict.RecordSeed(status.Delivery, verdict.Seed{
 		Digest:           status.Digest,
-		RestartsPods:     len(d.toRestart) > 0,
+		PodsMayDiffer:    len(d.toRestart) > 0 || o.mayRunThirdCopy(),
 		IsFirst:          !o.hasHadContent(),
 		FollowsDelivery:  followsDelivery,
 		HasOlderWorkload: slices.ContainsFunc(o.existingWorkloads(), isOlder),

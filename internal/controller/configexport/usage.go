@@ -62,6 +62,26 @@ func (o *observed) isUnused() bool {
 // workloadsIgnoreCopy reports whether the export has workloads, and none of them uses its object.
 func (o *observed) workloadsIgnoreCopy() bool { return o.isUnused() && len(o.existingWorkloads()) > 0 }
 
+// mayRunThirdCopy reports whether a workload or its pod uses neither the recorded template's copy nor the deployed
+// template's copy, as after a kubectl rollout undo that the export hasn't seen.
+func (o *observed) mayRunThirdCopy() bool {
+	recorded := *o.export
+	recorded.Spec.TemplateHash = recorded.Status.TemplateHash
+	usesNeither := func(pod *corev1.PodSpec, deployed *v1.ConfigExport) bool {
+		return !trial.Uses(pod, deployed) && !trial.Uses(pod, &recorded)
+	}
+	for _, listed := range o.pods {
+		for i := range listed.pods {
+			pod := &listed.pods[i]
+			hasEnded := pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed
+			if !hasEnded && pod.Labels[v1.LabelTrial] == "" && usesNeither(&pod.Spec, o.export) {
+				return true
+			}
+		}
+	}
+	return len(o.workloadsThat(usesNeither)) > 0
+}
+
 // copyLacksWorkload reports whether a workload of an export with spec.copyOf is missing, as during a restore.
 func (o *observed) copyLacksWorkload() bool {
 	isMissing := func(name v1.Workload) bool { return o.workloads[name].missing }

@@ -32,8 +32,8 @@ func Recorded(status *v1.ConfigExportStatus) *v1.ExportDelivery {
 // Seed describes content that a deploy has put into a copy, without a trial.
 type Seed struct {
 	Digest string
-	// RestartsPods is set if a pod may have started before the copy had that content.
-	RestartsPods bool
+	// PodsMayDiffer is set if a pod may have started before the copy had that content, or on an unknown copy.
+	PodsMayDiffer bool
 	// IsFirst is set if the export had no content before.
 	IsFirst bool
 	// FollowsDelivery is set if the export had content before, and its ConfigSet was once Delivered. The export itself
@@ -50,7 +50,7 @@ func RecordSeed(record *v1.ExportDelivery, seed Seed) {
 	podsRanOtherContent := record.Digest != "" && record.Digest != seed.Digest && len(record.Awaited) == 0
 	isInstalled := len(record.Proven) > 0 || seed.FollowsDelivery || podsRanOtherContent
 	isWatched := isInstalled || record.Bake != nil || seed.HasOlderWorkload
-	if seed.RestartsPods || seed.Digest != record.Digest {
+	if seed.PodsMayDiffer || seed.Digest != record.Digest {
 		record.Digest = "" // Judge then asks all workloads again.
 	}
 	// Content that once worked may have been withdrawn since, as when its password has expired.

@@ -62,7 +62,8 @@ applies to each request, not to the prompt.`,
 
 func runRollback(ctx context.Context, env *command.Env, opts *rollbackOptions) error {
 	if opts.To == 0 && opts.ToRelease == "" {
-		return errors.New("--to is required: pass the revision to restore, or use --to-release")
+		return errors.New("--to is required: pass the revision to restore, or use --to-release\n" +
+			"For example: conclave rollback NAMESPACE --prefix PREFIX/ --to REVISION")
 	}
 	c, err := env.Open()
 	if err != nil {

@@ -74,7 +74,7 @@ func CheckMediaType(s string) error {
 		return model.Invalidf("media type", "%q: %v", s, err)
 	}
 	if !strings.Contains(name, "/") {
-		return model.Invalidf("media type", "%q has no subtype, as in \"text/plain\"", s)
+		return model.Invalidf("media type", "%q has no subtype, as in \"text/plain\" or \"application/json\"", s)
 	}
 	return nil
 }

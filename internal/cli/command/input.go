@@ -33,7 +33,7 @@ func ReadValue(env *Env, file, text string) (Input, error) {
 	hasFile := env.NArg() == 3 // NAMESPACE KEY FILE
 	switch {
 	case hasValueFlag == hasFile: // both or neither
-		return Input{}, argumentError{errors.New("give the value once: as FILE, as - for standard input, or with --value")}
+		return Input{}, argumentError{errors.New("after NAMESPACE and KEY, give the value once: as FILE, as - for standard input, or with --value")}
 	case hasValueFlag:
 		warnOfLiteral(env, text)
 		return Input{Name: "--value", Data: []byte(text)}, nil

@@ -2,16 +2,13 @@ package httpapi
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
 
-	"github.com/conclave-dev/conclave/internal/format/textfile"
 	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/config"
-	"github.com/conclave-dev/conclave/pkg/config/document"
 )
 
 // keyRead is a parsed request to read one key, with its latest result. It implements polledRead.
@@ -163,22 +160,12 @@ func (h *Handler) putKey(w http.ResponseWriter, r *http.Request, to target) erro
 		return err
 	}
 	if result.Created() {
-		warnOfUntypedFile(w.Header(), put)
+		warnOfUntypedValue(w.Header(), put, prefersKeep)
 	}
 	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.Header()["Etag"] = []string{etag(result.Revision, formRaw)}
 	writePutStatus(w, result)
 	return nil
-}
-
-// warnOfUntypedFile warns of a new key that is named like JSON or YAML, if the request chose no media type.
-func warnOfUntypedFile(header http.Header, put config.Put) {
-	isUntyped := put.MediaType == "" || put.MediaType == textfile.FormType
-	byName := document.TypeOf(put.Key, "")
-	if isUntyped && byName != "" {
-		header.Add("Conclave-Warning", fmt.Sprintf("key %+.100q lacks its media type, so a render of its folder has the file as a string; "+
-			"send Content-Type: %s", put.Key, byName))
-	}
 }
 
 // tryPut serves the dry run of a put. The response has no ETag, because no revision is created.

@@ -126,7 +126,10 @@ func (r *deployRun) recordWaivers() {
 		if hasNoReplicas {
 			r.wasReady[workload.Name+" "+value] = true
 		}
-		if hasNoReplicas || !r.isInstalled[i] {
+		// Such a value hasn't skipped its trial, even if it passed only as the lesser evil in a rescue.
+		hasPassedRollout := value == r.store.stableKeys().value && !r.cameWithTemplate[r.usedCopy(i)] &&
+			strings.HasPrefix(r.store.channel.Rollout.Reason, "every step passed")
+		if hasNoReplicas || !r.isInstalled[i] || hasPassedRollout {
 			r.needsNoBake[value] = true
 		}
 	}

@@ -50,13 +50,30 @@ func (c *controller) observe(
 		err = r.read(ctx, state)
 	}
 	r.observed.Failure = decision.ConditionReason(configsync.Explain(err))
-	// Only the decisions to retry a withdrawn rollout, and to replace a running one, need the exports.
-	needExports := []store.RolloutState{store.RolloutWithdrawn, store.RolloutRunning}
-	if record := resource.Status.Rollout; record != nil && slices.Contains(needExports, store.RolloutState(record.State)) {
+	if r.hasKeysBehindUpdate() {
+		// An outdated cache could hide the update, and the new keys would then interrupt it.
+		r.observed.Exports, err = listExports(ctx, d.ListLive, resource)
+		return r, err
+	}
+	// Otherwise, only the decision to retry a withdrawn rollout needs the exports.
+	if record := resource.Status.Rollout; record != nil && record.State == string(store.RolloutWithdrawn) {
 		r.observed.Exports, err = listExports(ctx, d.ListCached, resource)
 		return r, err
 	}
 	return r, nil
+}
+
+// hasKeysBehindUpdate reports whether new keys wait for a rollout that has updated workloads, and neither bakes
+// nor has a pending reader.
+func (r *reconciler) hasKeysBehindUpdate() bool {
+	channel := r.observed.Channel
+	if channel == nil || channel.Rollout == nil || channel.Rollout.Progress == nil {
+		return false
+	}
+	rollout := channel.Rollout
+	isUpdating := rollout.State == store.RolloutRunning && rollout.Shared
+	isStuck := rollout.Progress.BakeLeftMillis == 0 && rollout.Progress.Pending == 0
+	return isUpdating && isStuck && !r.observed.MatchesLastRollout
 }
 
 // read observes the store. It reads the channel before the keys, so they are never older than its rollout.

@@ -33,13 +33,15 @@ type deployFacts struct {
 	cameWithTemplate map[string]bool
 	// wasReady has an entry "WORKLOAD VALUE" once a regular pod was ready with the value, or no pod could be asked.
 	wasReady map[string]bool
-	// wasTried has the values with which a trial pod was ready.
+	// wasTried has an entry "WORKLOAD VALUE" once a trial pod was ready with the value.
 	wasTried map[string]bool
 	// trialWasWaived has an entry "WORKLOAD VALUE" if the workload could have no trial when its export was due to get
 	// the value. A refused write may delay the value until the workload could have one.
 	trialWasWaived map[string]bool
 	// needsNoBake has the values that may reach the pods without a whole bake, such as a promoted one.
 	needsNoBake map[string]bool
+	// wasRestored is set once the namespace has been restored.
+	wasRestored bool
 	// isInstalled says for each workload whether the current ConfigSet has ever delivered to it.
 	isInstalled [2]bool
 }
@@ -80,6 +82,7 @@ func (r *deployRun) endSeeding() {
 // recordRestore records that the restored copies are all that is known of the past.
 func (r *deployRun) recordRestore() {
 	r.isDelivered = false
+	r.wasRestored = true
 	r.isInstalled = [2]bool{}
 	for name := range r.written {
 		r.written[name] = r.valueIn(name)
@@ -97,7 +100,7 @@ func (r *deployRun) recordPods() {
 		switch {
 		case !isReady(pod):
 		case onTrial(pod):
-			r.wasTried[value] = true
+			r.wasTried[pod.Labels["app"]+" "+value] = true
 		default:
 			r.wasReady[pod.Labels["app"]+" "+value] = true
 		}
@@ -155,8 +158,9 @@ func (r *deployRun) checkVerdict() {
 	}
 	for i, workload := range r.workloads {
 		isNamed := strings.Contains(verdict.Message, workload.Name) || strings.Contains(verdict.Message, r.exportName(i))
-		isLeftBehind := isNamed && (r.deploymentIsPaused(i) || r.exportIsPaused(i))
-		if r.usedCopy(i) == r.declaredCopy(i) && !isLeftBehind {
+		isUndone := r.usedCopy(i) != r.declaredCopy(i)
+		isLeftBehind := isNamed && (r.deploymentIsPaused(i) || r.exportIsPaused(i) || isUndone)
+		if !isLeftBehind {
 			r.checkDeliveredTo(i)
 			r.isInstalled[i] = r.isInstalled[i] || !r.exportIsPaused(i)
 		}
@@ -264,7 +268,7 @@ func (r *deployRun) checkTrial(name, value string) {
 		if r.usedCopy(i) != name || !r.allowsTrial(i) || r.trialWasWaived[workload.Name+" "+value] {
 			continue
 		}
-		if !r.wasTried[value] {
+		if !r.wasTried[workload.Name+" "+value] {
 			r.failf("promise 2: a copy gets a value without a trial: %q in %s", value, name)
 		}
 		// A trial is short if the workload fails without the candidate.

@@ -170,7 +170,7 @@ func (r *deployRun) editCopy() {
 		r.edit("EDIT", configMap)
 		// A restored export adopts whatever its copy has when it reads its first release.
 		export, exists := r.objects["ConfigExport/"+configMap.Labels[v1.LabelExport]].(*v1.ConfigExport)
-		if exists && export.Status.Digest == "" {
+		if r.wasRestored && exists && export.Status.Digest == "" {
 			r.wasSettled[configMap.Name+" "+editedValue] = true
 		}
 	}

@@ -310,7 +310,7 @@ func (o *observed) recordSeed(d *delivery, followsDelivery bool) {
 		Digest:           status.Digest,
 		PodsMayDiffer:    len(d.toRestart) > 0 || o.mayRunThirdCopy(),
 		IsFirst:          !o.hasHadContent(),
-		FollowsDelivery:  followsDelivery,
+		FollowsDelivery:  followsDelivery && status.Digest != o.export.Status.Digest,
 		HasOlderWorkload: slices.ContainsFunc(o.existingWorkloads(), isOlder),
 	})
 	old := &o.export.Status

@@ -73,8 +73,9 @@ func (o *observed) mayRunThirdCopy() bool {
 	for _, listed := range o.pods {
 		for i := range listed.pods {
 			pod := &listed.pods[i]
-			hasEnded := pod.DeletionTimestamp != nil || pod.Status.Phase == corev1.PodFailed
-			if !hasEnded && pod.Labels[v1.LabelTrial] == "" && usesNeither(&pod.Spec, o.export) {
+			// The selector may also match the pods of a trial, a Job or another workload.
+			isOwn := slices.ContainsFunc(listed.workload.Pods, func(own trial.Pod) bool { return own.Name == pod.Name })
+			if isOwn && pod.DeletionTimestamp == nil && usesNeither(&pod.Spec, o.export) {
 				return true
 			}
 		}

@@ -37,13 +37,13 @@ var silenceRules = []rule{
 		s.expectBakeLeft(bake - time.Second)
 		s.finish()
 	}, everyStepPassed},
-	{"an export that stays silent while its neighbor reports is dropped", func(s *scenario) {
+	{"an export that falls silent in a step holds the rollout, although its neighbor reports", func(s *scenario) {
 		s.addExport("web")
 		export := s.addExport("shop")
 		s.untilStep(1)
 		export.quiet = true
-		s.run(15 * time.Minute)
-	}, everyStepPassed + "; dropped after 10m0s without a working reader: shop"},
+		s.run(9 * time.Minute)
+	}, "step 1: shop-0 to report again; see whether the operator runs"},
 	{"a slow pass of the operator doesn't restart the bake", func(s *scenario) {
 		export := s.addExport("shop")
 		s.untilBake(1)

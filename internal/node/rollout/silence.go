@@ -1,7 +1,6 @@
 package rollout
 
 import (
-	"slices"
 	"strings"
 	"time"
 
@@ -34,18 +33,27 @@ func (d *decider) blockingSilence() string {
 const maxExportSilence = readertable.ForgetAfter - 2*time.Minute
 
 // wasDeletedSilently reports whether an export seems to have been deleted while the operator was down, so that nobody
-// will report its deletion. The export has long been silent, although the operator reports for another export of the
-// same namespace. An export that has failed, or has given its workloads the candidate, still owes its verdict.
+// will report its deletion. The export fell silent just before the rollout began, and its document has no other
+// reader, although the operator reports for another export of the same namespace. A slightly later rollout wouldn't
+// have waited for the export at all.
 func (d *decider) wasDeletedSilently(r *reader) bool {
 	isLongSilent := d.isSilent(r) && d.now-r.lastSeen > maxExportSilence
-	hasUpdatedWorkloads := r.hasCandidate && r.row.History.Update != readertable.NoUpdate
-	if !r.isExport() || !isLongSilent || hasUpdatedWorkloads || r.failedOnCandidate() {
+	hasSeenRollout := r.hasCandidate || r.lastSeen > d.timers.rolloutSince
+	if !r.isExport() || !isLongSilent || hasSeenRollout {
 		return false
 	}
-	return slices.ContainsFunc(d.in.Readers.Rows, func(other readertable.Row) bool {
-		isNeighbor := other.History.Kind == readertable.Export && other.Identity == r.row.Identity
-		return isNeighbor && d.now-d.tableTime(other.Seen) <= d.policy.Silence
-	})
+	operatorRuns := false
+	for i := range d.in.Readers.Rows {
+		other := &d.in.Readers.Rows[i]
+		switch {
+		case d.now-d.tableTime(other.Seen) > d.policy.Silence:
+		case other.Request == r.row.Request:
+			return false
+		case other.History.Kind == readertable.Export && other.Identity == r.row.Identity:
+			operatorRuns = true
+		}
+	}
+	return operatorRuns
 }
 
 // groupWithMissingReader returns a reader group (all readers of one document) that the channel's record says to

@@ -15,7 +15,7 @@ type Observed struct {
 	Status v1.ConfigChannelStatus
 	// Others are the ConfigChannels of the same RaftCluster that it doesn't refuse. They may include this one.
 	Others []v1.ConfigChannel
-	// Exports read the channel's store namespace. They are listed only during a rollout, and after a withdrawal.
+	// Exports read the channel's store namespace. They are listed only after a withdrawal, or if an update is stuck.
 	Exports []v1.ConfigExport
 	// Delivered is set if ConfigSets wait for this channel, and the last verdict on each was Delivered.
 	Delivered bool

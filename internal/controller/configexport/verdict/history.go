@@ -36,8 +36,8 @@ type Seed struct {
 	PodsMayDiffer bool
 	// IsFirst is set if the export had no content before.
 	IsFirst bool
-	// FollowsDelivery is set if the export had content before, and its ConfigSet was once Delivered. The export itself
-	// may have proven nothing, as when its workloads had no replicas.
+	// FollowsDelivery is set if the export had other content before, and its ConfigSet was once Delivered. The export
+	// itself may have proven nothing, as when its workloads had no replicas.
 	FollowsDelivery bool
 	// HasOlderWorkload is set if a workload existed before the export.
 	HasOlderWorkload bool

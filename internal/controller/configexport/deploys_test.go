@@ -90,6 +90,7 @@ func TestDeployRegressions(t *testing.T) {
 		"a workload is undone while its export is paused": 204647,
 		"a rename during an update and an outage":         204269,
 		"a new image directly after an undo":              210002,
+		"an undo of a restart in the second of a start":   400205,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

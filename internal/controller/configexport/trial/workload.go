@@ -117,10 +117,11 @@ func (w *Workload) IsScaledToZero() bool {
 	return w.hasNoReplicas() && !w.Stale && !w.hasPod(func(*Pod) bool { return true })
 }
 
-// CurrentPodFrom names a ready pod of the current template that has run since before a time, or returns "".
+// CurrentPodFrom names a ready pod of the current template that may have run since before a time, or returns "".
+// Timestamps have whole seconds, so a pod of the same second counts.
 func (w *Workload) CurrentPodFrom(before time.Time) string {
 	for _, p := range w.Pods {
-		if p.Current && p.Ready && p.Started.Before(before) {
+		if p.Current && p.Ready && !p.Started.After(before) {
 			return p.Name
 		}
 	}

@@ -91,6 +91,8 @@ func TestDeployRegressions(t *testing.T) {
 		"a rename during an update and an outage":         204269,
 		"a new image directly after an undo":              210002,
 		"an undo of a restart in the second of a start":   400205,
+		"crashes on an old copy excuse its return":        500237,
+		"crashes in a rescue excuse a bake":               500371,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

@@ -222,7 +222,10 @@ func (o *observed) statusAfterSwitch() v1.ConfigExportStatus {
 	status.Delivery.State = v1.DeliveryPending
 	status.Delivery.Message = ""
 	if old.Rollout != nil {
-		status.Rollout = &v1.ExportRolloutStatus{Habits: old.Rollout.Habits, StartSeconds: old.Rollout.StartSeconds}
+		status.Rollout = &v1.ExportRolloutStatus{
+			Habits:       trial.HabitsForNextTemplate(old.Rollout),
+			StartSeconds: old.Rollout.StartSeconds,
+		}
 	}
 	return status
 }

@@ -84,6 +84,7 @@ func (o *observed) describeContent(e *trial.Export, offered bool) {
 	e.Delivered = o.deliveredDigest()
 	e.Stable = o.stableDigest()
 	record := verdict.Recorded(&o.export.Status)
+	e.HasCopyPerTemplate = o.hasCopyPerTemplate()
 	e.IsBaking = record.Bake != nil
 	if offered && o.export.Spec.CopyOf != "" && !o.targetIsSecret() {
 		e.CandidateIsUnproven = !verdict.HasWorked(&o.export.Status, o.digest(o.rollout.candidate.content.files))

@@ -69,7 +69,11 @@ func (d *decider) likelyBaselineExits(w *Workload) (likely baselineExits) {
 // learnableExits is like baselineExitsOf, but omits late crashes while untried content may be their cause.
 func (d *decider) learnableExits(w *Workload, p *Pod, grace time.Duration) baselineExits {
 	found := baselineExitsOf(w, p, d.now, grace)
-	if slices.ContainsFunc(d.exports, func(e *decodedExport) bool { return e.IsBaking }) {
+	mayRunUntried := func(e *decodedExport) bool {
+		mayRunOtherCopy := e.HasCopyPerTemplate && !p.Current
+		return e.IsBaking || mayRunOtherCopy
+	}
+	if slices.ContainsFunc(d.exports, mayRunUntried) {
 		return slices.DeleteFunc(found, isLateCrash)
 	}
 	return found
@@ -177,6 +181,15 @@ func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
 		found = slices.DeleteFunc(found, isLateCrash)
 	}
 	d.state.baselineExits = d.state.baselineExits.merge(found)
+}
+
+// HabitsForNextTemplate returns the baseline exits that still hold for another pod template's copy. After a failed
+// rescue, a late crash may have been learned from a candidate, and must not excuse that same content in a bake.
+func HabitsForNextTemplate(status *v1.ExportRolloutStatus) []v1.ExportHabit {
+	if !status.RescueFailed {
+		return status.Habits
+	}
+	return slices.DeleteFunc(slices.Clone(status.Habits), isLateCrash)
 }
 
 // isLateCrash reports whether an exit has a nonzero code, and ended a run of at least shortRunLimit.

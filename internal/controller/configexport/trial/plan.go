@@ -86,6 +86,8 @@ type Export struct {
 	WriteRefused bool
 	// KeysAreStable is set if the store's current keys are known to give the stable content.
 	KeysAreStable bool
+	// HasCopyPerTemplate is set if the pods of other templates read other content.
+	HasCopyPerTemplate bool
 	// IsBaking is set while pods may run content that had no trial, and hasn't passed BakeUntried.
 	IsBaking bool
 	// CandidateIsUnproven is set if no pod is known to have worked on a copy's candidate. The candidate then gets a

@@ -47,6 +47,12 @@ var upgradeRows = []row{{
 }, {
 	name: "go back to 0.7.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo070,
 	expected: "The upgrade writes nothing to the store. After `helm rollback`, declared rules stay in force. No read or write fails.",
+}, {
+	name: "upgrade from 0.8.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom080,
+	expected: "No application restarts. A running rollout completes with old and new agents and an export. No read or write fails.",
+}, {
+	name: "go back to 0.8.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo080,
+	expected: "After an upgrade, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
@@ -113,6 +119,10 @@ func (s *suite) upgradeFrom060(t *testing.T) {
 
 func (s *suite) upgradeFrom070(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V070)
+}
+
+func (s *suite) upgradeFrom080(t *testing.T) {
+	s.upgradeDuringRollout(t, releases.V080)
 }
 
 func (s *suite) goBackTo050(t *testing.T) {

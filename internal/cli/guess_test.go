@@ -51,7 +51,9 @@ func TestNewUntypedStructureGetsAWarning(t *testing.T) {
 	g.want("put pay list --value [1,2]", "", exitOK, "Content-Type: application/json")
 	g.want("put pay flag -", `{"enabled": true}`, exitOK, "Content-Type: application/json")
 	g.want("put pay pool -", "# The pool\nsize: 1\n", exitOK, "Content-Type: application/yaml")
-	for _, line := range []string{"put pay a --value [::1]", "put pay b --value 8080", "put pay c --value [1] --type text/plain"} {
+	for _, line := range []string{
+		"put pay a --value [::1]", "put pay b --value 8080", "put pay c --value [1] --type text/plain",
+	} {
 		if got := g.want(line, "", exitOK, ""); got.err != "" {
 			t.Errorf("%s prints %q, want no warning", line, got.err)
 		}

@@ -1,9 +1,6 @@
 package raft
 
-import (
-	"bytes"
-	"slices"
-)
+import "slices"
 
 // A client that gets no answer repeats its command at another member. On a slow link, each copy in the log would delay
 // all later commands again. So the leader refuses a copy while it is still replicating the original. Two callers may
@@ -38,7 +35,7 @@ func (r *Raft) repeatsSlowEntry(p *Proposal) bool {
 		// A member that resends its own proposal after a loss would answer a refusal with yet another copy.
 		isResent := e.Origin.Member == p.Origin.Member && e.Origin.Boot == p.Origin.Boot &&
 			e.Origin.Sequence == p.Origin.Sequence
-		if !isResent && bytes.Equal(e.Data, p.Data) {
+		if !isResent && slices.Equal(e.Data, p.Data) {
 			return true
 		}
 	}

@@ -90,6 +90,11 @@ func TestChannelRollsOutChangedLayers(t *testing.T) {
 			_, _ = s.store.PromoteRollout(t.Context(), s.pay, "live", store.RolloutOptions{}) // No reader reports.
 			return s.field(configMapOf(export), "data")
 		})
-		s.awaitIdle(s.await(live, "Synced"))
+		// The export records its delivery only after it has read the ConfigMap back.
+		stable := s.field(s.await(live, "Synced"), "status.stable")
+		eventually(t, stable+" Complete", func() string {
+			return s.field(export, "status.delivery.release") + " " + s.field(export, "status.delivery.state")
+		})
+		s.awaitIdle(live)
 	}
 }

@@ -32,7 +32,7 @@ func (r *Raft) repeatsSlowEntry(p *Proposal) bool {
 			continue
 		}
 		e := r.log.tail.at(appended.index)
-		// A member that resends its own proposal after a loss would answer a refusal with yet another copy.
+		// A member that resends its own proposal after a loss would answer a rejection with yet another copy.
 		isResent := e.Origin.Member == p.Origin.Member && e.Origin.Boot == p.Origin.Boot &&
 			e.Origin.Sequence == p.Origin.Sequence
 		if !isResent && slices.Equal(e.Data, p.Data) {

@@ -176,7 +176,7 @@ func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed, hasS
 	alone := &group{members: []*observed{o}}
 	r.labelWorkloads(ctx, alone, next)
 	r.restartWorkloads(ctx, alone, next)
-	// A refused restart stays pending. Without a record of this seed, the seed would later look like damage.
+	// A refused restart stays pending. Without a record of this seed, the seed would later look like an edit.
 	retriesRestart := len(d.status.PendingRestarts) > 0 && copystate.Of(o.export) == copystate.Standby
 	if d.ready.Reason != "" && !retriesRestart {
 		return d.ready // With the label of the old copy, the workload would later restart for nothing.
@@ -223,7 +223,7 @@ func (o *observed) statusAfterSwitch() v1.ConfigExportStatus {
 	status.Delivery.Message = ""
 	if old.Rollout != nil {
 		status.Rollout = &v1.ExportRolloutStatus{
-			Habits:       trial.HabitsForNextTemplate(old.Rollout),
+			Habits:       trial.InheritedBaselineExits(old.Rollout),
 			StartSeconds: old.Rollout.StartSeconds,
 		}
 	}

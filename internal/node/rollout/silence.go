@@ -32,7 +32,7 @@ func (d *decider) blockingSilence() string {
 // export by then.
 const maxExportSilence = readertable.ForgetAfter - 2*time.Minute
 
-// wasDeletedSilently reports whether an export seems to have been deleted while the operator was down, so that nobody
+// wasDeletedSilently reports whether an export seems to have been deleted while the operator was down. No process
 // will report its deletion. The export fell silent just before the rollout began, and its document has no other
 // reader, although the operator reports for another export of the same namespace. A slightly later rollout wouldn't
 // have waited for the export at all.

@@ -108,7 +108,7 @@ func (d *decider) onlyBrokenReadersAllowTrial() bool {
 }
 
 // allScaledToZero reports whether the candidate changes only workloads that are scaled to zero. It ignores groups that
-// are gone, such as that of a renamed ConfigMap.
+// are gone, such as the group of a renamed ConfigMap.
 func (d *decider) allScaledToZero() bool {
 	mayHaveReplicas := func(group *readerGroup) bool { return !group.isScaledToZero() && !d.isGone(group) }
 	return slices.ContainsFunc(d.groups, (*readerGroup).isScaledToZero) && !slices.ContainsFunc(d.groups, mayHaveReplicas)

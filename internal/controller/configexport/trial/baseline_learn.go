@@ -183,9 +183,9 @@ func (d *decider) learnExitsInRescue(w *Workload, pods []Pod) {
 	d.state.baselineExits = d.state.baselineExits.merge(found)
 }
 
-// HabitsForNextTemplate returns the baseline exits that still hold for another pod template's copy. After a failed
-// rescue, a late crash may have been learned from a candidate, and must not excuse that same content in a bake.
-func HabitsForNextTemplate(status *v1.ExportRolloutStatus) []v1.ExportHabit {
+// InheritedBaselineExits returns the baseline exits that still hold for another pod template's copy. After a failed
+// rescue, a late crash may have been learned from a candidate, and a bake of that content must count it.
+func InheritedBaselineExits(status *v1.ExportRolloutStatus) []v1.ExportHabit {
 	if !status.RescueFailed {
 		return status.Habits
 	}

@@ -75,6 +75,7 @@ func (c *comparisonFixture) start() {
 		c.awaitExport("web", v1.ReasonSynced)
 		c.earlier = c.lastRollout().ID
 	}
+	c.ctl("rollout", "status", "deployment/web") // With minReadySeconds, ready pods aren't available yet.
 	if c.change.channel == errorsCheck {
 		c.listTargets()
 	}
@@ -92,7 +93,11 @@ func (c *comparisonFixture) setPassword(password string) {
 
 // manifests returns all that a team with this tool applies. Only a change that rotates uses the password.
 func (c *comparisonFixture) manifests(mode, password string) []string {
-	workload := webWorkload("Deployment", "web", comparedPods, "")
+	spec := ""
+	if c.tool == byMinReady {
+		spec = "minReadySeconds: 60"
+	}
+	workload := webWorkload("Deployment", "web", comparedPods, spec)
 	config := "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {MODE: " + mode + "}"
 	if c.change.rotates {
 		workload = c.edit(workload, "configMapRef", "secretRef", "envFrom:",
@@ -101,7 +106,7 @@ func (c *comparisonFixture) manifests(mode, password string) []string {
 	}
 	hash := fmt.Sprintf("%.5x", sha256.Sum256([]byte(config)))
 	switch c.tool {
-	case byChecksum:
+	case byChecksum, byMinReady:
 		workload = c.edit(workload, "metadata: {labels:", "metadata: {annotations: {checksum/config: '"+hash+"'}, labels:")
 	case byHashedName:
 		config = c.edit(config, "{name: web}", "{name: web-"+hash+"}")
@@ -182,7 +187,8 @@ func (c *comparisonFixture) watchFor(duration time.Duration) {
 
 func (c *comparisonFixture) recordPods() {
 	replaced := c.pods(func(pod *corev1.Pod, live bool) bool { return isServing(pod, live) && !c.before[pod.UID] })
-	if !c.got.arrived && len(replaced) == comparedPods {
+	oldPodServes := len(c.pods(isServing)) > len(replaced)
+	if !c.got.arrived && len(replaced) == comparedPods && !oldPodServes {
 		c.got.arrived = true
 		c.note("all pods have it after %.0f s", time.Since(c.began).Seconds())
 	}

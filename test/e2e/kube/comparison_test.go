@@ -31,6 +31,8 @@ type deployTool string
 const (
 	// byChecksum changes the ConfigMap and an annotation of the pods, as Helm charts do.
 	byChecksum deployTool = "checksum"
+	// byMinReady is like byChecksum, with a minReadySeconds that equals Conclave's bake.
+	byMinReady deployTool = "minReadySeconds"
 	// byHashedName creates a ConfigMap for each content, as kustomize does.
 	byHashedName deployTool = "hashed name"
 	byReloader   deployTool = "Reloader"
@@ -81,7 +83,7 @@ const (
 // others with the other tools.
 func withdrawnByConclave(others, own effect) map[deployTool]effect {
 	own.verdict = conclave.RolloutWithdrawn
-	return map[deployTool]effect{byChecksum: others, byReloader: others, byConclave: own}
+	return map[deployTool]effect{byChecksum: others, byMinReady: others, byReloader: others, byConclave: own}
 }
 
 // deliveredByAll expects the change to reach every pod with each tool.
@@ -89,7 +91,7 @@ func deliveredByAll(others effect) map[deployTool]effect {
 	others.arrived = true
 	own := others
 	own.verdict = conclave.RolloutCompleted
-	return map[deployTool]effect{byChecksum: others, byReloader: others, byConclave: own}
+	return map[deployTool]effect{byChecksum: others, byMinReady: others, byReloader: others, byConclave: own}
 }
 
 // comparedChanges lists the changes, the slowest first.
@@ -109,8 +111,13 @@ var comparedChanges = []comparedChange{
 	},
 	{
 		name: "crash after 30 s", mode: "late", window: 2 * time.Minute,
-		want: withdrawnByConclave(effect{arrived: true, crashed: comparedPods, failures: failByChance},
-			effect{failures: failByChance}),
+		want: map[deployTool]effect{
+			byChecksum: {arrived: true, crashed: comparedPods, failures: failByChance},
+			byReloader: {arrived: true, crashed: comparedPods, failures: failByChance},
+			// The default strategy starts two new pods at once.
+			byMinReady: {crashed: 2, failures: failByChance},
+			byConclave: {failures: failByChance, verdict: conclave.RolloutWithdrawn},
+		},
 	},
 	{
 		name: "unready", mode: "unready", drains: true, window: 2 * time.Minute, channel: "timeout: 60s",
@@ -124,6 +131,7 @@ var comparedChanges = []comparedChange{
 			// Two pods of the update crash, and so do the two that replace the deleted ones.
 			byChecksum:   {crashed: 4, readyAfterDrain: 1, failures: failNever},
 			byReloader:   {crashed: 4, readyAfterDrain: 1, failures: failNever},
+			byMinReady:   {crashed: 4, readyAfterDrain: 1, failures: failNever},
 			byHashedName: {crashed: 2, readyAfterDrain: 3, failures: failNever},
 			byConclave:   {readyAfterDrain: comparedPods, failures: failNever, verdict: conclave.RolloutWithdrawn},
 		},
@@ -150,7 +158,7 @@ func (s *suite) compareTools(t *testing.T) {
 
 	var scenarios []webScenario
 	for _, change := range comparedChanges {
-		for _, tool := range []deployTool{byConclave, byChecksum, byReloader, byHashedName} {
+		for _, tool := range []deployTool{byConclave, byChecksum, byMinReady, byReloader, byHashedName} {
 			if _, compared := change.want[tool]; !compared {
 				continue
 			}

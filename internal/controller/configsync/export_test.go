@@ -54,8 +54,9 @@ func TestExportRolloutPrerequisites(t *testing.T) {
 	s.release(true, "app/a", "two")
 	s.awaitData(export, "A:two")
 	s.setReporters("configexports:" + s.pay)
-	s.awaitMissingPods(export)
-	s.awaitIdle(s.await(export, "Synced", "Deployment web has no readiness probe"))
+	s.await(export, "Synced", "Deployment web has no readiness probe")
+	s.awaitMissingPods(export) // Before Synced, this could find the record of the earlier release.
+	s.awaitIdle(export)
 	s.release(false, "app/a", "three")
 	trials := func() string {
 		var sets appsv1.ReplicaSetList

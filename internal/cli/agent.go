@@ -173,6 +173,7 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 // warnOfSiblings warns if a prefix also matches sibling keys, as "app" matches "app-old". It runs in the
 // background, so that an outage doesn't delay the start. stop cancels it and waits for it.
 func warnOfSiblings(ctx context.Context, env *command.Env, c *client.Client, opts agent.Options) (stop func()) {
+	env.ProbeTimeout = time.Minute // Nothing waits for this warning, and a sidecar may have little CPU.
 	ctx, cancel := context.WithCancel(ctx)
 	var running sync.WaitGroup
 	running.Go(func() {

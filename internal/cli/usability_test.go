@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"io"
 	"strings"
 	"testing"
 	"time"
@@ -132,7 +133,7 @@ func TestAgentWarnsOfSiblings(t *testing.T) {
 	g := newAPIFixture(t)
 	g.want("put pay app/k --value 1", "", 0, "")
 	warnings := &lineWaiter{want: `did you mean "app/"`, seen: make(chan struct{})}
-	p := g.program("", t.Output(), warnings)
+	p := g.program("", t.Output(), io.MultiWriter(t.Output(), warnings))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	done := make(chan int)
 	go func() { done <- run(ctx, p, words("agent pay --prefix app --to out.json")) }()

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -214,7 +215,7 @@ func (env *Env) HasKeys(
 func firstKeys(
 	ctx context.Context, env *Env, c *client.Client, namespace, prefix string, limit int, o client.ReadOptions,
 ) ([]client.Entry, error) {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	ctx, cancel := context.WithTimeout(ctx, cmp.Or(env.ProbeTimeout, probeTimeout))
 	defer cancel()
 	if !env.MayProbe(ctx, c, access.Need{Right: access.Read, Namespace: namespace, Name: prefix, Prefix: true}) {
 		return nil, client.CodeForbidden

@@ -58,9 +58,6 @@ func newDeployFacts() deployFacts {
 // needs no bake.
 func (r *deployRun) endSeeding() {
 	retryIsPending := r.now.Sub(r.lastRefusal) < deployPeriod
-	if r.refusedKind != "" || retryIsPending {
-		return
-	}
 	for i := range r.workloads {
 		name := r.declaredCopy(i)
 		isFilled := r.usedCopy(i) == name && r.valueIn(name) == r.chart.value
@@ -68,13 +65,18 @@ func (r *deployRun) endSeeding() {
 		if export == nil || r.exportIsPaused(i) {
 			continue
 		}
+		if r.mayBeSeeded[name] && isFilled {
+			r.wasSettled[name+" "+r.chart.value] = true // A leftover with the deployed value needs no write.
+		}
+		if r.refusedKind != "" || retryIsPending {
+			continue
+		}
 		if !r.hasHadValue[export.GetUID()] && r.valueIn(name) != "" {
 			r.hasHadValue[export.GetUID()] = true
 			r.needsNoBake[r.valueIn(name)] = true
 		}
-		if r.mayBeSeeded[name] && isFilled {
+		if isFilled {
 			delete(r.mayBeSeeded, name)
-			r.wasSettled[name+" "+r.chart.value] = true
 		}
 	}
 }

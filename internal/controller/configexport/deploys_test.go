@@ -93,6 +93,8 @@ func TestDeployRegressions(t *testing.T) {
 		"an undo of a restart in the second of a start":   400205,
 		"crashes on an old copy excuse its return":        500237,
 		"crashes in a rescue excuse a bake":               500371,
+		"a restored label describes another copy":         700255,
+		"a rename finds an abandoned candidate":           701581,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

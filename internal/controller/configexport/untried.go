@@ -46,7 +46,7 @@ func (g *group) chooseHold(o *observed) holdKind {
 	if o.stable.isOldContent {
 		return holdContent
 	}
-	if !g.needsHold(o) {
+	if o.copy.isAbandoned || !g.needsHold(o) {
 		return noHold
 	}
 	old, known := o.oldFiles()
@@ -139,6 +139,9 @@ func (o *observed) stableDigest() string {
 func (o *observed) podsRunNewSource() bool {
 	if o.podsMayRunCandidate() {
 		return o.rollout.reply.Candidate && o.digest(o.rollout.candidate.content.files) == o.recordedRollout().Digest
+	}
+	if o.copy.isAdopted && o.objectDiffers(o.stable.content.files) {
+		return false // The labels are older than this export, and may describe another template's copy.
 	}
 	return o.allWorkloadsHaveDigest(o.stableDigest())
 }

@@ -121,11 +121,16 @@ func (r *deployRun) deploymentIsPaused(workload int) bool {
 
 // recordWaivers records the values that get no bake, because they come with a first install or meet no replicas.
 func (r *deployRun) recordWaivers() {
+	for name, value := range r.written {
+		if value == r.store.stableKeys().value {
+			r.wasSettled[name+" "+value] = true
+		}
+	}
 	for i, workload := range r.workloads {
 		value := r.valueIn(r.usedCopy(i))
 		hasNoReplicas := r.workloadAt(i) != nil && *replicasField(r.workloadAt(i)) == 0
 		isEmergencyEdit := value == editedValue && r.exportIsPaused(i)
-		if isEmergencyEdit || value == r.store.stableKeys().value {
+		if isEmergencyEdit {
 			r.wasSettled[r.usedCopy(i)+" "+value] = true
 		}
 		if hasNoReplicas {

@@ -95,6 +95,7 @@ func TestDeployRegressions(t *testing.T) {
 		"crashes in a rescue excuse a bake":               500371,
 		"a restored label describes another copy":         700255,
 		"a rename finds an abandoned candidate":           701581,
+		"a copy is still unused in an outage":             704072,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

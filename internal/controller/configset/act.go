@@ -95,12 +95,13 @@ func writeStatus(ctx context.Context, d *configsync.Driver, s *configsync.Store,
 	case outage.Reason == "":
 		status.DeliveredDigest = ""
 	default:
-		kept := o.verdictInOutage(ctx, d.Live, d.Cache)
+		kept, unusedCopies := o.verdictInOutage(ctx, d.Live, d.Cache)
 		if !podsRunKeys(kept) {
 			break
 		}
 		// Ready doesn't describe this cluster, so a restored one must still wait for the ConfigSet.
 		status.ObservedClusterID = ""
+		status.UnusedCopies = unusedCopies
 		setDeliveryConditions(after, kept, o.sourceDigest, false /* hasFailedBake */)
 		return d.ReportOutage(ctx, set, after, &status.SyncStatus, outage)
 	}

@@ -138,8 +138,8 @@ func TestVerdictFollowsTemplateOfOriginal(t *testing.T) {
 	}
 	for hash, want := range map[string]string{"a": "Delivered", "b": "Delivering"} {
 		o.sourceAnnotations["files"] = map[string]string{v1.AnnotationTemplatePrefix + "web": hash}
-		if got := o.verdictInOutage(t.Context(), kube, kube).Reason; got != want {
-			t.Errorf("template %s: verdictInOutage = %s, want %s", hash, got, want)
+		if got, _ := o.verdictInOutage(t.Context(), kube, kube); got.Reason != want {
+			t.Errorf("template %s: verdictInOutage = %s, want %s", hash, got.Reason, want)
 		}
 	}
 	o.sourceAnnotations["files"] = map[string]string{v1.AnnotationTemplatePrefix + "worker": "a"}

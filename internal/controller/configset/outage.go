@@ -35,20 +35,22 @@ func (o *observed) outage(next decision, d delivery) configsync.ConditionReason 
 }
 
 // verdictInOutage returns the exports' verdict if the ConfigSet declares the keys that were last delivered, and no
-// rollout has begun since. Otherwise it returns the zero value. It reads only from Kubernetes.
-func (o *observed) verdictInOutage(ctx context.Context, live, cache client.Reader) configsync.ConditionReason {
+// rollout has begun since. Otherwise it returns zero values. It reads only from Kubernetes.
+func (o *observed) verdictInOutage(
+	ctx context.Context, live, cache client.Reader,
+) (verdict configsync.ConditionReason, unusedCopies []string) {
 	if !configsync.WasDelivered(o.set) || o.dataFailure.Reason != "" {
-		return configsync.ConditionReason{}
+		return configsync.ConditionReason{}, nil
 	}
 	d := o.readExports(ctx, cache, o.set.Spec.WaitFor)
 	d.channel = new(v1.ConfigChannel)
 	err := live.Get(ctx, client.ObjectKey{Namespace: o.set.Namespace, Name: o.set.Spec.WaitFor}, d.channel)
 	if err != nil || d.err != nil || o.deliveryDigest(d.channel) != o.set.Status.DeliveredDigest {
-		return configsync.ConditionReason{}
+		return configsync.ConditionReason{}, nil
 	}
 	d.wasDelivered = true
 	d.storeIsDown = true
-	return d.combineExports()
+	return d.combineExports(), d.unusedCopies()
 }
 
 // deliveryDigest returns a hash of the declared keys and the channel's last rollout. It doesn't use the generation,

@@ -44,10 +44,18 @@ func (o *observed) hasSavedPrevious() bool {
 	return o.owns(o.previous) && o.previous.GetLabels()[v1.LabelPrevious] != ""
 }
 
+// previousIsOutdated reports whether a copy has got the stable content, and the channel has since moved on to a release
+// that the copy doesn't take, as after a rename of the original. The copy then keeps that content, not the saved one.
+func (o *observed) previousIsOutdated() bool {
+	status := &o.export.Status
+	hasHeldContent := status.Untried != nil && status.Untried.Digest == status.Digest
+	return hasHeldContent && o.copy.awaitsRelease && o.released.hasContent()
+}
+
 // needsPrevious reports whether the stored status and the next one both name the same previous object.
 func (o *observed) needsPrevious(next *v1.ConfigExportStatus) bool {
 	record := o.export.Status.Untried
-	if record == nil || next.Untried == nil {
+	if record == nil || next.Untried == nil || o.previousIsOutdated() {
 		return false
 	}
 	return record.PreviousKind != "" && record.PreviousKind == next.Untried.PreviousKind

@@ -227,7 +227,7 @@ func (g *group) updateHasPassed() (passed bool) {
 // oldFiles returns the saved old content, or else the object's current content. known is false if neither
 // exists.
 func (o *observed) oldFiles() (_ files, known bool) {
-	if o.hasSavedPrevious() && o.export.Status.Untried.PreviousKind == o.target().kind {
+	if o.hasSavedPrevious() && o.export.Status.Untried.PreviousKind == o.target().kind && !o.previousIsOutdated() {
 		return filesOf(o.previous), true
 	}
 	return o.undamagedFiles()

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/node/problem"
@@ -141,7 +142,7 @@ func readFullBody(r io.Reader, length, maxBytes int64) ([]byte, error) {
 	if length >= 0 {
 		bytes := make([]byte, length)
 		if n, err := io.ReadFull(r, bytes); err != nil {
-			return nil, problem.Malformed.Because("the body ended after %d of %d bytes: %v", n, length, err)
+			return nil, problem.Malformed.Because("the body ended after %d of %d bytes: %s", n, length, explainBodyError(err))
 		}
 		return bytes, nil
 	}
@@ -150,7 +151,14 @@ func readFullBody(r io.Reader, length, maxBytes int64) ([]byte, error) {
 		return nil, fmt.Errorf("%w: the body has more than %d bytes", config.ErrTooLarge, maxBytes)
 	}
 	if err != nil {
-		return nil, problem.Malformed.Because("the body ended after %d bytes: %v", len(bytes), err)
+		return nil, problem.Malformed.Because("the body ended after %d bytes: %s", len(bytes), explainBodyError(err))
 	}
 	return bytes, nil
+}
+
+func explainBodyError(err error) string {
+	if errors.Is(err, os.ErrDeadlineExceeded) {
+		return "the upload exceeded the node's timeout for a request; use a faster link, or send less at once"
+	}
+	return err.Error()
 }

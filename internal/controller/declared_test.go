@@ -261,6 +261,7 @@ func TestReadyNamesWhatStaysInForceUntilItsRemedy(t *testing.T) {
 	f.restartOperator()
 	f.poll()
 	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "members are ready", "mode enforced", "store-wide", rules, prefix)
+	f.expectReason(v1.ConditionReady, v1.ReasonAllGood, "set spec.access.mode: Enforced", "any client write")
 	f.expectText("new revisions", f.revision()-before, "0")
 
 	f.commit("access: {mode: Open, rules: []}, " + namespacesSpec("shop, rules: []"))

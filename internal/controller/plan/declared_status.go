@@ -3,6 +3,7 @@ package plan
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
@@ -138,8 +139,11 @@ func describeUndeclaredMode(o *Observed, plan Plan) string {
 	// Any member will do, so that the message stays while the leader is briefly unreachable.
 	for _, member := range runningMembers(o, plan) {
 		if member.Access != nil && modeInForce(member.Access) != modeOpen {
-			return fmt.Sprintf("; the spec doesn't declare the minimum access mode %s, which stays in force until you set spec.access.mode: Open",
-				modeInForce(member.Access))
+			mode := modeInForce(member.Access)
+			specValue := strings.ToUpper(mode[:1]) + mode[1:]
+			return fmt.Sprintf("; the spec doesn't declare the minimum access mode %s, which stays in force. To keep it, "+
+				"and before you declare any rules, set spec.access.mode: %s. Open ends it, and may let any client write",
+				mode, specValue)
 		}
 	}
 	return ""

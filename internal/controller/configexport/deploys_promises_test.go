@@ -181,20 +181,12 @@ func (r *deployRun) checkDeliveredTo(workload int) {
 	if got := r.valueIn(r.usedCopy(workload)); got != want {
 		r.failf("promise 1: Delivered, but a copy differs: %s has %q, want %q", r.usedCopy(workload), got, want)
 	}
-	somePodRunsEdit := false
 	for _, pod := range r.regularPods(r.workloadAt(workload)) {
 		got := r.runs[pod.UID]
-		if got == editedValue {
-			somePodRunsEdit = true
-			continue // The pod has started before the repair of its copy, which restarts nothing.
-		}
 		isRunning := pod.Status.ContainerStatuses[0].State.Running != nil
 		if isRunning && got != want {
 			r.failf("promise 1: Delivered, but a pod differs: %s runs %q, want %q", pod.Name, got, want)
 		}
-	}
-	if somePodRunsEdit {
-		return
 	}
 	if !r.wasReady[name+" "+want] {
 		r.failf("promise 1: Delivered, but no pod was ready: %s with %q", name, want)

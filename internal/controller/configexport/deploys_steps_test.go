@@ -166,7 +166,7 @@ func (r *deployRun) pauseExport() {
 
 func (r *deployRun) editCopy() {
 	if configMap, exists := r.objects["ConfigMap/"+r.declaredCopy(r.anyWorkload())].(*corev1.ConfigMap); exists {
-		configMap.Data = filesOfMode(editedValue)
+		editByHand(configMap, r.now)
 		r.edit("EDIT", configMap)
 		// A restored export adopts whatever its copy has when it reads its first release.
 		export, exists := r.objects["ConfigExport/"+configMap.Labels[v1.LabelExport]].(*v1.ConfigExport)

@@ -26,6 +26,18 @@ type listedPods struct {
 	isForbidden bool
 }
 
+// ownPods leaves out terminating pods, and those of a trial, a Job or another workload that the selector also matches.
+func (l listedPods) ownPods() (own []*corev1.Pod) {
+	for i := range l.pods {
+		pod := &l.pods[i]
+		isOwn := slices.ContainsFunc(l.workload.Pods, func(p trial.Pod) bool { return p.Name == pod.Name })
+		if isOwn && pod.DeletionTimestamp == nil {
+			own = append(own, pod)
+		}
+	}
+	return own
+}
+
 // lastDelivery returns a copy of status.delivery. If the operator has missed a whole deploy, pods may have started on
 // another template's copy, so the result describes no content.
 func (o *observed) lastDelivery() *v1.ExportDelivery {
@@ -39,7 +51,7 @@ func (o *observed) lastDelivery() *v1.ExportDelivery {
 // needsPods reports whether an export's verdict or seed depends on pods, even if it follows no rollout now.
 func (o *observed) needsPods() bool {
 	record := o.lastDelivery()
-	isOpen := record.Digest == "" || len(record.Awaited) > 0 || record.Bake != nil
+	isOpen := record.Digest == "" || len(record.Awaited) > 0 || record.Bake != nil || len(editIntervals(o.object)) > 0
 	for _, w := range o.workloads {
 		isOpen = isOpen || w.isUnlabeled()
 	}
@@ -146,11 +158,15 @@ func (o *observed) workloadEvidence(name v1.Workload) verdict.Workload {
 	e.IgnoresCopy = o.export.Spec.CopyOf != "" && !trial.Uses(&template.Spec, o.export)
 	// A copy that has been on standby since its seed only waits for the rest of its deploy.
 	hasLeftCopy := e.IgnoresCopy && !status.Standby
-	e.NeedsNewEvidence = hasLeftCopy || w.isUnlabeled()
+	e.NeedsNewEvidence = hasLeftCopy || w.isUnlabeled() || o.copyIsEdited()
 	// After an undo of the restart, pods from before that restart have the current template again.
 	hasLostRestart := stamp.StateOf(o.export, w.object.GetAnnotations(), template) != stamp.Current
 	if hasLostRestart && status.RestartedTime != nil && e.Observed != nil {
 		e.StalePod = cmp.Or(e.StalePod, e.Observed.CurrentPodFrom(status.RestartedTime.Time))
+	}
+	if pod := o.podStartedOnEdit(o.pods[name]); pod != "" {
+		e.StalePod = pod
+		e.NeedsNewEvidence = true
 	}
 	return e
 }

@@ -71,11 +71,8 @@ func (o *observed) mayRunThirdCopy() bool {
 		return !trial.Uses(pod, deployed) && !trial.Uses(pod, &recorded)
 	}
 	for _, listed := range o.pods {
-		for i := range listed.pods {
-			pod := &listed.pods[i]
-			// The selector may also match the pods of a trial, a Job or another workload.
-			isOwn := slices.ContainsFunc(listed.workload.Pods, func(own trial.Pod) bool { return own.Name == pod.Name })
-			if isOwn && pod.DeletionTimestamp == nil && usesNeither(&pod.Spec, o.export) {
+		for _, pod := range listed.ownPods() {
+			if usesNeither(&pod.Spec, o.export) {
 				return true
 			}
 		}

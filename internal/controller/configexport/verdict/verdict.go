@@ -56,8 +56,9 @@ type Workload struct {
 	// IgnoresCopy is set if the object is a copy, and the pod template doesn't refer to it.
 	IgnoresCopy bool
 	// NeedsNewEvidence is set if the workload is new to the export, or has left the copy, as in kubectl rollout undo.
+	// An edit of the copy sets it too.
 	NeedsNewEvidence bool
-	// StalePod names a pod from before the last restart that no update will replace, or is "".
+	// StalePod names a pod that may run other content, and that no update will replace, or is "".
 	StalePod string
 	// Observed has the workload's pods. It is nil if they weren't read.
 	Observed *trial.Workload
@@ -184,8 +185,8 @@ func (e *Evidence) checkPods(last *v1.ExportDelivery) (check podCheck) {
 			warning := fmt.Sprintf("%s may still run old values, because %s.", name, w.Observed.NoVerdict)
 			check.warnings = append(check.warnings, warning)
 		case w.StalePod != "":
-			check.blocker = fmt.Sprintf("Pod %s has missed the last restart. Run kubectl rollout restart for %s.",
-				w.StalePod, name)
+			check.blocker = fmt.Sprintf("Pod %s has missed the last restart, or started while its copy had an edit. "+
+				"Run kubectl rollout restart for %s.", w.StalePod, name)
 		default:
 			check.blocker = w.Observed.DescribeUpdate(e.Now)
 		}

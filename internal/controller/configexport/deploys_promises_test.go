@@ -248,8 +248,8 @@ func (r *deployRun) checkNewValue(configMap *corev1.ConfigMap) {
 	case (r.mayBeSeeded[name] || isInstall || hasNoOtherSource) && value == r.valueIn(original):
 		r.wasSettled[name+" "+value] = true
 		r.cameWithTemplate[name] = r.hasCopyPerTemplate
-	case value == r.written[name], r.wasSettled[name+" "+value]:
-	case isStable && !needsTrial:
+	case value == r.written[name]:
+	case r.wasSettled[name+" "+value], isStable && !needsTrial:
 		r.wasSettled[name+" "+value] = true
 		r.cameWithTemplate[name] = false
 	case isStable, isCandidate:

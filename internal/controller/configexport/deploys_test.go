@@ -98,6 +98,7 @@ func TestDeployRegressions(t *testing.T) {
 		"a copy is still unused in an outage":             704072,
 		"a release drops the keys of an adopted copy":     720231,
 		"pods on an edit pass a failed bake":              731380,
+		"several edits before a late repair":              751402,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

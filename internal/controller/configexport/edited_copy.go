@@ -10,6 +10,7 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
+	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
@@ -30,7 +31,12 @@ func (o *observed) recordEdit(d *delivery) {
 	if !isRepair {
 		return
 	}
-	interval := lastContentWrite(o.object).UTC().Format(time.RFC3339) + "/" + o.now.UTC().Format(time.RFC3339)
+	from := lastContentWrite(o.object)
+	if o.lastDelivery().State == v1.DeliveryPending {
+		// This repair may have had to wait, and the API server keeps only the time of the last of several edits.
+		from = o.object.GetCreationTimestamp().Time
+	}
+	interval := from.UTC().Format(time.RFC3339) + "/" + o.now.UTC().Format(time.RFC3339)
 	intervals := slices.Insert(editIntervals(o.object), 0, interval)
 	intervals = intervals[:min(len(intervals), maxEditIntervals)]
 	record := labels.Set{editedAnnotation: strings.Join(intervals, " ")}

@@ -72,6 +72,11 @@ type ExportDelivery struct {
 	// +optional
 	// +listType=atomic
 	Withdrawn []string `json:"withdrawn,omitempty"`
+
+	// edits lists the last five intervals in which the copy had a manual edit, as FROM/TO. TO is empty until the repair.
+	// +listType=atomic
+	// +optional
+	Edits []string `json:"edits,omitempty"`
 }
 
 // ExportBake records how pods fare on content that had no trial.

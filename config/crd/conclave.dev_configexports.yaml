@@ -551,6 +551,13 @@ spec:
                   digest:
                     description: digest is the status.digest that this record describes.
                     type: string
+                  edits:
+                    description: edits lists the last five intervals in which the
+                      copy had a manual edit, as FROM/TO. TO is empty until the repair.
+                    items:
+                      type: string
+                    type: array
+                    x-kubernetes-list-type: atomic
                   message:
                     description: message says which evidence is missing. In the state
                       Complete, it names the workloads that were left behind.

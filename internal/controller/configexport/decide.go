@@ -40,7 +40,7 @@ func decide(g *group) []decision {
 		d := decideDelivery(o, g.chooseContent(o, &rollout))
 		o.recordCopyState(&d)
 		o.repairCopy(&d)
-		o.recordEdit(&d)
+		o.recordEdits(&d)
 		all = append(all, decision{delivery: d, rollout: rollout})
 	}
 	// If a member's content changes in this reconcile, its restarts are due only in the next one. The other

@@ -99,6 +99,7 @@ func TestDeployRegressions(t *testing.T) {
 		"a release drops the keys of an adopted copy":     720231,
 		"pods on an edit pass a failed bake":              731380,
 		"several edits before a late repair":              751402,
+		"a repaired copy is deleted":                      760901,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })
@@ -212,6 +213,7 @@ func (r *deployRun) advance(duration time.Duration) {
 		actors[first]()
 		actors[1-first]()
 		r.store.runLeader()
+		r.recordWaivers() // The next rollout may replace a completed one before any verdict.
 		r.traceState()
 		time.Sleep(tick)
 		r.now = time.Now()

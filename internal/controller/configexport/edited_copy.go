@@ -10,7 +10,6 @@ import (
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
@@ -18,27 +17,46 @@ import (
 // so its pod is no evidence for the delivery, and must not pass a bake.
 
 const (
-	// editedAnnotation lists the intervals in which a copy had an edit, newest first, as "FROM/TO FROM/TO".
+	// editedAnnotation lists the intervals in which a copy had an edit, newest first, as "FROM/TO FROM/TO". It is
+	// written with the repair, so it survives the operator's death. status.delivery.edits survives the copy's deletion.
 	editedAnnotation = "conclave.dev/edited"
 	maxEditIntervals = 5
 )
 
 func (o *observed) copyIsEdited() bool { return o.copy.isDamaged && o.object != nil }
 
-// recordEdit adds the edit's interval to the write that repairs a copy. New content restarts the pods instead.
-func (o *observed) recordEdit(d *delivery) {
-	isRepair := o.copyIsEdited() && !d.changed && o.digestOf(d.object) == d.status.Digest
-	if !isRepair {
+// editIntervals returns the intervals in which the copy had an edit, newest first. An unrepaired edit's has no end.
+func (o *observed) editIntervals() []string {
+	var recorded []string
+	if o.export.Status.Delivery != nil {
+		recorded = o.export.Status.Delivery.Edits
+	}
+	if o.object == nil || (o.copyIsEdited() && hasUnrepairedEdit(recorded)) {
+		return slices.Clone(recorded)
+	}
+	intervals := strings.Fields(o.object.GetAnnotations()[editedAnnotation])
+	if o.copyIsEdited() {
+		intervals = slices.Insert(intervals, 0, sortableTime(lastContentWrite(o.object))+"/")
+	}
+	return intervals[:min(len(intervals), maxEditIntervals)]
+}
+
+func hasUnrepairedEdit(intervals []string) bool {
+	return len(intervals) > 0 && strings.HasSuffix(intervals[0], "/")
+}
+
+func sortableTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
+
+// recordEdits adds the intervals to the write that repairs a copy. New content restarts the pods instead.
+func (o *observed) recordEdits(d *delivery) {
+	isRepair := o.copy.isDamaged && !d.changed && o.digestOf(d.object) == d.status.Digest
+	intervals := o.editIntervals()
+	if !isRepair || len(intervals) == 0 {
 		return
 	}
-	from := lastContentWrite(o.object)
-	if o.lastDelivery().State == v1.DeliveryPending {
-		// This repair may have had to wait, and the API server keeps only the time of the last of several edits.
-		from = o.object.GetCreationTimestamp().Time
+	if hasUnrepairedEdit(intervals) {
+		intervals[0] += sortableTime(o.now)
 	}
-	interval := from.UTC().Format(time.RFC3339) + "/" + o.now.UTC().Format(time.RFC3339)
-	intervals := slices.Insert(editIntervals(o.object), 0, interval)
-	intervals = intervals[:min(len(intervals), maxEditIntervals)]
 	record := labels.Set{editedAnnotation: strings.Join(intervals, " ")}
 	d.object.SetAnnotations(labels.Merge(d.object.GetAnnotations(), record))
 }
@@ -60,22 +78,15 @@ func lastContentWrite(object client.Object) time.Time {
 	return last
 }
 
-func editIntervals(object client.Object) []string {
-	if object == nil {
-		return nil
-	}
-	return strings.Fields(object.GetAnnotations()[editedAnnotation])
-}
-
 // podStartedOnEdit names a workload's pod that has run since a time when its copy had an edit, or returns "".
 func (o *observed) podStartedOnEdit(listed listedPods) string {
-	for _, interval := range editIntervals(o.object) {
+	for _, interval := range o.editIntervals() {
 		from, to, _ := strings.Cut(interval, "/")
 		startedOnEdit := func(c corev1.ContainerStatus) bool {
 			if c.State.Running == nil {
 				return false
 			}
-			started := c.State.Running.StartedAt.UTC().Format(time.RFC3339)
+			started := sortableTime(c.State.Running.StartedAt.Time)
 			return from <= started && started <= to
 		}
 		for _, pod := range listed.ownPods() {

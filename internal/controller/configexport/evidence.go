@@ -51,7 +51,7 @@ func (o *observed) lastDelivery() *v1.ExportDelivery {
 // needsPods reports whether an export's verdict or seed depends on pods, even if it follows no rollout now.
 func (o *observed) needsPods() bool {
 	record := o.lastDelivery()
-	isOpen := record.Digest == "" || len(record.Awaited) > 0 || record.Bake != nil || len(editIntervals(o.object)) > 0
+	isOpen := record.Digest == "" || len(record.Awaited) > 0 || record.Bake != nil || len(o.editIntervals()) > 0
 	for _, w := range o.workloads {
 		isOpen = isOpen || w.isUnlabeled()
 	}
@@ -96,6 +96,7 @@ func (o *observed) judgeDelivery(status *v1.ConfigExportStatus, d *decision) *v1
 		return &v1.ExportDelivery{State: v1.DeliveryPending} // An unkeyed digest could confirm a guess of the values.
 	}
 	record := o.lastDelivery()
+	record.Edits = o.editIntervals()
 	if d.withdrawal.digest != "" {
 		verdict.RecordWithdrawal(record, d.withdrawal.digest)
 	}

@@ -122,7 +122,8 @@ func (r *deployRun) deploymentIsPaused(workload int) bool {
 // recordWaivers records the values that get no bake, because they come with a first install or meet no replicas.
 func (r *deployRun) recordWaivers() {
 	for name, value := range r.written {
-		if value == r.store.stableKeys().value {
+		original, _, _ := strings.Cut(name, "-")
+		if value == r.store.stableKeys().valueFor(original) {
 			r.wasSettled[name+" "+value] = true
 		}
 	}
@@ -130,7 +131,7 @@ func (r *deployRun) recordWaivers() {
 		value := r.valueIn(r.usedCopy(i))
 		hasNoReplicas := r.workloadAt(i) != nil && *replicasField(r.workloadAt(i)) == 0
 		isEmergencyEdit := value == editedValue && r.exportIsPaused(i)
-		if isEmergencyEdit {
+		if isEmergencyEdit || value == r.store.stableKeys().value {
 			r.wasSettled[r.usedCopy(i)+" "+value] = true
 		}
 		if hasNoReplicas {

@@ -21,24 +21,44 @@ const (
 	// written with the repair, so it survives the operator's death. status.delivery.edits survives the copy's deletion.
 	editedAnnotation = "conclave.dev/edited"
 	maxEditIntervals = 5
+	// repairDelay allows for the rest of the reconcile, and for a container that has read the copy and is starting.
+	repairDelay = 3 * time.Second
 )
 
 func (o *observed) copyIsEdited() bool { return o.copy.isDamaged && o.object != nil }
 
 // editIntervals returns the intervals in which the copy had an edit, newest first. An unrepaired edit's has no end.
 func (o *observed) editIntervals() []string {
-	var recorded []string
-	if o.export.Status.Delivery != nil {
-		recorded = o.export.Status.Delivery.Edits
+	var intervals []string
+	if o.object != nil {
+		intervals = strings.Fields(o.object.GetAnnotations()[editedAnnotation])
 	}
-	if o.object == nil || (o.copyIsEdited() && hasUnrepairedEdit(recorded)) {
-		return slices.Clone(recorded)
+	if record := o.export.Status.Delivery; record != nil {
+		intervals = append(intervals, record.Edits...)
 	}
-	intervals := strings.Fields(o.object.GetAnnotations()[editedAnnotation])
-	if o.copyIsEdited() {
+	slices.Sort(intervals)
+	slices.Reverse(intervals)
+	// The status may lack an end that the annotation has.
+	intervals = slices.CompactFunc(intervals, haveSameStart)
+	switch {
+	case o.copyIsEdited() && !hasUnrepairedEdit(intervals):
 		intervals = slices.Insert(intervals, 0, sortableTime(lastContentWrite(o.object))+"/")
+	case !o.copy.isDamaged:
+		o.endEdit(intervals) // A person may have reverted the edit.
 	}
 	return intervals[:min(len(intervals), maxEditIntervals)]
+}
+
+func haveSameStart(a, b string) bool {
+	start, _, _ := strings.Cut(a, "/")
+	return strings.HasPrefix(b, start)
+}
+
+// endEdit gives the newest interval an end, unless it has one.
+func (o *observed) endEdit(intervals []string) {
+	if hasUnrepairedEdit(intervals) {
+		intervals[0] += sortableTime(o.now.Add(repairDelay))
+	}
 }
 
 func hasUnrepairedEdit(intervals []string) bool {
@@ -49,14 +69,12 @@ func sortableTime(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 
 // recordEdits adds the intervals to the write that repairs a copy. New content restarts the pods instead.
 func (o *observed) recordEdits(d *delivery) {
-	isRepair := o.copy.isDamaged && !d.changed && o.digestOf(d.object) == d.status.Digest
+	isRepair := o.copy.isDamaged && !d.changed && d.object != nil && o.digestOf(d.object) == d.status.Digest
 	intervals := o.editIntervals()
 	if !isRepair || len(intervals) == 0 {
 		return
 	}
-	if hasUnrepairedEdit(intervals) {
-		intervals[0] += sortableTime(o.now)
-	}
+	o.endEdit(intervals)
 	record := labels.Set{editedAnnotation: strings.Join(intervals, " ")}
 	d.object.SetAnnotations(labels.Merge(d.object.GetAnnotations(), record))
 }
@@ -83,17 +101,26 @@ func (o *observed) podStartedOnEdit(listed listedPods) string {
 	for _, interval := range o.editIntervals() {
 		from, to, _ := strings.Cut(interval, "/")
 		startedOnEdit := func(c corev1.ContainerStatus) bool {
-			if c.State.Running == nil {
-				return false
-			}
-			started := sortableTime(c.State.Running.StartedAt.Time)
+			started := sortableTime(startTimeOf(c.State))
 			return from <= started && started <= to
 		}
 		for _, pod := range listed.ownPods() {
-			if trial.Uses(&pod.Spec, o.export) && slices.ContainsFunc(pod.Status.ContainerStatuses, startedOnEdit) {
+			containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
+			if trial.Uses(&pod.Spec, o.export) && slices.ContainsFunc(containers, startedOnEdit) {
 				return pod.Name
 			}
 		}
 	}
 	return ""
+}
+
+// startTimeOf also covers a finished init container, which may have rendered the copy for the other containers.
+func startTimeOf(state corev1.ContainerState) time.Time {
+	switch {
+	case state.Running != nil:
+		return state.Running.StartedAt.Time
+	case state.Terminated != nil:
+		return state.Terminated.StartedAt.Time
+	}
+	return time.Time{}
 }

@@ -38,3 +38,20 @@ func TestPodOnAnEditIsNoEvidence(t *testing.T) {
 	f.expectDelivery(v1.DeliveryComplete, "")
 	f.expectCount("Restarted", 0)
 }
+
+func TestEditRevertedByHandIsRemembered(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.stable = "earlier"
+	f.commit("crash") // No source has the copy's content any more.
+	f.advance(bake)
+	editByHand(f.objects["ConfigMap/web-a"], f.now)
+	pod := all[*corev1.Pod](f.cluster)[0]
+	rendered := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{StartedAt: metav1.NewTime(f.now)}}
+	pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{State: rendered}}
+	delete(f.objects, "ConfigMap/"+(&observed{export: f.export()}).previousName())
+	f.advance(bake)
+	f.expectCopy("web-a", editedValue)
+	filesOfMode("good").fill(f.objects["ConfigMap/web-a"], false)
+	f.advance(bake)
+	f.expectDelivery(v1.DeliveryUpdating, pod.Name)
+}

@@ -96,7 +96,10 @@ func (o *observed) judgeDelivery(status *v1.ConfigExportStatus, d *decision) *v1
 		return &v1.ExportDelivery{State: v1.DeliveryPending} // An unkeyed digest could confirm a guess of the values.
 	}
 	record := o.lastDelivery()
-	record.Edits = o.editIntervals()
+	record.Edits = nil
+	if !d.delivery.changed { // New content restarts the pods.
+		record.Edits = o.editIntervals()
+	}
 	if d.withdrawal.digest != "" {
 		verdict.RecordWithdrawal(record, d.withdrawal.digest)
 	}

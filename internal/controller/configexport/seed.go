@@ -221,6 +221,7 @@ func (o *observed) statusAfterSwitch() v1.ConfigExportStatus {
 	status.Delivery = o.lastDelivery()
 	status.Delivery.State = v1.DeliveryPending
 	status.Delivery.Message = ""
+	status.Delivery.Edits = nil
 	if old.Rollout != nil {
 		status.Rollout = &v1.ExportRolloutStatus{
 			Habits:       trial.InheritedBaselineExits(old.Rollout),

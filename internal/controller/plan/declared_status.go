@@ -142,7 +142,7 @@ func describeUndeclaredMode(o *Observed, plan Plan) string {
 			mode := modeInForce(member.Access)
 			specValue := strings.ToUpper(mode[:1]) + mode[1:]
 			return fmt.Sprintf("; the spec doesn't declare the minimum access mode %s, which stays in force. To keep it, "+
-				"and before you declare any rules, set spec.access.mode: %s. Open ends it, and may let any client write",
+				"set spec.access.mode: %s. Open ends it, and may let any client write. Even rules: [] needs a declared mode",
 				mode, specValue)
 		}
 	}

@@ -17,6 +17,7 @@ import (
 //  2. No restart is pending, and no pod may still run a candidate, which is content that a rollout is testing.
 //  3. Each workload has replaced its pods, and one of them is ready. A workload that is missing or has no replicas
 //     needs no pods. A workload that doesn't update by itself, such as a paused one, is named in a warning.
+//     A pod that may have started on a manual edit of the object must be replaced too.
 //  4. If new content came with a pod template, and so had no trial, the pods have worked for the channel's bake time.
 //     An export's first content needs no bake, and neither does content among its last five deliveries (RecordSeed).
 //
@@ -185,7 +186,7 @@ func (e *Evidence) checkPods(last *v1.ExportDelivery) (check podCheck) {
 			warning := fmt.Sprintf("%s may still run old values, because %s.", name, w.Observed.NoVerdict)
 			check.warnings = append(check.warnings, warning)
 		case w.StalePod != "":
-			check.blocker = fmt.Sprintf("Pod %s has missed the last restart, or started while its copy had an edit. "+
+			check.blocker = fmt.Sprintf("Pod %s has missed the last restart, or may have started on an edit of its copy. "+
 				"Run kubectl rollout restart for %s.", w.StalePod, name)
 		default:
 			check.blocker = w.Observed.DescribeUpdate(e.Now)

@@ -100,6 +100,9 @@ func TestDeployRegressions(t *testing.T) {
 		"pods on an edit pass a failed bake":              731380,
 		"several edits before a late repair":              751402,
 		"a repaired copy is deleted":                      760901,
+		"a returning template repeats a restart's value":  772258,
+		"a leftover meets a first release":                772390,
+		"an original changes while a restart is refused":  772401,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

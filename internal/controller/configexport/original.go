@@ -158,12 +158,7 @@ func (r *reconciler) observeOriginal(ctx context.Context, g *group, o *observed)
 		o.released.undone = r.link(o).source.lastRollout(ctx).State == store.RolloutUndone
 	}
 	facts := g.copyFacts(o)
-	o.copy = observedCopy{
-		isAdopted:     facts.Adopts(),
-		isAbandoned:   facts.IsAbandoned(),
-		awaitsRelease: facts.AwaitsRelease(),
-		isDamaged:     facts.IsDamaged(),
-	}
+	o.copy = observedCopy{isAdopted: facts.Adopts(), awaitsRelease: facts.AwaitsRelease(), isDamaged: facts.IsDamaged()}
 	_, hasOwnContent := o.oldFiles()
 	switch {
 	case !o.copy.awaitsRelease || !o.released.hasContent():

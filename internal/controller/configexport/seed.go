@@ -177,7 +177,7 @@ func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed, hasS
 	r.labelWorkloads(ctx, alone, next)
 	r.restartWorkloads(ctx, alone, next)
 	// A refused restart stays pending. Without a record of this seed, the seed would later look like an edit.
-	retriesRestart := len(d.status.PendingRestarts) > 0 && copystate.Of(o.export) == copystate.Standby
+	retriesRestart := len(d.status.PendingRestarts) > 0
 	if d.ready.Reason != "" && !retriesRestart {
 		return d.ready // With the label of the old copy, the workload would later restart for nothing.
 	}

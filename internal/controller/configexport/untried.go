@@ -46,7 +46,7 @@ func (g *group) chooseHold(o *observed) holdKind {
 	if o.stable.isOldContent {
 		return holdContent
 	}
-	if o.copy.isAbandoned || !g.needsHold(o) {
+	if !g.needsHold(o) {
 		return noHold
 	}
 	old, known := o.oldFiles()

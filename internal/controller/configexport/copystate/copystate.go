@@ -145,13 +145,6 @@ func (f *Facts) Adopts() bool {
 	return f.HasOlderPods || isRestored
 }
 
-// IsAbandoned reports whether a new export finds a copy that an earlier deploy left, and that no older pod runs. The
-// stable release replaces it without a trial, because it may be months old, or hold an unfinished candidate.
-func (f *Facts) IsAbandoned() bool {
-	isFromEarlierDeploy := f.IsLeftover && f.HasWorkloadOwner && !f.IsOwnSeed
-	return f.Export.Status.Digest == "" && isFromEarlierDeploy && f.PodsAreKnown && !f.Adopts()
-}
-
 // AwaitsRelease reports whether the copy keeps its content instead of taking the stable release, which is older than
 // the copy, or lacks the original's keys. The first matching case wins.
 func (f *Facts) AwaitsRelease() bool {

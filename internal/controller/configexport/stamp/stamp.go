@@ -22,7 +22,12 @@ func Key(export *v1.ConfigExport) string {
 // includes the count of changes. The UID makes the values of a re-created export differ from earlier ones.
 // So does spec.templateHash for each template's copy, whose count starts again.
 func Value(export *v1.ConfigExport, status *v1.ConfigExportStatus) string {
-	return fmt.Sprintf("%d%s%.8s%s", status.Changes, contentPart(status), export.UID, export.Spec.TemplateHash)
+	value := fmt.Sprintf("%d%s%.8s", status.Changes, contentPart(status), export.UID)
+	if export.Spec.TemplateHash == "" {
+		return value
+	}
+	// The count also starts again when a template returns, and the workload may still have a value from its last use.
+	return fmt.Sprintf("%s%s.%d", value, export.Spec.TemplateHash, status.Revision)
 }
 
 // Exists reports whether the export has restarted the pods of a template.

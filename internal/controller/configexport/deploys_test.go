@@ -103,6 +103,9 @@ func TestDeployRegressions(t *testing.T) {
 		"a returning template repeats a restart's value":  772258,
 		"a leftover meets a first release":                772390,
 		"an original changes while a restart is refused":  772401,
+		"a template returns to pods with older content":   780048,
+		"a fix waits for a rollout that waits for it":     780307,
+		"a candidate fills a lost copy":                   790055,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

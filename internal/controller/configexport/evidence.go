@@ -100,6 +100,10 @@ func (o *observed) judgeDelivery(status *v1.ConfigExportStatus, d *decision) *v1
 	if !d.delivery.changed { // New content restarts the pods.
 		record.Edits = o.editIntervals()
 	}
+	if _, hasOldContent := o.oldFiles(); d.delivery.changed && status.AwaitsRelease && !hasOldContent {
+		// A candidate fills a lost copy. No rollback can take it out again, so it counts as a seed.
+		verdict.RecordSeed(record, verdict.Seed{Digest: status.Digest})
+	}
 	if d.withdrawal.digest != "" {
 		verdict.RecordWithdrawal(record, d.withdrawal.digest)
 	}

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	apierrors "k8s.io/apimachinery/pkg/api/errors"
@@ -36,6 +37,10 @@ const (
 	createdAnnotation     = "conclave.dev/created-from"
 	overwrittenAnnotation = "conclave.dev/overwritten-from"
 )
+
+// changedAnnotation says when the operator last changed the content of a template's copy. The status forgets a pending
+// restart when the template changes, but pods with the earlier content may still run when that template returns.
+const changedAnnotation = "conclave.dev/changed"
 
 // seedsOnlyOnce reports whether the export has one copy for all pod templates, so that no later deploy seeds it.
 func (o *observed) seedsOnlyOnce() bool { return !o.hasCopyPerTemplate() && !o.needsSwitch() }
@@ -354,6 +359,8 @@ func (o *observed) mayPredateSeed(name v1.Workload) bool {
 	case annotations[overwrittenAnnotation] == o.seedID(o.object):
 		// After a stalled update, an earlier template's pods still run, and its return wouldn't replace them.
 		return len(users) > 0 || slices.Contains(o.workloadsThat(trial.Uses), name)
+	case o.hasCopyPerTemplate() && o.hasHadContent() && o.podPredatesContent(listed):
+		return true
 	case annotations[createdAnnotation] != o.seedID(o.object), len(filesOf(o.object)) == 0:
 		return false
 	case listed.isForbidden:
@@ -366,6 +373,17 @@ func (o *observed) mayPredateSeed(name v1.Workload) bool {
 		}
 		// The timestamps have whole seconds, so a pod of the same second may be the older one.
 		return !pod.CreationTimestamp.After(created)
+	})
+}
+
+// podPredatesContent reports whether a workload's pod has used the copy since before it got its content.
+func (o *observed) podPredatesContent(listed listedPods) bool {
+	since := o.object.GetCreationTimestamp().Time
+	if changed, err := time.Parse(time.RFC3339, o.object.GetAnnotations()[changedAnnotation]); err == nil {
+		since = changed.Add(time.Second) // The timestamps have whole seconds.
+	}
+	return slices.ContainsFunc(listed.ownPods(), func(pod *corev1.Pod) bool {
+		return trial.Uses(&pod.Spec, o.export) && hasRunSince(pod, since)
 	})
 }
 

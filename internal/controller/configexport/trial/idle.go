@@ -33,6 +33,11 @@ func (d *decider) decideWithoutCandidate() {
 	case d.verdict.Facts.Stable == store.StableWorked && !updating:
 		d.verdict.State = store.ReaderAccepted
 	}
+	if d.state.outage.isConfirmed() && slices.ContainsFunc(d.exports, (*decodedExport).gotCandidate) {
+		// This candidate changes nothing for the failing workloads, as when it came with their template. Newer keys may
+		// be their fix, and must not wait for a rollout that waits for them.
+		d.verdict.Facts.Update = store.UpdateBlocked
+	}
 	if d.plan.Reason == "" {
 		d.warnOfNoReadyPod()
 	}

@@ -11,6 +11,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strconv"
+	"strings"
 	"testing"
 
 	"github.com/conclave-dev/conclave/test/fleet"
@@ -56,13 +57,20 @@ func TestPlantedBugsOfDeploys(t *testing.T) {
 	bugs, budget := plantedBugs(t, "mutants/deploys")
 	binary := buildTests(t, "../../internal/controller/configexport", plant(t, bugs))
 	runSeeds := func(bug string, args ...string) ([]byte, error) {
-		run := exec.CommandContext(t.Context(), binary, append(args, "-test.run", "^TestRandomDeploys$")...)
+		run := exec.CommandContext(t.Context(), binary, append([]string{"-test.run", "^TestRandomDeploys$"}, args...)...)
 		run.Env = append(os.Environ(), "PLANTED_BUG="+bug)
 		return run.CombinedOutput()
 	}
 	for _, bug := range bugs {
 		t.Run(bug.Name, func(t *testing.T) {
 			t.Parallel()
+			if bug.Source != "deploys" {
+				out, _ := runSeeds(bug.Name, "-test.run", "^"+bug.Source+"$")
+				if !strings.Contains(string(out), "--- FAIL: "+bug.Source) {
+					t.Errorf("not caught by %s:\n%s", bug.Source, out)
+				}
+				return
+			}
 			out, err := runSeeds(bug.Name, "-test.failfast", "-seeds", strconv.Itoa(budget))
 			catch := regexp.MustCompile(`FAILED seed=(\d+): promise .*`).FindSubmatch(out)
 			if catch == nil {

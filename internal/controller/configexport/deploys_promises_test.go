@@ -13,6 +13,7 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
 // This file checks the promises of TestRandomDeploys. It reads no status but the verdict that it checks.
@@ -125,6 +126,12 @@ func (r *deployRun) recordWaivers() {
 		original, _, _ := strings.Cut(name, "-")
 		if value == r.store.stableKeys().valueFor(original) {
 			r.wasSettled[name+" "+value] = true
+		}
+	}
+	for _, export := range all[*v1.ConfigExport](r.cluster) {
+		name := trial.ObjectName(export)
+		if export.Spec.ReconcilePolicy == v1.ReconcilePaused && r.valueIn(name) == editedValue {
+			r.wasSettled[name+" "+editedValue] = true // An emergency edit also holds in an unused copy.
 		}
 	}
 	for i, workload := range r.workloads {

@@ -106,6 +106,7 @@ func TestDeployRegressions(t *testing.T) {
 		"a template returns to pods with older content":   780048,
 		"a fix waits for a rollout that waits for it":     780307,
 		"a candidate fills a lost copy":                   790055,
+		"an adopted seed equals the candidate":            804278,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

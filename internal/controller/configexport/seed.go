@@ -75,6 +75,12 @@ func (o *observed) hasOwnSeed() bool {
 	return isOwn(createdAnnotation) || isOwn(overwrittenAnnotation)
 }
 
+// hasUnchangedTemplateSeed reports whether the existing copy still has the content that came with its template.
+func (o *observed) hasUnchangedTemplateSeed() bool {
+	annotations := o.object.GetAnnotations()
+	return o.hasCopyPerTemplate() && annotations[createdAnnotation] != "" && annotations[changedAnnotation] == ""
+}
+
 // needsSwitch reports whether the status still describes the copy of another pod template.
 func (o *observed) needsSwitch() bool {
 	return o.export.Spec.TemplateHash != o.export.Status.TemplateHash

@@ -150,7 +150,7 @@ func (o *observed) podsRunNewSource() bool {
 // happens if an export with the policy Retain is deleted and re-created during a rollout. The object's content
 // must not be saved as the old content then, or a rollback would return to the candidate.
 func (o *observed) inheritsCandidate() bool {
-	isRecreated := o.export.Status.Digest == "" && o.hasWritten(o.object)
+	isRecreated := o.export.Status.Digest == "" && o.hasWritten(o.object) && !o.hasUnchangedTemplateSeed()
 	hasCandidate := o.rollout.reply.Candidate && o.rollout.candidate.failure.Reason == ""
 	return isRecreated && hasCandidate && !o.objectDiffers(o.rollout.candidate.content.files)
 }

@@ -30,6 +30,8 @@ type deployFacts struct {
 	wasSettled map[string]bool
 	// hasHadValue has the UIDs of the exports whose copy has had a value.
 	hasHadValue map[types.UID]bool
+	// hasWritten has the UIDs of the exports that have written a copy.
+	hasWritten map[types.UID]bool
 	// cameWithTemplate has the copies whose current value came with their template.
 	cameWithTemplate map[string]bool
 	// wasReady has an entry "WORKLOAD VALUE" once a regular pod was ready with the value, or no pod could be asked.
@@ -52,6 +54,7 @@ func newDeployFacts() deployFacts {
 		mayBeSeeded: map[string]bool{}, written: map[string]string{}, wasSettled: map[string]bool{},
 		wasReady: map[string]bool{}, wasTried: map[string]bool{}, needsNoBake: map[string]bool{},
 		cameWithTemplate: map[string]bool{}, hasHadValue: map[types.UID]bool{}, trialWasWaived: map[string]bool{},
+		hasWritten: map[types.UID]bool{},
 	}
 }
 
@@ -250,6 +253,10 @@ func (r *deployRun) checkNewValue(configMap *corev1.ConfigMap) {
 	hasNoOtherSource := isMissing && r.store.stableKeys().valueFor(original) == ""
 	export := r.objects["ConfigExport/"+configMap.Labels[v1.LabelExport]]
 	isInstall := isMissing && !r.hasHadValue[export.GetUID()]
+	if isInstall && !r.hasWritten[export.GetUID()] {
+		r.needsNoBake[value] = true // endSeeding misses a new export's first value while writes are refused.
+	}
+	r.hasWritten[export.GetUID()] = true
 	// A first release has had no rollout, so it replaces an undamaged copy only after a trial.
 	needsTrial := r.store.isAtFirstRelease && !isMissing && r.valueIn(name) != editedValue
 	switch {

@@ -269,11 +269,22 @@ func (r *deployRun) checkNewValue(configMap *corev1.ConfigMap) {
 		r.cameWithTemplate[name] = false
 	case isStable, isCandidate:
 		r.checkTrial(name, value)
+		if !r.someSourceHas(r.written[name], name, export) {
+			r.wasSettled[name+" "+value] = true // The next deploy fills a copy whose content is lost.
+		}
 		r.cameWithTemplate[name] = false
 	default:
 		r.failf("promise 2: a copy gets a value from nowhere: %q in %s", value, name)
 	}
 	r.written[name] = value
+}
+
+// someSourceHas reports whether a copy has a value, or could be repaired with it.
+func (r *deployRun) someSourceHas(value, name string, export client.Object) bool {
+	o := &observed{export: export.(*v1.ConfigExport)}
+	original := o.export.Spec.CopyOf
+	stable := r.store.stableKeys().valueFor(original)
+	return slices.Contains([]string{r.valueIn(name), r.valueIn(original), r.valueIn(o.previousName()), stable}, value)
 }
 
 // checkTrial checks that a candidate has passed its trial, if a user of the copy can have one.

@@ -107,6 +107,7 @@ func TestDeployRegressions(t *testing.T) {
 		"a fix waits for a rollout that waits for it":     780307,
 		"a candidate fills a lost copy":                   790055,
 		"an adopted seed equals the candidate":            804278,
+		"a bake begins before its pods":                   821671,
 	} {
 		t.Run(name, func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })

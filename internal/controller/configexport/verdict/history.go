@@ -61,6 +61,7 @@ func RecordSeed(record *v1.ExportDelivery, seed Seed) {
 	case seed.IsFirst, isProven:
 		record.Bake = &v1.ExportBake{Digest: seed.Digest, UntilReady: true}
 	default:
+		record.Digest = "" // The bake watches the new template's pods, so its time must not run before they do.
 		record.Bake = &v1.ExportBake{Digest: seed.Digest}
 		setUnproven(record, withNewest(record.Unproven, seed.Digest))
 	}

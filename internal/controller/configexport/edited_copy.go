@@ -14,7 +14,7 @@ import (
 )
 
 // The repair of an edited copy restarts nothing. But a container that started before the repair may have read the edit,
-// so its pod is no evidence for the delivery, and must not pass a bake.
+// so the delivery and its bake wait until that pod is restarted.
 
 const (
 	// editedAnnotation lists the intervals in which a copy had an edit, newest first, as "FROM/TO FROM/TO". It is
@@ -114,7 +114,8 @@ func (o *observed) podStartedOnEdit(listed listedPods) string {
 	return ""
 }
 
-// startTimeOf also covers a finished init container, which may have rendered the copy for the other containers.
+// startTimeOf returns when a running or finished container started, or the zero time. A finished init container
+// counts, because it may have rendered the copy for the other containers.
 func startTimeOf(state corev1.ContainerState) time.Time {
 	switch {
 	case state.Running != nil:

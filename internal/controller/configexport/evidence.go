@@ -26,7 +26,8 @@ type listedPods struct {
 	isForbidden bool
 }
 
-// ownPods leaves out terminating pods, and those of a trial, a Job or another workload that the selector also matches.
+// ownPods returns the workload's own pods that aren't terminating. The selector may also match the pods of a trial,
+// a Job or another workload.
 func (l listedPods) ownPods() (own []*corev1.Pod) {
 	for i := range l.pods {
 		pod := &l.pods[i]

@@ -114,8 +114,8 @@ func TestChartTakesATagOfDigitsFromAFile(t *testing.T) {
 		"20240101": "conclave:20240101",
 		"0":        "conclave:0",
 		`"007"`:    "conclave:007",
-		`""`:       "conclave:0.8.0",
-		"null":     "conclave:0.8.0",
+		`""`:       "conclave:0.9.0",
+		"null":     "conclave:0.9.0",
 	} {
 		values := filepath.Join(t.TempDir(), "values.yaml")
 		if err := os.WriteFile(values, []byte("image:\n  tag: "+tag+"\n"), 0o600); err != nil {
@@ -328,7 +328,7 @@ func TestChartGivesNodesTheOperatorsImage(t *testing.T) {
 	tier.CI(t)
 	const digest = "sha256:0123456789012345678901234567890123456789012345678901234567890123"
 	for want, values := range map[string][]string{
-		"conclave:0.8.0":          {},
+		"conclave:0.9.0":          {},
 		"r.test:5000/c:12345678":  {"--set", "image.repository=r.test:5000/c,image.tag=12345678"},
 		"conclave@" + digest:      {"--set", "image.tag=2,image.digest=" + digest},
 		"mirror.test/conclave:v9": {"--set", "image.repository=mirror.test/conclave,image.tag=v9"},

@@ -40,6 +40,7 @@ func decide(g *group) []decision {
 		d := decideDelivery(o, g.chooseContent(o, &rollout))
 		o.recordCopyState(&d)
 		o.repairCopy(&d)
+		o.retrySeedRestart(&d)
 		o.recordEdits(&d)
 		all = append(all, decision{delivery: d, rollout: rollout})
 	}

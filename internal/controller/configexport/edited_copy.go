@@ -21,8 +21,9 @@ const (
 	// written with the repair, so it survives the operator's death. status.delivery.edits survives the copy's deletion.
 	editedAnnotation = "conclave.dev/edited"
 	maxEditIntervals = 5
-	// repairDelay allows for the rest of the reconcile, and for a container that has read the copy and is starting.
-	repairDelay = 3 * time.Second
+	// writeDelay is how long after a reconcile's start a container may still start on the content that the reconcile
+	// replaces. It allows for the reconcile itself, and for a container that has read the copy and is starting.
+	writeDelay = 3 * time.Second
 )
 
 func (o *observed) copyIsEdited() bool { return o.copy.isDamaged && o.object != nil }
@@ -57,7 +58,7 @@ func haveSameStart(a, b string) bool {
 // endEdit gives the newest interval an end, unless it has one.
 func (o *observed) endEdit(intervals []string) {
 	if hasUnrepairedEdit(intervals) {
-		intervals[0] += sortableTime(o.now.Add(repairDelay))
+		intervals[0] += sortableTime(o.now.Add(writeDelay))
 	}
 }
 

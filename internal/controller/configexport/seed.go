@@ -42,6 +42,10 @@ const (
 // restart when the template changes, but pods with the earlier content may still run when that template returns.
 const changedAnnotation = "conclave.dev/changed"
 
+// seedAnnotation holds the digest of a template's copy while that copy has the content of its last deploy. It lets a
+// re-created export tell that content from a candidate, which may be equal.
+const seedAnnotation = "conclave.dev/seed"
+
 // seedsOnlyOnce reports whether the export has one copy for all pod templates, so that no later deploy seeds it.
 func (o *observed) seedsOnlyOnce() bool { return !o.hasCopyPerTemplate() && !o.needsSwitch() }
 
@@ -77,8 +81,24 @@ func (o *observed) hasOwnSeed() bool {
 
 // hasUnchangedTemplateSeed reports whether the existing copy still has the content that came with its template.
 func (o *observed) hasUnchangedTemplateSeed() bool {
-	annotations := o.object.GetAnnotations()
-	return o.hasCopyPerTemplate() && annotations[createdAnnotation] != "" && annotations[changedAnnotation] == ""
+	return o.object.GetAnnotations()[seedAnnotation] == o.digestOf(o.object)
+}
+
+// annotateTemplateCopy updates the annotations of a template's copy that is about to get the given content.
+func (o *observed) annotateTemplateCopy(object client.Object, f files, digest string) {
+	annotations := labels.Merge(object.GetAnnotations(), nil)
+	if o.objectDiffers(f) {
+		annotations[changedAnnotation] = sortableTime(o.now)
+	}
+	status := &o.export.Status
+	restoresSeed := status.Changes == 1 && status.Digest == digest
+	if restoresSeed {
+		annotations[seedAnnotation] = digest
+	}
+	if annotations[seedAnnotation] != digest {
+		delete(annotations, seedAnnotation)
+	}
+	object.SetAnnotations(annotations)
 }
 
 // needsSwitch reports whether the status still describes the copy of another pod template.
@@ -248,6 +268,8 @@ func (r *reconciler) writeSeed(ctx context.Context, o *observed) error {
 	digest := o.digest(seed)
 	// Without its store, the export can't tell a missing original from one that is about to be deployed.
 	mayStayEmpty := o.wantsEmptyCopy() && !o.needsSwitch() && o.readFailure().Reason == ""
+	// A returning template may find its content in the copy, where a rollout has put it.
+	lacksAnnotation := o.hasCopyPerTemplate() && o.object != nil && !o.hasUnchangedTemplateSeed()
 	switch {
 	case o.objectIsTaken():
 		return o.takenProblem()
@@ -255,7 +277,7 @@ func (r *reconciler) writeSeed(ctx context.Context, o *observed) error {
 		return cmp.Or(o.readFailure(), o.missingOriginalProblem())
 	case o.objectDiffers(seed) && !o.isAdmitted():
 		return configsync.Explain(o.storeErr)
-	case o.isCurrent(seed, digest), o.hasFinalSeed():
+	case o.isCurrent(seed, digest) && !lacksAnnotation, o.hasFinalSeed():
 		return nil
 	}
 	desired := o.desiredObject(seed, digest)
@@ -265,6 +287,9 @@ func (r *reconciler) writeSeed(ctx context.Context, o *observed) error {
 	}
 	if o.object == nil {
 		record[createdAnnotation] = o.seedID(desired)
+	}
+	if o.hasCopyPerTemplate() {
+		record[seedAnnotation] = digest
 	}
 	desired.SetAnnotations(labels.Merge(desired.GetAnnotations(), record))
 	err := r.createOrPatch(ctx, o.object, desired)
@@ -354,6 +379,26 @@ func (r *reconciler) planSeedRestart(ctx context.Context, o *observed, d *delive
 	return nil
 }
 
+// retrySeedRestart adds a seed's refused restarts to a delivery that an outage blocks. Like the seed, they need no
+// store.
+func (o *observed) retrySeedRestart(d *delivery) {
+	status := &d.status
+	hasOnlySeed := o.export.Spec.CopyOf != "" && status.Changes == 1 && status.AwaitsRelease
+	isOutage := !d.delivers && d.ready.Reason == v1.ReasonStoreUnavailable
+	if !hasOnlySeed || !isOutage || o.copy.isDamaged || o.podsMayRunCandidate() {
+		return
+	}
+	pending := status.PendingRestarts
+	status.PendingRestarts = nil
+	for _, name := range pending {
+		if slices.Contains(o.existingWorkloads(), name) {
+			d.toRestart = append(d.toRestart, name)
+		} else {
+			status.PendingRestarts = append(status.PendingRestarts, name)
+		}
+	}
+}
+
 // mayPredateSeed reports whether a pod of a workload may have started on the copy's earlier content, or without a copy.
 func (o *observed) mayPredateSeed(name v1.Workload) bool {
 	listed := o.pods[name]
@@ -375,7 +420,7 @@ func (o *observed) mayPredateSeed(name v1.Workload) bool {
 	created := o.object.GetCreationTimestamp().Time
 	return slices.ContainsFunc(users, func(pod corev1.Pod) bool {
 		if trial.Requires(&pod.Spec, o.export) {
-			return hasRunSince(&pod, created) // Otherwise, the missing copy has held the pod back.
+			return usesSince(&pod, o.export, created) // Otherwise, the missing copy has held the pod back.
 		}
 		// The timestamps have whole seconds, so a pod of the same second may be the older one.
 		return !pod.CreationTimestamp.After(created)
@@ -386,11 +431,9 @@ func (o *observed) mayPredateSeed(name v1.Workload) bool {
 func (o *observed) podPredatesContent(listed listedPods) bool {
 	since := o.object.GetCreationTimestamp().Time
 	if changed, err := time.Parse(time.RFC3339, o.object.GetAnnotations()[changedAnnotation]); err == nil {
-		since = changed.Add(time.Second) // The timestamps have whole seconds.
+		since = changed.Add(writeDelay)
 	}
-	return slices.ContainsFunc(listed.ownPods(), func(pod *corev1.Pod) bool {
-		return trial.Uses(&pod.Spec, o.export) && hasRunSince(pod, since)
-	})
+	return slices.ContainsFunc(listed.ownPods(), func(pod *corev1.Pod) bool { return usesSince(pod, o.export, since) })
 }
 
 // isAdmitted reports whether the RaftCluster is known to allow the export's namespace. Only such a namespace learns of

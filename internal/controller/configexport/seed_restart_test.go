@@ -1,11 +1,15 @@
 package configexport
 
 import (
+	"errors"
 	"strings"
 	"testing"
+	"time"
 
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"sigs.k8s.io/controller-runtime/pkg/client"
 )
 
 // newLeftoverFixture returns a new export whose pods have started on the copy of an earlier installation.
@@ -69,4 +73,68 @@ func TestSeedRestartIgnoresOthersPods(t *testing.T) {
 	f.addPod(job, &f.deployment().Spec.Template, "0") // It has the Deployment's labels.
 	f.advance(2 * bake)
 	f.require(strings.HasPrefix(f.ready(), "Synced"), "want Synced, although the Job's pod has no restart annotation")
+}
+
+func TestRefusedSeedRestartIsRetriedInOutage(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.rollOut("later")
+	f.deployPair("b", "later")
+	f.advance(2 * bake)
+	restarts := f.count("Restarted")
+	admit := f.cluster.admit
+	f.cluster.admit = func(old, object client.Object) error {
+		if object != nil && keyOf(object) == f.workload {
+			return errors.New("a webhook denies the patch")
+		}
+		return admit(old, object)
+	}
+	f.storeErr = errStoreDown
+	f.deployPair("a", "good")
+	f.step() // A pod starts before the operator acts.
+	f.advance(bake)
+	f.require(strings.HasPrefix(f.ready(), "RestartFailed"), "want Ready to name the refused restart")
+
+	f.cluster.admit = admit
+	f.advance(3 * bake)
+	f.require(f.runsOnly("good"), "want all pods on the content of the rolled-back release")
+	f.expectCount("Restarted", restarts+1)
+}
+
+// An init container may have rendered the copy's earlier content. A restart of the main container doesn't change that.
+func TestReturningTemplateRestartsPodWithEarlierInitContainer(t *testing.T) {
+	for name, c := range map[string]struct {
+		afterChange  time.Duration
+		mount        string
+		wantRestarts int
+	}{
+		"before the change":      {-time.Minute, "config", 1},
+		"during the change":      {2 * time.Second, "config", 1},
+		"after the change":       {time.Minute, "config", 0},
+		"it doesn't read a copy": {-time.Minute, "scratch", 0},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTemplateFixture(t)
+			f.advance(5 * time.Minute)
+			changed := f.now.Add(-2 * time.Minute)
+			f.objects["ConfigMap/web-a"].GetAnnotations()[changedAnnotation] = sortableTime(changed)
+			for _, pod := range all[*corev1.Pod](f.cluster) {
+				addFinishedInitContainer(pod, c.mount, changed.Add(c.afterChange))
+				pod.Status.ContainerStatuses[0].State.Running.StartedAt = metav1.NewTime(f.now)
+			}
+			f.deployPair("b", "good")
+			f.sync() // The update stalls before it replaces a pod.
+			f.deployPair("a", "good")
+			f.advance(2 * bake)
+			f.expectCount("Restarted", c.wantRestarts)
+		})
+	}
+}
+
+// addFinishedInitContainer adds the volume "config" with the copy web-a, and an init container that mounts a volume.
+func addFinishedInitContainer(pod *corev1.Pod, mount string, started time.Time) {
+	source := &corev1.ConfigMapVolumeSource{LocalObjectReference: corev1.LocalObjectReference{Name: "web-a"}}
+	pod.Spec.Volumes = []corev1.Volume{{Name: "config", VolumeSource: corev1.VolumeSource{ConfigMap: source}}}
+	pod.Spec.InitContainers = []corev1.Container{{Name: "render", VolumeMounts: []corev1.VolumeMount{{Name: mount}}}}
+	state := corev1.ContainerState{Terminated: &corev1.ContainerStateTerminated{StartedAt: metav1.NewTime(started)}}
+	pod.Status.InitContainerStatuses = []corev1.ContainerStatus{{Name: "render", State: state}}
 }

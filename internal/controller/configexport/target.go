@@ -10,7 +10,6 @@ import (
 
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
-	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/runtime/schema"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -136,8 +135,8 @@ func (o *observed) desiredObject(f files, digest string) client.Object {
 	if secret, ok := object.(*corev1.Secret); ok {
 		metav1.SetMetaDataAnnotation(&secret.ObjectMeta, v1.AnnotationDigest, digest)
 	}
-	if o.hasCopyPerTemplate() && o.objectDiffers(f) {
-		object.SetAnnotations(labels.Merge(object.GetAnnotations(), labels.Set{changedAnnotation: sortableTime(o.now)}))
+	if o.hasCopyPerTemplate() {
+		o.annotateTemplateCopy(object, f, digest)
 	}
 	f.fill(object, false /* immutable */)
 	if o.mustDisown(object) {

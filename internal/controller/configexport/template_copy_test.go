@@ -274,6 +274,55 @@ func TestRecreatedExportKeepsItsTemplateCopy(t *testing.T) {
 	f.expectCount("Restarted", 0)
 }
 
+// The stable release belongs to another template, so it must not replace the seed while the seed's rollout runs.
+func TestRecreatedExportKeepsSeedThatEqualsCandidate(t *testing.T) {
+	for name, deploy := range map[string]func(*copyFixture){
+		"a new template":       func(f *copyFixture) { f.deployPair("c", "third") },
+		"a returning template": func(f *copyFixture) { f.deployPair("a", "third") },
+		"a rollback":           func(f *copyFixture) { f.deployPair("a", "later") },
+		"a repaired edit": func(f *copyFixture) {
+			f.deployPair("c", "third")
+			f.advance(bake)
+			editByHand(f.objects["ConfigMap/web-c"], f.now)
+		},
+		"a repaired deletion": func(f *copyFixture) {
+			f.deployPair("c", "third")
+			f.advance(bake)
+			delete(f.objects, "ConfigMap/web-c")
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := newTemplateFixture(t)
+			f.rollOut("later")
+			f.deployPair("b", "paired")
+			f.stable = "paired"
+			f.advance(2 * bake)
+			deploy(f)
+			f.advance(2 * bake)
+			f.start(f.keys)
+			f.recreate()
+			for range 4 * bake / tick {
+				f.advance(tick)
+				f.expectCopy(trial.ObjectName(f.export()), f.keys)
+			}
+		})
+	}
+}
+
+func TestRecreatedExportRollsBackCandidateThatEqualsOldSeed(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.rollOut("later")
+	f.commit("good")
+	f.start("good")
+	for !f.runsOnly("good") {
+		f.require(f.candidate != "", "want the pods to get the candidate during its rollout")
+		f.advance(tick)
+	}
+	f.recreate()
+	f.advance(tick)
+	f.require(f.export().Status.Untried == nil, "want no hold, which would make the candidate the rollback's target")
+}
+
 func TestOldCopyBelongsToItsUsers(t *testing.T) {
 	f := newTemplateFixture(t)
 	expectOwners := func(want ...string) {

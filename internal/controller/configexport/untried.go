@@ -248,13 +248,13 @@ func (g *group) podsPredateObject(o *observed) bool {
 	if o.allWorkloadsHaveDigest(o.stableDigest()) {
 		return false
 	}
-	startedBefore := func(c corev1.ContainerStatus) bool {
-		running := c.State.Running
-		return running != nil && (o.object == nil || running.StartedAt.Time.Before(o.object.GetCreationTimestamp().Time))
+	created := o.now.Add(never) // Every pod is older than a missing object.
+	if o.object != nil {
+		created = o.object.GetCreationTimestamp().Time
 	}
 	return slices.ContainsFunc(g.pods, func(pod corev1.Pod) bool {
 		stays := pod.DeletionTimestamp == nil && pod.Labels[v1.LabelTrial] == ""
-		return stays && trial.Uses(&pod.Spec, o.export) && slices.ContainsFunc(pod.Status.ContainerStatuses, startedBefore)
+		return stays && usesSince(&pod, o.export, created)
 	})
 }
 

@@ -15,7 +15,6 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
-	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
 // workload is the observed state of one entry of spec.restart.
@@ -158,8 +157,7 @@ func (w workload) findStalePod(ctx context.Context, live client.Reader, export *
 	}
 	for i := range pods.Items {
 		pod := &pods.Items[i]
-		usesObject := pod.DeletionTimestamp == nil && trial.Uses(&pod.Spec, export)
-		if usesObject && hasRunSince(pod, restarted.Time) {
+		if pod.DeletionTimestamp == nil && usesSince(pod, export, restarted.Time) {
 			return pod.Name, nil
 		}
 	}

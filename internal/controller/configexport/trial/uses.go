@@ -25,6 +25,22 @@ func UsesConfigMap(pod *corev1.PodSpec, name string) bool {
 // Uses reports whether a pod takes variables or files from an export's object: its ConfigMap or Secret.
 func Uses(pod *corev1.PodSpec, export *v1.ConfigExport) bool { return len(references(pod, export)) > 0 }
 
+// InitContainerUses reports whether a pod's named init container takes variables or files from an export's object.
+func InitContainerUses(pod *corev1.PodSpec, name string, export *v1.ConfigExport) bool {
+	index := slices.IndexFunc(pod.InitContainers, func(c corev1.Container) bool { return c.Name == name })
+	if index < 0 {
+		return false
+	}
+	container := pod.InitContainers[index]
+	alone := &corev1.PodSpec{InitContainers: []corev1.Container{container}}
+	for _, volume := range pod.Volumes {
+		if slices.ContainsFunc(container.VolumeMounts, func(m corev1.VolumeMount) bool { return m.Name == volume.Name }) {
+			alone.Volumes = append(alone.Volumes, volume)
+		}
+	}
+	return Uses(alone, export)
+}
+
 // UsesOptionally reports whether a pod has an optional reference to an export's object.
 func UsesOptionally(pod *corev1.PodSpec, export *v1.ConfigExport) bool {
 	return slices.ContainsFunc(references(pod, export), func(r reference) bool { return ptr.Deref(r.optional, false) })

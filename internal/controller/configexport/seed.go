@@ -43,7 +43,7 @@ const (
 const changedAnnotation = "conclave.dev/changed"
 
 // seedAnnotation holds the digest of a template's copy while that copy has the content of its last deploy. It lets a
-// re-created export tell that content from a candidate, which may be equal.
+// re-created export distinguish that content from a candidate, which may be equal.
 const seedAnnotation = "conclave.dev/seed"
 
 // seedsOnlyOnce reports whether the export has one copy for all pod templates, so that no later deploy seeds it.

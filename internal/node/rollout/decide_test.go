@@ -201,12 +201,13 @@ func TestCompletionReasonListsCaveats(t *testing.T) {
 func TestEveryChannelCanKeepGeneratingReleases(t *testing.T) {
 	var channels []*config.Channel
 	var releases []*config.Release
+	keep := rollout.Retention{Limit: config.MaxReleases, PerChannel: rollout.KeptReleases}
 	for revision := uint64(1); len(channels) < config.MaxChannels; {
 		name := fmt.Sprint("c", len(channels))
 		channels = append(channels, &config.Channel{Name: name, Policy: config.DefaultChannelPolicy(name + "/")})
 		for range 6 {
 			for _, c := range channels {
-				surplus := rollout.Surplus(c, "", releases, channels, config.MaxReleases)
+				surplus := rollout.Surplus(c, "", releases, channels, keep)
 				releases = slices.DeleteFunc(releases, func(r *config.Release) bool { return slices.Contains(surplus, r) })
 				revision++
 				if len(releases) == config.MaxReleases {

@@ -13,21 +13,46 @@ import (
 // out another, and remembers the one before (Previous) for an undo. A rollout of the current keys first generates a
 // release from them. A namespace holds only a limited number of releases, so old generated ones must be deleted.
 
-// KeptReleases is the number of generated releases that a channel normally keeps.
-const KeptReleases = 5
+const (
+	// KeptReleases is the number of generated releases that a channel normally keeps.
+	KeptReleases = 5
+	// keptReleasesNearQuota replaces KeptReleases once a quota is half full. It allows for the candidate, the stable
+	// release and the target of an undo.
+	keptReleasesNearQuota = 3
+)
+
+// Retention says how many releases a namespace keeps.
+type Retention struct {
+	// Limit is the namespace's maximum number of releases.
+	Limit int
+	// PerChannel is the number of generated releases that each channel keeps, if Limit allows that many.
+	PerChannel int
+}
+
+// RetentionOf returns a namespace's retention. Channels keep fewer releases once the namespace's quota or the
+// store's is half full, because spare releases would otherwise take the room of new ones.
+func RetentionOf(view *config.View, namespace string) Retention {
+	isHalfFull := func(used, quota int64) bool { return quota > 0 && 2*used >= quota }
+	usage := view.Namespace(namespace)
+	retention := Retention{Limit: config.ReleaseLimit(view.Settings.FeatureLevel), PerChannel: KeptReleases}
+	if isHalfFull(usage.Bytes, usage.Settings.QuotaBytes) || isHalfFull(view.LiveBytes, view.Settings.QuotaBytes) {
+		retention.PerChannel = keptReleasesNearQuota
+	}
+	return retention
+}
 
 // Surplus returns the generated releases to delete before c generates another. For example, if c has live-r1 to
 // live-r5, it returns live-r1, so that c has five again afterwards. It never returns a release that is in use: one
 // that a channel serves, or can return to by an undo.
 //
-// releases (oldest first) and channels are all those of the namespace, and limit is its maximum number of releases.
-// If the namespace is full, Surplus also prunes the other channels whose prefixes lie under allowedPrefix.
+// releases (oldest first) and channels are all those of the namespace. If the namespace has its limit of releases,
+// Surplus also prunes the other channels whose prefixes lie under allowedPrefix.
 func Surplus(
-	c *config.Channel, allowedPrefix string, releases []*config.Release, channels []*config.Channel, limit int,
+	c *config.Channel, allowedPrefix string, releases []*config.Release, channels []*config.Channel, keep Retention,
 ) (surplus []*config.Release) {
 	// The channels share the limit equally. With a limit of 64 and 20 channels, each would keep 3.
-	keptPerChannel := min(KeptReleases, limit/max(1, len(channels)))
-	namespaceIsFull := len(releases) >= limit
+	keptPerChannel := min(keep.PerChannel, keep.Limit/max(1, len(channels)))
+	namespaceIsFull := len(releases) >= keep.Limit
 	for _, owner := range channels {
 		isOwn := owner.Name == c.Name
 		mustMakeRoom := namespaceIsFull && strings.HasPrefix(owner.Policy.Prefix, allowedPrefix)

@@ -42,6 +42,8 @@ type channelBody struct {
 	Rollout *rolloutBody `json:"rollout,omitempty"`
 	// Withdrawn is set only if the request has withdrawn=1.
 	Withdrawn *withdrawn.Report `json:"withdrawn,omitempty"`
+	// LayerWarnings is set only in a response about one channel.
+	LayerWarnings []string `json:"layerWarnings,omitempty"`
 }
 
 // rolloutBody is a channel's running or last rollout. client.Rollout documents the fields.

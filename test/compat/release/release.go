@@ -30,8 +30,9 @@ var (
 	V060 = Release{"0.6.0", "e7cf30fdd0cbe554541b5bedbd728a91ad66b032", 8}
 	V070 = Release{"0.7.0", "a00e0cf9d9816e44eb02d94619b7e36f06883bfc", 8}
 	V080 = Release{"0.8.0", "9282f4e1e532a1b1b46bdb5ed741ee64b24a00a2", 8}
+	V090 = Release{"0.9.0", "6b7dcd9b7a483cb874cc70a475b8476fe52c5e75", 8}
 	// All lists them, oldest first.
-	All = []Release{V010, V020, V030, V040, V050, V060, V070, V080}
+	All = []Release{V010, V020, V030, V040, V050, V060, V070, V080, V090}
 )
 
 // Last returns the newest release.

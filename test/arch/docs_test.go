@@ -17,17 +17,29 @@ func TestArchitecturePageNamesOnlyWhatExists(t *testing.T) {
 		t.Fatal(err)
 	}
 	quoted := regexp.MustCompile("`((?:api|cmd|config|internal|pkg|test)/[a-zA-Z0-9_./-]+)`")
-	named := 0
+	expectExists := func(index int, path string) {
+		if _, err := os.Stat(filepath.Join("..", "..", path)); err != nil {
+			t.Errorf("%s:%d: there is no %s", page, index+1, path)
+		}
+	}
+	// A list of packages has a folder on a line of its own, and then an indented line for each package.
+	folderLine := regexp.MustCompile(`^[a-z/]+/$`)
+	named, listed := 0, 0
+	folder := ""
 	for i, line := range strings.Split(string(text), "\n") {
 		for _, match := range quoted.FindAllStringSubmatch(line, -1) {
 			named++
-			if _, err := os.Stat(filepath.Join("..", "..", match[1])); err != nil {
-				t.Errorf("%s:%d: there is no %s", page, i+1, match[1])
-			}
+			expectExists(i, match[1])
+		}
+		if folder != "" && strings.HasPrefix(line, "  ") {
+			listed++
+			expectExists(i, folder+strings.Fields(line)[0])
+		} else {
+			folder = folderLine.FindString(line)
 		}
 	}
-	if named < 20 {
-		t.Errorf("%s names %d places: has its way of naming them changed?", page, named)
+	if named < 20 || listed < 20 {
+		t.Errorf("%s names %d places and lists %d packages: has its way of naming them changed?", page, named, listed)
 	}
 }
 

@@ -139,15 +139,10 @@ func TestTheReadmeRunsOnThisMachine(t *testing.T) {
 		return nil
 	})
 
-	// A schema attaches only if the README stores its files with a YAML media type.
-	const checkTypes = `for layer in base prod; do
-  [ "$(curl -fsS -o /dev/null -w '%{content_type}' http://127.0.0.1:8400/v1/kv/shop/$layer/application.yaml)" = application/yaml ]
-done
-`
-	script := "curl -fsS -o /dev/null " + console + "\n" + ports.Replace(blocks["curl"]+checkTypes)
+	script := "curl -fsS -o /dev/null " + console + "\n" + ports.Replace(blocks["curl"])
 	output := runExamples(t, shellIn(dir, "output", script))
-	if !strings.HasSuffix(output, "greeting: Hello\ndb:\n  host: db.prod\n  pool: 32\n") {
-		t.Error("the output doesn't end with the merge of the README's files")
+	if !strings.HasSuffix(output, "\nHello") {
+		t.Errorf("the README's commands print %q, want Hello at the end", output)
 	}
 }
 

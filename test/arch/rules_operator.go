@@ -144,7 +144,7 @@ var controlPlane = Rules{
 	},
 	"cmd/operator": {
 		May: slices.Concat([]string{"std", "./internal/buildinfo", "./internal/controller", "./api/v1",
-			"./internal/controller/namespaces", "./internal/controller/lease",
+			"./internal/controller/namespaces", "./internal/controller/lease", "./internal/controller/resources",
 			"./internal/controller/configsync", "./internal/controller/configset", "./internal/controller/configexport",
 			"./internal/controller/configchannel", "golang.org/x/crypto/x509roots/fallback"}, kubernetes, commands, prometheus),
 		Never: []Ban{{badger, remoteOnly}, {consensus, remoteOnly}},

@@ -138,6 +138,7 @@ type ConfigChannelSpec struct {
 
 	// checks must pass in every step. They need the chart value prometheus.url.
 	// +optional
+	// +nullable
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=8
@@ -146,6 +147,7 @@ type ConfigChannelSpec struct {
 	// reporters are the subjects whose reports count, such as
 	// serviceaccount:pay/checkout. By default, all reports do.
 	// +optional
+	// +nullable
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=8
 	// +kubebuilder:validation:items:MaxLength=340
@@ -170,6 +172,7 @@ type ConfigChannelSpec struct {
 
 	// retention says whether the store's channel outlives the ConfigChannel. By default, it does.
 	// +optional
+	// +nullable
 	Retention ChannelRetention `json:"retention,omitzero"`
 
 	// reconcilePolicy Paused starts no rollout and leaves the policy alone. A running

@@ -142,6 +142,7 @@ type ConfigExportSpec struct {
 	// restart lists workloads of this namespace to restart when the content
 	// changes, at most once in 10 s. It needs the chart value rbac.restartWorkloads.
 	// +optional
+	// +nullable
 	// +listType=map
 	// +listMapKey=kind
 	// +listMapKey=name
@@ -155,6 +156,7 @@ type ConfigExportSpec struct {
 
 	// retention controls whether the copy outlives the ConfigExport.
 	// +optional
+	// +nullable
 	Retention ExportRetention `json:"retention,omitzero"`
 
 	// reconcilePolicy Paused stops all changes to the copy and all restarts, and ends a trial.

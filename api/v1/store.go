@@ -22,6 +22,7 @@ type StoreSpec struct {
 
 	// history limits the past revisions that the store keeps.
 	// +optional
+	// +nullable
 	History HistorySpec `json:"history,omitzero"`
 
 	// featureLevel raises the store to this level once every member supports it.

@@ -43,23 +43,6 @@ func TestTaskPagesPrintWhatTheyShow(t *testing.T) {
 // approvalsHeading starts the part of the page on rollouts that needs no readers.
 const approvalsHeading = "\n## Require approval\n"
 
-// rolloutsSetup creates the channel and the readers that the page on rollouts describes.
-const rolloutsSetup = "```sh\n" + `conclave put search app/timeout --value 5
-conclave channel set search live --prefix app/ --steps 1,100% --bake 5s --silence 20s
-conclave rollout start search live
-cat > search <<'END'
-#!/bin/sh
-[ "$TIMEOUT" -ge 2 ] || echo "ERROR: the index didn't answer in ${TIMEOUT}s"
-exec sleep 3600
-END
-chmod +x search
-for name in web-1 web-2; do
-  conclave agent search --prefix app/ --channel live --reader $name --copy $name \
-    --on-change restart -- ./search > $name.log 2>&1 &
-done
-conclave readers wait search --prefix app/ --revision 1 --at-least 2
-` + "```\n```text\n[...]\nreaders that accepted revision 1: 2\n```\n"
-
 func TestRolloutsPagePrintsWhatItShows(t *testing.T) {
 	tier.Long(t)
 	runInParallel(t)
@@ -71,7 +54,7 @@ func TestRolloutsPagePrintsWhatItShows(t *testing.T) {
 		"conclave rollout start search live --check errors=./no-errors 2> /dev/null\n" +
 		"```\n```text\nrevision 12\nlive-r12 completed: every step passed\n```\n"
 	checks, _, _ := strings.Cut(readTaskPage(t, "rollouts"), approvalsHeading)
-	followExamples(t, rolloutsSetup+checks+goodChange)
+	followExamples(t, checks+goodChange)
 }
 
 func readTaskPage(t *testing.T, name string) string {

@@ -5,7 +5,7 @@ import { after, test } from 'node:test';
 import { checkAccessible, launch, open, takeScreenshots } from './harness/browser.js';
 import { startCluster, until } from './harness/cluster.js';
 import { commit, putMany, send } from './harness/data.js';
-import { click, control, go, see } from './harness/page.js';
+import { activate, click, control, go, see } from './harness/page.js';
 
 const browser = await launch();
 const cluster = await startCluster();
@@ -88,6 +88,46 @@ test('a screen shows at least 15 fields, and the search finds any of 400', async
   await look(page, 'search');
   await expectSearch(page, 'no-such-field', []);
   await see(page, 'No matches.');
+});
+
+test('with eight columns, the values get the width', async (t) => {
+  const more = { 'sandbox/application.yaml': overlay('sandbox'), 'preprod/application.yaml': overlay('preprod') };
+  await commit(cluster, 'eight', { ...FILES, ...more });
+  const page = await visit(t, 'eight', { viewport: { width: 1360, height: 800 } });
+  await page.locator('tr.member').nth(399).waitFor();
+  await look(page, 'eight');
+  const widths = await page.locator('tr.member').first().locator('.value')
+    .evaluateAll((values) => values.map((value) => value.getBoundingClientRect().width));
+  assert.equal(widths.length, 8);
+  assert.ok(Math.min(...widths) >= 100, `the values are ${widths} pixels wide, want at least 100 each`);
+});
+
+test('the table is one tab stop, in which the arrow keys move, also after a redraw', async (t) => {
+  await commit(cluster, 'grid', { 'base/b': '1', 'base/c': '1', 'dev/c': '2', 'prod/c': '3' });
+  const page = await visit(t, 'grid');
+  const focused = () => page.evaluate(() => document.activeElement.ariaLabel ?? document.activeElement.textContent);
+  await activate(page, page.locator('.matrix [tabindex="0"]'), 'Home');
+  for (const [key, want] of [
+    ['ArrowUp', 'Key'], ['ArrowLeft', 'Key'], ['ArrowRight', 'Effective document of base'],
+    ['ArrowDown', 'Edit b in base'], ['End', 'Edit b in prod'], ['ArrowDown', 'Edit c in prod'], ['ArrowDown', 'Edit c in prod'],
+    ['Home', 'c'], ['Control+Home', 'Key'], ['Control+End', 'c'], ['End', 'Edit c in prod'], ['ArrowLeft', 'Promote c to prod'],
+  ]) {
+    await page.keyboard.press(key);
+    assert.equal(await focused(), want, key);
+  }
+  await commit(cluster, 'grid', { 'base/a': '1' });
+  await control(page, 'Edit a in base').waitFor();
+  assert.equal(await focused(), 'Promote c to prod');
+  await commit(cluster, 'grid', { 'prod/c': '2' });
+  await control(page, 'Promote c to prod').waitFor({ state: 'detached' });
+  assert.equal(await focused(), 'Edit c in dev');
+
+  await page.keyboard.press('Shift+Tab');
+  assert.equal(await page.locator('.matrix:focus-within').count(), 0);
+  await page.keyboard.press('Tab');
+  assert.equal(await focused(), 'Edit c in dev');
+  await page.keyboard.press('Tab');
+  assert.equal(await page.locator('.matrix:focus-within').count(), 0);
 });
 
 test('the search opens closed files, and reaches keys beyond the listing', async (t) => {

@@ -8,7 +8,7 @@ import { fileURLToPath } from 'node:url';
 import { checkAccessible, launch, open } from './harness/browser.js';
 import { startCluster } from './harness/cluster.js';
 import { commit, createToken, enforce, entry, put, putMany, send } from './harness/data.js';
-import { activate, click, control, go, openTray, publish, replaceText, save, see } from './harness/page.js';
+import { activate, activateInTable, click, control, go, openTray, publish, replaceText, save, see } from './harness/page.js';
 
 const browser = await launch();
 const cluster = await startCluster();
@@ -63,8 +63,8 @@ test('the keyboard alone promotes and edits single values, and markup stays text
   const page = await visit(t, '#/environments/flat/');
   await activate(page, page.locator('.application'));
   assert.deepEqual(await row(page, MARKUP), ['Not set', MARKUP, 'Not set (differs)']);
-  await activate(page, control(page, `Promote ${MARKUP} to production`));
-  await activate(page, control(page, 'Edit db/pool in production'));
+  await activateInTable(page, control(page, `Promote ${MARKUP} to production`));
+  await activateInTable(page, control(page, 'Edit db/pool in production'));
   await replaceText(page, '64', '48');
   await activate(page, control(page, 'Add to changes'));
   assert.deepEqual(await row(page, 'db/pool'), ['8', '2', '48 (differs)']);
@@ -74,7 +74,7 @@ test('the keyboard alone promotes and edits single values, and markup stays text
   await see(page, 'Published 2 keys');
   await activate(page, page.getByLabel('Only differences'), 'Space');
   await page.getByRole('rowheader', { name: MARKUP }).waitFor({ state: 'detached' });
-  await activate(page, control(page, 'Effective document of production'));
+  await activateInTable(page, control(page, 'Effective document of production'));
   assert.equal(await sourceOf(page, 'pool:'), 'web/production/db/pool');
   await activate(page, control(page, 'json'));
   assert.equal(await sourceOf(page, `"${MARKUP}": `), `web/production/${MARKUP}`);

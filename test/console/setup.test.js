@@ -74,6 +74,95 @@ test('every folder beside base/ is an environment, or is named as left out', asy
   await see(page, '--overlay g/');
 });
 
+test('services beside a shared folder are no environments', async (t) => {
+  const folders = ['shared', 'cart/base', 'cart/prod', 'pay/eu', 'pay/common', 'mail'];
+  await commit(cluster, 'services', Object.fromEntries(folders.map((folder) => [`${folder}/app.yaml`, `db: ${folder}`])));
+  const page = await visit(t, '#/environments/services/');
+  await see(page, 'These folders have environments.');
+  assert.deepEqual(await page.locator('.application h2').allTextContents(), ['cart', 'pay']);
+
+  // An environment may repeat a folder of its base that is named like a layer.
+  await commit(cluster, 'mirror', { 'base/common/a': '1', 'sandbox/common/a': '2', 'demo/db/a': '3' });
+  await go(page, '#/environments/mirror/');
+  assert.deepEqual(await columns(page), ['base', 'demo', 'sandbox']);
+});
+
+test('a mistyped layer is named before the first rollout, and can be corrected until then', async (t) => {
+  await commit(cluster, 'typo', { 'app/base/app.yaml': 'db: base\n', 'app/production/app.yaml': 'db: production\n' });
+  const page = await visit(t, '#/rollouts/typo/');
+  await click(page, 'New channel');
+  await page.getByLabel('Name', { exact: true }).fill('live');
+  await page.getByLabel('Layers').fill('ap/base/, ap/prod/');
+  await click(page, 'Create channel');
+  await see(page, 'layer "ap/prod/" has no keys');
+  await click(page, 'Start rollout');
+  await see(page.getByRole('dialog'), 'layer "ap/prod/" has no keys');
+  await click(page, 'Cancel');
+  await checkAccessible(page);
+  await picture(page, 'mistyped');
+
+  for (const [layers, shown] of [
+    ['app/production/, app/base/', 'layer "app/base/" is last'],
+    ['', 'the whole namespace'],
+    ['app/base/, app/production/', 'app/base/ + app/production/'],
+  ]) {
+    await click(page, 'Edit policy');
+    await page.getByLabel('Layers').fill(layers);
+    if (!layers) await page.getByLabel('Prefix').fill('');
+    await click(page, 'Save policy');
+    await page.getByRole('dialog').waitFor({ state: 'detached' });
+    await see(page, shown);
+  }
+  assert.equal(await page.getByText('Check the layers').count(), 0);
+  await click(page, 'Start rollout');
+  await click(page, 'Start');
+  await see(page, 'Nothing to roll out');
+  assert.deepEqual(await read('render/typo?channel=live&key=app.yaml&format=json'), { db: 'production' });
+
+  await click(page, 'Edit policy');
+  await control(page, 'Save policy').waitFor();
+  assert.equal(await page.getByLabel('Layers').count(), 0);
+});
+
+test('a channel can be deleted, except during a rollout', async (t) => {
+  const act = (action) => send(cluster, 'POST', '/v1/rollouts/delete/prod', { action });
+  await commit(cluster, 'delete', { 'base/pool': '8', 'prod/pool': '9' });
+  await send(cluster, 'PUT', '/v1/channels/delete/prod', { layers: ['base/', 'prod/'] });
+  await act('start');
+  await commit(cluster, 'delete', { 'prod/pool': '10' });
+  await act('start');
+  const page = await open(t, browser, `${cluster.url}/console/#/rollouts/delete/?channel=prod`, { failedRequests: /404/ });
+  await see(page, 'Rolling out');
+  assert.equal(await control(page, 'Delete').count(), 0);
+  await act('withdraw');
+  await control(page, 'Start rollout').waitFor();
+  await click(page, 'Delete');
+  await see(page.getByRole('dialog'), 'New readers get an error.');
+  await click(page, 'Delete channel');
+  await see(page, 'No channels here');
+  assert.deepEqual((await read('channels/delete')).channels, []);
+});
+
+test("choosing a field selects its value, without a string's quotes", async (t) => {
+  await commit(cluster, 'select', {
+    'base/a.json': '{"version": "1.9", "pool": 8}', 'base/b.properties': 'db.host = x\n', 'prod/b.properties': 'db.host = y\n',
+    'base/c.yaml': 'db:\n  pool: 8\n', 'prod/c.yaml': 'db:\n  pool:  16 # ours\n',
+  });
+  const page = await visit(t, '#/environments/select/');
+  page.on('dialog', (dialog) => dialog.accept());
+  for (const [subject, typed, want] of [
+    ['version of a.json in base', '1.10', '{"version": "1.10", "pool": 8}'],
+    ['db.host of b.properties in prod', 'z', 'db.host = z\n'],
+    ['db.pool of c.yaml in prod', '32', 'db:\n  pool:  32 # ours\n'],
+  ]) {
+    await go(page, '#/environments/select/');
+    await click(page, `Edit ${subject}`);
+    await editor(page).waitFor();
+    await page.keyboard.type(typed);
+    assert.equal(await editor(page).inputValue(), want);
+  }
+});
+
 test('an override starts with the inherited field, and keeps earlier edits', async (t) => {
   await commit(cluster, 'fields', {
     'base/a.json': '{"x": 1, "y": 2}', 'base/b.properties': 'x=1\ny=2\n', 'prod/b.properties': '# ours\n',

@@ -44,6 +44,21 @@ export async function activate(page, target, key = 'Enter') {
   await page.keyboard.press(key);
 }
 
+/** Reaches the table of Environments with Tab, and the target in it with the arrow keys. Then it presses Enter. */
+export async function activateInTable(page, target) {
+  await activate(page, page.locator('.matrix [tabindex="0"]'), 'Home');
+  const nextKey = (element) => {
+    const [have, want] = [document.activeElement, element].map((stop) => stop.closest('tr').rowIndex);
+    if (have !== want) return have < want ? 'ArrowDown' : 'ArrowUp';
+    return element === document.activeElement ? 'Enter' : 'ArrowRight';
+  };
+  await until(`the arrow keys reach ${target}`, async () => {
+    const key = await target.evaluate(nextKey);
+    await page.keyboard.press(key);
+    return key === 'Enter';
+  });
+}
+
 export async function newTab(page) {
   const tab = await page.context().newPage();
   await tab.goto(page.url());

@@ -24,7 +24,7 @@ import { may } from './rights.js';
  *   approved?: string, steps?: string[], halted?: string, cause?: string, scheduledRetries?: number,
  *   progress?: Progress}} Rollout
  * @typedef {{name: string, revision: number, policy: Policy, stable?: string, previous?: string,
- *   stableSince?: number, held?: string, rollout?: Rollout}} Channel
+ *   stableSince?: number, held?: string, layerWarnings?: string[], rollout?: Rollout}} Channel
  */
 
 /** @param {ViewScope} viewScope @returns {Promise<Channel[]>} */

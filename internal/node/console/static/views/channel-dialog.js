@@ -1,13 +1,13 @@
-// The dialog that creates a channel, or changes its policy.
-import { DURATION_PATTERN, formatDuration, ifUnchanged, parseDuration } from '../lib/channels.js';
+// The dialogs that create a channel, change its policy, and delete it.
+import { DURATION_PATTERN, formatDuration, ifUnchanged, parseDuration, runningRollout } from '../lib/channels.js';
 import { fill, h } from '../lib/dom.js';
 import { emit } from '../lib/events.js';
 import { Problem, request } from '../lib/http.js';
 import { asFolder, findEnvironments, nameOf, ownLayer } from '../lib/layers.js';
 import { RELEASE_PATTERN } from '../lib/releases.js';
-import { commonFolder } from '../lib/route.js';
+import { commonFolder, link } from '../lib/route.js';
 import { openDialog } from '../ui/dialog.js';
-import { bidiText, button, field } from '../ui/parts.js';
+import { bidiText, button, field, notice, toast } from '../ui/parts.js';
 import { channelLink } from './rollout-summary.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Stack} from '../lib/layers.js' */
@@ -19,8 +19,8 @@ const splitCommas = (text) => text.split(',').map((word) => word.trim()).filter(
 /** Returns prod for app/base/ and app/prod/. @param {Stack} stack */
 const environmentName = (stack) => nameOf(ownLayer(stack)).slice(0, -1);
 
-/** The fields that name a new channel and choose its keys: an environment's layers, or else a prefix. */
-class NewChannelFields {
+/** The fields that choose a channel's keys: an environment's layers, or else a prefix. A new channel gets a name. */
+class KeyFields {
   name = h('input', {
     class: 'mono', required: true, pattern: RELEASE_PATTERN, placeholder: 'live',
     title: 'Letters, digits, ".", "_" and "-"', oninput: () => this.suggestLayers(),
@@ -35,13 +35,19 @@ class NewChannelFields {
   // The layers follow the name until the user chooses them.
   userChoseLayers = false;
 
-  /** @param {ViewScope} viewScope @param {string} folder */
-  constructor(viewScope, folder) {
+  /** @param {ViewScope} viewScope @param {string} folder @param {Channel} [old] */
+  constructor(viewScope, folder, old) {
     this.folder = folder;
+    this.old = old;
     this.prefix.value = folder;
+    this.layers.value = old?.policy.layers?.join(', ') ?? '';
+    this.userChoseLayers = old !== undefined;
+    const lead = old
+      ? "After the channel's first rollout, its layers can't be replaced."
+      : 'Programs that read through a channel get a change only in a rollout.';
     this.elements = [
-      h('p', { class: 'muted' }, 'Programs that read through a channel get a change only in a rollout.'),
-      field('Name', this.name),
+      h('p', { class: 'muted' }, lead),
+      !old && field('Name', this.name),
       h('div', { class: 'stack tight' }, field('Layers', this.layers), this.choices, this.help),
       this.prefixField,
     ];
@@ -82,17 +88,24 @@ class NewChannelFields {
   }
 
   showEffect() {
-    const { layers } = this.keys;
-    this.prefixField.hidden = Boolean(layers);
-    fill(this.help, layers
+    const hasLayers = Boolean(this.keys.layers?.length);
+    this.prefixField.hidden = hasLayers;
+    fill(this.help, hasLayers
       ? 'A reader that names this channel gets the merge of these folders, in which a later one wins.'
       : "Name an environment's folders, such as base/, prod/. Without layers, each reader must name a prefix.");
   }
 
   /** @returns {{prefix: string, layers?: string[]}} */
   get keys() {
+    const oldPolicy = this.old?.policy;
+    // A layer's name may have a comma, and the prefix may be wider than the layers, so keep untouched layers as they are.
+    if (oldPolicy?.layers?.join(', ') === this.layers.value) {
+      return { prefix: oldPolicy.prefix, layers: oldPolicy.layers };
+    }
     const layers = splitCommas(this.layers.value).map(asFolder);
-    return layers.length > 0 ? { prefix: commonFolder(layers), layers } : { prefix: this.prefix.value };
+    if (layers.length > 0) return { prefix: commonFolder(layers), layers };
+    // The node keeps the stored layers unless it gets an empty list.
+    return { prefix: this.prefix.value, layers: oldPolicy?.layers && [] };
   }
 }
 
@@ -105,7 +118,8 @@ export function channelDialog(viewScope, folder, old) {
   const policy = old?.policy ?? {
     prefix: folder, steps: ['1', '10%', '50%', '100%'], bakeMillis: 300_000, approvers: []
   };
-  const newChannel = old ? undefined : new NewChannelFields(viewScope, folder);
+  const hasRelease = old && (old.stable || runningRollout(old));
+  const keyFields = hasRelease ? undefined : new KeyFields(viewScope, folder, old);
   const steps = h('input', { class: 'mono', required: true, value: policy.steps.join(', ') });
   const bake = h('input', {
     class: 'mono', required: true, pattern: DURATION_PATTERN, value: formatDuration(policy.bakeMillis),
@@ -113,7 +127,7 @@ export function channelDialog(viewScope, folder, old) {
   });
   const approvers = h('input', { class: 'mono', value: policy.approvers.join(', '), placeholder: 'no approval' });
   openDialog(old ? `Policy of channel ${old.name}` : 'New channel', [
-    ...newChannel?.elements ?? [],
+    ...keyFields?.elements ?? [],
     h('div', { class: 'row fields' }, field('Steps', steps), field('Bake time of each step', bake)),
     field('Approvers', approvers),
     h('p', { class: 'muted small' },
@@ -121,31 +135,56 @@ export function channelDialog(viewScope, folder, old) {
   ], {
     label: old ? 'Save policy' : 'Create channel',
     async run() {
-      const channel = old ?? { name: newChannel?.name.value ?? '', policy: { ...policy, ...newChannel?.keys } };
+      const name = old?.name ?? keyFields?.name.value ?? '';
       const newPolicy = {
-        ...channel.policy,
+        ...policy,
+        ...keyFields?.keys,
         steps: splitCommas(steps.value),
         bakeMillis: parseDuration(bake.value),
         approvers: splitCommas(approvers.value),
       };
-      await writePolicy(namespace, channel.name, newPolicy, old);
+      await writePolicy(namespace, name, newPolicy, old);
       emit('change');
-      location.assign(channelLink(namespace, channel));
+      location.assign(channelLink(namespace, { name, policy: newPolicy }));
     },
   });
 }
 
 /**
  * Stores a channel's policy, provided that the channel still equals `old`. Without `old`, the name must be free.
- * @param {string} namespace @param {string} name @param {object} policy @param {Channel} [old]
+ * @param {string} namespace @param {string} name @param {{prefix: string}} policy @param {Channel} [old]
  */
 async function writePolicy(namespace, name, policy, old) {
   const condition = old ? ifUnchanged(old) : { 'If-None-Match': '*' };
   const headers = { 'Content-Type': 'application/json', ...condition };
   const body = JSON.stringify(policy);
-  await request(`channels/${namespace}/${name}`, { method: 'PUT', headers, body }).catch((error) => {
+  // The node finds the old channel only within the query's prefix, which is by default the new one.
+  // The query is part of the path, because `request` would omit an empty prefix.
+  const changesPrefix = old && old.policy.prefix !== policy.prefix;
+  const query = changesPrefix ? `?prefix=${encodeURIComponent(commonFolder([old.policy.prefix, policy.prefix]))}` : '';
+  await request(`channels/${namespace}/${name}${query}`, { method: 'PUT', headers, body }).catch((error) => {
     const nameTaken = !old && error.status === 412;
     if (nameTaken) throw new Problem({ status: 409, title: 'The channel exists', detail: 'Choose another name.' });
     throw error;
+  });
+}
+
+/** Asks for confirmation, and then deletes a channel. @param {ViewScope} viewScope @param {Channel} channel */
+export function deleteChannelDialog({ namespace }, channel) {
+  const { name, policy, stable } = channel;
+  openDialog(`Delete channel ${name}`, [
+    stable && notice('danger', `The channel serves ${stable}`,
+      h('p', {}, 'Running readers keep their values, but get no more changes. New readers get an error.')),
+    h('p', {}, "The keys and the channel's releases stay. If a ConfigChannel declares the channel, it comes back."),
+  ], {
+    label: 'Delete channel',
+    danger: true,
+    async run() {
+      const query = { prefix: policy.prefix };
+      await request(`channels/${namespace}/${name}`, { method: 'DELETE', query, headers: ifUnchanged(channel) });
+      emit('change');
+      toast(`Deleted channel ${name}`);
+      location.assign(link('rollouts', namespace, policy.prefix));
+    },
   });
 }

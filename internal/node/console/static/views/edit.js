@@ -24,6 +24,7 @@ import { conflictPanel } from './conflict.js';
 import { EditorSidebar, sourceField } from './editor-sidebar.js';
 import { valueCard } from './value.js';
 /** @import {Draft} from '../lib/drafts.js' */
+/** @import {Span} from '../lib/outline.js' */
 /** @import {Finding as NodeFinding} from '../lib/publish.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Value} from '../lib/value.js' */
@@ -197,19 +198,31 @@ class Editor {
       return;
     }
     const requestedLine = Math.trunc(Number(query.get('line'))) || 1;
-    this.code.goTo(this.lineOfField(query.get('field')) ?? requestedLine);
+    this.code.goTo(requestedLine);
+    this.selectField(query.get('field'));
     const searchText = query.get('find');
     if (searchText) this.code.find.open(searchText);
   }
 
-  /** Returns the line of a field or of its nearest ancestor, if the text has one. @param {string | null} pointer */
-  lineOfField(pointer) {
+  /**
+   * Selects a field's value, so that typing replaces it. If the text lacks the field, the cursor goes to the line of
+   * its nearest ancestor.
+   * @param {string | null} pointer
+   */
+  selectField(pointer) {
+    const { text } = this.code;
     const syntax = syntaxOf(this.context.path, this.type.value);
-    if (!pointer || !syntax) return undefined;
-    const spans = outline(this.code.text, syntax);
+    if (!pointer || !syntax) return;
+    const spans = outline(text, syntax);
     // Properties and dotenv files name a field db.host instead of /db/host, so try both forms.
-    const span = spans.get(namesOf(pointer).join('.')) ?? nearestSpan(spans, pointer);
-    return span && lineAt(this.code.text, span.start);
+    const span = spans.get(namesOf(pointer).join('.')) ?? spans.get(pointer);
+    if (span) {
+      const { from, to } = typedRange(text, span);
+      this.code.select(from, to);
+      return;
+    }
+    const ancestor = nearestSpan(spans, pointer);
+    if (ancestor) this.code.goTo(lineAt(text, ancestor.start));
   }
 
   /** Replaces the editor's contents with a draft, and clears any conflict. @param {Draft} draft */
@@ -431,6 +444,19 @@ class Editor {
         { label: 'Discard', danger: true, run });
     } else run();
   }
+}
+
+/**
+ * Returns the part of a field's value that typing should replace. It leaves out the quotes of a string, because
+ * without them a typed 1.10 would be a number.
+ * @param {string} text @param {Span} span
+ */
+function typedRange(text, span) {
+  const value = text.slice(span.from, span.to).trimEnd();
+  const to = span.from + value.length;
+  const from = to - value.trimStart().length;
+  const quote = /^("{3}|'{3}|"|')[^]*\1$/.exec(value.trimStart())?.[1] ?? '';
+  return { from: from + quote.length, to: to - quote.length };
 }
 
 /** @param {NodeFinding} finding @returns {Finding} */

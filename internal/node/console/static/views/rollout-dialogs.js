@@ -26,6 +26,12 @@ import { channelLink } from './rollout-summary.js';
 /** Limits the other channels whose withdrawn changes a rollout is checked for. */
 const MAX_COMPARED_CHANNELS = 10;
 
+/** Shows the node's warnings about a channel's layers, such as a misspelled one. @param {Channel} channel */
+export function layerNotice({ layerWarnings = [] }) {
+  if (layerWarnings.length === 0) return undefined;
+  return notice('warn', 'Check the layers', h('div', {}, layerWarnings.map((text) => h('p', {}, bidiText(text)))));
+}
+
 /**
  * Warns if a rollout would bring back changes of an earlier rollout that was withdrawn or undone. Those actions leave
  * the change in the stored keys, so the next release has it again. Returns false if there are no such changes.
@@ -88,8 +94,9 @@ export async function startDialog(viewScope, channel, source, offer = {}) {
   const release = source?.name;
   const { name, policy, stable } = channel;
   const title = `Roll out ${release ?? 'the live keys'} to channel ${name}`;
-  // This request only fetches the store's revision, so that the preview and the rollout use the same live keys.
-  const reply = await request(`channels/${namespace}`, { query: { prefix: policy.prefix }, signal })
+  // The reply gives the warnings about layers, which a list of channels lacks. It also gives the store's revision, so
+  // that the preview and the rollout use the same live keys.
+  const reply = await request(`channels/${namespace}/${name}`, { query: { prefix: policy.prefix }, signal })
     .catch(Problem.from);
   // Requests take time. Don't interrupt a user who has since left the page or opened another dialog.
   const userMovedOn = () => signal.aborted || document.querySelector('dialog[open]');
@@ -109,6 +116,8 @@ export async function startDialog(viewScope, channel, source, offer = {}) {
   skipSteps.addEventListener('change', updateEffect);
   const dialog = openDialog(title, [
     h('div', { class: 'stack tight' }, offer.lead, effect),
+    // The warnings describe the live keys, and a named release has its own.
+    !release && layerNotice(reply.body),
     withdrawn,
     replacedRollout && notice('warn', `This replaces the rollout of ${replacedRollout.release}`),
     stable && policy.checks.length > 0 && checksNotice(namespace, channel),

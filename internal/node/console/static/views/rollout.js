@@ -11,11 +11,11 @@ import { runWithStatus } from '../ui/live.js';
 import {
   badge, bidiText, button, detailList, emptyState, loading, notice, permissionBadge, problemNotice, toast
 } from '../ui/parts.js';
-import { channelDialog } from './channel-dialog.js';
+import { channelDialog, deleteChannelDialog } from './channel-dialog.js';
 import { readerList } from './reader-list.js';
 import { releaseChanges } from './release-changes.js';
 import { restoreChangedButtons } from './release-restore.js';
-import { endDialog, startDialog, withdrawnNotice } from './rollout-dialogs.js';
+import { endDialog, layerNotice, startDialog, withdrawnNotice } from './rollout-dialogs.js';
 import { progressCard } from './rollout-progress.js';
 /** @import {Channel} from '../lib/channels.js' */
 /** @import {Child} from '../lib/dom.js' */
@@ -145,7 +145,8 @@ class ChannelPage {
     else if (this.reviewedRevision === 0) this.reviewedRevision = channel.revision;
     const reviewOutdated = this.reviewedRevision !== 0 && this.reviewedRevision !== channel.revision;
 
-    this.head.redrawIfChanged([policy, stable, previous], () => this.drawHead());
+    const headInputs = [policy, stable, previous, channel.layerWarnings, Boolean(running)];
+    this.head.redrawIfChanged(headInputs, () => this.drawHead());
     this.progress.redrawIfChanged([policy, rollout], () => rollout && progressCard(this.context, channel, rollout));
     this.changes.redrawIfChanged([stable, running?.id, reviewOutdated], () => {
       this.discardDiff();
@@ -174,12 +175,17 @@ class ChannelPage {
     const guarded = policy.approvers.length > 0;
     const mayEdit = may(caller, 'write', policy.prefix) && (!guarded || may(caller, 'access', ''));
     const editPolicy = () => channelDialog(this.context, policy.prefix, this.channel);
+    // Without the channel, nobody could withdraw a running rollout from its readers.
+    const mayDelete = mayEdit && !runningRollout(this.channel);
+    const deleteChannel = () => deleteChannelDialog(this.context, this.channel);
     return [
       h('div', { class: 'row spread' },
         h('div', { class: 'row' },
           h('h2', {}, `Channel ${name}`),
           guarded && badge([icon('shield'), 'Guarded'], 'accent')),
-        mayEdit && button([icon('edit'), 'Edit policy'], editPolicy, 'quiet')),
+        h('div', { class: 'row' },
+          mayEdit && button([icon('edit'), 'Edit policy'], editPolicy, 'quiet'),
+          mayDelete && button([icon('trash'), 'Delete'], deleteChannel, 'quiet'))),
       detailList([
         ['Prefix', policy.prefix ? h('code', {}, bidiText(policy.prefix)) : 'the whole namespace'],
         ['Layers', policy.layers && h('code', {}, bidiText(policy.layers.join(' + ')))],
@@ -190,6 +196,7 @@ class ChannelPage {
         ['Checks', policy.checks.join(', ')],
         ['Approvers', policy.approvers.join(', ')],
       ]),
+      layerNotice(this.channel),
     ];
   }
 

@@ -108,3 +108,16 @@ func TestAccessSetSeesAConcurrentRevocation(t *testing.T) {
 	defer proxy.Close()
 	g.want("access set - --endpoint "+proxy.URL, "revocations: []", exitFailure, "drops the revocation")
 }
+
+func TestAccessSetWithoutANamespaceGuardsTheStore(t *testing.T) {
+	g := newAPIFixture(t)
+	g.save("pay.yaml", "mode: enforced")
+	if screen := g.onTerminal("access set pay.yaml", "n\n"); !strings.Contains(screen, "in the whole store. Continue?") {
+		t.Errorf("no question in %q", screen)
+	}
+	g.want("put other k --value 1", "", 0, "")
+	_, undo, _ := strings.Cut(g.want("access set pay.yaml", "", 0, "applies to every namespace").err, "run: conclave ")
+	g.want("get other k", "", exitDenied, "")
+	g.want(strings.TrimSpace(undo), "", 0, "")
+	g.want("get other k", "", 0, "1")
+}

@@ -68,3 +68,12 @@ func TestEndpointWithoutOpsDoesNotSelectTheLocalNode(t *testing.T) {
 	g.env["CONCLAVE_ENDPOINT"] = "https://cfg.example:8443"
 	g.want("backup save b.gz", "", exitUsage, "using the operations port "+members.DefaultOps)
 }
+
+func TestBackupSaveRefusesATerminal(t *testing.T) {
+	g := newAPIFixture(t)
+	url, requests := serveBackup(t, nil)
+	screen := g.onTerminal("backup save - --retry-for 1ms --ops "+url, "")
+	if !strings.Contains(screen, "standard output is a terminal") || requests.Load() != 0 {
+		t.Errorf("after %d requests, the screen shows %q", requests.Load(), screen)
+	}
+}

@@ -323,3 +323,21 @@ func TestAnAtomicImportIsAllOrNothing(t *testing.T) {
 		t.Errorf("too many bytes: status %d, %s, want a refusal", got.status, got.err)
 	}
 }
+
+func TestImportOfLinesSkipsFolderMarkers(t *testing.T) {
+	newAPIFixture(t).want("import pay -", `{"key":"a/","text":""}`+"\n"+`{"key":"a/b","text":"1"}`,
+		0, `skipped a folder marker: "a/"`)
+}
+
+func TestLargeManifestsNeedServerSideApply(t *testing.T) {
+	g := newAPIFixture(t)
+	for size, warns := range map[int]bool{255 << 10: false, 256 << 10: true} {
+		g.want("put pay app/a -", strings.Repeat("x", size), 0, "")
+		for _, format := range []string{"configmap", "configset --raftcluster cfg"} {
+			if got := g.want("export pay --prefix app/ --name app --format "+format, "", 0,
+				""); strings.Contains(got.err, "--server-side") != warns {
+				t.Errorf("%s of %d bytes: %q", format, size, got.err)
+			}
+		}
+	}
+}

@@ -127,3 +127,13 @@ func TestLogAndPreviewShowALostType(t *testing.T) {
 		g.want("rollout start pay live --dry-run", "", exitOK, "text/plain, was application/json")
 	}
 }
+
+func TestAWrongGuessNamesTheRightCommand(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("rm pay a", "", exitUsage, "conclave delete NAMESPACE KEY")
+	g.want("release ls pay", "", exitUsage, "use one of: create, delete, list")
+	g.want("list pay db/", "", exitUsage, "use --prefix db/")
+	g.want("diff pay", "", exitUsage, "--from-release")
+	g.want("rollback pay", "", exitUsage, "--to-release")
+	g.want("get pay db/", "", exitFailure, "it is a prefix")
+}

@@ -75,3 +75,13 @@ func TestARedirectNamesItsTarget(t *testing.T) {
 		}
 	}
 }
+
+func TestProxyBodyLimitIsNamed(t *testing.T) {
+	got := conclave(t, func(w http.ResponseWriter, _ *http.Request) {
+		http.Error(w, "<html>", http.StatusRequestEntityTooLarge)
+	}, "", "put", "pay", "k", "--value", "v")
+	if got.status != exitFailure || !strings.Contains(got.err, "client_max_body_size") ||
+		strings.Contains(got.err, "client port") {
+		t.Errorf("got %+v, want a failure that names client_max_body_size, and not the client port", got)
+	}
+}

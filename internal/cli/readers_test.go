@@ -3,6 +3,7 @@ package cli
 import (
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -47,5 +48,16 @@ func TestReadersListWarnsOfAnIncompleteTable(t *testing.T) {
 	if !strings.Contains(strings.Join(strings.Fields(got.out), " "), "a 7 rejected (crash) - app/") ||
 		!strings.Contains(got.err, "the leader is new") {
 		t.Errorf("got %+v, want the rejected reader and a warning about the new leader", got)
+	}
+}
+
+func TestReadersAreGroupedByWhatTheyRun(t *testing.T) {
+	got := conclave(t, readersPage(`"complete":true,"readers":[{"name":"a","state":"accepted","channel":"live","revision":6},
+		{"name":"b","state":"accepted","channel":"live","revision":9,"candidate":true},{"name":"c","state":"accepted","channel":"live","revision":6},
+		{"name":"d","state":"applying"}]`), "", "readers", "list", "pay")
+	want := "channel live, candidate of revision 9, accepted: 1 of 4\nchannel live, release of revision 6, accepted: 2 of 4\nlive keys, applying: 1 of 4\n"
+	if order := strings.Join(regexp.MustCompile(`(?m)^[a-d]`).FindAllString(got.out, -1), ""); got.err != want ||
+		order != "bacd" {
+		t.Errorf("got %+v, want the groups' counts and the order b, a, c, d", got)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"maps"
 	"strconv"
 	"strings"
+	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
@@ -39,62 +40,21 @@ func exitCodeOf(value string) int32 {
 	return int32(number + 1)
 }
 
-func (r *deployRun) withValue(values chartValues, kind string) chartValues {
-	values.value = fmt.Sprint(kind, "-", len(r.history))
-	return values
-}
+// These are arguments of a script's steps.
+const (
+	copyPerTemplate = "copy-per-template"
+	helmTool        = "helm"
+	withoutKeys     = "without-keys"
+)
 
-func (r *deployRun) withAnyValue(values chartValues) chartValues {
-	kind := pickOne(r, goodValue, goodValue, goodValue, goodValue, crashingValue, lateValue, lateValue, unreadyValue)
-	return r.withValue(values, kind)
-}
-
-// withNewImage gives one workload a new image, or all of them.
-func (r *deployRun) withNewImage(values chartValues) chartValues {
-	image := fmt.Sprint("v", len(r.history))
-	values.images[r.anyWorkload()] = image
-	if r.chance(60) {
-		values.images = [2]string{image, image}
+// defineChart sets how the chart is protected, its deploy tool, and the kinds of its one or two workloads.
+func (r *deployRun) defineChart(copies, tool string, kinds []string) {
+	r.hasCopyPerTemplate = copies == copyPerTemplate
+	r.usesHelm = tool == helmTool
+	for i, kind := range kinds {
+		r.workloads = append(r.workloads, v1.Workload{Kind: kind, Name: []string{"front", "worker"}[i]})
 	}
-	return values
-}
-
-func (r *deployRun) anyWorkload() int { return r.random.IntN(len(r.workloads)) }
-
-// chooseSteps returns the steps that a run draws from. It leaves out about half of the kinds of step, so that some
-// runs get far without a fault, and others repeat a few faults often.
-func (r *deployRun) chooseSteps() []func() {
-	deployValue := func() { r.deploy(r.withAnyValue(r.chart)) }
-	deployImage := func() { r.deploy(r.withNewImage(r.chart)) }
-	deployBoth := func() { r.deploy(r.withNewImage(r.withAnyValue(r.chart))) }
-	steps := []func(){deployValue, deployValue, deployImage, deployBoth, r.rollBack, r.endFaults, r.endFaults}
-	for _, step := range []func(){
-		r.deployEarlierValue, r.renameOriginal, r.promote, r.undoRollout, r.undoDeployment, r.scale, r.pauseDeployment,
-		r.pauseExport, r.editCopy, r.deleteCopy, r.restore, r.refuseWrites, r.stopStore, r.killOperator,
-	} {
-		if r.chance(40) {
-			steps = append(steps, step)
-		}
-	}
-	return steps
-}
-
-func (r *deployRun) recentVersion() chartValues {
-	return pickOne(r, r.history[max(len(r.history)-4, 0):]...)
-}
-
-func (r *deployRun) rollBack() { r.deploy(r.recentVersion()) }
-
-func (r *deployRun) deployEarlierValue() {
-	values := r.chart
-	values.value = r.recentVersion().value
-	r.deploy(values)
-}
-
-func (r *deployRun) renameOriginal() {
-	values := r.chart
-	values.original = pickOne(r, "settings", "options")
-	r.deploy(values)
+	r.logf("workloads %v, a copy per template: %t, Helm: %t", r.workloads, r.hasCopyPerTemplate, r.usesHelm)
 }
 
 func (r *deployRun) promote() {
@@ -120,8 +80,7 @@ func (r *deployRun) undoRollout() {
 }
 
 // undoDeployment is kubectl rollout undo.
-func (r *deployRun) undoDeployment() {
-	index := r.anyWorkload()
+func (r *deployRun) undoDeployment(index int) {
 	history := r.revisions[r.workloads[index].Name]
 	deployment, ok := r.workloadAt(index).(*appsv1.Deployment)
 	if !ok || deployment.Spec.Paused || len(history) < 2 {
@@ -144,28 +103,27 @@ func (r *deployRun) edit(action string, object client.Object) {
 	r.hasUnseenEdit = true
 }
 
-func (r *deployRun) scale() {
-	workload := r.workloadAt(r.anyWorkload())
-	count := r.random.Int32N(4)
-	*replicasField(workload) = count
+func (r *deployRun) scale(index, count int) {
+	workload := r.workloadAt(index)
+	*replicasField(workload) = int32(count)
 	r.edit(fmt.Sprint("SCALE to ", count), workload)
 }
 
-func (r *deployRun) pauseDeployment() {
-	if deployment, ok := r.workloadAt(r.anyWorkload()).(*appsv1.Deployment); ok {
+func (r *deployRun) pauseDeployment(index int) {
+	if deployment, ok := r.workloadAt(index).(*appsv1.Deployment); ok {
 		deployment.Spec.Paused = true
 		r.edit("PAUSE", deployment)
 	}
 }
 
-func (r *deployRun) pauseExport() {
-	export := r.objects["ConfigExport/"+r.exportName(r.anyWorkload())].(*v1.ConfigExport)
+func (r *deployRun) pauseExport(index int) {
+	export := r.objects["ConfigExport/"+r.exportName(index)].(*v1.ConfigExport)
 	export.Spec.ReconcilePolicy = v1.ReconcilePaused
 	r.edit("PAUSE", export)
 }
 
-func (r *deployRun) editCopy() {
-	if configMap, exists := r.objects["ConfigMap/"+r.declaredCopy(r.anyWorkload())].(*corev1.ConfigMap); exists {
+func (r *deployRun) editCopy(index int) {
+	if configMap, exists := r.objects["ConfigMap/"+r.declaredCopy(index)].(*corev1.ConfigMap); exists {
 		editByHand(configMap, r.now)
 		r.edit("EDIT", configMap)
 		// A restored export adopts whatever its copy has when it reads its first release.
@@ -176,8 +134,8 @@ func (r *deployRun) editCopy() {
 	}
 }
 
-func (r *deployRun) deleteCopy() {
-	key := "ConfigMap/" + r.declaredCopy(r.anyWorkload())
+func (r *deployRun) deleteCopy(index int) {
+	key := "ConfigMap/" + r.declaredCopy(index)
 	r.logf("DELETE %s", key)
 	delete(r.objects, key)
 	r.hasUnseenEdit = true
@@ -185,8 +143,8 @@ func (r *deployRun) deleteCopy() {
 
 // restore deletes the chart's objects, and creates them again as Velero does: without statuses, UIDs and owners, and
 // with Conclave's resources last. The store has lost the chart too if the finalizers have run.
-func (r *deployRun) restore() {
-	losesKeys := r.chance(50) && !r.store.isDown
+func (r *deployRun) restore(hasRunFinalizers bool, resourceDelay time.Duration) {
+	losesKeys := hasRunFinalizers && !r.store.isDown
 	r.logf("RESTORE; the store loses the keys: %t", losesKeys)
 	backup := all[client.Object](r.cluster)
 	clear(r.objects)
@@ -213,14 +171,14 @@ func (r *deployRun) restore() {
 		}
 	}
 	r.recordRestore()
-	r.advance(pickOne(r, 0, tick, 4*tick))
+	r.advance(resourceDelay)
 	for _, resource := range resources {
 		r.add(resource)
 	}
 }
 
-func (r *deployRun) refuseWrites() {
-	r.refusedKind = pickOne(r, "ConfigMap", r.workloads[r.anyWorkload()].Kind)
+func (r *deployRun) refuseWrites(kind string) {
+	r.refusedKind = kind
 	r.logf("REFUSE the operator's writes of each %s", r.refusedKind)
 }
 
@@ -228,8 +186,6 @@ func (r *deployRun) stopStore() {
 	r.logf("STOP the store")
 	r.store.isDown = true
 }
-
-func (r *deployRun) killOperator() { r.writesUntilKill = 1 + r.random.IntN(8) }
 
 func (r *deployRun) endFaults() {
 	r.logf("END the faults")

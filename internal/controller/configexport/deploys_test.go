@@ -5,13 +5,15 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"net/http"
+	"os"
+	"path/filepath"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/meta"
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/types"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
@@ -26,13 +28,13 @@ var (
 	deploySeeds     = flag.Int("seeds", 0, "the number of seeds of TestRandomDeploys; the default depends on the tier")
 	firstDeploySeed = flag.Int("first", 1, "the first seed of TestRandomDeploys")
 	tracedSeed      = flag.Int("seed", 0, "run only this seed of TestRandomDeploys, and print what happens")
+	traceDeploys    = flag.Bool("trace", false, "print what happens in TestDeployRegressions")
 )
 
-const (
-	stepsPerSeed = 30
-	// lastDeployLimit leaves time for the scheduled retries of a rollout, and for the longest crash backoff.
-	lastDeployLimit = 20 * time.Minute
-)
+// lastDeployLimit leaves time for the scheduled retries of a rollout, and for the longest crash backoff.
+const lastDeployLimit = 20 * time.Minute
+
+func isTracing() bool { return *tracedSeed != 0 || *traceDeploys }
 
 // TestRandomDeploys deploys a protected chart again and again, while people interfere and things break. It runs the
 // real exports, the ConfigSet's verdict, and the decisions of the ConfigChannel and the store's leader. Kubernetes
@@ -45,7 +47,7 @@ const (
 //  3. After all faults have ended, a deploy of a good value is Delivered.
 //  4. A value that skips its trial isn't proven before a bake.
 //
-// To replay a seed:
+// To replay a seed, and print its script:
 //
 //	go test ./internal/controller/configexport -run TestRandomDeploys -seed 17
 func TestRandomDeploys(t *testing.T) {
@@ -64,8 +66,9 @@ func TestRandomDeploys(t *testing.T) {
 	for seed := first; seed < first+count; seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
-				r := newDeployRun(t, seed)
-				r.runSteps()
+				r := newDeployRun(t)
+				defer func() { r.logf("the script:\n%s", r.script) }()
+				r.runSeed(seed)
 				deliveries += r.deliveries
 			})
 		})
@@ -73,44 +76,21 @@ func TestRandomDeploys(t *testing.T) {
 	t.Logf("%d seeds have checked %d verdicts Delivered", count, deliveries)
 }
 
-// TestDeployRegressions replays seeds of TestRandomDeploys that have each found a bug.
+// TestDeployRegressions replays scripts of TestRandomDeploys that have each found a bug. To add one, save the script
+// that a failing seed prints. With -trace, the test prints what happens.
 func TestDeployRegressions(t *testing.T) {
 	tier.Long(t)
-	for name, seed := range map[string]int{
-		"a return to a release that no pod has run":       200117,
-		"an export is deleted while no operator runs":     200293,
-		"a rename without replicas":                       200349,
-		"a rename without replicas, with pruning":         200796,
-		"a paused export is behind in an outage":          200493,
-		"new content after a delivery without replicas":   200985,
-		"new content after another export's delivery":     201024,
-		"a change during an unfinished seed":              201081,
-		"a candidate interrupts a bake":                   201901,
-		"a seed's restart is refused":                     202250,
-		"a workload is undone while its export is paused": 204647,
-		"a rename during an update and an outage":         204269,
-		"a new image directly after an undo":              210002,
-		"an undo of a restart in the second of a start":   400205,
-		"crashes on an old copy excuse its return":        500237,
-		"crashes in a rescue excuse a bake":               500371,
-		"a restored label describes another copy":         700255,
-		"a rename finds an abandoned candidate":           701581,
-		"a copy is still unused in an outage":             704072,
-		"a release drops the keys of an adopted copy":     720231,
-		"pods on an edit pass a failed bake":              731380,
-		"several edits before a late repair":              751402,
-		"a repaired copy is deleted":                      760901,
-		"a returning template repeats a restart's value":  772258,
-		"a leftover meets a first release":                772390,
-		"an original changes while a restart is refused":  772401,
-		"a template returns to pods with older content":   780048,
-		"a fix waits for a rollout that waits for it":     780307,
-		"a candidate fills a lost copy":                   790055,
-		"an adopted seed equals the candidate":            804278,
-		"a bake begins before its pods":                   821671,
-	} {
-		t.Run(name, func(t *testing.T) {
-			bubble.Test(t, func(t *testing.T) { newDeployRun(t, seed).runSteps() })
+	paths, err := filepath.Glob("testdata/deploys/*.txt")
+	if err != nil || len(paths) == 0 {
+		t.Fatalf("found %d scripts: %v", len(paths), err)
+	}
+	for _, path := range paths {
+		t.Run(strings.TrimSuffix(filepath.Base(path), ".txt"), func(t *testing.T) {
+			script, err := os.ReadFile(path)
+			if err != nil {
+				t.Fatal(err)
+			}
+			bubble.Test(t, func(t *testing.T) { newDeployRun(t).replay(string(script)) })
 		})
 	}
 }
@@ -120,8 +100,10 @@ type deployRun struct {
 	*deployCluster
 	deployFacts
 	t      *testing.T
-	seed   int
+	source *seekableSource
 	random *rand.Rand
+	// script has the steps that a seed has yielded so far.
+	script string
 
 	store       deployStore
 	storeClient *configsync.Store
@@ -149,9 +131,10 @@ type deployRun struct {
 	traced map[string]string
 }
 
-func newDeployRun(t *testing.T, seed int) *deployRun {
+func newDeployRun(t *testing.T) *deployRun {
+	source := new(seekableSource)
 	r := &deployRun{
-		t: t, seed: seed, random: rand.New(rand.NewPCG(uint64(seed), 0)),
+		t: t, source: source, random: rand.New(source),
 		deployFacts: newDeployFacts(), memory: newOperatorMemory(), traced: map[string]string{},
 	}
 	r.deployCluster = &deployCluster{revisions: map[string][]client.Object{}, cluster: &cluster{
@@ -164,42 +147,11 @@ func newDeployRun(t *testing.T, seed int) *deployRun {
 		t.Fatal(err)
 	}
 	r.storeClient = &configsync.Store{Client: storeClient, ClusterID: deployClusterID, Namespace: chartName}
-
-	r.hasCopyPerTemplate = r.chance(65)
-	r.usesHelm = r.chance(50)
-	r.workloads = []v1.Workload{{Kind: pickOne(r, "Deployment", "Deployment", "StatefulSet"), Name: "front"}}
-	if r.chance(50) {
-		r.workloads = append(r.workloads, v1.Workload{Kind: pickOne(r, "Deployment", "StatefulSet"), Name: "worker"})
-	}
-	r.logf("workloads %v, a copy per template: %t, Helm: %t", r.workloads, r.hasCopyPerTemplate, r.usesHelm)
 	return r
 }
 
-func (r *deployRun) chance(percent int) bool { return r.random.IntN(100) < percent }
-
-func pickOne[T any](r *deployRun, choices ...T) T { return choices[r.random.IntN(len(choices))] }
-
-func (r *deployRun) runSteps() {
-	r.deploy(r.withAnyValue(chartValues{chartKeys: chartKeys{original: "settings"}, images: [2]string{"v0", "v0"}}))
-	steps := r.chooseSteps()
-	for range stepsPerSeed {
-		r.advance(pickOne(r, 0, tick, tick, 3*tick))
-		patience := pickOne(r, 0, 0, 4*tick, deployBake+4*tick, 4*deployBake)
-		isStuck := r.store.isDown || r.refusedKind != "" || r.verdict().Status == metav1.ConditionFalse
-		if isStuck && r.verdict().Reason != v1.ReasonBaking {
-			patience /= 4
-		}
-		r.awaitDelivery(patience)
-		pickOne(r, steps...)()
-	}
-
-	r.endFaults()
-	r.writesUntilKill = 0
-	last := r.withValue(r.chart, goodValue)
-	if r.chance(30) {
-		last = r.withNewImage(last)
-	}
-	r.deploy(last)
+// expectDelivery checks promise 3.
+func (r *deployRun) expectDelivery() {
 	r.awaitDelivery(lastDeployLimit)
 	if !r.isDelivered {
 		r.failf("promise 3: a good value isn't Delivered: %s: %s", r.verdict().Reason, r.verdict().Message)
@@ -235,11 +187,11 @@ func (r *deployRun) runKubernetes() {
 
 func (r *deployRun) failf(format string, args ...any) {
 	r.traceState()
-	r.t.Fatalf("FAILED seed=%d: %s", r.seed, fmt.Sprintf(format, args...))
+	r.t.Fatalf("FAILED seed=%d: %s", r.source.seed, fmt.Sprintf(format, args...))
 }
 
 func (r *deployRun) logf(format string, args ...any) {
-	if *tracedSeed != 0 {
+	if isTracing() {
 		fmt.Fprintln(r.t.Output(), r.now.UTC().Format(time.TimeOnly), fmt.Sprintf(format, args...))
 	}
 }
@@ -247,7 +199,7 @@ func (r *deployRun) logf(format string, args ...any) {
 // traceState prints the changes of the pods, the channel and the statuses. It marks an unready pod with "!", and a
 // trial pod with "?".
 func (r *deployRun) traceState() {
-	if *tracedSeed == 0 {
+	if !isTracing() {
 		return
 	}
 	trace := func(subject, state string) {

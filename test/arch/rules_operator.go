@@ -115,16 +115,26 @@ var controlPlane = Rules{
 	},
 	"internal/controller/configexport": {
 		May: append([]string{"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial",
-			"./internal/controller/configexport/copystate", "./internal/controller/configexport/verdict"},
+			"./internal/controller/configexport/copystate", "./internal/controller/configexport/verdict",
+			"./internal/controller/configexport/podread"},
 			configControllerRule.May...), Never: configControllerRule.Never,
 	},
 	"internal/controller/configexport/copystate": {
 		May: []string{"cmp", "slices", "./api/v1"},
 	},
 	"internal/controller/configexport/verdict": {
-		May: []string{"fmt", "slices", "strings", "time", "./api/v1", "./pkg/client",
-			"./internal/controller/configexport/trial"},
-		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until", noClock}},
+		May: []string{"cmp", "fmt", "slices", "strings", "time", "./api/v1", "./pkg/client",
+			"./internal/controller/configexport/trial", "k8s.io/apimachinery/pkg/apis/meta/v1"},
+		NeverUses: []NameBan{
+			{"./pkg/client", "Client|New", decidesOnly},
+			{"time", "Now|Since|Until", noClock},
+			{"k8s.io/apimachinery/pkg/apis/meta/v1", "Now|NowMicro", noClock},
+		},
+	},
+	"internal/controller/configexport/podread": {
+		May: []string{"slices", "time", "./api/v1", "k8s.io/api/core/v1",
+			"./internal/controller/configexport/stamp", "./internal/controller/configexport/trial"},
+		NeverUses: []NameBan{{"time", "Now|Since|Until", noClock}},
 	},
 	"internal/controller/configexport/stamp": {
 		May: []string{"fmt", "strings", "./api/v1", "k8s.io/api/core/v1"},

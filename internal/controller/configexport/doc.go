@@ -26,7 +26,8 @@
 // original.go collects the facts for that, and seed.go writes a deploy's content. With spec.templateHash, each pod
 // template has its own copy, and old_copies.go lets Kubernetes delete the earlier ones.
 //
-// Package verdict says when a change is delivered. evidence.go collects its input.
+// Package verdict says when a change is delivered. evidence.go collects its input. Package podread says
+// whether a pod may have read earlier content.
 //
 // A group's first export owns each trial's ReplicaSet, and that owns the copies of the candidate, so
 // Kubernetes removes them all. The export also owns the failed trial pod that it keeps.

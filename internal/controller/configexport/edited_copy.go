@@ -6,11 +6,10 @@ import (
 	"strings"
 	"time"
 
-	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
-	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/podread"
 )
 
 // The repair of an edited copy restarts nothing. But a container that started before the repair may have read the edit,
@@ -21,9 +20,6 @@ const (
 	// written with the repair, so it survives the operator's death. status.delivery.edits survives the copy's deletion.
 	editedAnnotation = "conclave.dev/edited"
 	maxEditIntervals = 5
-	// writeDelay is how long after a reconcile's start a container may still start on the content that the reconcile
-	// replaces. It allows for the reconcile itself, and for a container that has read the copy and is starting.
-	writeDelay = 3 * time.Second
 )
 
 func (o *observed) copyIsEdited() bool { return o.copy.isDamaged && o.object != nil }
@@ -58,7 +54,7 @@ func haveSameStart(a, b string) bool {
 // endEdit gives the newest interval an end, unless it has one.
 func (o *observed) endEdit(intervals []string) {
 	if hasUnrepairedEdit(intervals) {
-		intervals[0] += sortableTime(o.now.Add(writeDelay))
+		intervals[0] += sortableTime(o.now.Add(podread.WriteMargin))
 	}
 }
 
@@ -100,29 +96,14 @@ func lastContentWrite(object client.Object) time.Time {
 // podStartedOnEdit names a workload's pod that has run since a time when its copy had an edit, or returns "".
 func (o *observed) podStartedOnEdit(listed listedPods) string {
 	for _, interval := range o.editIntervals() {
-		from, to, _ := strings.Cut(interval, "/")
-		startedOnEdit := func(c corev1.ContainerStatus) bool {
-			started := sortableTime(startTimeOf(c.State))
-			return from <= started && started <= to
-		}
+		start, end, _ := strings.Cut(interval, "/")
+		from, _ := time.Parse(time.RFC3339, start)
+		to, _ := time.Parse(time.RFC3339, end) // An unrepaired edit has no end, and blocks the delivery by itself.
 		for _, pod := range listed.ownPods() {
-			containers := slices.Concat(pod.Status.InitContainerStatuses, pod.Status.ContainerStatuses)
-			if trial.Uses(&pod.Spec, o.export) && slices.ContainsFunc(containers, startedOnEdit) {
+			if podread.During(pod, o.export, from, to) {
 				return pod.Name
 			}
 		}
 	}
 	return ""
-}
-
-// startTimeOf returns when a running or finished container started, or the zero time. A finished init container
-// counts, because it may have rendered the copy for the other containers.
-func startTimeOf(state corev1.ContainerState) time.Time {
-	switch {
-	case state.Running != nil:
-		return state.Running.StartedAt.Time
-	case state.Terminated != nil:
-		return state.Terminated.StartedAt.Time
-	}
-	return time.Time{}
 }

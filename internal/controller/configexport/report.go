@@ -76,7 +76,7 @@ func buildReport(g *group, o *observed, d *decision) statusReport {
 // isInSeedRestart reports whether a copy's workloads were restarted for its first content, and don't run it yet. No
 // rollout watches that restart, so the export isn't Ready meanwhile.
 func (o *observed) isInSeedRestart(status *v1.ConfigExportStatus) bool {
-	wasRestarted := o.export.Spec.CopyOf != "" && status.Changes == 1 && status.RestartedTime != nil
+	wasRestarted := o.export.Spec.CopyOf != "" && copystate.HasFirstContent(status) && status.RestartedTime != nil
 	return wasRestarted && deliveryState(status) == v1.DeliveryUpdating
 }
 

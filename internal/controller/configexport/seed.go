@@ -16,6 +16,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/copystate"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/podread"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/verdict"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
@@ -29,7 +30,8 @@ import (
 // A seed is a reconcile of its own, and needs no store, because new pods are already waiting. Unless the RaftCluster
 // is known to allow the namespace, it overwrites no object.
 //
-// The first copy doesn't wait for the live keys, because the store may refuse them while no pod can start.
+// The first copy is seeded even before the ConfigSet has written the original's keys to the store. The store may refuse
+// them, as for a schema violation, and no pod could start if the copy waited for that write.
 
 // These annotations say that a seed has created or overwritten a copy, and hold the seedID. They are written together
 // with the seed, so a due restart follows even if the operator dies in between.
@@ -91,7 +93,7 @@ func (o *observed) annotateTemplateCopy(object client.Object, f files, digest st
 		annotations[changedAnnotation] = sortableTime(o.now)
 	}
 	status := &o.export.Status
-	restoresSeed := status.Changes == 1 && status.Digest == digest
+	restoresSeed := copystate.HasFirstContent(status) && status.Digest == digest
 	if restoresSeed {
 		annotations[seedAnnotation] = digest
 	}
@@ -383,7 +385,7 @@ func (r *reconciler) planSeedRestart(ctx context.Context, o *observed, d *delive
 // store.
 func (o *observed) retrySeedRestart(d *delivery) {
 	status := &d.status
-	hasOnlySeed := o.export.Spec.CopyOf != "" && status.Changes == 1 && status.AwaitsRelease
+	hasOnlySeed := o.export.Spec.CopyOf != "" && copystate.HasFirstContent(status) && status.AwaitsRelease
 	isOutage := !d.delivers && d.ready.Reason == v1.ReasonStoreUnavailable
 	if !hasOnlySeed || !isOutage || o.copy.isDamaged || o.podsMayRunCandidate() {
 		return
@@ -410,7 +412,7 @@ func (o *observed) mayPredateSeed(name v1.Workload) bool {
 	case annotations[overwrittenAnnotation] == o.seedID(o.object):
 		// After a stalled update, an earlier template's pods still run, and its return wouldn't replace them.
 		return len(users) > 0 || slices.Contains(o.workloadsThat(trial.Uses), name)
-	case o.hasCopyPerTemplate() && o.hasHadContent() && o.podPredatesContent(listed):
+	case o.hasCopyPerTemplate() && o.hasHadContent() && slices.ContainsFunc(listed.ownPods(), o.predatesContent):
 		return true
 	case annotations[createdAnnotation] != o.seedID(o.object), len(filesOf(o.object)) == 0:
 		return false
@@ -419,21 +421,17 @@ func (o *observed) mayPredateSeed(name v1.Workload) bool {
 	}
 	created := o.object.GetCreationTimestamp().Time
 	return slices.ContainsFunc(users, func(pod corev1.Pod) bool {
-		if trial.Requires(&pod.Spec, o.export) {
-			return usesSince(&pod, o.export, created) // Otherwise, the missing copy has held the pod back.
-		}
-		// The timestamps have whole seconds, so a pod of the same second may be the older one.
-		return !pod.CreationTimestamp.After(created)
+		return podread.BeforeCreation(&pod, o.export, created) || podread.MayStartWithout(&pod, o.export, created)
 	})
 }
 
-// podPredatesContent reports whether a workload's pod has used the copy since before it got its content.
-func (o *observed) podPredatesContent(listed listedPods) bool {
-	since := o.object.GetCreationTimestamp().Time
-	if changed, err := time.Parse(time.RFC3339, o.object.GetAnnotations()[changedAnnotation]); err == nil {
-		since = changed.Add(writeDelay)
+// predatesContent reports whether a pod has used the copy since before the copy got its content.
+func (o *observed) predatesContent(pod *corev1.Pod) bool {
+	changed, err := time.Parse(time.RFC3339, o.object.GetAnnotations()[changedAnnotation])
+	if err != nil {
+		return podread.BeforeCreation(pod, o.export, o.object.GetCreationTimestamp().Time)
 	}
-	return slices.ContainsFunc(listed.ownPods(), func(pod *corev1.Pod) bool { return usesSince(pod, o.export, since) })
+	return podread.BeforeWrite(pod, o.export, o.digestOf(o.object), changed)
 }
 
 // isAdmitted reports whether the RaftCluster is known to allow the export's namespace. Only such a namespace learns of

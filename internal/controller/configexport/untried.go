@@ -9,6 +9,7 @@ import (
 	corev1 "k8s.io/api/core/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/podread"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
@@ -254,7 +255,7 @@ func (g *group) podsPredateObject(o *observed) bool {
 	}
 	return slices.ContainsFunc(g.pods, func(pod corev1.Pod) bool {
 		stays := pod.DeletionTimestamp == nil && pod.Labels[v1.LabelTrial] == ""
-		return stays && usesSince(&pod, o.export, created)
+		return stays && podread.BeforeCreation(&pod, o.export, created)
 	})
 }
 

@@ -2,7 +2,6 @@ package configexport
 
 import (
 	"slices"
-	"time"
 
 	corev1 "k8s.io/api/core/v1"
 
@@ -84,22 +83,4 @@ func (o *observed) mayRunThirdCopy() bool {
 func (o *observed) copyLacksWorkload() bool {
 	isMissing := func(name v1.Workload) bool { return o.workloads[name].missing }
 	return o.export.Spec.CopyOf != "" && slices.ContainsFunc(o.export.Spec.Restart, isMissing)
-}
-
-// usesSince reports whether a pod uses an export's object, and may have read it before a time. An init container that
-// reads the object counts even after it has finished, because it doesn't run again when another container restarts.
-func usesSince(pod *corev1.Pod, export *v1.ConfigExport, t time.Time) bool {
-	hasEnded := pod.Status.Phase == corev1.PodSucceeded || pod.Status.Phase == corev1.PodFailed
-	if hasEnded || !trial.Uses(&pod.Spec, export) {
-		return false
-	}
-	runsSince := func(c corev1.ContainerStatus) bool {
-		return c.State.Running != nil && c.State.Running.StartedAt.Time.Before(t)
-	}
-	readBefore := func(c corev1.ContainerStatus) bool {
-		started := startTimeOf(c.State)
-		return !started.IsZero() && started.Before(t) && trial.InitContainerUses(&pod.Spec, c.Name, export)
-	}
-	return slices.ContainsFunc(pod.Status.ContainerStatuses, runsSince) ||
-		slices.ContainsFunc(pod.Status.InitContainerStatuses, readBefore)
 }

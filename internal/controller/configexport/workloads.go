@@ -15,6 +15,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/podread"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
 // workload is the observed state of one entry of spec.restart.
@@ -142,8 +144,7 @@ func readWorkload(ctx context.Context, live client.Reader, namespace string, nam
 // old content.
 func (w workload) findStalePod(ctx context.Context, live client.Reader, export *v1.ConfigExport) (string, error) {
 	labels, _ := w.selectorAndTemplate()
-	restarted := export.Status.RestartedTime
-	if w.digest != "" || labels == nil || restarted == nil {
+	if w.digest != "" || labels == nil || export.Status.RestartedTime == nil {
 		return "", nil
 	}
 	selector, err := metav1.LabelSelectorAsSelector(labels)
@@ -157,7 +158,7 @@ func (w workload) findStalePod(ctx context.Context, live client.Reader, export *
 	}
 	for i := range pods.Items {
 		pod := &pods.Items[i]
-		if pod.DeletionTimestamp == nil && usesSince(pod, export, restarted.Time) {
+		if pod.DeletionTimestamp == nil && trial.Uses(&pod.Spec, export) && podread.BeforeRestart(pod, export) {
 			return pod.Name, nil
 		}
 	}

@@ -24,11 +24,8 @@ type State int
 const (
 	// Absent means that the export has recorded no content for this template.
 	Absent State = iota
-	// Seeded means that the content came with a deploy, and may be newer than the stable release. Only a release that
-	// equals the original replaces it.
-	Seeded
-	// Following means that the copy follows each stable release.
-	Following
+	// Active means that the copy follows the channel, as far as AwaitsRelease and IgnoresCandidate allow.
+	Active
 	// Standby means that the workload names another template's copy, as in the middle of a deploy, or after
 	// kubectl rollout undo. The channel then changes nothing. A missing workload neither begins nor ends this state.
 	Standby
@@ -42,21 +39,22 @@ func Of(export *v1.ConfigExport) State {
 		return Absent
 	case status.Standby:
 		return Standby
-	case mayBeAhead(status):
-		return Seeded
 	}
-	return Following
+	return Active
 }
+
+// HasFirstContent reports whether the copy hasn't changed since it was seeded or adopted.
+func HasFirstContent(status *v1.ConfigExportStatus) bool { return status.Changes == 1 }
 
 // mayBeAhead reports whether the copy may be newer than the stable release. For a template's first content, that
 // holds even after its release, because an undo or a restore can make an older release stable again.
 func mayBeAhead(status *v1.ConfigExportStatus) bool {
-	return status.AwaitsRelease || (status.TemplateHash != "" && status.Changes == 1)
+	return status.AwaitsRelease || (status.TemplateHash != "" && HasFirstContent(status))
 }
 
 // HasUnreleasedTemplateSeed reports whether a template's copy has only had its seed, which no release has confirmed.
 func HasUnreleasedTemplateSeed(status *v1.ConfigExportStatus) bool {
-	return status.TemplateHash != "" && status.Changes == 1 && status.AwaitsRelease
+	return status.TemplateHash != "" && HasFirstContent(status) && status.AwaitsRelease
 }
 
 // Facts is what a reconcile has read about a copy.

@@ -22,7 +22,7 @@ func Key(export *v1.ConfigExport) string {
 // includes the count of changes. The UID makes the values of a re-created export differ from earlier ones.
 // So does spec.templateHash for each template's copy, whose count starts again.
 func Value(export *v1.ConfigExport, status *v1.ConfigExportStatus) string {
-	value := fmt.Sprintf("%d%s%.8s", status.Changes, contentPart(status), export.UID)
+	value := fmt.Sprintf("%d%s%.8s", status.Changes, contentPart(status.Digest), export.UID)
 	if export.Spec.TemplateHash == "" {
 		return value
 	}
@@ -53,16 +53,18 @@ const (
 // Deployment itself (annotations) and on its template. kubectl rollout undo reverts both. An apply can drop the
 // template's annotation, but never restores an older value.
 func StateOf(export *v1.ConfigExport, annotations map[string]string, template *corev1.PodTemplateSpec) State {
-	content := contentPart(&export.Status)
 	switch {
-	case strings.Contains(template.Annotations[Key(export)], content):
+	case IsFor(export, template.Annotations, export.Status.Digest):
 		return Current
-	case !Exists(export, template) && strings.Contains(annotations[Key(export)], content):
+	case !Exists(export, template) && IsFor(export, annotations, export.Status.Digest):
 		return Dropped
 	}
 	return Undone
 }
 
-func contentPart(status *v1.ConfigExportStatus) string {
-	return fmt.Sprintf("-%.16s-", status.Digest)
+// IsFor reports whether annotations record an export's restart for the content with the given digest.
+func IsFor(export *v1.ConfigExport, annotations map[string]string, digest string) bool {
+	return strings.Contains(annotations[Key(export)], contentPart(digest))
 }
+
+func contentPart(digest string) string { return fmt.Sprintf("-%.16s-", digest) }

@@ -17,7 +17,7 @@ const (
 	DeliveryBaking DeliveryState = "Baking"
 	// DeliveryComplete means that the pods were seen running the stable content.
 	DeliveryComplete DeliveryState = "Complete"
-	// DeliveryFailed means that the pods fail on content that had no trial.
+	// DeliveryFailed means that the pods fail now on content that had no trial, or their workload has left the copy.
 	DeliveryFailed DeliveryState = "Failed"
 	// DeliveryUnused means that no pod template refers to the copy.
 	DeliveryUnused DeliveryState = "Unused"
@@ -88,19 +88,20 @@ type ExportBake struct {
 	// +optional
 	UntilReady bool `json:"untilReady,omitempty"`
 
-	// startTime is when the pods began to work without a failure.
+	// startTime is when all new pods first worked.
 	// +optional
 	StartTime *metav1.Time `json:"startTime,omitempty"`
 
-	// failures counts the failures beyond the channel's tolerance.
+	// failures is no longer written. Version 0.9.0 counted failures here.
 	// +optional
 	Failures int32 `json:"failures,omitempty"`
 
-	// failure says why the bake has failed. It is set from the second failure on.
+	// failure says why the bake fails, and stalls the ConfigSet. It is set only once the update is over: all new pods
+	// have worked, Kubernetes has given up, or the workload has left the copy.
 	// +optional
 	Failure string `json:"failure,omitempty"`
 
-	// pods has the history of up to 256 pods.
+	// pods is no longer written. Version 0.9.0 kept the pods' histories here.
 	// +optional
 	// +listType=atomic
 	Pods []ExportPod `json:"pods,omitempty"`

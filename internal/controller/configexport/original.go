@@ -32,6 +32,13 @@ var watchedOriginals = configsync.WatchedKind{
 
 func (o *observed) hasCopyPerTemplate() bool { return o.export.Spec.TemplateHash != "" }
 
+// isNamedByOriginal reports whether the last deploy has given a workload this template's copy. kubectl apply leaves an
+// export behind once its workload no longer needs the original, but removes its annotation from that original.
+func (o *observed) isNamedByOriginal() bool {
+	annotation := v1.AnnotationTemplatePrefix + o.export.Name
+	return o.hasCopyPerTemplate() && o.original != nil && o.original.GetAnnotations()[annotation] != ""
+}
+
 // followOriginal reads the original, and lets its annotation override spec.templateHash for this reconcile.
 //
 // A deploy tool writes the original first, then the workload, and the export last, sometimes minutes apart. The

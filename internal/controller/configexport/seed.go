@@ -223,7 +223,7 @@ func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed, hasS
 	if err := r.driver.Report(ctx, o.export, after, &after.Status.SyncStatus, ready); err != nil {
 		return err
 	}
-	if d.status.SkippedTrial {
+	if configsync.IsUntried(&d.status) {
 		event := configsync.Reasonf("TrialSkipped", "%s", configsync.SkippedTrialWarning(after))
 		r.driver.Record(o.export, o.object, corev1.EventTypeWarning, event)
 	}

@@ -254,6 +254,33 @@ func TestDeliveryConditionWarnsOfSkippedTrials(t *testing.T) {
 	}
 }
 
+func TestDeliveryConditionCallsProvenContentTried(t *testing.T) {
+	export := deliveredExport()
+	export.Status.SkippedTrial = true
+	export.Status.Digest = "a"
+	export.Status.Delivery.Proven = []string{"a"}
+	got := stableDelivery(export).combineExports()
+	if strings.Contains(got.Message, "untried") {
+		t.Errorf("combineExports = %+v, want no warning", got)
+	}
+}
+
+func TestFailedBakeStallsOnlyAfterItsUpdate(t *testing.T) {
+	for failure, want := range map[string]string{"": v1.ConditionReconciling, "a pod fails": v1.ConditionStalled} {
+		export := deliveredExport()
+		export.Status.Delivery.State = v1.DeliveryFailed
+		export.Status.Delivery.Bake = &v1.ExportBake{Failure: failure}
+		d := stableDelivery(export)
+		set := new(v1.ConfigSet)
+		setDeliveryConditions(set, d.combineExports(), "", d.hasFailedBake())
+		for _, got := range set.Status.Conditions {
+			if got.Reason != v1.ReasonContentRejected || (got.Status == metav1.ConditionTrue) != (got.Type == want) {
+				t.Errorf("with the failure %q: got %+v, want ContentRejected, and only %s True", failure, got, want)
+			}
+		}
+	}
+}
+
 func TestFailureNamesKeptSeed(t *testing.T) {
 	set := &v1.ConfigSet{Spec: v1.ConfigSetSpec{WaitFor: "live"}}
 	for _, keepsSeed := range []bool{true, false} {

@@ -32,7 +32,15 @@ func DeployedTemplate(export *v1.ConfigExport, annotations map[string]string) st
 	return export.Spec.TemplateHash
 }
 
-// SkippedTrialWarning explains status.skippedTrial.
+// IsUntried reports whether an export's content has skipped its trial, and no bake or earlier delivery has proven it.
+func IsUntried(status *v1.ConfigExportStatus) bool {
+	record := status.Delivery
+	isProven := record != nil && slices.Contains(record.Proven, status.Digest) &&
+		!slices.Contains(record.Unproven, status.Digest)
+	return status.SkippedTrial && !isProven
+}
+
+// SkippedTrialWarning explains IsUntried.
 func SkippedTrialWarning(export *v1.ConfigExport) string {
 	return fmt.Sprintf("The current content of ConfigMap %s went out untried, because it came with another pod template. "+
 		"If that deploy changed no image, pod spec or Secret, look for a value that differs in each render.", export.Spec.CopyOf)

@@ -101,10 +101,9 @@ func podNamed(pods []Pod, name string) *Pod {
 	return nil
 }
 
-// logCommand returns the command that prints why a failed pod failed.
-func (d *decider) logCommand(p *Pod) string {
-	command := fmt.Sprintf("kubectl -n %s logs %s", d.in.Namespace, p.Name)
-	container := d.state.failedPod.container
+// logCommand returns the command that prints why a container of the pod failed. container is "" if that isn't known.
+func (p *Pod) logCommand(namespace, container string) string {
+	command := fmt.Sprintf("kubectl -n %s logs %s", namespace, p.Name)
 	runsAgain := slices.ContainsFunc(p.Exits, func(e Exit) bool { return e.Container == container && !e.Down })
 	switch {
 	case container == "":

@@ -1,0 +1,122 @@
+package configexport
+
+import (
+	"testing"
+	"time"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configsync"
+)
+
+// nameTemplate gives the original the annotation by which protect names the deployed template.
+func (f *copyFixture) nameTemplate(hash string) {
+	f.objects["ConfigMap/original"].SetAnnotations(map[string]string{v1.AnnotationTemplatePrefix + "web": hash})
+}
+
+func (f *copyFixture) expectStall(want bool) {
+	f.t.Helper()
+	open := f.export().Status.Delivery.Bake
+	f.require((open.Failure != "") == want, "status.delivery.bake.failure is "+open.Failure+", want the opposite")
+}
+
+func TestBakeShowsProgress(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.releasePair("b", "paired")
+	f.advance(bake)
+	f.expectDelivery(v1.DeliveryBaking, "new pods working, and 0 have worked for "+bake.String())
+	f.require(configsync.IsUntried(&f.export().Status), "want the content to be untried during its bake")
+	f.advance(2 * bake)
+	f.require(!configsync.IsUntried(&f.export().Status), "want the content to be proven after its bake")
+}
+
+func TestUndoInOpenBakeFails(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.releasePair("b", "paired")
+	f.nameTemplate("b")
+	f.pointPodsAt("web-a") // The deploy hasn't written the workload yet.
+	f.advance(bake)
+	f.expectDelivery(v1.DeliveryPending, "doesn't refer to the current copy")
+
+	f.pointPodsAt("web-b")
+	f.advance(2 * tick)
+	f.pointPodsAt("web-a")
+	f.advance(3 * bake)
+	f.expectDelivery(v1.DeliveryFailed, "has left the copy")
+	f.expectStall(true)
+
+	f.pointPodsAt("web-b")
+	f.advance(tick)
+	f.expectStall(false)
+	f.advance(3 * bake)
+	f.expectDelivery(v1.DeliveryComplete, "")
+}
+
+// kubectl apply leaves an export behind when a deploy removes the ConfigMap from its workload.
+func TestAbandonedBakeHoldsNoDeploy(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.releasePair("b", "crash")
+	f.nameTemplate("b")
+	f.advance(bake)
+	f.commit("crash")
+	f.pointPodsAt("web-a")
+	f.advance(bake)
+	f.expectDelivery(v1.DeliveryUnused, "")
+}
+
+func TestBakeLearnsNoLivenessLoop(t *testing.T) {
+	for hasProbe, wantHabits := range map[bool]int{true: 0, false: 1} {
+		f := newTemplateFixture(t)
+		f.releasePair("b", "paired")
+		f.advance(bake)
+		for _, pod := range all[*corev1.Pod](f.cluster) {
+			if hasProbe {
+				pod.Spec.Containers[0].LivenessProbe = new(corev1.Probe)
+			}
+			app := &pod.Status.ContainerStatuses[0]
+			pod.Spec.Containers[0].Name = app.Name
+			app.RestartCount = 2
+			app.State.Running.StartedAt.Time = f.now
+			app.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
+				StartedAt: metav1.NewTime(f.now.Add(-20 * time.Second)), FinishedAt: metav1.NewTime(f.now),
+			}
+		}
+		f.advance(20 * time.Second)
+		status := &f.export().Status
+		if len(status.Rollout.Habits) != wantHabits || (status.Delivery.State == v1.DeliveryFailed) != hasProbe {
+			t.Errorf("with a probe %t: the habits are %v and the state is %s, want %d habits, and Failed with a probe",
+				hasProbe, status.Rollout.Habits, status.Delivery.State, wantHabits)
+		}
+	}
+}
+
+func TestRollbackKeepsPodsOfTheLastRestart(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.rollOut("better")
+	changed, err := time.Parse(time.RFC3339, f.objects["ConfigMap/web-a"].GetAnnotations()[changedAnnotation])
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, pod := range all[*corev1.Pod](f.cluster) {
+		pod.CreationTimestamp.Time = changed
+		pod.Status.ContainerStatuses[0].State.Running.StartedAt.Time = changed.Add(time.Second)
+	}
+	restarts := f.count("Restarted")
+	f.deployPair("b", "better")
+	f.sync() // The update stalls before it replaces a pod.
+	f.deployPair("a", "better")
+	f.advance(2 * bake)
+	f.expectCount("Restarted", restarts)
+	f.expectCount("TrialSkipped", 0)
+}
+
+func TestRollbackToProvenContentIsNotUntried(t *testing.T) {
+	f := newTemplateFixture(t)
+	f.releasePair("b", "paired")
+	f.advance(3 * bake)
+	f.releasePair("a", "good")
+	f.advance(bake)
+	f.expectCount("TrialSkipped", 1)
+}

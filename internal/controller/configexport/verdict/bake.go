@@ -1,0 +1,106 @@
+package verdict
+
+import (
+	"cmp"
+	"slices"
+	"strings"
+	"time"
+
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
+)
+
+// bakeCheck is the result of looking at the pods of an open bake.
+type bakeCheck struct {
+	// failure says why they fail now, or is "". progress describes a workload that hasn't passed.
+	failure, progress string
+}
+
+// checkBake updates record.Bake, and clears it once the pods have passed. podsRun is set once the workloads have
+// replaced their pods.
+//
+// Bake.Failure stalls the ConfigSet, so it is set only once the update is over: all new pods have worked, or
+// Kubernetes has given up. Clearing it when pods recover would be too late, because Helm ends at that very moment.
+func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bakeCheck) {
+	last := *record.Bake
+	record.Bake = &v1.ExportBake{Digest: last.Digest, UntilReady: last.UntilReady}
+	switch {
+	case e.IsUnused && e.IsDeployed && !e.WasOnStandby:
+		record.Bake.Failure = "The workload has left the copy before its bake ended, as after kubectl rollout undo."
+		return check
+	case e.IsUnused:
+		record.Bake.Failure = last.Failure
+		return check
+	case !e.newPodsGetContent():
+		return check // Pods that may run other content prove nothing.
+	case last.UntilReady && podsRun:
+		record.Bake = nil
+		return check
+	}
+	in := trial.BakeInput{Bake: last, Policy: e.Policy, Namespace: e.Namespace, Now: e.Now}
+	if e.Status.Rollout != nil {
+		in.Habits = e.Status.Rollout.Habits
+	}
+	unjudged := func(w Workload) bool { return !w.canBake() || w.Observed == nil }
+	judged := slices.DeleteFunc(slices.Clone(e.Workloads), unjudged)
+	haveWorked := podsRun && len(judged) > 0
+	hasPassed := haveWorked
+	isGivenUp := false
+	for _, w := range judged {
+		result := trial.BakeUntried(w.Observed, in)
+		check.failure = cmp.Or(check.failure, result.Failure)
+		haveWorked = haveWorked && result.HaveWorked
+		isGivenUp = isGivenUp || w.Observed.HasMissedDeadline
+		if !result.HasPassed || w.StalePod != "" {
+			hasPassed = false
+			check.progress = result.Progress
+		}
+	}
+	if hasPassed {
+		markProven(record)
+		return bakeCheck{}
+	}
+	if haveWorked {
+		record.Bake.StartTime = cmp.Or(last.StartTime, &metav1.Time{Time: e.Now.Truncate(time.Second)})
+	}
+	if haveWorked || isGivenUp {
+		record.Bake.Failure = check.failure
+	}
+	return check
+}
+
+// stateOfUnusedBake is stateOf for an open bake whose copy was deployed, but is in no pod template. Either the deploy
+// hasn't written the workload yet, or the workload has left the copy.
+func stateOfUnusedBake(record *v1.ExportDelivery, pods podCheck) (v1.DeliveryState, string) {
+	if record.Bake.Failure == "" {
+		return v1.DeliveryPending, strings.Join(pods.warnings, " ")
+	}
+	return v1.DeliveryFailed, record.Bake.Failure + " " + strings.Join(pods.warnings, " ") + " Deploy a fix, or roll back."
+}
+
+// describeBake explains a running bake, and anything that keeps it from ending.
+func (e *Evidence) describeBake(record *v1.ExportDelivery, check bakeCheck) string {
+	message := describeOrigin(record) + " The pods must work for a whole bake. "
+	if e.Policy == nil {
+		return message + "That can't end until the store answers."
+	}
+	for _, w := range e.Workloads {
+		if w.Observed != nil && w.Observed.IsBlocked(e.Now) {
+			return message + check.progress + " " + w.Observed.DescribeUpdate(e.Now)
+		}
+	}
+	return message + check.progress
+}
+
+// describeOrigin says what is known about the content of a bake.
+func describeOrigin(record *v1.ExportDelivery) string {
+	switch {
+	case wasWithdrawn(record):
+		return "This change had been withdrawn before, but it reached the pods untried with a new pod template."
+	case record.Bake.UntilReady && slices.Contains(record.Proven, record.Digest):
+		return "These values have worked before."
+	}
+	return "The change went out untried with a new pod template."
+}

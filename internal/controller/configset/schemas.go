@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -77,6 +78,7 @@ func (o *observed) planSchemas(ctx context.Context, s *configsync.Store) error {
 	declared, err := exchange.DeclareSchemas(o.set.Spec.Prefix, o.set.Spec.Schemas)
 	if err != nil {
 		o.dataFailure = configsync.Reasonf(v1.ReasonDataInvalid, "%v.", err)
+		o.isSpecInvalid = true
 	}
 	for _, schema := range declared {
 		err := o.planDeclaredSchema(ctx, s, schema)
@@ -165,7 +167,7 @@ func (o *observed) planDeclaredSchema(ctx context.Context, s *configsync.Store, 
 		// The store has validated the values that it has.
 		keys = slices.DeleteFunc(keys, func(key string) bool { return o.upToDate[key] })
 		if len(keys) > 0 {
-			o.dataFailure = o.validate(ctx, schema, keys)
+			o.dataFailure, o.isSpecInvalid = o.validate(ctx, schema, keys)
 		}
 		return nil
 	}
@@ -175,7 +177,7 @@ func (o *observed) planDeclaredSchema(ctx context.Context, s *configsync.Store, 
 		change.isForeign = change.stored != nil
 	}
 	change.wanted = schema.Document
-	o.dataFailure = o.validate(ctx, schema, keys)
+	o.dataFailure, o.isSpecInvalid = o.validate(ctx, schema, keys)
 	if o.dataFailure.Reason == "" {
 		change.warnings = schema.Warnings()
 	}
@@ -200,18 +202,19 @@ func (o *observed) keysUnder(prefix string) []string {
 	return slices.Sorted(slices.Values(o.declaredUnder([]string{prefix})))
 }
 
-// validate returns why a schema doesn't accept the declared values of keys, or the zero value.
+// validate returns why a schema doesn't accept the declared values of keys, or the zero value. isInSpec is
+// set if the cause is the schema itself or an inline value, and not a ConfigMap or Secret.
 func (o *observed) validate(
 	ctx context.Context, schema exchange.DeclaredSchema, keys []string,
-) configsync.ConditionReason {
+) (_ configsync.ConditionReason, isInSpec bool) {
 	compiled, err := schema.Compile()
 	if err != nil {
-		return configsync.Reasonf(v1.ReasonDataInvalid, "%v.", err)
+		return configsync.Reasonf(v1.ReasonDataInvalid, "%v.", err), true
 	}
 	for _, key := range keys {
 		if ctx.Err() != nil {
 			return configsync.Reasonf(v1.ReasonTooLarge,
-				"Validating the values takes over %v. Simplify spec.schemas, or split the prefix.", planTimeout)
+				"Validating the values takes over %v. Simplify spec.schemas, or split the prefix.", planTimeout), false
 		}
 		put := o.declared[key]
 		err := exchange.ValidateDeclared(compiled, document.Part{Key: key, MediaType: put.Type, Value: put.Value})
@@ -225,9 +228,17 @@ func (o *observed) validate(
 		}
 		return o.explainTxnError(configsync.Reasonf(v1.ReasonSchemaViolation,
 			"Key %q fails spec.schemas[%q] at %q: %s. Correct the value or the schema.",
-			key, schema.Name, violation.InstancePointer, violation.Message))
+			key, schema.Name, violation.InstancePointer, violation.Message)), o.isInline(key)
 	}
-	return configsync.ConditionReason{}
+	return configsync.ConditionReason{}, false
+}
+
+// isInline reports whether spec.data or spec.binaryData declares a key.
+func (o *observed) isInline(key string) bool {
+	name := strings.TrimPrefix(key, o.set.Spec.Prefix)
+	_, isText := o.set.Spec.Data[name]
+	_, isBinary := o.set.Spec.BinaryData[name]
+	return isText || isBinary
 }
 
 // hasSchemas reports whether the store is known to have the schemas with these digests, below a ConfigSet's prefix,

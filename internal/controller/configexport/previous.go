@@ -17,9 +17,7 @@ import (
 //   - It is filled before the export's own object changes, so the old content is never lost.
 //   - It is emptied before the status forgets it, so no values are left behind.
 //
-// The operator has no permission to delete it, so the empty object stays until its export is deleted. The status
-// can't hold that content, which may be sensitive or large. After an edit during an update, a rollback returns to
-// that update's content.
+// The old content isn't saved in the export's status, because it may be sensitive or large.
 
 // previousName returns the name of the object with the old content. It includes the UID, so that a re-created
 // export doesn't find its predecessor's object.
@@ -62,7 +60,7 @@ func (o *observed) needsPrevious(next *v1.ConfigExportStatus) bool {
 }
 
 // savePrevious saves the current content of the export's object, if the status asks for that and it isn't saved
-// yet.
+// yet. If the export is edited during an update, the object has that update's content, and a rollback returns to it.
 func (r *reconciler) savePrevious(ctx context.Context, o *observed, d *delivery) error {
 	if !d.delivers || !o.needsPrevious(&d.status) || o.hasSavedPrevious() {
 		return nil
@@ -84,7 +82,8 @@ func (r *reconciler) savePrevious(ctx context.Context, o *observed, d *delivery)
 	return r.createOrPatch(ctx, o.previous, object)
 }
 
-// clearPrevious drops old content that the export no longer needs.
+// clearPrevious drops old content that the export no longer needs. The operator has no permission to delete the
+// previous object, so that stays, empty, until its export is deleted.
 func (r *reconciler) clearPrevious(ctx context.Context, o *observed, d *delivery) error {
 	if !o.hasSavedPrevious() || o.needsPrevious(&d.status) {
 		return nil

@@ -107,6 +107,9 @@ func decideKeys(o *observed) decision {
 
 // decideClaim decides whether a ConfigSet takes ownership of a prefix that no other ConfigSet keeps from it. It
 // writes no key: the next reconcile does, once the status has recorded the claim.
+//
+// The first ConfigSet that may write gets the prefix, and not the oldest. Otherwise a ConfigSet without permission
+// could block all others.
 func decideClaim(o *observed) decision {
 	if len(o.foreign) > 0 {
 		return decision{ready: keysInTheWay(o.foreign)}

@@ -17,12 +17,6 @@ import (
 //
 // A ConfigSet owns its prefix while its status.clusterID is the store's ID, o.clusterID. o.set is the ConfigSet
 // that is being reconciled.
-//
-// The first ConfigSet that is allowed to write owns a prefix. If the oldest did, a forbidden resource could block
-// others. The prefix is immutable and empty data is refused, so a typo can't empty a prefix.
-//
-// A ConfigSet never deletes the keys of another that still declares the prefix; otherwise it could delete the
-// owner's keys after a restore. A paused ConfigSet is not replaced, so an emergency edit survives a rename.
 
 func isOlder(a, b *v1.ConfigSet) bool {
 	return cmp.Or(a.CreationTimestamp.Compare(b.CreationTimestamp.Time), cmp.Compare(a.UID, b.UID)) < 0
@@ -43,7 +37,7 @@ func replaces(next, old *v1.ConfigSet) bool {
 		return false
 	}
 	if old.Spec.ReconcilePolicy == v1.ReconcilePaused {
-		return false // A paused ConfigSet can't be replaced.
+		return false // A successor would overwrite the emergency edit for which old was paused.
 	}
 	if old.Spec.Replaces == next.Name {
 		return isOlder(old, next) // The two name each other, so the newer one is the successor.
@@ -115,7 +109,7 @@ func (o *observed) replacesOwnerOf(key string) bool {
 }
 
 // isAbandoned reports whether a ConfigSet of o.set's Kubernetes namespace wrote a key, and is gone or no longer
-// competes with o.set.
+// competes with o.set. A restore drops the owner's status, so without this check o.set could delete the owner's keys.
 func (o *observed) isAbandoned(e *store.Entry) bool {
 	author, byConfigSet := o.authorConfigSet(e)
 	if !byConfigSet {

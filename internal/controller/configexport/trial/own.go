@@ -18,12 +18,10 @@ import (
 //
 // The phases are those of any candidate. This file adds what the channel does in a rollout: it makes the offer,
 // times the last bake, and retries after a rejection.
-//
-// The update waits 20 s for a rollout of the same commit's keys, or a workload without a trial would get half a
-// commit. The export uses the default number of retries, because spec.retries is not in the store.
 
 // rolloutGracePeriod is how long the workloads' update waits for a rollout to start, in case new keys were
-// deployed together with the edit.
+// deployed together with the edit. Without that wait, a workload that has no trial pod would restart with the edited
+// spec and the old keys, a combination that nobody wrote.
 const rolloutGracePeriod = 20 * time.Second
 
 // isUntried reports whether an export's wanted content differs from the content that it treats as stable.
@@ -124,7 +122,7 @@ func (g *group) withdrawalOf(own *v1.ExportOwnTrial) *retry.Withdrawal {
 		Cause:         store.WithdrawalCause(own.Cause),
 		Time:          own.RejectedTime.Time,
 		Retries:       own.Retries,
-		Limit:         retry.DefaultLimit,
+		Limit:         retry.DefaultLimit, // The store doesn't have the ConfigChannel's spec.retries.
 		NewOutage:     g.recorded.outage.isConfirmed() && !own.TriedInOutage,
 		WorkloadFails: g.recorded.outage.isConfirmed(),
 		OutageRetries: own.OutageRetries,

@@ -116,8 +116,8 @@ func (d *decider) failsOnStable(w *Workload) bool {
 // stableHealthOf evaluates w's pods on the stable content. One unhealthy pod among working pods doesn't fail the
 // workload.
 //
-// A plain Deployment's restart may fix such a pod by luck. To match that, the operator would have to restart a
-// workload for one unhealthy pod, or skip a trial for it.
+// If one such pod did fail the workload, the workload would get a rescue: any candidate would reach its working pods
+// after a shortened trial.
 func (d *decider) stableHealthOf(w *Workload) stableHealth {
 	criteria := d.criteriaFor(w)
 	criteria.baselineExits = criteria.baselineExits.merge(d.likelyBaselineExits(w))

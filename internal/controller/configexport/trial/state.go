@@ -9,8 +9,7 @@ import (
 )
 
 // groupState is what a group carries from one decision to the next. status.go stores it in status.rollout. Its
-// parts are grouped by how long they last. A zero time means that the event hasn't happened. The resource's fields
-// stay flat, because released operators wrote them.
+// parts are grouped by how long they last. A zero time means that the event hasn't happened.
 type groupState struct {
 	// Only the functions in transitions.go change the phase, and reset the parts that belong to it.
 	phase phase

@@ -10,6 +10,7 @@ import (
 )
 
 // record is one export's decoded status.rollout. A new field of the resource needs a line in decode and in encode.
+// The resource's fields stay flat, unlike those of groupState, because released operators wrote them that way.
 type record struct {
 	groupState
 	// digest is the digest of this export's candidate.

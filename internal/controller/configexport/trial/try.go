@@ -8,9 +8,6 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// A trial that failed together with its Deployment starts again once the Deployment works. Its restart count would
-// otherwise blame the change for a past outage.
-
 // maxBackOff is how long a trial pod may stay in crash back-off while its workload is down too. The trial is
 // then replaced, because a new pod starts at once.
 const maxBackOff = 30 * time.Second
@@ -36,7 +33,9 @@ const (
 	trialWorse
 	// trialInconclusive means that the trial has failed, and the stable content isn't known to work.
 	trialInconclusive
-	// trialNeedsRestart means that the trial was inconclusive, and a new pod could show more.
+	// trialNeedsRestart means that the trial was inconclusive, and a new pod could show more. For example, the
+	// trial failed together with its Deployment, which works again. The old pod's restart count would blame the
+	// candidate for that outage.
 	trialNeedsRestart
 )
 

@@ -12,15 +12,15 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// This file makes the writes of a reconcile. A group is a set of ConfigExports, its members, that roll out
-// changes together, and next[i] is the decision for g.members[i]. A trial runs new content in extra (canary)
+// This file makes the writes of a reconcile. A group is a set of ConfigExports that roll out
+// changes together, and next[i] is the decision for g.exports[i]. A trial runs new content in extra (canary)
 // pods, and a verdict tells the store whether an export's pods work.
 
 // act executes a group's decisions. It writes all statuses before it sends verdicts or changes trials, so an
-// operator that dies in between resumes the same plan. It returns the first member's Ready reason, and the time
+// operator that dies in between resumes the same plan. It returns the first export's Ready reason, and the time
 // until the next reconcile.
 func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason string, wait time.Duration, _ error) {
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		// An export that no longer takes part in rollouts says so to its channel first.
 		if next[i].rollout.leavesChannel {
 			r.readers.leave(ctx, o.key())
@@ -36,7 +36,7 @@ func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 	r.restartWorkloads(ctx, g, next)
 
 	wait = never
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		next[i].withdrawal = r.link(o).readWithdrawal(ctx, o, &next[i].rollout)
 		report := buildReport(g, o, &next[i])
 		next[i].state = deliveryState(&report.status)
@@ -57,7 +57,7 @@ func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 
 	outdated := r.sendVerdicts(ctx, g, next)
 	var failures error
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		failures = errors.Join(failures, r.cleanUp(ctx, g, o, &next[i].rollout), r.deleteAbandonedPods(ctx, o))
 	}
 	requeueSoon, err := r.followPlan(ctx, g, next, outdated)
@@ -68,13 +68,13 @@ func (r *reconciler) act(ctx context.Context, g *group, next []decision) (reason
 	return reason, wait, errors.Join(failures, err)
 }
 
-// saveOldContents saves the content that each member had before its spec was edited, or before it took over an
+// saveOldContents saves the content that each export had before its spec was edited, or before it took over an
 // existing ConfigMap or Secret. A rollback needs that content, and the store may have no release with it.
 //
-// A conflict is returned, so that the reconcile is repeated. After any other failure, no member's content
+// A conflict is returned, so that the reconcile is repeated. After any other failure, no export's content
 // changes, and each reports the error.
 func (r *reconciler) saveOldContents(ctx context.Context, g *group, next []decision) error {
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		err := r.savePrevious(ctx, o, &next[i].delivery)
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 			return err
@@ -84,17 +84,17 @@ func (r *reconciler) saveOldContents(ctx context.Context, g *group, next []decis
 		}
 		condition := configsync.Reasonf(o.target().refusedReason, "The operator can't keep the old content in %s %s: %v",
 			o.target().kind, o.previousName(), err)
-		for j, member := range g.members {
-			next[j].delivery = blockedDelivery(member, condition)
+		for j, other := range g.exports {
+			next[j].delivery = blockedDelivery(other, condition)
 		}
 	}
 	return nil
 }
 
-// writeObjects writes each member's ConfigMap or Secret, and then drops saved content that is no longer needed.
-// If a write fails, it replaces that member's delivery with one that reports the error.
+// writeObjects writes each export's ConfigMap or Secret, and then drops saved content that is no longer needed.
+// If a write fails, it replaces that export's delivery with one that reports the error.
 func (r *reconciler) writeObjects(ctx context.Context, g *group, next []decision) error {
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		err := r.createOrPatch(ctx, o.object, next[i].delivery.object)
 		if apierrors.IsConflict(err) || apierrors.IsAlreadyExists(err) {
 			return err // Another client wrote the object. The next reconcile reads it again.
@@ -103,7 +103,7 @@ func (r *reconciler) writeObjects(ctx context.Context, g *group, next []decision
 			next[i].delivery = blockedDelivery(o, configsync.Reasonf(o.target().refusedReason, "%v", err))
 		}
 	}
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		if err := r.clearPrevious(ctx, o, &next[i].delivery); err != nil {
 			return fmt.Errorf("empty %s: %w", o.previousName(), err)
 		}

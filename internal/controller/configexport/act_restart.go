@@ -14,9 +14,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// This file patches the workloads of a group's members, which are ConfigExports that roll out changes together.
+// This file patches the workloads of a group, which is a set of ConfigExports that roll out changes together.
 // A new annotation on the pod template restarts a workload, and a label records the digest of the content that
-// it runs. next[i] is the decision for g.members[i].
+// it runs. next[i] is the decision for g.exports[i].
 
 // watchedField is the JSON fragment for the label by which the operator watches a workload.
 const watchedField = `"` + v1.LabelWatched + `":"true"`
@@ -26,11 +26,11 @@ func labelField(o *observed, d *delivery) string {
 	return fmt.Sprintf("%q:%q", v1.LabelDigestPrefix+o.export.Name, digestLabel(&d.status))
 }
 
-// labelWorkloads labels the workloads that need no restart, each once for all members. An error becomes the
-// member's Ready condition.
+// labelWorkloads labels the workloads that need no restart, each once for all exports. An error becomes the
+// export's Ready condition.
 func (r *reconciler) labelWorkloads(ctx context.Context, g *group, next []decision) {
 	results := map[v1.Workload]error{}
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		d := &next[i].delivery
 		for _, name := range d.toLabel {
 			if _, done := results[name]; !done {
@@ -43,10 +43,10 @@ func (r *reconciler) labelWorkloads(ctx context.Context, g *group, next []decisi
 	}
 }
 
-// labelPatch returns the merge patch with the digest label of each member that labels a workload.
+// labelPatch returns the merge patch with the digest label of each export that labels a workload.
 func labelPatch(g *group, next []decision, name v1.Workload) string {
 	labels := []string{watchedField}
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		if d := &next[i].delivery; slices.Contains(d.toLabel, name) {
 			labels = append(labels, labelField(o, d))
 		}
@@ -54,10 +54,10 @@ func labelPatch(g *group, next []decision, name v1.Workload) string {
 	return fmt.Sprintf(`{"metadata":{"labels":{%s}}}`, strings.Join(labels, ","))
 }
 
-// restartWorkloads restarts each workload once for all members. A failed restart stays pending.
+// restartWorkloads restarts each workload once for all exports. A failed restart stays pending.
 func (r *reconciler) restartWorkloads(ctx context.Context, g *group, next []decision) {
 	results := map[v1.Workload]error{}
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		d := &next[i].delivery
 		for _, name := range d.toRestart {
 			w := o.workloads[name]
@@ -77,11 +77,11 @@ func (r *reconciler) restartWorkloads(ctx context.Context, g *group, next []deci
 }
 
 // restartPatch returns the merge patch that restarts a workload. It has the digest label and the restart
-// annotation of each member that needs the restart.
+// annotation of each export that needs the restart.
 func restartPatch(g *group, next []decision, name v1.Workload) string {
 	labels := []string{watchedField}
 	var restartAnnotations []string
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		if d := &next[i].delivery; slices.Contains(d.toRestart, name) {
 			labels = append(labels, labelField(o, d))
 			restartAnnotations = append(restartAnnotations,

@@ -18,14 +18,14 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 )
 
-// This file carries out the plan of package trial for a group's members, which are ConfigExports that roll out
+// This file carries out the plan of package trial for a group, which is a set of ConfigExports that roll out
 // changes together. A trial is a ReplicaSet of extra (canary) pods that read a copy of the candidate, the new
 // content. A verdict is an export's report to its channel in the store on whether the pods work.
 
-// sendVerdicts records an event for each active member's new phase, and reports its verdict to the channel.
+// sendVerdicts records an event for each active export's new phase, and reports its verdict to the channel.
 // outdated is set if a reply differs from the reply on which the plan was based.
 func (r *reconciler) sendVerdicts(ctx context.Context, g *group, next []decision) (outdated bool) {
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		d := &next[i].rollout
 		if d.mode != rolloutOn {
 			continue
@@ -53,12 +53,12 @@ func (r *reconciler) cleanUp(ctx context.Context, g *group, o *observed, d *roll
 func (r *reconciler) followPlan(
 	ctx context.Context, g *group, next []decision, outdated bool,
 ) (requeueSoon bool, _ error) {
-	// All members that follow the rollout have the same plan, and the first of them owns the trials.
+	// All exports that follow the rollout have the same plan, and the first of them owns the trials.
 	first := slices.IndexFunc(next, func(d decision) bool { return d.rollout.mode == rolloutOn })
 	if first < 0 {
 		return false, nil
 	}
-	owner := g.members[first]
+	owner := g.exports[first]
 	d := &next[first].rollout
 	err := r.deleteStuck(ctx, owner, g.pods, d.plan.Stuck)
 	if !d.leavesChannel && !outdated {

@@ -19,18 +19,18 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// ConfigExports with spec.rollout that share a channel and a workload form a group, and are its members. Any
-// other export is a group of one. The reconcile of the first member, by name, handles the whole group.
+// ConfigExports with spec.rollout that share a channel and a workload form a group. Any other
+// export is a group of one. The reconcile of the first export, by name, handles the whole group.
 
 // settleTime lets a burst of writes end, or a ConfigSet revert a manual change,
 // before the export reads. Either would otherwise cause extra restarts.
 const settleTime = 250 * time.Millisecond
 
 // reconcileTimeout returns the time limit for the reconcile of a group. A reconcile makes about a dozen requests
-// for each member, one after another, and writes nothing before its last read. With a fixed limit, a large group on
+// for each export, one after another, and writes nothing before its last read. With a fixed limit, a large group on
 // a slow API server would never get its objects.
-func reconcileTimeout(members int) time.Duration {
-	return 30*time.Second + time.Duration(members-1)*5*time.Second
+func reconcileTimeout(groupSize int) time.Duration {
+	return 30*time.Second + time.Duration(groupSize-1)*5*time.Second
 }
 
 // Setup adds the ConfigExport controller to a manager. mayRestart enables spec.restart and spec.rollout.
@@ -79,11 +79,11 @@ type controller struct {
 // reconciler holds the clients for one reconcile of a group of exports. Its observations go into a group.
 //
 // One reconcile serves a whole group, because separate reconciles couldn't order their writes. The operator reads
-// the offered release for all members, so groups also work at a feature level that lacks them.
+// the offered release for all exports, so groups also work at a feature level that lacks them.
 type reconciler struct {
 	driver  *configsync.Driver
 	readers *readers
-	// links has each member's link, by its name.
+	// links has each export's link, by its name.
 	links map[string]*storeLink
 	// idle is set if the reconcile has left nothing to wait for.
 	idle bool
@@ -105,8 +105,8 @@ func (r *reconciler) link(o *observed) *storeLink { return r.links[o.export.Name
 // never is the time until the next reconcile if only an event needs one.
 const never = time.Duration(1<<63 - 1)
 
-// reconcile reconciles an export's whole group if the export is its first member. Otherwise, it enqueues the
-// first member.
+// reconcile reconciles an export's whole group if the export is the group's first. Otherwise, it enqueues the
+// first export.
 func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key client.ObjectKey) (string, error) {
 	export := new(v1.ConfigExport)
 	// Until the group's size is known, the export has the time limit of a group of one.
@@ -131,7 +131,7 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	}
 	if names[0] != key.Name {
 		d.Enqueue(client.ObjectKey{Namespace: key.Namespace, Name: names[0]}, groupReconcileDelay(export, d.Period))
-		c.makeMemberIdle(d, export, names)
+		c.makeExportIdle(d, export, names)
 		return recordedReason(export), nil
 	}
 	locked := c.locks.tryLock(key.Namespace, names)
@@ -150,8 +150,8 @@ func (c *controller) reconcile(ctx context.Context, d *configsync.Driver, key cl
 	return c.reconcileGroup(ctx, d, key, g, exports)
 }
 
-// reconcileGroup makes exports the members of g, syncs them, and schedules the next reconcile of key, the first
-// member. The caller holds the exports' locks.
+// reconcileGroup adds exports to g, syncs them, and schedules the next reconcile of key, the first
+// export. The caller holds the exports' locks.
 func (c *controller) reconcileGroup(
 	ctx context.Context, d *configsync.Driver, key client.ObjectKey, g *group, exports []v1.ConfigExport,
 ) (string, error) {
@@ -160,7 +160,7 @@ func (c *controller) reconcileGroup(
 	for i := range exports {
 		o := &observed{export: &exports[i], now: now, mayRestart: c.mayRestart, period: d.Period}
 		r.links[o.export.Name] = &storeLink{source: r.openStore(ctx, o)}
-		g.members = append(g.members, o)
+		g.exports = append(g.exports, o)
 	}
 	reason, wait, err := r.sync(ctx, g)
 	// An idle group replaces its polling with a cheaper check; see idle.go.
@@ -190,7 +190,7 @@ func (c *controller) forget(ctx context.Context, d *configsync.Driver, key clien
 	c.readers.leaveDeleted(ctx, key)
 }
 
-// groupReconcileDelay returns how soon a member needs its group's reconcile. An edit is urgent, and so is an
+// groupReconcileDelay returns how soon an export needs its group's reconcile. An edit is urgent, and so is an
 // original that may name a new pod template.
 func groupReconcileDelay(export *v1.ConfigExport, period time.Duration) time.Duration {
 	if export.Status.ObservedGeneration != export.Generation || export.Spec.TemplateHash != "" {
@@ -211,7 +211,7 @@ func recordedReason(export *v1.ConfigExport) string {
 	return v1.ReasonSyncing
 }
 
-// sync observes, decides and acts for a group. It returns the first member's Ready reason, and the time until
+// sync observes, decides and acts for a group. It returns the first export's Ready reason, and the time until
 // the next reconcile.
 func (r *reconciler) sync(ctx context.Context, g *group) (reason string, wait time.Duration, _ error) {
 	seeded, err := r.observeOrSeed(ctx, g)
@@ -230,7 +230,7 @@ func (r *reconciler) sync(ctx context.Context, g *group) (reason string, wait ti
 	// The group can't go idle if act has left work for the next reconcile, which act signals by a wait of
 	// settleTime or less. But if the polling period is itself that short, a wait of one period is an ordinary
 	// poll.
-	requeuesSoon := wait <= settleTime && wait < g.members[0].period
+	requeuesSoon := wait <= settleTime && wait < g.exports[0].period
 	synced := err == nil && reason == v1.ReasonSynced
 	r.idle = synced && !requeuesSoon && groupCanIdle(g, next)
 	return reason, wait, err

@@ -11,7 +11,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
-// This file decides what each ConfigExport of a group (a member) writes to its ConfigMap or Secret (its object).
+// This file decides what each ConfigExport of a group writes to its ConfigMap or Secret (its object).
 // The stable content is what the export's spec selects, and the candidate is the content of a release that its
 // channel is rolling out. A trial runs the candidate in extra (canary) pods before the workloads get it.
 
@@ -24,10 +24,10 @@ type decision struct {
 	state      v1.DeliveryState
 }
 
-// decide chooses the content for each member's object, and how it reaches the workloads. It does no I/O.
+// decide chooses the content for each export's object, and how it reaches the workloads. It does no I/O.
 func decide(g *group) []decision {
 	var plan trial.Plan
-	if g.unreadMember() == nil && len(g.active()) > 0 {
+	if g.unreadExport() == nil && len(g.active()) > 0 {
 		in := g.trialInput()
 		plan = trial.Decide(in)
 		if g.checkPlan != nil {
@@ -35,7 +35,7 @@ func decide(g *group) []decision {
 		}
 	}
 	var all []decision
-	for _, o := range g.members {
+	for _, o := range g.exports {
 		rollout := decideRollout(g, o, &plan)
 		d := decideDelivery(o, g.chooseContent(o, &rollout))
 		o.recordCopyState(&d)
@@ -44,8 +44,8 @@ func decide(g *group) []decision {
 		o.recordEdits(&d)
 		all = append(all, decision{delivery: d, rollout: rollout})
 	}
-	// If a member's content changes in this reconcile, its restarts are due only in the next one. The other
-	// members then wait too.
+	// If an export's content changes in this reconcile, its restarts are due only in the next one. The other
+	// exports then wait too.
 	if slices.ContainsFunc(all, func(d decision) bool { return d.rollout.mode == rolloutOn && d.delivery.changed }) {
 		deferRestarts(g, all)
 	}
@@ -64,19 +64,19 @@ type contentChoice struct {
 	restartGap time.Duration
 }
 
-// chooseContent picks the stable content, the candidate or the saved old content for a member's object.
+// chooseContent picks the stable content, the candidate or the saved old content for an export's object.
 func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoice {
 	switch rollout.mode {
 	case rolloutOff:
 		return contentChoice{readResult: o.stable, restartGap: o.period}
 	case rolloutFrozen:
-		// A choice with a failure leaves the object unchanged. Report this member's failed read, or else the one
+		// A choice with a failure leaves the object unchanged. Report this export's failed read, or else the one
 		// that holds up the group.
-		return contentChoice{readResult: readResult{failure: cmp.Or(o.readFailure(), g.unreadMember().readFailure())}}
+		return contentChoice{readResult: readResult{failure: cmp.Or(o.readFailure(), g.unreadExport().readFailure())}}
 	}
 	// There is no restartGap, because a rollback must not wait.
 	c := contentChoice{readResult: o.stable, hold: g.chooseHold(o)}
-	// The plan gives the workloads the candidate, and the candidate changes this member's content.
+	// The plan gives the workloads the candidate, and the candidate changes this export's content.
 	if rollout.plan.ShareCandidate && rollout.exportPlan.Changed {
 		c.readResult = o.candidateOf(&rollout.exportPlan.Status)
 		return c
@@ -95,7 +95,7 @@ func (g *group) chooseContent(o *observed, rollout *rolloutDecision) contentChoi
 // deferRestarts postpones all of a group's restarts to the next reconcile. A workload that uses several of the
 // group's objects then restarts once, after all of them have changed.
 func deferRestarts(g *group, all []decision) {
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		if d := &all[i].delivery; len(d.toRestart) > 0 {
 			d.status.PendingRestarts = d.toRestart
 			d.toRestart = nil

@@ -31,7 +31,7 @@ type singleExport struct {
 	group group
 }
 
-func decideAlone(o *observed) decision { return decide(&group{members: []*observed{o}})[0] }
+func decideAlone(o *observed) decision { return decide(&group{exports: []*observed{o}})[0] }
 
 type edit func(*singleExport)
 
@@ -45,7 +45,7 @@ func readingOf(value string) readResult {
 func (edits given) observed() *singleExport {
 	o := new(singleExport)
 	o.observed = &observed{level: 6, stable: readingOf("old"), now: time.Unix(1e9, 0), mayRestart: true, period: period}
-	o.group.members = []*observed{o.observed}
+	o.group.exports = []*observed{o.observed}
 	o.export = &v1.ConfigExport{
 		ObjectMeta: metav1.ObjectMeta{Namespace: "pay", Name: "web", UID: "1"},
 		Spec: v1.ConfigExportSpec{

@@ -1,7 +1,7 @@
 // Package configexport keeps a ConfigMap or Secret equal to a prefix of a store, and restarts
 // the workloads that use it. That ConfigMap or Secret is called the object.
 //
-// Exports with spec.rollout that share a channel and a workload form a group. The reconcile of its first member
+// Exports with spec.rollout that share a channel and a workload form a group. The reconcile of its first export
 // handles them all. Any other export is a group of one. A reconcile has three parts:
 //
 //	observe  observe.go reads Kubernetes and one revision of the store. With spec.rollout,

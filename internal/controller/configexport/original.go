@@ -45,8 +45,8 @@ func (o *observed) isNamedByOriginal() bool {
 // annotation arrives in one write with the content. So the old template's copy never gets the new template's
 // content, and the new copy is usually complete before its pods exist.
 func (r *reconciler) followOriginal(ctx context.Context, g *group, o *observed) error {
-	o.isPerTemplateOriginal = slices.ContainsFunc(g.members, func(member *observed) bool {
-		return member.hasCopyPerTemplate() && member.export.Spec.CopyOf == o.export.Spec.CopyOf
+	o.isPerTemplateOriginal = slices.ContainsFunc(g.exports, func(other *observed) bool {
+		return other.hasCopyPerTemplate() && other.export.Spec.CopyOf == o.export.Spec.CopyOf
 	})
 	if !o.hasCopyPerTemplate() {
 		return nil
@@ -93,7 +93,7 @@ func (o *observed) needsOriginal(hasCandidate bool) bool {
 	return !isCurrent || o.digestOf(o.object) != o.export.Status.Digest
 }
 
-// copyFacts returns what this reconcile has read about a member's copy so far.
+// copyFacts returns what this reconcile has read about an export's copy so far.
 func (g *group) copyFacts(o *observed) *copystate.Facts {
 	isUpdating := func(w *trial.Workload) bool { return w.GivesVerdict() && !w.RunsCurrentTemplate(o.now) }
 	facts := &copystate.Facts{

@@ -109,7 +109,7 @@ func (f *copyFixture) sync() {
 		p.links["web"].source = nil
 		o.storeErr, o.clusterID, o.level = f.storeErr, "", 0
 	}
-	_, _, err := p.sync(f.t.Context(), &group{members: []*observed{o}})
+	_, _, err := p.sync(f.t.Context(), &group{exports: []*observed{o}})
 	f.require(err == nil || f.now.Before(f.downUntil), fmt.Sprint("a pass failed: ", err))
 }
 

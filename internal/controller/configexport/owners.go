@@ -112,7 +112,7 @@ func addOwner(object client.Object, kind schema.GroupVersionKind, owner client.O
 // updateOwners corrects the owners of a group's objects. It is separate from the write of the content,
 // which must go on if the admission plugin OwnerReferencesPermissionEnforcement forbids this change.
 func (r *reconciler) updateOwners(ctx context.Context, g *group, next []decision) error {
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		current := o.object
 		if written := next[i].delivery.object; written != nil {
 			current = written

@@ -98,7 +98,7 @@ func (o *observed) staysReady(failure configsync.ConditionReason) bool {
 	if isInRollout || isUnreleased || !isDelivered || workloadsFail {
 		return false
 	}
-	if o.stable.failure.Reason == "" { // Only another member's read has failed.
+	if o.stable.failure.Reason == "" { // Only another export's read has failed.
 		return o.objectHasStableContent()
 	}
 	return maps.Equal(filesOf(o.object), filesOf(o.original))

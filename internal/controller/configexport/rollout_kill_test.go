@@ -152,12 +152,12 @@ func TestTheOperatorIsKilledAtEachWrite(t *testing.T) {
 	})
 }
 
-func TestGroupWaitsForUnreadMember(t *testing.T) {
+func TestGroupWaitsForUnreadExport(t *testing.T) {
 	s := newFixture(t, "Deployment", "", withSecondExport)
 	trialIsReady(s)
 	s.second.cutOff = true
 	s.run(3 * bake)
-	s.require(s.shared() == "good" && strings.HasPrefix(s.ready(), "StoreUnavailable"), "the other member changes nothing")
+	s.require(s.shared() == "good" && strings.HasPrefix(s.ready(), "StoreUnavailable"), "the other export changes nothing")
 	s.second.cutOff = false
 	s.settle()
 	s.require(s.result == "completed" && s.verdict.Facts.Group != "" && s.verdict == s.second.reported,

@@ -337,7 +337,7 @@ func (s *fixture) reconcile() time.Duration {
 			mayRestart: true,
 			period:     10 * time.Second,
 		}
-		g.members = append(g.members, o)
+		g.exports = append(g.exports, o)
 	}
 	_, wait, err := p.sync(s.t.Context(), g)
 	s.idle = p.idle

@@ -108,20 +108,20 @@ func (o *observed) needsSwitch() bool {
 	return o.export.Spec.TemplateHash != o.export.Status.TemplateHash
 }
 
-// needsSeed reports whether a member's copy must be seeded, and can be.
+// needsSeed reports whether an export's copy must be seeded, and can be.
 func (g *group) needsSeed(o *observed) bool {
 	return o.export.Spec.CopyOf != "" && !o.lacksDigestKey() && g.copyFacts(o).NeedsSeed()
 }
 
-// seedCopies seeds or switches each member that needs it, and reports whether any member did. It sets seedProblem in a
-// member that can't. prepare makes a member's remaining reads, and says whether to go on with it.
+// seedCopies seeds or switches each export that needs it, and reports whether any export did. It sets seedProblem in
+// an export that can't. prepare makes an export's remaining reads, and says whether to go on with it.
 func (r *reconciler) seedCopies(
 	ctx context.Context, g *group, prepare func(context.Context, *group, *observed) (bool, error),
 ) (seeded bool, _ error) {
-	// A pod may need the copies of all members, so write those before the slower rest of any switch.
+	// A pod may need the copies of all exports, so write those before the slower rest of any switch.
 	var due []*observed
 	hasSeed := map[*observed]bool{}
-	for _, o := range g.members {
+	for _, o := range g.exports {
 		isDue, err := prepare(ctx, g, o)
 		if err != nil {
 			return false, err
@@ -206,7 +206,7 @@ func (r *reconciler) switchCopy(ctx context.Context, g *group, o *observed, hasS
 		d.status.AdoptsCopy = g.copyFacts(o).Adopts()
 	}
 	d.status.Standby = o.hasCopyPerTemplate() && o.workloadsIgnoreCopy()
-	alone := &group{members: []*observed{o}}
+	alone := &group{exports: []*observed{o}}
 	r.labelWorkloads(ctx, alone, next)
 	r.restartWorkloads(ctx, alone, next)
 	// A refused restart stays pending. Without a record of this seed, the seed would later look like an edit.

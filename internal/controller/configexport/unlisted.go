@@ -30,7 +30,7 @@ type objectUser struct {
 // outside its spec.restart use its ConfigMap or Secret. Those get the change without a trial or a restart.
 func (r *reconciler) warnOfUnlistedUsers(ctx context.Context, g *group, next []decision) {
 	var starting []*observed
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		plan := &next[i].rollout.exportPlan
 		// Memory is the next status.rollout, so a new ID there means a new rollout. Changed is set if that
 		// rollout changes this export's content.

@@ -19,7 +19,7 @@ import (
 // object).
 //
 // The export holds such untried content back, and records the hold in status.untried. Together with the other
-// members of its group, which share its workloads, it then tests the content without a rollout: first in canary
+// exports of its group, which share its workloads, it then tests the content without a rollout: first in canary
 // pods, and then by updating the workloads. status.rollout.ownTrial tracks that test.
 
 // holdKind says how an export keeps untried content from its pods.
@@ -39,7 +39,7 @@ const (
 // every real digest.
 const unknownDigest = "unknown"
 
-// chooseHold returns how a member holds back its stable content. The kind depends on where the old content still
+// chooseHold returns how an export holds back its stable content. The kind depends on where the old content still
 // exists: in an object, or only in running pods.
 func (g *group) chooseHold(o *observed) holdKind {
 	// Until a release has its original's keys, a copy's own content stands in for the stable content. No release can
@@ -66,7 +66,7 @@ func (g *group) chooseHold(o *observed) holdKind {
 	return noHold
 }
 
-// needsHold reports whether a member's stable content is untried, so that a hold must begin or go on.
+// needsHold reports whether an export's stable content is untried, so that a hold must begin or go on.
 func (g *group) needsHold(o *observed) bool {
 	isHolding := o.export.Status.Untried != nil
 	if !o.hasNewSource() && !o.releaseDiffersFromSeed() {
@@ -90,7 +90,7 @@ func holdsRestarts(status *v1.ConfigExportStatus) bool {
 	return status.Untried != nil && status.Untried.PreviousKind == ""
 }
 
-// continueHoldOfRestarts is chooseHold for a member whose status records holdRestarts.
+// continueHoldOfRestarts is chooseHold for an export whose status records holdRestarts.
 func (g *group) continueHoldOfRestarts(o *observed, oldContentExists bool) holdKind {
 	editedAgain := o.hasNewSource()
 	updating := trial.IsShared(new(o.recordedRollout()))
@@ -204,13 +204,13 @@ func (o *observed) stableChangedDuringHold() bool {
 }
 
 // updateHasPassed reports whether the workloads were updated to the held content, and that update has
-// ended well. One member's status must show that, and none may show an update to other content.
+// ended well. One export's status must show that, and none may show an update to other content.
 func (g *group) updateHasPassed() (passed bool) {
 	for _, o := range g.active() {
 		rolloutStatus := o.recordedRollout()
 		switch {
 		case !trial.IsShared(&rolloutStatus):
-			// This member's workloads aren't being updated.
+			// This export's workloads aren't being updated.
 		case rolloutStatus.Digest != o.stableDigest():
 			// The update is to other content than the held one.
 			return false
@@ -234,7 +234,7 @@ func (o *observed) oldFiles() (_ files, known bool) {
 	return o.undamagedFiles()
 }
 
-// oldContentResult returns the content that a member delivers under holdContent.
+// oldContentResult returns the content that an export delivers under holdContent.
 func (o *observed) oldContentResult() readResult {
 	old, _ := o.oldFiles()
 	revision := o.export.Status.Revision
@@ -259,7 +259,7 @@ func (g *group) podsPredateObject(o *observed) bool {
 	})
 }
 
-// podsStillRunOldContent reports whether a member's pods still run the content from before its hold. They then need no
+// podsStillRunOldContent reports whether an export's pods still run the content from before its hold. They then need no
 // restart, whatever their workloads' labels say.
 func (o *observed) podsStillRunOldContent(hold holdKind) bool {
 	status := &o.export.Status

@@ -22,7 +22,7 @@ type withdrawal struct{ release, digest, cause string }
 // warnOfWithdrawal records one event on each workload whose candidate was just rejected or withdrawn.
 func (r *reconciler) warnOfWithdrawal(g *group, next []decision) {
 	warned := map[v1.Workload]bool{}
-	for i, o := range g.members {
+	for i, o := range g.exports {
 		withdrawn := next[i].withdrawal
 		if withdrawn.cause == "" {
 			continue

@@ -95,7 +95,7 @@ func (w workload) hasMissingOrOutdatedPods() bool {
 	return false
 }
 
-// workloadReader reads the workloads of a group, each only once. The members share the objects.
+// workloadReader reads the workloads of a group, each only once. The exports share the objects.
 type workloadReader struct {
 	live client.Reader
 	// byName has the workloads that were read, without the fields that depend on an export.

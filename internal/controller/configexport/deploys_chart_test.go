@@ -117,6 +117,7 @@ func (r *deployRun) deploy(values chartValues) {
 	r.chart = values
 	r.history = append(r.history, values)
 	r.isDeploying = true
+	r.mayFail = false
 	// A deploy after kubectl rollout undo may change nothing but the workload.
 	revertsUndo := false
 	for i := range r.workloads {
@@ -137,6 +138,7 @@ func (r *deployRun) deploy(values chartValues) {
 		r.prune()
 	}
 	r.isDeploying = false
+	r.mayFail = r.mayFail || r.wasWithdrawn[values.value]
 	r.isDelivered = false
 }
 

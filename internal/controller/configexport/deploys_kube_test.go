@@ -1,6 +1,7 @@
 package configexport
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -32,6 +33,8 @@ type deployCluster struct {
 	*cluster
 	// revisions lists each workload's ReplicaSets or ControllerRevisions, from the oldest to the current one.
 	revisions map[string][]client.Object
+	// firstStarts says when a container first ran each image.
+	firstStarts map[string]time.Time
 }
 
 const (
@@ -376,11 +379,10 @@ func (c *deployCluster) runPod(pod *corev1.Pod) {
 		status.Reason = "DeadlineExceeded"
 	case app.State.Running == nil:
 		c.startContainer(pod, app)
+	case c.imageFails(pod):
+		crashContainer(app, exitCodeOf(pod.Spec.Containers[0].Image), now)
 	case kind == crashingValue, kind == lateValue && c.now.Sub(app.State.Running.StartedAt.Time) >= lateCrashTime:
-		app.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
-			ExitCode: exitCodeOf(c.runs[pod.UID]), Reason: "Error", StartedAt: app.State.Running.StartedAt, FinishedAt: now,
-		}
-		app.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
+		crashContainer(app, exitCodeOf(c.runs[pod.UID]), now)
 	default:
 		app.Ready = kind != unreadyValue
 	}
@@ -392,6 +394,21 @@ func (c *deployCluster) runPod(pod *corev1.Pod) {
 		status.Conditions[0].Status = ready
 		status.Conditions[0].LastTransitionTime = now
 	}
+}
+
+// imageFails reports whether a pod's running container crashes, whatever its value is.
+func (c *deployCluster) imageFails(pod *corev1.Pod) bool {
+	image := pod.Spec.Containers[0].Image
+	started := pod.Status.ContainerStatuses[0].State.Running.StartedAt
+	isMigrating := kindOfValue(image) == migratingImage && started.Sub(c.firstStarts[image]) < migrationTime
+	return kindOfValue(image) == brokenImage || isMigrating
+}
+
+func crashContainer(app *corev1.ContainerStatus, code int32, now metav1.Time) {
+	app.LastTerminationState.Terminated = &corev1.ContainerStateTerminated{
+		ExitCode: code, Reason: "Error", StartedAt: app.State.Running.StartedAt, FinishedAt: now,
+	}
+	app.State = corev1.ContainerState{Waiting: &corev1.ContainerStateWaiting{Reason: "CrashLoopBackOff"}}
 }
 
 // startContainer starts a container once its backoff has passed, and its ConfigMap exists.
@@ -411,6 +428,8 @@ func (c *deployCluster) startContainer(pod *corev1.Pod, app *corev1.ContainerSta
 		app.RestartCount++
 	}
 	c.runs[pod.UID] = c.valueIn(name)
+	image := pod.Spec.Containers[0].Image
+	c.firstStarts[image] = cmp.Or(c.firstStarts[image], c.now)
 	pod.Status.Phase = corev1.PodRunning
 	app.State = corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: metav1.NewTime(c.now)}}
 }

@@ -16,7 +16,8 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
 
-// This file checks the promises of TestRandomDeploys. It reads no status but the verdict that it checks.
+// This file checks promises 1, 2 and 4 of TestRandomDeploys, which rule out a false success. It reads no status but
+// the verdict that it checks.
 
 // deployFacts records what has really happened in a run.
 type deployFacts struct {
@@ -169,6 +170,7 @@ func (r *deployRun) verdict() metav1.Condition {
 func (r *deployRun) checkVerdict() {
 	r.recordWaivers()
 	verdict := r.verdict()
+	r.checkFailure(verdict)
 	wasDelivered := r.isDelivered
 	r.isDelivered = verdict.Reason == v1.ReasonDelivered
 	if !r.isDelivered || wasDelivered || r.isDeploying {
@@ -180,10 +182,12 @@ func (r *deployRun) checkVerdict() {
 		isLeftBehind := isNamed && (r.deploymentIsPaused(i) || r.exportIsPaused(i) || isUndone)
 		if !isLeftBehind {
 			r.checkDeliveredTo(i)
+			delete(r.mayRestartFor, workload.Name+" "+r.usedCopy(i))
 			r.isInstalled[i] = r.isInstalled[i] || !r.exportIsPaused(i)
 		}
 	}
 	r.deliveries++
+	r.recordDelivery()
 }
 
 func (r *deployRun) checkDeliveredTo(workload int) {
@@ -230,6 +234,9 @@ func (r *deployRun) checkWrite(old, object client.Object) {
 	case *corev1.ConfigMap:
 		isCopy := !onTrial(object) && !strings.Contains(object.Name, "-previous-")
 		if isCopy && (old == nil || filesOf(old)["mode"] != object.Data["mode"]) {
+			if old != nil {
+				r.recordCopyChange(object.Name)
+			}
 			r.checkNewValue(object)
 		}
 	case *appsv1.Deployment, *appsv1.StatefulSet:
@@ -237,6 +244,9 @@ func (r *deployRun) checkWrite(old, object client.Object) {
 		isDamaged := r.valueIn(name) == editedValue && !r.wasSettled[name+" "+editedValue]
 		if isDamaged && revisionName(old) != revisionName(object) {
 			r.failf("promise 2: a restart spreads an edit: %s reads %s", object.GetName(), name)
+		}
+		if revisionName(old) != revisionName(object) {
+			r.checkRestart(object)
 		}
 	}
 }

@@ -44,10 +44,16 @@ func (r *deployRun) runSeed(seed int) {
 	}
 
 	r.do("end-faults")
-	r.do("kill-at-write", 0)
+	r.do("cancel-kill")
+	mayRollBack := r.lastGood.value != "" && !r.wasWithdrawn[r.lastGood.value]
+	if mayRollBack && r.chance(50) {
+		r.doDeploy(r.lastGood)
+		r.do("expect-delivery")
+	}
 	last := r.withValue(r.chart, goodValue)
-	if r.chance(30) {
-		last = r.withNewImage(last)
+	if r.chance(30) || r.hasBrokenImage() {
+		image := fmt.Sprint("v", len(r.history))
+		last.images = [2]string{image, image}
 	}
 	r.doDeploy(last)
 	r.do("expect-delivery")
@@ -119,7 +125,7 @@ func (r *deployRun) withAnyValue(values chartValues) chartValues {
 
 // withNewImage gives one workload a new image, or all of them.
 func (r *deployRun) withNewImage(values chartValues) chartValues {
-	image := fmt.Sprint("v", len(r.history))
+	image := fmt.Sprint(pickOne(r, "v", "v", "v", "v", brokenImage+"-", migratingImage+"-"), len(r.history))
 	values.images[r.anyWorkload()] = image
 	if r.chance(60) {
 		values.images = [2]string{image, image}

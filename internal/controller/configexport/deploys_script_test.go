@@ -3,6 +3,7 @@ package configexport
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -53,6 +54,12 @@ func (r *deployRun) do(action string, args ...any) {
 	r.runStep(action, words)
 }
 
+// unusualSteps are the faults and manual changes.
+var unusualSteps = []string{
+	"promote", "undo-rollout", "undo-workload", "pause-workload", "pause-export", "edit-copy", "delete-copy", "restore",
+	"refuse-writes", "stop-store", "kill-at-write",
+}
+
 // runStep runs one line of a script. A step names a workload by its index.
 func (r *deployRun) runStep(action string, args []string) {
 	steps := map[string]func(){
@@ -76,10 +83,14 @@ func (r *deployRun) runStep(action string, args []string) {
 		"refuse-writes":   func() { r.refuseWrites(args[0]) },
 		"stop-store":      r.stopStore,
 		"kill-at-write":   func() { r.writesUntilKill = r.number(args[0]) },
+		"cancel-kill":     func() { r.writesUntilKill = 0 },
 		"end-faults":      r.endFaults,
 	}
 	if steps[action] == nil {
 		r.t.Fatalf("the script has the unknown step %q", action)
+	}
+	if slices.Contains(unusualSteps, action) {
+		r.unusualEvents[action] = true
 	}
 	steps[action]()
 }

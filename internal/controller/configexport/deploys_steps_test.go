@@ -28,6 +28,15 @@ const (
 	editedValue = "edited"
 )
 
+// An image is "v7", which works, or one of these kinds and a serial number.
+const (
+	// brokenImage crashes at its start.
+	brokenImage = "broken"
+	// migratingImage does so too, but only until migrationTime after its first start.
+	migratingImage = "migrating"
+	migrationTime  = 30 * time.Second
+)
+
 func kindOfValue(value string) string {
 	kind, _, _ := strings.Cut(value, "-")
 	return kind
@@ -76,6 +85,7 @@ func (r *deployRun) undoRollout() {
 	}
 	r.logf("UNDO the rollout")
 	r.store.putChannel(undone)
+	r.mayFail = true
 	r.needsNoBake[r.store.stableKeys().value] = true
 }
 
@@ -91,6 +101,7 @@ func (r *deployRun) undoDeployment(index int) {
 	deployment.Spec.Template = *previous.Spec.Template.DeepCopy()
 	deployment.Annotations = maps.Clone(previous.Annotations)
 	r.edit("UNDO", deployment)
+	r.recordUndo()
 	if r.usedCopy(index) != earlierCopy {
 		r.mayBeSeeded[r.usedCopy(index)] = true // The manual says that a second undo counts as a deploy.
 	}
@@ -126,6 +137,8 @@ func (r *deployRun) editCopy(index int) {
 	if configMap, exists := r.objects["ConfigMap/"+r.declaredCopy(index)].(*corev1.ConfigMap); exists {
 		editByHand(configMap, r.now)
 		r.edit("EDIT", configMap)
+		r.recordCopyChange(configMap.Name)
+		r.mayNeedManualRestart = true
 		// A restored export adopts whatever its copy has when it reads its first release.
 		export, exists := r.objects["ConfigExport/"+configMap.Labels[v1.LabelExport]].(*v1.ConfigExport)
 		if r.wasRestored && exists && export.Status.Digest == "" {
@@ -138,6 +151,7 @@ func (r *deployRun) deleteCopy(index int) {
 	key := "ConfigMap/" + r.declaredCopy(index)
 	r.logf("DELETE %s", key)
 	delete(r.objects, key)
+	r.recordCopyChange(r.declaredCopy(index))
 	r.hasUnseenEdit = true
 }
 

@@ -44,8 +44,13 @@ func isTracing() bool { return *tracedSeed != 0 || *traceDeploys }
 //     A paused workload or export may stay behind if the verdict names it.
 //  2. A copy gets a new value only from the deploy of its template, after a passed or waived trial, or from the
 //     stable release.
-//  3. After all faults have ended, a deploy of a good value is Delivered.
+//  3. After all faults have ended, a deploy of a good value is Delivered, and so is a rollback to a good version.
 //  4. A value that skips its trial isn't proven before a bake.
+//  5. A deploy of a good value and good images never fails, unless somebody undoes it, or the value was withdrawn
+//     before.
+//  6. The operator restarts a workload only if its copy has changed, or a pod runs another value.
+//
+// A breach of promise 5 or 6 that takes two unusual events is only counted, and -v prints it.
 //
 // To replay a seed, and print its script:
 //
@@ -63,6 +68,7 @@ func TestRandomDeploys(t *testing.T) {
 		count = 10
 	}
 	deliveries := 0
+	rareFailures := 0
 	for seed := first; seed < first+count; seed++ {
 		t.Run(strconv.Itoa(seed), func(t *testing.T) {
 			bubble.Test(t, func(t *testing.T) {
@@ -70,10 +76,13 @@ func TestRandomDeploys(t *testing.T) {
 				defer func() { r.logf("the script:\n%s", r.script) }()
 				r.runSeed(seed)
 				deliveries += r.deliveries
+				if r.rareFailure != "" {
+					rareFailures++
+				}
 			})
 		})
 	}
-	t.Logf("%d seeds have checked %d verdicts Delivered", count, deliveries)
+	t.Logf("%d seeds have checked %d verdicts Delivered, and %d had a rare failure", count, deliveries, rareFailures)
 }
 
 // TestDeployRegressions replays scripts of TestRandomDeploys that have each found a bug. To add one, save the script
@@ -99,6 +108,7 @@ func TestDeployRegressions(t *testing.T) {
 type deployRun struct {
 	*deployCluster
 	deployFacts
+	goodDeployFacts
 	t      *testing.T
 	source *seekableSource
 	random *rand.Rand
@@ -135,11 +145,13 @@ func newDeployRun(t *testing.T) *deployRun {
 	source := new(seekableSource)
 	r := &deployRun{
 		t: t, source: source, random: rand.New(source),
-		deployFacts: newDeployFacts(), memory: newOperatorMemory(), traced: map[string]string{},
+		deployFacts: newDeployFacts(), goodDeployFacts: newGoodDeployFacts(),
+		memory: newOperatorMemory(), traced: map[string]string{},
 	}
 	r.deployCluster = &deployCluster{revisions: map[string][]client.Object{}, cluster: &cluster{
 		now: time.Now(), objects: map[string]client.Object{}, runs: map[types.UID]string{}, admit: r.admitWrite,
 	}}
+	r.firstStarts = map[string]time.Time{}
 	r.store.reset()
 	options := store.Options{Endpoints: []string{"http://localhost"}, HTTPClient: &http.Client{Transport: &r.store}}
 	storeClient, err := store.New(options)
@@ -148,14 +160,6 @@ func newDeployRun(t *testing.T) *deployRun {
 	}
 	r.storeClient = &configsync.Store{Client: storeClient, ClusterID: deployClusterID, Namespace: chartName}
 	return r
-}
-
-// expectDelivery checks promise 3.
-func (r *deployRun) expectDelivery() {
-	r.awaitDelivery(lastDeployLimit)
-	if !r.isDelivered {
-		r.failf("promise 3: a good value isn't Delivered: %s: %s", r.verdict().Reason, r.verdict().Message)
-	}
 }
 
 // awaitDelivery lets time pass until the verdict is Delivered, up to a limit.
@@ -173,6 +177,7 @@ func (r *deployRun) advance(duration time.Duration) {
 		actors[first]()
 		actors[1-first]()
 		r.store.runLeader()
+		r.recordWithdrawal()
 		r.recordWaivers() // The next rollout may replace a completed one before any verdict.
 		r.traceState()
 		time.Sleep(tick)

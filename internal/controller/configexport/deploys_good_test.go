@@ -1,0 +1,146 @@
+package configexport
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	corev1 "k8s.io/api/core/v1"
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/types"
+	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// This file checks promises 3, 5 and 6 of TestRandomDeploys, which rule out harm to a good deploy.
+
+// goodDeployFacts records what may explain a failure or a restart.
+type goodDeployFacts struct {
+	// lastGood is the last good version that was Delivered.
+	lastGood chartValues
+	// wasWithdrawn has the values whose rollout was withdrawn or undone.
+	wasWithdrawn map[string]bool
+	// mayFail is set if the last deploy's value was withdrawn before, or somebody has undone something since.
+	mayFail bool
+	// mayRestartFor has an entry "WORKLOAD COPY" from a change of the copy until the workload's restart or delivery.
+	mayRestartFor map[string]bool
+	// predatesChange has the UIDs of the pods that existed when their copy changed.
+	predatesChange map[types.UID]bool
+	// mayNeedManualRestart is set once somebody has edited a copy or undone a workload.
+	mayNeedManualRestart bool
+	// unusualEvents has the faults and manual changes since the verdict was last Delivered without them.
+	unusualEvents map[string]bool
+	// rareFailure is the first breach of promise 5 or 6 that came after two unusual events, or "".
+	rareFailure string
+}
+
+func newGoodDeployFacts() goodDeployFacts {
+	return goodDeployFacts{
+		wasWithdrawn: map[string]bool{}, mayRestartFor: map[string]bool{},
+		predatesChange: map[types.UID]bool{}, unusualEvents: map[string]bool{},
+	}
+}
+
+func (r *deployRun) hasBrokenImage() bool {
+	isBroken := func(image string) bool { return kindOfValue(image) == brokenImage }
+	return slices.ContainsFunc(r.chart.images[:len(r.workloads)], isBroken)
+}
+
+func (r *deployRun) chartIsGood() bool {
+	return kindOfValue(r.chart.value) == goodValue && !r.hasBrokenImage()
+}
+
+func (r *deployRun) recordWithdrawal() {
+	state := r.store.channel.Rollout.State
+	if state == config.RolloutWithdrawn || state == config.RolloutUndone {
+		r.wasWithdrawn[r.store.lastRolloutKeys().value] = true
+	}
+}
+
+func (r *deployRun) recordCopyChange(name string) {
+	for _, workload := range r.workloads {
+		r.mayRestartFor[workload.Name+" "+name] = true
+	}
+	for _, pod := range all[*corev1.Pod](r.cluster) {
+		if configMapIn(&pod.Spec) == name {
+			r.predatesChange[pod.UID] = true
+		}
+	}
+}
+
+// recordUndo records a kubectl rollout undo, which may take back a deploy or a restart.
+func (r *deployRun) recordUndo() {
+	r.mayFail = true
+	r.mayNeedManualRestart = true
+	for name := range r.written {
+		r.recordCopyChange(name)
+	}
+}
+
+// expectDelivery checks promise 3. It follows the verdict's advice to restart a workload after a person's change.
+func (r *deployRun) expectDelivery() {
+	r.awaitDelivery(lastDeployLimit)
+	for i := range r.workloads {
+		isAdvised := !r.isDelivered && strings.Contains(r.verdict().Message, "rollout restart")
+		if isAdvised && r.mayNeedManualRestart {
+			workload := r.workloadAt(i)
+			metav1.SetMetaDataAnnotation(&templateOf(workload).ObjectMeta, "kubectl.kubernetes.io/restartedAt", r.now.String())
+			r.edit("RESTART", workload)
+			r.awaitDelivery(lastDeployLimit)
+		}
+	}
+	if !r.isDelivered {
+		r.failf("promise 3: a good value isn't Delivered: %s: %s", r.verdict().Reason, r.verdict().Message)
+	}
+}
+
+// recordDelivery records that the verdict has turned Delivered.
+func (r *deployRun) recordDelivery() {
+	if r.chartIsGood() {
+		r.lastGood = r.chart
+	}
+	hasFault := r.store.isDown || r.refusedKind != "" || r.writesUntilKill > 0
+	for i := range r.workloads {
+		hasFault = hasFault || r.deploymentIsPaused(i) || r.exportIsPaused(i)
+	}
+	if !hasFault {
+		clear(r.unusualEvents)
+	}
+}
+
+// failUnlessRare fails the run, unless the breach took two kinds of unusual event, such as a restore during a
+// migration. A rule for each such pair would cost more than the needless failure or restart, so those are only counted.
+func (r *deployRun) failUnlessRare(format string, args ...any) {
+	if len(r.unusualEvents) < 2 {
+		r.failf(format, args...)
+	}
+	if r.rareFailure == "" {
+		r.rareFailure = fmt.Sprintf(format, args...)
+		r.t.Logf("RARE seed=%d after %v: %s", r.source.seed, slices.Sorted(maps.Keys(r.unusualEvents)), r.rareFailure)
+	}
+}
+
+// checkFailure checks promise 5. These reasons end conclave wait with status 8, and only they stall a deploy tool.
+func (r *deployRun) checkFailure(verdict metav1.Condition) {
+	hasFailed := verdict.Reason == v1.ReasonContentRejected || verdict.Reason == v1.ReasonKeysWithdrawn
+	if hasFailed && r.chartIsGood() && !r.isDeploying && !r.mayFail {
+		r.failUnlessRare("promise 5: a good deploy fails: %s: %s", verdict.Reason, verdict.Message)
+	}
+}
+
+// checkRestart checks promise 6 before the operator restarts a workload.
+func (r *deployRun) checkRestart(workload client.Object) {
+	entry := workload.GetName() + " " + configMapIn(&templateOf(workload).Spec)
+	isNeeded := r.mayRestartFor[entry]
+	for _, pod := range r.regularPods(workload) {
+		runsOtherValue := r.runs[pod.UID] != "" && r.runs[pod.UID] != r.valueIn(configMapIn(&pod.Spec))
+		isNeeded = isNeeded || runsOtherValue || r.predatesChange[pod.UID]
+	}
+	if !isNeeded {
+		r.failUnlessRare("promise 6: a needless restart: %s", entry)
+	}
+	delete(r.mayRestartFor, entry)
+}

@@ -119,6 +119,7 @@ spec:
                   - query
                   type: object
                 maxItems: 8
+                nullable: true
                 type: array
                 x-kubernetes-list-map-keys:
                 - name
@@ -191,11 +192,13 @@ spec:
                   maxLength: 340
                   type: string
                 maxItems: 8
+                nullable: true
                 type: array
                 x-kubernetes-list-type: set
               retention:
                 description: retention says whether the store's channel outlives the
                   ConfigChannel. By default, it does.
+                nullable: true
                 properties:
                   whenDeleted:
                     default: Retain

@@ -164,6 +164,7 @@ spec:
                   - name
                   type: object
                 maxItems: 16
+                nullable: true
                 type: array
                 x-kubernetes-list-map-keys:
                 - kind
@@ -171,6 +172,7 @@ spec:
                 x-kubernetes-list-type: map
               retention:
                 description: retention controls whether the copy outlives the ConfigExport.
+                nullable: true
                 properties:
                   ownedByWorkloads:
                     description: |-
@@ -456,16 +458,18 @@ spec:
                         description: digest is a hash of that content, like status.digest.
                         type: string
                       failure:
-                        description: failure says why the bake has failed. It is set
-                          from the second failure on.
+                        description: |-
+                          failure says why the bake fails, and stalls the ConfigSet. It is set only once the update is over: all new pods
+                          have worked, Kubernetes has given up, or the workload has left the copy.
                         type: string
                       failures:
-                        description: failures counts the failures beyond the channel's
-                          tolerance.
+                        description: failures is no longer written. Version 0.9.0
+                          counted failures here.
                         format: int32
                         type: integer
                       pods:
-                        description: pods has the history of up to 256 pods.
+                        description: pods is no longer written. Version 0.9.0 kept
+                          the pods' histories here.
                         items:
                           description: ExportPod is the history of a pod that runs
                             a candidate.
@@ -537,8 +541,7 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       startTime:
-                        description: startTime is when the pods began to work without
-                          a failure.
+                        description: startTime is when all new pods first worked.
                         format: date-time
                         type: string
                       untilReady:

@@ -2462,6 +2462,7 @@ spec:
                   history:
                     description: history limits the past revisions that the store
                       keeps.
+                    nullable: true
                     properties:
                       ageSeconds:
                         description: ageSeconds is how long the store keeps a revision.

@@ -5,10 +5,12 @@ import (
 	"time"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/meta"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // nameTemplate gives the original the annotation by which protect names the deployed template.
@@ -30,6 +32,28 @@ func TestBakeShowsProgress(t *testing.T) {
 	f.require(configsync.IsUntried(&f.export().Status), "want the content to be untried during its bake")
 	f.advance(2 * bake)
 	f.require(!configsync.IsUntried(&f.export().Status), "want the content to be proven after its bake")
+}
+
+// TestFailedBakeReachesConfigSet runs the real controllers. Only the pods that crash late have all worked once.
+func TestFailedBakeReachesConfigSet(t *testing.T) {
+	for value, wantStalled := range map[string]bool{"crash-1": false, "late-1": true} {
+		bubble.Test(t, func(t *testing.T) {
+			r := newDeployRun(t)
+			r.do("chart", copyPerTemplate, helmTool, "Deployment")
+			r.do("deploy", "settings", "good-0", "v0", "v0")
+			r.do("expect-delivery")
+			r.do("deploy", "settings", value, "v1", "v1")
+			r.do("wait", 5*time.Minute)
+			conditions := r.objects["ConfigSet/"+chartName].(*v1.ConfigSet).Status.Conditions
+			isStalled := meta.IsStatusConditionTrue(conditions, v1.ConditionStalled)
+			if r.verdict().Reason != v1.ReasonContentRejected || isStalled != wantStalled {
+				t.Errorf("%s: the conditions are %+v, want ContentRejected, and Stalled %t", value, conditions, wantStalled)
+			}
+			if got := r.eventCounts["ConfigSet "+v1.ReasonContentRejected]; got != 1 {
+				t.Errorf("%s: the ConfigSet has %d events of the failure, want 1", value, got)
+			}
+		})
+	}
 }
 
 func TestUndoInOpenBakeFails(t *testing.T) {

@@ -137,6 +137,8 @@ type deployRun struct {
 	hasUnseenEdit bool
 
 	deliveries int
+	// eventCounts counts the events, by "KIND REASON".
+	eventCounts map[string]int
 	// traced has the last line that traceState has printed for each subject.
 	traced map[string]string
 }
@@ -146,7 +148,7 @@ func newDeployRun(t *testing.T) *deployRun {
 	r := &deployRun{
 		t: t, source: source, random: rand.New(source),
 		deployFacts: newDeployFacts(), goodDeployFacts: newGoodDeployFacts(),
-		memory: newOperatorMemory(), traced: map[string]string{},
+		memory: newOperatorMemory(), traced: map[string]string{}, eventCounts: map[string]int{},
 	}
 	r.deployCluster = &deployCluster{revisions: map[string][]client.Object{}, cluster: &cluster{
 		now: time.Now(), objects: map[string]client.Object{}, runs: map[types.UID]string{}, admit: r.admitWrite,

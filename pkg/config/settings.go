@@ -16,7 +16,19 @@ import (
 // HistoryRevisions (10,000). IdempotencyWindowMillis (10 minutes) is how long a retry gets its
 // first result. FeatureLevel can only rise, and 0 leaves it unchanged; a member that doesn't know
 // the level stops applying the log.
+//
+// HistoryVersions is how many of a live key's last writes can still be read and reverted after
+// pruning: 1 to MaxHistoryVersions, or NoHistoryVersions. It needs RetentionLevel. With 0, a key
+// keeps three, or none if HistoryAgeMillis or HistoryRevisions is below its default. The method
+// ProtectedWrites returns the number in effect. The write that raises the store to RetentionLevel
+// sets NoHistoryVersions if HistoryAgeMillis or HistoryRevisions differs from its default.
 type Settings = model.Settings
+
+// Values of Settings.HistoryVersions.
+const (
+	NoHistoryVersions  = model.NoHistoryVersions  // -1
+	MaxHistoryVersions = model.MaxHistoryVersions // 10
+)
 
 // NamespaceSettings are the limits of one namespace. The zero value means no settings.
 //
@@ -64,11 +76,12 @@ func (p *PutSettings) encode(maxLevel uint64) ([]byte, error) {
 		HistoryBytes:     settings.HistoryBytes, IdempotencyWindowMillis: settings.IdempotencyWindowMillis,
 		FeatureLevel: settings.FeatureLevel,
 		IfKind:       model.KindOf(p.If), IfRevision: model.OperandOf(p.If),
+		HistoryVersions: settings.HistoryVersions,
 	}
 	if err := fields.Check(); err != nil {
 		return nil, err
 	}
-	return logcmd.Encode(logcmd.KindPutSettings, &fields, 0)
+	return fields.Encode()
 }
 
 // Encode checks the settings and returns them as a command. It returns an
@@ -84,7 +97,7 @@ func (p *PutNamespaceSettings) Encode() ([]byte, error) {
 }
 
 // PutSettings replaces View.Settings. Success means the same as for Put. Errors:
-// ErrFeatureLevel if it would lower the level, and the errors of Put.
+// ErrFeatureLevel if it would lower the level or sets HistoryVersions too early, and the errors of Put.
 func (s *Store) PutSettings(ctx context.Context, p PutSettings) (Result, error) {
 	command, err := p.encode(s.state.machine.MaxLevel())
 	if err != nil {

@@ -1,6 +1,11 @@
 package logcmd
 
-import "github.com/conclave-dev/conclave/pkg/config/internal/model"
+import (
+	"cmp"
+
+	"github.com/conclave-dev/conclave/pkg/config/internal/codec"
+	"github.com/conclave-dev/conclave/pkg/config/internal/model"
+)
 
 // Bounds of the settings. Apply enforces them too, so changing one needs a new feature level.
 const (
@@ -26,6 +31,32 @@ type PutSettings struct {
 	FeatureLevel            uint64
 	IfKind                  model.PreconditionKind
 	IfRevision              uint64
+	// HistoryVersions is new in layout 2.
+	HistoryVersions int64
+}
+
+// putSettingsV1 is the layout without HistoryVersions, which members below RetentionLevel can read.
+type putSettingsV1 struct {
+	QuotaBytes              int64
+	HistoryAgeMillis        uint64
+	HistoryRevisions        uint64
+	HistoryBytes            int64
+	IdempotencyWindowMillis uint64
+	FeatureLevel            uint64
+	IfKind                  model.PreconditionKind
+	IfRevision              uint64
+}
+
+// Encode returns the command in the oldest layout that can hold it.
+func (f *PutSettings) Encode() ([]byte, error) {
+	if f.HistoryVersions != 0 {
+		return Encode(KindPutSettings, f, 0)
+	}
+	return codec.AppendMsgpack([]byte{byte(KindPutSettings), 1}, &putSettingsV1{
+		QuotaBytes: f.QuotaBytes, HistoryAgeMillis: f.HistoryAgeMillis, HistoryRevisions: f.HistoryRevisions,
+		HistoryBytes: f.HistoryBytes, IdempotencyWindowMillis: f.IdempotencyWindowMillis,
+		FeatureLevel: f.FeatureLevel, IfKind: f.IfKind, IfRevision: f.IfRevision,
+	})
 }
 
 // PutNamespaceSettings is the log format of config.PutNamespaceSettings. Only append fields.
@@ -55,7 +86,7 @@ func (f *PutSettings) Check() error {
 				bound.low, bound.high)
 		}
 	}
-	return checkCondition(f.IfKind)
+	return cmp.Or(model.CheckHistoryVersions(f.HistoryVersions), checkCondition(f.IfKind))
 }
 
 // AccessScope implements Command.

@@ -94,8 +94,11 @@ var Table = [256]Row{
 		Bulk: true,
 	},
 	KindPutSettings: {
-		New:     empty[PutSettings],
-		Layouts: []Layout{{length: 8, Level: 1}},
+		New: empty[PutSettings],
+		Layouts: []Layout{
+			{length: 8, Level: 1},
+			{length: 9, Level: model.RetentionLevel},
+		},
 	},
 	KindPutNamespaceSettings: {
 		New:     empty[PutNamespaceSettings],

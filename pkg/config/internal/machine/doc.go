@@ -8,7 +8,7 @@
 //	apply*                 dispatch, and each family of commands
 //	commit, events         recording a revision and its event
 //	sessions, idempotency  deduplication of proposals and of client retries
-//	retention              pruning and purging history
+//	retention, archive     pruning and purging history; the writes that outlive pruning
 //	recovery               skipping revisions after a recovery or a restored backup
 //	snapshot*, restore*    the snapshot format; snapshot_* write and read one part each
 //	scrub                  detecting corrupted memory

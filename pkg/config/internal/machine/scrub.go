@@ -2,6 +2,7 @@ package machine
 
 import (
 	"encoding/binary"
+	"strconv"
 
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
@@ -54,6 +55,18 @@ type scrubCursor struct {
 	// counts the namespace's hashed items: first its settings, then each schema. In scrubJournal, it is the
 	// revision to resume at, and key is that revision's last hashed change.
 	at uint64
+}
+
+// cursorAtPosition returns the cursor of a part that is ordered by mvcc.Position. Its at is the revision of the last
+// hashed item, and its key is the decimal index of the next change.
+func cursorAtPosition(namespace string, p mvcc.Position) scrubCursor {
+	return scrubCursor{namespace: namespace, at: p.Revision, key: strconv.FormatUint(p.Index+1, 10)}
+}
+
+// nextPosition returns the position at which a cursor from cursorAtPosition resumes.
+func (c scrubCursor) nextPosition() mvcc.Position {
+	index, _ := strconv.ParseUint(c.key, 10, 64) // The key is empty at the start, and after a purge. That gives 0.
+	return mvcc.Position{Revision: c.at, Index: index}
 }
 
 // scrubber hashes one slice of the state, and counts its items and bytes.

@@ -12,7 +12,7 @@ type Settings struct {
 	HistoryAgeMillis uint64
 	HistoryRevisions uint64
 	// HistoryBytes limits history. Above it, the oldest revisions are pruned, whatever their
-	// age: from FloorLevel on, in the namespace with the most history.
+	// age: from FloorLevel on, only in the namespaces with the most history.
 	// Default 256 MiB, range 1 MiB to 64 GiB.
 	HistoryBytes int64
 	// IdempotencyWindowMillis is how long the store keeps the result of a write with an
@@ -22,6 +22,42 @@ type Settings struct {
 	// the constant FeatureLevel, and 0 leaves it unchanged. Raise it only when every member's
 	// program knows the level: any other member stops applying the log.
 	FeatureLevel uint64
+	// HistoryVersions is how many of a live key's last writes can still be read and reverted after
+	// pruning: 1 to MaxHistoryVersions, or NoHistoryVersions. It needs RetentionLevel. 0 stays 0, and
+	// selects a default that depends on the other settings; see ProtectedWrites.
+	HistoryVersions int64
+}
+
+// Values of Settings.HistoryVersions. Apply depends on them.
+const (
+	NoHistoryVersions      = -1
+	DefaultHistoryVersions = 3
+	MaxHistoryVersions     = 10
+)
+
+// ProtectedWrites returns how many of a live key's last writes outlive pruning. That is HistoryVersions, if it is
+// set. The default is 3, but 0 if HistoryAgeMillis or HistoryRevisions is below its default, because whoever
+// shortens history wants the store to forget. Below RetentionLevel, the result is 0.
+func (s Settings) ProtectedWrites() uint64 {
+	shortened := s.HistoryAgeMillis < DefaultHistoryAgeMillis || s.HistoryRevisions < DefaultHistoryRevisions
+	switch {
+	case s.FeatureLevel < RetentionLevel || s.HistoryVersions == NoHistoryVersions:
+		return 0
+	case s.HistoryVersions > 0:
+		return uint64(s.HistoryVersions)
+	case shortened:
+		return 0
+	default:
+		return DefaultHistoryVersions
+	}
+}
+
+// CheckHistoryVersions returns an InvalidError unless n is a value of Settings.HistoryVersions.
+func CheckHistoryVersions(n int64) error {
+	if n < NoHistoryVersions || n > MaxHistoryVersions {
+		return Invalidf("settings", "historyVersions is %d and must be 0 to %d", n, MaxHistoryVersions)
+	}
+	return nil
 }
 
 // The defaults of the settings.

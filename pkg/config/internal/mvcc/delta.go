@@ -134,6 +134,14 @@ func (v Version) Materialize() PackedEntry {
 	return p
 }
 
+// Clone returns the entry with its value, in memory of its own.
+func (v Version) Clone() PackedEntry {
+	if v.Delta == nil {
+		return bytes.Clone(v.Head)
+	}
+	return v.AppendTo(make([]byte, 0, len(v.Head)+v.Delta.valueBytes))
+}
+
 // AppendTo appends the whole entry.
 func (v Version) AppendTo(out []byte) []byte {
 	out = append(out, v.Head...)

@@ -72,6 +72,7 @@ func TestTheStoresExamplesOfTheFormatsPageAreTrue(t *testing.T) {
 	level5.Apply(&config.Purge{Namespace: "pay"})
 	written["floor payloads"] = bytes.Join(statetest.Payloads(snapshot(t, level5.State))[11:14], nil)
 	written["compressed"] = statetest.Compressed(written["delete"])
+	addLevel9Examples(t, written)
 	page := examples(t)
 	for name, data := range written {
 		if !bytes.Equal(page[name], data) {
@@ -124,4 +125,22 @@ func addLaterChannels(t *testing.T, written map[string][]byte, fleet config.Chan
 	fleet.Policy.Layers = []string{"a/b/", "a/p/"}
 	written["set channel at level 8"] = encode(t, &config.SetChannel{Namespace: "pay", Name: "live", Channel: &fleet})
 	written["make release with layers"] = encode(t, &config.MakeRelease{Namespace: "pay", Name: "v1", Layers: "b/\np/"})
+}
+
+// addLevel9Examples adds the examples of the setting HistoryVersions, of shared versions and of the archive.
+func addLevel9Examples(t *testing.T, written map[string][]byte) {
+	settings := &config.PutSettings{
+		Settings: config.Settings{HistoryAgeMillis: 1, HistoryRevisions: 1, HistoryVersions: 1},
+	}
+	written["settings with versions"] = encode(t, settings)
+	l := newLog(t)
+	l.Apply(&config.FirstLevel{Level: config.RetentionLevel}, put("k", "1"), because{"why", put("k", "2")},
+		makeRelease("v1", "", 0), makeRelease("v2", "", 0), settings)
+	l.Idle(1, config.Stamp{ElapsedMillis: 2})
+	frames := statetest.Payloads(snapshot(t, l.State))
+	kinds := statetest.KindsOf(frames)
+	releases := strings.Index(kinds, "XLELB")
+	written["shared version payloads"] = bytes.Join(frames[releases:releases+5], nil)
+	archive := strings.Index(kinds, "XOVP")
+	written["archive payloads"] = bytes.Join(frames[archive:archive+4], nil)
 }

@@ -86,6 +86,7 @@ func FuzzRestore(f *testing.F) {
 	f.Add(snapshot(f, sessions(f).State))
 	f.Add(snapshot(f, withIdempotencyRecords(f).State))
 	f.Add(snapshot(f, statetest.WithSchemas(f).State))
+	f.Add(snapshot(f, withArchive(f).State))
 	f.Fuzz(checkRestore)
 }
 
@@ -94,7 +95,7 @@ func FuzzRestore(f *testing.F) {
 func FuzzRestoreFrames(f *testing.F) {
 	for _, l := range []*log{
 		newLog(f), statetest.Filled(f), sessions(f), withIdempotencyRecords(f),
-		statetest.WithSchemas(f), statetest.WithAccess(f),
+		statetest.WithSchemas(f), statetest.WithAccess(f), withArchive(f),
 	} {
 		f.Add(unframe(snapshot(f, l.State)))
 	}

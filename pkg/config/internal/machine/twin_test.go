@@ -26,6 +26,8 @@ var steps = tier.Size(20_000, 1_000_000)
 type commandGenerator struct {
 	*rand.Rand
 	boots, sequences [4]uint64
+	// level is the store's feature level.
+	level uint64
 }
 
 func (d *commandGenerator) namespace() string { return fmt.Sprintf("n%d", d.IntN(4)) }
@@ -49,6 +51,9 @@ func (d *commandGenerator) precondition() config.Precondition {
 // command draws what may take effect after a view.
 func (d *commandGenerator) command(v *machine.Frozen) statetest.Command {
 	namespace, key, is, idempotency := d.namespace(), d.key(), d.precondition(), d.idempotency()
+	if d.level >= config.RetentionLevel && d.IntN(8) == 0 {
+		return d.retentionCommand(v, namespace)
+	}
 	switch n := d.IntN(2400); {
 	case n < 100:
 		to := v.Revision + 2 - min(v.Revision+2, d.Uint64N(30))
@@ -88,6 +93,26 @@ func (d *commandGenerator) command(v *machine.Frozen) statetest.Command {
 		return &config.Delete{Namespace: namespace, Key: key, If: is, Idempotency: idempotency}
 	default:
 		return &config.Put{Namespace: namespace, Key: key, Value: d.value(), If: is, Idempotency: idempotency}
+	}
+}
+
+// retentionCommand draws a command that reads or changes the archive, or the versions that releases share.
+func (d *commandGenerator) retentionCommand(v *machine.Frozen, namespace string) statetest.Command {
+	release := fmt.Sprint("r", d.IntN(4))
+	switch n := d.IntN(100); {
+	case n < 3:
+		return &config.Purge{Namespace: namespace}
+	case n < 15:
+		settings := v.Settings
+		settings.HistoryVersions = []int64{config.NoHistoryVersions, 1, 2, 3, 3, config.MaxHistoryVersions}[d.IntN(6)]
+		return &config.PutSettings{Settings: settings}
+	case n < 45:
+		revision := d.Uint64N(2) * (v.Revision - min(v.Revision, d.Uint64N(5)))
+		return &config.MakeRelease{Namespace: namespace, Name: release, Prefix: d.prefix(), Revision: revision}
+	case n < 70:
+		return &config.DeleteRelease{Namespace: namespace, Name: release}
+	default:
+		return &config.Revert{Namespace: namespace, Revision: max(1, v.Revision-min(v.Revision, d.Uint64N(80)))}
 	}
 }
 
@@ -131,6 +156,7 @@ func (d *commandGenerator) origin() config.Origin {
 func TestARestoredMemberGoesOnLikeTheOthers(t *testing.T) {
 	tier.Long(t)
 	runTwins(t, 1)
+	runTwins(t, config.RetentionLevel)
 	if seen := runTwins(t, config.AccessLevel); seen[config.OutcomeAccessRace] < steps/3000 {
 		t.Errorf("outcomes %v: the test should see some access races", seen)
 	}
@@ -148,7 +174,7 @@ func (d *commandGenerator) permitted(t *testing.T, command []byte, v *machine.Fr
 }
 
 func runTwins(t *testing.T, level uint64) map[config.Outcome]int {
-	d := &commandGenerator{Rand: rand.New(rand.NewPCG(1, 2))}
+	d := &commandGenerator{Rand: rand.New(rand.NewPCG(1, 2)), level: level}
 	one, other := statetest.NewMachineLog(t), statetest.NewMachineLog(t)
 	machine.SetLevelForTest(one.Machine, level)
 	machine.SetLevelForTest(other.Machine, level)
@@ -232,7 +258,7 @@ func describeNamespace(v *machine.Frozen, name string) config.Namespace {
 	}
 	return config.Namespace{
 		Name: name, Keys: ns.Entries.Len(), Bytes: ns.Bytes, Schemas: len(ns.Schemas),
-		Settings: ns.Settings, SettingsRevision: ns.SettingsRevision,
+		Settings: ns.Settings, SettingsRevision: ns.SettingsRevision, ReleaseBytes: ns.ReleaseBytes,
 	}
 }
 

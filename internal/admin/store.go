@@ -13,6 +13,10 @@ type Store struct {
 	HistoryBytes     int64  `json:"historyBytes"`
 	HistoryAgeMillis uint64 `json:"historyAgeMillis"`
 	HistoryRevisions uint64 `json:"historyRevisions"`
+	// HistoryVersions is how many of a key's last writes outlive pruning. HistoryVersionsSet is false if that
+	// number is the default, which depends on the other settings.
+	HistoryVersions    int64 `json:"historyVersions,omitempty"`
+	HistoryVersionsSet bool  `json:"historyVersionsSet,omitempty"`
 	// SettingsRevision is the revision that last changed the settings, or 0.
 	SettingsRevision uint64 `json:"settingsRevision"`
 	// LiveBytes is the used part of QuotaBytes, and HistoryUsedBytes the used part of HistoryBytes.
@@ -34,6 +38,8 @@ type StoreChange struct {
 	HistoryAgeMillis uint64 `json:"historyAgeMillis,omitempty"`
 	HistoryRevisions uint64 `json:"historyRevisions,omitempty"`
 	FeatureLevel     uint64 `json:"featureLevel,omitempty"`
+	// HistoryVersions is 1 to 10, or NoHistoryVersions. It needs HistoryVersionsLevel.
+	HistoryVersions int64 `json:"historyVersions,omitempty"`
 	// AccessMode sets minimumMode in the store's access document: open, report or enforced. It needs its own
 	// revision, so it can't be combined with other fields.
 	AccessMode string `json:"accessMode,omitempty"`
@@ -41,6 +47,14 @@ type StoreChange struct {
 	// request. It can't be combined with other fields.
 	ReleaseReaders bool `json:"releaseReaders,omitempty"`
 }
+
+const (
+	// NoHistoryVersions is the StoreChange.HistoryVersions that keeps no write of a key beyond pruning. It equals
+	// config.NoHistoryVersions.
+	NoHistoryVersions = -1
+	// HistoryVersionsLevel is the feature level that adds the setting. It equals config.RetentionLevel.
+	HistoryVersionsLevel = 9
+)
 
 // ChangeStore applies the whole change or none of it, through any member, and
 // returns the store afterwards. A change that alters nothing takes no revision,

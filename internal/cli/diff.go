@@ -56,7 +56,7 @@ If a file can't be merged, diff shows its layers' keys instead, goes on, and exi
 	flags.StringVar(&opts.profile, "profile", "", "Spring `profiles` under which layers are merged, such as prod,eu")
 	command.RevealFlag(env, cmd)
 	command.ReadFlags(cmd, &opts.ReadOptions)
-	return cmd
+	return command.WithHints(cmd, command.Hints{command.BelowFloor: lastWritesAdvice})
 }
 
 func runDiff(ctx context.Context, env *command.Env, opts *diffOptions) error {

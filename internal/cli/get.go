@@ -28,7 +28,9 @@ including its revision.`,
 	command.RevisionFlag(env, cmd, &opts.ReadOptions)
 	command.ReadFlags(cmd, &opts.ReadOptions)
 	staleIfErrorFlag(cmd, &opts.ReadOptions)
-	return cmd
+	return command.WithHints(cmd, command.Hints{
+		command.BelowFloor: "List the key's remaining versions with: {conclave} history NAMESPACE KEY",
+	})
 }
 
 func runGet(ctx context.Context, env *command.Env, opts *getOptions) error {

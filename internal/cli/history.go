@@ -11,6 +11,11 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
+// lastWritesAdvice follows the error of a command that needs a whole namespace or prefix at a pruned revision.
+const lastWritesAdvice = `A key may still have its last writes. List them with: {conclave} history NAMESPACE KEY
+Read one with: {conclave} get NAMESPACE KEY --at REVISION
+Undo one with: {conclave} revert NAMESPACE REVISION`
+
 type historyOptions struct {
 	client.ReadOptions
 	namespace, key string
@@ -25,7 +30,10 @@ func historyCommand(env *command.Env) *cobra.Command {
 		Short: "Show the versions of a key, newest first",
 		Long: `Show the retained versions of a key, newest first: revision, operation, time, media type,
 size and reason. Times come from the leader's clock. --output json or yaml
-includes the values and authors.`,
+includes the values and authors.
+
+From feature level 9, the list includes the key's last writes at any age; see
+--history-versions in "conclave settings set --help". "conclave get --at" reads each listed version.`,
 		Example:           "  conclave history pay db/url --count 5",
 		ValidArgsFunction: env.CompleteKey,
 		RunE:              command.RunE(env, runHistory, &opts, &opts.namespace, &opts.key),

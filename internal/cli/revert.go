@@ -75,6 +75,10 @@ func (e *previewConflictError) Is(target error) bool { return target == client.E
 
 const revertAdvice = "Revert the later change first, unless it already undid this one. Find it with: {conclave} log NAMESPACE"
 
+// prunedRevertAdvice also covers a revision of which the archive has only some keys, and which can't be reverted.
+const prunedRevertAdvice = `A single key may still have its earlier value. Look with: {conclave} history NAMESPACE KEY
+Otherwise only a backup has the earlier values. See: {conclave} backup restore --help`
+
 func revertCommand(env *command.Env) *cobra.Command {
 	var opts revertOptions
 	cmd := &cobra.Command{
@@ -95,7 +99,7 @@ command prints a diff on standard error and asks for confirmation, unless you pa
 	cmd.MarkFlagsMutuallyExclusive("dry-run", "yes")
 	return command.WithHints(cmd, command.Hints{
 		command.OnConflict:  revertAdvice,
-		client.CodePruned:   "Only a backup has the earlier values. See: {conclave} backup restore --help",
+		client.CodePruned:   prunedRevertAdvice,
 		client.CodeTooLarge: "Restore one prefix at a time with: {conclave} rollback NAMESPACE --prefix PREFIX --to REVISION",
 	})
 }

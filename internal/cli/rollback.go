@@ -57,6 +57,7 @@ applies to each request, not to the prompt.`,
 	return command.WithHints(cmd, command.Hints{
 		client.CodeNotReached: "List the revisions with: {conclave} history NAMESPACE KEY",
 		client.CodeTooLarge:   "Roll back fewer keys at a time with --prefix.",
+		command.BelowFloor:    lastWritesAdvice,
 	})
 }
 

@@ -23,7 +23,8 @@ type Release struct {
 	Time   time.Time `json:"time"`
 	Author string    `json:"by,omitempty"`
 	Keys   int       `json:"keys"`
-	// Bytes is the size that counts towards the quotas.
+	// Bytes is the size of the release as a full copy. From feature level 9, the quotas count a version that several
+	// releases share only once, so deleting the release may free less.
 	Bytes int64 `json:"bytes"`
 	// Layers, unless empty, are the only folders within Prefix that the release holds.
 	Layers LayerList `json:"layers,omitempty"`

@@ -9,7 +9,7 @@ import (
 )
 
 // Settings are the limits of the whole store, the same on all nodes. In a write, a field
-// that is 0 gets its default, except that a FeatureLevel of 0 keeps the current level.
+// that is 0 gets its default, except for FeatureLevel and HistoryVersions, which keep their values.
 type Settings struct {
 	// QuotaBytes bounds the live keys and values of all namespaces together.
 	QuotaBytes int64 `json:"quotaBytes,omitempty"`
@@ -18,6 +18,10 @@ type Settings struct {
 	HistoryAgeMillis uint64 `json:"historyAgeMillis,omitempty"`
 	HistoryRevisions uint64 `json:"historyRevisions,omitempty"`
 	HistoryBytes     int64  `json:"historyBytes,omitempty"`
+	// HistoryVersions is how many of a key's last writes can still be read and reverted after history has pruned
+	// them, from 0 to 10. It needs feature level 9. It is nil until it is set: a key then keeps three writes, or
+	// none if HistoryAgeMillis or HistoryRevisions is below its default.
+	HistoryVersions *uint64 `json:"historyVersions,omitempty"`
 	// IdempotencyWindowMillis is the minimum time for which the store remembers an
 	// idempotency key and its write's result.
 	IdempotencyWindowMillis uint64 `json:"idempotencyWindowMillis,omitempty"`

@@ -7,8 +7,8 @@ import (
 
 // Usage is the size of the store, with its limits.
 type Usage struct {
-	// Keys counts the live keys, and Bytes is their size with values. QuotaBytes limits
-	// Bytes.
+	// Keys counts the live keys. Bytes is the size of those keys, the releases and the channels. QuotaBytes
+	// limits Bytes.
 	Keys       int   `json:"keys"`
 	Bytes      int64 `json:"bytes"`
 	QuotaBytes int64 `json:"quotaBytes"`
@@ -24,7 +24,7 @@ type Usage struct {
 // NamespaceUsage is the size of a namespace, with its quota.
 type NamespaceUsage struct {
 	Namespace string `json:"namespace"`
-	// Keys counts the live keys, and Bytes is their size with values.
+	// Keys counts the live keys. Bytes is the size of those keys, the releases and the channels.
 	Keys  int   `json:"keys"`
 	Bytes int64 `json:"bytes"`
 	// QuotaBytes limits Bytes. It is 0 if only the store's quota applies.
@@ -86,4 +86,27 @@ func (c *Client) HistoryShare(ctx context.Context, namespace string, o ReadOptio
 		return nil, err
 	}
 	return &usage.History, nil
+}
+
+// UsageParts says how much of a usage belongs to releases and to the archive.
+type UsageParts struct {
+	// ReleaseBytes is the releases' part of the bytes that the quota counts.
+	ReleaseBytes int64 `json:"releaseBytes"`
+	// ArchiveBytes is the archive's part of history. The archive keeps the last writes of each key below the floor;
+	// see Settings.HistoryVersions.
+	ArchiveBytes int64 `json:"archiveBytes"`
+}
+
+// UsageParts returns the parts of a namespace's usage, or of the store's if namespace is empty. Members of 0.9.0 or
+// older refuse the request with CodeUnsupported.
+func (c *Client) UsageParts(ctx context.Context, namespace string, o ReadOptions) (*UsageParts, error) {
+	path := "/v1/usage"
+	if namespace != "" {
+		path += "/" + escapeSegment(namespace)
+	}
+	var usage struct{ Parts UsageParts }
+	if _, err := c.read(ctx, call{path: path, query: url.Values{"parts": {"1"}}}, o, &usage); err != nil {
+		return nil, err
+	}
+	return &usage.Parts, nil
 }

@@ -26,6 +26,8 @@ const (
 	OnConflict client.Code = "conflict"
 	// ReadCommand is the command that displays the data being changed, such as "schema list NAMESPACE".
 	ReadCommand client.Code = "read command"
+	// BelowFloor follows the general advice after a pruned revision. It says what can still be done there.
+	BelowFloor client.Code = "below the floor"
 )
 
 // WithHints gives hints to cmd and its subcommands, and returns cmd.
@@ -181,9 +183,9 @@ func rejectionAdvice(called *cobra.Command, failure *client.Error) string {
 		return "Run the command without --min-revision."
 	case hint(called, failure.Code) != "":
 		return hint(called, failure.Code)
-	case failure.Code == client.CodePruned && failure.OldestRevision != 0:
-		return fmt.Sprintf("The oldest readable revision is %d. %s", failure.OldestRevision, remedy)
-		// The member that responded may be too old to know the requested feature level.
+	case failure.Code == client.CodePruned:
+		return prunedAdvice(called, failure)
+	// The member that responded may be too old to know the requested feature level.
 	case failure.Code == "invalid_settings" && called.Flags().Changed("feature-level"):
 		return remedies[client.CodeInvalid] + "\n" + remedies[client.CodeFeatureLevel]
 	case errors.Is(failure, client.CodeInvalid):
@@ -197,6 +199,18 @@ func rejectionAdvice(called *cobra.Command, failure *client.Error) string {
 		return checkEndpoint
 	}
 	return remedy
+}
+
+// prunedAdvice returns the advice for a request whose revision is pruned.
+func prunedAdvice(called *cobra.Command, failure *client.Error) string {
+	advice := remedies[client.CodePruned]
+	if failure.OldestRevision != 0 {
+		advice = fmt.Sprintf("The oldest readable revision is %d. %s", failure.OldestRevision, advice)
+	}
+	if more := hint(called, BelowFloor); more != "" {
+		advice += "\n" + more
+	}
+	return advice
 }
 
 // readBeforeRetryAdvice names the command that shows what a failed command tried to change.

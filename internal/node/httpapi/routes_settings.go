@@ -35,14 +35,49 @@ func (h *Handler) warnOfSettings(w http.ResponseWriter) {
 }
 
 // settingsBody holds the store's settings. In a write, an absent or zero field gets its default, except for the
-// feature level, which stays unchanged.
+// feature level and HistoryVersions.
 type settingsBody struct {
 	QuotaBytes              int64  `json:"quotaBytes"`
 	HistoryAgeMillis        uint64 `json:"historyAgeMillis"`
 	HistoryRevisions        uint64 `json:"historyRevisions"`
 	HistoryBytes            int64  `json:"historyBytes"`
 	IdempotencyWindowMillis uint64 `json:"idempotencyWindowMillis"`
-	FeatureLevel            uint64 `json:"featureLevel"`
+	// FeatureLevel stays unchanged if it is absent or zero.
+	FeatureLevel uint64 `json:"featureLevel"`
+	// HistoryVersions stays unchanged if it is absent, because older clients drop it when they edit the settings. A
+	// response has it only if it was set: released OpenAPI schemas forbid new fields, and a client that sends the
+	// response back must not turn the default into a choice.
+	HistoryVersions *uint64 `json:"historyVersions,omitempty"`
+}
+
+func newSettingsBody(s config.Settings) settingsBody {
+	body := settingsBody{
+		QuotaBytes: s.QuotaBytes, HistoryAgeMillis: s.HistoryAgeMillis, HistoryRevisions: s.HistoryRevisions,
+		HistoryBytes: s.HistoryBytes, IdempotencyWindowMillis: s.IdempotencyWindowMillis, FeatureLevel: s.FeatureLevel,
+	}
+	if s.HistoryVersions != 0 {
+		body.HistoryVersions = new(s.ProtectedWrites())
+	}
+	return body
+}
+
+// settings converts the body of a write.
+func (b *settingsBody) settings() (config.Settings, error) {
+	s := config.Settings{
+		QuotaBytes: b.QuotaBytes, HistoryAgeMillis: b.HistoryAgeMillis, HistoryRevisions: b.HistoryRevisions,
+		HistoryBytes: b.HistoryBytes, IdempotencyWindowMillis: b.IdempotencyWindowMillis, FeatureLevel: b.FeatureLevel,
+	}
+	switch {
+	case b.HistoryVersions == nil:
+	case *b.HistoryVersions > config.MaxHistoryVersions:
+		return s, &config.InvalidError{What: "settings", Reason: fmt.Sprintf("historyVersions is %d and must be 0 to %d",
+			*b.HistoryVersions, config.MaxHistoryVersions)}
+	case *b.HistoryVersions == 0:
+		s.HistoryVersions = config.NoHistoryVersions
+	default:
+		s.HistoryVersions = int64(*b.HistoryVersions)
+	}
+	return s, nil
 }
 
 // namespaceSettingsBody holds a namespace's settings.
@@ -72,7 +107,7 @@ func (h *Handler) getSettings(w http.ResponseWriter, r *http.Request, to target)
 		return fmt.Errorf("get settings: %w", err)
 	}
 	h.warnOfSettings(w)
-	return writeSettings(w, meta, ifNoneMatch, view.SettingsRevision, settingsBody(view.Settings))
+	return writeSettings(w, meta, ifNoneMatch, view.SettingsRevision, newSettingsBody(view.Settings))
 }
 
 // putSettings replaces the settings of the store.
@@ -91,7 +126,11 @@ func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target)
 	if levelOne {
 		body.FeatureLevel = 0
 	}
-	result, err := to.call.PutSettings(r.Context(), config.PutSettings{Settings: config.Settings(body), If: condition})
+	settings, err := body.settings()
+	if err != nil {
+		return err
+	}
+	result, err := to.call.PutSettings(r.Context(), config.PutSettings{Settings: settings, If: condition})
 	if err != nil {
 		return err
 	}

@@ -22,6 +22,7 @@ type usageBody struct {
 	OldestRevision    uint64                 `json:"oldestRevision"`
 	IdempotencyKeys   int                    `json:"idempotencyKeys"`
 	History           *[]client.HistoryShare `json:"history,omitempty"`
+	Parts             *client.UsageParts     `json:"parts,omitempty"`
 }
 
 // namespaceUsageBody reports a namespace's usage and quota.
@@ -33,11 +34,24 @@ type namespaceUsageBody struct {
 	QuotaBytes int64                `json:"quotaBytes,omitempty"`
 	Schemas    int                  `json:"schemas"`
 	History    *client.HistoryShare `json:"history,omitempty"`
+	Parts      *client.UsageParts   `json:"parts,omitempty"`
+}
+
+// usageFlags says which optional fields a request asks for.
+type usageFlags struct{ history, parts bool }
+
+func readUsageFlags(to target) (flags usageFlags, err error) {
+	flags.history, err = readFlag(to.query, "history")
+	if err != nil {
+		return flags, err
+	}
+	flags.parts, err = readFlag(to.query, "parts")
+	return flags, err
 }
 
 // getUsage serves GET of /v1/usage.
 func (h *Handler) getUsage(w http.ResponseWriter, r *http.Request, to target) error {
-	history, err := readFlag(to.query, "history")
+	flags, err := readUsageFlags(to)
 	if err != nil {
 		return err
 	}
@@ -54,16 +68,19 @@ func (h *Handler) getUsage(w http.ResponseWriter, r *http.Request, to target) er
 		OldestRevision:    view.Oldest(),
 		IdempotencyKeys:   view.KeptResults,
 	}
-	if history {
+	if flags.history {
 		shares := largestShares(view, to)
 		body.History = &shares
+	}
+	if flags.parts {
+		body.Parts = &client.UsageParts{ReleaseBytes: view.ReleaseBytes, ArchiveBytes: view.ArchiveBytes}
 	}
 	return writeJSON(w, meta, body)
 }
 
 // getNamespaceUsage serves GET of /v1/usage/{namespace}.
 func (h *Handler) getNamespaceUsage(w http.ResponseWriter, r *http.Request, to target) error {
-	history, err := readFlag(to.query, "history")
+	flags, err := readUsageFlags(to)
 	if err != nil {
 		return err
 	}
@@ -71,10 +88,16 @@ func (h *Handler) getNamespaceUsage(w http.ResponseWriter, r *http.Request, to t
 	if err != nil {
 		return fmt.Errorf("get the usage of %s: %w", to.namespace, err)
 	}
-	body := usageOf(view.Namespace(to.namespace))
-	if history {
+	namespace := view.Namespace(to.namespace)
+	body := usageOf(namespace)
+	if flags.history {
 		share := shareOf(view, to.namespace)
 		body.History = &share
+	}
+	if flags.parts {
+		body.Parts = &client.UsageParts{
+			ReleaseBytes: namespace.ReleaseBytes, ArchiveBytes: view.ArchiveBytesOf(to.namespace),
+		}
 	}
 	return writeJSON(w, meta, body)
 }
@@ -83,8 +106,8 @@ func (h *Handler) getNamespaceUsage(w http.ResponseWriter, r *http.Request, to t
 const maxShares = 100
 
 // usageParameters are the query parameters of both usage routes. Released OpenAPI schemas forbid new fields, so
-// a response includes each namespace's history usage only on request.
-var usageParameters = append([]string{"history"}, readParameters...)
+// a response includes each namespace's history usage, and the parts of the sizes, only on request.
+var usageParameters = append([]string{"history", "parts"}, readParameters...)
 
 // shareOf returns a namespace's history usage: its size, and the oldest readable revision (Floor).
 func shareOf(view *config.View, namespace string) client.HistoryShare {

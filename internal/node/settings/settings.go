@@ -47,6 +47,7 @@ func NewManager(name string, state *config.State, poller *cluster.Poller, logger
 }
 
 // PutSettings implements httpapi.Settings. It chooses omitted sizes with regard to the smallest member's limits.
+// An omitted HistoryVersions keeps its value, unless the request resets all settings.
 func (s *Manager) PutSettings(ctx context.Context, put config.PutSettings) (config.Result, error) {
 	if put.FeatureLevel > s.poller.MaxLevel {
 		result, err := s.Store.PutSettings(ctx, put) // The store refuses it as invalid.
@@ -57,17 +58,22 @@ func (s *Manager) PutSettings(ctx context.Context, put config.PutSettings) (conf
 		return config.Result{}, err
 	}
 	defaults := s.defaultSizes(view, put.Settings)
+	if !isReset(put.Settings) {
+		put.HistoryVersions = cmp.Or(put.HistoryVersions, view.Settings.HistoryVersions)
+	}
 	put.QuotaBytes = cmp.Or(put.QuotaBytes, defaults.QuotaBytes)
 	put.HistoryBytes = cmp.Or(put.HistoryBytes, defaults.HistoryBytes)
 	return s.writeSettings(ctx, view, put)
 }
 
+// isReset reports whether a request has no field, and so resets the settings.
+func isReset(requested config.Settings) bool { return requested == config.Settings{} }
+
 // defaultSizes returns the values for the sizes that a request omits.
 func (s *Manager) defaultSizes(view *config.View, requested config.Settings) sizing.Store {
 	limits := s.poller.SmallestLimits()
 	used := sizing.Store{QuotaBytes: view.LiveBytes, HistoryBytes: view.HistoryBytes}
-	if requested == (config.Settings{}) {
-		// A request without any field resets the settings.
+	if isReset(requested) {
 		return limits.Reset(SizesOf(view), used)
 	}
 	return limits.Omitted(SizesOf(view), used)
@@ -130,6 +136,9 @@ func (s *Manager) Status() *admin.Store {
 		HistoryUsedBytes: view.HistoryBytes,
 		FeatureLevel:     set.FeatureLevel,
 		MaxFeatureLevel:  s.poller.MaxLevel,
+
+		HistoryVersions:    int64(set.ProtectedWrites()),
+		HistoryVersionsSet: set.HistoryVersions != 0,
 	}
 	if view.Revision > 0 { // At revision 0, the store has yet to be sized or loaded.
 		status.Warning = s.Warning()
@@ -155,7 +164,7 @@ func Problem(err error) error {
 		p.Retryable = true
 	case errors.Is(err, config.ErrFeatureLevel):
 		p.Code = admin.CodeFeatureLevel
-		p.Title = "The feature level can't be lowered"
+		p.Title = "The feature level doesn't allow the change"
 	case errors.Is(err, config.ErrInvalid):
 		return adminerror.InvalidChange("%v", err)
 	case errors.Is(err, config.ErrOutcomeUnknown):
@@ -185,6 +194,7 @@ func (s *Manager) Change(ctx context.Context, change admin.StoreChange) (admin.S
 		next.HistoryBytes = cmp.Or(change.HistoryBytes, next.HistoryBytes)
 		next.HistoryAgeMillis = cmp.Or(change.HistoryAgeMillis, next.HistoryAgeMillis)
 		next.HistoryRevisions = cmp.Or(change.HistoryRevisions, next.HistoryRevisions)
+		next.HistoryVersions = cmp.Or(change.HistoryVersions, next.HistoryVersions)
 		next.FeatureLevel = cmp.Or(change.FeatureLevel, next.FeatureLevel)
 		if next.FeatureLevel < view.Settings.FeatureLevel {
 			// The store would refuse this too, but only after it is in the log. An operator that keeps asking

@@ -48,7 +48,7 @@ type StoreSpec struct {
 type HistorySpec struct {
 	// size limits history, from 1Mi to 64Gi. Above it, the store prunes the oldest
 	// revisions permanently, regardless of ageSeconds and revisions.
-	// It takes them from the namespace that holds most. A new store gets 256Mi, or less
+	// It takes them from the namespaces that hold most. A new store gets 256Mi, or less
 	// to fit its members.
 	// +optional
 	// +kubebuilder:validation:XValidation:rule="quantity(string(self)).compareTo(quantity('1Mi')) >= 0 && quantity(string(self)).compareTo(quantity('64Gi')) <= 0",message="must be from 1Mi to 64Gi"
@@ -66,6 +66,16 @@ type HistorySpec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=10000000
 	Revisions *int64 `json:"revisions,omitempty"`
+
+	// versions is how many of each key's last writes can still be read and reverted
+	// after their revisions are pruned. They take at most half of a full history. With 0, the
+	// store forgets them. It needs feature level 9. The store's default is 3, or 0 if
+	// ageSeconds or revisions is below its default. Raising a store to level 9 sets 0
+	// if either differs from its default.
+	// +optional
+	// +kubebuilder:validation:Minimum=0
+	// +kubebuilder:validation:Maximum=10
+	Versions *int64 `json:"versions,omitempty"`
 }
 
 // StoreStatus holds the settings in effect, including those set through the API.
@@ -96,6 +106,10 @@ type HistoryStatus struct {
 	// revisions is how many revisions the store keeps regardless of age.
 	// +optional
 	Revisions int64 `json:"revisions,omitempty"`
+
+	// versions is how many of each key's last writes outlive pruning. It is absent if none do.
+	// +optional
+	Versions int64 `json:"versions,omitempty"`
 }
 
 func (s *StoreSpec) validate(path *field.Path) field.ErrorList {
@@ -104,6 +118,7 @@ func (s *StoreSpec) validate(path *field.Path) field.ErrorList {
 		validateStoreSize(path.Child("history", "size"), s.History.Size),
 		withinIfSet(path.Child("history", "ageSeconds"), s.History.AgeSeconds, 1, 315360000),
 		withinIfSet(path.Child("history", "revisions"), s.History.Revisions, 1, 10000000),
+		withinIfSet(path.Child("history", "versions"), s.History.Versions, 0, 10),
 		withinIfSet(path.Child("featureLevel"), s.FeatureLevel, 1, 65535),
 	)
 }

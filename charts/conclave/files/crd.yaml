@@ -2485,7 +2485,7 @@ spec:
                         description: |-
                           size limits history, from 1Mi to 64Gi. Above it, the store prunes the oldest
                           revisions permanently, regardless of ageSeconds and revisions.
-                          It takes them from the namespace that holds most. A new store gets 256Mi, or less
+                          It takes them from the namespaces that hold most. A new store gets 256Mi, or less
                           to fit its members.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                         x-kubernetes-int-or-string: true
@@ -2494,6 +2494,17 @@ spec:
                           rule: quantity(string(self)).compareTo(quantity('1Mi'))
                             >= 0 && quantity(string(self)).compareTo(quantity('64Gi'))
                             <= 0
+                      versions:
+                        description: |-
+                          versions is how many of each key's last writes can still be read and reverted
+                          after their revisions are pruned. They take at most half of a full history. With 0, the
+                          store forgets them. It needs feature level 9. The store's default is 3, or 0 if
+                          ageSeconds or revisions is below its default. Raising a store to level 9 sets 0
+                          if either differs from its default.
+                        format: int64
+                        maximum: 10
+                        minimum: 0
+                        type: integer
                     type: object
                   namespaces:
                     description: |-
@@ -3105,6 +3116,11 @@ spec:
                           KiB.
                         pattern: ^(\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))(([KMGTPE]i)|[numkMGTPE]|([eE](\+|-)?(([0-9]+(\.[0-9]*)?)|(\.[0-9]+))))?$
                         x-kubernetes-int-or-string: true
+                      versions:
+                        description: versions is how many of each key's last writes
+                          outlive pruning. It is absent if none do.
+                        format: int64
+                        type: integer
                     type: object
                   quota:
                     anyOf:

@@ -256,7 +256,7 @@ func (op *operation) recordResult(o *history.Operation, r config.Result) {
 	case config.OutcomeApplied:
 		o.Outcome = history.Done
 		o.Revision = r.Revision
-	case config.OutcomeConflict, config.OutcomeReleaseExists, config.OutcomeReleaseInUse:
+	case config.OutcomeConflict, config.OutcomeReleaseExists, config.OutcomeReleaseInUse, config.OutcomeFeatureLevel:
 		o.Outcome = history.Conflict
 		o.Revision = r.Current
 	case config.OutcomeNotFound, config.OutcomeNoRelease:

@@ -20,8 +20,8 @@ type model struct {
 	// byIdempotencyKey holds the executed writes that had an idempotency key. They never expire, because every
 	// run is shorter than the store's minimum retention.
 	byIdempotencyKey map[string]*request
-	// settingsRevision is the revision of the last settings change.
-	settingsRevision uint64
+	// settings holds all changes of the settings, oldest first.
+	settings []appliedSettings
 	// documents holds the revision of each namespace's access document.
 	documents map[string]uint64
 	// releases holds all releases, including deleted ones.
@@ -126,18 +126,10 @@ func (m *model) execute(r *request) config.Result {
 	case kindFlood:
 		return m.flood()
 	case kindSettings:
-		return m.putSettings()
+		return m.putSettings(r)
 	default:
 		return m.writeKey(r)
 	}
-}
-
-// putSettings applies a change of the settings. The model keeps only their revision.
-func (m *model) putSettings() config.Result {
-	previous := m.settingsRevision
-	m.addRevision()
-	m.settingsRevision = m.revision
-	return config.Result{Outcome: config.OutcomeApplied, Revision: m.revision, Current: previous}
 }
 
 // writeKey applies a put, a swap or a delete.

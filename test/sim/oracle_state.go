@@ -147,6 +147,7 @@ func (o *oracle) checkPublished(n *node) {
 	o.checkReleases(n, view)
 	o.checkChannels(n, view)
 	o.checkFloors(n, view)
+	o.checkArchive(n, view)
 	n.notifyWatches()
 	o.w.trace.note(traceApplied, n, view.Index, uint64(view.Hash[0])|uint64(view.Hash[1])<<8, view.Revision)
 }

@@ -23,6 +23,8 @@ type request struct {
 	history.Operation
 	// stable is the release that a kindSetChannel names. It is zero to delete the channel.
 	stable config.ReleaseRef
+	// settings is the change that a kindSettings asks for.
+	settings settingsChange
 	// idempotencyKey is empty for a request that is never resent.
 	idempotencyKey string
 	// firstResult is the model's result of the first execution. It is set only with an idempotency key.
@@ -56,7 +58,7 @@ func (c *client) drawRequest() *request {
 	w, o := c.w, &c.w.options
 	// The first client's first request sets the run's history limit.
 	if c.number == 1 && o.HistoryRevisions > 0 && len(c.operations) == 0 {
-		return &request{Operation: history.Operation{Worker: c.number, Kind: kindSettings}}
+		return &request{Operation: history.Operation{Worker: c.number, Kind: kindSettings}, settings: o.firstSettings()}
 	}
 	r := &request{Operation: history.Operation{Worker: c.number, Kind: history.Put, Key: c.key()}}
 	switch {
@@ -171,23 +173,7 @@ func (c *client) drawResend() *request {
 func (r *request) write(ctx context.Context, s *config.Store, o *Options) (err error) {
 	switch r.Kind {
 	case kindSettings:
-		// The store prunes a revision only if it is both too old and beyond the number to keep. With an age of 1
-		// ms, nearly every revision is too old, so the number decides.
-		command := config.PutSettings{Settings: config.Settings{HistoryRevisions: o.HistoryRevisions, HistoryAgeMillis: 1}}
-		// Raise the store's feature level as far as this run's requests need.
-		if o.AccessChanges > 0 {
-			command.FeatureLevel = config.AccessLevel
-		}
-		if o.Releases > 0 {
-			command.FeatureLevel = config.ChannelLevel
-		}
-		if o.LargeValues > 0 {
-			command.FeatureLevel = config.CompressionLevel
-		}
-		if o.Floors > 0 {
-			command.HistoryBytes = floodHistoryBytes
-		}
-		_, err = s.PutSettings(ctx, command)
+		_, err = r.writeSettings(ctx, s, o)
 	case kindAccess:
 		_, err = s.SetAccess(ctx, r.setAccess())
 	case kindMakeRelease, kindDeleteRelease:

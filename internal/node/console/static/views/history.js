@@ -49,13 +49,16 @@ export function historyView(context) {
   const firstCursor = start > 0 ? String(isPrefix(path) ? start + 1 : start) : undefined;
   const hint = start > 0 && h('p', { class: 'muted' },
     `Revision ${start} and earlier. `, h('a', { href: link('history', namespace, path) }, 'Show the latest'));
+  // The timeline of a prefix ends where pruning begins, but the store keeps each key's last writes beyond that.
+  const olderChanges = isPrefix(path) && h('p', { class: 'muted small' },
+    'For older changes, open a key\'s own History. It may still have the key\'s last writes.');
   return [hint, h('div', { class: 'card table' }, pagedList(signal, {
     style: 'rows timeline',
     load: (cursor) => loadPage(context, cursor ?? firstCursor),
     id: ({ revision, time }) => `${revision} ${time}`,
     row: (item, lifetime) => row({ ...context, signal: lifetime }, item),
     empty: emptyState('clock', 'No history', 'Changes appear here as they happen. The store prunes old revisions.'),
-  }))];
+  })), olderChanges];
 }
 
 /**

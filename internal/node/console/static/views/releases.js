@@ -74,7 +74,7 @@ function newReleaseDialog(namespace, folder) {
   const revision = h('input', { class: 'mono', inputmode: 'numeric', pattern: '[0-9]+', placeholder: 'current' });
   const write = releaseWriter(namespace);
   openDialog('New release', [
-    h('p', { class: 'muted' }, 'A release never changes. It counts towards the quota as a full copy of its keys.'),
+    h('p', { class: 'muted' }, 'A release never changes. Its keys count towards the quota for as long as it exists.'),
     field('Name', name), field('Prefix', prefix), field('Revision', revision),
   ], {
     label: 'Make release',

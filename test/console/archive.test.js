@@ -1,0 +1,63 @@
+// Changes that only the archive holds, because history has pruned their revisions.
+// Tier: ci
+import assert from 'node:assert/strict';
+import { after, test } from 'node:test';
+import { checkAccessible, launch, open } from './harness/browser.js';
+import { startCluster, until } from './harness/cluster.js';
+import { commit, entry, put, send } from './harness/data.js';
+import { click, go, publish, see } from './harness/page.js';
+
+const browser = await launch();
+const cluster = await startCluster();
+after(() => Promise.all([browser.close(), cluster.stop()]));
+await send(cluster, 'PUT', '/v1/settings', { historyRevisions: 2, historyAgeMillis: 1, historyVersions: 3 });
+
+/** Writes a good and a bad value to a namespace's key db/pool, and waits until both revisions are pruned. */
+async function archiveMistake(namespace) {
+  await commit(cluster, namespace, { 'db/pool': 'eight' }, { message: 'enough connections' });
+  const bad = await commit(cluster, namespace, { 'db/pool': 'one' }, { message: 'save connections' });
+  await until('pruning', async () => {
+    await put(cluster, 'other/key', '');
+    const { history } = await (await cluster.request('GET', `/v1/usage/${namespace}?history=1`)).json();
+    return history.floor >= bad;
+  });
+  return bad;
+}
+
+async function visit(t, hash) {
+  const page = await open(t, browser, `${cluster.url}/console/#token=${cluster.adminToken}`);
+  page.on('dialog', (dialog) => dialog.accept()); // A reload asks first while the tray has changes.
+  await go(page, hash);
+  return page;
+}
+
+test('an archived change is found in its key\'s history, and reverted after a reload', async (t) => {
+  const bad = await archiveMistake('revert');
+  const page = await visit(t, '#/history/revert/db/');
+  await see(page, 'open a key\'s own History');
+  await go(page, '#/history/revert/db/pool');
+  await page.getByText('save connections').click();
+  await see(page.locator('.revision-body').first(), 'eight');
+  await checkAccessible(page);
+  await click(page, `Revert revision ${bad}`);
+  const tray = page.getByRole('dialog', { name: 'Review changes' });
+  await see(tray, 'Checks passed');
+  await page.reload();
+  await click(page, 'Review 1 change');
+  await see(tray, 'Checks passed');
+  await publish(page);
+  assert.equal((await entry(cluster, 'revert/db/pool')).text, 'eight');
+});
+
+test('a key is compared with an archived version, and rolled back to it', async (t) => {
+  await archiveMistake('restore');
+  const page = await visit(t, '#/history/restore/db/pool');
+  await page.getByText('enough connections').click();
+  await page.getByRole('link', { name: 'Compare with current' }).click();
+  await see(page.locator('del'), 'eight');
+  await page.goBack();
+  await click(page, 'Roll back to here');
+  await click(page, 'Roll back');
+  await see(page, 'Rolled back to revision');
+  assert.equal((await entry(cluster, 'restore/db/pool')).text, 'eight');
+});

@@ -1,0 +1,278 @@
+//go:build linux
+
+package process
+
+import (
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/pkg/client"
+	compat "github.com/conclave-dev/conclave/test/compat/release"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+// The tests in this file fill a store of the production sample's size, and check what feature level 9 keeps.
+
+const (
+	sampleStoreBytes = 64 << 20
+	agedServices     = 200
+)
+
+var (
+	sampleStore      = sizing.Store{QuotaBytes: sampleStoreBytes, HistoryBytes: sampleStoreBytes}
+	agedEnvironments = []string{"dev", "staging", "prod"}
+)
+
+// storeUsage is the response of /v1/usage?parts=1.
+type storeUsage struct {
+	client.Usage
+	Parts client.UsageParts
+}
+
+// usage returns the store's usage. query is "?parts=1", or empty for a node that lacks that parameter.
+func (c *cluster) usage(query string) (usage storeUsage) {
+	c.t.Helper()
+	mustSucceed(c.t, json.Unmarshal([]byte(c.callAsAdmin("GET /v1/usage"+query, "").value), &usage))
+	return usage
+}
+
+func (u storeUsage) String() string {
+	return fmt.Sprintf("%d MiB live with %d of releases, and %d MiB of history with %d of archive", u.Bytes>>20,
+		u.Parts.ReleaseBytes>>20, u.HistoryBytes>>20, u.Parts.ArchiveBytes>>20)
+}
+
+// writeUnlessFull sends a write until it succeeds or the quota refuses it. Any goroutine may call it.
+func (c *cluster) writeUnlessFull(line, body string) (a apiResponse, refused bool, err error) {
+	for deadline := time.Now().Add(waitTimeout); ; time.Sleep(100 * time.Millisecond) {
+		a = c.call(c.random(), apiCall{token: adminToken, line: line, body: body})
+		switch {
+		case succeeded(a):
+			return a, false, nil
+		case a.problem != nil && a.problem.Code == "quota_exceeded":
+			return a, true, nil
+		case a.status == http.StatusBadRequest || time.Now().After(deadline):
+			return a, false, fmt.Errorf("%s: %.500s", line, a)
+		}
+	}
+}
+
+// agedFleet is a set of services, each with its own namespace, one file of 25 KB and three channels.
+type agedFleet struct {
+	*cluster
+	round int
+	// lastWrites holds the revision of each service's last write.
+	lastWrites [agedServices]uint64
+}
+
+func (f *agedFleet) eachService(do func(service int, namespace string) error) {
+	f.t.Helper()
+	var group errgroup.Group
+	group.SetLimit(16)
+	for service := range agedServices {
+		group.Go(func() error { return do(service, fmt.Sprint("service-", service)) })
+	}
+	mustSucceed(f.t, group.Wait())
+}
+
+func agedFile(round int) string { return `"` + numbered(round, 25_000) + `"` }
+
+// deploy changes every service's file, and rolls it out to some environments. It returns the number of refusals.
+func (f *agedFleet) deploy(environments ...string) int64 {
+	f.t.Helper()
+	f.round++
+	var refusals atomic.Int64
+	f.eachService(func(service int, namespace string) error {
+		written, refused, err := f.writeUnlessFull("PUT /v1/kv/"+namespace+"/app", agedFile(f.round))
+		if err != nil || refused {
+			return fmt.Errorf("write the file of %s: %v, %w", namespace, written, err)
+		}
+		f.lastWrites[service] = written.revision
+		for _, environment := range environments {
+			_, refused, err := f.writeUnlessFull("POST /v1/rollouts/"+namespace+"/"+environment, `{"action":"start","now":true}`)
+			if err != nil {
+				return err
+			}
+			if refused {
+				refusals.Add(1)
+			}
+		}
+		return nil
+	})
+	return refusals.Load()
+}
+
+// fill deploys until releases fill the quota, and writes until history is full. It returns the refused rollouts.
+func (f *agedFleet) fill() (refusals int64) {
+	f.eachService(func(_ int, namespace string) error {
+		for _, environment := range agedEnvironments {
+			if _, _, err := f.writeUnlessFull("PUT /v1/channels/"+namespace+"/"+environment, `{"prefix":""}`); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	for refusals == 0 {
+		if f.round == 10 {
+			f.t.Fatalf("ten deploys haven't filled the quota: %v", f.usage(""))
+		}
+		refusals = f.deploy(agedEnvironments...)
+	}
+	for f.usage("").OldestRevision == 0 {
+		f.deploy()
+	}
+	return refusals
+}
+
+func TestAgedClusterIsRaisedAndDeploysAgain(t *testing.T) {
+	tier.Long(t)
+	c := newCluster(t, 3, tokenFile(t)...)
+	for _, n := range c.nodes {
+		n.program = releasedNode(t, compat.V090)
+	}
+	c.start()
+	c.awaitReady()
+	c.resizeStore(sampleStore)
+	// This key reserves room for the keys of the load.
+	c.callAsAdmin("PUT /v1/kv/reserve/k", `"`+numbered(0, 100_000)+`"`)
+	fleet := &agedFleet{cluster: c}
+	refusals := fleet.fill()
+	full := c.usage("")
+	c.callAsAdmin("DELETE /v1/kv/reserve/k", "")
+
+	l := startLoad(t, c, requestTimeout)
+	for _, n := range c.nodes {
+		l.awaitWrites(20)
+		n.stop()
+		n.program = ""
+		n.start()
+		n.awaitReady()
+	}
+	l.awaitWrites(20)
+	c.commandLine(buildCLI(t))("", "settings", "set", "--feature-level", "9", "--timeout", "1m")
+	raised := c.usage("?parts=1")
+	for range 3 {
+		if got := fleet.deploy(agedEnvironments...); got > 0 {
+			t.Fatalf("the quota refused %d rollouts after the raise, want none: %v", got, c.usage("?parts=1"))
+		}
+	}
+	l.finish(t)
+
+	// One service floods history, and takes its own last change out of the journal.
+	for i := range 16 {
+		c.callAsAdmin("PUT /v1/kv/service-0/flood", `"`+numbered(i, 1<<20)+`"`)
+	}
+	beforeLastWrite := apiCall{line: fmt.Sprint("GET /v1/keys/service-0?revision=", fleet.lastWrites[0]-1)}
+	if a := c.awaitCall(beforeLastWrite); a.status != http.StatusGone {
+		t.Errorf("a listing before the flood = %.200s, want 410", a)
+	}
+	fleet.eachService(func(service int, namespace string) error {
+		revert := fmt.Sprintf(`{"revision":%d}`, fleet.lastWrites[service])
+		a, _, err := c.writeUnlessFull("POST /v1/revert/"+namespace, revert)
+		got := c.call(c.random(), apiCall{line: "GET /v1/kv/" + namespace + "/app"})
+		if err != nil || got.value != agedFile(fleet.round-1) {
+			return fmt.Errorf("revert in %s = %v, and the value is %.20s, want that of round %d", namespace, a, got.value,
+				fleet.round-1)
+		}
+		return nil
+	})
+	c.expectSameStateHash()
+	t.Logf("EVIDENCE aged upgrade: 0.9.0 refused %d rollouts with %d MiB live and %d of history; after the raise %v; "+
+		"after 1,800 rollouts and 200 reverts %v; meanwhile %s", refusals, full.Bytes>>20, full.HistoryBytes>>20, raised,
+		c.usage("?parts=1"), l.recorder.summary())
+}
+
+// Tiny keys take the most memory for their charge. They fill the live keys, releases that share nothing, the archive
+// and the journal.
+func TestMemoryHoldsAFullArchive(t *testing.T) {
+	tier.Long(t)
+	c := newCluster(t, 3, tokenFile(t)...)
+	for _, n := range c.nodes {
+		n.limitMemory(512 << 20)
+	}
+	c.start()
+	c.awaitReady()
+	c.resizeStore(sampleStore)
+	const folders, keysPerFolder = 21, 10_000
+	writeFolder := func(folder int, value string) {
+		for first := 0; first < keysPerFolder; first += 1000 {
+			key := func(i int) string { return fmt.Sprintf("%d/%d", folder, first+i) }
+			c.callAsAdmin("POST /v1/txn", putAll("tiny", 1000, key, value))
+		}
+	}
+	large := &dataset{cluster: c, size: 1 << 20}
+	c.expectSurvival(func() string {
+		large.fill(1)
+		for folder := range folders {
+			writeFolder(folder, "1")
+			c.callAsAdmin(fmt.Sprint("PUT /v1/releases/tiny/v", folder), fmt.Sprintf(`{"prefix":"%d/"}`, folder))
+		}
+		for _, value := range []string{"2", "3"} {
+			for folder := range folders {
+				writeFolder(folder, value)
+			}
+		}
+		return "tiny keys: " + c.usage("?parts=1").String()
+	})
+	expectFull := func() storeUsage {
+		usage := c.usage("?parts=1")
+		isFull := func(bytes, limit int64) bool { return bytes > limit*9/10 }
+		if !isFull(usage.Bytes, sampleStoreBytes) || !isFull(usage.HistoryBytes, sampleStoreBytes) ||
+			!isFull(usage.Parts.ArchiveBytes, sampleStoreBytes/2) {
+			t.Errorf("the store has %v, want a full quota, history and archive", usage)
+		}
+		return usage
+	}
+	expectFull()
+	c.expectSurvival(func() string { return fmt.Sprintf("%s, then %v", large.restartAndCatchUp(), expectFull()) })
+}
+
+func TestPurgedArchiveIsInNoFileAndNoLaterBackup(t *testing.T) {
+	tier.Long(t)
+	const marker = "marker-5b1e07c4d2"
+	c := startCluster(t, 3, tokenFile(t)...)
+	cli := newPurgeCLI(c)
+	cli.expect(0, "", "settings", "set", "--history-age", "1ms", "--history-revisions", "1", "--history-versions", "3")
+	leaked := c.callAsAdmin("PUT /v1/kv/pay/db", `"`+marker+`"`).revision
+	rotation := apiCall{adminToken, "PUT /v1/kv/pay/db", `"rotated"`, map[string]string{"Conclave-Reason": marker}}
+	rotated := c.awaitCall(rotation).revision
+	await(t, "only the archive has the value", func() error {
+		c.callAsAdmin("PUT /v1/kv/other/k", "1")
+		if oldest := c.usage("").OldestRevision; oldest < rotated {
+			return fmt.Errorf("history starts at revision %d, want at least %d", oldest, rotated)
+		}
+		return nil
+	})
+	expectReplies := func(wantMarker bool) {
+		t.Helper()
+		for _, n := range c.nodes {
+			for _, call := range []apiCall{
+				{line: fmt.Sprint("GET /v1/kv/pay/db?revision=", leaked)},
+				{line: "GET /v1/history/pay/db"},
+				{line: "GET /v1/keys/pay?values=1&times=1"},
+				{line: "POST /v1/revert/pay?dry-run=1", body: fmt.Sprintf(`{"revision":%d}`, rotated)},
+			} {
+				if a := c.call(n, call); a.status == 0 || strings.Contains(a.value, marker) != wantMarker {
+					t.Errorf("%s at node %s = %v, want the marker: %t", call.line, n.name, a, wantMarker)
+				}
+			}
+		}
+	}
+	expectReplies(true)
+	requireMarker(t, cli, marker)
+
+	cli.expect(0, "rewritten", "purge", "pay", "--admin", "--key", "db", "--yes")
+	expectReplies(false)
+	for _, n := range c.nodes {
+		if found := filesHolding(t, marker, n); len(found) > 0 || backupHolds(c, n, marker) {
+			t.Errorf("the marker is in the backup of node %s, or in %v", n.name, found)
+		}
+	}
+}

@@ -65,7 +65,8 @@ func mustRun(t *testing.T, line ...string) {
 func TestReleasedBackupsRestoreWhole(t *testing.T) {
 	eachFixture(t, "backups", tier.CI, func(t *testing.T, dir string) {
 		n := startNode(t, t.TempDir())
-		probes := slices.Concat(n.writeLongLevel7Scenario(), n.writeScenario("saved"))
+		probes := slices.Concat(n.writeLongLevel7Scenario(), n.writeScenario("saved"),
+			n.writeArchiveScenario("saved-archived", ""))
 		reads := slices.DeleteFunc(probes, func(r request) bool {
 			return r.Method != "GET" || strings.HasPrefix(r.Path, "/v1/usage") // Usage counts the restore's revision.
 		})

@@ -92,9 +92,12 @@ func pack(t *testing.T, dir, fixture string) {
 	check(t, file.Close())
 }
 
+// fixtureSettings are the settings of a shape that has some, apart from the history's size. They prune by count.
+const fixtureSettings = `"quotaBytes":8388608,"historyRevisions":430,"historyAgeMillis":1,"idempotencyWindowMillis":3600000,`
+
 // beginStore starts a node on a new store, and makes the writes that precede the scenarios.
 func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
-	const settings = `"quotaBytes":8388608,"historyBytes":4194304,"historyRevisions":430,"historyAgeMillis":1,"idempotencyWindowMillis":3600000`
+	const settings = fixtureSettings + `"historyBytes":4194304`
 	if shape.raised {
 		n = startNodeWith(t, recorded.levelBefore(t).Program(t, "node"), filepath.Join(dir, "data"), singleMemberFlags)
 	} else {
@@ -104,7 +107,8 @@ func beginStore(t *testing.T, dir string, shape storeShape) (n *node) {
 		n.expect(200, request{"PUT", "/v1/settings", nil, "{" + settings + "}"})
 	}
 	n.expect(201, request{"PUT", "/v1/kv/filler/count", nil, "0"})
-	n.countTo(hashIndex - 590) // The hash must cover all scenarios, and history must keep the early and the late one.
+	n.writeBeforeLevel9()
+	n.countTo(hashIndex - 640) // The hash must cover all scenarios, and history must keep the early and the late one.
 	if shape.raised {
 		// Below level 5, this revision has no namespace.
 		n.expect(201, request{"PUT", "/v1/settings/filler", nil, `{"quotaBytes":1048576}`})
@@ -134,6 +138,7 @@ func (n *node) fill(shape storeShape) (probes []request, unblock func()) {
 		probes = append(probes, n.writeScenario(namespace)...)
 		if shape.settings {
 			probes = append(probes, n.overflowHistory(namespace+"-noisy")...)
+			probes = append(probes, n.writeArchiveScenario(namespace+"-archived", fixtureSettings)...)
 		}
 	}
 	probes = n.writeLongLevel7Scenario()
@@ -213,6 +218,7 @@ func (n *node) writeScenario(namespace string) (probes []request) {
 	probes = append(probes, n.writeLevel6Scenario(namespace)...)
 	probes = append(probes, n.writeLevel7Scenario(namespace)...)
 	probes = append(probes, n.writeLevel8Scenario(namespace)...)
+	probes = append(probes, n.writeLevel9Scenario(namespace)...)
 
 	write(201, "PUT", at("kv", "-large/value"), headers{"Content-Type": "text/plain"},
 		strings.Repeat("0123456789", 10_000))

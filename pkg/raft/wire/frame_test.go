@@ -91,10 +91,10 @@ func TestFrameFormatIsUnchanged(t *testing.T) {
 
 func TestFramesFollowEachOtherAndEndCleanly(t *testing.T) {
 	data := written(t, func(w *wire.Writer) error {
-		return errors.Join(w.WritePing(), w.WriteSnapshotChunk(0, []byte("abc")), w.WritePong())
+		return errors.Join(w.WritePing(), w.WriteSnapshotChunk(0, []byte("abc")), w.WriteReceipt(), w.WritePong())
 	})
 	r := wire.NewReader(iotest.OneByteReader(bytes.NewReader(data)), wire.MaxFrameBytes)
-	for _, want := range []wire.Kind{wire.KindPing, wire.KindSnapshotChunk, wire.KindPong} {
+	for _, want := range []wire.Kind{wire.KindPing, wire.KindSnapshotChunk, wire.KindReceipt, wire.KindPong} {
 		f, err := r.Next()
 		if err != nil {
 			t.Fatalf("Next() = %v, want a frame of kind %d", err, want)
@@ -161,6 +161,7 @@ func TestReaderNamesWhatIsWrong(t *testing.T) {
 		{name: "feature bit", data: with(3, 0x80), want: wire.ErrKind, text: "0x80"},
 		{name: "damaged checksum", data: with(15, good[15]^1), want: wire.ErrChecksum},
 		{name: "ping with a payload", data: frame(wire.KindPing, nil, []byte("x")), want: wire.ErrTrailing},
+		{name: "receipt with a payload", data: frame(wire.KindReceipt, nil, []byte("x")), want: wire.ErrTrailing},
 		{name: "long payload", data: with(8, 0x7f), want: wire.ErrTooLarge, text: "limit 1024"},
 		{name: "long control part", data: with(4, 0x7f), want: wire.ErrTooLarge, text: "limit 1024"},
 	} {

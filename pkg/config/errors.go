@@ -2,6 +2,7 @@ package config
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
@@ -63,6 +64,9 @@ var (
 	// ErrDiskFull means that the leader, or too many members, lack disk space for the write.
 	// Nothing was applied. Deletes get it only if there is no space at all.
 	ErrDiskFull = errors.New("disk full")
+	// ErrMemberDiskFull means that this follower has no disk space for the write. It is an ErrDiskFull. Nothing was
+	// applied. Retry at another member.
+	ErrMemberDiskFull = fmt.Errorf("%w on this member", ErrDiskFull)
 	// ErrMemoryFull means that the write doesn't fit the member's memory limit. Nothing was
 	// applied. Reads and deletes still work.
 	ErrMemoryFull = errors.New("memory full")

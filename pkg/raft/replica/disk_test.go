@@ -164,6 +164,31 @@ func TestFullDiskTransfersLeadership(t *testing.T) {
 	})
 }
 
+func TestFullFollowerRefusesAtOnce(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c, gauges := startGauged(t, 3)
+		follower := (c.leader() + 1) % 3
+		for _, step := range []struct {
+			space raft.Space
+			want  error
+		}{
+			{raft.SpaceLow, nil},
+			{raft.SpaceFull, replica.ErrFollowerDiskFull},
+			{raft.SpacePlenty, nil},
+		} {
+			gauges[follower].set(step.space)
+			time.Sleep(soon)
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			_, _, err := c.replicas[follower].ProposeFreeing(ctx, []byte("x"))
+			if !errors.Is(err, step.want) || ctx.Err() != nil {
+				t.Errorf("%v space: ProposeFreeing = %v, want %v before its deadline", step.space, err, step.want)
+			}
+			cancel()
+		}
+		c.close()
+	})
+}
+
 func TestReadsGoOnWhenALeaderIsElectedOnFullDisks(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		c, gauges := startGauged(t, 3)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"errors"
+	"fmt"
 
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
@@ -16,6 +17,9 @@ var (
 	ErrOverloaded = errors.New("overloaded")
 	// ErrDiskFull: the leader's disk, or too many members' disks, lack space for the command.
 	ErrDiskFull = errors.New("disk full")
+	// ErrFollowerDiskFull: this member doesn't lead, and its own disk is full, so it could never apply the command.
+	// Another member may take the command. It is an ErrDiskFull.
+	ErrFollowerDiskFull = fmt.Errorf("%w on this follower", ErrDiskFull)
 	// ErrTooLarge: the command exceeds the limit of one log entry.
 	ErrTooLarge = errors.New("command too large")
 	// ErrStopping: the replica is closing or has closed.

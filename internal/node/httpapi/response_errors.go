@@ -232,7 +232,7 @@ func (p *problemBody) addRemedy(k *problem.Kind, err error) {
 	}
 	switch k {
 	case problem.Malformed, problem.Unsupported, problem.Invalid, problem.UnsupportedMediaType,
-		problem.FeatureLevel, problem.DiskFull, problem.MemoryFull:
+		problem.FeatureLevel, problem.DiskFull, problem.MemberDiskFull, problem.MemoryFull, problem.Paused:
 	// These details name a more specific remedy.
 	case problem.Internal:
 		// The cause goes only to the log.

@@ -18,9 +18,13 @@ type Error struct {
 	Allow string
 	// Cause is the reason for a 401.
 	Cause string
+	// Err, if not nil, is the store's error that this failure counts as.
+	Err error
 }
 
 func (e *Error) Error() string { return e.Detail }
+
+func (e *Error) Unwrap() error { return e.Err }
 
 // Because returns an error of this kind. It formats the detail like fmt.Sprintf.
 func (k *Kind) Because(detail string, args ...any) error {

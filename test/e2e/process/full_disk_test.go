@@ -140,6 +140,13 @@ func (f *fullDiskFixture) checkFullFollower(n *node) {
 	f.load.awaitWrites(300)
 	f.logResult("a follower full: longest time without an acknowledged write %v", f.load.recorder.longestPause(moment))
 	f.expectLocalRead(n)
+	await(f.t, "the full follower refuses a write", func() error {
+		got := f.cluster.do(n, request{method: http.MethodPut, key: "at-full", value: "1", timeout: waitTimeout})
+		if got.problem == nil || got.problem.Code != "disk_full" || got.problem.Outcome != "rejected" {
+			return fmt.Errorf("got %v, want disk_full and rejected", got)
+		}
+		return nil
+	})
 	f.disks[n].empty()
 	f.awaitRecovery(n)
 }
@@ -174,6 +181,8 @@ func (f *fullDiskFixture) checkAllFull() {
 	f.load.keyGeneration.Add(1)
 	f.load.use(c.nodes)
 	c.awaitPut(c.nodes[0], "to-delete", "value")
+	keyed := request{method: http.MethodPut, key: "keyed", value: "1", idempotency: "one", timeout: waitTimeout}
+	first := c.do(c.nodes[0], keyed)
 	steps := f.fillUntil("a put is refused", func(n *node) bool {
 		return f.refused(n, history.Operation{
 			Kind: history.Put, Key: "more", Value: fmt.Sprint("more ", time.Now().UnixNano()),
@@ -195,6 +204,11 @@ func (f *fullDiskFixture) checkAllFull() {
 	f.logResult("then %s", f.describeLeaders())
 	time.Sleep(manyElections) // Give background writes time to hit the full disk.
 	f.expectReads()
+	for _, n := range c.nodes {
+		if got := c.do(n, keyed); got.status != http.StatusCreated || got.etag != first.etag {
+			f.t.Errorf("the retry of an applied write at node %s: got %v, want %v", n.name, got, first)
+		}
+	}
 	for _, n := range c.nodes {
 		f.disks[n].empty()
 	}

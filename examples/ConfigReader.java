@@ -38,6 +38,8 @@ public final class ConfigReader {
     private static final int MAX_BYTES = 16 << 20;
     // The last report and readOnce are retried for this long, which outlasts an election.
     private static final int RETRY_SECONDS = 5;
+    // A silent member uses up RETRY_SECONDS, but the next connection may reach another member.
+    private static final int READ_ONCE_TRIES = 3;
     private static final String NO_REPORT = ""; // A request with this state names no reader.
     private static final String CONDITION = "spring\\.config\\.activate\\..*|spring\\.profiles(\\[\\d+])?";
     private static final System.Logger LOG = System.getLogger("conclave");
@@ -90,7 +92,7 @@ public final class ConfigReader {
      * Use it instead of start in a command or a migration, which a rollout must not take for a restarted server.
      */
     public Properties readOnce() throws IOException, InterruptedException {
-        var response = requestWithRetries(NO_REPORT);
+        var response = requestWithRetries(NO_REPORT, READ_ONCE_TRIES);
         checkResponse(response);
         for (var warning : response.headers.allValues("Conclave-Warning")) {
             LOG.log(WARNING, "warning: " + warning);
@@ -180,23 +182,24 @@ public final class ConfigReader {
 
     private void leave() {
         try {
-            requestWithRetries("leaving");
+            requestWithRetries("leaving", 1);
         } catch (IOException | InterruptedException ignored) {
             // The reader will be listed as silent.
         }
     }
 
-    /** Repeats a request while no member serves it. After RETRY_SECONDS, the last try decides. */
-    private Response requestWithRetries(String reportedState) throws IOException, InterruptedException {
+    /** Repeats a request while no member serves it. After RETRY_SECONDS and minTries, the last try decides. */
+    private Response requestWithRetries(String reportedState, int minTries) throws IOException, InterruptedException {
         long deadline = System.nanoTime() + TimeUnit.SECONDS.toNanos(RETRY_SECONDS);
-        while (true) {
+        for (int tries = 1; ; tries++) {
+            boolean hasMinTries = tries >= minTries;
             try {
                 var response = request(reportedState, 0);
-                if (response.status < 500 || System.nanoTime() - deadline >= 0) {
+                if (response.status < 500 || (hasMinTries && System.nanoTime() - deadline >= 0)) {
                     return response;
                 }
             } catch (IOException error) {
-                if (System.nanoTime() - deadline >= 0) {
+                if (hasMinTries && System.nanoTime() - deadline >= 0) {
                     throw new IOException("read failed: " + url.getAuthority() + ": " + error.getMessage(), error);
                 }
             }

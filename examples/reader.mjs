@@ -13,6 +13,7 @@ import { isGeneratorObject } from 'node:util/types';
 
 const MAX_BYTES = 16 << 20;
 const RETRY_MILLISECONDS = 5000; // The last report and readOnce are retried for this long, which outlasts an election.
+const READ_ONCE_TRIES = 3; // A silent member uses up RETRY_MILLISECONDS, but a new connection may reach another member.
 const NO_REPORT = ''; // A request with this state names no reader.
 // Connect as curl does: try each address of a host (from Node.js 18.13), and trust an intermediate CA without its
 // root (from Node.js 20.18 and 22.9).
@@ -68,7 +69,8 @@ export class ConfigReader {
    */
   async readOnce() {
     const keepAlive = setInterval(() => {}, 60_000); // The reader's sockets and timers keep no process alive.
-    const { response, body } = await this.#requestWithRetries(NO_REPORT).finally(() => clearInterval(keepAlive));
+    const request = this.#requestWithRetries(NO_REPORT, READ_ONCE_TRIES);
+    const { response, body } = await request.finally(() => clearInterval(keepAlive));
     this.#checkResponse(response, body);
     for (const warning of response.headersDistinct['conclave-warning'] ?? []) {
       console.warn(`conclave: warning: ${warning}`);
@@ -142,24 +144,28 @@ export class ConfigReader {
       }
     }
     if (this.#etag) {
-      await this.#requestWithRetries('leaving').catch(() => {});
+      await this.#requestWithRetries('leaving', 1).catch(() => {});
     }
   }
 
   /**
-   * Repeats a request while no member serves it. After RETRY_MILLISECONDS, the last try decides.
+   * Repeats a request while no member serves it. After RETRY_MILLISECONDS and minTries, the last try decides.
    * @param {string} state
+   * @param {number} minTries
    */
-  async #requestWithRetries(state) {
+  async #requestWithRetries(state, minTries) {
     const deadline = performance.now() + RETRY_MILLISECONDS;
+    let tries = 0;
+    const isLastTry = () => tries >= minTries && performance.now() >= deadline;
     while (true) {
+      tries++;
       try {
         const result = await this.#request(state, 0);
-        if (Number(result.response.statusCode) < 500 || performance.now() >= deadline) {
+        if (Number(result.response.statusCode) < 500 || isLastTry()) {
           return result;
         }
       } catch (error) {
-        if (performance.now() >= deadline) {
+        if (isLastTry()) {
           throw error;
         }
       }

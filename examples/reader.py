@@ -27,6 +27,7 @@ from urllib.parse import quote, urlsplit
 
 MAX_BYTES = 16 << 20
 _RETRY_SECONDS = 5  # The last report and read_once are retried for this long, which outlasts an election.
+_READ_ONCE_TRIES = 3  # A silent member uses up _RETRY_SECONDS, but the next connection may reach another member.
 _NO_REPORT = ""  # A request with this state names no reader.
 _VERIFY_PARTIAL_CHAIN = 0x80000  # Python 3.9 has no name for this flag of OpenSSL.
 _NEEDS_LOOP = "apply is async, so call start in your program's running event loop, as in an ASGI lifespan handler"
@@ -89,7 +90,7 @@ class ConfigReader:
 
         Use it instead of start in a command or a migration, which a rollout must not take for a restarted server.
         """
-        status, headers, body = self._request_with_retries(_NO_REPORT)
+        status, headers, body = self._request_with_retries(_NO_REPORT, min_tries=_READ_ONCE_TRIES)
         self._check_response(status, headers, body)
         for warning in headers.get_all("Conclave-Warning", []):
             log.warning("warning: %s", warning)
@@ -161,7 +162,7 @@ class ConfigReader:
                 self._stopping.wait(next_poll - time.monotonic())
         if self._etag:
             with suppress(Exception):
-                self._request_with_retries("leaving")
+                self._request_with_retries("leaving", min_tries=1)
 
     def _wait_for_loop(self) -> None:
         """Stay silent while the event loop of an async apply is blocked, because the program then serves nothing."""
@@ -177,16 +178,22 @@ class ConfigReader:
                 warn_at += 60
             responded.wait(0.1)
 
-    def _request_with_retries(self, state: str) -> tuple[int, http.client.HTTPMessage, bytes]:
-        """Repeat a request while no member serves it. After _RETRY_SECONDS, the last try decides."""
+    def _request_with_retries(self, state: str, min_tries: int) -> tuple[int, http.client.HTTPMessage, bytes]:
+        """Repeat a request while no member serves it. After _RETRY_SECONDS and min_tries, the last try decides."""
         deadline = time.monotonic() + _RETRY_SECONDS
+        tries = 0
+
+        def is_last_try() -> bool:
+            return tries >= min_tries and time.monotonic() >= deadline
+
         while True:
+            tries += 1
             try:
                 status, headers, body = self._request(state, wait=0)
-                if status < 500 or time.monotonic() >= deadline:
+                if status < 500 or is_last_try():
                     return status, headers, body
             except (OSError, http.client.HTTPException) as error:
-                if time.monotonic() >= deadline:
+                if is_last_try():
                     raise OSError(f"read failed: {self._url.netloc}: {type(error).__name__}: {error}") from error
             time.sleep(0.25)
 

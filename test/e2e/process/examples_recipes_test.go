@@ -4,10 +4,12 @@ package process
 
 import (
 	"fmt"
+	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 	"time"
@@ -83,6 +85,24 @@ func TestExampleReadOnceBesideAServer(t *testing.T) {
 	closed := harness.Address(t)
 	f.env = []string{"FILE=app.yaml", "CONCLAVE_ENDPOINT=http://" + closed}
 	f.runCommands(false, closed)
+}
+
+func TestExampleReadOnceGetsPastSilentMember(t *testing.T) {
+	tier.Long(t)
+	runInParallel(t)
+	f := newExampleFixture(t, 1, buildApps(t, pythonCommand, nodeCommand, javaCommand))
+	f.env = []string{"FILE=app.yaml"}
+	// The first request of each language gets no response. Their default headers tell the languages apart.
+	var seen sync.Map
+	f.startProxy("http", func(w http.ResponseWriter, r *http.Request, member http.Handler) {
+		_, isRetry := seen.LoadOrStore(r.UserAgent()+r.Header.Get("Accept-Encoding"), true)
+		if isRetry {
+			member.ServeHTTP(w, r)
+			return
+		}
+		<-r.Context().Done()
+	})
+	f.runCommands(true, "read 1\n")
 }
 
 // newRecipeFixture writes files beside reader.py and live.py, and starts a line of the shell there as a pod.

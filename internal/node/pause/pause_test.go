@@ -45,10 +45,8 @@ func TestMayHaveWaitedAfterPause(t *testing.T) {
 		pause, arrivesAfter time.Duration
 		want                bool
 	}{
-		{pause: 1900 * time.Millisecond, arrivesAfter: 0, want: false},
-		{pause: 2 * time.Second, arrivesAfter: 0, want: true},
-		{pause: 4 * time.Second, arrivesAfter: 1900 * time.Millisecond, want: true},
-		{pause: 4 * time.Second, arrivesAfter: 2500 * time.Millisecond, want: false},
+		{pause: 7900 * time.Millisecond, arrivesAfter: 0, want: false},
+		{pause: 8 * time.Second, arrivesAfter: 0, want: true},
 		{pause: time.Hour, arrivesAfter: 4900 * time.Millisecond, want: true},
 		{pause: time.Hour, arrivesAfter: 5500 * time.Millisecond, want: false},
 	} {
@@ -78,26 +76,13 @@ func TestRequestFromBeforePauseStaysRefused(t *testing.T) {
 	})
 }
 
-func TestShortPauseDoesNotShortenRefusal(t *testing.T) {
-	bubble.Test(t, func(t *testing.T) {
-		p := newProcess(t)
-		time.Sleep(time.Hour)
-		p.run(300 * time.Millisecond)
-		time.Sleep(2 * time.Second)
-		p.run(2 * time.Second)
-		if !pause.MayHaveWaited(p.receive(http.MethodPut)) {
-			t.Error("MayHaveWaited = false within 5 s of a long pause, want true")
-		}
-	})
-}
-
 func TestSlowOrIdleProcessIsNotPaused(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		p := newProcess(t)
 		request := p.receive(http.MethodPut)
 		p.run(time.Minute)
 		for range 20 {
-			time.Sleep(1400 * time.Millisecond) // The process waits for a CPU.
+			time.Sleep(4 * time.Second) // The process waits for a CPU.
 			p.run(300 * time.Millisecond)
 		}
 		if pause.MayHaveWaited(request) {

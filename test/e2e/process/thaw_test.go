@@ -67,7 +67,7 @@ func TestThawedMemberUndoesNoNewerWrite(t *testing.T) {
 		for _, put := range puts {
 			c.awaitPut(healthy, put.key, "new")
 		}
-		time.Sleep(3 * time.Second) // The pause exceeds the node's threshold.
+		time.Sleep(9 * time.Second) // The pause exceeds the node's threshold.
 		frozen.signal(syscall.SIGCONT)
 
 		for _, put := range puts {

@@ -71,6 +71,10 @@ var testSupport = Rules{
 			"./test/e2e/history", "golang.org/x/sys/unix"},
 		Never: []Ban{{slices.Concat(consensus, badger, nodePackages), "a benchmark sees what a user sees"}},
 	},
+	"test/faulttable": {
+		May:   []string{"std", "./pkg/client"},
+		Never: []Ban{{nodePackages, "the table must also run in earlier releases, so it needs only the client"}},
+	},
 	"test/figures": {May: []string{"std"}},
 	"test/frameworks": {
 		May:   []string{"std"},

@@ -5,6 +5,7 @@ import {
 import { fill, h } from '../lib/dom.js';
 import { childController, emit } from '../lib/events.js';
 import { Problem, request } from '../lib/http.js';
+import { stageOf } from '../lib/layers.js';
 import { reasonHeader } from '../lib/publish.js';
 import { containsPath, listReleases, readChanges } from '../lib/releases.js';
 import { openDialog } from '../ui/dialog.js';
@@ -70,6 +71,9 @@ async function withdrawnElsewhere(viewScope, channel, { release, revision }) {
   // This channel's release lacks the other channels' own layers, so they check the revision that it copied.
   const keysRevision = release ? (await listReleases(scope)).find(({ name }) => name === release)?.revision : revision;
   const changes = [];
+  // Lasting environments come first, so that many previews such as pr-17 can't hide staging.
+  const isLasting = (/** @type {Channel} */ { name }) => Number(stageOf(`${name}/`) >= 0);
+  others.sort((a, b) => isLasting(b) - isLasting(a));
   for (const other of others.slice(0, MAX_COMPARED_CHANNELS)) {
     const found = await readWithdrawn(scope, other, { revision: keysRevision });
     const sharedChanges = found?.changes.filter(({ key }) => containsPath(channel.policy, key)) ?? [];

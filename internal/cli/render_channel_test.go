@@ -41,7 +41,7 @@ func TestRenderOfChannelWarnsOnlyOfLikelyMistakes(t *testing.T) {
 func TestRenderOfChannelWarnsOfMisnamedOverlay(t *testing.T) {
 	g := newPreviewStore(t)
 	g.want("put pay base/log.yaml -", "a: 1", 0, "")
-	for _, name := range []string{"Log.yaml", "lo.yaml", "prod-log.yaml", "config/log.yaml"} {
+	for _, name := range []string{"Log.yaml", "lo.yaml", "my-log.yaml", "config/log.yaml"} {
 		g.want("put pay prod/"+name+" -", "a: 2", 0, "")
 		g.want("rollout start pay prod --now", "", 0, "")
 		g.want("render pay --channel prod --key log.yaml", "", 0, "check its spelling")

@@ -70,7 +70,7 @@ const (
 		"To create a key only once, run: {conclave} put NAMESPACE KEY --value VALUE --if-absent"
 
 	getURL    = "read a key with GET /v1/kv/{namespace}/{key}"
-	putURL    = "write a key with PUT /v1/kv/{namespace}/{key}, and send the bare value as the body (curl -T FILE)"
+	putURL    = "write a key with PUT /v1/kv/{namespace}/{key}, and send the bare value as the body (curl -T FILE), with its Content-Type"
 	listURL   = "list keys with GET /v1/keys/{namespace}?prefix={prefix}"
 	renderURL = "read all values under a prefix with GET /v1/render/{namespace}?prefix={prefix}"
 	watchURL  = "follow changes with GET /v1/watch/{namespace}?prefix={prefix}"
@@ -99,7 +99,8 @@ var Habits = []Habit{
 	{Command, "rollout", "undo", "Without a channel, undo the write itself. " + toUndo},
 	{Command, "conclave", "destroy", toDelete + "\nTo erase old values too, see: {conclave} purge --help"},
 	{Command, "conclave", "cp copy mv move rename",
-		"To copy a key, run: {conclave} get NAMESPACE KEY > FILE && {conclave} put NAMESPACE NEW_KEY FILE"},
+		"To copy a key, run: {conclave} get NAMESPACE KEY > FILE && {conclave} put NAMESPACE NEW_KEY FILE --type MEDIA_TYPE\n" +
+			toDescribe},
 	{Command, "conclave,rollout", "logs events audit history", "To see who changed what, run: {conclave} log [NAMESPACE]"},
 	{Command, "conclave", "endpoint health info cluster cluster-info alarm ping",
 		"To check the cluster, run: {conclave} status"},
@@ -197,9 +198,9 @@ var Habits = []Habit{
 	{Parameter, "", "consistent quorum", "reads are linearizable by default, so omit the parameter"},
 	{Parameter, "", "token", "send a token over HTTPS, in the header Authorization: Bearer TOKEN"},
 
-	{Body, "", "multipart", "holds a whole form with its boundaries, as from curl -F; upload a file with curl -T FILE"},
+	{Body, "", "multipart", "holds a whole form with its boundaries, as from curl -F; upload a file with curl -T FILE and its Content-Type"},
 	{Body, "", "value=", "holds the whole body, including value=; send the bare value, or name a Content-Type"},
 	{Body, "", "data", `holds the whole body, including the wrapper "data" or "value"; unless you meant that, send the bare value`},
 	{Body, "", "urlencode", "seems to be URL-encoded, and the store doesn't decode it; send the value with curl --data-binary"},
-	{Body, "", "name", "holds a file's name instead of its content; use curl -T FILE, or put NAMESPACE KEY FILE"},
+	{Body, "", "name", "holds a file's name instead of its content; use curl -T FILE with its Content-Type, or put NAMESPACE KEY FILE"},
 }

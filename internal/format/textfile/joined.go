@@ -3,6 +3,7 @@ package textfile
 import (
 	"bytes"
 	"regexp"
+	"strings"
 )
 
 // This file recognizes a file whose lines were joined, as curl -d @FILE does. The result often still parses: a
@@ -13,7 +14,7 @@ const FormType = "application/x-www-form-urlencoded"
 
 // JoinedWarning completes a sentence that starts with the key of such a file.
 const JoinedWarning = "seems to have lost its line breaks, as with curl -d @FILE; " +
-	"upload it with curl -T FILE, or end it with a line break if it is meant to be one line"
+	"upload it with curl -T FILE and its Content-Type, or end it with a line break if it is meant to be one line"
 
 // joinedBytesMax is how much of a line LooksJoined searches.
 const joinedBytesMax = 16 << 10
@@ -23,10 +24,16 @@ var (
 	enclosedValue = regexp.MustCompile(`(^|[:=-] *|[&!]\w+ +)("(\\.|[^"\\])*"|('[^']*')+|\{.*\}|\[.*\])`)
 	// joinedYAML matches a field after a comment or another field, a second list item, or text that touches ---.
 	joinedYAML = regexp.MustCompile(`((^|\s)#|:\s).*\S:\s|:\s+- |^(#|- ).*[^\s-]- |^---[^\s-]`)
-	// joinedAssignments matches an assignment after a comment or another assignment. Base64's padding is none.
-	joinedAssignments = regexp.MustCompile(`^\s*[#!].*\w(\s*=|: )|=.*\w\s*=[^=]|^[\w.-]+: .*\w: `)
-	// parameterInValue matches name=value within a value, as in a URL's query or the options of a JVM.
-	parameterInValue = regexp.MustCompile(`([?&;,]|[ =]-)[\w.:-]+=`)
+	// joinedComment matches an assignment after a comment, and a second property of the form name: value.
+	joinedComment = regexp.MustCompile(`^\s*[#!].*\w(\s*=|: )|^[\w.-]+: .*\w: `)
+	// joinedAnywhere matches what is unusual in one line of any text: a field that touches the value or the indentation
+	// of another, a field after a comment, and the starts of joined YAML lists and documents and of commented JSON.
+	joinedAnywhere = regexp.MustCompile(`^[a-z_][\w.-]*:( \S+: | {2,}\S|\s*- )|^# .*\w(=|: )|^- .*[^\s-]- |^---\w+: |^//.*\{`)
+	// lastWord matches the end of a text that can be a name.
+	lastWord = regexp.MustCompile(`[\w.:-]*$`)
+	// upperCaseName matches the usual name of a variable, and gluedVariable such a name at the end of a value.
+	upperCaseName = regexp.MustCompile(`^(export )?[A-Z][A-Z0-9_]*$`)
+	gluedVariable = regexp.MustCompile(`(^[0-9][\w.]*|[a-z.-][0-9]*)[A-Z][A-Z0-9_]*$`)
 	// lineBasedName matches the names of other files in which line breaks have a meaning.
 	lineBasedName = regexp.MustCompile(`(?i)\.(conf|cfg|cnf|ini|hcl|sh|py|lua|pem|crt)$`)
 )
@@ -57,12 +64,55 @@ func LooksJoined(name, format, mediaType string, value []byte) bool {
 		return !isFlowStyle && joinedYAML.Match(withoutEnclosedValues(line))
 	}
 	line = withoutEnclosedValues(line)
-	if !isFromCurl {
-		line = parameterInValue.ReplaceAll(line, nil)
-	}
-	return joinedAssignments.Match(line)
+	return joinedComment.Match(line) || hasJoinedAssignments(string(line), isFromCurl)
 }
 
+// LooksJoinedInAnyFormat is LooksJoined for a value whose name and media type show no format. Most such values are
+// meant to be one line, so it needs stronger evidence.
+func LooksJoinedInAnyFormat(value []byte) bool {
+	if !MayBeJoined(value) {
+		return false
+	}
+	line := withoutEnclosedValues(value[:min(len(value), joinedBytesMax)])
+	return joinedAnywhere.Match(line) || hasJoinedAssignments(string(line), false)
+}
+
+// hasJoinedAssignments reports whether a name touches the value of an earlier assignment, as B does in A=1B=2. One line
+// may have several assignments too, but something separates those, as in host=db port=5432.
+//
+// In a=b=c, b may be a part of the value, or the next line's name. That counts only if isSuspect is set.
+func hasJoinedAssignments(line string, isSuspect bool) bool {
+	pieces := strings.Split(line, "=")
+	hasVariables := upperCaseName.MatchString(strings.TrimSpace(pieces[0]))
+	for i := 1; i < len(pieces)-1; i++ {
+		piece, next := pieces[i], pieces[i+1]
+		isPadding := next == "" || strings.IndexAny(next, ",;&") == 0 // Base64 may end in =.
+		// The piece ends in the name of the next assignment, and may start with the value of the previous one.
+		trimmed := strings.TrimSpace(piece)
+		name := lastWord.FindString(trimmed)
+		if isPadding || name == "" {
+			continue
+		}
+		value := strings.TrimSuffix(trimmed, name)
+		var isJoined bool
+		switch {
+		case hasVariables && gluedVariable.MatchString(name):
+			isJoined = !strings.HasPrefix(name, "-") // -DNAME=1 is an option.
+		case hasVariables:
+			isJoined = isSuspect && value == "" && upperCaseName.MatchString(name)
+		case value == "":
+			isJoined = isSuspect || strings.ContainsAny(name, "0123456789.") || strings.HasPrefix(next, " ")
+		default:
+			isJoined = !strings.ContainsAny(value[len(value)-1:], " ,;&?|(") || (isSuspect && piece != trimmed)
+		}
+		if isJoined {
+			return true
+		}
+	}
+	return false
+}
+
+// withoutEnclosedValues replaces each value in quotes or brackets with a digit.
 func withoutEnclosedValues(line []byte) []byte {
-	return enclosedValue.ReplaceAll(line, []byte("${1}_"))
+	return enclosedValue.ReplaceAll(line, []byte("${1}0"))
 }

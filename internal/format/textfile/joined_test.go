@@ -31,16 +31,48 @@ func TestLooksJoinedAcceptsSingleLines(t *testing.T) {
 	for format, lines := range map[string][]string{
 		"yaml": {"", "# empty on purpose", "a: 1 # why", "db: {a: 1, b: 2}", "{a: 1, b: 2}", `a: "b: c"`, "a: 'it''s: c'",
 			"url: http://db:80/#top", "- a: 1", "title: a - b", "---", "--- {a: 1}", "a: &x {b: 1}", "a: !tag 'b: c'"},
-		"properties": {"a=1", "url=jdbc:x?a=b&c=d", "dn=cn,ou=x", "# empty on purpose"},
-		"dotenv":     {"KEY=YQ==", "OPTS=-Da=b -Dc=d", `A="b=c"`, "prod"},
-		"toml":       {"db = {a = 1, b = 2}"},
-		"json":       {`{"a": 1, "b": "//"}`},
-		"":           {"a=1 b=2"},
+		"properties": {"a=1", "url=jdbc:x?a=b&c=d", "dn=cn,ou=x", "# empty on purpose", "dn=cn=admin,dc=org"},
+		"dotenv": {"RUST_LOG=app=debug", "BASE=dc=example,dc=org", "BASE=DC=example,DC=org", "OPTS=-DA=b -DC=d",
+			"KEY=YQ==", "OPTS=-Da=b -Dc=d", `A="b=c"`, "prod"},
+		"toml": {"db = {a = 1, b = 2}"},
+		"json": {`{"a": 1, "b": "//"}`},
+		"":     {"a=1 b=2"},
 	} {
 		for _, line := range lines {
 			if LooksJoined("a.conf", format, "text/plain", []byte(line)) {
 				t.Errorf("LooksJoined(%s %q) = true, want false", format, line)
 			}
+		}
+	}
+}
+
+func TestLooksJoinedAcceptsSingleLinesFromCurl(t *testing.T) {
+	for line, format := range map[string]string{
+		"RUST_LOG=app=debug": "dotenv", "DSN=host=db port=5432": "dotenv", "url=jdbc:x?a=b&c=d": "properties",
+	} {
+		if LooksJoined("a", format, FormType, []byte(line)) {
+			t.Errorf("LooksJoined(%s %q) = true, want false", format, line)
+		}
+	}
+}
+
+func TestLooksJoinedInAnyFormat(t *testing.T) {
+	for _, file := range []string{
+		"A=1\nB=2\n", "HOST=db\nPORT=1\n", "pool=8\nhost=db\n", "db.host=a\ndb.port=1\n", "a = b\nc = d\n", "a: 1\nb: 2\n",
+		"db:\n  host: a\n", "# prod\nhost: db\n", "- a\n- b\n", "---\na: 1\n", "url=http://db/x\nuser=a\n",
+	} {
+		if joined := strings.ReplaceAll(file, "\n", ""); !LooksJoinedInAnyFormat([]byte(joined)) {
+			t.Errorf("LooksJoinedInAnyFormat(%q) = false, want true", joined)
+		}
+	}
+	for _, line := range []string{
+		"host=db port=5432", "Server=db;Database=app;User Id=web", "cn=admin,dc=example,dc=org", "env=prod|tier=web",
+		"https://db/x?a=1&b=2", "-Xmx1g -Da=b -Dc=d", "Name=a;Key=YWJj/ZA==;Suffix=net", "filter=env=prod", "YQ==",
+		"a = 1 AND b = 2", "Note: we close at noon: sorry", "#general: alerts", "max-age=60, stale-if-error=600",
+		"A=1 B=2", "level=info,app::db=debug", "--log=debug --port=80",
+	} {
+		if LooksJoinedInAnyFormat([]byte(line)) {
+			t.Errorf("LooksJoinedInAnyFormat(%q) = true, want false", line)
 		}
 	}
 }

@@ -19,6 +19,17 @@ import (
 
 // This file warns of writes that the store accepts, but that probably don't mean what their author intended.
 
+// writtenValue is a value that a write or a dry run stores, with its surroundings.
+type writtenValue struct {
+	document.Part
+	view      *config.View
+	namespace string
+	// old is the entry that the value replaces, or nil.
+	old *config.Entry
+	// lookUp returns another key's value after the write.
+	lookUp func(key string) (value document.Part, found bool)
+}
+
 // warnOfMeaning adds a Conclave-Warning for each probable mistake in a revision's values.
 func (c *Call) warnOfMeaning(revisionNumber uint64) {
 	view := c.gate.store.Current()
@@ -33,8 +44,15 @@ func (c *Call) warnOfMeaning(revisionNumber uint64) {
 			continue
 		}
 		old, _ := view.GetAt(change.Namespace, entry.Key, revisionNumber-1) // Pruned history counts as no value.
-		value := document.Part{Key: entry.Key, MediaType: entry.MediaType, Value: entry.Value}
-		for _, mistake := range c.probableMistakes(change.Namespace, old, value) {
+		lookUp := func(key string) (document.Part, bool) {
+			other, _ := view.GetAt(change.Namespace, key, revisionNumber)
+			if other == nil {
+				return document.Part{}, false
+			}
+			return partOf(other), true
+		}
+		value := writtenValue{Part: partOf(entry), view: view, namespace: change.Namespace, old: old, lookUp: lookUp}
+		for _, mistake := range c.probableMistakes(value) {
 			c.request.ReplyHeader.Add("Conclave-Warning", fmt.Sprintf("key %+.100q %s", entry.Key, mistake))
 			warnings++
 		}
@@ -46,47 +64,62 @@ func (c *Call) warnOfMeaning(revisionNumber uint64) {
 
 // findMistakes adds the warnings of warnOfMeaning to a dry run.
 func (c *Call) findMistakes(view *config.View, txn config.Txn, found *Inspection) {
+	var keys []string
+	puts := map[string]document.Part{}
 	for _, o := range slices.Concat(txn.Then, txn.Else) {
-		if o.Kind != config.OperationPut || !slices.Contains(found.Changed, o.Key) {
-			continue
+		if o.Kind == config.OperationPut && slices.Contains(found.Changed, o.Key) {
+			keys = append(keys, o.Key)
+			puts[o.Key] = document.Part{Key: o.Key, MediaType: o.MediaType, Value: o.Value}
 		}
-		value := document.Part{Key: o.Key, MediaType: o.MediaType, Value: o.Value}
-		for _, mistake := range c.probableMistakes(txn.Namespace, view.Get(txn.Namespace, o.Key), value) {
-			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: o.Key, Message: "the key " + mistake})
+	}
+	lookUp := func(key string) (document.Part, bool) {
+		value, isWritten := puts[key]
+		stored := view.Get(txn.Namespace, key)
+		if isWritten || stored == nil {
+			return value, isWritten
+		}
+		return partOf(stored), true
+	}
+	for _, key := range keys {
+		old := view.Get(txn.Namespace, key)
+		value := writtenValue{Part: puts[key], view: view, namespace: txn.Namespace, old: old, lookUp: lookUp}
+		for _, mistake := range c.probableMistakes(value) {
+			found.Add(config.Finding{Kind: config.FindingRender, Warning: true, Key: key, Message: "the key " + mistake})
 		}
 	}
 }
 
-// probableMistakes describes what is suspect about a value that replaces old, which may be nil. Each text completes a
-// sentence that starts with the key.
-func (c *Call) probableMistakes(namespace string, old *config.Entry, value document.Part) (mistakes []string) {
-	format := document.FileFormat(value)
-	looksJoined := textfile.LooksJoined(value.Key, string(format), value.MediaType, value.Value)
-	if format == "" && value.MediaType == textfile.FormType {
-		looksJoined = looksJoined || looksJoinedInAnyFormat(value)
+// probableMistakes describes what is suspect about a value. Each text completes a sentence that starts with the key.
+func (c *Call) probableMistakes(w writtenValue) (mistakes []string) {
+	format := document.FileFormat(w.Part)
+	looksJoined := textfile.LooksJoined(w.Key, string(format), w.MediaType, w.Value)
+	if format == "" && w.MediaType == textfile.FormType {
+		looksJoined = looksJoined || textfile.LooksJoinedInAnyFormat(w.Value)
 	}
-	if looksJoined || c.joinsLines(namespace, old, value) {
+	if looksJoined || c.joinsLines(w.namespace, w.old, w.Part) {
 		mistakes = append(mistakes, textfile.JoinedWarning)
 	}
-	changesType := old != nil && old.MediaType != value.MediaType
-	if mistake := wrappedValueMistake(value, format, old == nil || changesType); mistake != "" {
+	if mistake := c.wrappedValueMistake(w); mistake != "" {
 		mistakes = append(mistakes, mistake)
 	}
-	if changesType && isStructured(old.MediaType) && !isStructured(value.MediaType) {
-		lost := document.FileFormat(document.Part{MediaType: old.MediaType})
-		mistakes = append(mistakes, fmt.Sprintf("loses the media type %s, so a render of its folder has the value as a string; "+
-			"to keep the type, write valid %s, and name the type in Content-Type or --type",
-			lost.MediaType(), strings.ToUpper(string(lost))))
+	if w.old != nil && isStructured(w.old.MediaType) && !isStructured(w.MediaType) {
+		mistakes = append(mistakes, lostTypeMistake("loses", w.old.MediaType))
+	}
+	if len(mistakes) > 0 {
+		return mistakes // Each of them names the cause of a changed kind.
+	}
+	if mistake := c.kindMistake(w); mistake != "" {
+		mistakes = append(mistakes, mistake)
 	}
 	return mistakes
 }
 
-// looksJoinedInAnyFormat is for a key whose name and media type show no format. The guess is too weak to repeat in
-// every render, so only the write warns.
-func looksJoinedInAnyFormat(value document.Part) bool {
-	return slices.ContainsFunc([]string{"yaml", "properties", "json"}, func(format string) bool {
-		return textfile.LooksJoined(value.Key, format, "", value.Value)
-	})
+// lostTypeMistake describes a key that is no longer JSON or YAML. verb is "loses" or "has lost".
+func lostTypeMistake(verb, mediaType string) string {
+	lost := document.FileFormat(document.Part{MediaType: mediaType})
+	return fmt.Sprintf("%s the media type %s, so a render of its folder has the value as a string; "+
+		"to keep the type, write valid %s, and name the type in Content-Type or --type",
+		verb, lost.MediaType(), strings.ToUpper(string(lost)))
 }
 
 // joinsLines reports whether curl -d replaces several lines with one, in any format but JSON. It returns false if the
@@ -102,23 +135,40 @@ func (c *Call) joinsLines(namespace string, old *config.Entry, value document.Pa
 	return hadSeveralLines && c.May(access.Need{Right: access.Read, Namespace: namespace, Name: value.Key})
 }
 
-// wrappedValueMistake describes a body that wraps or names the intended value, or returns "". isNewType is set if
-// the key is new or changes its media type, so a JSON value that is meant to look like a wrapper gets one warning.
-func wrappedValueMistake(value document.Part, format document.Format, isNewType bool) string {
-	isForm := value.MediaType == textfile.FormType && format == ""
+// wrappedValueMistake describes a body that wraps or names the intended value, or returns "".
+func (c *Call) wrappedValueMistake(w writtenValue) string {
+	// A key that keeps its media type doesn't show that curl -d sent the value.
+	isForm := c.request.IsFormPut || w.MediaType == textfile.FormType
+	isNamedFile := document.FileFormat(document.Part{Key: w.Key}) != ""
+	isPlainForm := isForm && !isNamedFile
 	switch {
-	case strings.HasPrefix(value.MediaType, "multipart/form-data"):
+	case strings.HasPrefix(w.MediaType, "multipart/form-data"):
 		return remedy.Hint(remedy.Body, "", "multipart")
-	case isForm && bytes.HasPrefix(value.Value, []byte("value=")):
+	case isPlainForm && bytes.HasPrefix(w.Value, []byte("value=")):
 		return remedy.Hint(remedy.Body, "", "value=")
-	case isForm && wrapperStart.Match(value.Value), isNewType && isOnlyWrapper(value):
+	case c.isSuspectWrapper(w, isPlainForm):
 		return remedy.Hint(remedy.Body, "", "data")
-	case value.MediaType == textfile.FormType && looksURLEncoded(value.Value):
+	case isForm && looksURLEncoded(w.Value):
 		return remedy.Hint(remedy.Body, "", "urlencode")
-	case format != "" && string(value.Value) == path.Base(value.Key):
+	case document.FileFormat(w.Part) != "" && string(w.Value) == path.Base(w.Key):
 		return remedy.Hint(remedy.Body, "", "name")
 	}
 	return ""
+}
+
+// isSuspectWrapper reports whether a value looks like the body of another store's API. A JSON value that is meant to
+// look like that gets one warning, when the key is created or takes that form.
+func (c *Call) isSuspectWrapper(w writtenValue, isPlainForm bool) bool {
+	switch {
+	case !wrapperStart.Match(w.Value):
+		return false
+	case isPlainForm && !isStructured(w.MediaType):
+		return true
+	case w.old == nil || w.old.MediaType != w.MediaType:
+		return isOnlyWrapper(w.Part)
+	}
+	mayReadOld := c.May(access.Need{Right: access.Read, Namespace: w.namespace, Name: w.Key})
+	return isPlainForm && (!mayReadOld || !wrapperStart.Match(w.old.Value))
 }
 
 // wrapperStart matches the start of the JSON objects in which other stores' APIs take a value.

@@ -110,7 +110,7 @@ func TestAWriteUnderAConfigSetNamesTheOwner(t *testing.T) {
 		"above":     {as(adminToken, jsonPut("/v1/kv/pay/app/name", "2")), ""},
 		"beside":    {as(adminToken, jsonPut("/v1/kv/pay/app/db2/url", "2")), ""},
 		"no change": {as(adminToken, post("/v1/txn", `{"namespace":"pay","then":[{"op":"get","key":"app/db/url"}]}`)), ""},
-		"the owner": {as(operatorToken, jsonPut("/v1/kv/pay/app/db/url", "2", "Conclave-Assert: configsets:pay/db")), ""},
+		"the owner": {as(operatorToken, jsonPut("/v1/kv/pay/app/db/url", "{ }", "Conclave-Assert: configsets:pay/db")), ""},
 	} {
 		a := newOperatorAPI(t, access.Enforced)
 		a.grant("", access.Write)

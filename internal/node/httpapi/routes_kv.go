@@ -146,21 +146,25 @@ func (h *Handler) putKey(w http.ResponseWriter, r *http.Request, to target) erro
 	defer body.Release()
 	put.Value = body.Bytes
 	prefersKeep := slices.Contains(r.Header["Prefer"], "keep-type")
-	mediaType, err := to.call.ResolveMediaType(r.Context(), put, prefersKeep)
+	ctx, cancel := to.call.StartWrite(r.Context())
+	defer cancel()
+	mediaType, err := to.call.ResolveMediaType(ctx, put, prefersKeep)
 	if err != nil {
 		return problem.NotApplied(err)
 	}
 
 	if dryRun {
 		put.MediaType = mediaType
-		return tryPut(r.Context(), w, to.call, put)
+		return tryPut(ctx, w, to.call, put)
 	}
-	result, err := to.call.PutAs(r.Context(), put, prefersKeep, mediaType)
+	result, err := to.call.PutAs(ctx, put, prefersKeep, mediaType)
 	if err != nil {
 		return err
 	}
 	if result.Created() {
 		warnOfUntypedValue(w.Header(), put, prefersKeep)
+	} else if mediaType == put.MediaType {
+		to.call.WarnOfEarlierType(ctx, put, prefersKeep, result.Revision)
 	}
 	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.Header()["Etag"] = []string{etag(result.Revision, formRaw)}

@@ -1,10 +1,12 @@
 package rendercache
 
 import (
+	"fmt"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/conclave-dev/conclave/internal/format/overlayname"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -36,6 +38,37 @@ func (doc *Document) servesOtherFiles(view *config.View, layer string, files []s
 		}
 	}
 	return count > 0
+}
+
+// omittedFileWarning names an overlay's file that probably overrides a requested file, but is named for its layer, as
+// production.yml is next to default.yml. It returns "" if there is none. Like servesOtherFiles, it ignores the live
+// keys.
+func (doc *Document) omittedFileWarning(view *config.View, layer string, files []string) string {
+	if doc.key.Release == 0 {
+		return ""
+	}
+	entries, err := view.Scan(doc.key.Namespace, asFolder(layer), doc.Revision)
+	if err != nil {
+		return ""
+	}
+	count := 0
+	for entry := range entries {
+		count++
+		if count > maxOtherFiles {
+			break
+		}
+		name := strings.TrimPrefix(entry.Key, asFolder(layer))
+		baseNames := overlayname.BaseNames(layer, name)
+		overrides := func(file string) bool {
+			isBareSibling := overlayname.IsBare(layer, name) && overlayname.AreSiblings(name, file)
+			return isBareSibling || slices.Contains(baseNames, overlayname.Relax(file))
+		}
+		if slices.ContainsFunc(files, overrides) && !slices.Contains(files, name) && !doc.isInOtherLayer(view, layer, name) {
+			return fmt.Sprintf("overlay %+.100q has the file %+.100q, which this render omits; add it as another key, or deliver all files",
+				layer, name)
+		}
+	}
+	return ""
 }
 
 // isInOtherLayer reports whether another layer of the document has a file too, which confirms the file's name.

@@ -1,0 +1,165 @@
+package gate
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/conclave-dev/conclave/internal/format/valuekind"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/document"
+)
+
+// This file warns of a whole key that changes its kind, such as the string "false" over the boolean true. The command
+// line compares the fields within files.
+
+const (
+	// maxDecodedYAMLBytes is the size up to which kindOf parses YAML. A write's warnings hold no parser slot, so
+	// they must be cheap.
+	maxDecodedYAMLBytes = 256
+	// maxLayerDepth is how many of a key's folders may be a layer next to a base/.
+	maxLayerDepth = 8
+)
+
+var (
+	// yamlObjectStart and yamlListStart match the first line with content.
+	yamlObjectStart = regexp.MustCompile(`^((\s*#.*|---|\s*)\r?\n)*[\w.-]+:(\s|$)`)
+	yamlListStart   = regexp.MustCompile(`^((\s*#.*|---|\s*)\r?\n)*-\s`)
+)
+
+// kindOf returns the kind of a whole value. It returns valuekind.Unknown if only a costly parse would tell, and for a
+// file without content. It doesn't check the syntax of an object, a list or a quoted string.
+func kindOf(value document.Part) valuekind.Kind {
+	switch document.FileFormat(value) {
+	case "":
+		return valuekind.String
+	case document.JSON:
+		return jsonKind(bytes.TrimSpace(value.Value))
+	case document.YAML:
+		return yamlKind(value)
+	}
+	return valuekind.Unknown
+}
+
+func jsonKind(text []byte) valuekind.Kind {
+	switch {
+	case bytes.HasPrefix(text, []byte("{")):
+		return valuekind.Object
+	case bytes.HasPrefix(text, []byte("[")):
+		return valuekind.List
+	case bytes.HasPrefix(text, []byte(`"`)):
+		return valuekind.String
+	}
+	var scalar any
+	if json.Unmarshal(text, &scalar) != nil {
+		return valuekind.Unknown
+	}
+	return valuekind.Of(scalar)
+}
+
+func yamlKind(value document.Part) valuekind.Kind {
+	start := value.Value[:min(len(value.Value), maxWrapperBytes)]
+	hasAlias := bytes.IndexByte(start, '*') >= 0 // A few aliases can expand to a huge tree.
+	switch {
+	case yamlObjectStart.Match(start):
+		return valuekind.Object
+	case yamlListStart.Match(start):
+		return valuekind.List
+	case len(value.Value) > maxDecodedYAMLBytes, hasAlias:
+		return valuekind.Unknown
+	}
+	decoded, err := document.Decode(value.Value, document.YAML.MediaType())
+	// A file with only comments decodes to null, but overrides nothing.
+	isEmpty := decoded == nil && !document.HasFields(value)
+	if err != nil || isEmpty {
+		return valuekind.Unknown
+	}
+	return valuekind.Of(decoded)
+}
+
+// kindMistake describes how a value's kind differs from the kind of its base, or else from that of its old value. It
+// returns "" if they agree, or if the caller may not read the other value.
+func (c *Call) kindMistake(w writtenValue) string {
+	kind := kindOf(w.Part)
+	if kind == valuekind.Unknown {
+		return ""
+	}
+	mayRead := func(key string) bool {
+		return c.May(access.Need{Right: access.Read, Namespace: w.namespace, Name: key})
+	}
+	base, hasBase := w.base()
+	if hasBase && mayRead(base.Key) {
+		baseKind := kindOf(base)
+		if baseKind == kind {
+			return "" // Any change of the kind repairs the overlay.
+		}
+		if baseKind.IsValue() {
+			return overlayKindMistake(w.Part, kind, base, baseKind)
+		}
+	}
+	if w.old == nil || !mayRead(w.Key) {
+		return ""
+	}
+	// A lost media type has its own warning, and nobody gains one by accident.
+	if isStructured(w.old.MediaType) != isStructured(w.MediaType) {
+		return ""
+	}
+	oldKind := kindOf(partOf(w.old))
+	if !oldKind.IsValue() || oldKind == kind {
+		return ""
+	}
+	mistake := fmt.Sprintf("was %s, and is %s now; check that its readers expect that", oldKind, kind)
+	if oldKind == valuekind.String {
+		mistake += ", or put the value in double quotes"
+	}
+	return mistake
+}
+
+func overlayKindMistake(value document.Part, kind valuekind.Kind, base document.Part, baseKind valuekind.Kind) string {
+	baseFormat := document.FileFormat(base)
+	switch {
+	case kind == valuekind.Null:
+		return fmt.Sprintf("is null, so a merge deletes %+.100q; to inherit that value, delete the key", base.Key)
+	case document.FileFormat(value) == "":
+		return fmt.Sprintf("is a string, but overrides %s in %+.100q; to keep the kind, send Content-Type: %s, or pass that as --type",
+			baseKind, base.Key, baseFormat.MediaType())
+	}
+	return fmt.Sprintf("is %s, but overrides %s in %+.100q; check that its readers expect that", kind, baseKind, base.Key)
+}
+
+// base returns the value that the key overrides: its namesake in an earlier layer of a channel, or else in a folder
+// base/ next to one of its own folders.
+func (w writtenValue) base() (base document.Part, found bool) {
+	for _, channel := range w.view.Channels(w.namespace) {
+		layers := channel.Policy.Layers
+		own := slices.IndexFunc(layers, func(layer string) bool { return strings.HasPrefix(w.Key, layer) })
+		for _, earlier := range slices.Backward(layers[:max(own, 0)]) {
+			base, found = w.lookUp(earlier + strings.TrimPrefix(w.Key, layers[own]))
+			if found {
+				return base, true
+			}
+		}
+	}
+	parent, rest := "", w.Key
+	for range maxLayerDepth {
+		folder, name, isFolder := strings.Cut(rest, "/")
+		if !isFolder || folder == "base" {
+			break
+		}
+		base, found = w.lookUp(parent + "base/" + name)
+		if found {
+			return base, true
+		}
+		parent += folder + "/"
+		rest = name
+	}
+	return document.Part{}, false
+}
+
+func partOf(entry *config.Entry) document.Part {
+	return document.Part{Key: entry.Key, MediaType: entry.MediaType, Value: entry.Value}
+}

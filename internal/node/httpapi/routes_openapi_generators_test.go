@@ -3,9 +3,11 @@ package httpapi_test
 import (
 	"encoding/json"
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 )
 
@@ -64,6 +66,33 @@ func TestTheDocumentSizesEachInteger(t *testing.T) {
 			t.Errorf("%s: got the format %v, want int64", at, fields["format"])
 		} else if fields["format"] != "int32" {
 			t.Errorf("%s: got no format, want int32 or int64", at)
+		}
+	})
+}
+
+// openapi-python-client omits an operation with a constant in a header, or whose body has no schema. For a constant
+// that is not a string, it writes code that doesn't compile.
+func TestTheDocumentSuitsThePythonGenerator(t *testing.T) {
+	walkDocument(t, func(at string, fields map[string]any) {
+		schema, _ := fields["schema"].(map[string]any)
+		if fields["in"] == "header" && schema["const"] != nil {
+			t.Errorf("%s: got a constant in a header, want a pattern", at)
+		}
+		if _, isBoolean := fields["const"].(bool); isBoolean {
+			t.Errorf("%s: got a boolean constant, want an enum", at)
+		}
+		// The client sends each default, which would convert a file or contradict another parameter.
+		isContextual := fields["name"] == "format" || fields["name"] == "consistency"
+		if isContextual && schema["default"] != nil {
+			t.Errorf("%s: got the default %v, want none", at, schema["default"])
+		}
+		if !strings.HasSuffix(at, "/requestBody") {
+			return
+		}
+		forms, _ := fields["content"].(map[string]any)
+		hasSchema := func(form any) bool { return form.(map[string]any)["schema"] != nil }
+		if !slices.ContainsFunc(slices.Collect(maps.Values(forms)), hasSchema) {
+			t.Errorf("%s: got %v, want a form with a schema", at, forms)
 		}
 	})
 }

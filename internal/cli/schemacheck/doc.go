@@ -11,6 +11,8 @@
 //	stacks.go     which keys readers merge
 //	merged.go     each merged document, before and after the change
 //	losses.go     sections, files and layers that readers would lose
+//	changes.go    fields that change their kind, or stop overriding
+//	pairs.go      overlays that are named for their layer
 //	validate.go   applying the schemas; validate_node.go has a node apply them
 //	declared.go   the schemas of a ConfigSet, which replace the stored ones
 package schemacheck

@@ -90,21 +90,28 @@ func unreadableReason(parseErr error) string {
 	return withoutNames(parseErr).Error()
 }
 
-// checkFiles reads the stored entries of the input's keys, and checks each file alone. It returns the values to
-// validate against their schemas.
-func (p *prediction) checkFiles(ctx context.Context) ([]value, error) {
+// readFiles reads the stored entries of the input's keys, and fills p.files.
+func (p *prediction) readFiles(ctx context.Context) error {
 	keys := make([]string, len(p.in.Files))
 	for i, file := range p.in.Files {
 		keys[i] = file.Key
 	}
 	if err := p.store.read(ctx, keys); err != nil {
-		return nil, err
+		return err
 	}
+	for _, file := range p.in.Files {
+		file.MediaType = file.TypeOver(p.store.entries[file.Key])
+		p.files[file.Key] = &file
+	}
+	return nil
+}
+
+// checkFiles checks each file alone. It returns the values to validate against their schemas.
+func (p *prediction) checkFiles() []value {
 	var values []value
 	for _, file := range p.in.Files {
 		stored := p.store.entries[file.Key]
 		file.MediaType = file.TypeOver(stored)
-		p.files[file.Key] = &file
 		for _, finding := range file.CheckSyntax(p.env.Hides(file.Key)) {
 			p.add(finding.Severity, finding.Key, "%s", finding.Message)
 			if finding.Severity == Invalid {
@@ -124,7 +131,7 @@ func (p *prediction) checkFiles(ctx context.Context) ([]value, error) {
 		}
 		values = append(values, value{Part: file.Part, cause: file.Key})
 	}
-	return values, nil
+	return values
 }
 
 func isBlank(value []byte) bool { return len(bytes.TrimSpace(value)) == 0 }

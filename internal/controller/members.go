@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/clusterdns"
 	"github.com/conclave-dev/conclave/internal/controller/lease"
 	"github.com/conclave-dev/conclave/internal/controller/plan"
 	"github.com/conclave-dev/conclave/internal/controller/resources"
@@ -88,8 +89,9 @@ func dialTarget(access Access, address string) (name, target string) {
 func dialPlain(ctx context.Context, network, address string) (net.Conn, error) {
 	access, _ := ctx.Value(accessKey{}).(Access)
 	_, target := dialTarget(access, address)
-	dialer := net.Dialer{Timeout: dialTimeout}
-	return dialer.DialContext(ctx, network, target)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	return clusterdns.Dial(ctx, network, target)
 }
 
 // dialTLS connects to a member over TLS, and trusts only its cluster's CAs.
@@ -100,19 +102,27 @@ func dialTLS(ctx context.Context, network, address string) (net.Conn, error) {
 		return nil, fmt.Errorf("read the cluster's CAs: %w", err)
 	}
 	name, target := dialTarget(access, address)
-	dialer := tls.Dialer{
-		NetDialer: &net.Dialer{Timeout: dialTimeout},
-		Config:    &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trusted, ServerName: name},
-	}
+	config := &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: trusted, ServerName: name}
 	if strings.HasSuffix(address, fmt.Sprint(":", resources.PortClientTLS)) {
 		// On this port, the user's certificate of spec.tls.serverSecretName may cover the member's name. For
 		// localhost, a member always presents the certificate that the operator issued.
-		dialer.Config.ServerName = "localhost"
-		dialer.Config.VerifyConnection = func(state tls.ConnectionState) error {
+		config.ServerName = "localhost"
+		config.VerifyConnection = func(state tls.ConnectionState) error {
 			return state.PeerCertificates[0].VerifyHostname(name)
 		}
 	}
-	return dialer.DialContext(ctx, network, target)
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
+	plain, err := clusterdns.Dial(ctx, network, target)
+	if err != nil {
+		return nil, err
+	}
+	conn := tls.Client(plain, config)
+	if err := conn.HandshakeContext(ctx); err != nil {
+		_ = plain.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // clientFor returns a client for one member, and the context to use for its requests.

@@ -48,6 +48,24 @@ func names(peers []discovery.Peer) []string {
 	return all
 }
 
+// With a low ndots, the name without its domain would go to a resolver outside the cluster.
+func TestPeersAsksOnlyWithinClusterDomain(t *testing.T) {
+	s := serve(t, pods("cfg-0"))
+	r, err := discovery.New(discovery.Options{Service: service, DNS: s.resolver(), ClusterDomain: "cluster.local"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	peers, err := r.Peers(t.Context())
+	if err != nil || peers[0].Address != "cfg-0."+service+":8401" {
+		t.Errorf("Peers() = %v, %v; want an address without the cluster domain", peers, err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if want := []string{"_peer._tcp." + service + ".cluster.local."}; !slices.Equal(s.asked, want) {
+		t.Errorf("the name server was asked for %q, want %q", s.asked, want)
+	}
+}
+
 func TestPeersAreNamedSortedAndAddressedByService(t *testing.T) {
 	peers, err := newResolver(t, serve(t, pods("cfg-2", "cfg-0", "CFG-1")), nil).Peers(t.Context())
 	if err != nil {

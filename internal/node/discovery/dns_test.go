@@ -48,6 +48,8 @@ type nameServer struct {
 
 	mu     sync.Mutex
 	script []answer
+	// asked holds the names of all questions so far.
+	asked []string
 }
 
 // serve starts a name server and stops it when the test ends.
@@ -116,6 +118,7 @@ func (s *nameServer) reply(packet []byte) ([]byte, error) {
 	}
 	s.mu.Lock()
 	now := s.script[0]
+	s.asked = append(s.asked, query.Questions[0].Name.String())
 	s.mu.Unlock()
 
 	question := query.Questions[0]

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/conclave-dev/conclave/internal/clusterdns"
 )
 
 // PeersMax limits the records in one DNS response. The largest cluster has seven nodes, so a response with more
@@ -37,6 +39,8 @@ type Options struct {
 	PortName string
 	// DNS performs the lookups; default net.DefaultResolver.
 	DNS *net.Resolver
+	// ClusterDomain completes a Service name that ends in .svc; default clusterdns.Domain().
+	ClusterDomain string
 	// LookupTimeout limits one lookup, whatever number of name servers it asks;
 	// default 5 s.
 	LookupTimeout time.Duration
@@ -70,6 +74,9 @@ func (o Options) withDefaults() Options {
 	if o.DNS == nil {
 		o.DNS = net.DefaultResolver
 	}
+	if o.ClusterDomain == "" {
+		o.ClusterDomain = clusterdns.Domain()
+	}
 	if o.LookupTimeout == 0 {
 		o.LookupTimeout = 5 * time.Second
 	}
@@ -100,7 +107,11 @@ func New(o Options) (*Resolver, error) {
 func (r *Resolver) Peers(ctx context.Context) ([]Peer, error) {
 	ctx, cancel := context.WithTimeout(ctx, r.options.LookupTimeout)
 	defer cancel()
-	_, records, err := r.options.DNS.LookupSRV(ctx, r.options.PortName, "tcp", r.options.Service)
+	lookup := func(service string) ([]*net.SRV, error) {
+		_, records, err := r.options.DNS.LookupSRV(ctx, r.options.PortName, "tcp", service)
+		return records, err
+	}
+	records, err := clusterdns.Resolve(r.options.ClusterDomain, r.options.Service, lookup)
 	if err != nil {
 		return nil, fmt.Errorf("discovery: look up %s: %w", r.recordName(), err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/clusterdns"
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
@@ -37,8 +38,7 @@ const (
 // each other while DNS is down: the leader's failed machine may have run a DNS server too, and before an
 // election followers have no connections to each other except those from keepOpen. So the dialer caches
 // addresses, refreshes them, and falls back on them. A cached address that now belongs to another pod is
-// harmless, because each handshake checks the peer's identity. A member doesn't remember which search domain
-// resolved a name, because Go's resolver doesn't return it with the addresses.
+// harmless, because each handshake checks the peer's identity.
 type dialer struct {
 	lookup  func(ctx context.Context, host string) ([]string, error)
 	connect func(ctx context.Context, network, address string) (net.Conn, error)
@@ -56,7 +56,7 @@ type lookupResult struct {
 
 func newDialer() *dialer {
 	return &dialer{
-		lookup:  net.DefaultResolver.LookupHost,
+		lookup:  clusterdns.LookupHost,
 		connect: new(net.Dialer).DialContext,
 		cache:   make(map[string]lookupResult),
 	}

@@ -10,18 +10,21 @@ import (
 type PodSpec struct {
 	// labels are added to the pods.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/') && (!k.startsWith('app.kubernetes.io/') || k == 'app.kubernetes.io/version'))",message="labels under conclave.dev/ and app.kubernetes.io/ belong to the operator, except app.kubernetes.io/version"
 	Labels map[string]string `json:"labels,omitempty"`
 
 	// annotations are added to the pods.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/'))",message="annotations under conclave.dev/ belong to the operator"
 	Annotations map[string]string `json:"annotations,omitempty"`
 
 	// resources sets each member's requests and limits.
 	// +optional
+	// +nullable
 	Resources PodResources `json:"resources,omitzero"`
 
 	// spreadAcross requires spreading, in addition to affinity and
@@ -32,7 +35,7 @@ type PodSpec struct {
 	SpreadAcross *SpreadDomain `json:"spreadAcross,omitempty"`
 
 	// affinity replaces the default, which prefers to put members in different
-	// zones.
+	// zones. Its nodeAffinity also applies to the backup and restore Jobs.
 	// +optional
 	Affinity *corev1.Affinity `json:"affinity,omitempty"`
 
@@ -52,6 +55,7 @@ type PodSpec struct {
 
 	// nodeSelector restricts the pods to nodes with these labels.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=32
 	NodeSelector map[string]string `json:"nodeSelector,omitempty"`
 
@@ -89,6 +93,7 @@ const (
 type JobsSpec struct {
 	// labels are added to the Jobs and their pods. They override spec.pod.labels.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/') && (!k.startsWith('app.kubernetes.io/') || k == 'app.kubernetes.io/version'))",message="labels under conclave.dev/ and app.kubernetes.io/ belong to the operator, except app.kubernetes.io/version"
 	Labels map[string]string `json:"labels,omitempty"`
@@ -96,6 +101,7 @@ type JobsSpec struct {
 	// annotations are added to the Jobs and their pods. They override
 	// spec.pod.annotations.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/'))",message="annotations under conclave.dev/ belong to the operator"
 	Annotations map[string]string `json:"annotations,omitempty"`
@@ -134,12 +140,14 @@ type PodSecurityContext struct {
 type PodResources struct {
 	// requests are the resources reserved for the pod.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=16
 	Requests corev1.ResourceList `json:"requests,omitempty"`
 
 	// limits cap the pod's resources. A member's memory limit also bounds the size of
 	// the store.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=16
 	Limits corev1.ResourceList `json:"limits,omitempty"`
 }

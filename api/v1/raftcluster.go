@@ -103,6 +103,7 @@ type RaftClusterSpec struct {
 	// store sets the store's quota, history and feature level, and declares its
 	// namespaces. A change restarts no pod.
 	// +optional
+	// +nullable
 	Store StoreSpec `json:"store,omitzero"`
 
 	// raft sets Raft timeouts and the snapshot threshold. A change restarts the
@@ -124,6 +125,7 @@ type RaftClusterSpec struct {
 
 	// configFrom lets ConfigSets and ConfigExports of other namespaces use the cluster.
 	// +optional
+	// +nullable
 	ConfigFrom ConfigFromSpec `json:"configFrom,omitzero"`
 
 	// backup schedules backups. Adding or removing it restarts the pods one by one.
@@ -137,12 +139,14 @@ type RaftClusterSpec struct {
 
 	// bootstrap selects a new cluster's initial data.
 	// +optional
+	// +nullable
 	Bootstrap BootstrapSpec `json:"bootstrap,omitzero"`
 
 	// inheritedMetadata adds labels and annotations to every object that the operator
 	// creates for the cluster, including pods, PVCs and Jobs. A change restarts the pods
 	// one by one.
 	// +optional
+	// +nullable
 	InheritedMetadata InheritedMetadata `json:"inheritedMetadata,omitzero"`
 
 	// logLevel is the members' minimum log level. It defaults to info. A change restarts
@@ -153,6 +157,7 @@ type RaftClusterSpec struct {
 	// jobs customizes the backup and restore Jobs, for example to turn off a service
 	// mesh's sidecar. A change restarts no member.
 	// +optional
+	// +nullable
 	Jobs JobsSpec `json:"jobs,omitzero"`
 
 	// tls configures encryption and certificates.
@@ -164,6 +169,11 @@ type RaftClusterSpec struct {
 	// +optional
 	// +kubebuilder:default={}
 	NetworkPolicy NetworkPolicySpec `json:"networkPolicy,omitzero"`
+
+	// disruptionBudget controls the members' PodDisruptionBudget. A change restarts no pod.
+	// +optional
+	// +kubebuilder:default={}
+	DisruptionBudget DisruptionBudgetSpec `json:"disruptionBudget,omitzero"`
 
 	// pod customizes the members' pods. A change restarts them one by one.
 	// +optional

@@ -24,6 +24,7 @@ type ImageSpec struct {
 	// pullSecrets lists Secrets in the same namespace that hold registry
 	// credentials.
 	// +optional
+	// +nullable
 	// +listType=map
 	// +listMapKey=name
 	// +kubebuilder:validation:MaxItems=8
@@ -165,9 +166,11 @@ type MemberReplacementSpec struct {
 	Mode ReplacementMode `json:"mode,omitempty"`
 
 	// afterSeconds is how long a member must be unreachable, for both the leader
-	// and the operator, before it counts as lost. A pod never counts as lost while
-	// it is terminating, or while it lacks its image, configuration or memory.
-	// Neither does a forked member, or a stale one that the operator can reach.
+	// and the operator, before it counts as lost. The cause must have lasted as long,
+	// and be one that a new volume may cure, such as a failing mount or a crash loop.
+	// A pod never counts as lost while it is terminating, or while it lacks its image,
+	// configuration or memory. Neither does a forked member, or a stale one that the
+	// operator can reach.
 	// +optional
 	// +kubebuilder:default=600
 	// +kubebuilder:validation:Minimum=60
@@ -251,6 +254,7 @@ type ClientSpec struct {
 	// Members know their Service and pod names, and refuse unknown ones. A final
 	// label `*` matches any suffix. A change restarts the pods one by one.
 	// +optional
+	// +nullable
 	// +listType=set
 	// +kubebuilder:validation:MaxItems=32
 	// +kubebuilder:validation:items:MaxLength=253
@@ -350,6 +354,7 @@ type ServiceSpec struct {
 	// annotations are added to the Service, for example to configure a load
 	// balancer.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/'))",message="annotations under conclave.dev/ belong to the operator"
 	Annotations map[string]string `json:"annotations,omitempty"`
@@ -382,12 +387,14 @@ type ServiceSpec struct {
 type InheritedMetadata struct {
 	// labels are added to every object.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/') && (!k.startsWith('app.kubernetes.io/') || k == 'app.kubernetes.io/version'))",message="labels under conclave.dev/ and app.kubernetes.io/ belong to the operator, except app.kubernetes.io/version"
 	Labels map[string]string `json:"labels,omitempty"`
 
 	// annotations are added to every object.
 	// +optional
+	// +nullable
 	// +kubebuilder:validation:MaxProperties=32
 	// +kubebuilder:validation:XValidation:rule="self.all(k, !k.startsWith('conclave.dev/'))",message="annotations under conclave.dev/ belong to the operator"
 	Annotations map[string]string `json:"annotations,omitempty"`

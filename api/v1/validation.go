@@ -50,6 +50,7 @@ func (c *RaftCluster) Validate() field.ErrorList {
 		c.Spec.Jobs.Resources.validate(spec.Child("jobs", "resources")),
 		c.Spec.Pod.validate(spec.Child("pod")),
 		c.Spec.NetworkPolicy.validate(spec.Child("networkPolicy")),
+		c.Spec.DisruptionBudget.validate(spec.Child("disruptionBudget")),
 	)
 }
 

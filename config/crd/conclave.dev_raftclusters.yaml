@@ -347,6 +347,7 @@ spec:
                 type: object
               bootstrap:
                 description: bootstrap selects a new cluster's initial data.
+                nullable: true
                 properties:
                   restore:
                     description: |-
@@ -462,6 +463,7 @@ spec:
                       pattern: ^[a-z0-9]([-a-z0-9]*[a-z0-9])?(\.[a-z0-9]([-a-z0-9]*[a-z0-9])?)*(\.\*)?$
                       type: string
                     maxItems: 32
+                    nullable: true
                     type: array
                     x-kubernetes-list-type: set
                   plaintext:
@@ -485,6 +487,7 @@ spec:
                           annotations are added to the Service, for example to configure a load
                           balancer.
                         maxProperties: 32
+                        nullable: true
                         type: object
                         x-kubernetes-validations:
                         - message: annotations under conclave.dev/ belong to the operator
@@ -537,6 +540,7 @@ spec:
               configFrom:
                 description: configFrom lets ConfigSets and ConfigExports of other
                   namespaces use the cluster.
+                nullable: true
                 properties:
                   namespaces:
                     description: |-
@@ -550,6 +554,21 @@ spec:
                     maxItems: 1000
                     type: array
                     x-kubernetes-list-type: atomic
+                type: object
+              disruptionBudget:
+                default: {}
+                description: disruptionBudget controls the members' PodDisruptionBudget.
+                  A change restarts no pod.
+                properties:
+                  mode:
+                    default: Managed
+                    description: |-
+                      mode Managed maintains a PodDisruptionBudget that refuses any eviction that would
+                      cost the quorum. Disabled removes it, so a drain can then stop the cluster.
+                    enum:
+                    - Managed
+                    - Disabled
+                    type: string
                 type: object
               encryption:
                 description: |-
@@ -595,6 +614,7 @@ spec:
                       - name
                       type: object
                     maxItems: 8
+                    nullable: true
                     type: array
                     x-kubernetes-list-map-keys:
                     - name
@@ -612,12 +632,14 @@ spec:
                   inheritedMetadata adds labels and annotations to every object that the operator
                   creates for the cluster, including pods, PVCs and Jobs. A change restarts the pods
                   one by one.
+                nullable: true
                 properties:
                   annotations:
                     additionalProperties:
                       type: string
                     description: annotations are added to every object.
                     maxProperties: 32
+                    nullable: true
                     type: object
                     x-kubernetes-validations:
                     - message: annotations under conclave.dev/ belong to the operator
@@ -627,6 +649,7 @@ spec:
                       type: string
                     description: labels are added to every object.
                     maxProperties: 32
+                    nullable: true
                     type: object
                     x-kubernetes-validations:
                     - message: labels under conclave.dev/ and app.kubernetes.io/ belong
@@ -638,6 +661,7 @@ spec:
                 description: |-
                   jobs customizes the backup and restore Jobs, for example to turn off a service
                   mesh's sidecar. A change restarts no member.
+                nullable: true
                 properties:
                   annotations:
                     additionalProperties:
@@ -646,6 +670,7 @@ spec:
                       annotations are added to the Jobs and their pods. They override
                       spec.pod.annotations.
                     maxProperties: 32
+                    nullable: true
                     type: object
                     x-kubernetes-validations:
                     - message: annotations under conclave.dev/ belong to the operator
@@ -656,6 +681,7 @@ spec:
                     description: labels are added to the Jobs and their pods. They
                       override spec.pod.labels.
                     maxProperties: 32
+                    nullable: true
                     type: object
                     x-kubernetes-validations:
                     - message: labels under conclave.dev/ and app.kubernetes.io/ belong
@@ -679,6 +705,7 @@ spec:
                           limits cap the pod's resources. A member's memory limit also bounds the size of
                           the store.
                         maxProperties: 16
+                        nullable: true
                         type: object
                       requests:
                         additionalProperties:
@@ -689,6 +716,7 @@ spec:
                           x-kubernetes-int-or-string: true
                         description: requests are the resources reserved for the pod.
                         maxProperties: 16
+                        nullable: true
                         type: object
                     type: object
                 type: object
@@ -1004,7 +1032,7 @@ spec:
                   affinity:
                     description: |-
                       affinity replaces the default, which prefers to put members in different
-                      zones.
+                      zones. Its nodeAffinity also applies to the backup and restore Jobs.
                     properties:
                       nodeAffinity:
                         description: Describes node affinity scheduling rules for
@@ -1927,6 +1955,7 @@ spec:
                       type: string
                     description: annotations are added to the pods.
                     maxProperties: 32
+                    nullable: true
                     type: object
                     x-kubernetes-validations:
                     - message: annotations under conclave.dev/ belong to the operator
@@ -1936,6 +1965,7 @@ spec:
                       type: string
                     description: labels are added to the pods.
                     maxProperties: 32
+                    nullable: true
                     type: object
                     x-kubernetes-validations:
                     - message: labels under conclave.dev/ and app.kubernetes.io/ belong
@@ -1948,6 +1978,7 @@ spec:
                     description: nodeSelector restricts the pods to nodes with these
                       labels.
                     maxProperties: 32
+                    nullable: true
                     type: object
                   priorityClassName:
                     description: priorityClassName names the pods' PriorityClass.
@@ -1955,6 +1986,7 @@ spec:
                     type: string
                   resources:
                     description: resources sets each member's requests and limits.
+                    nullable: true
                     properties:
                       limits:
                         additionalProperties:
@@ -1967,6 +1999,7 @@ spec:
                           limits cap the pod's resources. A member's memory limit also bounds the size of
                           the store.
                         maxProperties: 16
+                        nullable: true
                         type: object
                       requests:
                         additionalProperties:
@@ -1977,6 +2010,7 @@ spec:
                           x-kubernetes-int-or-string: true
                         description: requests are the resources reserved for the pod.
                         maxProperties: 16
+                        nullable: true
                         type: object
                     type: object
                   securityContext:
@@ -2327,9 +2361,11 @@ spec:
                         default: 600
                         description: |-
                           afterSeconds is how long a member must be unreachable, for both the leader
-                          and the operator, before it counts as lost. A pod never counts as lost while
-                          it is terminating, or while it lacks its image, configuration or memory.
-                          Neither does a forked member, or a stale one that the operator can reach.
+                          and the operator, before it counts as lost. The cause must have lasted as long,
+                          and be one that a new volume may cure, such as a failing mount or a crash loop.
+                          A pod never counts as lost while it is terminating, or while it lacks its image,
+                          configuration or memory. Neither does a forked member, or a stale one that the
+                          operator can reach.
                         format: int32
                         maximum: 604800
                         minimum: 60
@@ -2448,6 +2484,7 @@ spec:
                 description: |-
                   store sets the store's quota, history and feature level, and declares its
                   namespaces. A change restarts no pod.
+                nullable: true
                 properties:
                   featureLevel:
                     description: |-

@@ -12,6 +12,7 @@ nameReference:
   fieldSpecs:
   - {group: conclave.dev, kind: ConfigExport, path: spec/source/channel}
   - {group: conclave.dev, kind: ConfigSet, path: spec/waitFor}
+  - {group: conclave.dev, kind: ConfigChannel, path: spec/after}
 - group: apps
   kind: Deployment
   fieldSpecs:
@@ -32,6 +33,7 @@ nameReference:
   kind: Secret
   fieldSpecs:
   - {group: conclave.dev, kind: RaftCluster, path: spec/tls/caSecretName}
+  - {group: conclave.dev, kind: RaftCluster, path: spec/tls/serverSecretName}
   - {group: conclave.dev, kind: RaftCluster, path: spec/encryption/secretName}
   - {group: conclave.dev, kind: RaftCluster, path: spec/image/pullSecrets/name}
   - {group: conclave.dev, kind: RaftCluster, path: spec/bootstrap/restore/identitySecretName}
@@ -41,6 +43,7 @@ nameReference:
   kind: ConfigMap
   fieldSpecs:
   - {group: conclave.dev, kind: ConfigSet, path: spec/dataFrom/configMapName}
+  - {group: conclave.dev, kind: ConfigExport, path: spec/copyOf}
   - {group: conclave.dev, kind: RaftCluster, path: spec/access/oidc/caConfigMap}
   - {group: conclave.dev, kind: RaftCluster, path: spec/backup/to/s3/caConfigMapName}
   - {group: conclave.dev, kind: RaftCluster, path: spec/bootstrap/restore/from/s3/caConfigMapName}
@@ -54,6 +57,14 @@ nameReference:
   fieldSpecs:
   - {group: conclave.dev, kind: RaftCluster, path: spec/backup/to/claimName}
   - {group: conclave.dev, kind: RaftCluster, path: spec/bootstrap/restore/from/claimName}
+- group: storage.k8s.io
+  kind: StorageClass
+  fieldSpecs:
+  - {group: conclave.dev, kind: RaftCluster, path: spec/storage/storageClassName}
+- group: scheduling.k8s.io
+  kind: PriorityClass
+  fieldSpecs:
+  - {group: conclave.dev, kind: RaftCluster, path: spec/pod/priorityClassName}
 # A ConfigExport's ConfigMap has the export's name. Pods refer to it directly,
 # through a pod template, or through a CronJob's job template.
 - group: conclave.dev

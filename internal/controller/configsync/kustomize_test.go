@@ -18,6 +18,14 @@ const otherReferences = `
 ---
 {apiVersion: conclave.dev/v1, kind: ConfigExport, metadata: {name: staged}, spec: {source: {channel: live}}}
 ---
+{apiVersion: conclave.dev/v1, kind: ConfigChannel, metadata: {name: later}, spec: {after: live}}
+---
+{apiVersion: storage.k8s.io/v1, kind: StorageClass, metadata: {name: fast}}
+---
+{apiVersion: scheduling.k8s.io/v1, kind: PriorityClass, metadata: {name: high}}
+---
+{apiVersion: conclave.dev/v1, kind: RaftCluster, metadata: {name: classy}, spec: {storage: {storageClassName: fast}, pod: {priorityClassName: high}}}
+---
 {apiVersion: apps/v1, kind: StatefulSet, metadata: {name: db}}
 ---
 {apiVersion: apps/v1, kind: DaemonSet, metadata: {name: logs}}
@@ -50,11 +58,13 @@ func TestKustomizeNamePrefixKeepsReferences(t *testing.T) {
 			`cluster: name: cfg namespace: platform `:                                 1,
 			`restart: - kind: Deployment name: x-app `:                                1,
 			`restart: - kind: StatefulSet name: x-db - kind: DaemonSet name: x-logs `: 1,
-			`waitFor: x-live`:                                                         1,
-			`channel: x-live`:                                                         1,
-			`configMapRef: name: x-app `:                                              1,
-			`configMap: name: x-(reader-fallback|db)`:                                 2,
-			`caSecretName: x-ca|secretName: x-s3`:                                     2,
+			`after: x-live`: 1,
+			`storageClassName: x-fast|priorityClassName: x-high`: 2,
+			`waitFor: x-live`:                         1,
+			`channel: x-live`:                         1,
+			`configMapRef: name: x-app `:              1,
+			`configMap: name: x-(reader-fallback|db)`: 2,
+			`caSecretName: x-ca|secretName: x-s3`:     2,
 		} {
 			if got := len(regexp.MustCompile(pattern).FindAllString(built, -1)); got != want {
 				t.Errorf("namespace %q: %q occurs %d times, want %d", namespace, pattern, got, want)

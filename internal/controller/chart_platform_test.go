@@ -110,3 +110,32 @@ func TestChartInstallsByTheREADMEAfterTheDemo(t *testing.T) {
 		}
 	}
 }
+
+func TestChartTestPodsFitWhereOperatorDoes(t *testing.T) {
+	tier.CI(t)
+	rendered := mustHelm(t, "template", "rel", chartDir,
+		"--set", "resources.limits.cpu=500m,nodeSelector.pool=system,tolerations[0].key=system,priorityClassName=high",
+		"--set-json", `affinity={"podAntiAffinity": {}, "nodeAffinity": {"preferredDuringSchedulingIgnoredDuringExecution":
+			[{"weight": 1, "preference": {}}]}}`)
+	operator := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec
+	want := v1.PodSpec{
+		NodeSelector: operator.NodeSelector, Tolerations: operator.Tolerations, PriorityClassName: "high",
+		Affinity: &corev1.Affinity{NodeAffinity: operator.Affinity.NodeAffinity},
+	}
+	needs := operator.Containers[0].Resources
+	want.Resources = v1.PodResources{Requests: needs.Requests, Limits: needs.Limits}
+	if got := documents[v1.RaftCluster](t, rendered, v1.KindRaftCluster)[0].Spec.Pod; !reflect.DeepEqual(got, want) {
+		t.Errorf("the test's member has %+v, want %+v", got, want)
+	}
+	pod := documents[corev1.Pod](t, rendered, "Pod")[0].Spec
+	for _, container := range append(pod.InitContainers, pod.Containers...) {
+		got := v1.PodSpec{
+			NodeSelector: pod.NodeSelector, Tolerations: pod.Tolerations, PriorityClassName: pod.PriorityClassName,
+			Affinity:  pod.Affinity,
+			Resources: v1.PodResources{Requests: container.Resources.Requests, Limits: container.Resources.Limits},
+		}
+		if !reflect.DeepEqual(got, want) {
+			t.Errorf("the test's container %s has %+v, want %+v", container.Name, got, want)
+		}
+	}
+}

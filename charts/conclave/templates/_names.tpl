@@ -102,6 +102,19 @@ seccompProfile:
   type: RuntimeDefault
 {{- end -}}
 
+{{- /* Where the test's pods run: on the operator's nodes. Its rules about other pods are for its own replicas. */ -}}
+{{- define "conclave.testScheduling" -}}
+{{- $fields := pick .Values "nodeSelector" "tolerations" "priorityClassName" -}}
+{{- with (.Values.affinity).nodeAffinity -}}
+{{- $_ := set $fields "affinity" (dict "nodeAffinity" .) -}}
+{{- end -}}
+{{- range $name, $value := $fields }}
+{{- if $value }}
+{{ $name }}: {{ toJson $value }}
+{{- end }}
+{{- end }}
+{{- end -}}
+
 {{- /* What both containers of the test share. */ -}}
 {{- define "conclave.testContainer" -}}
 image: {{ include "conclave.image" .root | quote }}
@@ -116,11 +129,7 @@ volumeMounts:
     mountPath: /etc/conclave
     readOnly: true
 resources:
-  requests:
-    cpu: 10m
-    memory: 16Mi
-  limits:
-    memory: 64Mi
+  {{- toYaml (.root.Values.resources | default dict) | nindent 2 }}
 securityContext:
   allowPrivilegeEscalation: false
   readOnlyRootFilesystem: true

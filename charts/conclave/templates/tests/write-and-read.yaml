@@ -24,10 +24,14 @@ spec:
     pullSecrets:
       {{- include "conclave.pullSecrets" $ | nindent 6 }}
     {{- end }}
-  {{- if .Values.platformAssignsIDs }}
   pod:
+    # A quota or LimitRange that admits the operator's pod admits these values too.
+    resources:
+      {{- toYaml (.Values.resources | default dict) | nindent 6 }}
+    {{- if .Values.platformAssignsIDs }}
     securityContext: {}
-  {{- end }}
+    {{- end }}
+    {{- include "conclave.testScheduling" . | indent 4 }}
   storage:
     size: 1Gi
     {{- if not (kindIs "invalid" .Values.test.storageClassName) }}
@@ -62,6 +66,7 @@ spec:
   activeDeadlineSeconds: 240
   automountServiceAccountToken: false
   enableServiceLinks: false
+  {{- include "conclave.testScheduling" . | indent 2 }}
   securityContext:
     {{- include "conclave.podSecurityContext" . | nindent 4 }}
   {{- with .Values.image.pullSecrets }}

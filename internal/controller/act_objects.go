@@ -38,15 +38,10 @@ func (r *Reconciler) createSecrets(ctx context.Context, step plan.CreateSecrets)
 	return nil
 }
 
-// applyObjects applies the step's objects in order, and stops at the first error. It marks a rejection of the
-// client Service as a serviceApplyError, so that later steps can go on without that Service.
+// applyObjects applies the step's objects in order, and stops at the first error.
 func (r *Reconciler) applyObjects(ctx context.Context, o *plan.Observed, step plan.ApplyObjects) error {
 	for _, object := range step.Objects {
-		err := r.apply(ctx, o, object, o.Owned[plan.OwnedKey(object, object.GetName())])
-		if isRejected(err) && plan.IsClientService(o.Cluster, object) {
-			err = &serviceApplyError{error: err, hash: plan.AppliedHash(object)}
-		}
-		if err != nil {
+		if err := r.apply(ctx, o, object, o.Owned[plan.OwnedKey(object, object.GetName())]); err != nil {
 			return fmt.Errorf("apply %s: %w", plan.Describe(object), err)
 		}
 	}
@@ -78,7 +73,7 @@ func (r *Reconciler) apply(ctx context.Context, o *plan.Observed, object, live c
 	}
 	if err := r.Client.Apply(ctx, client.ApplyConfigurationFromUnstructured(request),
 		client.FieldOwner(FieldManager), client.ForceOwnership); err != nil {
-		return err
+		return &applyError{error: err, object: object}
 	}
 	// Apply has replaced the content of request with the stored object.
 	if !plan.IsUpToDate(object, request) {
@@ -123,16 +118,17 @@ func (r *Reconciler) adoptObjects(ctx context.Context, o *plan.Observed, step pl
 
 // updateEvictionGuard updates the PDB to account for voters that the leader can't reach. It reports whether to
 // reconcile again soon, because no Kubernetes event announces that a voter is reachable again. A failure must
-// not delay the plan's step, so it is only logged.
-func (r *Reconciler) updateEvictionGuard(ctx context.Context, o *plan.Observed, next plan.Plan) bool {
+// not delay the plan's step, so the caller only reports it.
+func (r *Reconciler) updateEvictionGuard(ctx context.Context, o *plan.Observed, next plan.Plan) (bool, error) {
 	pdb := plan.GuardedPDB(o, next)
 	if pdb == nil {
-		return o.GuardsEvictions()
+		return o.GuardsEvictions(), nil
 	}
 	if err := r.apply(ctx, o, pdb, o.Owned[plan.OwnedKey(pdb, pdb.Name)]); err != nil {
 		ctrl.LoggerFrom(ctx).Error(err, "Could not update the disruption budget")
+		return true, fmt.Errorf("apply %s: %w", plan.Describe(pdb), err)
 	}
-	return true
+	return true, nil
 }
 
 // deleteUnchanged deletes an object, unless it was changed or replaced since it was observed.
@@ -176,10 +172,10 @@ func (r *Reconciler) storeCertificates(ctx context.Context, o *plan.Observed, st
 	return nil
 }
 
-// serviceApplyError means that the API server refused the client Service. hash identifies the refused content.
-type serviceApplyError struct {
+// applyError is the error of a server-side apply, with the object that was sent.
+type applyError struct {
 	error
-	hash string
+	object plan.Object
 }
 
-func (e *serviceApplyError) Unwrap() error { return e.error }
+func (e *applyError) Unwrap() error { return e.error }

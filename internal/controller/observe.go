@@ -97,6 +97,7 @@ func (r *Reconciler) observeThrough(
 		Now:      now,
 		Owned:    map[string]plan.Object{},
 		Operator: resources.OperatorPods{Namespace: r.OwnNamespace, Labels: r.OwnLabels},
+		Proxy:    r.Proxy,
 	}
 	for _, object := range ownedObjects(cluster) {
 		found, err := r.read(ctx, reader, object)
@@ -135,6 +136,7 @@ func (r *Reconciler) observeThrough(
 	r.state.addTo(observed)
 	r.watchers.update(observed, access)
 	observed.Reports = r.pollMembers(ctx, observed, access)
+	r.state.trackFailures(observed)
 	r.observeConfigSets(ctx, observed)
 	if observed.UsesIdentity() {
 		observed.Issuer.KeySetRead = r.signingKeys.current(ctx, observed)

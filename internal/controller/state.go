@@ -24,7 +24,9 @@ type reconcileState struct {
 	storeFailures     objectResults[plan.StoreFailure]      // by the RaftCluster's UID
 	bundleChecks      objectResults[map[string]bundleCheck] // by the RaftCluster's UID, then by namespace
 	accessFailures    objectResults[plan.StoreFailure]      // by the RaftCluster's UID
-	pendingVolumes    objectResults[plan.PendingVolumes]    // by the RaftCluster's UID
+	memberFailures    objectResults[plan.Failures]          // by the RaftCluster's UID
+	failingSteps      objectResults[time.Time]              // the first of the failures in a row, by the same UID
+	failingGuards     objectResults[time.Time]              // the same for updates of the eviction guard
 	syncs             objectResults[plan.SyncState]         // by the RaftCluster's UID
 }
 
@@ -40,6 +42,12 @@ func (s *reconcileState) addTo(o *plan.Observed) {
 	o.AccessFailure = s.accessFailures.ofCluster(o.Cluster)
 }
 
+// trackFailures sets o.Failures, and remembers the value. The rest of the observation must be complete.
+func (s *reconcileState) trackFailures(o *plan.Observed) {
+	o.Failures = plan.TrackFailures(o, s.memberFailures.ofCluster(o.Cluster))
+	s.memberFailures.set(client.ObjectKeyFromObject(o.Cluster), o.Cluster.UID, o.Failures)
+}
+
 // forget drops a deleted cluster.
 func (s *reconcileState) forget(cluster types.NamespacedName) {
 	s.leaders.forget(cluster)
@@ -48,7 +56,9 @@ func (s *reconcileState) forget(cluster types.NamespacedName) {
 	s.refusedServices.forget(cluster)
 	s.storeFailures.forget(cluster)
 	s.accessFailures.forget(cluster)
-	s.pendingVolumes.forget(cluster)
+	s.memberFailures.forget(cluster)
+	s.failingSteps.forget(cluster)
+	s.failingGuards.forget(cluster)
 	s.syncs.forget(cluster)
 	s.bundleChecks.forget(cluster)
 }

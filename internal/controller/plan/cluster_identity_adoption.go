@@ -6,6 +6,7 @@ import (
 
 	batchv1 "k8s.io/api/batch/v1"
 	networkingv1 "k8s.io/api/networking/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
@@ -62,6 +63,8 @@ func toleratesOtherOwner(o *Observed, object Object) bool {
 	case *networkingv1.NetworkPolicy:
 		// The user may have their own policy of this name.
 		return o.Cluster.Spec.NetworkPolicy.Mode == v1.NetworkPolicyDisabled
+	case *policyv1.PodDisruptionBudget:
+		return o.Cluster.Spec.DisruptionBudget.Mode == v1.DisruptionBudgetDisabled
 	case *batchv1.CronJob:
 		// A conflict over the CronJob stops only backups, and BackupsCurrent reports it.
 		return true

@@ -72,6 +72,7 @@ func settledWorld(t *testing.T, replicas int32) *world {
 func (w *world) run() Plan {
 	w.t.Helper()
 	for range 100 {
+		w.Failures = TrackFailures(w.Observed, w.Failures)
 		plan := Decide(w.Observed, fixture.Image)
 		w.Cluster.Status = Status(w.Observed, plan)
 		if plan.Step == nil {

@@ -54,7 +54,7 @@ func TestReplacementSparesVolumeThatRealNodeCallsForeign(t *testing.T) {
 
 				w := settledAt(t, 3)
 				w.crashWithMessage("cfg-1", "Error", string(output))
-				w.expectReplacement(test.replaced)
+				w.expectLaterReplacement(test.replaced)
 			})
 		}
 	}

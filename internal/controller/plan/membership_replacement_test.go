@@ -4,7 +4,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-	"time"
 
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
@@ -24,13 +23,21 @@ func (w *world) expectReplacement(want bool) {
 	}
 }
 
+// expectLaterReplacement is expectReplacement after cfg-1 has stayed as it is for afterSeconds.
+func (w *world) expectLaterReplacement(want bool) {
+	w.t.Helper()
+	w.run()
+	w.Now = w.Now.Add(afterSeconds)
+	w.expectReplacement(want)
+}
+
 func TestReplacementSparesPodThatCannotStart(t *testing.T) {
 	for cause, breakPod := range startFailures {
 		t.Run(cause, func(t *testing.T) {
 			w := settledAt(t, 3)
 			w.claimOf("cfg-1").Spec.VolumeName = "pvc-1"
 			breakPod(w, "cfg-1")
-			w.expectReplacement(false)
+			w.expectLaterReplacement(false)
 		})
 	}
 }
@@ -54,17 +61,18 @@ func TestReplacementOfUnschedulablePod(t *testing.T) {
 		"1 node(s) were unschedulable, " + volumeConflict:                                       false,
 		"1 Insufficient memory, " + volumeConflict:                                              false,
 		"3 node(s) had untolerated taint(s)":                                                    false,
+		"3 Insufficient memory":                                                                 false,
 		"a custom scheduler's text":                                                             false,
 	} {
-		now := settledAt(t, 3).Now
+		allNodesFull := strings.Contains(reasons, "Insufficient") && !strings.Contains(reasons, volumeConflict)
 		for name, test := range map[string]struct {
 			volume   PendingVolume
 			replaced bool
 		}{
-			"a node is left": {PendingVolume{}, false},
-			"just stranded":  {PendingVolume{StrandedSince: now.Add(-9 * time.Minute)}, false},
-			"long stranded":  {PendingVolume{StrandedSince: now.Add(-10 * time.Minute)}, true},
-			"no permission":  {PendingVolume{NodesUnknown: true}, false},
+			"a node is left":    {PendingVolume{}, false},
+			"no node fits":      {PendingVolume{Stranded: true}, false},
+			"another node fits": {PendingVolume{Stranded: true, SuccessorFits: true}, !allNodesFull},
+			"no permission":     {PendingVolume{NodesUnknown: true}, false},
 		} {
 			t.Run(name+"/"+reasons, func(t *testing.T) {
 				w := settledAt(t, 3)
@@ -76,7 +84,7 @@ func TestReplacementOfUnschedulablePod(t *testing.T) {
 				if strings.Contains(reasons, volumeConflict) {
 					w.expectMessage(v1.ConditionMembersReady, "its volume pvc-1")
 				}
-				w.expectReplacement(test.replaced)
+				w.expectLaterReplacement(test.replaced)
 			})
 		}
 	}
@@ -90,8 +98,8 @@ func TestReplacementSparesStrandedVolumeIfNewTemplateFitsNoNode(t *testing.T) {
 		w := settledAt(t, 3)
 		w.Cluster.Spec.Pod.Labels = map[string]string{"new": "template"}
 		w.runBreaking(func(w *world, name string) { w.unschedule(name, reasons) }, "cfg-1")
-		w.setPendingVolume(PendingVolume{StrandedSince: w.Now.Add(-time.Hour)})
-		w.expectReplacement(replaced)
+		w.setPendingVolume(PendingVolume{Stranded: true, SuccessorFits: true})
+		w.expectLaterReplacement(replaced)
 	}
 }
 
@@ -107,7 +115,7 @@ func TestReplacementOfScheduledPod(t *testing.T) {
 		}, true},
 		"it has just started after a correction": {func(w *world) {
 			w.unready("cfg-1")
-			w.Pods["cfg-1"].Status.ContainerStatuses[0].State.Running.StartedAt = metav1.NewTime(w.Now)
+			w.Pods["cfg-1"].Status.ContainerStatuses[0].State.Running.StartedAt = metav1.NewTime(w.Now.Add(afterSeconds))
 		}, false},
 		"a new label cuts it off": {func(w *world) {
 			w.Cluster.Spec.Pod.Labels = map[string]string{"network": "typo"}
@@ -124,7 +132,7 @@ func TestReplacementOfScheduledPod(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			w := settledAt(t, 3)
 			test.breakPod(w)
-			w.expectReplacement(test.replaced)
+			w.expectLaterReplacement(test.replaced)
 		})
 	}
 }

@@ -14,9 +14,9 @@ import (
 // This file decides when to replace a member whose node may still run: because its data is bad, or
 // because it is new and never becomes a voter.
 //
-// All timeouts count from timestamps of Kubernetes objects, so they survive an operator restart.
-// They start again when a container starts, so the time that a pod spent without a machine doesn't
-// count against it.
+// A new member's timeout counts from timestamps of Kubernetes objects, so it survives an operator restart.
+// It starts again when the pod gets a node or its container starts, so the time that the pod spent
+// without a machine doesn't count against it.
 
 // attemptsMax is how often the operator recreates a new member that fails to join. Each attempt gets
 // twice the time of the last, so that a member that is only slow can finish.
@@ -70,7 +70,8 @@ func (p membershipPlanner) isJoinOverdue(name string) bool {
 	}
 	// Each attempt has a new PVC, so its time counts from that PVC's creation at the earliest.
 	attemptBegan := latest(op.StartedTime.Time, claim.CreationTimestamp.Time)
-	waited := p.o.Now.Sub(latest(attemptBegan, startedAt(pod)))
+	scheduledAt := podCondition(pod, corev1.PodScheduled).LastTransitionTime.Time
+	waited := p.o.Now.Sub(latest(attemptBegan, latest(scheduledAt, startedAt(pod))))
 	timeout := p.replacementTimeout() << op.Attempts // It doubles with each attempt.
 	return waited >= timeout
 }
@@ -100,13 +101,7 @@ func (p membershipPlanner) hasBadData(member admin.Member) bool {
 	if status.MemberID != member.MemberID || !status.Faulty {
 		return false
 	}
-	for _, condition := range pod.Status.Conditions {
-		if condition.Type == corev1.PodReady && condition.Status == corev1.ConditionFalse {
-			unreadySince := latest(condition.LastTransitionTime.Time, startedAt(pod))
-			return p.o.Now.Sub(unreadySince) >= p.replacementTimeout()
-		}
-	}
-	return false
+	return p.causeOf(member.Name) == causeLogIncomplete && p.hasLastingFailure(member.Name)
 }
 
 func latest(a, b time.Time) time.Time {

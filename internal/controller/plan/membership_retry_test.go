@@ -109,7 +109,7 @@ func TestABadTemplateCostsNoMemberItsVolume(t *testing.T) {
 		deleted  []int
 	}{
 		"a new template that others have yet to get": {true, nil},
-		"the template of all":                        {false, []int{0}},
+		"the template of all":                        {false, []int{10}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			w := settledAt(t, 3)
@@ -120,7 +120,7 @@ func TestABadTemplateCostsNoMemberItsVolume(t *testing.T) {
 			w.setExited("cfg-1", 1, "Error", 5)
 			w.silent = map[string]int64{"cfg-1": 3_600_000}
 			w.elect()
-			if got := w.minutes(3, "delete data-cfg-1"); !slices.Equal(got, test.deleted) {
+			if got := w.minutes(13, "delete data-cfg-1"); !slices.Equal(got, test.deleted) {
 				t.Errorf("its volume was deleted in the minutes %v, want %v", got, test.deleted)
 			}
 		})

@@ -1,17 +1,20 @@
 package plan
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
+	policyv1 "k8s.io/api/policy/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/apimachinery/pkg/util/intstr"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
 // guard applies the eviction guard, as a pass does.
@@ -130,4 +133,73 @@ func TestPausedClusterKeepsItsBudget(t *testing.T) {
 	w.isolate("cfg-2")
 	w.guard()
 	w.expectSteps()
+}
+
+func TestPDBComesAndGoesWithItsMode(t *testing.T) {
+	w := settledWorld(t, 3)
+	w.Cluster.Spec.DisruptionBudget.Mode = v1.DisruptionBudgetDisabled
+	w.isolate("cfg-2")
+	w.guard()
+	w.expectSteps("delete PodDisruptionBudget cfg")
+	w.Cluster.Spec.DisruptionBudget.Mode = "" // An older CRD has no such field.
+	w.run()
+	w.expectSteps("delete PodDisruptionBudget cfg", "apply PodDisruptionBudget cfg")
+}
+
+func TestForeignPDBConflictsOnlyWhenManaged(t *testing.T) {
+	w := settledWorld(t, 3)
+	w.budget().SetOwnerReferences(nil)
+	w.budget().SetLabels(nil)
+	if plan := w.run(); plan.Why.Reason != v1.ReasonNameConflict {
+		t.Errorf("mode Managed: got %v, want a name conflict", plan.Why)
+	}
+	w.Cluster.Spec.DisruptionBudget.Mode = v1.DisruptionBudgetDisabled
+	if plan := w.run(); !plan.Settled {
+		t.Errorf("mode Disabled: got %v, want a settled plan", plan.Why)
+	}
+	w.expectSteps()
+}
+
+func TestPDBProtectsUnreadyPodsOnlyOnceFormed(t *testing.T) {
+	w := newWorld(t, 3)
+	w.react = false
+	w.guard()
+	policy := w.budget().Spec.UnhealthyPodEvictionPolicy
+	if policy == nil || *policy != policyv1.AlwaysAllow {
+		t.Errorf("before the first leader: got the policy %v, want AlwaysAllow", policy)
+	}
+	w.expectEvictable("cfg-0 cfg-1 cfg-2")
+	w.react = true
+	w.elect()
+	w.guard()
+	if policy := w.budget().Spec.UnhealthyPodEvictionPolicy; policy != nil {
+		t.Errorf("after the first leader: got the policy %s, want none", *policy)
+	}
+}
+
+func TestRefusalNamesDisruptionBudget(t *testing.T) {
+	w := settledWorld(t, 3)
+	in := w.plan().input
+	twoPods := in
+	twoPods.Members = 2
+	closed := in
+	closed.Guard.Closed = true
+	longError := errors.New(strings.Repeat("denied ", 500))
+	for name, test := range map[string]struct {
+		live    resources.Input
+		refused Object
+		want    bool
+	}{
+		"the budget":                         {in, resources.PodDisruptionBudget(in), true},
+		"the StatefulSet":                    {in, resources.StatefulSet(in), false},
+		"the StatefulSet of a closed budget": {closed, resources.StatefulSet(in), true},
+		"a StatefulSet with no pod to spare": {in, resources.StatefulSet(twoPods), true},
+		"a Service":                          {closed, resources.PeersService(in), false},
+	} {
+		w.apply(resources.PodDisruptionBudget(test.live))
+		message := shorten(DescribeRefusal(w.Observed, test.refused, longError), messageBytesMax)
+		if got := strings.Contains(message, "spec.disruptionBudget"); got != test.want {
+			t.Errorf("%s: got %q, want it to name the field: %t", name, message, test.want)
+		}
+	}
 }

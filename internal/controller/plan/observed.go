@@ -67,6 +67,8 @@ type Observed struct {
 	Zones Zones
 	// PendingVolumes describes the volumes of unschedulable members.
 	PendingVolumes PendingVolumes
+	// Failures says since when each member has had its current failure. TrackFailures derives it from the other fields.
+	Failures Failures
 	// UpgradeSlots paces the upgrade to a new default image.
 	UpgradeSlots UpgradeSlots
 	// Bundles is set if BundleNamespaces lists any.
@@ -77,6 +79,8 @@ type Observed struct {
 	LeaderSeenLately bool
 	// Operator is where the operator itself runs.
 	Operator resources.OperatorPods
+	// Proxy is the outbound proxy of the members and Jobs.
+	Proxy resources.Proxy
 }
 
 // Report is a member's status, or the error of the request for it.

@@ -14,15 +14,7 @@ import (
 
 // PodReady reports whether a pod is Ready and not terminating.
 func PodReady(pod *corev1.Pod) bool {
-	if isGoneOrTerminating(pod) {
-		return false
-	}
-	for _, condition := range pod.Status.Conditions {
-		if condition.Type == corev1.PodReady {
-			return condition.Status == corev1.ConditionTrue
-		}
-	}
-	return false
+	return !isGoneOrTerminating(pod) && podCondition(pod, corev1.PodReady).Status == corev1.ConditionTrue
 }
 
 func isGoneOrTerminating(pod *corev1.Pod) bool {
@@ -67,14 +59,23 @@ func nodeImage(spec *corev1.PodSpec) string {
 	return ""
 }
 
-// schedulingFailure returns a pod's PodScheduled condition if it is False, and otherwise the zero value.
-func schedulingFailure(pod *corev1.Pod) corev1.PodCondition {
+// podCondition returns one of a pod's conditions, or the zero value.
+func podCondition(pod *corev1.Pod, kind corev1.PodConditionType) corev1.PodCondition {
 	for _, condition := range pod.Status.Conditions {
-		if condition.Type == corev1.PodScheduled && condition.Status == corev1.ConditionFalse {
+		if condition.Type == kind {
 			return condition
 		}
 	}
 	return corev1.PodCondition{}
+}
+
+// schedulingFailure returns a pod's PodScheduled condition if it is False, and otherwise the zero value.
+func schedulingFailure(pod *corev1.Pod) corev1.PodCondition {
+	condition := podCondition(pod, corev1.PodScheduled)
+	if condition.Status != corev1.ConditionFalse {
+		return corev1.PodCondition{}
+	}
+	return condition
 }
 
 func isUnschedulable(pod *corev1.Pod) bool { return schedulingFailure(pod).Type != "" }
@@ -131,6 +132,12 @@ func lastTermination(status *corev1.ContainerStatus) *corev1.ContainerStateTermi
 		return status.State.Terminated
 	}
 	return status.LastTerminationState.Terminated
+}
+
+// programExited reports whether a container's program has ended by itself, or after a failed probe. The kubelet has
+// other reasons for an OOM kill, for a program that it couldn't start, and for a reboot.
+func programExited(ended *corev1.ContainerStateTerminated) bool {
+	return ended.Reason == "Error" || ended.Reason == "Completed"
 }
 
 // isCrashing reports whether the node container is down again after at least one restart. An OOM kill
@@ -195,6 +202,10 @@ func IsSlowToStart(pod *corev1.Pod, now time.Time) bool {
 	status := nodeContainerStatus(pod)
 	if status == nil {
 		return true
+	}
+	if ended := status.State.Terminated; ended != nil {
+		// After a reboot, the container stays in this state until the kubelet has mounted the volumes again.
+		return !programExited(ended) && ended.Reason != "OOMKilled"
 	}
 	return status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == ""
 }

@@ -61,6 +61,8 @@ type Plan struct {
 	serviceError string
 	// keysWithheldReason is why the pods don't get the keys of spec.encryption yet, or empty.
 	keysWithheldReason string
+	// failures is a message suffix with the errors of the requests that keep failing, or empty.
+	failures string
 }
 
 // Decide returns the single next step. It is pure: the same observation gives the
@@ -155,6 +157,7 @@ func inputOf(o *Observed, plan Plan) resources.Input {
 		Guard:         resources.GuardOf(o.disruptionBudget()),
 		DefaultImage:  plan.image.state.current,
 		Operator:      o.Operator,
+		Proxy:         o.Proxy,
 		Secured:       o.UsesTLS(),
 		Authorities:   o.Certificates.Bundle(),
 		Recovery:      recoveryOf(o.Cluster),
@@ -367,8 +370,8 @@ func (p Plan) RefusedByLeader(err error) Plan {
 }
 
 // RefusedByAPIServer returns the plan to report after the API server refused its step.
-func (p Plan) RefusedByAPIServer(err error) Plan {
-	return p.stall(explanation{Reason: v1.ReasonRequestRefused, Message: err.Error()})
+func (p Plan) RefusedByAPIServer(message string) Plan {
+	return p.stall(explanation{Reason: v1.ReasonRequestRefused, Message: message})
 }
 
 // do returns the plan with a step to execute.

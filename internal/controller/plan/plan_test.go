@@ -22,7 +22,7 @@ func TestNewClusterIsBuiltInOrderAndSettles(t *testing.T) {
 		"apply Service cfg", "apply PodDisruptionBudget cfg",
 		"apply NetworkPolicy cfg", "apply StatefulSet cfg",
 		"apply ConfigMap cfg-config", // a leader was seen
-		"apply StatefulSet cfg",
+		"apply PodDisruptionBudget cfg", "apply StatefulSet cfg",
 		"stamp")
 	if !plan.Settled {
 		t.Errorf("not settled: %v", plan.Why)

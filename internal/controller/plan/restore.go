@@ -120,8 +120,8 @@ func restoreStatus(o *Observed, plan Plan) *v1.BackupStatus {
 	return o.Restore.newestBackup(o, o.Cluster.Status.Restore)
 }
 
-// describeIgnoredRestore returns a suffix for the message of Available if the spec names a backup that was
-// not restored.
+// describeIgnoredRestore returns a suffix for the messages of Available and Ready if the spec names a backup
+// that was not restored.
 func describeIgnoredRestore(o *Observed) string {
 	if o.Cluster.Spec.Bootstrap.Restore == nil || o.FromBackup() {
 		return ""

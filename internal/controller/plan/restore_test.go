@@ -100,4 +100,5 @@ func TestARestoreIsIgnoredOnceTheClusterOrItsVolumesExist(t *testing.T) {
 		t.Errorf("with retained volumes: %v, %+v", plan.Why, w.Cluster.Status)
 	}
 	w.expectMessage(v1.ConditionAvailable, "restore is ignored")
+	w.expectMessage(v1.ConditionReady, "restore is ignored")
 }

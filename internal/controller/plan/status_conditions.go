@@ -130,6 +130,11 @@ func explainReady(o *Observed, plan Plan, ready metav1.Condition, others []metav
 			ready.Message += "; " + delay.Message // The user may have set the delayed image to fix this problem.
 		}
 	}
+	// The restore's runbook waits for Ready, so it must learn here that nothing was restored.
+	if ignored := describeIgnoredRestore(o); !strings.Contains(ready.Message, ignored) {
+		ready.Message += ignored
+	}
+	ready.Message += plan.failures
 	return ready
 }
 
@@ -212,7 +217,9 @@ func stalledCondition(plan Plan) metav1.Condition {
 
 func reconcilingCondition(plan Plan) metav1.Condition {
 	busy := !plan.Stalled && !plan.Settled && plan.Why.Reason != v1.ReasonPausedBySpec
-	return withStatus(v1.ConditionReconciling, plan.Why, conditionStatus(busy))
+	why := plan.Why
+	why.Message += plan.failures
+	return withStatus(v1.ConditionReconciling, why, conditionStatus(busy))
 }
 
 func pausedCondition(o *Observed) metav1.Condition {

@@ -44,7 +44,7 @@ func TestCertificatesAreMadeBeforeAnyPodNeedsThem(t *testing.T) {
 		"apply ServiceAccount cfg", "apply ConfigMap cfg-config", "apply Service cfg-peers",
 		"apply Service cfg", "apply ConfigMap cfg-ca",
 		"apply PodDisruptionBudget cfg", "apply NetworkPolicy cfg", "apply StatefulSet cfg",
-		"apply ConfigMap cfg-config", "apply StatefulSet cfg", "stamp")
+		"apply ConfigMap cfg-config", "apply PodDisruptionBudget cfg", "apply StatefulSet cfg", "stamp")
 	w.expectCondition(v1.ConditionTLSReady, metav1.ConditionTrue, v1.ReasonCertificatesValid)
 	w.expectCondition(v1.ConditionReady, metav1.ConditionTrue, v1.ReasonAllGood)
 	if got := w.Cluster.Status.Endpoint; got != "https://cfg.prod.svc:8443" {

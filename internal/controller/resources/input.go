@@ -62,6 +62,8 @@ type Input struct {
 	ClaimTemplate *corev1.PersistentVolumeClaim
 	// Operator selects the operator's own pods.
 	Operator OperatorPods
+	// Proxy is the outbound proxy of the members and Jobs.
+	Proxy Proxy
 	// Secured is set if the members use TLS.
 	Secured bool
 	// Authorities is the PEM bundle of the CAs that clients must trust. It is empty until a CA exists.

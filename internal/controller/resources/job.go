@@ -177,6 +177,7 @@ func newJobCommand(in Input, kind JobKind, verb string, location v1.BackupLocati
 	c := &jobCommand{kind: kind, args: []string{"backup", verb}, claim: location.ClaimName}
 	if location.S3 != nil {
 		c.useS3(location.S3)
+		c.env = append(c.env, in.Proxy.BypassingShortName(location.S3.Endpoint).Variables()...)
 	} else {
 		c.arg(backupsDir)
 	}
@@ -267,6 +268,7 @@ func (c *jobCommand) jobSpec(in Input) batchv1.JobSpec {
 				EnableServiceLinks:           ptr.To(false),
 				SecurityContext:              podSecurity(pod.SecurityContext),
 				ImagePullSecrets:             pullSecrets(in),
+				Affinity:                     jobAffinity(pod.Affinity),
 				Tolerations:                  pod.Tolerations,
 				NodeSelector:                 pod.NodeSelector,
 				PriorityClassName:            pod.PriorityClassName,
@@ -275,6 +277,15 @@ func (c *jobCommand) jobSpec(in Input) batchv1.JobSpec {
 			},
 		},
 	}
+}
+
+// jobAffinity returns the node affinity of the members, because a Job runs their image and may need their nodes. The
+// rules about other pods spread the members, and could keep a Job off every node.
+func jobAffinity(members *corev1.Affinity) *corev1.Affinity {
+	if members == nil || members.NodeAffinity == nil {
+		return nil
+	}
+	return &corev1.Affinity{NodeAffinity: members.NodeAffinity}
 }
 
 func (c *jobCommand) container(in Input) corev1.Container {

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	batchv1 "k8s.io/api/batch/v1"
+	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/labels"
 	"k8s.io/utils/ptr"
@@ -119,6 +120,26 @@ func TestBothJobsUseVirtualHosts(t *testing.T) {
 			if args := job.Template.Spec.Containers[0].Args; slices.Contains(args,
 				"--s3-virtual-hosts") != (style == v1.S3VirtualHost) {
 				t.Errorf("with %s: %q", style, args)
+			}
+		}
+	}
+}
+
+func TestJobsFollowOnlyNodeAffinityOfMembers(t *testing.T) {
+	in := restoring()
+	in.Cluster.Spec.Pod.SpreadAcross = ptr.To(v1.SpreadNodes)
+	inPool := corev1.NodeSelectorRequirement{Key: "pool", Operator: corev1.NodeSelectorOpExists}
+	nodes := &corev1.NodeAffinity{RequiredDuringSchedulingIgnoredDuringExecution: &corev1.NodeSelector{
+		NodeSelectorTerms: []corev1.NodeSelectorTerm{{MatchExpressions: []corev1.NodeSelectorRequirement{inPool}}},
+	}}
+	for members, want := range map[*corev1.Affinity]*corev1.Affinity{
+		{PodAntiAffinity: &corev1.PodAntiAffinity{}}:                      nil,
+		{PodAntiAffinity: &corev1.PodAntiAffinity{}, NodeAffinity: nodes}: {NodeAffinity: nodes},
+	} {
+		in.Cluster.Spec.Pod.Affinity = members
+		for _, job := range []batchv1.JobSpec{BackupCronJob(in).Spec.JobTemplate.Spec, RestoreJob(in).Spec} {
+			if got := job.Template.Spec.Affinity; !reflect.DeepEqual(got, want) {
+				t.Errorf("members with %v: a Job has %v, want %v", members, got, want)
 			}
 		}
 	}

@@ -86,7 +86,7 @@ func nodeContainer(in Input) corev1.Container {
 		ImagePullPolicy: in.Cluster.Spec.Image.PullPolicy,
 		Command:         []string{"/node"},
 		Args:            nodeArguments(in),
-		Env:             cliEnv(in),
+		Env:             slices.Concat(cliEnv(in), in.Proxy.Variables()),
 		Ports:           containerPorts(in),
 		Resources: corev1.ResourceRequirements{
 			Requests: roundQuantities(in.Cluster.Spec.Pod.Resources.Requests),
@@ -256,6 +256,9 @@ func configVolume(in Input) corev1.Volume {
 	}
 	return filesVolume(sources)
 }
+
+// MentionsConfigFile reports whether a node's error names a file of configVolume.
+func MentionsConfigFile(message string) bool { return strings.Contains(message, configDir+"/") }
 
 func secretFile(name, key, path string) corev1.VolumeProjection {
 	return corev1.VolumeProjection{Secret: &corev1.SecretProjection{

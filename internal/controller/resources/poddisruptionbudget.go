@@ -6,15 +6,18 @@ import (
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"k8s.io/apimachinery/pkg/util/intstr"
 	"k8s.io/utils/ptr"
+
+	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
 // PodDisruptionBudget returns a PDB that allows as many evictions as the cluster can lose voters: minAvailable =
 // pods - (voters - quorum). For example, three voters and a learner allow only one eviction, because each evicted
 // pod may be a voter's. minAvailable is at least a quorum, even if some voters have no pod.
 //
-// It returns nil for a single voter, because a PDB would block the drain of its node forever.
+// It returns nil for a single voter, because a PDB would block the drain of its node forever. It also returns nil
+// if the spec disables the PDB.
 func PodDisruptionBudget(in Input) *policyv1.PodDisruptionBudget {
-	if in.Voters <= 1 {
+	if in.Voters <= 1 || in.Cluster.Spec.DisruptionBudget.Mode == v1.DisruptionBudgetDisabled {
 		return nil
 	}
 	tolerated := in.Voters - Quorum(in.Voters)
@@ -25,6 +28,11 @@ func PodDisruptionBudget(in Input) *policyv1.PodDisruptionBudget {
 			MinAvailable: ptr.To(intstr.FromInt32(max(Quorum(in.Voters), in.Members-tolerated))),
 			Selector:     &metav1.LabelSelector{MatchLabels: SelectorLabels(in.Cluster.Name)},
 		},
+	}
+	if in.InitialState == StateInitial {
+		// No pod is Ready before the cluster has formed, which may never happen, and the PDB would protect them all.
+		// Omitting the PDB instead would leave the first voters unprotected until the operator has seen their leader.
+		pdb.Spec.UnhealthyPodEvictionPolicy = ptr.To(policyv1.AlwaysAllow)
 	}
 	if in.Guard.Closed {
 		pdb.Spec.MinAvailable = ptr.To(intstr.FromString(allPods))

@@ -22,6 +22,7 @@ spec:
   selector:
     matchLabels:
       conclave.dev/cluster: cfg
+  unhealthyPodEvictionPolicy: AlwaysAllow
 status:
   currentHealthy: 0
   desiredHealthy: 0

@@ -10,6 +10,8 @@ PACKAGES += $(shell command -v node >/dev/null || echo nodejs; command -v javac 
 PACKAGES += $(shell command -v kubectl >/dev/null || echo kubernetes-client)
 PACKAGES += $(shell command -v prometheus >/dev/null || echo prometheus)
 PACKAGES += $(shell PATH=$$PATH:/usr/sbin command -v nginx >/dev/null || echo nginx)
+# The outbound proxy of test/e2e/kube.
+PACKAGES += tinyproxy-bin
 # The Python client of test/e2e/consul.
 PACKAGES += python3-consul
 # The linters of the Python example.

@@ -74,6 +74,15 @@ upgrade:
 # RaftCluster's IdentityReady condition asks for it.
 jwksURL: ""
 
+# An outbound HTTP proxy for the operator, the members and the backup and restore Jobs.
+# A change restarts the members of every RaftCluster, one by one in each.
+proxy:
+  # The proxy's URL, without credentials, such as http://proxy.example.com:3128.
+  url: ""
+  # Hosts, domains and CIDRs to reach directly, such as .corp.example or 10.0.0.0/8.
+  # Requests for the API server and for the cluster's Services never use the proxy.
+  noProxy: []
+
 prometheus:
   # The Prometheus that runs the checks of all ConfigChannels, such as
   # http://prometheus-operated.monitoring:9090.
@@ -149,7 +158,8 @@ topologySpreadConstraints: []
 priorityClassName: ""
 
 # helm test creates a one-member RaftCluster, then writes and reads a key. It runs
-# in the first of watchNamespaces, or else in the release's namespace.
+# in the first of watchNamespaces, or else in the release's namespace. Its pods get
+# the operator's resources, nodeSelector, tolerations, node affinity and priorityClassName.
 test:
   # The StorageClass of the test volume. null selects the default class.
   storageClassName: null

@@ -37,6 +37,8 @@ type options struct {
 	jwksURL          string
 	prometheusURL    string
 	prometheusDir    string
+	proxyURL         string
+	noProxy          []string
 	logFormat        string
 	logLevel         slog.Level
 	showVersion      bool
@@ -45,7 +47,7 @@ type options struct {
 // parseOptions reads the command line. Usage goes to output.
 func parseOptions(args []string, getenv func(string) string, output io.Writer) (options, error) {
 	var o options
-	var namespaces, ownLabels string
+	var namespaces, ownLabels, noProxy string
 	flags := flag.NewFlagSet("operator", flag.ContinueOnError)
 	flags.SetOutput(output)
 	flags.StringVar(&o.nodeImage, "node-image", getenv(envNodeImage),
@@ -73,6 +75,10 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 		"URL of the Prometheus that runs the checks of all ConfigChannels, such as http://prometheus.monitoring:9090")
 	flags.StringVar(&o.prometheusDir, "prometheus-secret-dir", "",
 		"directory with credentials for that Prometheus, in the files ca.crt, token, username, password or header.NAME")
+	flags.StringVar(&o.proxyURL, "proxy-url", "",
+		"outbound HTTP proxy of the operator, the members and the Jobs, such as http://proxy.example.com:3128")
+	flags.StringVar(&noProxy, "no-proxy", "",
+		"comma-separated hosts, domains and CIDRs to reach without that proxy, besides Services and the API server")
 	flags.StringVar(&o.logFormat, "log-format", "json", "log format: json or text")
 	flags.TextVar(&o.logLevel, "log-level", slog.LevelInfo, "log level: debug, info, warn or error")
 	flags.BoolVar(&o.showVersion, "version", false, "print the version and exit")
@@ -82,12 +88,8 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 	if flags.NArg() > 0 {
 		return options{}, fmt.Errorf("unexpected argument %q", flags.Arg(0))
 	}
-	for name := range strings.SplitSeq(namespaces, ",") {
-		name = strings.TrimSpace(name)
-		if name != "" && !slices.Contains(o.namespaces, name) {
-			o.namespaces = append(o.namespaces, name)
-		}
-	}
+	o.namespaces = splitList(namespaces)
+	o.noProxy = splitList(noProxy)
 	if o.showVersion {
 		return o, nil
 	}
@@ -96,6 +98,18 @@ func parseOptions(args []string, getenv func(string) string, output io.Writer) (
 		return options{}, fmt.Errorf("--own-labels %q: %w", ownLabels, err)
 	}
 	return o, o.validate()
+}
+
+// splitList returns the distinct items of a comma-separated list.
+func splitList(list string) []string {
+	var items []string
+	for item := range strings.SplitSeq(list, ",") {
+		item = strings.TrimSpace(item)
+		if item != "" && !slices.Contains(items, item) {
+			items = append(items, item)
+		}
+	}
+	return items
 }
 
 // validate checks the flags, and returns all errors joined.
@@ -133,6 +147,7 @@ func (o options) validate() error {
 	if o.prometheusDir != "" && o.prometheusURL == "" {
 		errs = append(errs, errors.New("--prometheus-secret-dir needs --prometheus-url"))
 	}
+	errs = append(errs, o.validateProxy())
 	if o.logFormat != "json" && o.logFormat != "text" {
 		errs = append(errs, fmt.Errorf("--log-format %q is neither json nor text", o.logFormat))
 	}

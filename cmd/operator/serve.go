@@ -24,6 +24,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/bounded"
+	"github.com/conclave-dev/conclave/internal/clusterdns"
 	"github.com/conclave-dev/conclave/internal/controller"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel"
 	"github.com/conclave-dev/conclave/internal/controller/configexport"
@@ -46,6 +47,9 @@ func serve(ctx context.Context, o options) error {
 	kubeconfig, err := ctrl.GetConfig()
 	if err != nil {
 		return fmt.Errorf("find the API server: %w", err)
+	}
+	if err := useProxy(o, clusterdns.Domain(), kubeconfig.Host); err != nil {
+		return err
 	}
 	kubeconfig.Wrap(lease.Fence)
 	api, err := newClient(kubeconfig)
@@ -161,6 +165,7 @@ func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) erro
 		DefaultImage: o.nodeImage,
 		OwnNamespace: o.ownNamespace,
 		OwnLabels:    o.ownLabels,
+		Proxy:        o.podProxy(clusterdns.Domain()),
 		Namespaces:   scope.Clusters,
 
 		ConfigNamespaces: scope.Config,
@@ -173,6 +178,7 @@ func addControllers(mgr manager.Manager, o options, scope namespaces.Scope) erro
 		Namespaces:        scope.Config,
 		ClusterNamespaces: scope.Clusters,
 		Controllers:       new(configsync.Controllers),
+		Dial:              clusterdns.Dial,
 	}
 	if len(scope.Config) == 0 {
 		shared.Namespaces = scope.Clusters // Each controller then waits for the permissions of its own kind.

@@ -75,3 +75,22 @@ func TestChartProductionValuesSpreadTwoReplicas(t *testing.T) {
 	deployment.Namespace = e.namespace(t)
 	noError(t, e.admin.Create(t.Context(), &deployment, client.DryRunAll))
 }
+
+func TestChartProxy(t *testing.T) {
+	tier.CI(t)
+	for value, want := range map[string][]string{
+		"proxy=null":                  nil,
+		"proxy.noProxy={a.test}":      nil,
+		"proxy.url=http://proxy.test": {"--proxy-url=http://proxy.test"},
+		"proxy.url=http://proxy.test,proxy.noProxy={.a.test,10.0.0.0/8}": {
+			"--proxy-url=http://proxy.test", "--no-proxy=.a.test,10.0.0.0/8",
+		},
+	} {
+		rendered := mustHelm(t, "template", "rel", chartDir, "--set", value)
+		args := documents[appsv1.Deployment](t, rendered, "Deployment")[0].Spec.Template.Spec.Containers[0].Args
+		got := slices.DeleteFunc(args, func(arg string) bool { return !strings.Contains(arg, "proxy") })
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %q, want %q", value, got, want)
+		}
+	}
+}

@@ -54,6 +54,12 @@ spec:
             {{- with .Values.jwksURL }}
             - {{ printf "--jwks-url=%s" . | quote }}
             {{- end }}
+            {{- with (.Values.proxy).url }}
+            - {{ printf "--proxy-url=%s" . | quote }}
+            {{- with $.Values.proxy.noProxy }}
+            - {{ printf "--no-proxy=%s" (join "," .) | quote }}
+            {{- end }}
+            {{- end }}
             {{- with (.Values.prometheus).url }}
             - {{ printf "--prometheus-url=%s" . | quote }}
             {{- end }}

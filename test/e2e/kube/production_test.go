@@ -48,6 +48,12 @@ var productionRows = []row{
 		run:   (*suite).restoreFromPVC,
 	},
 	{
+		name:  "back up through a proxy",
+		tier:  tier.Release,
+		needs: anOperator | nodeControl,
+		run:   (*suite).backUpThroughProxy,
+	},
+	{
 		name:  "encrypt and deliver a password",
 		tier:  tier.Release,
 		needs: anOperator | nodeControl,

@@ -53,6 +53,7 @@ func TestApplyWarnsOfWhatStaysInForce(t *testing.T) {
 		{"access: {mode: Open, rules: []}", "", ""},
 		{"access: {mode: Enforced, " + rules + "}", enforced, "spec.access.rules: []"},
 		{enforcedSpec("pay, " + rules), enforcedSpec("pay, rules: null"), "rules of pay "},
+		{enforcedSpec("pay, " + rules), enforced + ", store: null", "rules of pay "},
 		{enforcedSpec("pay, "+rules, "web, "+rules), enforced, "rules of pay and 1 more"},
 		{enforcedSpec("pay, "+rules, "web, "+rules), enforcedSpec("pay, rules: []"), ""},
 		{enforcedSpec("pay, sensitive: [a/, b/]"), enforcedSpec("pay, sensitive: [a/]"), "sensitive remove pay"},

@@ -78,7 +78,7 @@ func TestServerSideApplyEmptiesFields(t *testing.T) {
 	const paused = "reconcilePolicy: Paused, "
 	for _, test := range []struct{ kind, name, full, emptied string }{
 		{"ConfigSet", "schemas", configSet + "data: {a: b}, schemas: {a: '{}'}", configSet + "data: {a: b}, schemas: {}"},
-		{"ConfigSet", "data", configSet + "data: {a: b}", configSet + "data: {}"},
+		{"ConfigSet", "data", configSet + "data: {a: b}", configSet + "data: {}, binaryData: {a: Yg==}"},
 		{"ConfigExport", "restart", export + "restart: [{kind: Deployment, name: a}]", export + "restart: []"},
 		{"RaftCluster", "labels", paused + "pod: {labels: {a: b}}", paused + "pod: {labels: {}}"},
 		{"RaftCluster", "hosts", paused + "client: {hosts: [a]}", paused + "client: {hosts: []}"},

@@ -33,6 +33,8 @@ type Material struct {
 	Certificate tls.Certificate
 	// CAs holds the trusted CAs. It is nil if the directory has no CA bundle.
 	CAs *x509.CertPool
+	// firstToExpire is the certificate whose expiry ends the chain: the leaf, an intermediate or the CA.
+	firstToExpire *x509.Certificate
 	// raw holds the files that were parsed. Reload compares them to detect changes.
 	raw pemFiles
 }
@@ -45,8 +47,10 @@ type pemFiles struct {
 	caBundle []byte
 }
 
-// NotAfter is when the certificate expires.
-func (m *Material) NotAfter() time.Time { return m.Certificate.Leaf.NotAfter }
+// NotAfter returns when handshakes begin to fail, which is the earliest expiry in the certificate's chain.
+func (m *Material) NotAfter() time.Time { return m.firstToExpire.NotAfter }
+
+func byExpiry(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 
 // hasContent reports whether m was parsed from exactly these bytes.
 func (m *Material) hasContent(raw pemFiles) bool {
@@ -93,15 +97,34 @@ func parseMaterial(dir string, raw pemFiles, now time.Time, usages ...x509.ExtKe
 			return nil, fmt.Errorf("%s: %w", filepath.Join(dir, FileCertificate), err)
 		}
 	}
+	presented := []*x509.Certificate{m.Certificate.Leaf}
+	for i, der := range m.Certificate.Certificate[1:] {
+		intermediate, err := x509.ParseCertificate(der)
+		if err != nil && raw.caBundle == nil {
+			continue // Without a bundle, only the clients verify the chain, and they may read more than Go does.
+		}
+		if err != nil {
+			return nil, fmt.Errorf("%s: block %d: %w", filepath.Join(dir, FileCertificate), i+2, err)
+		}
+		presented = append(presented, intermediate)
+	}
 	if raw.caBundle == nil {
+		m.firstToExpire = slices.MinFunc(presented, byExpiry)
 		return m, nil
 	}
 	if m.CAs, err = ParseCABundle(raw.caBundle); err != nil {
 		return nil, fmt.Errorf("%s: %w", filepath.Join(dir, FileCABundle), err)
 	}
-	if err := m.verifyChain(now); err != nil {
+	chains, err := verifyChains(presented, m.CAs, now)
+	if err != nil {
 		return nil, fmt.Errorf("%s: not issued by any of %s: %w", filepath.Join(dir, FileCertificate), FileCABundle, err)
 	}
+	// One valid chain is enough. So a renewed CA counts, even while the bundle still has its old certificate.
+	var ends []*x509.Certificate
+	for _, chain := range chains {
+		ends = append(ends, slices.MinFunc(chain, byExpiry))
+	}
+	m.firstToExpire = slices.MaxFunc(ends, byExpiry)
 	return m, nil
 }
 
@@ -148,26 +171,21 @@ func ParseCABundle(text []byte) (*x509.CertPool, error) {
 	return pool, nil
 }
 
-// verifyChain checks that the certificate chains to one of m's CAs. It clamps now to the certificate's validity
-// period, because the Store checks expiry separately.
-func (m *Material) verifyChain(now time.Time) error {
-	leaf := m.Certificate.Leaf
+// verifyChains returns the chains from the first presented certificate to the CAs, or an error if there is none. It
+// clamps now to that certificate's validity period, because the Store checks expiry separately.
+func verifyChains(presented []*x509.Certificate, cas *x509.CertPool, now time.Time) ([][]*x509.Certificate, error) {
+	leaf := presented[0]
 	if now.Before(leaf.NotBefore) {
 		now = leaf.NotBefore
 	} else if now.After(leaf.NotAfter) {
 		now = leaf.NotAfter
 	}
 	intermediates := x509.NewCertPool()
-	for _, der := range m.Certificate.Certificate[1:] {
-		certificate, err := x509.ParseCertificate(der)
-		if err != nil {
-			return err
-		}
+	for _, certificate := range presented[1:] {
 		intermediates.AddCert(certificate)
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{
-		Roots: m.CAs, Intermediates: intermediates, CurrentTime: now,
+	return leaf.Verify(x509.VerifyOptions{
+		Roots: cas, Intermediates: intermediates, CurrentTime: now,
 		KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageAny},
 	})
-	return err
 }

@@ -159,23 +159,27 @@ const (
 	expired
 )
 
-// logExpiry logs once when the certificate is about to expire, and once when it has expired.
+// logExpiry logs once when the first certificate of the chain is about to expire, and once when it has expired.
 func (s *Store) logExpiry(m *Material) {
-	leaf, now := m.Certificate.Leaf, s.options.Now()
+	first, now := m.firstToExpire, s.options.Now()
 	reached := notExpiring
-	switch left := leaf.NotAfter.Sub(now); {
+	switch left := first.NotAfter.Sub(now); {
 	case left < 0:
 		reached = expired
-	case left < leaf.NotAfter.Sub(leaf.NotBefore)/10:
+	case left < first.NotAfter.Sub(first.NotBefore)/10:
 		reached = expiringSoon
 	}
 	if reached <= s.loggedStage {
 		return
 	}
 	s.loggedStage = reached
+	log := s.options.Logger.With("dir", s.options.Dir)
+	if !first.Equal(m.Certificate.Leaf) {
+		log = log.With("ca", first.Subject.String())
+	}
 	if reached == expired {
-		s.options.Logger.Error("the certificate has expired; renew it", "dir", s.options.Dir, "expired", leaf.NotAfter)
+		log.Error("the certificate has expired; renew it", "expired", first.NotAfter)
 		return
 	}
-	s.options.Logger.Warn("the certificate expires soon", "dir", s.options.Dir, "expires", leaf.NotAfter)
+	log.Warn("the certificate expires soon", "expires", first.NotAfter)
 }

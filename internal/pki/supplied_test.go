@@ -50,7 +50,7 @@ func expectTrusted(t *testing.T, bundle []byte, state State, now time.Time) {
 			err = errors.New("expired")
 		}
 		if err == nil {
-			err = (&Material{Certificate: both, CAs: roots}).verifyChain(now)
+			_, err = verifyChains(parseBundle(pair.Certificate), roots, now)
 		}
 		if err != nil {
 			t.Fatalf("%v after the start, certificate %s: %v", now.Sub(startTime), name, err)

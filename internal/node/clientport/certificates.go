@@ -123,7 +123,7 @@ func (c certificate) serverTLS(clients tls.ClientAuthType) *tls.Config {
 
 var (
 	expirySample = metric.Gauge("conclave_certificate_expiry_seconds",
-		"Expiry of the certificate in use, as Unix time.", "port")
+		"Earliest expiry in the chain of the certificate in use, as Unix time.", "port")
 	failingSample = metric.Gauge("conclave_certificate_failing",
 		"1 while the certificate on disk is unusable and the node keeps the previous one.",
 		"port")

@@ -1,6 +1,8 @@
 package collect
 
 import (
+	"cmp"
+	"slices"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -32,23 +34,58 @@ var (
 // so a withdrawal stays visible across a change of leader.
 func Rollouts(ch chan<- prometheus.Metric, view *config.View, now time.Time) {
 	var running, overdue, withdrawn float64
-	series := 0
+	var conditions []channelCondition
 	for namespace, c := range view.AllChannels {
-		// emitCondition emits the channel's series if the condition is true. It returns 1 or 0, for the totals.
-		emitCondition := func(condition string, isTrue bool) float64 {
-			if isTrue && series < maxConditions {
-				series++
-				channelConditionSample.Emit(ch, 1, namespace, c.Name, condition)
+		// addCondition records the condition if it is true. It returns 1 or 0, for the totals.
+		addCondition := func(name string, isTrue bool) float64 {
+			if isTrue {
+				conditions = append(conditions, channelCondition{namespace: namespace, channel: c, name: name})
 			}
 			return metric.Bool(isTrue)
 		}
 		running += metric.Bool(c.Rollout.State == config.RolloutRunning)
-		overdue += emitCondition("overdue", rollout.Overdue(c, now))
-		withdrawn += emitCondition("withdrawn", rollout.RecentlyWithdrawn(c, now))
-		emitCondition("halted", c.Fleet.Halted != "")
-		emitCondition("held", c.Held != "")
+		overdue += addCondition("overdue", rollout.Overdue(c, now))
+		withdrawn += addCondition("withdrawn", rollout.RecentlyWithdrawn(c, now))
+		addCondition("halted", c.Fleet.Halted != "")
+		addCondition("held", c.Held != "")
+	}
+	for _, c := range mostImportant(conditions) {
+		channelConditionSample.Emit(ch, 1, c.namespace, c.channel.Name, c.name)
 	}
 	runningRolloutsSample.Emit(ch, running)
 	overdueRolloutsSample.Emit(ch, overdue)
 	withdrawnRolloutsSample.Emit(ch, withdrawn)
+}
+
+// conditionsByUrgency lists the names of the conditions, the most urgent first.
+var conditionsByUrgency = []string{"held", "halted", "withdrawn", "overdue"}
+
+// channelCondition is one series of conclave_channel_condition.
+type channelCondition struct {
+	namespace string
+	channel   *config.Channel
+	name      string
+	// turn is the number of newer rollouts in the namespace that have the same condition.
+	turn int
+}
+
+// mostImportant returns up to maxConditions of the conditions, which it reorders. Held channels come first, because
+// they serve no reader. The namespaces and the other conditions then take turns, so that one team's abandoned previews
+// can't hide another's production. Within a turn, urgent conditions and new rollouts come first.
+func mostImportant(conditions []channelCondition) []channelCondition {
+	slices.SortStableFunc(conditions, func(a, b channelCondition) int {
+		return cmp.Or(cmp.Compare(slices.Index(conditionsByUrgency, a.name), slices.Index(conditionsByUrgency, b.name)),
+			cmp.Compare(b.channel.Rollout.Start, a.channel.Rollout.Start))
+	})
+	turns := map[[2]string]int{}
+	for i := range conditions {
+		c := &conditions[i]
+		if c.name != "held" { // All held channels stay in the first turn.
+			group := [2]string{c.namespace, c.name}
+			c.turn = turns[group]
+			turns[group]++
+		}
+	}
+	slices.SortStableFunc(conditions, func(a, b channelCondition) int { return cmp.Compare(a.turn, b.turn) })
+	return conditions[:min(len(conditions), maxConditions)]
 }

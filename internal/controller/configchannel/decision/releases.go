@@ -35,7 +35,8 @@ func (r *Releases) LeftBy(resource *v1.ConfigChannel) []store.Release {
 }
 
 // Droppable returns the releases to delete from a full namespace: the oldest unused releases that the operator
-// generated for deleted channels. If there are none, it returns at most one such release of an existing channel.
+// generated for deleted channels. If there are none, it returns the oldest such release of an existing channel, with
+// the other channels' releases of the same keys.
 func (r *Releases) Droppable() []store.Release {
 	// Check the author as well as the name, because a person may have chosen a name that looks generated, and
 	// pinned an agent to that release.
@@ -43,10 +44,52 @@ func (r *Releases) Droppable() []store.Release {
 		return generatorOf(release) == "" || !strings.HasPrefix(release.Author, remedy.ConfigChannelAuthor)
 	})
 	orphans := slices.DeleteFunc(slices.Clone(generated), r.hasChannel)
-	if len(orphans) == 0 {
-		return generated[:min(len(generated), 1)]
+	if len(orphans) > 0 {
+		return orphans[:min(len(orphans), maxDropped)]
 	}
-	return orphans[:min(len(orphans), maxDropped)]
+	if len(generated) == 0 {
+		return nil
+	}
+	return r.oldestGeneration(generated)
+}
+
+// oldestGeneration returns the first of the candidates, and the releases that other channels made of the same revision
+// of its keys. Releases share the versions that they have in common, so deleting one of them frees almost nothing.
+//
+// Their Revision may differ, because each channel reads the keys at its own time. For example, dev-r100 and
+// prod-r103 belong together if dev's next release is dev-r200.
+func (r *Releases) oldestGeneration(candidates []store.Release) []store.Release {
+	oldest := candidates[0]
+	end := oldest.Revision + 1
+	next := slices.IndexFunc(r.All, func(release store.Release) bool {
+		return generatorOf(release) == generatorOf(oldest) && release.Revision > oldest.Revision
+	})
+	if next >= 0 {
+		end = r.All[next].Revision
+	}
+
+	var generation []store.Release
+	seen := map[string]bool{}
+	for _, release := range candidates {
+		channel := generatorOf(release)
+		belongs := !seen[channel] && release.Revision < end && shareKeys(oldest, release)
+		seen[channel] = true
+		if belongs && len(generation) < maxDropped {
+			generation = append(generation, release)
+		}
+	}
+	return generation
+}
+
+// shareKeys reports whether two releases cover a common key.
+func shareKeys(a, b store.Release) bool {
+	for _, x := range a.Prefixes() {
+		overlaps := func(y string) bool { return strings.HasPrefix(x, y) || strings.HasPrefix(y, x) }
+		if slices.ContainsFunc(b.Prefixes(), overlaps) {
+			return true
+		}
+	}
+	return false
 }
 
 // hasChannel reports whether the channel for which a release was generated still exists.

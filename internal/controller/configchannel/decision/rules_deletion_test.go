@@ -141,3 +141,29 @@ func TestWhichReleasesAreDeleted(t *testing.T) {
 		t.Errorf("one start deletes %d releases", got)
 	}
 }
+
+func TestDroppableTakesOneRevisionTogether(t *testing.T) {
+	r := &decision.Releases{}
+	for _, revision := range []uint64{100, 200, 300, 400} {
+		// Each channel reads the same keys at a later revision of the store.
+		for i, channel := range []string{"dev", "other", "prod"} {
+			release := store.Release{Prefix: "app/", Author: "configchannel:pay/any", Revision: revision + uint64(i)}
+			release.Name = fmt.Sprint(channel, "-r", release.Revision)
+			if channel == "other" {
+				release.Prefix = "other/"
+			}
+			r.All = append(r.All, release)
+		}
+	}
+	r.Channels = []store.Channel{{Name: "dev"}, {Name: "other"}, {Name: "prod"}}
+	for prodPrevious, want := range map[string]string{"": "dev-r100 prod-r102", "prod-r102": "dev-r100"} {
+		r.Channels[2].Previous = prodPrevious
+		var names []string
+		for _, release := range r.Droppable() {
+			names = append(names, release.Name)
+		}
+		if got := strings.Join(names, " "); got != want {
+			t.Errorf("with prod's previous release %q: got %q, want %q", prodPrevious, got, want)
+		}
+	}
+}

@@ -28,9 +28,11 @@ type MergedDifference struct {
 	Hidden bool `json:"hidden,omitempty"`
 }
 
-// CompareMerged returns the result of filepatch.Compare, without fields and values if a source is sensitive.
-func CompareMerged(env *Env, name string, from, to []document.Part, profile string) (*MergedDifference, error) {
-	found, err := filepatch.Compare(from, to, profile)
+// CompareMerged returns the result of a comparison, without fields and values if a source is sensitive.
+func CompareMerged(
+	env *Env, comparer *filepatch.Comparer, name string, from, to []document.Part,
+) (*MergedDifference, error) {
+	found, err := comparer.Compare(from, to)
 	if found == nil {
 		return nil, err
 	}

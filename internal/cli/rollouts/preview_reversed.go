@@ -89,7 +89,7 @@ func (p *preview) addReversalMarks(
 // release, unless that channel's stable release has those values too.
 func (p *preview) repeatedFields(name string, theirStable, reversed *snapshot) []string {
 	differing := func(from, to *snapshot) fieldList {
-		return differingFields(from.sources(name, from.layers), to.sources(name, to.layers))
+		return p.differingFields(from.sources(name, from.layers), to.sources(name, to.layers))
 	}
 	takenBack := differing(theirStable, reversed)
 	if len(takenBack) == 0 {

@@ -19,7 +19,7 @@ func TestCompare(t *testing.T) {
 	} {
 		from := []document.Part{{Key: "app.yaml", Value: []byte(c.before)}}
 		to := []document.Part{{Key: "app.yaml", Value: []byte(c.after)}}
-		difference, err := Compare(from, to, "")
+		difference, err := new(Comparer).Compare(from, to)
 		var got []byte
 		if difference != nil {
 			got, err = json.Marshal(difference.Fields)
@@ -51,5 +51,25 @@ func TestChangedFields(t *testing.T) {
 	}
 	if got, err := ChangedFields([]byte(`{}`), []byte(`{`)); err == nil {
 		t.Errorf("ChangedFields({}, {) = %q, want an error", got)
+	}
+}
+
+func TestComparerParsesSourcesOnce(t *testing.T) {
+	sources := func(text string) []document.Part { return []document.Part{{Key: "app.yaml", Value: []byte(text)}} }
+	var comparer Comparer
+	first := comparer.sideOf(sources("a: 1"))
+	for _, other := range []string{"a: 2", "a: 3", "a: 2"} {
+		difference, err := comparer.Compare(sources("a: 1"), sources(other))
+		if err != nil || len(difference.Fields) != 1 || "a: "+string(difference.Fields[0].After) != other {
+			t.Fatalf("Compare with %q = %+v, %v, want that value", other, difference, err)
+		}
+	}
+	if len(comparer.sides) != 3 || comparer.sideOf(sources("a: 1")) != first {
+		t.Errorf("got %d parsed files, want each of the 3 once", len(comparer.sides))
+	}
+
+	comparer.sideOf([]document.Part{{Key: "blob", Value: make([]byte, maxCachedBytes)}})
+	if got := len(comparer.sides); got != 1 {
+		t.Errorf("beyond its limit, the comparer keeps %d files, want only the last", got)
 	}
 }

@@ -1,7 +1,7 @@
 // The top bar's namespace switcher. Switching stays on the same kind of page, such as History.
 import { fill, h } from '../lib/dom.js';
 import { Problem } from '../lib/http.js';
-import { listNamespaces } from '../lib/namespaces.js';
+import { findNamespaces, listNamespaces } from '../lib/namespaces.js';
 import { link } from '../lib/route.js';
 import { icon } from '../ui/icons.js';
 import { menu } from '../ui/menu.js';
@@ -31,8 +31,10 @@ export function namespaceSwitcher() {
         fill(list, h('p', { class: 'muted small' }, all.title));
         return;
       }
-      const found = all.filter(({ namespace }) => namespace.includes(filter.value.trim().toLowerCase()));
-      const links = found.slice(0, MAX_SHOWN).map(({ namespace }) =>
+      const typed = filter.value;
+      const found = await findNamespaces(typed.trim().toLowerCase(), all);
+      if (filter.value !== typed) return; // A later call draws the newer text's matches.
+      const links = found.slice(0, MAX_SHOWN).map((namespace) =>
         h('a', { href: link(tab, namespace) }, namespace, namespace === label.textContent && icon('check')));
       fill(list, links,
         found.length > MAX_SHOWN && h('p', { class: 'muted small' }, 'Type to find the others.'),

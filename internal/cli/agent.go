@@ -13,6 +13,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/agent"
 	"github.com/conclave-dev/conclave/internal/cli/command"
+	"github.com/conclave-dev/conclave/internal/releasename"
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -138,6 +139,10 @@ func runAgent(ctx context.Context, env *command.Env, opts agent.Options) error {
 	a, err := agent.New(opts, log)
 	if err != nil {
 		return err
+	}
+	if channel := releasename.GuessChannel(opts.Render.Release); channel != "" {
+		log.Warn("the pinned release looks generated, and its channel's later rollouts delete it; follow the channel with --channel, or pin a release from conclave release create",
+			"release", opts.Render.Release, "channel", channel)
 	}
 	hasCopies := opts.Copy != "" || opts.Fallback != ""
 	c, err := command.OpenForAgent(env, hasCopies, a)

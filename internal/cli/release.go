@@ -20,7 +20,7 @@ func releaseCommand(env *command.Env) *cobra.Command {
 outlives history. Read it with --release.`,
 		Example: `  conclave release create pay v42 --prefix app/
   conclave render pay --prefix app/ --release v42`,
-	}, releaseMakeCommand(env), releaseListCommand(env), releaseDeleteCommand(env))
+	}, releaseMakeCommand(env), releaseListCommand(env), releaseDeleteCommand(env), releasePruneCommand(env))
 }
 
 type releaseMakeOptions struct {
@@ -36,7 +36,8 @@ func releaseMakeCommand(env *command.Env) *cobra.Command {
 		Short:   "Create a release",
 		Long: `Create a release and print the new revision. The command fails if the name is taken or the
 prefix has no keys. A release holds up to 10,000 keys and 8 MiB, and counts towards the
-quota as a full copy. A namespace has up to 1,500 releases.`,
+quota. From feature level 9, a namespace's releases pay for each version of a key once. A
+namespace has up to 1,500 releases.`,
 		Example: "  conclave release create pay v42 --prefix app/\n  conclave release create pay v41 --prefix app/ --revision 473",
 		RunE:    command.RunE(env, runReleaseMake, &opts, &opts.namespace, &opts.name),
 	}
@@ -64,7 +65,8 @@ func releaseListCommand(env *command.Env) *cobra.Command {
 	cmd := &cobra.Command{
 		Use:     "list NAMESPACE",
 		Short:   "List the releases of a namespace",
-		Long:    `List releases, oldest first. BYTES is what each counts towards the quota.`,
+		Long:    `List releases, oldest first. BYTES is the size of a full copy. From feature level 9, releases
+share the versions of keys, so together they take less of the quota.`,
 		Example: "  conclave release list pay",
 		RunE:    command.RunE(env, runReleaseList, &opts, &opts.namespace),
 	}
@@ -83,6 +85,10 @@ func runReleaseList(ctx context.Context, env *command.Env, opts *releaseListOpti
 	if err != nil {
 		return err
 	}
+	return showReleases(env, releases)
+}
+
+func showReleases(env *command.Env, releases []client.Release) error {
 	return command.ShowTable(env, "NAME\tPREFIX\tREVISION\tKEYS\tBYTES\tTIME\tBY",
 		releases, func(r client.Release) string {
 			prefixes := cmp.Or(strings.Join(r.Prefixes(), " + "), "''")
@@ -110,7 +116,7 @@ func releaseDeleteCommand(env *command.Env) *cobra.Command {
 		},
 		Short: "Delete a release",
 		Long: `Delete a release and print the new revision. No key changes. Programs that name the
-release can no longer read it.`,
+release can no longer read it. A warning names a channel that loses the target of its undo.`,
 		Example: "  conclave release delete pay v41",
 		RunE:    command.RunE(env, runReleaseDelete, &opts, &opts.namespace, &opts.name),
 	}

@@ -39,6 +39,19 @@ func ChannelOf(name string, revision uint64) string {
 	return channel
 }
 
+// generatedPattern matches every name from Plain and WithSuffix.
+var generatedPattern = regexp.MustCompile(`^(.+)-r[1-9][0-9]*(?:\.[0-9a-f]{8})?$`)
+
+// GuessChannel returns the channel that may have generated a name, or "". It is for a caller that knows only the
+// name.
+func GuessChannel(name string) string {
+	match := generatedPattern.FindStringSubmatch(name)
+	if match == nil {
+		return ""
+	}
+	return match[1]
+}
+
 // LooksGenerated reports whether a channel may have generated a name. It is for a caller that doesn't know the
 // release's revision.
 func LooksGenerated(name, channel string) bool {

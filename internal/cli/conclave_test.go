@@ -179,7 +179,7 @@ func TestListPrintsEveryEntry(t *testing.T) {
 // withoutSurvey answers GET /v1/cluster as a node of 0.3.0 does.
 func withoutSurvey(t *testing.T, body string) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.RawQuery == "survey=1" {
+		if r.URL.RawQuery == "survey=1" || r.URL.RawQuery == "limits=1" {
 			refuse(http.StatusBadRequest, `"code":"unsupported"`)(w, r)
 			return
 		}

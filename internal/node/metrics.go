@@ -9,7 +9,10 @@ import (
 	"github.com/prometheus/client_golang/prometheus/collectors"
 
 	"github.com/conclave-dev/conclave/internal/node/collect"
+	"github.com/conclave-dev/conclave/internal/node/limits"
 	"github.com/conclave-dev/conclave/internal/node/metric"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/pkg/raft/badgerlog"
 )
 
@@ -22,6 +25,7 @@ type metrics struct {
 	batchEntries prometheus.Histogram
 	entries      prometheus.Counter
 	bytes        prometheus.Counter
+	advisor      limits.Advisor
 }
 
 func newMetrics(n *node) *metrics {
@@ -92,6 +96,7 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	m.node.encryption.Collect(ch)
 	m.node.accessMode.Collect(ch, view.Access())
 	collect.Rollouts(ch, view, time.Now())
+	collect.Limits(ch, m.listLimits(view))
 	running := m.node.replicator.Replica.Load()
 	if running == nil {
 		return
@@ -105,4 +110,16 @@ func (m *metrics) Collect(ch chan<- prometheus.Metric) {
 	if s, err := running.Status(ctx); err == nil {
 		collect.Core(ch, &s)
 	}
+}
+
+// listLimits returns the use of the store's limits and of this node's disk.
+func (m *metrics) listLimits(view *config.View) []limits.Use {
+	size, free := m.node.memory.Volume()
+	return limits.List(limits.Options{
+		View:        view,
+		Disks:       []limits.Disk{{Member: m.node.identity.Name, UsedBytes: size - free, SizeBytes: size}},
+		May:         func(access.Need) bool { return true },
+		WithoutDead: m.node.ports.Callers.WithoutDead,
+		Advisor:     &m.advisor,
+	})
 }

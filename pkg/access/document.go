@@ -95,6 +95,19 @@ func Parse(namespace string, data []byte) (*Document, error) {
 	if len(data) > MaxDocumentBytes {
 		return nil, tooLarge(len(data))
 	}
+	d, err := Decode(data)
+	if err != nil {
+		return nil, err
+	}
+	if err := d.Check(namespace); err != nil {
+		return nil, err
+	}
+	return d, nil
+}
+
+// Decode is Parse without the limit on the size, and without Check. It is for a caller that changes the document
+// before it calls Check.
+func Decode(data []byte) (*Document, error) {
 	decoder := json.NewDecoder(bytes.NewReader(data))
 	decoder.DisallowUnknownFields()
 	var d *Document
@@ -104,8 +117,8 @@ func Parse(namespace string, data []byte) (*Document, error) {
 	if _, err := decoder.Token(); d == nil || !errors.Is(err, io.EOF) {
 		return nil, errors.New(`expected one JSON object, such as {"rules": []}`)
 	}
-	if err := cmp.Or(checkDuplicateFields(json.NewDecoder(bytes.NewReader(data)), false),
-		checkNullKeys(data), d.Check(namespace)); err != nil {
+	duplicateErr := checkDuplicateFields(json.NewDecoder(bytes.NewReader(data)), false)
+	if err := cmp.Or(duplicateErr, checkNullKeys(data)); err != nil {
 		return nil, err
 	}
 	return d, nil

@@ -28,12 +28,14 @@ func rolloutStartCommand(env *command.Env) *cobra.Command {
 		Use:   "start NAMESPACE CHANNEL",
 		Short: "Roll out the live keys or a release, and wait for the result",
 		Long: `Roll out the live keys or a release. This replaces a running rollout. The keys become a release
-named CHANNEL-rREVISION, and the newest five of those are kept. A channel's first release
-takes effect at once. If the channel has approvers, every release waits for "rollout approve".
+named CHANNEL-rREVISION. The newest five of those are kept, or three once a quota is half full.
+A channel's first release takes effect at once. If the channel has approvers, every release
+waits for "rollout approve".
 
 The command first prints up to 20 merged fields that will change, on standard error. A line
 with ! marks a change of a shared layer that another channel hasn't run, or a value that
-it has withdrawn. --dry-run prints all fields on standard output, and starts nothing.
+it has withdrawn. --dry-run prints all fields on standard output, warns of a full quota, and
+starts nothing.
 
 A warning names a layer that loses all its keys, and a terminal then asks first. Another
 names the withdrawn or undone changes that the rollout brings back. With --now, a terminal
@@ -100,6 +102,7 @@ func (o *rolloutStartOptions) showDryRun(ctx context.Context, env *command.Env) 
 		return err
 	}
 	p.warnOfEmptyLayers()
+	p.warnOfLimits(ctx)
 	o.warnOfWithdrawn(env, c, o.StartOptions)
 	return nil
 }

@@ -71,7 +71,7 @@ func capacityRisks(store *admin.Store, members []*admin.Status) []explanation {
 	}
 	if nearlyFull(store.LiveBytes, store.QuotaBytes) {
 		risks = append(risks, explainf(v1.ReasonQuotaNearlyUsed,
-			"keys and values use at least %d%% of the quota of %s. Delete keys or raise spec.store.quota",
+			"keys and releases use at least %d%% of the quota of %s. Delete what conclave status names, or raise spec.store.quota",
 			nearlyFullPercent, sizing.MiB(store.QuotaBytes)))
 	}
 	if err := smallest.Check(sizing.Store{QuotaBytes: store.QuotaBytes, HistoryBytes: store.HistoryBytes}); err != nil {

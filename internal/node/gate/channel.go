@@ -47,7 +47,7 @@ func (c *Call) SetChannel(ctx context.Context, old *config.Channel, change confi
 	ctx, cancel := c.writeContext(ctx, func(*config.View) error { return c.recheckApproval(old, &change) })
 	defer cancel()
 	result, err := c.gate.store.SetChannel(ctx, change)
-	return result, problem.WithResult(result, err)
+	return result, problem.WithResult(result, c.explainQuota(result, err))
 }
 
 // SetAction tells the audit log which rollout action, such as "promote", the request asks for. changesStore is

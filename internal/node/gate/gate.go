@@ -12,6 +12,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/node/audit"
 	"github.com/conclave-dev/conclave/internal/node/identity"
+	"github.com/conclave-dev/conclave/internal/node/limits"
 	"github.com/conclave-dev/conclave/internal/node/rendercache"
 	"github.com/conclave-dev/conclave/internal/node/rollout/pending"
 	"github.com/conclave-dev/conclave/internal/node/rollout/readerdoc"
@@ -68,6 +69,7 @@ type Gate struct {
 	requestIDs   requestIDs
 	// pendingCounts serves Call.Channels.
 	pendingCounts pending.Cache
+	advisor       limits.Advisor
 
 	draining  chan struct{}
 	drainOnce sync.Once

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/conclave-dev/conclave/internal/node/limits"
 	"github.com/conclave-dev/conclave/internal/releasename"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -22,8 +23,24 @@ func (c *Call) MakeRelease(ctx context.Context, change config.MakeRelease) (conf
 	if errors.Is(err, config.ErrTooMany) {
 		err = fmt.Errorf("%w; all environments of the namespace share this limit%s", err,
 			c.describeLargestUser(change.Namespace))
+		advice := limits.PruneAdvice(c.gate.store.Current(), change.Namespace)
+		if advice != "" && c.mayReadAll(change.Namespace, "") {
+			err = fmt.Errorf("%w; %s", err, advice)
+		}
 	}
 	return result, err
+}
+
+// WarnOfLostUndo adds a Conclave-Warning for each channel whose undo would have returned to a deleted release.
+// The deletion itself is allowed, because a purge of a leaked value needs it.
+func (c *Call) WarnOfLostUndo(release string) {
+	for _, channel := range c.gate.store.Current().Channels(c.request.Namespace) {
+		if channel.Previous.Name == release && c.CanSee("", ChannelExtent(channel)) {
+			c.request.ReplyHeader.Add("Conclave-Warning", fmt.Sprintf(
+				"release %s was the previous release of channel %s, so rollout undo fails there until its next rollout completes",
+				release, channel.Name))
+		}
+	}
 }
 
 // generateRelease creates the release for a channel's rollout, and chooses its name.

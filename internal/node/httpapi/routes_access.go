@@ -39,9 +39,14 @@ func (h *Handler) getAccess(w http.ResponseWriter, r *http.Request, to target) e
 
 // parseAccess parses and validates an access document.
 func parseAccess(namespace string, data []byte) (*access.Document, error) {
-	document, err := access.Parse(namespace, data)
+	return decodeAccess(data, func(data []byte) (*access.Document, error) { return access.Parse(namespace, data) })
+}
+
+// decodeAccess decodes an access document with a function of package access.
+func decodeAccess(data []byte, decode func([]byte) (*access.Document, error)) (*access.Document, error) {
+	document, err := decode(data)
 	if err == nil {
-		// Scan the text again with a strict decoder. Parse silently replaces invalid UTF-8, which would change a
+		// Scan the text again with a strict decoder. decode silently replaces invalid UTF-8, which would change a
 		// key.
 		err = jsonError(data, jsontext.NewDecoder(bytes.NewBuffer(data)).SkipValue())
 	}
@@ -53,12 +58,36 @@ func parseAccess(namespace string, data []byte) (*access.Document, error) {
 
 // putAccess replaces an access document.
 func (h *Handler) putAccess(w http.ResponseWriter, r *http.Request, to target) error {
+	if to.namespace == "" {
+		return h.putStoreAccess(w, r, to)
+	}
 	body, err := h.gate.ReadBody(r.Body, r.ContentLength, access.MaxDocumentBytes)
 	if err != nil {
 		return err
 	}
 	defer body.Release()
 	document, err := parseAccess(to.namespace, body.Bytes)
+	if err != nil {
+		return err
+	}
+	return h.changeAccess(w, r, to, document)
+}
+
+// maxStoreAccessBodyBytes lets a client add entries to a full document, whose dead entries the gate then drops.
+const maxStoreAccessBodyBytes = access.MaxDocumentBytes + 16<<10
+
+// putStoreAccess replaces the store's access document. The gate checks the document, after it has made room.
+func (h *Handler) putStoreAccess(w http.ResponseWriter, r *http.Request, to target) error {
+	body, err := h.gate.ReadBody(r.Body, r.ContentLength, maxStoreAccessBodyBytes)
+	if err != nil {
+		return err
+	}
+	defer body.Release()
+	document, err := decodeAccess(body.Bytes, access.Decode)
+	mayShrink := err == nil && to.call.HasDeadEntries(document)
+	if size := len(body.Bytes); size > access.MaxDocumentBytes && !mayShrink {
+		return fmt.Errorf("%w: the body has %d bytes; the limit is %d", config.ErrTooLarge, size, access.MaxDocumentBytes)
+	}
 	if err != nil {
 		return err
 	}

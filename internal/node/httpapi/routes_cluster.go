@@ -3,6 +3,10 @@ package httpapi
 import (
 	"fmt"
 	"net/http"
+
+	"github.com/conclave-dev/conclave/internal/node/limits"
+	"github.com/conclave-dev/conclave/internal/node/problem"
+	"github.com/conclave-dev/conclave/pkg/config"
 )
 
 // ClusterStatus is one member's view of its cluster.
@@ -27,6 +31,8 @@ type ClusterStatus struct {
 	CommitIndex  uint64          `json:"commitIndex"`
 	AppliedIndex uint64          `json:"appliedIndex"`
 	Members      []ClusterMember `json:"members"`
+	// Limits is filled in by this package, and only on request, because released OpenAPI schemas forbid new fields.
+	Limits []limits.Use `json:"limits,omitempty"`
 }
 
 // ClusterMember describes one member of the cluster.
@@ -66,6 +72,10 @@ func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request, to target) 
 	if err != nil {
 		return err
 	}
+	withLimits, namespace, err := readLimitsQuery(to)
+	if err != nil {
+		return err
+	}
 	if survey && h.Survey != nil {
 		h.Survey(r.Context())
 	}
@@ -78,5 +88,31 @@ func (h *Handler) getCluster(w http.ResponseWriter, r *http.Request, to target) 
 	}
 	meta := h.gate.Standing()
 	status.Revision, status.FeatureLevel = meta.Revision, h.gate.FeatureLevel()
+	if withLimits {
+		status.Limits = to.call.Limits(namespace, disksOf(status.Members))
+	}
 	return writeJSON(w, meta, status)
+}
+
+// readLimitsQuery returns whether a request asks for the limits, and the namespace to which it restricts them.
+func readLimitsQuery(to target) (withLimits bool, namespace string, err error) {
+	withLimits, err = readFlag(to.query, "limits")
+	if err != nil || !to.query.Has("namespace") {
+		return withLimits, "", err
+	}
+	if !withLimits {
+		return false, "", problem.Unsupported.Because("namespace needs limits=1")
+	}
+	namespace = to.query.Get("namespace")
+	return true, namespace, config.CheckNamespace(namespace)
+}
+
+// disksOf returns the members' volumes. It omits the outdated report of an unreachable member.
+func disksOf(members []ClusterMember) (disks []limits.Disk) {
+	for _, m := range members {
+		if m.Reachable == nil || *m.Reachable {
+			disks = append(disks, limits.Disk{Member: m.Name, UsedBytes: m.DiskBytes, SizeBytes: m.DiskLimitBytes})
+		}
+	}
+	return disks
 }

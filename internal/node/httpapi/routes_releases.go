@@ -134,6 +134,7 @@ func (h *Handler) deleteRelease(w http.ResponseWriter, r *http.Request, to targe
 	if err != nil {
 		return err
 	}
+	to.call.WarnOfLostUndo(to.name)
 	setMetaHeaders(w.Header(), metaOfWrite(result))
 	w.WriteHeader(http.StatusNoContent)
 	return nil

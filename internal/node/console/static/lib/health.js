@@ -4,17 +4,20 @@
  * @typedef {{name: string, role: string, reachable?: boolean, version?: string, appliedIndex?: number,
  *   stale?: boolean, staleCause?: string, forked?: boolean,
  *   memoryBytes?: number, memoryLimitBytes?: number, diskBytes?: number, diskLimitBytes?: number}} Member
+ * @typedef {{name: string, namespace?: string, warning?: string, advice?: string}} Limit
  * @typedef {{clusterID: string, name: string, version: string, ready: boolean, notReadyReason?: string,
  *   leader: string, term: number,
- *   revision: number, commitIndex: number, featureLevel: number, members: Member[]}} Cluster
+ *   revision: number, commitIndex: number, featureLevel: number, members: Member[], limits?: Limit[]}} Cluster
  * @typedef {{tone: 'ok' | 'warn' | 'danger', title: string, advice: string, command?: string}} Finding
  */
 
 /** The share of a limit from which the console warns. */
 export const NEARLY_FULL = 0.85;
+/** How many of the node's nearly full limits get a finding of their own. */
+const MAX_LIMIT_FINDINGS = 5;
 
 /** Returns the cluster's problems, or one finding with the tone 'ok'. @param {Cluster} cluster @returns {Finding[]} */
-export function diagnose({ name, ready, notReadyReason, leader, members }) {
+export function diagnose({ name, ready, notReadyReason, leader, members, limits }) {
   const voters = members.filter(({ role }) => role === 'Voter');
   const majority = Math.floor(voters.length / 2) + 1;
   const quorum = `Writes need ${majority} of ${voters.length} voters.`;
@@ -52,10 +55,12 @@ export function diagnose({ name, ready, notReadyReason, leader, members }) {
     if (nearlyFull(member.memoryBytes, member.memoryLimitBytes)) {
       findings.push(shortageFinding(member, 'memory', 'Raise its memory limit'));
     }
-    if (nearlyFull(member.diskBytes, member.diskLimitBytes)) {
+    // The limits include the disks, but a node of 0.9.0 or older sends none.
+    if (!limits && nearlyFull(member.diskBytes, member.diskLimitBytes)) {
       findings.push(shortageFinding(member, 'disk space', 'Enlarge its volume'));
     }
   }
+  findings.push(...limitFindings(limits ?? []));
   if (findings.length > 0) return findings;
   if (members.some(({ reachable }) => reachable === undefined)) {
     return [
@@ -106,6 +111,30 @@ export function clusterName(cluster, host) {
   const [stem] = stems;
   return stems.size === 1 && stem ? `${stem} at ${host}` : host;
 }
+
+/**
+ * Describes the limits that are nearly full. Those of the whole store come first, so that full namespaces can't hide
+ * them.
+ * @param {Limit[]} limits the fullest first
+ * @returns {Finding[]}
+ */
+function limitFindings(limits) {
+  const warned = limits.filter(({ warning }) => warning)
+    .toSorted((a, b) => Number(Boolean(a.namespace)) - Number(Boolean(b.namespace)));
+  /** @type {Finding[]} */
+  const findings = warned.slice(0, MAX_LIMIT_FINDINGS).map(({ name, warning = '', advice = '' }) => ({
+    // A disk's warning starts with its member's name, which keeps its spelling.
+    tone: 'warn', title: name === 'disk' ? warning : capitalized(warning), advice: `${capitalized(advice)}.`
+  }));
+  if (warned.length > MAX_LIMIT_FINDINGS) {
+    findings.push({
+      tone: 'warn', title: 'More limits are nearly full', advice: 'The command conclave status lists them.'
+    });
+  }
+  return findings;
+}
+
+const capitalized = (/** @type {string} */ text) => text.charAt(0).toUpperCase() + text.slice(1);
 
 const nearlyFull = (bytes = 0, limit = 0) => limit > 0 && bytes >= NEARLY_FULL * limit;
 

@@ -1,0 +1,44 @@
+package gate
+
+import (
+	"fmt"
+
+	"github.com/conclave-dev/conclave/internal/node/limits"
+	"github.com/conclave-dev/conclave/pkg/access"
+	"github.com/conclave-dev/conclave/pkg/config"
+)
+
+// This file shows a caller how full the store's limits are, as far as its permissions go.
+
+// Limits returns the use of the limits in this member's current state. namespace, unless empty, omits the limits of
+// other namespaces.
+func (c *Call) Limits(namespace string, disks []limits.Disk) []limits.Use {
+	return limits.List(limits.Options{
+		View:        c.gate.store.Current(),
+		Namespace:   namespace,
+		Disks:       disks,
+		May:         c.May,
+		WithoutDead: c.gate.options.Identity.WithoutDead,
+		Advisor:     &c.gate.advisor,
+	})
+}
+
+// explainQuota adds to a write's error what fills the quota that refused it. It returns other errors unchanged.
+func (c *Call) explainQuota(result config.Result, err error) error {
+	if err == nil || len(c.needs) == 0 {
+		return err
+	}
+	view := c.gate.store.Current()
+	// A transaction has its namespace in the body, so take it from the permissions.
+	namespace := c.needs[0].Namespace
+	switch result.Outcome {
+	case config.OutcomeQuota:
+		return fmt.Errorf("%w; %s", err, c.gate.advisor.StoreQuota(view, c.May))
+	case config.OutcomeNamespaceQuota:
+		if c.May(access.Need{Right: access.Read, Namespace: namespace, Prefix: true}) {
+			return fmt.Errorf("%w; %s", err, limits.NamespaceQuota(view, namespace))
+		}
+	default:
+	}
+	return err
+}

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { after, test } from 'node:test';
 import { diagnose } from '../../internal/node/console/static/lib/health.js';
+import { mostUrgent } from '../../internal/node/console/static/lib/services.js';
 import { launch, open } from './harness/browser.js';
 import { startCluster } from './harness/cluster.js';
 import { commit, send } from './harness/data.js';
@@ -21,6 +22,11 @@ test('full namespaces do not hide the limit of the store', () => {
   const limits = [...full, { name: 'store_quota', warning: 'the store', advice: 'b' }, { name: 'tokens' }];
   const titles = diagnose({ ready: true, leader: 'a', members: [], limits }).map(({ title }) => title);
   assert.deepEqual(titles, ['The store', 'Pr-0', 'Pr-1', 'Pr-2', 'Pr-3', 'More limits are nearly full']);
+});
+
+test('a list of channels that is cut keeps a held one', () => {
+  const all = [{ name: 'pr-1' }, { name: 'pr-2' }, { name: 'pr-3' }, { name: 'prod', held: 'restored' }];
+  assert.deepEqual(mostUrgent(all, 2).map(({ name }) => name), ['pr-1', 'prod']);
 });
 
 test('Home warns of a quota that is nearly full', async (t) => {

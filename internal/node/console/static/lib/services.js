@@ -18,8 +18,10 @@ import { get } from './http.js';
  */
 
 const PAGE_SIZE = 1000;
-/** The home page stops reading after this many channels. */
+/** The home page keeps at most this many channels. */
 export const MAX_CHANNELS = 5000;
+/** It chooses them from this many pages. */
+const MAX_PAGES = 50;
 /** The node stops counting pending keys here. */
 export const MAX_PENDING_KEYS = 100;
 /** How long the end of a rollout counts as recent. */
@@ -67,8 +69,8 @@ export function groupIntoServices(environments) {
 }
 
 /**
- * Reads the channels that the caller may see. `pages` counts the requests, and `more` says that MAX_CHANNELS ended
- * the list.
+ * Reads the channels that the caller may see. `pages` counts the requests, and `more` says that the list lacks some
+ * channels.
  * @param {AbortSignal} signal
  */
 export async function readEnvironments(signal) {
@@ -83,6 +85,20 @@ export async function readEnvironments(signal) {
     for (const { readers, ...channel } of page?.channels ?? []) {
       environments.push({ ...channel, failures: readers && describeFailures(readers) });
     }
-  } while (page?.next && environments.length < MAX_CHANNELS);
-  return { environments, pages, revision: page?.revision, more: Boolean(page?.next) };
+  } while (page?.next && pages < MAX_PAGES);
+  const more = Boolean(page?.next) || environments.length > MAX_CHANNELS;
+  return { environments: mostUrgent(environments, MAX_CHANNELS), pages, revision: page?.revision, more };
+}
+
+/**
+ * Returns up to `limit` of the environments, in their order. It drops the least urgent ones.
+ * @param {Environment[]} environments
+ * @param {number} limit
+ */
+export function mostUrgent(environments, limit) {
+  if (environments.length <= limit) return environments;
+  const ranked = environments.map((environment) => ({ environment, urgency: urgencyOf(environment) }))
+    .sort((a, b) => b.urgency - a.urgency);
+  const kept = new Set(ranked.slice(0, limit).map(({ environment }) => environment));
+  return environments.filter((environment) => kept.has(environment));
 }

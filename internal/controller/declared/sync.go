@@ -33,6 +33,8 @@ type run struct {
 	result  plan.SyncResult
 	// quotas has an entry for each of the store's namespaces. 0 means no quota.
 	quotas map[string]int64
+	// sizes has the bytes of each of those namespaces.
+	sizes map[string]int64
 	// documents caches the access documents by namespace. The store's own is under "".
 	documents map[string]*client.AccessState
 }
@@ -40,7 +42,10 @@ type run struct {
 // Sync brings the store in line with a request. A field that the store refuses becomes a problem in the result,
 // and doesn't stop the others. After an error, only the result's Changed is complete.
 func Sync(ctx context.Context, target Target, request plan.SyncRequest) (plan.SyncResult, error) {
-	r := &run{Target: target, request: request, quotas: map[string]int64{}, documents: map[string]*client.AccessState{}}
+	r := &run{
+		Target: target, request: request, quotas: map[string]int64{}, sizes: map[string]int64{},
+		documents: map[string]*client.AccessState{},
+	}
 	r.refuseDuplicates()
 	// The store-wide rules gain their new grants first, and lose their old ones last. So a grant that moves
 	// between them and a namespace's rules never lapses. For the same reason, a lower mode is set before the rules.
@@ -79,6 +84,7 @@ func (r *run) listNamespaces(ctx context.Context) error {
 	namespaces, err := r.Store.Namespaces(ctx, client.ReadOptions{})
 	for _, usage := range namespaces {
 		r.quotas[usage.Namespace] = usage.QuotaBytes
+		r.sizes[usage.Namespace] = usage.Bytes
 	}
 	return err
 }

@@ -1,6 +1,7 @@
 package declared
 
 import (
+	"cmp"
 	"context"
 	"maps"
 	"slices"
@@ -26,7 +27,7 @@ func (r *run) findUnmanaged(ctx context.Context) error {
 		entries[entry.Name] = entry
 	}
 	undeclared := 0
-	for _, name := range slices.Sorted(maps.Keys(r.quotas)) {
+	for _, name := range largestFirst(r.sizes) {
 		entry, listed := entries[name]
 		if !listed {
 			undeclared++
@@ -48,9 +49,22 @@ func (r *run) findUnmanaged(ctx context.Context) error {
 			}
 		}
 	}
+	// The status must not change whenever one namespace outgrows another.
+	slices.Sort(r.result.UnmanagedNamespaces)
+	slices.SortStableFunc(r.result.UnmanagedPrefixes, func(a, b plan.SensitivePrefix) int {
+		return strings.Compare(a.Namespace, b.Namespace)
+	})
 	document, err := r.read(ctx, "")
 	r.result.UnmanagedStoreRules = r.request.StoreRules == nil && len(document.Rules) > 0
 	return err
+}
+
+// largestFirst returns the namespaces by falling size. So the limits above cut off the remains of previews, and not
+// a namespace that holds data.
+func largestFirst(sizes map[string]int64) []string {
+	return slices.SortedFunc(maps.Keys(sizes), func(a, b string) int {
+		return cmp.Or(cmp.Compare(sizes[b], sizes[a]), strings.Compare(a, b))
+	})
 }
 
 // findMissingSubjects lists the groups and tokens that declared rules name, and the store lacks.

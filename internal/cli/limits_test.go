@@ -36,6 +36,16 @@ func TestDryRunWarnsOfQuota(t *testing.T) {
 	if got := dryRunWarnings(" --release v1"); strings.Contains(got, "quota") {
 		t.Errorf("an existing release: got %q, want no word of the quota", got)
 	}
+
+	// From level 9, a small change beside the large value fits.
+	g.want("settings set --feature-level 9", "", 0, "")
+	g.want("settings set pay --quota 280KiB", "", 0, "")
+	g.want("rollout start pay prod --now", "", 0, "")
+	g.putYAML("base", "log: debug")
+	if got := dryRunWarnings(""); strings.Contains(got, "quota") {
+		t.Errorf("a shared value: got %q, want no word of the quota", got)
+	}
+	g.want("rollout start pay prod --now", "", 0, "")
 }
 
 func TestReleasePrune(t *testing.T) {

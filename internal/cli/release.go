@@ -63,9 +63,9 @@ type releaseListOptions struct {
 func releaseListCommand(env *command.Env) *cobra.Command {
 	var opts releaseListOptions
 	cmd := &cobra.Command{
-		Use:     "list NAMESPACE",
-		Short:   "List the releases of a namespace",
-		Long:    `List releases, oldest first. BYTES is the size of a full copy. From feature level 9, releases
+		Use:   "list NAMESPACE",
+		Short: "List the releases of a namespace",
+		Long: `List releases, oldest first. BYTES is the size of a full copy. From feature level 9, releases
 share the versions of keys, so together they take less of the quota.`,
 		Example: "  conclave release list pay",
 		RunE:    command.RunE(env, runReleaseList, &opts, &opts.namespace),

@@ -15,7 +15,8 @@ import (
 // NamespaceQuota says what fills a namespace's quota, and how to make room. Its reader must be allowed to read the
 // whole namespace.
 func NamespaceQuota(view *config.View, namespace string) string {
-	consumer, remedy := largestConsumer(releaseBytes(view, namespace), view.Namespace(namespace).Bytes)
+	usage := view.Namespace(namespace)
+	consumer, remedy := largestConsumer(usage.ReleaseBytes, usage.Bytes)
 	return joinAdvice(consumer, PruneAdvice(view, namespace), remedy)
 }
 
@@ -37,9 +38,8 @@ type Advisor struct {
 
 // storeContents is the result of a scan.
 type storeContents struct {
-	revision     uint64
-	releaseBytes int64
-	largest      config.Namespace
+	revision uint64
+	largest  config.Namespace
 	// mostOrphans is the namespace with the most releases of deleted channels, or "".
 	mostOrphans string
 }
@@ -50,7 +50,7 @@ func (a *Advisor) StoreQuota(view *config.View, may Permissions) string {
 		return "all namespaces share this quota; delete keys or releases, or ask an admin to raise it"
 	}
 	contents := a.contentsOf(view)
-	consumer, remedy := largestConsumer(contents.releaseBytes, view.LiveBytes)
+	consumer, remedy := largestConsumer(view.ReleaseBytes, view.LiveBytes)
 	if largest := contents.largest; may.on(access.Read, largest.Name) {
 		consumer += fmt.Sprintf(", and the largest namespace is %s, with %d%%",
 			largest.Name, percent(largest.Bytes, view.LiveBytes))
@@ -71,7 +71,6 @@ func (a *Advisor) contentsOf(view *config.View) *storeContents {
 	contents := &storeContents{revision: view.Revision}
 	mostOrphans := 0
 	for n := range view.Namespaces() {
-		contents.releaseBytes += releaseBytes(view, n.Name)
 		if n.Bytes > contents.largest.Bytes {
 			contents.largest = n
 		}
@@ -100,14 +99,6 @@ func joinAdvice(consumer, prune, remedy string) string {
 		remedy = prune + ", " + remedy
 	}
 	return consumer + "; " + remedy + ", or raise the quota"
-}
-
-// releaseBytes returns the part of a namespace's usage that its releases take.
-func releaseBytes(view *config.View, namespace string) (bytes int64) {
-	for _, release := range view.Releases(namespace) {
-		bytes += release.Bytes()
-	}
-	return bytes
 }
 
 // countOrphans returns the number of releases that "conclave release prune" would delete.

@@ -28,7 +28,8 @@ func (c *Client) Limits(ctx context.Context, namespace string) ([]Limit, error) 
 	if namespace != "" {
 		query.Set("namespace", namespace)
 	}
-	cluster, err := fetch[struct{ Limits []Limit }](ctx, c, call{method: http.MethodGet, path: "/v1/cluster", query: query})
+	get := call{method: http.MethodGet, path: "/v1/cluster", query: query}
+	cluster, err := fetch[struct{ Limits []Limit }](ctx, c, get)
 	if err != nil {
 		return nil, err
 	}

@@ -98,7 +98,8 @@ func TestAdviceNamesWhatFillsTheStore(t *testing.T) {
 		f.apply(&config.MakeRelease{Namespace: "pay", Name: fmt.Sprint("pr-1-r", f.state.View().Revision)})
 	}
 	o := f.options()
-	wantOneWarning(t, o, "the store has used 97%", "releases take 89%", "the largest namespace is pay", "release prune pay")
+	wantOneWarning(t, o, "the store has used 97%", "releases take 89%",
+		"the largest namespace is pay", "release prune pay")
 
 	// The same Advisor must notice that the channel exists.
 	f.apply(&config.SetChannel{

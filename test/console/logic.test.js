@@ -5,8 +5,10 @@ import { test } from 'node:test';
 import { align, merge } from '../../internal/node/console/static/lib/diff.js';
 import { ago, parseTime } from '../../internal/node/console/static/lib/format.js';
 import { clusterName, diagnose, summarize } from '../../internal/node/console/static/lib/health.js';
+import { outline } from '../../internal/node/console/static/lib/outline.js';
 import { may, scopes } from '../../internal/node/console/static/lib/rights.js';
 import { readStorage, writeStorage } from '../../internal/node/console/static/lib/storage.js';
+import { typedRange } from '../../internal/node/console/static/lib/typed-range.js';
 import { fromEditor, isText, toEditor } from '../../internal/node/console/static/lib/value.js';
 
 function allStrings(alphabet, length) {
@@ -130,4 +132,21 @@ test('a failed storage write leaves no older copy', (t) => {
   assert.deepEqual(readStorage('drafts'), ['discarded']);
   assert.equal(writeStorage('drafts', ['large']), false);
   assert.equal(readStorage('drafts'), null);
+});
+
+test("typing over a field's range keeps its quotes, tag and anchor", () => {
+  for (const [syntax, text, want] of [
+    ['json', '{"a": "1.9"}', '{"a": "X"}'],
+    ['json', '{"a": ""}', '{"a": "X"}'],
+    ['yaml', 'a: !!str 1.9\n', 'a: !!str X\n'],
+    ['yaml', 'a: &x 1 # one\nb: *x\n', 'a: &x X # one\nb: *x\n'],
+    ['yaml', 'a:\nb: 1\n', undefined],
+    ['yaml', 'a:\n- 1\n', undefined],
+    ['properties', 'a\n', undefined],
+    ['properties', 'a = !b\n', 'a = X\n'],
+  ]) {
+    const spans = outline(text, syntax);
+    const range = typedRange(text, spans.get('/a') ?? spans.get('a'), syntax);
+    assert.equal(range && `${text.slice(0, range.from)}X${text.slice(range.to)}`, want, text);
+  }
 });

@@ -81,8 +81,9 @@ test('services beside a shared folder are no environments', async (t) => {
   await see(page, 'These folders have environments.');
   assert.deepEqual(await page.locator('.application h2').allTextContents(), ['cart', 'pay']);
 
-  // An environment may repeat a folder of its base that is named like a layer.
-  await commit(cluster, 'mirror', { 'base/common/a': '1', 'sandbox/common/a': '2', 'demo/db/a': '3' });
+  // An environment may have folders that are named like layers.
+  const keys = ['base/common/a', 'base/db/a', 'sandbox/common/a', 'sandbox/test/a', 'demo/db/a', 'demo/shared/a', 'cart/prod/a'];
+  await commit(cluster, 'mirror', Object.fromEntries(keys.map((key) => [key, '1'])));
   await go(page, '#/environments/mirror/');
   assert.deepEqual(await columns(page), ['base', 'demo', 'sandbox']);
 });

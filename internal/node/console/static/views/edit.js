@@ -13,6 +13,7 @@ import { isSensitive } from '../lib/sensitive.js';
 import { session } from '../lib/session.js';
 import { peekKey, readKey, revealEntry } from '../lib/store.js';
 import { restoreContents, stage, staged, unstage } from '../lib/tray.js';
+import { typedRange } from '../lib/typed-range.js';
 import { encodingLabels, fromEditor, isText, sameEntry, sameValue, toEditor, typeFor } from '../lib/value.js';
 import { openDialog } from '../ui/dialog.js';
 import { CodeEditor } from '../ui/editor.js';
@@ -24,7 +25,6 @@ import { conflictPanel } from './conflict.js';
 import { EditorSidebar, sourceField } from './editor-sidebar.js';
 import { valueCard } from './value.js';
 /** @import {Draft} from '../lib/drafts.js' */
-/** @import {Span} from '../lib/outline.js' */
 /** @import {Finding as NodeFinding} from '../lib/publish.js' */
 /** @import {Entry} from '../lib/store.js' */
 /** @import {Value} from '../lib/value.js' */
@@ -205,8 +205,8 @@ class Editor {
   }
 
   /**
-   * Selects a field's value, so that typing replaces it. If the text lacks the field, the cursor goes to the line of
-   * its nearest ancestor.
+   * Selects a field's value, so that typing replaces it. If typing can't replace the value, the cursor goes to the
+   * line of the field, or of its nearest ancestor.
    * @param {string | null} pointer
    */
   selectField(pointer) {
@@ -216,13 +216,10 @@ class Editor {
     const spans = outline(text, syntax);
     // Properties and dotenv files name a field db.host instead of /db/host, so try both forms.
     const span = spans.get(namesOf(pointer).join('.')) ?? spans.get(pointer);
-    if (span) {
-      const { from, to } = typedRange(text, span);
-      this.code.select(from, to);
-      return;
-    }
-    const ancestor = nearestSpan(spans, pointer);
-    if (ancestor) this.code.goTo(lineAt(text, ancestor.start));
+    const range = span && typedRange(text, span, syntax);
+    const nearest = span ?? nearestSpan(spans, pointer);
+    if (range) this.code.select(range.from, range.to);
+    else if (nearest) this.code.goTo(lineAt(text, nearest.start));
   }
 
   /** Replaces the editor's contents with a draft, and clears any conflict. @param {Draft} draft */
@@ -444,19 +441,6 @@ class Editor {
         { label: 'Discard', danger: true, run });
     } else run();
   }
-}
-
-/**
- * Returns the part of a field's value that typing should replace. It leaves out the quotes of a string, because
- * without them a typed 1.10 would be a number.
- * @param {string} text @param {Span} span
- */
-function typedRange(text, span) {
-  const value = text.slice(span.from, span.to).trimEnd();
-  const to = span.from + value.length;
-  const from = to - value.trimStart().length;
-  const quote = /^("{3}|'{3}|"|')[^]*\1$/.exec(value.trimStart())?.[1] ?? '';
-  return { from: from + quote.length, to: to - quote.length };
 }
 
 /** @param {NodeFinding} finding @returns {Finding} */

@@ -28,9 +28,12 @@ import { channelLink } from './rollout-summary.js';
 const MAX_COMPARED_CHANNELS = 10;
 
 /** Shows the node's warnings about a channel's layers, such as a misspelled one. @param {Channel} channel */
-export function layerNotice({ layerWarnings = [] }) {
+export function layerNotice({ stable, layerWarnings = [] }) {
   if (layerWarnings.length === 0) return undefined;
-  return notice('warn', 'Check the layers', h('div', {}, layerWarnings.map((text) => h('p', {}, bidiText(text)))));
+  const lines = layerWarnings.map((text) => h('p', {}, bidiText(text)));
+  // The user saw the warning at the first rollout. A layer that is empty on purpose must not alarm at each later one.
+  if (stable) return h('div', { class: 'muted small' }, lines);
+  return notice('warn', 'Check the layers', h('div', {}, lines));
 }
 
 /**

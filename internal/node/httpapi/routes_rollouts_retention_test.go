@@ -37,3 +37,38 @@ func TestStartKeepsFewerReleasesNearQuota(t *testing.T) {
 		})
 	}
 }
+
+func TestWithdrawnReleaseStaysNearQuota(t *testing.T) {
+	for _, reversal := range [][]string{{`"start"`, `"withdraw"`}, {`"start","now":true`, `"undo"`}} {
+		e := newEnvironments(t)
+		e.ok("admin", jsonPut("/v1/settings/pay", `{"quotaBytes":1048576}`))
+		e.set("filler", strings.Repeat("x", 600_000))
+		e.set("prod/k", "good")
+		e.ok("b", rolloutOf("prod", `"start","now":true`))
+		e.set("prod/pool", "bad")
+		for _, action := range reversal {
+			e.ok("b", rolloutOf("prod", action))
+		}
+		bad := e.store.Current().Channel("pay", "prod").Rollout.Release.Name
+		for i := range 3 {
+			e.set("prod/other", fmt.Sprint(i))
+			if got := e.ok("b", rolloutOf("prod", `"start"`)).header.Get("Conclave-Warning"); !strings.Contains(got, bad) {
+				t.Errorf("start %d after %s: got the warning %q, want one of %s", i+1, reversal[1], got, bad)
+			}
+		}
+	}
+}
+
+func TestWithdrawnReleaseGivesWayToItsFix(t *testing.T) {
+	e := newEnvironments(t)
+	e.ok("admin", jsonPut("/v1/settings/pay", `{"quotaBytes":1048576}`))
+	// The quota holds the live key and three releases of it.
+	for _, actions := range [][]string{
+		{`"start","now":true`}, {`"start","now":true`}, {`"start"`, `"withdraw"`}, {`"start"`},
+	} {
+		e.set("prod/k", fmt.Sprint(e.store.Revision(), strings.Repeat("x", 230_000)))
+		for _, action := range actions {
+			e.ok("b", rolloutOf("prod", action))
+		}
+	}
+}

@@ -27,6 +27,9 @@ type Retention struct {
 	Limit int
 	// PerChannel is the number of generated releases that each channel keeps, if Limit allows that many.
 	PerChannel int
+	// Reversed names the withdrawn or undone releases of the channel that generates a release. The warning that their
+	// changes return needs them. So the recent ones stay in addition to PerChannel, up to KeptReleases in all.
+	Reversed []string
 }
 
 // RetentionOf returns a namespace's retention. Channels keep fewer releases once the namespace's quota or the
@@ -51,7 +54,7 @@ func Surplus(
 	c *config.Channel, allowedPrefix string, releases []*config.Release, channels []*config.Channel, keep Retention,
 ) (surplus []*config.Release) {
 	// The channels share the limit equally. With a limit of 64 and 20 channels, each would keep 3.
-	keptPerChannel := min(keep.PerChannel, keep.Limit/max(1, len(channels)))
+	share := min(KeptReleases, keep.Limit/max(1, len(channels)))
 	namespaceIsFull := len(releases) >= keep.Limit
 	for _, owner := range channels {
 		isOwn := owner.Name == c.Name
@@ -61,9 +64,12 @@ func Surplus(
 		}
 		generated := generatedBy(owner, releases)
 		total := len(generated)
+		var spared []*config.Release
 		if isOwn {
 			total++ // It is about to generate one.
+			spared = recentlyReversed(generated, keep)
 		}
+		keptPerChannel := min(keep.PerChannel+len(spared), share)
 		excess := max(0, total-keptPerChannel)
 		// Suppose that one release must go, but the oldest, live-r1, is in use. If space is short, live-r2 goes in
 		// its place. With enough space, the channel can simply keep one more, so only the oldest are considered.
@@ -72,9 +78,21 @@ func Surplus(
 			generated = generated[:excess]
 		}
 		unused := slices.DeleteFunc(generated, func(r *config.Release) bool { return isInUse(r, channels) })
+		// With a share of its own, a spared release stays. Otherwise it goes in its turn, like any other.
+		if keep.PerChannel+len(spared) <= share {
+			unused = slices.DeleteFunc(unused, func(r *config.Release) bool { return slices.Contains(spared, r) })
+		}
 		surplus = append(surplus, unused[:min(excess, len(unused))]...)
 	}
 	return surplus
+}
+
+// recentlyReversed returns those of keep.Reversed that a channel would keep with an ample quota.
+func recentlyReversed(generated []*config.Release, keep Retention) []*config.Release {
+	recent := generated[max(0, len(generated)-(KeptReleases-1)):]
+	return slices.DeleteFunc(slices.Clone(recent), func(r *config.Release) bool {
+		return !slices.Contains(keep.Reversed, r.Name)
+	})
 }
 
 // generatedBy returns the releases that a channel has generated, which are recognized by their prefix and name.

@@ -48,6 +48,9 @@ type Reversal struct {
 	completedSince []*config.View
 }
 
+// Release returns the name of the release that was withdrawn or undone.
+func (r *Reversal) Release() string { return r.release }
+
 // Find returns the changes of a channel's reversals that a rollout of a release would bring back. If release is
 // empty, it checks the keys at a revision, where 0 is the newest.
 func Find(

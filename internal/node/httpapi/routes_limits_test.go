@@ -103,7 +103,7 @@ func TestFullAccessDocumentDropsOnlyTheDead(t *testing.T) {
 
 	// A certificate from years ago may still be valid.
 	r.ok("admin", r.putAccessOf(revoke("user:u%d", access.MaxRevocations-1)))
-	r.refused("admin", r.putAccessOf(revoke("user:u%d", 1)), 400, "expired certificates with conclave access edit")
+	r.refused("admin", r.putAccessOf(revoke("user:u%d", 1)), 400, "expired certificates, with conclave access edit")
 }
 
 func TestExpiredTokensGiveWayAtTheSizeLimit(t *testing.T) {

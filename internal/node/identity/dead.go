@@ -15,6 +15,9 @@ const (
 	// minAccountRevocationAge is the largest tokenLifetimeMaxSeconds of a RaftCluster. The current setting alone
 	// proves nothing: raising it would make a revoked token valid again, if that token has a longer lifetime.
 	minAccountRevocationAge = 365 * 24 * time.Hour
+	// minTokenRevocationAge covers a deleted store token, which a saved copy of the document can bring back. A node
+	// no longer knows that token's expiry.
+	minTokenRevocationAge = 365 * 24 * time.Hour
 	// revocationMargin allows for the leeway of a token's expiry, and for members whose clocks are behind.
 	revocationMargin = time.Hour
 )
@@ -51,13 +54,11 @@ func (a *Authenticator) isDead(r access.Revocation, now time.Time, firstIssued m
 		return false // It also matches the future tokens of a pod, and a node can't tell whether that pod exists.
 	}
 	age := now.Sub(r.IssuedBefore) - revocationMargin
-	if age <= 0 {
-		return false
-	}
 	switch kind, _, _ := strings.Cut(r.Who, ":"); kind {
 	case "token":
 		first, hasTokens := firstIssued[r.Who]
-		return !hasTokens || !first.Before(r.IssuedBefore)
+		matchesToken := hasTokens && first.Before(r.IssuedBefore)
+		return !matchesToken && age > minTokenRevocationAge
 	case "person", "team":
 		return age > maxIDTokenSeconds*time.Second
 	case "serviceaccount", "serviceaccounts", "": // Without Who, the revocation names a pod.

@@ -37,8 +37,8 @@ func TestWithoutDeadRevocations(t *testing.T) {
 		{"person:alice@example.com", "", 2 * day, false},
 		{"team:sre", "", 25 * time.Hour, true},
 		{"team:sre", "", 2 * day, false},
-		{"token:deleted", "", -day, true},
-		{"token:deleted", "", day, false},
+		{"token:deleted", "", year - day, true},
+		{"token:deleted", "", year + day, false},
 		{"user:deploy", "", 20 * year, true},
 		{"configsets:pay", "", 20 * year, true},
 	} {

@@ -70,4 +70,4 @@ var (
 const TokenAdvice = "delete unused tokens with conclave access token delete"
 
 // RevocationAdvice says how to make room for a revocation. A node drops only those that it can prove to be dead.
-const RevocationAdvice = "remove the revocations of deleted pods and of expired certificates with conclave access edit"
+const RevocationAdvice = "remove the revocations of deleted pods and tokens, and of expired certificates, with conclave access edit"

@@ -46,6 +46,14 @@ func TestDryRunWarnsOfQuota(t *testing.T) {
 		t.Errorf("a shared value: got %q, want no word of the quota", got)
 	}
 	g.want("rollout start pay prod --now", "", 0, "")
+
+	// An equal value of another revision isn't shared.
+	g.putYAML("prod", "small: 1")
+	g.putYAML("prod", "large: "+strings.Repeat("x", 100_000))
+	g.putYAML("base", "log: warn")
+	if got := dryRunWarnings(""); !strings.Contains(got, "the release needs") {
+		t.Errorf("a rewritten value: got %q, want a warning of the quota", got)
+	}
 }
 
 func TestReleasePrune(t *testing.T) {

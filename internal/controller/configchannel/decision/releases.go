@@ -25,6 +25,8 @@ type Releases struct {
 	All      []store.Release
 	Channels []store.Channel
 	Exports  []v1.ConfigExport
+	// LacksSharedBytes is set if a quota is full, and the store's releases share the versions of keys.
+	LacksSharedBytes bool
 }
 
 // LeftBy returns the releases to delete with a ConfigChannel's channel.
@@ -35,8 +37,8 @@ func (r *Releases) LeftBy(resource *v1.ConfigChannel) []store.Release {
 }
 
 // Droppable returns the releases to delete from a full namespace: the oldest unused releases that the operator
-// generated for deleted channels. If there are none, it returns the oldest such release of an existing channel, with
-// the other channels' releases of the same keys.
+// generated for deleted channels. If there are none, it returns the oldest such release of an existing channel. With
+// LacksSharedBytes, it adds the other channels' releases of the same keys.
 func (r *Releases) Droppable() []store.Release {
 	// Check the author as well as the name, because a person may have chosen a name that looks generated, and
 	// pinned an agent to that release.
@@ -47,8 +49,8 @@ func (r *Releases) Droppable() []store.Release {
 	if len(orphans) > 0 {
 		return orphans[:min(len(orphans), maxDropped)]
 	}
-	if len(generated) == 0 {
-		return nil
+	if len(generated) == 0 || !r.LacksSharedBytes {
+		return generated[:min(len(generated), 1)]
 	}
 	return r.oldestGeneration(generated)
 }

@@ -156,6 +156,10 @@ func TestDroppableTakesOneRevisionTogether(t *testing.T) {
 		}
 	}
 	r.Channels = []store.Channel{{Name: "dev"}, {Name: "other"}, {Name: "prod"}}
+	if got := r.Droppable(); len(got) != 1 {
+		t.Errorf("where one release frees its whole share: got %v, want one", got)
+	}
+	r.LacksSharedBytes = true
 	for prodPrevious, want := range map[string]string{"": "dev-r100 prod-r102", "prod-r102": "dev-r100"} {
 		r.Channels[2].Previous = prodPrevious
 		var names []string

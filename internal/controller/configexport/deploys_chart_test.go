@@ -114,6 +114,9 @@ func (r *deployRun) renderWorkload(index int) client.Object {
 func (r *deployRun) deploy(values chartValues) {
 	r.logf("DEPLOY %v", values)
 	earlierCopies := []string{r.declaredCopy(0), r.declaredCopy(1)}
+	if r.chart.original != "" && values.original != r.chart.original {
+		r.unusualEvents["rename"] = true
+	}
 	r.chart = values
 	r.history = append(r.history, values)
 	r.isDeploying = true

@@ -114,6 +114,11 @@ func (r *deployRun) recordDelivery() {
 // failUnlessRare fails the run, unless the breach took two kinds of unusual event, such as a restore during a
 // migration. A rule for each such pair would cost more than the needless failure or restart, so those are only counted.
 func (r *deployRun) failUnlessRare(format string, args ...any) {
+	for _, export := range all[*v1.ConfigExport](r.cluster) {
+		if export.Spec.CopyOf != r.chart.original {
+			r.unusualEvents["unpruned export"] = true
+		}
+	}
 	if len(r.unusualEvents) < 2 {
 		r.failf(format, args...)
 	}

@@ -307,7 +307,10 @@ func (r *deployRun) checkTrial(name, value string) {
 			r.failf("promise 2: a copy gets a value without a trial: %q in %s", value, name)
 		}
 		// A trial is short if the workload fails without the candidate.
-		mayFail := func(pod *corev1.Pod) bool { return kindOfValue(r.runs[pod.UID]) != goodValue }
+		mayFail := func(pod *corev1.Pod) bool {
+			hasCrashed := pod.Status.ContainerStatuses[0].LastTerminationState.Terminated != nil
+			return kindOfValue(r.runs[pod.UID]) != goodValue || (hasCrashed && !isReady(pod))
+		}
 		isRescue := slices.ContainsFunc(r.regularPods(r.workloadAt(i)), mayFail)
 		if kindOfValue(value) == lateValue && !isRescue && !r.needsNoBake[value] {
 			r.failf("promise 4: an unproven value gets a short trial: %q in %s", value, name)

@@ -85,6 +85,7 @@ func (r *deployRun) undoRollout() {
 	}
 	r.logf("UNDO the rollout")
 	r.store.putChannel(undone)
+	r.recordWithdrawal()
 	r.mayFail = true
 	r.needsNoBake[r.store.stableKeys().value] = true
 }
@@ -204,6 +205,11 @@ func (r *deployRun) stopStore() {
 func (r *deployRun) endFaults() {
 	r.logf("END the faults")
 	r.refusedKind = ""
+	for _, version := range r.history { // The migrations of all deployed images end.
+		for _, image := range version.images {
+			r.firstStarts[image] = time.Unix(0, 0)
+		}
+	}
 	if r.store.isDown {
 		r.store.isDown = false
 		r.store.elect()

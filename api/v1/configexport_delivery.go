@@ -88,7 +88,7 @@ type ExportBake struct {
 	// +optional
 	UntilReady bool `json:"untilReady,omitempty"`
 
-	// startTime is when all new pods first worked.
+	// startTime is no longer written. Version 0.9.0 measured the bake from here.
 	// +optional
 	StartTime *metav1.Time `json:"startTime,omitempty"`
 
@@ -96,8 +96,8 @@ type ExportBake struct {
 	// +optional
 	Failures int32 `json:"failures,omitempty"`
 
-	// failure says why the bake fails, and stalls the ConfigSet. It is set only once the update is over: all new pods
-	// have worked, Kubernetes has given up, or the workload has left the copy.
+	// failure says why the bake fails, and stalls the ConfigSet. It is set only if Kubernetes has given up the
+	// update, the content was withdrawn before, or the workload has left the copy.
 	// +optional
 	Failure string `json:"failure,omitempty"`
 

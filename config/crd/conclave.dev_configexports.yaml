@@ -459,8 +459,8 @@ spec:
                         type: string
                       failure:
                         description: |-
-                          failure says why the bake fails, and stalls the ConfigSet. It is set only once the update is over: all new pods
-                          have worked, Kubernetes has given up, or the workload has left the copy.
+                          failure says why the bake fails, and stalls the ConfigSet. It is set only if Kubernetes has given up the
+                          update, the content was withdrawn before, or the workload has left the copy.
                         type: string
                       failures:
                         description: failures is no longer written. Version 0.9.0
@@ -541,7 +541,8 @@ spec:
                         type: array
                         x-kubernetes-list-type: atomic
                       startTime:
-                        description: startTime is when all new pods first worked.
+                        description: startTime is no longer written. Version 0.9.0
+                          measured the bake from here.
                         format: date-time
                         type: string
                       untilReady:

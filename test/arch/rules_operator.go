@@ -124,12 +124,8 @@ var controlPlane = Rules{
 	},
 	"internal/controller/configexport/verdict": {
 		May: []string{"cmp", "fmt", "slices", "strings", "time", "./api/v1", "./pkg/client",
-			"./internal/controller/configexport/trial", "k8s.io/apimachinery/pkg/apis/meta/v1"},
-		NeverUses: []NameBan{
-			{"./pkg/client", "Client|New", decidesOnly},
-			{"time", "Now|Since|Until", noClock},
-			{"k8s.io/apimachinery/pkg/apis/meta/v1", "Now|NowMicro", noClock},
-		},
+			"./internal/controller/configexport/trial"},
+		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until", noClock}},
 	},
 	"internal/controller/configexport/podread": {
 		May: []string{"slices", "time", "./api/v1", "k8s.io/api/core/v1",

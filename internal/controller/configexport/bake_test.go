@@ -34,23 +34,27 @@ func TestBakeShowsProgress(t *testing.T) {
 	f.require(!configsync.IsUntried(&f.export().Status), "want the content to be proven after its bake")
 }
 
-// TestFailedBakeReachesConfigSet runs the real controllers. Only the pods that crash late have all worked once.
+// TestFailedBakeReachesConfigSet runs the real controllers. Only values that were withdrawn before stall the ConfigSet.
 func TestFailedBakeReachesConfigSet(t *testing.T) {
-	for value, wantStalled := range map[string]bool{"crash-1": false, "late-1": true} {
+	for _, wasWithdrawn := range []bool{false, true} {
 		bubble.Test(t, func(t *testing.T) {
 			r := newDeployRun(t)
 			r.do("chart", copyPerTemplate, helmTool, "Deployment")
 			r.do("deploy", "settings", "good-0", "v0", "v0")
 			r.do("expect-delivery")
-			r.do("deploy", "settings", value, "v1", "v1")
-			r.do("wait", 5*time.Minute)
+			if wasWithdrawn {
+				r.do("deploy", "settings", "late-1", "v0", "v0")
+				r.do("wait", 2*time.Minute)
+			}
+			r.do("deploy", "settings", "late-1", "v1", "v1")
+			r.do("wait", 3*time.Minute)
 			conditions := r.objects["ConfigSet/"+chartName].(*v1.ConfigSet).Status.Conditions
 			isStalled := meta.IsStatusConditionTrue(conditions, v1.ConditionStalled)
-			if r.verdict().Reason != v1.ReasonContentRejected || isStalled != wantStalled {
-				t.Errorf("%s: the conditions are %+v, want ContentRejected, and Stalled %t", value, conditions, wantStalled)
+			if r.verdict().Reason != v1.ReasonContentRejected || isStalled != wasWithdrawn {
+				t.Errorf("the conditions are %+v, want ContentRejected, and Stalled %t", conditions, wasWithdrawn)
 			}
 			if got := r.eventCounts["ConfigSet "+v1.ReasonContentRejected]; got != 1 {
-				t.Errorf("%s: the ConfigSet has %d events of the failure, want 1", value, got)
+				t.Errorf("the ConfigSet has %d events of the failure, want 1", got)
 			}
 		})
 	}

@@ -117,6 +117,9 @@ func (r *deployRun) deploy(values chartValues) {
 	if r.chart.original != "" && values.original != r.chart.original {
 		r.unusualEvents["rename"] = true
 	}
+	if r.unusualEvents["restore"] && values.images != r.chart.images {
+		r.unusualEvents["new template before a restore's verdict"] = true
+	}
 	r.chart = values
 	r.history = append(r.history, values)
 	r.isDeploying = true

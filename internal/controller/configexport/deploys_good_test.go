@@ -29,6 +29,8 @@ type goodDeployFacts struct {
 	mayRestartFor map[string]bool
 	// predatesChange has the UIDs of the pods that existed when their copy changed.
 	predatesChange map[types.UID]bool
+	// wasUndone is set once somebody has undone a workload.
+	wasUndone bool
 	// mayNeedManualRestart is set once somebody has edited a copy or undone a workload.
 	mayNeedManualRestart bool
 	// unusualEvents has the faults and manual changes since the verdict was last Delivered without them.
@@ -74,6 +76,7 @@ func (r *deployRun) recordCopyChange(name string) {
 // recordUndo records a kubectl rollout undo, which may take back a deploy or a restart.
 func (r *deployRun) recordUndo() {
 	r.mayFail = true
+	r.wasUndone = true
 	r.mayNeedManualRestart = true
 	for name := range r.written {
 		r.recordCopyChange(name)
@@ -131,6 +134,9 @@ func (r *deployRun) failUnlessRare(format string, args ...any) {
 // checkFailure checks promise 5. These reasons end conclave wait with status 8, and only they stall a deploy tool.
 func (r *deployRun) checkFailure(verdict metav1.Condition) {
 	hasFailed := verdict.Reason == v1.ReasonContentRejected || verdict.Reason == v1.ReasonKeysWithdrawn
+	if strings.Contains(verdict.Message, "has left the copy") && !r.wasUndone { // Even between a deploy's writes.
+		r.failUnlessRare("promise 5: a deploy counts as an undo: %s", verdict.Message)
+	}
 	if hasFailed && r.chartIsGood() && !r.isDeploying && !r.mayFail {
 		r.failUnlessRare("promise 5: a good deploy fails: %s: %s", verdict.Reason, verdict.Message)
 	}

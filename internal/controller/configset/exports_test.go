@@ -265,7 +265,7 @@ func TestDeliveryConditionCallsProvenContentTried(t *testing.T) {
 	}
 }
 
-func TestFailedBakeStallsOnlyAfterItsUpdate(t *testing.T) {
+func TestFailedBakeStallsOnlyWithFailure(t *testing.T) {
 	for failure, want := range map[string]string{"": v1.ConditionReconciling, "a pod fails": v1.ConditionStalled} {
 		export := deliveredExport()
 		export.Status.Delivery.State = v1.DeliveryFailed

@@ -43,7 +43,10 @@ func MayStartWithout(pod *corev1.Pod, export *v1.ConfigExport, created time.Time
 // margin, because a workload that the restart rightly left out may start its pods just afterwards.
 func BeforeRestart(pod *corev1.Pod, export *v1.ConfigExport) bool {
 	restarted := export.Status.RestartedTime
-	return restarted != nil && startedBefore(pod, export, restarted.Truncate(time.Second).Add(time.Second))
+	if restarted == nil || stamp.IsFor(export, pod.Annotations, export.Status.Digest) {
+		return false
+	}
+	return startedBefore(pod, export, restarted.Truncate(time.Second).Add(time.Second))
 }
 
 // During reports whether a pod that uses the object has a container that started between two times, inclusive.

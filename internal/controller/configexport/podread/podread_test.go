@@ -16,7 +16,7 @@ func at(second int) time.Time { return time.Unix(1e9+int64(second), 0) }
 // The export has written its object and restarted its workloads at second 0.
 var export = &v1.ConfigExport{
 	ObjectMeta: metav1.ObjectMeta{Name: "web"},
-	Status:     v1.ConfigExportStatus{RestartedTime: &metav1.Time{Time: at(0)}},
+	Status:     v1.ConfigExportStatus{Digest: "new", RestartedTime: &metav1.Time{Time: at(0)}},
 }
 
 // newPod returns a running pod that uses the export's object, and was restarted for the given digest, if any.
@@ -48,7 +48,7 @@ func TestPredicates(t *testing.T) {
 		"after the margin":                  {newPod(0, 4, ""), answers{}},
 		"restarted for this content":        {newPod(0, 1, "new"), answers{during: true}},
 		"restarted for other content":       {newPod(0, 1, "old"), answers{true, false, false, true}},
-		"restarted for it, but earlier":     {newPod(-9, -5, "new"), answers{true, true, true, false}},
+		"restarted for it, but earlier":     {newPod(-9, -5, "new"), answers{true, true, false, false}},
 		"it has ended":                      {ended, answers{}},
 		"it doesn't refer to the ConfigMap": {stranger, answers{beforeRestart: true}},
 	} {

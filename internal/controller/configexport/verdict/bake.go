@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"slices"
 	"strings"
-	"time"
-
-	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
@@ -21,8 +18,9 @@ type bakeCheck struct {
 // checkBake updates record.Bake, and clears it once the pods have passed. podsRun is set once the workloads have
 // replaced their pods.
 //
-// Bake.Failure stalls the ConfigSet, so it is set only once the update is over: all new pods have worked, or
-// Kubernetes has given up. Clearing it when pods recover would be too late, because Helm ends at that very moment.
+// Bake.Failure stalls the ConfigSet, which pods that may still recover must not do. Clearing it at their recovery would
+// be too late, because Helm ends at that very moment. Even after all new pods have worked once, Helm may still wait for
+// another resource, such as the database whose restart crashes them.
 func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bakeCheck) {
 	last := *record.Bake
 	record.Bake = &v1.ExportBake{Digest: last.Digest, UntilReady: last.UntilReady}
@@ -39,19 +37,17 @@ func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bak
 		record.Bake = nil
 		return check
 	}
-	in := trial.BakeInput{Bake: last, Policy: e.Policy, Namespace: e.Namespace, Now: e.Now}
+	in := trial.BakeInput{UntilReady: last.UntilReady, Policy: e.Policy, Namespace: e.Namespace, Now: e.Now}
 	if e.Status.Rollout != nil {
 		in.Habits = e.Status.Rollout.Habits
 	}
 	unjudged := func(w Workload) bool { return !w.canBake() || w.Observed == nil }
 	judged := slices.DeleteFunc(slices.Clone(e.Workloads), unjudged)
-	haveWorked := podsRun && len(judged) > 0
-	hasPassed := haveWorked
+	hasPassed := podsRun && len(judged) > 0
 	isGivenUp := false
 	for _, w := range judged {
 		result := trial.BakeUntried(w.Observed, in)
 		check.failure = cmp.Or(check.failure, result.Failure)
-		haveWorked = haveWorked && result.HaveWorked
 		isGivenUp = isGivenUp || w.Observed.HasMissedDeadline
 		if !result.HasPassed || w.StalePod != "" {
 			hasPassed = false
@@ -62,10 +58,7 @@ func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bak
 		markProven(record)
 		return bakeCheck{}
 	}
-	if haveWorked {
-		record.Bake.StartTime = cmp.Or(last.StartTime, &metav1.Time{Time: e.Now.Truncate(time.Second)})
-	}
-	if haveWorked || isGivenUp {
+	if isGivenUp || wasWithdrawn(record) {
 		record.Bake.Failure = check.failure
 	}
 	return check

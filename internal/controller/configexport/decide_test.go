@@ -300,7 +300,10 @@ func TestDecideCandidate(t *testing.T) {
 			}),
 			outcome{"restart", "Progressing", "", "Updating", soon}},
 		{"and so is one that was rolled back to the candidate",
-			given{recorded(v1.ExportUpdating), func(o *singleExport) { clear(templateOf(o.workloads[web].object).Annotations) }},
+			given{recorded(v1.ExportUpdating), func(o *singleExport) {
+				o.export.Status.RestartedTime = o.export.Status.Rollout.SharedTime
+				clear(templateOf(o.workloads[web].object).Annotations)
+			}},
 			outcome{"restart", "Progressing", "", "at rest", soon}},
 	})
 }

@@ -114,12 +114,7 @@ func (r *deployRun) renderWorkload(index int) client.Object {
 func (r *deployRun) deploy(values chartValues) {
 	r.logf("DEPLOY %v", values)
 	earlierCopies := []string{r.declaredCopy(0), r.declaredCopy(1)}
-	if r.chart.original != "" && values.original != r.chart.original {
-		r.unusualEvents["rename"] = true
-	}
-	if r.unusualEvents["restore"] && values.images != r.chart.images {
-		r.unusualEvents["new template before a restore's verdict"] = true
-	}
+	r.recordUnusualDeploy(values)
 	r.chart = values
 	r.history = append(r.history, values)
 	r.isDeploying = true

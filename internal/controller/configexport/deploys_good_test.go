@@ -114,6 +114,22 @@ func (r *deployRun) recordDelivery() {
 	}
 }
 
+// recordUnusualDeploy records what is unusual about the next deploy.
+func (r *deployRun) recordUnusualDeploy(next chartValues) {
+	if r.chart.original != "" && next.original != r.chart.original {
+		r.unusualEvents["rename"] = true
+	}
+	if next.images == r.chart.images {
+		return
+	}
+	if slices.ContainsFunc(next.images[:], func(image string) bool { return kindOfValue(image) == migratingImage }) {
+		r.unusualEvents["migration"] = true
+	}
+	if r.unusualEvents["restore"] || r.store.isRollingOut() {
+		r.unusualEvents["new template in a restore or rollout"] = true
+	}
+}
+
 // failUnlessRare fails the run, unless the breach took two kinds of unusual event, such as a restore during a
 // migration. A rule for each such pair would cost more than the needless failure or restart, so those are only counted.
 func (r *deployRun) failUnlessRare(format string, args ...any) {
@@ -146,11 +162,12 @@ func (r *deployRun) checkFailure(verdict metav1.Condition) {
 func (r *deployRun) checkRestart(workload client.Object) {
 	entry := workload.GetName() + " " + configMapIn(&templateOf(workload).Spec)
 	isNeeded := r.mayRestartFor[entry]
+	hasPods := len(r.regularPods(workload)) > 0
 	for _, pod := range r.regularPods(workload) {
 		runsOtherValue := r.runs[pod.UID] != "" && r.runs[pod.UID] != r.valueIn(configMapIn(&pod.Spec))
 		isNeeded = isNeeded || runsOtherValue || r.predatesChange[pod.UID]
 	}
-	if !isNeeded {
+	if hasPods && !isNeeded {
 		r.failUnlessRare("promise 6: a needless restart: %s", entry)
 	}
 	delete(r.mayRestartFor, entry)

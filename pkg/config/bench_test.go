@@ -49,6 +49,11 @@ func BenchmarkApplyAndPrune(b *testing.B) {
 	benchmarkApply(b, fill(b, limits.NewLog(b)))
 }
 
+// BenchmarkApplyAndArchive is the worst case of RetentionLevel: each put also moves a write into a full archive.
+func BenchmarkApplyAndArchive(b *testing.B) {
+	benchmarkApply(b, fill(b, sizedLog(b, config.RetentionLevel, 16<<20)))
+}
+
 func benchmarkApply(b *testing.B, l *log) {
 	b.Helper()
 	var commands [][]byte

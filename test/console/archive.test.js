@@ -24,8 +24,8 @@ async function archiveMistake(namespace) {
   return bad;
 }
 
-async function visit(t, hash) {
-  const page = await open(t, browser, `${cluster.url}/console/#token=${cluster.adminToken}`);
+async function visit(t, hash, options) {
+  const page = await open(t, browser, `${cluster.url}/console/#token=${cluster.adminToken}`, options);
   page.on('dialog', (dialog) => dialog.accept()); // A reload asks first while the tray has changes.
   await go(page, hash);
   return page;
@@ -51,7 +51,8 @@ test('an archived change is found in its key\'s history, and reverted after a re
 
 test('a key is compared with an archived version, and rolled back to it', async (t) => {
   await archiveMistake('restore');
-  const page = await visit(t, '#/history/restore/db/pool');
+  // The console first asks for the pruned revision, and then falls back to the key's history.
+  const page = await visit(t, '#/history/restore/db/pool', { failedRequests: /status of 410/ });
   await page.getByText('enough connections').click();
   await page.getByRole('link', { name: 'Compare with current' }).click();
   await see(page.locator('del'), 'eight');

@@ -106,7 +106,7 @@ func ageStore(t *testing.T, plan agingPlan, seed uint64) *agingStore {
 	for service := range plan.services {
 		s.createService(service)
 	}
-	// A few services get most deploys, and many get none for years.
+	// A few services get most deploys, and most get one every few months.
 	busy := rand.NewZipf(s.random, 1.2, 3, uint64(plan.services-1))
 	var previews []preview
 	for day := 1; day <= plan.days; day++ {

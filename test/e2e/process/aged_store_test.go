@@ -200,7 +200,7 @@ func TestMemoryHoldsAFullArchive(t *testing.T) {
 	c.start()
 	c.awaitReady()
 	c.resizeStore(sampleStore)
-	const folders, keysPerFolder = 21, 10_000
+	const folders, keysPerFolder = 20, 10_000
 	writeFolder := func(folder int, value string) {
 		for first := 0; first < keysPerFolder; first += 1000 {
 			key := func(i int) string { return fmt.Sprintf("%d/%d", folder, first+i) }

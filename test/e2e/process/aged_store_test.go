@@ -4,6 +4,7 @@ package process
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"strings"
@@ -207,9 +208,7 @@ func TestMemoryHoldsAFullArchive(t *testing.T) {
 			c.callAsAdmin("POST /v1/txn", putAll("tiny", 1000, key, value))
 		}
 	}
-	large := &dataset{cluster: c, size: 1 << 20}
 	c.expectSurvival(func() string {
-		large.fill(1)
 		for folder := range folders {
 			writeFolder(folder, "1")
 			c.callAsAdmin(fmt.Sprint("PUT /v1/releases/tiny/v", folder), fmt.Sprintf(`{"prefix":"%d/"}`, folder))
@@ -231,7 +230,41 @@ func TestMemoryHoldsAFullArchive(t *testing.T) {
 		return usage
 	}
 	expectFull()
-	c.expectSurvival(func() string { return fmt.Sprintf("%s, then %v", large.restartAndCatchUp(), expectFull()) })
+	c.expectSurvival(func() string {
+		c.catchUpBySnapshot(func() { writeFolder(0, "4") })
+		return fmt.Sprint("restart and catch-up by snapshot: ", expectFull())
+	})
+}
+
+// catchUpBySnapshot kills the last node, and calls write until the others have compacted the entries that it lacks.
+// The restarted node then loads a peer's snapshot while it holds its own state.
+func (c *cluster) catchUpBySnapshot(write func()) {
+	down := c.nodes[len(c.nodes)-1]
+	others := c.without(down.name)
+	cli := newPurgeCLI(c)
+	cli.on(down).expect(0, "", "members", "snapshot", "--timeout", "2m")
+	down.kill()
+	missed := c.awaitLeader(others).metric(c.t, "conclave_raft_last_index") + 1
+	for _, n := range others {
+		for round := 0; n.metric(c.t, "conclave_raft_first_index") <= missed; round++ {
+			if round == 10 {
+				c.t.Fatalf("node %s still has index %v after ten snapshots", n.name, missed)
+			}
+			write()
+			cli.on(n).expect(0, "", "members", "snapshot", "--timeout", "2m")
+		}
+	}
+	down.start()
+	down.awaitReady()
+	await(c.t, "the member catches up by a snapshot", func() error {
+		if down.metric(c.t, "conclave_snapshots_received_total") == 0 {
+			return errors.New("it has received none")
+		}
+		if a := c.call(down, apiCall{line: "GET /v1/usage"}); !succeeded(a) {
+			return errors.New(a.String())
+		}
+		return nil
+	})
 }
 
 func TestPurgedArchiveIsInNoFileAndNoLaterBackup(t *testing.T) {

@@ -53,10 +53,24 @@ func (s *Manager) PutSettings(ctx context.Context, put config.PutSettings) (conf
 		result, err := s.Store.PutSettings(ctx, put) // The store refuses it as invalid.
 		return result, fmt.Errorf("member %s: %w", s.name, err)
 	}
+	hasPrecondition := put.If != config.Precondition{}
+	for {
+		result, err := s.completeAndWrite(ctx, put)
+		if hasPrecondition || !errors.Is(err, config.ErrConflict) {
+			return result, err
+		}
+	}
+}
+
+// completeAndWrite fills in the omitted fields from the current settings, and writes the result. A request without
+// a precondition fails with config.ErrConflict if the settings change meanwhile. It could otherwise bring back an
+// old HistoryVersions, such as the one from before a raise.
+func (s *Manager) completeAndWrite(ctx context.Context, put config.PutSettings) (config.Result, error) {
 	view, err := s.currentView(ctx)
 	if err != nil {
 		return config.Result{}, err
 	}
+	put.If = cmp.Or(put.If, config.IfRevision(view.SettingsRevision))
 	defaults := s.defaultSizes(view, put.Settings)
 	if !isReset(put.Settings) {
 		put.HistoryVersions = cmp.Or(put.HistoryVersions, view.Settings.HistoryVersions)

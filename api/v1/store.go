@@ -69,9 +69,9 @@ type HistorySpec struct {
 
 	// versions is how many of each key's last writes can still be read and reverted
 	// after their revisions are pruned. They take at most half of a full history. With 0, the
-	// store forgets them. It needs feature level 9. The store's default is 3, or 0 if
-	// ageSeconds or revisions is below its default. Raising a store to level 9 sets 0
-	// if either differs from its default.
+	// store forgets them. It needs feature level 9. Until it is set, the store keeps 3,
+	// or 0 while ageSeconds is below 7 days. Raising a store to level 9 sets 0 if
+	// ageSeconds or revisions differs from its default.
 	// +optional
 	// +kubebuilder:validation:Minimum=0
 	// +kubebuilder:validation:Maximum=10

@@ -14,7 +14,7 @@ type Store struct {
 	HistoryAgeMillis uint64 `json:"historyAgeMillis"`
 	HistoryRevisions uint64 `json:"historyRevisions"`
 	// HistoryVersions is how many of a key's last writes outlive pruning. HistoryVersionsSet is false if that
-	// number is the default, which depends on the other settings.
+	// number is the default, which depends on the age.
 	HistoryVersions    int64 `json:"historyVersions,omitempty"`
 	HistoryVersionsSet bool  `json:"historyVersionsSet,omitempty"`
 	// SettingsRevision is the revision that last changed the settings, or 0.

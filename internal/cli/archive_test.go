@@ -114,7 +114,8 @@ func TestSettingsSetHistoryVersions(t *testing.T) {
 		{"settings set --history-versions 0", "", "0"},
 		{"settings reset", "", "3"},
 		{"settings set --history-age 720h", "also keeps its last 3 writes", "3"},
-		{"settings set --history-age 1h", "", "0"},
+		{"settings set --history-revisions 50", "also keeps its last 3 writes", "3"},
+		{"settings set --history-age 1h", "history-versions is 0", "0"},
 	} {
 		g.want(step.line, "", 0, step.says)
 		g.want("settings get", "", 0, "history-versions     "+step.versions+"\n")

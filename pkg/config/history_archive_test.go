@@ -261,7 +261,7 @@ func TestProtectedWritesFollowSettings(t *testing.T) {
 		"defaults":        {config.Settings{}, 3, 3},
 		"other sizes":     {config.Settings{QuotaBytes: 1 << 20, HistoryBytes: 1 << 20}, 3, 3},
 		"shorter age":     {config.Settings{HistoryAgeMillis: week - 1}, 0, 0},
-		"fewer revisions": {config.Settings{HistoryRevisions: 9999}, 0, 0},
+		"fewer revisions": {config.Settings{HistoryRevisions: 9999}, 0, 3},
 		"longer age":      {config.Settings{HistoryAgeMillis: week + 1}, 0, 3},
 		"more revisions":  {config.Settings{HistoryRevisions: 10_001}, 0, 3},
 	} {

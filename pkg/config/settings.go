@@ -19,7 +19,7 @@ import (
 //
 // HistoryVersions is how many of a live key's last writes can still be read and reverted after
 // pruning: 1 to MaxHistoryVersions, or NoHistoryVersions. It needs RetentionLevel. With 0, a key
-// keeps three, or none if HistoryAgeMillis or HistoryRevisions is below its default. The method
+// keeps three, or none if HistoryAgeMillis is below its default. The method
 // ProtectedWrites returns the number in effect. The write that raises the store to RetentionLevel
 // sets NoHistoryVersions if HistoryAgeMillis or HistoryRevisions differs from its default.
 type Settings = model.Settings

@@ -24,7 +24,7 @@ type Settings struct {
 	FeatureLevel uint64
 	// HistoryVersions is how many of a live key's last writes can still be read and reverted after
 	// pruning: 1 to MaxHistoryVersions, or NoHistoryVersions. It needs RetentionLevel. 0 stays 0, and
-	// selects a default that depends on the other settings; see ProtectedWrites.
+	// selects a default that depends on HistoryAgeMillis; see ProtectedWrites.
 	HistoryVersions int64
 }
 
@@ -36,16 +36,15 @@ const (
 )
 
 // ProtectedWrites returns how many of a live key's last writes outlive pruning. That is HistoryVersions, if it is
-// set. The default is 3, but 0 if HistoryAgeMillis or HistoryRevisions is below its default, because whoever
-// shortens history wants the store to forget. Below RetentionLevel, the result is 0.
+// set. The default is 3, but 0 if HistoryAgeMillis is below its default, because whoever shortens the age
+// wants the store to forget. Below RetentionLevel, the result is 0.
 func (s Settings) ProtectedWrites() uint64 {
-	shortened := s.HistoryAgeMillis < DefaultHistoryAgeMillis || s.HistoryRevisions < DefaultHistoryRevisions
 	switch {
 	case s.FeatureLevel < RetentionLevel || s.HistoryVersions == NoHistoryVersions:
 		return 0
 	case s.HistoryVersions > 0:
 		return uint64(s.HistoryVersions)
-	case shortened:
+	case s.HistoryAgeMillis < DefaultHistoryAgeMillis:
 		return 0
 	default:
 		return DefaultHistoryVersions

@@ -39,7 +39,13 @@ var fileChanges = []fileChange{
 	editBase("${PORT}", "80", ""),
 	editBase("true", "null", ""),
 	editBase("host: a", "server: a", "config/prod/app.yaml, line 2: field /db/host has left the base"),
+	editBase("db:", "database:", "config/prod/app.yaml, line 1: field /db has left the base"),
 	editBase("debug", "verbose", ""),
+	{
+		name:   "overlay only adds to a lost section",
+		before: fileTree{"base/l.yaml": "a: 1\nlog: {file: x}\n", "prod/l.yaml": "log: {level: y}\n"},
+		after:  fileTree{"base/l.yaml": "a: 1\n"},
+	},
 	{
 		name: "rename in all layers",
 		after: fileTree{

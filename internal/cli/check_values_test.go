@@ -160,6 +160,16 @@ func TestGateValidatesAnOverlayNamedForItsLayer(t *testing.T) {
 	}
 }
 
+func TestGateOnlyWarnsOfAStoredPairsViolation(t *testing.T) {
+	g := newEnvironments(t, fileTree{"base/a.json": `{"port": 80, "n": 1}`, "prod/a.prod.json": `{"port": "8080"}`})
+	g.want("schema set shop app/base/ -", `{"additionalProperties":{"type":"integer"}}`, exitOK, "")
+	g.wantGate(exitOK, "breaks its schema")
+	g.saveConfig(fileTree{"prod/a.prod.json": `{"port": "8080", "n": 2}`})
+	g.wantGate(exitOK, "breaks its schema")
+	g.saveConfig(fileTree{"prod/a.prod.json": `{"port": "8080", "n": "x"}`})
+	g.wantGate(exitUsage, "/n ")
+}
+
 func TestChannelSetWarnsBeforeTheFirstRollout(t *testing.T) {
 	g := newLayeredStore(t)
 	g.want("channel set pay eu --layer app/base/ --layer app/prd/", "", exitOK, `layer "app/prd/" has no keys`)

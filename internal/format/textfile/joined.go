@@ -28,9 +28,11 @@ var (
 	joinedComment = regexp.MustCompile(`^\s*[#!].*\w(\s*=|: )|^[\w.-]+: .*\w: `)
 	// joinedAnywhere matches what is unusual in one line of any text: a field that touches the value or the indentation
 	// of another, a field after a comment, and the starts of joined YAML lists and documents and of commented JSON.
-	joinedAnywhere = regexp.MustCompile(`^[a-z_][\w.-]*:( \S+: | {2,}\S|\s*- )|^# .*\w(=|: )|^- .*[^\s-]- |^---\w+: |^//.*\{`)
+	joinedAnywhere = regexp.MustCompile(`^[a-z_][\w.-]*:( (\S*[0-9.]|true|false)\S*: | {2,}\S|\s*- )|^# .*\w(=|: )|^- .*[^\s-]- |^---\w+: |^//.*\{`)
 	// lastWord matches the end of a text that can be a name.
-	lastWord = regexp.MustCompile(`[\w.:-]*$`)
+	lastWord = regexp.MustCompile(`[\w.:/-]*$`)
+	// urlStart matches a URL's scheme. Its path and query may have any number of equals signs.
+	urlStart = regexp.MustCompile(`^[\w+:]+://`)
 	// upperCaseName matches the usual name of a variable, and gluedVariable such a name at the end of a value.
 	upperCaseName = regexp.MustCompile(`^(export )?[A-Z][A-Z0-9_]*$`)
 	gluedVariable = regexp.MustCompile(`(^[0-9][\w.]*|[a-z.-][0-9]*)[A-Z][A-Z0-9_]*$`)
@@ -70,7 +72,7 @@ func LooksJoined(name, format, mediaType string, value []byte) bool {
 // LooksJoinedInAnyFormat is LooksJoined for a value whose name and media type show no format. Most such values are
 // meant to be one line, so it needs stronger evidence.
 func LooksJoinedInAnyFormat(value []byte) bool {
-	if !MayBeJoined(value) {
+	if !MayBeJoined(value) || urlStart.Match(value) {
 		return false
 	}
 	line := withoutEnclosedValues(value[:min(len(value), joinedBytesMax)])
@@ -101,7 +103,8 @@ func hasJoinedAssignments(line string, isSuspect bool) bool {
 		case hasVariables:
 			isJoined = isSuspect && value == "" && upperCaseName.MatchString(name)
 		case value == "":
-			isJoined = isSuspect || strings.ContainsAny(name, "0123456789.") || strings.HasPrefix(next, " ")
+			// A name alone rarely has these characters, so they come from a value.
+			isJoined = isSuspect || strings.ContainsAny(name, "0123456789./") || strings.HasPrefix(next, " ")
 		default:
 			isJoined = !strings.ContainsAny(value[len(value)-1:], " ,;&?|(") || (isSuspect && piece != trimmed)
 		}

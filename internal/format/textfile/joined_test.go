@@ -69,6 +69,7 @@ func TestLooksJoinedInAnyFormat(t *testing.T) {
 		"host=db port=5432", "Server=db;Database=app;User Id=web", "cn=admin,dc=example,dc=org", "env=prod|tier=web",
 		"https://db/x?a=1&b=2", "-Xmx1g -Da=b -Dc=d", "Name=a;Key=YWJj/ZA==;Suffix=net", "filter=env=prod", "YQ==",
 		"a = 1 AND b = 2", "Note: we close at noon: sorry", "#general: alerts", "max-age=60, stale-if-error=600",
+		"https://x/y?sig=ab12=cd", "a.io/name=web,a.io/part-of=shop", "s3://b/year=2024/month=01", "error: timeout: retry",
 		"A=1 B=2", "level=info,app::db=debug", "--log=debug --port=80",
 	} {
 		if LooksJoinedInAnyFormat([]byte(line)) {

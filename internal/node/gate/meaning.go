@@ -11,6 +11,7 @@ import (
 
 	"github.com/conclave-dev/conclave/internal/format/schemalint"
 	"github.com/conclave-dev/conclave/internal/format/textfile"
+	"github.com/conclave-dev/conclave/internal/format/valuekind"
 	"github.com/conclave-dev/conclave/internal/remedy"
 	"github.com/conclave-dev/conclave/pkg/access"
 	"github.com/conclave-dev/conclave/pkg/config"
@@ -103,7 +104,7 @@ func (c *Call) probableMistakes(w writtenValue) (mistakes []string) {
 		mistakes = append(mistakes, mistake)
 	}
 	if w.old != nil && isStructured(w.old.MediaType) && !isStructured(w.MediaType) {
-		mistakes = append(mistakes, lostTypeMistake("loses", w.old.MediaType))
+		mistakes = append(mistakes, c.typeChangeMistake(w))
 	}
 	if len(mistakes) > 0 {
 		return mistakes // Each of them names the cause of a changed kind.
@@ -112,6 +113,15 @@ func (c *Call) probableMistakes(w writtenValue) (mistakes []string) {
 		mistakes = append(mistakes, mistake)
 	}
 	return mistakes
+}
+
+// typeChangeMistake describes a write that replaces JSON or YAML with text.
+func (c *Call) typeChangeMistake(w writtenValue) string {
+	if c.request.IsFormPut && kindOf(partOf(w.old)) == valuekind.String {
+		return fmt.Sprintf("stays a string, so it is stored as text, and loses the media type %s; "+
+			"for a quoted string or another kind, name the type in Content-Type", document.FileFormat(partOf(w.old)).MediaType())
+	}
+	return lostTypeMistake("loses", w.old.MediaType)
 }
 
 // lostTypeMistake describes a key that is no longer JSON or YAML. verb is "loses" or "has lost".

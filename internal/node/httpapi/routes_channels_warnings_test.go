@@ -30,6 +30,7 @@ func TestPutChannelWarnsOfLayers(t *testing.T) {
 		`["base/","pro/"]`:            `layer "pro/" has no keys; check its spelling before the first rollout`,
 		`["base/","gone/"]`:           `layer "gone/" has no keys`,
 		`["bäse/","prod/"]`:           `layer "b\u00e4se/" has no keys`,
+		`["prod/","shared/"]`:         `layer "shared/" is last`,
 		`["prod/","base/"]`:           `layer "base/" is last, so it overrides "prod/"`,
 		`["staging/","shared/base/"]`: `layer "shared/base/" is last, so it overrides "staging/"`,
 	} {

@@ -20,6 +20,8 @@ func TestCurlKeepsAStringAString(t *testing.T) {
 		{jsonMediaType, `"on"`, `true`, `"true"`, "loses the media type"},
 		{jsonMediaType, `"a"`, `null`, `"null"`, "loses the media type"},
 		{jsonMediaType, `"1.9"`, `"1.10"`, `"1.10"`, ""},
+		{jsonMediaType, `"none"`, `{"a":1}`, `{"a":1}`, "was a string, and is an object now"},
+		{yamlMediaType, `blue`, `{name}`, `"{name}"`, "stays a string"},
 		{jsonMediaType, `1.9`, `2`, `2`, ""},
 		{yamlMediaType, `blue`, `red`, `"red"`, ""},
 		{yamlMediaType, `blue`, `'#fff'`, `"#fff"`, ""},
@@ -60,6 +62,8 @@ func TestPutWarnsOfATypeThatWasLostEarlier(t *testing.T) {
 	a.do(upload("version", jsonMediaType, `"1.9"`))
 	a.do(upload("version", textfile.FormType, "1.10"))
 	a.do(upload("version", textfile.FormType, "1.11")).wantWarning(t, "")
+	a.do(upload("version", textfile.FormType, `"1.12"`)).wantWarning(t, "has lost the media type")
+	a.do(upload("version", textfile.FormType, `[1]`)).wantWarning(t, "has lost the media type")
 }
 
 func TestPutWarnsOfAWrapperOnce(t *testing.T) {

@@ -174,6 +174,8 @@ func TestChannelSetWarnsBeforeTheFirstRollout(t *testing.T) {
 	g := newLayeredStore(t)
 	g.want("channel set pay eu --layer app/base/ --layer app/prd/", "", exitOK, `layer "app/prd/" has no keys`)
 	g.want("channel set pay eu --layer app/prod/ --layer app/base/", "", exitOK, `layer "app/base/" is last`)
+	g.want("channel get pay eu", "", exitOK, `layer "app/base/" is last`)
+	g.want("rollout start pay eu --dry-run", "", exitOK, `layer "app/base/" is last`)
 	g.want("put pay app/eu/host --value db.eu", "", exitOK, "")
 	if got := g.want("channel set pay eu --layer app/base/ --layer app/eu/", "", exitOK, "").err; got != "" {
 		t.Errorf("the correction prints %q, want no warning", got)

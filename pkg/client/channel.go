@@ -27,6 +27,9 @@ type Channel struct {
 	Held string `json:"held,omitempty"`
 	// Rollout is the running or last rollout, or nil before the first.
 	Rollout *Rollout `json:"rollout,omitempty"`
+	// LayerWarnings name each layer without live keys, and a base that is the last layer. Lists of channels omit
+	// them, and so do nodes of 0.9.0 and earlier.
+	LayerWarnings []string `json:"layerWarnings,omitempty"`
 }
 
 // ChannelPolicy says how a channel's rollouts proceed. In SetChannel, a nil field has its

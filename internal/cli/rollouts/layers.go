@@ -55,6 +55,17 @@ func (t *channelTarget) warnOfSameLastLayer(ctx context.Context, env *command.En
 	}
 }
 
+// warnOfNewLayers prints the node's warnings about the layers of a channel without a release, whose layers can still
+// be corrected.
+func warnOfNewLayers(env *command.Env, channel *client.Channel) {
+	if channel.Stable != "" {
+		return
+	}
+	for _, warning := range channel.LayerWarnings {
+		env.WarnOnce(warning)
+	}
+}
+
 // describeLayers formats layers in their merge order, as in "base/ + prod/".
 func describeLayers(layers []string) string { return command.Visible(strings.Join(layers, " + ")) }
 

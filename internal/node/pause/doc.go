@@ -3,7 +3,7 @@
 // the write could undo a newer one.
 //
 // It promises that [MayHaveWaited] is true for a request that began before a pause, or was read soon after it. It
-// can't recognize a request that the network delivers later than that.
+// can't recognize a request that the network delivers later than that, or a pause that stops all the machine's clocks.
 //
 // It never asks whether the client has hung up. A proxy or a partition hides that, and a client that half-closes
 // its connection still waits for the response.

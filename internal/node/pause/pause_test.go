@@ -18,11 +18,15 @@ type process struct {
 	t        *testing.T
 	detector *pause.Detector
 	log      strings.Builder
+	// slept is the time for which the machine has slept, with its monotonic clock stopped.
+	slept time.Duration
 }
 
 func newProcess(t *testing.T) *process {
 	p := &process{t: t}
 	p.detector = pause.NewDetector(slog.New(slog.NewTextHandler(&p.log, nil)))
+	began := time.Now()
+	p.detector.SetSuspendClock(func() time.Duration { return time.Since(began) + p.slept })
 	return p
 }
 
@@ -72,6 +76,20 @@ func TestRequestFromBeforePauseStaysRefused(t *testing.T) {
 		}
 		if got := strings.Count(p.log.String(), "was paused"); got != 1 {
 			t.Errorf("the pause was logged %d times, want once:\n%s", got, p.log.String())
+		}
+	})
+}
+
+func TestSleepOfMachineIsPause(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		p := newProcess(t)
+		p.slept = time.Hour
+		if !pause.MayHaveWaited(p.receive(http.MethodPut)) {
+			t.Error("MayHaveWaited = false after the machine has slept, want true")
+		}
+		p.run(6 * time.Second)
+		if pause.MayHaveWaited(p.receive(http.MethodPut)) {
+			t.Error("MayHaveWaited = true 6 s after the machine has woken, want false")
 		}
 	})
 }

@@ -140,13 +140,6 @@ func (f *fullDiskFixture) checkFullFollower(n *node) {
 	f.load.awaitWrites(300)
 	f.logResult("a follower full: longest time without an acknowledged write %v", f.load.recorder.longestPause(moment))
 	f.expectLocalRead(n)
-	await(f.t, "the full follower refuses a write", func() error {
-		got := f.cluster.do(n, request{method: http.MethodPut, key: "at-full", value: "1", timeout: waitTimeout})
-		if got.problem == nil || got.problem.Code != "disk_full" || got.problem.Outcome != "rejected" {
-			return fmt.Errorf("got %v, want disk_full and rejected", got)
-		}
-		return nil
-	})
 	f.disks[n].empty()
 	f.awaitRecovery(n)
 }

@@ -25,6 +25,11 @@ type Proposed struct {
 	Data []byte
 	// FreesSpace marks a command that adds no bytes to the state.
 	FreesSpace bool
+	// IsOutdated, if not nil, is called before each attempt. If it returns true, the loop makes no further attempt,
+	// and answers ErrOverloaded, or ErrOutcomeUnknown if an earlier attempt may be in the log. It must not block.
+	//
+	// A Cancelled event can't replace it: when a suspended process wakes, the loop may run before the caller does.
+	IsOutdated func() bool
 }
 
 // ReadAsked requests a read barrier. An Answer with the same ID follows.

@@ -16,7 +16,10 @@ import (
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
-// A thawedPut is a put that waits in the socket of a frozen member.
+// longPause exceeds the node's threshold for a pause.
+const longPause = 9 * time.Second
+
+// A thawedPut is a put that waits for a frozen member.
 type thawedPut struct {
 	key  string
 	conn net.Conn
@@ -24,7 +27,7 @@ type thawedPut struct {
 	isOpen bool
 }
 
-func sendToFrozen(t *testing.T, n *node, key string, isOpen bool) thawedPut {
+func sendOldValue(t *testing.T, n *node, key string, isOpen bool) thawedPut {
 	conn, err := net.Dial("tcp", n.http)
 	mustSucceed(t, err)
 	t.Cleanup(func() { conn.Close() })
@@ -61,13 +64,13 @@ func TestThawedMemberUndoesNoNewerWrite(t *testing.T) {
 		freeze(t, frozen)
 		var puts []thawedPut
 		for i := range 16 {
-			puts = append(puts, sendToFrozen(t, frozen, fmt.Sprint(role, i), i%2 == 0))
+			puts = append(puts, sendOldValue(t, frozen, fmt.Sprint(role, i), i%2 == 0))
 		}
 		healthy := c.awaitLeader(c.without(frozen.name))
 		for _, put := range puts {
 			c.awaitPut(healthy, put.key, "new")
 		}
-		time.Sleep(9 * time.Second) // The pause exceeds the node's threshold.
+		time.Sleep(longPause)
 		frozen.signal(syscall.SIGCONT)
 
 		for _, put := range puts {
@@ -80,6 +83,43 @@ func TestThawedMemberUndoesNoNewerWrite(t *testing.T) {
 			if got := c.read(healthy, put.key); got.value != "new" {
 				t.Errorf("after the thaw of a %s, %s is %v, want new", role, put.key, got)
 			}
+		}
+	}
+}
+
+// The member has accepted the writes, and waits for a leader when it freezes.
+func TestThawedMemberProposesNoAcceptedWrite(t *testing.T) {
+	tier.Long(t)
+	c := startCluster(t, 3)
+	leader := c.awaitLeader(c.nodes)
+	frozen := c.without(leader.name)[0]
+	others := c.without(frozen.name)
+	each(others, (*node).kill)
+	await(t, "the member to lose its leader", func() error {
+		view, err := c.view(frozen)
+		if err == nil && view.Leader != "" {
+			return fmt.Errorf("it follows %s", view.Leader)
+		}
+		return err
+	})
+	var puts []thawedPut
+	for i := range 16 {
+		puts = append(puts, sendOldValue(t, frozen, fmt.Sprint("key", i), true))
+	}
+	time.Sleep(300 * time.Millisecond) // The member reads the requests. Any that it doesn't read must be refused too.
+	freeze(t, frozen)
+	each(others, (*node).start)
+	healthy := c.awaitLeader(others)
+	for _, put := range puts {
+		c.awaitPut(healthy, put.key, "new")
+	}
+	time.Sleep(longPause)
+	frozen.signal(syscall.SIGCONT)
+
+	c.awaitPut(frozen, "after", "the member takes writes again")
+	for _, put := range puts {
+		if got := c.read(healthy, put.key); got.value != "new" {
+			t.Errorf("after the thaw, %s is %v, want new", put.key, got)
 		}
 	}
 }

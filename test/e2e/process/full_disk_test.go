@@ -197,10 +197,9 @@ func (f *fullDiskFixture) checkAllFull() {
 	f.logResult("then %s", f.describeLeaders())
 	time.Sleep(manyElections) // Give background writes time to hit the full disk.
 	f.expectReads()
-	for _, n := range c.nodes {
-		if got := c.do(n, keyed); got.status != http.StatusCreated || got.etag != first.etag {
-			f.t.Errorf("the retry of an applied write at node %s: got %v, want %v", n.name, got, first)
-		}
+	// A follower that lacks entries is stale, and sends every writer to another member.
+	if got := c.do(c.awaitLeader(c.nodes), keyed); got.status != http.StatusCreated || got.etag != first.etag {
+		f.t.Errorf("the retry of an applied write at the leader: got %v, want %v", got, first)
 	}
 	for _, n := range c.nodes {
 		f.disks[n].empty()

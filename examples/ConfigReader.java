@@ -69,6 +69,10 @@ public final class ConfigReader {
     /** An empty file selects all keys. query has further parameters of the render, such as "prefix=app/". */
     public ConfigReader(String namespace, String channel, String file, Apply apply, String query) {
         var endpoint = env("CONCLAVE_ENDPOINT").replaceFirst("/+$", "");
+        if (endpoint.matches(".*,\\s*https?://.*")) {
+            throw new IllegalArgumentException(
+                "CONCLAVE_ENDPOINT has a list, but this reader takes one URL; use the cluster's Service");
+        }
         if (!endpoint.matches("https?://[^\\s@?#]+") || endpoint.endsWith("/v1")) {
             throw new IllegalArgumentException(
                 "set CONCLAVE_ENDPOINT to a URL such as http://cfg:8400, without a user, a query or /v1");

@@ -49,6 +49,9 @@ export class ConfigReader {
    */
   constructor(namespace, channel, file, apply, { query = '', name = '' } = {}) {
     const endpoint = (process.env.CONCLAVE_ENDPOINT ?? '').replace(/\/+$/, '');
+    if (/,\s*https?:\/\//.test(endpoint)) {
+      throw new Error("CONCLAVE_ENDPOINT has a list, but this reader takes one URL; use the cluster's Service");
+    }
     if (!/^https?:\/\/[^\s@?#]+$/.test(endpoint) || endpoint.endsWith('/v1')) {
       throw new Error('set CONCLAVE_ENDPOINT to a URL such as http://cfg:8400, without a user, a query or /v1');
     }
@@ -324,7 +327,7 @@ async function get(url, options, timeout) {
     const request = transport.get(url, { ...options, ...CONNECTION }, resolve);
     request.setTimeout(timeout); // This replaces the 5 s once the socket has connected.
     request.on('socket', (socket) => socket.unref());
-    request.on('timeout', () => request.destroy(new Error('the request timed out')));
+    request.on('timeout', () => request.destroy(new Error(`the request to ${url.host} timed out`)));
     request.on('error', reject);
   });
   const chunks = [];

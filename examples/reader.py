@@ -50,6 +50,8 @@ class ConfigReader:
     def __init__(self, namespace: str, channel: str, file: str, apply: Callable[[Any], object],
                  *, query: str = "", name: str = "", per_process: bool = False) -> None:
         endpoint = os.environ.get("CONCLAVE_ENDPOINT", "").rstrip("/")
+        if re.search(r",\s*https?://", endpoint):
+            raise ValueError("CONCLAVE_ENDPOINT has a list, but this reader takes one URL; use the cluster's Service")
         if not re.fullmatch(r"https?://[^\s@?#]+", endpoint) or endpoint.endswith("/v1"):
             raise ValueError("set CONCLAVE_ENDPOINT to a URL such as http://cfg:8400, without a user, a query or /v1")
         self._base_name = name or os.environ.get("POD_NAME") or socket.gethostname()

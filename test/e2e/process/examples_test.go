@@ -317,6 +317,7 @@ func (f *exampleFixture) wrongSettings() {
 	for setting, remedy := range map[string]string{
 		"CONCLAVE_ENDPOINT=" + f.nodes[0].http:    "such as http://",
 		"CONCLAVE_ENDPOINT=" + f.endpoint + "/v1": "/v1",
+		"CONCLAVE_ENDPOINT=http://a/,http://b":    "takes one URL",
 		"POD_NAME=a; state=accepted":              "1 to 253 letters",
 	} {
 		f.env = []string{setting}

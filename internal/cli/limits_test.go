@@ -59,6 +59,7 @@ func TestDryRunWarnsOfQuota(t *testing.T) {
 func TestReleasePrune(t *testing.T) {
 	g := newPreviewStore(t)
 	g.want("release prune pay", "", 0, "no releases of deleted channels")
+	g.want("release prune pya", "", 0, `namespace "pya" has no keys`)
 	g.want("release create pay v1", "", 0, "")
 	g.want("channel delete pay staging", "y\n", 0, "")
 	g.want("release prune pay --prefix base/ --yes", "", 0, "no releases of deleted channels")

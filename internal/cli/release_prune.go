@@ -50,6 +50,7 @@ func runReleasePrune(ctx context.Context, env *command.Env, opts *releasePruneOp
 		return err
 	}
 	if len(orphans) == 0 {
+		env.WarnIfEmpty(ctx, c, opts.namespace, "", client.ReadOptions{}) // The name may be misspelled.
 		env.Notef("%s has no releases of deleted channels", opts.namespace)
 		return nil
 	}

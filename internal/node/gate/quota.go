@@ -33,10 +33,13 @@ func (c *Call) explainQuota(result config.Result, err error) error {
 	namespace := c.needs[0].Namespace
 	switch result.Outcome {
 	case config.OutcomeQuota:
-		return fmt.Errorf("%w; %s", err, c.gate.advisor.StoreQuota(view, c.May))
+		shortage := limits.DescribeShortage(view.LiveBytes, view.Settings.QuotaBytes)
+		return fmt.Errorf("%w; %s; %s", err, shortage, c.gate.advisor.StoreQuota(view, c.May))
 	case config.OutcomeNamespaceQuota:
 		if c.May(access.Need{Right: access.Read, Namespace: namespace, Prefix: true}) {
-			return fmt.Errorf("%w; %s", err, limits.NamespaceQuota(view, namespace))
+			usage := view.Namespace(namespace)
+			shortage := limits.DescribeShortage(usage.Bytes, usage.Settings.QuotaBytes)
+			return fmt.Errorf("%w; %s; %s", err, shortage, limits.NamespaceQuota(view, namespace))
 		}
 	default:
 	}

@@ -45,6 +45,7 @@ func TestQuotaRefusalNamesPrune(t *testing.T) {
 		rolloutOf("prod", `"start"`),
 	} {
 		e.refused("admin", q, 507, "conclave release prune pay")
+		e.refused("admin", q, 507, "of the quota's 1024 bytes are used")
 	}
 	if got := e.by("b", writeOf("prod/new", "1")); got.status != 507 || strings.Contains(got.body, "used bytes") {
 		t.Errorf("a writer of prod/ got %d %s, want 507 without the namespace's usage", got.status, got.body)

@@ -9,8 +9,14 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// The operator copies advice into a resource's status. So advice has shares in whole percent and no sizes, which
-// would change that status with every write.
+// The operator copies advice into a resource's status. So advice has shares in whole percent and no used sizes,
+// which would change that status with every write.
+
+// DescribeShortage explains the refusal of a write by a quota that may be far from full.
+func DescribeShortage(usedBytes, quotaBytes int64) string {
+	return fmt.Sprintf("%d%% of the quota's %d bytes are used, and the write doesn't fit the rest",
+		percent(usedBytes, quotaBytes), quotaBytes)
+}
 
 // NamespaceQuota says what fills a namespace's quota, and how to make room. Its reader must be allowed to read the
 // whole namespace.

@@ -80,7 +80,7 @@ proxy:
   # The proxy's URL, without credentials, such as http://proxy.example.com:3128.
   url: ""
   # Hosts, domains and CIDRs to reach directly, such as .corp.example or 10.0.0.0/8.
-  # Requests for the API server and for the cluster's Services never use the proxy.
+  # The API server, the members and names that end in .svc or .cluster.local need no entry.
   noProxy: []
 
 prometheus:

@@ -49,7 +49,8 @@ func (o options) podProxy(clusterDomain string) resources.Proxy {
 // useProxy sends the operator's own requests through the proxy of --proxy-url, if the flag is set. It must run before
 // the first request, because net/http reads the environment only once.
 func useProxy(o options, clusterDomain, apiServer string) error {
-	proxy := o.podProxy(clusterDomain).BypassingShortName(o.prometheusURL).Bypassing(hostOf(apiServer))
+	proxy := o.podProxy(clusterDomain).BypassingShortName(o.prometheusURL).BypassingShortName(o.jwksURL)
+	proxy = proxy.Bypassing(hostOf(apiServer))
 	for _, variable := range proxy.Variables() {
 		if err := os.Setenv(variable.Name, variable.Value); err != nil {
 			return fmt.Errorf("set %s: %w", variable.Name, err)

@@ -42,7 +42,7 @@ func TestUseProxyBypassesCluster(t *testing.T) {
 	}
 
 	set, err := parseWithImage("--proxy-url=http://[fd00::1]:3128", "--no-proxy=.corp.test, 10.0.0.0/8",
-		"--prometheus-url=http://prometheus.monitoring:9090")
+		"--prometheus-url=http://prometheus.monitoring:9090", "--jwks-url=https://kubernetes.default/openid/v1/jwks")
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -53,7 +53,7 @@ func TestUseProxyBypassesCluster(t *testing.T) {
 		"HTTP_PROXY":  "http://[fd00::1]:3128",
 		"HTTPS_PROXY": "http://[fd00::1]:3128",
 		"NO_PROXY": ".svc,.cluster.local,169.254.0.0/16,fd00:ec2::/32,.corp.test,10.0.0.0/8,.svc.k8s.corp," +
-			"prometheus.monitoring,fd00:96::1",
+			"prometheus.monitoring,kubernetes.default,fd00:96::1",
 	} {
 		if got := os.Getenv(name); got != want {
 			t.Errorf("%s = %s, want %s", name, got, want)

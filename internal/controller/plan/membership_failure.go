@@ -35,7 +35,8 @@ const (
 	causeCrashLoop
 	// causeLogIncomplete means that the member has lost entries, and that the leader hasn't repaired its log.
 	causeLogIncomplete
-	// causeUnreachable is the cause for any silent member whose container runs on a working Kubernetes node.
+	// causeUnreachable stands for any container that runs on a working Kubernetes node. It is a failure only if the
+	// member is silent, which isSilentTooLong checks.
 	causeUnreachable
 )
 
@@ -164,7 +165,22 @@ func (p membershipPlanner) isInCrashLoop(pod *corev1.Pod) bool {
 	if resources.MentionsConfigFile(terminationMessage(ended)) {
 		return false // A new member would read the same setting, token or certificate.
 	}
-	return !ContainerRuns(pod) || p.isRecent(startedAt(pod))
+	if ContainerRuns(pod) {
+		return p.isRecent(startedAt(pod))
+	}
+	return podProblem(pod).Reason == v1.ReasonCrashLooping || p.awaitsBackOff(pod, ended)
+}
+
+// backOffMax is the longest time for which a kubelet delays a container's restart, with a margin.
+const backOffMax = 6 * time.Minute
+
+// awaitsBackOff reports whether only the kubelet's delay seems to keep an exited container from its restart. The status
+// may not say CrashLoopBackOff yet. It looks the same after an orderly reboot, while the pod lacks a Secret or its
+// network.
+func (p membershipPlanner) awaitsBackOff(pod *corev1.Pod, ended *corev1.ContainerStateTerminated) bool {
+	warning := p.o.Warnings[pod.Name]
+	hasOtherBlocker := warning != "" && !containsAny(warning, []string{"Back-off restarting", " probe "})
+	return !hasOtherBlocker && p.o.Now.Sub(ended.FinishedAt.Time) < backOffMax
 }
 
 // isOnLostNode reports whether Kubernetes has marked a pod as unready because its kubelet is silent. The pod's

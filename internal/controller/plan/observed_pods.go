@@ -205,7 +205,7 @@ func IsSlowToStart(pod *corev1.Pod, now time.Time) bool {
 	}
 	if ended := status.State.Terminated; ended != nil {
 		// After a reboot, the container stays in this state until the kubelet has mounted the volumes again.
-		return !programExited(ended) && ended.Reason != "OOMKilled"
+		return ended.Reason != "OOMKilled" && now.Sub(ended.FinishedAt.Time) > startingTime
 	}
 	return status.State.Waiting != nil && waitingReasons[status.State.Waiting.Reason] == ""
 }

@@ -12,9 +12,6 @@ import (
 	"time"
 )
 
-// Follow passes on a panic. Recovering would hide a half-applied configuration from a program without a logger.
-// examples/go/server shows how to recover.
-
 const (
 	// These limit the report that Follow sends before it returns. On a channel, a lost report can withdraw a
 	// rollout, so the timeout must outlast an election. A test of internal/agent compares them with the agent's.
@@ -37,9 +34,13 @@ type FollowOptions struct {
 	Logger *slog.Logger
 }
 
-// Follow calls apply with the current document and with each change, one call at a time.
-// It reports apply's result to the cluster: nil accepts the document, and an error rejects it. After a
-// rejection, apply must keep its previous configuration. A panic rejects the document too, and then continues.
+// Follow calls apply with the current document and with each change, one call at a time. It reports apply's result to
+// the cluster: nil accepts the document, and an error rejects it. After a rejection, apply must keep its previous
+// configuration.
+//
+// If apply panics, Follow reports the document as rejected, and lets the panic continue. If Follow recovered, a program
+// without a Logger would keep running on a half-applied configuration, with no sign of it. examples/go/server shows how
+// to recover inside apply.
 //
 // Until apply has succeeded once, Follow calls it again after a backoff, because the cause may be a dependency
 // that isn't up yet. A document that is rejected later isn't tried again.

@@ -16,6 +16,9 @@ const idempotencyHeader = "Idempotency-Key"
 // that key gets CodeIdempotencyKeyReused.
 //
 // Callers may also choose their own keys, of 1 to 255 printable ASCII characters.
+//
+// The client adds no key by itself. A namespace keeps at most 65,536 keys, by default for ten minutes, so a key on
+// every write would limit the namespace to 109 writes a second.
 func NewIdempotencyKey() string { return rand.Text() }
 
 // setIdempotencyKey adds the header, unless the key is empty.

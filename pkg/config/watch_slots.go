@@ -8,15 +8,11 @@ import (
 	"sync"
 )
 
-// No namespace has reserved slots for waiting. A displaced waiter resumes without loss, so a lone team can use
-// every slot. The gap that TakePlace requires keeps two namespaces from displacing each other in turn. The new
-// request gets the slot at once, so it never waits for a stalled client.
-//
-// An evicted watch stays open until its client has read the bye. While such watches hold a tenth of the slots, the
-// node evicts no more.
-
 // Place is a reservation of watch slots for a client that waits for changes in a namespace. Namespaces share
 // StoreOptions.MaxWatches slots. Unlike a plain Watch, a Place can be evicted in favor of another namespace.
+//
+// The store evicts instead of setting slots aside for each namespace, which would leave slots unused while only one
+// namespace is busy. An evicted client loses no change, because it resumes from its last revision.
 type Place struct {
 	store *Store
 	owner *namespaceSlots
@@ -48,6 +44,9 @@ type slotTable struct {
 // At the limit, it evicts the oldest reservations of the namespace with the most slots, so that one namespace
 // can't lock the others out. That namespace must have more slots than the caller's namespace would with the new
 // reservation. Otherwise TakePlace evicts nothing and returns ErrTooManyWatches.
+//
+// Without that condition, two namespaces with nearly equal numbers of slots would evict each other in turn. The caller
+// gets its slots at once. Waiting for the evicted client to release them would let a stalled client block the caller.
 func (s *Store) TakePlace(namespace string, scopes int) (*Place, error) {
 	table := &s.slots
 	slots := watchesFor(scopes)

@@ -14,6 +14,8 @@
 //	proposals.go    local and forwarded proposals            8
 //	replication.go  AppendEntries both ways, commit rule     5.3, 5.4.2, figures 7 and 8
 //	resend.go       how a leader tells lost entries from late ones
+//	slow_entries.go refusing copies of a command that is still replicating
+//	delivery.go     a leader whose heartbeats arrive, but not its entries
 //	snapshot.go     InstallSnapshot both ways                7, figure 13
 //	read.go         linearizable reads without a log entry   8, thesis 6.4
 //	membership.go   configurations                           6
@@ -30,6 +32,7 @@
 //	quiet.go        the ticks that an idle member may sleep through
 //	quorum.go       the arithmetic of majorities
 //	log.go          the log: a tail in memory over the disk  figure 6
+//	tail.go         the newest entries, in memory
 //	progress.go     what a leader knows of each follower     figure 2
 //	state.go        what must outlive a crash                figure 2
 //	message.go      the messages                             figures 2 and 13

@@ -10,9 +10,8 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// This file lists the channels of all namespaces. Every open console repeats that request, so a page costs one
-// call to the leader, and compares keys only for the channels that have changed. /v1/channels says only that layers
-// are pending, not which, because the caller may not be allowed to read a dropped one.
+// This file lists the channels of all namespaces. Every open console repeats that request, so a page costs one call to
+// the leader, and compares keys only for the channels that have changed.
 
 const (
 	// maxComparedKeys ends a page early, once it has compared releases with that many keys.
@@ -51,7 +50,9 @@ type ChannelSummary struct {
 	// PendingKeys counts the live keys that differ from the running rollout's candidate, or else from the stable
 	// release. It is 0 before the first release.
 	PendingKeys int
-	// PendingLayers is set if that release doesn't record the channel's layers.
+	// PendingLayers is set if the channel's layers (the prefixes that it rolls out) differ from the layers that the
+	// same release recorded. It is a flag, not a list of the differences. A list could name a layer that the channel no
+	// longer has, and the caller's permission was checked only for the current layers.
 	PendingLayers bool
 	// Readers is nil if the leader didn't answer, or is too old to count them.
 	Readers *readertable.Summary

@@ -19,10 +19,10 @@ const (
 // warnOfOwner adds a Conclave-Warning if a revision changed a key that a ConfigSet manages. A ConfigSet is a
 // Kubernetes resource whose values the operator keeps in the store, so the operator would revert the change.
 //
-// The store doesn't know the ConfigSets, only the authors of its keys. So a key counts as
-// managed if a ConfigSet wrote its previous value, or a key directly in a directory above it.
-// A ConfigSet's prefix ends in "/", so it covers all of such a directory. A stored record would need a feature
-// level, and could outlive its ConfigSet.
+// The store doesn't know the ConfigSets, only the authors of its keys. So a key counts as managed if a ConfigSet wrote
+// its previous value, or a key directly in a directory above it. A ConfigSet's prefix ends in "/", so it covers all of
+// such a directory. The store could instead record which ConfigSet owns each prefix. But that new state would need a
+// feature level, and a record could remain after its ConfigSet was deleted.
 func (c *Call) warnOfOwner(revisionNumber uint64) {
 	header := c.request.ReplyHeader
 	if header == nil || !c.needsOwnerWarnings() {

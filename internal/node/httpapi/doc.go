@@ -24,6 +24,11 @@
 //	routes.go      the route table
 //	routes_*.go    one family of routes each: routes_kv.go serves /v1/kv
 //
+// # Response types
+//
+// The package declares its own types for some responses, although pkg/client has similar types. The two differ in field
+// order, omitempty or the format of times, so sharing a type would change the bytes that existing clients receive.
+//
 // # Adding a route
 //
 // docs/ARCHITECTURE.md has the steps. Tests fail while the table in routes.go,

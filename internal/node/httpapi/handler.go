@@ -18,9 +18,6 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
-// httpapi keeps some types that resemble those of pkg/client. They differ in field order, omitempty or the format
-// of times, so sharing them would change the bytes of released responses.
-
 // Handler serves the API. Create one with New.
 type Handler struct {
 	Options
@@ -32,9 +29,12 @@ type Handler struct {
 	eventCache *eventCache
 	// forwardedPolls enforces maxForwardedPolls.
 	forwardedPolls *semaphore.Weighted
-	// originCheck refuses writes from web pages of other origins. Any web page can reach a loopback port. Content
-	// types alone can't protect a PUT that accepts every type. Host checks and the absence of CORS headers protect
-	// reads.
+	// originCheck refuses writes from web pages of other origins. Without it, any page that a user visits could send
+	// writes to a node on the user's loopback port. Requiring a JSON Content-Type, the usual defense, isn't possible on
+	// every route, because a PUT stores values of any media type.
+	//
+	// Reads need no such check. The node sends no CORS headers, so the browser hides the response from the page, and
+	// the hosts allowlist stops DNS rebinding.
 	originCheck http.CrossOriginProtection
 
 	// detached counts the long polls and watches that have taken over their connections from net/http. Their

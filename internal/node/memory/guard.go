@@ -11,9 +11,6 @@ import (
 	"time"
 )
 
-// Large allocations are planned. A parsed document takes up to 100 times its text, so parsing and encoding reserve
-// an estimate first. A snapshot install keeps the old state only if both fit.
-
 const (
 	mib = 1 << 20
 	// sampleInterval is how often a Guard measures the heap.
@@ -221,6 +218,10 @@ func (g *Guard) Reservable() int64 {
 
 // Reserve reserves memory for short work, and waits up to timeout for it to become free. If it returns true, the
 // caller must call Release.
+//
+// Callers reserve an estimate before they parse or encode a large value. Reacting to Pressure alone would be too late:
+// a parsed document takes up to 100 times the size of its text, so a few concurrent requests could exceed the limit
+// before the Guard's next measurement.
 func (g *Guard) Reserve(bytes int64, timeout time.Duration) bool {
 	if g == nil || g.tryReserve(bytes) {
 		return true

@@ -147,8 +147,9 @@ type Effects struct {
 	// sent with the newest snapshot's file.
 	Send   []raft.Message
 	Stream []raft.Message
-	// Write, unless nil, goes to the storage. At most one Write is in flight. Badger syncs once per transaction and
-	// has one writer. Entries collect while the disk is busy, so batches grow with load.
+	// Write, unless nil, goes to the storage. At most one Write is in flight. Entries that arrive meanwhile go into the
+	// next Write, so under load many entries share one sync. Queueing a Write for each proposal would cost a sync for
+	// each.
 	Write *raft.Write
 	// Apply goes to the state machine, in order. If TakeSnapshot is set, the driver then
 	// takes a frozen view and returns it in a Viewed event.

@@ -2,8 +2,6 @@ package replica
 
 import "github.com/conclave-dev/conclave/pkg/raft"
 
-// Low disk space triggers a snapshot, since refused writes would never reach the usual threshold.
-
 // reclaim frees disk space on a storage that is a Trimmer. It takes snapshots and trims, that is, removes what
 // the newest snapshot replaces. As the disk fills:
 //
@@ -12,6 +10,9 @@ import "github.com/conclave-dev/conclave/pkg/raft"
 //   - Once space is low, writes wait while the member trims and takes up to maxDelayingAttempts snapshots.
 //   - If space is still low after those, writes fail with ErrDiskFull. The member takes another snapshot only
 //     after a backoff, and only if something has changed.
+//
+// Low space must itself trigger a snapshot. The usual trigger is the log's growth, and the log stops growing once
+// writes are refused, so the member would never free any space.
 type reclaim struct {
 	// canTrim is set once the storage has reported its headroom, which only a Trimmer does.
 	canTrim bool

@@ -9,8 +9,6 @@ import (
 	"runtime"
 )
 
-// pkg/atomicfile is public only because pkg/client imports nothing internal.
-
 // Write replaces the named file with data, with mode 0600. It stages the data in name+".new".
 func Write(name string, data []byte) error {
 	staged := name + ".new"

@@ -3,5 +3,6 @@
 //
 // It takes no locks, so each staged name must have a single writer.
 //
-// The Go client, the agent, backups and the node call it.
+// The Go client, the agent, backups and the node call it. It is in pkg, not in internal, only because pkg/client needs
+// it and must import no internal package.
 package atomicfile

@@ -58,9 +58,9 @@ func (r *Raft) ackTicks(p *progress) int {
 // outpacesLeader reports whether a follower has synced an entry for which the leader's disk is still waiting, in
 // a time far below the election timeout.
 //
-// A pending Write of only the commit index never satisfies this. The followers have had nothing to acknowledge
-// since it began, so their measurements may be older than a slowdown that affects all disks. The next entry settles
-// the question within a round trip.
+// A pending Write of only the commit index never satisfies this. The followers have had nothing to acknowledge since it
+// began, so their measurements may be older than a slowdown that affects all disks. Once the leader appends another
+// entry, a follower with a fast disk acknowledges it within a round trip, and so outpaces the leader.
 func (r *Raft) outpacesLeader(p *progress) bool {
 	isAhead := p.match > r.log.durable
 	isQuick := quickAcksPerTimeout*r.ackTicks(p) <= r.config.ElectionTicksMin

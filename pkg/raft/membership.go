@@ -7,10 +7,6 @@ import (
 	"slices"
 )
 
-// The first membership is log entry 1, term 0. All initial members write the same bytes, and later members get them
-// by ordinary replication. A snapshot at index 0 would be a special case for every reader of a log. Code must not
-// treat term 0 as "unknown".
-
 // NewMembership returns the configuration in which all given members vote. The
 // order of the arguments does not matter.
 func NewMembership(members ...Member) Membership {

@@ -8,9 +8,6 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/tree"
 )
 
-// A render searches history to find out whether a file was emptied. A flag on the entry would outlast history, but
-// Apply would have to parse values. The warning is no part of the ETag, so its end restarts nothing.
-
 // EmptiedRemedy is the end of each warning about a file that had fields and is now empty.
 const EmptiedRemedy = "check what produced it. To empty it on purpose, write a comment, or {} in JSON"
 
@@ -72,6 +69,10 @@ func hasLine(text []byte, commentMarks string, matches func(line []byte) bool) b
 // EmptiedWarnings returns a render's warning about the empty files for which hadFields is true. The warning
 // includes a revision, so a reader that logs each distinct warning once logs it again when the file is next
 // emptied.
+//
+// A node implements hadFields by searching the key's history, so the warning ends when that history is pruned. The ETag
+// doesn't cover warnings, so readers see no change then, and don't reload. A flag on the entry would outlast the
+// history, but the state machine would have to parse every written value to set it.
 func EmptiedWarnings(layers []Layer, hadFields func(Part) bool) []string {
 	var warns warnings
 	cause := ""

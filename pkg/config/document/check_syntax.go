@@ -146,10 +146,12 @@ func AllowsComments(p Part) bool {
 
 // CheckWrite returns a *DecodeError if the likely reader of a value couldn't parse it.
 //
-// A key such as app.yaml reaches its program as a file, so it may use syntax that only the program understands,
-// such as a YAML tag. A key such as db/pool is read in a render of its folder, so it must pass the stricter
-// CheckSyntax. So must a file with a JSON media type, unless its program is known to accept comments. A conversion
-// can misread more, such as YAML's no, but only the render knows that it converts.
+// A key such as app.yaml reaches its program as a file, so it may use syntax that only the program understands, such as
+// a YAML tag. A key such as db/pool is read in a render of its folder, so it must pass the stricter CheckSyntax. So
+// must a file with a JSON media type, unless its program is known to accept comments.
+//
+// CheckWrite doesn't look for values that change their meaning in another format, such as YAML's no, which some parsers
+// read as false. Most files are never converted, so that check is left to the render that converts one.
 func (w *Workspace) CheckWrite(p Part) error {
 	isStrictJSON := IsJSON(p.MediaType) && !AllowsComments(p)
 	if docmodel.FormatByName(p.Key) == "" || isStrictJSON {

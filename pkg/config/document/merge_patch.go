@@ -8,13 +8,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/document/internal/plain"
 )
 
-// A patch must keep producing the same bytes, so that a retry matches its idempotency record across an upgrade.
-//
-// Merge patch is our own, because evanphx/json-patch drops nulls inside arrays.
-
-// MergePatch applies a JSON merge patch (RFC 7396) to a JSON value and returns the new
-// value. Numbers keep all their digits. The result is compact and its members are sorted,
-// so equal documents have equal bytes.
+// MergePatch applies a JSON merge patch (RFC 7396) to a JSON value and returns the new value. Numbers keep all their
+// digits. The result is compact and its members are sorted, so equal documents have equal bytes. Later versions must
+// produce the same bytes. A node turns a patch into a put of the result, so other bytes would make a retry after an
+// upgrade miss its idempotency record.
 //
 // It returns an InvalidError if the value or the patch isn't JSON or exceeds the limits of
 // documents, and ErrTooLarge if the result exceeds MaxValueBytes.
@@ -41,7 +38,8 @@ func MergePatch(value []byte, mediaType string, patch []byte) ([]byte, error) {
 	return merged, CheckSize(merged)
 }
 
-// mergePatch implements the algorithm of RFC 7396, section 2. It may modify target.
+// mergePatch implements the algorithm of RFC 7396, section 2. It may modify target. The package doesn't use
+// evanphx/json-patch for this, because that library drops nulls inside arrays.
 func mergePatch(target, patch any) any {
 	changes, ok := patch.(map[string]any)
 	if !ok {

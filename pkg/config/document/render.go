@@ -32,7 +32,8 @@ const (
 	Properties Format = docmodel.Properties
 	// TOML is a format of RenderFile only.
 	TOML Format = docmodel.TOML
-	// Tree is the tar archive that RenderTree returns. So "curl | tar -x" reads it.
+	// Tree is the archive that RenderTree returns. It is a tar archive, so that a reader needs no special client: "curl
+	// | tar -x" unpacks it.
 	Tree Format = docmodel.Tree
 )
 

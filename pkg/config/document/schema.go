@@ -210,8 +210,9 @@ type schemaCompiler struct {
 
 // compile compiles a decoded schema and its negation. It returns the library's error, or an InvalidError.
 //
-// The library compares numbers exactly, and loads nothing unasked. Older schema drafts aren't translated, because
-// that would change the stored schema and its error pointers.
+// A schema can't refer to a file or a URL: noLoader refuses every such reference, so that validation depends only on
+// the stored schema. A schema of an older draft is compiled as that draft. Translating it to draft 2020-12 would make
+// the pointers in errors refer to a schema that the user never wrote.
 func compile(document any) (*Schema, error) {
 	c := schemaCompiler{steps: new(stepBudget), patterns: map[string]*pattern{}}
 	library := jsonschema.NewCompiler()

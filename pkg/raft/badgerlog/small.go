@@ -8,12 +8,10 @@ import (
 	"github.com/conclave-dev/conclave/pkg/raft"
 )
 
-// At a flush, Badger holds two memtables and a table builder in Go's heap. With
-// Options.LowMemory, a new segment is therefore small: its memtables have a quarter of the
-// usual size. Their transactions can't hold a large record, so a large write first begins a
-// normal segment. A small memtable can't replay a normal one's write-ahead log either, so Open
-// treats every segment that it finds as normal. Nothing on disk tells the two kinds apart. Reopening Badger within
-// a save would block the log's readers, and add a mechanism to the path to durability.
+// At a flush, Badger holds two memtables and a table builder in Go's heap. With Options.LowMemory, a new segment is
+// therefore small: its memtables have a quarter of the usual size. Their transactions can't hold a large record, so a
+// large write first begins a normal segment. A small memtable can't replay a normal one's write-ahead log either, so
+// Open treats every segment that it finds as normal. Nothing on disk tells the two kinds apart.
 const (
 	smallTableBytes = memTableBytes / 4
 	// smallSegmentBytes is the rotation size of a small segment. It gives as many tables as a normal segment
@@ -51,6 +49,9 @@ func fitsSmallSegment(entries []raft.Entry) bool {
 
 // makeRoomFor begins a normal segment if the newest is too small for the entries. The caller
 // holds mu, which is released meanwhile.
+//
+// The log could instead reopen the small segment with larger memtables. But that would block the log's readers during a
+// save, and add another mechanism to the code that makes writes durable.
 func (l *Log) makeRoomFor(entries []raft.Entry) error {
 	if fitsSmallSegment(entries) {
 		return nil

@@ -9,9 +9,6 @@ import (
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 )
 
-// Snapshot triggers and the memory guard count uncompressed bytes, because 1 MiB of entries can hold a gigabyte of
-// values. The codec is S2, which gives up quickly on random bytes.
-
 // compressFromBytes is the size of the smallest command that a Store compresses.
 const compressFromBytes = 4 << 10
 
@@ -24,6 +21,9 @@ type Compressed struct {
 var compressBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
 // Compress wraps a large command, if the level allows it and a quarter is saved.
+//
+// The codec is S2, because it gives up quickly on random bytes, such as an encrypted value. A stronger codec would
+// spend time on such values and save nothing.
 func Compress(command []byte, level uint64) ([]byte, error) {
 	if level < model.CompressionLevel || len(command) < compressFromBytes {
 		return command, nil
@@ -37,8 +37,8 @@ func Compress(command []byte, level uint64) ([]byte, error) {
 	return Encode(KindCompressed, &Compressed{*block}, len(*block))
 }
 
-// PlainBytes returns the size of a command after decompression. Use it to limit the work or
-// memory of applying a log.
+// PlainBytes returns the size of a command after decompression. Use it to limit the work or memory of applying a log.
+// The compressed size would be no limit, because 1 MiB of compressed entries can hold a gigabyte of values.
 func PlainBytes(command []byte) int {
 	// To avoid decoding the command, skip to its block:
 	//

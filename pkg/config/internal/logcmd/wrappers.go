@@ -9,9 +9,6 @@ import (
 
 // A wrapper is a command that holds another encoded command, and adds data to it. Each is optional. From the
 // outside in, they nest as Compressed, WithPermit, WithReason, WithMeta.
-//
-// A reason wraps any command, so old commands keep their bytes and a retry may reword it. If the feature level is
-// too low, the write is refused, because a dropped reason can't be added later.
 
 // WriteMeta holds a write's idempotency key, and the revision at which the write was validated.
 type WriteMeta struct {
@@ -170,6 +167,11 @@ func (f *WithPermit) AccessScope() (string, bool) { return "", false }
 
 // WithReason is the log format of a command with its reason. It is nested inside WithPermit and outside
 // WithMeta, so the reason isn't part of the write's fingerprint. Only append fields.
+//
+// A reason is the author's explanation of a write, like a commit message. A reason field in each command would change
+// the existing commands' bytes and fingerprints, and a retry with a reworded reason would then count as another write.
+// Below ReasonLevel, the store refuses a write with a reason. It doesn't drop the reason, because nobody could add it
+// to the revision later.
 type WithReason struct {
 	Reason  string
 	Command []byte

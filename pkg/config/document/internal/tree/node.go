@@ -214,8 +214,9 @@ func Merge(base, over *Node) error {
 	flat := docmodel.IsFlat(over.From.Format)
 	overIsScalar := over.Kind != KindObject && over.Kind != KindList
 	switch {
-	// A null over a null stays, so that a later source that repeats the base changes nothing. So does a null
-	// that is marked KeepsNull. Helm charts repeat their defaults in production files in that way.
+	// A null normally deletes the field, but it stays in two cases. A null over a null stays, so that a source that
+	// repeats the base changes nothing: a Helm chart's production file often repeats the chart's defaults, with their
+	// nulls. A null that is marked KeepsNull stays too.
 	case over.Kind == KindNull && (base.Kind == KindNull || over.KeepsNull):
 		base.Replace(over)
 	case over.Kind == KindNull:

@@ -55,6 +55,9 @@ type ConfigChannelList struct {
 	Items []ConfigChannel `json:"items"`
 }
 
+// The spec has no field for approvers; they are set in the store. With such a field, anybody who may edit the
+// ConfigChannel could remove the approvers, and then roll out a change without approval.
+
 // ConfigChannelSpec is a channel's policy. Its namespace and prefix are immutable.
 //
 // +kubebuilder:validation:XValidation:rule="self.prefix == oldSelf.prefix && has(self.__namespace__) == has(oldSelf.__namespace__) && (!has(self.__namespace__) || self.__namespace__ == oldSelf.__namespace__)",message="namespace and prefix are immutable; create another ConfigChannel"

@@ -8,10 +8,11 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// configFrom lists names, because a selector needs a cluster-wide permission to read Namespaces.
-
 // ConfigFromSpec selects the ConfigSets, ConfigExports and ConfigChannels that may use a cluster.
 type ConfigFromSpec struct {
+	// The field lists names instead of taking a label selector. To evaluate a selector, the operator would need the
+	// cluster-wide permission to read Namespaces.
+
 	// namespaces lists Kubernetes namespaces, in addition to the RaftCluster's. "*"
 	// allows all. Each may read and write the store namespace of the same name.
 	// Each namespace listed by name also gets a copy of the CA ConfigMap.

@@ -27,6 +27,9 @@ type PodSpec struct {
 	// +nullable
 	Resources PodResources `json:"resources,omitzero"`
 
+	// spreadAcross has no default. If spreading were required by default, a cluster of three members couldn't start on
+	// a Kubernetes cluster with one node.
+
 	// spreadAcross requires spreading, in addition to affinity and
 	// topologySpreadConstraints. Nodes runs each member on its own node. Zones also
 	// spreads them evenly over at least three zones. A pod that doesn't fit stays

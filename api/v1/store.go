@@ -7,8 +7,6 @@ import (
 	"k8s.io/apimachinery/pkg/util/validation/field"
 )
 
-// The list spec.store.namespaces is atomic, so [] means the same under every kind of apply.
-
 // StoreSpec holds the store's replicated settings. The operator enforces the
 // fields that are set and leaves the other settings as they are.
 type StoreSpec struct {
@@ -33,6 +31,9 @@ type StoreSpec struct {
 	// +kubebuilder:validation:Minimum=1
 	// +kubebuilder:validation:Maximum=65535
 	FeatureLevel *int64 `json:"featureLevel,omitempty"`
+
+	// The list is atomic, so that [] drops all entries under every kind of apply. With listType=map, server-side apply
+	// would drop only the entries that the same field manager had set.
 
 	// namespaces declares the rules, sensitive prefixes and quotas of store namespaces.
 	// Dropping an entry that has rules removes those rules, and an empty list drops all

@@ -34,8 +34,9 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/namespaces"
 )
 
-// serve runs the operator until ctx ends, or its permitted namespaces change. The operator then restarts. A running
-// cache would add the namespace one kind at a time, and briefly show a cluster without its pods.
+// serve runs the operator until ctx ends, or its permitted namespaces change. The operator then restarts, instead of
+// adding a namespace to its running cache. The cache would load the new namespace one kind at a time, so a reconcile
+// could see a RaftCluster without its pods.
 func serve(ctx context.Context, o options) error {
 	stderr := bounded.NewLogQueue(os.Stderr)
 	defer stderr.Flush()

@@ -26,9 +26,10 @@ type HTTPMembers struct{ client *http.Client }
 // cluster has its own CAs, so the transport can't hold them.
 type accessKey struct{}
 
-// maxIdleConns limits the idle connections to all members. Each takes 50 KiB with TLS. An operator with more
-// members than that opens a new connection for most status requests. The limit leaves memory for the long polls of
-// 1,000 clusters.
+// maxIdleConns limits the idle connections to all members. Each takes 50 KiB with TLS. An operator with more members
+// than that opens a new connection for most status requests. Keeping a connection to every member would take memory
+// that the operator needs for its long polls (see HTTPContacts): it keeps one open for each RaftCluster, and is sized
+// for 1,000 of them.
 const maxIdleConns = 64
 
 // NewHTTPMembers returns a MemberClient that reuses connections across reconciles. With TLS, it verifies each

@@ -34,6 +34,9 @@ type Trust struct {
 //
 // The bundle holds the supplied CA itself, even if it is an intermediate. Its root may sign for other parties,
 // which the cluster must not trust. Each leaf then carries the chain, for clients that trust only the root.
+//
+// The returned state doesn't contain the supplied CA's key. The operator saves the state in its own Secrets, so a copy
+// there would expose the user's key in a second place.
 func (p Policy) Follow(now time.Time, supplied Pair, state State, wanted map[string]Request) (State, error) {
 	ca, chain, err := parseSuppliedCA(supplied, now)
 	if err != nil {

@@ -30,10 +30,11 @@ var finalizerByKind = map[string]string{"ConfigSet": v1.FinalizerKeys, "ConfigCh
 
 // FinalizerGuard removes the operator's finalizers from the resources of a deleted namespace.
 //
-// Kubernetes deletes a namespace's Roles together with its resources, so the controllers can't finish.
-// The chart therefore has a second, small Role in each namespace. The guard retains that Role, with a
-// finalizer, for as long as any resource has a finalizer of the operator. A ClusterRole would let the operator edit
-// every tenant's ConfigSets.
+// Kubernetes deletes a namespace's Roles together with its resources, so the controllers can't finish. The chart
+// therefore has a second, small Role in each namespace. A ClusterRole would outlast the namespace too, but it would let
+// the operator edit the ConfigSets of every tenant.
+//
+// The guard retains the small Role, with a finalizer, for as long as any resource has a finalizer of the operator.
 type FinalizerGuard struct {
 	// Client must read from the API server, not from a cache.
 	Client     client.WithWatch

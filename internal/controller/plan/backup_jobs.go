@@ -17,8 +17,6 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/resources"
 )
 
-// Every reconcile updates the Jobs in addition to its one step, so a refused CronJob doesn't delay a repair.
-
 // Jobs holds the observed state of the backup Jobs or the restore Job.
 type Jobs struct {
 	// Jobs and Pods are sorted oldest first.

@@ -81,10 +81,9 @@ func distinctNames(members []admin.Member) []string {
 	return slices.Compact(names)
 }
 
-// singlePointOfFailure returns a node or zone whose loss leaves no quorum, even if all other voters are healthy.
-// With fewer than three zones, some zone always holds too many voters. So it checks zones only if
-// there are three, or if the spec demands spreading across them. Required spreading is opt-in, so that a cluster
-// still starts on one node.
+// singlePointOfFailure returns a node or zone whose loss leaves no quorum, even if all other voters are healthy. With
+// fewer than three zones, some zone always holds too many voters. So it checks zones only if there are three, or if the
+// spec demands spreading across them.
 func singlePointOfFailure(o *Observed, view raftView) (failureDomain, bool) {
 	kinds := []v1.SpreadDomain{v1.SpreadNodes}
 	if o.Zones.Count >= resources.ZonesMin || ptr.Deref(o.Cluster.Spec.Pod.SpreadAcross, "") == v1.SpreadZones {

@@ -13,9 +13,6 @@ import (
 	"github.com/conclave-dev/conclave/internal/pki"
 )
 
-// The operator never copies the key of a user's CA. "configFrom: ["*"]" gets no copies of the CA bundle, since that
-// would write into every namespace.
-
 // Bundles is the state of the CA bundle's copies. A namespace that doesn't exist needs none.
 type Bundles struct {
 	// Pending lists the namespaces whose copy the operator has yet to check or write.
@@ -24,8 +21,8 @@ type Bundles struct {
 	Problems map[string]string
 }
 
-// BundleNamespaces lists the other namespaces that get a copy of the CA bundle. "*"
-// adds none, because the operator may not list namespaces.
+// BundleNamespaces lists the other namespaces that get a copy of the CA bundle. "*" adds none, because the operator may
+// not list namespaces, and would otherwise write a ConfigMap into every namespace of the Kubernetes cluster.
 func (o *Observed) BundleNamespaces() []string {
 	if !o.UsesTLS() {
 		return nil

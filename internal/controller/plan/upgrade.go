@@ -258,9 +258,10 @@ func (p Plan) takeUpgradeSlot(o *Observed) Plan {
 // spec.image.reference would override that image, so if the field names another, withImage replaces it in a
 // copy.
 //
-// A cluster that waits for its upgrade pins only its image. A frozen template would also block the edit or recovery
-// that makes it healthy. So a release must build the same template and configuration for an unchanged spec, as
-// spec.image.reference already demands.
+// While a cluster waits for its upgrade, the operator keeps only the old image, and builds the rest of the pod template
+// from the current spec. Keeping the whole old template would also block the edit or the recovery that makes the
+// cluster healthy enough to upgrade. So for an unchanged spec, a new version of the operator must build the same
+// template and configuration as the old version, or the waiting members would restart.
 func withImage(cluster *v1.RaftCluster, image string) *v1.RaftCluster {
 	if reference := cluster.Spec.Image.Reference; reference == "" || reference == image {
 		return cluster

@@ -15,10 +15,9 @@ import (
 // This file decides which PVCs get an owner reference to the RaftCluster, and so are
 // deleted with it. The StatefulSet never owns a PVC.
 //
-// If the StatefulSet owned them, deleting it would erase a live cluster. A finalizer would block namespace deletion
-// while the operator is down. The operator adds an owner only when idle and removes it before anything else. An
-// annotation announces the addition, so a late request fails once the policy is reverted. One race remains: with
-// "whenDeleted: Delete", such a request can still erase a PVC after "kubectl delete --cascade=orphan".
+// If the StatefulSet owned the PVCs, deleting only the StatefulSet would erase a live cluster's data. The operator
+// could instead delete the PVCs itself, with a finalizer on the RaftCluster. But that finalizer would block the
+// deletion of the namespace while the operator is down.
 
 // Ownership says whether a PVC is deleted with the RaftCluster.
 type Ownership string
@@ -29,9 +28,12 @@ const (
 	ClaimFree Ownership = "free"
 	// ClaimAnnounced has AnnotationGoesWith, with the RaftCluster's UID, but no owner reference yet.
 	//
-	// This state guards against a delayed request to add the owner, such as from an operator that was frozen. If
-	// the user has switched to Retain meanwhile, the operator has removed the annotation. That changed the PVC's
-	// resource version, so the delayed request fails.
+	// This state guards against a delayed request to add the owner, such as from an operator that was frozen. If the
+	// user has switched to Retain meanwhile, the operator has removed the annotation. That changed the PVC's resource
+	// version, so the delayed request fails.
+	//
+	// One race remains. If the policy is still Delete, and the user runs "kubectl delete --cascade=orphan" to keep the
+	// PVCs, a delayed request can add the deleted RaftCluster as owner. Kubernetes then deletes the PVC.
 	ClaimAnnounced Ownership = "announced"
 	// ClaimTied has the annotation and the owner reference.
 	ClaimTied Ownership = "tied"

@@ -8,12 +8,6 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// Deleting a ConfigChannel keeps its channel by default, or a prune would take the configuration from every new
-// pod.
-//
-// A channel's finalizer gives up after "silence", since a leftover channel does less harm than a deletion that
-// hangs.
-
 // Deletion is the input for deciding whether a channel is deleted together with its ConfigChannel.
 type Deletion struct {
 	// Resource, Others, Failure, ClusterID and Channel are as in Observed.
@@ -47,6 +41,9 @@ const (
 )
 
 // Outcome decides a deletion, with a reason for Undecided and Kept. After Deadline it never returns Undecided.
+//
+// The channel is deleted only if the spec asks for that. If deletion were the default, a GitOps tool that prunes the
+// ConfigChannel by mistake would leave every new pod without its configuration.
 func (d *Deletion) Outcome() (DeletionOutcome, ConditionReason) {
 	resource := d.Resource
 	// status.clusterID is empty unless this resource has claimed the channel by setting its policy.
@@ -68,6 +65,9 @@ func (d *Deletion) Outcome() (DeletionOutcome, ConditionReason) {
 }
 
 // Deadline is when the finalizer stops waiting. A restart of the operator doesn't move it.
+//
+// After the deadline, the ConfigChannel goes and its channel stays. Waiting without a limit could block the deletion of
+// a namespace forever, which does more harm than a leftover channel.
 func (d *Deletion) Deadline() time.Time {
 	return d.Resource.DeletionTimestamp.Add(d.silence())
 }

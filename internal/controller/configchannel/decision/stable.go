@@ -7,17 +7,17 @@ import (
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
-// The store knows only a channel's previous release, but helm rollback often goes back further. So
-// status.stableDigests remembers the content of the last few stable releases, and a return to one of them gets a
-// short trial.
+// The store knows only a channel's previous release, but helm rollback often goes back further. So status.stableDigests
+// remembers the content of the last few stable releases, and a return to one of them gets a short trial. The list holds
+// digests of the content instead of release names, because the store may have pruned those releases.
 //
 // The list is a stack, with the current stable release on top. Suppose that it is A, B, C, and the keys return to A.
 // Somebody has then reverted B and C, so they leave the list. Whenever the operator can't tell what happened to a
-// release, it forgets the whole list, which only costs a whole bake. Digests don't depend on which releases the
-// store has pruned.
+// release, it forgets the whole list, which only costs a whole bake.
 //
-// The ConfigChannel forgets its earlier releases if a person rolls out a release that differs from the keys, and it
-// doesn't recognize one if a sensitive key has been written since.
+// The operator also forgets the list if a person rolls out a release that differs from the keys, because it has no
+// digest of that release. A digest covers a sensitive key's revision instead of its value, so no earlier digest matches
+// once such a key has been written again.
 
 // maxStableDigests is the limit of status.stableDigests.
 const maxStableDigests = 5

@@ -10,8 +10,6 @@ import (
 	"strings"
 )
 
-// The agent warns of $NAME and * in commands instead of refusing them, because released versions accepted them.
-
 // parseCommand splits a command at white space outside quotes, and looks up its program.
 // A backslash is an ordinary character, as in Windows paths.
 func parseCommand(line string) ([]string, error) {
@@ -91,8 +89,9 @@ func shellSyntax(line string, words []string) string {
 	return strings.TrimLeft(unquotedSyntax.FindString(unquoted), " \t")
 }
 
-// warnOfShellSyntax logs a warning for shell syntax in a command that runs without a shell. That isn't an error,
-// because the program may expect these characters. The log omits the arguments, which may hold a password.
+// warnOfShellSyntax logs a warning for shell syntax in a command that runs without a shell. Syntax such as $NAME or *
+// isn't an error, because the program may expect these characters. Earlier versions of the agent also accepted them, so
+// an error would stop working pods after an upgrade. The log omits the arguments, which may hold a password.
 func (a *Agent) warnOfShellSyntax() {
 	warn := func(where slog.Attr, syntax string) {
 		if syntax != "" {

@@ -5,9 +5,6 @@ import (
 	"time"
 )
 
-// The agent polls its destination and template every 2 s. Unlike file events, this also sees a replaced parent
-// directory.
-
 // Each round of maintenance compares the destination (--to or --to-dir) with the content that the agent wrote.
 // The next round follows after 100 times the duration of that comparison, within these bounds. So a large
 // directory takes about 1 % of a CPU.
@@ -19,6 +16,9 @@ const (
 
 // maintain rereads the template, checks the PID file, and repairs a destination that has changed on disk. It
 // then schedules its next round.
+//
+// The agent polls these files instead of subscribing to file events, which would miss the replacement of a parent
+// directory.
 func (a *Agent) maintain(ctx context.Context) {
 	a.rereadTemplate(ctx)
 	a.detectProgramStart()

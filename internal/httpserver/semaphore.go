@@ -5,17 +5,13 @@ import (
 	"time"
 )
 
-// Semaphores limit handshakes, wake-ups and returning connections, so a fleet can't starve Raft or grow all its
-// stacks at once.
-//
-// After a change, a node answers 64 polls at a time. If too many readers don't read their response (2,048 at 512
-// MiB), it resets the older half of their connections.
-
 // permitLease is the time after which a permit is released automatically, so that a stalled client can't block
 // others.
 const permitLease = 100 * time.Millisecond
 
-// semaphore limits how many connections do one kind of work at a time. The others queue in order.
+// semaphore limits how many connections do one kind of work at a time. The others queue in order. Without the limit,
+// thousands of readers that connect or wake together would take the CPU from Raft, and their goroutines' stacks would
+// all grow at once.
 type semaphore chan struct{}
 
 // acquire waits for a permit, which lasts until release is called or permitLease has passed. Calling release

@@ -182,6 +182,10 @@ func (n *node) findCluster(ctx context.Context) (*raft.Membership, error) {
 
 // saveFirstMembership writes the first membership as entry 1 and returns the log's new state. It keeps the hard
 // state, because a member may have voted before it had an entry.
+//
+// All initial members write the same bytes, and later members get the entry by ordinary replication. Storing the
+// membership in a snapshot at index 0 instead would be a special case for all code that reads a log. The entry has term
+// 0, so no code may treat term 0 as "unknown".
 func (n *node) saveFirstMembership(first raft.Membership, hard raft.HardState) (raft.State, error) {
 	write := &raft.Write{
 		HardState: hard,

@@ -15,9 +15,6 @@ import (
 	"github.com/conclave-dev/conclave/internal/backup"
 )
 
-// A marker completes a backup. S3 has no rename. A checksum file written after the read-back excludes killed
-// uploads, and lets retention check encrypted backups without a key.
-
 // cleanupTimeout bounds the removal of a failed upload.
 const cleanupTimeout = 10 * time.Second
 
@@ -67,6 +64,10 @@ func (r *Repository) Save(ctx context.Context, from *backup.Reader, recipients b
 
 // saveMarked stores and verifies a backup, and then writes its marker, the .sha256 file without which it isn't
 // listed.
+//
+// The usual way to publish a verified file is to rename it, but S3 has no rename. Without the marker, an upload that
+// was killed before its verification would be listed as a backup. The marker's checksum also lets retention verify an
+// encrypted backup without the key.
 func (r *Repository) saveMarked(
 	ctx context.Context, name string, content io.Reader, sum func() string, members []string,
 ) error {

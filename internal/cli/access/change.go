@@ -11,9 +11,6 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
-// "access set" asks whether any subject keeps the "access" permission, because a team's file may have such a rule
-// of its own. It can't tell a deleted token from a new one, so it only warns of an added token.
-
 // change describes the replacement of an access document. Documents have no history, so its messages have enough
 // detail to restore a rule, a group or a revocation.
 type change struct {

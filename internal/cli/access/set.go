@@ -116,6 +116,8 @@ func replaceDocument(env *command.Env, w command.Conn, d *access.Document, opts 
 // file.
 func (c *change) checkHarm() error {
 	var harms []string
+	// An added token alone is no harm, and gets only a warning. It may be a deleted token that an outdated file brings
+	// back, but documents have no history, so it looks the same as a new token.
 	addedTokens := without(c.after.Tokens, c.before.Tokens, isSameToken)
 	for _, removed := range c.removedTokens() {
 		for _, other := range c.after.Tokens {
@@ -133,6 +135,8 @@ func (c *change) checkHarm() error {
 	for _, r := range c.droppedRevocations() {
 		harms = append(harms, fmt.Sprintf("drops the revocation %s (omit the field revocations to keep it)", asJSON(r)))
 	}
+	// Check whether any subject that has the access permission keeps it. Checking only that some rule grants the
+	// permission would accept a namespace's file, which may grant it to that namespace's team.
 	admins := subjectsWithAccess(&c.before)
 	removedAdmins := without(admins, subjectsWithAccess(&c.after), isSameText)
 	if len(admins) > 0 && len(removedAdmins) == len(admins) {

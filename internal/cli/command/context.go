@@ -73,10 +73,11 @@ func (c *Contexts) Find(name string) (int, error) {
 	return -1, fmt.Errorf("no context is named %q; list them with: conclave context list", name)
 }
 
-// ApplyContext fills in the connection settings that no flag or variable sets from the selected context. If a
-// flag or variable names the cluster, it ignores the context, so that the context's token never goes to another
-// cluster. A saved context has no flag. --context already names a kubeconfig context, and one name in both files
-// must not choose between two clusters.
+// ApplyContext fills in the connection settings that no flag or variable sets from the selected context. If a flag or
+// variable names the cluster, it ignores the context, so that the context's token never goes to another cluster.
+//
+// No flag selects a saved context. --context already selects a kubeconfig context, and the same name could mean another
+// cluster in contexts.json.
 func (env *Env) ApplyContext() error {
 	hasEndpoint := env.Changed("endpoint") || env.Getenv("CONCLAVE_ENDPOINT") != ""
 	usesKubectl := env.kubeRequested() || strings.HasPrefix(env.Name, "kubectl-")

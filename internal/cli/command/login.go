@@ -12,8 +12,6 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// An ended sign-in is an error, because falling back to the admin Secret would change the author.
-
 const tokenBytesMax = 8 << 10
 
 // Credentials holds the token for the client ports.
@@ -81,6 +79,8 @@ func (env *Env) logIn() error {
 	case creds.contextFile != "":
 		return creds.useFile("the context's token file", creds.contextFile)
 	case !creds.admin:
+		// An expired sign-in is an error. Falling back to the admin Secret would record this person's writes as the
+		// admin's.
 		if found, err := env.useSession(); found {
 			return err
 		}

@@ -15,8 +15,6 @@ import (
 	"time"
 )
 
-// The plugin runs kubectl. Credential plugins then work, and the binary doesn't link client-go.
-
 const (
 	// commandTimeout leaves time for a login in a browser.
 	commandTimeout = 3 * time.Minute
@@ -31,6 +29,10 @@ var ErrForbidden = errors.New("missing Kubernetes right")
 var ErrNotFound = errors.New("doesn't exist")
 
 // Config says how to run kubectl. Empty fields take kubectl's defaults.
+//
+// The package runs the user's kubectl instead of calling the API server itself. So every way of signing in that works
+// for kubectl, such as a cloud's credential plugin, works here too. Calling the API server would also link client-go
+// into the command line's binary.
 type Config struct {
 	Kubeconfig, Context, Namespace string
 	// Stdin and Stderr serve the prompts of a credential plugin in the first call.

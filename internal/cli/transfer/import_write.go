@@ -17,9 +17,6 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// Import halves a refused batch until a single put finds the key, so errors stay per key. It never splits a batch
-// whose outcome is unknown.
-
 // resendDelay is the delay before a write with an unknown outcome is sent again.
 const resendDelay = 100 * time.Millisecond
 

@@ -19,8 +19,10 @@ const (
 )
 
 // serverCertificate is a second certificate of the HTTPS port, which clients select by SNI.
-// The node starts without it, because one missing Secret would otherwise stop every member. With SNI, the operator
-// sends its token only to holders of the cluster's own certificates.
+//
+// The node starts even if this certificate is unusable, because one missing Secret would otherwise stop every member.
+// The certificate is offered in addition to the cluster's own, not in its place. Otherwise the operator would have to
+// trust its issuer, and could send its token to anybody who has a certificate from that issuer.
 type serverCertificate struct {
 	nodeName string
 	options  pki.Options

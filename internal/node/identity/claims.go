@@ -11,14 +11,17 @@ import (
 
 const (
 	maxTeams = 200
-	// addClaim is the remedy for a missing claim. Nodes don't read UserInfo, because they get no access token.
-	// Other services may accept a person's access token, and each new token would need a working provider.
+	// addClaim is the remedy for a missing claim.
 	addClaim = "have the provider put it into the ID token, not only into UserInfo " +
 		`(Keycloak: the mapper's "Add to ID token"; Okta: "Include in token type"; oidc-provider: conformIdTokenClaims: false)`
 )
 
 // claimAt returns a claim by its name or by a path such as realm_access.roles, or nil.
 // A name may have dots too, as in https://example.com/groups, and then takes precedence.
+//
+// Claims come only from the ID token, never from the provider's UserInfo endpoint. To call that endpoint, a node would
+// need the person's access token, which other services may accept too. A node also couldn't verify a new ID token while
+// the provider is down.
 func claimAt(claims map[string]any, path string) any {
 	if value := claims[path]; value != nil {
 		return value

@@ -12,9 +12,6 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
-// Nodes verify ID tokens and keep no login state, so a sign-in needs no quorum. The provider's keys form their own
-// set and people have their own subjects, so the provider can't obtain a pod's permissions.
-
 const (
 	// maxIDTokenSeconds limits an ID token's lifetime. It is 25 hours, because some providers issue tokens for a
 	// day.
@@ -26,6 +23,11 @@ const (
 
 // identifyPerson verifies and caches an OpenID Connect ID token, with which people sign in. The costly steps,
 // fetching an unknown key and checking the signature, come last.
+//
+// A node verifies the token by itself. Keeping sessions in the store would make every sign-in need a quorum.
+//
+// The provider's signing keys are kept apart from the keys that verify ServiceAccount tokens, and people's subjects
+// have their own prefix. Otherwise the provider could sign a token that gets a pod's permissions.
 func (a *Authenticator) identifyPerson(p *provider, token *signedToken, now time.Time) (access.Caller, *Error) {
 	caller, authErr := checkIDToken(token, &p.config, now)
 	if authErr != nil {

@@ -24,10 +24,11 @@ const (
 	maxLocationsFileBytes = 64 << 10
 )
 
-// locationTable holds the IP addresses that members announced for their host names, so
-// that a node reaches a moved member while DNS still caches the old address. They are
-// hints: the caller verifies who answers. locationTable is safe for concurrent use. DNS can return a replaced pod's
-// old address for 30 seconds, long enough for the next eviction to break the quorum.
+// locationTable holds the IP addresses that members announced for their host names, so that a node reaches a moved
+// member while DNS still caches the old address. Waiting for DNS could take 30 seconds, long enough for the next
+// eviction to break the quorum. The addresses are only hints: the caller verifies who answers.
+//
+// locationTable is safe for concurrent use.
 type locationTable struct {
 	mu  sync.Mutex
 	own wire.Location

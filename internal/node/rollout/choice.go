@@ -65,6 +65,9 @@ func Choose(c *config.Channel, report *readertable.Report) Choice {
 	choice.Revert = c.Attempt.Reverts
 	// Attempt.Failed is the reader group (all readers of one document) that stopped this release before.
 	// overflowGroupID stands for many groups at once, so any reader may belong to it.
+	//
+	// A retry requires a trial pod only from the exports of that group. Requiring one from every export could block the
+	// retry forever, because another export's workload may never have the capacity for an extra pod.
 	if failed := &c.Attempt.Failed; failed.InTrial && !choice.Rescue {
 		choice.NeedsTrial = failed.ID == overflowGroupID || failed.ID == groupID(&report.Request)
 	}

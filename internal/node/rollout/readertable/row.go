@@ -38,9 +38,12 @@ type Request struct {
 	Layers, Keys               string
 	Format, Profile, Separator string
 	KeepCase                   bool
-	// ShortForm is set if each release chooses the layers. Reports and the table never set it, so that the short
-	// and the long form are one request. Only a rollout that changes the layers must tell them apart. Otherwise a
-	// reader of the long form could vouch for a change that it never gets.
+	// ShortForm is set if the reader names only its channel, and so gets the layers that each release records. A
+	// request in the long form names its layers itself.
+	//
+	// Reports and the table leave ShortForm unset, so that readers of both forms count as one group. It is set only
+	// during a rollout that changes the layers. If the forms shared a group then, a reader of the long form could
+	// accept the candidate for the whole group without ever getting the new layers.
 	ShortForm bool `json:"-"`
 }
 

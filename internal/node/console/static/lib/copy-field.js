@@ -12,8 +12,8 @@ import { fromEditor, toEditor } from './value.js';
 // that comments and formatting survive. A File is a text with the position (span) of each field.
 //
 // The node's three-way merge for reverts can't promote a field: it needs three versions of one text, and two
-// environments' files have no common version. The editor also needs the positions of fields in text that doesn't
-// parse yet. The console merges no layers and no reverts itself, so that it agrees with the command line.
+// environments' files have no common version. The editor also needs the positions of fields in text that doesn't parse
+// yet.
 
 /**
  * Matches a document separator. In a file with several documents, the user must decide where a field belongs.

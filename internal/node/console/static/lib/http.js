@@ -67,6 +67,8 @@ export async function stream(path, { query = {}, reveal, ...options }) {
     if (value !== undefined && value !== '') url.searchParams.set(name, String(value));
   }
   await renewIfDue();
+  // Prefer: hide-sensitive asks the node to leave out sensitive values. A listing or a diff mixes them with other
+  // values, so if only the page hid them, they would reach the browser although the user never asked to see them.
   const headers = {
     ...(token && { Authorization: `Bearer ${token}` }), ...(!reveal && { Prefer: 'hide-sensitive' }), ...options.headers
   };

@@ -1,9 +1,6 @@
 // Tracks the sensitive prefixes that the node's responses have named. The set only grows until the tab reloads.
 import { emit } from './events.js';
 
-// The node leaves out sensitive values on request. A listing or diff mixes them with others, so the page alone
-// couldn't avoid fetching them.
-
 /** Each item is NAMESPACE/PREFIX, or empty for all keys. @type {Set<string>} */
 const prefixes = new Set();
 

@@ -67,7 +67,7 @@ $(SITE_TOOLS)/installed: tools/site/requirements.txt tools/site/package-lock.jso
 site: $(SITE_TOOLS)/installed ## build the manual as a site with search into bin/site/html (Python 3.11 or later, npm)
 	rm -rf bin/site
 	mkdir -p bin/site/pages/scripts
-	cp tools/site/site.css bin/site/pages
+	cp tools/site/site.css internal/node/console/static/mark.svg bin/site/pages
 	cp $(SITE_TOOLS)/node_modules/@mermaid-js/tiny/dist/mermaid.tiny.js bin/site/pages/scripts/mermaid.js
 	cp $(SITE_TOOLS)/node_modules/iframe-worker/shim/index.js bin/site/pages/scripts/iframe-worker.js
 	$(SITE_TOOLS)/bin/python tools/site/stage.py bin/site

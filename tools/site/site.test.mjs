@@ -14,7 +14,7 @@ after(() => browser.close());
  * @param {string} path
  */
 async function openPage(t, path) {
-  const page = await browser.newPage({ offline: true });
+  const page = await browser.newPage({ offline: true, permissions: ['clipboard-read', 'clipboard-write'] });
   page.setDefaultTimeout(180_000); // Mermaid and the search index load slowly on a busy machine.
   /** @type {string[]} */
   const failures = [];
@@ -35,6 +35,23 @@ test('a search for a condition leads to its remedy', async (t) => {
   await page.locator('a[href*="h=QuorumAtRisk"]').first().click();
   await page.waitForURL(/troubleshooting\.html.*#quorumatrisk$/);
   assert.match(await page.locator('#quorumatrisk ~ div table').first().innerText(), /VotersShareNode.*Require spreading/);
+});
+
+test('the Copy button takes the commands without their prompts and output', async (t) => {
+  const page = await openPage(t, 'docs/use/http.html');
+  const block = page.locator('pre:has(.gp):has(.go)').first();
+  const output = await block.locator('.go').last().innerText();
+  await block.locator('button').click();
+  await page.waitForFunction(() => navigator.clipboard.readText());
+  const copied = await page.evaluate(() => navigator.clipboard.readText());
+  assert.match(copied, /^\w/);
+  assert.ok(!copied.split('\n').includes(output), `the clipboard has the output ${output}:\n${copied}`);
+});
+
+test('the header shows the version and the icon', async (t) => {
+  const page = await openPage(t, 'docs/use/http.html');
+  assert.match(await page.title(), /Conclave \d+\.\d+\.\d+$/);
+  assert.equal(await page.locator('header img[src$="mark.svg"]').count(), 1);
 });
 
 test('every diagram is drawn', async (t) => {

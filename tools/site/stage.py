@@ -13,6 +13,7 @@ from pathlib import Path
 ROOT = Path(__file__).resolve().parents[2]
 README = ROOT / "README.md"
 INDEX = ROOT / "docs/README.md"
+CHART = ROOT / "charts/conclave/Chart.yaml"
 REPOSITORY_URL = "https://github.com/conclave-dev/conclave/tree/main/"
 IMAGE_SUFFIXES = (".png", ".svg")
 LIST_ITEM = re.compile(r"(-|\d+\.) ")
@@ -122,13 +123,22 @@ def navigation() -> list[dict[str, list[str]]]:
     return tabs
 
 
+def version() -> str:
+    """Returns the version of the chart, which is the release's."""
+    line = re.search(r"(?m)^version: (\S+)$", CHART.read_text("utf-8"))
+    if not line:
+        sys.exit(f"{CHART.relative_to(ROOT)} has no line that starts with 'version: '; add it")
+    return line[1]
+
+
 def main() -> None:
     if len(sys.argv) != 2:
         sys.exit(__doc__)
     directory = Path(sys.argv[1])
     copy_pages(directory / "pages")
     settings = Path(__file__).with_name("zensical.yml").read_text("utf-8")
-    (directory / "zensical.yml").write_text(f"{settings}\nnav: {json.dumps(navigation())}\n", "utf-8")
+    settings += f"\nsite_name: Conclave {version()}\n"
+    (directory / "zensical.yml").write_text(f"{settings}nav: {json.dumps(navigation())}\n", "utf-8")
 
 
 if __name__ == "__main__":

@@ -1,11 +1,12 @@
-# stage.py copies this file next to the pages, and appends the navigation.
+# stage.py copies this file next to the pages, and appends the site's name with its version, and the navigation.
 # There is no repo_url, because the theme would then call GitHub's API from each page.
-site_name: Conclave
 site_description: A replicated configuration store for Kubernetes
 docs_dir: pages
 site_dir: html
 
 theme:
+  logo: mark.svg
+  favicon: mark.svg
   font: false # The default fonts come from Google.
   features: [content.code.copy, navigation.footer, navigation.tabs, navigation.tabs.sticky, search.highlight]
   palette:

@@ -2,6 +2,7 @@ package kube
 
 import (
 	"path/filepath"
+	"strings"
 	"testing"
 
 	releases "github.com/conclave-dev/conclave/test/compat/release"
@@ -16,7 +17,34 @@ func (s *suite) goBackTo080(t *testing.T) {
 	u.deployProtected("v2", "better") // The old conclave wait meets the reason Baking.
 	u.expectDeployStaysFinished("the rollback", u.goBack)
 	u.deployProtected("v2", "good")
-	// Their finalizers need the operator, which the cleanup removes first.
+	u.deleteProtected()
+}
+
+// goBackTo090 upgrades while a protected Deployment bakes, and goes back. It uses the command line of 0.9.0 throughout.
+func (s *suite) goBackTo090(t *testing.T) {
+	s.loadWeb(t)
+	u := s.installRelease(t, releases.V090)
+	u.deployProtected("v1", "good")
+	u.applyProtected("v2", "better", "150s")
+	u.awaitProtectedMode("better")
+	u.awaitField("configset/web", ".status.conditions", "Baking")
+	before := u.protectedContainers()
+	u.upgradeChart()
+	conditions := u.ctl("get", "configset/web", "--output=jsonpath={.status.conditions}")
+	if !strings.Contains(conditions, "Baking") {
+		t.Fatalf("after the upgrade, the ConfigSet has the conditions %s, want an open bake", conditions)
+	}
+	u.releasedCLI("", "wait", "configset/web", "-n", u.namespace)
+	if after := u.protectedContainers(); after != before {
+		t.Errorf("the upgrade changed the protected containers from %q to %q", before, after)
+	}
+	u.expectDeployStaysFinished("the rollback", u.goBack)
+	u.deployProtected("v2", "good")
+	u.deleteProtected()
+}
+
+// deleteProtected deletes the protected resources. Their finalizers need the operator, which the cleanup removes first.
+func (u *installation) deleteProtected() {
 	u.ctl("delete", "deployment/web")
 	u.ctl("delete", "configexports", "--all")
 	u.ctl("delete", "configset/web", "configchannel/web")
@@ -33,24 +61,37 @@ func (u *installation) releasedCLI(stdin string, args ...string) string {
 // deployProtected deploys an image of the web program with a mode, and waits until its pod answers with that mode.
 func (u *installation) deployProtected(tag, mode string) {
 	u.t.Helper()
+	u.applyProtected(tag, mode, "10s")
+	u.releasedCLI("", "wait", "configset/web", "-n", u.namespace)
+	u.awaitProtectedMode(mode)
+}
+
+func (u *installation) applyProtected(tag, mode, bake string) {
+	u.t.Helper()
 	config := "apiVersion: v1\nkind: ConfigMap\nmetadata: {name: web}\ndata: {MODE: " + mode + "}"
 	workload := u.edit(webWorkload("Deployment", "web", 1, ""), "conclave-web:v1", "conclave-web:"+tag)
 	protected := u.releasedCLI(config+"\n---\n"+workload, "protect", "--post-render", "--copy-per-template",
-		"--raftcluster", sampleCluster, "--name", "web", "--bake", "10s")
+		"--raftcluster", sampleCluster, "--name", "web", "--bake", bake)
 	_, err := u.try(u.t.Context(), protected, "kubectl", "--namespace", u.namespace, "apply", "--filename=-")
 	u.must(err)
-	u.releasedCLI("", "wait", "configset/web", "-n", u.namespace)
+}
+
+func (u *installation) awaitProtectedMode(mode string) {
+	u.t.Helper()
 	web := &webFixture{fixture: u.fixture}
 	web.watchPods()
 	web.awaitModes(mode, 1)
+}
+
+func (u *installation) protectedContainers() string {
+	return u.ctl("get", "pods", "--selector=app=web", "--output=jsonpath={..containerID}")
 }
 
 // expectDeployStaysFinished checks that a step neither restarts the protected pod, nor reopens its verdict.
 func (u *installation) expectDeployStaysFinished(name string, step func()) {
 	u.t.Helper()
 	describe := func() string {
-		pods := u.ctl("get", "pods", "--selector=app=web", "--output=jsonpath={..containerID}")
-		return pods + " " + u.ctl("get", "configset/web",
+		return u.protectedContainers() + " " + u.ctl("get", "configset/web",
 			`--output=jsonpath={.status.conditions[?(@.type=="Reconciling")]['reason', 'lastTransitionTime']}`)
 	}
 	before := describe()

@@ -53,10 +53,16 @@ var upgradeRows = []row{{
 }, {
 	name: "go back to 0.8.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo080,
 	expected: "After an upgrade, `helm rollback` restarts no application. Agents and exports get the next change. No read or write fails.",
+}, {
+	name: "upgrade from 0.9.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).upgradeFrom090,
+	expected: "No application restarts, also at level 9. A running rollout completes with old and new agents and an export. No read or write fails.",
+}, {
+	name: "go back to 0.9.0", tier: tier.Release, needs: aWriter | nodeControl, run: (*suite).goBackTo090,
+	expected: "An open bake ends after the upgrade. At level 8, `helm rollback` restarts no application. No read or write fails.",
 }}
 
 // highestLevel is the highest feature level of the work tree's node.
-const highestLevel = 8
+const highestLevel = 9
 
 // runnerPod runs a program under the agent of a release. The program prints a line at each start.
 const runnerPod = `
@@ -123,6 +129,10 @@ func (s *suite) upgradeFrom070(t *testing.T) {
 
 func (s *suite) upgradeFrom080(t *testing.T) {
 	s.upgradeDuringRollout(t, releases.V080)
+}
+
+func (s *suite) upgradeFrom090(t *testing.T) {
+	s.upgradeDuringRollout(t, releases.V090)
 }
 
 func (s *suite) goBackTo050(t *testing.T) {

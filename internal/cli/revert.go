@@ -207,8 +207,9 @@ func canMergeConflicts(p *client.RevertPreview) bool {
 
 // writeMerged writes a preview's keys in one transaction, unless one of them has changed again.
 //
-// A node has merged the files for the preview, and the command writes the results as ordinary values. If the store's
-// revert command did the merge, every member would have to parse the files while it applies the log.
+// A node has merged the files for the preview, and writeMerged writes the results as ordinary values. The merge isn't
+// part of the replicated revert, because every member would then parse the files while it applies the Raft log. Members
+// with different versions of the parser could store different values.
 func writeMerged(
 	ctx context.Context, env *command.Env, c *client.Client, p *client.RevertPreview,
 ) (*client.RevertResult, error) {

@@ -58,9 +58,9 @@ func (r *Raft) ackTicks(p *progress) int {
 // outpacesLeader reports whether a follower has synced an entry for which the leader's disk is still waiting, in
 // a time far below the election timeout.
 //
-// A pending Write of only the commit index never satisfies this. The followers have had nothing to acknowledge since it
-// began, so their measurements may be older than a slowdown that affects all disks. Once the leader appends another
-// entry, a follower with a fast disk acknowledges it within a round trip, and so outpaces the leader.
+// A leader with a stalled disk transfers its leadership to such a follower. A quick last measurement alone isn't
+// enough. If the leader's disk stalls while it saves only the commit index, the followers have nothing to acknowledge.
+// Their measurements may then be older than a slowdown of all disks, and the transfer would pick an equally slow member.
 func (r *Raft) outpacesLeader(p *progress) bool {
 	isAhead := p.match > r.log.durable
 	isQuick := quickAcksPerTimeout*r.ackTicks(p) <= r.config.ElectionTicksMin

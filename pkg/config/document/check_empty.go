@@ -72,7 +72,8 @@ func hasLine(text []byte, commentMarks string, matches func(line []byte) bool) b
 //
 // A node implements hadFields by searching the key's history, so the warning ends when that history is pruned. The ETag
 // doesn't cover warnings, so readers see no change then, and don't reload. A flag on the entry would outlast the
-// history, but the state machine would have to parse every written value to set it.
+// history. But every member would have to set it while it applies the Raft log, so HasFields could never change: an old
+// log would then replay to another state.
 func EmptiedWarnings(layers []Layer, hadFields func(Part) bool) []string {
 	var warns warnings
 	cause := ""

@@ -9,9 +9,11 @@ import (
 )
 
 // MergePatch applies a JSON merge patch (RFC 7396) to a JSON value and returns the new value. Numbers keep all their
-// digits. The result is compact and its members are sorted, so equal documents have equal bytes. Later versions must
-// produce the same bytes. A node turns a patch into a put of the result, so other bytes would make a retry after an
-// upgrade miss its idempotency record.
+// digits. The result is compact and its members are sorted, so equal documents have equal bytes.
+//
+// Later versions must produce the same bytes. A node turns a patch into a put of the result, and the store recognizes a
+// retry by its idempotency key and the put's content. With other bytes, the store would refuse a retry after an upgrade
+// as a different write that reuses the key.
 //
 // It returns an InvalidError if the value or the patch isn't JSON or exceeds the limits of
 // documents, and ErrTooLarge if the result exceeds MaxValueBytes.

@@ -41,9 +41,9 @@ type Request struct {
 	// ShortForm is set if the reader names only its channel, and so gets the layers that each release records. A
 	// request in the long form names its layers itself.
 	//
-	// Reports and the table leave ShortForm unset, so that readers of both forms count as one group. It is set only
-	// during a rollout that changes the layers. If the forms shared a group then, a reader of the long form could
-	// accept the candidate for the whole group without ever getting the new layers.
+	// A rollout judges readers with equal requests together, so one reader's verdict is evidence for the others.
+	// ShortForm is therefore set only during a rollout that changes the layers. If the two forms counted as equal then,
+	// a reader of the long form could accept the candidate for all, without ever getting the new layers.
 	ShortForm bool `json:"-"`
 }
 

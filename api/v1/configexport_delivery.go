@@ -88,7 +88,7 @@ type ExportBake struct {
 	// +optional
 	UntilReady bool `json:"untilReady,omitempty"`
 
-	// startTime is no longer written. Version 0.9.0 measured the bake from here.
+	// startTime is when all new pods were first ready together. A crash loop before that time is over.
 	// +optional
 	StartTime *metav1.Time `json:"startTime,omitempty"`
 

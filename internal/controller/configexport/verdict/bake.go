@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 )
@@ -23,7 +25,7 @@ type bakeCheck struct {
 // another resource, such as the database whose restart crashes them.
 func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bakeCheck) {
 	last := *record.Bake
-	record.Bake = &v1.ExportBake{Digest: last.Digest, UntilReady: last.UntilReady}
+	record.Bake = &v1.ExportBake{Digest: last.Digest, UntilReady: last.UntilReady, StartTime: last.StartTime}
 	switch {
 	case e.IsUnused && e.IsDeployed && !e.WasOnStandby:
 		record.Bake.Failure = "The workload has left the copy before its bake ended, as after kubectl rollout undo."
@@ -43,7 +45,15 @@ func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bak
 	}
 	unjudged := func(w Workload) bool { return !w.canBake() || w.Observed == nil }
 	judged := slices.DeleteFunc(slices.Clone(e.Workloads), unjudged)
-	hasPassed := podsRun && len(judged) > 0
+	isUpdated := podsRun && len(judged) > 0
+	hasUnreadyPod := slices.ContainsFunc(judged, func(w Workload) bool { return !w.Observed.HasAllNewPodsReady() })
+	if record.Bake.StartTime == nil && isUpdated && !hasUnreadyPod {
+		record.Bake.StartTime = new(metav1.NewTime(e.Now))
+	}
+	if record.Bake.StartTime != nil {
+		in.FirstReady = record.Bake.StartTime.Time
+	}
+	hasPassed := isUpdated
 	isGivenUp := false
 	for _, w := range judged {
 		result := trial.BakeUntried(w.Observed, in)

@@ -56,6 +56,7 @@ func trimNode(node *corev1.Node) corev1.Node {
 	trimmed.Labels = node.Labels
 	trimmed.Spec.Taints = node.Spec.Taints
 	trimmed.Spec.Unschedulable = node.Spec.Unschedulable
+	trimmed.Status.Allocatable = node.Status.Allocatable
 	for _, condition := range node.Status.Conditions {
 		if condition.Type == corev1.NodeReady {
 			trimmed.Status.Conditions = []corev1.NodeCondition{{Type: condition.Type, Status: condition.Status}}

@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	corev1 "k8s.io/api/core/v1"
+	"k8s.io/apimachinery/pkg/api/resource"
 	"sigs.k8s.io/yaml"
 
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
@@ -95,6 +96,34 @@ func TestPlacementCountsNodesForNewMembers(t *testing.T) {
 		}
 		if got != test.want {
 			t.Errorf("pod {%s} on %q: %d new members fit, want %d", test.pod, test.nodes, got, test.want)
+		}
+	}
+}
+
+func TestPlacementCountsExcludedNodes(t *testing.T) {
+	for _, test := range []struct {
+		pod, nodes, memory string
+		want               int
+	}{
+		{"", "a:member b:member c:down c", "8Gi", 0},
+		{"spreadAcross: Nodes", "a:member b:member c:down c", "8Gi", 2},
+		{"spreadAcross: Nodes", "a:member b:member c:down c", "2Gi", 2},
+		{"spreadAcross: Nodes", "a:member b:member c:down c", "1536Mi", 0},
+		{"spreadAcross: Zones", "a:member b:member c:down c a a:tainted", "8Gi", 3},
+		{"spreadAcross: Zones", "a:member b:member c:down c a a:tainted", "1536Mi", 1},
+	} {
+		cluster := fixture.Cluster(3)
+		noError(t, yaml.UnmarshalStrict([]byte("{"+test.pod+"}"), &cluster.Spec.Pod))
+		template := resources.StatefulSet(resources.Input{Cluster: cluster}).Spec.Template
+		template.Spec.Containers[0].Resources.Requests = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
+		nodes, members := parseNodes(test.nodes)
+		for i := range nodes {
+			nodes[i].Status.Allocatable = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(test.memory)}
+			nodes[i] = trimNode(&nodes[i])
+		}
+		p := newPlacement(&corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}, members, nodes)
+		if got := p.countExcludedNodes(); got != test.want {
+			t.Errorf("pod {%s} on %q with %s each: %d nodes are excluded, want %d", test.pod, test.nodes, test.memory, got, test.want)
 		}
 	}
 }

@@ -65,6 +65,9 @@ func TrackFailures(o *Observed, previous Failures) Failures {
 	for ordinal := range int32(v1.MaxReplicas) {
 		name := resources.PodName(o.Cluster.Name, ordinal)
 		current := failure{cause: p.causeOf(name), since: o.Now}
+		if current.cause == causeUnreachable && previous[name].cause == causeLogIncomplete && p.hasMissedPoll(name) {
+			current.cause = causeLogIncomplete
+		}
 		switch current.cause {
 		case causeNone, causeClaimGone, causeUnreachable:
 			continue // See hasLastingFailure.
@@ -138,6 +141,12 @@ func (p membershipPlanner) awaitsRepair(pod *corev1.Pod) bool {
 	status := p.reportOf(pod.Name)
 	hasLeader := p.view.leader != nil || p.o.LeaderSeenLately
 	return status != nil && status.Faulty && !PodReady(pod) && hasLeader
+}
+
+// hasMissedPoll reports whether only a member's report is missing to say that it still awaits its repair. A member
+// with a failing disk often answers late, and would never be replaced if each miss restarted its clock.
+func (p membershipPlanner) hasMissedPoll(name string) bool {
+	return p.reportOf(name) == nil && !PodReady(p.o.Pods[name]) && p.view.leader != nil
 }
 
 // failsToMount reports whether a pod's last warning event names its volume, as after a failed attachment or mount.

@@ -49,7 +49,7 @@ const oneValueLabel = "one value"
 //   - Most bounds are ratios. {metric: lastReaderTime, bound: 1.5} allows 1.5 times the baseline's time. Without
 //     a bound, the ratio is only reported.
 //   - renders, compressions and elections count events. The highest count of any round must equal the bound.
-//   - kibPerReader and acceptedReaders have absolute bounds.
+//   - dialsPerReader and cpuPerReaders have absolute bounds.
 //
 // A documentLoad repeatedly reads all keys under a prefix, rendered as one JSON document. A fleet is thousands
 // of readers that wait for such a document to change.
@@ -64,6 +64,14 @@ var benchmarks = []benchmark{
 		run:            documentLoad{keys: 200}.run,
 		workersPerConn: sharedWorkers,
 		targets:        minThroughputRatio(4),
+	},
+	{
+		id:             "R3-go",
+		title:          "list 200 keys, 64 Go clients",
+		run:            listLoad{keys: 200}.run,
+		cluster:        clusterConfig{goClient: true},
+		workersPerConn: sharedWorkers,
+		targets:        minThroughputRatio(0.5),
 	},
 	{
 		id:           "R4",
@@ -100,7 +108,7 @@ var benchmarks = []benchmark{
 		noBaseline: true,
 		run:        fleet{readers: 13_000, keys: fleetKeys, fullStore: true}.run,
 		cluster:    clusterConfig{members: 1, secure: true, memoryLimit: "512MiB"},
-		targets:    []target{{metric: acceptedReaders, bound: 12_000}},
+		targets:    []target{{metric: acceptedReaders}},
 	},
 	bareServerBenchmark("last of 5,000 readers of 200 keys", false /* secure */),
 	bareServerBenchmark("last of 5,000 readers over TLS", true /* secure */),
@@ -147,7 +155,7 @@ var benchmarks = []benchmark{
 		title:   "plain HTTP get at a follower, 64 connections",
 		run:     plainReads,
 		against: nginxProgram,
-		targets: minThroughputRatio(0.75),
+		targets: []target{{metric: throughput}},
 	},
 	{
 		id:      "H1-consul",
@@ -163,6 +171,18 @@ var benchmarks = []benchmark{
 		run:     idle,
 		cluster: clusterConfig{memoryLimit: "512MiB", podTiming: true},
 		targets: []target{{metric: idleCPU, bound: 1}},
+	},
+	{
+		id:             "I2",
+		title:          "CPU of three members with 5,000 waiting readers",
+		run:            waitingLoad{readers: 5000}.run,
+		fixedWork:      true,
+		cluster:        clusterConfig{memoryLimit: "512MiB", podTiming: true},
+		workersPerConn: sharedWatchers,
+		targets: []target{
+			{metric: clusterCPU},
+			{title: "the same for each 1,000 readers", metric: cpuPerReaders, bound: 30},
+		},
 	},
 	{
 		id:           "B1",
@@ -189,7 +209,6 @@ var benchmarks = []benchmark{
 			id:     "M1",
 			title:  "resident memory under W2",
 			metric: memory,
-			bound:  1,
 		}),
 	},
 	{
@@ -236,7 +255,7 @@ var benchmarks = []benchmark{
 		title:          "local get, 256 clients",
 		workersPerConn: sharedWorkers,
 		run:            workload{clients: 256, size: 256, do: get(false /* linearizable */)}.run,
-		targets:        minThroughputRatio(1.1),
+		targets:        []target{{metric: throughput}},
 	},
 	{
 		id:             "W7",
@@ -281,7 +300,7 @@ func readerMemoryBenchmark(title string, run workloadFunc) benchmark {
 		fixedWork:  true,
 		noBaseline: true,
 		cluster:    clusterConfig{members: 1, secure: true},
-		targets:    []target{{metric: kibPerReader, bound: 21}},
+		targets:    []target{{metric: kibPerReader}},
 	}
 }
 

@@ -64,6 +64,11 @@ type documentLoad struct {
 
 // run stores the keys, and measures how fast clients, spread over all members, read them.
 func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurement, err error) {
+	ours, isConclave := d.(*conclaveCluster)
+	if !isConclave {
+		// etcd renders no documents. Its counterpart is a range read.
+		return listLoad{keys: l.keys}.run(ctx, d, p)
+	}
 	clients, err := connectAll(d, documentClients, allMembers)
 	if err != nil {
 		return m, err
@@ -74,12 +79,6 @@ func (l documentLoad) run(ctx context.Context, d deployment, p plan) (m measurem
 		return m, err
 	}
 	readers := load{clients: clients, warmUp: p.warmUp, duration: p.duration, onWarm: p.onWarm}
-	ours, isConclave := d.(*conclaveCluster)
-	if !isConclave {
-		// etcd renders no documents. Its counterpart is a range read.
-		readers.do = func(ctx context.Context, c client, _ *rand.Rand) error { return c.(*etcdClient).readRange(ctx, pairs) }
-		return readers.run(ctx, d)
-	}
 	for _, c := range clients {
 		c.(*httpClient).gzip = l.gzip
 	}

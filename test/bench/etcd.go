@@ -215,7 +215,7 @@ func (c *etcdClient) putAll(ctx context.Context, pairs []pair) error {
 	return err
 }
 
-// readRange reads the sample's prefix and verifies it.
+// readRange implements rangeReader.
 func (c *etcdClient) readRange(ctx context.Context, want []pair) error {
 	response, err := c.conn.client.Get(ctx, samplePrefix, clientv3.WithPrefix())
 	if err != nil {

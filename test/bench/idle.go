@@ -14,6 +14,11 @@ func idle(ctx context.Context, d deployment, p plan) (measurement, error) {
 	if err := fill(ctx, d, 0, fleetKeys, valueOfSize(256)); err != nil {
 		return measurement{}, err
 	}
+	return measureIdleCPU(d, p)
+}
+
+// measureIdleCPU waits for the warm-up, and then measures the servers' CPU time for idleTime.
+func measureIdleCPU(d deployment, p plan) (measurement, error) {
 	time.Sleep(p.warmUp)
 	if p.onWarm != nil {
 		p.onWarm()
@@ -27,7 +32,8 @@ func idle(ctx context.Context, d deployment, p plan) (measurement, error) {
 	return measurement{Took: idleTime, CPU: after - before}, err
 }
 
+// millicores returns the CPU use of all members together.
+func (m measurement) millicores() float64 { return 1000 * m.CPU.Seconds() / m.Took.Seconds() }
+
 // millicoresPerMember returns the mean CPU use of one member.
-func (m measurement) millicoresPerMember() float64 {
-	return 1000 * m.CPU.Seconds() / m.Took.Seconds() / clusterSize
-}
+func (m measurement) millicoresPerMember() float64 { return m.millicores() / clusterSize }

@@ -55,7 +55,7 @@ func command() *cobra.Command {
 	flags.BoolVar(&s.quick, "quick", false, "run one round of one second")
 	flags.StringSliceVar(&s.only, "only", nil, "workloads to run, such as R1,W2; failover and large run only if named")
 	flags.IntVar(&s.keys, "keys", 1_000_000, "keys of the workload large")
-	flags.IntVar(&s.readers, "readers", 0, "at most this many readers in R4 and F1 to F4, to try them out")
+	flags.IntVar(&s.readers, "readers", 0, "at most this many readers in R4, I2 and F1 to F4, to try them out")
 	flags.StringVar(&s.consul, "consul", "consul", "the consul program; F3-consul is skipped without it")
 	flags.StringVar(&s.nginx, "nginx", "nginx", "the nginx program; H1-nginx is skipped without it")
 	flags.StringVar(&s.cli, "conclave", "bin/conclave", "the conclave program, for B1")

@@ -58,7 +58,7 @@ func (r report) String() string {
 	var b strings.Builder
 	b.WriteString(r.heading())
 	if r.plan.readers > 0 {
-		fmt.Fprintf(&b, "R4 and F1 to F4 had at most %d readers, whatever their rows say.\n", r.plan.readers)
+		fmt.Fprintf(&b, "R4, I2 and F1 to F4 had at most %d readers, whatever their rows say.\n", r.plan.readers)
 	}
 	writeTargets(&b, r.rows)
 	writeFailovers(&b, r.kills)

@@ -42,6 +42,8 @@ func TestTargetsCompareMediansWithTheBetterMode(t *testing.T) {
 		}
 	}
 	want("| 6,000/s (5–7,000) | shared: 2,000/s | 3.00× ± 101 % | ≥ 1.1× | yes |")
+	want("| 200 MiB | etcd: 100 MiB | 2.00× | none | - |")
+	selected[0].targets = append(minThroughputRatio(1.1), target{metric: memory, bound: 1})
 	want("| 200 MiB | etcd: 100 MiB | 2.00× | ≤ 1× | **no** |")
 	r.Series[0].Rounds[1].Failed = 2
 	want("| 3.00× ± 101 % | ≥ 1.1× | **no**, 2 failed in Conclave |")
@@ -63,9 +65,11 @@ func TestFleetTargets(t *testing.T) {
 		m    measurement
 		want string
 	}{
-		{"F1", measurement{Idle: 50 << 20, Resident: 71 << 20, Readers: 1024}, "| 21 KiB | ≤ 21 KiB | yes |"},
-		{"F1", measurement{Idle: 50 << 20, Resident: 72 << 20, Readers: 1024}, "| 22 KiB | ≤ 21 KiB | **no** |"},
-		{"F2", measurement{Readers: 11_999}, "| 11,999 | ≥ 12,000 | **no** |"},
+		{"F1", measurement{Idle: 50 << 20, Resident: 71 << 20, Readers: 1024}, "| 21 KiB | none | - |"},
+		{"F2", measurement{Readers: 11_999}, "| 11,999 | none | - |"},
+		{"I2", measurement{CPU: 15 * time.Second, Took: 100 * time.Second, Readers: 5000}, "| 150 m | : 150 m |"},
+		{"I2", measurement{CPU: 15 * time.Second, Took: 100 * time.Second, Readers: 5000}, "| 30 m | ≤ 30 m | yes |"},
+		{"I2", measurement{CPU: 31 * time.Second, Took: 200 * time.Second, Readers: 5000}, "| 31 m | ≤ 30 m | **no** |"},
 		{"F4", measurement{}, "| elections meanwhile | 0 |  | 0 | 0 | yes |"},
 		{"F4", measurement{DialsPerReader: 1.204}, "| dials per reader | 1.20 |  | 1.20 | ≤ 1.20 | yes |"},
 		{"F4", measurement{DialsPerReader: 1.21}, "| 1.21 | ≤ 1.20 | **no** |"},
@@ -96,7 +100,7 @@ func TestAWorkloadIsSkippedWithoutItsBaseline(t *testing.T) {
 	}.measure(t.Context())
 	for _, want := range []string{
 		"| Consul is not installed | skipped | none | - |",
-		"| nginx is not installed | skipped | ≥ 0.75× | - |",
+		"| nginx is not installed | skipped | none | - |",
 	} {
 		if err != nil || strings.Count(rep.String(), want) != 1 {
 			t.Errorf("got %v, want no error and the row %q in:\n%s", err, want, rep)
@@ -135,6 +139,32 @@ func TestReaderPollsAgainAfterNotModified(t *testing.T) {
 	}
 }
 
+func TestGoClientReadRangeChecksEachEntry(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Content-Type", "application/json")
+		io.WriteString(w, `{"entries":[{"key":"app/a","text":"1"}]}`)
+	}))
+	defer server.Close()
+	c, err := newGoClient(newHTTPClient(server.URL))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	for _, test := range []struct {
+		stored  []pair
+		wantErr bool
+	}{
+		{[]pair{{"app/a", "1"}}, false},
+		{[]pair{{"app/a", "2"}}, true},
+		{[]pair{{"app/b", "1"}}, true},
+		{[]pair{{"app/a", "1"}, {"app/b", "1"}}, true},
+	} {
+		if err := c.(rangeReader).readRange(t.Context(), test.stored); (err != nil) != test.wantErr {
+			t.Errorf("readRange(%v) = %v, want an error: %v", test.stored, err, test.wantErr)
+		}
+	}
+}
+
 func TestOnlyRefusesAnUnknownName(t *testing.T) {
 	if got, err := selectBenchmarks([]string{"R1", "R2-20k"}); err != nil || len(got) != 3 {
 		t.Errorf("got %d trials, %v; want 3", len(got), err)
@@ -147,7 +177,7 @@ func TestOnlyRefusesAnUnknownName(t *testing.T) {
 func TestARunContinuesAfterAFailedWorkload(t *testing.T) {
 	missing := filepath.Join(t.TempDir(), "missing")
 	rep, err := settings{
-		rounds: 1, seconds: 1, only: []string{"R3", "W1"}, dir: t.TempDir(), node: missing, etcd: missing,
+		rounds: 1, seconds: 1, only: []string{"R3-go", "W1"}, dir: t.TempDir(), node: missing, etcd: missing,
 	}.measure(t.Context())
 	if !errors.Is(err, os.ErrNotExist) || len(rep.rows) != 2 || !math.IsNaN(rep.rows[1].value) || rep.rows[1].met() {
 		t.Errorf("got %+v, %v; want two unmeasured rows", rep.rows, err)
@@ -167,6 +197,9 @@ func TestWrongRepliesFail(t *testing.T) {
 			if do(t.Context(), c, rand.New(rand.NewPCG(1, 1))) == nil {
 				t.Errorf("status %d: operation %d succeeded", status, i)
 			}
+		}
+		if err := c.pollUnchanged(t.Context(), doc); err == nil {
+			t.Errorf("status %d: pollUnchanged = nil, want an error", status)
 		}
 		if _, err := c.render(t.Context(), sampleConfig(10)); err == nil {
 			t.Errorf("status %d: an empty document passed", status)

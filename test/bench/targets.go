@@ -19,7 +19,7 @@ type metric struct {
 	higherIsBetter bool
 	// isCount is set for a number of events. Its highest value in any round must equal the bound.
 	isCount bool
-	// absolute is set if the bound applies to Conclave's median itself, as in "at most 21 KiB".
+	// absolute is set if the bound applies to Conclave's median itself, as in "at most 30 millicores".
 	absolute bool
 	// ownBaseline, if set, extracts the baseline from Conclave's own measurement. For example, replySize
 	// compares a reply's size with and without gzip.
@@ -48,6 +48,8 @@ var (
 	elections       = metric{extract: func(m measurement) float64 { return m.Elections }, isCount: true}
 	cpuPerRead      = metric{extract: func(m measurement) float64 { return m.cpuPerThousand() * 1e6 }, unit: " ns"}
 	idleCPU         = metric{extract: measurement.millicoresPerMember, unit: " m"}
+	clusterCPU      = metric{extract: measurement.millicores, unit: " m"}
+	cpuPerReaders   = metric{extract: measurement.millicoresPerThousandReaders, unit: " m", absolute: true}
 	acceptedReaders = metric{
 		extract:        func(m measurement) float64 { return float64(m.Readers) },
 		absolute:       true,

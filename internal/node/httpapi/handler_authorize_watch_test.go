@@ -4,9 +4,12 @@ import (
 	"bufio"
 	"fmt"
 	"net/http"
+	"runtime"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
+	"weak"
 
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
@@ -51,6 +54,66 @@ func TestWatchesAndWaitsEndOnPermissionLoss(t *testing.T) {
 			})
 		}
 	}
+}
+
+func TestWatchesAndWaitsEndOnLossOfNamespaceRule(t *testing.T) {
+	for _, collectsGarbage := range []bool{false, true} {
+		bubble.Test(t, func(t *testing.T) {
+			a := newEnforcedAPI(t)
+			a.grant("", access.Read)
+			w := a.watch(t, as(appToken, getOf("/v1/watch/pay?from=1")))
+			waits := startWaits(t, a, appToken)
+			feed := fmt.Sprintf("/v1/activity?namespace=pay&after=%d&wait=10m", a.store.Revision())
+			waits = append(waits, a.watch(t, as(appToken, getOf(feed))))
+			a.setAccess("shop", access.Document{Mode: access.Enforced})
+			w.want()
+			if collectsGarbage {
+				runtime.GC()
+			}
+			a.grant("")
+			w.want("bye forbidden")
+			wantEnded(t, waits, 403)
+		})
+	}
+}
+
+func TestChannelWaitEndsOnLossOfNamespaceRule(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a := newEnforcedAPI(t)
+		a.do(as(adminToken, jsonPut("/v1/settings", `{"featureLevel":8}`))).want(t, 200, "-")
+		a.put("base/k", "1")
+		a.do(as(adminToken, jsonPut(prodChannel, `{"layers":["base/"]}`)))
+		a.do(as(adminToken, rolloutOf("prod", `"start"`)))
+		a.grant("", access.Read)
+		p := a.poll(shortProd+"&wait=10m", "If-None-Match: *", "Authorization: Bearer "+appToken)
+		if !p.waiting() {
+			t.Fatalf("the poll got %+v, want it to wait", <-p.answer)
+		}
+		a.grant("")
+		(<-p.answer).wantProblem(t, 403, "forbidden")
+		if waited := time.Since(p.began); waited != 0 {
+			t.Errorf("the poll ended after %v, want at once", waited)
+		}
+	})
+}
+
+func TestSleepingWaitKeepsNoReplacedPolicy(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		a := newEnforcedAPI(t, access.Read)
+		p := a.poll("/v1/kv/pay/a?wait=10m", `If-None-Match: "1"`, "Authorization: Bearer "+appToken)
+		replaced := weak.Make(a.store.Current().Access())
+		a.setAccess("shop", access.Document{Mode: access.Enforced})
+		synctest.Wait()
+		runtime.GC()
+		if replaced.Value() != nil {
+			t.Error("the replaced policy is still in memory, want it freed")
+		}
+		a.put("a", "2")
+		(<-p.answer).want(t, 200, "2")
+		if waited := time.Since(p.began); waited != 0 {
+			t.Errorf("the poll got the change after %v, want at once", waited)
+		}
+	})
 }
 
 func TestIdleWatchesAndWaitsEndWithTheirToken(t *testing.T) {

@@ -282,7 +282,7 @@ func (s *watchStream) follow(ctx context.Context) error {
 		case <-s.follower.Call.TrustChanged():
 		case <-expiry:
 			expiry = nil
-		case <-s.follower.Changed(): // It also fires when the access rules change.
+		case <-s.follower.Changed(): // It also fires when the namespace's or the store's access rules change.
 		case <-tick.C:
 			tick.Reset(interval/2 + rand.N(interval/2+1))
 			if ended, err := s.bookmark(ctx); ended || err != nil {

@@ -38,8 +38,8 @@ func (m *Machine) applySetChannel(f *logcmd.SetChannel) model.Result {
 	if result.Outcome != model.OutcomeApplied {
 		return result
 	}
-	// Create a revision without keys. commitEmptyRevision would wake all watchers at each step of a rollout, so
-	// do its work here, and wake only the channel's watchers.
+	// Create a revision without keys. commitEmptyRevisionIn would wake all watchers of the namespace at each step of
+	// a rollout, so do its work here, and wake only the channel's watchers.
 	m.revision++
 	m.attachChannelEvent(old, next)
 	m.recordRevision(&mvcc.PackedRevision{})

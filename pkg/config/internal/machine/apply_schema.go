@@ -52,7 +52,7 @@ func (m *Machine) applyAttachSchema(f *logcmd.AttachSchema) model.Result {
 		return result
 	}
 	m.attachEvent(channel.Event{Kinds: []string{"schema"}, Prefix: f.Prefix})
-	m.commitEmptyRevision()
+	m.commitEmptyRevisionIn(f.Namespace)
 	ns = m.mutableNamespace(f.Namespace)
 	// Published views share the old slice.
 	ns.Schemas = slices.Clone(ns.Schemas)
@@ -83,7 +83,7 @@ func (m *Machine) applyDetachSchema(f *logcmd.DetachSchema) model.Result {
 		return result
 	}
 	m.attachEvent(channel.Event{Kinds: []string{"schema"}, Prefix: f.Prefix})
-	m.commitEmptyRevision()
+	m.commitEmptyRevisionIn(f.Namespace)
 	ns := m.mutableNamespace(f.Namespace)
 	ns.Schemas = slices.Delete(slices.Clone(ns.Schemas), at, at+1)
 	ns.SchemaRevision = m.revision

@@ -3,6 +3,7 @@ package machine
 import (
 	"cmp"
 
+	"github.com/conclave-dev/conclave/pkg/config/internal/channel"
 	"github.com/conclave-dev/conclave/pkg/config/internal/model"
 	"github.com/conclave-dev/conclave/pkg/config/internal/mvcc"
 )
@@ -156,10 +157,20 @@ func (m *Machine) authorID() uint64 {
 	return id
 }
 
-// commitEmptyRevision creates a revision that changes no key. The journal records it too, so that no revision
-// number is missing.
+// commitEmptyRevision creates a revision that changes no key, and wakes all watchers. The journal records it too, so
+// that no revision number is missing.
 func (m *Machine) commitEmptyRevision() {
 	m.revision++
-	m.changes.Overflow() // Wake all watchers, because some may be waiting for this revision.
+	m.changes.Overflow()
+	m.recordRevision(&mvcc.PackedRevision{})
+}
+
+// commitEmptyRevisionIn is commitEmptyRevision for a change that can affect only the readers of one namespace. It
+// wakes the watchers of that namespace's keys and channels, and those that wait for any revision. Waking all watchers
+// would make every team's readers pay for each release of another team.
+func (m *Machine) commitEmptyRevisionIn(namespace string) {
+	m.revision++
+	m.changes.AddNamespace(namespace)
+	m.changes.AddNamespace(channel.WatchNamespace(namespace))
 	m.recordRevision(&mvcc.PackedRevision{})
 }

@@ -148,6 +148,9 @@ func (h *Hub) detach(batch *model.ChangeList) []*Topic {
 	if batch.Overflowed {
 		return append(affected, h.detachEverything()...)
 	}
+	if len(batch.Namespaces) > 0 {
+		affected = append(affected, h.detachNamespaces(batch.Namespaces)...)
+	}
 	for _, c := range batch.Keys {
 		if t := h.keys[c]; t != nil {
 			affected = append(affected, t)
@@ -203,6 +206,31 @@ func (h *Hub) dropIfEmpty(namespace string, p *prefixTopics) {
 	if len(p.topics) == 0 {
 		delete(h.prefixes, namespace)
 	}
+}
+
+// detachNamespaces removes and returns the topics of all keys and prefixes in the namespaces.
+func (h *Hub) detachNamespaces(namespaces []string) []*Topic {
+	var affected []*Topic
+	isChanged := make(map[string]bool, len(namespaces))
+	for _, namespace := range namespaces {
+		isChanged[namespace] = true
+		p := h.prefixes[namespace]
+		if p == nil {
+			continue
+		}
+		for _, t := range p.topics {
+			affected = append(affected, t)
+		}
+		delete(h.prefixes, namespace)
+	}
+	// Such changes are rare, so this scans all watched keys. An index by namespace would cost every watch memory.
+	for key, t := range h.keys {
+		if isChanged[key.Namespace] {
+			affected = append(affected, t)
+			delete(h.keys, key)
+		}
+	}
+	return affected
 }
 
 // Subscribe returns a reference to the topic of a scope, creating the topic if needed.

@@ -133,3 +133,28 @@ func FuzzCheck(f *testing.F) {
 		}
 	})
 }
+
+func TestSyntaxOf(t *testing.T) {
+	for mediaType, want := range map[string]Syntax{
+		"":                                Other,
+		"text/plain":                      Other,
+		"text/plain; name=a.json":         Other,
+		"application/x-ndjson":            Other,
+		"application/json":                JSON,
+		"Application/JSON; charset=utf-8": JSON,
+		"application/problem+json":        JSON,
+		"TEXT/X-YAML":                     YAML,
+		"application/openapi+yaml":        YAML,
+	} {
+		if got := SyntaxOf(mediaType); got != want {
+			t.Errorf("SyntaxOf(%q) = %v, want %v", mediaType, got, want)
+		}
+	}
+}
+
+func TestSyntaxOfPlainTypeAllocatesNothing(t *testing.T) {
+	const mediaType = "text/plain; charset=utf-8"
+	if got := testing.AllocsPerRun(100, func() { SyntaxOf(mediaType) }); got != 0 {
+		t.Errorf("SyntaxOf(%q) made %v allocations, want 0", mediaType, got)
+	}
+}

@@ -48,7 +48,8 @@ func TestACallRefusesEverythingBeforeAdmit(t *testing.T) {
 		"Get":    last(call.Get(ctx, "pay", "a", readOpts)),
 		"List":   last(call.List(ctx, "pay", "", config.ListOptions{}, readOpts)),
 		"search": last(call.List(ctx, "pay", "a", config.ListOptions{}, readOpts)),
-		"Render": last(call.Render(ctx, rendercache.Key{Namespace: "pay", Format: document.JSON}, readOpts)),
+		"Render": last(call.Render(ctx,
+			rendercache.Key{Namespace: "pay", Format: document.JSON}, readOpts, rendercache.Never)),
 		"Follow": followErr, "Put": putErr, "TryPut": tryErr,
 	} {
 		if !errors.Is(err, errNotAdmitted) {

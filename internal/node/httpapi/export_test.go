@@ -5,6 +5,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/node/gate"
 	"github.com/conclave-dev/conclave/internal/node/problem"
 	"github.com/conclave-dev/conclave/pkg/access"
 )
@@ -43,6 +44,19 @@ func (h *Handler) LeaveDocuments(n int64) {
 
 // RenderedBytes is the weight of the rendered prefixes that are kept or in use.
 func (h *Handler) RenderedBytes() int64 { return h.Load().RenderedBytes }
+
+// ShrinkRenderCache replaces the render cache by one that holds fewer bytes than the options allow. Call it before
+// the first request.
+func (h *Handler) ShrinkRenderCache(bytes int64) {
+	const compressorsBytes = 3 << 20 // The cache deducts these from its limit.
+	o := h.forGate()
+	o.MaxRenderedBytes = compressorsBytes + bytes
+	g, err := gate.New(o)
+	if err != nil {
+		panic(err)
+	}
+	h.gate = g
+}
 
 // Route is a row of the route table.
 type Route struct {

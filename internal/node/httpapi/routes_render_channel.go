@@ -68,9 +68,9 @@ func (q *renderRead) render(ctx context.Context, call *gate.Call, readOpts confi
 ) {
 	c := q.channel
 	if c == nil {
-		return call.Render(ctx, q.key, readOpts)
+		return call.Render(ctx, q.key, readOpts, q.needsBody)
 	}
-	doc, meta, served, err := call.RenderChannel(ctx, q.key, readOpts, c.name, q.reader)
+	doc, meta, served, err := call.RenderChannel(ctx, q.key, readOpts, c.name, q.reader, q.needsBody)
 	c.mustRepoll = q.mustPollAgain(&c.served.Choice, &served.Choice)
 	c.served = served
 	c.sendsChannelHeader = err == nil && q.reader != nil && q.reader.Facts.Kind != ""

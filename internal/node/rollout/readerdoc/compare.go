@@ -101,7 +101,7 @@ func (d *Renderer) RenderFailure(
 		return strings.TrimPrefix(err.Error(), config.ErrRender.Error()+": ")
 	}
 	doc, err := d.Render(ctx, time.Now().Add(d.timeout),
-		renderKey, view, channel.Rollout.Release.Name)
+		renderKey, view, channel.Rollout.Release.Name, rendercache.Never)
 	if failure, ok := errors.AsType[*config.RenderError](err); ok {
 		isSensitive := func(key string) bool {
 			return len(view.Access().Sensitive(access.Need{Right: access.Read, Namespace: r.Namespace, Name: key})) > 0

@@ -11,8 +11,13 @@ import (
 
 const jsonMediaType = "application/json"
 
-// jsonChunkBytes is how much a jsonWriter buffers before it sends.
-const jsonChunkBytes = 32 << 10
+const (
+	// jsonChunkBytes is how much a jsonWriter buffers before it sends.
+	jsonChunkBytes = 32 << 10
+	// smallJSONBytes is the size beyond which a response gets its whole buffer at once. append would grow the buffer
+	// in small steps, which together allocate several times its size.
+	smallJSONBytes = 4 << 10
+)
 
 // jsonWriter sends a JSON response in chunks, so that a slow client keeps only one chunk in memory, however
 // large the values are. A response that fits one chunk gets a Content-Length. Its methods return no errors,
@@ -62,6 +67,9 @@ func (out *jsonWriter) Write(data []byte) (int, error) {
 	}
 	if len(out.chunk)+len(data) > jsonChunkBytes {
 		out.send()
+	}
+	if len(out.chunk) > smallJSONBytes && cap(out.chunk) < jsonChunkBytes {
+		out.chunk = slices.Grow(out.chunk, jsonChunkBytes-len(out.chunk))
 	}
 	out.chunk = append(out.chunk, data...)
 	return len(data), out.err

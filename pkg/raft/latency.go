@@ -60,7 +60,7 @@ func (r *Raft) ackTicks(p *progress) int {
 //
 // A leader with a stalled disk transfers its leadership to such a follower. A quick last measurement alone isn't
 // enough. If the leader's disk stalls while it saves only the commit index, the followers have nothing to acknowledge.
-// Their measurements may then be older than a slowdown of all disks, and the transfer would pick an equally slow member.
+// Their measurements may then be older than a slowdown of all disks, and the successor may be equally slow.
 func (r *Raft) outpacesLeader(p *progress) bool {
 	isAhead := p.match > r.log.durable
 	isQuick := quickAcksPerTimeout*r.ackTicks(p) <= r.config.ElectionTicksMin

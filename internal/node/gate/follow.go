@@ -104,9 +104,13 @@ func (f *Follower) Next() (revision *config.Revision, whole bool, err error) {
 	return revision, whole, err
 }
 
+// Idle says that the watch is about to wait. Afterwards, call Next or Recheck before anything that needs the rules.
+func (f *Follower) Idle() { f.Call.releasePolicy() }
+
 // Recheck returns an error if the watch must end: the newest rules deny the caller, or they have changed the
 // sensitive prefixes.
 func (f *Follower) Recheck() *AccessLostError {
+	f.Call.restorePolicy()
 	switch err := f.Call.Recheck(); {
 	case err == nil && f.Call.sensitivePrefixes != f.announced:
 		// The client must reconnect to get the new header. The node isn't draining, but that is the only reason

@@ -277,6 +277,7 @@ func (s *watchStream) follow(ctx context.Context) error {
 			expiry = s.follower.Call.Expiry()
 			expiresAt = end
 		}
+		s.follower.Idle()
 		// The first three cases only wake the loop. sendRevisions then checks the caller's access again.
 		select {
 		case <-s.follower.Call.TrustChanged():

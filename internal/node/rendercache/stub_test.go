@@ -3,6 +3,8 @@ package rendercache
 import (
 	"fmt"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
 )
@@ -45,6 +47,24 @@ func TestStubsLeaveRoomForBodies(t *testing.T) {
 		t.Errorf("after DropUnused: used = %d, stubBytes = %d, %d documents; want all 0",
 			cache.used, cache.stubBytes, len(cache.byKey))
 	}
+}
+
+func TestAbandonedStubsGiveWayToBodies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		cache := newSmallCache()
+		for i := range 600 {
+			addDocument(t, cache, fmt.Sprint(i), 20<<10).Release()
+		}
+		cache.evictLocked(cache.stubBytes)
+		time.Sleep(stubLifetime)
+		const live = 9 // They need more than the three quarters that the stubs leave.
+		for i := range live {
+			addDocument(t, cache, fmt.Sprint("live", i), 100<<10).Release()
+		}
+		if got := cache.lru.Len(); got != live {
+			t.Errorf("%d documents have their bodies, want %d", got, live)
+		}
+	})
 }
 
 func TestStubsMakeRoomForLargeDocument(t *testing.T) {

@@ -57,9 +57,9 @@ func TestAbandonedStubsGiveWayToBodies(t *testing.T) {
 		}
 		cache.evictLocked(cache.stubBytes)
 		time.Sleep(stubLifetime)
-		const live = 9 // They need more than the three quarters that the stubs leave.
+		const live = 18 // They need more than the three quarters that the stubs leave.
 		for i := range live {
-			addDocument(t, cache, fmt.Sprint("live", i), 100<<10).Release()
+			addDocument(t, cache, fmt.Sprint("live", i), 45<<10).Release()
 		}
 		if got := cache.lru.Len(); got != live {
 			t.Errorf("%d documents have their bodies, want %d", got, live)

@@ -2,6 +2,7 @@ package compat
 
 import (
 	"fmt"
+	"maps"
 	"path"
 	"slices"
 	"strings"
@@ -51,6 +52,12 @@ var constraints = []string{
 func (f facts) addSchema(name string, schema document, input bool) {
 	if schema == nil {
 		return
+	}
+	// {"type": "boolean", "enum": [true]} allows exactly what {"const": true} allows, so both get the same fact.
+	if schema["type"] == "boolean" && compact(schema["enum"]) == "[true]" {
+		schema = maps.Clone(schema)
+		delete(schema, "type")
+		delete(schema, "enum")
 	}
 	var limits []string
 	if ref, ok := schema["$ref"].(string); ok {

@@ -124,7 +124,7 @@ var controlPlane = Rules{
 	},
 	"internal/controller/configexport/verdict": {
 		May: []string{"cmp", "fmt", "slices", "strings", "time", "./api/v1", "./pkg/client",
-			"./internal/controller/configexport/trial"},
+			"k8s.io/apimachinery/pkg/apis/meta/v1", "./internal/controller/configexport/trial"},
 		NeverUses: []NameBan{{"./pkg/client", "Client|New", decidesOnly}, {"time", "Now|Since|Until", noClock}},
 	},
 	"internal/controller/configexport/podread": {

@@ -141,8 +141,8 @@ func TestTheReadmeRunsOnThisMachine(t *testing.T) {
 
 	script := "curl -fsS -o /dev/null " + console + "\n" + ports.Replace(blocks["curl"])
 	output := runExamples(t, shellIn(dir, "output", script))
-	if !strings.HasSuffix(output, "\nHello") {
-		t.Errorf("the README's commands print %q, want Hello at the end", output)
+	if output != "Hello" {
+		t.Errorf("the README's commands print %q, want Hello", output)
 	}
 }
 

@@ -48,7 +48,7 @@ func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bak
 	isUpdated := podsRun && len(judged) > 0
 	hasUnreadyPod := slices.ContainsFunc(judged, func(w Workload) bool { return !w.Observed.HasAllNewPodsReady() })
 	if record.Bake.StartTime == nil && isUpdated && !hasUnreadyPod {
-		record.Bake.StartTime = new(metav1.NewTime(e.Now))
+		record.Bake.StartTime = new(metav1.NewTime(e.Now).Rfc3339Copy())
 	}
 	if record.Bake.StartTime != nil {
 		in.FirstReady = record.Bake.StartTime.Time

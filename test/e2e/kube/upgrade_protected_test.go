@@ -1,6 +1,7 @@
 package kube
 
 import (
+	"context"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -28,7 +29,11 @@ func (s *suite) goBackTo090(t *testing.T) {
 	u.applyProtected("v2", "better", "150s")
 	u.awaitProtectedMode("better")
 	u.awaitField("configset/web", ".status.conditions", "Baking")
-	before := u.protectedContainers()
+	var before string
+	u.await(t, "the old pod to end", commandTimeout, func(context.Context) (bool, any) {
+		before = u.protectedContainers()
+		return len(strings.Fields(before)) == 1, before
+	})
 	u.upgradeChart()
 	conditions := u.ctl("get", "configset/web", "--output=jsonpath={.status.conditions}")
 	if !strings.Contains(conditions, "Baking") {

@@ -3,10 +3,10 @@ package rendercache
 import (
 	"fmt"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config/document"
+	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
 // addDocument caches a document with a body of the given size and its compressed form. The caller must release it.
@@ -50,7 +50,7 @@ func TestStubsLeaveRoomForBodies(t *testing.T) {
 }
 
 func TestAbandonedStubsGiveWayToBodies(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
 		cache := newSmallCache()
 		for i := range 600 {
 			addDocument(t, cache, fmt.Sprint(i), 20<<10).Release()

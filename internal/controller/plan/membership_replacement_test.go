@@ -27,7 +27,7 @@ func (w *world) expectReplacement(want bool) {
 func (w *world) expectLaterReplacement(want bool) {
 	w.t.Helper()
 	w.run()
-	w.Now = w.Now.Add(afterSeconds)
+	w.Now = w.Now.Add(replaceAfter)
 	w.expectReplacement(want)
 }
 
@@ -115,7 +115,7 @@ func TestReplacementOfScheduledPod(t *testing.T) {
 		}, true},
 		"it has just started after a correction": {func(w *world) {
 			w.unready("cfg-1")
-			w.Pods["cfg-1"].Status.ContainerStatuses[0].State.Running.StartedAt = metav1.NewTime(w.Now.Add(afterSeconds))
+			w.Pods["cfg-1"].Status.ContainerStatuses[0].State.Running.StartedAt = metav1.NewTime(w.Now.Add(replaceAfter))
 		}, false},
 		"a new label cuts it off": {func(w *world) {
 			w.Cluster.Spec.Pod.Labels = map[string]string{"network": "typo"}

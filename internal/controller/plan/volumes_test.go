@@ -107,7 +107,7 @@ func TestLostVolumeReplacedOnceMemberIsSilent(t *testing.T) {
 	if got := w.memberSteps(); got != "" {
 		t.Errorf("while its member is well: %s", got)
 	}
-	w.Now = w.Now.Add(afterSeconds)
+	w.Now = w.Now.Add(replaceAfter)
 	w.silent = map[string]int64{"cfg-1": 600_000}
 	w.unready("cfg-1")
 	plan := w.run()

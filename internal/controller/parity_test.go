@@ -28,7 +28,7 @@ update: {leaderTransferTimeoutSeconds: 10, memberReadyTimeoutSeconds: 300}
 recovery: {memberReplacement: {mode: Manual, afterSeconds: 600}, quorumLoss: {mode: Manual, survivor: cfg-1, confirmClusterID: 0123456789abcdef0123456789abcdef}}
 image: {reference: a/b:c, pullPolicy: Always, pullSecrets: [{name: a}]}
 storage: {size: 1Gi, storageClassName: fast, retention: {whenDeleted: Retain, whenScaled: Retain}}
-store: {quota: 64Mi, history: {size: 32Mi, ageSeconds: 60, revisions: 100}, featureLevel: 1,
+store: {quota: 64Mi, history: {size: 32Mi, ageSeconds: 60, revisions: 100, versions: 3}, featureLevel: 1,
   namespaces: [{name: pay, quota: 8Mi, sensitive: [db/], rules: [{who: ["token:ci"], may: [read], keys: [""]}]}]}
 raft: {electionTimeoutMinMilliseconds: 500, electionTimeoutMaxMilliseconds: 1000, heartbeatIntervalMilliseconds: 100, snapshotThresholdEntries: 50000}
 tls: {mode: Operator, caSecretName: "", serverSecretName: "", certificatesRenewedTime: "2026-03-01T12:00:00Z", authorityReplacedTime: "2026-03-01T12:00:00Z"}
@@ -50,6 +50,7 @@ jobs: {labels: {a: b}, annotations: {a: b}, resources: {requests: {cpu: 1}, limi
 bootstrap: {restore: {from: *location, name: a, identitySecretName: a}}
 client: {plaintext: Enabled, console: Disabled, hosts: [a.test], service: {type: LoadBalancer, annotations: {a: b},
   loadBalancerSourceRanges: [10.0.0.0/8], loadBalancerClass: a, trafficDistribution: PreferClose}}
+disruptionBudget: {mode: Managed}
 networkPolicy:
   mode: Managed
   clientFrom: [{podSelector: {}, namespaceSelector: {}}, {ipBlock: {cidr: 10.0.0.0/8, except: [10.1.0.0/16]}}]

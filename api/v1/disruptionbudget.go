@@ -10,7 +10,7 @@ type DisruptionBudgetSpec struct {
 	// cost the quorum. Disabled removes it, so a drain can then stop the cluster.
 	// +optional
 	// +kubebuilder:default=Managed
-	Mode DisruptionBudgetMode `json:"mode,omitempty"`
+	Mode *DisruptionBudgetMode `json:"mode,omitempty"`
 }
 
 // DisruptionBudgetMode controls whether the operator maintains a PodDisruptionBudget.
@@ -25,8 +25,6 @@ const (
 )
 
 func (d *DisruptionBudgetSpec) validate(path *field.Path) field.ErrorList {
-	if d.Mode == "" {
-		return nil // The CRD of an older release has no such field, and so no default. Empty means Managed.
-	}
-	return oneOf(path.Child("mode"), d.Mode, DisruptionBudgetManaged, DisruptionBudgetDisabled)
+	// The CRD of an older release has no such field, and so no default. Nil means Managed.
+	return oneOfIfSet(path.Child("mode"), d.Mode, DisruptionBudgetManaged, DisruptionBudgetDisabled)
 }

@@ -123,7 +123,7 @@ func TestRefusedBudgetNamesItsField(t *testing.T) {
 		t.Errorf("Stalled says %q, want it to name the field", got)
 	}
 	cluster := c.resource()
-	cluster.Spec.DisruptionBudget.Mode = v1.DisruptionBudgetDisabled
+	cluster.Spec.DisruptionBudget.Mode = new(v1.DisruptionBudgetDisabled)
 	c.must(c.admin.Update(t.Context(), cluster))
 	passes(30)
 	if ready := meta.FindStatusCondition(c.resource().Status.Conditions, v1.ConditionReady); ready.Status != "True" {

@@ -64,7 +64,7 @@ func toleratesOtherOwner(o *Observed, object Object) bool {
 		// The user may have their own policy of this name.
 		return o.Cluster.Spec.NetworkPolicy.Mode == v1.NetworkPolicyDisabled
 	case *policyv1.PodDisruptionBudget:
-		return o.Cluster.Spec.DisruptionBudget.Mode == v1.DisruptionBudgetDisabled
+		return resources.IsBudgetDisabled(o.Cluster)
 	case *batchv1.CronJob:
 		// A conflict over the CronJob stops only backups, and BackupsCurrent reports it.
 		return true

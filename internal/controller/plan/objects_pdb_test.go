@@ -137,11 +137,11 @@ func TestPausedClusterKeepsItsBudget(t *testing.T) {
 
 func TestPDBComesAndGoesWithItsMode(t *testing.T) {
 	w := settledWorld(t, 3)
-	w.Cluster.Spec.DisruptionBudget.Mode = v1.DisruptionBudgetDisabled
+	w.Cluster.Spec.DisruptionBudget.Mode = new(v1.DisruptionBudgetDisabled)
 	w.isolate("cfg-2")
 	w.guard()
 	w.expectSteps("delete PodDisruptionBudget cfg")
-	w.Cluster.Spec.DisruptionBudget.Mode = "" // An older CRD has no such field.
+	w.Cluster.Spec.DisruptionBudget.Mode = nil // An older CRD has no such field.
 	w.run()
 	w.expectSteps("delete PodDisruptionBudget cfg", "apply PodDisruptionBudget cfg")
 }
@@ -153,7 +153,7 @@ func TestForeignPDBConflictsOnlyWhenManaged(t *testing.T) {
 	if plan := w.run(); plan.Why.Reason != v1.ReasonNameConflict {
 		t.Errorf("mode Managed: got %v, want a name conflict", plan.Why)
 	}
-	w.Cluster.Spec.DisruptionBudget.Mode = v1.DisruptionBudgetDisabled
+	w.Cluster.Spec.DisruptionBudget.Mode = new(v1.DisruptionBudgetDisabled)
 	if plan := w.run(); !plan.Settled {
 		t.Errorf("mode Disabled: got %v, want a settled plan", plan.Why)
 	}

@@ -17,7 +17,7 @@ import (
 // It returns nil for a single voter, because a PDB would block the drain of its node forever. It also returns nil
 // if the spec disables the PDB.
 func PodDisruptionBudget(in Input) *policyv1.PodDisruptionBudget {
-	if in.Voters <= 1 || in.Cluster.Spec.DisruptionBudget.Mode == v1.DisruptionBudgetDisabled {
+	if in.Voters <= 1 || IsBudgetDisabled(in.Cluster) {
 		return nil
 	}
 	tolerated := in.Voters - Quorum(in.Voters)
@@ -74,3 +74,9 @@ func GuardOf(pdb *policyv1.PodDisruptionBudget) EvictionGuard {
 
 // Quorum is the smallest majority of a number of voters.
 func Quorum(voters int32) int32 { return voters/2 + 1 }
+
+// IsBudgetDisabled reports whether a cluster's spec turns the PodDisruptionBudget off.
+func IsBudgetDisabled(cluster *v1.RaftCluster) bool {
+	mode := cluster.Spec.DisruptionBudget.Mode
+	return mode != nil && *mode == v1.DisruptionBudgetDisabled
+}

@@ -37,6 +37,7 @@ func (r *Raft) checkForLoss(p *progress) {
 		Kind: KindAppendEntries, To: p.id, Session: p.session,
 		LogIndex: prev, LogTerm: prevTerm, Commit: r.log.committed,
 	})
+	p.sentPrev = prev
 }
 
 // announceProbeCommit tells a follower once that the entries of its probe are committed. If its disk hangs, it can't

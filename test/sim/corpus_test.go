@@ -16,6 +16,7 @@ var pastBugs = []uint64{
 	7001757,  // The simulator took a cluster for idle while a client still retried a write.
 	4845,     // With slow disks, two candidates split the vote in every term.
 	13000953, // The oracle forgot a PreVote when the next one overtook its RequestVote.
+	92401934, // A rejection from before a snapshot made the leader send an entry twice.
 }
 
 // corpusSeeds is how many further seeds run, starting at 1.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
 	autoscalingv1 "k8s.io/api/autoscaling/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/api/resource"
@@ -46,9 +47,8 @@ func TestDefaultsAreVisible(t *testing.T) {
 	if err := e.admin.Get(t.Context(), client.ObjectKeyFromObject(object), &cluster); err != nil {
 		t.Fatal(err)
 	}
-	want := fixture.Cluster(3).Spec
-	if got, want := fmt.Sprintf("%+v", cluster.Spec), fmt.Sprintf("%+v", want); got != want {
-		t.Errorf("the defaults are\n%s\nwant\n%s", got, want)
+	if difference := cmp.Diff(fixture.Cluster(3).Spec, cluster.Spec); difference != "" {
+		t.Errorf("the defaults differ (-want +got):\n%s", difference)
 	}
 	if problems := cluster.Validate(); len(problems) > 0 {
 		t.Errorf("the defaults are invalid: %v", problems)

@@ -100,25 +100,34 @@ func TestPlacementCountsNodesForNewMembers(t *testing.T) {
 	}
 }
 
+func memoryOf(quantity string) corev1.ResourceList {
+	return corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(quantity)}
+}
+
 func TestPlacementCountsExcludedNodes(t *testing.T) {
 	for _, test := range []struct {
-		pod, nodes, memory string
-		want               int
+		// The running members request 1Gi each, and the pending pod asks for request.
+		pod, nodes, memory, request string
+		want                        int
 	}{
-		{"", "a:member b:member c:down c", "8Gi", 0},
-		{"spreadAcross: Nodes", "a:member b:member c:down c", "8Gi", 2},
-		{"spreadAcross: Nodes", "a:member b:member c:down c", "2Gi", 2},
-		{"spreadAcross: Nodes", "a:member b:member c:down c", "1536Mi", 0},
-		{"spreadAcross: Zones", "a:member b:member c:down c a a:tainted", "8Gi", 3},
-		{"spreadAcross: Zones", "a:member b:member c:down c a a:tainted", "1536Mi", 1},
+		{"", "a:member b:member c:down c", "8Gi", "1Gi", 0},
+		{"spreadAcross: Nodes", "a:member b:member c:down c", "8Gi", "1Gi", 2},
+		{"spreadAcross: Nodes", "a:member b:member c:down c", "2Gi", "1Gi", 2},
+		{"spreadAcross: Nodes", "a:member b:member c:down c", "1536Mi", "1Gi", 0},
+		{"spreadAcross: Nodes", "a:member b:member c:down c", "5Gi", "3Gi", 2},
+		{"spreadAcross: Zones", "a:member b:member c:down c a a:tainted", "8Gi", "1Gi", 3},
+		{"spreadAcross: Zones", "a:member b:member c:down c a a:tainted", "1536Mi", "1Gi", 1},
 	} {
 		cluster := fixture.Cluster(3)
 		noError(t, yaml.UnmarshalStrict([]byte("{"+test.pod+"}"), &cluster.Spec.Pod))
 		template := resources.StatefulSet(resources.Input{Cluster: cluster}).Spec.Template
-		template.Spec.Containers[0].Resources.Requests = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse("1Gi")}
+		template.Spec.Containers[0].Resources.Requests = memoryOf(test.request)
 		nodes, members := parseNodes(test.nodes)
+		for _, member := range members {
+			member.Spec.Containers = []corev1.Container{{Resources: corev1.ResourceRequirements{Requests: memoryOf("1Gi")}}}
+		}
 		for i := range nodes {
-			nodes[i].Status.Allocatable = corev1.ResourceList{corev1.ResourceMemory: resource.MustParse(test.memory)}
+			nodes[i].Status.Allocatable = memoryOf(test.memory)
 			nodes[i] = trimNode(&nodes[i])
 		}
 		p := newPlacement(&corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}, members, nodes)

@@ -18,20 +18,20 @@ import (
 	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/internal/buildinfo"
 	"github.com/conclave-dev/conclave/internal/node"
+	"github.com/conclave-dev/conclave/internal/node/memory"
 	"github.com/conclave-dev/conclave/internal/redact"
 )
 
 // version is set by the build.
 var version = "dev"
 
-// gcPercent is the default for GOGC, half of Go's own default. An idle node makes little garbage, and a node
-// with a million keys has a large live heap, so this costs little CPU and saves a quarter of the memory.
-const gcPercent = 50
+// usesDefaultGOGC reports whether the user leaves the garbage collector's setting to the node.
+func usesDefaultGOGC() bool { return os.Getenv("GOGC") == "" }
 
 func main() {
 	version = buildinfo.Version(version)
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
+	if usesDefaultGOGC() {
+		debug.SetGCPercent(memory.LargeHeapGCPercent)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop) // A second signal ends the process at once.

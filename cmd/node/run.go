@@ -147,7 +147,11 @@ func (s *settings) run(c *cobra.Command) error {
 	if o.MemoryLimit, err = memoryLimit(s.memoryLimit); err != nil {
 		return err
 	}
-	o.MemoryGuard = memory.NewGuard(sizing.BudgetsFor(o.MemoryLimit).RuntimeBytes)
+	runtimeBytes := sizing.BudgetsFor(o.MemoryLimit).RuntimeBytes
+	o.MemoryGuard = memory.NewGuard(runtimeBytes)
+	if usesDefaultGOGC() {
+		go memory.TuneGC(c.Context(), runtimeBytes)
+	}
 	o.Logger = logger.With("node", o.Name)
 	o.Audit = c.OutOrStdout()
 	// A closed log pipe must not stop the node, nor must a reload hook: the node rereads its files by itself.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"io"
-	"runtime/debug"
 	"sync"
 
 	"github.com/conclave-dev/conclave/internal/node/capacity"
@@ -133,16 +132,10 @@ func (m machine) Restore(r io.Reader) error {
 	}
 	// Turn garbage collection off for the first load. No client is served yet, and most of the allocated memory
 	// stays live. The runtime still collects at its memory limit.
-	gcPercentMu.Lock()
-	defer gcPercentMu.Unlock()
-	previousPercent := debug.SetGCPercent(-1)
-	defer debug.SetGCPercent(previousPercent)
+	resumeGC := memory.PauseGC()
+	defer resumeGC()
 	return m.state.Restore(r)
 }
-
-// gcPercentMu is held while a node has turned garbage collection off. The setting is global, and several nodes
-// may share a process.
-var gcPercentMu sync.Mutex
 
 // Check implements replica.SelfCheck. It returns the new hashes to compare with the other members. stuck is true
 // if the state can't apply the log, as after an unknown command.

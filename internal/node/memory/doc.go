@@ -4,7 +4,9 @@
 // the heap. Fixed budgets can't bound memory that slow clients and a running
 // snapshot keep alive, so the Guard reports pressure, and its owner sheds load.
 //
-// It promises that a nil Guard is valid and never refuses or delays anything.
+// TuneGC gives a small heap more room for garbage than a large one.
+//
+// The package promises that a nil Guard is valid and never refuses or delays anything.
 //
 // It never decides the result of a command. It only refuses or delays local work.
 //

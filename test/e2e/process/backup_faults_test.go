@@ -40,7 +40,7 @@ func withFlippedBit(file []byte, at int) []byte {
 }
 
 func TestBackupFaultsNeverMakeAnEmptyOrPartialCluster(t *testing.T) {
-	tier.Long(t)
+	tier.CI(t)
 	runInParallel(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
@@ -122,7 +122,7 @@ func (c *cluster) expectBadStreamsRejected(plain []byte) {
 }
 
 func TestBackupRestoreIsAllOrNothingWhenTheNodeIsKilled(t *testing.T) {
-	tier.Long(t)
+	tier.CI(t)
 	c := startCluster(t, 1, tokenFile(t)...)
 	cli := newBackupCLI(c)
 	stored := &dataset{cluster: c, size: 1 << 20}

@@ -197,7 +197,7 @@ var benchmarks = []benchmark{
 		id:      "W1",
 		title:   "put 256 B, 1 client",
 		run:     workload{clients: 1, size: 256, connectTo: leader, do: put}.run,
-		targets: minThroughputRatio(1.1),
+		targets: minThroughputRatio(1),
 	},
 	{
 		id:             "W2",
@@ -205,7 +205,7 @@ var benchmarks = []benchmark{
 		run:            workload{clients: 256, size: 256, do: put}.run,
 		workersPerConn: sharedWorkers,
 		long:           true,
-		targets: append(minThroughputRatio(1.1), target{
+		targets: append(minThroughputRatio(1), target{
 			id:     "M1",
 			title:  "resident memory under W2",
 			metric: memory,

@@ -94,3 +94,13 @@ func TestChartProxy(t *testing.T) {
 		}
 	}
 }
+
+func TestChartRefusesProxyWithoutPrintingIt(t *testing.T) {
+	tier.CI(t)
+	for _, url := range []string{"http://me:hunter2@proxy.test", "http://proxy.test/hunter2", "hunter2.test:3128"} {
+		output, err := helm(t, "template", "rel", chartDir, "--set", "proxy.url="+url)
+		if err == nil || !strings.Contains(output, "without a path or credentials") || strings.Contains(output, "hunter2") {
+			t.Errorf("proxy.url=%s: got %v and %.200q, want a refusal that gives its reason, but not the URL", url, err, output)
+		}
+	}
+}

@@ -55,6 +55,10 @@ spec:
             - {{ printf "--jwks-url=%s" . | quote }}
             {{- end }}
             {{- with (.Values.proxy).url }}
+            {{- /* A pattern in the schema would print the URL with its password, and give no reason. */}}
+            {{- if not (regexMatch "^https?://[-.:\\[\\]a-zA-Z0-9]+/?$" .) }}
+            {{- fail "proxy.url must be like http://HOST:PORT, without a path or credentials: every namespace with a RaftCluster can read it" }}
+            {{- end }}
             - {{ printf "--proxy-url=%s" . | quote }}
             {{- with $.Values.proxy.noProxy }}
             - {{ printf "--no-proxy=%s" (join "," .) | quote }}

@@ -9,6 +9,7 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/admin"
 	"github.com/conclave-dev/conclave/internal/controller/fixture"
+	"github.com/conclave-dev/conclave/test/compat/release"
 )
 
 const oldImage = "example.test/conclave:old"
@@ -154,6 +155,15 @@ func TestDowngradeRevertedAfterFirstMember(t *testing.T) {
 	}
 }
 
+func TestOperatorKnowsEachReleasesLevel(t *testing.T) {
+	for _, r := range release.All {
+		image := "c:" + r.Version
+		if isReleaseBelow(image, r.Level) || !isReleaseBelow(image, r.Level+1) {
+			t.Errorf("releaseLevels = %v, want that %s has level %d", releaseLevels, r.Version, r.Level)
+		}
+	}
+}
+
 func TestTagLacksLevel(t *testing.T) {
 	for _, test := range []struct {
 		wanted, current string
@@ -162,6 +172,8 @@ func TestTagLacksLevel(t *testing.T) {
 	}{
 		{"c:0.5.0", "c:0.6.0", 8, true},
 		{"host:5000/c:v0.4.1@sha256:ab", "c:dev", 7, true},
+		{"c:0.9.0", "c:0.10.0", 9, true},
+		{"c:0.10.0", "c:0.9.0", 8, false},
 		{"c:0.5.0", "c:0.6.0", 7, false},
 		{"c:0.5.0-12-gabc", "c:0.6.0", 8, false},
 		{"c:0.1.8", "c:0.1.7", 8, false},

@@ -3,7 +3,6 @@ package cli
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"os"
 	"regexp"
@@ -158,7 +157,8 @@ func readCheckInput(env *command.Env, opts *checkOptions) (*checkInput, error) {
 		return &checkInput{Resources: exchange.Resources{Sets: sets}, isDirectory: true}, err
 	}
 	if opts.prefix != "" {
-		return nil, errors.New("--prefix applies only to a directory; a ConfigSet has spec.prefix")
+		return nil, fmt.Errorf("there is no directory %s, and --prefix applies only to a directory; a ConfigSet has spec.prefix",
+			opts.path)
 	}
 	format := document.FileFormat(document.Part{Key: opts.path})
 	if format != "" && format != document.YAML && format != document.JSON {

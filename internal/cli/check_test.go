@@ -22,3 +22,8 @@ func TestCheckWarnsOfABlankedValue(t *testing.T) {
 	g.saveConfig(map[string]string{"password": "\n"})
 	g.want("check"+gateFlags, "", exitOK, "config/password: the value would be empty")
 }
+
+func TestCheckNamesMissingDirectory(t *testing.T) {
+	g := newAPIFixture(t)
+	g.want("check shop confg --prefix app/ --syntax-only", "", exitFailure, "there is no directory confg")
+}

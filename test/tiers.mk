@@ -77,6 +77,20 @@ quick: fmt-check bin/runner ## lint the packages that differ from BASE=HEAD, and
 check: bin/runner ## run all linters, check the generated files, and run the short tests except those of processes
 	@$(PHASES) fmt-check $(LINTERS) unit
 
+# Each test counts for every shipped package that it reaches. The tests of processes are left out, because they run
+# programs that are built without counters.
+COVERED := ./api/...,./cmd/...,./internal/...,./pkg/...
+.PHONY: cover
+cover: ## report the statements that the short tests reach, in each package and in bin/cover/index.html
+	rm -rf bin/cover && mkdir -p bin/cover/counters
+	@CONCLAVE_TIER=short go test -vet=off -count=1 -short -timeout 30m -coverpkg=$(COVERED) \
+		$(call packages-except,$(PROCESS_PACKAGES)) -args -test.gocoverdir=$(CURDIR)/bin/cover/counters \
+		>bin/cover/tests.log || { grep -v '^ok' bin/cover/tests.log; exit 1; }
+	go tool covdata textfmt -i bin/cover/counters -o bin/cover/profile.txt
+	go tool cover -html bin/cover/profile.txt -o bin/cover/index.html
+	@go tool covdata percent -i bin/cover/counters | sed 's|$(MODULE)/||'
+	@go tool cover -func bin/cover/profile.txt | awk 'END { print "In all:", $$NF, "of statements" }'
+
 # Variables and functions that the phases share.
 
 PROCESS_PACKAGES := ./test/e2e/process ./test/e2e/consul

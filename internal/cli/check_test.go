@@ -25,5 +25,5 @@ func TestCheckWarnsOfABlankedValue(t *testing.T) {
 
 func TestCheckNamesMissingDirectory(t *testing.T) {
 	g := newAPIFixture(t)
-	g.want("check shop confg --prefix app/ --syntax-only", "", exitFailure, "there is no directory confg")
+	g.want("check shop confg --prefix app/ --syntax-only", "", exitUsage, "there is no directory confg")
 }

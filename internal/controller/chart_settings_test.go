@@ -9,6 +9,7 @@ import (
 	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
+	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"k8s.io/apimachinery/pkg/labels"
 	"sigs.k8s.io/controller-runtime/pkg/client"
 	"sigs.k8s.io/yaml"
@@ -103,4 +104,14 @@ func TestChartRefusesProxyWithoutPrintingIt(t *testing.T) {
 			t.Errorf("proxy.url=%s: got %v and %.200q, want a refusal that gives its reason, but not the URL", url, err, output)
 		}
 	}
+}
+
+func TestChartTestAcceptsNumericResources(t *testing.T) {
+	tier.CI(t)
+	e := apiServer(t)
+	rendered := mustHelm(t, "template", "rel", chartDir, "--namespace", e.namespace(t),
+		"--set-json", `resources={"requests":{"cpu":0.1},"limits":{"cpu":1,"memory":1073741824}}`)
+	// A typed RaftCluster would turn each number into a string before the API server sees it.
+	cluster := documents[unstructured.Unstructured](t, rendered, "RaftCluster")[0]
+	noError(t, e.admin.Create(t.Context(), &cluster, client.DryRunAll))
 }

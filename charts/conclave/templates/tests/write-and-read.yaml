@@ -27,7 +27,16 @@ spec:
   pod:
     # A quota or LimitRange that admits the operator's pod admits these values too.
     resources:
-      {{- toYaml (.Values.resources | default dict) | nindent 6 }}
+      {{- /* The RaftCluster's schema takes a quantity such as 0.5 only as a string. */}}
+      {{- $resources := dict }}
+      {{- range $kind, $quantities := pick (.Values.resources | default dict) "requests" "limits" }}
+      {{- $texts := dict }}
+      {{- range $name, $quantity := $quantities }}
+      {{- $_ := set $texts $name (toString $quantity) }}
+      {{- end }}
+      {{- $_ := set $resources $kind $texts }}
+      {{- end }}
+      {{- toYaml $resources | nindent 6 }}
     {{- if .Values.platformAssignsIDs }}
     securityContext: {}
     {{- end }}

@@ -18,7 +18,7 @@ func TestCurlKeepsAStringAString(t *testing.T) {
 	for _, c := range []struct{ mediaType, old, value, rendered, warning string }{
 		{jsonMediaType, `"1.9"`, `1.10`, `"1.10"`, "loses the media type"},
 		{jsonMediaType, `"on"`, `true`, `"true"`, "loses the media type"},
-		{jsonMediaType, `"a"`, `null`, `"null"`, "loses the media type"},
+		{jsonMediaType, `"a"`, `null`, `null`, "null"},
 		{jsonMediaType, `"1.9"`, `"1.10"`, `"1.10"`, ""},
 		{jsonMediaType, `"none"`, `{"a":1}`, `{"a":1}`, "was a string, and is an object now"},
 		{yamlMediaType, `blue`, `{name}`, `"{name}"`, "stays a string"},

@@ -96,10 +96,14 @@ func hasJoinedAssignments(line string, isSuspect bool) bool {
 			continue
 		}
 		value := strings.TrimSuffix(trimmed, name)
+		isOption := strings.HasPrefix(name, "-")
+		isQueryParameter := strings.HasSuffix(value, "?") || strings.HasSuffix(value, "&")
 		var isJoined bool
 		switch {
+		case !isSuspect && (isOption || isQueryParameter):
+			isJoined = false // As in -Dfile.encoding=UTF-8, or ?useSSL=false.
 		case hasVariables && gluedVariable.MatchString(name):
-			isJoined = !strings.HasPrefix(name, "-") // -DNAME=1 is an option.
+			isJoined = !isOption
 		case hasVariables:
 			isJoined = isSuspect && value == "" && upperCaseName.MatchString(name)
 		case value == "":

@@ -31,9 +31,11 @@ func TestLooksJoinedAcceptsSingleLines(t *testing.T) {
 	for format, lines := range map[string][]string{
 		"yaml": {"", "# empty on purpose", "a: 1 # why", "db: {a: 1, b: 2}", "{a: 1, b: 2}", `a: "b: c"`, "a: 'it''s: c'",
 			"url: http://db:80/#top", "- a: 1", "title: a - b", "---", "--- {a: 1}", "a: &x {b: 1}", "a: !tag 'b: c'"},
-		"properties": {"a=1", "url=jdbc:x?a=b&c=d", "dn=cn,ou=x", "# empty on purpose", "dn=cn=admin,dc=org"},
+		"properties": {"a=1", "url=jdbc:x?a=b&c=d", "dn=cn,ou=x", "# empty on purpose", "dn=cn=admin,dc=org",
+			"opts=-Dfile.encoding=UTF-8"},
 		"dotenv": {"RUST_LOG=app=debug", "BASE=dc=example,dc=org", "BASE=DC=example,DC=org", "OPTS=-DA=b -DC=d",
-			"KEY=YQ==", "OPTS=-Da=b -Dc=d", `A="b=c"`, "prod"},
+			"KEY=YQ==", "OPTS=-Da=b -Dc=d", `A="b=c"`, "prod", "DB=jdbc:mysql://db/shop?useSSL=false",
+			"API=https://x/y?a=1&clientID=7"},
 		"toml": {"db = {a = 1, b = 2}"},
 		"json": {`{"a": 1, "b": "//"}`},
 		"":     {"a=1 b=2"},

@@ -118,12 +118,15 @@ func TestRaisingTheLevelNeedsEveryMember(t *testing.T) {
 	wantProblem(t, err, admin.CodeFeatureLevel, "lowered")
 }
 
-func TestSettingsSavedAtLevelOneFitANewCluster(t *testing.T) {
+func TestSettingsSavedAtLowerLevelFitANewCluster(t *testing.T) {
 	c := newMixedCluster(t)
 	c.startAll()
-	header, _ := c.call(0, http.MethodPut, "/v1/settings", `{"quotaBytes":1048576,"featureLevel":1}`, http.StatusOK)
-	if warning := header.Get("Conclave-Warning"); !strings.Contains(warning, "can't be lowered") {
-		t.Errorf("the warning is %q", warning)
+	for _, level := range []uint64{1, config.FeatureLevel - 1} {
+		saved := fmt.Sprintf(`{"quotaBytes":1048576,"featureLevel":%d}`, level)
+		header, _ := c.call(0, http.MethodPut, "/v1/settings", saved, http.StatusOK)
+		if warning := header.Get("Conclave-Warning"); !strings.Contains(warning, "can't be lowered") {
+			t.Errorf("PUT %s: the warning is %q, want that the level can't be lowered", saved, warning)
+		}
+		c.wantLevel(0, config.FeatureLevel)
 	}
-	c.wantLevel(0, config.FeatureLevel)
 }

@@ -120,10 +120,10 @@ func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target)
 	if err := h.readJSON(r, maxSettingsBytes, &body); err != nil {
 		return err
 	}
-	// Treat feature level 1 as 0, which keeps the current level. So settings that were saved from a store at
-	// level 1 stay valid for a new cluster, which starts at a higher level that can't be lowered.
-	levelOne := body.FeatureLevel == 1
-	if levelOne {
+	// Treat a level that the store has passed as 0, which keeps the current level. A refusal would break the scripts
+	// and saved settings of an earlier release on each new cluster, because that starts at the highest level.
+	wantedLevel := body.FeatureLevel
+	if wantedLevel == 1 || wantedLevel < h.gate.FeatureLevel() {
 		body.FeatureLevel = 0
 	}
 	settings, err := body.settings()
@@ -136,7 +136,7 @@ func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target)
 	}
 	setMetaHeaders(w.Header(), metaOfWrite(result))
 	h.warnOfSettings(w)
-	if level := h.gate.FeatureLevel(); levelOne && level > 1 {
+	if level := h.gate.FeatureLevel(); wantedLevel != 0 && wantedLevel < level {
 		w.Header().Add("Conclave-Warning", fmt.Sprintf("the feature level can't be lowered and stays at %d", level))
 	}
 	w.Header()["Etag"] = []string{etag(result.Revision, formRaw)}

@@ -41,7 +41,7 @@ func TestTargetsCompareMediansWithTheBetterMode(t *testing.T) {
 			t.Errorf("the table lacks %q:\n%s", text, got)
 		}
 	}
-	want("| 6,000/s (5–7,000) | shared: 2,000/s | 3.00× ± 101 % | ≥ 1.1× | yes |")
+	want("| 6,000/s (5–7,000) | shared: 2,000/s | 3.00× ± 101 % | ≥ 1× | yes |")
 	want("| 200 MiB | etcd: 100 MiB | 2.00× | none | - |")
 	selected[0].targets = append(minThroughputRatio(1.1), target{metric: memory, bound: 1})
 	want("| 200 MiB | etcd: 100 MiB | 2.00× | ≤ 1× | **no** |")

@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io"
 	"net/http"
@@ -21,6 +22,7 @@ import (
 	"filippo.io/age"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -31,6 +33,16 @@ func withBackupHeader(plain []byte, edit func(header []byte)) []byte {
 	edit(file[:end])
 	binary.BigEndian.PutUint32(file[end:], crc32.ChecksumIEEE(file[:end]))
 	return file
+}
+
+// withNextFeatureLevel makes a new cluster's backup claim a feature level that this build doesn't know.
+func withNextFeatureLevel(plain []byte) []byte {
+	current := fmt.Appendf(nil, `"featureLevel":%d`, config.FeatureLevel)
+	next := fmt.Appendf(nil, `"featureLevel":%d`, config.FeatureLevel+1)
+	growth := uint16(len(next) - len(current))
+	file := bytes.Replace(plain, current, next, 1)
+	binary.BigEndian.PutUint16(file[10:], binary.BigEndian.Uint16(file[10:])+growth)
+	return withBackupHeader(file, func([]byte) {})
 }
 
 func withFlippedBit(file []byte, at int) []byte {
@@ -105,10 +117,9 @@ func TestBackupFaultsNeverMakeAnEmptyOrPartialCluster(t *testing.T) {
 func (c *cluster) expectBadStreamsRejected(plain []byte) {
 	client := c.nodes[0].admin()
 	client.HTTPClient = c.http
-	level := []byte(`"featureLevel":`)
 	for code, streams := range map[string][][]byte{
 		"damaged": {plain[:len(plain)-1], withFlippedBit(plain, len(plain)-1), append(bytes.Clone(plain), 0)},
-		"too_new": {withBackupHeader(plain, func(h []byte) { h[bytes.Index(h, level)+len(level)] = '9' })},
+		"too_new": {withNextFeatureLevel(plain)},
 	} {
 		for _, stream := range streams {
 			var problem *admin.Problem

@@ -120,7 +120,7 @@ func (h *Handler) putSettings(w http.ResponseWriter, r *http.Request, to target)
 	if err := h.readJSON(r, maxSettingsBytes, &body); err != nil {
 		return err
 	}
-	// Treat a level that the store has passed as 0, which keeps the current level. A refusal would break the scripts
+	// Treat a level that the store has passed as 0, which keeps the current level. An error would break the scripts
 	// and saved settings of an earlier release on each new cluster, because that starts at the highest level.
 	wantedLevel := body.FeatureLevel
 	if wantedLevel == 1 || wantedLevel < h.gate.FeatureLevel() {

@@ -4,7 +4,7 @@
 // the heap. Fixed budgets can't bound memory that slow clients and a running
 // snapshot keep alive, so the Guard reports pressure, and its owner sheds load.
 //
-// TuneGC gives a small heap more room for garbage than a large one.
+// TuneGC sets a higher GOGC for a small heap than for a large one.
 //
 // The package promises that a nil Guard is valid and never refuses or delays anything.
 //

@@ -144,7 +144,7 @@ func olderChart(t *testing.T) string {
 			t.Fatal(err)
 		}
 	}
-	rewrite("Chart.yaml", func(text string) string { return strings.ReplaceAll(text, "0.9.0", "0.0.9") })
+	rewrite("Chart.yaml", func(text string) string { return strings.ReplaceAll(text, chartVersion(t), "0.0.9") })
 	rewrite(filepath.Join("files", "crd.yaml"), func(text string) string {
 		var crd apiextensionsv1.CustomResourceDefinition
 		if err := yaml.UnmarshalStrict([]byte(text), &crd); err != nil {
@@ -170,7 +170,7 @@ func TestChartIsInstalledUpgradedRolledBackAndUninstalled(t *testing.T) {
 	mustHelm(t, "upgrade", "rel", chartDir)
 	i.expectSchema("upgraded,", true)
 	i.expectUntouched("upgraded,", cluster)
-	if got := i.image("rel-conclave"); got != "conclave:0.9.0" {
+	if got := i.image("rel-conclave"); got != "conclave:"+chartVersion(t) {
 		t.Errorf("upgraded, the operator runs %s", got)
 	}
 

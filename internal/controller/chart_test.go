@@ -102,6 +102,23 @@ func TestChartHoldsTheGeneratedSchema(t *testing.T) {
 	}
 }
 
+// chartVersion returns the version that the chart installs by default.
+func chartVersion(t *testing.T) string {
+	t.Helper()
+	text, err := os.ReadFile(filepath.Join(chartDir, "Chart.yaml"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	var chart struct{ Version, AppVersion string }
+	if err := yaml.Unmarshal(text, &chart); err != nil {
+		t.Fatal(err)
+	}
+	if chart.AppVersion == "" || chart.AppVersion != chart.Version {
+		t.Fatalf("Chart.yaml has version %q and appVersion %q, want one version in both", chart.Version, chart.AppVersion)
+	}
+	return chart.AppVersion
+}
+
 func TestChartPassesLint(t *testing.T) {
 	tier.CI(t)
 	mustHelm(t, "lint", "--strict", chartDir)
@@ -110,12 +127,13 @@ func TestChartPassesLint(t *testing.T) {
 // Helm parses a number in a values file as a float.
 func TestChartTakesATagOfDigitsFromAFile(t *testing.T) {
 	tier.CI(t)
+	defaultImage := "conclave:" + chartVersion(t)
 	for tag, want := range map[string]string{
 		"20240101": "conclave:20240101",
 		"0":        "conclave:0",
 		`"007"`:    "conclave:007",
-		`""`:       "conclave:0.9.0",
-		"null":     "conclave:0.9.0",
+		`""`:       defaultImage,
+		"null":     defaultImage,
 	} {
 		values := filepath.Join(t.TempDir(), "values.yaml")
 		if err := os.WriteFile(values, []byte("image:\n  tag: "+tag+"\n"), 0o600); err != nil {
@@ -327,8 +345,9 @@ func TestChartGivesATokenToTheOperatorsPodsAlone(t *testing.T) {
 func TestChartGivesNodesTheOperatorsImage(t *testing.T) {
 	tier.CI(t)
 	const digest = "sha256:0123456789012345678901234567890123456789012345678901234567890123"
+	defaultImage := "conclave:" + chartVersion(t)
 	for want, values := range map[string][]string{
-		"conclave:0.9.0":          {},
+		defaultImage:              {},
 		"r.test:5000/c:12345678":  {"--set", "image.repository=r.test:5000/c,image.tag=12345678"},
 		"conclave@" + digest:      {"--set", "image.tag=2,image.digest=" + digest},
 		"mirror.test/conclave:v9": {"--set", "image.repository=mirror.test/conclave,image.tag=v9"},

@@ -88,6 +88,19 @@ test('services beside a shared folder are no environments', async (t) => {
   assert.deepEqual(await columns(page), ['base', 'demo', 'sandbox']);
 });
 
+test('an ordinary subfolder, or one service nearby, hides no environment', async (t) => {
+  for (const [namespace, other] of [
+    ['chat', 'eu/live-chat/app.yaml'],
+    ['variables', 'eu/env/DEBUG'],
+    ['neighbor', 'cart/prod/app.yaml'],
+    ['grouped', 'cart/overlays/us/app.yaml'],
+  ]) {
+    await commit(cluster, namespace, Object.fromEntries(['base/app.yaml', 'eu/app.yaml', other].map((key) => [key, 'a: 1'])));
+    const page = await visit(t, `#/environments/${namespace}/`);
+    assert.deepEqual(await columns(page), ['base', 'eu'], other);
+  }
+});
+
 test('a mistyped layer is named before the first rollout, and can be corrected until then', async (t) => {
   await commit(cluster, 'typo', { 'app/base/app.yaml': 'db: base\n', 'app/production/app.yaml': 'db: production\n' });
   const page = await visit(t, '#/rollouts/typo/');

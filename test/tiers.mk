@@ -88,7 +88,7 @@ cover: ## report the statements that the short tests reach, in each package and 
 		>bin/cover/tests.log || { grep -v '^ok' bin/cover/tests.log; exit 1; }
 	go tool covdata textfmt -i bin/cover/counters -o bin/cover/profile.txt
 	go tool cover -html bin/cover/profile.txt -o bin/cover/index.html
-	@go tool covdata percent -i bin/cover/counters | sed 's|$(MODULE)/||'
+	@go tool covdata percent -i bin/cover/counters | grep -o '[^[:space:]]*[[:space:]]*coverage: .*' | sed 's|$(MODULE)/||'
 	@go tool cover -func bin/cover/profile.txt | awk 'END { print "In all:", $$NF, "of statements" }'
 
 # Variables and functions that the phases share.

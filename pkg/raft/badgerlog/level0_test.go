@@ -132,6 +132,40 @@ func TestFullDiskPostponesCompaction(t *testing.T) {
 	expectCommands(t, openTiny(t, dir, Options{}), 1, restarts+1, 10)
 }
 
+func TestCompactionKeepsEntries(t *testing.T) {
+	dir := formatted(t)
+	// A full disk postpones the compaction, and these memtables are too small to cause a rotation.
+	full := silent
+	full.freeBytes = func(string) (int64, error) { return spaceReserveBytes - 1, nil }
+	l, err := open(dir, full, func(dir string, logger badger.Logger) badger.Options {
+		return badgerOptions(dir, logger).WithMemTableSize(64 << 10).WithValueThreshold(9 << 10)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { _ = l.Close() })
+	// The older tables hold entries of term 1 that were overwritten or truncated. They must not come back.
+	const size = 8 << 10
+	hard := raft.HardState{Term: 2}
+	save(t, l, raft.Write{HardState: hard, Entries: commands(1, 1, 150, size)})
+	for i := raft.Index(51); i <= 130; i += 10 {
+		save(t, l, raft.Write{HardState: hard, TruncateFrom: i, Entries: commands(2, i, i+9, size)})
+	}
+	if err := l.Close(); err != nil {
+		t.Fatal(err)
+	}
+	if count, _ := countTables(t, dir); count < manyTables {
+		t.Fatalf("the log has %d tables on a full disk, want at least %d", count, manyTables)
+	}
+
+	l = reopened(t, dir)
+	save(t, l, raft.Write{HardState: hard, Entries: commands(2, 131, 131, size)})
+	if count, _ := countTables(t, dir); count > 2 {
+		t.Errorf("the log has %d tables once the disk has space, want at most 2", count)
+	}
+	expectLog(t, l, append(commands(1, 1, 50, size), commands(2, 51, 131, size)...))
+}
+
 func TestManyTablesRotateSegment(t *testing.T) {
 	l := openTiny(t, formatted(t), Options{})
 	// These writes fill more than manyTables memtables, but only a fraction of segmentBytes.

@@ -44,3 +44,17 @@ func TestAWatermarkWithAnUnknownFlagIsRefused(t *testing.T) {
 		t.Errorf("the error is %q, want %q", err, want)
 	}
 }
+
+func TestParkedProofSurvivesRestart(t *testing.T) {
+	l := reopened(t, survivor(t))
+	parked := survivorState
+	parked.Parked = true
+	parked.Proof = raft.StateHash{Index: 22, Version: 3, Sum: [32]byte{1, 31: 2}}
+	for _, want := range []raft.HardState{parked, survivorState} {
+		save(t, l, raft.Write{HardState: want, HardStateChanged: true})
+		l = restarted(t, l)
+		if s := l.State(); s.HardState != want || s.Last != 30 || s.Faulty {
+			t.Errorf("State() = %+v, want 30 entries and %+v", s, want)
+		}
+	}
+}

@@ -2,6 +2,7 @@ package badgerlog_test
 
 import (
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -155,6 +156,18 @@ func TestDirectoriesThatCannotBeFormatted(t *testing.T) {
 		t.Errorf("formatting once more gave %v", err)
 	}
 	openLog(t, torn)
+}
+
+func TestFormatLeavesOwnedDirectoryUnchanged(t *testing.T) {
+	dir := markedLog(t)
+	before, _ := hashFiles(t, dir)
+	err := badgerlog.Format(dir, badgerlog.Identity{Member: 8, ClusterID: "other", Name: "node-1"})
+	if want := "already belongs to member 0000000000000007"; err == nil || !strings.Contains(err.Error(), want) {
+		t.Errorf("Format() = %v, want an error with %q", err, want)
+	}
+	if after, _ := hashFiles(t, dir); !maps.Equal(before, after) {
+		t.Error("a refused Format changed the files")
+	}
 }
 
 func TestConcurrentFormatSucceedsOnce(t *testing.T) {

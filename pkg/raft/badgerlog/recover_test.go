@@ -257,3 +257,40 @@ func TestRecoverRefusesEarlierRecoveryFiles(t *testing.T) {
 		t.Errorf("the directory is of %v, %v", id, err)
 	}
 }
+
+// The files of another unfinished swap may be the only copy of an earlier cluster's log.
+func TestRecoverRefusesUnfinishedRecoveryFiles(t *testing.T) {
+	dir := survivor(t)
+	other := filepath.Join(dir, "before-recovery-older.moving")
+	if err := os.Mkdir(other, 0o700); err != nil {
+		t.Fatal(err)
+	}
+	err := Recover(t.Context(), dir, recoveredIdentity, silent, finalEntries)
+	wantError(t, "Recover()", err, "before-recovery-older.moving is in the way")
+	wantSurvivorUnchanged(t, reopened(t, dir))
+	if files, err := os.ReadDir(other); err != nil || len(files) != 0 {
+		t.Errorf("ReadDir(%s) = %v, %v; want it still empty", other, files, err)
+	}
+}
+
+// Recover releases the lock between its copy and its swap. A member that starts in between removes the copy and
+// saves further entries, so the swap must not begin.
+func TestRecoverRefusesDirectoryUsedMeanwhile(t *testing.T) {
+	dir := survivor(t)
+	copied := reopened(t, dir)
+	if err := errors.Join(copied.rebuild(t.Context(), recoveredIdentity, finalEntries), copied.Close()); err != nil {
+		t.Fatal(err)
+	}
+	member := reopened(t, dir)
+	save(t, member, raft.Write{HardState: survivorState, Entries: commands(3, 31, 31, 50)})
+	wantError(t, "lockAndSwap() while the member runs", lockAndSwap(dir, lostIdentity, copied.boot>>32), "is in use")
+	if err := member.Close(); err != nil {
+		t.Fatal(err)
+	}
+	wantError(t, "lockAndSwap()", lockAndSwap(dir, lostIdentity, copied.boot>>32), "used by another process meanwhile")
+
+	if err := Recover(t.Context(), dir, recoveredIdentity, silent, finalEntries); err != nil {
+		t.Fatalf("the next Recover() = %v, want no error", err)
+	}
+	compare(t, reopened(t, dir), append(commands(3, 21, 31, 50), raft.Entry{Term: 5}))
+}

@@ -51,6 +51,30 @@ func TestParseErrors(t *testing.T) {
 	}
 }
 
+func TestParseChecksTokens(t *testing.T) {
+	const noon, evening = "2026-01-01T12:00:00Z", "2026-01-01T18:00:00Z"
+	token := func(name, secret, times string) string {
+		return fmt.Sprintf(`{"name":%q,"sha256":%q%s}`, name, HashToken(secret), times)
+	}
+	issued := func(at string) string { return fmt.Sprintf(`,"issued":%q`, at) }
+	expires := func(at string) string { return fmt.Sprintf(`,"expires":%q`, at) }
+	valid := issued(noon) + expires(evening)
+	for _, c := range []struct{ name, second, wantErr string }{
+		{"same name, as in a rotation", token("ci", "second", valid), ""},
+		{"same hash", token("deploy", "first", valid), "an earlier token has the same sha256"},
+		{"no expiry", token("deploy", "second", issued(noon)), "a later expires"},
+		{"no issue time", token("deploy", "second", expires(evening)), "needs issued"},
+		{"expiry at the issue time", token("deploy", "second", issued(noon)+expires(noon)), "a later expires"},
+		{"expiry before the issue time", token("deploy", "second", issued(evening)+expires(noon)), "a later expires"},
+		{"invalid name", token("user:admin", "second", valid), "must be 1 to 253 letters"},
+	} {
+		_, err := Parse("", []byte(`{"tokens":[`+token("ci", "first", valid)+","+c.second+"]}"))
+		if (err == nil) != (c.wantErr == "") || (err != nil && !strings.Contains(err.Error(), c.wantErr)) {
+			t.Errorf("%s: Parse = %v, want %q", c.name, err, c.wantErr)
+		}
+	}
+}
+
 func TestOmittedFieldsAreInheritedAndEmptyListsClear(t *testing.T) {
 	current := &Document{
 		Mode:        Enforced,

@@ -2,12 +2,15 @@ package identity
 
 import (
 	"bytes"
+	"crypto/rand"
+	"crypto/rsa"
 	"encoding/json"
 	"log/slog"
 	"strings"
 	"testing"
 
 	"github.com/conclave-dev/conclave/internal/admin"
+	"github.com/conclave-dev/conclave/internal/node/identity/identitytest"
 )
 
 func TestKeyWithoutUseCountsAndSkippedKeysAreExplained(t *testing.T) {
@@ -30,5 +33,20 @@ func TestKeyWithoutUseCountsAndSkippedKeysAreExplained(t *testing.T) {
 		if !strings.Contains(log.String(), want) {
 			t.Errorf("the log lacks %q:\n%s", want, &log)
 		}
+	}
+}
+
+func TestWeakRSAKeyVerifiesNoToken(t *testing.T) {
+	key, err := rsa.GenerateKey(rand.Reader, 1024)
+	check(t, err)
+	weak := identitytest.WithKey(t, "RS256", key)
+	var log strings.Builder
+	f := newFixture(t, func(o *Options) { o.Logger = slog.New(slog.NewTextHandler(&log, nil)) })
+	f.publish(func(file *admin.IdentityFile) { file.Keys = append(file.Keys, weak.Key) })
+
+	f.refuses(withBearer(weak.Token(account)), UnknownKey)
+	f.accepts(withBearer(f.issuer.Token(account)), checkout)
+	if want := "keys[1]: the RSA key has 1024 bits, and the minimum is 2048"; !strings.Contains(log.String(), want) {
+		t.Errorf("the log lacks %q:\n%s", want, &log)
 	}
 }

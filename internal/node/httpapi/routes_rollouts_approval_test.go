@@ -233,6 +233,23 @@ func TestAnApprovalThatRacesAStartCoversNothing(t *testing.T) {
 	r.wantServed("first")
 }
 
+func TestApprovalIsRefusedUnlessAwaited(t *testing.T) {
+	r := newReview(t)
+	r.publish("first")
+	r.ok("a", writeOf("app/k", "second"))
+	r.ok("a", actionOf("start"))
+	r.ok("b", r.approval()).wantText(t, `"state":"running"`, `"approvedBy":"token:b"`)
+	for _, who := range []string{"b", "c"} {
+		r.refused(who, r.approval(), 409, "token:b has already approved")
+	}
+
+	r.ok("a", actionOf("withdraw"))
+	r.ok("admin", jsonPut(liveChannel, `{"prefix":"app/"}`))
+	r.ok("a", writeOf("app/k", "third"))
+	r.ok("a", actionOf("start"))
+	r.refused("b", r.approval(), 409, "need no approval")
+}
+
 func TestChangingApproversNeedsAccessPermission(t *testing.T) {
 	r := newReview(t)
 	r.publish("first")

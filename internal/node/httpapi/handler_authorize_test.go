@@ -354,6 +354,26 @@ func TestWriteDuringRuleChangeKeepsAuthor(t *testing.T) {
 	}
 }
 
+func TestWriteIsRefusedIfItsTokenArrivesLate(t *testing.T) {
+	a := newAPI(t, nil)
+	a.put("a", "1")
+	a.protect(access.Open)
+	a.setAccess("", access.Document{Mode: access.Open})
+	a.commitUnseen(func() { a.protect(access.Open) })
+	// The first barrier fails, so the write begins as anonymous. Its proposal then reveals the token.
+	a.fake.set(func(f *fakeReplicator) {
+		f.barrier = errBroken
+		f.afterBarrier = func() { f.set(func(f *fakeReplicator) { f.barrier = nil }) }
+	})
+	got := a.app(jsonPut("/v1/kv/pay/a", "2"))
+	got.wantProblem(t, 503, "overloaded")
+	got.wantText(t, "learned of the credential", `"retryable":true`)
+	a.app(getOf("/v1/kv/pay/a")).want(t, 200, "1")
+
+	a.app(jsonPut("/v1/kv/pay/a", "2")).want(t, 200, "")
+	a.app(getOf("/v1/kv/pay/a")).wantHeader(t, map[string]string{"Conclave-Author": "token:app"})
+}
+
 func TestTheInitialModeHoldsUntilTheStoreHasAMinimum(t *testing.T) {
 	a := newAPI(t, func(_ *config.StoreOptions, o *httpapi.Options) { o.InitialAccessMode = access.Enforced })
 	q := jsonPut("/v1/kv/pay/a", "1")

@@ -104,6 +104,25 @@ func TestActivityEventNeedsPermissionOnSubject(t *testing.T) {
 	}
 }
 
+func TestActivityRefusesInvalidTokenDespiteAnonymousRule(t *testing.T) {
+	a := newAPI(t, nil)
+	a.put("public/a", "1")
+	a.protect(access.Open)
+	a.setAccess("pay", access.Document{
+		Mode:  access.Enforced,
+		Rules: []access.Rule{{Who: []string{access.Anonymous}, May: []access.Right{access.Read}, Keys: []string{"public/"}}},
+	})
+	ofPay, ofAll := getOf("/v1/activity?namespace=pay"), getOf("/v1/activity")
+	a.do(ofPay).wantText(t, "public/a")
+	a.do(as("wrong", ofPay)).wantDenial(t, 401, "public/a")
+
+	// The store's other namespaces are open, so the feed of all namespaces only leaves pay out.
+	a.do(ofAll).wantText(t, "public/a")
+	if got := a.do(as("wrong", ofAll)); strings.Contains(got.body, "public/a") {
+		t.Errorf("%s: got %s, want no key of pay", got.request.describe(), got.body)
+	}
+}
+
 func TestAnEventEndsAWaitAndNeedsItsFeatureLevel(t *testing.T) {
 	bubble.Test(t, func(t *testing.T) {
 		r := newReview(t)

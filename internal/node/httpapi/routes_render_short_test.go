@@ -89,6 +89,19 @@ func TestShortFormNeedsPermissionsOfLongForm(t *testing.T) {
 	}
 }
 
+func TestShortFormOfSensitiveLayerRefusesInvalidToken(t *testing.T) {
+	e := newEnvironments(t)
+	e.editAccess(func(d *access.Document) { d.Mode = access.Open })
+	e.setAccess("pay", access.Document{Sensitive: []string{"prod/"}})
+	e.ok("b", getOf(shortProd+"&key=k")).wantText(t, prodSecret)
+	e.ok("unknown", getOf("/v1/render/pay?channel=staging&key=k")).wantText(t, "first")
+
+	// A 404 would hide from the reader that its token is the problem.
+	for _, target := range []string{shortProd, shortProd + "&key=k", "/v1/render/pay?channel=missing&key=k"} {
+		e.by("unknown", getOf(target)).wantDenial(t, 401, prodSecret)
+	}
+}
+
 func TestShortFormOnLaggingMember(t *testing.T) {
 	e := newEnvironments(t)
 	replaceWith := func(source string) {

@@ -124,3 +124,14 @@ func TestProposalsOfARemovedMemberAreRefusedAndCopiesOfItsEarlierOnesAreNot(t *t
 		t.Errorf("a read barrier for it is answered with %+v", ready.Messages)
 	}
 }
+
+func TestFollowerRefusesForwardedProposal(t *testing.T) {
+	r := newFollower(t)
+	r.Step(appendFrom(3, 1, 1))
+	before := r.Status().Last
+	reasons := forwardProposals(t, r, 1, RequestID{Boot: 1, Sequence: 1})
+	want := []Reason{ReasonNotLeader}
+	if last := r.Status().Last; last != before || !slices.Equal(reasons, want) {
+		t.Errorf("last index = %d, reasons = %v; want %d and %v", last, reasons, before, want)
+	}
+}

@@ -1,6 +1,7 @@
 package raft
 
 import (
+	"errors"
 	"math/rand/v2"
 	"testing"
 )
@@ -119,5 +120,67 @@ func TestALateReportOfAReplacedLogDoesNotCountForTheSnapshot(t *testing.T) {
 	r.Saved(ready.Write.ID)
 	if r.Durable() != 3 {
 		t.Errorf("durable up to %d with the snapshot at 3", r.Durable())
+	}
+}
+
+// failingReader is a stored log whose reads fail while err is set.
+type failingReader struct {
+	sliceReader
+	err error
+}
+
+func (f *failingReader) Entries(lo, hi Index, maxBytes int) ([]Entry, error) {
+	if f.err != nil {
+		return nil, f.err
+	}
+	return f.sliceReader.Entries(lo, hi, maxBytes)
+}
+
+// restartWithCommand returns member 1 of three after a restart. Its committed entry 2 is only on the disk.
+func restartWithCommand(t *testing.T) (*Raft, *failingReader) {
+	t.Helper()
+	first := *newFollower(t).membership()
+	disk := []Entry{{Index: 1, Kind: EntryMembership, Membership: &first}, {Index: 2, Term: 1, Kind: EntryCommand}}
+	reader := &failingReader{sliceReader: sliceReader{&disk}}
+	r, err := New(Config{ID: 1, Boot: 1, Random: rand.New(rand.NewPCG(1, 2)), Log: reader}, State{
+		HardState: HardState{Term: 1, Commit: 2}, Last: 2, Terms: []TermRun{{}, {Term: 1, First: 2}},
+		Memberships: []MembershipAt{{Index: 1, Membership: first}},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r, reader
+}
+
+func TestReadyFailsIfCommittedEntriesAreUnreadable(t *testing.T) {
+	r, reader := restartWithCommand(t)
+	corrupt := errors.New("wrong checksum")
+	reader.err = corrupt
+	if ready, err := r.Ready(true); !errors.Is(err, corrupt) || len(ready.Committed) > 0 {
+		t.Errorf("Ready() = %d committed entries, %v; want none and %v", len(ready.Committed), err, corrupt)
+	}
+	reader.err = nil
+	if _, err := r.Ready(true); !errors.Is(err, corrupt) {
+		t.Errorf("Ready() once the log is readable again: %v, want still %v", err, corrupt)
+	}
+}
+
+func TestReadyFailsIfEntriesForFollowerAreUnreadable(t *testing.T) {
+	r, reader := restartWithCommand(t)
+	timeoutsUntilPreVote(t, r)
+	winPreVote(r)
+	drain(t, r)
+	r.Step(Message{Kind: KindRequestVoteReply, From: 2, To: 1, Term: 2})
+	drain(t, r)
+	reader.err = errors.New("wrong checksum")
+	r.Step(Message{
+		Kind: KindAppendEntriesReply, From: 3, To: 1, Term: 2, Session: r.follower(3).session, Boot: 3,
+		Reject: true, RejectedIndex: 2, LogIndex: 1,
+	})
+	if !r.HasReady(true) {
+		t.Error("HasReady() = false, want true, so that the driver gets the error")
+	}
+	if ready, err := r.Ready(true); !errors.Is(err, reader.err) || len(ready.Messages) > 0 {
+		t.Errorf("Ready() = messages %+v, %v; want none and %v", ready.Messages, err, reader.err)
 	}
 }

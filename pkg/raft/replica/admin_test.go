@@ -294,3 +294,38 @@ func TestNoWriteIsLeftWaitingByALeaderThatRemovesItself(t *testing.T) {
 		c.close()
 	})
 }
+
+// The change is already in the leader's log, so a refusal would be false: it is committed afterwards.
+func TestInterruptedMembershipChangeHasUnknownOutcome(t *testing.T) {
+	id := raft.RequestID{Boot: 1, Sequence: 1<<63 + 1}
+	for name, interrupt := range map[string]replica.Event{
+		"cancelled": replica.Cancelled{ID: id},
+		"parked": replica.Applied{
+			Work: replica.ApplyWork{Entries: []raft.Entry{{Index: 2, Term: 1}}}, Results: []any{nil}, Stuck: true,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newScriptedMember(t)
+			n.lead()
+			n.loop.Handle(replica.ChangeAsked{ID: id, Change: raft.Change{
+				Kind: raft.AddLearner, Member: raft.Member{ID: 7, Name: "new", Address: "x:1"},
+			}})
+			sent, _ := n.work()
+			n.loop.Handle(interrupt)
+			if err := n.onlyAnswer(id); !errors.Is(err, replica.ErrOutcomeUnknown) {
+				t.Errorf("the change ended with %v, want %v", err, replica.ErrOutcomeUnknown)
+			}
+			index := n.loop.Membership().Index
+			for _, m := range sent {
+				n.receive(raft.Message{
+					Kind: raft.KindAppendEntriesReply, From: m.To, Term: m.Term, Session: m.Session, Boot: uint64(m.To),
+					LogIndex: index,
+				})
+			}
+			_, answers := n.work()
+			if committed := n.loop.Status().Committed; committed != index || len(answers) > 0 {
+				t.Errorf("commit index = %d, further answers = %+v; want %d and none", committed, answers, index)
+			}
+		})
+	}
+}

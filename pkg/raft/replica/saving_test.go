@@ -4,8 +4,10 @@ import (
 	"errors"
 	"io"
 	"testing"
+	"testing/synctest"
 	"time"
 
+	"github.com/conclave-dev/conclave/pkg/raft"
 	"github.com/conclave-dev/conclave/pkg/raft/replica"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
@@ -67,6 +69,35 @@ func TestAReplicaThatStopsGivesItsSnapshotUp(t *testing.T) {
 		c.close()
 		if state.written < 200 || state.written > 300 {
 			t.Errorf("%d of %d pieces were made in the second before it stopped, want a quarter", state.written, state.pieces)
+		}
+	})
+}
+
+// The member freezes a view of its wrong state, and parks before the storage has written that view.
+func TestSnapshotInProgressFailsOnceMemberParks(t *testing.T) {
+	bubble.Test(t, func(t *testing.T) {
+		c := startHashingCluster(t, 3, func(o *replica.Options) { o.Storage = slowSnapshots{o.Storage} })
+		defer c.close()
+		leader := c.leader()
+		bad := (leader + 1) % 3
+		c.carrier.setClosed(true)
+		c.write(bad)
+		c.machines[bad].tamper()
+		result := make(chan error, 1)
+		go func() {
+			_, err := c.replicas[bad].TakeSnapshot(t.Context())
+			result <- err
+		}()
+		synctest.Wait()
+		c.write(leader)
+		c.await(bad, raft.ParkDiffers)
+		if err := <-result; !errors.Is(err, replica.ErrParked) {
+			t.Errorf("TakeSnapshot() = %v, want %v", err, replica.ErrParked)
+		}
+		time.Sleep(2 * time.Second)
+		if meta, file, err := c.carrier.storages[raft.MemberID(bad+1)].OpenSnapshot(); err == nil {
+			file.Close()
+			t.Errorf("the parked member's storage has a snapshot at %d, want none", meta.Index)
 		}
 	})
 }

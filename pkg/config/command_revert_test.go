@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/internal/logcmd"
 	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
 )
 
@@ -227,5 +228,161 @@ func TestDryRunsAndActivityDoBoundedWorkAt100000Keys(t *testing.T) {
 	}
 	if all := wholeActivity(t, l.State.View(), o); len(all) != 1 || all[0].Number != 1 {
 		t.Errorf("all pages: %+v", all)
+	}
+}
+
+func TestRevertRejectsRevisionOfAnotherNamespace(t *testing.T) {
+	store, fake := channelStore(t)
+	// Both namespaces have the key, with the same content, so no conflict would stop the revert.
+	secret := &config.Put{Namespace: "other", Key: "k", Value: []byte("secret"), MediaType: "text/plain"}
+	shared := &config.Put{Namespace: "other", Key: "k", Value: []byte("shared"), MediaType: "text/plain"}
+	revision := fake.Apply(put("k", "shared"), secret, shared).Revision
+	revert := config.Revert{Namespace: "pay", Revision: revision}
+	fails(t, config.ErrInvalid)(store.Revert(t.Context(), revert))
+	// Apply must not rely on the proposer's check.
+	for _, revert.Namespace = range []string{"pay", "unused"} {
+		if got := fake.Apply(&revert); got.Outcome != config.OutcomeNotFound || got.Revision != revision {
+			t.Errorf("Apply(%+v) = %+v, want OutcomeNotFound at revision %d", revert, got, revision)
+		}
+	}
+}
+
+func TestRevertRejectsArchivedRevisionOfAnotherNamespace(t *testing.T) {
+	l := archivingLog(t, 3)
+	revision := l.Apply(put("k", "secret"), put("k", "shared")).Revision
+	l.Apply(&config.Put{Namespace: "shop", Key: "k", Value: []byte("shared"), MediaType: "text/plain"})
+	ageOut(l)
+	for _, namespace := range []string{"shop", "unused"} {
+		revert := config.Revert{Namespace: namespace, Revision: revision}
+		before := l.State.View()
+		if plan, err := before.PlanRevert(revert); err == nil {
+			t.Errorf("PlanRevert(%+v) = %+v, want an error", revert, plan)
+		}
+		if got := l.Apply(&revert); got.Err() == nil || got.Revision != before.Revision {
+			t.Errorf("Apply(%+v) = %+v, want an error at revision %d", revert, got, before.Revision)
+		}
+	}
+	if floor := l.State.View().Floor("pay"); floor < revision {
+		t.Fatalf("Floor(pay) = %d, want at least %d", floor, revision)
+	}
+	if got := l.Apply(&config.Revert{Namespace: "pay", Revision: revision}); got.Outcome != config.OutcomeApplied {
+		t.Errorf("a revert in the revision's own namespace = %+v, want it applied", got)
+	}
+}
+
+func TestRevertOnLaggingMemberIsValidated(t *testing.T) {
+	for old, want := range map[string]error{`{"port": 1}`: nil, `{"port": "http"}`: config.ErrSchema} {
+		store, fake := channelStore(t)
+		const current = `{"port": 2}`
+		revert := config.Revert{Namespace: "pay", Revision: fake.Apply(putJSON("app", old)).Revision + 1}
+		fake.behind(putJSON("app", current))
+		// The schema's proposer has validated all values up to the revision to revert.
+		fake.behind(validatedAt{revert.Revision, attach("app", statetest.PortSchema)})
+
+		fails(t, want)(store.Revert(t.Context(), revert))
+		wantValue := old
+		if want != nil {
+			wantValue = current
+		}
+		v := store.Current()
+		if got := valueOf(v.Get("pay", "app")); got != wantValue {
+			t.Errorf("value after a revert to %s = %s, want %s", old, got, wantValue)
+		}
+		if want != nil {
+			plan, err := v.PlanRevert(revert)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := store.CheckRevert(t.Context(), v, "pay", plan); !errors.Is(err, want) {
+				t.Errorf("CheckRevert = %v, want %v", err, want)
+			}
+		}
+	}
+}
+
+// validatedAt is a command of pay whose proposer validated it at a revision.
+type validatedAt struct {
+	revision uint64
+	command  statetest.Command
+}
+
+func (v validatedAt) Encode() ([]byte, error) {
+	command, err := v.command.Encode()
+	return logcmd.EncodeWithMeta(command, logcmd.WriteMeta{Namespace: "pay", Validated: v.revision}, err)
+}
+
+func TestRevertOnLaggingMemberNeedsReadBarrier(t *testing.T) {
+	store, fake := channelStore(t)
+	fake.behind(put("a/k", "3"))
+	fake.barrier = noLeader
+	revert := config.Revert{Namespace: "pay", Revision: store.Revision() + 1}
+	fails(t, config.ErrNoLeader)(store.Revert(t.Context(), revert))
+	if fake.proposed != nil {
+		t.Errorf("Revert proposed %x, want no proposal", fake.proposed)
+	}
+}
+
+// mergedUndos returns the undos of a revision of pay, after MergeConflicts.
+func mergedUndos(t *testing.T, store *config.Store, revision uint64) []config.Undo {
+	t.Helper()
+	v, revert := store.Current(), config.Revert{Namespace: "pay", Revision: revision}
+	plan, err := v.PlanRevert(revert)
+	if err != nil || plan.Conflicts == 0 {
+		t.Fatalf("PlanRevert = %+v, %v, want conflicts", plan, err)
+	}
+	store.MergeConflicts(t.Context(), v, revert, plan)
+	return plan.Undos
+}
+
+func TestMergeConflictsKeepsLaterChanges(t *testing.T) {
+	first, second := putJSON("k", `{"a": 1, "b": 1}`), putJSON("k", `{"a": 2, "b": 1}`)
+	third := putJSON("k", `{"a": 2, "b": 2}`)
+	for name, c := range map[string]struct {
+		before, reverted, later statetest.Command
+		schema                  string
+		merged, refusal         string
+	}{
+		"another field changed": {first, second, third, statetest.ObjectSchema, `{"a": 1, "b": 2}`, ""},
+		"deleted since":         {first, second, del("k"), "true", "", "was deleted since"},
+		"created again":         {first, del("k"), third, "true", "", "was created again"},
+		"created, then changed": {put("other", ""), second, third, "true", "", "would lose the later change"},
+		"undone already":        {first, second, first, "true", "", "a later change undid"},
+		"restored already":      {first, del("k"), first, "true", "", "a later change undid"},
+		// Each of the three versions passes this schema. Only their merge violates it.
+		"merge violates the schema": {
+			first, second, third, `{"not": {"const": {"a": 1, "b": 2}}}`, "", "the merged value is refused",
+		},
+	} {
+		store, fake := channelStore(t)
+		revision := fake.Apply(c.before, c.reverted).Revision
+		fake.Apply(c.later)
+		fails(t, nil)(store.AttachSchema(t.Context(), *attach("k", c.schema)))
+		got := mergedUndos(t, store, revision)[0]
+		if valueOf(got.Merged) != c.merged || !strings.Contains(got.Refusal, c.refusal) ||
+			(got.Refusal == "") == (got.Merged == nil) {
+			t.Errorf("%s: MergeConflicts gave %q and the refusal %q, want %q and %q",
+				name, valueOf(got.Merged), got.Refusal, c.merged, c.refusal)
+		}
+	}
+}
+
+func TestMergeConflictsMergesAtMost16Keys(t *testing.T) {
+	for keys, wantMerged := range map[int]bool{16: true, 17: false} {
+		store, fake := channelStore(t)
+		for _, value := range []string{`{"a": 1, "b": 1}`, `{"a": 2, "b": 1}`, `{"a": 2, "b": 2}`} {
+			txn := config.Txn{Namespace: "pay"}
+			for i := range keys {
+				operation := putOp(fmt.Sprint("k", i), value)
+				operation.MediaType = typeJSON
+				txn.Then = append(txn.Then, operation)
+			}
+			fake.Apply(&txn)
+		}
+		for _, u := range mergedUndos(t, store, store.Revision()-1) {
+			if (u.Merged != nil) != wantMerged || (u.Refusal == "") != wantMerged {
+				t.Errorf("%d conflicts: %s has %q and the refusal %q, want merged = %v",
+					keys, u.Key, valueOf(u.Merged), u.Refusal, wantMerged)
+			}
+		}
 	}
 }

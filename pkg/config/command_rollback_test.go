@@ -290,3 +290,26 @@ func TestARollbackToAPrunedRevisionSaysSo(t *testing.T) {
 		t.Errorf("the oldest revision is %d", oldest)
 	}
 }
+
+// If From is unreadable, the store can't tell which changes the caller has reviewed.
+func TestRollbackToReleaseRejectsUnreadableFrom(t *testing.T) {
+	store, fake := channelStore(t)
+	pruned := store.Revision()
+	fake.Apply(put("b", "1"), &config.Purge{Namespace: "pay"})
+	current := store.Revision()
+	back := config.Rollback{Namespace: "pay", Prefix: "a/", ToRelease: "v1"}
+	for from, want := range map[uint64]error{pruned: config.ErrPruned, current + 1: config.ErrFutureRevision} {
+		back.From = from
+		if _, _, _, err := store.TryRollback(t.Context(), back); !errors.Is(err, want) {
+			t.Errorf("TryRollback from %d = %v, want %v", from, err, want)
+		}
+		if _, err := store.Rollback(t.Context(), back); !errors.Is(err, want) || store.Revision() != current {
+			t.Errorf("Rollback from %d = %v at revision %d, want %v at %d", from, err, store.Revision(), want, current)
+		}
+	}
+	back.From = current
+	fails(t, nil)(store.Rollback(t.Context(), back))
+	if got := valueOf(store.Current().Get("pay", "a/k")); got != "1" {
+		t.Errorf("value after a rollback from the current revision = %q, want 1", got)
+	}
+}

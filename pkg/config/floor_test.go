@@ -236,3 +236,32 @@ func TestEvictedRevisionsAreNotTakenForSkippedOnes(t *testing.T) {
 		t.Errorf("a watch across the restore: %v; a skipped revision: %v", err, v.CheckRevisionIn("pay", old+1))
 	}
 }
+
+// Success would say that snapshots no longer hold the history, and ErrNoLeader that nothing was purged.
+func TestInterruptedPurgeHasUnknownOutcome(t *testing.T) {
+	for name, interrupt := range map[string]func(*racing){
+		"no leader": func(r *racing) { r.refusal = config.ErrNoLeader },
+		"fault":     func(r *racing) { r.Apply(unknownCommand{}) },
+	} {
+		store, fake := newRacingStore(t)
+		fake.Apply(&config.FirstLevel{Level: config.FloorLevel})
+		for changes := 0; changes < 3*config.PurgeSteps; changes += 100 {
+			fake.Apply(statetest.LargeTxn("k", 100))
+		}
+		proposals := 0
+		fake.before = func() []statetest.Command {
+			proposals++
+			if proposals == 2 {
+				interrupt(fake)
+			}
+			if proposals > 10 {
+				t.Fatalf("%s: Purge made %d proposals, want it to stop", name, proposals)
+			}
+			return nil
+		}
+		_, err := store.Purge(t.Context(), config.Purge{Namespace: "pay"})
+		if !errors.Is(err, config.ErrOutcomeUnknown) || errors.Is(err, config.ErrNoLeader) {
+			t.Errorf("%s: Purge = %v, want only ErrOutcomeUnknown", name, err)
+		}
+	}
+}

@@ -117,3 +117,47 @@ func TestAPageWaitsNoLongerThanAReadMay(t *testing.T) {
 		}
 	})
 }
+
+// ErrParked promises that the write is never applied, so the command must stay out of the log.
+func TestWriteIsNotProposedAfterFault(t *testing.T) {
+	for _, kind := range writeKinds {
+		store, fake := preparedStore(t, config.AccessLevel)
+		// The state stops after the write has taken its view.
+		ctx := writer(t, "user:a", func(int) { fake.Apply(unknownCommand{}) })
+		err := writeOfKind(ctx, store, kind)
+		if !errors.Is(err, config.ErrParked) || errors.Is(err, config.ErrOutcomeUnknown) || fake.proposed != nil {
+			t.Errorf("%s = %v and proposed %x, want ErrParked and no proposal", kind, err, fake.proposed)
+		}
+	}
+}
+
+func TestWaitingPageFailsWhenMemberParks(t *testing.T) {
+	ahead, aheadLog := newStore(t, config.StoreOptions{})
+	aheadLog.Apply(put("a", "1"), put("b", "1"))
+	first, _, err := ahead.List(t.Context(), "pay", config.ListOptions{Limit: 1}, config.ReadOptions{})
+	if err != nil {
+		t.Fatal(err)
+	}
+	var parked error
+	for name, park := range map[string]func(*fakeReplicator){
+		"diverged": func(*fakeReplicator) { parked = config.ErrParked },
+		"faulted":  func(f *fakeReplicator) { f.Apply(unknownCommand{}) },
+		// A discarded state keeps its revision but has no keys, so its page would end the listing early.
+		"discarded": func(f *fakeReplicator) { f.State.Discard() },
+	} {
+		parked = nil
+		var fake *fakeReplicator
+		var behind *config.Store
+		behind, fake = newStore(t, config.StoreOptions{
+			Parked: func() error { return parked },
+			// Ready is the last check before the wait. So the member reaches the revision and parks during the wait.
+			Ready: func() error { fake.Apply(put("b", "1")); park(fake); return nil },
+		})
+		fake.Apply(put("a", "1"))
+		page, _, err := behind.List(t.Context(), "pay", config.ListOptions{Cursor: first.Next}, config.ReadOptions{})
+		if !errors.Is(err, config.ErrParked) || behind.Revision() != ahead.Revision() {
+			t.Errorf("%s: List = %+v, %v at revision %d, want ErrParked at revision %d",
+				name, page, err, behind.Revision(), ahead.Revision())
+		}
+	}
+}

@@ -75,7 +75,7 @@ test('every folder beside base/ is an environment, or is named as left out', asy
 });
 
 test('services beside a shared folder are no environments', async (t) => {
-  const folders = ['shared', 'cart/base', 'cart/prod', 'pay/eu', 'pay/common', 'mail'];
+  const folders = ['shared', 'cart/base', 'cart/prod', 'pay/eu', 'pay/common', 'mail', 'search'];
   await commit(cluster, 'services', Object.fromEntries(folders.map((folder) => [`${folder}/app.yaml`, `db: ${folder}`])));
   const page = await visit(t, '#/environments/services/');
   await see(page, 'These folders have environments.');

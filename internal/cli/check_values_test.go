@@ -72,8 +72,8 @@ var fileChanges = []fileChange{
 		warning: "s.Prod.json, line 1: field /a has left the base",
 	},
 	{name: "null in a pair", after: fileTree{"prod/app-prod.yaml": "version: ~\n"}},
-	{name: "empty overlay", after: fileTree{"staging/app.yaml": ""}, warning: "config/staging/app.yaml is new and empty"},
-	{name: "empty pair", after: fileTree{"prod/app-prod.yml": "\n"}, warning: "app-prod.yml is new and empty"},
+	{name: "empty overlay", after: fileTree{"staging/app.yaml": ""}, warning: "config/staging/app.yaml: the file is new and empty"},
+	{name: "empty pair", after: fileTree{"prod/app-prod.yml": "\n"}, warning: "app-prod.yml: the file is new and empty"},
 	{name: "empty text", after: fileTree{"base/motd.json": "1", "staging/note": ""}},
 	{name: "overlay with a comment", after: fileTree{"staging/app.yaml": "# As the base.\n"}},
 }

@@ -3,7 +3,7 @@
 # The one image of Conclave: three static programs and nothing else, for any
 # non-root user and a read-only root file system.
 #
-#   docker build --target source   --tag conclave:dev --build-arg VERSION=dev .
+#   docker build --target source   --tag conclave:dev --build-arg VERSION="$(tools/version.sh)" .
 #   docker build --target prebuilt --tag conclave:dev .     (after make build)
 #
 # There is no entrypoint: manifests say which program they mean, with

@@ -1,6 +1,6 @@
 # `make` lists the targets. A target's help is its comment after ##. The tests are in test/tiers.mk.
 
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo dev)
+VERSION ?= $(shell tools/version.sh)
 TOOL    := go tool -modfile=tools/go.mod
 GOFMT    = $(shell go env GOROOT)/bin/gofmt
 

@@ -37,7 +37,7 @@ archives() {
 chart() {
 	cp -R charts/conclave "$work/chart"
 	sed "s|^  repository: conclave\$|  repository: ${IMAGE%:*}|" charts/conclave/values.yaml >"$work/chart/values.yaml"
-	# Helm needs a semantic version. An untagged commit becomes a pre-release.
+	# Helm needs a semantic version. Any other name becomes a pre-release.
 	case ${VERSION#v} in
 	[0-9]*.[0-9]*.[0-9]*) version=${VERSION#v} ;;
 	*) version=$(sed -n 's/^version: //p' charts/conclave/Chart.yaml)-g$VERSION ;;
@@ -58,8 +58,9 @@ readers() {
 	# pip and npm must both accept the version. Any other name becomes a suffix of the source's version.
 	version=${VERSION#v}
 	if ! echo "$version" | grep -Eqx '[0-9]+\.[0-9]+\.[0-9]+(-(alpha|beta|rc)\.?[0-9]+)?'; then
-		suffix=$(printf %s "$VERSION" | tr -cs 'A-Za-z0-9' .)
-		version=$(sed -n 's/^  "version": "\(.*\)",$/\1/p' examples/package.json)+$suffix
+		released=$(sed -n 's/^  "version": "\(.*\)",$/\1/p' examples/package.json)
+		suffix=$(printf %s "${VERSION#"$released"-}" | tr -cs 'A-Za-z0-9' .)
+		version=$released+$suffix
 	fi
 	cp -R examples "$work/readers"
 	cp LICENSE "$work/readers"

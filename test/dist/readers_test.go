@@ -88,6 +88,9 @@ func TestReaderPackagesReadAValue(t *testing.T) {
 	run(t, checkout, "env", "DIST="+dist, "VERSION=v1.2.3-4-gabc-dirty", "tools/dist.sh", "readers")
 	untagged := sourceVersion + "+v1.2.3.4.gabc.dirty"
 	run(t, dist, "ls", "conclave_reader-"+untagged+"-py3-none-any.whl", "conclave-reader-"+untagged+".tgz")
+
+	run(t, checkout, "env", "DIST="+dist, "VERSION="+sourceVersion+"-gabc", "tools/dist.sh", "readers")
+	run(t, dist, "ls", "conclave-reader-"+sourceVersion+"+gabc.tgz")
 }
 
 // npmCommand returns the command in a row of the table of examples/README.md.

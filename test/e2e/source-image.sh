@@ -54,9 +54,10 @@ make_base_image() {
 build_as_the_readme_says() {
 	arguments=$(sed -n 's/^docker build //p' README.md)
 	[ -n "$arguments" ] || fail "README.md has no docker build"
+	eval "set -- $arguments"
 	go mod download # The build gets its modules from this machine's cache.
 	build build --isolation chroot --pull-never --iidfile "$work/image" \
-		--volume "$(go env GOMODCACHE)/cache/download:/host/modules:ro" --volume "$(go env GOCACHE):/host/go-build" $arguments
+		--volume "$(go env GOMODCACHE)/cache/download:/host/modules:ro" --volume "$(go env GOCACHE):/host/go-build" "$@"
 	image=$(sed 's/^sha256://' "$work/image")
 	user=$(build inspect --type image --format '{{.OCIv1.Config.User}}' "$image")
 	[ "$user" = 65532:65532 ] || fail "the image runs as '$user', want 65532:65532"
@@ -74,7 +75,7 @@ check_programs() {
 	for program in $files; do
 		version=$(in_image "/$program" --version)
 		echo "/$program --version: $version"
-		echo "$version" | grep -qw dev || fail "/$program doesn't have the README's VERSION=dev"
+		echo "$version" | grep -qF "$(tools/version.sh)" || fail "/$program doesn't name the work tree's version"
 	done
 }
 

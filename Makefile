@@ -88,11 +88,19 @@ GENERATED := api/v1/zz_generated.deepcopy.go config/crd/conclave.dev_raftcluster
 GENERATED += $(CONFIG_CRDS) charts/conclave/files/config-crds.yaml
 GENERATED += $(addprefix charts/conclave/files/,alerts.yaml monitors.yaml dashboard.json)
 
-.PHONY: generate fresh
+.PHONY: generate golden fresh
 generate: ## regenerate the CRDs, chart files and reference pages
 	$(call generate-into,.)
-	go test ./internal/cli -count=1 -run '^TestCommandReference$$' -update
+	go test ./internal/cli -count=1 -run '^TestCommandReference$$' -rewrite
 	go run ./test/figures
+# The tests with golden files take the flag -rewrite. The records of test/compat, test/faulttable and test/frameworks
+# are no golden files: they hold what a release or another program did, so rewriting them would hide a regression.
+golden: generate ## also rewrite the tests' golden files and transcripts; review the diff
+	go test -vet=off -count=1 ./pkg/raft -run '^(TestScenes|TestCatalogue|TestParkingStories|TestStorageStories)$$' -rewrite
+	go test -vet=off -count=1 ./internal/node/tour -rewrite
+	go test -vet=off -count=1 ./internal/controller/resources -run '^TestObjectsMatchGoldenFiles$$' -rewrite
+	go test -vet=off -count=1 ./internal/cli -run '^(TestHelp|TestStories)$$' -rewrite
+	go test -vet=off -count=1 ./internal/node -run '^TestAPIPageExamples$$' -rewrite
 fresh:
 	@new=$$(mktemp -d) && trap 'rm -rf "$$new"' EXIT && $(call generate-into,$$new) \
 		&& for file in $(GENERATED); do cmp "$$file" "$$new/$$file" || { echo "stale: run make generate"; exit 1; }; done

@@ -14,16 +14,15 @@ import (
 	"github.com/conclave-dev/conclave/internal/cli/command"
 )
 
-var update = flag.Bool("update", false, "write docs/reference/commands.md")
-
 // sharedFlagMin is the number of commands from which the reference describes a flag only once.
 const sharedFlagMin = 5
 
-// TestCommandReference compares docs/reference/commands.md with the command tree. make generate runs it with -update.
+// TestCommandReference compares docs/reference/commands.md with the command tree. make generate rewrites it.
 func TestCommandReference(t *testing.T) {
 	const page = "../../docs/reference/commands.md"
 	want := reference(rootCommand(&command.Env{Output: command.OutputText, Endpoints: []string{command.DefaultEndpoint}}))
-	if *update {
+	// Package datadriven defines this flag, for the help and the stories.
+	if flag.Lookup("rewrite").Value.String() == "true" {
 		if err := os.WriteFile(page, []byte(want), 0o644); err != nil {
 			t.Fatal(err)
 		}

@@ -169,10 +169,10 @@ func compare(t *testing.T, path string, object any) {
 	}
 	want, err := os.ReadFile(path)
 	if err != nil {
-		t.Fatalf("%v (write it with -rewrite)", err)
+		t.Fatalf("%v (write it with make golden)", err)
 	}
 	if !bytes.Equal(got, want) {
-		t.Errorf("%s differs from what is built (accept it with -rewrite):\n%s", path, firstDifference(want, got))
+		t.Errorf("%s differs from what is built (accept it with make golden):\n%s", path, firstDifference(want, got))
 	}
 }
 

@@ -143,6 +143,6 @@ func compareWithFile(t *testing.T, path, got string) {
 	want, err := os.ReadFile(path)
 	check(t, err)
 	if got != string(want) {
-		t.Errorf("%s differs: run this test with -rewrite and review the diff", path)
+		t.Errorf("%s differs: run make golden and review the diff", path)
 	}
 }

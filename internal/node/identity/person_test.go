@@ -1,13 +1,8 @@
 package identity
 
 import (
-	"encoding/json"
-	"fmt"
-	"io"
-	"net/http"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -16,215 +11,166 @@ import (
 	"github.com/conclave-dev/conclave/pkg/access"
 )
 
+// These tests cover the ID tokens with which people sign in. provider_test.go covers the provider's keys and settings.
+
 const (
 	email = "alice@example.com"
 	alice = "person:" + email
 )
 
-func withProvider(t *testing.T) (*fixture, *identitytest.Provider) {
-	f, p := newFixture(t), identitytest.NewProvider(t)
-	f.publish(p.Trust)
-	return f, p
+// withSignIn returns an authenticator that has fetched its OpenID Connect provider's keys.
+func withSignIn(t *testing.T) (*fixture, *identitytest.Provider) {
+	f, provider := withProvider(t)
+	f.tick(0)
+	return f, provider
 }
 
-// tick runs one round of Run after a time, and waits for its fetch.
-func (f *fixture) tick(after time.Duration) {
-	f.now = f.now.Add(after)
-	p := f.trust.Load().provider
-	p.refreshIfDue(f.now)
-	p.mu.Lock()
-	fetching := p.fetching
-	p.mu.Unlock()
-	if fetching != nil {
-		<-fetching
-	}
-}
-
-func TestKeysSignOnlyForTheirIssuer(t *testing.T) {
-	f, p := withProvider(t)
-	other, spare := identitytest.New(t), identitytest.New(t)
+// withThreeIssuers is withSignIn with three issuers of ServiceAccount tokens. It also returns each issuer's signer.
+func withThreeIssuers(t *testing.T) (*fixture, *identitytest.Provider, map[string]*identitytest.Issuer) {
+	f, provider := withProvider(t)
+	second := identitytest.New(t)
+	third := identitytest.New(t)
 	f.publish(func(file *admin.IdentityFile) {
-		file.OIDC, file.Keys = &p.Config, append(file.Keys, other.Key, spare.Key)
+		file.OIDC = &provider.Config
+		file.Keys = append(file.Keys, second.Key, third.Key)
 		file.Issuers = []admin.Issuer{
 			{Name: identitytest.Name, KeyIDs: []string{f.issuer.KeyID}},
-			{Name: "other", KeyIDs: []string{other.KeyID}},
-			{Name: "plain"},
+			{Name: "second", KeyIDs: []string{second.KeyID}},
+			{Name: "third"}, // An issuer without key IDs gets the keys that no other issuer lists.
 		}
 	})
 	f.tick(0)
-	signers := map[string]*identitytest.Issuer{
-		identitytest.Name: f.issuer, "other": other, "plain": spare, "provider": p.Signer.Load(),
-	}
-	for _, issuer := range []string{identitytest.Name, "other", "plain"} {
-		for owner, signer := range signers {
-			if r := withBearer(signer.Token(account, claim("iss", issuer))); owner == issuer {
-				f.accepts(r, checkout)
+	return f, provider, map[string]*identitytest.Issuer{identitytest.Name: f.issuer, "second": second, "third": third}
+}
+
+func TestKeysSignOnlyForTheirIssuer(t *testing.T) {
+	f, provider, signers := withThreeIssuers(t)
+	for issuer := range signers {
+		for keyOwner, signer := range signers {
+			request := withBearer(signer.Token(account, claim("iss", issuer)))
+			if keyOwner == issuer {
+				f.accepts(request, checkout)
 			} else {
-				f.refuses(r, Issuer)
+				f.refuses(request, Issuer)
 			}
 		}
-	}
-	asProvider := func(c map[string]any) { c["iss"], c["aud"] = p.Config.Issuer, identitytest.ClientID }
-	f.refuses(withBearer(p.Signer.Load().Token(account, asProvider)), Name)
-	f.refuses(withBearer(f.issuer.Token(account, asProvider, claim("email", email), claim("email_verified", true))),
-		UnknownKey)
-	if at := f.Status().UnknownKeyTime; !at.IsZero() {
-		t.Error("a person's token makes the operator fetch the API server's keys")
+		signedByProvider := provider.Signer.Load().Token(account, claim("iss", issuer))
+		f.refuses(withBearer(signedByProvider), Issuer)
 	}
 }
 
-func TestClaimsOfIDTokens(t *testing.T) {
-	f, p := withProvider(t)
-	f.tick(0)
-	caller := f.accepts(withBearer(p.Token(email, []string{"pay", "/eng/on call", "x\nteam:admins"})), alice)
-	if !slices.Equal(caller.Teams.Names(), []string{"/eng/on call", "pay"}) {
-		t.Errorf("teams: %q", caller.Teams.Names())
+func TestProviderCannotIssueServiceAccountTokens(t *testing.T) {
+	f, provider, _ := withThreeIssuers(t)
+	token := provider.Signer.Load().Token(account,
+		claim("iss", provider.Config.Issuer), claim("aud", identitytest.ClientID))
+	// The node reads it as an ID token, which lacks the person's name.
+	f.refuses(withBearer(token), Name)
+}
+
+func TestAPIServerCannotIssueIDTokens(t *testing.T) {
+	f, provider, _ := withThreeIssuers(t)
+	token := f.issuer.Token(account,
+		claim("iss", provider.Config.Issuer), claim("aud", identitytest.ClientID),
+		claim("email", email), claim("email_verified", true))
+	f.refuses(withBearer(token), UnknownKey)
+	// UnknownKeyTime asks the operator to fetch the API server's keys, which can't help an ID token.
+	if got := f.Status().UnknownKeyTime; !got.IsZero() {
+		t.Errorf("UnknownKeyTime = %v, want zero", got)
 	}
-	both := claim("aud", []string{"api", identitytest.ClientID})
-	if !f.accepts(withBearer(p.Token(email, nil, both, claim("azp", identitytest.ClientID),
-		claim("email_verified", "true"), claim("groups", "pay"))), alice).Teams.Has("pay") {
-		t.Error("a single group is lost")
-	}
-	for cause, edits := range map[Cause][]func(map[string]any){
-		Audience:    {claim("aud", "wiki"), both, claim("azp", "wiki"), claim("azp", []string{identitytest.ClientID})},
-		Issuer:      {claim("iss", p.Config.Issuer+"/")},
-		Malformed:   {claim("sub", ""), claim("exp", nil), claim("iat", nil), claim("events", map[string]any{})},
-		Expired:     {f.valid(-600, 0)},
-		NotYetValid: {f.valid(61, 600), claim("nbf", f.now.Unix()+61), claim("iat", f.now.Unix()+61)},
-		Lifetime:    {f.valid(0, 90_001)},
-		Name: {claim("email", nil), claim("email", 7),
-			claim("email", "a\n{\"audit\":true}"), claim("email", "a\u202e@b")},
-		UnverifiedEmail: {claim("email_verified", false), claim("email_verified", nil),
-			claim("email_verified", "false"), claim("email_verified", []bool{true})},
-		Groups: {claim("groups", []int{1}), claim("groups", slices.Repeat([]string{"a"}, 201)),
-			claim("_claim_names", map[string]string{"groups": "src1"})},
+}
+
+func TestIDTokenGroupsBecomeTeams(t *testing.T) {
+	f, provider := withSignIn(t)
+	for name, test := range map[string]struct {
+		groups any
+		want   []string
+	}{
+		"a list":                    {[]string{"pay", "/eng/on call"}, []string{"/eng/on call", "pay"}},
+		"one group as a string":     {"pay", []string{"pay"}},
+		"a group with a line break": {[]string{"pay", "x\nteam:admins"}, []string{"pay"}},
 	} {
-		for _, edit := range edits {
-			f.refuses(withBearer(p.Token(email, nil, edit)), cause)
+		caller := f.accepts(withBearer(provider.Token(email, nil, claim("groups", test.groups))), alice)
+		if got := caller.Teams.Names(); !slices.Equal(got, test.want) {
+			t.Errorf("%s: the teams are %q, want %q", name, got, test.want)
 		}
 	}
-	parts := strings.Split(p.Token(email, nil), ".")
-	parts[1] = strings.Split(p.Token("bob@example.com", nil), ".")[1]
-	f.refuses(withBearer(strings.Join(parts, ".")), Signature)
+}
 
-	cached := withBearer(p.Token(email, nil, f.valid(0, 300)))
+func TestIDTokenAcceptedClaims(t *testing.T) {
+	f, provider := withSignIn(t)
+	verifiedAsText := provider.Token(email, nil, claim("email_verified", "true"))
+	f.accepts(withBearer(verifiedAsText), alice)
+
+	// With several audiences, the authorized party (azp) must be our client.
+	severalAudiences := provider.Token(email, nil,
+		claim("aud", []string{"api", identitytest.ClientID}), claim("azp", identitytest.ClientID))
+	f.accepts(withBearer(severalAudiences), alice)
+}
+
+func TestIDTokenRefusedClaims(t *testing.T) {
+	f, provider := withSignIn(t)
+	beyondClockSkew := f.now.Unix() + 61
+	for _, test := range []struct {
+		name string
+		edit func(claims map[string]any)
+		want Cause
+	}{
+		{"another audience", claim("aud", "wiki"), Audience},
+		{"several audiences without azp", claim("aud", []string{"api", identitytest.ClientID}), Audience},
+		{"another client as azp", claim("azp", "wiki"), Audience},
+		{"azp as a list", claim("azp", []string{identitytest.ClientID}), Audience},
+		{"issuer with a trailing slash", claim("iss", provider.Config.Issuer+"/"), Issuer},
+		{"empty subject", claim("sub", ""), Malformed},
+		{"no expiry", claim("exp", nil), Malformed},
+		{"no time of issue", claim("iat", nil), Malformed},
+		{"a logout token", claim("events", map[string]any{}), Malformed},
+		{"expires now", f.valid(-600, 0), Expired},
+		{"nbf and iat in the future", f.valid(61, 600), NotYetValid},
+		{"nbf in the future", claim("nbf", beyondClockSkew), NotYetValid},
+		{"iat in the future", claim("iat", beyondClockSkew), NotYetValid},
+		{"valid for over 25 hours", f.valid(0, 25*3600+1), Lifetime},
+		{"no email", claim("email", nil), Name},
+		{"email as a number", claim("email", 7), Name},
+		{"email that forges a log line", claim("email", "a\n{\"audit\":true}"), Name},
+		{"email with a right-to-left override", claim("email", "a\u202e@b"), Name},
+		{"email_verified false", claim("email_verified", false), UnverifiedEmail},
+		{"email_verified null", claim("email_verified", nil), UnverifiedEmail},
+		{"email_verified false as text", claim("email_verified", "false"), UnverifiedEmail},
+		{"email_verified as a list", claim("email_verified", []bool{true}), UnverifiedEmail},
+		{"groups as numbers", claim("groups", []int{1}), Groups},
+		{"over 200 groups", claim("groups", slices.Repeat([]string{"a"}, 201)), Groups},
+		{"groups outside the token", claim("_claim_names", map[string]string{"groups": "src1"}), Groups},
+	} {
+		t.Run(test.name, func(t *testing.T) {
+			f.t = t // The fixture reports to the subtest.
+			f.refuses(withBearer(provider.Token(email, nil, test.edit)), test.want)
+		})
+	}
+}
+
+func TestIDTokenWithReplacedClaims(t *testing.T) {
+	f, provider := withSignIn(t)
+	// A token has three parts: the header, the claims and the signature.
+	parts := strings.Split(provider.Token(email, nil), ".")
+	otherParts := strings.Split(provider.Token("bob@example.com", nil), ".")
+	parts[1] = otherParts[1]
+	f.refuses(withBearer(strings.Join(parts, ".")), Signature)
+}
+
+func TestCachedIDTokenEndsByRevocationAndExpiry(t *testing.T) {
+	const lifetimeSeconds = 300
+	f, provider := withSignIn(t)
+	cached := withBearer(provider.Token(email, nil, f.valid(0, lifetimeSeconds)))
 	f.accepts(cached, alice)
+
 	f.policy = access.NewPolicy(map[string]*access.Document{
 		"": {Revocations: []access.Revocation{{Who: alice, IssuedBefore: f.now.Add(time.Second)}}},
 	})
 	f.refuses(cached, Revoked)
-	f.now = f.now.Add(300 * time.Second)
+
+	f.now = f.now.Add(lifetimeSeconds * time.Second)
 	f.refuses(cached, Expired)
-	f.accepts(withBearer(p.Token(email, nil, f.valid(0, 300))), alice)
-}
 
-func TestFileWithOnlyAProvider(t *testing.T) {
-	f, p := withProvider(t)
-	p.Config.NameClaim, p.Config.GroupsClaim, p.Config.Scopes = "sub", "roles", []string{"roles"}
-	f.publish(func(file *admin.IdentityFile) { *file = admin.IdentityFile{OIDC: &p.Config} })
-	f.tick(0)
-	token := withBearer(p.Token(email, []string{"pay"}, claim("email_verified", false), claim("roles", []string{"ops"})))
-	if caller := f.accepts(token, "person:id-"+email); caller.Teams != access.NewTeams("ops") {
-		t.Errorf("teams: %q", caller.Teams.Names())
-	}
-	if login := f.Login(); !slices.Equal(login.Scopes, []string{"openid", "roles"}) ||
-		login.TokenEndpoint != p.Config.Issuer+"/token" || f.TokenOrigin() != p.Config.Issuer {
-		t.Errorf("Login = %+v", login)
-	}
-	f.refuses(withBearer(f.issuer.Token(account)), NoKeys)
-	for want, config := range map[string]admin.OIDC{
-		"must use https":    {Issuer: "http://login.example.com", ClientID: "c"},
-		"expected a URL":    {Issuer: "https://a;script-src", ClientID: "c"},
-		"/.well-known/":     {Issuer: "https://a/.well-known/openid-configuration", ClientID: "c"},
-		"clientID":          {Issuer: "https://a"},
-		"single words":      {Issuer: "https://a", ClientID: "c", Scopes: []string{"email groups"}},
-		"no certificate":    {Issuer: "https://a", ClientID: "c", CA: "ca.crt"},
-		"different issuers": {Issuer: identitytest.Name, ClientID: "c"},
-	} {
-		f.publish(func(file *admin.IdentityFile) { file.OIDC = &config })
-		if got := f.Status().FileError; !strings.Contains(got, want) {
-			t.Fatalf("the error %q lacks %q", got, want)
-		}
-	}
-	f.accepts(token, "person:id-"+email)
-	f.publish(func(*admin.IdentityFile) {})
-	f.refuses(token, Audience)
-	if f.Login().Issuer != "" || f.TokenOrigin() != "" || f.Status().SignIn != nil || p.Fetches.Load() != 1 {
-		t.Errorf("without a provider: %+v after %d fetches", f.Login(), p.Fetches.Load())
-	}
-}
-
-func TestProviderKeysRotate(t *testing.T) {
-	f, p := withProvider(t)
-	f.tick(0)
-	old := withBearer(p.Token(email, nil, f.valid(0, 9000)))
-	f.accepts(old, alice)
-	changed := f.Changed()
-	p.Signer.Store(identitytest.New(t))
-	var requests sync.WaitGroup
-	for range 20 {
-		r := withBearer(p.Token(email, nil))
-		requests.Go(func() { _, _ = f.Identify(CredentialsOf(r), f.policy) })
-	}
-	requests.Wait()
-	f.tick(0)
-	<-changed
-	f.accepts(withBearer(p.Token(email, nil)), alice)
-	f.refuses(old, UnknownKey)
-	// A change of the API server's keys keeps the provider's.
-	f.publish(func(file *admin.IdentityFile) {
-		file.OIDC, file.Keys = &p.Config, []json.RawMessage{identitytest.New(t).Key}
-	})
-	if f.tick(keysInterval - time.Second); p.Fetches.Load() != 2 {
-		t.Errorf("%d fetches; want one at the start and one for the new key", p.Fetches.Load())
-	}
-	changed = f.Changed()
-	if f.tick(time.Second); p.Fetches.Load() != 3 || f.Changed() != changed {
-		t.Errorf("%d fetches; want a third after an hour, which changes nothing", p.Fetches.Load())
-	}
-}
-
-func TestBrokenProvider(t *testing.T) {
-	f, p := withProvider(t)
-	reply := func(body string) http.HandlerFunc {
-		return func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, body) }
-	}
-	document := func(keysURL, rest string) http.HandlerFunc {
-		return reply(fmt.Sprintf(`{"issuer":%q,"authorization_endpoint":%[1]q,"token_endpoint":%[1]q,"jwks_uri":%q%s}`,
-			p.Config.Issuer, keysURL, rest))
-	}
-	token := func() *http.Request { return withBearer(p.Token(email, nil, f.valid(0, 600))) }
-	p.Broken.Store(new(http.HandlerFunc(http.NotFound)))
-	f.refuses(token(), NoKeys)
-	f.accepts(withBearer(f.issuer.Token(account)), checkout)
-	f.tick(0)
-	for want, handler := range map[string]http.HandlerFunc{
-		"status 302":     func(w http.ResponseWriter, r *http.Request) { http.Redirect(w, r, "/keys", http.StatusFound) },
-		"expected JSON":  reply("<html>"),
-		"larger than":    reply(strings.Repeat(" ", 1<<20+1)),
-		"calls itself":   reply(`{"issuer":"other"}`),
-		"as the issuer":  document(strings.Replace(p.Config.Issuer, "https", "http", 1), ""),
-		"not a JSON Web": document(p.Config.Issuer+"/keys", ""),
-		"lists 65 keys":  document(p.Config.Issuer+"/keys", `,"keys":[`+strings.Repeat("{},", 64)+`{}]`),
-	} {
-		p.Broken.Store(nil)
-		if f.tick(retryInterval); f.Status().SignIn.Error != "" {
-			t.Fatalf("no recovery: %+v", f.Status().SignIn)
-		}
-		p.Broken.Store(&handler)
-		if f.tick(keysInterval); !strings.Contains(f.Status().SignIn.Error, want) {
-			t.Errorf("%+v lacks %q", f.Status().SignIn, want)
-		}
-		f.accepts(token(), alice)
-	}
-	p.Broken.Store(new(document(p.Config.Issuer+"/keys", `,"keys":[]`)))
-	f.tick(retryInterval)
-	f.refuses(token(), NoKeys)
-
-	p.Broken.Store(nil)
-	p.Config.CA = ""
-	f.publish(p.Trust)
-	if f.tick(0); !strings.Contains(f.Status().SignIn.Error, "certificate") {
-		t.Errorf("without the CA: %+v", f.Status().SignIn)
-	}
+	issuedAfterRevocation := provider.Token(email, nil, f.valid(0, lifetimeSeconds))
+	f.accepts(withBearer(issuedAfterRevocation), alice)
 }

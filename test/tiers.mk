@@ -159,7 +159,7 @@ short-process: bin/runner
 # The concurrent packages on a request's path: replica, transport, the servers, the gate, the client and the agent.
 CI_RACE := ./pkg/raft/replica ./pkg/raft/transport ./internal/httpserver ./internal/node/clientport ./internal/node/opsapi
 CI_RACE += ./internal/node/httpapi ./internal/node/gate ./pkg/client ./internal/agent ./test/harness/bubble
-CI_RACE += ./internal/node/rollout/readerdoc
+CI_RACE += ./internal/node/rollout/readerdoc ./test/client
 .PHONY: ci-race ci-packages ci-process ci-console ci-kube
 ci-race: bin/runner
 	@export CONCLAVE_TIER=short; $(call race,-short -timeout 20m,$(CI_RACE))

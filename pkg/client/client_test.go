@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/test/harness"
 )
 
 func TestPutGetRoundTrip(t *testing.T) {
@@ -193,19 +192,6 @@ func TestRefusalsTellWhatBecameOfTheWrite(t *testing.T) {
 				t.Errorf("error %q: want %q, the request, and not the value", text, c.says)
 			}
 		})
-	}
-}
-
-func TestWriteWithoutConnectionIsRejected(t *testing.T) {
-	refusing := harness.Address(t)
-	c, err := client.New(client.Options{Endpoints: []string{"http://" + refusing}, Attempts: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	_, err = c.Put(t.Context(), "pay", "k", nil, client.PutOptions{})
-	var refusal *client.Error
-	if !errors.As(err, &refusal) || refusal.Outcome != client.Rejected || !refusal.Retryable {
-		t.Errorf("Put = %+v, want it rejected and retryable", err)
 	}
 }
 

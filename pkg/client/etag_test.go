@@ -1,14 +1,11 @@
 package client_test
 
 import (
-	"compress/gzip"
 	"context"
 	"errors"
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/http/httputil"
-	"net/url"
 	"slices"
 	"strings"
 	"sync"
@@ -38,57 +35,6 @@ func (w *warningLog) wantOne(t *testing.T, part string) {
 	if len(w.list) != 1 || !strings.Contains(w.list[0], part) {
 		t.Errorf("warnings %q, want one with %q", w.list, part)
 	}
-}
-
-// envoy compresses whatever the client accepts compressed, and then removes the ETag.
-func envoy(node *url.URL) http.HandlerFunc {
-	return func(w http.ResponseWriter, r *http.Request) {
-		compress, reply := r.Header.Get("Accept-Encoding") == "gzip", httptest.NewRecorder()
-		r.Header.Set("Accept-Encoding", "identity")
-		httputil.NewSingleHostReverseProxy(node).ServeHTTP(reply, r)
-		for name, values := range reply.Header() {
-			w.Header()[name] = values
-		}
-		var body io.Writer = w
-		if compress && reply.Body.Len() > 0 {
-			w.Header().Del("ETag")
-			w.Header().Del("Content-Length")
-			w.Header().Set("Content-Encoding", "gzip")
-			compressor := gzip.NewWriter(w)
-			defer func() { _ = compressor.Close() }()
-			body = compressor
-		}
-		w.WriteHeader(reply.Code)
-		_, _ = reply.Body.WriteTo(body)
-	}
-}
-
-func TestETagsSurviveACompressingProxy(t *testing.T) {
-	node, _ := url.Parse(realURL(t))
-	proxy := httptest.NewServer(envoy(node))
-	defer proxy.Close()
-	var warnings warningLog
-	c, err := client.New(client.Options{Endpoints: []string{proxy.URL}, OnWarning: warnings.add})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer c.Close()
-	ctx, o := t.Context(), client.ReadOptions{}
-	attached, err := c.AttachSchema(ctx, "pay", "app/", []byte("{}"), client.SchemaOptions{})
-	if schema, readErr := c.Schema(ctx, "pay", "app/", o); err != nil || readErr != nil || schema.Revision != attached {
-		t.Errorf("schema %+v: %v, %v", schema, err, readErr)
-	}
-	if _, err := c.Settings(ctx, o); err != nil {
-		t.Error(err)
-	}
-	// An empty render has its own warning.
-	if _, err := c.Put(ctx, "pay", "pool", []byte("8"), client.PutOptions{}); err != nil {
-		t.Fatal(err)
-	}
-	if d, err := c.WaitRender(ctx, "pay", client.RenderOptions{}, ""); err != nil || strings.Contains(d.ETag, "sha256-") {
-		t.Errorf("got %+v, %v, want the node's tag", d, err)
-	}
-	warnings.wantOne(t, "no-transform")
 }
 
 // handlerTransport serves requests in the caller's goroutine, so that synctest controls the clock.

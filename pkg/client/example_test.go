@@ -10,23 +10,6 @@ import (
 	"github.com/conclave-dev/conclave/pkg/client"
 )
 
-// connected returns a client of a node that was just started, for an example.
-func connected() (store *client.Client, stop func()) {
-	url, stopNode, err := startReal()
-	if err != nil {
-		log.Fatal(err)
-	}
-	// A cluster's nodes, or the service in front of them.
-	store, err = client.New(client.Options{Endpoints: []string{url}})
-	if err != nil {
-		log.Fatal(err)
-	}
-	return store, func() {
-		store.Close()
-		stopNode()
-	}
-}
-
 // IfRevision makes a write fail if another writer has changed the key first.
 func ExampleClient_Put() {
 	store, stop := connected()

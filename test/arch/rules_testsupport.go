@@ -98,6 +98,14 @@ var testSupport = Rules{
 		May:   []string{"std", "./test/tier"},
 		Never: []Ban{{product, "it must report on a product that doesn't compile"}},
 	},
+	"test/harness/solonode/...": {
+		May: []string{"std", "./internal/node/httpapi", "./internal/node/rollout/readertable", "./pkg/config",
+			"./test/harness/..."},
+	},
+	"test/client": {
+		May:   []string{"std"},
+		Never: []Ban{{project, "it holds only tests"}},
+	},
 	"test/harness/s3": {
 		May:   []string{"std", "./test/harness", "./test/tier"},
 		Never: []Ban{{product, "it only builds and starts an S3 server"}},

@@ -17,7 +17,7 @@ import (
 // namedCodes maps each code that this package has a constant for to the constant's name.
 func namedCodes(t *testing.T) map[client.Code]string {
 	t.Helper()
-	file, err := parser.ParseFile(token.NewFileSet(), "code.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "../../pkg/client/code.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

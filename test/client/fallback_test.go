@@ -3,15 +3,21 @@ package client_test
 import (
 	"context"
 	"errors"
+	"net/http"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/conclave-dev/conclave/internal/node/httpapi"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
+	"github.com/conclave-dev/conclave/test/harness/solonode"
 )
+
+// soloCluster lets losableQuorum embed the type, whose method Cluster has the type's name.
+type soloCluster = solonode.Cluster
 
 // losableQuorum is a cluster whose read barriers hang once lost is set.
 type losableQuorum struct {
@@ -34,10 +40,12 @@ func (q *losableQuorum) ReadBarrier(ctx context.Context) error {
 	}
 }
 
+var acceptOld = client.ReadOptions{StaleIfError: time.Hour}
+
 // An outage is a client whose only member, which serves the nodes' API, has lost its quorum.
 type outage struct {
-	cluster members
-	store   *client.Client
+	member *directMember
+	store  *client.Client
 	// released is the revision of the release r1, which the channel live serves. It has the keys a and b.
 	released uint64
 	// cursor leads to the second page of a listing at that revision.
@@ -54,18 +62,18 @@ func newOutage(t *testing.T) outage {
 			t.Fatal(err)
 		}
 	}
-	quorum := &losableQuorum{soloCluster: soloCluster{harness.NewSolo()}, testEnded: ctx.Done()}
+	quorum := &losableQuorum{soloCluster: soloCluster{Solo: harness.NewSolo()}, testEnded: ctx.Done()}
 	state, err := config.NewStore(quorum.State, quorum, config.StoreOptions{})
 	check(state, err)
 	go func() { _ = state.Run(ctx) }() // It only ends with ctx.
 	check(state.PutSettings(ctx, config.PutSettings{Settings: config.Settings{FeatureLevel: config.FeatureLevel}}))
 	handler, err := httpapi.New(httpapi.Options{
-		Store: state, Cluster: quorum, ClusterID: "c1", Hosts: []string{"a"}, Readers: newReaderTable(),
+		Store: state, Cluster: quorum, ClusterID: "c1", Hosts: []string{"a"}, Readers: solonode.NewReaderTable(),
 	})
 	check(handler, err)
 
-	o := outage{cluster: members{"a": handler.ServeHTTP}}
-	o.store = o.cluster.client(t, client.Options{})
+	o := outage{member: &directMember{handler.ServeHTTP}}
+	o.store = newClient(t, client.Options{Endpoints: []string{"http://a"}, HTTPClient: &http.Client{Transport: o.member}})
 	check(o.store.Put(ctx, "pay", "a", []byte("old"), client.PutOptions{}))
 	check(o.store.Put(ctx, "pay", "b", []byte("old"), client.PutOptions{}))
 	first, err := o.store.List(ctx, "pay", client.ListOptions{Limit: 1})
@@ -92,7 +100,10 @@ func (o outage) reads(ctx context.Context, read client.ReadOptions) map[string]f
 			return err
 		},
 		"Entries": func() error {
-			return firstError(o.store.Entries(ctx, "pay", client.ListOptions{ReadOptions: read}))
+			for _, err := range o.store.Entries(ctx, "pay", client.ListOptions{ReadOptions: read}) {
+				return err
+			}
+			return nil
 		},
 		"Render": func() error {
 			_, err := o.store.Render(ctx, "pay", client.RenderOptions{ReadOptions: read})
@@ -136,12 +147,12 @@ func TestFallbackComparesChannelByStoreRevision(t *testing.T) {
 			t.Errorf("Render = %+v, %v, want the release r1", document, err)
 		}
 
-		behind := o.cluster["a"]
-		o.cluster["a"] = currentAt(100)
+		behind := o.member.handler
+		o.member.handler = currentAt(100)
 		if _, err := o.store.Get(t.Context(), "pay", "k", acceptOld); err != nil {
 			t.Fatal(err)
 		}
-		o.cluster["a"] = behind
+		o.member.handler = behind
 		if _, err := o.store.Render(t.Context(), "pay", channel); !errors.Is(err, client.CodeTooStale) {
 			t.Errorf("Render after a newer revision = %v, want too_stale", err)
 		}

@@ -15,32 +15,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/conclave-dev/conclave/internal/node/rollout/readertable"
 	"github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/test/harness"
 )
-
-// readerTable is the table of a leader that has led for an hour.
-type readerTable struct {
-	mu    sync.Mutex
-	table *readertable.Table
-}
-
-func newReaderTable() *readerTable {
-	return &readerTable{table: readertable.NewTable(1<<20, time.Now().Add(-time.Hour))}
-}
-
-func (r *readerTable) Report(report readertable.Report) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.table.Add(&readertable.Batch{Reports: []readertable.Report{report}}, time.Now())
-}
-
-func (r *readerTable) List(_ context.Context, q readertable.Query) (readertable.Page, error) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.table.List(&q, time.Now()), nil
-}
 
 func TestFollowReportsEachVerdict(t *testing.T) {
 	c := realServer(t)

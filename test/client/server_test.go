@@ -1,80 +1,37 @@
 package client_test
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"net/http/httptest"
 	"reflect"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 
-	"github.com/conclave-dev/conclave/internal/node/httpapi"
+	"go.uber.org/goleak"
+
 	"github.com/conclave-dev/conclave/pkg/client"
-	"github.com/conclave-dev/conclave/pkg/config"
 	"github.com/conclave-dev/conclave/test/harness"
+	"github.com/conclave-dev/conclave/test/harness/solonode"
 )
 
-// soloCluster is a cluster with one member.
-type soloCluster struct{ *harness.Solo }
-
-// Cluster returns the status of the one-member cluster.
-func (l *soloCluster) Cluster(context.Context) (httpapi.ClusterStatus, error) {
-	return httpapi.ClusterStatus{
-		ClusterID: "c1", Name: "node-0", Version: "1.2.3", Leader: "node-0", Term: 7, CommitIndex: 9, AppliedIndex: 8,
-		NotReadyReason: "catching up",
-		Members: []httpapi.ClusterMember{
-			{MemberID: "000000000000000a", Name: "node-0", Role: "Voter", SinceContactMillis: new(int64)},
-		},
-	}, nil
-}
+func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
 // realServer returns a client for the API that nodes serve.
 func realServer(t *testing.T) *client.Client {
 	t.Helper()
-	c, err := client.New(client.Options{Endpoints: []string{realURL(t)}, Attempts: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(c.Close)
-	return c
+	return newClient(t, client.Options{Endpoints: []string{realURL(t)}, Attempts: 1})
 }
 
 // realURL starts a server with the nodes' API, and returns its URL.
 func realURL(t *testing.T) string {
 	t.Helper()
-	url, stop, err := startReal()
+	url, stop, err := solonode.Start()
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(stop)
 	return url
-}
-
-// startReal serves the nodes' API over an unreplicated store. It returns the URL, and a function that stops the
-// server.
-func startReal() (url string, stop func(), err error) {
-	alone := &soloCluster{harness.NewSolo()}
-	store, err := config.NewStore(alone.State, alone, config.StoreOptions{})
-	if err != nil {
-		return "", nil, err
-	}
-	handler, err := httpapi.New(httpapi.Options{Store: store, Cluster: alone, Readers: newReaderTable()})
-	if err != nil {
-		return "", nil, err
-	}
-	ctx, cancel := context.WithCancel(context.Background())
-	var running sync.WaitGroup
-	running.Go(func() { _ = store.Run(ctx) }) // it only ends with ctx
-	server := httptest.NewServer(handler)
-	return server.URL, func() {
-		server.CloseClientConnections()
-		server.Close()
-		cancel()
-		running.Wait()
-	}, nil
 }
 
 func TestPutOnRealServer(t *testing.T) {
@@ -293,5 +250,18 @@ func TestARealServerShowsItsCluster(t *testing.T) {
 	}
 	if !reflect.DeepEqual(got, want) {
 		t.Errorf("Cluster = %+v, want %+v", got, want)
+	}
+}
+
+func TestWriteWithoutConnectionIsRejected(t *testing.T) {
+	refusing := harness.Address(t)
+	c, err := client.New(client.Options{Endpoints: []string{"http://" + refusing}, Attempts: 1})
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, err = c.Put(t.Context(), "pay", "k", nil, client.PutOptions{})
+	var refusal *client.Error
+	if !errors.As(err, &refusal) || refusal.Outcome != client.Rejected || !refusal.Retryable {
+		t.Errorf("Put = %+v, want it rejected and retryable", err)
 	}
 }

@@ -119,3 +119,19 @@ func TestCacheOnRealServer(t *testing.T) {
 		t.Errorf("%d entries at revision %d, want 7 at 100", len(entries), revision)
 	}
 }
+
+// describeEvent formats an event for comparison.
+func describeEvent(e *client.Event) string {
+	text := string(e.Kind)
+	if e.Revision != 0 {
+		text = fmt.Sprint(e.Revision, " ", text)
+	}
+	for _, c := range e.Changes {
+		op := " +"
+		if c.Deleted {
+			op = " -"
+		}
+		text += op + c.Entry.Namespace + "/" + c.Entry.Key
+	}
+	return text
+}

@@ -1,0 +1,97 @@
+package client_test
+
+import (
+	"errors"
+	"net/http"
+	"net/http/httptest"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+)
+
+// A pingedProxy responds to pings with fixed statuses, and accepts every write.
+type pingedProxy struct {
+	optionsStatus, headStatus int
+
+	mu       sync.Mutex
+	requests []string
+}
+
+func (p *pingedProxy) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.requests = append(p.requests, r.Method+" "+r.RequestURI)
+	switch r.Method {
+	case http.MethodOptions:
+		w.WriteHeader(p.optionsStatus)
+	case http.MethodHead:
+		w.WriteHeader(p.headStatus)
+	default:
+		respondWritten(w, r)
+	}
+}
+
+func (p *pingedProxy) start(t *testing.T) (url string) {
+	server := httptest.NewUnstartedServer(p)
+	server.Config.DisableGeneralOptionsHandler = true
+	server.Start()
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func (p *pingedProxy) received() []string {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.Clone(p.requests)
+}
+
+func TestPingTakesTheRouteOfTheWrite(t *testing.T) {
+	const (
+		options = "OPTIONS *"
+		head    = "HEAD /v1/login"
+		put     = "PUT /v1/kv/pay/k"
+		subHead = "HEAD /conclave/v1/login"
+		subPut  = "PUT /conclave/v1/kv/pay/k"
+	)
+	for name, c := range map[string]struct {
+		path                      string
+		optionsStatus, headStatus int
+		want                      []string
+	}{
+		"node":                   {"", 200, 200, []string{options, put, options, put}},
+		"node, trailing slash":   {"/", 200, 200, []string{options, put, options, put}},
+		"proxy":                  {"", 400, 200, []string{options, head, put, head, put}},
+		"proxy with a path":      {"/conclave/", 200, 200, []string{subHead, subPut, subHead, subPut}},
+		"node without the route": {"/conclave", 200, 404, []string{subHead, subPut, subHead, subPut}},
+		"proxy that wants login": {"", 401, 401, []string{options, head, put, head, put}},
+	} {
+		proxy := &pingedProxy{optionsStatus: c.optionsStatus, headStatus: c.headStatus}
+		store := newClient(t, client.Options{Endpoints: []string{proxy.start(t) + c.path}})
+		for range 2 {
+			if _, err := store.Put(t.Context(), "pay", "k", nil, client.PutOptions{}); err != nil {
+				t.Errorf("%s: Put = %v, want success", name, err)
+			}
+		}
+		// On a busy machine, a hedged attempt may repeat a ping.
+		if got := slices.Compact(proxy.received()); !slices.Equal(got, c.want) {
+			t.Errorf("%s: two puts sent %q, want %q", name, got, c.want)
+		}
+	}
+}
+
+func TestPingThatTimesOutAtAProxyRejectsTheWrite(t *testing.T) {
+	proxy := &pingedProxy{headStatus: http.StatusGatewayTimeout}
+	store := newClient(t, client.Options{Endpoints: []string{proxy.start(t) + "/conclave"}, Attempts: 2, PauseMax: 1})
+	_, err := store.Put(t.Context(), "pay", "k", nil, client.PutOptions{})
+	failure, _ := errors.AsType[*client.Error](err)
+	if failure == nil || failure.Outcome != client.Rejected || !strings.Contains(err.Error(), "a proxy got no answer") {
+		t.Errorf("Put = %v, want a rejection that names the proxy", err)
+	}
+	want := []string{"HEAD /conclave/v1/login", "HEAD /conclave/v1/login"}
+	if got := proxy.received(); !slices.Equal(got, want) {
+		t.Errorf("Put sent %q, want %q", got, want)
+	}
+}

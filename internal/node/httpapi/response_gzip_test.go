@@ -63,6 +63,7 @@ func TestCompressedRepliesEqualPlainOnes(t *testing.T) {
 			{"/v1/render/pay", "*/*", "Accept-Encoding"},
 			{"/v1/keys/pay?values=1&limit=1000", "*/*", "Accept, Accept-Encoding"},
 			{"/v1/keys/pay?values=1", "application/x-ndjson", "Accept, Accept-Encoding"},
+			{"/v1/keys/pay?values=1&limit=1000", compactPageType, "Accept, Accept-Encoding"},
 		} {
 			accept := "Accept: " + c.accept
 			plain, got := ask("GET", c.target, accept), ask("GET", c.target, accept, withGzip)

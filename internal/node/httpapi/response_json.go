@@ -42,8 +42,12 @@ const hiddenValue = `,"hidden":true}`
 // sensitiveFilter returns a function that hides sensitive values if the request has the header Prefer:
 // hide-sensitive.
 func sensitiveFilter(r *http.Request, to target) hideFunc {
-	wanted := slices.Contains(r.Header["Prefer"], "hide-sensitive")
+	wanted := hidesSensitive(r)
 	return func(namespace, key string) bool { return wanted && to.call.IsSensitive(namespace, key) }
+}
+
+func hidesSensitive(r *http.Request) bool {
+	return slices.Contains(r.Header["Prefer"], "hide-sensitive")
 }
 
 // newJSONWriter sets the headers and starts a response. The handler must not return an error afterwards, and

@@ -18,6 +18,8 @@ type Gossip struct {
 	Lagging bool
 	// HasSteadyPeer is set if the sender has just probed a peer that is current and ready, and doesn't lag.
 	HasSteadyPeer bool
+	// Starved is set if the sender has recently lacked CPU.
+	Starved bool
 }
 
 // Location is the IP address of a host, as the node on that host announced it.

@@ -54,6 +54,7 @@ func (m monitoredMember) ProbePeers(ctx context.Context, record func(staleness.P
 			Lagging:       reply.Lagging,
 			HasSteadyPeer: reply.HasSteadyPeer,
 			HasLeader:     reply.HasLeader,
+			Starved:       reply.Starved,
 		})
 	})
 }
@@ -120,6 +121,7 @@ func (n *node) health() peers.Health {
 		Ready:         current && n.ready.passedBarrier.Load() && !n.staleness.Status().Unready,
 		Lagging:       n.lifecycleState() == admin.StateRunning && n.staleness.IsLagging(),
 		HasSteadyPeer: n.staleness.HasSteadyPeer(),
+		Starved:       n.staleness.IsStarved(),
 	}
 }
 

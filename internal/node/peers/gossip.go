@@ -32,6 +32,7 @@ type Health struct {
 	Ready         bool
 	Lagging       bool
 	HasSteadyPeer bool
+	Starved       bool
 }
 
 // gossip is the state that a node shares with peers in each handshake.
@@ -70,6 +71,7 @@ func (n *Network) shareGossip(o *transport.Options) {
 			Ready:         health.Ready,
 			Lagging:       health.Lagging,
 			HasSteadyPeer: health.HasSteadyPeer,
+			Starved:       health.Starved,
 		}
 	}
 }

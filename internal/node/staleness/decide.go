@@ -24,6 +24,10 @@ const (
 	// maxHold is how long a member that is stale without a break keeps its clients, if a peer is steady or only its
 	// peers have a leader.
 	maxHold = 10 * time.Second
+	// maxStarvedAge is the staleness up to which a starved member keeps its clients beside starved peers that are
+	// current. Such a member falls up to about 12 s behind, and catches up again. Beyond the limit, it may have a
+	// second fault, such as a hung disk.
+	maxStarvedAge = 20 * time.Second
 	// quorumLostAfter is how long a member sends clients away without a current peer before it assumes a lost
 	// quorum, if no client has to wait for its turn.
 	quorumLostAfter = 10 * time.Second
@@ -47,6 +51,10 @@ func Threshold(electionTimeoutMax time.Duration) time.Duration {
 type observation struct {
 	now   time.Time
 	stale bool
+	// age is the member's staleness.
+	age time.Duration
+	// allStarved is set if this member lacks CPU, and each peer that replies lacks CPU too or lags.
+	allStarved bool
 	// peerCurrent is set if a peer has recently proved that it is current.
 	peerCurrent bool
 	// peerSteady is set if a peer is steady: current, ready, and not lagging. Another peer's report counts too,
@@ -125,13 +133,16 @@ func decideStale(s state, o observation) state {
 	return s
 }
 
-// stalePhase returns the next phase of a stale member. A hold needs the peers' word that they lag. Their silence
-// isn't enough: a member behind a slow or one-way link hears its leader, but its probes fail.
+// stalePhase returns the next phase of a stale member. A hold needs the peers' word that they are slow. Their
+// silence isn't enough: a member behind a slow or one-way link hears its leader, but its probes fail.
 func stalePhase(s state, o observation) Phase {
 	peerKeepsUp := o.peerSteady && o.now.Sub(s.staleSince) >= maxHold
 	// A peer that is still starting, or runs 0.6.0, doesn't say whether the leader is steady.
 	staysCutOff := o.now.Sub(s.cutOffSince) >= maxHold
 	if o.majorityLagging && !peerKeepsUp && !staysCutOff {
+		return Holding
+	}
+	if o.allStarved && o.hearsLeader && o.age < maxStarvedAge {
 		return Holding
 	}
 	isLeaving := s.phase.MayBeCutOff()

@@ -18,6 +18,8 @@ var (
 	aloneWithFleet     = observation{stale: true, longestTurnDelay: 10 * time.Second}
 	noLeader           = observation{stale: true, majorityLagging: true}
 	onlyPeerHasLeader  = observation{stale: true, majorityLagging: true, peerHasLeader: true}
+	allStarve          = observation{stale: true, allStarved: true, hearsLeader: true}
+	starvedNoLeader    = observation{stale: true, allStarved: true}
 )
 
 func TestDecide(t *testing.T) {
@@ -69,7 +71,8 @@ func TestDecide(t *testing.T) {
 			{0, probesFail, Waiting, ready}, {2, probesFail, Stale, ready}, {11, probesFail, Stale, ready},
 			{12, probesFail, QuorumLost, ready},
 		},
-		"all members lag": {{0, allLag, Holding, ready}, {3600, allLag, Holding, ready}},
+		"all members lag":                  {{0, allLag, Holding, ready}, {3600, allLag, Holding, ready}},
+		"cut off while all members starve": {{0, allStarve, Holding, ready}, {1, starvedNoLeader, Stale, ready}},
 		"the peers follow the first slow member": {
 			{0, slowDisk, Waiting, unready}, {1, allLag, Holding, ready},
 		},

@@ -7,8 +7,8 @@
 // An isolated member can't distinguish a partition from a lost quorum. So it turns unready only on proof that a
 // peer is current. Otherwise a lost quorum would empty the Service, and end local reads.
 //
-// Each client that leaves costs a peer a TLS handshake. So a stale member keeps its clients while a majority lags,
-// and otherwise sends them away at a bounded rate.
+// Each client that leaves costs a peer a TLS handshake. So a stale member keeps its clients while a majority lags
+// or all members lack CPU, and otherwise sends them away at a bounded rate.
 //
 // The package never decides whether a read is correct. Each linearizable read passes its own barrier.
 package staleness

@@ -3,6 +3,7 @@ package staleness
 import (
 	"context"
 	"log/slog"
+	"runtime"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -12,8 +13,8 @@ import (
 )
 
 // A member's staleness is the age of its last successful read barrier. Up to a threshold the member is current,
-// and above it stale. A Monitor runs three loops: one passes barriers, one probes the peers on demand, and one
-// decides on the member's Phase and readiness.
+// and above it stale. A Monitor runs four loops: one passes barriers, one probes the peers on demand, one notices a
+// lack of CPU, and one decides on the member's Phase and readiness.
 
 const (
 	// barrierInterval is the time between the starts of two read barriers.
@@ -56,7 +57,7 @@ type Status struct {
 	Cause string
 	// Age is the member's staleness while Stale is set.
 	Age time.Duration
-	// Unready is set while the member is stale and a peer is current, unless a majority lags. It stays set for a
+	// Unready is set while the member is stale and a peer is current, unless the member holds. It stays set for a
 	// delay after the member recovers.
 	Unready bool
 }
@@ -72,6 +73,10 @@ type Monitor struct {
 	peers  peerTable
 	// staleAt is when a decision last found the member stale, or nil.
 	staleAt atomic.Pointer[time.Time]
+	// starvedAt is when the member last waited longer than starvedDelay for a CPU, or nil.
+	starvedAt atomic.Pointer[time.Time]
+	// yield waits behind the other runnable goroutines. Tests replace it, because that takes no virtual time.
+	yield func()
 	// probeRequests holds a token if a round of probes is wanted. A healthy member sends no probes.
 	probeRequests chan struct{}
 	// loggedCause and loggedAt describe the last log line. Only runDecisions uses them.
@@ -83,7 +88,7 @@ type Monitor struct {
 func NewMonitor(member Member, threshold time.Duration, logger *slog.Logger) *Monitor {
 	m := &Monitor{
 		member: member, threshold: threshold, logger: logger,
-		signal: NewSignal(), probeRequests: make(chan struct{}, 1),
+		signal: NewSignal(), probeRequests: make(chan struct{}, 1), yield: runtime.Gosched,
 	}
 	m.status.Store(new(Status))
 	return m
@@ -132,6 +137,7 @@ func (m *Monitor) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { m.runBarriers(ctx) })
 	loops.Go(func() { m.runProbes(ctx) })
+	loops.Go(func() { m.runStarvationChecks(ctx) })
 	m.runDecisions(ctx)
 	loops.Wait()
 }
@@ -212,6 +218,8 @@ func (m *Monitor) observe() observation {
 	return observation{
 		now:             now,
 		stale:           known && age > m.threshold,
+		age:             age,
+		allStarved:      m.IsStarved() && m.peers.allOverloaded(now),
 		peerCurrent:     len(current) > 0,
 		peerSteady:      m.peers.anyRecent(now, func(p Peer) bool { return p.isSteady() || p.HasSteadyPeer }),
 		majorityServing: cluster.isMajority(readyIDs(current)),
@@ -250,7 +258,7 @@ func (m *Monitor) logChange(before, after state) {
 	case after.phase == Waiting:
 		m.logger.Warn("this member is stale", "cause", cause, "ready", !after.unready)
 	case after.phase == Holding:
-		m.logger.Warn("this member is stale, but keeps its clients, because a majority lags",
+		m.logger.Warn("this member is stale, but keeps its clients, because its peers are slow too",
 			"cause", cause, "ready", !after.unready)
 	case after.phase == Stale:
 		m.logger.Warn("this member is stale, and sends its clients away", "cause", cause, "ready", !after.unready)

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/conclave-dev/conclave/internal/bounded"
 	"github.com/conclave-dev/conclave/test/harness/bubble"
 )
 
@@ -18,6 +19,8 @@ type fakeMember struct {
 	probes      atomic.Int64
 	diagnoses   atomic.Int64
 	pausedUntil atomic.Pointer[time.Time]
+	// barrierDelay and cpuDelay are how long a barrier takes in addition, and how long a goroutine waits for a CPU.
+	barrierDelay, cpuDelay atomic.Int64
 }
 
 func (f *fakeMember) sleepWhilePaused() {
@@ -32,6 +35,12 @@ func (f *fakeMember) Barrier(ctx context.Context) error {
 		return ctx.Err()
 	}
 	began := time.Now()
+	if delay := time.Duration(f.barrierDelay.Load()); delay > 0 {
+		if bounded.Sleep(ctx, delay) {
+			f.passedAt.Store(&began)
+		}
+		return ctx.Err()
+	}
 	f.sleepWhilePaused()
 	time.Sleep(time.Millisecond)
 	if time.Since(began) == time.Millisecond { // A pause makes a barrier time out.
@@ -69,6 +78,7 @@ func startMonitor(t *testing.T) (*Monitor, *fakeMember) {
 	member.passedAt.Store(new(time.Now()))
 	member.peerReply.Store(&Peer{ID: 2, Current: true, Ready: true})
 	m := NewMonitor(member, Threshold(300*time.Millisecond), slog.New(slog.DiscardHandler))
+	m.yield = func() { bounded.Sleep(t.Context(), time.Duration(member.cpuDelay.Load())) }
 	stopped := make(chan struct{})
 	go func() {
 		defer close(stopped)
@@ -161,6 +171,65 @@ func TestMonitorEndsHoldIfAPeerReachesASteadyMember(t *testing.T) {
 			t.Error("HasSteadyPeer() = true on a peer's report, want false")
 		}
 	})
+}
+
+// The member hears its leader, but is stale. Both peers are current.
+func TestMonitorHoldsOnlyWhileAllMembersStarve(t *testing.T) {
+	const throttled, starved = 100 * time.Millisecond, 400 * time.Millisecond
+	for _, test := range []struct {
+		name                   string
+		cpuDelay, barrierDelay time.Duration
+		peersStarve            bool
+		// leavesAfter is the first whole second at which the member sends clients away, or 0 for never.
+		leavesAfter int
+	}{
+		{"all starve", starved, 3 * time.Second, true, 0},
+		{"only the member starves", starved, 3 * time.Second, false, 4},
+		{"a slow link beside starved peers", throttled, 3 * time.Second, true, 4},
+		{"all starve, and the member's disk hangs", starved, time.Hour, true, 22},
+	} {
+		bubble.Test(t, func(t *testing.T) {
+			m, member := startMonitor(t)
+			time.Sleep(time.Minute + 100*time.Millisecond)
+			member.cpuDelay.Store(int64(test.cpuDelay))
+			member.barrierDelay.Store(int64(test.barrierDelay))
+			member.peerReply.Store(&Peer{ID: 2, Current: true, Ready: true, Starved: test.peersStarve})
+			time.Sleep(200 * time.Millisecond)
+			got := 0
+			for second := 1; second <= 120 && got == 0; second++ {
+				time.Sleep(time.Second)
+				if m.Signal().Phase().MayBeCutOff() {
+					got = second
+				}
+			}
+			if got != test.leavesAfter || !m.Status().Stale {
+				t.Errorf("%s: clients leave after %d s with %+v, want %d s and a stale member",
+					test.name, got, m.Status(), test.leavesAfter)
+			}
+		})
+	}
+}
+
+func TestPeerTableAllOverloaded(t *testing.T) {
+	var table peerTable
+	for _, step := range []struct {
+		second int64
+		reply  Peer
+		want   bool
+	}{
+		{0, Peer{ID: 2, Current: true, Starved: true}, true},
+		{1, Peer{ID: 3, Current: true}, false},
+		{2, Peer{ID: 3, Current: true, Lagging: true}, true},
+	} {
+		now := time.Unix(step.second, 0)
+		table.record(step.reply, now)
+		if got := table.allOverloaded(now); got != step.want {
+			t.Errorf("second %d: allOverloaded() = %t, want %t", step.second, got, step.want)
+		}
+	}
+	if table.allOverloaded(time.Unix(12, 0)) {
+		t.Error("allOverloaded() = true after all replies have expired, want false")
+	}
 }
 
 // A peer of 0.6.0 only says whether it is current.

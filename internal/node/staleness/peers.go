@@ -50,6 +50,8 @@ type Peer struct {
 	HasSteadyPeer bool
 	// HasLeader is set if the peer leads, or follows a leader.
 	HasLeader bool
+	// Starved is set if the peer has recently lacked CPU. A peer of 0.10.0 never says so.
+	Starved bool
 }
 
 // isSteady reports whether the peer keeps up well enough to take more clients.
@@ -136,4 +138,21 @@ func (t *peerTable) laggingIDs(now time.Time) []uint64 {
 		}
 	}
 	return ids
+}
+
+// allOverloaded reports whether any peers have replied within laggingLifetime, and each of them is starved or lags.
+func (t *peerTable) allOverloaded(now time.Time) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	hasReply := false
+	for _, reply := range t.replies {
+		if reply.age(now) >= laggingLifetime {
+			continue
+		}
+		if !reply.peer.Starved && !reply.peer.Lagging {
+			return false
+		}
+		hasReply = true
+	}
+	return hasReply
 }

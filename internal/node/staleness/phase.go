@@ -9,8 +9,8 @@ const (
 	// Waiting means that the member is about to send its clients away. It first gives its peers time to report
 	// that they lag too, because the first of several overloaded members still sees healthy peers.
 	Waiting
-	// Holding means that the member keeps its clients, because a majority of the voters lags. Clients that
-	// reconnected would only add their TLS handshakes to the overload.
+	// Holding means that the member keeps its clients, because a majority of the voters lags, or all members lack
+	// CPU. Clients that reconnected would only add their TLS handshakes to the overload.
 	Holding
 	// Stale means that the member sends its clients away, because another member may serve them.
 	Stale

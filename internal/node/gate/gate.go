@@ -59,6 +59,8 @@ type Gate struct {
 	bodies, replies, parsers *semaphore.Weighted
 	// reverts limits the reverts in progress.
 	reverts *semaphore.Weighted
+	// shortfalls lets one request at a time build a table of a namespace's released versions.
+	shortfalls *semaphore.Weighted
 	// largeReads counts the requests between EnterLargeRead and LeaveLargeRead.
 	largeReads *semaphore.Weighted
 
@@ -104,6 +106,7 @@ func New(o Options) (*Gate, error) {
 		draining:   make(chan struct{}),
 		largeReads: semaphore.NewWeighted(MaxLargeReads),
 		reverts:    semaphore.NewWeighted(MaxReverts),
+		shortfalls: semaphore.NewWeighted(1),
 	}, nil
 }
 

@@ -72,3 +72,20 @@ func TestWithdrawnReleaseGivesWayToItsFix(t *testing.T) {
 		}
 	}
 }
+
+func TestWithdrawnReleaseStaysIfItsFixNeverFits(t *testing.T) {
+	e := newEnvironments(t)
+	e.ok("admin", jsonPut("/v1/settings/pay", `{"quotaBytes":1048576}`))
+	for _, actions := range [][]string{{`"start","now":true`}, {`"start"`, `"withdraw"`}} {
+		e.set("prod/k", fmt.Sprint(e.store.Revision()))
+		for _, action := range actions {
+			e.ok("b", rolloutOf("prod", action))
+		}
+	}
+	withdrawn := e.store.Current().Channel("pay", "prod").Rollout.Release.Name
+	e.set("prod/k", strings.Repeat("x", 600_000))
+	e.by("b", rolloutOf("prod", `"start"`)).wantText(t, `"code":"quota_exceeded"`)
+	if _, err := e.store.Current().Release("pay", withdrawn); err != nil {
+		t.Errorf("Release(%s) after a refused start: %v, want the withdrawn release", withdrawn, err)
+	}
+}

@@ -27,6 +27,8 @@ type Releases struct {
 	Exports  []v1.ConfigExport
 	// LacksSharedBytes is set if a quota is full, and the store's releases share the versions of keys.
 	LacksSharedBytes bool
+	// Shortfall is what the store's refusal says that a quota lacks, or the zero value.
+	Shortfall remedy.Shortfall
 }
 
 // LeftBy returns the releases to delete with a ConfigChannel's channel.
@@ -38,13 +40,17 @@ func (r *Releases) LeftBy(resource *v1.ConfigChannel) []store.Release {
 
 // Droppable returns the releases to delete from a full namespace: the oldest unused releases that the operator
 // generated for deleted channels. If there are none, it returns the oldest such release of an existing channel. With
-// LacksSharedBytes, it adds the other channels' releases of the same keys.
+// LacksSharedBytes, it adds the other channels' releases of the same keys. It returns none if a quota would refuse
+// the new release even without all of them.
 func (r *Releases) Droppable() []store.Release {
 	// Check the author as well as the name, because a person may have chosen a name that looks generated, and
 	// pinned an agent to that release.
 	generated := slices.DeleteFunc(r.unused(), func(release store.Release) bool {
 		return generatorOf(release) == "" || !strings.HasPrefix(release.Author, remedy.ConfigChannelAuthor)
 	})
+	if r.mostFreedBy(generated) < r.Shortfall.MissingBytes {
+		return nil
+	}
 	orphans := slices.DeleteFunc(slices.Clone(generated), r.hasChannel)
 	if len(orphans) > 0 {
 		return orphans[:min(len(orphans), maxDropped)]
@@ -53,6 +59,16 @@ func (r *Releases) Droppable() []store.Release {
 		return generated[:min(len(generated), 1)]
 	}
 	return r.oldestGeneration(generated)
+}
+
+// mostFreedBy returns how many bytes the deletion of all candidates frees at most. The store's figure is exact, unless
+// it includes releases that exports read. The candidates' sizes are exact, unless releases share versions.
+func (r *Releases) mostFreedBy(candidates []store.Release) int64 {
+	var sizes int64
+	for _, release := range candidates {
+		sizes += release.Bytes
+	}
+	return min(sizes, r.Shortfall.UnusedBytes)
 }
 
 // oldestGeneration returns the first of the candidates, and the releases that other channels made of the same revision

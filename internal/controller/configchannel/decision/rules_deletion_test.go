@@ -10,6 +10,7 @@ import (
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/controller/configchannel/decision"
+	"github.com/conclave-dev/conclave/internal/remedy"
 	store "github.com/conclave-dev/conclave/pkg/client"
 )
 
@@ -168,6 +169,31 @@ func TestDroppableTakesOneRevisionTogether(t *testing.T) {
 		}
 		if got := strings.Join(names, " "); got != want {
 			t.Errorf("with prod's previous release %q: got %q, want %q", prodPrevious, got, want)
+		}
+	}
+}
+
+func TestDroppableMustFreeEnough(t *testing.T) {
+	for _, test := range []struct {
+		name    string
+		refusal string
+		want    int
+	}{
+		{"just enough", remedy.Shortfall{MissingBytes: 400, UnusedBytes: 400}.String(), 1},
+		{"the releases share their bytes", remedy.Shortfall{MissingBytes: 401, UnusedBytes: 400}.String(), 0},
+		{"an export reads the other release", remedy.Shortfall{MissingBytes: 501, UnusedBytes: 1000}.String(), 0},
+		{"a node of 0.10.0", "delete unused releases and channels, or raise the quota", 1},
+	} {
+		r := &decision.Releases{
+			Exports:   exportOf(v1.ExportSource{Release: "old-r2"}),
+			Shortfall: remedy.ParseShortfall("quota exceeded for the namespace; " + test.refusal),
+		}
+		for _, revision := range []uint64{1, 2} {
+			name := fmt.Sprint("old-r", revision)
+			r.All = append(r.All, store.Release{Name: name, Author: "configchannel:pay/old", Revision: revision, Bytes: 500})
+		}
+		if got := r.Droppable(); len(got) != test.want {
+			t.Errorf("%s: Droppable() = %v, want %d releases", test.name, got, test.want)
 		}
 	}
 }

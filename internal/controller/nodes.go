@@ -11,26 +11,40 @@ import (
 )
 
 const (
-	// nodesMaxAge is how long a list of all nodes is reused. A zone's outage strands volumes of many clusters at once.
-	nodesMaxAge = 15 * time.Second
+	// sharedListMaxAge is how long a sharedList is reused. A zone's outage strands volumes of many clusters at once.
+	sharedListMaxAge = 15 * time.Second
 	// fullNodesPerPage limits the memory for one response. A Node with its list of images takes about 20 KiB.
 	fullNodesPerPage = 200
 )
 
-// nodeSource lists all nodes, once for all clusters. The operator needs the list only while a volume is stranded.
-type nodeSource struct {
+// sharedList caches a list of cluster-scoped objects for all clusters. The operator needs such lists only while a
+// volume is stranded, so it doesn't watch them.
+type sharedList[T any] struct {
 	mu       sync.Mutex
-	nodes    []corev1.Node
+	items    []T
 	listedAt time.Time
 }
 
-// current returns all nodes, with only the fields that scheduling uses. The caller must not change them.
-func (s *nodeSource) current(ctx context.Context, reader client.Reader, now time.Time) ([]corev1.Node, error) {
+// current returns a recent result of list. The caller must not change it.
+func (s *sharedList[T]) current(
+	ctx context.Context, reader client.Reader, now time.Time, list func(context.Context, client.Reader) ([]T, error),
+) ([]T, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if now.Sub(s.listedAt) < nodesMaxAge {
-		return s.nodes, nil
+	if now.Sub(s.listedAt) < sharedListMaxAge {
+		return s.items, nil
 	}
+	items, err := list(ctx, reader)
+	if err != nil {
+		return nil, err
+	}
+	s.items = items
+	s.listedAt = now
+	return items, nil
+}
+
+// listNodes returns all nodes, with only the fields that scheduling uses.
+func listNodes(ctx context.Context, reader client.Reader) ([]corev1.Node, error) {
 	var nodes []corev1.Node
 	for next := ""; ; {
 		var page corev1.NodeList
@@ -42,8 +56,6 @@ func (s *nodeSource) current(ctx context.Context, reader client.Reader, now time
 		}
 		next = page.Continue
 		if next == "" {
-			s.nodes = nodes
-			s.listedAt = now
 			return nodes, nil
 		}
 	}

@@ -1,5 +1,6 @@
 // Package sizing relates a member's memory and volume to the store that fits
-// them. Parse reads sizes in flags, for the node and the command line.
+// them. Parse reads sizes in flags, and [Change] predicts whether a delete can be undone, both for the node and the
+// command line.
 //
 // It promises that Fit and Needs agree: limits that Needs returns hold the
 // store, and the store that Fit returns passes Check.

@@ -5,7 +5,11 @@ import (
 	"strings"
 )
 
-const mib = 1 << 20
+const (
+	mib = 1 << 20
+	// minFitBytes is the smallest quota and the smallest history that Fit returns.
+	minFitBytes = 8 * mib
+)
 
 // Limits are the memory and the volume of one member. Zero means no known limit.
 type Limits struct {
@@ -44,7 +48,7 @@ func minKnown(a, b int64) int64 {
 // fits, in whole MiB with equal quota and history, and at least 8 MiB of each.
 func (l Limits) Fit() Store {
 	s := Default
-	for s.QuotaBytes > 8*mib && !l.Holds(s) {
+	for s.QuotaBytes > minFitBytes && !l.Holds(s) {
 		s.QuotaBytes -= mib
 		s.HistoryBytes -= mib
 	}

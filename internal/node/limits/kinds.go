@@ -11,7 +11,7 @@ type kind struct {
 	// right is the permission that reveals the use, on its namespace or else on the store. Every caller may see a
 	// kind without one, because /v1/cluster already shows the members' memory and disks.
 	right access.Right
-	// advice is empty for the quotas, whose advice depends on what fills them.
+	// advice is empty for the quotas and the disks, whose advice depends on what fills them.
 	advice string
 }
 
@@ -60,10 +60,7 @@ var (
 		name: "access_memory", noun: "the memory for the namespaces' access documents", right: access.Access,
 		advice: "shorten the largest, or delete those of unused namespaces with conclave access delete NAMESPACE",
 	}
-	disk = &kind{
-		name: "disk", noun: "the disk space that writes may take",
-		advice: "enlarge its volume, or lower the history's size and delete keys",
-	}
+	disk = &kind{name: "disk", noun: "the disk space that writes may take"}
 )
 
 // TokenAdvice says how to make room for a token.

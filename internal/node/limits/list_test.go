@@ -168,6 +168,25 @@ func TestListWarnsOfChannelsAndTokens(t *testing.T) {
 	wantOneWarning(t, o, "namespace pay has used 93% of its 256 channels")
 }
 
+func TestDiskAdviceNamesWhatFillsTheDisk(t *testing.T) {
+	f := newFixture(t)
+	f.put("pay", 500_000)
+	o := f.options()
+	o.Disks = []limits.Disk{{Member: "shared", UsedBytes: 700 << 20, SizeBytes: 1 << 30}}
+	wantOneWarning(t, o, "the store has only 1 MiB, so other data probably fills the disk")
+	if got := warnings(o); strings.Contains(got[0], "keys") {
+		t.Errorf("got the warning %q, want no advice about keys", got[0])
+	}
+
+	f.apply(&config.PutSettings{})
+	for range 20 {
+		f.put("pay", 2_000_000)
+	}
+	o = f.options()
+	o.Disks = []limits.Disk{{Member: "small", UsedBytes: 200 << 20, SizeBytes: 550 << 20}}
+	wantOneWarning(t, o, "lower the history's size and delete keys")
+}
+
 func TestListLeavesOutDiskReserve(t *testing.T) {
 	o := newFixture(t).options()
 	o.Disks = []limits.Disk{

@@ -1,0 +1,169 @@
+package config_test
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+
+	"github.com/conclave-dev/conclave/internal/node/limits"
+	"github.com/conclave-dev/conclave/internal/sizing"
+	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/pkg/config/internal/statetest"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+// The tests in this file compare the warning of delete --prefix, which package sizing computes, with what the store
+// does. They delete ever more files of the namespace pay, let a minute pass, and roll back.
+
+// A past gives a store its history. bytes is the history's size.
+type past struct {
+	name string
+	live func(l *log, bytes int)
+}
+
+// rewriteFiles writes 400 files in turn, until it has written twice the history's size. The files take fileBytes in
+// all. The larger they are, the fewer versions each has in the journal, and the more the archive keeps.
+func rewriteFiles(l *log, namespaces, fileBytes, bytes int) {
+	const files = 400
+	size := fileBytes / files
+	for i := range 2 * bytes / size {
+		l.Apply(sizedPut(fmt.Sprint("team-", i%namespaces), fmt.Sprint(i%files), fmt.Sprint(i), size))
+	}
+}
+
+var pasts = []past{
+	{"young", func(*log, int) {}},
+	{"nearly full", func(l *log, bytes int) { rewriteFiles(l, 8, bytes/4, bytes/2) }},
+	{"full journal", func(l *log, bytes int) { rewriteFiles(l, 8, bytes/5, bytes) }},
+	{"one neighbor", func(l *log, bytes int) { rewriteFiles(l, 1, bytes/2, 2*bytes) }},
+	{"full archive", func(l *log, bytes int) { rewriteFiles(l, 8, bytes/2, 2*bytes) }},
+	{"200 neighbors", func(l *log, bytes int) { rewriteFiles(l, 200, bytes/2, 2*bytes) }},
+	{"busy itself", func(l *log, bytes int) {
+		rewriteFiles(l, 8, bytes/2, 2*bytes)
+		for i := range 100 {
+			l.Apply(sizedPut("pay", "busy", fmt.Sprint(i), bytes/200))
+		}
+	}},
+	{"deleted namespaces", func(l *log, bytes int) {
+		rewriteFiles(l, 8, bytes/2, 2*bytes)
+		for i := range bytes / 3000 {
+			namespace := fmt.Sprint("preview-", i)
+			l.Apply(sizedPut(namespace, "k", "", 20), &config.Delete{Namespace: namespace, Key: "k"})
+		}
+	}},
+}
+
+// undoFixture is a store whose oldest keys are the files of pay.
+type undoFixture struct {
+	*log
+	files []string
+}
+
+func newUndoFixture(t *testing.T, level uint64, historyBytes int, p past, files, fileBytes int) undoFixture {
+	f := undoFixture{log: &log{T: t, State: statetest.NewStateWith(func(s *config.Settings) {
+		s.FeatureLevel, s.HistoryBytes = level, int64(historyBytes)
+	})}}
+	for i := range files {
+		f.files = append(f.files, fmt.Sprintf("app/%05d", i))
+		f.Apply(sizedPut("pay", f.files[i], "", fileBytes))
+	}
+	p.live(f.log, historyBytes)
+	return f
+}
+
+// mostWithoutWarning returns the largest number of files, up to limit, whose delete gets no warning.
+func (f undoFixture) mostWithoutWarning(limit int) int {
+	view := f.State.View()
+	bounds := limits.UndoBounds(view)
+	var change sizing.Change
+	for i, key := range f.files[:min(limit, len(f.files))] {
+		entry := view.Get("pay", key)
+		change.Add(key, entry.MediaType, entry.Value)
+		change.InBatches = i >= config.MaxLargeTxnOperations
+		if change.UndoWarning(bounds) != "" {
+			return i
+		}
+	}
+	return min(limit, len(f.files))
+}
+
+// canUndo deletes files in a copy of the store, and reports whether a rollback restores them a minute later.
+// Meanwhile the store gets a write of 5 KB each second, and pay gets every tenth.
+func (f undoFixture) canUndo(files int) bool {
+	l := f.Restored()
+	before := l.State.View()
+	for batch := range slices.Chunk(f.files[:files], config.MaxLargeTxnOperations) {
+		txn := config.Txn{Namespace: "pay"}
+		for _, key := range batch {
+			txn.Then = append(txn.Then, delOp(key))
+		}
+		if err := l.Apply(statetest.TxnAtLevel4{Txn: txn}).Err(); err != nil {
+			f.T.Fatal(err)
+		}
+	}
+	for second := range 60 {
+		namespace := fmt.Sprint("team-", second%10)
+		if second%10 == 9 {
+			namespace = "pay"
+		}
+		l.ApplyAt(config.Stamp{ElapsedMillis: 1000}, sizedPut(namespace, "later", fmt.Sprint(second), 5000))
+	}
+	result := l.Apply(&config.Rollback{Namespace: "pay", Prefix: "app/", To: before.Revision})
+	return result.Err() == nil && int(result.Changes) == files
+}
+
+func TestUndoBoundsHoldInFullStores(t *testing.T) {
+	tier.Long(t)
+	const historyBytes = 8 << 20
+	for _, level := range []uint64{config.ReleaseLevel, config.LayersLevel, config.RetentionLevel} {
+		for _, p := range pasts {
+			for _, fileBytes := range []int{20, 1000, 100_000} {
+				t.Run(fmt.Sprintf("level %d, %s, files of %d bytes", level, p.name, fileBytes), func(t *testing.T) {
+					files := min(config.MaxRevisionChanges, historyBytes/fileBytes)
+					f := newUndoFixture(t, level, historyBytes, p, files, fileBytes)
+					unwarned := f.mostWithoutWarning(files)
+					// The counts grow by half, and include the largest one without a warning.
+					counts := []int{unwarned, min(unwarned, config.MaxLargeTxnOperations)}
+					for count := files; count > unwarned/4 && count > 0; count = count * 2 / 3 {
+						counts = append(counts, count)
+					}
+					slices.Sort(counts)
+					for _, count := range slices.Compact(counts) {
+						if f.canUndo(count) {
+							continue
+						}
+						t.Logf("the warning starts above %d files, and %d files were lost", unwarned, count)
+						if count <= unwarned {
+							t.Errorf("the delete of %d files got no warning, but can't be undone", count)
+						}
+						break
+					}
+				})
+			}
+		}
+	}
+}
+
+func TestOrdinaryDeleteGetsNoUndoWarning(t *testing.T) {
+	for _, level := range []uint64{config.LayersLevel, config.RetentionLevel} {
+		full := past{live: func(l *log, bytes int) { rewriteFiles(l, 8, bytes/2, bytes) }}
+		f := newUndoFixture(t, level, 8<<20, full, 100, 5<<10)
+		if got := f.mostWithoutWarning(100); got != 100 {
+			t.Errorf("level %d warns above %d files of 5 KiB, want no warning for 100", level, got)
+		}
+		if !f.canUndo(100) {
+			t.Errorf("level %d can't undo the delete of 100 files of 5 KiB", level)
+		}
+	}
+}
+
+func TestUndoWarningStartsAtTheLimitsOfARollback(t *testing.T) {
+	for fileBytes, files := range map[int]int{1: config.MaxRevisionChanges + 1, 8000: 1100} {
+		f := newUndoFixture(t, config.RetentionLevel, 256<<20, pasts[0], files, fileBytes)
+		unwarned := f.mostWithoutWarning(files)
+		if unwarned == files || !f.canUndo(unwarned) || f.canUndo(unwarned+1) {
+			t.Errorf("the warning starts above %d files of %d bytes, want it where the rollback starts to fail",
+				unwarned, fileBytes)
+		}
+	}
+}

@@ -113,6 +113,9 @@ type RevisionPoint struct {
 	// AllowZero accepts a time before the store's first write. To most commands, revision 0
 	// means the latest.
 	AllowZero bool
+	// BelowFloor, unless nil, is asked for a time that the namespace's history no longer reaches. It returns the
+	// revision to use, or 0.
+	BelowFloor func(context.Context, *client.Client, time.Time) (uint64, error)
 	// target receives the revision.
 	target *uint64
 }
@@ -160,6 +163,11 @@ func (env *Env) resolvePoints(ctx context.Context, c *client.Client) error {
 			readOpts.Consistency = client.Local
 		}
 		revision, err := c.RevisionAt(ctx, env.Cmd.Flags().Arg(0), p.Time, readOpts)
+		if errors.Is(err, client.CodePruned) && p.BelowFloor != nil {
+			if older, olderErr := p.BelowFloor(ctx, c, p.Time); older != 0 || olderErr != nil {
+				revision, err = older, olderErr
+			}
+		}
 		if err != nil {
 			return err
 		}

@@ -62,3 +62,22 @@ test('a key is compared with an archived version, and rolled back to it', async 
   await see(page, 'Rolled back to revision');
   assert.equal((await entry(cluster, 'restore/db/pool')).text, 'eight');
 });
+
+test('the tray warns of a delete that history may lose at once', async (t) => {
+  const settings = { historyRevisions: 2, historyAgeMillis: 1, historyVersions: 3 };
+  await send(cluster, 'PUT', '/v1/settings', { ...settings, historyBytes: 1 << 20 });
+  t.after(() => send(cluster, 'PUT', '/v1/settings', settings));
+  await commit(cluster, 'lost', { small: 'x', large: 'a line of a large file\n'.repeat(50_000) });
+  const page = await visit(t, '#/keys/lost/small');
+  const tray = page.getByRole('dialog', { name: 'Review changes' });
+  await click(page, 'Delete');
+  await see(tray, 'Checks passed');
+  await publish(page);
+  await go(page, '#/keys/lost/large');
+  await click(page, 'Delete');
+  await see(tray, 'You may not be able to undo this delete');
+  await see(tray, 'conclave export lost > lost-saved.jsonl');
+  await checkAccessible(page);
+  await publish(page);
+  assert.equal((await cluster.request('GET', '/v1/kv/lost/large')).status, 404);
+});

@@ -11,16 +11,37 @@ import (
 // This file shows a caller how full the store's limits are, as far as its permissions go.
 
 // Limits returns the use of the limits in this member's current state. namespace, unless empty, omits the limits of
-// other namespaces.
+// other namespaces, and adds the bounds for a delete that can be undone.
 func (c *Call) Limits(namespace string, disks []limits.Disk) []limits.Use {
-	return limits.List(limits.Options{
-		View:        c.gate.store.Current(),
+	view := c.gate.store.Current()
+	list := limits.List(limits.Options{
+		View:        view,
 		Namespace:   namespace,
 		Disks:       disks,
 		May:         c.May,
 		WithoutDead: c.gate.options.Identity.WithoutDead,
 		Advisor:     &c.gate.advisor,
 	})
+	if namespace == "" {
+		return list
+	}
+	return append(list, limits.UndoLimits(view, namespace)...)
+}
+
+// UndoWarning says why a rollback may fail to undo the deletes of a transaction, or returns "". The caller must
+// have been admitted to the transaction. The warning reveals the size of the keys, so it is empty unless the caller
+// may read them all.
+func (c *Call) UndoWarning(txn config.Txn) string {
+	warning := limits.UndoWarning(c.gate.store.Current(), txn)
+	if warning == "" {
+		return ""
+	}
+	for _, o := range txn.Then {
+		if !c.May(access.Need{Right: access.Read, Namespace: txn.Namespace, Name: o.Key}) {
+			return ""
+		}
+	}
+	return warning
 }
 
 // explainQuota adds to a write's error what fills the quota that refused it. It returns other errors unchanged.

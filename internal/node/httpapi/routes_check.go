@@ -41,6 +41,12 @@ func (h *Handler) postCheck(w http.ResponseWriter, r *http.Request, to target) e
 	if err != nil {
 		return problem.NotApplied(err)
 	}
+	// This is no finding, because scripts compare the findings that txn --dry-run prints.
+	if !schemasOnly {
+		if warning := to.call.UndoWarning(txn); warning != "" {
+			w.Header().Set("Conclave-Undo-Warning", warning)
+		}
+	}
 	reply := client.CheckResult{
 		Revision: meta.Revision,
 		Accepted: inspection.Accepted,

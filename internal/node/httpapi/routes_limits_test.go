@@ -32,6 +32,36 @@ func TestClusterListsLimitsOnRequest(t *testing.T) {
 	e.refused("admin", getOf("/v1/cluster?limits=1&namespace=No"), 400, "invalid_namespace")
 }
 
+func TestClusterListsUndoBoundsForANamespace(t *testing.T) {
+	e := newEnvironments(t)
+	e.ok(developer, getOf("/v1/cluster?limits=1&namespace=pay")).wantText(t, `"undo_transaction"`, `"undo_batches"`)
+	if got := e.ok("admin", getOf("/v1/cluster?limits=1")).body; strings.Contains(got, "undo_") {
+		t.Errorf("GET /v1/cluster?limits=1: got %s, want no undo bounds", got)
+	}
+}
+
+func TestCheckWarnsOfADeleteThatHistoryMayLose(t *testing.T) {
+	a := newAPI(t, nil)
+	a.do(jsonPut("/v1/settings", `{"historyBytes":1048576}`)).want(t, 200, "")
+	a.put("large", strings.Repeat("x", 1<<20))
+	a.put("small", "x")
+	for operations, wantWarning := range map[string]bool{
+		`{"op":"delete","key":"large"}`:                                      true,
+		`{"op":"delete","key":"small"},{"op":"put","key":"large","text":""}`: true,
+		`{"op":"delete","key":"small"},{"op":"get","key":"large"}`:           false,
+		`{"op":"put","key":"large","text":""}`:                               false,
+	} {
+		check := jsonPut("/v1/check", `{"namespace":"pay","then":[`+operations+`]}`)
+		check.method = "POST"
+		got := a.do(check)
+		got.want(t, 200, "-")
+		sharedContract(t).check(t, check, got)
+		if warning := got.header.Get("Conclave-Undo-Warning"); (warning != "") != wantWarning {
+			t.Errorf("the check of %s has the warning %q, want one: %v", operations, warning, wantWarning)
+		}
+	}
+}
+
 func TestQuotaRefusalNamesPrune(t *testing.T) {
 	e := newEnvironments(t)
 	e.ok("admin", deleteOf(stagingChannel))

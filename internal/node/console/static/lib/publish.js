@@ -34,10 +34,13 @@ export const reasonHeader = (message) => messageHeader(sanitizeMessage(message))
  * @param {string} [message]
  * @param {AbortSignal} [signal]
  */
-export async function postWithMessage(path, body, message, signal) {
+function post(path, body, message, signal) {
   const headers = { 'Content-Type': 'application/json', ...reasonHeader(message) };
-  return (await request(path, { method: 'POST', headers, body: JSON.stringify(body), signal })).body;
+  return request(path, { method: 'POST', headers, body: JSON.stringify(body), signal });
 }
+
+/** Is like post, but returns only the reply's body. @param {Parameters<typeof post>} args */
+export const postWithMessage = async (...args) => (await post(...args)).body;
 
 /** @param {Finding} finding */
 export const isSyntaxError = ({ kind, severity }) => kind === 'syntax' && severity === 'error';
@@ -91,7 +94,13 @@ function isStrictJSON(text) {
  * @returns {Promise<{accepted: boolean, findings?: Finding[], more?: boolean}>}
  */
 function check(items, signal) {
-  return postWithMessage('check', transaction(items), '', signal).catch(async (error) => {
+  return post('check', transaction(items), '', signal).then(({ body, headers }) => {
+    const warning = headers.get('Conclave-Undo-Warning');
+    if (!warning) return body;
+    const message = `${warning[0].toUpperCase()}${warning.slice(1)}. To save the keys first, run: `
+      + `conclave export ${items[0].namespace} > ${items[0].namespace}-saved.jsonl`;
+    return { ...body, findings: [...body.findings, { kind: 'warning', severity: 'warning', message }] };
+  }, async (error) => {
     const { warnings } = await createSingleKey(items, error, { dryRun: true, signal });
     return {
       accepted: true,

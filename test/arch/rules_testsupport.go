@@ -38,7 +38,7 @@ var testSupport = Rules{
 		May: []string{"std", "./api/v1", "./internal/agent/verdict", "./internal/controller/configchannel/decision",
 			"./internal/controller/configexport/trial",
 			"./internal/controller/configexport/stamp", "./internal/node/rollout/readertable", "./internal/node/rollout",
-			"./pkg/client", "./pkg/config", "k8s.io/api/...", "k8s.io/apimachinery/..."},
+			"./pkg/client", "./pkg/config", "./test/harness/kubesim", "k8s.io/api/...", "k8s.io/apimachinery/..."},
 		Never: []Ban{{network, "the network is simulated"}},
 	},
 	"test/e2e": {
@@ -113,6 +113,10 @@ var testSupport = Rules{
 	"internal/node/identity/identitytest": {
 		May:   []string{"std", "./internal/admin", "github.com/go-jose/go-jose/v4/..."},
 		Never: []Ban{{[]string{"./internal/node/identity"}, "the tests of that package import it"}},
+	},
+	"test/harness/kubesim": {
+		May:   []string{"std", "k8s.io/api/...", "k8s.io/apimachinery/...", "k8s.io/utils/ptr"},
+		Never: []Ban{{project, "it simulates Kubernetes, which knows nothing of the operator"}},
 	},
 	"test/harness/promql": {
 		May:   []string{"std", "sigs.k8s.io/yaml"},

@@ -101,7 +101,7 @@ type ExportBake struct {
 	// +optional
 	Failure string `json:"failure,omitempty"`
 
-	// pods is no longer written. Version 0.9.0 kept the pods' histories here.
+	// pods records when each new pod last lost its readiness, because an exit by design erases that from its status.
 	// +optional
 	// +listType=atomic
 	Pods []ExportPod `json:"pods,omitempty"`

@@ -468,8 +468,9 @@ spec:
                         format: int32
                         type: integer
                       pods:
-                        description: pods is no longer written. Version 0.9.0 kept
-                          the pods' histories here.
+                        description: pods records when each new pod last lost its
+                          readiness, because an exit by design erases that from its
+                          status.
                         items:
                           description: ExportPod is the history of a pod that runs
                             a candidate.

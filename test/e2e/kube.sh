@@ -28,7 +28,8 @@ releases='
 0.6.0=e7cf30fdd0cbe554541b5bedbd728a91ad66b032
 0.7.0=a00e0cf9d9816e44eb02d94619b7e36f06883bfc
 0.8.0=9282f4e1e532a1b1b46bdb5ed741ee64b24a00a2
-0.9.0=6b7dcd9b7a483cb874cc70a475b8476fe52c5e75'
+0.9.0=6b7dcd9b7a483cb874cc70a475b8476fe52c5e75
+0.10.0=39d7f3fe39f4df9da9c45395b1d70a65e8cd7b33'
 cache=${CONCLAVE_KUBE_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/conclave-kube}
 release_cache=$cache/releases
 # The row "compare with Reloader" runs this version.

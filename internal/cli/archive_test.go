@@ -1,9 +1,11 @@
 package cli
 
 import (
+	"encoding/json"
 	"regexp"
 	"strings"
 	"testing"
+	"time"
 )
 
 // archiveFixture returns a store at level 9 in which only the archive has the writes of pay's db/pool and
@@ -120,4 +122,21 @@ func TestSettingsSetHistoryVersions(t *testing.T) {
 		g.want(step.line, "", 0, step.says)
 		g.want("settings get", "", 0, "history-versions     "+step.versions+"\n")
 	}
+}
+
+func TestGetFindsAnArchivedVersionByItsTime(t *testing.T) {
+	g, _ := archiveFixture(t)
+	// The fixture's clock advances a second with each write.
+	var second struct{ Time time.Time }
+	g.check(json.Unmarshal([]byte(g.want("history pay db/pool --count 1 -o json", "", 0, "").out), &second))
+	at := func(offset time.Duration) string { return " --at " + second.Time.Add(offset).Format(time.RFC3339) }
+	values := map[time.Duration]string{-2 * time.Second: "8", -time.Second: "8", 0: "1", time.Second: "1"}
+	for offset, want := range values {
+		if got := g.want("get pay db/pool"+at(offset), "", 0, "").out; got != want {
+			t.Errorf("get %v after the second write = %q, want %q", offset, got, want)
+		}
+	}
+	g.want("get pay db/pool"+at(-3*time.Second), "", 1, "doesn't reach")
+	g.want("get pay absent"+at(0), "", 1, "doesn't reach")
+	g.want("list pay"+at(0), "", 1, "doesn't reach")
 }

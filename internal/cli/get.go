@@ -2,6 +2,8 @@ package cli
 
 import (
 	"context"
+	"errors"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -26,11 +28,30 @@ including its revision.`,
 		RunE:              command.RunE(env, runGet, &opts, &opts.namespace, &opts.key),
 	}
 	command.RevisionFlag(env, cmd, &opts.ReadOptions)
+	cmd.Flag("at").Value.(*command.RevisionPoint).BelowFloor = opts.versionAt
 	command.ReadFlags(cmd, &opts.ReadOptions)
 	staleIfErrorFlag(cmd, &opts.ReadOptions)
 	return command.WithHints(cmd, command.Hints{
 		command.BelowFloor: "List the key's remaining versions with: {conclave} history NAMESPACE KEY",
 	})
+}
+
+// versionAt returns the revision that wrote the value which the key had at a time, or 0 if history lacks it. Below
+// the floor, history lists a key's last writes without a gap, so the newest write up to the time was current then.
+func (opts *getOptions) versionAt(ctx context.Context, c *client.Client, at time.Time) (uint64, error) {
+	readOpts := client.ReadOptions{Consistency: opts.Consistency}
+	for version, err := range c.History(ctx, opts.namespace, opts.key, readOpts) {
+		if errors.Is(err, client.ErrNotFound) {
+			break
+		}
+		if err != nil {
+			return 0, err
+		}
+		if !version.Time.IsZero() && !version.Time.After(at) {
+			return version.Entry.Revision, nil
+		}
+	}
+	return 0, nil
 }
 
 func runGet(ctx context.Context, env *command.Env, opts *getOptions) error {

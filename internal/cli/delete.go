@@ -29,6 +29,7 @@ func deleteCommand(env *command.Env) *cobra.Command {
 
 With --prefix, list the keys under the prefix and ask before deleting them. Each
 transaction deletes up to 1,000 keys, and fails if one of them changed after the listing.
+A warning says if the delete is so large that a rollback may fail to undo it.
 --timeout applies to each request.`,
 		Example: `  conclave delete pay db/url --if-match 42
   conclave delete pay --prefix old/ --dry-run`,
@@ -100,11 +101,18 @@ func deletePrefix(ctx context.Context, env *command.Env, opts *deleteOptions) er
 	if err := p.List(ctx, prefix, func(string) bool { return false }); err != nil {
 		return err
 	}
-	if len(p.Listed) == 0 {
+	// The warning follows the list of keys where it can, so that a long list doesn't hide it.
+	switch {
+	case len(p.Listed) == 0:
 		env.WarnIfEmpty(ctx, c, namespace, prefix, client.ReadOptions{})
-	} else if !opts.yes && !dryRun {
+	case dryRun:
+		defer p.WarnIfHardToUndo(ctx, prefix, nil)
+	case opts.yes:
+		p.WarnIfHardToUndo(ctx, prefix, nil)
+	default:
 		p.Quiet = true
 		fmt.Fprint(env.Stderr, command.DeleteLines(p.Listed))
+		p.WarnIfHardToUndo(ctx, prefix, nil)
 		if err := env.Ask(fmt.Sprintf("Delete these keys (%d) from %s?", len(p.Listed), namespace)); err != nil {
 			return err
 		}

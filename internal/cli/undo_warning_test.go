@@ -1,0 +1,125 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
+	"os"
+	"strings"
+	"testing"
+)
+
+const undoWarning = "warning: you may not be able to undo this delete"
+
+// fullHistoryFixture returns a store at level 9 with a full history of 1 MiB, which is sure to keep 85 KiB of one
+// transaction and 32 KiB of several. The token app may use the keys of pay, but can't read the store's usage.
+func fullHistoryFixture(t *testing.T) *apiFixture {
+	g := newAPIFixture(t)
+	g.want("settings set --feature-level 9 --history-size 1MiB", "", 0, "")
+	g.want("put pay small/a - --type text/plain", strings.Repeat("s", 60_000), 0, "")
+	g.want("put pay large/a - --type text/plain", strings.Repeat("l", 200_000), 0, "")
+	g.want("put pay large/b --type text/plain --value b", "", 0, "")
+	for range 22 {
+		g.want("put shop busy - --type text/plain", strings.Repeat("x", 50_000), 0, "")
+	}
+	g.want("access set -", "mode: enforced", 0, "")
+	g.want("access set pay - --admin", `rules: [{who: [token:app], may: [read, write, rollback], keys: [""]}]`, 0, "")
+	return g
+}
+
+func (g *apiFixture) wantNoUndoWarning(line, input string) {
+	g.t.Helper()
+	if got := g.want(line, input, 0, "").err; strings.Contains(got, "undo this delete") {
+		g.t.Errorf("%s prints %q, want no warning", line, got)
+	}
+}
+
+// proxy sends the fixture's commands through a proxy, whose handler may answer in place of the node.
+func (g *apiFixture) proxy(handle func(w http.ResponseWriter, r *http.Request, node http.Handler)) {
+	target, err := url.Parse(g.server.URL)
+	g.check(err)
+	node := httputil.NewSingleHostReverseProxy(target)
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { handle(w, r, node) }))
+	g.t.Cleanup(server.Close)
+	g.env["CONCLAVE_ENDPOINT"] = server.URL
+}
+
+func TestDeleteWarnsIfItMayNotBeUndone(t *testing.T) {
+	g := fullHistoryFixture(t)
+	g.wantNoUndoWarning("delete pay --prefix small/ --dry-run"+asApp, "")
+	dryRun := g.want("delete pay --prefix large/ --dry-run"+asApp, "", 0, undoWarning)
+	if want := "delete large/a\ndelete large/b\n2 would be deleted\n"; dryRun.out != want {
+		t.Errorf("the dry run prints %q, want %q", dryRun.out, want)
+	}
+
+	asked := g.want("delete pay --prefix large/"+asApp, "n\n", 1, undoWarning).err
+	if !strings.Contains(asked, "large/b\n"+undoWarning) || !strings.Contains(asked, "jsonl\nCluster:") {
+		t.Errorf("the question is %q, want the warning between the keys and the question", asked)
+	}
+
+	// The printed command saves the keys.
+	_, save, _ := strings.Cut(dryRun.err, "To save the keys first, run: conclave ")
+	export, file, _ := strings.Cut(strings.TrimSpace(save), " > ")
+	g.save(file, g.want(export, "", 0, "").out)
+	g.want("delete pay --prefix large/ --yes"+asApp, "", 0, undoWarning)
+	g.want("import pay "+file+" --prefix large/"+asApp, "", 0, "2 created")
+	g.want("get pay large/b"+asApp, "", 0, "b")
+}
+
+func TestDeleteInBatchesHasALowerBound(t *testing.T) {
+	g := fullHistoryFixture(t)
+	g.want("settings set --history-size 5MiB --admin", "", 0, "")
+	var lines strings.Builder
+	for n := range 1000 {
+		fmt.Fprintf(&lines, `{"key":"%d","text":"1"}`+"\n", n)
+	}
+	g.want("import pay - --prefix many/"+asApp, lines.String(), 0, "")
+	for range 45 {
+		g.want("put shop busy - --type text/plain --admin", strings.Repeat("x", 100_000), 0, "")
+	}
+	g.wantNoUndoWarning("delete pay --prefix many/ --dry-run"+asApp, "")
+	g.want("put pay many/more --value 1"+asApp, "", 0, "")
+	g.want("delete pay --prefix many/ --dry-run"+asApp, "", 0, "sure to keep only 160 KiB")
+}
+
+func TestPruneCountsWhatTheImportReplaces(t *testing.T) {
+	g := fullHistoryFixture(t)
+	g.check(os.Mkdir("source", 0o700))
+	const prune = "import pay source --prefix large/ --prune"
+	g.save("source/a", strings.Repeat("l", 200_000))
+	g.wantNoUndoWarning(prune+" --dry-run"+asApp, "")
+
+	g.save("source/a", "changed")
+	g.want(prune+" --dry-run"+asApp, "", 0, "To save the keys first")
+	g.wantNoUndoWarning("import pay source --prefix large/ --dry-run"+asApp, "")
+	g.want(prune+" --strict"+asApp, "", 0, undoWarning)
+}
+
+// A member of 0.10.0 lists no bounds, so the command computes them.
+func TestUndoWarningWithoutListedBounds(t *testing.T) {
+	g := fullHistoryFixture(t)
+	g.want("put pay huge/a - --type text/plain"+asApp, strings.Repeat("h", 1<<20), 0, "")
+	g.proxy(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.URL.Path == "/v1/cluster" && r.URL.Query().Has("limits") {
+			r.URL.RawQuery = "limits=1"
+		}
+		node.ServeHTTP(w, r)
+	})
+	g.wantNoUndoWarning("delete pay --prefix small/ --dry-run --admin", "")
+	g.want("delete pay --prefix large/ --dry-run --admin", "", 0, "sure to keep only 85 KiB")
+	g.want("delete pay --prefix huge/ --dry-run"+asApp, "", 0, "sure to keep only 682 KiB")
+}
+
+func TestDeleteSaysIfItCannotTellAboutUndo(t *testing.T) {
+	g := fullHistoryFixture(t)
+	g.proxy(func(w http.ResponseWriter, r *http.Request, node http.Handler) {
+		if r.URL.Query().Has("limits") {
+			w.WriteHeader(http.StatusBadGateway)
+			return
+		}
+		node.ServeHTTP(w, r)
+	})
+	g.want("delete pay --prefix small/ --dry-run --timeout 500ms --admin", "", 0, "can't tell whether a rollback can undo")
+}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
+	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -50,7 +51,9 @@ func TestStoreLivesThreeYears(t *testing.T) {
 		level: config.RetentionLevel, services: 200, days: 3 * 365, deploysPerDay: 20, sizeBytes: 64 << 20, restoreDays: 90,
 	}
 	for seed := range tier.Size[uint64](1, 10) {
-		ageStore(t, plan, seed).expectHealthy()
+		s := ageStore(t, plan, seed)
+		s.expectHealthy()
+		s.expectHeapFollowsAccount()
 	}
 }
 
@@ -346,4 +349,28 @@ func (s *agingStore) expectHealthy() {
 	if lost := s.undoLastWrites(); len(lost) > 0 {
 		s.t.Errorf("the last write of %d keys can't be undone, such as %s; want none", len(lost), lost[0])
 	}
+}
+
+// expectHeapFollowsAccount compares the state's memory with StateBytes, which is all that the limits count. It
+// measures the heap with the state and without it, so the store is unusable afterwards.
+func (s *agingStore) expectHeapFollowsAccount() {
+	s.t.Helper()
+	liveHeap := func() float64 {
+		runtime.GC()
+		runtime.GC() // The second collection empties the pools.
+		var stats runtime.MemStats
+		runtime.ReadMemStats(&stats)
+		return float64(stats.HeapAlloc)
+	}
+	s.twin = nil
+	account := float64(s.state.View().StateBytes())
+	withState := liveHeap()
+	s.state = nil
+	heap := withState - liveHeap()
+	s.t.Logf("the state takes %.1f MiB of heap, and accounts for %.1f MiB", heap/(1<<20), account/(1<<20))
+	// History keeps these similar values as deltas, so only the live keys and the releases take their full size.
+	if heap > 1.2*account || heap < account/10 {
+		s.t.Errorf("the state takes %.0f bytes of heap, want 0.1 to 1.2 times its account of %.0f", heap, account)
+	}
+	runtime.KeepAlive(s)
 }

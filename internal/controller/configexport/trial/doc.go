@@ -96,7 +96,7 @@
 //	recoveryTime, 15 s        until a pod that ran well on the stable content, and then crashed, fails
 //	unreadyLimit, 30 s        until a pod that was ready fails
 //	failureInterval, 30 s     until a pod that keeps failing counts as another failure
-//	stallTime, 45 s           until an update without progress can count as blocked
+//	stallTime, 45 s           until an update without progress can count as blocked, or begins without a pod
 //	the offer's timeout       until a pod that was never ready fails, and until a trial without room may be waived
 //
 // A bake ends a second later than it says, because Kubernetes truncates times (workingFor).

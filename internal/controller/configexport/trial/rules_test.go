@@ -206,6 +206,7 @@ func TestDecideUpdate(t *testing.T) {
 	rolledBack := func(s *fixture) { s.workload().Links["web"] = Link{Undone: true} }
 	slow := func(int) Pod { return Pod{Started: at(-100), Ready: true, Since: at(-80)} }
 	evicted := func(int) Pod { return Pod{Ended: "was evicted"} }
+	refused := func(s *fixture) { s.workload().Blocked = Refusal("a policy denies it") }
 	failsOnBoth := func(s *fixture) {
 		s.own, s.updated = []podTimeline{dead}, []podTimeline{dead, dead, dead}
 		s.advice().Last = false
@@ -254,6 +255,9 @@ func TestDecideUpdate(t *testing.T) {
 		{"a rollback is a person's withdrawal", steps{rolledBack, one(healthy), until(5)}, "cause=person"},
 		{"failing on both contents is no evidence", steps{failsOnBoth, until(130)},
 			"phase=Updating & update=blocked & stable=failed"},
+		{"an update waits for a first pod", steps{own(), until(44)}, "phase=Trial & until Deployment web has a pod"},
+		{"but not for ever", steps{own(), until(45)}, "phase=Updating"},
+		{"nor for one that is refused", steps{own(), refused, until(1)}, "phase=Updating"},
 		{"the stable content returns after 2 minutes", steps{failsOnBoth, until(140)}, "phase=Trial & in turn"},
 		{"and if that still fails, the candidate", steps{failsOnBoth, until(170)}, "phase=Updating"},
 		{"a healthy workload takes no turns", steps{failsOnBoth, healthyWorker, until(20)}, "cause=inconclusive"},

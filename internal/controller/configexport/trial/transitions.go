@@ -24,6 +24,7 @@ func (s *groupState) beginUpdate(now time.Time, waived []string, allFail bool) {
 	if !allFail {
 		s.outage.interrupt() // So during an update, outageOngoing means that all affected workloads failed.
 	}
+	s.update.progress = nil
 	s.failedPod = keptPod{}
 	s.candidate.returnedAt = time.Time{}
 	s.candidate.shortages = slices.DeleteFunc(s.candidate.shortages, func(shortage v1.ExportShortage) bool {

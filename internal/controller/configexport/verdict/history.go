@@ -6,22 +6,35 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
 
-// maxRemembered limits the proven digests of an export, and its unproven digests.
+// An export remembers what became of its recent contents, so that a rollback to working values needs no bake, and a
+// return to failed values gets one. status.delivery, called the record here, has three lists of digests, newest first:
+//
+//	Proven     The content was delivered, so pods have worked with it.
+//	Unproven   The content was withdrawn, or its bake began and hasn't passed.
+//	Withdrawn  The part of Unproven that was withdrawn.
+//
+// A digest can be in Proven and in Unproven, as when a password worked and then expired. Unproven wins until the
+// content is delivered again.
+
+// maxRemembered limits the length of each list.
 const maxRemembered = 5
 
-// Recorded returns a copy of an export's status.delivery. Versions up to 0.8.0 wrote none. Their content counts as
-// delivered if nothing was in progress, so that an upgrade of the operator reopens no finished deploy.
+// Recorded returns a copy of an export's status.delivery, or derives one if the status has none.
 func Recorded(status *v1.ConfigExportStatus) *v1.ExportDelivery {
 	if status.Delivery != nil {
 		return status.Delivery.DeepCopy()
 	}
+	// The export is new, or an operator up to 0.8.0 wrote its status.
 	record := &v1.ExportDelivery{State: v1.DeliveryPending}
 	mayRunCandidate := status.Rollout != nil && status.Rollout.SharedTime != nil
 	switch {
 	case status.Digest == "", mayRunCandidate, len(status.PendingRestarts) > 0:
+		// The export has no content yet, or a change is in progress. Judge will look at the pods.
 	case status.SkippedTrial && status.AwaitsRelease:
+		// The content has just come with a pod template. The old operator promised no bake, so the pods only have to run.
 		record.Bake = &v1.ExportBake{Digest: status.Digest, UntilReady: true}
 	default:
+		// The content counts as delivered, so that an upgrade of the operator reopens no finished deploy.
 		record.Digest = status.Digest
 		record.ReleaseDigest = status.Digest
 		markProven(record)
@@ -29,73 +42,86 @@ func Recorded(status *v1.ConfigExportStatus) *v1.ExportDelivery {
 	return record
 }
 
-// Seed describes content that a deploy has put into a copy, without a trial.
+// Seed describes content that a deploy has written into a copy directly, without a trial.
 type Seed struct {
 	Digest string
 	// PodsMayDiffer is set if a pod may have started before the copy had that content, or on an unknown copy.
 	PodsMayDiffer bool
 	// IsFirst is set if the export had no content before.
 	IsFirst bool
-	// FollowsDelivery is set if the export had other content before, and its ConfigSet was once Delivered. The export
-	// itself may have proven nothing, as when its workloads had no replicas.
+	// FollowsDelivery is set if the export had other content before, and its ConfigSet was once Delivered.
 	FollowsDelivery bool
 	// HasOlderWorkload is set if a workload existed before the export.
 	HasOlderWorkload bool
 }
 
-// RecordSeed begins the bake of a seed. Proven content and an export's first content are watched only until the pods
-// run. A new workload isn't watched before its first delivery, because its pods may crash until their database runs.
+// RecordSeed records how the pods must prove a seed: not at all, by getting ready, or by working for a whole bake.
 func RecordSeed(record *v1.ExportDelivery, seed Seed) {
-	// A restored workload is as new as its export, and may run content that no release has, which is never proven.
-	podsRanOtherContent := record.Digest != "" && record.Digest != seed.Digest && len(record.Awaited) == 0
-	isInstalled := len(record.Proven) > 0 || seed.FollowsDelivery || podsRanOtherContent
-	isWatched := isInstalled || record.Bake != nil || seed.HasOlderWorkload
-	if seed.PodsMayDiffer || seed.Digest != record.Digest {
-		record.Digest = "" // Judge then asks all workloads again.
-	}
-	// Content that once worked may have been withdrawn since, as when its password has expired.
-	isProven := slices.Contains(record.Proven, seed.Digest) && !slices.Contains(record.Unproven, seed.Digest)
+	needsWholeBake := false
 	switch {
-	case !isWatched:
+	case isFirstInstall(record, seed):
+		// A new application's pods may crash until their database runs, and that must not fail the install.
 		record.Bake = nil
-	case seed.IsFirst, isProven:
+	case seed.IsFirst, isProven(record, seed.Digest):
 		record.Bake = &v1.ExportBake{Digest: seed.Digest, UntilReady: true}
 	default:
-		record.Digest = "" // The bake watches the new template's pods, so its time must not run before they do.
+		needsWholeBake = true
 		record.Bake = &v1.ExportBake{Digest: seed.Digest}
-		setUnproven(record, withNewest(record.Unproven, seed.Digest))
+		markUnproven(record, seed.Digest)
+	}
+	// record.Digest is the content that the pods were seen running. Without it, Judge waits for all workloads to replace
+	// their pods. A whole bake needs that even for the same content, because its time must not run on the old pods.
+	if needsWholeBake || seed.PodsMayDiffer || seed.Digest != record.Digest {
+		record.Digest = ""
 	}
 }
 
-// RecordWithdrawal remembers the digest of a candidate that was rejected or withdrawn.
-func RecordWithdrawal(record *v1.ExportDelivery, digest string) {
-	record.Withdrawn = withNewest(record.Withdrawn, digest)
-	setUnproven(record, withNewest(record.Unproven, digest))
+// isFirstInstall reports whether a seed is for a new application, which has never worked.
+func isFirstInstall(record *v1.ExportDelivery, seed Seed) bool {
+	// The export itself may have proven nothing, as when its workloads had no replicas. Its ConfigSet then knows more.
+	wasDelivered := len(record.Proven) > 0 || seed.FollowsDelivery
+	// After a restore, the pods may run content that no release has. Such content works, but is never delivered.
+	podsRanOtherContent := record.Digest != "" && record.Digest != seed.Digest && len(record.Awaited) == 0
+	// An open bake shows that an earlier seed was no first install.
+	isBaking := record.Bake != nil
+	return !wasDelivered && !podsRanOtherContent && !isBaking && !seed.HasOlderWorkload
 }
 
-// HasWorked reports whether a copy has had some content, which neither was withdrawn nor missed its bake.
+// RecordWithdrawal records that a candidate was rejected or withdrawn.
+func RecordWithdrawal(record *v1.ExportDelivery, digest string) {
+	record.Withdrawn = withNewest(record.Withdrawn, digest)
+	markUnproven(record, digest)
+}
+
+// HasWorked reports whether some content was delivered to a copy, and isn't unproven.
 func HasWorked(status *v1.ConfigExportStatus, digest string) bool {
 	record := Recorded(status)
 	// After an upgrade from 0.8.0, only status.previousDigest remembers earlier content.
-	hasHadContent := slices.Contains(record.Proven, digest) || digest == status.PreviousDigest
-	return hasHadContent && !slices.Contains(record.Unproven, digest)
+	record.Proven = append(record.Proven, status.PreviousDigest)
+	return isProven(record, digest)
 }
 
+func isProven(record *v1.ExportDelivery, digest string) bool {
+	return slices.Contains(record.Proven, digest) && !slices.Contains(record.Unproven, digest)
+}
+
+// wasWithdrawn reports whether the current content was withdrawn, and hasn't been delivered since.
 func wasWithdrawn(record *v1.ExportDelivery) bool {
 	return slices.Contains(record.Withdrawn, record.Digest)
 }
 
-// markProven remembers that the current content works, and ends any bake.
+// markProven records that the current content works, and ends any bake.
 func markProven(record *v1.ExportDelivery) {
 	record.Bake = nil
 	record.Proven = withNewest(record.Proven, record.Digest)
-	setUnproven(record, without(record.Unproven, record.Digest))
+	record.Unproven = without(record.Unproven, record.Digest)
+	record.Withdrawn = without(record.Withdrawn, record.Digest)
 }
 
-// setUnproven replaces the unproven digests, and forgets the withdrawals of all other digests.
-func setUnproven(record *v1.ExportDelivery, digests []string) {
-	record.Unproven = digests
-	isForgotten := func(digest string) bool { return !slices.Contains(digests, digest) }
+// markUnproven adds a digest to Unproven. If that pushes the oldest digest out, Withdrawn loses it too.
+func markUnproven(record *v1.ExportDelivery, digest string) {
+	record.Unproven = withNewest(record.Unproven, digest)
+	isForgotten := func(withdrawn string) bool { return !slices.Contains(record.Unproven, withdrawn) }
 	record.Withdrawn = slices.DeleteFunc(record.Withdrawn, isForgotten)
 }
 

@@ -55,9 +55,11 @@ func TestPlantedBugs(t *testing.T) {
 func TestPlantedBugsOfDeploys(t *testing.T) {
 	tier.Release(t)
 	bugs, budget := plantedBugs(t, "mutants/deploys")
-	binary := buildTests(t, "../../internal/controller/configexport", plant(t, bugs))
+	const dir = "../../internal/controller/configexport"
+	binary := buildTests(t, dir, plant(t, bugs))
 	runSeeds := func(bug string, args ...string) ([]byte, error) {
 		run := exec.CommandContext(t.Context(), binary, append([]string{"-test.run", "^TestRandomDeploys$"}, args...)...)
+		run.Dir = dir
 		run.Env = append(os.Environ(), "PLANTED_BUG="+bug)
 		return run.CombinedOutput()
 	}

@@ -14,9 +14,9 @@ import (
 // defaultTimeout is how long a pod may take to get ready while the channel's timeout is unknown.
 const defaultTimeout = 5 * time.Minute
 
-// deleteAbandonedPods lets a rollback reach the StatefulSets of an export with spec.copyOf, even while the store is
-// down. A StatefulSet waits forever for a broken pod, and the copy may be why that pod broke: the copy lacked a new
-// key, or was never made.
+// deleteAbandonedPods lets a rollback or a fix reach the StatefulSets of an export with spec.copyOf, even while the
+// store is down. A StatefulSet waits forever for a broken pod, and the copy may be why that pod broke: the copy lacked
+// a new key, or was never made.
 func (r *reconciler) deleteAbandonedPods(ctx context.Context, o *observed) error {
 	spec := &o.export.Spec
 	isActive := spec.Rollout != nil && o.mayRestart && o.isAdmitted() && !o.isPaused()
@@ -40,7 +40,8 @@ func (r *reconciler) deleteAbandonedPods(ctx context.Context, o *observed) error
 		}
 		set, _ := w.object.(*appsv1.StatefulSet)
 		timeout := cmp.Or(o.rollout.reply.Channel.Timeout, defaultTimeout)
-		if err := r.deleteStuck(ctx, o, pods, trial.AbandonedPods(set, pods, o.now, timeout)); err != nil {
+		abandoned := trial.AbandonedPods(set, pods, o.recordedRollout().FailsOnStable, o.now, timeout)
+		if err := r.deleteStuck(ctx, o, pods, abandoned); err != nil {
 			return err
 		}
 	}

@@ -287,7 +287,7 @@ func TestDecideCandidate(t *testing.T) {
 			outcome{"run a trial", "TooLarge", "", "Trial", soon}},
 
 		{"a withdrawal brings back the stable content", withdrawn,
-			outcome{"write old, owe a restart", "Progressing", "returning to the stable content", "at rest", 0}},
+			outcome{"write old, owe a restart", "Progressing", "returning to their previous content", "at rest", 0}},
 		{"also if the operator died before it recorded the write",
 			given{recorded(v1.ExportUpdating), func(o *singleExport) { o.object = o.desiredObject(files{"mode": "new"}, "") }},
 			outcome{"write old, owe a restart", "Progressing", "", "at rest", 0}},

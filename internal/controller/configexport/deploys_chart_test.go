@@ -102,11 +102,18 @@ func (r *deployRun) renderWorkload(index int) client.Object {
 		Name: "app", Image: r.chart.images[index], ReadinessProbe: &corev1.Probe{},
 		EnvFrom: []corev1.EnvFromSource{{ConfigMapRef: reference}},
 	}}
+	if image := r.chart.images[index]; hasInitContainer(image) {
+		template.Spec.InitContainers = []corev1.Container{{Name: "init", Image: image}}
+	}
+	two := func() *int32 { return new(int32(2)) }
 	if r.workloads[index].Kind == "StatefulSet" {
-		spec := appsv1.StatefulSetSpec{Replicas: new(int32(2)), Selector: selector, Template: template}
+		spec := appsv1.StatefulSetSpec{Replicas: two(), RevisionHistoryLimit: two(), Selector: selector, Template: template}
 		return &appsv1.StatefulSet{ObjectMeta: metadata, Spec: spec}
 	}
-	spec := appsv1.DeploymentSpec{Replicas: new(int32(2)), Selector: selector, Template: template}
+	spec := appsv1.DeploymentSpec{Replicas: two(), RevisionHistoryLimit: two(), Selector: selector, Template: template}
+	if r.recreates[index] {
+		spec.Strategy.Type = appsv1.RecreateDeploymentStrategyType
+	}
 	return &appsv1.Deployment{ObjectMeta: metadata, Spec: spec}
 }
 

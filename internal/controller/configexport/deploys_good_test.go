@@ -12,6 +12,8 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/client"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/internal/controller/retry"
+	store "github.com/conclave-dev/conclave/pkg/client"
 	"github.com/conclave-dev/conclave/pkg/config"
 )
 
@@ -47,8 +49,7 @@ func newGoodDeployFacts() goodDeployFacts {
 }
 
 func (r *deployRun) hasBrokenImage() bool {
-	isBroken := func(image string) bool { return kindOfValue(image) == brokenImage }
-	return slices.ContainsFunc(r.chart.images[:len(r.workloads)], isBroken)
+	return slices.ContainsFunc(r.chart.images[:len(r.workloads)], isBrokenImage)
 }
 
 func (r *deployRun) chartIsGood() bool {
@@ -154,6 +155,10 @@ func (r *deployRun) checkFailure(verdict metav1.Condition) {
 		r.failUnlessRare("promise 5: a deploy counts as an undo: %s", verdict.Message)
 	}
 	if hasFailed && r.chartIsGood() && !r.isDeploying && !r.mayFail {
+		cause := store.WithdrawalCause(r.store.channel.Attempt.Cause)
+		if verdict.Reason == v1.ReasonKeysWithdrawn && !retry.IsTransient(cause) {
+			r.failf("promise 5: a good value is withdrawn without a retry: %s", verdict.Message)
+		}
 		r.failUnlessRare("promise 5: a good deploy fails: %s: %s", verdict.Reason, verdict.Message)
 	}
 }

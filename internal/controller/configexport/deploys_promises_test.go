@@ -206,8 +206,8 @@ func (r *deployRun) checkDeliveredTo(workload int) {
 	if !r.wasReady[name+" "+want] {
 		r.failf("promise 1: Delivered, but no pod was ready: %s with %q", name, want)
 	}
-	if kindOfValue(want) == lateValue && r.cameWithTemplate[r.usedCopy(workload)] && !r.needsNoBake[want] {
-		r.failf("promise 4: Delivered, but the pods crash within a bake: %s with %q", name, want)
+	if failsInBake(want) && r.cameWithTemplate[r.usedCopy(workload)] && !r.needsNoBake[want] {
+		r.failf("promise 4: Delivered, but the pods fail within a bake: %s with %q", name, want)
 	}
 	r.needsNoBake[want] = true // A delivered value is proven, even if it passed only as the lesser evil in a rescue.
 }
@@ -215,7 +215,7 @@ func (r *deployRun) checkDeliveredTo(workload int) {
 // allowsTrial reports whether a workload can have a trial pod now.
 func (r *deployRun) allowsTrial(workload int) bool {
 	deployment, ok := r.workloadAt(workload).(*appsv1.Deployment)
-	return ok && !deployment.Spec.Paused && *deployment.Spec.Replicas > 0
+	return ok && !r.recreates[workload] && !deployment.Spec.Paused && *deployment.Spec.Replicas > 0
 }
 
 // recordDelayedWrite records the waivers that apply to a write which a fault has stopped.
@@ -312,7 +312,7 @@ func (r *deployRun) checkTrial(name, value string) {
 			return kindOfValue(r.runs[pod.UID]) != goodValue || (hasCrashed && !isReady(pod))
 		}
 		isRescue := slices.ContainsFunc(r.regularPods(r.workloadAt(i)), mayFail)
-		if kindOfValue(value) == lateValue && !isRescue && !r.needsNoBake[value] {
+		if failsInBake(value) && !isRescue && !r.needsNoBake[value] {
 			r.failf("promise 4: an unproven value gets a short trial: %q in %s", value, name)
 		}
 	}

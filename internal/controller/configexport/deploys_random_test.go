@@ -30,12 +30,17 @@ func (r *deployRun) runSeed(seed int) {
 	chart := []any{
 		r.either(65, copyPerTemplate, "one-copy"),
 		r.either(50, helmTool, "kubectl"),
-		pickOne(r, "Deployment", "Deployment", "StatefulSet"),
+		pickOne(r, "Deployment", "Deployment", "Deployment", recreateKind, "StatefulSet", "StatefulSet"),
 	}
 	if r.chance(50) {
 		chart = append(chart, pickOne(r, "Deployment", "StatefulSet"))
 	}
 	r.do("chart", chart...)
+	for _, trait := range []string{exitsByDesign, stopsSlowly} {
+		if r.chance(25) {
+			r.do("trait", trait)
+		}
+	}
 	r.doDeploy(r.withAnyValue(chartValues{chartKeys: chartKeys{original: "settings"}, images: [2]string{"v0", "v0"}}))
 	steps := r.chooseSteps()
 	for range stepsPerSeed {
@@ -119,13 +124,14 @@ func (r *deployRun) withValue(values chartValues, kind string) chartValues {
 }
 
 func (r *deployRun) withAnyValue(values chartValues) chartValues {
-	kind := pickOne(r, goodValue, goodValue, goodValue, goodValue, crashingValue, lateValue, lateValue, unreadyValue)
-	return r.withValue(values, kind)
+	badValue := pickOne(r, crashingValue, lateValue, lateValue, unreadyValue, flappingValue)
+	return r.withValue(values, r.either(50, goodValue, badValue))
 }
 
 // withNewImage gives one workload a new image, or all of them.
 func (r *deployRun) withNewImage(values chartValues) chartValues {
-	image := fmt.Sprint(pickOne(r, "v", "v", "v", "v", brokenImage+"-", migratingImage+"-"), len(r.history))
+	unusualKind := pickOne(r, brokenImage, migratingImage, waitingImage, stuckImage)
+	image := fmt.Sprint(r.either(60, "v", unusualKind+"-"), len(r.history))
 	values.images[r.anyWorkload()] = image
 	if r.chance(60) {
 		values.images = [2]string{image, image}

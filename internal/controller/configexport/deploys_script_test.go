@@ -65,6 +65,7 @@ func (r *deployRun) runStep(action string, args []string) {
 	steps := map[string]func(){
 		"seed":  func() { r.source.seed = uint64(r.number(args[0])) },
 		"chart": func() { r.defineChart(args[0], args[1], args[2:]) },
+		"trait": func() { r.traits[args[0]] = true },
 		"deploy": func() {
 			r.deploy(chartValues{chartKeys: chartKeys{original: args[0], value: args[1]}, images: [2]string(args[2:])})
 		},

@@ -3,8 +3,6 @@ package configexport
 import (
 	"fmt"
 	"maps"
-	"strconv"
-	"strings"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -14,46 +12,18 @@ import (
 	v1 "github.com/conclave-dev/conclave/api/v1"
 	"github.com/conclave-dev/conclave/internal/node/rollout"
 	"github.com/conclave-dev/conclave/pkg/config"
+	"github.com/conclave-dev/conclave/test/harness/kubesim"
 )
 
 // This file has the steps of TestRandomDeploys: what people do, and what breaks.
-
-// A value is one of these kinds and a serial number, such as "late-7".
-const (
-	goodValue     = "good"
-	crashingValue = "crash"
-	lateValue     = "late"
-	unreadyValue  = "unready"
-	// editedValue is what a person writes into a copy. It works.
-	editedValue = "edited"
-)
-
-// An image is "v7", which works, or one of these kinds and a serial number.
-const (
-	// brokenImage crashes at its start.
-	brokenImage = "broken"
-	// migratingImage does so too, but only until migrationTime after its first start.
-	migratingImage = "migrating"
-	migrationTime  = 30 * time.Second
-)
-
-func kindOfValue(value string) string {
-	kind, _, _ := strings.Cut(value, "-")
-	return kind
-}
-
-// exitCodeOf gives each value its own exit code, so that one value's crashes are no known habit of the next.
-func exitCodeOf(value string) int32 {
-	_, serial, _ := strings.Cut(value, "-")
-	number, _ := strconv.Atoi(serial)
-	return int32(number + 1)
-}
 
 // These are arguments of a script's steps.
 const (
 	copyPerTemplate = "copy-per-template"
 	helmTool        = "helm"
 	withoutKeys     = "without-keys"
+	// recreateKind is a Deployment with the strategy Recreate.
+	recreateKind = "Recreate"
 )
 
 // defineChart sets how the chart is protected, its deploy tool, and the kinds of its one or two workloads.
@@ -61,6 +31,10 @@ func (r *deployRun) defineChart(copies, tool string, kinds []string) {
 	r.hasCopyPerTemplate = copies == copyPerTemplate
 	r.usesHelm = tool == helmTool
 	for i, kind := range kinds {
+		if kind == recreateKind {
+			kind = "Deployment"
+			r.recreates[i] = true
+		}
 		r.workloads = append(r.workloads, v1.Workload{Kind: kind, Name: []string{"front", "worker"}[i]})
 	}
 	r.logf("workloads %v, a copy per template: %t, Helm: %t", r.workloads, r.hasCopyPerTemplate, r.usesHelm)
@@ -92,13 +66,16 @@ func (r *deployRun) undoRollout() {
 
 // undoDeployment is kubectl rollout undo.
 func (r *deployRun) undoDeployment(index int) {
-	history := r.revisions[r.workloads[index].Name]
 	deployment, ok := r.workloadAt(index).(*appsv1.Deployment)
-	if !ok || deployment.Spec.Paused || len(history) < 2 {
+	if !ok || deployment.Spec.Paused {
+		return
+	}
+	history := kubesim.History(deployment, all[*appsv1.ReplicaSet](r.cluster))
+	if len(history) < 2 {
 		return
 	}
 	earlierCopy := r.usedCopy(index)
-	previous := history[len(history)-2].(*appsv1.ReplicaSet)
+	previous := history[len(history)-2]
 	deployment.Spec.Template = *previous.Spec.Template.DeepCopy()
 	deployment.Annotations = maps.Clone(previous.Annotations)
 	r.edit("UNDO", deployment)
@@ -163,7 +140,6 @@ func (r *deployRun) restore(hasRunFinalizers bool, resourceDelay time.Duration) 
 	r.logf("RESTORE; the store loses the keys: %t", losesKeys)
 	backup := all[client.Object](r.cluster)
 	clear(r.objects)
-	clear(r.revisions)
 	r.memory = newOperatorMemory()
 	r.store.isAtFirstRelease = false // The restored exports can't know how the stable release came about.
 	if losesKeys {

@@ -123,6 +123,11 @@ type deployRun struct {
 	// usesHelm is set if the deploy tool prunes, and applies the ConfigSet last. Otherwise it acts like kubectl apply.
 	usesHelm  bool
 	workloads []v1.Workload
+	// recreates says for each workload whether it has the strategy Recreate.
+	recreates [2]bool
+	// traits has the traits of the chart's programs, and firstStarts says when a container first ran each image.
+	traits      map[string]bool
+	firstStarts map[string]time.Time
 	// chart is the version that was deployed last, and history lists all versions.
 	chart       chartValues
 	history     []chartValues
@@ -149,11 +154,12 @@ func newDeployRun(t *testing.T) *deployRun {
 		t: t, source: source, random: rand.New(source),
 		deployFacts: newDeployFacts(), goodDeployFacts: newGoodDeployFacts(),
 		memory: newOperatorMemory(), traced: map[string]string{}, eventCounts: map[string]int{},
+		traits: map[string]bool{}, firstStarts: map[string]time.Time{},
 	}
-	r.deployCluster = &deployCluster{revisions: map[string][]client.Object{}, cluster: &cluster{
-		now: time.Now(), objects: map[string]client.Object{}, runs: map[types.UID]string{}, admit: r.admitWrite,
+	r.deployCluster = &deployCluster{&cluster{
+		now: time.Now(), objects: map[string]client.Object{}, runs: map[types.UID]string{},
+		program: r.programOf, admit: r.admitWrite,
 	}}
-	r.firstStarts = map[string]time.Time{}
 	r.store.reset()
 	options := store.Options{Endpoints: []string{"http://localhost"}, HTTPClient: &http.Client{Transport: &r.store}}
 	storeClient, err := store.New(options)
@@ -182,13 +188,24 @@ func (r *deployRun) advance(duration time.Duration) {
 		r.recordWithdrawal()
 		r.recordWaivers() // The next rollout may replace a completed one before any verdict.
 		r.traceState()
-		time.Sleep(tick)
-		r.now = time.Now()
+		r.runKubeletUntilNextTick()
 	}
 }
 
+// runKubeletUntilNextTick steps the pods in each second, so that their statuses have a real kubelet's times.
+func (r *deployRun) runKubeletUntilNextTick() {
+	pods := all[*corev1.Pod](r.cluster)
+	time.Sleep(tick)
+	for r.now = r.now.Add(time.Second); r.now.Before(time.Now()); r.now = r.now.Add(time.Second) {
+		for _, pod := range pods {
+			r.stepPod(pod)
+		}
+	}
+	r.recordPods()
+}
+
 func (r *deployRun) runKubernetes() {
-	r.runControllers()
+	r.step()
 	r.recordPods()
 }
 

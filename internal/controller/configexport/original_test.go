@@ -117,9 +117,6 @@ func (f *copyFixture) advance(d time.Duration) {
 	for end := f.now.Add(d); f.now.Before(end); f.now = f.now.Add(tick) {
 		f.sync()
 		f.step()
-		for uid, mode := range f.runs { // The model starts a pod without a mode again and again.
-			f.runs[uid] = cmp.Or(mode, noKeys)
-		}
 		f.stepLeader()
 	}
 }

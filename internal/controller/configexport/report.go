@@ -206,7 +206,7 @@ func phaseEvent(before, after *v1.ExportRolloutStatus) (eventType string, condit
 			after.Release, after.Failure)
 	case after.Phase == v1.ExportUpdating && trial.NeedsRescue(after):
 		return corev1.EventTypeWarning, configsync.Reasonf("Rescued",
-			"The workloads get release %s early, because they fail on the stable content.",
+			"The workloads get release %s early, because they fail without it.",
 			after.Release)
 	case after.Phase == v1.ExportUpdating && len(after.Shortages) > 0:
 		return corev1.EventTypeWarning, configsync.Reasonf("TrialSkipped",

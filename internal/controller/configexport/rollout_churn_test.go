@@ -226,7 +226,7 @@ func TestARolledBackDeploymentEndsOnTheStableContent(t *testing.T) {
 		s.untilReady("which isn't stable yet")
 		before := s.deployment().Spec.Template.DeepCopy()
 		s.end("withdrawn")
-		s.untilReady("returning to the stable content")
+		s.untilReady("returning to their previous content")
 		s.until("a new pod", func() bool { return strings.Contains(fmt.Sprint(s.modes()), "good") })
 		s.deployment().Spec.Template = *before
 		s.settle()

@@ -93,7 +93,7 @@ var changes = map[string]change{
 	"habit":               {"Deployment", "better", stumblingImage, "", "completed", "is current.", replicas},
 	"crash like a habit":  {"Deployment", "crash", stumblingImage, "", "rejected", "exited with code 3", 0},
 	"no room":             {"Deployment", "better", noRoom, "", "completed", "is current.", replicas},
-	"crash without room":  {"Deployment", "crash", noRoom, "", "rejected", "exited with code 3", 1},
+	"crash without room":  {"Deployment", "crash", noRoom, "", "rejected", "exited with code 3", 2},
 	"StatefulSet crash":   {"StatefulSet", "crash", asItIs, "", "rejected", "pod web-2 failed", 1},
 	"StatefulSet unready": {"StatefulSet", "unready", asItIs, "", "rejected", "pod web-2 didn't become ready", 1},
 	"StatefulSet cure":    {"StatefulSet", "cure", needyImage, "", "completed", "without a trial", replicas + 1},

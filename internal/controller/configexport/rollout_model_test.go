@@ -23,6 +23,7 @@ import (
 	"github.com/conclave-dev/conclave/internal/controller/configexport/trial"
 	"github.com/conclave-dev/conclave/internal/controller/configsync"
 	store "github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/harness/kubesim"
 )
 
 const (
@@ -50,6 +51,8 @@ type fixture struct {
 	lastReport, accepted            time.Time
 	// untried is a mode that became stable without a rollout, and old the one that the pods ran before.
 	untried, old string
+	// revoked is a mode with which no pod is ready any more.
+	revoked string
 	// second is the source of the export "web-login", if there is one.
 	second *secondSource
 
@@ -77,6 +80,7 @@ func newFixture(t *testing.T, kind string, target v1.ExportTarget, options ...fu
 		now:     time.Unix(1e9, 0),
 		objects: map[string]client.Object{},
 		runs:    map[types.UID]string{},
+		program: s.programOf,
 		admit:   s.admit,
 	}
 	s.add(&v1.ConfigExport{ObjectMeta: metav1.ObjectMeta{Name: "web"}, Spec: v1.ConfigExportSpec{
@@ -115,6 +119,27 @@ func newFixture(t *testing.T, kind string, target v1.ExportTarget, options ...fu
 	s.run(time.Minute)
 	s.writes = 0
 	return s
+}
+
+// programOf returns what a container does with its mode. The image "needy" needs the mode "cure", "stumbling" exits
+// once, and "broken" never works.
+func (s *fixture) programOf(pod *corev1.Pod, spec *corev1.Container, c *corev1.ContainerStatus) kubesim.Program {
+	mode := s.runs[pod.UID]
+	modeFails := mode == "crash" || mode == "mixed" || (mode == "outside" && !onTrial(pod))
+	imageFails := spec.Image == "broken" || (spec.Image == "needy" && mode != "cure")
+	switch {
+	case modeFails, imageFails, spec.Image == "stumbling" && c.RestartCount == 0:
+		return kubesim.Program{Exit: 1, Code: 3}
+	case mode == s.revoked, mode == "unready", mode == "stuck" && !onTrial(pod):
+		return kubesim.Program{}
+	case mode == "late":
+		return kubesim.ReadyAt(0).Exiting(30, 3)
+	case mode == "fading":
+		return kubesim.Program{Flips: []int{0, 20}}
+	case mode == "slow":
+		return kubesim.ReadyAt(80)
+	}
+	return kubesim.ReadyAt(0)
 }
 
 func (s *fixture) require(ok bool, rule string) {
@@ -414,7 +439,7 @@ func (s *fixture) ran(mode string, seen map[types.UID]bool) int {
 func TestAFailureOnTheStableContentIsNeverSynced(t *testing.T) {
 	s := newFixture(t, "Deployment", "")
 	s.setImage("broken")
-	s.untilReady("WorkloadFailing: Deployment web fails on the stable content: pod web-")
+	s.untilReady("WorkloadFailing: Deployment web fails on its current content: pod web-")
 	s.require(s.verdict.State == store.ReaderRejected && s.verdict.Facts.Stable == store.StableFailed,
 		"the channel knows it")
 }

@@ -10,6 +10,8 @@ import (
 	corev1 "k8s.io/api/core/v1"
 	metav1 "k8s.io/apimachinery/pkg/apis/meta/v1"
 	"sigs.k8s.io/controller-runtime/pkg/client"
+
+	"github.com/conclave-dev/conclave/test/harness/kubesim"
 )
 
 // newLeftoverFixture returns a new export whose pods have started on the copy of an earlier installation.
@@ -70,7 +72,7 @@ func TestSeedRestartIgnoresOthersPods(t *testing.T) {
 	f := newLeftoverFixture(t, "better")
 	job := &batchv1.Job{ObjectMeta: metav1.ObjectMeta{Name: "migrate"}}
 	f.add(job)
-	f.addPod(job, &f.deployment().Spec.Template, "0") // It has the Deployment's labels.
+	f.add(kubesim.NewPod(job, &f.deployment().Spec.Template)) // It has the Deployment's labels.
 	f.advance(2 * bake)
 	f.require(strings.HasPrefix(f.ready(), "Synced"), "want Synced, although the Job's pod has no restart annotation")
 }

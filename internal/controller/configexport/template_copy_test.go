@@ -349,6 +349,7 @@ func TestOldCopyBelongsToItsUsers(t *testing.T) {
 func TestListRevisionsOfStatefulSet(t *testing.T) {
 	f := newFixture(t, "StatefulSet", "")
 	set := f.objects[f.workload]
+	f.remove(all[*appsv1.ControllerRevision](f.cluster)[0])
 	const data = `{"spec":{"template":{"$patch":"replace","spec":{"volumes":[{"configMap":{"name":"web-a"}}]}}}}`
 	for name, owners := range map[string][]metav1.OwnerReference{
 		"own":     ownedBy(set, appsv1.SchemeGroupVersion.WithKind("StatefulSet")),

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	appsv1 "k8s.io/api/apps/v1"
 	corev1 "k8s.io/api/core/v1"
 	"k8s.io/apimachinery/pkg/apis/meta/v1/unstructured"
 	"sigs.k8s.io/controller-runtime/pkg/client"
@@ -67,7 +66,7 @@ func (a *app) crash(labels client.MatchingLabels) {
 	must(s.t, s.api.List(s.t.Context(), &pods, client.InNamespace(a.key.Namespace), labels))
 	s.equal("some pod crashes", len(pods.Items) > 0, true)
 	for i := range pods.Items {
-		must(s.t, kubelet{api: s.api}.showPod(s.t.Context(), &pods.Items[i], false))
+		must(s.t, kubelet{api: s.api}.runPod(s.t.Context(), &pods.Items[i], crashing))
 	}
 }
 
@@ -75,9 +74,7 @@ func (a *app) crashTrial() { a.crash(client.MatchingLabels{v1.LabelTrial: a.key.
 
 func (a *app) crashPods() {
 	a.crash(client.MatchingLabels{"app": a.key.Name})
-	s, d := a.site, new(appsv1.Deployment)
-	must(s.t, s.api.Get(s.t.Context(), a.key, d))
-	must(s.t, kubelet{api: s.api}.showReady(s.t.Context(), d, 0))
+	a.site.settleDeployment(a.key.Namespace, a.key.Name)
 }
 
 // rollout asks the store, which answers without the API server.

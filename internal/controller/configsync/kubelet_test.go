@@ -2,8 +2,8 @@ package configsync_test
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
-	"fmt"
 	"time"
 
 	appsv1 "k8s.io/api/apps/v1"
@@ -18,13 +18,14 @@ import (
 	"sigs.k8s.io/controller-runtime/pkg/reconcile"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
+	"github.com/conclave-dev/conclave/test/harness/kubesim"
 )
 
 // labelSet names a pod's ReplicaSet.
 const labelSet = "set"
 
-// kubelet stands in for the controllers and nodes that envtest lacks. A pod starts at once.
-// It is ready, unless its ConfigMap says MODE: crash.
+// kubelet runs package kubesim against the API server, in place of the controllers and nodes that envtest lacks. A pod
+// starts at once. It is ready, unless its ConfigMap says MODE: crash.
 type kubelet struct {
 	api client.Client
 	// cache is needed only by Reconcile.
@@ -46,102 +47,117 @@ func (s *fixture) runKubelet() {
 	s.run(mgr)
 }
 
-// Reconcile replaces all pods of a Deployment, once its ConfigMap exists.
+// Reconcile updates a Deployment's pods, once its ConfigMap exists.
 func (k kubelet) Reconcile(ctx context.Context, d *appsv1.Deployment) (reconcile.Result, error) {
 	if err := k.cache.Get(ctx, client.ObjectKeyFromObject(d), new(corev1.ConfigMap)); err != nil {
 		return reconcile.Result{RequeueAfter: time.Second}, client.IgnoreNotFound(err)
 	}
-	return reconcile.Result{}, k.replacePods(ctx, d)
+	return reconcile.Result{}, k.settle(ctx, d, d.Spec.Template.Labels)
 }
 
-// startPodsOf starts the pods of a Deployment in pay, in a test without runKubelet.
-func (s *fixture) startPodsOf(name string) {
+// settleDeployment updates the pods and the status of a Deployment, which needs no runKubelet.
+func (s *fixture) settleDeployment(namespace, name string) {
 	d := new(appsv1.Deployment)
-	must(s.t, s.api.Get(s.t.Context(), client.ObjectKey{Namespace: s.pay, Name: name}, d))
-	must(s.t, kubelet{api: s.api}.replacePods(s.t.Context(), d))
-}
-
-func (k kubelet) replacePods(ctx context.Context, d *appsv1.Deployment) error {
-	set := &appsv1.ReplicaSet{
-		ObjectMeta: metav1.ObjectMeta{
-			Namespace: d.Namespace, Name: fmt.Sprint(d.Name, "-", d.Generation), Labels: d.Spec.Template.Labels,
-		},
-		Spec: appsv1.ReplicaSetSpec{Replicas: d.Spec.Replicas, Selector: d.Spec.Selector, Template: d.Spec.Template},
-	}
-	set.OwnerReferences = []metav1.OwnerReference{
-		*metav1.NewControllerRef(d, appsv1.SchemeGroupVersion.WithKind("Deployment")),
-	}
-	if err := k.api.Create(ctx, set); err != nil {
-		return client.IgnoreAlreadyExists(err)
-	}
-	err := k.startPods(ctx, set)
-	if d.Generation > 1 {
-		err = errors.Join(err, k.deletePods(ctx, d.Namespace, fmt.Sprint(d.Name, "-", d.Generation-1)))
-	}
-	return errors.Join(err, k.showReady(ctx, d, *d.Spec.Replicas))
-}
-
-func (k kubelet) showReady(ctx context.Context, d *appsv1.Deployment, ready int32) error {
-	status := fmt.Appendf(nil, `{"status": {"observedGeneration": %d, "replicas": %d, "updatedReplicas": %[2]d, "readyReplicas": %d, "availableReplicas": %[3]d}}`,
-		d.Generation, *d.Spec.Replicas, ready)
-	return k.api.Status().Patch(ctx, d, client.RawPatch(types.MergePatchType, status))
+	must(s.t, s.api.Get(s.t.Context(), client.ObjectKey{Namespace: namespace, Name: name}, d))
+	must(s.t, kubelet{api: s.api}.settle(s.t.Context(), d, d.Spec.Template.Labels))
 }
 
 func (k kubelet) runTrial(ctx context.Context, request reconcile.Request) (reconcile.Result, error) {
 	set := new(appsv1.ReplicaSet)
+	own := client.MatchingLabels{labelSet: request.Name}
 	err := k.api.Get(ctx, request.NamespacedName, set)
 	switch {
 	case err == nil:
-		err = k.startPods(ctx, set)
-	case client.IgnoreNotFound(err) == nil:
-		err = k.deletePods(ctx, request.Namespace, request.Name)
+		err = k.settle(ctx, set, own)
+	case client.IgnoreNotFound(err) == nil: // envtest has no garbage collector.
+		err = k.api.DeleteAllOf(ctx, new(corev1.Pod), client.InNamespace(request.Namespace), own)
 	}
 	return reconcile.Result{}, err
 }
 
-func (k kubelet) deletePods(ctx context.Context, namespace, set string) error {
-	return k.api.DeleteAllOf(ctx, new(corev1.Pod), client.InNamespace(namespace), client.MatchingLabels{labelSet: set})
-}
-
-func (k kubelet) startPods(ctx context.Context, set *appsv1.ReplicaSet) error {
-	content := new(corev1.ConfigMap)
-	name := set.Spec.Template.Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name
-	if err := k.api.Get(ctx, client.ObjectKey{Namespace: set.Namespace, Name: name},
-		content); client.IgnoreNotFound(err) != nil {
-		return err
-	}
-	for i := range *set.Spec.Replicas {
-		template := set.Spec.Template.DeepCopy()
-		pod := &corev1.Pod{ObjectMeta: template.ObjectMeta, Spec: template.Spec}
-		pod.Namespace = set.Namespace
-		pod.Name = fmt.Sprint(set.Name, "-", i)
-		pod.Labels[labelSet] = set.Name
-		pod.OwnerReferences = []metav1.OwnerReference{
-			*metav1.NewControllerRef(set, appsv1.SchemeGroupVersion.WithKind("ReplicaSet")),
-		}
-		if err := k.api.Create(ctx, pod); err != nil {
-			return client.IgnoreAlreadyExists(err)
-		}
-		if err := k.showPod(ctx, pod, content.Data["MODE"] != "crash"); err != nil {
+// settle steps a workload and its ReplicaSets until none of them writes. own selects their pods.
+func (k kubelet) settle(ctx context.Context, workload client.Object, own client.MatchingLabels) error {
+	namespace := client.InNamespace(workload.GetNamespace())
+	for {
+		var sets appsv1.ReplicaSetList
+		var pods corev1.PodList
+		if err := errors.Join(k.api.List(ctx, &sets, namespace, own), k.api.List(ctx, &pods, namespace, own)); err != nil {
 			return err
 		}
-	}
-	return nil
-}
-
-func (k kubelet) showPod(ctx context.Context, pod *corev1.Pod, works bool) error {
-	now := metav1.NewTime(time.Now())
-	ready := corev1.PodCondition{Type: corev1.PodReady, Status: corev1.ConditionTrue, LastTransitionTime: now}
-	state := corev1.ContainerState{Running: &corev1.ContainerStateRunning{StartedAt: now}}
-	if !works {
-		ready.Status = corev1.ConditionFalse
-		// The run is short, so that the exit doesn't count as a baseline exit.
-		state = corev1.ContainerState{
-			Terminated: &corev1.ContainerStateTerminated{ExitCode: 1, Reason: "Error", StartedAt: now, FinishedAt: now},
+		objects := kubesim.Objects{ReplicaSets: pointers(sets.Items), Pods: pointers(pods.Items)}
+		owners := []client.Object{workload}
+		for _, set := range objects.ReplicaSets {
+			if metav1.IsControlledBy(set, workload) {
+				owners = append(owners, set)
+			}
+		}
+		count := 0
+		for _, owner := range owners {
+			writes := kubesim.StepWorkload(owner, objects, time.Now().Truncate(time.Second))
+			count += len(writes.Create) + len(writes.Update) + len(writes.Delete)
+			if err := k.write(ctx, owner, writes); err != nil {
+				return err
+			}
+		}
+		if count == 0 {
+			return nil
 		}
 	}
-	pod.Status.Phase = corev1.PodRunning
-	pod.Status.Conditions = []corev1.PodCondition{ready}
-	pod.Status.ContainerStatuses = []corev1.ContainerStatus{{Name: "app", Ready: works, State: state}}
+}
+
+func pointers[T any](items []T) (all []*T) {
+	for i := range items {
+		all = append(all, &items[i])
+	}
+	return all
+}
+
+func (k kubelet) write(ctx context.Context, owner client.Object, writes kubesim.Writes) (err error) {
+	for _, object := range writes.Create {
+		if pod, isPod := object.(*corev1.Pod); isPod {
+			pod.Labels[labelSet] = owner.GetName()
+			err = errors.Join(err, k.startPod(ctx, pod))
+		} else {
+			err = errors.Join(err, k.api.Create(ctx, object))
+		}
+	}
+	for _, object := range writes.Update {
+		if d, isDeployment := object.(*appsv1.Deployment); isDeployment {
+			// An update would conflict with the operator's labels.
+			patch, _ := json.Marshal([]map[string]any{{"op": "replace", "path": "/status", "value": d.Status}})
+			err = errors.Join(err, k.api.Status().Patch(ctx, d.DeepCopy(), client.RawPatch(types.JSONPatchType, patch)))
+		} else {
+			err = errors.Join(err, k.api.Update(ctx, object))
+		}
+	}
+	for _, object := range writes.Delete {
+		err = errors.Join(err, k.api.Delete(ctx, object))
+	}
+	return err
+}
+
+func (k kubelet) startPod(ctx context.Context, pod *corev1.Pod) error {
+	content := new(corev1.ConfigMap)
+	key := client.ObjectKey{Namespace: pod.Namespace, Name: pod.Spec.Containers[0].EnvFrom[0].ConfigMapRef.Name}
+	if err := errors.Join(client.IgnoreNotFound(k.api.Get(ctx, key, content)), k.api.Create(ctx, pod)); err != nil {
+		return err
+	}
+	if content.Data["MODE"] == "crash" {
+		return k.runPod(ctx, pod, crashing)
+	}
+	return k.runPod(ctx, pod, kubesim.ReadyAt(0))
+}
+
+// crashing exits so soon that its exit doesn't count as a baseline exit.
+var crashing = kubesim.Program{Exit: 1, Code: 1}
+
+// runPod gives a pod the status that it has after the first second of a program.
+func (k kubelet) runPod(ctx context.Context, pod *corev1.Pod, program kubesim.Program) error {
+	node := kubesim.Kubelet{
+		Program: func(*corev1.Pod, *corev1.Container, *corev1.ContainerStatus) kubesim.Program { return program },
+	}
+	pod.Status = corev1.PodStatus{}
+	node.StepPod(pod, time.Now().Add(-time.Second))
+	node.StepPod(pod, time.Now())
 	return k.api.Status().Update(ctx, pod)
 }

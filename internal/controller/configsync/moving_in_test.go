@@ -77,7 +77,7 @@ func TestMovingInToRefusedNamespace(t *testing.T) {
 
 	s.allow(`["*"]`)
 	s.awaitVerdicts(resources[:1], "InProgress: ConfigExport m1-live: Deployment web has no ready pod")
-	s.startPodsOf("web")
+	s.settleDeployment(s.pay, "web")
 	s.awaitVerdicts(resources, "Current")
 }
 
@@ -102,7 +102,7 @@ func TestMovingInWithoutStore(t *testing.T) {
 	resources := s.moveIn(2)
 	s.awaitData(s.await(resources[2], "StoreUnavailable"), "map[key:v0]")
 	s.awaitData(s.await(resources[3], "StoreUnavailable"), "map[key:v1]")
-	s.startPodsOf("web")
+	s.settleDeployment(s.pay, "web")
 	s.startNodes()
 	s.awaitVerdicts(resources, "Current")
 

@@ -2,7 +2,6 @@ package trial
 
 import (
 	"slices"
-	"time"
 
 	v1 "github.com/conclave-dev/conclave/api/v1"
 )
@@ -29,8 +28,6 @@ const (
 	// maxExcusedExits is the most exits of one container that are excused, unless the baseline exit recurs and
 	// the pod gets ready between the exits.
 	maxExcusedExits = 3
-	// reportLag is how long after a quick restart the kubelet may report the pod as unready.
-	reportLag = 3 * time.Second
 )
 
 // baselineExits lists container exits from which pods recover on the stable content. The API calls a baseline
@@ -122,19 +119,9 @@ func (b baselineExits) lastCrash(p *Pod) (last *Exit) {
 	return last
 }
 
-// isUnreadinessExcused reports whether p is unready only because it is restarting after a baseline exit. That
-// requires that its last exit is excused, that it was ready until that exit and not since, and that no other
-// running container is unready.
+// isUnreadinessExcused reports whether p is unready only because it is restarting after a baseline exit.
 func (b baselineExits) isUnreadinessExcused(p *Pod) bool {
-	last := p.lastExit()
-	if last == nil || !b.isExcused(p, last) || !p.wasReadyUntil(last) {
-		return false
-	}
-	// Suppose that the container restarted at second 60 (p.Started), and the pod turned unready at second 80
-	// (p.Since). The pod was then ready in between, so the exit isn't the cause.
-	wasReadyAgain := p.WasReady && !last.Down && p.Since.Sub(p.Started) > reportLag
-	otherIsUnready := slices.ContainsFunc(p.Unready, func(container string) bool { return container != last.Container })
-	return !wasReadyAgain && !otherIsUnready
+	return p.isRestarting() && b.isExcused(p, p.lastExit())
 }
 
 func (b baselineExits) hasContainer(container string) bool {

@@ -7,8 +7,10 @@
 //
 //   - A group is the exports that share a channel and a workload. One decision serves them all.
 //   - The shared objects are the ConfigMaps and Secrets that the workloads' own pods read.
-//   - The stable content is what the pods run today, and the candidate is new content. An offer names the candidate
-//     and the terms for trying it. The channel makes it in a rollout, and the group itself after an edit (own.go).
+//   - The stable content is what the pods run today, and the candidate is new content. Messages call the former the
+//     current or previous content, because it may have come untried with a pod template.
+//   - An offer names the candidate and the terms for trying it. The channel makes it in a rollout, and the group itself
+//     after an edit (own.go).
 //   - An attempt runs the candidate first in a trial, a ReplicaSet of extra (canary) pods that read a copy, and then
 //     in the update, which shares it and replaces the workloads' own pods. Only Deployments have trials.
 //   - A trial yields, by scaling to zero, while the workload's own pods lack a node or quota. A trial that finds no

@@ -24,18 +24,19 @@ func (d *decider) decideWithoutCandidate() {
 		d.setReady(v1.ReasonWorkloadFailing, "%s. Correct its template or the keys.", failure.text)
 	case d.state.podsMayRunCandidate():
 		// That candidate is no longer offered.
-		d.setReady(v1.ReasonProgressing, "The workloads are returning to the stable content.%s", d.rollbackBlockedNote())
+		d.setReady(v1.ReasonProgressing, "The workloads are returning to their previous content.%s", d.rollbackBlockedNote())
 	case d.state.outage.isConfirmed():
 		// No failure is confirmed right now, but the workloads haven't worked since the last one.
-		d.setReady(v1.ReasonWorkloadFailing, "The workloads failed on the stable content, and their pods don't work yet. See why with kubectl describe pod.")
+		d.setReady(v1.ReasonWorkloadFailing, "The workloads failed on their current content, and their pods don't work yet. See why with kubectl describe pod.")
 	case d.state.candidate.missingKey != "":
 		d.setReady(v1.ReasonProgressing, "The export waits for the channel to offer the candidate.")
 	case d.verdict.Facts.Stable == store.StableWorked && !updating:
 		d.verdict.State = store.ReaderAccepted
 	}
-	if d.state.outage.isConfirmed() && slices.ContainsFunc(d.exports, (*decodedExport).gotCandidate) {
-		// This candidate changes nothing for the failing workloads, as when it came with their template. Newer keys may
-		// be their fix, and must not wait for a rollout that waits for them.
+	hasSeenCandidate := d.state.rejection.setAside || slices.ContainsFunc(d.exports, (*decodedExport).gotCandidate)
+	if d.state.outage.isConfirmed() && hasSeenCandidate {
+		// The group has rejected the running rollout's candidate, or that changes nothing for the failing workloads, as
+		// when it came with their template. Newer keys may be their fix, and must not wait for a rollout that waits for them.
 		d.verdict.Facts.Update = store.UpdateBlocked
 	}
 	if d.plan.Reason == "" {

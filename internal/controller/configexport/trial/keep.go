@@ -101,13 +101,18 @@ func podNamed(pods []Pod, name string) *Pod {
 	return nil
 }
 
-// logCommand returns the command that prints why a container of the pod failed. container is "" if that isn't known.
+// logCommand returns the command that prints why the pod failed. container names the container that exited, or is "".
+// kubectl logs fails for a container that hasn't started, such as one that waits for an init container.
 func (p *Pod) logCommand(namespace, container string) string {
 	command := fmt.Sprintf("kubectl -n %s logs %s", namespace, p.Name)
 	runsAgain := slices.ContainsFunc(p.Exits, func(e Exit) bool { return e.Container == container && !e.Down })
 	switch {
+	case p.MissingKeyMessage != "", !p.hasRun():
+		return fmt.Sprintf("kubectl -n %s describe pod %s", namespace, p.Name)
+	case container == "" && len(p.Unready) > 0:
+		return command + " -c " + p.Unready[0]
 	case container == "":
-		return command + " --all-containers"
+		return command + " --all-containers --ignore-errors"
 	case runsAgain && p.Ended == "":
 		return command + " -c " + container + " --previous"
 	}

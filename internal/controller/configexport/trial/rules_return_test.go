@@ -25,9 +25,10 @@ func TestDecideSlowStartWithoutTrial(t *testing.T) {
 
 func TestDecideRejectionDuringHalt(t *testing.T) {
 	early, late := tried(neverReady.diesAt(3)), tried(readyFrom(2).diesAt(15))
+	setAside := func(s *fixture) { s.export().Reply.Candidate = false }
 	halted := func(s *fixture) {
 		until(20)(s)
-		s.export().Reply.Candidate = false
+		setAside(s)
 		until(40)(s)
 		s.export().Reply.Candidate = true
 		s.tried = []podTimeline{neverReady}
@@ -36,6 +37,9 @@ func TestDecideRejectionDuringHalt(t *testing.T) {
 	checkRows(t, nil, []row{
 		{"a rejection stands while the candidate is offered", steps{early, until(40)}, "phase=Rejected & retries=0"},
 		{"after a halt, a trial that never worked runs again", steps{early, halted}, "phase=Trial & retries=1"},
+		{"newer keys needn't wait for a rollout that has set a failing workload aside",
+			steps{late, allOwn(healthy.unreadyFrom(22)), until(20), setAside, until(40)}, "phase=Rejected & update=blocked"},
+		{"but they do if that workload works", steps{late, until(20), setAside, until(40)}, "!update=blocked"},
 		{"evidence stands", steps{late, halted}, "phase=Rejected"},
 		{"unless the stable content fails by then", steps{late, allOwn(healthy.unreadyFrom(22)), halted}, "phase=Trial"},
 	})

@@ -102,7 +102,7 @@ func (d *decider) stableFailure(among []*Workload) failure {
 	for _, w := range among {
 		if d.failsOnStable(w) {
 			f := d.healthOnStable[w].failure
-			return failure{reason: f.reason, text: fmt.Sprintf("%s fails on the stable content: %s", w, f.text)}
+			return failure{reason: f.reason, text: fmt.Sprintf("%s fails on its current content: %s", w, f.text)}
 		}
 	}
 	return failure{}

@@ -98,7 +98,7 @@ type attempt struct {
 // update is the progress of the workloads' own pods on the candidate.
 type update struct {
 	// progress says when the update last advanced. It is nil until the workloads restart, and in phaseUpdated. In
-	// phaseTrial, it says since when a workload has no pod (awaitFirstPod).
+	// phaseTrial, it says since when a workload lacks a current pod (awaitFirstPod).
 	progress *v1.ExportProgress
 	// failures counts the failures beyond the tolerance, and failedAt is the time of the last.
 	failures int32

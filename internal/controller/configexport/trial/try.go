@@ -53,7 +53,7 @@ func (d *decider) decideTrial() {
 		return
 	}
 	if !d.isReadyForTrial() {
-		d.reportWaiting(store.WaitProgress, "The workloads must return to the stable content before release %s is tried.%s",
+		d.reportWaiting(store.WaitProgress, "The workloads must return to their previous content before release %s is tried.%s",
 			d.offer.release, d.rollbackBlockedNote())
 		return
 	}
@@ -70,7 +70,7 @@ func (d *decider) decideTrial() {
 	case byOutcome[trialInconclusive] != nil:
 		d.markInconclusive(trials)
 		trial := byOutcome[trialInconclusive]
-		d.reportWaiting(store.WaitRoom, "Trial %s. That is no verdict on release %s, because %s doesn't work on the stable content either. "+
+		d.reportWaiting(store.WaitRoom, "Trial %s. That is no verdict on release %s, because %s doesn't work without it either. "+
 			"Correct its template, the keys or what it depends on.",
 			d.failedPods(trial.name)[0].Failure, d.offer.release, trial.workload)
 	default:
@@ -106,7 +106,7 @@ func (d *decider) outageRemedy() string {
 	if !d.state.outage.isConfirmed() || d.state.candidate.retries == 0 {
 		return ""
 	}
-	return " Its last pod failed, and so do those on the stable content. Correct the template, the keys or what they depend on."
+	return " Its last pod failed, and so do those without the change. Correct the template, the keys or what they depend on."
 }
 
 // isReadyForTrial reports whether the trials may begin. A trial is compared with pods on the stable content, so
@@ -168,6 +168,7 @@ func (d *decider) trackTrial(w *Workload) *trackedTrial {
 // trial whose pods all work again loses its failures.
 func (d *decider) refreshTrial(w *Workload) *trackedTrial {
 	d.learnExitsInRescue(w, d.in.Trials[d.trialName(w)].Pods)
+	d.learnPlannedExits(w, d.in.Trials[d.trialName(w)].Pods)
 	trial := d.trackTrial(w)
 	recovered := len(trial.pods) > 0 && len(trial.workingPods()) == len(trial.pods)
 	evidence := &d.state.attempt

@@ -25,7 +25,8 @@ type bakeCheck struct {
 // another resource, such as the database whose restart crashes them.
 func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bakeCheck) {
 	last := *record.Bake
-	record.Bake = &v1.ExportBake{Digest: last.Digest, UntilReady: last.UntilReady, StartTime: last.StartTime}
+	record.Bake.Failure = ""
+	record.Bake.Failures = 0
 	switch {
 	case e.IsUnused && e.IsDeployed && !e.WasOnStandby:
 		record.Bake.Failure = "The workload has left the copy before its bake ended, as after kubectl rollout undo."
@@ -39,7 +40,9 @@ func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bak
 		record.Bake = nil
 		return check
 	}
-	in := trial.BakeInput{UntilReady: last.UntilReady, Policy: e.Policy, Namespace: e.Namespace, Now: e.Now}
+	in := trial.BakeInput{
+		UntilReady: last.UntilReady, Lapses: last.Pods, Policy: e.Policy, Namespace: e.Namespace, Now: e.Now,
+	}
 	if e.Status.Rollout != nil {
 		in.Habits = e.Status.Rollout.Habits
 	}
@@ -55,8 +58,10 @@ func (e *Evidence) checkBake(record *v1.ExportDelivery, podsRun bool) (check bak
 	}
 	hasPassed := isUpdated
 	isGivenUp := false
+	record.Bake.Pods = nil
 	for _, w := range judged {
 		result := trial.BakeUntried(w.Observed, in)
+		record.Bake.Pods = append(record.Bake.Pods, result.Lapses...)
 		check.failure = cmp.Or(check.failure, result.Failure)
 		isGivenUp = isGivenUp || w.Observed.HasMissedDeadline
 		if !result.HasPassed || w.StalePod != "" {

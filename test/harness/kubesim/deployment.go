@@ -30,7 +30,7 @@ const (
 // History returns a Deployment's ReplicaSets, from the oldest revision to the newest.
 func History(d *appsv1.Deployment, sets []*appsv1.ReplicaSet) []*appsv1.ReplicaSet {
 	history := ownedBy(d, sets)
-	slices.SortFunc(history, func(a, b *appsv1.ReplicaSet) int { return cmp.Compare(revisionNumber(a), revisionNumber(b)) })
+	slices.SortFunc(history, func(a, b *appsv1.ReplicaSet) int { return revisionNumber(a) - revisionNumber(b) })
 	return history
 }
 
@@ -230,7 +230,7 @@ func (d *deployment) progress(
 		c.Message = message
 	}
 	hasFewerOldPods := next.Replicas-next.UpdatedReplicas < last.Replicas-last.UpdatedReplicas
-	hasAdvanced := hasFewerOldPods || next.UpdatedReplicas > last.UpdatedReplicas || next.ReadyReplicas > last.ReadyReplicas
+	hasMorePods := next.UpdatedReplicas > last.UpdatedReplicas || next.ReadyReplicas > last.ReadyReplicas
 	staysComplete := c.Reason == reasonAvailable && next.Replicas == next.UpdatedReplicas && !isNewRevision
 	switch {
 	case d.Spec.Paused && c.Reason == reasonTimedOut, !d.Spec.Paused && staysComplete:
@@ -238,7 +238,7 @@ func (d *deployment) progress(
 		set(corev1.ConditionUnknown, reasonPaused, "")
 	case d.isComplete(next):
 		set(corev1.ConditionTrue, reasonAvailable, "")
-	case isNewRevision, hasAdvanced, c.Reason == reasonPaused:
+	case isNewRevision, hasFewerOldPods, hasMorePods, c.Reason == reasonPaused:
 		set(corev1.ConditionTrue, reasonUpdated, "")
 		c.LastUpdateTime = metav1.NewTime(now)
 	case secondsSince(c.LastUpdateTime, now) > int(ptr.Deref(d.Spec.ProgressDeadlineSeconds, 600)):

@@ -94,7 +94,8 @@ func TestStepWorkloadReplacesPods(t *testing.T) {
 			t.Errorf("%s to image %s: the pods are %q, want %q", test.kind, test.image, got, test.want)
 		}
 		if test.wantReason != "" && d.Status.Conditions[0].Reason != test.wantReason {
-			t.Errorf("%s to image %s: the conditions are %v, want %s", test.kind, test.image, d.Status.Conditions, test.wantReason)
+			t.Errorf("%s to image %s: the conditions are %v, want %s",
+				test.kind, test.image, d.Status.Conditions, test.wantReason)
 		}
 	}
 }

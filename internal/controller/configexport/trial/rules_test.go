@@ -39,6 +39,7 @@ func TestDecideBaselineExits(t *testing.T) {
 	looped := allOwn(healthy.crashesAndRecoversAt(-999, -997, -995, -993, -991, -989))
 	worker := allOwn(readyFrom(-45).exits(-5, 0, 1, true))
 	shifts := readyFrom(0).exits(40, 0, 1, true).exits(81, 0, 10, true).exits(131, 0, 20, true)
+	lapsed := readyFrom(0).unreadyFrom(10).then(20, readyFrom(20))
 	long := readyFrom(0).exits(95, 0, 1, true)
 	unreadyWorker := neverReady.exits(21, 0, 1, false).exits(44, 0, 1, false).
 		exits(67, 0, 1, false).exits(90, 0, 1, false)
@@ -57,6 +58,9 @@ func TestDecideBaselineExits(t *testing.T) {
 		return p
 	}
 	checkRows(t, nil, []row{
+		{"a worker's back-off counts for its bake", steps{worker, tried(readyFrom(0).exits(40, 0, 300, true)), until(100)},
+			"phase=Updat"},
+		{"but not after a run with a lapse", steps{worker, tried(lapsed.exits(40, 0, 300, true)), until(100)}, "phase=Trial"},
 		{"an exit is a failure", steps{tried(neverReady.crashesAndRecoversAt(3)), until(5)}, "phase=Rejected"},
 		{"unless a stable pod recovered from the same",
 			steps{stumbled, tried(neverReady.crashesAndRecoversAt(3)), until(66)}, "phase=Updating"},

@@ -17,7 +17,7 @@ type benchmark struct {
 	// against, if set, names the program to compare with instead of etcd. Without it, the benchmark is skipped.
 	against optionalProgram
 	cluster clusterConfig
-	// workersPerConn, if above 0, adds a second etcd baseline in which this many clients share each connection.
+	// workersPerConn, if above 0, adds an etcd baseline in which this many clients share each connection.
 	workersPerConn int
 	// long makes the benchmark run for all of --seconds, because memory and snapshots need time to build up.
 	// Other benchmarks run for three fifths of it.
@@ -69,9 +69,9 @@ var benchmarks = []benchmark{
 		id:             "R3-go",
 		title:          "list 200 keys, 64 Go clients",
 		run:            listLoad{keys: 200}.run,
-		cluster:        clusterConfig{goClient: true},
+		cluster:        clusterConfig{workersPerGoClient: 1},
 		workersPerConn: sharedWorkers,
-		targets:        minThroughputRatio(0.5),
+		targets:        minThroughputRatio(1),
 	},
 	{
 		id:           "R4",
@@ -213,9 +213,18 @@ var benchmarks = []benchmark{
 	},
 	{
 		id:             "W2-go",
+		title:          "put 256 B, 256 workers share Go clients",
+		run:            workload{clients: 256, size: 256, do: put}.run,
+		cluster:        clusterConfig{workersPerGoClient: sharedWorkers},
+		workersPerConn: sharedWorkers,
+		long:           true,
+		targets:        minThroughputRatio(0.85),
+	},
+	{
+		id:             "W2-go-own",
 		title:          "put 256 B, 256 Go clients",
 		run:            workload{clients: 256, size: 256, do: put}.run,
-		cluster:        clusterConfig{goClient: true},
+		cluster:        clusterConfig{workersPerGoClient: 1},
 		workersPerConn: sharedWorkers,
 		long:           true,
 		targets:        minThroughputRatio(0.85),
@@ -244,8 +253,16 @@ var benchmarks = []benchmark{
 	},
 	{
 		id:             "W4-go",
+		title:          "get, 256 workers share Go clients",
+		cluster:        clusterConfig{workersPerGoClient: sharedWorkers},
+		workersPerConn: sharedWorkers,
+		run:            workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
+		targets:        []target{{metric: throughput}},
+	},
+	{
+		id:             "W4-go-own",
 		title:          "linearizable get, 256 Go clients",
-		cluster:        clusterConfig{goClient: true},
+		cluster:        clusterConfig{workersPerGoClient: 1},
 		workersPerConn: sharedWorkers,
 		run:            workload{clients: 256, size: 256, connectTo: leader, do: get(true /* linearizable */)}.run,
 		targets:        []target{{metric: throughput}},
@@ -353,7 +370,10 @@ func (b benchmark) contenders(conclaveSystem conclave, etcdSystem etcd, path str
 		conclaveSystem.label = b.baselineName
 		return append(all, contender{system: conclaveSystem, work: b.baseline})
 	}
-	all = append(all, contender{system: etcdSystem, work: b.run})
+	// If Conclave's workers share their clients, etcd's do too, so that both have the same number of clients.
+	if b.cluster.workersPerGoClient <= 1 {
+		all = append(all, contender{system: etcdSystem, work: b.run})
+	}
 	if b.workersPerConn > 0 {
 		etcdSystem.label = "etcd shared"
 		etcdSystem.workersPerConn = b.workersPerConn

@@ -36,8 +36,8 @@ type clusterConfig struct {
 	podTiming bool
 	// quota is the size limit of keys and values in bytes, or 0 for the default.
 	quota int64
-	// goClient gives each worker a pkg/client instead of a plain HTTP client.
-	goClient bool
+	// workersPerGoClient, if above 0, is how many workers share a pkg/client. Otherwise each has a plain HTTP client.
+	workersPerGoClient int
 }
 
 func (s conclave) name() string { return s.label }
@@ -58,8 +58,8 @@ type conclaveCluster struct {
 	peer []string
 	// ops holds the address of each member's operations port.
 	ops []string
-	// goClient is clusterConfig.goClient.
-	goClient bool
+	// goClients is nil if workers get plain HTTP clients.
+	goClients *goClientPool
 }
 
 // adminToken is the admin token of all benchmark clusters.
@@ -72,7 +72,10 @@ func (s conclave) start(ctx context.Context) (deployment, error) {
 	if err != nil {
 		return nil, err
 	}
-	d := &conclaveCluster{cluster: c, goClient: s.goClient}
+	d := &conclaveCluster{cluster: c}
+	if s.workersPerGoClient > 0 {
+		d.goClients = newGoClientPool(s.workersPerGoClient)
+	}
 	token := filepath.Join(c.dir, "token")
 	if err := os.WriteFile(token, []byte(adminToken), 0o600); err != nil {
 		return nil, err
@@ -217,8 +220,8 @@ func (d *conclaveCluster) status(ctx context.Context, member int) (status cluste
 }
 
 func (d *conclaveCluster) connect(member int) (client, error) {
-	if d.goClient {
-		return newGoClient(d.admin(member))
+	if d.goClients != nil {
+		return d.goClients.join(d.admin(member))
 	}
 	return d.admin(member), nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync"
 
 	goclient "github.com/conclave-dev/conclave/pkg/client"
 )
@@ -13,11 +14,49 @@ import (
 type goClient struct {
 	*httpClient
 	store *goclient.Client
+	pool  *goClientPool
 }
 
-func newGoClient(plain *httpClient) (client, error) {
-	store, err := goclient.New(goclient.Options{Endpoints: []string{plain.base}, Token: plain.token})
-	return goClient{plain, store}, err
+// goClientPool shares pkg/client objects between workers, in the same groups as etcdCluster.connect.
+type goClientPool struct {
+	workersPerClient int
+
+	mu sync.Mutex
+	// newest holds the newest client of each endpoint, which further workers may join.
+	newest map[string]*sharedGoClient
+}
+
+type sharedGoClient struct {
+	store     *goclient.Client
+	freeSlots int
+}
+
+func newGoClientPool(workersPerClient int) *goClientPool {
+	return &goClientPool{workersPerClient: workersPerClient, newest: map[string]*sharedGoClient{}}
+}
+
+// join returns a worker's client for the endpoint of plain.
+func (p *goClientPool) join(plain *httpClient) (client, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	shared := p.newest[plain.base]
+	if shared == nil || shared.freeSlots == 0 {
+		store, err := goclient.New(goclient.Options{Endpoints: []string{plain.base}, Token: plain.token})
+		if err != nil {
+			return nil, err
+		}
+		shared = &sharedGoClient{store: store, freeSlots: p.workersPerClient}
+		p.newest[plain.base] = shared
+	}
+	shared.freeSlots--
+	return goClient{httpClient: plain, store: shared.store, pool: p}, nil
+}
+
+// leave makes the next worker of an endpoint start a new group.
+func (p *goClientPool) leave(endpoint string) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	delete(p.newest, endpoint)
 }
 
 func (c goClient) put(ctx context.Context, key string, value []byte) error {
@@ -58,6 +97,7 @@ func (c goClient) readRange(ctx context.Context, want []pair) error {
 }
 
 func (c goClient) close() {
-	c.store.Close()
+	c.pool.leave(c.base)
+	c.store.Close() // It closes only idle connections, so other workers can continue.
 	c.httpClient.close()
 }

@@ -145,7 +145,7 @@ func TestGoClientReadRangeChecksEachEntry(t *testing.T) {
 		io.WriteString(w, `{"entries":[{"key":"app/a","text":"1"}]}`)
 	}))
 	defer server.Close()
-	c, err := newGoClient(newHTTPClient(server.URL))
+	c, err := newGoClientPool(1).join(newHTTPClient(server.URL))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -18,7 +18,8 @@ import (
 //	       count of entries, each entry
 //	entry: key, revision, create revision, version, media type, author, and the value if the page has values
 //
-// Released clients refuse any other field, so a change needs a new media type.
+// Released clients refuse any other field, so a change needs a new media type. openapi.json omits this type, because
+// generated clients name every listed type in Accept, and couldn't decode it.
 const compactPageMediaType = "application/vnd.conclave.page.v1"
 
 // wantsCompactPage reports whether a listing gets the compact form. That form has no times, and can't hide a value,

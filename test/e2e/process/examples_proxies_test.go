@@ -9,19 +9,16 @@ import (
 	"io"
 	"log"
 	"maps"
-	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
-	"github.com/conclave-dev/conclave/test/harness"
 	"github.com/conclave-dev/conclave/test/tier"
 )
 
@@ -120,33 +117,9 @@ func (p *exampleProxy) set(behavior proxyBehavior) {
 // startNginx runs nginx in front of the first member, and makes it the endpoint of the pods that start next. It
 // returns a function that counts nginx's requests.
 func (f *exampleFixture) startNginx(location, directives string) (requests func() int64) {
-	dir := f.t.TempDir()
-	proxy := &node{t: f.t, name: "nginx", program: needNginx(f.t), log: filepath.Join(dir, "log")}
-	proxy.http = harness.AddressOn(f.t, harness.RandomLoopback())
-	proxy.args = []string{"-e", "stderr", "-p", dir, "-c", "nginx.conf"}
-	config := fmt.Sprintf(`daemon off; master_process off; pid nginx.pid; events {}
-http {
-  access_log access; proxy_cache_path cache keys_zone=shared:1m;
-  client_body_temp_path t; proxy_temp_path t; fastcgi_temp_path t; uwsgi_temp_path t; scgi_temp_path t;
-  server { listen %s; location %s { proxy_pass http://%s/; %s } }
-}`, proxy.http, location, f.nodes[0].http, directives)
-	mustSucceed(f.t, os.WriteFile(filepath.Join(dir, "nginx.conf"), []byte(config), 0o600))
-	proxy.start()
-	f.t.Cleanup(proxy.discard)
-	f.await("nginx listens", func() error {
-		mustSucceed(f.t, proxy.alive())
-		conn, err := net.Dial("tcp", proxy.http)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	})
-	f.endpoint = "http://" + proxy.http + location
-	return func() int64 {
-		text, err := os.ReadFile(filepath.Join(dir, "access"))
-		mustSucceed(f.t, err)
-		return int64(bytes.Count(text, []byte("\n")))
-	}
+	endpoint, readLog := startNginx(f.t, f.nodes[0], location, directives)
+	f.endpoint = endpoint
+	return func() int64 { return int64(bytes.Count(readLog(), []byte("\n"))) }
 }
 
 // checkChangesArrive starts pods, and checks that each change reaches them once, without a tight loop.

@@ -34,7 +34,7 @@ func (r *CheckResult) OK() bool {
 
 // Finding is one problem of a write.
 type Finding struct {
-	// Kind is syntax, schema, render, conflict, store, owner or unchecked.
+	// Kind is syntax, schema, render, conflict, store, owner, field or unchecked.
 	Kind string `json:"kind"`
 	// Severity is error or warning.
 	Severity string `json:"severity"`

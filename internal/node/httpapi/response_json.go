@@ -47,7 +47,8 @@ func sensitiveFilter(r *http.Request, to target) hideFunc {
 }
 
 func hidesSensitive(r *http.Request) bool {
-	return slices.Contains(r.Header["Prefer"], "hide-sensitive")
+	_, isPresent := preference(r, "hide-sensitive")
+	return isPresent
 }
 
 // newJSONWriter sets the headers and starts a response. The handler must not return an error afterwards, and

@@ -3,7 +3,6 @@ package httpapi
 import (
 	"context"
 	"net/http"
-	"slices"
 	"strconv"
 
 	"github.com/conclave-dev/conclave/internal/node/gate"
@@ -145,7 +144,7 @@ func (h *Handler) putKey(w http.ResponseWriter, r *http.Request, to target) erro
 	}
 	defer body.Release()
 	put.Value = body.Bytes
-	prefersKeep := slices.Contains(r.Header["Prefer"], "keep-type")
+	_, prefersKeep := preference(r, "keep-type")
 	ctx, cancel := to.call.StartWrite(r.Context())
 	defer cancel()
 	mediaType, err := to.call.ResolveMediaType(ctx, put, prefersKeep)

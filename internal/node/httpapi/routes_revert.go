@@ -67,6 +67,7 @@ func (h *Handler) postRevert(w http.ResponseWriter, r *http.Request, to target) 
 		defer h.gate.LeaveLargeRead()
 		plan, meta, err := to.call.TryRevert(r.Context(), revert)
 		if err == nil {
+			to.call.WarnOfRevertFields(r.Context(), revert.Namespace, meta.Revision, plan)
 			writePreview(w, meta, revert, plan)
 		}
 		return err

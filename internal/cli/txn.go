@@ -3,6 +3,7 @@ package cli
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/spf13/cobra"
 
@@ -92,6 +93,7 @@ func checkTxn(ctx context.Context, env *command.Env, c *client.Client, txn clien
 	if err != nil {
 		return err
 	}
+	result.Findings = warnOfFields(env, result.Findings)
 	var lines []string
 	status := exitUsage
 	for _, f := range result.Findings {
@@ -115,6 +117,18 @@ func checkTxn(ctx context.Context, env *command.Env, c *client.Client, txn clien
 		return err
 	}
 	return exitError(status)
+}
+
+// warnOfFields prints the field warnings on standard error, as the transaction itself would, and returns the other
+// findings. Scripts read those from standard output.
+func warnOfFields(env *command.Env, findings []client.Finding) []client.Finding {
+	isField := func(f client.Finding) bool { return f.Kind == "field" }
+	for _, f := range findings {
+		if isField(f) {
+			env.WarnOnce(command.DescribeFinding(f))
+		}
+	}
+	return slices.DeleteFunc(findings, isField)
 }
 
 // showTxn prints one line for each operation.

@@ -1,0 +1,126 @@
+package cli
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"github.com/conclave-dev/conclave/pkg/client"
+	"github.com/conclave-dev/conclave/test/tier"
+)
+
+func TestFieldWarningsHideTheNamesOfASensitiveFile(t *testing.T) {
+	for _, sensitive := range []string{"app/base/", "app/prod/"} {
+		g := newEnvironments(t, fileTree{"base/app.yaml": "hunter2: true\n", "prod/app.yaml": "a: 1\n"})
+		g.want("schema set shop app/base/ -", `{"additionalProperties": {"type": "boolean"}}`, exitOK, "")
+		g.grantApp(`{"who": ["token:app"], "may": ["read", "write"], "keys": ["app/"]}`, sensitive)
+		put := "put shop app/prod/app.yaml - --client-token-file app"
+		for _, line := range []string{put + " --dry-run", put} {
+			got := g.want(line, "hunter2: swordfish\n", exitOK, "a field is a string").err
+			if strings.Contains(got, "hunter2") || strings.Contains(got, "swordfish") || !strings.Contains(got, "its schema") {
+				t.Errorf("with %s sensitive, %s prints %q, want a schema warning, and no name or value", sensitive, line, got)
+			}
+		}
+	}
+}
+
+func TestFieldWarningsIgnoreWhatTheWriterMayNotRead(t *testing.T) {
+	for _, c := range []struct{ read, key, value, strictSays string }{
+		{"app/prod/", "app/prod/app.yaml", "host: b\ndebug: x\n", "you may not read all channels and layers"},
+		{"app/base/", "app/base/app.yaml", "server: a\ndebug: true\npool: 1\n", "you may not read all channels and layers"},
+		{"other/", "app/base/app.yaml", "debug: x\n", "you may not read it"},
+	} {
+		g := newEnvironments(t, fileTree{"base/app.yaml": "host: a\ndebug: true\npool: 1\n", "prod/app.yaml": "host: b\n"})
+		g.grantApp(fmt.Sprintf(`{"who": ["token:app"], "may": ["write"], "keys": ["app/"]},
+			{"who": ["token:app"], "may": ["read"], "keys": [%q]}`, c.read), "secrets/")
+		put := "put shop " + c.key + " - --type application/yaml"
+		g.want(put+" --dry-run", c.value, exitOK, ": field /") // The admin reads everything.
+		put += " --client-token-file app"
+		g.want(put+" --dry-run --strict", c.value, exitOK, "not fully checked, because "+c.strictSays)
+		for _, line := range []string{put + " --dry-run", put} {
+			if got := g.want(line, c.value, exitOK, "").err; strings.Contains(got, "warning:") {
+				t.Errorf("with read on %s, %s prints %q, want no warning", c.read, line, got)
+			}
+		}
+	}
+}
+
+func TestStrictPutSaysThatItSkipsALargeFile(t *testing.T) {
+	large := "debug: true\n# " + strings.Repeat("x", 128<<10) + "\n"
+	g := newEnvironments(t, fileTree{"base/app.yaml": large, "prod/app.yaml": "a: 1\n"})
+	const put = "put shop app/prod/app.yaml - --dry-run"
+	g.want(put+" --strict", "debug: x\n", exitOK, `not fully checked, because "app/base/app.yaml" is larger than 128 KiB`)
+	if got := g.want(put, "debug: x\n", exitOK, "").err; got != "" {
+		t.Errorf("%s prints %q, want nothing", put, got)
+	}
+	g.saveConfig(fileTree{"prod/app.yaml": "debug: x\n"})
+	g.want("check"+gateFlags, "", exitOK, "field /debug is a string")
+}
+
+func TestStrictPutSaysThatItSkipsLargeLayers(t *testing.T) {
+	tier.Long(t)
+	g := newEnvironments(t, fileTree{"base/app.yaml": "debug: true\n", "prod/app.yaml": "version: x\n"})
+	var lines strings.Builder
+	for i := range 10_000 {
+		fmt.Fprintf(&lines, "k%d=1\n", i)
+	}
+	g.want("import shop - --format dotenv --prefix app/prod/many/", lines.String(), exitOK, "")
+	got := g.want("put shop app/prod/app.yaml - --strict", "version: 1\n", exitOK, "its layers have over 10000 keys").err
+	if !strings.Contains(got, "field /version was a string") {
+		t.Errorf("put prints %q, want also the comparison with the stored file", got)
+	}
+}
+
+// A released import sends these requests, and compares the fields itself.
+func TestDryRunsOfAGoClientGetNoFieldWarningsUnasked(t *testing.T) {
+	g := newEnvironments(t, fileTree{"base/app.yaml": "debug: true\n", "prod/app.yaml": "a: 1\n"})
+	var warnings []string
+	c, err := client.New(client.Options{
+		Endpoints: []string{g.server.URL}, Token: fixtureAdminToken,
+		OnWarning: func(warning string) { warnings = append(warnings, warning) },
+	})
+	g.check(err)
+	defer c.Close()
+	put := client.Operation{
+		Op: client.OpPut, Key: "app/prod/app.yaml", Value: []byte("debug: x"), Type: "application/yaml",
+	}
+	for want, options := range []client.WarningOptions{{}, {Fields: true}} {
+		warnings = nil
+		ctx := client.WithWarnings(t.Context(), options)
+		_, err = c.Put(ctx, "shop", put.Key, put.Value, client.PutOptions{Type: put.Type, DryRun: true})
+		g.check(err)
+		result, err := c.Check(ctx, client.Txn{Namespace: "shop", Then: []client.Operation{put}})
+		g.check(err)
+		if len(warnings) != want || len(result.Findings) != want {
+			t.Errorf("%+v gets %q and %v, want %d of each", options, warnings, result.Findings, want)
+		}
+	}
+}
+
+func TestPatchWarnsOnceOfABrokenMergeOnAnyNode(t *testing.T) {
+	g := newEnvironments(t, fileTree{"base/ä.yaml": "pool: 1\n", "prod/ä.yaml": "pool: 2\n"})
+	g.want("schema set shop app/base/ -", `{"properties": {"pool": {"maximum": 5}}}`, exitOK, "")
+	released := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		r.Header.Del("Prefer")
+		g.server.Config.Handler.ServeHTTP(w, r)
+	}))
+	defer released.Close()
+	for i, endpoint := range []string{g.server.URL, released.URL} {
+		line := "patch shop app/prod/ä.yaml - --if-match '*' --endpoint " + endpoint
+		got := g.want(line, fmt.Sprintf(`{"pool": %d}`, 10+i), exitOK, "").err
+		if strings.Count(got, "breaks its schema") != 1 {
+			t.Errorf("%s prints %q, want one warning of the schema", line, got)
+		}
+	}
+}
+
+func TestImportJudgesAnOverlayByItsNewBase(t *testing.T) {
+	g := newEnvironments(t, fileTree{"base/app.yaml": "a: 1\n", "prod/app.yaml": "a: 2\n"})
+	g.want("schema set shop app/base/ -", `{"dependentRequired": {"tls": ["ca"]}}`, exitOK, "")
+	g.saveConfig(fileTree{"base/app.yaml": "a: 1\nca: x\n", "prod/app.yaml": "a: 2\ntls: true\n"})
+	if got := g.want("import shop config --prefix app/", "", exitOK, "").err; strings.Contains(got, "warning:") {
+		t.Errorf("import prints %q, want no warning", got)
+	}
+}

@@ -138,7 +138,8 @@ export async function request(path, options = {}) {
     headers: reply.headers,
     // The browser joins repeated headers with commas, and a warning may contain commas too. So split only before the
     // words that start a warning, such as `key "` or `3 more warnings`.
-    warnings: reply.headers.get('Conclave-Warning')?.split(/, (?=(?:key|prefix|overlay) "|\d+ more warnings)/) ?? [],
+    warnings: reply.headers.get('Conclave-Warning')
+      ?.split(/(?<!with this overlay), (?=(?:key|prefix|overlay) "|\d+ more warnings)/) ?? [],
   };
 }
 
@@ -159,4 +160,15 @@ export async function post(path, body, query, reveal) {
   const headers = { 'Content-Type': 'application/json' };
   const reply = await request(path, { method: 'POST', query, reveal, headers, body: JSON.stringify(body) });
   return reply.body;
+}
+
+/**
+ * Posts a dry run, and returns its body with the node's `warnings`.
+ * @param {string} path
+ * @param {object} body
+ */
+export async function postDryRun(path, body) {
+  const headers = { 'Content-Type': 'application/json' };
+  const reply = await request(path, { method: 'POST', query: { 'dry-run': 1 }, headers, body: JSON.stringify(body) });
+  return { ...reply.body, warnings: reply.warnings };
 }

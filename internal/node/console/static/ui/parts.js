@@ -117,3 +117,6 @@ export function toast(text) {
   fill(byID('toast'), message);
   setTimeout(() => message.remove(), TOAST_MS);
 }
+
+/** Shows the node's warnings about a previewed write. @param {string[]} warnings */
+export const warningNotices = (warnings) => warnings.map((text) => notice('warn', 'Warning', h('p', {}, text)));

@@ -46,7 +46,7 @@ const MEDIA_TYPES = [
  */
 const TITLES = {
   syntax: 'Syntax', schema: 'Schema', render: 'Breaks a render', conflict: 'The stored key differs',
-  store: 'The store refuses this', unchecked: 'Not fully checked',
+  store: 'The store refuses this', unchecked: 'Not fully checked', field: 'Check this change',
 };
 
 /** Reports whether a key has an empty, "." or ".." segment. @param {string} key */

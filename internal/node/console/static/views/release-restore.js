@@ -2,7 +2,7 @@
 import { keysOf } from '../lib/channels.js';
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
-import { Problem, post } from '../lib/http.js';
+import { Problem, post, postDryRun } from '../lib/http.js';
 import { readChanges } from '../lib/releases.js';
 import { may } from '../lib/rights.js';
 import { revealEntry } from '../lib/store.js';
@@ -10,7 +10,7 @@ import { MAX_ITEMS, stage } from '../lib/tray.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { liveView } from '../ui/live.js';
-import { button, field, problemNotice } from '../ui/parts.js';
+import { button, field, problemNotice, warningNotices } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { announceWrite } from './running.js';
 /** @import {Channel} from '../lib/channels.js' */
@@ -116,8 +116,8 @@ async function restoreRelease(viewScope, release, part) {
  * @param {string} title
  */
 async function confirmRollback({ namespace, signal }, toRelease, { prefix }, title) {
-  /** @type {{from: number, changes: Change[], next?: string}} */
-  const { from, changes, next } = await post(`rollback/${namespace}`, { toRelease, prefix }, { 'dry-run': 1 });
+  /** @type {{from: number, changes: Change[], next?: string, warnings: string[]}} */
+  const { from, changes, next, warnings } = await postDryRun(`rollback/${namespace}`, { toRelease, prefix });
   // The user has left the page or opened another dialog. Returning true keeps the caller from opening one too.
   if (signal.aborted || document.querySelector('dialog[open]')) return true;
   if (changes.length === 0 && !next) return false;
@@ -126,6 +126,7 @@ async function confirmRollback({ namespace, signal }, toRelease, { prefix }, tit
     h('p', { class: 'muted' },
       `This changes ${next ? 'more than these ' : ''}${count(changes.length, 'live key')} in one new revision. It moves no channel.`),
     field('Reason', reason),
+    ...warningNotices(warnings),
     ...changes.map((change) => changeCard({ ...change, after: change.after && { ...change.after, release: toRelease } },
       undefined, { labels: ['Live keys', toRelease] })),
   ], {

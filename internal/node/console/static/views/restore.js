@@ -1,7 +1,7 @@
 // Previews a rollback, then applies exactly what the preview showed.
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
-import { Problem, post } from '../lib/http.js';
+import { Problem, post, postDryRun } from '../lib/http.js';
 import { may } from '../lib/rights.js';
 import { folderOf, isPrefix, link } from '../lib/route.js';
 import { readKey, valueAt, writeKey } from '../lib/store.js';
@@ -9,14 +9,15 @@ import { sameValue } from '../lib/value.js';
 import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { ownerNotices } from '../ui/owner.js';
-import { field, problemNotice } from '../ui/parts.js';
+import { field, problemNotice, warningNotices } from '../ui/parts.js';
 import { announceWrite } from './running.js';
 /** @import {Change} from '../lib/store.js' */
 /** @import {Context} from './workspace.js' */
 
 /**
  * A previewed rollback. `all` is the URL of the full comparison, if `changes` is only its first page.
- * @typedef {{changes: Change[], all?: string, takesReason: boolean, apply: (reason: string) => Promise<unknown>}} Plan
+ * @typedef {{changes: Change[], all?: string, takesReason: boolean, warnings: string[],
+ *   apply: (reason: string) => Promise<unknown>}} Plan
  */
 
 /** Reports whether the caller may use the rollback API on the path's folder. @param {Context} context */
@@ -33,9 +34,9 @@ export const mayRestore = (context) =>
  * @returns {Promise<Plan>}
  */
 async function planRollback({ namespace, path: prefix }, to) {
-  const { from, changes, next } = await post(`rollback/${namespace}`, { to, prefix }, { 'dry-run': 1 });
+  const { from, changes, next, warnings } = await postDryRun(`rollback/${namespace}`, { to, prefix });
   return {
-    changes, takesReason: true, all: next && link('compare', namespace, prefix, { from, to: String(to) }),
+    changes, warnings, takesReason: true, all: next && link('compare', namespace, prefix, { from, to: String(to) }),
     apply: (reason) => post(`rollback/${namespace}`, { from, to, prefix, reason }),
   };
 }
@@ -55,11 +56,11 @@ async function planKey(context, to) {
   // Writes the old value, on condition that the key is still at the previewed revision (0 if it doesn't exist).
   const write = async (/** @type {{dryRun: boolean}} */ { dryRun }) =>
     after && writeKey(namespace, key, after, before?.revision ?? 0, { dryRun });
-  // A dry run, so that a refusal appears before the user confirms.
-  await write({ dryRun: true });
+  // A dry run, so that a refusal or a warning appears before the user confirms.
+  const tried = await write({ dryRun: true });
   return {
     changes: sameValue(before, after) ? [] : [{ key, before, after }], takesReason: false,
-    apply: () => write({ dryRun: false })
+    warnings: tried?.warnings ?? [], apply: () => write({ dryRun: false })
   };
 }
 
@@ -86,6 +87,7 @@ export async function confirmRestore(context, to) {
       `It changes ${plan.all ? 'more than ' : ''}${count(plan.changes.length, 'key')} in one new revision, and keeps the history.`),
     plan.takesReason && field('Message', reason),
     ...ownerNotices(plan.changes),
+    ...warningNotices(plan.warnings),
     ...plan.changes.map((change) => changeCard(change, undefined, { labels: ['Stored', 'After the rollback'] })),
     plan.all && h('a', { href: plan.all }, 'See all changes'),
   ], {

@@ -2,7 +2,7 @@
 import { supportsMessages } from '../lib/cluster.js';
 import { h } from '../lib/dom.js';
 import { count } from '../lib/format.js';
-import { Problem, get, post } from '../lib/http.js';
+import { Problem, get, postDryRun } from '../lib/http.js';
 import { postWithMessage } from '../lib/publish.js';
 import { may } from '../lib/rights.js';
 import { stage, staged } from '../lib/tray.js';
@@ -10,7 +10,7 @@ import { changeCard } from '../ui/change.js';
 import { openDialog } from '../ui/dialog.js';
 import { icon } from '../ui/icons.js';
 import { ownerNotices } from '../ui/owner.js';
-import { field, notice, problemNotice, toast } from '../ui/parts.js';
+import { field, notice, problemNotice, toast, warningNotices } from '../ui/parts.js';
 import { openTray } from '../ui/tray.js';
 import { announceWrite } from './running.js';
 /** @import {Entry} from '../lib/store.js' */
@@ -19,7 +19,7 @@ import { announceWrite } from './running.js';
  * The dry run of a revert. `before` is the current entry, and `after` the entry to restore. After a conflict, `merged`
  * undoes the revision and keeps the later changes. If that merge is impossible, `refusal` gives the reason.
  * @typedef {{reason?: string, changed: number, conflicts?: number, changes: {key: string, conflict?: boolean,
- *   refusal?: string, before?: Entry, after?: Entry, merged?: Entry}[]}} Preview
+ *   refusal?: string, before?: Entry, after?: Entry, merged?: Entry}[], warnings: string[]}} Preview
  */
 
 /** How many characters of the original message a revert's message quotes. */
@@ -43,7 +43,7 @@ export function revertButton(namespace, revision, style) {
  */
 async function revert(namespace, revision) {
   const [preview, caller] = await Promise.all([
-    /** @type {Promise<Preview>} */ (post(`revert/${namespace}`, { revision }, { 'dry-run': 1 })),
+    /** @type {Promise<Preview>} */ (postDryRun(`revert/${namespace}`, { revision })),
     get('whoami', { namespace }),
   ]);
   // Don't interrupt a user who has opened another dialog during the requests.
@@ -79,7 +79,7 @@ async function revert(namespace, revision) {
  * @param {Preview} preview
  * @param {string} message
  */
-function revertWithoutTray(namespace, revision, { changes, changed, conflicts = 0 }, message) {
+function revertWithoutTray(namespace, revision, { changes, changed, conflicts = 0, warnings }, message) {
   const input = h('input', { value: message });
   async function run() {
     await postWithMessage(`revert/${namespace}`, { revision }, input.value);
@@ -96,6 +96,7 @@ function revertWithoutTray(namespace, revision, { changes, changed, conflicts = 
     h('p', { class: 'muted' }, `The revert changes ${count(changed, 'key')} in one revision.`,
       changed > MAX_CARDS && ` These are the first ${MAX_CARDS}.`),
     ...ownerNotices(changes),
+    ...warningNotices(warnings),
     ...changes.slice(0, MAX_CARDS).map((change) =>
       changeCard({ ...change, namespace }, undefined, { labels: ['Stored', 'After the revert'] })),
   ], blocker ? undefined : { label: 'Revert', run });

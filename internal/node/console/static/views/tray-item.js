@@ -17,7 +17,8 @@ import { author, bidiText, button, notice } from '../ui/parts.js';
 
 /** @type {Record<string, string>} */
 const TITLES = {
-  syntax: 'Invalid syntax', schema: 'Schema violation', render: 'This breaks a render', unchecked: 'Not fully checked'
+  syntax: 'Invalid syntax', schema: 'Schema violation', render: 'This breaks a render', unchecked: 'Not fully checked',
+  field: 'Check this change'
 };
 
 /**

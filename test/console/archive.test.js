@@ -79,5 +79,5 @@ test('the tray warns of a delete that history may lose at once', async (t) => {
   await see(tray, 'conclave export lost > lost-saved.jsonl');
   await checkAccessible(page);
   await publish(page);
-  assert.equal((await cluster.request('GET', '/v1/kv/lost/large')).status, 404);
+  await assert.rejects(cluster.request('GET', '/v1/kv/lost/large'), /key_not_found/);
 });
